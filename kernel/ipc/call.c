@@ -203,6 +203,7 @@ static void call_release(struct call *c)
         leave_queue(c);
     c->state = CALL_IDLE;
     if (c->lent) {
+        memory_await_copies(c->lent);
         object_put(&c->lent->object);
         c->lent = NULL;
     }

@@ -135,6 +135,7 @@ static void frame_release(struct memory *m, uint64_t *slot)
 {
     if (!*slot)
         return;
+    memory_await_copies(m);
     page_release(frame_of(*slot));
     m->dirty -= (*slot & SLOT_DIRTY) != 0;
     *slot = 0;
@@ -177,6 +178,16 @@ uint64_t memory_resident_frame(const struct memory *m, uint64_t index)
     uint64_t end;
     const uint64_t *slot = find_slot(m, index, &end);
     return slot && *slot ? frame_of(*slot) : PAGE_NONE;
+}
+
+uint64_t memory_own_frames(const struct memory *m, uint64_t index, uint64_t *frames, uint64_t most)
+{
+    uint64_t count = 0, end = 0;
+    const uint64_t *slots = memory_is_paged(m) && index < m->pages ? find_slot(m, index, &end) : NULL;
+    most = slots ? smaller(most, end - index) : 0;
+    for (; count < most && slots[count] && !page_is_shared(frame_of(slots[count])); count++)
+        frames[count] = frame_of(slots[count]);
+    return count;
 }
 
 uint64_t memory_next_resident(const struct memory *m, uint64_t index)
@@ -270,6 +281,7 @@ err_t memory_seal(struct memory *m)
         return E_NOT_SUPPORTED;
     if (m->writable_regions)
         return E_BUSY;
+    memory_await_copies(m);
     m->sealed = true;
     return E_OK;
 }
@@ -320,6 +332,7 @@ static bool clone_leaf(struct memory *to, struct memory *from, uint64_t index, u
 {
     const uint64_t *slots = find_slot(from, index, end_out);
     sched_spend(slots ? NODE_EFFORT : FRAME_EFFORT);
+    memory_await_copies(from);
     if (slots && lazily)
         memory_hide(from, index, *end_out - index);
     for (; slots && index < *end_out; index++, slots++) {
@@ -383,42 +396,6 @@ err_t memory_read(struct memory *m, uint64_t offset, void *to, uint64_t bytes)
 err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t bytes)
 {
     return copy_kernel(m, offset, (uint8_t *)from, bytes, true);
-}
-
-static err_t copy_user_piece(struct memory *m, uint64_t offset, uint64_t user, uint64_t n, bool to_user)
-{
-    bool hole = to_user && (m->flags & MEMORY_FILE) && !m->object.dead &&
-                memory_resident_frame(m, offset / PAGE_BYTES) == PAGE_NONE;
-    uint8_t *page = hole ? phys_to_virt(page_of_zeros) : memory_page_address(m, offset / PAGE_BYTES);
-    if (!page)
-        return m->object.dead ? E_GONE : E_NO_MEMORY;
-    page += offset % PAGE_BYTES;
-    return to_user ? copy_to_user(user, page, n) : copy_from_user(page, user, n);
-}
-
-err_t memory_copy_user(struct memory *m, uint64_t offset, uint64_t user, uint64_t bytes, bool to_user,
-                       uint64_t *done_out)
-{
-    *done_out = 0;
-    if (m->page_flags)
-        return E_NOT_SUPPORTED;
-    for (uint32_t pages = 1; *done_out < bytes; pages++) {
-        uint64_t at = offset + *done_out, room = PAGE_BYTES - at % PAGE_BYTES;
-        uint64_t n = bytes - *done_out < room ? bytes - *done_out : room;
-        err_t err = copy_user_piece(m, at, user + *done_out, n, to_user);
-        if (err != E_OK)
-            return err;
-        *done_out += n;
-        if (*done_out == bytes)
-            break; /* what happens from now on is after it */
-        if (pages % 64 == 0)
-            sched_breathe();
-        if (thread_current()->pending & THREAD_DYING)
-            return E_INTERRUPTED;
-        if (m->sealed && !to_user) /* since we began: its readers rely on what it holds now */
-            return E_NO_RIGHT;
-    }
-    return E_OK;
 }
 
 /* ---- files ---- */

@@ -78,7 +78,23 @@ err_t sys_vm_protect(struct trap_frame *f)
 struct rw {
     uint64_t offset, user, bytes;
     uint32_t direction;
+    uint64_t handle, reply_serial; /* 0: the handle is no Reply */
 };
+
+/* Why a copy must not go on after others have had the lock. */
+static err_t rw_obstacle(const struct memory *m, const struct rw *rw)
+{
+    struct handle_entry *e;
+    if (thread_current()->pending & THREAD_DYING)
+        return E_INTERRUPTED;
+    if (m->sealed && rw->direction == IPC_LEND_OUT) /* its readers rely on what it holds now */
+        return E_NO_RIGHT;
+    if (!rw->reply_serial)
+        return E_OK;
+    const bool is_lent = handle_decode(self(), rw->handle, OBJECT_REPLY, 0, &e) == E_OK && reply_call(e->object) &&
+                         e->object->serial == rw->reply_serial;
+    return is_lent ? E_OK : E_GONE;
+}
 
 static err_t rw_memory(struct memory *m, const struct rw *rw, uint64_t *done_out)
 {
@@ -88,7 +104,16 @@ static err_t rw_memory(struct memory *m, const struct rw *rw, uint64_t *done_out
     if (m->sealed && rw->direction == IPC_LEND_OUT)
         return E_NO_RIGHT;
     object_get(&m->object);
-    err_t err = memory_copy_user(m, rw->offset, rw->user, rw->bytes, rw->direction == IPC_LEND_IN, done_out);
+    struct memory_copy copy = {
+        .offset = rw->offset, .user = rw->user, .bytes = rw->bytes, .to_user = rw->direction == IPC_LEND_IN};
+    err_t err = memory_copy_step(m, &copy);
+    while (err == E_OK && copy.done < copy.bytes) {
+        sched_breathe();
+        err = rw_obstacle(m, rw);
+        if (err == E_OK)
+            err = memory_copy_step(m, &copy);
+    }
+    *done_out = copy.done;
     object_put(&m->object);
     return err;
 }
@@ -127,6 +152,8 @@ err_t sys_memory_rw(struct trap_frame *f)
         return err;
     if (e->object->type == OBJECT_REPLY) {
         arch_speculation_barrier();
+        rw.handle = f->rdi;
+        rw.reply_serial = e->object->serial;
         return rw_reply(reply_call(e->object), &rw, &f->rdx);
     }
     err = handle_decode(self(), f->rdi, OBJECT_MEMORY, rw.direction == IPC_LEND_IN ? RIGHT_READ : RIGHT_WRITE, &e);

@@ -44,6 +44,16 @@ static struct process *largest_program(struct budget *top)
     return largest;
 }
 
+static bool is_being_freed(struct budget *top)
+{
+    budget_for_each_process(p, top)
+    {
+        if (p->sheds)
+            return true;
+    }
+    return false;
+}
+
 bool out_of_memory_resolve(void)
 {
     struct process *victim = budget_exhausted ? largest_program(budget_exhausted) : NULL;
@@ -53,6 +63,10 @@ bool out_of_memory_resolve(void)
     }
     if (!victim)
         return false;
+    if (!thread_current()->process->ending && is_being_freed(budget_exhausted)) {
+        thread_pause(RETRY_NS);
+        return true;
+    }
     struct budget *sharer = victim->object.budget->sharer;
     if (budget_exhausted == &root_budget && sharer->share.batch)
         tree_kill(sharer, EXIT_MEMORY, EXIT_MEMORY_NODE);

@@ -15,6 +15,7 @@
  */
 #include <base/mem.h>
 #include <kernel/debug.h>
+#include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
 
@@ -152,10 +153,13 @@ static err_t find_view(const struct region *r, uint64_t page, bool stores, uint6
 
 static void map_around(const struct region *r, uint64_t page)
 {
+    const struct memory *m = r->memory;
+    if (!m || !(m->borrowed ? !m->page_flags : m->flags & MEMORY_SHARED))
+        return;
     uint64_t frames[AROUND_PAGES], window = page & ~(AROUND_PAGES * PAGE_BYTES - 1), start = larger(window, r->start);
     uint64_t count = (smaller(window + AROUND_PAGES * PAGE_BYTES, r->end) - start) / PAGE_BYTES;
     for (uint64_t i = 0; i < count; i++)
-        frames[i] = memory_resident_frame(r->memory, index_of(r, start) + i);
+        frames[i] = memory_resident_frame(m, index_of(r, start) + i);
     arch_aspace_fill(&r->process->aspace, start, frames, count, entry_flags(r, 0, false));
 }
 
@@ -202,10 +206,14 @@ static bool find_lent(const struct region *r, uint64_t page, uint64_t *phys_out)
     return lent.flags & PAGE_PRIVATE;
 }
 
+static uint32_t flags_after_fault(const struct region *r, uint32_t kind, bool write)
+{
+    return entry_flags(r, kind, r->private ? kind == PAGE_OWN : write || !(r->memory->flags & MEMORY_FILE));
+}
+
 err_t entry_fill(struct region *r, uint64_t page, bool write)
 {
     struct process *p = r->process;
-    const struct memory *m = r->memory;
     struct page_entry e = arch_aspace_lookup(&p->aspace, page);
     if ((e.flags & PAGE_HUGE) && fill_huge(r, &e, write))
         return E_OK;
@@ -220,9 +228,8 @@ err_t entry_fill(struct region *r, uint64_t page, bool write)
     }
     if (err != E_OK)
         return err;
-    bool writable = r->private ? kind == PAGE_OWN : write || !(m->flags & MEMORY_FILE);
-    arch_aspace_map(&p->aspace, page, e.phys, entry_flags(r, kind, writable));
-    if (!write && !kind && m && (m->borrowed ? !m->page_flags : m->flags & MEMORY_SHARED))
+    arch_aspace_map(&p->aspace, page, e.phys, flags_after_fault(r, kind, write));
+    if (!write && !kind)
         map_around(r, page);
     return E_OK;
 }
@@ -321,11 +328,78 @@ uint64_t vm_readable_frame(struct process *p, uint64_t page)
     return arch_aspace_lookup(&p->aspace, page).phys;
 }
 
+/* ---- faults of user code, which a sharer of the kernel lock tries first ---- */
+
+/* What find_view() would give, or PAGE_NONE if it would have to change the Memory. */
+static uint64_t ready_view(const struct region *r, uint64_t page, bool stores)
+{
+    const struct memory *m = r->memory;
+    if (!m)
+        return page_of_zeros;
+    if (m->hole_pages || (stores && (m->flags & MEMORY_FILE)))
+        return PAGE_NONE;
+    const uint64_t phys = memory_resident_frame(m, index_of(r, page));
+    return phys != PAGE_NONE && memory_is_paged(m) && page_is_shared(phys) ? PAGE_NONE : phys;
+}
+
+static uint64_t copy_in_stock(const struct process *p, uint64_t phys)
+{
+    const uint64_t copy = stock_next(p);
+    if (copy == PAGE_NONE)
+        return PAGE_NONE;
+    if (phys == page_of_zeros)
+        memset(phys_to_virt(copy), 0, PAGE_BYTES);
+    else
+        memcpy(phys_to_virt(copy), phys_to_virt(phys), PAGE_BYTES);
+    return copy;
+}
+
+/* Fills an empty entry of an existing table. False: the holder of the lock has work to do. */
+static bool fill_as_sharer(struct process *p, uint64_t page, bool write, bool exec)
+{
+    const struct region *r = vm_region(p, page);
+    if (!r || !(r->flags & access_for(write, exec)) || (r->borrowed && p->lender) || !stock_serves(p) ||
+        !arch_aspace_is_vacant(&p->aspace, page) || continues_run(r, page))
+        return false;
+    const bool is_own = write && r->private;
+    uint64_t phys = ready_view(r, page, write && !r->private);
+    if (phys != PAGE_NONE && is_own)
+        phys = copy_in_stock(p, phys);
+    if (phys == PAGE_NONE)
+        return false;
+    if (!arch_aspace_fill(&p->aspace, page, &phys, 1, flags_after_fault(r, is_own ? PAGE_OWN : 0, write)))
+        return true; /* another CPU was faster */
+    stock_note_fault(p, is_own);
+    if (!write)
+        map_around(r, page);
+    return !(is_own && is_ripe(r, page));
+}
+
+void faults_count(struct process *p, uint32_t faults, uint32_t unpaid_pages)
+{
+    if (unpaid_pages) {
+        const err_t err = budget_charge(p->object.budget, unpaid_pages * PAGE_BYTES);
+        assert(err == E_OK);
+        count_own(p, unpaid_pages);
+        p->gather_credit += unpaid_pages;
+    }
+    p->page_faults += faults;
+    p->peak_pages = larger(p->peak_pages, p->own_pages + p->cow_pages);
+}
+
 err_t vm_user_fault(uint64_t address, bool write, bool exec)
 {
-    if (write && address % HUGE_BYTES < PAGE_BYTES && fill_ahead(thread_current()->process, address & -HUGE_BYTES))
+    struct process *p = thread_current()->process;
+    const uint64_t page = address & -PAGE_BYTES;
+    if (kernel_is_shared() && fill_as_sharer(p, page, write, exec))
         return E_OK;
-    return vm_fault(address, write, exec);
+    kernel_upgrade();
+    const err_t err = write && page % HUGE_BYTES == 0 && fill_ahead(p, page) ? E_OK : vm_fault(address, write, exec);
+    if (err != E_OK)
+        return err;
+    faults_count(p, 1, 0);
+    stock_refill();
+    return E_OK;
 }
 
 /* ---- ranges ---- */

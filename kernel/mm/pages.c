@@ -147,12 +147,30 @@ uint64_t page_alloc(void)
 
 uint64_t page_alloc_dirty(void)
 {
+    if (!free_count)
+        stocks_give_back();
     const uint64_t page = first_free(&free_pages, 1);
     if (page == BITSET_NONE)
         return PAGE_NONE;
     store_word(page / 64, free_pages.words[0][page / 64] & ~(1ull << page % 64));
     count_free(page, -1);
     return page * PAGE_BYTES;
+}
+
+uint32_t page_alloc_batch(struct free_batch *out)
+{
+    const uint64_t page = first_free(&free_pages, 1);
+    if (page == BITSET_NONE)
+        return 0;
+    *out = (struct free_batch){page / 64, free_pages.words[0][page / 64]};
+    return (uint32_t)mark(page, (page | 63) + 1, false);
+}
+
+void page_free_batch(const struct free_batch *batch)
+{
+    assert(!(free_pages.words[0][batch->word] & batch->bits));
+    store_word(batch->word, free_pages.words[0][batch->word] | batch->bits);
+    count_free(batch->word * 64, __builtin_popcountll(batch->bits));
 }
 
 uint64_t page_alloc_huge(void)
@@ -197,7 +215,10 @@ uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)
     if (pages == 1 && !below)
         return page_alloc();
     const uint64_t limit = below && below / PAGE_BYTES < page_limit ? below / PAGE_BYTES : page_limit;
-    const uint64_t first = pages <= free_count ? find_run(pages, limit) : BITSET_NONE;
+    uint64_t first;
+    do
+        first = pages <= free_count ? find_run(pages, limit) : BITSET_NONE;
+    while (first == BITSET_NONE && stocks_give_back());
     if (first == BITSET_NONE)
         return PAGE_NONE;
     mark(first, first + pages, false);
@@ -229,7 +250,7 @@ void page_free(uint64_t phys)
 
 uint64_t pages_free(void)
 {
-    return free_count;
+    return free_count + stocked_pages;
 }
 uint64_t pages_total(void)
 {

@@ -248,6 +248,15 @@ void vm_unmap_pinned(struct process *p, uint64_t address)
         region_drop(r);
 }
 
+void vm_shed(struct process *p)
+{
+    assert(p->ending && p == thread_current()->process && p->live_threads == 1);
+    p->sheds = list_empty(&p->borrowers);
+    for (uint64_t at = 0; p->sheds && at < USER_END && p->own_pages + p->cow_pages > HUGE_PAGES; sched_pace(0))
+        at = entries_release(p, at, USER_END);
+    p->sheds = false;
+}
+
 bool vm_drain(struct process *p)
 {
     loan_end(p);

@@ -22,9 +22,7 @@ static err_t (*const plain_calls[SYS_COUNT + 1])(struct trap_frame *f) = {
     [SYS_vm_protect] = sys_vm_protect,
     [SYS_memory_rw] = sys_memory_rw,
     [SYS_exit] = sys_exit,
-    [SYS_yield] = sys_yield,
     [SYS_clock] = sys_clock,
-    [SYS_futex] = sys_futex,
 };
 
 /* Who asks for pages in advance wants to hear that there are none. */

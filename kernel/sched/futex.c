@@ -1,6 +1,7 @@
 /* Futexes: threads that wait for a word of their process's memory, in buckets by process and address. */
 #include <abi/held_locks.h>
 #include <kernel/init.h>
+#include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
@@ -9,7 +10,10 @@
 #define PAGES_PER_BUCKET 64u                   /* about eight threads fit in them */
 #define GOLDEN           0x9e3779b97f4a7c15ull /* 2^64 divided by the golden ratio */
 
-static struct list *buckets;
+static struct bucket {
+    struct leaf_lock lock; /* against sharers of the kernel lock; its holder can do without */
+    struct list waiters;
+} * buckets;
 static uint32_t bucket_bits;
 
 /* A word of MEMORY_SHARED is known by its Memory and offset, any other by its process and address. */
@@ -31,36 +35,51 @@ static uint64_t mixed(uint64_t number)
     return (number ^ number >> 32) * GOLDEN;
 }
 
-static struct list *bucket_of(struct futex_key key)
+static struct bucket *bucket_of(struct futex_key key)
 {
     return &buckets[mixed(mixed(key.serial) ^ key.place) >> (64 - bucket_bits)];
 }
 
-static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
+static err_t join_waiters(struct thread *t, uint64_t address, uint32_t expected, uint64_t deadline)
 {
-    struct thread *t = thread_current();
+    const struct futex_key key = key_of(t->process, address);
+    struct bucket *b = bucket_of(key);
     uint32_t value;
+    leaf_lock(&b->lock);
     err_t err = copy_from_user(&value, address, sizeof(value));
     if (err == E_OK && value != expected)
         err = E_AGAIN;
     if (err == E_OK)
         err = deadline == DEADLINE_POLL ? E_TIMED_OUT : sched_pending(t);
+    if (err == E_OK) {
+        t->wait = WAIT_QUEUE;
+        t->entry_rdx = expected;
+        t->futex_serial = key.serial;
+        t->wait_mask = key.place;
+        list_append(&b->waiters, &t->wait_node);
+    }
+    leaf_unlock(&b->lock);
+    return err;
+}
+
+static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
+{
+    err_t err;
+    while ((err = join_waiters(thread_current(), address, expected, deadline)) == E_BAD_POINTER && kernel_is_shared())
+        kernel_upgrade(); /* to bring the page in */
     if (err != E_OK)
         return err;
-    t->wait = WAIT_QUEUE;
-    struct futex_key key = key_of(t->process, address);
-    t->entry_rdx = expected;
-    t->futex_serial = key.serial;
-    t->wait_mask = key.place;
-    list_append(bucket_of(key), &t->wait_node);
-    return sched_block(deadline);
+    sched_rest(deadline);
 }
 
 static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
 {
     struct futex_key key = key_of(p, address);
+    struct bucket *b = bucket_of(key);
+    struct list chosen = LIST_INIT(chosen);
     uint64_t woken = 0;
-    list_for_each_safe(node, bucket_of(key))
+    leaf_lock(&b->lock);
+    list_for_each_safe(node, &b->waiters)
     {
         struct thread *t = container_of(node, struct thread, wait_node);
         if (woken == count)
@@ -68,9 +87,12 @@ static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
         if (t->futex_serial != key.serial || t->wait_mask != key.place)
             continue;
         list_remove(node);
-        sched_wake(t, E_OK);
+        list_append(&chosen, node);
         woken++;
     }
+    leaf_unlock(&b->lock);
+    for (struct list *node; (node = list_pop(&chosen));)
+        mail_wake(container_of(node, struct thread, wait_node));
     return woken;
 }
 
@@ -88,6 +110,7 @@ static void release_lock(uint64_t address, uint32_t owner)
 
 void futex_release_held(void)
 {
+    kernel_upgrade();
     const struct held_locks held = *held_locks_of(thread_current()->ipc);
     struct held_list list;
     *held_locks_of(thread_current()->ipc) = (struct held_locks){0};
@@ -129,6 +152,6 @@ static void futex_init(void)
     bucket_bits = 63 - (uint32_t)__builtin_clzll(pages_total() / PAGES_PER_BUCKET);
     buckets = boot_alloc(sizeof *buckets << bucket_bits);
     for (uint64_t i = 0; i < 1ull << bucket_bits; i++)
-        list_init(&buckets[i]);
+        list_init(&buckets[i].waiters);
 }
 INIT_HOOK(INIT_MEMORY, futex_init);

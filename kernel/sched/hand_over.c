@@ -22,7 +22,7 @@ inlined_at_link void sched_hand_over(struct cpu *c, struct thread *t, enum threa
     next->rest = REST_NO;
     next->started = true;
     next->cpu = c->index;
-    c->current = next;
+    publish(c->current, next);
     c->slice_end_ticks = 0;
     arch_unlocked_deliver(c, &t->arch, &next->arch, &next->process->aspace);
 }

@@ -1,6 +1,9 @@
 /* Who runs where: a ready queue per CPU and priority, direct hand-over for messages, stealing when idle. A slice is
  * timed only while another thread of the same priority waits for this CPU, so an idle or single-threaded machine has no
- * tick. Queues are first in, first out, except that share.c orders the one of PRIORITY_NORMAL. */
+ * tick. Queues are first in, first out, except that share.c orders the one of PRIORITY_NORMAL.
+ *
+ * A sharer of the kernel lock schedules its own CPU, and reaches others by mail. What it reads of them is only a hint.
+ * It upgrades to steal, to move the current thread, and for timers and pending signals. */
 #include <kernel/capture.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
@@ -17,7 +20,7 @@
 #define BREATH     64u
 
 struct sched_cpu {
-    struct cpu *cpu;               /* NULL: it does not schedule yet */
+    _Alignas(64) struct cpu *cpu;  /* NULL: it does not schedule yet */
     struct list ready[PRIORITIES]; /* cpu->ready says which are not empty */
     uint32_t sharing;              /* threads in the queue of PRIORITY_NORMAL */
     enum share_rank top_rank;      /* their highest, when each was last looked at */
@@ -34,7 +37,7 @@ uint32_t sched_effort;
 
 always_inline bool is_idle(const struct cpu *c)
 {
-    return c->current == c->idle;
+    return peek(c->current) == c->idle;
 }
 static int top_priority(const struct cpu *c)
 {
@@ -109,8 +112,11 @@ void sched_timer_tick(uint64_t now_ns)
     struct cpu *c = cpu_this();
     struct sched_cpu *sc = &cpus[c->index];
     sc->timer_at_ns = c->timer_at_ticks = UINT64_MAX;
-    timer_run(c->index, now_ns);
-    system_log_poll();
+    if (timer_next(c->index) <= now_ns) {
+        kernel_upgrade();
+        timer_run(c->index, now_ns);
+        system_log_poll();
+    }
     if (c->slice_end_ticks && arch_ticks() >= c->slice_end_ticks) {
         c->slice_end_ticks = 0;
         sc->rotate = true;
@@ -124,12 +130,14 @@ void sched_timer_tick(uint64_t now_ns)
 static void enqueue(struct thread *t, uint32_t cpu, bool first)
 {
     struct list *queue = &cpus[cpu].ready[t->priority];
+    assert(cpu == cpu_this()->index || kernel_lock_held());
     t->cpu = cpu;
     t->state = THREAD_READY;
     if (is_sharing(t)) {
         const enum share_rank rank = share_rank(t, arch_ticks());
-        cpus[cpu].sharing++;
-        cpus[cpu].top_rank = rank > cpus[cpu].top_rank ? rank : cpus[cpu].top_rank;
+        publish(cpus[cpu].sharing, cpus[cpu].sharing + 1);
+        if (rank > cpus[cpu].top_rank)
+            publish(cpus[cpu].top_rank, rank);
     }
     if (first) {
         list_prepend(queue, &t->run_node);
@@ -137,22 +145,24 @@ static void enqueue(struct thread *t, uint32_t cpu, bool first)
         list_append(queue, &t->run_node);
         t->slice_base_ticks = t->cpu_ticks;
     }
-    cpus[cpu].cpu->ready |= 1u << t->priority;
+    publish(cpus[cpu].cpu->ready, cpus[cpu].cpu->ready | 1u << t->priority);
 }
 
 static void dequeue(struct thread *t)
 {
+    struct sched_cpu *sc = &cpus[t->cpu];
     list_remove(&t->run_node);
-    if (is_sharing(t) && --cpus[t->cpu].sharing == 0)
-        cpus[t->cpu].top_rank = RANK_FAIR;
-    if (list_empty(&cpus[t->cpu].ready[t->priority]))
-        cpus[t->cpu].cpu->ready &= ~(1u << t->priority);
+    publish(sc->sharing, sc->sharing - is_sharing(t));
+    if (!sc->sharing)
+        publish(sc->top_rank, RANK_FAIR);
+    if (list_empty(&sc->ready[t->priority]))
+        publish(sc->cpu->ready, sc->cpu->ready & ~(1u << t->priority));
 }
 
 static bool has_nothing_to_do(uint32_t cpu)
 {
     const struct cpu *c = cpus[cpu].cpu;
-    return is_idle(c) && !c->ready;
+    return is_idle(c) && !peek(c->ready) && !peek(mailboxes[cpu].has_mail);
 }
 
 /* online_count if there is none. */
@@ -180,8 +190,8 @@ static uint32_t drawbacks(const struct thread *t, uint32_t cpu)
 
 static bool runs_lower_rank(uint32_t cpu, enum share_rank rank, uint64_t now_ticks)
 {
-    const struct thread *running = cpus[cpu].cpu->current;
-    return cpus[cpu].top_rank < rank && is_sharing(running) && share_rank(running, now_ticks) < rank;
+    const struct thread *running = peek(cpus[cpu].cpu->current);
+    return peek(cpus[cpu].top_rank) < rank && is_sharing(running) && share_rank(running, now_ticks) < rank;
 }
 
 /* All CPUs are busy. One where `t` would run at once is best, and then one with a clearly shorter queue. */
@@ -194,7 +204,7 @@ static uint32_t choose_busy_cpu(const struct thread *t, uint32_t best)
     for (uint32_t cpu = 0; cpu < online_count; cpu++) {
         if (may_run_on(t, cpu) && runs_lower_rank(cpu, rank, now))
             return cpu;
-        if (may_run_on(t, cpu) && rank == RANK_FAIR && cpus[cpu].sharing + 1 < cpus[best].sharing)
+        if (may_run_on(t, cpu) && rank == RANK_FAIR && peek(cpus[cpu].sharing) + 1 < peek(cpus[best].sharing))
             best = cpu;
     }
     return best;
@@ -246,6 +256,11 @@ static void make_ready(struct thread *t)
 {
     charge(t);
     uint32_t cpu = choose_cpu(t);
+    if (cpu != cpu_this()->index && kernel_is_shared()) {
+        t->state = THREAD_READY;
+        mail_send(cpu, t);
+        return;
+    }
     enqueue(t, cpu, false);
     poke(cpu, t);
 }
@@ -293,7 +308,7 @@ static struct thread *choose_sharing(struct sched_cpu *sc)
         others = loser > others ? loser : others;
     }
     assert(best);
-    sc->top_rank = others;
+    publish(sc->top_rank, others);
     share_chosen(best, best_rank);
     return best;
 }
@@ -306,7 +321,7 @@ static struct thread *pick(struct cpu *c)
     else if (c->ready)
         t = container_of(cpus[c->index].ready[top_priority(c)].next, struct thread, run_node);
     else
-        t = steal(c->index);
+        t = kernel_is_shared() ? NULL : steal(c->index); /* then sched_idle() will */
     if (!t)
         return c->idle;
     dequeue(t);
@@ -320,7 +335,7 @@ static struct thread *pick(struct cpu *c)
 always_inline struct arch_aspace *become(struct cpu *c, struct thread *next)
 {
     account(c);
-    c->current = next;
+    publish(c->current, next);
     next->state = THREAD_RUNNING;
     next->cpu = c->index;
     next->started = true;
@@ -389,7 +404,7 @@ static void give_way(struct cpu *c, struct thread *t, bool slice_over)
         slice_time(c, t);
         return;
     }
-    if (online_count > 1) {
+    if (online_count > 1 && !kernel_is_shared()) {
         dequeue(t);
         if (choose_cpu(t) == c->index)
             enqueue(t, c->index, !slice_over);
@@ -436,6 +451,8 @@ void sched_check(void)
 {
     struct cpu *c = cpu_this();
     while (unlikely(c->reschedule) && !c->current->breathes) {
+        if (kernel_is_shared() && !is_idle(c) && (c->current->pending || choose_cpu(c->current) != c->index))
+            kernel_upgrade();
         const bool slice_over = take_request(c);
         if (c->current->pending & THREAD_REWOUND)
             thread_finish_rewind(c->current);
@@ -475,6 +492,7 @@ void sched_breathe(void)
     sched_step_in();
     if (c->reschedule) {
         reconsider(c, t, take_request(c));
+        kernel_upgrade();
         cpu_this()->reschedule |= t->pending != 0; /* for its way out */
     }
     sched_effort = 0;
@@ -518,6 +536,7 @@ err_t sched_block(uint64_t deadline_ns)
     struct thread *t = thread_current();
     wait_begin(t, deadline_ns, false);
     run_next();
+    kernel_upgrade();
     return (err_t)t->wait_result;
 }
 
@@ -541,6 +560,7 @@ err_t sched_block_switch(uint64_t deadline_ns, struct thread *next, err_t next_r
         make_ready(next);
         run_next();
     }
+    kernel_upgrade();
     return (err_t)t->wait_result;
 }
 
@@ -723,16 +743,27 @@ static void sched_init(void)
 }
 INIT_HOOK(INIT_THREADS, sched_init);
 
+static bool some_cpu_is_crowded(void)
+{
+    for (uint32_t cpu = 0; cpu < online_count; cpu++)
+        if (peek(cpus[cpu].cpu->ready) && !is_idle(cpus[cpu].cpu))
+            return true;
+    return false;
+}
+
 _Noreturn void sched_idle(void)
 {
     for (;;) {
-        kernel_lock();
+        kernel_share();
         struct cpu *c = cpu_this();
+        if (!c->ready && some_cpu_is_crowded())
+            kernel_upgrade();
         c->reschedule = false;
         struct thread *t = pick(c);
         if (t != c->idle)
             switch_to(c, t);
         kernel_unlock();
-        arch_idle();
+        if (t == c->idle)
+            arch_idle();
     }
 }

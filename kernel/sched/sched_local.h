@@ -1,7 +1,16 @@
 /* Steps that the scheduler shares with the hand-over of unlocked sections. */
 #pragma once
 
+#include <kernel/lock.h>
 #include <kernel/sched.h>
+
+/* See mail.c. */
+extern struct mailbox {
+    _Alignas(64) struct leaf_lock lock;
+    bool has_mail;
+    struct list threads; /* struct thread.run_node; valid while it has mail */
+} mailboxes[CPUS_MAX];
+void mail_send(uint32_t cpu, struct thread *t);
 
 /* Brings the current thread's processor time up to date. */
 always_inline void account_to(struct cpu *c, struct thread *current)

@@ -9,14 +9,18 @@
  *   In a share the thread that has used the least goes first. A nice thread's time counts more.
  *
  * Time is charged when a thread joins a queue or ends, never on the fast path of messages. Time without a rival is
- * mostly forgiven. Sleeping earns at most one slice. */
+ * mostly forgiven. Sleeping earns at most one slice.
+ *
+ * Sharers of the kernel lock charge at the same time, so each clock changes atomically. They leave short runs without a
+ * rival for later, which keeps the CPUs of a large task from writing to one share at each wake-up. */
+#include <kernel/lock.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
 enum { MILLIS = 1000, SESSION_MILLIS = 100, URGENT_MILLIS = 100, PROMPT_MILLIS = 600 };
 /* In slices, how far paid_until_ticks may be ahead of now. A burst is this times the rate: 2 s for a session. */
 enum { RESERVED_WINDOW = 10, SESSION_WINDOW = 2000, URGENT_WINDOW = 3000, PROMPT_WINDOW = 500 };
-enum { CHARGE_MAX_SLICES = 2, LEAD_MAX_SLICES = 150 };
+enum { CHARGE_MAX_SLICES = 2, LEAD_MAX_SLICES = 150, SHORT_RUNS_PER_SLICE = 8 };
 
 /* Sixteenths of the cost at nice 0: each step costs a quarter more, as on Linux. */
 static const uint16_t nice_cost[NICE_MAX + 1] = {16,  20,  25,  31,  39,  49,  61,  76,  95,  119,
@@ -68,18 +72,20 @@ enum share_rank share_rank(const struct thread *t, uint64_t now_ticks)
 {
     const struct share *s = share_of(t);
     if (s->batch)
-        return s->reserved_millis && s->paid_until_ticks < now_ticks + RESERVED_WINDOW * slice ? RANK_RESERVED
-                                                                                               : RANK_FAIR;
-    if (t->process->nice || s->paid_until_ticks >= now_ticks + SESSION_WINDOW * slice)
+        return s->reserved_millis && peek(s->paid_until_ticks) < now_ticks + RESERVED_WINDOW * slice ? RANK_RESERVED
+                                                                                                     : RANK_FAIR;
+    if (t->process->nice || peek(s->paid_until_ticks) >= now_ticks + SESSION_WINDOW * slice)
         return RANK_FAIR;
-    if (urgent_paid_until_ticks < now_ticks + URGENT_WINDOW * slice)
+    if (peek(urgent_paid_until_ticks) < now_ticks + URGENT_WINDOW * slice)
         return RANK_URGENT;
-    return prompt_paid_until_ticks < now_ticks + PROMPT_WINDOW * slice ? RANK_PROMPT : RANK_FAIR;
+    return peek(prompt_paid_until_ticks) < now_ticks + PROMPT_WINDOW * slice ? RANK_PROMPT : RANK_FAIR;
 }
 
 static void pay(uint64_t *paid_until_ticks, uint64_t now_ticks, uint64_t ran_ticks, uint64_t millis)
 {
-    *paid_until_ticks = (*paid_until_ticks > now_ticks ? *paid_until_ticks : now_ticks) + ran_ticks * MILLIS / millis;
+    uint64_t old = peek(*paid_until_ticks);
+    while (!word_replace(paid_until_ticks, &old, (old > now_ticks ? old : now_ticks) + ran_ticks * MILLIS / millis))
+        continue;
 }
 
 static void pay_for_rank(struct share *s, enum share_rank rank, uint64_t now, uint64_t ran_ticks, bool contested)
@@ -105,13 +111,17 @@ void share_charge(struct thread *t, bool contested)
 {
     struct share *s = share_of(t);
     uint64_t ran = t->cpu_ticks - t->charged_ticks;
+    if (!contested && ran < slice / SHORT_RUNS_PER_SLICE && kernel_is_shared())
+        return;
     ran = ran < CHARGE_MAX_SLICES * slice ? ran : CHARGE_MAX_SLICES * slice;
     t->charged_ticks = t->cpu_ticks;
     const uint64_t cost = ran * nice_cost[t->process->nice] / nice_cost[0];
     const uint64_t now = arch_ticks();
     const enum share_rank rank = share_rank(t, now);
-    t->virtual_ticks = advanced(t->virtual_ticks, cost, s->thread_clock);
-    s->virtual_ticks = advanced(s->virtual_ticks, rank == RANK_FAIR ? cost : 0, fair_clock);
+    t->virtual_ticks = advanced(t->virtual_ticks, cost, peek(s->thread_clock));
+    uint64_t old = peek(s->virtual_ticks);
+    while (!word_replace(&s->virtual_ticks, &old, advanced(old, rank == RANK_FAIR ? cost : 0, peek(fair_clock))))
+        continue;
     if (rank != RANK_FAIR)
         pay_for_rank(s, rank, now, ran, contested);
 }
@@ -123,15 +133,21 @@ bool share_precedes(const struct thread *a, enum share_rank a_rank, const struct
         return a_rank > b_rank;
     if (sa == sb)
         return is_before(a->virtual_ticks, b->virtual_ticks);
-    return a_rank == RANK_FAIR ? is_before(sa->virtual_ticks, sb->virtual_ticks)
-                               : sa->paid_until_ticks < sb->paid_until_ticks;
+    return a_rank == RANK_FAIR ? is_before(peek(sa->virtual_ticks), peek(sb->virtual_ticks))
+                               : peek(sa->paid_until_ticks) < peek(sb->paid_until_ticks);
+}
+
+static void catch_up(uint64_t *clock, uint64_t virtual_ticks)
+{
+    uint64_t old = peek(*clock);
+    while (is_before(old, virtual_ticks) && !word_replace(clock, &old, virtual_ticks))
+        continue;
 }
 
 void share_chosen(const struct thread *t, enum share_rank rank)
 {
     struct share *s = share_of(t);
-    if (is_before(s->thread_clock, t->virtual_ticks))
-        s->thread_clock = t->virtual_ticks;
-    if (rank == RANK_FAIR && is_before(fair_clock, s->virtual_ticks))
-        fair_clock = s->virtual_ticks;
+    catch_up(&s->thread_clock, t->virtual_ticks);
+    if (rank == RANK_FAIR)
+        catch_up(&fair_clock, peek(s->virtual_ticks));
 }

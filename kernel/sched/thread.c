@@ -161,7 +161,10 @@ static void thread_ended(struct thread *t)
 
 _Noreturn void thread_exit(void)
 {
+    struct process *p = thread_current()->process;
     futex_release_held();
+    if (p->ending && p->live_threads == 1)
+        vm_shed(p);
     thread_ended(thread_current());
     sched_leave();
 }

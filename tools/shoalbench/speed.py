@@ -67,6 +67,11 @@ def pairs() -> Iterator[Figure]:
     yield Figure("two IPC pairs on two CPUs, times one pair", two / one, least=1.7)
 
 
+def faults() -> Iterator[Figure]:
+    one, two = (row["per_s"] for row in guest_rows("bench_faults", "-smp", "2", "-m", "256"))
+    yield Figure("page faults of two threads on two CPUs, times one thread", two / one, least=1.7)
+
+
 def streams() -> Iterator[Figure]:
     with shoal_running(direct=True) as shoal:
         shoal.run(1, f"bench source {MIB} 64 > /tmp/data")
@@ -115,7 +120,7 @@ def idle() -> Iterator[Figure]:
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in (ipc, pairs, streams, spawn, switch, idle)}
+    parts = {part.__name__: part for part in (ipc, pairs, faults, streams, spawn, switch, idle)}
     if unknown := set(sys.argv[1:]) - set(parts):
         sys.exit(f"bench-speed: no such part: {', '.join(unknown)}; the parts are {', '.join(parts)}")
     status = 0

@@ -161,10 +161,11 @@ def drifts(seed, nodes):
     return [(node, f"clock_ppm = {draw.choice((-CLOCK_PPM, CLOCK_PPM, draw.randint(-CLOCK_PPM, CLOCK_PPM)))}") for node in nodes]
 
 
-def begin(folder, seed, build):
+def begin(folder, seed, build, cpus: int = 1):
     place = tempfile.mkdtemp(prefix="shoal-n")
     cluster = Cluster.up(folder=os.path.join(place, "c"), attached=True, logs=str(folder), nodes=len(nodes_of(seed)), boot="pvh",
-                         accel="tcg", seed=seed, power=False, conf=drifts(seed, nodes_of(seed)), **({"build": build} if build else {}))
+                         accel="tcg", seed=seed, power=False, conf=drifts(seed, nodes_of(seed)), smp=str(cpus),
+                         **({"build": build} if build else {}))
     return cluster, place
 
 
@@ -181,7 +182,7 @@ def power_on(cluster, nodes):
 
 
 def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False, first: str | None = None,
-              with_moves=False):
+              with_moves=False, cpus: int = 1):
     """True: the history is sound, and all was well after each episode. All that is known of it stays in the folder."""
     folder = pathlib.Path(folder)
     shutil.rmtree(folder, ignore_errors=True)
@@ -193,7 +194,7 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
             stream.write(f"{time.monotonic() - started:7.1f} s  {words}\n")
 
     nodes = nodes_of(seed)
-    cluster, place = begin(folder, seed, build)
+    cluster, place = begin(folder, seed, build, cpus)
     recorder = field = None
     try:
         power_on(cluster, nodes)

@@ -1,7 +1,7 @@
 /* What the rest of the kernel may ask of the machine. Implemented in kernel/arch/<machine>; only there: assembly,
  * model-specific registers, page-table bits, interrupt controllers.
  *
- * The kernel runs under one lock (kernel_lock), taken on entry from user mode and from interrupts that need it,
+ * The kernel runs under one lock (see lock.h), taken on entry from user mode and from interrupts that need it,
  * released on the way out. Code that holds it runs with interrupts off. A kernel thread (cluster) runs without it,
  * interrupts on, and is preemptible there.
  */
@@ -14,9 +14,11 @@ struct thread;
 struct process;
 
 #define CPUS_MAX           256u
-#define KERNEL_STACK_BYTES 16384u /* per thread, with a guard page below */
-#define PHYSMAP_BASE       0xffff800000000000ull
+#define KERNEL_STACK_BYTES 16384u                /* per thread, with a guard page below */
 #define USER_END           0x00007ffffffff000ull /* first address no process may use */
+#ifndef PHYSMAP_BASE                             /* host tests have their own */
+#define PHYSMAP_BASE 0xffff800000000000ull
+#endif
 
 static inline void *phys_to_virt(uint64_t phys)
 {
@@ -55,12 +57,13 @@ struct cpu {
     struct cpu *self;
     uint64_t kernel_entry_sp; /* this and the next: of the entry assembly, at fixed offsets */
     uint64_t user_sp_scratch;
-    uint64_t unlocked;                         /* 1 inside an unlocked section; also at a fixed offset */
+    uint64_t unlocked;                         /* 1 as a sharer or in an unlocked section; at a fixed offset */
     uint64_t unlocked_calls, unlocked_replies; /* messages passed in such sections; not part of `counters` */
     uint32_t index;                            /* 0 = boot CPU; dense */
-    uint32_t lock_depth;                       /* 1 while this CPU holds the kernel lock */
-    uint32_t sibling;                          /* the next in the ring of the CPUs of its core */
-    struct thread *current;                    /* never NULL after INIT_THREADS */
+    uint32_t lock_depth;                       /* how it has the kernel lock; see lock.h */
+    bool has_leaf_lock;
+    uint32_t sibling;       /* the next in the ring of the CPUs of its core */
+    struct thread *current; /* never NULL after INIT_THREADS */
     struct thread *idle;
     struct arch_aspace *aspace; /* whose page tables are loaded; NULL: the kernel's. Kernel threads leave it alone */
     uint64_t counters[COUNTER_COUNT];
@@ -211,9 +214,11 @@ err_t arch_aspace_map(struct arch_aspace *as, uint64_t address, uint64_t phys, u
 bool arch_aspace_block_is(const struct arch_aspace *as, uint64_t address, uint32_t page_flags);
 /* Turns a full block into a huge page at `phys`. Its pages are copied and freed. Flushes. */
 void arch_aspace_gather(struct arch_aspace *as, uint64_t address, uint64_t phys, uint32_t page_flags);
-/* Fills the empty entries of a run within one existing table. A frame may be PAGE_NONE. */
-void arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
-                      uint32_t page_flags);
+/* Fills the empty entries of a run within one existing table. A frame may be PAGE_NONE. Returns how many it has filled;
+ * sharers of the kernel lock may compete for them. */
+uint64_t arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
+                          uint32_t page_flags);
+bool arch_aspace_is_vacant(const struct arch_aspace *as, uint64_t address); /* its table exists, with an empty entry */
 /* Within a huge page: its flags, and the frame of the small page. */
 struct page_entry arch_aspace_lookup(const struct arch_aspace *as, uint64_t address);
 void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes); /* leaves PAGE_PRIVATE entries */
@@ -230,7 +235,8 @@ uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t en
 void arch_aspace_flush(struct arch_aspace *as, uint64_t address, uint64_t bytes);
 
 /* Copies between kernel memory and the current address space. E_BAD_POINTER for anything that is not mapped user memory
- * with the needed permission, after asking vm_fault() to bring lazily mapped pages in. Never panics. */
+ * with the needed permission, after asking vm_fault() to bring lazily mapped pages in if the caller holds the kernel
+ * lock. Never panics. */
 err_t copy_from_user(void *to, uint64_t from, size_t bytes);
 err_t copy_to_user(uint64_t to, const void *from, size_t bytes);
 
@@ -267,7 +273,8 @@ uint64_t arch_table_root(void);
 bool arch_stack_bounds(uint64_t address, uint64_t *low_out, uint64_t *high_out);
 void arch_cache_flush(const void *start, size_t bytes);
 
-/* Called by arch from the entry paths, all with the kernel lock held and interrupts off: */
+/* Called by arch from the entry paths, all with the kernel lock held and interrupts off. It may be only shared for
+ * vm_user_fault(), sched_timer_tick() and sched_check(). */
 void syscall_dispatch(struct trap_frame *frame);
 /* A fault of user code that vm_fault did not cure. FAULT_NO_MEMORY in `error`: the Budget could not pay for the page
  * (EXIT_MEMORY); the low 32 bits are the processor's error code. */

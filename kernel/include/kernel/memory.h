@@ -25,6 +25,7 @@ struct memory {
     uint64_t dirty;      /* pages with SLOT_DIRTY */
     struct list regions; /* struct region.memory_node */
     uint32_t writable_regions;
+    uint32_t copies;           /* see memory_copy.c */
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
     struct list free_node;
@@ -65,9 +66,21 @@ err_t memory_resize(struct memory *m, uint64_t bytes);                          
 /* Copies to or from kernel memory. The range must lie inside. */
 err_t memory_read(struct memory *m, uint64_t offset, void *to, uint64_t bytes);
 err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t bytes);
-/* Same for user memory of the current process; lets others have the lock now and then. */
-err_t memory_copy_user(struct memory *m, uint64_t offset, uint64_t user, uint64_t bytes, bool to_user,
-                       uint64_t *done_out);
+/* A copy between a Memory and user memory of the current process. */
+struct memory_copy {
+    uint64_t offset, user, bytes, done;
+    bool to_user;
+    bool has_faulted; /* in the last step */
+};
+/* Does a bounded part of it. Others may have had the lock afterwards. */
+err_t memory_copy_step(struct memory *m, struct memory_copy *copy);
+static inline void memory_await_copies(const struct memory *m)
+{
+    while (__atomic_load_n(&m->copies, __ATOMIC_ACQUIRE))
+        arch_relax();
+}
+/* Lists frames from page `index` on that are resident and have no other owner, and returns how many. */
+uint64_t memory_own_frames(const struct memory *m, uint64_t index, uint64_t *frames, uint64_t most);
 err_t memory_clone(struct budget *b, struct memory *from, struct memory **out); /* breathes */
 /* Frees pages; they read as zero afterwards. */
 void memory_discard(struct memory *m, uint64_t first, uint64_t pages);
@@ -119,5 +132,7 @@ void vm_take_regions(struct process *p, struct process *image);
 void region_drop(struct region *r);
 uint64_t vm_resident_bytes(const struct process *p); /* resident pages it maps, and its page tables */
 void vm_unmap_pinned(struct process *p, uint64_t address);
+/* The last thread of a process that has ended frees its private pages, if they would hold up the reaper. Breathes. */
+void vm_shed(struct process *p);
 /* Frees a piece of the address space of a process that has ended, without breathing; false when nothing is left. */
 bool vm_drain(struct process *p);

@@ -34,6 +34,7 @@ struct process {
     bool vital;     /* its end is the end of the node */
     bool exit_kept; /* its exit record holds a reference until it is read */
     bool has_aspace;
+    bool sheds;        /* is in vm_shed() */
     bool unfinished;   /* PROCESS_CLONE is building it, and nobody gets a handle to it */
     bool given_lock;   /* was granted the handle of a lock by who made it: acts under it */
     bool frozen;       /* no thread of it comes back to user mode */

@@ -100,6 +100,9 @@ _Noreturn void sched_hand_over(struct cpu *c, struct thread *t, enum thread_wait
 bool sched_has_rival(const struct cpu *c); /* sched_yield() would switch; needs no lock */
 /* `t` waited and is no longer in a queue: it goes on with `result`. */
 void sched_wake(struct thread *t, err_t result);
+/* The same with E_OK, also for a sharer of the kernel lock; see mail.c. */
+void mail_wake(struct thread *t);
+void mail_read(uint32_t cpu);
 /* Ends the wait of `t` early: takes it out of its queue or call and wakes it with what `reason` means there. */
 void sched_cancel(struct thread *t, err_t reason);
 /* Error if a blocking call must not begin now: E_INTERRUPTED (taken). */
@@ -175,7 +178,7 @@ void reaper_budget(struct budget *b);
 
 /* ---- between the files of sched/ and for process information ---- */
 void thread_init_plain(struct thread *t, const char *name); /* lists and defaults of a thread without process */
-void sched_start(struct thread *t);                         /* first time ready */
+void sched_start(struct thread *t);                         /* ready for the first time, or by mail */
 void sched_unready(struct thread *t);                       /* out of its ready queue */
 _Noreturn void sched_leave(void);                           /* the current thread never runs again */
 void sched_poke(struct thread *t);                          /* if it runs: passes through sched_check() soon */

@@ -31,7 +31,7 @@ void share_reserve(struct budget *b, uint64_t bytes, uint32_t millis);
 /* Whether the share of `b` has a reservation that also covers `bytes` more. */
 bool share_covers(const struct budget *b, uint64_t bytes);
 
-/* The rest take threads of processes. */
+/* The rest take threads of processes, and a sharer of the lock may call them. */
 enum share_rank share_rank(const struct thread *t, uint64_t now_ticks);
 /* Charges the time that it ran since the last call. `contested`: another thread waits for its CPU. */
 void share_charge(struct thread *t, bool contested);

@@ -26,6 +26,8 @@ err_t sys_vm_unmap(struct trap_frame *f);
 err_t sys_vm_protect(struct trap_frame *f);
 err_t sys_memory_rw(struct trap_frame *f);
 err_t sys_exit(struct trap_frame *f);
-err_t sys_yield(struct trap_frame *f);
 err_t sys_clock(struct trap_frame *f);
+
+/* These begin as sharers of the lock. */
+err_t sys_yield(struct trap_frame *f);
 err_t sys_futex(struct trap_frame *f);

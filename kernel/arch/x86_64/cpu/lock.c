@@ -6,7 +6,10 @@
  *
  * A taker waits for the unlocked sections of the CPUs that are open. A CPU opens when it claims objects, and is closed
  * again when it has passed no message for a while. A closed CPU has an id that no claim names, so its sections end at
- * their first check. */
+ * their first check.
+ *
+ * A sharer (kernel/lock.h) sets the same flag as a section does, marks its CPU, and then reads the lock. A taker
+ * removes the marks and waits for their CPUs, so it reads a flag only for work that has spared the lock. */
 #include "lock.h"
 
 #include "../cpu.h"
@@ -15,10 +18,12 @@
 #define LONG_WAIT_TICKS 5000000u /* a few milliseconds at any speed of the TSC */
 #define COURTESY_TICKS  200000u  /* how long others hold back: it may be unable to come */
 #define SECTION_LOOKS   2000u    /* at a held lock, before a section gives up and queues for it */
+#define SHARER_LOOKS    256u     /* the same for a sharer, which pauses between them */
 
 #define TAKES_PER_REVIEW 64u
 
 union lock the_kernel_lock;
+struct cpu_marks lock_sharers;
 
 static struct {
     struct cpu *cpu;
@@ -29,7 +34,7 @@ static uint32_t open_count, takes;
 static bool try_take(void)
 {
     return !__atomic_load_n(&the_kernel_lock.held, __ATOMIC_RELAXED) &&
-           !__atomic_exchange_n(&the_kernel_lock.held, 1, __ATOMIC_ACQUIRE);
+           !__atomic_exchange_n(&the_kernel_lock.held, 1, __ATOMIC_SEQ_CST);
 }
 
 static bool should_hold_back(uint32_t me, uint64_t waited)
@@ -47,13 +52,13 @@ void lock_wait(struct cpu *cpu)
         uint64_t waited = rdtsc() - start;
         if (!should_hold_back(me, waited) && try_take())
             break;
-        if (waited > LONG_WAIT_TICKS && !the_kernel_lock.urgent)
+        if (waited > LONG_WAIT_TICKS && !peek(the_kernel_lock.urgent))
             __atomic_store_n(&the_kernel_lock.urgent, me, __ATOMIC_RELAXED); /* two at once: the later one counts */
         flush_answer();
         arch_relax();
     }
     flush_wait_end();
-    if (the_kernel_lock.urgent == me)
+    if (peek(the_kernel_lock.urgent) == me)
         __atomic_store_n(&the_kernel_lock.urgent, 0, __ATOMIC_RELAXED);
 }
 
@@ -70,13 +75,18 @@ static void close_quiet_cpus(void)
     }
 }
 
+static void await_flag(const struct cpu *cpu)
+{
+    while (__atomic_load_n(&cpu->unlocked, __ATOMIC_SEQ_CST))
+        arch_relax();
+}
+
 /* A section sets its flag and then reads the lock; a taker sets the lock and then reads the flags. Both stores are
  * locked instructions, so at least one side sees the other. */
 void lock_await_sections(void)
 {
     for (uint32_t i = 0; i < open_count; i++)
-        while (__atomic_load_n(&open_cpus[i].cpu->unlocked, __ATOMIC_SEQ_CST))
-            arch_relax();
+        await_flag(open_cpus[i].cpu);
     if (++takes % TAKES_PER_REVIEW == 0)
         close_quiet_cpus();
 }
@@ -112,6 +122,63 @@ inlined_at_link bool arch_unlocked_begin(struct cpu *cpu)
     return try_section(cpu);
 }
 
+void lock_await_sharers(void)
+{
+    static uint8_t cpus[CPUS_MAX];
+    const uint32_t count = marks_take(&lock_sharers, cpus);
+    for (uint32_t i = 0; i < count; i++)
+        await_flag(&machine_cpus[cpus[i]].cpu);
+    for (uint32_t i = 0; i < count; i++)
+        stock_settle(cpus[i]);
+    mail_settle();
+}
+
+always_inline void announce_sharer(struct cpu *cpu)
+{
+    __atomic_store_n(&cpu->unlocked, 1, __ATOMIC_SEQ_CST);
+    marks_add(&lock_sharers, cpu->index);
+}
+
+always_inline bool try_share(struct cpu *cpu)
+{
+    announce_sharer(cpu);
+    if (likely(!__atomic_load_n(&the_kernel_lock.held, __ATOMIC_SEQ_CST)))
+        return true;
+    __atomic_store_n(&cpu->unlocked, 0, __ATOMIC_RELEASE);
+    return false;
+}
+
+/* If the lock stays busy, it queues as takers do, so that they cannot starve it. */
+static called_rarely void wait_to_share(struct cpu *cpu)
+{
+    for (uint32_t i = 0; i < SHARER_LOOKS; i++) {
+        flush_answer();
+        arch_relax();
+        if (!peek(the_kernel_lock.held) && try_share(cpu))
+            return;
+    }
+    lock_wait(cpu);
+    announce_sharer(cpu);
+    __atomic_store_n(&the_kernel_lock.held, 0, __ATOMIC_RELEASE);
+}
+
+void kernel_share(void)
+{
+    struct cpu *cpu = cpu_this();
+    assert(cpu->lock_depth == LOCK_NONE);
+    if (!try_share(cpu))
+        wait_to_share(cpu);
+    cpu->lock_depth = LOCK_SHARED;
+}
+
+void kernel_upgrade(void)
+{
+    if (kernel_lock_held())
+        return;
+    kernel_unlock();
+    kernel_lock();
+}
+
 void kernel_lock(void)
 {
     lock_take(cpu_this());
@@ -124,5 +191,5 @@ void kernel_unlock(void)
 
 bool kernel_lock_held(void)
 {
-    return cpu_this()->lock_depth == 1;
+    return cpu_this()->lock_depth == LOCK_HELD;
 }

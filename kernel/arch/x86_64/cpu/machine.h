@@ -30,7 +30,7 @@ struct tss {
 enum { START_ASKED = 1, START_ARRIVED = 2, START_REFUSED = 3 };
 
 struct machine_cpu {
-    struct cpu cpu; /* first: GS points here */
+    _Alignas(64) struct cpu cpu; /* first: GS points here */
     /* Under isolation, for trap_entry.S: the tables that an entry from user mode loads, and the top of entry_stack. */
     uint64_t kernel_root_phys, entry_sp;
     uint64_t any_root_phys; /* the kernel's own tables, for a trap that may come on either kind */

@@ -2,6 +2,7 @@
 #include <base/mem.h>
 #include <kernel/debug.h>
 #include <kernel/fast.h>
+#include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/trace.h>
 
@@ -117,7 +118,7 @@ always_inline void change_running(struct machine_cpu *m, struct arch_thread *to,
 always_inline void switch_but_stack(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to,
                                     struct arch_aspace *as)
 {
-    assert(m->cpu.lock_depth == 1);
+    assert(m->cpu.lock_depth != LOCK_NONE && !m->cpu.has_leaf_lock);
     m->cpu.counters[COUNTER_CONTEXT_SWITCHES]++;
     change_running(m, to, as);
     if (to->frame)

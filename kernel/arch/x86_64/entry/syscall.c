@@ -1,6 +1,7 @@
 /* System calls: the registers that lead to syscall_entry, and what wraps every call. */
 #include <abi/syscall.h>
 #include <kernel/sched.h>
+#include <kernel/syscall.h>
 
 #include "../cpu.h"
 #include "../cpu/lock.h"
@@ -35,6 +36,11 @@ void syscall_enter(struct trap_frame *frame)
         guest_call(cpu->current, frame);
     if (frame->rax == SYS_enter)
         guest_enter(cpu->current, frame);
+    if (frame->rax == SYS_futex || frame->rax == SYS_yield) {
+        kernel_share();
+        frame->rax = frame->rax == SYS_futex ? sys_futex(frame) : sys_yield(frame);
+        return;
+    }
     lock_take(cpu);
     syscall_dispatch(frame);
 }

@@ -1,5 +1,6 @@
 /* Exceptions and interrupts: who asked, and who answers. */
 #include <kernel/debug.h>
+#include <kernel/lock.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 #include <kernel/trace.h>
@@ -124,26 +125,17 @@ static const struct fixup *find_fixup(uint64_t ip)
 static void copy_fault(struct trap_frame *f, uint64_t address)
 {
     const struct fixup *x = find_fixup(f->rip);
-    if (!x || address >= USER_END || !kernel_lock_held())
+    if (!x || address >= USER_END)
         kernel_fault(f, address);
-    if (vm_fault(address, f->error & PF_WRITE, false) != E_OK)
+    if (!kernel_lock_held() || vm_fault(address, f->error & PF_WRITE, false) != E_OK)
         f->rip = x->resume_ip;
-}
-
-static void count_fault(struct process *p)
-{
-    p->page_faults++;
-    if (p->own_pages + p->cow_pages > p->peak_pages)
-        p->peak_pages = p->own_pages + p->cow_pages;
 }
 
 static void user_page_fault(struct trap_frame *f, uint64_t address)
 {
     err_t err = vm_user_fault(address, f->error & PF_WRITE, f->error & PF_EXEC);
-    if (err == E_OK) {
-        count_fault(thread_current()->process);
+    if (err == E_OK)
         return;
-    }
     trace(TRACE_FAULT, address, f->rip);
     trap_user_fault(f, err == E_RANGE ? FAULT_BUS : fault_kind(f), address,
                     f->error | (err == E_NO_MEMORY ? FAULT_NO_MEMORY : 0));
@@ -171,7 +163,10 @@ static void exception(struct trap_frame *f)
     }
     if (!from_user(f))
         kernel_fault(f, address);
-    kernel_lock();
+    if (f->vector == PAGE && !(f->error & PF_PRESENT))
+        kernel_share();
+    else
+        kernel_lock();
     user_exception(f, address);
     sched_check();
     kernel_unlock();
@@ -187,10 +182,15 @@ static void interrupt(struct trap_frame *f)
     }
     if (f->vector == VECTOR_SPURIOUS)
         return;
-    kernel_lock();
+    if (f->vector == VECTOR_RESCHEDULE || f->vector == VECTOR_TIMER)
+        kernel_share();
+    else
+        kernel_lock();
     trace(TRACE_INTERRUPT, f->vector, f->rip);
     if (f->vector == VECTOR_TIMER)
         timer_interrupt();
+    else if (f->vector == VECTOR_RESCHEDULE)
+        mail_read(cpu_this()->index);
     else if (f->vector >= VECTOR_DEVICES && f->vector < VECTOR_TIMER)
         irq_interrupt((uint32_t)f->vector - VECTOR_DEVICES);
     else if (f->vector == VECTOR_PCI_PINS)

@@ -3,6 +3,7 @@
 #include <base/mem.h>
 #include <kernel/debug.h>
 #include <kernel/fast.h>
+#include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
 
@@ -238,11 +239,11 @@ bool arch_aspace_block_is(const struct arch_aspace *as, uint64_t address, uint32
 {
     uint32_t missing;
     const uint64_t *e = find_entry(as, address, &missing), wanted = encode(0, page_flags);
-    if (!e || (*e & PTE_LARGE))
+    if (!e || (peek(*e) & PTE_LARGE))
         return false;
     const uint32_t index = index_at(address, 0);
     for (uint32_t i = 0; i < TABLE_ENTRIES; i++)
-        if (((e - index)[(index + i - 1) % TABLE_ENTRIES] & ~(PTE_ADDRESS | PTE_USED)) != wanted)
+        if ((peek((e - index)[(index + i - 1) % TABLE_ENTRIES]) & ~(PTE_ADDRESS | PTE_USED)) != wanted)
             return false;
     return true;
 }
@@ -261,21 +262,30 @@ void arch_aspace_gather(struct arch_aspace *as, uint64_t address, uint64_t phys,
     *e = encode(phys, page_flags | PAGE_HUGE);
 }
 
-void arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
-                      uint32_t page_flags)
+uint64_t arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
+                          uint32_t page_flags)
 {
-    uint64_t *e = make_entry(as, address), bits = encode(0, page_flags);
-    assert(e && index_at(address, 0) + count <= TABLE_ENTRIES);
+    uint32_t missing;
+    uint64_t *e = find_entry(as, address, &missing), bits = encode(0, page_flags), filled = 0;
+    assert(e && !(peek(*e) & PTE_LARGE) && index_at(address, 0) + count <= TABLE_ENTRIES);
     for (uint64_t i = 0; i < count; i++)
-        if (!e[i] && frames[i] != PAGE_NONE)
-            e[i] = frames[i] | bits;
+        if (!peek(e[i]) && frames[i] != PAGE_NONE)
+            filled += word_replace(&e[i], &(uint64_t){0}, frames[i] | bits);
+    return filled;
+}
+
+bool arch_aspace_is_vacant(const struct arch_aspace *as, uint64_t address)
+{
+    uint32_t missing;
+    const uint64_t *e = find_entry(as, address, &missing);
+    return e && !peek(*e);
 }
 
 struct page_entry arch_aspace_lookup(const struct arch_aspace *as, uint64_t address)
 {
     uint32_t missing;
     const uint64_t *e = find_entry(as, address, &missing);
-    struct page_entry entry = decode(address, e ? *e : 0);
+    struct page_entry entry = decode(address, e ? peek(*e) : 0);
     if (entry.flags & PAGE_HUGE)
         entry.phys += address % HUGE_BYTES;
     return entry;

@@ -14,7 +14,6 @@ static bool in_user_space(uint64_t address, size_t bytes)
 
 static err_t copy(void *to, const void *from, size_t bytes)
 {
-    assert(kernel_lock_held());
     arch_speculation_barrier(); /* for in_user_space(), and for the caller's checks of the length */
     if (features.smap)
         __asm__ volatile("stac" ::: "cc", "memory");

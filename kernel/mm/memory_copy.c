@@ -1,0 +1,65 @@
+/* Copies between a Memory and the current process. A run of resident pages is copied without the kernel lock:
+ *
+ * - The process's side is reached through its page tables. Interrupts stay off, so a flush waits for the copy. A fault
+ *   ends the run, and its rest is copied under the lock.
+ * - The Memory counts the copies under way. Whoever frees or shares a frame, seals the Memory or ends a call that has
+ *   lent it calls memory_await_copies() first. A copy ends without the lock, so that wait is short. */
+#include <kernel/mm.h>
+
+#include "vm_local.h"
+
+#define STEP_PAGES      64u
+#define RUN_LEAST_PAGES 3u /* fewer do not pay for taking the lock again */
+
+static err_t copy_user_piece(struct memory *m, uint64_t offset, uint64_t user, uint64_t n, bool to_user)
+{
+    bool hole = to_user && (m->flags & MEMORY_FILE) && !m->object.dead &&
+                memory_resident_frame(m, offset / PAGE_BYTES) == PAGE_NONE;
+    uint8_t *page = hole ? phys_to_virt(page_of_zeros) : memory_page_address(m, offset / PAGE_BYTES);
+    if (!page)
+        return m->object.dead ? E_GONE : E_NO_MEMORY;
+    page += offset % PAGE_BYTES;
+    return to_user ? copy_to_user(user, page, n) : copy_from_user(page, user, n);
+}
+
+static uint64_t piece_bytes(const struct memory_copy *copy)
+{
+    return smaller(copy->bytes - copy->done, PAGE_BYTES - (copy->offset + copy->done) % PAGE_BYTES);
+}
+
+static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t *frames, uint64_t count)
+{
+    __atomic_fetch_add(&m->copies, 1, __ATOMIC_RELAXED);
+    kernel_unlock();
+    for (uint64_t i = 0; i < count && !copy->has_faulted; i++) {
+        void *at = phys_to_virt(frames[i] + (copy->offset + copy->done) % PAGE_BYTES);
+        const uint64_t user = copy->user + copy->done, n = piece_bytes(copy);
+        copy->has_faulted = (copy->to_user ? copy_to_user(user, at, n) : copy_from_user(at, user, n)) != E_OK;
+        copy->done += copy->has_faulted ? 0 : n;
+    }
+    __atomic_fetch_sub(&m->copies, 1, __ATOMIC_RELEASE);
+    kernel_lock();
+}
+
+err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
+{
+    if (m->page_flags)
+        return E_NOT_SUPPORTED;
+    const uint64_t first = (copy->offset + copy->done) / PAGE_BYTES;
+    const uint64_t pages = smaller(STEP_PAGES, (copy->offset + copy->bytes + PAGE_BYTES - 1) / PAGE_BYTES - first);
+    uint64_t frames[STEP_PAGES];
+    const uint64_t run = pages < RUN_LEAST_PAGES || copy->has_faulted ? 0 : memory_own_frames(m, first, frames, pages);
+    copy->has_faulted = false;
+    if (run >= RUN_LEAST_PAGES) {
+        copy_run(m, copy, frames, run);
+        return E_OK;
+    }
+    for (uint64_t i = 0; i < pages && copy->done < copy->bytes; i++) {
+        const uint64_t n = piece_bytes(copy);
+        const err_t err = copy_user_piece(m, copy->offset + copy->done, copy->user + copy->done, n, copy->to_user);
+        if (err != E_OK)
+            return err;
+        copy->done += n;
+    }
+    return E_OK;
+}
