@@ -1,9 +1,11 @@
-/* mpi-rank PROGRAM [ARG...]: one rank of `run --mpi`. It waits for the other ranks, starts the program, serves it PMI,
- * and ends as the program does. Whoever started the ranks ends all of them when one fails.
+/* mpi-rank PROGRAM [ARG...]: one rank of `run --mpi`. It waits for the other ranks, starts the program, serves it PMI-1
+ * or PMIx, and ends as the program does. Whoever started the ranks ends all of them when one fails.
  *
  * mpi-rank --on-demand PROGRAM [ARG...] is for `srun`, whose programs need not use MPI. The rank joins the others only
  * when its program begins to use PMI. SIGURG says that another rank has ended, so one that needs it cannot finish. */
 #include "pmi.h"
+#include "pmix.h"
+#include "pmix_node.h"
 
 #include <abi/mounts.h>
 #include <cli/exec.h>
@@ -62,8 +64,8 @@ static _Noreturn void become_program(const struct world *w, int socket, char **w
     set_number("PMI_FD", (uint32_t)socket);
     set_number("PMI_RANK", w->rank);
     set_number("PMI_SIZE", w->size);
-    const bool is_in_image = strcmp(words[0], "/bin/image") == 0 || shoal_root(); /* which a dynamic program needs */
-    if (!exec_set_mpi_defaults() || (is_in_image && !exec_preload(EXEC_MPICH_LIBRARY)))
+    const bool is_in_image = enters_image(words) || shoal_root(); /* which a dynamic program needs */
+    if (!pmix_set_variables() || !exec_set_mpi_defaults() || (is_in_image && !exec_preload(EXEC_MPICH_LIBRARY)))
         err(126, "environment");
     if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */
         (void)open("/dev/null", O_RDONLY);
@@ -77,6 +79,22 @@ static void *pmi_thread(void *pmi)
 {
     pmi_serve(pmi);
     return NULL;
+}
+
+static void mask_ended_rank(int how)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGURG);
+    pthread_sigmask(how, &set, NULL);
+}
+
+/* It takes SIGURG, whose handler could not interrupt a thread that waits in a barrier. */
+static void *signal_thread(void *unused)
+{
+    mask_ended_rank(SIG_UNBLOCK);
+    for (;;)
+        pause();
 }
 
 /* The program gets the same signals, and may take its time. */
@@ -100,6 +118,7 @@ static int run_program(struct pmi *p, char **words)
     sigset_t all;
     if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0 || fcntl(ends[0], F_SETFD, FD_CLOEXEC) != 0)
         err(126, "socketpair");
+    pmix_listen(p, words);
     pid_t child = fork();
     if (child == 0)
         become_program(&p->world, ends[1], words);
@@ -107,10 +126,13 @@ static int run_program(struct pmi *p, char **words)
     p->socket = ends[0];
     set_handlers(note_signal);
     sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &all); /* the PMI thread takes no signal */
-    if (child < 0 || (errno = pthread_create(&thread, NULL, pmi_thread, p)))
+    pthread_sigmask(SIG_SETMASK, &all, &all); /* the threads begin with no signal */
+    if (child < 0 || (errno = pthread_create(&thread, NULL, pmi_thread, p)) ||
+        (errno = pthread_create(&thread, NULL, pmix_serve, NULL)) ||
+        (errno = pthread_create(&thread, NULL, signal_thread, NULL)))
         err(126, "%s", words[0]);
     pthread_sigmask(SIG_SETMASK, &all, NULL);
+    mask_ended_rank(SIG_BLOCK);
     if (waitpid(child, &status, 0) < 0)
         err(125, "%s", words[0]);
     set_handlers(SIG_DFL);
@@ -118,10 +140,13 @@ static int run_program(struct pmi *p, char **words)
 }
 
 static struct pmi p;
+static _Atomic int exit_status = -1; /* of the program, once it has exited */
 
 static void note_ended_rank(int number)
 {
     p.has_lost_rank = true;
+    if (exit_status > 0 || (exit_status == 0 && p.state != PMI_STARTED))
+        _exit(exit_status);
     if (p.state == PMI_STARTED)
         pmi_give_up();
 }
@@ -143,10 +168,15 @@ int main(int argc, char **argv)
         warnx("rank %u ran out of memory", p.world.rank);
     if (WIFSIGNALED(status))
         raise(WTERMSIG(status));
-    if (status || stopped_by)
+    if (WIFSIGNALED(status) || stopped_by)
         _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
-    if (p.state == PMI_STARTED)
-        errx(1, "rank %u ended without MPI_Finalize", p.world.rank);
+    exit_status = WEXITSTATUS(status);
+    if (p.has_lost_rank) /* no barrier can open any more */
+        note_ended_rank(SIGURG);
+    pmix_finish();
+    if (exit_status)
+        _exit(exit_status);
+    pmi_require_finalize(&p);
     if (!p.world.has_joined)
         return 0;
     world_barrier(&p.world);

@@ -73,6 +73,22 @@ void pmi_give_up(void)
     _exit(1);
 }
 
+void pmi_begin(struct pmi *p)
+{
+    p->state = PMI_STARTED;
+    if (p->has_lost_rank)
+        pmi_give_up();
+    if (!p->world.has_joined)
+        world_join(&p->world);
+    world_put(&p->world, PMI_IN_USE, "");
+}
+
+void pmi_require_finalize(const struct pmi *p)
+{
+    if (p->state == PMI_STARTED)
+        errx(1, "rank %u ended without MPI_Finalize", p->world.rank);
+}
+
 /* ---- requests: each writes its answer without "cmd=" and the line's end ---- */
 
 static void on_init(struct pmi *p, const char *line, FILE *out)
@@ -81,12 +97,7 @@ static void on_init(struct pmi *p, const char *line, FILE *out)
     bool is_known = field(line, "pmi_version", version, sizeof version) && strcmp(version, "1") == 0;
     if (!is_known)
         warnx("rank %u asks for a version of PMI other than 1", p->world.rank);
-    p->state = PMI_STARTED;
-    if (p->has_lost_rank)
-        pmi_give_up();
-    if (!p->world.has_joined)
-        world_join(&p->world);
-    world_put(&p->world, PMI_IN_USE, "");
+    pmi_begin(p);
     fprintf(out, "response_to_init pmi_version=1 pmi_subversion=1 rc=%d", is_known ? 0 : -1);
 }
 

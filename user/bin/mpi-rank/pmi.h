@@ -18,6 +18,10 @@ struct pmi {
     _Atomic bool has_lost_rank;
 };
 
+/* The program has called MPI_Init. Blocks until all ranks have joined. */
+void pmi_begin(struct pmi *p);
+/* The program has ended. Ends the process if that was between MPI_Init and MPI_Finalize. */
+void pmi_require_finalize(const struct pmi *p);
 /* Blocks until the socket is closed. Ends the process if the rank aborts. */
 void pmi_serve(struct pmi *p);
 /* Ends the process, since another rank has ended. A signal handler may call it. */

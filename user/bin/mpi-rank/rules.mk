@@ -1,5 +1,14 @@
-$(USER)/mpi-finalize.so: user/bin/mpi-rank/preload/finalize.c
+$(USER)/mpi-%.so: user/bin/mpi-rank/preload/%.c
 	@mkdir -p $(@D)
 	@$(CLANG) --target=x86_64-linux-gnu -O2 -fPIC -c $< -o $@.o
 	@$(LLD) -shared --strip-all -z noexecstack $@.o -o $@
 $(eval $(call BUNDLE_FILE,lib/mpi-finalize.so,$(USER)/mpi-finalize.so))
+$(eval $(call BUNDLE_FILE,lib/mpi-alone.so,$(USER)/mpi-alone.so))
+
+PROGRAM_SRCS_mpi-rank := user/bin/mpi-rank/server/channel.c
+$(USER)/pmix/%.o: user/bin/mpi-rank/server/%.c $(wildcard user/bin/mpi-rank/server/*.h)
+	@mkdir -p $(@D)
+	@$(COMPILE) --target=x86_64-linux-gnu -std=gnu11 -O2 -fPIE $(WARN) -c $< -o $@
+$(USER)/pmix/pmix-server: $(USER)/pmix/main.o $(USER)/pmix/channel.o
+	@$(CLANG) --target=x86_64-linux-gnu -fuse-ld=lld -pie -s $^ -o $@
+$(eval $(call BUNDLE_FILE,lib/pmix-server,$(USER)/pmix/pmix-server))

@@ -24,3 +24,6 @@ void world_put(const struct world *w, const char *key, const char *value);
 bool world_get(const struct world *w, const char *key, char value_out[PMI_VALUE_BYTES]);
 /* Fills in the node of each rank. */
 void world_nodes(const struct world *w, uint32_t *nodes_out);
+/* One rank on each of `nodes` calls it. Returns the data of all, in that order, for the caller to free. */
+char *world_gather(const struct world *w, const uint32_t *nodes, uint32_t count, const char *own, size_t bytes,
+                   size_t *bytes_out);

@@ -16,12 +16,26 @@ void exec_command(char *const *words)
     execvp(words[0], words);
 }
 
-/* UCX's shared memory needs /proc/PID/fd or segments that can be attached after their removal, and its adaptive
- * progress waits for one epoll instance with another. */
 bool exec_set_mpi_defaults(void)
 {
-    return !setenv("UCX_TLS", "self,tcp", 0) && !setenv("UCX_NET_DEVICES", "eth0", 0) &&
-           !setenv("UCX_ADAPTIVE_PROGRESS", "n", 0);
+    static const char *const defaults[][2] = {
+        /* UCX's shared memory needs /proc/PID/fd or segments that can be attached after their removal, and its
+         * adaptive progress waits for one epoll instance with another. */
+        {"UCX_TLS", "self,tcp"},
+        {"UCX_NET_DEVICES", "eth0"},
+        {"UCX_ADAPTIVE_PROGRESS", "n"},
+        /* Open MPI 4 and 5. There is no process_vm_readv. */
+        {"OMPI_MCA_btl_vader_single_copy_mechanism", "none"},
+        {"OMPI_MCA_smsc", "^cma"},
+        /* A job owns no particular CPUs, so every mpirun on a node would bind its ranks to the first ones. */
+        {"OMPI_MCA_hwloc_base_binding_policy", "none"},
+        {"PRTE_MCA_hwloc_default_binding_policy", "none"},
+    };
+    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
+        if (setenv(defaults[i][0], defaults[i][1], 0) != 0)
+            return false;
+    /* On one node, MPICH's mpirun starts its ranks without mpi-rank. */
+    return access("/usr/bin/mpiexec.hydra", F_OK) != 0 || exec_preload(EXEC_MPICH_LIBRARY);
 }
 
 bool exec_preload(const char *library)
@@ -33,6 +47,11 @@ bool exec_preload(const char *library)
     errno = E2BIG;
     return (size_t)snprintf(list, sizeof list, "%s %s", library, others ? others : "") < sizeof list &&
            setenv("LD_PRELOAD", list, 1) == 0;
+}
+
+bool exec_prepare_single_task(void)
+{
+    return access("/usr/lib/x86_64-linux-gnu/libopen-rte.so.40", F_OK) != 0 || exec_preload("/shoal/lib/mpi-alone.so");
 }
 
 bool exec_lacks_loader(const char *path)

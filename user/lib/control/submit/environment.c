@@ -10,7 +10,8 @@
 /* These describe the submitter's own process or task. */
 static bool stays_behind(const char *variable)
 {
-    static const char *const prefixes[] = {"SHOAL_", "PMI_", "PWD="};
+    static const char *const prefixes[] = {
+        "SHOAL_", "PMI_", "PMIX_SERVER_URI", "PMIX_NAMESPACE=", "PMIX_RANK=", "OMPI_MCA_schizo=", "PWD="};
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
         if (strncmp(variable, prefixes[i], strlen(prefixes[i])) == 0)
             return true;

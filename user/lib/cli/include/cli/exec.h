@@ -13,8 +13,10 @@ bool exec_lacks_loader(const char *path);
 /* What to append to "not found" for a program's name or path: "", or a "; " and how to get it. */
 const char *exec_advice(const char *program);
 
-/* Sets the variables of UCX, which carries the messages of Debian's MPICH, unless they are set. False: no memory. */
+/* Sets the variables that Open MPI and MPICH's UCX need on Shoal, unless they are set. False: no memory. */
 bool exec_set_mpi_defaults(void);
 /* Adds a library to LD_PRELOAD, unless it is there. */
 bool exec_preload(const char *library);
 #define EXEC_MPICH_LIBRARY "/shoal/lib/mpi-finalize.so" /* see user/bin/mpi-rank/preload/finalize.c */
+/* For a step of one task: preloads user/bin/mpi-rank/preload/alone.c if the image has Open MPI 4. */
+bool exec_prepare_single_task(void);
