@@ -101,4 +101,14 @@ def test_deadline_nice_and_lists_of_partitions(sh):
     sh("job partition two require=node=2; job partition three require=node=3")
     submit(sh, "-p two", "sleep 999")
     assert outcome(sh, submit(sh, "-p two,three"), "NodeList") == ["node3"]
+    assert sh("srun -Q -p two,three sh -c 'echo $SLURM_JOB_PARTITION'") == "three\n"
     assert "top is not supported: use" in sh(f"scontrol top {job}", status=1)
+
+
+def test_a_suspended_task_outlives_the_process_server(sh, shared):
+    sh("run --job --name patient --node 3 'echo > began; until [ -e ends ]; do :; done'")
+    sh.awaits("ls began")
+    sh("job suspend patient && run --job --wait --node 3 true")
+    shared.cluster.type(3, "service stop process\n")
+    sh.awaits("on 3 log | grep -q 'supervisor: process ended'")
+    sh("touch ends; job resume patient && timeout 60 job wait patient")

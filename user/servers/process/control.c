@@ -247,10 +247,11 @@ static err_t handle_terminate(struct request *r, const struct control_terminate_
     return E_OK;
 }
 
+/* After this server's restart, the job server has to find its suspended tasks again. */
 static err_t run_until(const struct request *r, uint64_t deadline)
 {
     const struct child *c = child_of(r);
-    if (!c || r->badge & BADGE_FOUND)
+    if (!c || (r->badge & BADGE_FOUND && badge_user(r->badge) != OWNER_ADMIN))
         return c ? E_ACCESS : E_GONE;
     if (!c->budget)
         return c->state == CHILD_ENDED ? E_GONE : E_BUSY;

@@ -166,6 +166,7 @@ void request_allocate(const char *program, const char *default_name)
     for (uint32_t rank = 0; rank < allocation->count; rank++)
         nodes[rank] = allocation->ranks[rank].node;
     slurm_set_allocation_variables(allocation->job, nodes, allocation->count);
+    set_variable("SLURM_JOB_PARTITION", "%s", slurm_partition_on(slurm_partition_of(&draft.spec), nodes[0]));
     if (slurm_is_verbose)
         fail("jobid %llu: nodes(%u):`%s', cpu counts: %s", (unsigned long long)allocation->job, allocation->count,
              getenv("SLURM_JOB_NODELIST"), getenv("SLURM_JOB_CPUS_PER_NODE"));
