@@ -348,7 +348,7 @@ static bool set_deadline(struct sched_draft *d, const char *value)
 {
     uint32_t time_s;
     return matches(value, "none") ||
-           (sched_read_begin(value, 1, &time_s) && time_s && sched_draft_add(d, SCHED_DEADLINE, value));
+           (sched_read_begin(value, 1, &time_s) && time_s && sched_draft_add(d, SCHED_END_BY, value));
 }
 
 static bool set_nice(struct sched_draft *d, const char *value)
@@ -585,7 +585,7 @@ static bool check_waiting(struct sched_draft *d)
 {
     const struct sched_spec *spec = &d->spec;
     const bool is_endless = spec->restart == JOB_RESTART_ALWAYS || sched_item_next(spec, SCHED_CRON, NULL);
-    if (is_endless && (spec->deadline_s || sched_item_next(spec, SCHED_DEADLINE, NULL)))
+    if (is_endless && (spec->deadline_s || sched_item_next(spec, SCHED_END_BY, NULL)))
         return sched_draft_fail(d, "a service or a periodic job cannot have a deadline");
     if (spec->after_either && sched_item_next(spec, SCHED_AFTER_RANK, NULL))
         return sched_draft_fail(d, "after-either cannot be combined with after-rank");

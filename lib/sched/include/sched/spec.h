@@ -56,9 +56,9 @@ enum {
     SCHED_BEGIN = 'b',      /* only in a draft; it becomes `begin_s` */
     SCHED_PARTITION = 'q',  /* from LEVEL_RANK_SETTINGS on, also several, with commas */
     /* From LEVEL_RANK_SETTINGS on: */
-    SCHED_DEADLINE = 'z', /* only in a draft; it becomes `deadline_s` */
-    SCHED_RANKS = 'o',    /* see <sched/ranks.h> */
-    SCHED_KNOWN = 'K'     /* see <sched/dependency.h> */
+    SCHED_END_BY = 'z', /* only in a draft; it becomes `deadline_s` */
+    SCHED_RANKS = 'o',  /* see <sched/ranks.h> */
+    SCHED_KNOWN = 'K'   /* see <sched/dependency.h> */
 };
 
 static inline bool sched_tag_is_dependency(char tag)

@@ -122,7 +122,7 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
             continue;
         if (tag == SCHED_BEGIN)
             err = time_resolve(s->control, "begin", item, &s->draft.spec.begin_s);
-        else if (tag == SCHED_DEADLINE)
+        else if (tag == SCHED_END_BY)
             err = time_resolve(s->control, "deadline", item, &s->draft.spec.deadline_s);
         else if (tag == SCHED_STDIN || tag == SCHED_STDOUT || tag == SCHED_STDERR)
             err = stream_resolve(s, tag, item) ? E_OK : E_INVALID;
