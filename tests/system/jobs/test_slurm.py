@@ -271,6 +271,7 @@ def test_what_has_no_effect_is_named(sh, shared):
     assert all(part in line for part, line in zip(("--cpu-freq", "line 2: #PBS", "line 3: this #SHOAL"), warnings))
     assert "PBS" not in sh("sbatch -H --ignore-pbs old.sh")
     assert sh("sbatch -QH --cluster=all --thread=1 --wrap true") == ""  # abbreviations that release 0.4 took
+    assert sh("squeue -h --p=all --f=%t") == "PD\n" * 3
 
 
 def test_a_warning_does_not_hide_the_id(sh):

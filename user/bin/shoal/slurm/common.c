@@ -33,14 +33,9 @@ void slurm_error(const char *format, ...)
     free(text);
 }
 
-bool slurm_submits_jobs(void)
-{
-    return list_has("sbatch,salloc,srun", command_name());
-}
-
 int slurm_exit_status(const char *variable)
 {
-    const char *text = slurm_submits_jobs() ? getenv(variable) : NULL;
+    const char *text = list_has("sbatch,salloc,srun", command_name()) ? getenv(variable) : NULL;
     uint64_t status;
     return text && cli_read_number(text, &status) && status && status <= UINT8_MAX ? (int)status : 1;
 }

@@ -67,18 +67,33 @@ static const struct cli_option *option_named(const struct cli_option *option, co
     return NULL;
 }
 
-/* An abbreviation that a release took keeps its meaning when a new option begins alike. The caller frees the table. */
+/* An abbreviation that a release took keeps its meaning when a new option begins alike. These are the shortest. */
+static const char *kept_abbreviations(void)
+{
+    static const char *const lists[][2] = {{"sbatch,salloc,srun",
+                                            "be=begin,cl=clusters,com=comment,cor=cores-per-socket,cpu-=cpu-bind,"
+                                            "ext=external-launcher,he=help,ta=tasks-per-node,th=threads-per-core"},
+                                           {"squeue", "ar=array,f=format,p=partition"},
+                                           {"sacct", "b=brief,c=clusters,e=endtime,fi=fields,use=user"},
+                                           {"scancel", "q=quiet,si=signal"},
+                                           {"sinfo", "f=format"},
+                                           {"scontrol", "h=help,u=usage"}};
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+        if (list_has(lists[i][0], command_name()))
+            return lists[i][1];
+    return "";
+}
+
+/* The caller frees the table. */
 static struct cli_option *with_kept_abbreviations(const struct cli_option *options)
 {
-    static const char shortest[] = "be=begin,cl=clusters,cor=cores-per-socket,cpu-=cpu-bind,ext=external-launcher,"
-                                   "th=threads-per-core";
-    struct cli_option *table = resize(NULL, sizeof shortest * sizeof *table), *next = table;
+    const char *shortest = kept_abbreviations();
+    struct cli_option *table = resize(NULL, (strlen(shortest) + 1) * sizeof *table), *next = table;
     for (char **pair = split_list(shortest, ",="); *pair; pair += 2) {
         const struct cli_option *option = option_named(options, pair[1]);
         for (size_t length = strlen(pair[0]); option && length < strlen(pair[1]); length++, next++) {
             *next = *option;
             next->name = text_of("%.*s", (int)length, pair[1]);
-            next->letter = 0;
         }
     }
     *next = (struct cli_option)CLI_MORE(options);
@@ -91,8 +106,8 @@ char **slurm_parse(char **words, const struct cli_option *options, unsigned rule
     if (control()->warn != defer_warning)
         atexit(slurm_flush_warnings);
     control()->warn = defer_warning;
-    struct cli_option *table = slurm_submits_jobs() ? with_kept_abbreviations(options) : NULL;
-    const bool is_valid = parse_words(words, table ? table : options, rules | CLI_ABBREVIATIONS, 0, CLI_ANY);
+    struct cli_option *table = with_kept_abbreviations(options);
+    const bool is_valid = parse_words(words, table, rules | CLI_ABBREVIATIONS, 0, CLI_ANY);
     free(table);
     if (is_valid)
         return parsed.operands;

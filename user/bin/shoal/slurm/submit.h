@@ -29,8 +29,6 @@ void slurm_forget_enclosing_job(void);
 
 /* ---- common.c ---- */
 
-/* Whether the command is sbatch, salloc or srun. */
-bool slurm_submits_jobs(void);
 /* Prints each waiting warning with this text after it. NULL discards them. */
 void slurm_end_warnings(const char *suffix);
 /* The content, with a zero byte after it. Closes `file`. Dies if that is NULL or has more than 4 MiB. */
