@@ -21,6 +21,17 @@ $(KERNEL_OUT)/%.o: %.c | $(IDL_STAMP) $(THIRD)/bearssl/src.stamp
 	@mkdir -p $(@D)
 	@$(COMPILE) $(KERNEL_CFLAGS) $(KERNEL_HARDENING) $(KERNEL_INCLUDES) -c $< -o $@
 
+# Code for booting, reports and operators is built for size. It stays out of link-time optimisation, which also shortens the link.
+KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process \
+  $(addprefix kernel/arch/x86_64/,boot/% devices/% cpu/features cpu/flaws cpu/machine_check interrupts/ioapic interrupts/remap \
+    time/calibrate time/rtc) \
+  $(addprefix kernel/cluster/,mount_config $(addprefix service/service_,backup key members power recover status upgrade)) \
+  $(addprefix lib/base/,acpi bundle config% font format memory_ranges saved_text symtab) \
+  $(addprefix lib/node/,membership/% status/% link/node_key link/node_log_key storage/node_backup) \
+  $(addprefix lib/tables/src/,cluster_key levels load node_names settings) \
+  lib/link/src/greet lib/raft/src/member lib/seal/src/handshake lib/seal/src/noise bearssl/kdf/% bearssl/mac/%
+$(filter $(KERNEL_COLD:%=$(KERNEL_OUT)/%.o),$(KERNEL_OBJS)): KERNEL_CFLAGS += -Os -fno-lto
+
 # Its two functions never return, and call nothing that could want a backtrace.
 $(KERNEL_OUT)/kernel/ipc/ipc_unlocked.o: KERNEL_CFLAGS += -fomit-frame-pointer
 
