@@ -50,17 +50,17 @@ void probe_seal_sha256(const void *a, size_t a_bytes, const void *b, size_t b_by
 
 void probe_seal_sha256_begin(struct seal_sha256 *s)
 {
-    s->private[0] = 0;
+    s->hash.state[0] = 0;
 }
 
 void probe_seal_sha256_add(struct seal_sha256 *s, const void *bytes, size_t count)
 {
-    s->private[0] = crc32c((uint32_t)s->private[0], bytes, count);
+    s->hash.state[0] = crc32c(s->hash.state[0], bytes, count);
 }
 
 void probe_seal_sha256_end(const struct seal_sha256 *s, uint8_t hash_out[32])
 {
-    squeeze(s->private[0], hash_out, 32);
+    squeeze(s->hash.state[0], hash_out, 32);
 }
 
 void probe_seal_hkdf(const void *salt, size_t salt_bytes, const void *secret, size_t secret_bytes, const void *info,

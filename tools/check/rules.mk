@@ -46,7 +46,7 @@ $(foreach a,$(COVERAGE_AREAS),$(eval $(call COVERAGE_AREA,$(a))))
 COVERAGE_FUZZ := $(patsubst %,$(COVERAGE)/fuzz-%,raft conf tables snapshot link)
 $(COVERAGE_FUZZ): $(COVERAGE)/fuzz-%: tests/host/fuzz/fuzz_%.c tests/host/fuzz/replay.c $(COVERAGE)/libcovered.a
 	@$(CLANG) -w -std=gnu11 -g -fprofile-instr-generate $(COVERAGE_FLAGS) $(filter %.c,$^) \
-	  $(wildcard $(if $(filter link,$*),lib/link/src/*.c)) lib/base/crc32c.c tests/host/lib/base_assert.c \
+	  $(wildcard $(if $(filter link,$*),lib/link/src/*.c)) lib/base/crc32c.c lib/base/sha256.c tests/host/lib/base_assert.c \
 	  $(COVERAGE)/libcovered.a $(BUILD)/host/bearssl.a -o $@
 $(COVERAGE)/simulate: $(BUILD)/sim/simulate $(COVERED_OBJECTS)
 	@$(CLANG) -fprofile-instr-generate $(SIM_LDFLAGS) $(filter-out $(BUILD)/sim/lib/raft/% $(BUILD)/sim/lib/tables/%,$(SIM_OBJECTS)) \

@@ -6,35 +6,84 @@
 
 void seal_sha256(const void *a, size_t a_bytes, const void *b, size_t b_bytes, uint8_t hash_out[32])
 {
-    br_sha256_context context;
-    br_sha256_init(&context);
-    br_sha256_update(&context, a, a_bytes);
-    br_sha256_update(&context, b, b_bytes);
-    br_sha256_out(&context, hash_out);
+    struct sha256 s;
+    sha256_begin(&s);
+    sha256_add(&s, a, a_bytes);
+    sha256_add(&s, b, b_bytes);
+    sha256_end(&s, hash_out);
 }
-
-_Static_assert(sizeof(br_sha256_context) <= sizeof(struct seal_sha256), "the context fits");
 
 void seal_sha256_begin(struct seal_sha256 *s)
 {
-    br_sha256_init((br_sha256_context *)(void *)s);
+    sha256_begin(&s->hash);
 }
 
 void seal_sha256_add(struct seal_sha256 *s, const void *bytes, size_t count)
 {
-    br_sha256_update((br_sha256_context *)(void *)s, bytes, count);
+    sha256_add(&s->hash, bytes, count);
 }
 
 void seal_sha256_end(const struct seal_sha256 *s, uint8_t hash_out[32])
 {
-    br_sha256_out((const br_sha256_context *)(const void *)s, hash_out);
+    struct sha256 copy = s->hash;
+    sha256_end(&copy, hash_out);
 }
+
+/* lib/base's SHA-256 as a hash class for BearSSL's HMAC, so that no program links a second one. */
+struct hash_object {
+    const br_hash_class *methods;
+    struct sha256 hash;
+};
+_Static_assert(sizeof(struct hash_object) <= sizeof(br_hash_compat_context), "HMAC has space for it");
+
+static const br_hash_class sha256_class;
+
+static void hash_init(const br_hash_class **object)
+{
+    *object = &sha256_class;
+    sha256_begin(&((struct hash_object *)object)->hash);
+}
+
+static void hash_update(const br_hash_class **object, const void *data, size_t bytes)
+{
+    sha256_add(&((struct hash_object *)object)->hash, data, bytes);
+}
+
+static void hash_out(const br_hash_class *const *object, void *out)
+{
+    struct sha256 copy = ((const struct hash_object *)object)->hash;
+    sha256_end(&copy, out);
+}
+
+static uint64_t hash_state(const br_hash_class *const *object, void *out)
+{
+    const struct sha256 *s = &((const struct hash_object *)object)->hash;
+    memcpy(out, s->state, sizeof s->state);
+    return s->bytes;
+}
+
+static void hash_set_state(const br_hash_class **object, const void *state, uint64_t bytes)
+{
+    struct sha256 *s = &((struct hash_object *)object)->hash;
+    memcpy(s->state, state, sizeof s->state);
+    s->bytes = bytes;
+}
+
+static const br_hash_class sha256_class = {
+    .context_size = sizeof(struct hash_object),
+    .desc = BR_HASHDESC_OUT(SHA256_BYTES) | BR_HASHDESC_STATE(SHA256_BYTES) | BR_HASHDESC_LBLEN(6),
+    .init = hash_init,
+    .update = hash_update,
+    .out = hash_out,
+    .state = hash_state,
+    .set_state = hash_set_state,
+};
 
 void seal_hkdf(const void *salt, size_t salt_bytes, const void *secret, size_t secret_bytes, const void *info,
                size_t info_bytes, void *out, size_t out_bytes)
 {
     br_hkdf_context context;
-    br_hkdf_init(&context, &br_sha256_vtable, salt, salt_bytes);
+    br_hkdf_init(&context, &sha256_class, salt, salt_bytes);
     br_hkdf_inject(&context, secret, secret_bytes);
     br_hkdf_flip(&context);
     br_hkdf_produce(&context, info, info_bytes, out, out_bytes);

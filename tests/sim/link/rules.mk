@@ -2,7 +2,7 @@
 #   make sim-link [SEEDS=N] [SEED=FIRST];  $(LINK_SIM) --seed S --trace replays one
 #   make mutants-link [ONLY=PART]  every planted bug of tests/sim/link/mutants must be found within the 100 seeds of the tests
 LINK_SIM := $(BUILD)/sim/link
-LINK_SIM_SOURCES := $(wildcard tests/sim/link/*.c lib/link/src/*.c lib/seal/src/*.c) tests/host/link/network.c lib/base/crc32c.c
+LINK_SIM_SOURCES := $(wildcard tests/sim/link/*.c lib/link/src/*.c lib/seal/src/*.c) tests/host/link/network.c lib/base/crc32c.c lib/base/sha256.c
 LINK_SIM_OBJECTS := $(patsubst %.c,$(BUILD)/sim/%.o,$(LINK_SIM_SOURCES))
 LINK_SIM_CFLAGS = -Ilib/link/include -Ilib/seal/include -Itests/host/include -Itests/host/link \
   -isystem $(THIRD)/bearssl/src/inc -D_GNU_SOURCE

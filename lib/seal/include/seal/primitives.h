@@ -1,6 +1,8 @@
-/* The primitives, from BearSSL's constant-time implementations: X25519, ChaCha20-Poly1305, SHA-256, HKDF. */
+/* The primitives, from BearSSL's constant-time implementations: X25519, ChaCha20-Poly1305, HKDF. SHA-256 is lib/base's.
+ */
 #pragma once
 
+#include <base/sha256.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -11,7 +13,7 @@
 void seal_sha256(const void *a, size_t a_bytes, const void *b, size_t b_bytes, uint8_t hash_out[32]); /* of a then b */
 /* The same in pieces. */
 struct seal_sha256 {
-    uint64_t private[16];
+    struct sha256 hash;
 };
 void seal_sha256_begin(struct seal_sha256 *s);
 void seal_sha256_add(struct seal_sha256 *s, const void *bytes, size_t count);
