@@ -172,10 +172,5 @@ void cluster_identify(const uint8_t mac[6])
     find_voter(mac, uuid);
     if (cluster.config.name[0])
         return;
-    struct text t = text_begin(cluster.config.name, sizeof(cluster.config.name));
-    text_put(&t, "node-");
-    for (int i = 3; i < 6; i++) {
-        char byte[3] = {"0123456789abcdef"[mac[i] >> 4], "0123456789abcdef"[mac[i] & 15], 0};
-        text_put(&t, byte);
-    }
+    kformat(cluster.config.name, sizeof(cluster.config.name), "node-%02x%02x%02x", mac[3], mac[4], mac[5]);
 }

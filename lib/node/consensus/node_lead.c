@@ -206,12 +206,7 @@ static void place_one(struct node *n, const struct tables_job *job)
     struct candidate best;
     if (!choose(n, &best))
         return;
-    text_number(&t, best.given);
-    text_put(&t, " instances, ");
-    text_number(&t, best.busy);
-    text_put(&t, " % busy, ");
-    text_number(&t, best.free_bytes >> 20);
-    text_put(&t, " MiB free");
+    text_format(&t, "%u instances, %u %% busy, %lu MiB free", best.given, best.busy, best.free_bytes >> 20);
     struct tables_op op = {.kind = TABLES_JOB_PLACE,
                            .job_place = {.job = job->job,
                                          .instance = job->placed_from,

@@ -52,9 +52,7 @@ void node_keys_salt(struct node *n, uint8_t salt[32])
 {
     char purpose[32];
     uint8_t fresh[32];
-    struct text t = text_begin(purpose, sizeof(purpose));
-    text_put(&t, "key record ");
-    text_number(&t, ++n->keys.records);
+    base_format(purpose, sizeof(purpose), "key record %lu", ++n->keys.records);
     seal_hkdf(n->config.boot_id, 16, n->config.random, 32, purpose, strlen(purpose), salt, 32);
     if (n->hooks.entropy && n->hooks.entropy(n->hooks.context, fresh))
         seal_hkdf(fresh, 32, salt, 32, "", 0, salt, 32);
@@ -504,8 +502,7 @@ bool node_put_key_missing(const struct node *n, struct text *t)
 
 static void put_source(const struct node *n, struct text *t, const struct node_key *k)
 {
-    text_put(t, "  key ");
-    text_hex(t, k->id);
+    text_format(t, "  key %016lx", k->id);
     if (k->id == n->keys.boot_id)
         text_put(t, "  from the boot source\n");
     else if (!k->kept)
@@ -524,8 +521,7 @@ static void put_awaited(struct node *n, struct text *t)
         const struct tables_node *row = tables_node(n->tables, i);
         if (!row || row->wish == TABLES_WISH_REMOVED || k->ready >> (i - 1) & 1)
             continue;
-        text_put(t, all ? "  waits for node " : ", node ");
-        text_number(t, i);
+        text_format(t, "%s%u", all ? "  waits for node " : ", node ", i);
         text_put(t, row->live ? "" : " (absent)");
         all = false;
     }
@@ -536,11 +532,10 @@ size_t node_keys_text(struct node *n, char *to, size_t room)
 {
     const struct tables_cluster_key *k = decided(n);
     struct text t = text_begin(to, room);
-    text_put(&t, "generation ");
-    text_number(&t, k->changes + 1);
+    text_format(&t, "generation %lu", k->changes + 1);
     text_put(&t, k->next_id ? ", being changed to key " : ", no change in progress");
     if (k->next_id)
-        text_hex(&t, k->next_id);
+        text_format(&t, "%016lx", k->next_id);
     text_put(&t, k->next_id && k->leaked ? ", after a leak: `key enter` on each node\n" : "\n");
     if (k->next_id)
         put_awaited(n, &t);

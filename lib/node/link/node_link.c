@@ -461,14 +461,6 @@ static void refused(struct node *n, const struct link_event *event)
 
 /* ---- frames of strangers, in the log ---- */
 
-static void put_address(struct text *t, uint32_t ipv4)
-{
-    for (int i = 0; i < 4; i++) {
-        text_put(t, i ? "." : "");
-        text_number(t, ipv4 >> 8 * i & 255);
-    }
-}
-
 static void say_refused(struct node *n, const struct link_statistics *s, uint32_t which, uint64_t count)
 {
     static const char *const why[SEAL_COUNTERS] = {"with a different cluster key", "replayed",
@@ -477,11 +469,9 @@ static void say_refused(struct node *n, const struct link_statistics *s, uint32_
                                                    "with the wrong log key"};
     char words[96];
     struct text t = text_begin(words, sizeof(words));
-    text_number(&t, count - n->links.refused_said[which].count);
-    text_put(&t, " ");
-    text_put(&t, why[which]);
-    text_put(&t, ", the last from ");
-    put_address(&t, s->rejected_from[which].ipv4);
+    text_format(&t, "%lu %s, the last from ", count - n->links.refused_said[which].count, why[which]);
+    const uint32_t ipv4 = s->rejected_from[which].ipv4;
+    text_format(&t, "%u.%u.%u.%u", ipv4 & 255, ipv4 >> 8 & 255, ipv4 >> 16 & 255, ipv4 >> 24);
     node_say(n, "cluster: frames were refused: ", words);
     n->links.refused_said[which].count = count;
     n->links.refused_said[which].said_ns = n->now_ns;

@@ -16,9 +16,7 @@ void node_log_key_draw(struct node *n)
 {
     char purpose[32];
     uint8_t secret[32];
-    struct text t = text_begin(purpose, sizeof(purpose));
-    text_put(&t, "log key ");
-    text_number(&t, n->recovery.drawn);
+    base_format(purpose, sizeof(purpose), "log key %u", n->recovery.drawn);
     seal_hkdf(n->config.boot_id, 16, n->config.random, 32, purpose, strlen(purpose), secret, sizeof(secret));
     n->log_key.pair = noise_pair_of(secret);
     n->log_key.closed = false;

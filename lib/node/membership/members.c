@@ -80,8 +80,7 @@ static void put_node(struct text *t, const char *before, const struct members_lo
 {
     text_put(t, before);
     if (log->number) {
-        text_put(t, "node ");
-        text_number(t, log->number);
+        text_format(t, "node %u", log->number);
     } else {
         text_put(t, "a joining node");
     }
@@ -97,11 +96,7 @@ static void put_nodes(struct text *t, const struct members_log *const logs[2], u
         put_node(t, "", logs[0], one);
         return;
     }
-    text_put(t, "nodes ");
-    text_number(t, a < b ? a : b);
-    text_put(t, " and ");
-    text_number(t, a < b ? b : a);
-    text_put(t, two);
+    text_format(t, "nodes %u and %u%s", a < b ? a : b, a < b ? b : a, two);
 }
 
 /* Whether it is not good yet; then *t says so. */
@@ -115,9 +110,7 @@ static bool awaits(struct text *t, const struct members_log *log)
 
 static void put_seconds(struct text *t, uint64_t ns)
 {
-    text_put(t, " in ");
-    text_number(t, (ns + MEMBERS_SECOND_NS - 1) / MEMBERS_SECOND_NS);
-    text_put(t, " s");
+    text_format(t, " in %llu s", (ns + MEMBERS_SECOND_NS - 1) / MEMBERS_SECOND_NS);
 }
 
 /* ---- making a change ---- */
@@ -627,13 +620,9 @@ static err_t refuse_quorum(const struct members_view *v, struct text *t, const s
     heard -= self && self->flags & RAFT_VOTER && without->heard;
     for (uint32_t i = 0; i < v->count; i++)
         memory = memory || (is_voter(v, &v->logs[i]) && v->logs[i].heard && !v->logs[i].durable);
-    text_put(t, memory ? "that would leave no quorum of diskless voters: " : "that would leave no quorum: ");
-    text_number(t, heard);
-    text_put(t, " of ");
-    text_number(t, count);
-    text_put(t, memory ? " voters with their log would be left, " : " voters would be up, ");
-    text_number(t, count / 2 + 1);
-    text_put(t, " are needed");
+    text_format(t, "that would leave no quorum%s: %u of %u voters %s, %u are needed",
+                memory ? " of diskless voters" : "", heard, count,
+                memory ? "with their log would be left" : "would be up", count / 2 + 1);
     return E_CONFLICT;
 }
 
@@ -669,8 +658,7 @@ static err_t check_promotion(const struct members_view *v, const struct members_
     if (log->small)
         return refuse(t, E_CONFLICT, "its log disk is too small for the tables");
     if (!log->caught_up) {
-        text_put(t, "it has not caught up: ");
-        text_number(t, log->behind);
+        text_format(t, "it has not caught up: %lu", log->behind);
         return refuse(t, E_CONFLICT, " entries behind");
     }
     if (members_voters(v, v->conf, RAFT_VOTER, NULL) >= RAFT_VOTERS_MAX)

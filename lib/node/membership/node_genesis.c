@@ -101,8 +101,7 @@ static void say_new(struct node *n)
 {
     char id[33];
     struct text t = text_begin(id, sizeof(id));
-    text_hex(&t, n->cluster_id[0]);
-    text_hex(&t, n->cluster_id[1]);
+    text_format(&t, "%016lx%016lx", n->cluster_id[0], n->cluster_id[1]);
     node_say(n, "cluster: a new cluster begins; its id is ", id);
     if (node_kept(n, &n->conf) == KEPT_NOTHING)
         node_say(n, "cluster: its voters' logs are in memory: ",

@@ -352,9 +352,7 @@ static void answer(struct node *n, const struct members_ask *a, err_t err, uint6
 static void begin_words(const struct members_ask *a, struct text *t, char words[MEMBERS_WORDS_BYTES])
 {
     *t = text_begin(words, MEMBERS_WORDS_BYTES);
-    text_put(t, "node ");
-    text_number(t, a->number);
-    text_put(t, ": ");
+    text_format(t, "node %u: ", a->number);
 }
 
 static void finish(struct node *n, err_t err, uint64_t index, const char *what)
@@ -378,8 +376,7 @@ static void take_ask(struct node *n, const struct members_ask *a)
         char words[MEMBERS_WORDS_BYTES];
         struct text t;
         begin_words(a, &t, words);
-        text_put(&t, "a change is in progress for node ");
-        text_number(&t, now->number);
+        text_format(&t, "a change is in progress for node %u", now->number);
         answer(n, a, E_BUSY, 0, words);
         return;
     }
@@ -678,17 +675,10 @@ static void put_half(const struct node *n, struct text *t, uint32_t half, const 
         lost += node_log_lost(n, m->id);
         heard += is_own(n, m->id) || (o && o->hello.log_id[0] == m->id.log);
     }
-    text_number(t, count);
-    text_put(t, what);
-    text_put(t, ", ");
-    text_number(t, heard);
-    text_put(t, " up, ");
-    if (lost) {
-        text_number(t, lost);
-        text_put(t, " with their log lost, ");
-    }
-    text_number(t, count / 2 + 1);
-    text_put(t, " needed");
+    text_format(t, "%u%s, %u up, ", count, what, heard);
+    if (lost)
+        text_format(t, "%u with their log lost, ", lost);
+    text_format(t, "%u needed", count / 2 + 1);
 }
 
 /* Unless it is known to be in memory only: nothing is claimed of a log that nobody told of. */
@@ -729,10 +719,8 @@ void node_put_voters(const struct node *n, struct text *t)
         put_half(n, t, RAFT_VOTER_OLD, " old");
     }
     words = leader_words(n);
-    if (words[0]) {
-        text_put(t, "; ");
-        text_put(t, words);
-    }
+    if (words[0])
+        text_format(t, "; %s", words);
     text_put(t, kept_words[node_kept(n, raft_conf_now(n->raft))]);
 }
 
@@ -751,18 +739,12 @@ bool node_put_lost_majority(const struct node *n, struct text *t)
     }
     if (voters - lost > voters / 2)
         return false;
-    text_put(t, "recovery: ");
-    text_number(t, lost);
-    text_put(t, " of ");
-    text_number(t, voters);
-    text_put(t, " voters lost their logs; last applied entry ");
-    text_number(t, s.applied);
-    text_put(t, "; lost logs");
+    text_format(t, "recovery: %u of %u voters lost their logs; last applied entry %lu; lost logs", lost, voters,
+                s.applied);
     for (uint32_t i = 0; i < conf->count; i++) {
         if (!(conf->members[i].flags & RAFT_VOTER) || !node_log_lost(n, conf->members[i].id))
             continue;
-        text_put(t, " ");
-        text_hex(t, conf->members[i].id.log);
+        text_format(t, " %016lx", conf->members[i].id.log);
     }
     return true;
 }

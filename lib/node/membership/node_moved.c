@@ -83,14 +83,11 @@ static const char *not_to_be_moved(struct node *n)
 err_t node_moved(struct node *n, bool acts, struct text *t)
 {
     const char *why = not_to_be_moved(n);
-    text_put(t, why ? "Refused: " : "This disk has the log of node ");
     if (why) {
-        text_put(t, why);
-        text_put(t, "\n");
+        text_format(t, "Refused: %s\n", why);
         return E_CONFLICT;
     }
-    text_number(t, n->moved.number);
-    text_put(t, ", which ran on another machine.\n");
+    text_format(t, "This disk has the log of node %u, which ran on another machine.\n", n->moved.number);
     if (!acts)
         return E_OK;
     n->moved.taken = true;

@@ -216,18 +216,13 @@ static void put_node(struct node *n, struct text *t, struct raft_id id)
     uint32_t number = node_number_of(n, id.node);
     text_put(t, number ? "node " : "a node without a number");
     if (number)
-        text_number(t, number);
-    text_put(t, " (log ");
-    text_hex(t, id.log);
-    text_put(t, ")");
+        text_format(t, "%u", number);
+    text_format(t, " (log %016lx)", id.log);
 }
 
 static void put_log_end(struct text *t, const struct recover_member *m)
 {
-    text_put(t, "its log ends at entry ");
-    text_number(t, m->last_index);
-    text_put(t, " of term ");
-    text_number(t, m->last_term);
+    text_format(t, "its log ends at entry %lu of term %lu", m->last_index, m->last_term);
     text_put(t, m->durable ? "" : ", in memory only");
     text_put(t, m->harmed ? ", and is DAMAGED: it lost entries" : "");
     text_put(t, m->amiss ? ", and cannot be used now: see `nodes`" : "");
@@ -248,9 +243,7 @@ static void put_member(struct node *n, struct text *t, const struct recover_memb
     } else if (m->silent_ns == UINT64_MAX) {
         text_put(t, "LOST: the node is up without this log");
     } else {
-        text_put(t, "LOST: unreachable for ");
-        text_number(t, m->silent_ns / SECOND_NS);
-        text_put(t, " s");
+        text_format(t, "LOST: unreachable for %llu s", m->silent_ns / SECOND_NS);
     }
     text_put(t, "\n");
 }
@@ -286,19 +279,17 @@ static void put_harm(struct node *n, struct text *t)
 {
     if (!node_repairing(n))
         return;
-    text_put(t, "This log is DAMAGED: its disk lost acknowledged entries up to at least ");
-    text_number(t, node_repairing(n));
-    text_put(t, ". Recovery loses them permanently.\n");
+    text_format(t,
+                "This log is DAMAGED: its disk lost acknowledged entries up to at least %lu. Recovery loses them "
+                "permanently.\n",
+                node_repairing(n));
 }
 
 static void put_risk(struct node *n, struct text *t)
 {
     struct raft_status s;
     raft_status(n->raft, &s);
-    text_put(t, "All entries of this log are kept: applied up to ");
-    text_number(t, s.applied);
-    text_put(t, ", the last is ");
-    text_number(t, s.last);
+    text_format(t, "All entries of this log are kept: applied up to %lu, the last is %lu", s.applied, s.last);
     text_put(t, n->durable ? ".\n" : ". The recovered log is in memory only.\n");
 }
 
@@ -318,11 +309,7 @@ static err_t say_recover(struct node *n, struct text *t)
     const struct recover_view *v = &n->recovery.view;
     uint32_t which = 0;
     enum recover_verdict verdict = recover_judge(v, &which);
-    text_put(t, "cluster ");
-    text_put(t, n->config.cluster_name);
-    text_put(t, ", epoch ");
-    text_number(t, n->epoch);
-    text_put(t, "\n");
+    text_format(t, "cluster %s, epoch %u\n", n->config.cluster_name, n->epoch);
     for (uint32_t i = 0; i < v->count; i++)
         put_member(n, t, &v->members[i]);
     if (verdict == RECOVER_YES && moved_log_waits(n)) {
@@ -335,8 +322,7 @@ static err_t say_recover(struct node *n, struct text *t)
         put_risk(n, t);
         return E_OK;
     }
-    text_put(t, "Refused: ");
-    text_put(t, verdict_words(verdict));
+    text_format(t, "Refused: %s", verdict_words(verdict));
     if (verdict == RECOVER_BETTER || verdict == RECOVER_SOON) {
         text_put(t, ": ");
         put_node(n, t, v->members[which].id);
@@ -350,9 +336,7 @@ static err_t say_recover(struct node *n, struct text *t)
 static void draw_anew(struct node *n, const char *purpose, uint64_t id[2])
 {
     char words[48];
-    struct text t = text_begin(words, sizeof(words));
-    text_put(&t, purpose);
-    text_number(&t, ++n->recovery.drawn);
+    base_format(words, sizeof(words), "%s%u", purpose, ++n->recovery.drawn);
     node_draw_id(n, words, id);
 }
 
@@ -500,14 +484,10 @@ static err_t say_wipe(struct node *n, struct text *t)
 {
     const char *why = not_to_be_wiped(n);
     if (why) {
-        text_put(t, "Refused: ");
-        text_put(t, why);
-        text_put(t, "\n");
+        text_format(t, "Refused: %s\n", why);
         return E_CONFLICT;
     }
-    text_put(t, "This node discards its log (");
-    text_hex(t, own_or_moved(n)[0]);
-    text_put(t, ").\n");
+    text_format(t, "This node discards its log (%016lx).\n", own_or_moved(n)[0]);
     return E_OK;
 }
 

@@ -192,6 +192,11 @@ static const char *membership(const struct raft_member *m)
     return m->flags == RAFT_VOTER ? "" : m->flags & RAFT_VOTER_OLD ? "its vote is changing" : "";
 }
 
+static void add_note(struct text *t, const char *note)
+{
+    text_format(t, "%s%s", t->used ? ", " : "", note);
+}
+
 static void put_note(struct node *n, struct cluster_node *row)
 {
     static const char *const wishes[TABLES_WISHES] = {"", "promoted by an operator", "demoted by an operator",
@@ -207,39 +212,29 @@ static void put_note(struct node *n, struct cluster_node *row)
         row->state = 3;
     row->log_failing = log_fails_at(n, row) || is_log_failure(trouble);
     if (node_superseded(n) && same_id(row->node_id, n->config.node_id)) {
-        text_put(&t, t.used ? ", " : "");
-        text_put(&t, "out of service: older epoch; run `raft wipe`");
+        add_note(&t, "out of service: older epoch; run `raft wipe`");
         return;
     }
     if (log_fails_at(n, row)) {
-        text_put(&t, t.used ? ", " : "");
-        text_put(&t, "out of service: its log disk fails or stalls");
+        add_note(&t, "out of service: its log disk fails or stalls");
         return;
     }
     if (trouble != TROUBLE_NONE) {
-        text_put(&t, t.used ? ", " : "");
-        text_put(&t, node_trouble_note(trouble));
+        add_note(&t, node_trouble_note(trouble));
         return;
     }
     if (row->state == 4) {
-        text_put(&t, t.used ? ", " : "");
-        text_put(&t, node_refused_note(n, node_refused(n, row->node_id)));
+        add_note(&t, node_refused_note(n, node_refused(n, row->node_id)));
         return;
     }
-    if (joint[0]) {
-        text_put(&t, t.used ? ", " : "");
-        text_put(&t, joint);
-    }
-    if (old_log_votes(n, row)) {
-        text_put(&t, t.used ? ", " : "");
-        text_put(&t, "its log was lost; cannot vote");
-    }
+    if (joint[0])
+        add_note(&t, joint);
+    if (old_log_votes(n, row))
+        add_note(&t, "its log was lost; cannot vote");
     if (!t.used && name_is_shared(n, row))
         text_put(&t, "another node has the same name");
-    if (!t.used && known && known->asked_name[0] && !known->renamed) {
-        text_put(&t, "refused a duplicate name: ");
-        text_put(&t, known->asked_name);
-    }
+    if (!t.used && known && known->asked_name[0] && !known->renamed)
+        text_format(&t, "refused a duplicate name: %s", known->asked_name);
 }
 
 static void put_heard(struct node *n, const struct other *o, struct cluster_node *row)
@@ -354,26 +349,13 @@ static void put_member_line(struct node *n, struct text *t, const struct raft_me
     const struct raft_peer *p = raft_peer(n->raft, m->id);
     uint32_t number = node_number_of(n, m->id.node);
     const struct tables_node *row = n->tables ? tables_node(n->tables, number) : NULL;
-    text_put(t, "  node ");
-    text_number(t, number);
-    text_put(t, "  log ");
-    text_hex(t, m->id.log);
-    text_put(t, member_role(raft_conf_now(n->raft), m->flags));
+    text_format(t, "  node %u  log %016lx%s", number, m->id.log, member_role(raft_conf_now(n->raft), m->flags));
     if (node_log_lost(n, m->id))
         text_put(t, ", lost");
     else if (row)
         text_put(t, row->durable ? ", durable" : ", memory");
-    if (p) {
-        text_put(t, "  match ");
-        text_number(t, p->match);
-    }
-    text_put(t, "\n");
-}
-
-static void put_line(struct text *t, const char *what, uint64_t number)
-{
-    text_put(t, what);
-    text_number(t, number);
+    if (p)
+        text_format(t, "  match %lu", p->match);
     text_put(t, "\n");
 }
 
@@ -381,9 +363,7 @@ static void put_words(struct text *t, const char *what, const char *words)
 {
     if (!words[0])
         return;
-    text_put(t, what);
-    text_put(t, words);
-    text_put(t, "\n");
+    text_format(t, "%s%s\n", what, words);
 }
 
 size_t node_raft_text(struct node *n, char *to, size_t room)
@@ -392,22 +372,18 @@ size_t node_raft_text(struct node *n, char *to, size_t room)
     struct text t = text_begin(to, room);
     struct cluster_status s;
     node_status(n, &s);
-    text_put(&t, "role         ");
-    text_put(&t, roles[s.role]);
-    put_line(&t, s.durable ? ", log on disk\nleader       node " : ", log in memory\nleader       node ", s.leader);
-    put_line(&t, "term         ", s.term);
+    text_format(&t, "role         %s, log %s\n", roles[s.role], s.durable ? "on disk" : "in memory");
+    text_format(&t, "leader       node %u\n", s.leader);
+    text_format(&t, "term         %lu\n", s.term);
     if (n->raft_running && n->consensus.was_role == RAFT_LEADER) {
-        text_put(&t, "elected      in ");
-        text_number(&t, n->consensus.election_ns / 1000);
-        text_put(&t, " us (");
-        text_number(&t, n->consensus.election_ns / 1000000);
-        text_put(&t, " ms from candidate to leader)\n");
+        text_format(&t, "elected      in %lu us (%lu ms from candidate to leader)\n", n->consensus.election_ns / 1000,
+                    n->consensus.election_ns / 1000000);
     }
-    put_line(&t, "last entry   ", s.last_index);
-    put_line(&t, "durable      ", s.durable_index);
-    put_line(&t, "committed    ", s.commit);
-    put_line(&t, "applied      ", s.applied);
-    put_line(&t, "snapshot     ", n->snapshot.saved_label.index);
+    text_format(&t, "last entry   %lu\n", s.last_index);
+    text_format(&t, "durable      %lu\n", s.durable_index);
+    text_format(&t, "committed    %lu\n", s.commit);
+    text_format(&t, "applied      %lu\n", s.applied);
+    text_format(&t, "snapshot     %lu\n", n->snapshot.saved_label.index);
     text_put(&t, quorum(n) ? "quorum       yes\n" : "quorum       no\n");
     put_words(&t, "voters       ", s.voters);
     text_put(&t, "members\n");

@@ -20,11 +20,7 @@ static enum cluster_reason for_network(const struct node *n, struct text *t)
 
 static void put_voters(struct text *t, uint32_t heard, uint32_t all)
 {
-    text_put(t, "voters: ");
-    text_number(t, heard);
-    text_put(t, " of ");
-    text_number(t, all);
-    text_put(t, " up");
+    text_format(t, "voters: %u of %u up", heard, all);
 }
 
 /* Logs that vote, not machines: one whose log was lost is heard and yet does not count. */
@@ -51,8 +47,7 @@ static void put_missing(struct text *t, const struct node *n)
     for (uint32_t v = 1; v <= n->config.voter_count; v++) {
         if (!node_voter_missing(n, v))
             continue;
-        text_put(t, any ? " and " : ", missing: voter ");
-        text_number(t, v);
+        text_format(t, "%s%u", any ? " and " : ", missing: voter ", v);
         any = true;
     }
 }
@@ -94,15 +89,13 @@ static bool log_server_gone(const struct node *n)
 static enum cluster_reason for_disk(const struct node *n, struct text *t)
 {
     if (log_server_gone(n)) {
-        text_put(t, "the log server, which has exited ");
-        text_number(t, n->log.log_ends);
+        text_format(t, "the log server, which has exited %u", n->log.log_ends);
         return because(t, CLUSTER_REASON_LOG_SERVER_DOWN, n->log.log_ends == 1 ? " time" : " times");
     }
     if (node_log_failing(n))
         return because(t, CLUSTER_REASON_LOG_FAILING, "the log disk to complete a write");
     if (node_repairing(n)) {
-        text_put(t, "the leader to resend lost entries up to ");
-        text_number(t, node_repairing(n));
+        text_format(t, "the leader to resend lost entries up to %lu", node_repairing(n));
         return CLUSTER_REASON_LOG_REPAIR;
     }
     if (n->space.snapshot_too_big)

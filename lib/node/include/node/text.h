@@ -1,6 +1,7 @@
-/* Short texts without a library. What does not fit is left out; the text always ends with 0. */
+/* Short texts. What does not fit is left out; the text always ends with 0. */
 #pragma once
 
+#include <base/format.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -22,22 +23,12 @@ static inline void text_put(struct text *t, const char *string)
     t->to[t->used] = 0;
 }
 
-static inline void text_number(struct text *t, uint64_t number)
+__attribute__((format(printf, 2, 3))) static inline void text_format(struct text *t, const char *format, ...)
 {
-    char digits[24];
-    size_t at = sizeof(digits) - 1;
-    digits[at] = 0;
-    do
-        digits[--at] = (char)('0' + number % 10);
-    while (number /= 10);
-    text_put(t, digits + at);
-}
-
-static inline void text_hex(struct text *t, uint64_t number)
-{
-    char digits[17];
-    for (int i = 0; i < 16; i++)
-        digits[i] = "0123456789abcdef"[number >> (60 - 4 * i) & 15];
-    digits[16] = 0;
-    text_put(t, digits);
+    va_list arguments;
+    va_start(arguments, format);
+    t->used += (size_t)base_vformat(t->to + t->used, t->room - t->used, format, arguments);
+    va_end(arguments);
+    if (t->used >= t->room)
+        t->used = t->room - 1;
 }
