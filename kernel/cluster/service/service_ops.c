@@ -4,62 +4,15 @@
 #define READ_PATIENCE_NS      5000000000ull
 #define PROPOSALS_PER_PROCESS (NODE_REQUESTS_MAX / 4)
 
-#define RULE(NAME, name) [CLUSTER_OP_##NAME - CLUSTER_OP_STATUS] = &service_##name##_op
+#define NEEDS_NAME(op, OP, classes, field) NEEDS(op, OP, classes)
+#define NEEDS_STEPS                        NEEDS_NAME
+#define NEEDS(op, OP, classes)             extern const struct service_op service_##op##_op;
+#include "permissions.def"
+#undef NEEDS
+
 static const struct service_op *const service_ops[] = {
-    RULE(STATUS, status),
-    RULE(NODES, nodes),
-    RULE(GET, get),
-    RULE(GET_LOCAL, get_local),
-    RULE(PUT, put),
-    RULE(DEL, del),
-    RULE(LIST, list),
-    RULE(LOCK, lock),
-    RULE(UNLOCK, unlock),
-    RULE(LOCK_LIST, lock_list),
-    RULE(NAME_REGISTER, name_register),
-    RULE(NAME_LOOKUP, name_lookup),
-    RULE(NODE_SERVICE, node_service),
-    RULE(NODE_OFFER, node_offer),
-    RULE(JOB_SUBMIT, job_submit),
-    RULE(JOB_LIST, job_list),
-    RULE(JOB_NEXT, job_next),
-    RULE(JOB_REPORT, job_report),
-    RULE(JOB_KILL, job_kill),
-    RULE(RAFT, raft),
-    RULE(APPEND, append),
-    RULE(SESSION_OPEN, session_open),
-    RULE(WAIT_STATE, wait_state),
-    RULE(PUT_OWNED, put_owned),
-    RULE(SESSION_CLOSE, session_close),
-    RULE(TXN, txn),
-    RULE(WATCH_NEXT, watch_next),
-    RULE(ELECTED_SET, elected_set),
-    RULE(ELECTED, elected),
-    RULE(REQUEST_LIST, request_list),
-    RULE(RECOVER, recover),
-    RULE(VERSIONS, versions),
-    RULE(FINALIZE, finalize),
-    RULE(REBOOT, reboot),
-    RULE(POWER, power),
-    RULE(POWER_NEXT, power_next),
-    RULE(RENAME, rename),
-    RULE(BACKUP_BEGIN, backup_begin),
-    RULE(BACKUP_READ, backup_read),
-    RULE(RAISE_COUNTERS, raise_counters),
-    RULE(PUT_LARGE, put_large),
-    RULE(GET_LARGE, get_large),
-    RULE(DERIVE_KEY, derive_key),
-    RULE(KEY, key),
-    RULE(PERMISSIONS, permissions),
-    RULE(NARROW, narrow),
-    RULE(MEMBERS, members),
-    RULE(JOB_STOP_NEXT, job_stop_next),
-    RULE(GUARD, guard),
-    RULE(JOBS_SERVER, jobs_server),
-    RULE(PERMISSIONS_OF, permissions_of),
-    RULE(RECORDS, records),
-    RULE(JOB_TABLE, job_table),
-    RULE(JOB_RELAY, job_relay),
+#define NEEDS(op, OP, classes) [CLUSTER_OP_##OP - CLUSTER_OP_STATUS] = &service_##op##_op,
+#include "permissions.def"
 };
 #define OPS (sizeof(service_ops) / sizeof(service_ops[0]))
 

@@ -20,28 +20,6 @@ struct service_op {
     void (*recheck)(struct request *r);                 /* in each round, while it is PHASE_WAITING */
 };
 
-/* One a file of operations. */
-extern const struct service_op service_status_op, service_nodes_op, service_raft_op, service_wait_state_op;
-extern const struct service_op service_get_op, service_put_op, service_del_op, service_list_op, service_append_op,
-    service_session_open_op;
-extern const struct service_op service_put_owned_op, service_session_close_op, service_txn_op;
-extern const struct service_op service_watch_next_op, service_get_local_op;
-extern const struct service_op service_elected_set_op, service_elected_op, service_request_list_op;
-extern const struct service_op service_lock_op, service_unlock_op, service_lock_list_op, service_guard_op;
-extern const struct service_op service_name_register_op, service_name_lookup_op, service_node_service_op,
-    service_node_offer_op;
-extern const struct service_op service_job_submit_op, service_job_list_op, service_job_next_op, service_job_report_op,
-    service_job_kill_op, service_job_stop_next_op;
-extern const struct service_op service_jobs_server_op, service_permissions_of_op, service_records_op,
-    service_job_table_op, service_job_relay_op;
-extern const struct service_op service_derive_key_op;
-extern const struct service_op service_recover_op, service_key_op;
-extern const struct service_op service_permissions_op, service_narrow_op;
-
-extern const struct service_op service_members_op, service_rename_op, service_power_op, service_power_next_op;
-extern const struct service_op service_versions_op, service_finalize_op, service_reboot_op, service_backup_begin_op,
-    service_backup_read_op, service_raise_counters_op, service_put_large_op, service_get_large_op;
-
 /* Asks for leave to read; `begin` of the operations that only read. */
 void service_ask_read(struct request *r);
 /* False: it could not be proposed, and the request is answered. */
