@@ -5,10 +5,12 @@
 KERNEL_OUT := $(BUILD)/kernel
 KERNEL_LIBS ?= base wire seal link raft tables node
 KERNEL_SRCS := $(sort $(shell find kernel -name '*.c' -o -name '*.S') $(wildcard $(foreach l,$(KERNEL_LIBS),lib/$(l)/*.c lib/$(l)/*/*.c)))
+KERNEL_SRCS := $(filter-out lib/base/config_warnings.c lib/base/elf_linux.c,$(KERNEL_SRCS))
 ifeq ($(CLUSTER),no)
 KERNEL_SRCS := $(filter-out kernel/cluster/% lib/node/%,$(KERNEL_SRCS))
 endif
-KERNEL_OBJS := $(patsubst %,$(KERNEL_OUT)/%.o,$(basename $(KERNEL_SRCS))) $(call bearssl_objs,$(KERNEL_OUT)/bearssl)
+KERNEL_OBJS := $(patsubst %,$(KERNEL_OUT)/%.o,$(basename $(KERNEL_SRCS))) \
+  $(filter-out %/sha2small.o,$(call bearssl_objs,$(KERNEL_OUT)/bearssl))
 KERNEL_INCLUDES = -isystem lib/base/freestanding -isystem $(THIRD)/bearssl/src/inc -I$(GEN) -Ikernel/include -Iabi/include $(foreach l,$(KERNEL_LIBS),-Ilib/$(l)/include) $(KERNEL_INCLUDES_EXTRA)
 
 # Indirect branches go through a thunk in trap_entry.S, which becomes a retpoline where the processor needs one.
@@ -24,9 +26,9 @@ $(KERNEL_OUT)/%.o: %.c | $(IDL_STAMP) $(THIRD)/bearssl/src.stamp
 # Code for booting, reports and operators is built for size. It stays out of link-time optimisation, which also shortens the link.
 KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process \
   $(addprefix kernel/arch/x86_64/,boot/% devices/% cpu/features cpu/flaws cpu/machine_check interrupts/ioapic interrupts/remap \
-    time/calibrate time/rtc) \
+    cpu/topology time/calibrate time/rtc) \
   $(addprefix kernel/cluster/,mount_config $(addprefix service/service_,backup key members power recover status upgrade)) \
-  $(addprefix lib/base/,acpi bundle config% font format memory_ranges saved_text symtab) \
+  $(addprefix lib/base/,acpi bundle config font format memory_ranges numa saved_text symtab) \
   $(addprefix lib/node/,membership/% status/% link/node_key link/node_log_key storage/node_backup) \
   $(addprefix lib/tables/src/,cluster_key levels load node_names settings) \
   lib/link/src/greet lib/raft/src/member lib/seal/src/handshake lib/seal/src/noise bearssl/kdf/% bearssl/mac/%

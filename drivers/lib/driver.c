@@ -1,5 +1,6 @@
 #include <abi/hardware.h>
 #include <driver/driver.h>
+#include <driver/power.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -76,6 +77,18 @@ void driver_sleep_us(uint32_t us)
 {
     uint32_t never_woken = 0;
     os_futex_wait(&never_woken, 0, os_clock(CLOCK_ID_MONOTONIC_NS) + us * 1000ull);
+}
+
+err_t driver_power_watch(struct driver *driver)
+{
+    return os_control(driver->device, OP_DEVICE_POWER_WATCH, driver->notification, DRIVER_POWER_BIT, 0, 0).err;
+}
+
+void driver_power_ready(struct driver *driver)
+{
+    os_control(driver->device, OP_DEVICE_POWER_READY, driver->notification, 0, 0, 0);
+    for (;;) /* after an exit, the next driver would start the device again */
+        driver_sleep_us(UINT32_MAX);
 }
 
 void driver_restart(const struct driver *driver, const char *reason)

@@ -1,5 +1,6 @@
 /* NVMe (base specification 1.4): one admin queue, one I/O queue, and a disk for each active namespace. */
 #include <driver/block.h>
+#include <driver/power.h>
 #include <driver/registers.h>
 #include <os/log.h>
 #include <string.h>
@@ -17,6 +18,7 @@ enum {
 };
 enum { CAP_HIGH_NVM = 1 << 5, CAP_HIGH_MIN_PAGE = 15 << 16, VERSION_1_1 = 0x10100 };
 enum { CC_ENABLE = 1, CC_ENTRY_SIZES = 6 << 16 | 4 << 20, CSTS_READY = 1, CSTS_FATAL = 2 };
+enum { CC_SHUTDOWN_NORMAL = 1 << 14, CSTS_SHUTDOWN = 3 << 2, CSTS_SHUTDOWN_DONE = 2 << 2 };
 enum { ADMIN_CREATE_SQ = 1, ADMIN_CREATE_CQ = 5, ADMIN_IDENTIFY = 6, ADMIN_SET_FEATURES = 9, FEATURE_QUEUES = 7 };
 enum { IDENTIFY_NAMESPACE = 0, IDENTIFY_CONTROLLER = 1, IDENTIFY_ACTIVE = 2 };
 enum { IO_FLUSH = 0, IO_WRITE = 1, IO_READ = 2 };
@@ -143,6 +145,16 @@ static void fail(uint32_t slot, uint32_t status)
         block_retry(slot, busy ? BLOCK_BUSY : BLOCK_TRANSIENT);
 }
 
+/* Section 7.6.2. Without it a drive counts an unsafe shutdown, and rebuilds its tables at the next start. */
+static _Noreturn void shut_down(void)
+{
+    if (reg_read(&regs, CC) != UINT32_MAX) { /* not removed */
+        reg_set(&regs, CC, CC_SHUTDOWN_NORMAL);
+        reg_wait(&regs, CSTS, CSTS_SHUTDOWN, CSTS_SHUTDOWN_DONE, POWER_NOTICE_MS);
+    }
+    driver_power_ready(self);
+}
+
 static void interrupt(void *context, uint64_t bits)
 {
     uint32_t slot, status;
@@ -152,6 +164,8 @@ static void interrupt(void *context, uint64_t bits)
         else
             fail(slot, status);
     }
+    if (bits & DRIVER_POWER_BIT)
+        shut_down();
     if ((bits & DRIVER_TIMER_BIT) && (reg_read(&regs, CSTS) & CSTS_FATAL))
         driver_restart(self, "the controller reports a fatal error");
 }
@@ -249,6 +263,8 @@ err_t driver_main(struct driver *driver)
     dma = memory.at;
     if (err == E_OK)
         err = registers_map(driver, 0, &regs);
+    if (err == E_OK)
+        err = driver_power_watch(driver);
     if (err == E_OK)
         err = reset();
     if (err == E_OK)

@@ -169,8 +169,10 @@ static void restart_if_wanted(uint64_t now)
     if (now < cluster.restart_ns)
         return;
     klog("cluster: this machine restarts: %s", wiped ? "its log was wiped" : "an upgrade was requested");
-    cluster_enter();
-    arch_shut_down(true, 0);
+    cluster.restart_ns = UINT64_MAX;
+    uint64_t flags = cluster_enter();
+    system_shut_down(true, 0);
+    cluster_leave(flags);
 }
 
 /* ---- the thread ---- */
@@ -250,7 +252,7 @@ static err_t open_service(struct handle_ref *out)
 static void mount(void)
 {
     static const struct system_cluster system = {open_service, cluster_attach_peer, cluster_attach_log,
-                                                 cluster_power_button};
+                                                 cluster_power_button, permissions_set_rules};
     list_init(&cluster.inbox.requests);
     list_init(&cluster.inbox.dropped);
     list_init(&cluster.inbox.ended);

@@ -29,11 +29,6 @@ const char *boot_config_peek(const char *key)
     return config_value(&config, key);
 }
 
-static void warn(void *context, uint32_t line, const char *text)
-{
-    klog("warning: configuration line %u: %s", line, text);
-}
-
 void boot_config_init(void)
 {
     struct config_error error;
@@ -48,11 +43,6 @@ void boot_config_init(void)
     if (err)
         boot_stop("the configuration is too long", "shorten shoal.conf to less than 16 KiB");
     apply();
-    config_warnings(&config, warn, NULL);
-    if (config_replaced_line(&config, "ssh_key")) /* appended settings replace other keys on purpose */
-        klog("warning: configuration line %u is ignored: only the last ssh_key line counts; list all keys there, "
-             "separated by commas",
-             config_replaced_line(&config, "ssh_key"));
 }
 
 const char *config_get(const char *key)

@@ -1,5 +1,6 @@
 /* The System object and its operations. */
 #include <abi/protection.h>
+#include <abi/setup.h>
 #include <abi/version.h>
 #include <kernel/debug.h>
 #include <kernel/device.h>
@@ -145,16 +146,10 @@ void system_log_tell(void)
 
 void system_power_off(void)
 {
-    if (!cluster)
-        arch_shut_down(false, 0);
-    cluster->power_off();
-}
-
-err_t control_SYSTEM_POWER(struct control *c)
-{
-    if (c->a > 1 || c->b >> 32)
-        return E_RANGE;
-    arch_shut_down(c->a == 1, (uint32_t)c->b);
+    if (cluster)
+        cluster->power_off();
+    else
+        system_shut_down(false, 0);
 }
 
 err_t control_SYSTEM_PANIC(struct control *c)
@@ -177,6 +172,24 @@ err_t control_SYSTEM_RANDOM(struct control *c)
 }
 
 /* ---- the cluster ---- */
+
+err_t control_SYSTEM_SHARE_POLICY(struct control *c)
+{
+    struct share_policy policy;
+    err_t err = copy_from_user(&policy, c->a, sizeof policy);
+    return err ? err : share_set_policy(&policy);
+}
+
+err_t control_SYSTEM_NAME_RULES(struct control *c)
+{
+    struct name_rule rules[NAME_RULES_MAX];
+    if (!cluster)
+        return E_NOT_SUPPORTED;
+    if (c->b == 0 || c->b > NAME_RULES_MAX)
+        return E_RANGE;
+    err_t err = copy_from_user(rules, c->a, c->b * sizeof *rules);
+    return err ? err : cluster->set_name_rules(rules, (uint32_t)c->b);
+}
 
 err_t control_SYSTEM_CLUSTER(struct control *c)
 {

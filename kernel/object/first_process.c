@@ -11,6 +11,7 @@
 #include <kernel/sched.h>
 #include <kernel/system.h>
 
+#define SUPERVISOR  "bin/supervisor"
 #define STACK_BYTES 262144ull
 #define STACK_HIGH  (STARTUP_VA - PAGE_BYTES)
 
@@ -106,6 +107,16 @@ static void block_add_configuration(struct block *b, struct startup *s)
     }
 }
 
+/* The supervisor's warnings name lines of shoal.conf, so it gets the text as an argument. */
+static void block_add_configuration_text(struct block *b, struct startup *s)
+{
+    uint64_t bytes;
+    const char *text = boot_config_text(&bytes);
+    block_add(b, text, bytes);
+    block_add(b, "", 1);
+    s->argc++;
+}
+
 static void make_startup(struct process *p, struct thread *t, const char *name)
 {
     struct block b = {.memory = memory_must(STARTUP_BYTES_MAX), .bytes = sizeof(struct startup)};
@@ -120,6 +131,8 @@ static void make_startup(struct process *p, struct thread *t, const char *name)
     };
     give_handles(p, t, &s);
     block_add(&b, name, __builtin_strlen(name) + 1);
+    if (__builtin_strcmp(name, SUPERVISOR) == 0)
+        block_add_configuration_text(&b, &s);
     s.cwd_offset = (uint32_t)b.bytes;
     block_add(&b, "/", 2);
     block_add_configuration(&b, &s);
@@ -134,7 +147,7 @@ static void first_process_start(void)
     struct process *p;
     struct thread *t;
     if (!name)
-        name = "bin/supervisor";
+        name = SUPERVISOR;
     must(process_create(&root_budget, name, PRIORITY_MAX, &p), "process");
     p->vital = true;
     uint64_t entry = load_program(p, name);

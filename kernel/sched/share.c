@@ -2,9 +2,7 @@
  *
  * - A share with a reservation has RANK_RESERVED while it has used less than its rate.
  * - Other batch work has RANK_FAIR, as has any share beyond its rate.
- * - A share that is not batch work has a small rate with a large burst, which covers a login or a short command.
- *   All such shares together go before reservations for URGENT_MILLIS of the node, and before RANK_FAIR for
- *   PROMPT_MILLIS, so that a stream of logins starves nobody.
+ * - A share that is not batch work has RANK_URGENT or RANK_PROMPT within the rates of the supervisor's share_policy.
  * - In RANK_FAIR the share that has used the least time goes first, and in other ranks the one with the most credit.
  *   In a share the thread that has used the least goes first. A nice thread's time counts more.
  *
@@ -13,19 +11,21 @@
  *
  * Sharers of the kernel lock charge at the same time, so each clock changes atomically. They leave short runs without a
  * rival for later, which keeps the CPUs of a large task from writing to one share at each wake-up. */
+#include <abi/setup.h>
 #include <kernel/lock.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
-enum { MILLIS = 1000, SESSION_MILLIS = 100, URGENT_MILLIS = 100, PROMPT_MILLIS = 600 };
-/* In slices, how far paid_until_ticks may be ahead of now. A burst is this times the rate: 2 s for a session. */
-enum { RESERVED_WINDOW = 10, SESSION_WINDOW = 2000, URGENT_WINDOW = 3000, PROMPT_WINDOW = 500 };
+enum { MILLIS = 1000 };
+/* In slices, how far paid_until_ticks may be ahead of now. A burst is this times the rate. */
+enum { RESERVED_WINDOW = 10 };
 enum { CHARGE_MAX_SLICES = 2, LEAD_MAX_SLICES = 150, SHORT_RUNS_PER_SLICE = 8 };
 
 /* Sixteenths of the cost at nice 0: each step costs a quarter more, as on Linux. */
 static const uint16_t nice_cost[NICE_MAX + 1] = {16,  20,  25,  31,  39,  49,  61,  76,  95,  119,
                                                  149, 186, 233, 291, 364, 455, 568, 711, 888, 1110};
 
+static struct share_policy policy;
 static uint64_t slice;
 static uint64_t fair_clock; /* virtual_ticks of the share that was chosen last in RANK_FAIR */
 static uint64_t urgent_paid_until_ticks, prompt_paid_until_ticks;
@@ -33,6 +33,16 @@ static uint64_t urgent_paid_until_ticks, prompt_paid_until_ticks;
 void share_init(uint64_t slice_ticks)
 {
     slice = slice_ticks;
+}
+
+err_t share_set_policy(const struct share_policy *given)
+{
+    if (policy.each.millis)
+        return E_EXISTS;
+    if (!given->each.millis || !given->urgent.millis || !given->prompt.millis)
+        return E_RANGE;
+    policy = *given;
+    return E_OK;
 }
 
 /* The supervisor's Budgets are children of the root, and the process server's trees are children of one of those. */
@@ -74,11 +84,12 @@ enum share_rank share_rank(const struct thread *t, uint64_t now_ticks)
     if (s->batch)
         return s->reserved_millis && peek(s->paid_until_ticks) < now_ticks + RESERVED_WINDOW * slice ? RANK_RESERVED
                                                                                                      : RANK_FAIR;
-    if (t->process->nice || peek(s->paid_until_ticks) >= now_ticks + SESSION_WINDOW * slice)
+    if (!policy.each.millis || t->process->nice ||
+        peek(s->paid_until_ticks) >= now_ticks + policy.each.window_slices * slice)
         return RANK_FAIR;
-    if (peek(urgent_paid_until_ticks) < now_ticks + URGENT_WINDOW * slice)
+    if (peek(urgent_paid_until_ticks) < now_ticks + policy.urgent.window_slices * slice)
         return RANK_URGENT;
-    return peek(prompt_paid_until_ticks) < now_ticks + PROMPT_WINDOW * slice ? RANK_PROMPT : RANK_FAIR;
+    return peek(prompt_paid_until_ticks) < now_ticks + policy.prompt.window_slices * slice ? RANK_PROMPT : RANK_FAIR;
 }
 
 static void pay(uint64_t *paid_until_ticks, uint64_t now_ticks, uint64_t ran_ticks, uint64_t millis)
@@ -90,11 +101,11 @@ static void pay(uint64_t *paid_until_ticks, uint64_t now_ticks, uint64_t ran_tic
 
 static void pay_for_rank(struct share *s, enum share_rank rank, uint64_t now, uint64_t ran_ticks, bool contested)
 {
-    pay(&s->paid_until_ticks, now, ran_ticks, s->batch ? s->reserved_millis : SESSION_MILLIS);
+    pay(&s->paid_until_ticks, now, ran_ticks, s->batch ? s->reserved_millis : policy.each.millis);
     if (contested && rank == RANK_URGENT)
-        pay(&urgent_paid_until_ticks, now, ran_ticks, (uint64_t)URGENT_MILLIS * cpu_count());
+        pay(&urgent_paid_until_ticks, now, ran_ticks, (uint64_t)policy.urgent.millis * cpu_count());
     if (contested && rank != RANK_RESERVED)
-        pay(&prompt_paid_until_ticks, now, ran_ticks, (uint64_t)PROMPT_MILLIS * cpu_count());
+        pay(&prompt_paid_until_ticks, now, ran_ticks, (uint64_t)policy.prompt.millis * cpu_count());
 }
 
 /* Adds a cost, and keeps the time near its clock. */

@@ -35,19 +35,47 @@ static bool is_another_users(const struct permissions *p, const char *name, uint
     return false;
 }
 
-/* Who can write the credentials for remote access can become an admin. The specifications of jobs hold their
- * environment. */
-static bool is_hidden(const struct permissions *p, const char *name, uint32_t bytes)
+static struct name_rule rules[NAME_RULES_MAX];
+static uint32_t rule_count;
+
+err_t permissions_set_rules(const struct name_rule *given, uint32_t count)
 {
-    bool is_spec = HAS_PREFIX(name, bytes, ".shoal/jobs/j/") || HAS_PREFIX(name, bytes, ".shoal/jobs/k/");
-    return (!(p->classes & CLUSTER_MAY_KEY) && HAS_PREFIX(name, bytes, ".shoal/access/")) ||
-           (!(p->classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE)) && is_spec) ||
-           (cluster_account(p->classes) && HAS_PREFIX(name, bytes, ".shoal/jobs/"));
+    if (rule_count)
+        return E_EXISTS;
+    for (const struct name_rule *r = given; r < given + count; r++)
+        if (r->space > NAME_SPACE_OFFERS || r->name[sizeof r->name - 1] || r->substitute[sizeof r->substitute - 1])
+            return E_INVALID;
+    memcpy(rules, given, count * sizeof *given);
+    rule_count = count;
+    return E_OK;
+}
+
+static const struct name_rule *find_rule(const struct permissions *p, enum name_space space, const char *name,
+                                         uint32_t bytes)
+{
+    for (const struct name_rule *r = rules; r < rules + rule_count; r++) {
+        if (r->space != space || p->classes & r->exempt_classes || (r->accounts_only && !cluster_account(p->classes)))
+            continue;
+        uint32_t same = 0;
+        while (same < bytes && r->name[same] && r->name[same] == name[same])
+            same++;
+        if (!r->name[same] && (!r->exact || same == bytes))
+            return r;
+    }
+    return NULL;
+}
+
+const char *permissions_offer(const struct permissions *p, const char *name)
+{
+    const struct name_rule *r = find_rule(p, NAME_SPACE_OFFERS, name, (uint32_t)strlen(name));
+    if (!r)
+        return name;
+    return r->substitute[0] ? r->substitute : NULL;
 }
 
 bool permissions_cover(const struct permissions *p, const char *name, uint32_t bytes)
 {
-    if (is_hidden(p, name, bytes) || is_another_users(p, name, bytes))
+    if (find_rule(p, NAME_SPACE_KEYS, name, bytes) || is_another_users(p, name, bytes))
         return false;
     return bytes >= p->prefix_bytes && memcmp(name, p->prefix, p->prefix_bytes) == 0;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/cluster.h>
+#include <abi/setup.h>
 #include <base/msg.h>
 
 struct permissions {
@@ -11,6 +12,11 @@ struct permissions {
 };
 
 extern const struct permissions permissions_all;
+
+/* At most NAME_RULES_MAX, before the first handle is given out. E_EXISTS: they are set already. E_INVALID. */
+err_t permissions_set_rules(const struct name_rule *given, uint32_t count);
+/* The offer that a handle gets when it asks a node for `name`. NULL: it is denied. */
+const char *permissions_offer(const struct permissions *p, const char *name);
 
 /* *out permits these classes under this prefix. E_NO_RIGHT: `own` does not permit them all, or its prefix does not
  * begin the new one. E_INVALID: unknown classes, a prefix too long or with a zero byte. */

@@ -1,7 +1,4 @@
 /* Operations on endpoints that others find by name: in the whole cluster, or at one node. */
-#include <abi/node.h>
-#include <abi/roles.h>
-
 #include "service_private.h"
 
 /* Handles to this service itself are not for others to find. */
@@ -223,23 +220,11 @@ void service_find_offer(struct request *r, uint32_t node, const char *name)
 static void begin_node_service(struct request *r)
 {
     DECODE(node_service, r)
-    const char *name = in.name;
-    /* These two act on the processes and files of others. */
-    bool process = __builtin_strcmp(name, "process") == 0, names = __builtin_strcmp(name, "names") == 0;
-    size_t prefix_bytes = sizeof(USER_SERVICE_PREFIX) - 1;
-    bool of_users = in.name_length >= prefix_bytes && memcmp(name, USER_SERVICE_PREFIX, prefix_bytes) == 0;
-    bool of_servers = in.name_length >= sizeof(SERVERS_OFFER_PREFIX) - 1 &&
-                      memcmp(name, SERVERS_OFFER_PREFIX, sizeof(SERVERS_OFFER_PREFIX) - 1) == 0;
-    if ((cluster_account(r->permitted.classes) && (names || of_users)) ||
-        (of_servers && !(r->permitted.classes & CLUSTER_MAY_SERVE))) {
+    const char *name = permissions_offer(&r->permitted, in.name);
+    if (name)
+        service_find_offer(r, in.node, name);
+    else
         cluster_answer(r, E_NO_RIGHT, NULL);
-        return;
-    }
-    if (cluster_account(r->permitted.classes) && process)
-        name = LOGIN_SERVICE;
-    else if (!(r->permitted.classes & CLUSTER_MAY_ADMIN) && (process || names))
-        name = process ? USER_SERVICE_PREFIX "process" : USER_SERVICE_PREFIX "names";
-    service_find_offer(r, in.node, name);
 }
 
 void service_found(struct request *r)

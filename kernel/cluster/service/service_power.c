@@ -1,4 +1,6 @@
 /* Requests to reboot or power off. The node server stops the work and ends the node; if it cannot, the kernel does. */
+#include <kernel/system.h>
+
 #include "service_private.h"
 
 #define PATIENCE_NS 90000000000ull
@@ -59,8 +61,10 @@ void cluster_power_run(void)
     if (!cluster.power.how || time_now_ns() < cluster.power.due_ns)
         return;
     klog("power: the node server did not stop this node in time");
-    cluster_enter();
-    arch_shut_down(cluster.power.how == CLUSTER_POWER_REBOOT, 0);
+    cluster.power.due_ns = UINT64_MAX;
+    uint64_t flags = cluster_enter();
+    system_shut_down(cluster.power.how == CLUSTER_POWER_REBOOT, 0);
+    cluster_leave(flags);
 }
 
 const struct service_op service_power_op = {.begin = begin_power};

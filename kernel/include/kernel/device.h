@@ -38,7 +38,6 @@ struct device {
 uint32_t device_count(void);
 struct device *device_get(uint32_t n);
 uint32_t device_config_read(const struct device *d, uint32_t offset, uint32_t width);
-void device_config_write(const struct device *d, uint32_t offset, uint32_t width, uint32_t value);
 void device_enable(struct device *d, bool on);
 /* Its registers answer from now on, but it cannot do DMA before device_enable(). */
 void device_decode_memory(struct device *d);

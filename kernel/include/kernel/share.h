@@ -8,6 +8,7 @@
 #define SHARE_SMALL_BYTES (4ull << 20) /* a login takes less */
 
 struct budget;
+struct share_policy;
 struct thread;
 
 /* Of one server, session or task: all threads below one Budget. */
@@ -24,6 +25,7 @@ struct share {
 enum share_rank { RANK_FAIR, RANK_PROMPT, RANK_RESERVED, RANK_URGENT };
 
 void share_init(uint64_t slice_ticks);
+err_t share_set_policy(const struct share_policy *given); /* E_EXISTS: there is one. E_RANGE */
 /* Sets b->sharer of a new Budget. */
 void share_begin(struct budget *b);
 /* `b` is its own sharer. */

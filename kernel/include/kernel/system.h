@@ -4,6 +4,7 @@
 #include <kernel/object.h>
 
 struct memory;
+struct name_rule;
 struct notification;
 
 extern struct object system_object;
@@ -25,6 +26,9 @@ struct system_cluster {
     err_t (*attach_log)(struct memory *m, struct notification *kernel_signals, struct notification *log_signals,
                         uint64_t state);
     void (*power_off)(void); /* after the node's work has stopped */
+    err_t (*set_name_rules)(const struct name_rule *rules, uint32_t count);
 };
 void system_cluster_register(const struct system_cluster *cluster);
 void system_power_off(void); /* returns unless it happens at once */
+/* Ends the node without stopping its work. Returns if drivers must shut down their devices first. */
+void system_shut_down(bool restart, uint32_t exit_code);

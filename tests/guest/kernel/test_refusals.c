@@ -2,6 +2,7 @@
 #include "guest.h"
 
 #include <abi/paging.h>
+#include <abi/setup.h>
 
 #define KERNEL_POINTER 0xffffffff80200000ull
 #define UNMAPPED       0x7f0000000000ull
@@ -199,6 +200,12 @@ static const struct row rows[] = {
      E_BAD_POINTER},
     {"SYSTEM_LOG_READ: huge", SYS_control, {H(SYSTEM), V(OP_SYSTEM_LOG_READ), V(0), P, V(UINT64_MAX), P}, E_RANGE},
     {"SYSTEM_LOG_WATCH: handle", SYS_control, {H(SYSTEM), V(OP_SYSTEM_LOG_WATCH), H(GARBAGE), V(1)}, E_BAD_HANDLE},
+    {"SYSTEM_NAME_RULES: count",
+     SYS_control,
+     {H(SYSTEM), V(OP_SYSTEM_NAME_RULES), V(0), V(NAME_RULES_MAX + 1)},
+     E_RANGE},
+    {"SYSTEM_NAME_RULES: right", SYS_control, {H(BARE_SYSTEM), V(OP_SYSTEM_NAME_RULES), V(0), V(1)}, E_NO_RIGHT},
+    {"SYSTEM_SHARE_POLICY: right", SYS_control, {H(BARE_SYSTEM), V(OP_SYSTEM_SHARE_POLICY), V(0)}, E_NO_RIGHT},
     {"SYSTEM_POWER: what", SYS_control, {H(SYSTEM), V(OP_SYSTEM_POWER), V(2), V(0)}, E_RANGE},
     {"SYSTEM_POWER: right", SYS_control, {H(BARE_SYSTEM), V(OP_SYSTEM_POWER), V(0), V(0)}, E_NO_RIGHT},
     {"SYSTEM_RANDOM: long", SYS_control, {H(SYSTEM), V(OP_SYSTEM_RANDOM), P, V(257)}, E_TOO_LONG},

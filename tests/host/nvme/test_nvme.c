@@ -1,6 +1,7 @@
 /* The NVMe driver against a model of a controller with queues of three entries, which QEMU cannot be. This file also
  * replaces the driver library. Bus addresses are host addresses. */
 #include <driver/block.h>
+#include <driver/power.h>
 #include <driver/registers.h>
 #include <os/log.h>
 #include <test/check.h>
@@ -102,6 +103,16 @@ void driver_sleep_us(uint32_t us) {}
 void os_log(const char *format, ...) {}
 
 void driver_restart(const struct driver *driver, const char *reason)
+{
+    abort();
+}
+
+err_t driver_power_watch(struct driver *driver)
+{
+    return E_OK;
+}
+
+void driver_power_ready(struct driver *driver)
 {
     abort();
 }

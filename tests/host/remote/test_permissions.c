@@ -3,6 +3,7 @@
 #include <abi/transaction.h>
 
 #include "service/permissions.h"
+#include "supervisor/policy.h"
 
 #include <idl/cluster_codec.h>
 #include <test/check.h>
@@ -188,8 +189,48 @@ static void test_private_names_belong_to_one_user(void)
     CHECK_EQUAL(put(&permissions_all, ".shoal-user/40000/a"), E_OK);
 }
 
+static void test_rules_are_checked_and_set_once(void)
+{
+    struct name_rule bad[3] = {{.space = NAME_SPACE_OFFERS + 1}};
+    memset(bad[1].name, 'a', sizeof bad[1].name);
+    memset(bad[2].substitute, 'a', sizeof bad[2].substitute);
+    for (size_t i = 0; i < 3; i++)
+        CHECK_EQUAL(permissions_set_rules(&bad[i], 1), E_INVALID);
+    CHECK_EQUAL(permissions_set_rules(policy_name_rules, policy_name_rule_count), E_OK);
+    CHECK_EQUAL(permissions_set_rules(policy_name_rules, 1), E_EXISTS);
+}
+
+static void test_credentials_need_the_class_key(void)
+{
+    struct permissions others = narrowed(CLUSTER_MAY_ALL & ~CLUSTER_MAY_KEY, "");
+    CHECK_EQUAL(put(&others, ".shoal/access/a"), E_NO_RIGHT);
+    CHECK_EQUAL(put(&others, ".shoal/access"), E_OK);
+    CHECK_EQUAL(put(&permissions_all, ".shoal/access/a"), E_OK);
+}
+
+static void test_offers_by_role(void)
+{
+    const struct permissions roles[] = {permissions_all, narrowed(CLUSTER_MAY_ADMIN, ""), narrowed(0, ""),
+                                        narrowed(OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT, "")};
+    static const char *const given[][4] = {
+        /* the first role gets what it asks for */
+        {"process", "process", "user-process", "user-login"},       {"names", "names", "user-names", "denied"},
+        {"user-process", "user-process", "user-process", "denied"}, {"serve-node", "denied", "denied", "denied"},
+        {"processes", "processes", "processes", "processes"},       {"name", "name", "name", "name"},
+    };
+    for (size_t i = 0; i < sizeof given / sizeof *given; i++) {
+        for (size_t role = 0; role < 4; role++) {
+            const char *offer = permissions_offer(&roles[role], given[i][0]);
+            CHECK(strcmp(offer ? offer : "denied", given[i][role]) == 0);
+        }
+    }
+}
+
 int main(void)
 {
+    RUN(test_rules_are_checked_and_set_once); /* the others need the rules */
+    RUN(test_credentials_need_the_class_key);
+    RUN(test_offers_by_role);
     RUN(test_private_names_belong_to_one_user);
     RUN(test_a_handle_keeps_its_account);
     RUN(test_never_wider);

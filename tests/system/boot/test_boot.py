@@ -114,6 +114,13 @@ def test_bad_configuration(line, says):
     assert "configuration line 3" in text
 
 
+def test_doubtful_configuration_gets_warnings():
+    status, text = boot("node = all;ssh_key = a;ssh_key = b;run = true")
+    assert status == EXIT_GOOD, text
+    assert "warning: configuration line 2: `on all` means every node" in text
+    assert "warning: configuration line 3 is ignored" in text
+
+
 @pytest.mark.gate
 def test_missing_bundle():
     assert "there is no boot bundle" in boot_refused("", image=False)

@@ -139,11 +139,12 @@ def test_commits_are_durable_after_a_migration(node, tmp_path):
     assert say(first, 1, "get a") == "after\n"
 
 
-def test_nvme_gets_notice_of_a_power_off(node, tmp_path):
+@pytest.mark.parametrize("command", ["poweroff", "reboot --now"])
+def test_nvme_gets_notice_of_a_power_off(node, tmp_path, command):
     trace = tmp_path / "trace"
     cluster = node(disk_model="nvme", node_settings={"1": {"extra": ["-trace", "pci_nvme_mmio_shutdown_set", "-D", str(trace)]}})
     cluster.wait_quorum([1], HANG_S)
     cluster.expect(1, r"node1\$ ", limit=HANG_S)
     assert "shutdown" not in trace.read_text()
-    cluster.type(1, "poweroff\r")
+    cluster.type(1, f"{command}\r")
     cluster.wait_until(lambda: "shutdown_set" in trace.read_text(), "the controller is told", HANG_S)

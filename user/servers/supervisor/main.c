@@ -239,6 +239,8 @@ static void take_priority(void)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {SUPERVISOR_SERVED_BY(&supervisor_handlers)};
+    setup_kernel_policy();
+    setup_warn_about_configuration();
     make_bundle();
     plan_make();
     make_jobs_budget();

@@ -72,6 +72,10 @@ extern const struct supervisor_server supervisor_handlers;
 /* Value of a key of the node's configuration; NULL: not given. */
 const char *configuration_get(const char *key);
 
+/* setup.c */
+void setup_kernel_policy(void);
+void setup_warn_about_configuration(void);
+
 /* plan.c: reads etc/supervisor.conf and the manifests, matches Devices, fills in the instances. */
 void plan_make(void);
 

@@ -128,12 +128,6 @@ uint32_t device_config_read(const struct device *d, uint32_t offset, uint32_t wi
     return d->info.kind == DEVICE_PCI ? pci_read(d->pci_address, offset, width) : UINT32_MAX;
 }
 
-void device_config_write(const struct device *d, uint32_t offset, uint32_t width, uint32_t value)
-{
-    if (d->info.kind == DEVICE_PCI)
-        pci_write(d->pci_address, offset, width, value);
-}
-
 /* A process that drives a console device has it to itself. */
 static void tell_console(const struct device *d, bool taken)
 {

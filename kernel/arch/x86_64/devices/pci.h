@@ -51,7 +51,5 @@ void pci_scan(pci_found *found);
 /* Function-level reset, if it has one; and what makes it usable again. */
 void pci_reset_begin(struct device *d);
 void pci_reset_finish(struct device *d);
-/* Before the power goes. Spins for up to 5 s per controller. */
-void nvme_shutdown_all(void);
 /* Fills in what a Device says about a function. */
 void pci_describe(uint32_t address, struct device *d);

@@ -86,13 +86,6 @@ static _Noreturn void triple_fault(void)
     arch_halt();
 }
 
-void arch_shut_down(bool restart, uint32_t exit_code)
-{
-    arch_irq_save();
-    nvme_shutdown_all();
-    arch_power(restart, exit_code);
-}
-
 void arch_power(bool restart, uint32_t exit_code)
 {
     arch_irq_save();

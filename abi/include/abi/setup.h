@@ -1,0 +1,41 @@
+/* Policy that user space gives the kernel at boot. The operations are in abi/setup_ops.def. */
+#pragma once
+
+#include <abi/types.h>
+
+enum {
+#define OP(name, type, number, right, text) OP_##name = number,
+#include "../../setup_ops.def"
+#undef OP
+};
+
+#define POWER_NOTICE_MS 5000u
+#define NAME_RULES_MAX  16u
+
+enum name_space {
+    NAME_SPACE_KEYS = 0,  /* keys, locks and cluster-wide names */
+    NAME_SPACE_OFFERS = 1 /* the names of cluster.node_service */
+};
+
+/* Denies names to some handles of the cluster service. The first rule that matches counts. */
+struct name_rule {
+    uint16_t space;          /* enum name_space */
+    uint8_t exact;           /* 0: `name` is a prefix */
+    uint8_t accounts_only;   /* it applies only to the handles of accounts */
+    uint32_t exempt_classes; /* it does not apply to a handle with any of these */
+    char name[32];
+    char substitute[32]; /* the offer that such a handle gets in its place; empty: none */
+};
+
+/* A rate of CPU time. What it would give in `window_slices` time slices can be used in one burst. */
+struct share_rate {
+    uint32_t millis; /* thousandths, at least 1 */
+    uint32_t window_slices;
+};
+
+/* How far shares that are not batch work are preferred. Without a policy they are not. */
+struct share_policy {
+    struct share_rate each;   /* of a CPU, for one share */
+    struct share_rate urgent; /* of the node, for all of them, before reservations */
+    struct share_rate prompt; /* of the node, for all of them, before other batch work */
+};
