@@ -1,9 +1,10 @@
-# Checks that run nothing: format, the include rule, static analysis, the golden ABI file, lint, types and the manual.
+# Checks that run nothing: format, the include rule, static analysis, the golden ABI file, lint, types, the manual and the kernel's size.
 # CHECKS="format abi" selects some. `make format` formats the source and renews the generated files.
 CHECKS ?=
 .PHONY: check format lint-needs lint-commands
 check: setup-test $(IDL_STAMP)
 	@$(if $(filter tidy,$(or $(CHECKS),tidy)),tools/build/build.sh $(MAKE) lint-needs)
+	@$(if $(filter size,$(or $(CHECKS),size)),tools/build/build.sh $(MAKE) kernel)
 	@$(PYTHON) tools/check/check.py $(CHECKS)
 format: setup-test
 	@$(PYTHON) tools/check/check.py --write

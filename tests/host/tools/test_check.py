@@ -50,6 +50,19 @@ def test_tree_in_order_passes(tree, part):
     assert run(tree, part) == (0, f"check {part}: ok\n")
 
 
+@pytest.mark.parametrize("size, lines, excess", [(800_000, 53_000, None), (800_001, 9, "bytes by 1;"), (9, 53_001, "lines by 1;")])
+def test_kernel_size(tmp_path, size, lines, excess):
+    files = {"kernel/a.c": "\n" * (lines - 2), "lib/b.c": "\n", "lib/both.h": "\n", "lib/unused.c": "\n",
+             "build/kernel/objects.list": "build/a.o\nbuild/b.o\n", "build/b.d": "build/b.o: lib/b.c lib/both.h\n",
+             "build/a.d": "build/a.o: kernel/a.c \\\n  kernel/../lib/both.h\nkernel/../lib/both.h:\n"}
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    subprocess.run(["clang", "-c", "-x", "assembler", "-o", tmp_path / "build/kernel.elf", "-"], input=f".skip {size}\n", text=True, check=True)
+    status, output = run(tmp_path, "size")
+    assert status == bool(excess) and (excess or "check size: ok") in output
+
+
 def plant(tree, text):
     with open(tree / "lib/base/small.c", "a") as stream:
         stream.write(text)
