@@ -27,12 +27,18 @@ $(KERNEL_OUT)/%.o: %.c | $(IDL_STAMP) $(THIRD)/bearssl/src.stamp
 KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process \
   $(addprefix kernel/arch/x86_64/,boot/% devices/% cpu/features cpu/flaws cpu/machine_check interrupts/ioapic interrupts/remap \
     cpu/topology time/calibrate time/rtc) \
-  $(addprefix kernel/cluster/,mount_config $(addprefix service/service_,backup key members power recover status upgrade)) \
+  $(addprefix kernel/cluster/,mount_config service/released \
+    $(addprefix service/service_,authority backup job_relay key members power recover status upgrade)) \
   $(addprefix lib/base/,acpi bundle config font format memory_ranges numa saved_text symtab) \
   $(addprefix lib/node/,membership/% status/% link/node_key link/node_log_key storage/node_backup) \
-  $(addprefix lib/tables/src/,cluster_key levels load node_names settings) \
+  $(addprefix lib/tables/src/,cluster_key jobs levels load node_names settings) \
   lib/link/src/greet lib/raft/src/member lib/seal/src/handshake lib/seal/src/noise bearssl/kdf/% bearssl/mac/%
-$(filter $(KERNEL_COLD:%=$(KERNEL_OUT)/%.o),$(KERNEL_OBJS)): KERNEL_CFLAGS += -Os -fno-lto
+# Code whose cost is small beside a disk write or a network round trip gets less inlining and unrolling.
+KERNEL_WARM := kernel/cluster/mount kernel/cluster/service/% lib/node/% lib/raft/% lib/tables/% bearssl/ec/% \
+  $(addprefix kernel/object/,control_capture control_power control_restore control_system device)
+kernel_objects = $(filter $(1:%=$(KERNEL_OUT)/%.o),$(KERNEL_OBJS))
+$(call kernel_objects,$(KERNEL_WARM)): KERNEL_CFLAGS += -Os
+$(call kernel_objects,$(KERNEL_COLD)): KERNEL_CFLAGS += -Oz -fno-lto
 
 # Its two functions never return, and call nothing that could want a backtrace.
 $(KERNEL_OUT)/kernel/ipc/ipc_unlocked.o: KERNEL_CFLAGS += -fomit-frame-pointer
