@@ -13,15 +13,30 @@ static bool is_worth_unrolling(size_t bytes)
     return bytes >= STRIDE && bytes != PAGE_BYTES;
 }
 
+/* The compiler takes each block for one instruction, and would inline it in hundreds of places. */
+__attribute__((noinline)) static void copy_strides(char *to, const char *from, size_t bytes)
+{
+    for (const char *end = from + bytes; from != end; to += STRIDE, from += STRIDE)
+        __asm__ volatile(EACH_WORD("mov \\at(%1), %%rax; mov %%rax, \\at(%0)")
+                         :
+                         : "r"(to), "r"(from)
+                         : "rax", "memory");
+}
+
+__attribute__((noinline)) static void fill_strides(char *to, uint64_t pattern, size_t bytes)
+{
+    for (const char *end = to + bytes; to != end; to += STRIDE)
+        __asm__ volatile(EACH_WORD("mov %1, \\at(%0)") : : "r"(to), "r"(pattern) : "memory");
+}
+
 void *memcpy(void *to, const void *from, size_t bytes)
 {
     char *d = to;
-    if (is_worth_unrolling(bytes))
-        for (; bytes >= STRIDE; bytes -= STRIDE, d += STRIDE, from = (const char *)from + STRIDE)
-            __asm__ volatile(EACH_WORD("mov \\at(%1), %%rax; mov %%rax, \\at(%0)")
-                             :
-                             : "r"(d), "r"(from)
-                             : "rax", "memory");
+    if (is_worth_unrolling(bytes)) {
+        const size_t whole = bytes - bytes % STRIDE;
+        copy_strides(d, from, whole);
+        d += whole, from = (const char *)from + whole, bytes -= whole;
+    }
     size_t words = bytes / 8;
     __asm__ volatile("rep movsq" : "+D"(d), "+S"(from), "+c"(words)::"memory");
     bytes %= 8;
@@ -33,9 +48,11 @@ void *memset(void *to, int value, size_t bytes)
 {
     char *d = to;
     const uint64_t pattern = (uint8_t)value * 0x0101010101010101ull;
-    if (is_worth_unrolling(bytes))
-        for (; bytes >= STRIDE; bytes -= STRIDE, d += STRIDE)
-            __asm__ volatile(EACH_WORD("mov %1, \\at(%0)") : : "r"(d), "r"(pattern) : "memory");
+    if (is_worth_unrolling(bytes)) {
+        const size_t whole = bytes - bytes % STRIDE;
+        fill_strides(d, pattern, whole);
+        d += whole, bytes -= whole;
+    }
     size_t words = bytes / 8;
     __asm__ volatile("rep stosq" : "+D"(d), "+c"(words) : "a"(pattern) : "memory");
     bytes %= 8;
