@@ -59,3 +59,12 @@ op receive 30 "From another job server: expect a direct move of the task with th
   out handle stream
   out handle done
   fail E_NO_RIGHT, E_INVALID, E_CONFLICT, E_NO_MEMORY, E_FULL
+
+op layer 50 "From this node: the root that the steps of an allocation share in the image with this hash. E_NOT_FOUND: the caller keeps `fresh`, which may have become that root"
+  in  u64 job
+  in  bool is_step
+  in  string hash[64]
+  in  handle authority
+  in  handle fresh
+  out handle root
+  fail E_NOT_FOUND, E_NO_RIGHT

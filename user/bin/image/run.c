@@ -5,8 +5,12 @@
 #include <abi/mounts.h>
 #include <cli/exec.h>
 #include <cli/options.h>
+#include <idl/cluster.h>
 #include <idl/images.h>
+#include <idl/jobs.h>
 #include <os/log.h>
+#include <os/startup.h>
+#include <os/syscall.h>
 #include <shoal/mounts.h>
 #include <sys/stat.h>
 
@@ -60,7 +64,24 @@ static const char *known_as(const char *name)
     return strlen(name) > IMAGE_HASH_CHARS ? name + IMAGE_HASH_CHARS : name;
 }
 
-static void enter(const char *name, const struct options *o)
+/* A step continues in the layer that its allocation has on this node. The new layer is set up already, since it may
+ * become that one. */
+static void share_layer(const char *hash, bool is_step, const char *directory)
+{
+    const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
+    const char *job = getenv("SHOAL_ALLOCATION");
+    handle_t server, root;
+    if (!job || cluster_jobs_server(cluster, DEADLINE_NEVER, PROCESS_ID_NODE(os_startup()->process_id), &server))
+        return;
+    if (jobs_layer(server, DEADLINE_NEVER, sched_job_id(job), is_step, hash, cluster, shoal_root(), &root) == E_OK) {
+        os_handle_close(shoal_root());
+        os_startup_set(STARTUP_ROOT, root);
+        (void)chdir(directory);
+    }
+    os_handle_close(server);
+}
+
+static void enter(const char *name, const struct options *o, const char *directory)
 {
     image_hash hash, current;
     strlcpy(hash, name, sizeof hash);
@@ -83,6 +104,7 @@ static void enter(const char *name, const struct options *o)
         volume_attach(volume);
     else
         unsetenv(VOLUME_VARIABLE);
+    share_layer(hash, o->inherit, directory);
 }
 
 /* The text of the configuration's next item of a kind; `item` NULL: of the first. */
@@ -274,7 +296,7 @@ int run_command(char **words)
     shoal_directory_name(callers);
     const char *name = *words++;
     char **arguments = words + (*words && strcmp(*words, "--") == 0);
-    enter(name, &o);
+    enter(name, &o, callers);
     const bool has_volume = apply_volume(&o, name, arguments);
     const char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
     if (!o.inherit)
@@ -295,7 +317,7 @@ void enter_for_login(const char *name)
     char callers[PATH_BYTES];
     const struct options o = {.is_login = true};
     shoal_directory_name(callers);
-    enter(name, &o);
+    enter(name, &o, callers);
     set_default_home(false);
     apply_environment(&o);
     apply_directory(&o, callers, false);

@@ -30,7 +30,8 @@ static int expand_letter(char letter, int width, const struct pattern_values *v,
     case 'n':
         return snprintf(to, capacity, "%0*u", width, v->node_position);
     case 's':
-        return snprintf(to, capacity, "%s", v->step ? v->step : "batch");
+        return v->step ? snprintf(to, capacity, "%0*lu", width, strtoul(v->step, NULL, 10))
+                       : snprintf(to, capacity, "batch");
     case 'x':
         return snprintf(to, capacity, "%s", v->name);
     case 'u':

@@ -105,6 +105,13 @@ static err_t handle_signal(struct request *r, const struct jobs_signal_in *in, s
     return in->target > JOB_SIGNAL_CHILDREN ? E_INVALID : runner_signal(classes_of(in->authority), in, &out->tasks);
 }
 
+static err_t handle_layer(struct request *r, const struct jobs_layer_in *in, struct jobs_layer_out *out)
+{
+    const err_t err = runner_layer(classes_of(in->authority), r, in, &out->root);
+    out->root_give = !err;
+    return err;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -129,6 +136,7 @@ int main(void)
                                                 .shut_down = handle_shut_down,
                                                 .evacuate = handle_evacuate,
                                                 .signal = handle_signal,
+                                                .layer = handle_layer,
                                                 .receive = handle_receive};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),

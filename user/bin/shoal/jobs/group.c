@@ -2,6 +2,7 @@
  * is awaited once both its streams are closed, so a running one costs no thread and no pending call. */
 #include <cli/lines.h>
 #include <errno.h>
+#include <idl/control.h>
 #include <jobs/sink.h>
 #include <os/serve.h>
 #include <os/sync.h>
@@ -158,13 +159,15 @@ handle_t group_newest(void)
     return group.newest;
 }
 
-bool group_await(struct group_end *out)
+bool group_await(struct group_end *out, bool measures)
 {
     struct member *member;
     while (!(member = next_closed())->process.control) /* it failed to start */
         free(member);
     *out = (struct group_end){.position = member->serial - 1, .node = member->node};
     out->err = os_spawn_wait(&member->process, DEADLINE_NEVER, &out->end);
+    if (measures && !out->err)
+        (void)control_usage(member->process.control, soon(), NULL, &out->peak_bytes, &out->cpu_ns);
     os_handle_close(member->process.control);
     free(member);
     group.running--;
@@ -176,7 +179,7 @@ bool group_await(struct group_end *out)
 int group_reap(const char *program, uint32_t *node_out)
 {
     struct group_end ended;
-    const bool has_output = group_await(&ended);
+    const bool has_output = group_await(&ended, false);
     *node_out = ended.node;
     return has_output ? tell_end(node_text(ended.node), program, ended.err, &ended.end) : 1;
 }

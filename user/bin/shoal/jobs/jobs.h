@@ -133,9 +133,10 @@ struct group_end {
     uint32_t node;
     err_t err;
     struct spawn_end end;
+    uint64_t peak_bytes, cpu_ns; /* with `measures` */
 };
 /* Waits for one to end. False, with errno: some output could not be written. */
-bool group_await(struct group_end *out);
+bool group_await(struct group_end *out, bool measures);
 /* Waits for one to end, and returns its exit status. */
 int group_reap(const char *program, uint32_t *node_out);
 /* "node 2"; empty for node 0, which is a machine outside any cluster. Valid until the next call. */

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "../slurm/slurm.h"
+#include "../slurm/waiting.h"
 #include "inherited.h"
 
 #define STATUS_NOT_STARTED 126
@@ -153,12 +154,24 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
         if (s->streams[fd] && !pattern_expand(s->streams[fd], values, paths[fd], sizeof paths[fd]))
             return fail("%s: %s", s->streams[fd], strerror(errno)), false;
         const bool joins = fd == STDERR_FILENO && s->streams[STDOUT_FILENO] &&
-                           (!s->streams[fd] || strcmp(paths[fd], paths[STDOUT_FILENO]) == 0);
+                           (s->streams[fd] ? strcmp(paths[fd], paths[STDOUT_FILENO]) == 0 : !s->is_step);
         const int open_flags = fd == STDIN_FILENO ? O_RDONLY : writing;
         if (joins ? dup2(STDOUT_FILENO, fd) != fd : s->streams[fd] && !open_as(fd, paths[fd], open_flags))
             return fail("cannot open %s: %s", paths[fd], strerror(errno)), false;
     }
     return true;
+}
+
+/* The runner has started this program once more, after it has stopped the script. See runner/notice.c. */
+static int write_notice(const struct start *s, const struct pattern_values *values, const char *cause)
+{
+    char path[STORE_PATH_MAX];
+    const char *pattern = s->streams[s->streams[STDERR_FILENO] ? STDERR_FILENO : STDOUT_FILENO];
+    if (pattern && pattern_expand(pattern, values, path, sizeof path))
+        (void)open_as(STDOUT_FILENO, path, O_WRONLY | O_APPEND | O_NONBLOCK); /* otherwise the job's log gets it */
+    printf("slurmstepd-%s: error: *** JOB %llu ON %s CANCELLED AT %s%s ***\n", values->node,
+           (unsigned long long)values->id, values->node, slurm_date((uint64_t)time(NULL), ""), cause);
+    return 0;
 }
 
 /* ---- the command ---- */
@@ -172,6 +185,10 @@ static int become(const struct start *s, char **words)
     if (errno == ENOENT && !strchr(words[0], '/') && !shoal_root()) { /* the submission has found it there */
         snprintf(path, sizeof path, "/bin/%s", words[0]);
         execv(path, words);
+    }
+    if (errno == ENOENT && s->is_step && !strchr(words[0], '/') && access(words[0], F_OK) == 0) {
+        words[0] = text_of("./%s", words[0]);
+        exec_command(words);
     }
     const int error = errno;
     const char *cause = strerror(error);
@@ -218,6 +235,10 @@ int task_start_run(int argc, char **argv)
         return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
     inherited_apply_umask();
     const struct pattern_values values = values_of_task(&s);
+    if (s.is_slurm && getenv("SHOAL_NOTICE"))
+        return write_notice(&s, &values, getenv("SHOAL_NOTICE"));
+    if (s.is_step)
+        set_variable("SLURM_TASK_PID", "%d", (int)getpid());
     if (!open_streams(&s, &values)) {
         if (s.is_slurm)
             raise(SIGNAL_NO_STREAM);
@@ -227,6 +248,6 @@ int task_start_run(int argc, char **argv)
     if (s.is_slurm)
         slurm_set_batch_variables(&values, allocation);
     if (s.is_slurm && s.partition) /* an update may have changed it */
-        set_variable("SLURM_JOB_PARTITION", "%s", s.partition);
+        set_variable("SLURM_JOB_PARTITION", "%s", slurm_partition_on(s.partition, slurm_own_node()));
     return become(&s, s.is_slurm ? inherited_arguments(parsed.operands) : parsed.operands);
 }

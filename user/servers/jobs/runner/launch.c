@@ -6,10 +6,10 @@
 #include <sched/indices.h>
 #include <unistd.h>
 
-#include "runner.h"
+#include "steps.h"
 
 #define START_MS      120000u
-#define VARIABLES_MAX 20u /* that the runner sets, with the words around a health check */
+#define VARIABLES_MAX 22u /* that the runner sets, with the words around a health check */
 #define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
 
 /* Null-terminated vectors and their strings, in one allocation. */
@@ -102,7 +102,7 @@ static void add_account(struct words *w, const struct sched_spec *spec)
         add(w, "USER=%s", name);
 }
 
-static char **make_environment(struct words *w, const struct task *task, const char *item)
+static char **make_environment(struct words *w, const struct task *task, const char *item, const char *notice)
 {
     const struct sched_spec *spec = &task->job->spec;
     char **vector = w->next;
@@ -112,6 +112,8 @@ static char **make_environment(struct words *w, const struct task *task, const c
     add(w, "SHOAL_COUNT=%u", task->row.count);
     add(w, "SHOAL_ATTEMPT=%u", task->row.attempt);
     add(w, "SHOAL_NODE=%u", task->row.node);
+    if (spec->millicores)
+        add(w, "SHOAL_CPUS=%u", (spec->millicores + 999) / 1000);
     add(w, "SHOAL_SCRATCH=%s", task->scratch);
     const char *indices = sched_item_next(spec, SCHED_INDICES, NULL);
     if (indices)
@@ -122,6 +124,8 @@ static char **make_environment(struct words *w, const struct task *task, const c
         add(w, "SHOAL_ITEM=%s", item);
     if (task->job->directory[0])
         add(w, "SHOAL_FILES=%s", task->scratch);
+    if (notice)
+        add(w, "SHOAL_NOTICE=%s", notice);
     add_binds(w, task);
     SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
     {
@@ -134,7 +138,7 @@ static char **make_environment(struct words *w, const struct task *task, const c
     return vector;
 }
 
-enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK };
+enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE };
 
 static err_t spawn_with_handles(struct spawn *s, const struct task *task, enum purpose purpose,
                                 struct spawned *process_out)
@@ -159,10 +163,11 @@ static err_t spawn_with_handles(struct spawn *s, const struct task *task, enum p
     return err;
 }
 
-/* A health check sees what its task sees, and is outside the task's limits. */
-static err_t launch(const struct task *task, const char *item, enum purpose purpose, struct spawned *process_out)
+/* A health check sees what its task sees, and is outside the task's limits. So is the writer of a notice. */
+static err_t launch(const struct task *task, const char *item, enum purpose purpose, const char *notice,
+                    struct spawned *process_out)
 {
-    const bool is_check = purpose != FOR_TASK;
+    const bool is_task = purpose == FOR_TASK, is_check = !is_task && purpose != FOR_NOTICE;
     const struct local_job *job = task->job;
     char path[STORE_PATH_MAX];
     struct words words;
@@ -171,13 +176,13 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
     struct spawn s = {.path = path,
                       .directory = task_directory(task),
                       .contained = true,
-                      .task = !is_check,
-                      .held = !is_check && job->spec.movable,
-                      .cpu_millis = is_check ? 0 : job->spec.millicores,
-                      .memory_bytes = is_check ? 0 : job->spec.memory_bytes,
+                      .task = is_task,
+                      .held = is_task && job->spec.movable,
+                      .cpu_millis = is_task ? job->spec.millicores : 0,
+                      .memory_bytes = is_task ? job->spec.memory_bytes : 0,
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
-    s.environment = make_environment(&words, task, item);
+    s.environment = make_environment(&words, task, item, notice);
     char **command = task_command(task, is_check, s.directory, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
@@ -192,10 +197,15 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
 err_t task_launch(struct task *task, const char *item)
 {
     const err_t err = directory_check(task);
-    return err ? err : launch(task, item, FOR_TASK, &task->process);
+    return err ? err : launch(task, item, FOR_TASK, NULL, &task->process);
 }
 
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out)
 {
-    return launch(task, item, logged ? FOR_LOGGED_CHECK : FOR_CHECK, check_out);
+    return launch(task, item, logged ? FOR_LOGGED_CHECK : FOR_CHECK, NULL, check_out);
+}
+
+err_t notice_launch(const struct task *task, const char *item, const char *cause, struct spawned *process_out)
+{
+    return launch(task, item, FOR_NOTICE, cause, process_out);
 }

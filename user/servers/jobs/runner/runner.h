@@ -118,7 +118,10 @@ struct task {
     uint64_t scratch_bytes;                               /* part of memory_bytes */
     struct task_usage usage;
     char scratch[48];
-    char view[64]; /* see directory.c; empty: it has none */
+    char view[64];         /* see directory.c; empty: it has none */
+    uint64_t stored_steps; /* records of its step log */
+    handle_t layer;        /* see layer.c */
+    char layer_image[SCHED_HASH_CHARS + 1];
     struct spawn_end end;
     struct output output;
     struct keeping keeping;

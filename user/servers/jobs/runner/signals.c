@@ -1,13 +1,16 @@
 /* The signals that a task's owner asks for, and its time limit. */
 #include <idl/control.h>
 
-#include "runner.h"
+#include "steps.h"
 
 #define NS_PER_MS 1000000ull
 
+/* While steps of srun run, they stand for the children. The others, such as a `tee` behind srun, are spared. */
 static err_t send(const struct task *task, uint32_t number, uint32_t target)
 {
     ASSERT_LOCKED();
+    if (target != JOB_SIGNAL_ALL && steps_signal(task, number, target))
+        return E_OK;
     const bool is_for_first = target != JOB_SIGNAL_CHILDREN && !task_only_holds(task);
     return control_signal_tree(task->process.control, DEADLINE_NEVER, number, is_for_first, target != JOB_SIGNAL_FIRST);
 }

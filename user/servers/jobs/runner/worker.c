@@ -8,6 +8,7 @@
 
 #include "direct.h"
 #include "restarts.h"
+#include "steps.h"
 
 #define IDLE_MS        10000u
 #define FENCE_MS       10000u
@@ -82,6 +83,7 @@ static struct spawn_end execute(struct task *task, const char *item)
     enter_phase(task, PHASE_RUNNING);
     if (sched_item_next(&task->job->spec, SCHED_HEALTH, NULL))
         health_watch(task, item);
+    steps_watch(task);
     while ((err = measure_until_end(task, &end)) == E_FULL)
         pause_ms(RETRY_MS);
     await_descendants(task);
@@ -126,11 +128,14 @@ static void run(struct task *task)
         task->end = end_without_input(error);
     else
         execute_watched(task, item);
-    free(item);
     witness_remove(task);
     enter_phase(task, PHASE_STORING);
     task->usage.ended_ms = unix_ms();
     os_handle_close(task->process.control);
+    os_handle_close(task->layer);
+    steps_finish(task);
+    notice_write(task, item);
+    free(item);
     if (task->stop_cause && !task->keeping.has_left)
         task->end = (struct spawn_end){.cause = task->stop_cause};
     if (task->interrupted && task->end.cause == EXIT_EXITED && !task->end.code)

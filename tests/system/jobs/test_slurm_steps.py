@@ -1,0 +1,193 @@
+"""The steps of srun: their records, CPUs, signals and files."""
+import re
+import shlex
+
+import pytest
+from access_clients import Visitor, ok
+from images import add_image
+from job_cluster import booted
+from movable import await_checkpoints, stop_all, waiting, without
+
+DATE = r"\d{4}-\d\d-\d\dT[\d:]{8}"
+
+
+@pytest.fixture(scope="module")
+def sh():
+    with booted("test_slurm_steps", smp="2", disk_size=64 << 20) as shell:
+        yield shell
+
+
+@pytest.fixture(autouse=True)
+def empty_directory(sh):
+    sh("rm -rf /data/w; mkdir /data/w")
+    yield
+    stop_all(sh)
+
+
+def submit(sh, options, *lines):
+    sh.write("/tmp/job.sh", "\n".join(("#!/bin/sh", *lines)))
+    return int(sh(f"cd /data/w; sbatch --parsable -o %j {options} /tmp/job.sh"))
+
+
+def output(sh, job):
+    return sh(f"job wait {job} >/dev/null 2>&1; cat /data/w/{job}")
+
+
+def await_text(sh, job, text, count=1):
+    sh.until(lambda: sh(f"cat /data/w/{job} 2>/dev/null; true").count(text) == count, f"{text!r} is printed {count} times")
+
+
+def steps(sh, job, fields="State,ExitCode"):
+    return re.findall(r"(?m)^[\d_]+\.(\d+\|.*)", sh(f"sacct -nP -j {job} -o JobID,{fields}"))
+
+
+def test_a_job_finishes_while_data_is_full_and_its_steps_follow(sh):
+    """Comes first, so that no space returns by itself."""
+    job = submit(sh, "-H -o /dev/null", "for i in $(seq 20); do srun true; done")
+    sh("cat /dev/zero >/data/w/fill; i=0; while head -c 4096 /dev/zero >/data/w/fill$i; do i=$((i+1)); done")
+    sh(f"scontrol release {job}; job wait {job}")
+    assert len(steps(sh, job)) < 20
+    sh("rm /data/w/fill*")
+    sh.until(lambda: steps(sh, job) == [f"{n}|COMPLETED|0:0" for n in range(20)], "the steps are stored")
+
+
+def test_each_step_has_a_row(sh):
+    job = submit(sh, "-N2", "srun true", "srun -N1 -J 'a b' sh -c 'exit 3'", "srun -N1 sh -c 'kill $$'", "srun -o no/x true",
+                 "srun -N1 -r1 srun -N1 -r0 /bin/true")
+    array = submit(sh, "-a 1-2", "srun sh -c 'exit $SLURM_ARRAY_TASK_ID'")
+    sh(f"job wait {job}; job wait {array}; true")
+    assert steps(sh, job, "JobName,NNodes,State,ExitCode") == [
+        "0|true|2|COMPLETED|0:0", "1|a b|1|FAILED|3:0", "2|sh|1|CANCELLED|0:15", "3|true|2|FAILED|1:0",
+        "4|srun|1|COMPLETED|0:0", "5|true|1|COMPLETED|0:0"]
+    assert steps(sh, array) == ["0|FAILED|1:0", "0|FAILED|2:0"]
+    assert sh("salloc -Q -w node2 sh -c 'for i in 1 2; do srun printenv SLURM_STEP_ID; done'") == "0\n1\n"
+
+
+def test_many_steps_leave_the_memory_of_their_job(sh):
+    job = submit(sh, "", "for i in $(seq 70); do srun true; done",
+                 "until [ $(wc -c <$SHOAL_SCRATCH/.step-log) -lt 9999 ]; do sleep 1; done; echo stored; srun sleep 999")
+    await_text(sh, job, "stored")
+    sh.until(lambda: steps(sh, job, "State") == [f"{n}|COMPLETED" for n in range(70)] + ["70|RUNNING"], "all are listed")
+
+
+def test_exclusive_steps_wait_for_cpus(sh):
+    task = shlex.quote(f"echo begin $SLURMD_NODENAME; {waiting('cpus')}; echo end $SLURMD_NODENAME")
+    job = submit(sh, "-N2 -n2 -x node1", f"for i in 1 2 3 4 5; do srun --exclusive -n1 sh -c {task} & done; wait",
+                 "srun --exact -n2 srun --exact -n1 echo nested")
+    await_text(sh, job, "step creation temporarily disabled", 3)
+    await_text(sh, job, "begin", 2)
+    assert "nodes are busy" in sh(f"SLURM_EXIT_IMMEDIATE=7 srun --jobid {job} -n1 --exact -I true", status=7)
+    assert sh(f"srun --jobid {job} -n1 echo plain; srun --jobid {job} -n1 --exact --overlap echo beside") == "plain\nbeside\n"
+    sh("touch /data/cpus.stop")
+    text = output(sh, job)
+    assert text.count("begin") == 5 and text.count("nested") == 2
+    for node in "node2", "node3":
+        assert re.fullmatch("(beginend)+", "".join(re.findall(f"(begin|end) {node}", text)))
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_killed_srun_frees_its_cpus(sh, nodes):
+    job = submit(sh, f"-N{nodes}", "srun --exact sh -c 'touch up; exec sleep 999' &", "until [ -e up ]; do sleep 0.2; done",
+                 "kill -9 $!; srun -Q --exact true; while ps -a | grep -q ' sleep  *running'; do :; done")
+    output(sh, job)
+    assert steps(sh, job) == ["0|CANCELLED|0:9", "1|COMPLETED|0:0"]
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_signals_reach_steps_and_spare_their_pipeline(sh, nodes):
+    task = shlex.quote('trap "" USR1; sleep 999 & trap "echo saved$SLURM_STEP_ID" USR1; echo ready; while :; do wait; done')
+    job = submit(sh, f"-N{nodes}",
+                 f"for i in 1 2; do {{ trap : TERM; srun sh -c {task}; echo status $?; }} | tee log & done; wait")
+    await_text(sh, job, "ready", 2 * nodes)
+    sh(f"scancel -s USR1 {job}")
+    await_text(sh, job, "saved", 2 * nodes)
+    sh(f"scancel -s USR1 {job}.1")
+    await_text(sh, job, "saved1", 2 * nodes)
+    sh(f"scancel {job}.0,{job}.9")
+    await_text(sh, job, "status 137")
+    assert sh(f"squeue -hs -j {job} -o %i | grep -v batch") == f"{job}.1\n"
+    sh(f"scancel {job}")
+    text = output(sh, job)
+    assert text.count("saved0") == nodes and steps(sh, job, "State") == ["0|CANCELLED", "1|CANCELLED"]
+    for what in f"STEP {job}.0", f"JOB {job}":
+        assert re.search(rf"slurmstepd-node\d: error: \*\*\* {what} ON node\d CANCELLED AT {DATE} \*\*\*\n", text)
+
+
+def test_a_single_task_stands_for_its_script(sh):
+    task = shlex.quote("trap 'exit 4' USR2; echo ready >&9; sleep 999 & wait")
+    jobs = [submit(sh, "", f"exec srun sh -c {task} 9>&1"), submit(sh, "", f"sh -c {task} 9>&1; exit $?")]
+    for job, option in zip(jobs, ("-b", "")):
+        await_text(sh, job, "ready")
+        assert sh(f"scancel {option} -s USR2 {job}; job wait {job} >/dev/null 2>&1; sacct -nXP -j {job} -o ExitCode") == "4:0\n"
+
+
+def test_time_limits(sh):
+    limited = submit(sh, "", "srun -t 1 sleep 999; echo status $?")
+    late = submit(sh, "-e errors", "#SHOAL --timeout 5s", "echo before >&2; exec sleep 999")
+    waits = submit(sh, "-n2", "srun --wait=0 true; srun -W 1 sh -c '[ $SLURM_PROCID = 0 ] || sleep 999'")
+    assert "First task exited 1s ago" in output(sh, waits) and steps(sh, waits) == ["0|COMPLETED|0:0", "1|CANCELLED|0:9"]
+    assert output(sh, late) == ""
+    assert re.fullmatch(rf"before\n.* JOB {late} ON node\d CANCELLED AT {DATE} DUE TO TIME LIMIT \*\*\*\n",
+                        sh("cat /data/w/errors"))
+    text = output(sh, limited)
+    assert "DUE TO TIME LIMIT" in text and text.endswith("status 143\n") and steps(sh, limited) == ["0|TIMEOUT|0:15"]
+
+
+def test_programs_hosts_and_files(sh):
+    sh(r"""cd /data/w; printf '#!/bin/sh\necho solved\n' >solver; chmod +x solver; printf 'node3\r\nnode2*2\r\nnode3' >hosts""")
+    sh(r"""printf "\357\273\277# c\r\n1,3 echo %%t:%%o 'a  %%t'\r\n* solver\r\n" >/data/w/conf; echo 0 true >/data/w/short""")
+    job = submit(sh, "-N2 -n4 -x node1", "srun -l --multi-prog conf x | sort",
+                 "SLURM_HOSTFILE=hosts srun -l uname -n | sort | xargs",
+                 "srun -O -n6 -m plane=2 -l printenv SLURM_NODEID | sort | xargs", "SLURM_LABELIO=1 srun -o 2 echo only",
+                 "srun -n2 -o f%3s-%2t -e all sh -c 'echo e >&2'", r"srun -n1 -o 'f\%j' true; echo f*",
+                 "srun --multi-prog short")
+    assert output(sh, job).splitlines() == [
+        "0: solved", "1: 1:0 a  %t x", "2: solved", "3: 3:1 a  %t x", "0: node3 1: node2 2: node2 3: node3",
+        "0: 0 1: 0 2: 1 3: 1 4: 0 5: 1", "2: only", "e", "e", "f%j f004-00 f004-01",
+        "srun: error: the file of --multi-prog has no program for task 1"]
+    assert "would start now" in sh("srun --test-only -N2 true") and sh.json("job list --last 1")[0]["id"] == job
+
+
+def test_scancel_selects_and_asks(sh):
+    jobs = [submit(sh, f"-H {options}", "true") for options in ("-q low -a 1-9%2", "--wckey k", "-J x", "-J x", "")]
+    assert "Invalid job id" in sh(f"scancel {jobs[4]} {jobs[4]}.x", status=1)
+    sh("scancel ''; scancel -q none; scancel -q low; SCANCEL_WCKEY=k scancel; printf 'n\\ny\\n' | scancel -i -n x")
+    assert sh("squeue -ho %i").split() == [str(jobs[2]), str(jobs[4])]
+
+
+def test_an_account_has_its_own_steps_which_share_tmp(sh, tmp_path):
+    for folder in "bin", "tmp":
+        (tmp_path / "root" / folder).mkdir(parents=True)
+    (tmp_path / "root/bin/sh").symlink_to("/shoal/bin/sh")
+    add_image(sh.cluster, "plain", tmp_path / "root")
+    ann = Visitor(sh.cluster, tmp_path)
+    ok(sh.cluster.ssh(1, "access add-key ann --role account", ann.public))
+    script = ("#!/bin/sh\n#SHOAL --image plain\nsrun sh -c 'echo $SLURM_NODEID >>/tmp/input'\n"
+              "srun -n2 cat /tmp/input | sort; srun -n1 -r1 srun -n1 -r0 cat /tmp/input")
+    for _ in range(2):
+        job = int(ok(ann(f"echo {shlex.quote(script)} | sbatch --parsable -W -N2 -n4 -o out")))
+        assert ok(ann("xargs <out")) == "0 0 1 1 0 0\n"
+    assert f"{job}.3\n" in ok(ann(f"sacct -nP -j {job} -o JobID"))
+    other = submit(sh, "-w node2", "srun sh -c 'echo ready; sleep 999'")
+    await_text(sh, other, "ready")
+    assert b"Access/permission denied" in ann(f"scancel {other}.0").stderr
+    assert f"{other}.0" not in ok(ann(f"squeue -s; sacct -a -j {other}")) and steps(sh, other, "State") == ["0|RUNNING"]
+
+
+def test_steps_move_and_survive_a_power_cut(sh):
+    job = submit(sh, "-x node1", "#SHOAL --checkpoint 2s --cpu 0.5", "srun true",
+                 "for i in 1 2; do srun --exact sh -c 'echo ready; sleep 999' & done; wait")
+    await_text(sh, job, "ready")
+    await_text(sh, job, "temporarily disabled")
+    node = 5 - sh.running(job, 1)[0]
+    sh(f"job move {job} {node}")
+    lost = submit(sh, f"--no-requeue -w node{node}", "srun true; srun sleep 999")
+    sh.until(lambda: "sleep" in sh(f"cat /data/.jobs/logs/{lost}-*.steps | tr -cd a-z"), "its steps are stored")
+    await_checkpoints(sh, job, 2)
+    with without(sh, node):
+        output(sh, lost)
+        assert steps(sh, lost, "State") == ["0|COMPLETED", "1|NODE_FAIL"]
+        sh.until(lambda: sh.running(job, 1) != [node], "the script continues")
+        sh(f"scancel {job}.1")
+        await_text(sh, job, "ready", 2)
+        assert steps(sh, job, "State") == ["0|COMPLETED", "1|CANCELLED", "2|RUNNING"]

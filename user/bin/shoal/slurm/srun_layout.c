@@ -1,0 +1,217 @@
+/* Which nodes of its job a step uses, and which tasks run on each. */
+#include "srun.h"
+
+#include <base/crc32c.h>
+#include <os/log.h>
+
+static struct {
+    uint32_t nodes[NODES_MAX], count; /* that the step may use */
+    uint32_t fixed;                   /* it must use this many of the first */
+    uint32_t cpus_per_task;
+} usable;
+
+static uint32_t plane;              /* tasks that a node gets in its turn; 0: all of its own */
+static uint32_t *hosts, host_count; /* of an arbitrary distribution, by rank */
+
+uint32_t layout_job_nodes(uint32_t nodes[NODES_MAX])
+{
+    const struct control_allocation *allocation = allocation_current();
+    nodes[0] = slurm_own_node();
+    for (uint32_t rank = 0; allocation && rank < allocation->count; rank++)
+        nodes[rank] = allocation->ranks[rank].node;
+    return allocation ? allocation->count : 1;
+}
+
+/* `count`: it is not among them. */
+static uint32_t position_in(const uint32_t *nodes, uint32_t count, uint32_t node)
+{
+    uint32_t position = 0;
+    while (position < count && nodes[position] != node)
+        position++;
+    return position;
+}
+
+/* ---- the distribution ---- */
+
+/* NAME or NAME*COUNT */
+static void add_host(const char *name, void *context)
+{
+    uint32_t nodes[NODES_MAX];
+    const size_t length = strcspn(name, "*");
+    const uint32_t count = name[length] ? number_of("--nodelist", name + length + 1, 1, JOB_TASKS_MAX) : 1;
+    if (!slurm_read_nodes(brief_text("%.*s", (int)length, name), nodes) || host_count + count > JOB_TASKS_MAX)
+        slurm_die("Invalid node list: %s", request.node_list);
+    hosts = resize(hosts, (host_count + count) * sizeof *hosts);
+    for (uint32_t i = 0; i < count; i++)
+        hosts[host_count++] = nodes[0];
+}
+
+static void read_hosts(bool is_arbitrary)
+{
+    uint32_t nodes[NODES_MAX], count = 0;
+    if (!slurm_hosts_each(request.node_list, add_host, NULL) || !host_count)
+        slurm_die("Invalid node list: %s", request.node_list);
+    const uint32_t tasks =
+        is_arbitrary && request.tasks ? number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX) : host_count;
+    if (tasks > host_count)
+        slurm_die("%u tasks need as many hosts, but the list has %u", tasks, host_count);
+    for (uint32_t rank = 0; rank < tasks; rank++)
+        if (position_in(nodes, count, hosts[rank]) == count)
+            nodes[count++] = hosts[rank];
+    request.node_list = text_of("%s", slurm_node_list(nodes, count));
+    host_count = is_arbitrary ? tasks : 0;
+    if (is_arbitrary) {
+        request.tasks = text_of("%u", tasks);
+        request.nodes = text_of("%u", count);
+    }
+}
+
+/* What follows a colon or a comma is about the CPUs within a node. */
+void layout_read_distribution(void)
+{
+    const char *text = srun.distribution ? srun.distribution : "";
+    const char *kind = text_of("%.*s", (int)strcspn(text, ":,"), text);
+    const bool is_arbitrary = list_has("arbitrary,hostfile", kind) && request.node_list;
+    if (strcasecmp(kind, "cyclic") == 0)
+        plane = 1;
+    else if (strncmp(kind, "plane=", strlen("plane=")) == 0)
+        plane = number_of("--distribution", kind + strlen("plane="), 1, JOB_TASKS_MAX);
+    else if (strcmp(kind, "plane") == 0)
+        plane = srun_number_in("SLURM_DIST_PLANESIZE");
+    if (!plane && !is_arbitrary && kind[0] && !list_has("block,*", kind))
+        slurm_warn(
+            "warning: --distribution=%s has no effect: use block, cyclic, plane=SIZE, or arbitrary with a node list",
+            kind);
+    if (request.node_list && request.node_list[0])
+        read_hosts(is_arbitrary);
+}
+
+static void place(uint32_t rank, uint32_t position)
+{
+    OS_ASSERT(rank < step.tasks && position < step.node_count);
+    step.places[rank] = (struct step_place){position, step.node_tasks[position]++};
+}
+
+static void distribute(void)
+{
+    uint32_t rank = 0;
+    step.places = resize(NULL, step.tasks * sizeof *step.places);
+    for (; rank < host_count; rank++)
+        place(rank, position_in(usable.nodes, usable.count, hosts[rank]));
+    for (uint32_t position = 0; rank < step.tasks; position = (position + 1) % step.node_count) {
+        const uint32_t left = tasks_on_node(step.tasks, step.node_count, position) - step.node_tasks[position];
+        for (uint32_t count = plane && plane < left ? plane : left; count; count--)
+            place(rank++, position);
+    }
+}
+
+/* ---- the shape ---- */
+
+/* Returns how many --nodelist names. They come first. */
+static uint32_t find_usable(void)
+{
+    uint32_t all[NODES_MAX], excluded[NODES_MAX];
+    const uint32_t count = layout_job_nodes(all);
+    const uint32_t excluded_count = request.exclude ? slurm_read_nodes(request.exclude, excluded) : 0;
+    const uint32_t first = srun.relative ? number_of("--relative", srun.relative, 0, count - 1) : 0;
+    const uint32_t named = usable.count = request.node_list ? slurm_read_nodes(request.node_list, usable.nodes) : 0;
+    for (uint32_t i = 0; i < named; i++)
+        if (position_in(all, count, usable.nodes[i]) == count)
+            srun_refuse("Requested node configuration is not available");
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t node = all[(first + i) % count];
+        if (position_in(usable.nodes, named, node) == named &&
+            position_in(excluded, excluded_count, node) == excluded_count)
+            usable.nodes[usable.count++] = node;
+    }
+    usable.fixed = srun.relative ? usable.count : named;
+    return named;
+}
+
+void layout_choose_shape(void)
+{
+    uint32_t min, max;
+    const uint32_t named = find_usable();
+    const uint32_t cpus =
+        request.cpus_per_task ? number_of("--cpus-per-task", request.cpus_per_task, 1, UINT16_MAX) : 1;
+    const uint32_t per_node =
+        request.tasks_per_node ? number_of("--ntasks-per-node", request.tasks_per_node, 1, UINT16_MAX) : 0;
+    request_node_range(&min, &max);
+    if (min > usable.count || !usable.count)
+        slurm_die("Only allocated %u nodes asked for %u", usable.count, min ? min : 1);
+    step.node_count = named ? named : usable.count;
+    if (max)
+        step.node_count = max < usable.count ? max : usable.count;
+    if (request.tasks)
+        step.tasks = number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX);
+    else if (per_node || srun_number_in("SLURM_NTASKS_PER_NODE"))
+        step.tasks = step.node_count * (per_node ? per_node : srun_number_in("SLURM_NTASKS_PER_NODE"));
+    else
+        step.tasks = srun_number_in("SLURM_NTASKS") ? srun_number_in("SLURM_NTASKS") : step.node_count;
+    if (!request.tasks && !per_node && srun_number_in("SLURM_NTASKS") && step.tasks > srun_number_in("SLURM_NTASKS"))
+        step.tasks = srun_number_in("SLURM_NTASKS");
+    if (per_node && !min && !named && (step.tasks - 1) / per_node + 1 < step.node_count)
+        step.node_count = (step.tasks - 1) / per_node + 1;
+    if (step.tasks < step.node_count)
+        step.node_count = step.tasks;
+    const uint32_t most = tasks_on_node(step.tasks, step.node_count, 0),
+                   node_cpus = srun_number_in("SLURM_CPUS_ON_NODE");
+    const bool is_limited = node_cpus && !request.overcommits && !getenv("SLURM_OVERCOMMIT");
+    if ((per_node && most > per_node) || (is_limited && (uint64_t)most * cpus > node_cpus))
+        srun_refuse("More processors requested than permitted");
+    usable.cpus_per_task =
+        !request.cpus_per_task && srun_number_in("SLURM_CPUS_PER_TASK") ? srun_number_in("SLURM_CPUS_PER_TASK") : cpus;
+    distribute();
+}
+
+/* ---- the nodes ---- */
+
+/* Of the job on its node at this position. The variable looks like 4(x2),8. */
+static uint32_t job_cpus(uint32_t position)
+{
+    unsigned long cpus = step.job_cpus, end = 0;
+    for (char *at = cpus ? NULL : getenv("SLURM_JOB_CPUS_PER_NODE"); at && end <= position; at = strchr(at, ',')) {
+        cpus = strtoul(at + (*at == ','), &at, 10);
+        end += strncmp(at, "(x", 2) == 0 ? strtoul(at + 2, NULL, 10) : 1;
+    }
+    return cpus && cpus <= UINT16_MAX ? (uint32_t)cpus : 1;
+}
+
+/* No step needs more than the job has, so each can start once it is alone. */
+static uint32_t needed_cpus(uint32_t tasks, uint32_t capacity)
+{
+    const uint64_t cpus = (uint64_t)(request.overcommits ? 1 : tasks) * usable.cpus_per_task;
+    const bool is_exact = !srun.is_whole && (srun.is_exact || request.cpus_per_task);
+    return is_exact && cpus < capacity ? (uint32_t)cpus : capacity;
+}
+
+/* Steps begin their search at different nodes, so that parallel ones spread. */
+bool layout_choose_nodes(const uint32_t held[NODES_MAX], struct step_slot *slot)
+{
+    uint32_t all[NODES_MAX], chosen = 0;
+    const uint32_t count = layout_job_nodes(all), shift = step.node_count < usable.count ? step.id : 0;
+    memset(slot->held_cpus, 0, sizeof slot->held_cpus);
+    slot->record.nodes = slot->record.cpus = 0;
+    for (uint32_t i = 0; i < usable.count && chosen < step.node_count; i++) {
+        const uint32_t node =
+            usable.nodes[i < usable.fixed ? i
+                                          : usable.fixed + (i - usable.fixed + shift) % (usable.count - usable.fixed)];
+        const uint32_t position = position_in(all, count, node), capacity = job_cpus(position);
+        const uint32_t cpus = needed_cpus(step.node_tasks[chosen], capacity);
+        if (held[position] + cpus <= capacity) {
+            step.nodes[chosen++] = node;
+            slot->held_cpus[position] = step.holds_cpus ? (uint16_t)cpus : 0;
+            slot->record.cpus += cpus;
+            slot->record.nodes |= sched_node_bit(node);
+        } else if (i < usable.fixed) {
+            return false;
+        }
+    }
+    return chosen == step.node_count;
+}
+
+uint32_t layout_kind(void)
+{
+    return crc32c(crc32c(srun.is_whole + 2u * request.overcommits, &usable, sizeof usable), step.node_tasks,
+                  sizeof step.node_tasks);
+}

@@ -1,0 +1,325 @@
+/* Starts a step's tasks, signals them and waits for them. They are foreground programs that have joined the job's
+ * tasks.
+ *
+ * A task is `[mpi-rank --on-demand] task-start --step ... PROGRAM`. A single task in the script's own job is a child of
+ * srun, so it has all of the script's descriptors and can be saved with it. */
+#include "srun.h"
+
+#include <abi/monitor.h>
+#include <abi/mounts.h>
+#include <cli/exec.h>
+#include <errno.h>
+#include <idl/control.h>
+#include <idl/process.h>
+#include <images/start.h>
+#include <shoal/mounts.h>
+#include <shoal/spawn.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SIGNAL_MS     3000u
+#define WRAPPER_WORDS (6u + FILE_WORDS_MAX)
+
+static handle_t *controls; /* by rank */
+static _Atomic uint32_t started;
+static pid_t child_target;  /* for kill(); 0: the tasks are no children */
+static uint32_t first_node; /* of the job */
+
+/* ---- a task's variables and command ---- */
+
+static void set_step_variables(void)
+{
+    FILE *out = collect_begin();
+    slurm_counts_write(out, step.node_tasks, step.node_count);
+    const char *counts = collect_end(out);
+    set_variable("SLURM_STEP_ID", "%u", step.id);
+    set_variable("SLURM_STEPID", "%u", step.id);
+    set_variable("SLURM_STEP_TASKS_PER_NODE", "%s", counts);
+    set_variable("SLURM_STEP_NODELIST", "%s", slurm_node_list(step.nodes, step.node_count));
+    set_variable("SLURM_STEP_NUM_NODES", "%u", step.node_count);
+    set_variable("SLURM_STEP_NUM_TASKS", "%u", step.tasks);
+    set_variable("SLURM_SRUN_COMM_HOST", "%s", slurm_own_node_name());
+    if (!srun.preserves_variables) {
+        set_variable("SLURM_TASKS_PER_NODE", "%s", counts);
+        set_variable("SLURM_NNODES", "%u", step.node_count);
+        set_variable("SLURM_NTASKS", "%u", step.tasks);
+        set_variable("SLURM_NPROCS", "%u", step.tasks);
+    }
+    if (request.cpus_per_task)
+        set_variable("SLURM_CPUS_PER_TASK", "%s", request.cpus_per_task);
+    if (step.tasks == 1 || !step.serves_pmi)
+        return;
+    set_variable("SHOAL_COUNT", "%u", step.tasks);
+    set_variable("SHOAL_MPI_WORLD", "step-%llx-%llx", (unsigned long long)os_startup()->process_id,
+                 (unsigned long long)os_clock(CLOCK_ID_REALTIME_NS));
+}
+
+static const char *ranks_on(uint32_t position)
+{
+    static const char *lists[NODES_MAX];
+    if (lists[position])
+        return lists[position];
+    FILE *out = collect_begin();
+    for (uint32_t rank = 0; rank < step.tasks; rank++)
+        if (step.places[rank].position == position)
+            fprintf(out, "%s%u", step.places[rank].local ? "," : "", rank);
+    return lists[position] = text_of("%s", collect_end(out));
+}
+
+/* Returns the task's node. */
+static uint32_t set_task_variables(uint32_t rank)
+{
+    const uint32_t position = step.places[rank].position, node = step.nodes[position];
+    set_variable("SLURM_GTIDS", "%s", ranks_on(position));
+    set_variable("SLURM_PROCID", "%u", rank);
+    set_variable("SLURM_LOCALID", "%u", step.places[rank].local);
+    set_variable("SLURM_NODEID", "%u", position);
+    set_variable("SLURMD_NODENAME", "%s", control_node_name_text(control(), node));
+    set_variable("SLURM_TOPOLOGY_ADDR", "%s", getenv("SLURMD_NODENAME"));
+    set_variable("SHOAL_NODE", "%u", node);
+    if (getenv("SHOAL_MPI_WORLD"))
+        set_variable("SHOAL_RANK", "%u", rank);
+    return node;
+}
+
+/* The caller frees the vector. */
+static char **task_words(uint32_t rank, char **program)
+{
+    size_t count = 0;
+    program = srun.has_programs ? programs_words(rank, program + 1) : program;
+    while (program[count])
+        count++;
+    char **words = resize(NULL, (count + 1 + WRAPPER_WORDS) * sizeof *words), **at = words;
+    if (step.tasks > 1 && step.serves_pmi) {
+        *at++ = shoal_root() ? MOUNT_OUTSIDE MPI_PROGRAM : MPI_PROGRAM;
+        *at++ = "--on-demand";
+    }
+    *at++ = shoal_root() ? MOUNT_OUTSIDE TASK_START_PROGRAM : TASK_START_PROGRAM;
+    *at++ = "--step";
+    *at++ = "--append";
+    at = files_add_options(at, rank);
+    *at++ = "--";
+    memcpy(at, program, (count + 1) * sizeof *at);
+    return words;
+}
+
+/* Tasks on this node share the caller's writable layer. The others find their node's with `image run`. */
+static void choose_root(uint32_t node, char **words)
+{
+    static image_hash hash;
+    free(start_options.command);
+    start_options.command = NULL;
+    if (node != slurm_own_node() && (hash[0] || image_current(hash)) &&
+        !(start_options.command = image_command(hash, IMAGE_INHERITED, NULL, words)))
+        slurm_die("out of memory");
+}
+
+/* ---- signals ---- */
+
+/* A task that stops in another way than by control.signal stops srun too. */
+static err_t signal_task(handle_t task, int number)
+{
+    const uint64_t deadline = os_deadline_ms(SIGNAL_MS);
+    if (number == SIGKILL)
+        return control_kill(task, deadline, SIGKILL);
+    if (number == SIGSTOP || number == SIGTSTP || number == SIGCONT || number == SIGURG)
+        return control_signal(task, deadline, (uint32_t)number);
+    return control_signal_tree(task, deadline, (uint32_t)number, true, true);
+}
+
+/* A node that has not answered is not asked for its other tasks. */
+bool tasks_signal(int number, enum step_signal_scope scope)
+{
+    uint64_t silent = 0;
+    if (child_target)
+        (void)kill(child_target, number);
+    for (uint32_t rank = 0; rank < started; rank++) {
+        const uint32_t node = step.nodes[step.places[rank].position];
+        if (silent & sched_node_bit(node) || (scope == STEP_TASKS_OF_FIRST_NODE && node != first_node))
+            continue;
+        const err_t err = signal_task(controls[rank], number);
+        silent |= err && err != E_BAD_HANDLE ? sched_node_bit(node) : 0;
+    }
+    return !silent;
+}
+
+/* A signal for the whole job has no sender, and reaches the tasks by itself. A second Ctrl-C ends them. */
+static void forward(int number, siginfo_t *info, void *context)
+{
+    static bool was_interrupted;
+    const bool is_for_job = !info->si_pid && number != SIGINT && number != SIGHUP && number != SIGQUIT;
+    if ((number == SIGINT && was_interrupted) || (!is_for_job && !tasks_signal(number, STEP_ALL_TASKS)))
+        _exit(128 + number);
+    was_interrupted |= number == SIGINT;
+}
+
+static void forward_signals(void)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        sigaction(numbers[i], &(struct sigaction){.sa_sigaction = forward, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
+}
+
+static void forward_to_child(int number, siginfo_t *info, void *context)
+{
+    const int error = errno;
+    if (info->si_pid && info->si_pid != getpid())
+        (void)kill(child_target, number);
+    errno = error;
+}
+
+static void forward_all_to_child(void)
+{
+    for (int number = 1; number < NSIG; number++)
+        if (number != SIGCHLD && number != SIGSEGV && number != SIGBUS && number != SIGILL && number != SIGFPE)
+            sigaction(number,
+                      &(struct sigaction){.sa_sigaction = forward_to_child, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
+}
+
+/* ---- running ---- */
+
+static int tell_task_end(const struct group_end *task)
+{
+    const char *name = control_node_name_text(control(), task->node);
+    const struct spawn_end *end = &task->end;
+    const uint32_t rank = task->position;
+    const int status = task->err ? 1 : (int)os_spawn_status(end);
+    if (task->err)
+        slurm_error("Node failure on %s", name);
+    else if (end->cause == EXIT_MEMORY)
+        slurm_error("%s: task %u: Out Of Memory", name, rank);
+    else if (end->cause != EXIT_EXITED)
+        slurm_error("%s: task %u: %s", name, rank, strsignal(status - 128));
+    else if (status)
+        slurm_error("%s: task %u: Exited with exit code %d", name, rank, status);
+    return status;
+}
+
+static _Noreturn void become_task(char **words, bool leads_group, const sigset_t *mask)
+{
+    entry_close();
+    if (leads_group)
+        (void)setpgid(0, 0);
+    (void)process_option(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, OPTION_ORPHAN_SIGNAL, true, SIGKILL, NULL);
+    sigprocmask(SIG_SETMASK, mask, NULL);
+    exec_command(words);
+    slurm_error("%s: %s", words[0], strerror(errno));
+    _exit(1);
+}
+
+static void await_child(pid_t child, struct group_end *ended)
+{
+    struct rusage used;
+    int status;
+    while (wait4(child, &status, 0, &used) < 0)
+        if (errno != EINTR)
+            slurm_die("cannot wait for the task: %s", strerror(errno));
+    ended->end = (struct spawn_end){.cause = EXIT_EXITED, .code = (uint32_t)WEXITSTATUS(status)};
+    if (WIFSIGNALED(status))
+        ended->end = (struct spawn_end){.cause = WEXITCAUSE(status) == EXIT_MEMORY ? EXIT_MEMORY : EXIT_KILLED,
+                                        .code = (uint32_t)WTERMSIG(status)};
+    ended->peak_bytes = (uint64_t)used.ru_maxrss << 10;
+    ended->cpu_ns = (uint64_t)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000000000 +
+                    (uint64_t)(used.ru_utime.tv_usec + used.ru_stime.tv_usec) * 1000;
+}
+
+/* In a process group of its own, it could not read a terminal. */
+static int run_child(char **program)
+{
+    struct group_end ended = {.node = set_task_variables(0)};
+    char **words = task_words(0, program);
+    const bool leads_group = !isatty(STDIN_FILENO);
+    sigset_t mask;
+    control_close(control());
+    signal(SIGCHLD, SIG_DFL);
+    sigfillset(&mask);
+    sigprocmask(SIG_SETMASK, &mask, &mask);
+    const pid_t child = fork();
+    if (child < 0)
+        slurm_die("cannot start %s: %s", program[0], strerror(errno));
+    if (child == 0)
+        become_task(words, leads_group, &mask);
+    free(words);
+    if (leads_group)
+        (void)setpgid(child, child);
+    child_target = leads_group ? -child : child;
+    forward_all_to_child();
+    sigemptyset(&mask);
+    sigprocmask(SIG_SETMASK, &mask, NULL);
+    entry_watch();
+    await_child(child, &ended);
+    entry_note_end(&ended);
+    return tell_task_end(&ended);
+}
+
+static int run_one(char **program)
+{
+    const uint32_t node = set_task_variables(0);
+    char **words = task_words(0, program);
+    struct spawned process;
+    struct group_end ended = {.node = node};
+    handle_t service;
+    choose_root(node, words);
+    allocation_enter(node);
+    err_t err = node_processes(node, &service);
+    if (err || (err = start_program(service, words, HANDLE_NONE, &process)))
+        return tell_start(node_text(node), program[0], err);
+    controls[started++] = process.control;
+    if (node == slurm_own_node()) { /* otherwise start_program() has arranged it */
+        forward_signals();
+        signal(SIGINT, SIG_IGN); /* the terminal sends these to the task too */
+        signal(SIGQUIT, SIG_IGN);
+    }
+    entry_watch();
+    if (!(ended.err = os_spawn_wait(&process, DEADLINE_NEVER, &ended.end)))
+        (void)control_usage(process.control, soon(), NULL, &ended.peak_bytes, &ended.cpu_ns);
+    entry_note_end(&ended);
+    return tell_task_end(&ended);
+}
+
+static int run_several(char **program)
+{
+    const int width = snprintf(NULL, 0, "%u", step.tasks - 1);
+    int highest = 0;
+    for (uint32_t rank = 0; rank < step.tasks; rank++) {
+        const uint32_t node = set_task_variables(rank);
+        char **words = task_words(rank, program);
+        choose_root(node, words);
+        const err_t err = group_start(node, srun.labels ? brief_text("%*u", width, rank) : "", words);
+        free(words);
+        if (err)
+            return tell_start(node_text(node), program[0], err);
+        controls[started++] = group_newest();
+    }
+    forward_signals();
+    entry_watch();
+    for (bool is_killed = false; group_running();) {
+        struct group_end ended;
+        const bool has_output = group_await(&ended, true);
+        entry_note_end(&ended);
+        const int status = is_killed ? 0 : tell_task_end(&ended);
+        highest = status > highest ? status : highest;
+        if (!has_output)
+            return 1;
+        if (!is_killed && (ended.err || (status && srun.kills_on_failure))) {
+            is_killed = true;
+            (void)tasks_signal(SIGKILL, STEP_ALL_TASKS);
+        } else if (step.serves_pmi && step.tasks > 1 && group_running() == step.tasks - 1) {
+            (void)tasks_signal(SIGURG, STEP_ALL_TASKS);
+        }
+    }
+    return highest;
+}
+
+int tasks_run(char **program)
+{
+    first_node = allocation_current() ? allocation_current()->ranks[0].node : step.nodes[0];
+    controls = resize(NULL, step.tasks * sizeof *controls);
+    start_options.contained = true;
+    set_step_variables();
+    if (step.tasks > 1 || srun.labels)
+        return run_several(program);
+    return allocation_current() ? run_one(program) : run_child(program);
+}

@@ -1,0 +1,222 @@
+#include <abi/file.h>
+#include <idl/file.h>
+#include <idl/names.h>
+#include <jobs/step_table.h>
+#include <os/service.h>
+#include <os/syscall.h>
+#include <signal.h>
+#include <stddef.h>
+#include <unistd.h>
+
+#define SLOTS_MAX  16384u
+#define GUARD_BYTE 0u
+#define TURN_BYTES (1ull << 32) /* the first of them */
+#define NO_PROCESS 1u           /* as the owner of a lock */
+#define RETRY_US   50000u
+
+static uint64_t deadline(const struct step_table *t)
+{
+    return t->timeout_ms ? os_deadline_ms(t->timeout_ms) : DEADLINE_NEVER;
+}
+
+static uint64_t offset_of(uint32_t index)
+{
+    return sizeof(struct step_header) + (uint64_t)index * sizeof(struct step_slot);
+}
+
+static err_t write_at(const struct step_table *t, handle_t file, uint64_t offset, const void *bytes, uint32_t count)
+{
+    uint32_t written;
+    const err_t err = file_write(file, deadline(t), offset, bytes, count, &written);
+    return err || written == count ? err : E_FULL;
+}
+
+static err_t open_file(const struct step_table *t, handle_t names, const char *path, uint32_t flags, handle_t *file_out)
+{
+    uint32_t kind;
+    const err_t err =
+        names_open(names, deadline(t), flags | OPEN_READ | OPEN_NO_WAIT, 0600, path, file_out, &kind, NULL);
+    return err || kind == FILE_REGULAR ? err : E_INVALID;
+}
+
+err_t step_table_open(struct step_table *t, handle_t names, const char *scratch, uint32_t flags)
+{
+    char path[STORE_PATH_MAX];
+    t->slots = t->log = HANDLE_NONE;
+    snprintf(path, sizeof path, "%s/" STEP_LOG_NAME, scratch);
+    err_t err = open_file(t, names, path, flags & OPEN_WRITE ? flags | OPEN_APPEND : flags, &t->log);
+    snprintf(path, sizeof path, "%s/.step-table", scratch);
+    if (err || (err = open_file(t, names, path, flags, &t->slots)))
+        step_table_close(t);
+    return err;
+}
+
+void step_table_close(struct step_table *t)
+{
+    os_handle_close(t->slots);
+    os_handle_close(t->log);
+    t->slots = t->log = HANDLE_NONE;
+}
+
+/* ---- locks ---- */
+
+static err_t lock(const struct step_table *t, uint64_t byte, bool waits)
+{
+    return file_lock(t->slots, deadline(t), FILE_LOCK_EXCLUSIVE, waits, t->owner, byte, byte);
+}
+
+static void unlock(const struct step_table *t, uint64_t byte)
+{
+    (void)file_lock(t->slots, deadline(t), FILE_UNLOCKED, false, t->owner, byte, byte);
+}
+
+err_t step_table_guard(const struct step_table *t, bool waits)
+{
+    err_t err;
+    while ((err = lock(t, GUARD_BYTE, waits)) == E_INTERRUPTED || (err == E_FULL && waits))
+        usleep(RETRY_US);
+    return err;
+}
+
+void step_table_release(const struct step_table *t)
+{
+    unlock(t, GUARD_BYTE);
+}
+
+bool step_table_take_turn(const struct step_table *t, uint32_t kind)
+{
+    return lock(t, TURN_BYTES + kind, false) != E_AGAIN;
+}
+
+void step_table_end_turn(const struct step_table *t, uint32_t kind)
+{
+    unlock(t, TURN_BYTES + kind);
+}
+
+bool step_is_abandoned(const struct step_table *t, const struct step_slot *slot)
+{
+    const uint64_t byte = offset_of(slot->index);
+    uint32_t held;
+    return !file_lock_test(t->slots, deadline(t), FILE_LOCK_EXCLUSIVE, NO_PROCESS, byte, byte, &held, NULL, NULL,
+                           NULL) &&
+           held == FILE_UNLOCKED;
+}
+
+/* ---- reading ---- */
+
+err_t step_table_header(const struct step_table *t, struct step_header *header)
+{
+    uint32_t bytes;
+    *header = (struct step_header){0};
+    return file_read(t->slots, deadline(t), 0, sizeof *header, header, sizeof *header, &bytes);
+}
+
+err_t step_table_each(const struct step_table *t, step_slot_visit *visit, void *context)
+{
+    struct step_slot slots[FILE_READ_DATA_MAX / sizeof(struct step_slot)];
+    err_t err = E_OK;
+    for (uint32_t index = 0, bytes = sizeof slots; !err && bytes == sizeof slots && index < SLOTS_MAX;) {
+        err = file_read(t->slots, deadline(t), offset_of(index), sizeof slots, slots, sizeof slots, &bytes);
+        for (struct step_slot *slot = slots; !err && slot < slots + bytes / sizeof *slot; slot++) {
+            slot->index = index++;
+            if (step_record_is_valid(&slot->record))
+                err = visit(t, slot, context);
+        }
+    }
+    return err;
+}
+
+err_t step_table_reread(const struct step_table *t, struct step_slot *slot)
+{
+    uint32_t bytes;
+    const err_t err =
+        file_read(t->slots, deadline(t), offset_of(slot->index), sizeof *slot, slot, sizeof *slot, &bytes);
+    return err || (bytes == sizeof *slot && step_record_is_valid(&slot->record)) ? err : E_NOT_FOUND;
+}
+
+err_t step_table_read_log(const struct step_table *t, uint64_t first, size_t most, struct step_list *list)
+{
+    struct step_record records[FILE_READ_DATA_MAX / sizeof(struct step_record)];
+    err_t err = E_OK;
+    for (uint32_t bytes = sizeof records; !err && bytes == sizeof records;) {
+        err = file_read(t->log, deadline(t), first * sizeof *records, sizeof records, records, sizeof records, &bytes);
+        for (size_t i = 0; !err && i < bytes / sizeof *records; i++, first++) {
+            if (list->count >= most || !step_record_is_valid(&records[i]))
+                return E_OK;
+            err = step_list_add(list, &records[i]) ? E_NO_MEMORY : E_OK;
+        }
+    }
+    return err;
+}
+
+/* ---- changing ---- */
+
+err_t step_table_signal(const struct step_table *t, const struct step_slot *slot, uint32_t number,
+                        enum step_signal_scope scope)
+{
+    const uint64_t offset = offset_of(slot->index) + offsetof(struct step_slot, signals) + number;
+    return number && number < STEP_SIGNALS ? write_at(t, t->slots, offset, &(uint8_t){scope}, 1) : E_INVALID;
+}
+
+static uint64_t unix_ms(void)
+{
+    return os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
+}
+
+static err_t skip_used(const struct step_table *t, struct step_slot *slot, void *context)
+{
+    uint32_t *index = context;
+    *index += slot->index == *index;
+    return E_OK;
+}
+
+err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
+{
+    struct step_header header;
+    slot->index = 0;
+    err_t err = step_table_header(t, &header);
+    if (err || (err = step_table_each(t, skip_used, &slot->index)))
+        return err;
+    slot->record.magic = STEP_MAGIC;
+    slot->record.started_ms = unix_ms();
+    slot->record.epoch = header.epoch = header.epoch ? header.epoch : slot->record.started_ms;
+    header.next_id = slot->record.id + 1;
+    err = slot->index < SLOTS_MAX ? lock(t, offset_of(slot->index), false) : E_FULL;
+    if (!err)
+        err = write_at(t, t->slots, offset_of(slot->index), slot, sizeof *slot);
+    if (!err)
+        err = write_at(t, t->slots, 0, &header, sizeof header);
+    return err ? err : write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
+}
+
+/* The slot becomes free even if the log is full, since other steps may wait for it. */
+err_t step_table_end(const struct step_table *t, struct step_slot *slot)
+{
+    slot->record.ended_ms = unix_ms();
+    const err_t of_log = write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
+    unlock(t, offset_of(slot->index));
+    const err_t err = write_at(t, t->slots, offset_of(slot->index), &(uint32_t){0}, sizeof slot->record.magic);
+    return err ? err : of_log;
+}
+
+static err_t reap(const struct step_table *t, struct step_slot *slot, void *context)
+{
+    slot->record.state = STEP_CANCELLED;
+    slot->record.signal = SIGKILL;
+    return step_is_abandoned(t, slot) ? step_table_end(t, slot) : E_OK;
+}
+
+err_t step_table_reap(const struct step_table *t)
+{
+    return step_table_each(t, reap, NULL);
+}
+
+err_t step_table_empty_log(const struct step_table *t, uint64_t count)
+{
+    uint64_t bytes;
+    err_t err = file_stat(t->log, deadline(t), NULL, NULL, &bytes, NULL, NULL);
+    if (err || bytes != count * sizeof(struct step_record))
+        return err ? err : E_AGAIN;
+    err = write_at(t, t->slots, offsetof(struct step_header, was_emptied), &(uint32_t){1}, sizeof(uint32_t));
+    return err ? err : file_truncate(t->log, deadline(t), 0);
+}
