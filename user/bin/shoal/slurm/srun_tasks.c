@@ -49,6 +49,8 @@ static void set_step_variables(void)
     }
     if (request.cpus_per_task)
         set_variable("SLURM_CPUS_PER_TASK", "%s", request.cpus_per_task);
+    if (step.tasks == 1 && !exec_prepare_single_task())
+        slurm_die("LD_PRELOAD: %s", strerror(errno));
     if (step.tasks == 1 || !step.serves_pmi)
         return;
     set_variable("SHOAL_COUNT", "%u", step.tasks);
