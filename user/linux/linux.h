@@ -97,8 +97,7 @@ struct task {
     bool mask_is_temporary;
     struct alternate_stack alternate_stack;
     uint32_t *clear_id; /* zeroed and woken when the thread ends */
-    uint64_t affinity;
-    int policy; /* of scheduling, with Linux's number */
+    int policy;         /* of scheduling, with Linux's number */
     char name[TASK_NAME_BYTES];
     struct task *next;
 };
@@ -270,7 +269,6 @@ struct linux_sigevent {
 };
 enum { LINUX_SIGEV_SIGNAL = 0, LINUX_SIGEV_NONE = 1, LINUX_SIGEV_THREAD = 2, LINUX_SIGEV_THREAD_ID = 4 };
 struct sigevent sigevent_from_linux(const struct linux_sigevent *event);
-int cpu_count(void);
 id_t process_of_thread(pid_t thread); /* 0 for a thread of this process, and else `thread` */
 
 /* ---- trace.c ---- */

@@ -1,8 +1,7 @@
-/* The machine, resource limits, nice values and CPU affinity. */
+/* The machine, resource limits and nice values. */
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
-#include <sched.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/random.h>
@@ -12,17 +11,6 @@
 #include "proc/proc.h"
 
 /* ---- the machine ---- */
-
-int cpu_count(void)
-{
-    enum { AFFINITY_BITS = 64 };
-    static int count;
-    if (!count) {
-        const long online = sysconf(_SC_NPROCESSORS_ONLN);
-        count = online < AFFINITY_BITS ? (int)online : AFFINITY_BITS;
-    }
-    return count;
-}
 
 /* Under a memory limit the machine has that much, so that runtimes size their heaps by it. */
 struct machine machine_now(void)
@@ -175,49 +163,4 @@ LINUX_CALL(getpriority, int which, int who)
 LINUX_CALL(setpriority, int which, int who, int value)
 {
     return result(setpriority(which, which == PRIO_PROCESS ? process_of_thread(who) : (id_t)who, value));
-}
-
-static uint64_t all_cpus(void)
-{
-    return UINT64_MAX >> (64 - cpu_count());
-}
-
-LINUX_CALL(sched_getaffinity, pid_t thread, int bytes, uint64_t *mask)
-{
-    if (bytes < (int)sizeof *mask || bytes % (int)sizeof *mask)
-        return -EINVAL;
-    *OUT(mask) = all_cpus();
-    runtime_lock();
-    const struct task *target = task_find(thread);
-    *mask &= target ? target->affinity : UINT64_MAX;
-    runtime_unlock();
-    return target || getpgid(thread) >= 0 ? (long)sizeof *mask : -ESRCH;
-}
-
-LINUX_CALL(sched_setaffinity, pid_t thread, int bytes, const uint64_t *mask)
-{
-    const size_t given = (unsigned)bytes < sizeof *mask ? (unsigned)bytes : sizeof *mask;
-    uint64_t wanted = 0;
-    memcpy(&wanted, readable(mask, given), given);
-    if (!(wanted & all_cpus()))
-        return -EINVAL;
-    runtime_lock();
-    struct task *target = task_find(thread);
-    if (target)
-        os_control(target->thread, OP_THREAD_AFFINITY, target->affinity = wanted, 0, 0, 0);
-    runtime_unlock();
-    if (target)
-        return 0;
-    return getpgid(thread) < 0 ? -ESRCH : -EPERM;
-}
-
-LINUX_CALL(getcpu, unsigned *cpu, unsigned *node)
-{
-    struct thread_info info = {0};
-    os_control(task.thread, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0);
-    if (cpu)
-        *OUT(cpu) = info.cpu;
-    if (node)
-        *OUT(node) = 0;
-    return 0;
 }

@@ -1,4 +1,6 @@
 /* Who runs when: priorities, slices, affinity, futexes. */
+#include <abi/topology.h>
+
 #include "guest.h"
 
 static volatile uint32_t order[8];
@@ -185,6 +187,13 @@ static void affinity(void)
         CHECK_EQ(order[0], cpu);
     }
     CHECK_EQ(os_control(guest.thread, OP_THREAD_AFFINITY, 1ull << 63, 0, 0, 0).err, E_RANGE);
+    struct cpu_mask mask = {{0, 1}};
+    CHECK_EQ(os_control(guest.thread, OP_THREAD_CPUS, (uint64_t)&mask, true, 0, 0).err, E_RANGE);
+    CHECK_EQ(os_control(guest.thread, OP_THREAD_CPUS, 0, true, 0, 0).err, E_BAD_POINTER);
+    OK(os_control(guest.thread, OP_THREAD_AFFINITY, 1, 0, 0, 0).err);
+    CHECK_EQ(os_control(guest.thread, OP_THREAD_CPUS, (uint64_t)&mask, false, 0, 0).value, cpus);
+    CHECK_EQ(mask.words[3], 1);
+    OK(os_control(guest.thread, OP_THREAD_AFFINITY, UINT64_MAX, 0, 0, 0).err);
 }
 
 static volatile uint32_t woken;

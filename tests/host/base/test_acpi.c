@@ -1,5 +1,6 @@
 /* ACPI tables as firmware writes them, and as it should not. */
 #include <base/acpi.h>
+#include <base/numa.h>
 #include <test/check.h>
 #include <test/random.h>
 
@@ -230,6 +231,77 @@ static void test_noise(void)
     }
 }
 
+static void begin_srat(void)
+{
+    begin("SRAT");
+    table[8] = 3;
+    used = 48;
+}
+
+static void put_x2apic_domain(uint32_t id, uint32_t domain, uint32_t flags)
+{
+    put(2 | 24 << 8, 4);
+    put(domain, 4);
+    put(id, 4);
+    put(flags, 4);
+    put(0, 8);
+}
+
+static void put_memory_domain(uint64_t gib, uint32_t domain)
+{
+    put(1 | 40 << 8, 2);
+    put(domain, 6);
+    put(gib << 30, 8);
+    put(1 << 30, 8);
+    put(1ull << 32, 8);
+    put(0, 8);
+}
+
+static void test_numa(void)
+{
+    struct topology t = {.cpus = 2, .apic_ids = {0, 300}};
+    struct numa_ranges ranges;
+    uint8_t slit[48];
+    begin("SLIT");
+    put(2, 8);
+    put(10 | 21 << 8 | 32 << 16 | 10 << 24, 4);
+    finish();
+    memcpy(slit, table, sizeof slit);
+    begin_srat();
+    put_memory_domain(8, 700);
+    put_memory_domain(4, 0);
+    put_memory_domain(0, 1);
+    put_x2apic_domain(0, 1, 1);
+    put_x2apic_domain(0, 9, 0);
+    put_x2apic_domain(300, 0, 1);
+    finish();
+    CHECK(numa_decode(table, slit, &t, &ranges) && t.numa_nodes == 3 && ranges.count == 3);
+    CHECK(t.numa_node_of[0] == 0 && t.numa_node_of[1] == 1);
+    for (uint64_t i = 0; i < 3; i++)
+        CHECK(ranges.at[i].base == i << 32 && ranges.at[i].node == i);
+    CHECK(t.distances[0][1] == 32 && t.distances[1][0] == 21 && t.distances[2][2] == 10 && t.distances[0][2] == 20);
+    used--;
+    finish();
+    CHECK(!numa_decode(table, slit, &t, &ranges) && t.numa_nodes == 1 && t.numa_node_of[1] == 0);
+    CHECK(numa_decode(NULL, NULL, &t, &ranges) && t.numa_nodes == 1 && ranges.count == 1);
+}
+
+static void test_numa_beyond_limits(void)
+{
+    for (uint32_t domains = NUMA_NODES_MAX; domains <= NUMA_NODES_MAX + 1; domains++) {
+        for (uint32_t count = NUMA_RANGES_MAX; count <= NUMA_RANGES_MAX + 1; count++) {
+            const bool fits = domains == NUMA_NODES_MAX && count == NUMA_RANGES_MAX;
+            struct topology t = {0};
+            struct numa_ranges ranges;
+            begin_srat();
+            for (uint32_t i = 0; i < count; i++)
+                put_memory_domain(i, i % domains);
+            finish();
+            CHECK(numa_decode(table, NULL, &t, &ranges) == fits && t.numa_nodes == (fits ? domains : 1));
+        }
+    }
+}
+
 int main(void)
 {
     RUN(test_madt);
@@ -240,6 +312,8 @@ int main(void)
     RUN(test_rsdp);
     RUN(test_extended_fadt_fields);
     RUN(test_dmar);
+    RUN(test_numa);
+    RUN(test_numa_beyond_limits);
     RUN(test_noise);
     return 0;
 }

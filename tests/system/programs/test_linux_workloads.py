@@ -55,6 +55,12 @@ def test_workload(cluster, command, packages):
     assert (done.status, done.text.splitlines()[-1:]) == (0, ["all done"]), done.text + cluster.exec(1, "log | grep Linux").text
 
 
+def test_java_sees_its_cpu_limit(cluster):
+    image = image_of(cluster, (*SHELL, "default-jdk-headless"))
+    done = cluster.exec(1, f"run --cpu 1 --image {image} java -Xlog:gc+init -version", HANG_S)
+    assert "CPUs: 2 total, 1 available" in done.text, done.text
+
+
 def test_an_account_runs_postgresql_in_data(cluster, tmp_path):
     alice = Visitor(cluster, tmp_path)
     ok(cluster.ssh(1, "access add-key alice --role account", alice.public))

@@ -1,26 +1,23 @@
 /* hw test: the CPUs and their clocks. One thread visits each CPU in turn. */
 #include "checks.h"
 
+#include <abi/topology.h>
 #include <os/startup.h>
 #include <time.h>
 
-enum { MASK_BITS = 64, WORK_STEPS = 200000, CLOCK_ROUNDS = 20, SLEEPS = 5, SLEEP_NS = 2000000, LATE_MS = 1000 };
+enum { WORK_STEPS = 200000, CLOCK_ROUNDS = 20, SLEEPS = 5, SLEEP_NS = 2000000, LATE_MS = 1000 };
 enum { EARLIEST_DATE_S = 1735689600 }; /* 2025-01-01 */
-
-/* An affinity mask cannot tell CPU n from CPU n + 64. */
-static uint32_t reachable(const struct system_info *system)
-{
-    return system->cpus < MASK_BITS ? system->cpus : MASK_BITS;
-}
 
 static bool move_to(uint32_t cpu)
 {
     const handle_t thread = os_startup_handle(STARTUP_THREAD);
     struct thread_info info;
-    if (os_control(thread, OP_THREAD_AFFINITY, 1ull << cpu, 0, 0, 0).err != E_OK)
+    struct cpu_mask mask = {0};
+    cpu_mask_add(&mask, cpu);
+    if (os_control(thread, OP_THREAD_CPUS, (uint64_t)&mask, true, 0, 0).err != E_OK)
         return false;
     os_yield();
-    return os_control(thread, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK && info.cpu % MASK_BITS == cpu;
+    return os_control(thread, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK && info.cpu == cpu;
 }
 
 static void move_freely(void)
@@ -47,7 +44,7 @@ void check_cpus(const struct system_info *system)
     bool good = system->cpus_failed == 0;
     if (!good)
         report("cpus", FAILED, "%u did not start", (unsigned)system->cpus_failed);
-    for (uint32_t cpu = 0; cpu < reachable(system); cpu++) {
+    for (uint32_t cpu = 0; cpu < system->cpus; cpu++) {
         const char *fault = NULL;
         if (!move_to(cpu))
             fault = "did not take a thread";
@@ -59,15 +56,15 @@ void check_cpus(const struct system_info *system)
     }
     move_freely();
     if (good)
-        report("cpus", PASSED, "%u of %u ran integer and floating-point work", (unsigned)reachable(system),
+        report("cpus", PASSED, "%u of %u ran integer and floating-point work", (unsigned)system->cpus,
                (unsigned)system->cpus);
 }
 
 static bool time_advances(const struct system_info *system)
 {
     uint64_t before = now_ns();
-    for (uint32_t step = 0; step < CLOCK_ROUNDS * reachable(system); step++) {
-        const uint32_t cpu = step % reachable(system);
+    for (uint32_t step = 0; step < CLOCK_ROUNDS * system->cpus; step++) {
+        const uint32_t cpu = step % system->cpus;
         move_to(cpu);
         const uint64_t now = now_ns();
         if (now < before) {
@@ -84,7 +81,7 @@ static bool timers_fire(const struct system_info *system, uint64_t *latest_ns_ou
 {
     uint32_t never_woken = 0;
     *latest_ns_out = 0;
-    for (uint32_t step = 0; step < SLEEPS * reachable(system); step++) {
+    for (uint32_t step = 0; step < SLEEPS * system->cpus; step++) {
         move_to(step / SLEEPS);
         const uint64_t deadline = now_ns() + SLEEP_NS;
         os_futex_wait(&never_woken, 0, deadline);

@@ -8,6 +8,7 @@
 #include <abi/recovery.h>
 #include <abi/saved.h>
 #include <abi/saved_watch.h>
+#include <abi/topology.h>
 
 #define ID_ENDPOINT (1ull << 60) /* plus a count */
 #define ID_NODE     (2ull << 60) /* plus saved_node.id */
@@ -17,7 +18,7 @@
 enum record_kind {
     RECORD_MEMBER = 1,   /* struct saved_member; the owner is its Budget, or 0 */
     RECORD_PROCESS,      /* struct process_record */
-    RECORD_THREAD,       /* of a process: struct captured_thread */
+    RECORD_THREAD,       /* of a process: struct thread_record */
     RECORD_VECTORS,      /* of a thread: a page */
     RECORD_SIGNAL,       /* of a process: struct captured_signal */
     RECORD_WATCH,        /* of a process: struct captured_watch */
@@ -59,6 +60,12 @@ struct page {
 struct process_record {
     struct captured_process process;
     uint64_t budget;
+    uint64_t usable_features; /* the high half of checkpoint_cpu_features(); absent up to release 0.4 */
+};
+
+struct thread_record {
+    struct captured_thread thread;
+    struct cpu_mask affinity; /* absent up to release 0.4 */
 };
 
 struct handle_record {

@@ -183,6 +183,22 @@ static err_t write_to_process(handle_t process, uint64_t at, const void *bytes, 
     return kernel(OP_RESTORE_PAGES, process, at, (uint64_t)bytes, pages).err;
 }
 
+/* On a node with none of its CPUs, a thread runs on any. */
+static void restore_affinity(handle_t thread, const struct thread_record *r)
+{
+    if (record_of(r)->bytes >= sizeof *r && os_control(thread, OP_THREAD_CPUS, (uint64_t)&r->affinity, true, 0, 0).err)
+        os_control(thread, OP_THREAD_AFFINITY, UINT64_MAX, 0, 0, 0);
+}
+
+/* The scheduler has compared one of the two digests. */
+static bool has_same_cpu_features(void)
+{
+    const uint64_t own = checkpoint_cpu_features();
+    const struct process_record *p = image_find(RECORD_PROCESS, ANY_OWNER);
+    return mover.header.cpu_features == (uint32_t)own ||
+           (p && record_of(p)->bytes >= sizeof *p && p->usable_features == own >> 32);
+}
+
 static void create_process(const struct process_record *p)
 {
     const uint64_t serial = p->process.serial;
@@ -194,6 +210,7 @@ static void create_process(const struct process_record *p)
         restored_set(t->serial, thread);
         must(kernel(OP_RESTORE_THREAD, thread, (uint64_t)t, (uint64_t)image_find(RECORD_VECTORS, t->serial), 0).err,
              "restore a thread");
+        restore_affinity(thread, (const struct thread_record *)t);
     }
     IMAGE_EACH (const struct captured_region, r, RECORD_REGION, serial)
         (r->pinned ? fill_ipc_buffer : map_region)(process, r);
@@ -263,7 +280,7 @@ static void read_image(void)
         error = image_read(mover.number);
     if (error)
         fail_to_read(error, "its image");
-    if (mover.header.cpu_features != checkpoint_cpu_features())
+    if (!has_same_cpu_features())
         fail(MOVER_FAILED, "the node has other CPU features");
 }
 

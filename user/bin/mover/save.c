@@ -410,7 +410,7 @@ void task_save(uint64_t ran_ms)
     capture_tree(true);
     note_moment();
     mover.header.ran_ms = ran_ms + (frozen_at - began) / 1000000;
-    mover.header.cpu_features = checkpoint_cpu_features();
+    mover.header.cpu_features = (uint32_t)checkpoint_cpu_features();
     if (!mover.stays_frozen)
         thaw();
     pack_hold(false);

@@ -69,7 +69,10 @@ static void save_threads(handle_t process, uint64_t serial)
         if (t.position != THREAD_IS_NEW && t.position != THREAD_IS_PARKED)
             try_again("has a thread that does not stop");
         map_set(&capture.present, t.serial, 0, OBJECT_THREAD);
-        IMAGE_ADD(RECORD_THREAD, serial, &t);
+        struct thread_record record = {.thread = t};
+        if (!found(kernel(OP_CAPTURE_CPUS, process, n, (uint64_t)&record.affinity, 0)))
+            try_again("has a thread that does not stop");
+        IMAGE_ADD(RECORD_THREAD, serial, &record);
         if (t.has_vectors)
             IMAGE_ADD(RECORD_VECTORS, t.serial, &vectors);
     }
@@ -124,7 +127,7 @@ static void save_regions(handle_t process, uint64_t serial)
 
 void process_save(handle_t process, uint64_t budget)
 {
-    struct process_record p = {.budget = budget};
+    struct process_record p = {.budget = budget, .usable_features = checkpoint_cpu_features() >> 32};
     (void)found(kernel(OP_CAPTURE_PROCESS, process, (uint64_t)&p.process, 0, 0));
     if (p.process.ties & TIE_CLUSTER)
         refuse("has a process, %.31s, that has taken a cluster lock, a session or a service name", p.process.name);

@@ -1,6 +1,5 @@
 /* The files of checkpoints: their names, their headers, and their removal. */
 #include <base/crc32c.h>
-#include <cpuid.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/checkpoint.h>
@@ -121,22 +120,4 @@ static int sweep_task(const char *directory, void *context)
 int checkpoint_sweep(uint32_t (*unused_up_to)(uint64_t task))
 {
     return store_each_entry(CHECKPOINT_ROOT, sweep_task, &(struct sweep){unused_up_to});
-}
-
-uint32_t checkpoint_cpu_features(void)
-{
-    const uint32_t basic = bit_SSE3 | bit_PCLMUL | bit_SSSE3 | bit_FMA | bit_CMPXCHG16B | bit_SSE4_1 | bit_SSE4_2 |
-                           bit_MOVBE | bit_POPCNT | bit_AES | bit_XSAVE | bit_AVX | bit_F16C | bit_RDRND;
-    const uint32_t extended = bit_LAHF_LM | bit_LZCNT | bit_SSE4a | bit_PRFCHW | bit_XOP | bit_FMA4 | bit_TBM;
-    uint32_t features[6] = {0}, a, b, c = 0, d;
-    __get_cpuid(1, &a, &b, &c, &d);
-    features[0] = c & basic;
-    if (c & bit_OSXSAVE) {
-        __asm__("xgetbv" : "=a"(features[1]), "=d"(d) : "c"(0));
-        __get_cpuid_count(0xd, 1, &features[2], &b, &c, &d);
-    }
-    __get_cpuid_count(7, 0, &a, &features[3], &features[4], &d);
-    __get_cpuid(0x80000001, &a, &b, &features[5], &d);
-    features[5] &= extended;
-    return crc32c(0, features, sizeof features) | 1;
 }

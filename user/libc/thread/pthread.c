@@ -107,8 +107,11 @@ static void begin(void *argument)
     self = argument;
     const pthread_attr_t *attributes = &self->attributes;
     struct os_thread *thread = os_self();
-    if (self->excluded_cpus)
-        os_control(thread->handle, OP_THREAD_AFFINITY, ~self->excluded_cpus, 0, 0, 0);
+    if (self->inherits_cpus) {
+        os_control(thread->handle, OP_THREAD_CPUS, (uint64_t)&self->creator_cpus, true, 0, 0);
+        __atomic_store_n(&self->inherits_cpus, false, __ATOMIC_RELEASE);
+        os_futex_wake(&self->inherits_cpus, UINT32_MAX);
+    }
     if (!attributes->stack) {
         if (further_guard(attributes))
             (void)os_vm_protect(os_process(), thread->stack_low, further_guard(attributes), 0);
@@ -135,8 +138,10 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*
     struct pthread_block *block = libc_malloc(sizeof *block);
     if (!block)
         return EAGAIN;
-    *block =
-        (struct pthread_block){.entry = entry, .argument = argument, .excluded_cpus = self ? self->excluded_cpus : 0};
+    *block = (struct pthread_block){.entry = entry, .argument = argument};
+    os_control(os_self()->handle, OP_THREAD_CPUS, (uint64_t)&block->creator_cpus, false, 0, 0);
+    for (uint32_t i = 0; i < CPU_MASK_WORDS; i++)
+        block->inherits_cpus |= block->creator_cpus.words[i] != UINT64_MAX;
     block->attributes = attributes ? *attributes : (pthread_attr_t){.guard_bytes = PAGE_BYTES};
     block->state = block->attributes.detached ? THREAD_DETACHED : 0;
     block->float_control = float_control_get();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/paging.h>
+#include <abi/topology.h>
 #include <os/thread.h>
 #include <pthread.h>
 
@@ -15,7 +16,8 @@ struct pthread_block {
     void *argument, *result;
     uint32_t state; /* of THREAD_ bits */
     uint64_t mask;  /* of signals, when it starts */
-    uint64_t excluded_cpus;
+    struct cpu_mask creator_cpus;
+    uint32_t inherits_cpus;             /* a futex: its creator is pinned, and it is not yet */
     struct float_control float_control; /* of its creator */
     pthread_attr_t attributes;
     bool cancelled;

@@ -1,8 +1,6 @@
-/* Scheduling policies and CPU affinity. Every thread has SCHED_OTHER, whose only priority is 0; asking for a real-time
+/* Scheduling policies. Every thread has SCHED_OTHER, whose only priority is 0; asking for a real-time
  * policy fails with EPERM, as for an unprivileged user of Linux. */
 #define _GNU_SOURCE
-#include <string.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "process/process.h"
@@ -10,7 +8,6 @@
 
 #define REAL_TIME_PRIORITY_MAX 99
 #define SLICE_NS               10000000
-#define MASK_BITS              64
 
 static int as_result(int error)
 {
@@ -119,62 +116,4 @@ int pthread_getcpuclockid(pthread_t thread, clockid_t *clock)
 {
     *clock = (clockid_t)thread->thread->handle << 32 | CLOCK_THREAD_CPUTIME_ID;
     return 0;
-}
-
-/* ---- affinity ---- */
-
-int sched_getcpu(void)
-{
-    struct thread_info info = {0};
-    os_control(os_self()->handle, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0);
-    return (int)info.cpu;
-}
-
-static uint64_t all_cpus(void)
-{
-    return UINT64_MAX >> (MASK_BITS - MIN(MAX(sysconf(_SC_NPROCESSORS_ONLN), 1), MASK_BITS));
-}
-
-int __sched_cpucount(size_t bytes, const cpu_set_t *set)
-{
-    int count = 0;
-    for (size_t i = 0; i < bytes; i++)
-        count += __builtin_popcount(((const unsigned char *)set)[i]);
-    return count;
-}
-
-int pthread_getaffinity_np(pthread_t thread, size_t bytes, cpu_set_t *set)
-{
-    if (bytes < sizeof(uint64_t))
-        return EINVAL;
-    memset(set, 0, bytes);
-    set->__bits[0] = all_cpus() & ~thread->excluded_cpus;
-    return 0;
-}
-
-int pthread_setaffinity_np(pthread_t thread, size_t bytes, const cpu_set_t *set)
-{
-    uint64_t wanted = 0;
-    memcpy(&wanted, set, MIN(bytes, sizeof wanted));
-    if (!(wanted & all_cpus()) || os_control(thread->thread->handle, OP_THREAD_AFFINITY, wanted, 0, 0, 0).err)
-        return EINVAL;
-    thread->excluded_cpus = ~wanted;
-    return 0;
-}
-
-static int check_own(pid_t pid)
-{
-    if (!pid || pid == getpid())
-        return 0;
-    return sched_getscheduler(pid) < 0 ? errno : EPERM;
-}
-
-int sched_getaffinity(pid_t pid, size_t bytes, cpu_set_t *set)
-{
-    return as_result(check_own(pid) ?: pthread_getaffinity_np(pthread_self(), bytes, set));
-}
-
-int sched_setaffinity(pid_t pid, size_t bytes, const cpu_set_t *set)
-{
-    return as_result(check_own(pid) ?: pthread_setaffinity_np(pthread_self(), bytes, set));
 }

@@ -44,6 +44,7 @@ static const char *match(const struct proc_file *row, const char *path, struct f
             const long number = *path >= '0' && *path <= '9' ? strtol(path, &end, 10) : -1;
             if (number < (*pattern == '%') || number > INT32_MAX)
                 return NULL;
+            found->subject.outer = found->subject.number;
             *(*pattern == '%' ? &found->subject.pid : &found->subject.number) = (int)number;
             found->number_end = *pattern == '#' ? (size_t)(pattern + 1 - row->path) : 0;
         } else if (*pattern != *path) {
@@ -76,7 +77,7 @@ static long find(const char *path, struct found *found)
         return 0;
     if (row->is_private && is_foreign(found))
         return -EACCES;
-    return proc_next_number(row->path, found->number_end, s->pid, s->number) == s->number ? 0 : -ENOENT;
+    return proc_next_number(row->path, found->number_end, s->pid, s->outer, s->number) == s->number ? 0 : -ENOENT;
 }
 
 /* Whether it is /proc/PID/`name`, for any pid. */
@@ -91,6 +92,23 @@ static bool is_of_process(const char *canonical, const char *name)
 static bool is_name(const char *path, size_t length, const char *name)
 {
     return length == strlen(name) && strncmp(path, name, length) == 0;
+}
+
+/* A link in /sys leads up and then down to a directory there. */
+static void follow_sys_link(char *canonical)
+{
+    const struct proc_file *row = proc_files;
+    struct found found;
+    char target[PATH_BYTES];
+    while (row->path && !(row->is_link && match(row, canonical, &found) && !found.is_directory))
+        row++;
+    if (!row->path || proc_readlink(canonical, target) < 0)
+        return;
+    const char *down = target;
+    for (; below(down, ".."); down += strlen("../"))
+        *strrchr(canonical, '/') = 0;
+    strrchr(canonical, '/')[1] = 0;
+    strlcat(canonical, down, PROC_PATH_BYTES);
 }
 
 /* Appends the names of `path`. It stops after a link that leads out of the trees, and returns the rest. */
@@ -111,6 +129,8 @@ static const char *walk(char *canonical, const char *path, bool follow)
                                                          path) >= (int)(PROC_PATH_BYTES - used))
             call_fail(ENOENT);
         path += length;
+        if (below(canonical, "/sys") && (follow || *path))
+            follow_sys_link(canonical);
         if (!*canonical)
             break;
     }
@@ -220,6 +240,8 @@ static long text_of(const struct found *found, char **text_out, size_t *bytes_ou
         fputs(file->text, to);
     else if (file->write)
         file->write(to, found->subject.number);
+    else if (file->of_part)
+        file->of_part(to, &found->subject, file->part);
     else
         error = file->of_process(to, &found->subject);
     const bool failed = ferror(to);
@@ -372,7 +394,9 @@ bool proc_list(const char *path, long *position, struct dirent *entry)
         previous = rest;
         if (repeats || least > (numbered ? INT32_MAX : 0))
             continue;
-        const int number = numbered ? proc_next_number(file->path, pattern_length, found.subject.pid, (int)least) : 0;
+        const int number =
+            numbered ? proc_next_number(file->path, pattern_length, found.subject.pid, found.subject.number, (int)least)
+                     : 0;
         if (number < 0)
             continue;
         *position = first + number + 1;

@@ -7,21 +7,25 @@
 
 #define NS_PER_TICK (NS_PER_S / TICKS_PER_S)
 
-/* In the path of a file, a % stands for a pid, and a # for a thread, a descriptor or a CPU. 0: the path has none. */
+/* In the path of a file, a % stands for a pid, and a # for a thread, a descriptor, a CPU, a cache or a NUMA node. 0:
+ * the path has none. */
 struct proc_subject {
     pid_t pid;
-    int number;
+    int number, outer; /* the last #, and the one before it */
 };
 
 /* Returns 0 or an errno value. */
 typedef int process_writer(FILE *to, const struct proc_subject *subject);
+typedef void part_writer(FILE *to, const struct proc_subject *subject, int part);
 
-/* It has one of `text`, `write` and `of_process`. */
+/* It has one of `text`, `write`, `of_process` and `of_part`. */
 struct proc_file {
     const char *path;
     const char *text;
     void (*write)(FILE *to, int number);
     process_writer *of_process;
+    part_writer *of_part;
+    int part;
     bool is_link;
     bool is_private; /* only the process itself can read it */
 };
@@ -30,7 +34,7 @@ struct proc_file {
 
 extern const struct proc_file proc_files[]; /* grouped by directory; ends with {0} */
 /* The lowest number from `least` on that the % or # at the end of `pattern` stands for, or -1. */
-int proc_next_number(const char *pattern, size_t length, pid_t pid, int least);
+int proc_next_number(const char *pattern, size_t length, pid_t pid, int outer, int least);
 
 /* ---- proc_process.c ---- */
 

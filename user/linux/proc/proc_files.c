@@ -1,6 +1,5 @@
 /* The table of /proc and /sys, and the files that describe the machine. */
 #include <abi/paging.h>
-#include <cpuid.h>
 #include <idl/net.h>
 #include <idl/process.h>
 #include <os/startup.h>
@@ -10,9 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proc.h"
+#include "processor.h"
+#include "topology.h"
 
-int proc_next_number(const char *pattern, size_t length, pid_t pid, int least)
+int proc_next_number(const char *pattern, size_t length, pid_t pid, int outer, int least)
 {
     if (pattern[length - 1] == '%')
         return proc_next_process(least);
@@ -20,7 +20,7 @@ int proc_next_number(const char *pattern, size_t length, pid_t pid, int least)
         return proc_next_descriptor(least);
     if (strncmp(pattern, "/proc/%/task/#", length) == 0)
         return proc_next_thread(pid, least);
-    return least < cpu_count() ? least : -1;
+    return topology_next_number(pattern, length, outer, least);
 }
 
 static void write_own_pid(FILE *to, int unused)
@@ -33,56 +33,7 @@ static void write_own_thread(FILE *to, int unused)
     fprintf(to, "%d/task/%d", getpid(), task.id);
 }
 
-static void write_cpu_list(FILE *to, int unused)
-{
-    fprintf(to, cpu_count() > 1 ? "0-%d\n" : "%d\n", cpu_count() - 1);
-}
-
 /* ---- the machine ---- */
-
-static void write_cpu_flags(FILE *to)
-{
-    enum { BASIC_C, BASIC_D, STRUCTURED_B, EXTENDED_D, WORDS };
-    static const struct {
-        uint8_t word, bit;
-        const char *name;
-    } flags[] = {{BASIC_D, 0, "fpu"},           {BASIC_D, 4, "tsc"},
-                 {BASIC_D, 8, "cx8"},           {BASIC_D, 15, "cmov"},
-                 {BASIC_D, 23, "mmx"},          {BASIC_D, 24, "fxsr"},
-                 {BASIC_D, 25, "sse"},          {BASIC_D, 26, "sse2"},
-                 {EXTENDED_D, 29, "lm"},        {BASIC_C, 0, "pni"},
-                 {BASIC_C, 1, "pclmulqdq"},     {BASIC_C, 9, "ssse3"},
-                 {BASIC_C, 12, "fma"},          {BASIC_C, 13, "cx16"},
-                 {BASIC_C, 19, "sse4_1"},       {BASIC_C, 20, "sse4_2"},
-                 {BASIC_C, 23, "popcnt"},       {BASIC_C, 25, "aes"},
-                 {BASIC_C, 26, "xsave"},        {BASIC_C, 28, "avx"},
-                 {BASIC_C, 29, "f16c"},         {STRUCTURED_B, 3, "bmi1"},
-                 {STRUCTURED_B, 5, "avx2"},     {STRUCTURED_B, 8, "bmi2"},
-                 {STRUCTURED_B, 16, "avx512f"}, {STRUCTURED_B, 30, "avx512bw"},
-                 {STRUCTURED_B, 31, "avx512vl"}};
-    uint32_t words[WORDS] = {0}, unused;
-    __get_cpuid(1, &unused, &unused, &words[BASIC_C], &words[BASIC_D]);
-    __get_cpuid_count(7, 0, &unused, &words[STRUCTURED_B], &unused, &unused);
-    __get_cpuid(0x80000001, &unused, &unused, &unused, &words[EXTENDED_D]);
-    for (size_t i = 0; i < COUNT_OF(flags); i++)
-        if (words[flags[i].word] >> flags[i].bit & 1)
-            fprintf(to, " %s", flags[i].name);
-}
-
-static void write_cpus(FILE *to, int unused)
-{
-    uint32_t vendor[4] = {0}, model[13] = {0}, highest;
-    __get_cpuid(0, &highest, &vendor[0], &vendor[2], &vendor[1]);
-    for (uint32_t i = 0; i < 3; i++)
-        __get_cpuid(0x80000002 + i, &model[4 * i], &model[4 * i + 1], &model[4 * i + 2], &model[4 * i + 3]);
-    for (int cpu = 0; cpu < cpu_count(); cpu++) {
-        fprintf(to, "processor\t: %d\nvendor_id\t: %s\nmodel name\t: %s\nphysical id\t: 0\nsiblings\t: %d\n", cpu,
-                (char *)vendor, (char *)model, cpu_count());
-        fprintf(to, "core id\t\t: %d\ncpu cores\t: %d\nflags\t\t:", cpu, cpu_count());
-        write_cpu_flags(to);
-        fputs("\n\n", to);
-    }
-}
 
 /* Nothing is swapped out, and the kernel has no cache of files. */
 static void write_memory(FILE *to, int unused)
@@ -124,7 +75,7 @@ static void write_cpu_times(FILE *to, int unused)
     }
     fputs("cpu ", to);
     write_ticks(to, &sum);
-    for (uint32_t cpu = 0; cpu < count && cpu < (uint32_t)cpu_count(); cpu++) {
+    for (uint32_t cpu = 0; cpu < count; cpu++) {
         fprintf(to, "cpu%u", cpu);
         write_ticks(to, &cpus[cpu]);
     }
@@ -196,43 +147,56 @@ static void write_routes(FILE *to, int unused)
                 __builtin_bswap32(mask));
 }
 
-static void write_number(FILE *to, int number)
+/* Runtimes size their thread pools by the quota of their control group. */
+static void write_cpu_quota(FILE *to, int unused)
 {
-    fprintf(to, "%d\n", number);
-}
-
-/* Groups of 32 bits, separated by commas. */
-static void write_mask(FILE *to, uint64_t mask)
-{
-    if (cpu_count() > 32)
-        fprintf(to, "%lx,%08x\n", mask >> 32, (uint32_t)mask);
+    const uint64_t millis = os_control(os_budget(), OP_BUDGET_CPU_LIMIT, 0, 0, 0, 0).value;
+    if (millis)
+        fprintf(to, "%lu 100000\n", millis * 100);
     else
-        fprintf(to, "%lx\n", mask);
+        fputs("max 100000\n", to);
 }
 
-static void write_one_cpu_mask(FILE *to, int cpu)
+static const struct mount {
+    const char *source, *path, *type, *mode;
+    int parent; /* counted from 1 */
+} mounts[] = {{"root", "/", "shoal", "rw", 1},         {"data", "/data", "shoal", "rw", 1},
+              {"tmpfs", "/dev/shm", "tmpfs", "rw", 1}, {"proc", "/proc", "proc", "ro", 1},
+              {"sysfs", "/sys", "sysfs", "ro", 1},     {"cgroup2", "/sys/fs/cgroup", "cgroup2", "ro", 5}};
+
+static void write_mounts(FILE *to, int unused)
 {
-    write_mask(to, 1ull << cpu);
+    for (const struct mount *m = mounts; m < mounts + COUNT_OF(mounts); m++)
+        fprintf(to, "%s %s %s %s 0 0\n", m->source, m->path, m->type, m->mode);
 }
 
-static void write_all_cpus_mask(FILE *to, int unused)
+/* The device numbers are not those of stat, which would wait while /data is unavailable. */
+static void write_mount_tree(FILE *to, int unused)
 {
-    write_mask(to, UINT64_MAX >> (64 - cpu_count()));
+    for (int id = 1; id <= (int)COUNT_OF(mounts); id++) {
+        const struct mount *m = &mounts[id - 1];
+        fprintf(to, "%d %d 4095:%d / %s %s - %s %s %s\n", id, m->parent, id, m->path, m->mode, m->type, m->source,
+                m->mode);
+    }
 }
 
-#define MOUNTS                                                                                                         \
-    "root / shoal rw 0 0\ndata /data shoal rw 0 0\ntmpfs /dev/shm tmpfs rw 0 0\nproc /proc proc ro 0 0\nsysfs /sys "   \
-    "sysfs ro 0 0\n"
+#define CONTROLLERS                                                                                                    \
+    "#subsys_name\thierarchy\tnum_"                                                                                    \
+    "cgroups\tenabled\ncpuset\t0\t1\t1\ncpu\t0\t1\t1\ncpuacct\t0\t1\t1\nmemory\t0\t1\t1\n"
 _Static_assert((NODES_MAX + 1) * PID_SERIALS == 650000000, "pid_max");
-#define CPU "/sys/devices/system/cpu/"
+_Static_assert(CPU_MASK_BITS == 256, "kernel_max");
+#define LIST(group)  .of_part = write_group_list, .part = (group)
+#define MAP(group)   .of_part = write_group_map, .part = (group)
+#define ID(group)    .of_part = write_group_id, .part = (group)
+#define CACHE(field) .of_part = write_cache_field, .part = offsetof(struct cache, field)
 
-/* Every CPU is shown as a core of its own in one package. */
 const struct proc_file proc_files[] = {
+    {"/proc/cgroups", .text = CONTROLLERS},
     {"/proc/cpuinfo", .write = write_cpus},
     {"/proc/filesystems", .text = "nodev\tproc\nnodev\tsysfs\nnodev\ttmpfs\nnodev\tshoal\n"},
     {"/proc/loadavg", .write = write_load},
     {"/proc/meminfo", .write = write_memory},
-    {"/proc/mounts", .text = MOUNTS},
+    {"/proc/mounts", .write = write_mounts},
     {"/proc/net/route", .write = write_routes},
     {"/proc/self", .write = write_own_pid, .is_link = true},
     {"/proc/stat", .write = write_cpu_times},
@@ -252,6 +216,7 @@ const struct proc_file proc_files[] = {
     {"/proc/version", .text = "Linux version " LINUX_RELEASE " (Shoal)\n"},
     {"/proc/vmstat", .write = write_paging},
     {"/proc/%/auxv", .of_process = write_auxiliary, .is_private = true},
+    {"/proc/%/cgroup", .text = "0::/\n"},
     {"/proc/%/cmdline", .of_process = write_arguments},
     {"/proc/%/comm", .of_process = write_name},
     {"/proc/%/cwd", .of_process = write_directory, .is_link = true},
@@ -260,7 +225,8 @@ const struct proc_file proc_files[] = {
     {"/proc/%/fd/#", .of_process = write_descriptor, .is_link = true, .is_private = true},
     {"/proc/%/limits", .of_process = write_limits},
     {"/proc/%/maps", .of_process = write_mappings, .is_private = true},
-    {"/proc/%/mounts", .text = MOUNTS},
+    {"/proc/%/mountinfo", .write = write_mount_tree},
+    {"/proc/%/mounts", .write = write_mounts},
     {"/proc/%/root", .text = "/", .is_link = true, .is_private = true},
     {"/proc/%/stat", .of_process = write_stat},
     {"/proc/%/statm", .of_process = write_pages},
@@ -272,17 +238,48 @@ const struct proc_file proc_files[] = {
     {"/proc/%/task/#/status", .of_process = write_status},
     {"/sys/class/net/eth0", .text = "../../devices/virtual/net/eth0", .is_link = true},
     {"/sys/class/net/lo", .text = "../../devices/virtual/net/lo", .is_link = true},
-    {CPU "cpu#/online", .text = "1\n"},
-    {CPU "cpu#/topology/core_cpus", .write = write_one_cpu_mask},
-    {CPU "cpu#/topology/core_id", .write = write_number},
-    {CPU "cpu#/topology/core_siblings", .write = write_all_cpus_mask},
-    {CPU "cpu#/topology/package_cpus", .write = write_all_cpus_mask},
-    {CPU "cpu#/topology/physical_package_id", .text = "0\n"},
-    {CPU "cpu#/topology/thread_siblings", .write = write_one_cpu_mask},
-    {CPU "cpu#/topology/thread_siblings_list", .write = write_number},
-    {CPU "online", .write = write_cpu_list},
-    {CPU "possible", .write = write_cpu_list},
-    {CPU "present", .write = write_cpu_list},
+    {SYS_CPU "cpu#/cache/index#/coherency_line_size", CACHE(line_bytes)},
+    {SYS_CPU "cpu#/cache/index#/id", ID(OF_CACHE)},
+    {SYS_CPU "cpu#/cache/index#/level", CACHE(level)},
+    {SYS_CPU "cpu#/cache/index#/number_of_sets", CACHE(sets)},
+    {SYS_CPU "cpu#/cache/index#/physical_line_partition", CACHE(partitions)},
+    {SYS_CPU "cpu#/cache/index#/shared_cpu_list", LIST(OF_CACHE)},
+    {SYS_CPU "cpu#/cache/index#/shared_cpu_map", MAP(OF_CACHE)},
+    {SYS_CPU "cpu#/cache/index#/size", CACHE(kib)},
+    {SYS_CPU "cpu#/cache/index#/type", CACHE(type)},
+    {SYS_CPU "cpu#/cache/index#/ways_of_associativity", CACHE(ways)},
+    {SYS_CPU "cpu#/node#", .write = write_node_link, .is_link = true},
+    {SYS_CPU "cpu#/online", .text = "1\n"},
+    {SYS_CPU "cpu#/topology/core_cpus", MAP(OF_CORE)},
+    {SYS_CPU "cpu#/topology/core_cpus_list", LIST(OF_CORE)},
+    {SYS_CPU "cpu#/topology/core_id", ID(OF_CORE)},
+    {SYS_CPU "cpu#/topology/core_siblings", MAP(OF_SOCKET)},
+    {SYS_CPU "cpu#/topology/core_siblings_list", LIST(OF_SOCKET)},
+    {SYS_CPU "cpu#/topology/die_cpus", MAP(OF_DIE)},
+    {SYS_CPU "cpu#/topology/die_cpus_list", LIST(OF_DIE)},
+    {SYS_CPU "cpu#/topology/die_id", ID(OF_DIE)},
+    {SYS_CPU "cpu#/topology/package_cpus", MAP(OF_SOCKET)},
+    {SYS_CPU "cpu#/topology/package_cpus_list", LIST(OF_SOCKET)},
+    {SYS_CPU "cpu#/topology/physical_package_id", ID(OF_SOCKET)},
+    {SYS_CPU "cpu#/topology/thread_siblings", MAP(OF_CORE)},
+    {SYS_CPU "cpu#/topology/thread_siblings_list", LIST(OF_CORE)},
+    {SYS_CPU "kernel_max", .text = "255\n"},
+    {SYS_CPU "offline", .text = "\n"},
+    {SYS_CPU "online", LIST(ALL_CPUS)},
+    {SYS_CPU "possible", LIST(ALL_CPUS)},
+    {SYS_CPU "present", LIST(ALL_CPUS)},
+    {SYS_CPU "smt/active", .write = write_smt_active},
+    {SYS_NODE "has_cpu", LIST(NODES_WITH_CPUS)},
+    {SYS_NODE "has_memory", LIST(NODES_WITH_MEMORY)},
+    {SYS_NODE "node#/cpu#", .write = write_cpu_link, .is_link = true},
+    {SYS_NODE "node#/cpulist", LIST(OF_NODE)},
+    {SYS_NODE "node#/cpumap", MAP(OF_NODE)},
+    {SYS_NODE "node#/distance", .write = write_node_distances},
+    {SYS_NODE "node#/meminfo", .write = write_node_memory},
+    {SYS_NODE "online", LIST(ALL_NODES)},
+    {SYS_NODE "possible", LIST(ALL_NODES)},
     {"/sys/devices/virtual/net/eth0/ifindex", .text = "2\n"},
     {"/sys/devices/virtual/net/lo/ifindex", .text = "1\n"},
+    {"/sys/fs/cgroup/cgroup.controllers", .text = "cpu\n"},
+    {"/sys/fs/cgroup/cpu.max", .write = write_cpu_quota},
     {0}};

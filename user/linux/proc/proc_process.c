@@ -6,6 +6,7 @@
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/affinity.h>
 #include <shoal/fd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "proc.h"
+#include "topology.h"
 
 _Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
 
@@ -221,24 +222,21 @@ static void write_ids(FILE *to, const char *name, const struct shown_ids *ids)
     fprintf(to, "%s:\t%u\t%u\t%u\t%u\n", name, ids->real, ids->effective, ids->saved, ids->effective);
 }
 
-static void write_cpu_ranges(FILE *to, uint64_t mask)
+static void write_affinity(FILE *to, const struct proc_subject *s)
 {
-    const char *separator = "";
-    for (int first = 0, last; first < cpu_count(); first = last + 1) {
-        last = first;
-        if (!(mask >> first % 64 & 1))
-            continue;
-        while (last + 1 < cpu_count() && mask >> (last + 1) % 64 & 1)
-            last++;
-        fprintf(to, last > first ? "%s%d-%d" : "%s%d", separator, first, last);
-        separator = ",";
-    }
+    struct cpu_mask mask = cpu_mask_widen(UINT64_MAX);
+    const uint32_t thread = s->number == s->pid ? 0 : (uint32_t)s->number;
+    (void)process_affinity(shoal_process_server(), DEADLINE_NEVER, (uint32_t)s->pid, thread, "", 0, &mask, sizeof mask,
+                           NULL);
+    fputs("Cpus_allowed:\t", to);
+    write_bitmap(to, &mask, shoal_cpu_count());
+    fputs("Cpus_allowed_list:\t", to);
+    write_ranges(to, &mask, shoal_cpu_count());
 }
 
 int write_status(FILE *to, const struct proc_subject *s)
 {
     const bool own = s->pid == getpid();
-    struct thread_usage thread;
     struct process_details d;
     pid_t id;
     const int error = describe(s, &d, &id);
@@ -259,9 +257,7 @@ int write_status(FILE *to, const struct proc_subject *s)
             signal_set_to_linux(own ? signals_with_action(false) : d.caught));
     fprintf(to, "CapInh:\t%016x\nCapPrm:\t%016x\nCapEff:\t%016x\nCapBnd:\t%016x\nNoNewPrivs:\t1\nSeccomp:\t0\n", 0, 0,
             0, 0);
-    fputs("Cpus_allowed_list:\t", to);
-    write_cpu_ranges(to, read_thread(s->pid, id, &thread) ? thread.affinity : UINT64_MAX);
-    fputc('\n', to);
+    write_affinity(to, s);
     return 0;
 }
 

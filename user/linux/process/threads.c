@@ -1,4 +1,5 @@
 /* The guest's threads. Each runs on a thread of the runtime, which has its own small stack and thread pointer. */
+#include <abi/topology.h>
 #include <os/startup.h>
 #include <os/sync.h>
 #include <os/syscall.h>
@@ -33,7 +34,7 @@ struct task *task_find(pid_t id)
     return found;
 }
 
-static void begin(const char *name, uint64_t affinity)
+static void begin(const char *name)
 {
     signal_control_of(os_ipc_buffer())->held = 1;
     pointers_begin_thread();
@@ -41,7 +42,6 @@ static void begin(const char *name, uint64_t affinity)
     task.id = (pid_t)shoal_thread_id();
     task.thread = os_self()->handle;
     task.mask = os_control(task.thread, OP_THREAD_MASK, 0, 0, 0, 0).value;
-    task.affinity = affinity;
     strlcpy(task.name, name, sizeof task.name);
     runtime_lock();
     task.next = tasks;
@@ -51,9 +51,7 @@ static void begin(const char *name, uint64_t affinity)
 
 void task_begin_first(const char *name)
 {
-    struct thread_usage own = {.affinity = UINT64_MAX}; /* exec keeps it */
-    os_control(os_process(), OP_PROCESS_THREAD, shoal_thread_id(), (uint64_t)&own, 0, 0);
-    begin(name, own.affinity);
+    begin(name);
     task.policy = (int)shoal_inherited_more()->policy;
 }
 
@@ -90,10 +88,11 @@ static void thread_main(void *argument)
 {
     struct birth *birth = argument;
     const struct task *creator = birth->creator;
-    begin(creator->name, creator->affinity);
+    struct cpu_mask affinity;
+    if (os_control(creator->thread, OP_THREAD_CPUS, (uint64_t)&affinity, false, 0, 0).err == E_OK)
+        os_control(os_self()->handle, OP_THREAD_CPUS, (uint64_t)&affinity, true, 0, 0);
+    begin(creator->name);
     task.policy = creator->policy;
-    if (task.affinity != UINT64_MAX)
-        os_control(task.thread, OP_THREAD_AFFINITY, task.affinity, 0, 0, 0);
     task.guest->registers = creator->guest->registers;
     memcpy(task.xmm, creator->xmm, sizeof task.xmm);
     __asm__ volatile("ldmxcsr %0; fldcw %1" : : "m"(birth->mxcsr), "m"(birth->x87_control));

@@ -233,6 +233,10 @@ struct child *child_shown(const struct request *r, uint32_t pid);
 uint32_t child_pid_for(const struct child *c, const struct child *viewer);
 void activity_sample(void); /* at the start, and at each BIT_SAMPLE */
 
+/* topology.c */
+PROCESS_HANDLER(topology);
+PROCESS_HANDLER(affinity);
+
 /* references.c */
 PROCESS_HANDLER(reference);
 PROCESS_HANDLER(referent);

@@ -261,4 +261,6 @@ const struct process_server process_handlers = {
     .nice = serve_nice,
     .reference = serve_reference,
     .referent = serve_referent,
+    .topology = serve_topology,
+    .affinity = serve_affinity,
 };

@@ -78,5 +78,6 @@ int checkpoint_release(uint64_t task, bool may_return);
 /* Removes each task's files up to the allocation that `unused_up_to` returns for it. */
 int checkpoint_sweep(uint32_t (*unused_up_to)(uint64_t task));
 
-/* A digest of the instruction sets that this node's programs can use. Never 0. */
-uint32_t checkpoint_cpu_features(void);
+/* Two digests, neither of which is 0. The high half covers the features that this node's programs can use. The low half
+ * is that of releases 0.3 and 0.4, which firmware settings also change. */
+uint64_t checkpoint_cpu_features(void);
