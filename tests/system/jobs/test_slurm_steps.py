@@ -44,7 +44,7 @@ def steps(sh, job, fields="State,ExitCode"):
 def test_a_job_finishes_while_data_is_full_and_its_steps_follow(sh):
     """Comes first, so that no space returns by itself."""
     job = submit(sh, "-H -o /dev/null", "for i in $(seq 20); do srun true; done")
-    sh("cat /dev/zero >/data/w/fill; i=0; while head -c 4096 /dev/zero >/data/w/fill$i; do i=$((i+1)); done")
+    assert "No space left" in sh("for size in 256k 4k; do dd if=/dev/zero of=/data/w/fill$size bs=$size; done", status=1)
     sh(f"scontrol release {job}; job wait {job}")
     assert len(steps(sh, job)) < 20
     sh("rm /data/w/fill*")
