@@ -78,7 +78,8 @@ def test_a_script_on_two_nodes(sh):
         "JobID           JobName  Partition    Account  AllocCPUS      State ExitCode \n"
         "------------ ---------- ---------- ---------- ---------- ---------- -------- \n"
         f"{job:<12}       wrap        all       root          4     FAILED      3:0 \n"
-        f"{f'{job}.batch':<12}      batch                  root          2     FAILED      3:0 \n")
+        f"{f'{job}.batch':<12}      batch                  root          2     FAILED      3:0 \n"
+        f"{f'{job}.0':<12}         sh                  root          4  COMPLETED      0:0 \n")
     shown = sh(f"scontrol show jobid -dd {job}")
     assert "JobState=FAILED Reason=NonZeroExitCode" in shown and f"StdOut=/data/w/slurm-{job}.out" in shown
 

@@ -1,5 +1,5 @@
 /* --format='%.18i %j' and --Format=JobID:.18,Name. A width cuts and pads a value; a dot aligns it to the right. */
-#include "slurm.h"
+#include "columns.h"
 
 #define NAMED_WIDTH 20
 #define WIDTH_MAX   4096
@@ -22,11 +22,13 @@ static int find_field(const struct reading *r, char letter, const char *name)
     }
 }
 
-/* Reads [.][WIDTH]. */
+/* Reads [.][#][WIDTH]. */
 static const char *read_width(const char *at, struct slurm_column *column)
 {
     column->is_right = *at == '.';
     at += *at == '.' || *at == '-';
+    column->is_fitted = *at == '#';
+    at += column->is_fitted;
     for (column->width = 0; *at >= '0' && *at <= '9'; at++)
         column->width = column->width < WIDTH_MAX ? column->width * 10 + *at - '0' : WIDTH_MAX;
     return at;
@@ -61,9 +63,23 @@ static void read_names(struct reading *r, const char *format)
     }
 }
 
+static const char *all_letters(const struct reading *r)
+{
+    FILE *out = collect_begin();
+    for (const char *letter = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"; *letter; letter++)
+        if (find_field(r, *letter, NULL) >= 0)
+            fprintf(out, "|%%%c", *letter);
+    return collect_end(out) + 1;
+}
+
 struct slurm_column *columns_read(const char *format, bool has_names, const void *fields, size_t stride)
 {
-    struct reading r = {fields, stride, 1, resize(NULL, (strlen(format) + 2) * sizeof *r.columns)};
+    struct reading r = {fields, stride, 1, NULL};
+    if (strcasecmp(format, has_names ? "all" : "%all") == 0) {
+        format = all_letters(&r);
+        has_names = false;
+    }
+    r.columns = resize(NULL, (strlen(format) + 2) * sizeof *r.columns);
     r.columns[0] = (struct slurm_column){.field = -1, .suffix = ""};
     (has_names ? read_names : read_letters)(&r, format);
     r.columns[r.count].suffix = NULL;

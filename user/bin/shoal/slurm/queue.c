@@ -1,5 +1,5 @@
 /* Why and until when a job waits. */
-#include "slurm.h"
+#include "fields.h"
 
 const struct slurm_dependency slurm_dependencies[] = {{"afterok", "after", SCHED_AFTER},
                                                       {"afterany", "after-any", SCHED_AFTER_ANY},
@@ -16,7 +16,7 @@ static const struct job_wait_row *wait_row(const struct job_row *job)
     return row;
 }
 
-const char *slurm_wait_reason(const struct job_row *job)
+static const char *job_reason(const struct job_row *job)
 {
     static const char *const reasons[] = {[JOB_WAIT_NONE] = "None",
                                           [JOB_WAIT_HELD] = "JobHeldUser",
@@ -27,12 +27,27 @@ const char *slurm_wait_reason(const struct job_row *job)
                                           [JOB_WAIT_PRIORITY] = "Priority",
                                           [JOB_WAIT_TASK_LIMIT] = "JobArrayTaskLimit",
                                           [JOB_WAIT_ACCOUNT_LIMIT] = "AssociationResourceLimit",
-                                          [JOB_WAIT_SCHEDULE] = "BeginTime"};
+                                          [JOB_WAIT_SCHEDULE] = "BeginTime",
+                                          [JOB_WAIT_SUSPENDED] = "JobHeldAdmin"};
     const uint32_t cause = wait_row(job)->cause;
     return reasons[cause < sizeof reasons / sizeof *reasons ? cause : JOB_WAIT_NONE];
 }
 
-uint64_t slurm_expected_start_s(const struct job_row *job)
+const char *get_wait_reason(const struct slurm_row *row)
 {
-    return wait_row(job)->start_s;
+    const struct sched_spec own = slurm_own_spec(row);
+    if (own.hold)
+        return own.hold == SCHED_HOLD_ADMIN ? "JobHeldAdmin" : "JobHeldUser";
+    if (own.begin_s != row->job->brief.spec.begin_s && own.begin_s > time(NULL))
+        return "BeginTime";
+    return job_reason(&row->job->summary.row);
+}
+
+uint64_t slurm_forecast_s(const struct slurm_row *row)
+{
+    const struct sched_spec own = slurm_own_spec(row);
+    const uint64_t start_s = wait_row(&row->job->summary.row)->start_s;
+    if (own.hold)
+        return 0;
+    return own.begin_s > start_s && own.begin_s > time(NULL) ? own.begin_s : start_s;
 }

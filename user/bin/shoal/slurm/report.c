@@ -1,22 +1,35 @@
 /* The tables of sacct and sacctmgr: --format=NAME[%WIDTH],... A negative width aligns a column to the left. */
-#include "slurm.h"
+#include "report.h"
 
 #define WIDTH_MAX 65536
+
+static const struct report_field *find_field(const char *name, const void *fields, size_t stride)
+{
+    const struct report_field *found = NULL, *field;
+    for (const char *at = fields; (field = (const void *)at)->name; at += stride) {
+        if (strcasecmp(field->name, name) == 0)
+            return field;
+        if (strncasecmp(field->name, name, strlen(name)) == 0 && (!found || (found->is_empty && !field->is_empty)))
+            found = field;
+    }
+    return found;
+}
 
 void report_read_columns(struct slurm_report *report, const char *format, const void *fields, size_t stride)
 {
     for (char **item = split_list(format, ", "); *item; item++) {
         char *width = *item, *end;
         const char *name = strsep(&width, "%");
-        const struct report_field *found = NULL, *field;
-        for (const char *at = fields; (field = (const void *)at)->name; at += stride)
-            if (strcasecmp(field->name, name) == 0 || (!found && strncasecmp(field->name, name, strlen(name)) == 0))
-                found = field;
+        const bool is_all = strcasecmp(name, "all") == 0;
+        const struct report_field *field = is_all ? fields : find_field(name, fields, stride);
         const long given = width ? strtol(width, &end, 10) : 0;
-        if (!found || !name[0] || (width && *end) || labs(given) > WIDTH_MAX)
+        if (!field || !name[0] || (width && *end) || labs(given) > WIDTH_MAX)
             slurm_die("Invalid field requested: \"%s\"", name);
-        report->columns = resize(report->columns, (report->count + 1) * sizeof *report->columns);
-        report->columns[report->count++] = (struct report_column){found, width ? (int)given : found->width};
+        do {
+            report->columns = resize(report->columns, (report->count + 1) * sizeof *report->columns);
+            report->columns[report->count++] = (struct report_column){field, width ? (int)given : field->width};
+            field = (const void *)((const char *)field + stride);
+        } while (is_all && field->name);
     }
 }
 
@@ -48,4 +61,9 @@ void report_heading(const struct slurm_report *report)
             putchar('-');
         fputs(i + 1 == report->count ? " \n" : " ", stdout);
     }
+}
+
+bool report_help(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    return slurm_parse((char *[]){"--help", NULL}, slurm_common, 0, 1);
 }

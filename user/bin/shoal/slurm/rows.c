@@ -3,20 +3,21 @@
  * An element's state comes from its row in the tables, or else from its last attempt in the history. The history can
  * lack successes and never failures, so an element that has begun and has neither has succeeded if the job's counters
  * leave no doubt. Otherwise the command fails: clients take a missing or completed job for a success. */
-#include "slurm.h"
+#include "fields.h"
 
 #include <abi/loss.h>
 #include <abi/move.h>
 #include <abi/roles.h>
-#include <sched/indices.h>
+#include <sched/ranks.h>
 
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
 
 /* ---- states ---- */
 
-static const char *const states[STATES][2] = {
-    {"PENDING", "PD"},   {"RUNNING", "R"}, {"SUSPENDED", "S"}, {"COMPLETING", "CG"}, {"COMPLETED", "CD"},
-    {"CANCELLED", "CA"}, {"FAILED", "F"},  {"TIMEOUT", "TO"},  {"NODE_FAIL", "NF"},  {"OUT_OF_MEMORY", "OOM"}};
+static const char *const states[STATES][2] = {{"PENDING", "PD"},        {"RUNNING", "R"},    {"SUSPENDED", "S"},
+                                              {"COMPLETING", "CG"},     {"COMPLETED", "CD"}, {"CANCELLED", "CA"},
+                                              {"FAILED", "F"},          {"TIMEOUT", "TO"},   {"NODE_FAIL", "NF"},
+                                              {"OUT_OF_MEMORY", "OOM"}, {"DEADLINE", "DL"}};
 
 const char *slurm_state_name(enum slurm_state state)
 {
@@ -30,7 +31,7 @@ const char *slurm_state_code(enum slurm_state state)
 
 uint32_t slurm_read_states(const char *list)
 {
-    static const char never_reached[] = "BF,BOOT_FAIL,CF,CONFIGURING,DL,DEADLINE,PR,PREEMPTED,RD,RESV_DEL_HOLD,RF,"
+    static const char never_reached[] = "BF,BOOT_FAIL,CF,CONFIGURING,PR,PREEMPTED,RD,RESV_DEL_HOLD,RF,"
                                         "REQUEUE_FED,RH,REQUEUE_HOLD,RQ,REQUEUED,RS,RESIZING,RV,REVOKED,SI,SIGNALING,"
                                         "SE,SPECIAL_EXIT,SO,STAGE_OUT,ST,STOPPED";
     uint32_t mask = 0;
@@ -75,10 +76,14 @@ static void set_from_task(struct slurm_row *row, const struct task_row *task, co
     if (task->state == TASK_WAITING) {
         row->state = task->cause == TASK_MOVED ? STATE_SUSPENDED : STATE_PENDING;
         row->restarts -= row->restarts && task->cause == TASK_MOVED;
+        if (row->state == STATE_SUSPENDED && usage->started_ms)
+            row->start_s = usage->started_ms / 1000;
         return;
     }
     if (task->state == TASK_ENDED)
         set_outcome(row, task);
+    else if (task->flags & TASK_FROZEN && !task->stop)
+        row->state = STATE_SUSPENDED;
     if (task->node)
         row->nodes[row->node_count++] = task->node;
     if (usage->started_ms) {
@@ -86,6 +91,15 @@ static void set_from_task(struct slurm_row *row, const struct task_row *task, co
         row->end_s = task->state == TASK_ENDED ? usage->ended_ms / 1000 : 0;
         row->cpu_ms = usage->cpu_ms;
         row->peak_bytes = usage->peak_bytes;
+    }
+}
+
+/* For a row that the scheduler has cancelled before its start. */
+static void note_deadline(struct slurm_row *row)
+{
+    if (row->job->brief.spec.missed_deadline_s) {
+        row->state = STATE_DEADLINE;
+        row->status = 1;
     }
 }
 
@@ -103,13 +117,22 @@ struct walk {
     struct task_attempt *attempts; /* the last one of each rank that has begun */
 };
 
+static bool is_in_partitions(const struct slurm_row *row, const char *wanted)
+{
+    for (char *rest = (char *)brief_text("%s", get_partition(row)); rest;)
+        if (list_has(wanted, strsep(&rest, ",")))
+            return true;
+    return false;
+}
+
 static void offer(const struct walk *w, const struct slurm_row *row)
 {
     const struct slurm_query *q = w->query;
     bool has_node = !w->nodes;
     for (uint32_t i = 0; i < row->node_count; i++)
         has_node |= (w->nodes & sched_node_bit(row->nodes[i])) != 0;
-    if (q->states >> row->state & 1 && has_node && (!row->end_s || row->end_s >= q->since_s))
+    if (q->states >> row->state & 1 && has_node && (!row->end_s || row->end_s >= q->since_s) &&
+        (!q->partitions || is_in_partitions(row, q->partitions)))
         w->visit(row, w->context);
 }
 
@@ -180,12 +203,14 @@ static void walk_single(struct walk *w)
     if (task)
         set_from_task(&row, &task->row, &task->usage);
     const bool tells_more = task && ((state == STATE_FAILED && row.state > STATE_CANCELLED) ||
-                                     (state == STATE_PENDING && row.state == STATE_SUSPENDED) ||
+                                     (state <= STATE_RUNNING && row.state == STATE_SUSPENDED) ||
                                      (state == STATE_RUNNING && row.state == STATE_COMPLETING));
     if (!tells_more) {
         row.state = state;
         row.status = row.signal = 0;
     }
+    if (state == STATE_CANCELLED && job->row.state == JOB_FAILED)
+        note_deadline(&row);
     if (row.state == STATE_PENDING)
         row.start_s = 0;
     else
@@ -200,14 +225,36 @@ static void walk_single(struct walk *w)
 
 /* ---- an array ---- */
 
+/* A task that has continued from a saved state counts from its first start. `last` already does. */
+static struct task_usage whole_usage(const struct walk *w, const struct task_attempt *last, uint32_t allocation,
+                                     struct task_usage usage)
+{
+    const bool was_interrupted =
+        last->cause == EXIT_NODE_LOST || last->cause == TASK_NOT_SAVED || last->stop == TASK_STOP_PREEMPT;
+    if (!last->usage.started_ms)
+        return usage;
+    if (last->allocation == allocation)
+        return last->usage;
+    if (last->cause == TASK_MOVED || (was_interrupted && w->job.brief.spec.checkpoint_ms)) {
+        usage.started_ms = last->usage.started_ms;
+        usage.cpu_ms += last->usage.cpu_ms;
+        usage.peak_bytes = usage.peak_bytes > last->usage.peak_bytes ? usage.peak_bytes : last->usage.peak_bytes;
+    }
+    return usage;
+}
+
 static void keep_attempt(const struct task_attempt *attempt, void *context)
 {
     struct walk *w = context;
-    if (attempt->rank < w->job.summary.ranks_begun && attempt->allocation >= w->attempts[attempt->rank].allocation)
-        w->attempts[attempt->rank] = *attempt;
+    if (attempt->rank >= w->job.summary.ranks_begun || attempt->allocation < w->attempts[attempt->rank].allocation)
+        return;
+    struct task_attempt *last = &w->attempts[attempt->rank];
+    const struct task_usage usage = whole_usage(w, last, attempt->allocation, attempt->usage);
+    *last = *attempt;
+    last->usage = usage;
 }
 
-static void read_attempts(struct walk *w)
+static void read_attempts(struct walk *w, bool wants_ended)
 {
     const struct job_summary *job = &w->job.summary;
     const size_t bytes = job->ranks_begun * sizeof *w->attempts;
@@ -227,7 +274,7 @@ static void read_attempts(struct walk *w)
         else
             unknown++;
     }
-    if (err && (err != E_IO || known + unknown > job->row.succeeded))
+    if (err && wants_ended && (err != E_IO || known + unknown > job->row.succeeded))
         slurm_check(err);
 }
 
@@ -243,57 +290,100 @@ static void set_from_history(const struct walk *w, struct slurm_row *row)
         row->state = w->job.summary.row.state >= JOB_STOPPING ? STATE_CANCELLED : STATE_COMPLETED;
 }
 
-static bool is_selected(const struct walk *w, uint32_t index)
+/* Elements that have not started and have the same settings. They share a row, which comes last. */
+struct group {
+    struct group *next;
+    struct sched_spec spec;
+    uint32_t first_rank;
+    struct slurm_ranges ranges;
+    char *indices;
+    size_t bytes;
+};
+
+static bool have_same_settings(const struct sched_spec *a, const struct sched_spec *b)
 {
-    const char *list = w->selected;
-    for (struct sched_range range; list && sched_range_next(&list, &range);)
-        if (index >= range.first && index <= range.last && (index - range.first) % range.step == 0)
-            return true;
-    return !list;
+    return a->hold == b->hold && a->begin_s == b->begin_s && a->timeout_ms == b->timeout_ms &&
+           a->memory_bytes == b->memory_bytes;
 }
 
-/* Those that have not started share a row, which comes last. */
+static struct group *group_of(const struct walk *w, struct group **link, uint32_t rank)
+{
+    const struct sched_spec own = sched_rank_spec(&w->job.brief.spec, rank);
+    for (; *link; link = &(*link)->next)
+        if (have_same_settings(&(*link)->spec, &own))
+            return *link;
+    struct group *group = resize(NULL, sizeof *group);
+    *group = (struct group){.spec = own, .first_rank = rank};
+    if (!(group->ranges.out = open_memstream(&group->indices, &group->bytes)))
+        slurm_die("out of memory");
+    return *link = group;
+}
+
+static struct slurm_row unstarted_row(const struct walk *w, uint32_t rank)
+{
+    const struct job_row *job = &w->job.summary.row;
+    struct slurm_row row = {.job = &w->job,
+                            .state = job->cancelled ? STATE_CANCELLED : STATE_PENDING,
+                            .rank = rank,
+                            .end_s = job->finished_s};
+    note_deadline(&row);
+    return row;
+}
+
+/* Frees them. */
+static void offer_groups(const struct walk *w, struct group *group)
+{
+    for (struct group *next; group; group = next) {
+        struct slurm_row row = unstarted_row(w, group->first_rank);
+        slurm_ranges_end(&group->ranges);
+        if (fclose(group->ranges.out) != 0)
+            slurm_die("out of memory");
+        row.indices = group->indices;
+        offer(w, &row);
+        next = group->next;
+        free(group->indices);
+        free(group);
+    }
+}
+
 static void walk_array(struct walk *w)
 {
     const struct job_summary *job = &w->job.summary;
     const bool wants_ended = w->query->states & ~STATES_ACTIVE;
-    const enum slurm_state unstarted = job->row.cancelled ? STATE_CANCELLED : STATE_PENDING;
-    char *indices = NULL;
-    size_t bytes;
-    struct slurm_ranges ranges = {.out = open_memstream(&indices, &bytes)};
-    if (!ranges.out)
-        slurm_die("out of memory");
+    const bool may_have_resumed = w->job.brief.spec.movable && job->allocations > job->ranks_begun;
+    const bool has_history = wants_ended || (may_have_resumed && !w->query->splits_parts); /* changes need no times */
+    const bool is_uniform = !sched_item_next(&w->job.brief.spec, SCHED_RANKS, NULL);
+    struct group *groups = NULL;
     read_tasks(w);
-    if (wants_ended)
-        read_attempts(w);
+    if (has_history)
+        read_attempts(w, wants_ended);
     for (uint32_t rank = 0, i = 0; rank < job->row.count; rank++) {
         while (i < w->task_count && w->tasks[i].row.rank < rank)
             i++;
         const struct task_usage_row *task = i < w->task_count && w->tasks[i].row.rank == rank ? &w->tasks[i] : NULL;
         const bool has_begun = rank < job->ranks_begun;
         const uint32_t index = sched_rank_index(w->job.indices, rank);
-        if ((!task && has_begun && !wants_ended) || !is_selected(w, index))
+        if ((!task && has_begun && !wants_ended) || !slurm_indices_have(w->selected, index))
             continue;
         if (!task && !has_begun && !w->query->splits_arrays && !(w->query->splits_parts && w->job.is_part)) {
-            slurm_ranges_add(&ranges, index);
+            slurm_ranges_add(&(groups && is_uniform ? groups : group_of(w, &groups, rank))->ranges, index);
             continue;
         }
-        struct slurm_row row = {.job = &w->job, .state = unstarted, .rank = rank};
+        struct slurm_row row =
+            task || has_begun ? (struct slurm_row){.job = &w->job, .rank = rank} : unstarted_row(w, rank);
         if (has_begun && wants_ended && (!task || task->row.state == TASK_ENDED))
             set_from_history(w, &row);
-        if (task)
-            set_from_task(&row, &task->row, &task->usage);
+        if (task) {
+            const struct task_usage usage = has_begun && has_history
+                                                ? whole_usage(w, &w->attempts[rank], task->row.allocation, task->usage)
+                                                : task->usage;
+            set_from_task(&row, &task->row, &usage);
+        }
         if (row.state >= STATE_COMPLETED && !row.end_s)
             row.end_s = job->row.finished_s;
         offer(w, &row);
     }
-    slurm_ranges_end(&ranges);
-    if (fclose(ranges.out) != 0)
-        slurm_die("out of memory");
-    if (indices[0])
-        offer(w, &(struct slurm_row){
-                     .job = &w->job, .state = unstarted, .indices = indices, .end_s = job->row.finished_s});
-    free(indices);
+    offer_groups(w, groups);
 }
 
 /* ---- many jobs ---- */
@@ -317,10 +407,12 @@ static void walk_job(const struct job_summary *summary, void *context)
         slurm_check(err);
     w->job.indices = sched_item_next(spec, SCHED_INDICES, NULL);
     w->job.is_array = w->job.indices || (summary->row.count > 1 && !spec->mpi);
-    w->job.is_part = w->job.is_array && (w->selected || w->nodes || (q->states & STATES_ACTIVE) != STATES_ACTIVE);
+    w->job.is_part =
+        w->job.is_array && (w->selected || w->nodes || (q->partitions && strchr(slurm_partition_of(spec), ',')) ||
+                            (q->states & STATES_ACTIVE) != STATES_ACTIVE);
     w->task_count = 0;
     if ((q->names && !list_has(q->names, get_name(&whole))) ||
-        (q->partitions && !list_has(q->partitions, get_partition(&whole))) ||
+        (q->partitions && !is_in_partitions(&whole, q->partitions)) || (q->qos && !list_has(q->qos, get_qos(&whole))) ||
         (q->accounts && !list_has(q->accounts, get_account(&whole))))
         return;
     if (q->spares_services && (summary->row.restart == JOB_RESTART_ALWAYS || sched_item_next(spec, SCHED_CRON, NULL)))
@@ -329,55 +421,6 @@ static void walk_job(const struct job_summary *summary, void *context)
         walk_array(w);
     else if (!w->selected)
         walk_single(w);
-}
-
-struct element_search {
-    uint64_t id;
-    struct job_summary *array;
-};
-
-static void keep_if_before(const struct job_summary *job, void *context)
-{
-    struct element_search *search = context;
-    if (job->row.id < search->id && search->id - job->row.id <= job->row.count)
-        *search->array = *job;
-}
-
-/* `state`: which jobs to search, as control_jobs_query() takes it. */
-static bool find_element(const char *state, struct slurm_selection *s)
-{
-    struct control_spec stored;
-    s->summary.row.id = 0;
-    slurm_check(control_jobs_query(control(), &(struct control_job_filter){.state = state}, keep_if_before,
-                                   &(struct element_search){s->job, &s->summary}));
-    const bool has_spec = s->summary.row.id && !control_job_spec(control(), s->summary.row.id, &stored);
-    const char *indices = has_spec ? sched_item_next(&stored.spec, SCHED_INDICES, NULL) : NULL;
-    if (!indices)
-        return false;
-    s->indices = text_of("%u", sched_rank_index(indices, (uint32_t)(s->job - sched_task_id(s->summary.row.id, 0))));
-    s->job = s->summary.row.id;
-    return true;
-}
-
-bool slurm_select(const char *word, struct slurm_selection *s)
-{
-    char *rest = text_of("%s", word), *indices = strsep(&rest, "."), *id = strsep(&indices, "_");
-    uint32_t limit;
-    *s = (struct slurm_selection){.job = sched_job_id(id), .step = rest};
-    if (indices && strcmp(indices, "*") != 0) {
-        FILE *out = collect_begin();
-        if (strchr(indices, '%') && indices[0] == '[') /* as squeue shows it */
-            strcpy(strchr(indices, '%'), "]");
-        s->job *= slurm_read_array(indices, out, &limit);
-        s->indices = text_of("%s", collect_end(out));
-    }
-    if (!s->job)
-        slurm_die("Invalid job id: %s", word);
-    const err_t err = control_job_summary(control(), id, &s->summary);
-    if (err == E_NOT_FOUND)
-        return !indices && (find_element("active", s) || find_element("finished", s));
-    slurm_check(err);
-    return true;
 }
 
 /* Splits at the commas outside brackets. */
@@ -406,19 +449,22 @@ static uint32_t walk_selected(struct walk *w)
         found = resize(found, (count + 1) * sizeof *found);
         const bool exists = slurm_select(word, &found[count]);
         missing += !exists;
-        count += exists && (!found[count].step || strcmp(found[count].step, "batch") == 0);
+        count += exists && (!found[count].step || w->query->has_steps || strcmp(found[count].step, "batch") == 0);
     }
     if (count)
         qsort(found, count, sizeof *found, by_job);
     for (uint32_t i = 0, end; i < count; i = end) {
-        bool is_whole = false;
+        bool is_whole = false, has_step = false;
         FILE *out = collect_begin();
         for (end = i; end < count && found[end].job == found[i].job; end++) {
+            has_step |= found[end].step != NULL;
             is_whole |= !found[end].indices;
             fprintf(out, "%s%s", end > i ? "," : "", found[end].indices ? found[end].indices : "");
         }
         const char *indices = text_of("%s", collect_end(out));
         w->selected = is_whole ? NULL : indices;
+        w->job.named = &found[i];
+        w->job.named_count = has_step ? end - i : 0;
         walk_job(&found[i].summary, w);
     }
     free(found);

@@ -1,16 +1,114 @@
 /* sacctmgr, as far as clients ask it which accounts a user has. Any account name is accepted at submission, so a user
- * has the account of its own name, and those that its jobs of the last day have named. */
-#include "slurm.h"
+ * has the account of its own name, and those that its jobs of the last day have named. The limits are those of `job
+ * limits`. */
+#include "fields.h"
 
 #include <abi/roles.h>
 
 #define DAY_S 86400u
 
-enum { ACCOUNT, CLUSTER, DEFAULT_ACCOUNT, NAME, PARTITION, QOS, USER };
-static const struct report_field fields[] = {{"Account", 10},   {"Cluster", 10}, {"DefaultAccount", 10}, {"Name", 10},
-                                             {"Partition", 10}, {"QOS", 20},     {"User", 10},           {NULL, 0}};
+enum {
+    ACCOUNT,
+    CLUSTER,
+    DEFAULT_ACCOUNT,
+    NAME,
+    PARTITION,
+    QOS,
+    USER,
+    DEFAULT_QOS,
+    FAIRSHARE,
+    SHARE,
+    GROUP_TRES,
+    MAX_JOBS,
+    MAX_SUBMIT,
+    MAX_WALL
+};
+static const struct report_field fields[] = {{"Account", 10, false},
+                                             {"Cluster", 10, false},
+                                             {"DefaultAccount", 10, false},
+                                             {"Name", 10, false},
+                                             {"Partition", 10, false},
+                                             {"QOS", 20, false},
+                                             {"User", 10, false},
+                                             {"DefaultQOS", 10, false},
+                                             {"Fairshare", 9, false},
+                                             {"Share", 9, false},
+                                             {"GrpTRES", 13, false},
+                                             {"MaxJobs", 7, false},
+                                             {"MaxSubmitJobs", 9, false},
+                                             {"MaxWall", 11, false},
+                                             {"Description", 13, true},
+                                             {"Flags", 13, true},
+                                             {"GrpJobs", 13, true},
+                                             {"GrpSubmitJobs", 13, true},
+                                             {"GrpTRESMins", 13, true},
+                                             {"GrpTRESRunMins", 13, true},
+                                             {"GrpWall", 13, true},
+                                             {"MaxJobsPerUser", 13, true},
+                                             {"MaxJobsPU", 13, true},
+                                             {"MaxSubmitPU", 13, true},
+                                             {"MaxTRES", 13, true},
+                                             {"MaxTRESMins", 13, true},
+                                             {"MaxTRESPerNode", 13, true},
+                                             {"MaxTRESPerUser", 13, true},
+                                             {"MaxTRESPU", 13, true},
+                                             {"MinTRES", 13, true},
+                                             {"Organization", 13, true},
+                                             {"ParentName", 13, true},
+                                             {"Preempt", 13, true},
+                                             {"Priority", 13, true},
+                                             {0}};
 
 static struct slurm_report report_format = {.delimiter = "|"};
+
+static const uint64_t *limits_of(const char *user)
+{
+    static const uint64_t none[JOB_LIMITS];
+    static struct control_owner *owners;
+    static uint32_t count;
+    const uint64_t *limits = none;
+    const bool is_account = user[0] && !slurm_users_have(user, OWNER_ADMIN) && !slurm_users_have(user, OWNER_USER_ROLE);
+    if (!owners)
+        slurm_check(control_owners(control(), false, 0, &owners, &count));
+    for (uint32_t i = 0; i < count; i++) {
+        if (slurm_users_have(user, owners[i].row.owner))
+            return owners[i].row.limits;
+        if (owners[i].row.owner == JOB_OWNER_DEFAULT && is_account)
+            limits = owners[i].row.limits;
+    }
+    return limits;
+}
+
+static const char *resources_text(const uint64_t *limits)
+{
+    char size[SLURM_VALUE_BYTES];
+    FILE *out = collect_begin();
+    if (limits[JOB_LIMIT_MILLICORES])
+        fprintf(out, ",cpu=%s", number_text(limits[JOB_LIMIT_MILLICORES] / 1000));
+    if (limits[JOB_LIMIT_MEMORY])
+        fprintf(out, ",mem=%s", slurm_size_text(limits[JOB_LIMIT_MEMORY] >> 20, size));
+    const char *text = collect_end(out);
+    return text + (text[0] != 0);
+}
+
+static const char *limit_text(const uint64_t *limits, size_t field)
+{
+    switch (field) {
+    case FAIRSHARE:
+    case SHARE:
+        return limits[JOB_LIMIT_SHARES] ? number_text(limits[JOB_LIMIT_SHARES]) : "1";
+    case GROUP_TRES:
+        return resources_text(limits);
+    case MAX_JOBS:
+        return limits[JOB_LIMIT_RUNNING] ? number_text(limits[JOB_LIMIT_RUNNING]) : "";
+    case MAX_SUBMIT:
+        return limits[JOB_LIMIT_JOBS] ? number_text(limits[JOB_LIMIT_JOBS]) : "";
+    case MAX_WALL:
+        return limits[JOB_LIMIT_TIME] ? slurm_duration(limits[JOB_LIMIT_TIME] / 1000, true) : "";
+    default:
+        return "";
+    }
+}
 
 static void print_line(const char *user, const char *account, const char *name)
 {
@@ -20,9 +118,12 @@ static void print_line(const char *user, const char *account, const char *name)
                             [NAME] = name,
                             [PARTITION] = "",
                             [QOS] = "normal",
-                            [USER] = user};
-    for (size_t i = 0; i < report_format.count; i++)
-        report_cell(&report_format, i, values[report_format.columns[i].field - fields]);
+                            [USER] = user,
+                            [DEFAULT_QOS] = "normal"};
+    for (size_t i = 0; i < report_format.count; i++) {
+        const size_t field = (size_t)(report_format.columns[i].field - fields);
+        report_cell(&report_format, i, field < FAIRSHARE ? values[field] : limit_text(limits_of(user), field));
+    }
 }
 
 static void add_account(const struct slurm_row *row, void *context)
@@ -54,7 +155,9 @@ int sacctmgr_run(int argc, char **argv)
 {
     static const struct cli_option accepted[] = {IGNORED("immediate", 'i', CLI_NO_VALUE),
                                                  IGNORED("readonly", 'r', CLI_NO_VALUE),
-                                                 IGNORED("quiet", 'Q', CLI_NO_VALUE), CLI_MORE(slurm_common)};
+                                                 IGNORED("quiet", 'Q', CLI_NO_VALUE),
+                                                 {.letter = 'h', .read = report_help},
+                                                 CLI_MORE(slurm_common)};
     bool has_associations = false;
     const struct cli_option sacctmgr_options[] = {
         CLI_FLAG("associations", 's', &has_associations),

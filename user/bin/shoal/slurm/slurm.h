@@ -108,9 +108,6 @@ struct slurm_dependency {
 };
 extern const struct slurm_dependency slurm_dependencies[]; /* the last has no name */
 
-const char *slurm_wait_reason(const struct job_row *job);
-uint64_t slurm_expected_start_s(const struct job_row *job); /* 0: unknown */
-
 /* ---- options.c, request.c and export.c: the options that sbatch, salloc and srun share ---- */
 
 struct slurm_request {
@@ -170,7 +167,7 @@ void slurm_set_batch_variables(const struct pattern_values *task, const struct c
 const char *slurm_task_counts(uint32_t tasks, uint32_t nodes);
 uint32_t slurm_own_node(void);
 
-/* ---- rows.c: jobs as Slurm sees them ---- */
+/* ---- rows.c and select.c: jobs as Slurm sees them ---- */
 
 enum slurm_state {
     STATE_PENDING,
@@ -183,6 +180,7 @@ enum slurm_state {
     STATE_TIMEOUT,
     STATE_NODE_FAIL,
     STATE_OUT_OF_MEMORY,
+    STATE_DEADLINE,
     STATES
 };
 #define STATES_ACTIVE ((1u << STATE_COMPLETED) - 1)
@@ -198,19 +196,21 @@ struct slurm_job {
     struct control_spec brief; /* empty if it is not the caller's to see */
     const char *indices;       /* NULL: an array's are its ranks */
     bool is_array;
-    bool is_part; /* the query selects among its unfinished elements */
+    bool is_part;                        /* the query selects among its unfinished elements */
+    const struct slurm_selection *named; /* the words of the query that name it, if one of them names a step */
+    uint32_t named_count;
 };
 
 /* A job, one element of an array, or all of an array's elements that have not started. */
 struct slurm_row {
     const struct slurm_job *job;
     enum slurm_state state;
-    uint32_t rank;       /* of an element */
+    uint32_t rank;       /* of an element, or the first of several */
     const char *indices; /* of several */
     uint32_t status, signal, restarts;
     uint64_t start_s, end_s, cpu_ms, peak_bytes; /* 0: not yet */
     uint32_t nodes[NODES_MAX], node_count;
-    bool is_batch_step; /* sacct shows it as JOB.batch */
+    const struct slurm_step *step; /* not NULL: the row is this step of the job or element */
 };
 
 /* What a word such as 7, 7_1 or 7_[1-3] names. */
@@ -227,11 +227,12 @@ bool slurm_select(const char *word, struct slurm_selection *out);
 /* Zeroed but for `states`, it matches all jobs. The lists have commas. */
 struct slurm_query {
     uint32_t states;
-    const char *jobs, *users, *names, *partitions, *accounts, *nodes;
+    const char *jobs, *users, *names, *partitions, *accounts, *qos, *nodes;
     uint64_t since_s, until_s; /* the job was queued or ran in this time; 0: no limit */
     bool splits_arrays;        /* each pending element has its own row */
     bool splits_parts;         /* the same, if it selects among them */
     bool spares_services;      /* and schedules: a filter that is meant for batch jobs must not stop them */
+    bool has_steps;            /* `jobs` may name steps; the visitor asks slurm_row_is_named() */
     bool skips_details;        /* a succeeded job's nodes are not needed */
 };
 
@@ -246,8 +247,7 @@ typedef const char *slurm_getter(const struct slurm_row *row);
 slurm_getter get_id, get_raw_id, get_array_id, get_index, get_name, get_partition, get_user, get_uid, get_account,
     get_qos, get_comment, get_wckey, get_cluster, get_state, get_state_code, get_reason, get_exit_code, get_node_list,
     get_batch_host, get_node_count, get_cpus, get_node_cpus, get_tasks, get_cpus_per_task, get_memory, get_priority,
-    get_restarts, get_directory, get_command, get_stdin, get_stdout, get_stderr, get_dependency, get_features, get_tres,
-    get_null;
+    get_restarts, get_directory, get_command, get_stdin, get_stdout, get_stderr, get_dependency, get_features, get_tres;
 
 uint32_t slurm_cpus(const struct slurm_row *row);
 uint64_t slurm_elapsed_s(const struct slurm_row *row);
@@ -258,48 +258,6 @@ uint64_t slurm_end_s(const struct slurm_row *row);
 /* These two give a brief_text(). */
 const char *slurm_date(uint64_t unix_s, const char *if_zero);
 const char *slurm_duration(uint64_t seconds, bool is_padded);
-
-/* ---- columns.c: the formats of squeue and sinfo ---- */
-
-struct slurm_field {
-    char letter;      /* for --format; 0: none */
-    const char *name; /* for --Format */
-    const char *heading;
-};
-
-struct slurm_column {
-    int field; /* its position in the table; -1: there is only the suffix */
-    int width; /* 0: as wide as the value */
-    bool is_right;
-    const char *suffix; /* NULL ends a list */
-};
-
-/* `fields` has rows of `stride` bytes that begin with a struct slurm_field. The last one has no heading. */
-struct slurm_column *columns_read(const char *format, bool has_names, const void *fields, size_t stride);
-void column_write(FILE *out, const struct slurm_column *column, const char *value);
-
-/* ---- report.c: the formats of sacct and sacctmgr ---- */
-
-struct report_field {
-    const char *name;
-    int width;
-};
-
-struct slurm_report {
-    struct report_column {
-        const struct report_field *field;
-        int width;
-    } * columns;
-    size_t count;
-    const char *delimiter;
-    bool has_no_heading, is_parsable, is_parsable2; /* the last has no delimiter at the end of a line */
-};
-
-/* `fields` has rows of `stride` bytes that begin with a struct report_field. The last one has no name. A name may be
- * abbreviated, and then means the first that fits. */
-void report_read_columns(struct slurm_report *report, const char *format, const void *fields, size_t stride);
-void report_heading(const struct slurm_report *report);
-void report_cell(const struct slurm_report *report, size_t position, const char *value);
 
 /* ---- changes.c ---- */
 
@@ -319,7 +277,7 @@ int slurm_hold(const char *jobs, bool held);
 int slurm_requeue(const char *jobs, bool holds);
 int slurm_update(char **settings);
 
-/* ---- sinfo.c ---- */
+/* ---- sinfo_fields.c ---- */
 
 struct slurm_node_state {
     const char *compact, *full, *of_scontrol;

@@ -1,0 +1,189 @@
+/* The fields of sinfo, and the states of nodes. */
+#include "fields.h"
+
+#include <shoal/nodes.h>
+
+const struct slurm_node_state *slurm_node_state(const struct job_node_row *node)
+{
+    enum { DOWN, DRAINING, DRAINED, IDLE, MIXED, ALLOCATED };
+    static const struct slurm_node_state states[] = {{"down*", "down*", "DOWN+NOT_RESPONDING"},
+                                                     {"drng", "draining", "MIXED+DRAIN"},
+                                                     {"drain", "drained", "IDLE+DRAIN"},
+                                                     {"idle", "idle", "IDLE"},
+                                                     {"mix", "mixed", "MIXED"},
+                                                     {"alloc", "allocated", "ALLOCATED"}};
+    if (!node->up || !node->millicores)
+        return &states[DOWN];
+    if (node->drained)
+        return &states[node->tasks ? DRAINING : DRAINED];
+    if (!node->tasks)
+        return &states[IDLE];
+    return &states[node->millicores_reserved < node->millicores ? MIXED : ALLOCATED];
+}
+
+const char *slurm_node_features(const struct job_node_row *node)
+{
+    char *list = (char *)brief_text("%.*s", (int)strlen(node->labels) - (node->labels[0] != 0), node->labels);
+    for (char *blank = list; (blank = strchr(blank, ' '));)
+        *blank = ',';
+    return list[0] ? list : "(null)";
+}
+
+const char *slurm_mask_list(uint64_t mask)
+{
+    uint32_t nodes[NODES_MAX], count = 0;
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        if (mask >> i & 1 && slurm_nodes()[i].node)
+            nodes[count++] = i + 1;
+    return slurm_node_list(nodes, count);
+}
+
+enum { RESERVED_MEMORY = 1, WHOLE_STATE }; /* in place of a letter */
+
+const struct slurm_field sinfo_fields[] = {
+    {'a', "Available", "AVAIL", "up"},
+    {'A', "NodeAI", "NODES(A/I)", NULL},
+    {'b', "features_act", "ACTIVE_FEATURES", NULL},
+    {'B', "MaxCPUsPerNode", "MAX_CPUS_PER_NODE", "UNLIMITED"},
+    {'c', "CPUs", "CPUS", NULL},
+    {'C', "CPUsState", "CPUS(A/I/O/T)", NULL},
+    {'d', "Disk", "TMP_DISK", "0"},
+    {'D', "Nodes", "NODES", NULL},
+    {'e', "FreeMem", "FREE_MEM", NULL},
+    {'E', "Reason", "REASON", NULL},
+    {'f', "Features", "AVAIL_FEATURES", NULL},
+    {'F', "NodeAIOT", "NODES(A/I/O/T)", NULL},
+    {'g', "Groups", "GROUPS", "all"},
+    {'G', "Gres", "GRES", "(null)"},
+    {'h', "OverSubscribe", "OVERSUBSCRIBE", "NO"},
+    {'H', "TimeStamp", "TIMESTAMP", "Unknown"},
+    {'I', "PriorityJobFactor", "PRIO_JOB_FACTOR", "1"},
+    {'l', "Time", "TIMELIMIT", NULL},
+    {'L', "DefaultTime", "DEFAULTTIME", NULL},
+    {'m', "Memory", "MEMORY", NULL},
+    {'M', "PreemptMode", "PREEMPT_MODE", "REQUEUE"},
+    {'n', "NodeHost", "HOSTNAMES", NULL},
+    {'N', "NodeList", "NODELIST", NULL},
+    {'o', "NodeAddr", "NODE_ADDR", NULL},
+    {'O', "CPUsLoad", "CPU_LOAD", NULL},
+    {'p', "PriorityTier", "PRIO_TIER", "1"},
+    {'P', "Partition", "PARTITION", NULL},
+    {'r', "Root", "ROOT", "no"},
+    {'R', "PartitionName", "PARTITION", NULL},
+    {'s', "Size", "JOB_SIZE", "1-infinite"},
+    {'S', "AllocNodes", "ALLOCNODES", "all"},
+    {'t', "StateCompact", "STATE", NULL},
+    {'T', "StateLong", "STATE", NULL},
+    {'u', "User", "USER", "Unknown"},
+    {'U', "UserLong", "USER", "Unknown"},
+    {'v', "Version", "VERSION", SLURM_RELEASE},
+    {'V', "Cluster", "CLUSTER", NULL},
+    {'w', "Weight", "WEIGHT", "1"},
+    {'X', "Sockets", "SOCKETS", "1"},
+    {'Y', "Cores", "CORES", NULL},
+    {'z', "SocketCoreThread", "S:C:T", NULL},
+    {'Z', "Threads", "THREADS", "1"},
+    {RESERVED_MEMORY, "AllocMem", "ALLOCMEM", NULL},
+    {WHOLE_STATE, "StateComplete", "STATECOMPLETE", NULL},
+    {0, "Comment", "COMMENT", "(null)"},
+    {0, "Extra", "EXTRA", "(null)"},
+    {0, "GresUsed", "GRES_USED", "(null)"},
+    {0, "Port", "PORT", "0"},
+    {0, "Priority", "PRIO_TIER", "1"},
+    {0},
+};
+
+static const char *sum_of(char letter, uint64_t mask)
+{
+    enum { ALLOCATED, IDLE, OTHER };
+    uint32_t nodes[3] = {0}, cpus[3] = {0};
+    for (uint64_t left = mask; left; left &= left - 1) {
+        const struct job_node_row *node = &slurm_nodes()[__builtin_ctzll(left)];
+        const uint32_t all = node->millicores / 1000, reserved = (node->millicores_reserved + 999) / 1000;
+        const uint32_t used = reserved < all ? reserved : all;
+        const int rest = !node->up || node->drained ? OTHER : IDLE;
+        nodes[node->up && node->tasks ? ALLOCATED : rest]++;
+        cpus[ALLOCATED] += used;
+        cpus[rest] += all - used;
+    }
+    const uint32_t *counts = letter == 'C' ? cpus : nodes, total = counts[ALLOCATED] + counts[IDLE] + counts[OTHER];
+    if (letter == 'N' || letter == 'D')
+        return letter == 'N' ? slurm_mask_list(mask) : brief_text("%u", total);
+    if (letter == 'A')
+        return brief_text("%u/%u", counts[ALLOCATED], counts[IDLE]);
+    return brief_text("%u/%u/%u/%u", counts[ALLOCATED], counts[IDLE], counts[OTHER], total);
+}
+
+static const char *mib_text(uint64_t bytes)
+{
+    return brief_text("%llu", (unsigned long long)(bytes >> 20));
+}
+
+/* The number of busy CPUs. */
+static const char *load_of(const struct job_node_row *node)
+{
+    static struct cluster_node nodes[NODES_MAX];
+    static uint32_t count;
+    if (!count && shoal_nodes(control()->cluster, control()->deadline, nodes, NODES_MAX, &count))
+        count = 0;
+    for (uint32_t i = 0; node->up && i < count; i++) {
+        const uint32_t percent = nodes[i].busy_percent * nodes[i].cpus;
+        if (nodes[i].node == node->node)
+            return brief_text("%u.%02u", percent / 100, percent % 100);
+    }
+    return "N/A";
+}
+
+static const char *value_of(char letter, const struct slurm_partition *partition, const struct job_node_row *node)
+{
+    switch (letter) {
+    case 'b':
+    case 'f':
+        return slurm_node_features(node);
+    case 'c':
+    case 'Y':
+        return brief_text("%u", node->millicores / 1000);
+    case 'z':
+        return brief_text("1:%u:1", node->millicores / 1000);
+    case 'e':
+        return mib_text(node->memory_bytes > node->memory_reserved ? node->memory_bytes - node->memory_reserved : 0);
+    case 'E':
+        if (!node->up)
+            return "Not responding";
+        return node->drained ? "drained" : "none";
+    case 'l':
+        return partition->max_ms ? slurm_duration(partition->max_ms / 1000, false) : "infinite";
+    case 'L':
+        return partition->default_ms ? slurm_duration(partition->default_ms / 1000, false) : "n/a";
+    case 'm':
+        return mib_text(node->memory_bytes);
+    case 'O':
+        return load_of(node);
+    case WHOLE_STATE:
+        return strlwr((char *)brief_text("%s", slurm_node_state(node)->of_scontrol));
+    case RESERVED_MEMORY:
+        return mib_text(node->memory_reserved);
+    case 'P':
+    case 'R':
+        return brief_text("%s%s", partition->name, letter == 'P' && partition->is_default ? "*" : "");
+    case 't':
+        return slurm_node_state(node)->compact;
+    case 'T':
+        return slurm_node_state(node)->full;
+    case 'V':
+        return slurm_cluster_name();
+    default:
+        return node->name;
+    }
+}
+
+const char *sinfo_value(int position, const void *item)
+{
+    const struct slurm_field *field = &sinfo_fields[position];
+    const struct sinfo_line *line = item;
+    if (!line || field->constant)
+        return line ? field->constant : field->heading;
+    if (strchr(SINFO_SUMS, field->letter))
+        return sum_of(field->letter, line->nodes);
+    return value_of(field->letter, line->partition, &slurm_nodes()[__builtin_ctzll(line->nodes)]);
+}
