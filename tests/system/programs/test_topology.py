@@ -11,7 +11,7 @@ from clusters import booted
 from images import add_image
 from job_cluster import Shell
 from limits import HANG_S
-from movable import await_output, start
+from movable import finish, start
 from sdk_build import TOP
 from shoalbench import linux_image
 from shoalcluster.qemu import QEMU
@@ -33,9 +33,10 @@ def numa(*nodes):
     return words + [word for a in range(len(nodes)) for b in range(a) for word in ("-numa", f"dist,src={a},dst={b},val={20 + a + b}")]
 
 
+# On QEMU 7.2, Linux does not finish booting with three cores in a socket or die.
 MACHINES = {"intel": (INTEL, "8,sockets=2,threads=2", numa((256, "0-3"), (256, "4-7"))),
-            "dies": (INTEL, "6,sockets=1,dies=2,cores=3", numa((256, "0-2"), (128, "3-5"), (128, ""))),
-            "amd": ("max", "6,sockets=2,cores=3", [])}
+            "dies": (INTEL, "4,sockets=1,dies=2,cores=2", numa((256, "0-1"), (128, "2-3"), (128, ""))),
+            "amd": ("max", "4,sockets=2,cores=2", [])}
 
 
 @pytest.fixture(scope="module")
@@ -71,28 +72,32 @@ def test_lscpu_and_hwloc_agree_with_linux(root, name):
                             "-kernel", linux_image.kernel(), "-initrd", linux_image.pack(root),
                             "-append", "console=ttyS0 loglevel=0 panic=-1 mitigations=off tsc=reliable no_timer_check cryptomgr.notests"],
                            stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S, check=True).stdout.split("@@\n")[1]
-    assert "Socket(s):" in linux and "PU L#5" in linux
+    assert "Socket(s):" in linux and "PU L#3" in linux
     with machine(root, name) as sh:
         seen = sh(f"{RUN} topology.sh")
     assert [" ".join(line.split()) for line in seen.splitlines()] == [" ".join(line.split()) for line in linux.splitlines()]
 
 
-def test_72_cpus_and_moves_between_unlike_nodes(root):
-    """Node 2 lacks only features that programs cannot use, and node 3 one that they can."""
-    nodes = {"1": {"smp": "72", "mem": 512}, "2": {"smp": "8", "cpu": "max,-umip,-smap,-la57,-pku"}, "3": {"cpu": "max,-adx"}}
-    with shell_on(root, "unlike", 3, node_settings=nodes) as sh:
+def test_72_cpus(root):
+    with shell_on(root, "many", smp="72", mem=512) as sh:
         sh(f"{RUN} placement all 72")
         assert sh(f"{RUN} pin -c 3,70-71 busybox grep Cpus_ /proc/self/status").split()[1::2] == ["c0,00000000,00000008", "3,70-71"]
-        sh.all_ready()
-        sh("nodes drain --keep-data 2; nodes drain --keep-data 3")
         start(sh, "pinned", "placement watch 70", "--movable --image tools")
         sh("job suspend pinned; job resume pinned")
-        assert sh.running("pinned", 1) == [1]
+        assert finish(sh, "pinned") == "1\n1\n"
+
+
+def test_moves_between_unlike_nodes(root):
+    """Node 2 lacks the task's CPU, and features that programs cannot use. Node 3 lacks one that they can."""
+    nodes = {"1": {"smp": "3"}, "2": {"smp": "2", "cpu": "max,-umip,-smap,-la57,-pku"}, "3": {"cpu": "max,-adx"}}
+    with shell_on(root, "unlike", 3, node_settings=nodes) as sh:
+        sh.all_ready()
+        sh("nodes drain --keep-data 2; nodes drain --keep-data 3")
+        start(sh, "pinned", "placement watch 2", "--movable --image tools")
         sh("nodes undrain 2; nodes undrain 3")
         assert "other CPU features" in sh("job move pinned 3", status=1)
         sh("job move pinned 2")
-        await_output(sh, "pinned", "8")
-        assert sh("job logs pinned") == "1\n8\n"
+        assert finish(sh, "pinned") == "1\n2\n"
 
 
 @pytest.fixture(scope="module")

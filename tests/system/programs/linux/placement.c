@@ -49,13 +49,14 @@ static void visit_all(int count)
     }
 }
 
-/* Prints the number of allowed CPUs whenever it changes. */
+/* Prints the number of allowed CPUs now, and again when it is told to stop. */
 static void watch(int cpu)
 {
     allow(cpu, cpu);
-    for (int shown = 0;; usleep(50000))
-        if (shown != allowed_count())
-            dprintf(1, "%d\n", shown = allowed_count());
+    dprintf(1, "%d\n", allowed_count());
+    while (access("/data/pinned.stop", F_OK))
+        usleep(200000);
+    dprintf(1, "%d\n", allowed_count());
 }
 
 static long free_mib(int node)
