@@ -5,7 +5,7 @@
 KERNEL_OUT := $(BUILD)/kernel
 KERNEL_LIBS ?= base wire seal link raft tables node
 KERNEL_SRCS := $(sort $(shell find kernel -name '*.c' -o -name '*.S') $(wildcard $(foreach l,$(KERNEL_LIBS),lib/$(l)/*.c lib/$(l)/*/*.c)))
-KERNEL_SRCS := $(filter-out lib/base/config_warnings.c lib/base/elf_linux.c,$(KERNEL_SRCS))
+KERNEL_SRCS := $(filter-out $(addprefix lib/base/,config_warnings.c elf_linux.c saved_text.c),$(KERNEL_SRCS))
 ifeq ($(CLUSTER),no)
 KERNEL_SRCS := $(filter-out kernel/cluster/% lib/node/%,$(KERNEL_SRCS))
 endif
@@ -29,7 +29,7 @@ KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process \
     cpu/topology time/calibrate time/rtc) \
   $(addprefix kernel/cluster/,mount_config service/released \
     $(addprefix service/service_,authority backup job_relay key members power recover status upgrade)) \
-  $(addprefix lib/base/,acpi bundle config font format memory_ranges numa saved_text symtab) \
+  $(addprefix lib/base/,acpi bundle config font format memory_ranges numa symtab) \
   $(addprefix lib/node/,membership/% status/% link/node_key link/node_log_key storage/node_backup) \
   $(addprefix lib/tables/src/,cluster_key jobs levels load node_names settings) \
   lib/link/src/greet lib/raft/src/member lib/seal/src/handshake lib/seal/src/noise bearssl/kdf/% bearssl/mac/%

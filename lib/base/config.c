@@ -236,6 +236,14 @@ static bool is_made_of(struct piece s, const char *others)
     return s.n > 0;
 }
 
+static bool is_hex(struct piece s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (!hex(s.p[i]))
+            return false;
+    return true;
+}
+
 static bool is_numeric(struct piece s)
 {
     for (size_t i = 0; i < s.n; i++)
@@ -289,7 +297,6 @@ static bool is_disk(struct piece s)
 
 static bool is_good(const struct key *k, struct piece s)
 {
-    uint8_t bytes[32];
     switch (k->kind) {
     case CONFIG_DISK:
         return is_disk(s);
@@ -300,7 +307,7 @@ static bool is_good(const struct key *k, struct piece s)
     case CONFIG_ENDPOINT:
         return is_endpoint(s);
     case CONFIG_HEX_32:
-        return saved_hex(s.p, s.n, bytes, sizeof bytes);
+        return s.n == 64 && is_hex(s);
     case CONFIG_COMMAND:
     case CONFIG_TEXT:
         return is_text(s);

@@ -2,27 +2,6 @@
 #include <base/mem.h>
 #include <base/saved_text.h>
 
-static bool starts_with(const char *text, size_t bytes, const char *prefix)
-{
-    return bytes >= strlen(prefix) && memcmp(text, prefix, strlen(prefix)) == 0;
-}
-
-size_t saved_utf8_mark(const char *text, size_t bytes)
-{
-    return starts_with(text, bytes, "\xef\xbb\xbf") ? 3 : 0;
-}
-
-static size_t utf16_mark(const char *text, size_t bytes)
-{
-    return starts_with(text, bytes, "\xff\xfe") || starts_with(text, bytes, "\xfe\xff") ? 2 : 0;
-}
-
-bool saved_is_utf16(const char *text, size_t bytes)
-{
-    return utf16_mark(text, bytes) ||
-           (bytes >= 4 && !text[0] != !text[1] && !text[0] == !text[2] && !text[1] == !text[3]);
-}
-
 static size_t utf8_length(uint32_t code)
 {
     if (code < 0x80)
@@ -47,7 +26,7 @@ static size_t utf16_to_utf8(const char *text, size_t bytes, char *out)
     const uint8_t *in = (const uint8_t *)text;
     size_t high = in[0] == 0xfe || in[0] == 0 ? 0 : 1, used = 0;
     uint32_t lead = 0;
-    for (size_t at = utf16_mark(text, bytes); at + 1 < bytes && (in[at] | in[at + 1]); at += 2) {
+    for (size_t at = saved_utf16_mark(text, bytes); at + 1 < bytes && (in[at] | in[at + 1]); at += 2) {
         uint32_t unit = (uint32_t)in[at + high] << 8 | in[at + 1 - high];
         bool is_lead = (unit & 0xfc00) == 0xd800, is_trail = (unit & 0xfc00) == 0xdc00;
         if (is_trail)
@@ -106,7 +85,7 @@ bool saved_key(const char *file, size_t bytes, uint8_t key_out[SAVED_KEY_BYTES])
         memcpy(key_out, file, SAVED_KEY_BYTES);
         return true;
     }
-    for (size_t at = saved_utf8_mark(file, bytes) + utf16_mark(file, bytes); at < bytes; at++) {
+    for (size_t at = saved_utf8_mark(file, bytes) + saved_utf16_mark(file, bytes); at < bytes; at++) {
         if ((uint8_t)file[at] <= ' ') /* white space, or the high byte of a UTF-16 character */
             continue;
         if (digits / 2 == SAVED_KEY_BYTES || !put_digit(file[at], key_out, digits++))

@@ -6,9 +6,24 @@
 #define SAVED_KEY_BYTES 32u
 
 /* Length of the UTF-8 byte order mark at the start of the text: 3 or 0. */
-size_t saved_utf8_mark(const char *text, size_t bytes);
+static inline size_t saved_utf8_mark(const char *text, size_t bytes)
+{
+    return bytes >= 3 && __builtin_memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+}
+
+static inline size_t saved_utf16_mark(const char *text, size_t bytes)
+{
+    return bytes >= 2 && (__builtin_memcmp(text, "\xff\xfe", 2) == 0 || __builtin_memcmp(text, "\xfe\xff", 2) == 0) ? 2
+                                                                                                                    : 0;
+}
+
 /* True for UTF-16 of either byte order, with or without a mark. */
-bool saved_is_utf16(const char *text, size_t bytes);
+static inline bool saved_is_utf16(const char *text, size_t bytes)
+{
+    return saved_utf16_mark(text, bytes) ||
+           (bytes >= 4 && !text[0] != !text[1] && !text[0] == !text[2] && !text[1] == !text[3]);
+}
+
 /* Writes UTF-8 or UTF-16 text as UTF-8, up to its first NUL character, and returns the length. `out` needs
  * 2 * `bytes` bytes. */
 size_t saved_to_utf8(const char *text, size_t bytes, char *out);
