@@ -121,6 +121,14 @@ def test_doubtful_configuration_gets_warnings():
     assert "warning: configuration line 3 is ignored" in text
 
 
+def test_the_power_goes_when_every_nvme_controller_is_shut_down():
+    disks = [word for n in range(3)
+             for word in ("-blockdev", f"null-co,node-name=d{n},read-zeroes=on", "-device", f"nvme,serial={n},drive=d{n}")]
+    status, text = boot('disk = none;run = sh -c "$(printf \'until [ $(hw | grep -c nvme.*running) = 3 ]\\ndo :\\ndone\')"',
+                        *disks, "-trace", "pci_nvme_mmio_shutdown_set")
+    assert status == EXIT_GOOD and text.count("shutdown_set") == 3 and "did not shut down" not in text, text
+
+
 @pytest.mark.gate
 def test_missing_bundle():
     assert "there is no boot bundle" in boot_refused("", image=False)
