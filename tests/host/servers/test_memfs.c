@@ -270,6 +270,22 @@ static void test_reservations_limit_their_own_files_and_all_others(void)
     CHECK_EQUAL(quota_left(&fs, MEMFS_ROOT), 3);
 }
 
+static void test_a_peek_ends_at_a_gap_a_hole_and_the_end(void)
+{
+    static const uint32_t pages[] = {0, 1, 3, 2, 5};
+    static const uint32_t runs[] = {2 * PAGE_BYTES - 1, PAGE_BYTES - 1, PAGE_BYTES - 1, PAGE_BYTES - 1, 0, 2, 0};
+    set_up();
+    uint32_t file = make("/f", FILE_REGULAR), count;
+    for (size_t i = 0; i < sizeof pages / sizeof *pages; i++)
+        CHECK_EQUAL(memfs_write(&fs, file, pages[i] * PAGE_BYTES, &"abcdefgh"[pages[i]], 3, 2, &count), E_OK);
+    for (size_t i = 0; i < sizeof runs / sizeof *runs; i++) {
+        count = 8 * PAGE_BYTES;
+        const char *at = memfs_peek(&fs, file, i * PAGE_BYTES + 1, &count);
+        CHECK_EQUAL(count, runs[i]);
+        CHECK(!count || *at == (char)('b' + i));
+    }
+}
+
 int main(void)
 {
     RUN(test_names);
@@ -283,6 +299,7 @@ int main(void)
     RUN(test_a_failed_write_keeps_no_pages);
     RUN(test_nodes_run_out_cleanly);
     RUN(test_against_model);
+    RUN(test_a_peek_ends_at_a_gap_a_hole_and_the_end);
     RUN(test_reservations_limit_their_own_files_and_all_others);
     free(memory);
     return 0;

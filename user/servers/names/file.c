@@ -93,6 +93,25 @@ static err_t file_handle_read(struct request *r, const struct file_read_in *in, 
     return read_moving(file, in->offset, names_bulk, count, &out->data_length);
 }
 
+/* Runs of pages go straight from the pool to the caller. Each costs a system call, so a scattered rest is gathered. */
+static err_t read_lent(const struct open_file *file, uint64_t offset, handle_t reply, uint32_t count,
+                       uint32_t *done_out)
+{
+    enum { RUNS_MAX = 3 };
+    uint32_t done = 0, rest = 0;
+    err_t err = E_OK;
+    for (int i = 0; file->kind == OPEN_MEMORY && !err && done < count && i < RUNS_MAX; i++) {
+        uint32_t run = count - done;
+        const void *from = memfs_peek(&names.fs, file->index, offset + done, &run);
+        err = lent_write(reply, done, from, run);
+        done += run;
+    }
+    if (!err)
+        err = read_at(file, offset + done, names_bulk, count - done, &rest);
+    *done_out = done + rest;
+    return err ? err : lent_write(reply, done, names_bulk, rest);
+}
+
 static err_t file_handle_read_bulk(struct request *r, const struct file_read_bulk_in *in,
                                    struct file_read_bulk_out *out)
 {
@@ -105,9 +124,7 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
     if (file->kind == OPEN_COUNTER)
         return E_INVALID;
     bool own = in->offset == FILE_OFFSET_OWN;
-    err = read_at(file, own ? file->position : in->offset, names_bulk, (uint32_t)in->data_length, &out->count);
-    if (!err)
-        err = lent_write(r->reply, 0, names_bulk, out->count);
+    err = read_lent(file, own ? file->position : in->offset, r->reply, (uint32_t)in->data_length, &out->count);
     if (!err && own)
         file->position += out->count;
     return err;

@@ -298,6 +298,19 @@ uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *t
     return count;
 }
 
+const void *memfs_peek(const struct memfs *fs, uint32_t n, uint64_t offset, uint32_t *count)
+{
+    const struct memfs_node *node = &fs->nodes[n];
+    const uint64_t index = offset / PAGE_BYTES, in_page = offset % PAGE_BYTES;
+    const uint32_t first = offset < node->bytes && !node->memory ? page_of(fs, n, index) : PAGE_REF_NONE;
+    const uint32_t most = first == PAGE_REF_NONE ? 0 : min_u32(*count, node->bytes - offset);
+    uint32_t pages = 1;
+    while (pages * PAGE_BYTES - in_page < most && page_of(fs, n, index + pages) == first + pages)
+        pages++;
+    *count = min_u32(most, pages * PAGE_BYTES - in_page);
+    return (const uint8_t *)pages_at(fs->pages, first) + in_page;
+}
+
 static void set_page_count(struct memfs *fs, uint32_t n, uint32_t count)
 {
     fs->nodes[n].page_count = count;

@@ -122,6 +122,8 @@ void memfs_hold(struct memfs *fs, uint32_t node);
 void memfs_release(struct memfs *fs, uint32_t node);
 
 uint32_t memfs_read(const struct memfs *fs, uint32_t node, uint64_t offset, void *to, uint32_t count);
+/* The bytes from `offset` on, as far as they lie in a row in the pool, and at most *count. That may become 0. */
+const void *memfs_peek(const struct memfs *fs, uint32_t node, uint64_t offset, uint32_t *count);
 /* Writes as much as there are pages for; E_FULL only when that is nothing. */
 err_t memfs_write(struct memfs *fs, uint32_t node, uint64_t offset, const void *from, uint32_t count, uint64_t now_ns,
                   uint32_t *written_out);
