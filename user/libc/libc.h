@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "files/pipe_end.h"
+
 #define FDS_MAX        65536 /* as many as a process can have handles */
 #define PATH_MAX_BYTES 1024
 /* A relative path has the same limit as an absolute one, so servers take longer paths than programs can name. */
@@ -37,6 +39,7 @@ struct open_file {
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
     struct epoll *epoll; /* if it is an epoll instance */
+    struct pipe_end pipe;
 };
 
 void fd_start(void);

@@ -78,10 +78,27 @@ static void test_pool_runs_out(void)
     CHECK_EQUAL(pipe_put(&q, &pool, data, 1), 1);
 }
 
+static void test_reserved_pages_outlast_a_full_pool(void)
+{
+    static uint8_t data[PIPE_BYTES];
+    struct pipe p = {.written = 100, .taken = 100}, other = {0};
+    set_up(24);
+    CHECK(pipe_reserve(&p, &pool) && !pipe_reserve(&other, &pool));
+    CHECK_EQUAL(pipe_put(&p, &pool, data, sizeof data), PIPE_BYTES);
+    pipe_trim(&other, &pool);
+    pipe_trim(&p, &pool);
+    CHECK_EQUAL(pool.used, PIPE_PAGES + 1);
+    CHECK_EQUAL(pipe_take(&p, &pool, data, PIPE_BYTES - 1), PIPE_BYTES - 1);
+    CHECK(pipe_reserve(&p, &pool));
+    pipe_trim(&p, &pool);
+    CHECK_EQUAL(pool.used, 1);
+}
+
 int main(void)
 {
     RUN(test_order);
     RUN(test_untake);
+    RUN(test_reserved_pages_outlast_a_full_pool);
     RUN(test_pool_runs_out);
     free(memory);
     return 0;

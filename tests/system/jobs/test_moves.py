@@ -162,6 +162,21 @@ def test_a_pipeline_gives_the_same_result(sh):
     assert finish(sh, "pipeline") == "ready\n" + 2 * sh("{ seq 50000; seq 1000; } | sha256sum")
 
 
+def test_a_busy_pipeline_moves(sh):
+    """Its pipes have shared rings at each capture."""
+    sh.write("/data/busy.sh", """
+        echo ready
+        seq 999999999 | cat | awk '$1 != NR { print "wrong", NR; exit }
+            NR % 5000 == 0 && (getline line < "/data/busy.stop") >= 0 { print "intact"; exit }'
+        """)
+    start(sh, "busy", "sh /data/busy.sh")
+    move_on(sh, "busy")
+    move_on(sh, "busy")
+    sh("job suspend busy; job resume busy")
+    await_moves(sh, "busy", 3)
+    assert finish(sh, "busy") == "ready\nintact\n"
+
+
 @pytest.mark.parametrize("name, command, reason", [
     ("locked", "lock moves -- sh -c \"echo ready; WAIT\"", "cluster"),
     ("remote", "run --node 3 sh -c \"echo ready; WAIT\"", "cannot be interrupted|cannot save it"),
@@ -206,7 +221,8 @@ def test_force_resets_a_connection(sh):
     connect("second")
 
 
-PROCESS_CASES = ("epoll*", "*signal*", "mapp*", "*exec*", "timer*", "*fork_[cw]*", "*wait*", "se[gm]*", "cancel*", "*calls*")
+PROCESS_CASES = ("epoll*", "*signal*", "mapp*", "*exec*", "timer*", "*fork_[cw]*", "*wait*", "se[gm]*", "cancel*", "*calls*",
+                 "busy*")
 
 
 @pytest.mark.parametrize("name", ["libc", "posix", "process"])

@@ -197,8 +197,18 @@ static enum memory_role role_of(const struct object *o)
                                                                                                  : MEMORY_OWN;
 }
 
+/* The names server has released the ring of each pipe that was saved since the holders were counted. */
+static void recount_holders(struct object *o)
+{
+    struct captured_handle own = {0};
+    if (o->info.memory.flags == MEMORY_SHARED && o->info.holders > o->references &&
+        found(kernel(OP_CAPTURE_HANDLE, os_process(), o->copy % (1u << HANDLE_INDEX_BITS), (uint64_t)&own, false)))
+        o->info.holders = own.object.holders - 1;
+}
+
 static uint64_t save_memory(struct object *o)
 {
+    recount_holders(o);
     const struct memory_record record = {o->info, o->role = role_of(o)};
     IMAGE_ADD(RECORD_MEMORY, o->id, &record);
     const bool is_own = o->role == MEMORY_OWN || o->role == MEMORY_PINNED;

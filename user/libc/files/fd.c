@@ -83,6 +83,7 @@ void file_release(struct open_file *file)
             epoll_free(file->epoll);
         if (file->signals)
             signalfd_free(file->signals);
+        pipe_end_detach(&file->pipe);
         os_handle_close(file->handle);
         libc_free(file);
     }

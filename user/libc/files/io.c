@@ -86,8 +86,8 @@ static err_t write_some(struct open_file *file, uint64_t offset, const void *fro
     return file_write(file->handle, DEADLINE_NEVER, offset, from, FILE_WRITE_DATA_MAX, count_out);
 }
 
-static err_t move_some(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
-                       uint32_t *count_out)
+err_t file_move_some(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
+                     uint32_t *count_out)
 {
     return writes ? write_some(file, offset, data, bytes, count_out) : read_some(file, offset, data, bytes, count_out);
 }
@@ -103,17 +103,19 @@ static err_t move_once(struct open_file *file, uint64_t offset, void *data, size
     if (file->signals)
         return writes ? E_INVALID : signalfd_read(file, data, bytes, count_out);
     if (file->kind == FILE_COUNTER) { /* its server never waits */
-        while ((err = move_some(file, offset, data, bytes, writes, count_out)) == E_AGAIN &&
+        while ((err = file_move_some(file, offset, data, bytes, writes, count_out)) == E_AGAIN &&
                !(file->flags & O_NONBLOCK))
             if ((err = file_await(file, event)))
                 break;
         return err;
     }
-    if ((file->flags & O_NONBLOCK) && file->kind == FILE_PIPE &&
-        (err = move_some(file, FILE_OFFSET_NO_WAIT, data, bytes, writes, count_out)) != E_INVALID)
+    if (!(file->flags & O_NONBLOCK) && file->kind == FILE_PIPE)
+        return pipe_end_move(file, data, bytes, writes, count_out);
+    if (file->kind == FILE_PIPE &&
+        (err = file_move_some(file, FILE_OFFSET_NO_WAIT, data, bytes, writes, count_out)) != E_INVALID)
         return err;
     err = (file->flags & O_NONBLOCK) && file->kind != FILE_REGULAR ? file_ready(file, event) : E_OK;
-    return err ? err : move_some(file, offset, data, bytes, writes, count_out);
+    return err ? err : file_move_some(file, offset, data, bytes, writes, count_out);
 }
 
 /* E_ACCESS: not open in that direction. */
@@ -261,7 +263,7 @@ static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
         blocking_begin();
         err = write_once(fd, offset, from, allowed, &done);
     } while (blocking_end(err));
-    if (err == E_PIPE && !done)
+    if (err == E_PIPE)
         signal_raise_pipe();
     return done ? (ssize_t)done : io_result(err);
 }

@@ -62,6 +62,7 @@ static void become_child(const struct new_child *child)
     os_forked(PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid)));
     children_usage = (struct ended_usage){0};
     files_forked();
+    pipe_ends_forked();
     streams_forked();
     if (shared_maps_forked)
         shared_maps_forked();

@@ -110,7 +110,7 @@ struct file_attributes attributes_of_file(const struct open_file *file)
                                         .inode = COUNTER_INODES + (uint64_t)(file - names.files)};
     if (file->kind != OPEN_PIPE)
         return attributes_of_node(file->index);
-    const struct pipe_state *pipe = &names.pipes[file->index];
+    const struct pipe_state *pipe = pipe_of(file);
     struct file_attributes attributes = {
         .kind = FILE_PIPE, .mode = 0666, .links = 1, .device = FILE_DEVICE_PIPES, .inode = PIPE_INODES + file->index};
     if (pipe->node != MEMFS_NONE)

@@ -54,7 +54,8 @@ _Noreturn void os_main(const struct startup *startup)
     static const struct service services[] = {{NAMES_SERVICE, tree_dispatch, &paths[0]},
                                               FILE_SERVED_BY(&file_handlers),
                                               {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
-                                              CAPTURE_SERVED_BY(&capture_handlers)};
+                                              CAPTURE_SERVED_BY(&capture_handlers),
+                                              PIPE_RING_SERVED_BY(&ring_handlers)};
     make_bundle();
     memory_init();
     devices_init();

@@ -3,6 +3,7 @@
 
 #include "nodes.h"
 #include "pipe.h"
+#include "rings.h"
 #include "table.h"
 #include <bundle/tree.h>
 
@@ -58,6 +59,7 @@ struct pipe_state {
     struct watch_source watchers;
     uint32_t node; /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
     struct pipe pipe;
+    struct ring_state ring;
 };
 
 /* A caller whose answer is owed: a reader of an empty pipe or a writer to a full one. */
@@ -67,10 +69,16 @@ struct waiter {
     uint8_t op;
     uint32_t pipe, count;
     uint32_t page; /* WAITER_WRITE: the data */
+    uint64_t ticket;
     handle_t reply;
     handle_t file;                  /* WAITER_OPEN: an end of a named pipe, given out when the other end opens */
     struct waiter *next, *previous; /* of the same pipe */
 };
+
+static inline bool waiter_reads(const struct waiter *w)
+{
+    return w->op == WAITER_READ || w->op == WAITER_READ_BULK;
+}
 
 /* What a node of kind service or terminal stands for: a bound endpoint, or a service that is asked for when opened. */
 struct link {
@@ -217,6 +225,8 @@ void open_closed(uint64_t badge);
 
 /* pipes.c */
 void pipes_init(uint32_t pipes, uint32_t waiters);
+/* The pipe of an end, with its bytes taken back from a ring. */
+struct pipe_state *pipe_of(const struct open_file *file);
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out);
 err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_at_out *out);
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out);

@@ -96,6 +96,23 @@ err_t pipe_resize(struct pipe *p, struct pages *pool, uint32_t capacity)
     return E_OK;
 }
 
+bool pipe_reserve(struct pipe *p, struct pages *pool)
+{
+    for (uint64_t at = p->taken - p->taken % PAGE_BYTES; at < p->taken + pipe_capacity(p); at += PAGE_BYTES) {
+        uint32_t *page = ring_at(p, pool, at);
+        if (*page == PAGE_REF_NONE && (*page = pages_take(pool)) == PAGE_REF_NONE)
+            return false;
+    }
+    return true;
+}
+
+void pipe_trim(struct pipe *p, struct pages *pool)
+{
+    for (uint64_t at = p->taken - p->taken % PAGE_BYTES; at < p->taken + pipe_capacity(p); at += PAGE_BYTES)
+        if (at >= p->written || pipe_filled(p) == 0)
+            give_page(p, pool, at);
+}
+
 void pipe_clear(struct pipe *p, struct pages *pool)
 {
     for (uint64_t at = p->taken - p->taken % PAGE_BYTES; at <= p->written; at += PAGE_BYTES)

@@ -40,5 +40,10 @@ const void *pipe_peek(const struct pipe *p, const struct pages *pool, uint32_t o
 err_t pipe_untake(struct pipe *p, struct pages *pool, const void *from, uint32_t count);
 /* To whole pages, at most PIPE_PAGES_MAX. E_BUSY: it holds more. E_FULL: the pool is used up. */
 err_t pipe_resize(struct pipe *p, struct pages *pool, uint32_t capacity);
+/* Takes the pages for its whole capacity now. Only pipe_put and pipe_peek may follow until pipe_trim, also if it fails.
+ */
+bool pipe_reserve(struct pipe *p, struct pages *pool);
+/* Gives back those that hold no bytes. */
+void pipe_trim(struct pipe *p, struct pages *pool);
 /* Gives all its pages back. */
 void pipe_clear(struct pipe *p, struct pages *pool);

@@ -17,8 +17,9 @@ static uint32_t extra_pages_of(uint32_t capacity)
     return capacity > PIPE_BYTES ? capacity / PAGE_BYTES - PIPE_PAGES : 0;
 }
 
-static struct pipe_state *pipe_of(const struct open_file *file)
+struct pipe_state *pipe_of(const struct open_file *file)
 {
+    rings_recall(&names.pipes[file->index]);
     return &names.pipes[file->index];
 }
 
@@ -75,16 +76,11 @@ err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
 
 /* ---- waiters ---- */
 
-static bool is_reader(const struct waiter *w)
-{
-    return w->op == WAITER_READ || w->op == WAITER_READ_BULK;
-}
-
 /* The longest waiting reader or writer of a pipe. */
 static struct waiter *waiter_first(uint32_t pipe, bool reader)
 {
     struct waiter *w = names.pipes[pipe].first_waiter;
-    while (w && (w->op == WAITER_OPEN || is_reader(w) != reader))
+    while (w && (w->op == WAITER_OPEN || waiter_reads(w) != reader))
         w = w->next;
     return w;
 }
@@ -115,13 +111,19 @@ static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct reque
     return w;
 }
 
+static uint32_t take_page(void)
+{
+    const uint32_t page = pages_take(&names.pages);
+    return page == PAGE_REF_NONE && rings_recall_all() ? pages_take(&names.pages) : page;
+}
+
 static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint32_t count, const void *data,
                         struct request *r)
 {
     uint32_t page = PAGE_REF_NONE;
     if (offset == FILE_OFFSET_NO_WAIT)
         return E_AGAIN;
-    if (data && (page = pages_take(&names.pages)) == PAGE_REF_NONE)
+    if (data && (page = take_page()) == PAGE_REF_NONE)
         return E_FULL;
     struct waiter *w = waiter_make(op, pipe, r);
     if (!w) {
@@ -133,6 +135,7 @@ static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint3
         memcpy(pages_at(&names.pages, page), data, count);
     w->count = count;
     w->page = page;
+    w->ticket = ticket_of(offset);
     return REPLY_LATER;
 }
 
@@ -165,6 +168,8 @@ static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, u
     if (!p->readers)
         return E_PIPE;
     *written_out = pipe_put(&p->pipe, &names.pages, from, count);
+    if (*written_out < count && pipe_room(&p->pipe) > 0 && rings_recall_all())
+        *written_out += pipe_put(&p->pipe, &names.pages, (const uint8_t *)from + *written_out, count - *written_out);
     p->written |= *written_out > 0;
     return *written_out == 0 && count > 0 ? E_FULL : E_OK; /* there was room: the page pool is used up */
 }
@@ -207,6 +212,7 @@ static void answer_writer(struct pipe_state *p, struct waiter *w)
         err_t err = put_lent(p, w->reply, w->count, &out.written);
         file_write_bulk_reply(w->reply, err, &out);
     }
+    rings_note_late_write(p, w->ticket);
 }
 
 /* Answers the first waiter of one side if its turn has come. Bytes are not spent on one that has given up. */
@@ -236,12 +242,27 @@ static void advance(uint32_t pipe)
 
 /* ---- the operations ---- */
 
+/* E_OK: the server is to do this read or write. */
+static err_t admit(struct pipe_state *p, bool writes, uint64_t offset)
+{
+    if (offset < FILE_OFFSET_NO_WAIT && !ticket_of(offset))
+        return E_INVALID;
+    if (!rings_divert(p, writes, ticket_of(offset)))
+        return E_OK;
+    while (p->first_waiter) {
+        reply_send(p->first_waiter->reply, E_BUSY, NULL);
+        waiter_free(p->first_waiter);
+    }
+    return E_BUSY;
+}
+
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
-    struct pipe_state *p = pipe_of(file);
+    struct pipe_state *p = &names.pipes[file->index];
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
-    if (in->offset < FILE_OFFSET_NO_WAIT)
-        return E_INVALID;
+    const err_t refusal = admit(p, false, in->offset);
+    if (refusal)
+        return refusal;
     if (!can_read(p) || waiter_first(file->index, true))
         return waiter_add(WAITER_READ, file->index, in->offset, count, NULL, r);
     static uint8_t data[FILE_READ_DATA_MAX]; /* not names_bulk: advance uses that */
@@ -253,9 +274,10 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
 
 err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out)
 {
-    struct pipe_state *p = pipe_of(file);
-    if (offset < FILE_OFFSET_NO_WAIT)
-        return E_INVALID;
+    struct pipe_state *p = &names.pipes[file->index];
+    const err_t refusal = admit(p, false, offset);
+    if (refusal)
+        return refusal;
     if (!can_read(p) || waiter_first(file->index, true))
         return waiter_add(WAITER_READ_BULK, file->index, offset, (uint32_t)length, NULL, r);
     err_t err = take_lent(p, r->reply, (uint32_t)length, count_out);
@@ -309,9 +331,10 @@ err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_ou
 
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
-    struct pipe_state *p = pipe_of(file);
-    if (in->offset < FILE_OFFSET_NO_WAIT)
-        return E_INVALID;
+    struct pipe_state *p = &names.pipes[file->index];
+    const err_t refusal = admit(p, true, in->offset);
+    if (refusal)
+        return refusal;
     if (!can_write(p, in->data_length) || waiter_first(file->index, false))
         return waiter_add(WAITER_WRITE, file->index, in->offset, in->data_length, in->data, r);
     err_t err = put_bytes(p, in->data, in->data_length, &out->written);
@@ -322,9 +345,10 @@ err_t pipes_write(struct open_file *file, struct request *r, const struct file_w
 err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
                        uint32_t *written_out)
 {
-    struct pipe_state *p = pipe_of(file);
-    if (offset < FILE_OFFSET_NO_WAIT)
-        return E_INVALID;
+    struct pipe_state *p = &names.pipes[file->index];
+    const err_t refusal = admit(p, true, offset);
+    if (refusal)
+        return refusal;
     if (!can_write(p, (uint32_t)length) || waiter_first(file->index, false))
         return waiter_add(WAITER_WRITE_BULK, file->index, offset, (uint32_t)length, NULL, r);
     err_t err = put_lent(p, r->reply, (uint32_t)length, written_out);

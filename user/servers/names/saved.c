@@ -105,7 +105,7 @@ static void describe_memory_file(const struct open_file *file, uint64_t task, st
 
 static void describe_pipe(const struct open_file *file, uint64_t task, struct saved_file *saved)
 {
-    const struct pipe_state *p = &names.pipes[file->index];
+    const struct pipe_state *p = pipe_of(file);
     saved->kind = p->node == MEMFS_NONE || content_belongs_to(p->node, task) ? SAVED_AS_PIPE : 0;
     saved->node = p->node == MEMFS_NONE ? 0 : p->node;
     saved->pipe = file->index + 1;
@@ -185,7 +185,7 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
     if (in->what == SAVED_FILE && file && in->subject)
         return save_file(file, in->subject, out);
     if (in->what == SAVED_BYTES && file && file->kind == OPEN_PIPE)
-        return save_bytes(&names.pipes[file->index].pipe, in->index, out);
+        return save_bytes(&pipe_of(file)->pipe, in->index, out);
     return in->what == SAVED_LOCK && file ? save_lock(r->badge, in->index, out) : E_BAD_MESSAGE;
 }
 
