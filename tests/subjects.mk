@@ -62,7 +62,7 @@ TESTS_BY_PATH := \
   tests/conformance/%=host,posix,cpython-1 \
   tests/upgrade/%=releases \
   %=host,sim,guest,system
-TESTS_units = $(filter-out pytest:%,$(HOST_TESTS))
+TESTS_units = $(filter-out pytest:%,$(HOST_TESTS)) pytest:tests/host/sharers/test_sharers.py
 
 column = $(subst $(comma), ,$(word $(1),$(subst =, ,$(2))))
 row_of = $(firstword $(foreach row,$(TESTS_BY_PATH),$(if $(filter $(call column,1,$(row)),$(1)),$(row))))

@@ -229,6 +229,15 @@ PROCESS_CASES = ("epoll*", "*signal*", "mapp*", "*exec*", "timer*", "*fork_[cw]*
 def test_guest_tests_pass_while_they_are_moved(sh, name):
     """A case may have an obstacle, so not every try moves. The cases that exhaust their node are left out."""
     programs = [f'test_process "{cases}"' for cases in PROCESS_CASES] if name == "process" else [f"test_{name}"]
+    pass_while_moved(sh, name, programs)
+
+
+def test_faults_on_two_cpus_race_with_moves():
+    with booted("test_moves_races", smp="2") as sh:
+        pass_while_moved(sh, "races", ['test_process "faults_race*"'])
+
+
+def pass_while_moved(sh, name, programs):
     start(sh, name, f"'echo ready; while {' && '.join(programs)}; do [ -e /data/{name}.stop ] && exit; done; exit 1'")
     draw = random.Random(name)
 

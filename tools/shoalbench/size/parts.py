@@ -93,7 +93,7 @@ def big(bench: Bench) -> list[Row]:
     spawn, touch = "posix_spawn and wait", "touch all"
     return [Row("Longest hold, with a 1 GiB process", max(cost.longest() for cost in shoal.values()), "at most", 200_000),
             Row("Its posix_spawn", shoal[spawn].instructions, "at most", 1e6, linux.get(spawn)),
-            Row("Its fork", shoal["fork"].instructions, "at most", 2e6, linux.get("fork")),
+            Row("Its fork", shoal["fork"].instructions, "at most", 1e6, linux.get("fork")),
             Row("Touching 1 GiB", shoal[touch].instructions, "less than", linux.get(touch), linux.get(touch))]
 
 

@@ -62,6 +62,14 @@ static bool eight_empty(const uint64_t *t)
     return !(t[0] | t[1] | t[2] | t[3] | t[4] | t[5] | t[6] | t[7]);
 }
 
+static bool table_is_empty(const uint64_t *t)
+{
+    for (uint32_t i = 0; i < TABLE_ENTRIES; i += 8)
+        if (!eight_empty(&t[i]))
+            return false;
+    return true;
+}
+
 /* False: it has stopped early. */
 static bool free_tables(uint64_t *t, int level, uint32_t entries)
 {
@@ -242,6 +250,8 @@ bool arch_aspace_block_is(const struct arch_aspace *as, uint64_t address, uint32
     if (!e || (peek(*e) & PTE_LARGE))
         return false;
     const uint32_t index = index_at(address, 0);
+    if (!wanted)
+        return table_is_empty(e - index);
     for (uint32_t i = 0; i < TABLE_ENTRIES; i++)
         if ((peek((e - index)[(index + i - 1) % TABLE_ENTRIES]) & ~(PTE_ADDRESS | PTE_USED)) != wanted)
             return false;
