@@ -2,14 +2,12 @@
 import subprocess
 from pathlib import Path
 
-from shoalcluster import paths
-
 # The sanitizer cannot start at some of the addresses that a host with 32 random bits chooses.
 STARTS = 300
 
 
 def test_faults_futexes_and_scheduling_race_with_holders():
-    program = Path(paths.build_folder(), "host/sharers/sharers")
+    program = Path(__file__).parents[3] / "build/host/sharers/sharers"
     for _ in range(STARTS):
         run = subprocess.run([program], capture_output=True, text=True, timeout=240, env={"TSAN_OPTIONS": "halt_on_error=1"},
                              check=False)
