@@ -63,7 +63,8 @@ def test_the_history_decides_a_dependency_on_a_rank_without_a_row(sh):
 
 
 def test_a_rank_has_its_own_limits(sh):
-    sh("run --job --hold --name own -n 3 --node 1 '[ $SHOAL_RANK != 2 ] || sleep 999; dd if=/dev/zero of=/dev/null bs=12M count=1'")
+    sh("run --job --hold --name own -n 3 --node 1 "
+       "'[ $SHOAL_RANK != 2 ] || sleep 999; dd if=/dev/zero of=/dev/null bs=12M count=1'")
     assert "only begin, timeout and mem" in sh("job update own --rank 1 --cpu 1", status=2)
     sh("job update own --rank 1 --mem 6M && job release --rank 0-2 own")
     sh.awaits("ps | grep -q 'slee[p]'")

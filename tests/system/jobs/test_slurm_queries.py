@@ -52,7 +52,8 @@ def test_squeue_filters_and_sorts(sh):
 def test_sacct_filters(sh):
     jobs = [submit(sh, "-W -J wide -N2 -t 5 --wckey key", "sleep 3"), submit(sh, "-H -J held -t 20 -q high")]
     sacct = f"sacct -nXP -j {jobs[0]},{jobs[1]}"
-    for options, names in (("-i 2-3", "wide"), ("-I 1", "held"), ("-k 5", "wide"), ("-k 6 -K 1:00:00", "held"), ("-W key", "wide"),
+    for options, names in (("-i 2-3", "wide"), ("-I 1", "held"), ("-k 5", "wide"), ("-k 6 -K 1:00:00", "held"),
+                           ("-W key", "wide"),
                            ("-q high", "held"), ("-R JobHeldUser", "held"), ("-C fast", ""), ("-g root", "wide held"),
                            ("-s R", ""), ("-s R -S now-1hours -E now", "wide")):
         assert sh(f"{sacct} -o JobName {options}").split() == names.split(), options
@@ -68,7 +69,8 @@ def test_steps_have_rows(sh):
     assert sh(f"squeue -h --steps={job}_4.1 -o %j") == "slow\n"
     sh(f"touch /data/step.stop; job wait {job}")
     assert sh(f"sacct -nP -j {job} -o JobID,State,ExitCode,DerivedExitCode,User").splitlines() == [
-        f"{job}_4|COMPLETED|0:0|3:0|root", f"{job}_4.batch|COMPLETED|0:0||", f"{job}_4.0|FAILED|3:0||", f"{job}_4.1|COMPLETED|0:0||"]
+        f"{job}_4|COMPLETED|0:0|3:0|root", f"{job}_4.batch|COMPLETED|0:0||", f"{job}_4.0|FAILED|3:0||",
+        f"{job}_4.1|COMPLETED|0:0||"]
     assert sh(f"sacct -nP -j {job}.batch,{job + 1}.1 -o JobIDRaw") == f"{job + 1}.batch\n{job + 1}.1\n"
 
 

@@ -31,7 +31,8 @@ def numa(*nodes):
     words = []
     for n, (mib, cpus) in enumerate(nodes):
         words += ["-object", f"memory-backend-ram,id=m{n},size={mib}M", "-numa", f"node,memdev=m{n}{cpus and ',cpus='}{cpus}"]
-    return words + [word for a in range(len(nodes)) for b in range(a) for word in ("-numa", f"dist,src={a},dst={b},val={20 + a + b}")]
+    return words + [word for a in range(len(nodes)) for b in range(a)
+                    for word in ("-numa", f"dist,src={a},dst={b},val={20 + a + b}")]
 
 
 # On QEMU 7.2, Linux does not finish booting with three cores in a socket or die.
@@ -47,7 +48,8 @@ def root():
     tools = linux_image.unpack("topology", ["util-linux", "libsmartcols1", "hwloc-nox", "libhwloc15"])
     linux_image.add_programs(tools, folder, ["lscpu", "lstopo-no-graphics"])
     shutil.copy(SOURCES / "topology.sh", folder / "bin")
-    subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", folder / "bin/placement", SOURCES / "placement.c"], check=True)
+    subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", folder / "bin/placement", SOURCES / "placement.c"],
+                   check=True)
     shutil.copy(linux_image.program(tools, "taskset"), folder / "bin/pin")  # BusyBox's shell would prefer its own taskset
     (folder / "bin/sh").symlink_to("busybox")
     return folder
@@ -68,11 +70,13 @@ def machine(root, name):
 @pytest.mark.parametrize("name", MACHINES)
 def test_lscpu_and_hwloc_agree_with_linux(root, name):
     cpu, smp, extra = MACHINES[name]
-    linux = subprocess.run([QEMU, "-machine", "q35", "-cpu", cpu, "-smp", smp, "-m", "512", *extra, "-nodefaults", "-display", "none",
-                            "-accel", "tcg,thread=single", "-serial", "stdio", "-no-reboot",
+    linux = subprocess.run([QEMU, "-machine", "q35", "-cpu", cpu, "-smp", smp, "-m", "512", *extra, "-nodefaults",
+                            "-display", "none", "-accel", "tcg,thread=single", "-serial", "stdio", "-no-reboot",
                             "-kernel", linux_image.kernel(), "-initrd", linux_image.pack(root),
-                            "-append", "console=ttyS0 loglevel=0 panic=-1 mitigations=off tsc=reliable no_timer_check cryptomgr.notests"],
-                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S, check=True).stdout.split("@@\n")[1]
+                            "-append", "console=ttyS0 loglevel=0 panic=-1 mitigations=off tsc=reliable "
+                            "no_timer_check cryptomgr.notests"],
+                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S,
+                           check=True).stdout.split("@@\n")[1]
     assert "Socket(s):" in linux and "PU L#3" in linux
     with machine(root, name) as sh:
         seen = sh(f"{RUN} topology.sh")
@@ -84,7 +88,8 @@ def test_lscpu_and_hwloc_agree_with_linux(root, name):
 def test_72_cpus(root):
     with shell_on(root, "many", smp="72", mem=512) as sh:
         sh(f"{RUN} placement all 72")
-        assert sh(f"{RUN} pin -c 3,70-71 busybox grep Cpus_ /proc/self/status").split()[1::2] == ["c0,00000000,00000008", "3,70-71"]
+        assert sh(f"{RUN} pin -c 3,70-71 busybox grep Cpus_ /proc/self/status").split()[1::2] == [
+            "c0,00000000,00000008", "3,70-71"]
         start(sh, "pinned", "placement watch 70", "--movable --image tools")
         sh("job suspend pinned; job resume pinned")
         assert finish(sh, "pinned") == "1\n1\n"

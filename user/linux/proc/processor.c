@@ -61,7 +61,9 @@ uint32_t die_bits(void)
 static struct cache legacy_cache_at(uint32_t index)
 {
     static const uint8_t ways[16] = {0, 1, 2, 3, 4, 6, 8, 0, 16, 0, 32, 48, 64, 96, 128, 0};
-    const uint32_t word = index < 4 ? cpuid_word(EXTENDED + 5 + index / 2, 0, index % 2 ? EDX : ECX) : 0;
+    uint32_t word = 0;
+    if (index < 4)
+        word = cpuid_word(EXTENDED + 5 + index / 2, 0, index % 2 ? EDX : ECX);
     struct cache c = {.type = UNIFIED_CACHE, .level = index, .kib = word >> 16, .ways = ways[word >> 12 & 15]};
     if (index < 2)
         c = (struct cache){.type = DATA_CACHE + index, .level = 1, .kib = word >> 24, .ways = word >> 16 & 0xff};
