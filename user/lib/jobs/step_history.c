@@ -22,7 +22,8 @@ int step_list_add(struct step_list *list, const struct step_record *record)
         struct step_record *records = realloc(list->records, capacity * sizeof *records);
         if (!records)
             return ENOMEM;
-        *list = (struct step_list){records, list->count, capacity};
+        list->records = records;
+        list->capacity = capacity;
     }
     list->records[list->count++] = *record;
     return 0;
