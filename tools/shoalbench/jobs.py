@@ -139,20 +139,34 @@ def login(cluster: Cluster, tasks: int) -> bool:
     return report("ssh true, saturated against idle", saturated / idle, "<=", 2)
 
 
+def listing_seconds(cluster: Cluster, command: str, jobs: int) -> float:
+    times = []
+    for node in NODES:
+        for _ in range(ROUNDS):
+            start = time.monotonic()
+            lines = int(shell(cluster, f"{command} | wc -l", node))
+            times.append(time.monotonic() - start)
+            assert lines > jobs
+    show(f"{command}, slowest run, s", max(times))
+    return statistics.median(times)
+
+
 def listing(cluster: Cluster, tasks: int) -> bool:
     """Each of `tasks` jobs has one task."""
     submit = f"for i in $(seq {tasks // 6 + 1}); do run --job true; done > /dev/null"
     shell(cluster, f"on all sh -c '{submit} & {submit}; wait'")
     cluster.wait_until(lambda: shell(cluster, "job list --state active --json").strip() == "[]", "all have finished", HANG_S)
-    times = []
-    for node in NODES:
-        for _ in range(ROUNDS):
-            start = time.monotonic()
-            lines = int(shell(cluster, "job list | wc -l", node))
-            times.append(time.monotonic() - start)
-            assert lines > tasks
-    show("job list, slowest run, s", max(times))
-    return report(f"job list with {tasks} finished jobs, median s", statistics.median(times), "<=", 1)
+    return report(f"job list with {tasks} finished jobs, median s", listing_seconds(cluster, "job list", tasks), "<=", 1)
+
+
+def squeue(cluster: Cluster, tasks: int) -> bool:
+    """Separate jobs, of which one runs on each CPU."""
+    jobs = tasks // 2
+    submit = f'for i in $(seq {jobs // 6 + 1}); do sbatch -Q -J queued -o /dev/null --wrap "sleep 9999"; done'
+    shell(cluster, f"on all sh -c 'cd /data; {submit} & {submit}; wait'")
+    median = listing_seconds(cluster, "squeue", jobs)
+    shell(cluster, "scancel -n queued -t PD; scancel -n queued")
+    return report(f"squeue with {jobs} jobs, median s", median, "<=", 1)
 
 
 def against_release(build: str, tasks: int) -> bool:
@@ -165,17 +179,27 @@ def against_release(build: str, tasks: int) -> bool:
     return report("task rate against release 0.2", now / before, ">=", 0.9)
 
 
+def sbatch_rate(cluster: Cluster, tasks: int) -> float:
+    start = time.monotonic()
+    job = int(shell(cluster, slurm.submission(tasks)))
+    shell(cluster, f"job wait {job}")
+    elapsed = time.monotonic() - start
+    assert int(shell(cluster, f"find /data -maxdepth 1 -name 'slurm-{job}_*.out' | xargs cat | sort -u | wc -l")) == tasks
+    return tasks / elapsed
+
+
 def against_slurm(tasks: int) -> bool:
-    theirs = slurm.tasks_per_second(SLURM_TASKS)
+    theirs = slurm.tasks_per_second(min(SLURM_TASKS, tasks // 50 + 1))
     with running("jobs", direct=True, **MACHINE) as cluster:
-        ours = task_rate(cluster, tasks)
-    show("tasks per second on Slurm's machines", ours)
+        sbatch_rate(cluster, 6)
+        ours = sbatch_rate(cluster, tasks // 5)
+    show("sbatch --array with output files, tasks per second", ours)
     show("tasks per second of Slurm", theirs)
-    return report("task rate against Slurm", ours / theirs, ">=", 50)
+    return report("sbatch --array against Slurm", ours / theirs, ">=", 50)
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in (array, latency, speedup, login, restart, listing)}
+    parts = {part.__name__: part for part in (array, latency, speedup, login, restart, listing, squeue)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--tasks", type=int, default=10000, help="size of the large array; the other work scales with it")
     parser.add_argument("--only", choices=[*parts, "release", "slurm"], action="append")

@@ -12,6 +12,12 @@ LIBRARIES = r"lib(?:hwloc|munge|numa|json-c|yaml|dbus|lz4|pam0g|readline|gcrypt)
 PROGRAMS = ["slurmctld-wlm", "slurmd-wlm", "slurmstepd-wlm", "sbatch", "sinfo", "munged"]
 PLUGINS = "usr/lib/x86_64-linux-gnu/slurm-wlm"
 SOURCES = Path(paths.TOP, "tests/bench/slurm")
+SCRIPT = r"#!/bin/sh\necho element $SLURM_ARRAY_TASK_ID\n"
+
+
+def submission(count: int) -> str:
+    """The command for both systems. It prints the job's id, and each element writes /data/slurm-ID_INDEX.out."""
+    return f"cd /data && printf '{SCRIPT}' > array.sh && sbatch --parsable --array=1-{count} array.sh"
 
 
 def build() -> tuple[Path, Path]:
@@ -27,10 +33,10 @@ def build() -> tuple[Path, Path]:
 
 
 def tasks_per_second(tasks: int) -> float:
-    """An array of /bin/true, until the controller has logged the end of each task."""
+    """An array of SCRIPT, until the controller has logged the end of each task. Each node writes to its own disk."""
     def run_array(cluster: linux_cluster.LinuxCluster, count: int) -> float:
         start = time.monotonic()
-        cluster.run(1, f": > /tmp/ended; sbatch -Q -o /dev/null --array=1-{count} --wrap /bin/true && "
+        cluster.run(1, f": > /tmp/ended; {submission(count)} && "
                        f"until [ $(grep -c JobState=COMPLETED /tmp/ended) = {count} ]; do sleep 0.5; done")
         return count / (time.monotonic() - start)
 
