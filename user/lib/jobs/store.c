@@ -14,14 +14,15 @@
 #define INPUTS_MODE 0711 /* whoever knows the hash of an input can have it delivered to a job */
 #define BLOCK_BYTES 65536u
 
-/* A submitter may create the first two levels, and its umask must not lock the other users out. */
+/* A submitter may create the first two levels, and its umask must not lock the other users out. An account may
+ * not change their modes. */
 static bool make_directory(const char *path)
 {
     const bool is_inputs = strcmp(path, INPUTS) == 0;
     const mode_t mode = is_inputs ? INPUTS_MODE : 0755;
     if (mkdir(path, mode) != 0)
         return errno == EEXIST;
-    return (!is_inputs && strcmp(path, STORE_ROOT) != 0) || chmod(path, mode) == 0;
+    return (!is_inputs && strcmp(path, STORE_ROOT) != 0) || chmod(path, mode) == 0 || errno == EPERM;
 }
 
 static int create(char *path, int flags, mode_t mode)
