@@ -12,7 +12,7 @@ from shoalcluster.qemu import COUNT_INSTRUCTIONS
 from .fleet import Fleet
 
 LINUX_FORK_INSTRUCTIONS = 277_000
-IDLE_MIB = 24
+IDLE_MIB = 28
 SLAB_PAGES = 14  # the kernel heap may keep a page per size class; its smallest leak would cost 40 in 10,000 spawns
 
 
