@@ -1,7 +1,7 @@
 /* The `job` command: its subcommands and their flags. */
 #include <unistd.h>
 
-#include "jobs.h"
+#include "settings.h"
 
 static const struct subcommand {
     const char *name;
@@ -32,6 +32,7 @@ static const struct subcommand {
     {"partitions", job_partitions, 0, 0, ""},
     {"partition", job_partition, 1, 17, "[--remove] NAME [KEY=VALUE...]"},
     {"confine", job_confine, 0, 1, "[yes|no]"},
+    {"protect", job_protect, 0, 1, "[TIME|no]"},
     {"limits", job_limits, 0, 0, ""},
     {"limit", job_limit, 2, 17, "OWNER KEY=VALUE..."},
     {"usage", job_usage_report, 0, 0, "[--since TIME]"},

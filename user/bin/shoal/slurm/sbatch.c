@@ -5,17 +5,19 @@
 #include <unistd.h>
 
 #include "../jobs/inherited.h"
+#include "../jobs/settings.h"
 
 #define STATUS_BAD_OPTION 255
 
 static struct {
     const char *array, *wrap;
-    bool is_parsable, waits, only_tests, never_requeues, ignores_pbs;
+    const char *requeues; /* "yes", "no" or NULL */
+    bool is_parsable, waits, only_tests, ignores_pbs;
 } batch;
 
 static bool read_requeue(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    batch.never_requeues = option->name[0] == 'n';
+    batch.requeues = option->name[0] == 'n' ? "no" : "yes";
     return true;
 }
 
@@ -143,7 +145,9 @@ static void translate(struct sched_draft *draft, const struct script *script)
     script_add(draft, script);
     set_default(draft, "inherit-env", "yes");
     set_default(draft, "grace", brief_text("%us", KILL_WAIT_S));
-    set_default(draft, "rerun-lost", batch.never_requeues ? "no" : "yes");
+    if (!batch.requeues && !protection_add(draft))
+        slurm_submission_fails(draft->error);
+    set_default(draft, "rerun-lost", batch.requeues ? batch.requeues : "yes");
 }
 
 static void keep_worst_status(const struct slurm_row *row, void *context)

@@ -1,0 +1,65 @@
+"""`job protect`: a batch job does not start again on the partial files of a lost attempt."""
+import shlex
+
+import pytest
+from access_clients import Visitor, ok
+from job_cluster import booted
+from movable import stop_all, waiting, without
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with booted("test_slurm_protection") as shell:
+        yield shell
+
+
+@pytest.fixture
+def sh(shared):
+    assert shared("job protect; job protect 10m") == "no\n10m\n"
+    yield shared
+    stop_all(shared)
+    assert shared.json("job protect no") == {"checkpoint_ms": 0}
+
+
+def submit(sh, options, text):
+    script = shlex.quote(rf"#!/bin/sh\n#SHOAL --cpu 0.2\n{text}\n")
+    return int(sh(f"cd /data; printf {script} | sbatch --parsable {options}"))
+
+
+def test_only_an_admin_sets_a_valid_interval(sh, tmp_path):
+    bob = Visitor(sh.cluster, tmp_path)
+    ok(sh.cluster.ssh(1, "access add-key bob --role account", bob.public))
+    assert b"needs the admin role" in bob("job protect no").stderr
+    assert "invalid checkpoint 'yes'" in sh("job protect yes", status=2)
+    assert ok(bob("job protect --json")) == '{"checkpoint_ms":600000}\n'
+
+
+def test_a_jobs_own_options_win(sh):
+    for options, text, interval_ms, requeues in (
+            ("", "", 600000, 0), ("-a 1-2", "", 600000, 0), ("-N 2", "", 0, 0), ("--requeue", "", 0, 1),
+            ("--no-requeue", "", 0, 0), ("", "#SHOAL --checkpoint 5s", 5000, 1), ("", "#SHOAL --movable", 0, 1)):
+        job = submit(sh, f"-H {options}", text)
+        assert f'"checkpoint_ms":{interval_ms},' in sh(f"job show --json {job}"), (options, text)
+        assert f"Requeue={requeues}" in sh(f"scontrol show job {job}"), (options, text)
+
+
+def test_a_job_that_requeues_itself_keeps_its_files(sh):
+    job = submit(sh, "", "[ -e state ] || { touch state; scontrol requeue $SLURM_JOB_ID && sleep 999; }")
+    sh(f"job wait {job}")
+
+
+def test_a_lost_job_goes_back_or_fails(sh):
+    def make(name, options=""):
+        return submit(sh, f"-w node3 {options}",
+                      f"[ -e {name} ] && exit; echo begin > {name}; {waiting('make')}; echo end >> {name}")
+
+    jobs = [make("own.txt"), make("shared.txt"), make("requeued.txt", "--requeue")]
+    sh.until(lambda: sh("cat /data/*.txt 2>/dev/null; true") == "begin\n" * 3, "all have begun")
+    sh("echo other >> /data/shared.txt")
+    with without(sh, 3):
+        sh.until(lambda: sh("squeue -h -t R") == "", "the node is lost")
+    sh("touch /data/make.stop")
+    assert [sh(f"job wait {job} >/dev/null 2>&1; sacct -nXP -j {job} -o State") for job in jobs] == [
+        "COMPLETED\n", "NODE_FAIL\n", "COMPLETED\n"]
+    assert [sh(f"cat /data/{name}.txt") for name in ("own", "shared", "requeued")] == [
+        "begin\nend\n", "begin\nother\n", "begin\n"]

@@ -1,0 +1,21 @@
+/* Settings for all jobs. Each is a cluster key that exists while the setting is on. */
+#pragma once
+
+#include "jobs.h"
+
+/* ---- settings.c ---- */
+
+#define SETTING_BYTES 32u
+
+/* From this node's copy. False: it is off, or the caller may not read it. */
+bool setting_read_local(const char *key, char value_out[SETTING_BYTES]);
+/* Stores `wanted` unless that is NULL, and reads the setting. "no" means off. Returns an exit status. */
+int setting_exchange(const char *key, const char *wanted, char value_out[SETTING_BYTES]);
+
+/* ---- protect.c ---- */
+
+#define NOTE_PROTECTED "protected"
+
+int job_protect(const struct job_flags *flags, char **words);
+/* Applies that setting, unless the job has its own options for a loss. False: see draft->error. */
+bool protection_add(struct sched_draft *draft);
