@@ -62,14 +62,18 @@ def ipc() -> Iterator[Figure]:
     yield Figure("call and reply with page-table isolation, instructions", counts["call and reply, 4 words"], most=466)
 
 
+def speedup(program: str) -> float:
+    """The median ratio of a program's rates on two CPUs and on one."""
+    runs = [guest_rows(program, "-smp", "2") for _ in range(RUNS)]
+    return float(statistics.median(two["per_s"] / one["per_s"] for one, two in runs))
+
+
 def pairs() -> Iterator[Figure]:
-    one, two = (row["per_s"] for row in guest_rows("bench_pairs", "-smp", "2"))
-    yield Figure("two IPC pairs on two CPUs, times one pair", two / one, least=1.7)
+    yield Figure("two IPC pairs on two CPUs, times one pair", speedup("bench_pairs"), least=1.7)
 
 
 def faults() -> Iterator[Figure]:
-    one, two = (row["per_s"] for row in guest_rows("bench_faults", "-smp", "2", "-m", "256"))
-    yield Figure("page faults of two threads on two CPUs, times one thread", two / one, least=1.7)
+    yield Figure("page faults of two threads on two CPUs, times one thread", speedup("bench_faults"), least=1.7)
 
 
 def streams() -> Iterator[Figure]:
