@@ -3,10 +3,12 @@
 #include <idl/fs.h>
 #include <jobs/store.h>
 #include <shoal/fd.h>
+#include <sys/stat.h>
 
 #include "../private.h"
 
-#define HINT_MS 5000u
+#define HINT_MS          5000u
+#define WORTHWHILE_BYTES (1u << 20) /* for smaller inputs, load matters more */
 
 static void add_holders(handle_t fs, const struct input *input, uint64_t held[NODES_MAX])
 {
@@ -22,12 +24,24 @@ static void add_holders(handle_t fs, const struct input *input, uint64_t held[NO
             held[rows[i].node - 1] += rows[i].bytes;
 }
 
+/* As those of a batch script are. This takes no request to another node. */
+static bool are_small_and_local(const struct control_submission *s)
+{
+    uint64_t bytes = 0;
+    for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
+        struct stat status;
+        if (path_is_shared(input->path) || stat(input->path, &status) != 0)
+            return false;
+        bytes += (uint64_t)status.st_size;
+    }
+    return bytes < WORTHWHILE_BYTES;
+}
+
 uint64_t locality_of(const struct control_submission *s)
 {
-    enum { WORTHWHILE_BYTES = 1 << 20 }; /* for smaller inputs, load matters more */
     uint64_t held[NODES_MAX] = {0}, most = 0, nodes = 0;
     handle_t fs;
-    if (!s->input_count || shoal_data_service(&fs))
+    if (are_small_and_local(s) || shoal_data_service(&fs))
         return 0;
     for (uint32_t i = 0; i < s->input_count; i++)
         add_holders(fs, &s->inputs[i], held);
