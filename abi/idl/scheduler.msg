@@ -200,3 +200,7 @@ op task_usages 61 "As `task_versions`, with struct task_usage_row"
   in  u32 rank
   out bytes rows[3900]
   fail E_NOT_FOUND
+
+op queue 62 "The summaries and briefs of the unfinished jobs with an id above `after`; see sched/queue_page.h"
+  in  u64 after
+  out bytes page[3900]

@@ -479,3 +479,6 @@ static inline bool is_loss(uint32_t cause)
 {
     return cause == EXIT_NODE_LOST || cause == TASK_UNRESTORABLE || cause == TASK_NOT_SAVED;
 }
+
+/* describe.c. A pending job's reason costs a look at every node. */
+void job_summarize_without_reason(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);

@@ -144,7 +144,7 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
         base_format(to, capacity, "scaled to 0 tasks");
 }
 
-void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row)
+static void describe_without_reason(const struct sched *s, const struct sched_job *job, struct job_row *row)
 {
     *row = (struct job_row){.id = job->id,
                             .submitted_s = job->submitted_s,
@@ -166,10 +166,15 @@ void sched_describe(const struct sched *s, const struct sched_job *job, struct j
         row->cancelled = job->count - job->succeeded - job->failed - row->running - job_pending(job);
     base_format(row->name, sizeof row->name, "%s", job->name);
     sched_spec_command(&job->spec, row->command, sizeof row->command);
+}
+
+void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row)
+{
+    describe_without_reason(s, job, row);
     reason_of(s, job, row->reason, sizeof row->reason);
 }
 
-void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary)
+void job_summarize_without_reason(const struct sched *s, const struct sched_job *job, struct job_summary *summary)
 {
     *summary = (struct job_summary){.token = job->spec.token,
                                     .started_s = job->started_s,
@@ -181,7 +186,13 @@ void sched_summarize(const struct sched *s, const struct sched_job *job, struct 
                                     .in_tables = true,
                                     .ranks_begun = job->next_rank,
                                     .allocations = job->allocations};
-    sched_describe(s, job, &summary->row);
+    describe_without_reason(s, job, &summary->row);
+}
+
+void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary)
+{
+    job_summarize_without_reason(s, job, summary);
+    reason_of(s, job, summary->row.reason, sizeof summary->row.reason);
 }
 
 uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,

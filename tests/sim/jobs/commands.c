@@ -259,6 +259,7 @@ static void scheduler_summary(struct sched_job *job)
 #define scheduler_owners        ONLY_READS
 #define scheduler_task_versions ONLY_READS
 #define scheduler_briefs        ONLY_READS
+#define scheduler_queue         ONLY_READS
 #define scheduler_task_usages   ONLY_READS
 #define moves_rows              ONLY_READS
 #define moves_overdue           ONLY_READS

@@ -388,7 +388,7 @@ static void walk_array(struct walk *w)
 
 /* ---- many jobs ---- */
 
-static void walk_job(const struct job_summary *summary, void *context)
+static void walk_with_brief(const struct job_summary *summary, const struct sched_spec *brief, void *context)
 {
     static struct control_briefs briefs;
     struct walk *w = context;
@@ -400,8 +400,10 @@ static void walk_job(const struct job_summary *summary, void *context)
         (control_job_is_finished(&summary->row) && !(q->states & ~STATES_ACTIVE)))
         return;
     w->job.summary = *summary;
-    const err_t err = control_job_brief(control(), &briefs, summary, &w->job.brief);
-    if (err == E_NO_RIGHT || err == E_NOT_FOUND || err == E_BAD_MESSAGE)
+    const err_t err = brief ? E_OK : control_job_brief(control(), &briefs, summary, &w->job.brief);
+    if (brief)
+        *spec = *brief;
+    else if (err == E_NO_RIGHT || err == E_NOT_FOUND || err == E_BAD_MESSAGE)
         *spec = (struct sched_spec){.items = "", .count = summary->row.count};
     else
         slurm_check(err);
@@ -421,6 +423,11 @@ static void walk_job(const struct job_summary *summary, void *context)
         walk_array(w);
     else if (!w->selected)
         walk_single(w);
+}
+
+static void walk_job(const struct job_summary *summary, void *context)
+{
+    walk_with_brief(summary, NULL, context);
 }
 
 /* Splits at the commas outside brackets. */
@@ -474,16 +481,17 @@ static uint32_t walk_selected(struct walk *w)
 uint32_t slurm_rows_each(const struct slurm_query *query, slurm_row_visit *visit, void *context)
 {
     struct walk w = {.query = query, .visit = visit, .context = context};
-    const struct control_job_filter filter = {.state = query->states & ~STATES_ACTIVE ? NULL : "active",
-                                              .since_s = query->since_s};
+    const struct control_job_filter filter = {.since_s = query->since_s};
     uint32_t nodes[NODES_MAX], missing = 0;
     for (uint32_t i = query->nodes ? slurm_read_nodes(query->nodes, nodes) : 0; i--;)
         w.nodes |= sched_node_bit(nodes[i]);
     (void)slurm_users_have(query->users, 0); /* refuses an unknown one even if there are no jobs */
     if (query->jobs)
         missing = walk_selected(&w);
-    else
+    else if (query->states & ~STATES_ACTIVE)
         slurm_check(control_jobs_query(control(), &filter, walk_job, &w));
+    else
+        slurm_check(control_queue_each(control(), walk_with_brief, &w));
     free(w.tasks);
     free(w.attempts);
     return missing;

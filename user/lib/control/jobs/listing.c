@@ -1,6 +1,7 @@
 #include "../private.h"
 
 #include <control/listing.h>
+#include <sched/queue_page.h>
 
 static bool find_brief(const struct control_briefs *cache, uint64_t id, struct control_spec *out)
 {
@@ -22,6 +23,48 @@ err_t control_job_brief(struct control *c, struct control_briefs *cache, const s
     if (job->in_tables && SCHEDULER_CALL(c, briefs, job->row.id - 1, cache->rows, sizeof cache->rows, &cache->bytes))
         cache->bytes = 0;
     return find_brief(cache, job->row.id, out) ? E_OK : control_job_spec(c, job->row.id, out);
+}
+
+struct queue_walk {
+    control_queue_visit *visit;
+    void *context;
+    uint64_t after;
+};
+
+static bool visit_page(struct queue_walk *w, const uint8_t *page, uint32_t bytes)
+{
+    union queue_entry entry = {.words = {0}};
+    for (uint32_t at = 0, taken; at < bytes; at += taken) {
+        struct sched_spec brief;
+        if (!(taken = queue_page_read(page + at, bytes - at, &entry)))
+            return false;
+        w->after = entry.summary.row.id;
+        const bool has_brief = sched_spec_decode(entry.brief, (uint32_t)entry.brief_bytes, &brief);
+        w->visit(&entry.summary, has_brief ? &brief : NULL, w->context);
+    }
+    return true;
+}
+
+static void visit_summary(const struct job_summary *job, void *context)
+{
+    const struct queue_walk *w = context;
+    if (job->row.id > w->after && !control_job_is_finished(&job->row))
+        w->visit(job, NULL, w->context);
+}
+
+err_t control_queue_each(struct control *c, control_queue_visit *visit, void *context)
+{
+    uint8_t page[SCHEDULER_QUEUE_PAGE_MAX];
+    for (struct queue_walk w = {visit, context, 0};;) {
+        uint32_t bytes = 0;
+        const err_t err = SCHEDULER_CALL(c, queue, w.after, page, sizeof page, &bytes);
+        if (err == E_BAD_SYSCALL) /* a scheduler of release 0.4 or earlier */
+            return table_summaries_each(c, visit_summary, &w);
+        if (err || !bytes)
+            return err == E_NOT_FOUND ? E_OK : err;
+        if (!visit_page(&w, page, bytes))
+            return control_fail(c, E_BAD_MESSAGE, "the scheduler's list of jobs is malformed");
+    }
 }
 
 err_t control_task_usages_each(struct control *c, uint64_t job, control_usage_visit *visit, void *context)

@@ -2,36 +2,16 @@
 #include "scheduler.h"
 
 #include <abi/job_listing.h>
-
-static bool is_brief(char tag)
-{
-    return tag == SCHED_NAME || tag == SCHED_TITLE || tag == SCHED_NOTE || tag == SCHED_INDICES || tag == SCHED_CRON ||
-           tag == SCHED_PARTITION || tag == SCHED_RANKS;
-}
-
-static uint32_t encode_brief(const struct sched_spec *spec, struct sched_draft *brief, uint8_t to[JOB_SPEC_MAX])
-{
-    brief->spec = *spec;
-    brief->spec.prefix = "";
-    brief->spec.items = brief->items;
-    brief->spec.items_bytes = 0;
-    (void)sched_draft_add(brief, SCHED_ARG, ""); /* every specification has a command */
-    SCHED_EACH_ITEM(item, spec, 0)
-    {
-        if (is_brief(sched_item_tag(item)))
-            (void)sched_draft_add(brief, sched_item_tag(item), item);
-    }
-    return sched_spec_encode(&brief->spec, to);
-}
+#include <sched/queue_page.h>
 
 static union {
     uint8_t bytes[SCHEDULER_BRIEFS_ROWS_MAX];
+    uint8_t page[SCHEDULER_QUEUE_PAGE_MAX];
     struct task_usage_row tasks[SCHEDULER_TASK_USAGES_ROWS_MAX / sizeof(struct task_usage_row)];
 } rows;
 
 err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, struct scheduler_briefs_out *out)
 {
-    struct sched_draft brief;
     uint8_t encoded[JOB_SPEC_MAX];
     _Static_assert(sizeof rows.bytes >= sizeof(struct job_brief_head) + JOB_SPEC_MAX, "any one fits");
     *out = (struct scheduler_briefs_out){.rows = rows.bytes};
@@ -39,13 +19,21 @@ err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, str
         const struct sched_job *job = sched->jobs[i];
         if (job->id == in->after || job->damage)
             continue;
-        const struct job_brief_head head = {job->id, (uint16_t)encode_brief(&job->spec, &brief, encoded)};
+        const struct job_brief_head head = {job->id, (uint16_t)sched_brief_encode(job, encoded)};
         if (out->rows_length + sizeof head + head.bytes > sizeof rows.bytes)
             break;
         memcpy(rows.bytes + out->rows_length, &head, sizeof head);
         memcpy(rows.bytes + out->rows_length + sizeof head, encoded, head.bytes);
         out->rows_length += (uint32_t)sizeof head + head.bytes;
     }
+    return E_OK;
+}
+
+err_t handle_queue(struct request *r, const struct scheduler_queue_in *in, struct scheduler_queue_out *out)
+{
+    _Static_assert(sizeof rows.page >= QUEUE_PAGE_MIN, "any one fits");
+    out->page = rows.page;
+    out->page_length = queue_page_write(sched, in->after, rows.page, sizeof rows.page);
     return E_OK;
 }
 

@@ -405,6 +405,7 @@ const struct scheduler_server scheduler_handlers = {
     .sync = released_sync,
     .news = handle_news,
     .briefs = handle_briefs,
+    .queue = handle_queue,
     .task_usages = handle_task_usages,
     .summaries = handle_summaries,
     .summary = handle_summary,

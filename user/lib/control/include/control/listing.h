@@ -16,6 +16,11 @@ struct control_briefs {
 err_t control_job_brief(struct control *c, struct control_briefs *cache, const struct job_summary *job,
                         struct control_spec *out);
 
+/* `brief` is NULL if it has to come from control_job_brief(). */
+typedef void control_queue_visit(const struct job_summary *job, const struct sched_spec *brief, void *context);
+/* The unfinished jobs in order of id, possibly without their reasons. */
+err_t control_queue_each(struct control *c, control_queue_visit *visit, void *context);
+
 typedef void control_usage_visit(const struct task_usage_row *task, void *context);
 /* The tasks that have rows in the tables. E_NOT_FOUND: only the history has the job. */
 err_t control_task_usages_each(struct control *c, uint64_t job, control_usage_visit *visit, void *context);
