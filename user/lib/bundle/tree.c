@@ -26,10 +26,18 @@ const void *bundle_tree_bytes(const struct bundle_tree *fs, const struct bundle_
     return fs->base + part->offset;
 }
 
+/* Most names begin alike, so this looks at their ends first. */
+static bool has_path(const struct bundle_part *part, const char *path, size_t length)
+{
+    return length >= 2 && length <= BUNDLE_NAME_MAX && part->name[length - 2] == path[length - 1] &&
+           !part->name[length - 1] && strcmp(part->name, path + 1) == 0;
+}
+
 const struct bundle_part *bundle_tree_find(const struct bundle_tree *fs, const char *path)
 {
+    const size_t length = strlen(path);
     for (uint32_t i = 0; i < fs->count; i++)
-        if (fs->parts[i].kind == BUNDLE_FILE && strcmp(fs->parts[i].name, path + 1) == 0)
+        if (has_path(&fs->parts[i], path, length) && fs->parts[i].kind == BUNDLE_FILE)
             return &fs->parts[i];
     return NULL;
 }
@@ -55,12 +63,13 @@ bool bundle_tree_is_directory(const struct bundle_tree *fs, const char *path)
 
 uint64_t bundle_tree_inode(const struct bundle_tree *fs, const char *path)
 {
+    const size_t length = strlen(path);
     for (uint32_t i = 0; i < fs->count; i++)
-        if (strcmp(fs->parts[i].name, path + 1) == 0)
+        if (has_path(&fs->parts[i], path, length))
             return (1ull << 32) + i;
     for (uint32_t i = 0; i < fs->count; i++) /* a directory: by the first part in it, and its depth */
         if (name_inside(&fs->parts[i], path))
-            return (2ull << 32) + ((uint64_t)strlen(path) << 16) + i;
+            return (2ull << 32) + ((uint64_t)length << 16) + i;
     return 2ull << 32;
 }
 

@@ -345,9 +345,12 @@ uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t en
             if (!more)
                 return address;
         } else if (e) {
-            for (uint64_t at = address; at < stop; at += PAGE_BYTES, e++)
+            for (uint64_t at = address; at < stop; at += PAGE_BYTES, e++) {
+                while (at % (8 * PAGE_BYTES) == 0 && at + 8 * PAGE_BYTES < stop && eight_empty(e))
+                    at += 8 * PAGE_BYTES, e += 8;
                 if ((*e & wanted) && !visit_entry(e, at, visit, context))
                     return at;
+            }
             sched_spend((uint32_t)((stop - address) / PAGE_BYTES) * EFFORT_LOOK);
             if ((way & VISIT_PRUNE) && stop % HUGE_BYTES == 0 &&
                 (stop - address == HUGE_BYTES || arch_aspace_block_is(as, address, 0)))
