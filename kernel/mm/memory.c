@@ -235,6 +235,7 @@ static err_t memory_shell(struct budget *b, uint64_t bytes, struct memory **out)
         return err;
     struct memory *m = *out;
     list_init(&m->regions);
+    list_init(&m->grantees);
     list_init(&m->free_node);
     m->pages = (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
     return E_OK;
@@ -480,6 +481,7 @@ static void quiet_dma(struct memory *m)
 static void memory_object_kill(struct object *o)
 {
     struct memory *m = container_of(o, struct memory, object);
+    grants_recall(m);
     while (!list_empty(&m->regions))
         region_drop(container_of(m->regions.next, struct region, memory_node));
     if (m->borrowed)

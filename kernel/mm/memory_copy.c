@@ -11,14 +11,28 @@
 #define STEP_PAGES      64u
 #define RUN_LEAST_PAGES 3u /* fewer do not pay for taking the lock again */
 
+/* Reading a hole of a file allocates nothing. */
+static bool find_frame(struct memory *m, uint64_t index, bool reads, uint64_t *frame_out)
+{
+    *frame_out = page_of_zeros;
+    return (reads && (m->flags & MEMORY_FILE) && !m->object.dead && memory_resident_frame(m, index) == PAGE_NONE) ||
+           memory_frame(m, index, frame_out) == E_OK;
+}
+
+static uint64_t find_run(struct memory *m, uint64_t first, uint64_t *frames, uint64_t pages, bool reads)
+{
+    uint64_t run = memory_own_frames(m, first, frames, pages);
+    while (run < pages && (m->flags & MEMORY_FILE) && find_frame(m, first + run, reads, &frames[run]))
+        run++;
+    return run;
+}
+
 static err_t copy_user_piece(struct memory *m, uint64_t offset, uint64_t user, uint64_t n, bool to_user)
 {
-    bool hole = to_user && (m->flags & MEMORY_FILE) && !m->object.dead &&
-                memory_resident_frame(m, offset / PAGE_BYTES) == PAGE_NONE;
-    uint8_t *page = hole ? phys_to_virt(page_of_zeros) : memory_page_address(m, offset / PAGE_BYTES);
-    if (!page)
+    uint64_t frame;
+    if (!find_frame(m, offset / PAGE_BYTES, to_user, &frame))
         return m->object.dead ? E_GONE : E_NO_MEMORY;
-    page += offset % PAGE_BYTES;
+    void *page = phys_to_virt(frame + offset % PAGE_BYTES);
     return to_user ? copy_to_user(user, page, n) : copy_from_user(page, user, n);
 }
 
@@ -48,7 +62,8 @@ err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
     const uint64_t first = (copy->offset + copy->done) / PAGE_BYTES;
     const uint64_t pages = smaller(STEP_PAGES, (copy->offset + copy->bytes + PAGE_BYTES - 1) / PAGE_BYTES - first);
     uint64_t frames[STEP_PAGES];
-    const uint64_t run = pages < RUN_LEAST_PAGES || copy->has_faulted ? 0 : memory_own_frames(m, first, frames, pages);
+    const uint64_t run =
+        pages < RUN_LEAST_PAGES || copy->has_faulted ? 0 : find_run(m, first, frames, pages, copy->to_user);
     copy->has_faulted = false;
     if (run >= RUN_LEAST_PAGES) {
         copy_run(m, copy, frames, run);

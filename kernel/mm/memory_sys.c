@@ -147,6 +147,12 @@ err_t sys_memory_rw(struct trap_frame *f)
         return E_INVALID;
     if (rw.user >= USER_END || rw.bytes > USER_END - rw.user)
         return E_BAD_POINTER;
+    if (f->rdi == HANDLE_NONE && rw.direction == IPC_LEND_IN) {
+        struct memory_copy copy = {.offset = rw.offset, .user = rw.user, .bytes = rw.bytes, .to_user = true};
+        const err_t err = grant_copy(&copy);
+        f->rdx = copy.done;
+        return err;
+    }
     err_t err = handle_decode(self(), f->rdi, OBJECT_NONE, 0, &e);
     if (err != E_OK)
         return err;

@@ -31,6 +31,12 @@ err_t control_MEMORY_USERS(struct control *c)
     return E_OK;
 }
 
+err_t control_MEMORY_RECALL(struct control *c)
+{
+    grants_recall(memory_of(c));
+    return E_OK;
+}
+
 err_t control_MEMORY_RESIZE(struct control *c)
 {
     return memory_resize(memory_of(c), c->a);

@@ -36,6 +36,7 @@ struct open_file {
     bool lost_input;             /* what was read ahead could not be given back, so its position is wrong */
     bool short_input;            /* a socket whose last message would have fitted inline */
     uint32_t read_in_a_row;      /* bytes since anything else was done with it */
+    int32_t direct_credit;       /* see direct_read_credit */
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
     struct epoll *epoll; /* if it is an epoll instance */

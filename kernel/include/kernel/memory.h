@@ -6,6 +6,7 @@
 
 struct process;
 struct device;
+struct thread;
 
 #define MEMORY_LEAF_PAGES 512u /* slots in a node of the tree of frames */
 
@@ -22,8 +23,9 @@ struct memory {
     uint64_t hole_first, hole_pages; /* pages of it that nobody may see (MSI-X tables) */
     uint64_t *root;                  /* of the tree of frames; see memory.c */
     uint16_t root_slots, height;
-    uint64_t dirty;      /* pages with SLOT_DIRTY */
-    struct list regions; /* struct region.memory_node */
+    uint64_t dirty;       /* pages with SLOT_DIRTY */
+    struct list regions;  /* struct region.memory_node */
+    struct list grantees; /* struct thread.grant_node */
     uint32_t writable_regions;
     uint32_t copies;           /* see memory_copy.c */
     struct device *dma_device; /* was told a bus address of it */
@@ -72,13 +74,17 @@ struct memory_copy {
     bool to_user;
     bool has_faulted; /* in the last step */
 };
-/* Does a bounded part of it. Others may have had the lock afterwards. */
+/* Does a bounded part of it. Others may have had the lock afterwards, but `m` is not used after them. */
 err_t memory_copy_step(struct memory *m, struct memory_copy *copy);
 static inline void memory_await_copies(const struct memory *m)
 {
     while (__atomic_load_n(&m->copies, __ATOMIC_ACQUIRE))
         arch_relax();
 }
+void grant_begin(struct thread *t, struct memory *m);
+void grant_end(struct thread *t);
+void grants_recall(struct memory *m);
+err_t grant_copy(struct memory_copy *copy); /* uses up the current thread's; breathes */
 /* Lists frames from page `index` on that are resident and have no other owner, and returns how many. */
 uint64_t memory_own_frames(const struct memory *m, uint64_t index, uint64_t *frames, uint64_t most);
 err_t memory_clone(struct budget *b, struct memory *from, struct memory **out); /* breathes */

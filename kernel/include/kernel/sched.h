@@ -70,6 +70,8 @@ struct thread {
     uint64_t earlier_cpu_ns;               /* before it was restored */
     uint64_t host_ticks, host_since_ticks; /* abi/usage.h; its cpu_ticks at its guest's last stop, or 0 */
     struct cpu_mask affinity;
+    struct memory *granted; /* see mm/grant.c */
+    struct list grant_node;
 };
 
 static inline struct thread *thread_current(void)

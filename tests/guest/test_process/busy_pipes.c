@@ -174,6 +174,25 @@ static void busy_pipe_keeps_records_whole(void)
     CHECK(status_of(child, 0) == 0);
 }
 
+/* The ring may still give the bytes that it holds. Then a read must neither hang nor report the end of the file. */
+int outlive_names(void)
+{
+    const int file = open("/tmp/large", O_CREAT | O_RDWR, 0600);
+    begin();
+    for (int i = 0; i < 5; i++)
+        CHECK(write(file, pattern, MOST) == MOST && pread(file, got, MOST, 0) == MOST);
+    make_busy();
+    put(10);
+    CHECK(system("service stop names") != -1);
+    while (pread(file, got, MOST, 0) == MOST)
+        CHECK(memcmp(got, pattern, MOST) == 0);
+    CHECK(pread(file, got, MOST, 0) == -1);
+    const ssize_t count = read(ends[0], got, MOST);
+    CHECK(count == -1 || (count == 10 && memcmp(got, pattern + received % PERIOD, 10) == 0));
+    CHECK(read(ends[0], got, MOST) == -1 && signal(SIGPIPE, SIG_IGN) != SIG_ERR && write(ends[1], "x", 1) == -1);
+    return puts("both have failed") < 0;
+}
+
 #ifdef __shoal__
 /* The test is the writer by hand. Its ring begins only when the bytes of the writer before it are gone. */
 static void corrupt_ring_is_contained(void)

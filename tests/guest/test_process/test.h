@@ -29,6 +29,7 @@ struct test_case {
 extern const struct test_case process_cases[], signal_cases[], terminal_cases[], memory_cases[], thread_cases[],
     tree_cases[];
 extern const struct test_case mapping_cases[], large_cases[], readiness_cases[], race_cases[], busy_pipe_cases[];
+extern const struct test_case direct_read_cases[];
 
 _Noreturn void check_failed(const char *what, const char *file, int line);
 #define CHECK(condition)   ((condition) ? (void)0 : check_failed(#condition, __FILE__, __LINE__))
@@ -44,6 +45,7 @@ void idle(void);
 void write_file(const char *path, const char *text, mode_t mode);
 int act(int argc, char **argv); /* `test_process --ROLE` */
 int report_leaks(long spawns);
+int outlive_names(void);
 int read_lines(void);
 int store_around(const char *command);
 int store_and_die(void);

@@ -222,7 +222,7 @@ def test_force_resets_a_connection(sh):
 
 
 PROCESS_CASES = ("epoll*", "*signal*", "mapp*", "*exec*", "timer*", "*fork_[cw]*", "*wait*", "se[gm]*", "cancel*", "*calls*",
-                 "busy*")
+                 "busy*", "direct*")
 
 
 @pytest.mark.parametrize("name", ["libc", "posix", "process"])

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "files.h"
+#include "files/direct_read.h"
 #include "process/ids.h"
 
 static mode_t creation_mask = 022;
@@ -37,6 +38,7 @@ mode_t file_creation_mode(mode_t requested)
 struct opening {
     uint32_t flags, mode, kind, device;
     handle_t handle;
+    uint64_t bytes;
     char special[32]; /* the path led to this descriptor or terminal */
 };
 
@@ -59,10 +61,10 @@ static err_t request_open(handle_t server, const char *absolute, void *context)
     o->device = mount_is_data(absolute) ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
     if (o->device == FILE_DEVICE_DATA || server == shoal_root())
-        return names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
+        return names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, &o->bytes);
     do {
         blocking_begin();
-        err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
+        err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, &o->bytes);
     } while (blocking_end(err));
     return err;
 }
@@ -70,7 +72,7 @@ static err_t request_open(handle_t server, const char *absolute, void *context)
 static err_t send_open(const struct start *s, bool follow, struct opening *o)
 {
     return directory_open_at(s->server, DEADLINE_NEVER, o->flags, o->mode, follow, s->path, s->directory, &o->handle,
-                             &o->kind, NULL);
+                             &o->kind, &o->bytes);
 }
 
 /* Only the name space waits for a named pipe, as in request_open. */
@@ -116,6 +118,7 @@ static int adopt(const struct opening *o, int flags)
     if (!file)
         return -1;
     file->device = o->device;
+    direct_read_credit(file, o->bytes);
     int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
     if (o->kind == FILE_SOCKET && !(flags & O_PATH))
         error = ENXIO;

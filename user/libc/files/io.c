@@ -11,6 +11,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "files/direct_read.h"
 #include "net/socket_private.h"
 #include "process/process.h"
 
@@ -92,6 +93,15 @@ err_t file_move_some(struct open_file *file, uint64_t offset, void *data, size_t
     return writes ? write_some(file, offset, data, bytes, count_out) : read_some(file, offset, data, bytes, count_out);
 }
 
+static err_t move_regular(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
+                          uint32_t *count_out)
+{
+    err_t err = writes ? E_NOT_SUPPORTED : direct_read(file, offset, data, bytes, count_out);
+    if (err == E_NOT_SUPPORTED && !(err = file_move_some(file, offset, data, bytes, writes, count_out)))
+        direct_read_credit(file, *count_out);
+    return err;
+}
+
 /* One read or write, which waits unless the file is O_NONBLOCK. */
 static err_t move_once(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
                        uint32_t *count_out)
@@ -114,7 +124,9 @@ static err_t move_once(struct open_file *file, uint64_t offset, void *data, size
     if (file->kind == FILE_PIPE &&
         (err = file_move_some(file, FILE_OFFSET_NO_WAIT, data, bytes, writes, count_out)) != E_INVALID)
         return err;
-    err = (file->flags & O_NONBLOCK) && file->kind != FILE_REGULAR ? file_ready(file, event) : E_OK;
+    if (file->kind == FILE_REGULAR)
+        return move_regular(file, offset, data, bytes, writes, count_out);
+    err = file->flags & O_NONBLOCK ? file_ready(file, event) : E_OK;
     return err ? err : file_move_some(file, offset, data, bytes, writes, count_out);
 }
 

@@ -171,9 +171,11 @@ static err_t write_moving(const struct request *r, struct open_file *file, uint6
     if (own && file->flags & OPEN_APPEND)
         file->position = names.fs.nodes[file->index].bytes;
     tasks_before_write(r, file->index, count);
+    const uint32_t pages_before = names.fs.nodes[file->index].page_count;
     err_t err = memfs_write(&names.fs, file->index, own ? file->position : offset, from, count, now_ns(), written_out);
     if (!err && own)
         file->position += *written_out;
+    mapping_note_growth(&names.fs.nodes[file->index], pages_before);
     return err;
 }
 

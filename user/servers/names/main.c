@@ -51,11 +51,10 @@ static void add_services(const struct startup *startup)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service paths[] = {NAMES_SERVED_BY(&tree_handlers), DIRECTORY_SERVED_BY(&directory_handlers)};
-    static const struct service services[] = {{NAMES_SERVICE, tree_dispatch, &paths[0]},
-                                              FILE_SERVED_BY(&file_handlers),
-                                              {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
-                                              CAPTURE_SERVED_BY(&capture_handlers),
-                                              PIPE_RING_SERVED_BY(&ring_handlers)};
+    static const struct service services[] = {
+        {NAMES_SERVICE, tree_dispatch, &paths[0]},    FILE_SERVED_BY(&file_handlers),
+        DIRECT_READ_SERVED_BY(&direct_read_handlers), {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
+        CAPTURE_SERVED_BY(&capture_handlers),         PIPE_RING_SERVED_BY(&ring_handlers)};
     make_bundle();
     memory_init();
     devices_init();

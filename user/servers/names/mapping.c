@@ -1,5 +1,6 @@
 /* file.memory. At its first mapping a file's contents move from the page pool into a Memory of their own, which read
- * and write use from then on. That Memory is in one of two states:
+ * and write use from then on. A file that grows large is *promoted* to one too, for direct_read.c. That Memory is in
+ * one of two states:
  *   - shared: given out for MAP_SHARED. Every change to the file shows in it.
  *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
  *     the file continues in a copy before it changes or is shared. A clone is such a user, and has no pages in its
@@ -15,13 +16,20 @@
 #define WIDENED_BYTES ((4ull << 30) + 4 * PAGE_BYTES) /* the largest file of release 0.2 */
 #define CLONE_RIGHTS  (READER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
 #define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
+#define LARGE_PAGES   64u
 
 static const uint8_t zeros[PAGE_BYTES];
-static uint32_t memory_count; /* at names.memories_max, unused ones move back to the pool */
+static uint32_t memory_count;   /* at names.memories_max, unused ones move back to the pool */
+static uint32_t promoted_count; /* at most half of those */
 
 bool mapping_is_in_use(const struct memfs_node *node)
 {
-    return os_control(node->memory, OP_MEMORY_USERS, 0, 0, 0, 0).value > 0;
+    return node->given && os_control(node->memory, OP_MEMORY_USERS, 0, 0, 0, 0).value > 0;
+}
+
+static uint64_t pages_of(uint64_t bytes)
+{
+    return (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
 }
 
 static err_t resize(handle_t memory, uint64_t bytes)
@@ -44,16 +52,33 @@ static void read_memory(const struct memfs_node *node, uint64_t offset, void *to
                  &done); /* holes need no memory, so this cannot fail */
 }
 
-void mapping_charge(const struct memfs_node *node)
+static void set_memory_pages(struct memfs_node *node, uint32_t pages)
 {
-    quota_charge(&names.fs, node->content, (uint32_t)(mapping_resident_bytes(node) / PAGE_BYTES));
+    names.fs.memory_pages = names.fs.memory_pages - node->memory_pages + pages;
+    node->memory_pages = pages;
+}
+
+void mapping_charge(struct memfs_node *node)
+{
+    set_memory_pages(node, (uint32_t)(mapping_resident_bytes(node) / PAGE_BYTES));
+    quota_charge(&names.fs, node->content, node->memory_pages);
+}
+
+static void recall_grants(struct memfs_node *node)
+{
+    if (node->granted)
+        os_control(node->memory, OP_MEMORY_RECALL, 0, 0, 0, 0);
+    node->granted = false;
 }
 
 static void close_memory(struct memfs_node *node)
 {
+    recall_grants(node);
     os_handle_close(node->memory);
     node->memory = HANDLE_NONE;
-    node->shared = node->widened = false;
+    promoted_count -= node->promoted;
+    node->shared = node->widened = node->promoted = node->given = false;
+    set_memory_pages(node, 0);
     quota_charge(&names.fs, node->content, node->page_count);
     memory_count--;
 }
@@ -75,10 +100,34 @@ static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_
     return memcmp(page, zeros, count) ? count : 0;
 }
 
+/* Copies the first `bytes` without the pages of zeros. */
+static err_t copy_sparsely(const struct memfs_node *node, handle_t memory, uint64_t bytes)
+{
+    uint8_t page[PAGE_BYTES];
+    for (uint64_t at = 0; at < bytes && (at = next_page(node, at)) < bytes; at += PAGE_BYTES) {
+        const uint32_t count = read_page(node, at, page);
+        if (put(memory, at, page, count) != count)
+            return E_FULL;
+    }
+    return E_OK;
+}
+
+/* Copies every page that the file has in the pool. A program may have written zeros to reserve space. */
+static err_t copy_runs(const struct memfs_node *node, handle_t memory)
+{
+    for (uint64_t at = 0; at < node->bytes && (at = next_page(node, at)) < node->bytes;) {
+        uint32_t count = LARGE_PAGES * PAGE_BYTES;
+        const void *from = memfs_peek(&names.fs, node->content, at, &count);
+        if (put(memory, at, from, count) != count)
+            return E_FULL;
+        at += pages_of(count) * PAGE_BYTES;
+    }
+    return E_OK;
+}
+
 /* Gives the file a new Memory with its first `bytes`. Nothing changes on failure. */
 static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
 {
-    uint8_t page[PAGE_BYTES];
     handle_t memory;
     const uint64_t allowed_bytes = ((uint64_t)node->quota.pages + quota_left(&names.fs, node->content)) * PAGE_BYTES;
     if (node->memory && bytes > allowed_bytes && mapping_resident_bytes(node) > allowed_bytes)
@@ -86,10 +135,8 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     if (os_create(names.contents_budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
         return E_FULL;
     err_t err = resize(memory, bytes);
-    for (uint64_t at = 0; !err && (at = next_page(node, at)) < bytes; at += PAGE_BYTES) {
-        uint32_t count = read_page(node, at, page);
-        err = put(memory, at, page, count) == count ? E_OK : E_FULL;
-    }
+    if (!err)
+        err = node->promoted && !node->memory ? copy_runs(node, memory) : copy_sparsely(node, memory, bytes);
     if (err) {
         os_handle_close(memory);
         return err;
@@ -117,15 +164,31 @@ static void move_to_pool(struct memfs_node *node)
     close_memory(node);
 }
 
-static bool make_room(void)
+static bool evict(bool promoted)
 {
     static uint32_t next;
     for (uint32_t i = 0; memory_count == names.memories_max && i < names.fs.next_new; i++) {
         struct memfs_node *node = &names.fs.nodes[next++ % names.fs.next_new];
-        if (node->memory && !mapping_is_in_use(node))
+        if (node->memory && node->promoted == promoted && !mapping_is_in_use(node))
             move_to_pool(node);
     }
     return memory_count < names.memories_max;
+}
+
+static bool make_room(void)
+{
+    return evict(false) || evict(true);
+}
+
+void mapping_note_growth(struct memfs_node *node, uint32_t pages_before)
+{
+    if (node->page_count < LARGE_PAGES || pages_before >= LARGE_PAGES || promoted_count >= names.memories_max / 2 ||
+        memory_is_fragmented() || !evict(false))
+        return;
+    node->promoted = true;
+    if (move_to_new_memory(node, node->bytes) != E_OK)
+        node->promoted = false;
+    promoted_count += node->promoted;
 }
 
 /* Before a change that keeps the first `bytes`. */
@@ -134,11 +197,16 @@ static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
     return !node->shared && mapping_is_in_use(node) ? move_to_new_memory(node, bytes) : E_OK;
 }
 
-static bool is_within_quota(const struct memfs_node *node, uint64_t end)
+/* How much of a write there are pages for. */
+static uint32_t allowed_count(const struct memfs_node *node, uint64_t offset, uint32_t count)
 {
-    const uint64_t pages = (node->bytes + PAGE_BYTES - 1) / PAGE_BYTES;
-    const bool allocates = end > pages * PAGE_BYTES || node->quota.pages < pages; /* it may fill a hole */
-    return !allocates || quota_left(&names.fs, node->content);
+    uint32_t left = memfs_pages_left(&names.fs, node->content);
+    if (left > pages_of(count))
+        return count;
+    for (uint64_t at = offset - offset % PAGE_BYTES; at < offset + count; at += PAGE_BYTES)
+        if ((at >= node->bytes || next_page(node, at) != at) && left-- == 0)
+            return at > offset ? (uint32_t)(at - offset) : 0;
+    return count;
 }
 
 /* How long its Memory is while the file has `bytes`. */
@@ -149,14 +217,19 @@ static uint64_t memory_bytes(const struct memfs_node *node, uint64_t bytes)
 
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
-    bool grows = offset + count > memory_bytes(node, node->bytes);
-    if (!count || leave_private_users(node, node->bytes) || !is_within_quota(node, offset + count) ||
-        (grows && resize(node->memory, offset + count)))
+    if (!count || leave_private_users(node, node->bytes) || !(count = allowed_count(node, offset, count)))
         return 0;
+    const uint64_t pages = pages_of(memory_bytes(node, node->bytes));
+    const bool grows = pages_of(offset + count) > pages;
+    if (grows && resize(node->memory, offset + count))
+        return 0;
+    if (offset < node->bytes)
+        recall_grants(node);
     uint32_t done = put(node->memory, offset, from, count);
     if (grows && done < count)
         resize(node->memory, memory_bytes(node, done && offset + done > node->bytes ? offset + done : node->bytes));
-    mapping_charge(node);
+    if (grows || node->memory_pages != pages) /* it may have filled a hole */
+        mapping_charge(node);
     return done;
 }
 
@@ -167,6 +240,7 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
         close_memory(node);
         return E_OK;
     }
+    recall_grants(node);
     if (leave_private_users(node, kept) || resize(node->memory, node->widened ? kept : bytes) ||
         (node->widened && resize(node->memory, memory_bytes(node, bytes))))
         return E_FULL;
@@ -205,9 +279,11 @@ static err_t memory_of_node(struct memfs_node *node, bool shared)
         err = E_BUSY;
     if (!err && !shared)
         mapping_note_stores(node);
-    if (!err)
-        node->shared = shared;
-    return err;
+    if (err)
+        return err;
+    node->shared = shared;
+    node->given = true;
+    return E_OK;
 }
 
 bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
@@ -220,6 +296,7 @@ bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
         return false;
     }
     to->bytes = from->bytes;
+    to->given = true;
     memory_count++;
     return true;
 }

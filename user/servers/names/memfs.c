@@ -248,7 +248,8 @@ static uint32_t *walk(struct memfs *fs, struct memfs_node *node, uint64_t index,
     uint32_t *ref = is_far ? &node->far_table : &node->table;
     index -= is_far ? FAR_FIRST : MEMFS_DIRECT;
     for (*span_out = is_far ? FAR_PAGES : NEAR_PAGES; *span_out > 1;) {
-        if (*ref == PAGE_REF_NONE && (!make || (*ref = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
+        if (*ref == PAGE_REF_NONE &&
+            (!make || (*ref = pages_take_leaving(fs->pages, memfs_withheld(fs))) == PAGE_REF_NONE))
             break;
         *span_out /= MEMFS_REFS;
         ref = (uint32_t *)pages_at(fs->pages, *ref) + (index >> __builtin_ctzll(*span_out)) % MEMFS_REFS;
@@ -273,6 +274,12 @@ uint64_t memfs_next_page(const struct memfs *fs, uint32_t n, uint64_t offset)
 static uint32_t min_u32(uint64_t a, uint64_t b)
 {
     return (uint32_t)(a < b ? a : b);
+}
+
+uint32_t memfs_pages_left(const struct memfs *fs, uint32_t n)
+{
+    const uint32_t left = pages_left(fs->pages);
+    return min_u32(left - min_u32(left, memfs_withheld(fs)), quota_left(fs, n));
 }
 
 uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *to, uint32_t count)
@@ -330,7 +337,7 @@ uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const 
         uint64_t span;
         uint32_t *slot = walk(fs, node, (offset + done) / PAGE_BYTES, true, &span);
         if (span > 1 ||
-            (*slot == PAGE_REF_NONE && (*slot = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
+            (*slot == PAGE_REF_NONE && (*slot = pages_take_leaving(fs->pages, memfs_withheld(fs))) == PAGE_REF_NONE))
             break;
         memcpy((uint8_t *)pages_at(fs->pages, *slot) + in_page, (const uint8_t *)from + done, part);
         done += part;

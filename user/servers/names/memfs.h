@@ -38,6 +38,8 @@ struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
     bool shared, widened; /* see `memory` */
+    bool promoted;        /* it has `memory` because of its size */
+    bool given, granted;  /* others may have a handle to `memory`; a grant */
     uint16_t mode;
     uint16_t traits; /* enum vfs_trait */
     uint32_t parent, first_child, last_child, next, previous;
@@ -49,6 +51,7 @@ struct memfs_node {
     uint32_t direct[MEMFS_DIRECT];
     uint32_t table, far_table; /* pages of refs: two levels for the next 4 GiB, and three for the rest */
     handle_t memory;           /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
+    uint32_t memory_pages;     /* of that, when they were last counted */
     struct memfs_users users;
     uint8_t view;   /* enum memfs_view */
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
@@ -71,6 +74,7 @@ struct memfs_memory_ops {
 struct memfs {
     struct pages *pages;
     uint32_t reserve;             /* pages that files leave to others: a full /tmp must not stop pipes */
+    uint32_t memory_pages;        /* of all nodes; they count against the pool's limit */
     uint32_t next_new, free_list; /* free nodes are linked through `next` */
     uint64_t sequence;
     uint32_t node_limit, node_count;
@@ -85,6 +89,15 @@ struct memfs {
 
 /* `storage` is MEMFS_STORAGE_BYTES(node_limit) zeroed bytes. */
 void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t node_limit);
+
+/* The pages of the pool that files cannot take. */
+static inline uint32_t memfs_withheld(const struct memfs *fs)
+{
+    return fs->reserve + fs->memory_pages;
+}
+
+/* How many more pages this file can get, or new ones in this directory. */
+uint32_t memfs_pages_left(const struct memfs *fs, uint32_t node);
 
 static inline uint32_t memfs_content(const struct memfs *fs, uint32_t node)
 {

@@ -17,8 +17,11 @@
 #define FILES_PER_PIPE     4u
 #define TABLES_BYTES       (3u << 20) /* of the Budget, left for the server's own tables to grow into */
 
+static uint32_t committed_pages;
+
 static void release_chunk(void *at)
 {
+    committed_pages -= CHUNK_PAGES;
     os_vm_unmap(os_process(), (uint64_t)at, CHUNK_BYTES);
 }
 
@@ -30,6 +33,7 @@ static bool commit_chunk(void *at)
         return false;
     err_t err = os_vm_map(os_process(), memory, 0, CHUNK_BYTES, (uint64_t)at, VM_READ | VM_WRITE | VM_FIXED, &address);
     os_handle_close(memory);
+    committed_pages += err ? 0 : CHUNK_PAGES;
     if (!err && (err = os_pages_commit(at, CHUNK_BYTES)))
         release_chunk(at);
     return err == E_OK;
@@ -78,11 +82,15 @@ void memory_init(void)
     names.fs.memory_ops = &mapping_ops;
 }
 
+bool memory_is_fragmented(void)
+{
+    return committed_pages - names.pages.used > names.fs.reserve / 2;
+}
+
 uint64_t memory_free_bytes(uint32_t node)
 {
     struct budget_info budget = {0};
     os_control(names.contents_budget, OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
-    uint64_t left = pages_left(&names.pages), reserve = names.fs.reserve; /* mapped files are not in the pool */
-    left = smaller(left > reserve ? left - reserve : 0, quota_left(&names.fs, node));
+    const uint64_t left = memfs_pages_left(&names.fs, node);
     return smaller(left, (budget.limit_bytes - budget.used_bytes) / PAGE_BYTES) * PAGE_BYTES;
 }

@@ -8,6 +8,7 @@
 #include <bundle/tree.h>
 
 #include <idl/capture.h>
+#include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/owners.h>
@@ -120,6 +121,7 @@ extern const struct names_server tree_handlers;
 /* For a struct service of the first two, which is the argument. */
 err_t tree_dispatch(const void *service, struct request *r);
 extern const struct file_server file_handlers;
+extern const struct direct_read_server direct_read_handlers;
 
 /* The node of an absolute path in memory, for a request of the job server or the mover. `in_bundle` is the error for a
  * path that exists in the bundle. */
@@ -179,15 +181,19 @@ uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or M
 /* memory.c: sets up names.pages, names.fs and the tables. */
 void memory_init(void);
 uint64_t memory_free_bytes(uint32_t node); /* for this file, or for new ones in this directory */
+/* Whether the pool has much free space between its used pages, which no Memory can get. */
+bool memory_is_fragmented(void);
 
 /* mapping.c */
 extern const struct memfs_memory_ops mapping_ops;
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+/* After a write: promotes a file whose page_count has just become large. */
+void mapping_note_growth(struct memfs_node *node, uint32_t pages_before);
 /* Updates the node's times if a mapping has stored to it. */
 void mapping_note_stores(struct memfs_node *node);
 bool mapping_is_in_use(const struct memfs_node *node); /* it has a Memory */
 uint64_t mapping_resident_bytes(const struct memfs_node *node);
-void mapping_charge(const struct memfs_node *node); /* its quota, with those bytes */
+void mapping_charge(struct memfs_node *node); /* its quota, with those bytes */
 /* Gives an empty file the Memory of another. False: it needs a copy. */
 bool mapping_clone(struct memfs_node *from, struct memfs_node *to);
 /* Shares the file's Memory, and keeps it as long as the largest file of release 0.2, whose programs expect that. */

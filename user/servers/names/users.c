@@ -169,7 +169,7 @@ static uint64_t abandoned_pages(uint32_t n)
         return 0;
     }
     if (content->shared)
-        mapping_charge(content);
+        mapping_charge(&names.fs.nodes[content->content]);
     return (uint64_t)content->quota.pages + NAME_PAGES;
 }
 

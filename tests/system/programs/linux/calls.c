@@ -82,6 +82,24 @@ static void count(int number, siginfo_t *info, void *context)
 
 /* ---- pointers and unknown calls ---- */
 
+/* With a busy pipe or a large file, the program copies the bytes itself. A failed call must move none. */
+static void bad_pointers_without_a_server(char *hole)
+{
+    static char data[8192];
+    const int file = open("/tmp/bad-pointers", O_CREAT | O_RDWR, 0600);
+    int ends[2];
+    CHECK(unlink("/tmp/bad-pointers") == 0 && pipe(ends) == 0);
+    for (int i = 0; i < 100; i++)
+        CHECK(write(ends[1], data, 4096) == 4096 && read(ends[0], data, 4096) == 4096 &&
+              write(file, data, 4096) == 4096);
+    CHECK(write(ends[1], "abc", 3) == 3 && lseek(file, 0, SEEK_SET) == 0 && read(file, data, 8192) == 8192);
+    FAILS(write(ends[1], hole, 10), EFAULT);
+    FAILS(read(ends[0], hole, 10), EFAULT);
+    FAILS(read(file, hole, 8192), EFAULT);
+    CHECK(read(ends[0], data, 10) == 3 && memcmp(data, "abc", 3) == 0 && lseek(file, 0, SEEK_CUR) == 8192);
+    CHECK(close(ends[0]) == 0 && close(ends[1]) == 0 && close(file) == 0);
+}
+
 static void bad_pointers(void)
 {
     char *pages = mmap(NULL, 16 * 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
@@ -96,6 +114,7 @@ static void bad_pointers(void)
     CHECK(read(zero, pages, 16 * 4096) < 16 * 4096);
     CHECK(pipe(ends) == 0 && mprotect(hole, 4096, PROT_NONE) == 0 && mprotect(hole + 4096, 14 * 4096, PROT_READ) == 0);
     memset(pages, 'x', 4096);
+    bad_pointers_without_a_server(hole);
     FAILS(read(zero, hole, 1), EFAULT);
     FAILS(read(zero, hole + 4096, 14 * 4096), EFAULT);
     FAILS(write(ends[1], hole, 10), EFAULT);

@@ -1,0 +1,44 @@
+/* A grant lets a server's caller copy from a MEMORY_FILE once, without a handle.
+ *
+ * - A thread has at most one. It holds no reference, so it keeps no page and is no user of the Memory.
+ * - A recall ends all grants of a Memory and waits for the copies in flight. So a copy that succeeds has seen nothing
+ *   that the server changed after a recall. The end of the Memory is a recall too.
+ * - Neither PROCESS_CLONE nor a checkpoint carries a grant over. */
+#include <kernel/memory.h>
+#include <kernel/sched.h>
+
+void grant_end(struct thread *t)
+{
+    if (t->granted)
+        list_remove(&t->grant_node);
+    t->granted = NULL;
+}
+
+void grant_begin(struct thread *t, struct memory *m)
+{
+    grant_end(t);
+    t->granted = m;
+    list_append(&m->grantees, &t->grant_node);
+}
+
+void grants_recall(struct memory *m)
+{
+    while (!list_empty(&m->grantees))
+        grant_end(container_of(m->grantees.next, struct thread, grant_node));
+    memory_await_copies(m);
+}
+
+err_t grant_copy(struct memory_copy *copy)
+{
+    struct thread *t = thread_current();
+    if (!t->granted)
+        return E_BAD_HANDLE;
+    const uint64_t size = t->granted->pages * PAGE_BYTES;
+    err_t err = copy->offset > size || copy->bytes > size - copy->offset ? E_RANGE : memory_copy_step(t->granted, copy);
+    while (err == E_OK && copy->done < copy->bytes) {
+        sched_breathe();
+        err = t->granted && !(t->pending & THREAD_DYING) ? memory_copy_step(t->granted, copy) : E_GONE;
+    }
+    grant_end(t);
+    return err;
+}

@@ -1,0 +1,9 @@
+/* Reads of a large file in /tmp that copy straight from its Memory. */
+#pragma once
+
+#include "libc.h"
+
+/* The file had that size when it was opened, or messages have moved that much. Small files are never asked. */
+void direct_read_credit(struct open_file *file, uint64_t bytes);
+/* One read of a regular file. E_NOT_SUPPORTED: nothing was done, and it takes a message. */
+err_t direct_read(struct open_file *file, uint64_t offset, char *to, size_t bytes, uint32_t *count_out);
