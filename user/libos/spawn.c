@@ -244,7 +244,8 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     return err;
 }
 
-/* A local process server that was started again knows its children by number. */
+/* A local process server that was started again knows its children by number. Only for a dead handle: closing a
+ * live one ends an attached child. */
 static err_t find_again(struct spawned *spawned, uint64_t deadline)
 {
     handle_t service, control;
@@ -266,7 +267,7 @@ err_t os_spawn_wait(struct spawned *spawned, uint64_t deadline, struct spawn_end
         err_t err = control_wait(spawned->control, deadline, &end_out->cause, &end_out->code, &end_out->detail);
         if ((err != E_GONE && err != E_DROPPED && err != E_UNKNOWN) || is_remote(spawned->control))
             return err;
-        if (find_again(spawned, deadline) != E_OK)
+        if (err == E_UNKNOWN ? os_deadline_ms(0) >= deadline : find_again(spawned, deadline) != E_OK)
             return err;
     }
 }

@@ -31,6 +31,16 @@ static struct spawn_end finish(struct spawned spawned)
     return end;
 }
 
+static void a_wait_that_times_out_spares_the_child(void)
+{
+    struct spawn_end end;
+    struct spawned child = start((struct spawn){0}, "--await", NULL);
+    const handle_t control = child.control;
+    for (int i = 0; i < 20; i++)
+        CHECK(os_spawn_wait(&child, os_deadline_ms(5), &end) != E_OK && child.control == control);
+    CHECK(control_kill(child.control, DEADLINE_NEVER, SIGUSR2) == E_OK && finish(child).code == SIGUSR2);
+}
+
 static long free_pages(void)
 {
     return sysconf(_SC_AVPHYS_PAGES);
@@ -172,6 +182,7 @@ int report_leaks(long spawns)
 }
 
 const struct test_case tree_cases[] = {
+    CASE(a_wait_that_times_out_spares_the_child),
     CASE(a_program_gets_most_of_the_node_and_no_more),
     CASE(the_memory_limit_covers_descendants),
     CASE(pages_shared_by_fork_are_charged_once),

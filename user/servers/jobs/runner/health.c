@@ -12,14 +12,10 @@
 
 enum result { PASSED, FAILED, NOT_RUN /* the node could not start the check, which says nothing about the task */ };
 
-/* Blocks. False: it still runs after `ms`. os_spawn_wait() cannot tell its deadline from a restart of the process
- * server, so it is only used after such a restart, to find the process again. */
+/* Blocks. False: it still runs after `ms`. */
 static bool has_ended(struct spawned *process, uint32_t ms, struct spawn_end *end_out)
 {
-    uint64_t deadline = os_deadline_ms(ms);
-    err_t err = control_wait(process->control, deadline, &end_out->cause, &end_out->code, &end_out->detail);
-    if (err == E_GONE || err == E_DROPPED)
-        err = os_spawn_wait(process, deadline, end_out);
+    const err_t err = os_spawn_wait(process, os_deadline_ms(ms), end_out);
     if (err == E_FULL)
         pause_ms(ms);
     return !err || err == E_GONE;
