@@ -86,7 +86,8 @@ enum socket_setting {
     SOCKET_IS_LISTENING = 67,
     SOCKET_UNREAD_BYTES = 68,
     SOCKET_SEGMENT_BYTES = 69,
-    SOCKET_PROTOCOL = 70 /* IP's number for it; 0 for a Unix socket */
+    SOCKET_PROTOCOL = 70,   /* IP's number for it; 0 for a Unix socket */
+    SOCKET_PEER_IS_OWN = 71 /* TCP: the other end is an open socket of the same user on this node */
 };
 
 /* What general errors mean when a socket returns them. */

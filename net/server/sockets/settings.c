@@ -64,6 +64,16 @@ err_t settings_set(struct sock *s, uint32_t which, uint32_t value)
     return E_OK;
 }
 
+static bool peer_is_own(const struct sock *s)
+{
+    const struct sock *peer = s->protocol == &tcp_pair_protocol ? tcp_pair_peer(s) : NULL;
+    if (s->protocol == &tcp_protocol && s->state == SOCKET_CONNECTED) {
+        const struct tcp_pcb *pcb = tcp_peer_pcb(s->tcp);
+        peer = pcb ? tcp_socket_of(pcb) : NULL;
+    }
+    return peer && peer->user == s->user;
+}
+
 err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
 {
     const bool tcp = sock_is_tcp(s);
@@ -85,6 +95,8 @@ err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
         *value_out = s->state == SOCKET_CONNECTED && s->protocol == &tcp_protocol ? tcp_mss(s->tcp) : TCP_USUAL_MSS;
     else if (which == SOCKET_RECEIVE_BYTES && tcp)
         *value_out = TCP_WND; /* lwIP's window is fixed */
+    else if (which == SOCKET_PEER_IS_OWN && tcp)
+        *value_out = peer_is_own(s);
     else if (applies(s, which))
         *value_out = s->settings[which];
     else

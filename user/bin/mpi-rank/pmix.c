@@ -3,6 +3,7 @@
 
 #include "pmix_node.h"
 #include "server/channel.h"
+#include "server/own_user.h"
 
 #include <arpa/inet.h>
 #include <err.h>
@@ -147,7 +148,7 @@ void *pmix_serve(void *unused)
 {
     for (;;) {
         pthread_t thread;
-        const int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+        const int client = accept_own_user(listener, NULL, NULL);
         if (client < 0 && errno == ECONNABORTED)
             continue;
         if (client < 0 || (errno = pthread_create(&thread, NULL, serve_connection, (void *)(intptr_t)client))) {

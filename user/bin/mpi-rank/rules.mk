@@ -10,5 +10,6 @@ $(USER)/pmix/%.o: user/bin/mpi-rank/server/%.c $(wildcard user/bin/mpi-rank/serv
 	@mkdir -p $(@D)
 	@$(COMPILE) --target=x86_64-linux-gnu -std=gnu11 -O2 -fPIE $(WARN) -c $< -o $@
 $(USER)/pmix/pmix-server: $(USER)/pmix/main.o $(USER)/pmix/channel.o
-	@$(CLANG) --target=x86_64-linux-gnu -fuse-ld=lld -pie -s $^ -o $@
+	@$(CLANG) --target=x86_64-linux-gnu -fuse-ld=lld -pie -s \
+		-Wl,--defsym=accept=accept_for_library,--export-dynamic-symbol=accept $^ -o $@
 $(eval $(call BUNDLE_FILE,lib/pmix-server,$(USER)/pmix/pmix-server))

@@ -1,7 +1,9 @@
 /* pmix-server WORLD SIZE RANK,...: a Linux program that runs the server of its image's PMIx library for one node's
  * ranks. mpi-rank starts it with all signals blocked, and carries its data to the other nodes (channel.h). */
+#define _GNU_SOURCE
 #include "channel.h"
 #include "libpmix.h"
+#include "own_user.h"
 
 #include <assert.h>
 #include <dlfcn.h>
@@ -89,6 +91,13 @@ static char *list_of_all_nodes(const char *own, char separator)
 }
 
 /* ---- calls from the library's thread ---- */
+
+/* The linker exports this as accept(), so that the library calls it. */
+int accept_for_library(int listener, struct sockaddr *address, socklen_t *bytes);
+int accept_for_library(int listener, struct sockaddr *address, socklen_t *bytes)
+{
+    return accept_own_user(listener, address, bytes);
+}
 
 /* Since this blocks, the library closes the rank's connection only when mpi-rank knows. */
 static int on_finalized(const struct pmix_proc *proc, void *object, pmix_done *done, void *context)

@@ -8,3 +8,4 @@
 #define TCP_KEEPCNT      6
 #define TCP_DEFER_ACCEPT 9
 #define TCP_USER_TIMEOUT 18
+#define TCP_PEER_IS_OWN  0x5301 /* Shoal only; read-only */
