@@ -67,6 +67,10 @@ def test_steps_have_rows(sh):
     await_output(sh, "squeue -s -o '%i %j %A %l'",
                  f"STEPID NAME TASKS TIME_LIMIT\n{job}_4.batch batch 1 UNLIMITED\n{job}_4.1 slow 1 5:00\n")
     assert sh(f"squeue -h --steps={job}_4.1 -o %j") == "slow\n"
+    shown = sh(f"scontrol show step {job}_4.1").split()
+    assert {f"StepId={job}_4.1", "TimeLimit=00:05:00", "State=RUNNING", "Tasks=1", "Name=slow"} <= set(shown)
+    assert sh("scontrol -o show steps | cut -d' ' -f1") == f"StepId={job}_4.batch\nStepId={job}_4.1\n"
+    assert sh(f"scontrol show step {job}_4.0", status=1) == f"Job step {job}_4.0 not found\n"
     sh(f"touch /data/step.stop; job wait {job}")
     assert sh(f"sacct -nP -j {job} -o JobID,State,ExitCode,DerivedExitCode,User").splitlines() == [
         f"{job}_4|COMPLETED|0:0|3:0|root", f"{job}_4.batch|COMPLETED|0:0||", f"{job}_4.0|FAILED|3:0||",

@@ -1,8 +1,9 @@
 #include "changes.h"
+#include "fields.h"
 
 #define UNKNOWN_JOB "slurm_load_jobs error: Invalid job id specified\n"
 
-static bool is_one_line;
+static bool is_one_line, has_shown_step;
 
 /* Slurm's words may be cut short. */
 static bool means(const char *word, const char *whole, size_t least)
@@ -112,6 +113,38 @@ static int show_jobs(const char *jobs)
         return fputs(UNKNOWN_JOB, stderr), 1;
     if (!count)
         puts("No jobs in the system");
+    return 0;
+}
+
+static void show_step(const struct slurm_row *row, void *unused)
+{
+    has_shown_step = true;
+    printf("StepId=%s UserId=%s StartTime=%s TimeLimit=%s", get_id(row), get_uid(row),
+           slurm_date(row->start_s, "Unknown"),
+           slurm_limit_s(row) ? slurm_duration(slurm_limit_s(row), true) : "UNLIMITED");
+    next_line();
+    printf("State=%s Partition=%s NodeList=%s", get_state(row), get_partition(row), get_node_list(row));
+    next_line();
+    printf("Nodes=%s CPUs=%s Tasks=%s Name=%s Network=(null)", get_node_count(row), get_cpus(row), get_tasks(row),
+           get_name(row));
+    next_line();
+    printf("TRES=%s", get_tres(row));
+    end_record();
+}
+
+static void show_steps_of(const struct slurm_row *row, void *unused)
+{
+    slurm_step_rows_each(row, true, show_step);
+}
+
+static int show_steps(const char *steps)
+{
+    slurm_rows_each(&(struct slurm_query){.states = STATES_ACTIVE, .jobs = steps, .has_steps = true}, show_steps_of,
+                    NULL);
+    if (!has_shown_step && steps)
+        return printf("Job step %s not found\n", steps), 1;
+    if (!has_shown_step)
+        puts("No job steps in the system");
     return 0;
 }
 
@@ -243,13 +276,15 @@ static int show(char **words)
         return show_jobs(list);
     if (means(entity, "hostnames", 5) || means(entity, "hostlist", 5))
         return show_hosts(list, means(entity, "hostlist", 5));
+    if (means(entity, "steps", 1))
+        return show_steps(list);
     if (means(entity, "nodes", 1))
         return show_nodes(list);
     if (means(entity, "partitions", 1))
         return show_partitions(list);
     if (means(entity, "config", 1))
         return show_config();
-    slurm_die("show %s is not supported; show job, node, partition, hostnames, hostlist or config", entity);
+    slurm_die("show %s is not supported; show job, step, node, partition, hostnames, hostlist or config", entity);
 }
 
 static _Noreturn void refuse_command(const char *word)
