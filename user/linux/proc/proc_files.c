@@ -35,11 +35,11 @@ static void write_own_thread(FILE *to, int unused)
 
 /* ---- the machine ---- */
 
-/* Nothing is swapped out, and the kernel has no cache of files. */
+/* Nothing is swapped out, and the kernel has no cache of files, of which Shmem is a part on Linux. */
 static void write_memory(FILE *to, int unused)
 {
-    static const char *const absent[] = {"Buffers:",   "Cached:",   "SwapCached:", "Active:", "Inactive:",
-                                         "SwapTotal:", "SwapFree:", "Dirty:",      "Slab:",   "SReclaimable:"};
+    static const char *const absent[] = {"Buffers:",  "Cached:", "SwapCached:", "Active:", "Inactive:",    "SwapTotal:",
+                                         "SwapFree:", "Dirty:",  "Shmem:",      "Slab:",   "SReclaimable:"};
     const struct machine m = machine_now();
     fprintf(to, "MemTotal:       %8lu kB\nMemFree:        %8lu kB\nMemAvailable:   %8lu kB\n", m.total_bytes / 1024,
             m.free_bytes / 1024, m.free_bytes / 1024);
