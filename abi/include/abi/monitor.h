@@ -59,8 +59,9 @@ struct process_parts {
 #define PROCESS_PARTS_MAGIC 0x7374726170636f72ull
 #define PROCESS_PARTS_VA    (STARTUP_VA - 0x8000) /* in the gap above the first stack */
 
-/* Neither is inherited, and both survive exec. */
+/* None is inherited, and all survive exec. */
 enum process_option {
-    OPTION_SUBREAPER = 1,    /* not 0: it becomes the parent of its orphaned descendants */
-    OPTION_ORPHAN_SIGNAL = 2 /* sent to it when its parent ends; 0: none */
+    OPTION_SUBREAPER = 1,     /* not 0: it becomes the parent of its orphaned descendants */
+    OPTION_ORPHAN_SIGNAL = 2, /* sent to it when its parent ends; 0: none */
+    OPTION_ORPHAN_GROUP = 3   /* not 0: its user's processes in the group that it leads get that signal too */
 };

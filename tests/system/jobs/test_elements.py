@@ -101,7 +101,8 @@ def test_deadline_nice_and_lists_of_partitions(sh):
     assert "could not end by its deadline" in sh(f"job wait {job}; job why {job}")
     sh("job partition two require=node=2; job partition three require=node=3")
     submit(sh, "-p two", "sleep 999")
-    assert outcome(sh, submit(sh, "-p two,three"), "NodeList") == ["node3"]
+    assert outcome(sh, submit(sh, "-p two,three", "echo $SLURM_JOB_PARTITION >chosen"), "NodeList") == ["node3"]
+    assert sh("cat chosen") == "three\n"
     assert sh("srun -Q -p two,three sh -c 'echo $SLURM_JOB_PARTITION'") == "three\n"
     assert "top is not supported: use" in sh(f"scontrol top {job}", status=1)
 

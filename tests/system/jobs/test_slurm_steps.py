@@ -44,7 +44,9 @@ def steps(sh, job, fields="State,ExitCode"):
 def test_a_job_finishes_while_data_is_full_and_its_steps_follow(sh):
     """Comes first, so that no space returns by itself."""
     job = submit(sh, "-H -o /dev/null", "for i in $(seq 20); do srun true; done")
-    assert "No space left" in sh("for size in 256k 4k; do dd if=/dev/zero of=/data/w/fill$size bs=$size; done", status=1)
+    for size in "1M", "64k", "16k", "4k", "1k":  # A failed write leaves the space that was too small for it.
+        assert "No space left" in sh(f"i=0; while dd if=/dev/zero of=/data/w/fill{size}$i bs={size} count=1 conv=fsync; "
+                                     "do i=$((i+1)); done")
     sh(f"scontrol release {job}; job wait {job}")
     assert len(steps(sh, job)) < 20
     sh("rm /data/w/fill*")
@@ -86,9 +88,10 @@ def test_exclusive_steps_wait_for_cpus(sh):
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
-def test_a_killed_srun_frees_its_cpus(sh, nodes):
-    job = submit(sh, f"-N{nodes}", "srun --exact sh -c 'touch up; exec sleep 999' &", "until [ -e up ]; do sleep 0.2; done",
-                 "kill -9 $!; srun -Q --exact true; while ps -a | grep -q ' sleep  *running'; do :; done")
+def test_a_killed_srun_frees_its_cpus_and_leaves_no_process(sh, nodes):
+    job = submit(sh, f"-N{nodes}", "mkfifo /tmp/$$; srun --exact sh -c 'sleep 999 & touch up; wait' >/tmp/$$ &",
+                 "exec </tmp/$$; until [ -e up ]; do sleep 0.2; done",
+                 "kill -9 $!; cat; srun -Q --exact true; while ps -a | grep -q ' sleep  *running'; do :; done")
     output(sh, job)
     assert steps(sh, job) == ["0|CANCELLED|0:9", "1|COMPLETED|0:0"]
 
@@ -148,6 +151,18 @@ def test_programs_hosts_and_files(sh):
     assert "would start now" in sh("srun --test-only -N2 true") and sh.json("job list --last 1")[0]["id"] == job
 
 
+def test_each_task_reads_the_whole_input(sh):
+    digest = sh("seq 200000 | tee /data/w/long | sha256sum").strip()
+    job = submit(sh, "-N2 -n3", "cat long | srun sha256sum; srun -i long sha256sum",
+                 "seq 2 >two; { read first; srun --mpi=none cat; } <two | xargs", "echo one | srun -l -i 2 cat",
+                 "seq 3 | while read n; do srun echo $n; done | xargs",
+                 "cat long | srun sh -c 'case $SLURM_PROCID in 0) sha256sum; touch read;; 1) read line;;",
+                 "2) until [ -e read ]; do sleep 1; done; ! cat 2>/dev/null;; esac'")
+    assert output(sh, job).splitlines() == [digest] * 6 + [
+        "2 2 2", "2: one", "1 1 1 2 2 2 3 3 3", digest,
+        "srun: error: task 2 began to read the standard input too late; use a file"]
+
+
 def test_scancel_selects_and_asks(sh):
     jobs = [submit(sh, f"-H {options}", "true") for options in ("-q low -a 1-9%2", "--wckey k", "-J x", "-J x", "")]
     assert "Invalid job id" in sh(f"scancel {jobs[4]} {jobs[4]}.x", status=1)
@@ -172,6 +187,17 @@ def test_an_account_has_its_own_steps_which_share_tmp(sh, tmp_path):
     await_text(sh, other, "ready")
     assert b"Access/permission denied" in ann(f"scancel {other}.0").stderr
     assert f"{other}.0" not in ok(ann(f"squeue -s; sacct -a -j {other}")) and steps(sh, other, "State") == ["0|RUNNING"]
+
+
+def test_a_ranks_pmix_port_rejects_other_users(sh, tmp_path):
+    bob = Visitor(sh.cluster, tmp_path)
+    ok(sh.cluster.ssh(1, "access add-key bob --role account", bob.public))
+    task = shlex.quote(f"echo $PMIX_NAMESPACE ${{PMIX_SERVER_URI4##*:}} ready; {waiting('pmix')}")
+    job = submit(sh, "-n2 -w node1", f"srun sh -c {task}")
+    await_text(sh, job, "ready", 2)
+    world, port, *_ = sh(f"cat /data/w/{job}").split()
+    ok(bob(f"printf '{world}\\0' | nc 127.0.0.1 {port}; [ $? -le 1 ]"))
+    sh(f"touch /data/pmix.stop; job wait {job}")
 
 
 def test_steps_move_and_survive_a_power_cut(sh):

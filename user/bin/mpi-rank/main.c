@@ -67,8 +67,9 @@ static _Noreturn void become_program(const struct world *w, int socket, char **w
     const bool is_in_image = enters_image(words) || shoal_root(); /* which a dynamic program needs */
     if (!pmix_set_variables() || !exec_set_mpi_defaults() || (is_in_image && !exec_preload(EXEC_MPICH_LIBRARY)))
         err(126, "environment");
-    if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */
+    if (w->rank && !getenv("SHOAL_MPI_OWN_INPUT") && close(STDIN_FILENO) == 0) /* as with mpiexec, rank 0 has it */
         (void)open("/dev/null", O_RDONLY);
+    unsetenv("SHOAL_MPI_OWN_INPUT");
     exec_command(words);
     const int error = errno;
     errx(error == ENOENT ? 127 : 126, "%s: %s", words[0],

@@ -1,4 +1,5 @@
 #include <abi/file.h>
+#include <assert.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <jobs/step_table.h>
@@ -13,6 +14,9 @@
 #define TURN_BYTES (1ull << 32) /* the first of them */
 #define NO_PROCESS 1u           /* as the owner of a lock */
 #define RETRY_US   50000u
+
+_Static_assert(offsetof(struct step_slot, record.magic) == 0, "step_table_end() clears a slot's first word");
+_Static_assert((SLOTS_MAX + 1) * sizeof(struct step_slot) < TURN_BYTES, "slots and turns lock different bytes");
 
 static uint64_t deadline(const struct step_table *t)
 {
@@ -62,6 +66,7 @@ void step_table_close(struct step_table *t)
 
 static err_t lock(const struct step_table *t, uint64_t byte, bool waits)
 {
+    assert(t->slots && t->owner != NO_PROCESS);
     return file_lock(t->slots, deadline(t), FILE_LOCK_EXCLUSIVE, waits, t->owner, byte, byte);
 }
 
@@ -173,6 +178,7 @@ static err_t skip_used(const struct step_table *t, struct step_slot *slot, void 
 err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
 {
     struct step_header header;
+    assert(slot->record.state == STEP_RUNNING);
     slot->index = 0;
     err_t err = step_table_header(t, &header);
     if (err || (err = step_table_each(t, skip_used, &slot->index)))
@@ -192,6 +198,7 @@ err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
 /* The slot becomes free even if the log is full, since other steps may wait for it. */
 err_t step_table_end(const struct step_table *t, struct step_slot *slot)
 {
+    assert(slot->record.magic == STEP_MAGIC && slot->record.state != STEP_RUNNING);
     slot->record.ended_ms = unix_ms();
     const err_t of_log = write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
     unlock(t, offset_of(slot->index));

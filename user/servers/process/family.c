@@ -90,10 +90,13 @@ err_t serve_option(struct request *r, const struct process_option_in *in, struct
     struct child *c = child_calling(r);
     if (!c)
         return E_ACCESS;
-    if ((in->option != OPTION_SUBREAPER && in->option != OPTION_ORPHAN_SIGNAL) || in->value >= SIGNAL_COUNT ||
+    uint8_t *const options[] = {[OPTION_SUBREAPER] = &c->subreaper,
+                                [OPTION_ORPHAN_SIGNAL] = &c->orphan_signal,
+                                [OPTION_ORPHAN_GROUP] = &c->orphan_group};
+    if (!in->option || in->option >= sizeof options / sizeof *options || in->value >= SIGNAL_COUNT ||
         in->value == SIGNAL_CANCEL)
         return E_INVALID;
-    uint8_t *option = in->option == OPTION_SUBREAPER ? &c->subreaper : &c->orphan_signal;
+    uint8_t *option = options[in->option];
     out->before = *option;
     if (in->set) {
         *option = (uint8_t)in->value;
@@ -247,6 +250,19 @@ static const struct child *find_subreaper(const struct child *c)
     return NULL;
 }
 
+static void signal_orphan(const struct child *leader, uint64_t detail)
+{
+    child_signal(leader, leader->orphan_signal, detail);
+    if (!leader->orphan_group)
+        return;
+    for_each_child(c)
+    {
+        if (c != leader && c->state == CHILD_RUNNING && c->group == leader->pid && c->home == leader->home &&
+            c->user == leader->user && !child_is_service(c))
+            child_signal(c, leader->orphan_signal, detail);
+    }
+}
+
 static void orphan(struct child *c, const struct child *parent)
 {
     c->parent = 0;
@@ -256,7 +272,7 @@ static void orphan(struct child *c, const struct child *parent)
     }
     const struct child *subreaper = find_subreaper(parent);
     c->parent = subreaper ? subreaper->pid : 0;
-    child_signal(c, c->orphan_signal, SIGNAL_DETAIL(parent->pid, 0));
+    signal_orphan(c, SIGNAL_DETAIL(parent->pid, 0));
     if (c->stop_signal && c->group != parent->group && c->session == parent->session) { /* nobody would continue it */
         child_signal(c, SIGNAL_HUP, 0);
         child_signal(c, SIGNAL_CONT, 0);

@@ -68,7 +68,7 @@ struct child {
     uint32_t origin; /* the node that these two came from, 0 for this one: it tells pids without a node apart */
     uint32_t home;   /* the serial of its movable task's first process, or 0. Pids relate only processes of one home */
     uint32_t child_options;
-    uint8_t subreaper, orphan_signal; /* enum process_option */
+    uint8_t subreaper, orphan_signal, orphan_group; /* enum process_option */
     uint32_t foreground; /* of the session that it leads: the group that last asked for the terminal's signals */
     uint32_t stop_changes, stop_signal;
     bool change_unreported; /* its parent has not seen the latest stop or continuation */

@@ -9,7 +9,7 @@ union note {
     uint64_t words[PROCESS_NOTE_WORDS];
     struct {
         uint32_t pid, parent, group, session;
-        uint8_t origin, tree_flags, root, fenced, has_home, subreaper, orphan_signal;
+        uint8_t origin, tree_flags, root, fenced, has_home, subreaper, orphan_signal, orphan_group;
     };
 };
 
@@ -25,7 +25,8 @@ void child_save(const struct child *c)
                        .fenced = c->fenced,
                        .has_home = c->home != 0,
                        .subreaper = c->subreaper,
-                       .orphan_signal = c->orphan_signal};
+                       .orphan_signal = c->orphan_signal,
+                       .orphan_group = c->orphan_group};
     os_control(c->process, OP_PROCESS_NOTE, note.words[0], note.words[1], note.words[2], 0);
 }
 
@@ -51,6 +52,7 @@ static bool restore(struct child *c, handle_t process)
     c->fenced = note.fenced;
     c->subreaper = note.subreaper;
     c->orphan_signal = note.orphan_signal;
+    c->orphan_group = note.orphan_group;
     c->stop_changes = state.stop_changes;
     c->stop_signal = state.stop_signal;
     child_running(c, process);

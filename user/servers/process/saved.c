@@ -9,7 +9,8 @@
 
 #define KIND_BITS (BADGE_FOUND | BADGE_SELF | BADGE_USER_ROLE | ACCOUNT_BITS)
 
-enum { SAVED_SUBREAPER_SHIFT = 8, SAVED_ORPHAN_SIGNAL_SHIFT = 16 }; /* in saved_member.child_options */
+/* In saved_member.child_options. */
+enum { SAVED_SUBREAPER_SHIFT = 8, SAVED_ORPHAN_SIGNAL_SHIFT = 16, SAVED_ORPHAN_GROUP_SHIFT = 24 };
 
 static err_t first_of(const struct request *r, handle_t authority, struct child **first_out)
 {
@@ -48,7 +49,8 @@ static struct saved_member describe(const struct child *c)
                              .cpu_millis = c->cpu_millis,
                              .priority = c->priority,
                              .child_options = c->child_options | c->subreaper << SAVED_SUBREAPER_SHIFT |
-                                              c->orphan_signal << SAVED_ORPHAN_SIGNAL_SHIFT,
+                                              c->orphan_signal << SAVED_ORPHAN_SIGNAL_SHIFT |
+                                              (uint32_t)c->orphan_group << SAVED_ORPHAN_GROUP_SHIFT,
                              .stop_changes = c->stop_changes,
                              .stop_signal = c->stop_signal,
                              .is_first = c->serial == c->home,
@@ -163,6 +165,7 @@ static void take_relations(struct child *c, const struct saved_member *m)
     c->child_options = (uint8_t)m->child_options;
     c->subreaper = (uint8_t)(m->child_options >> SAVED_SUBREAPER_SHIFT);
     c->orphan_signal = (uint8_t)(m->child_options >> SAVED_ORPHAN_SIGNAL_SHIFT);
+    c->orphan_group = (uint8_t)(m->child_options >> SAVED_ORPHAN_GROUP_SHIFT);
     c->stop_changes = m->stop_changes;
     c->stop_signal = m->stop_signal;
     c->change_unreported = m->change_unreported;

@@ -4,9 +4,11 @@
 
 #include <abi/roles.h>
 #include <errno.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #define STATUS_BAD_OPTION 255
+#define STACK_BYTES       65536u
 #define HOLDER_VARIABLE   "SHOAL_STEP_HOLDS" /* the job in which an enclosing step holds CPUs */
 #define NO_HOOKS          "call it from a script around the program"
 
@@ -65,6 +67,16 @@ uint32_t srun_number_in(const char *name)
 _Noreturn void srun_refuse(const char *cause)
 {
     slurm_die("Unable to create step for job %s: %s", getenv("SLURM_JOB_ID"), cause);
+}
+
+void srun_start_thread(void *(*function)(void *))
+{
+    pthread_attr_t attributes;
+    pthread_t thread;
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    if (pthread_create(&thread, &attributes, function, NULL) != 0)
+        slurm_die("out of memory");
 }
 
 static void choose_mpi(void)

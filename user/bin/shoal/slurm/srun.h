@@ -27,6 +27,7 @@ extern struct srun_step step;
 
 uint32_t srun_number_in(const char *name); /* 0: it is not set */
 _Noreturn void srun_refuse(const char *cause);
+void srun_start_thread(void *(*function)(void *));
 
 /* ---- srun_layout.c ---- */
 
@@ -59,6 +60,14 @@ void entry_end(int status);
 void files_open(void);
 /* Appends the options of task-start for a task's own files. */
 char **files_add_options(char **at, uint32_t rank);
+
+/* ---- srun_input.c ---- */
+
+/* Prepares a copy of the standard input for each task. False: there is one task, or it is a device such as a terminal.
+ */
+bool input_share(void);
+/* As group_start(), with the task's copy if there is one. Call it in the order of ranks. */
+err_t input_start_task(uint32_t rank, uint32_t node, const char *label, char **words);
 
 /* ---- srun_programs.c: --multi-prog ---- */
 

@@ -2,8 +2,8 @@
 #include "srun.h"
 
 #include <abi/file.h>
+#include <assert.h>
 #include <os/sync.h>
-#include <pthread.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,7 +16,6 @@
 #define POLL_MS              50u
 #define TURN_MAX_MS          2000u
 #define REAP_TRIES           100u
-#define STACK_BYTES          65536u
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
 
 static struct step_table table;
@@ -104,6 +103,7 @@ static void await_cpus(void)
 
 void entry_begin(const char *name, bool is_script)
 {
+    assert(step.tasks && !table.slots);
     slot = (struct step_slot){.record = {.tasks = step.tasks, .limit_minutes = step.limit_minutes},
                               .is_script = is_script};
     strlcpy(slot.record.name, name, sizeof slot.record.name);
@@ -135,6 +135,7 @@ static void stop(enum step_state state, int number)
 {
     char date[SLURM_VALUE_BYTES];
     const time_t now = time(NULL);
+    assert(state == STEP_CANCELLED || state == STEP_TIMED_OUT);
     strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", localtime_r(&now, &(struct tm){0}));
     (void)tasks_signal(number, STEP_ALL_TASKS);
     if (slot.record.state != STEP_RUNNING)
@@ -198,13 +199,9 @@ static void *watch_thread(void *unused)
 void entry_watch(void)
 {
     const char *node = control_node_name_text(control(), step.nodes[0]);
-    pthread_attr_t attributes;
-    pthread_t thread;
+    assert(!notice_start && step.node_count);
     notice_start = text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.id, node);
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, STACK_BYTES);
-    if (pthread_create(&thread, &attributes, watch_thread, NULL) != 0)
-        slurm_die("out of memory");
+    srun_start_thread(watch_thread);
 }
 
 /* ---- ending ---- */
@@ -212,6 +209,7 @@ void entry_watch(void)
 void entry_note_end(const struct group_end *task)
 {
     struct step_record *r = &slot.record;
+    assert(task->position < step.tasks);
     os_mutex_lock(&lock);
     has_ended_task = true;
     r->cpu_ms += task->cpu_ns / 1000000;

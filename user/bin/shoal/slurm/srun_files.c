@@ -69,8 +69,6 @@ void files_open(void)
     const int writing = O_WRONLY | O_CREAT | O_APPEND | (request_appends() ? 0 : O_TRUNC);
     for (int target = STDIN_FILENO; target <= STDERR_FILENO; target++) {
         const char *pattern = patterns[target] = pattern_of(values[target]);
-        if (target == STDIN_FILENO && step.serves_pmi && names_task(pattern, &only) && only)
-            slurm_die("--input=%s needs --mpi=none: otherwise only task 0 has the standard input", pattern);
         if (!pattern || names_task(pattern, &only))
             continue;
         for (uint32_t rank = 0; rank < (differs_by_task(pattern) ? step.tasks : 1); rank++) {
@@ -81,6 +79,9 @@ void files_open(void)
         }
         os_startup_set(STARTUP_STDIN + (uint32_t)target, shoal_fd_handle(target)); /* which tasks inherit */
     }
+    const char *input = patterns[STDIN_FILENO];
+    if ((names_task(input, &only) || differs_by_task(input) || input_share()) && step.serves_pmi && step.tasks > 1)
+        set_variable("SHOAL_MPI_OWN_INPUT", "1"); /* for mpi-rank */
 }
 
 char **files_add_options(char **at, uint32_t rank)

@@ -7,6 +7,7 @@
 
 #include <abi/monitor.h>
 #include <abi/mounts.h>
+#include <assert.h>
 #include <cli/exec.h>
 #include <errno.h>
 #include <idl/control.h>
@@ -73,6 +74,7 @@ static const char *ranks_on(uint32_t position)
 /* Returns the task's node. */
 static uint32_t set_task_variables(uint32_t rank)
 {
+    assert(rank < step.tasks && step.places[rank].position < step.node_count);
     const uint32_t position = step.places[rank].position, node = step.nodes[position];
     set_variable("SLURM_GTIDS", "%s", ranks_on(position));
     set_variable("SLURM_PROCID", "%u", rank);
@@ -103,6 +105,7 @@ static char **task_words(uint32_t rank, char **program)
     *at++ = "--append";
     at = files_add_options(at, rank);
     *at++ = "--";
+    assert(at <= words + WRAPPER_WORDS);
     memcpy(at, program, (count + 1) * sizeof *at);
     return words;
 }
@@ -135,6 +138,7 @@ static err_t signal_task(handle_t task, int number)
 bool tasks_signal(int number, enum step_signal_scope scope)
 {
     uint64_t silent = 0;
+    assert(started <= step.tasks && !(child_target && started));
     if (child_target)
         (void)kill(child_target, number);
     for (uint32_t rank = 0; rank < started; rank++) {
@@ -204,6 +208,7 @@ static _Noreturn void become_task(char **words, bool leads_group, const sigset_t
     entry_close();
     if (leads_group)
         (void)setpgid(0, 0);
+    (void)process_option(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, OPTION_ORPHAN_GROUP, true, 1, NULL);
     (void)process_option(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, OPTION_ORPHAN_SIGNAL, true, SIGKILL, NULL);
     sigprocmask(SIG_SETMASK, mask, NULL);
     exec_command(words);
@@ -289,12 +294,13 @@ static int run_several(char **program)
         const uint32_t node = set_task_variables(rank);
         char **words = task_words(rank, program);
         choose_root(node, words);
-        const err_t err = group_start(node, srun.labels ? brief_text("%*u", width, rank) : "", words);
+        const err_t err = input_start_task(rank, node, srun.labels ? brief_text("%*u", width, rank) : "", words);
         free(words);
         if (err)
             return tell_start(node_text(node), program[0], err);
         controls[started++] = group_newest();
     }
+    assert(group_running() == step.tasks);
     forward_signals();
     entry_watch();
     for (bool is_killed = false; group_running();) {
