@@ -41,8 +41,14 @@ static err_t read_again(struct open_file *file, uint64_t position, bool has_adva
 {
     uint32_t done = 0;
     err_t err = E_OK;
-    for (uint32_t part = 1; !err && part && done < *count; done += err ? 0 : part)
-        err = file_move_some(file, position + done, to + done, *count - done, false, &part);
+    while (done < *count) {
+        uint32_t part;
+        if ((err = file_move_some(file, position + done, to + done, *count - done, false, &part)))
+            break;
+        done += part;
+        if (part != IPC_LENT_MAX && part != FILE_READ_DATA_MAX) /* the end; more bytes would be of a later write */
+            break;
+    }
     if (has_advanced && done < *count)
         (void)file_seek(file->handle, DEADLINE_NEVER, -(int64_t)(*count - done), SEEK_CUR, &position);
     *count = done;
