@@ -97,6 +97,22 @@ static double flushes_each(uint32_t count)
     return each;
 }
 
+/* As the tasks of an array create their output files. */
+static void count_flushes_in_turn(void)
+{
+    enum { FILES = 60 };
+    struct name name;
+    OK(make_directory(on(1), "turns"));
+    flushes_each(1);
+    for (uint32_t i = 0; i < FILES; i++) {
+        snprintf(name.text, sizeof name.text, "turns/%u", i);
+        OK(write_file(on(1 + i % 3), name.text, 0, NO_BYTES));
+    }
+    const double each = flushes_each(FILES);
+    host_log(on(1), "%.2f flushes for a file that nodes create in turn", each);
+    EXPECT(each < 2.4);
+}
+
 static void count_flushes(void)
 {
     enum { FILES = 60 };
@@ -183,6 +199,7 @@ void scenario_names(void)
     start_cluster(3, 16 << 20, false);
     world.keeps_order = true;
     count_flushes();
+    count_flushes_in_turn();
     world.keeps_order = false;
     describe_around_a_commit();
     set_a_mode_again();

@@ -112,6 +112,8 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     TRY(directory_make_room(view, &slot));
     if (one_step)
         TRY(birth_end(view, slot.shard));
+    if (slot.shard->value->history.count > 1) /* other nodes write here, and a commit that fails costs flushes */
+        TRY(view_validate(view));
     struct inode inode = new_inode(&place->node, r->data);
     struct tenure tenure;
     TRY(naming_create(&r->change, &slot, &inode, &tenure));

@@ -210,6 +210,16 @@ static err_t try_one_phase(struct proposal *p)
     return err;
 }
 
+/* A prepare phase shares the flush of the batch's accepts. */
+static err_t begin_first_round(struct proposal *p)
+{
+    const err_t err = try_one_phase(p);
+    if (err != E_AGAIN || p->only.epoch)
+        return err;
+    begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(p->fs), NO_BYTES);
+    return E_OK;
+}
+
 static struct claim **find_claim(struct fs *fs, uint64_t id)
 {
     struct claim **link = &fs->registers.claims;
@@ -276,7 +286,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
         p->err = claimed ? check_lease(p, changes_foreign_value(p), retry.deadline) : E_IO;
     for (p = batch; p < end; p++)
         if (!p->err)
-            p->err = try_one_phase(p);
+            p->err = begin_first_round(p);
     while (finish_round(batch, count) && retry_again(&retry))
         for (p = batch; p < end; p++)
             if (p->err == E_AGAIN && !(p->err = check_lease(p, false, retry.deadline)))
