@@ -13,7 +13,7 @@
 #include <shoal/fd.h>
 #endif
 
-enum { PAGE = 4096, PERIOD = 251, MOST = 100000, STREAM = 3000000, RECORD = 500, RECORDS = 600, WRITERS = 3 };
+enum { PAGE = 4096, PERIOD = 251, MOST = 100000, STREAM = 3000000, RECORD = 4090, RECORDS = 600, WRITERS = 3 };
 
 static int ends[2];
 static unsigned char pattern[MOST + PERIOD], got[MOST];
@@ -168,10 +168,38 @@ static void busy_pipe_keeps_records_whole(void)
     for (size_t writer = 1; writer < WRITERS; writer++)
         CHECK(pthread_create(&thread, NULL, put_records, (void *)writer) == 0);
     for (int i = 0; i < WRITERS * RECORDS; i++) {
-        CHECK(read(ends[0], got, RECORD) == RECORD && memcmp(got, got + 1, RECORD - 1) == 0);
+        CHECK(read(ends[0], got, 100) == 100 && read(ends[0], got + 100, RECORD - 100) == RECORD - 100);
+        CHECK(memcmp(got, got + 1, RECORD - 1) == 0);
         CHECK(got[0] / WRITERS == counts[got[0] % WRITERS]++ % 64);
     }
     CHECK(status_of(child, 0) == 0);
+}
+
+static void *put_stream(void *unused)
+{
+    for (size_t i = 0; sent < 2 * (size_t)STREAM; i++) {
+        const ssize_t count = write(ends[1], pattern + sent % PERIOD, 1 + i * 7919 % (i % 16 ? PAGE : MOST));
+        CHECK(count > 0);
+        sent += (size_t)count;
+    }
+    CHECK(close(ends[1]) == 0);
+    return NULL;
+}
+
+static void busy_pipe_survives_signals_and_forks(void)
+{
+    pthread_t writer;
+    begin();
+    count_signal(SIGALRM, SA_RESTART);
+    CHECK(setitimer(ITIMER_REAL, &(struct itimerval){{0, 3000}, {0, 3000}}, NULL) == 0);
+    CHECK(pthread_create(&writer, NULL, put_stream, NULL) == 0);
+    for (size_t i = 1; take(1 + i * 4999 % 9000); i++) {
+        if (i % 150 == 0)
+            CHECK(status_of(in_child(begin), 0) == 0);
+        if (i % 400 == 0)
+            CHECK(fstat(ends[0], &(struct stat){0}) == 0);
+    }
+    CHECK(pthread_join(writer, NULL) == 0 && received == sent);
 }
 
 /* The ring may still give the bytes that it holds. Then a read must neither hang nor report the end of the file. */
@@ -227,6 +255,7 @@ const struct test_case busy_pipe_cases[] = {CASE(busy_pipe_shows_its_state),
                                             CASE(busy_pipe_outlives_its_writer),
                                             CASE(busy_pipe_outlives_its_reader),
                                             CASE(busy_pipe_keeps_records_whole),
+                                            CASE(busy_pipe_survives_signals_and_forks),
 #ifdef __shoal__
                                             CASE(corrupt_ring_is_contained),
 #endif

@@ -4,6 +4,7 @@
 #include <idl/file.h>
 #include <limits.h>
 #include <os/memory.h>
+#include <os/pipe_ring.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -62,8 +63,8 @@ static err_t write_through(const struct os_memory *memory, struct open_file *fil
     return file_write(file->handle, DEADLINE_NEVER, offset, from, FILE_WRITE_DATA_MAX, count_out);
 }
 
-/* An append is atomic only as one message. The transfer Memory may stay busy for any time, with a read from a pipe, so
- * a write to a regular file then gets a Memory of its own. */
+/* An append or a short write to a pipe is atomic only as one message. The transfer Memory may stay busy for any time,
+ * with a read from a pipe, so such a write then gets a Memory of its own. */
 static err_t write_some(struct open_file *file, uint64_t offset, const void *from, size_t bytes, uint32_t *count_out)
 {
     struct os_memory own;
@@ -77,12 +78,13 @@ static err_t write_some(struct open_file *file, uint64_t offset, const void *fro
         return err;
     }
     bool may_append = offset == FILE_OFFSET_OWN && file_kind(file) == FILE_REGULAR;
-    if (may_append && os_memory_create(bytes, 0, &own) == E_OK) {
+    bool is_record = file_kind(file) == FILE_PIPE && bytes <= PIPE_ATOMIC_BYTES;
+    if ((may_append || is_record) && os_memory_create(bytes, 0, &own) == E_OK) {
         err = write_through(&own, file, offset, from, bytes, count_out);
         os_memory_destroy(&own);
         return err;
     }
-    if (may_append && file->flags & O_APPEND)
+    if (is_record || (may_append && file->flags & O_APPEND))
         return E_NO_MEMORY;
     return file_write(file->handle, DEADLINE_NEVER, offset, from, FILE_WRITE_DATA_MAX, count_out);
 }

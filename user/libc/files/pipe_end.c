@@ -9,7 +9,6 @@
 enum {
     TICKET_TRAFFIC = 12 * 1024, /* in bytes */
     CALL_TRAFFIC = 512,         /* what a call counts for beside its bytes */
-    WHOLE_BYTES = 4096,         /* writes up to this size are not split */
     IDLE_MS = 2000              /* then an end waits at the server, which frees the ring, or learns that it is gone */
 };
 
@@ -54,7 +53,7 @@ static err_t attach(struct open_file *file)
     err_t err = pipe_ring_attach(file->handle, DEADLINE_NEVER, end->ticket, &memory, &end->capacity);
     if (err)
         return err;
-    err = end->capacity < WHOLE_BYTES
+    err = end->capacity < PIPE_ATOMIC_BYTES
               ? E_BAD_MESSAGE
               : os_vm_map(os_process(), memory, 0, PAGE_BYTES + end->capacity, 0, VM_READ | VM_WRITE, &at);
     if (!err)
@@ -106,7 +105,7 @@ static err_t move_in_ring(struct pipe_end *end, void *data, size_t bytes, uint32
 {
     uint32_t *own = end->writes ? &end->ring->written : &end->ring->taken;
     uint32_t *other = end->writes ? &end->ring->taken : &end->ring->written;
-    const size_t least = end->writes && bytes <= WHOLE_BYTES ? bytes : 1;
+    const size_t least = end->writes && bytes <= PIPE_ATOMIC_BYTES ? bytes : 1;
     end->was_busy = true;
     for (;;) {
         const uint32_t mine = __atomic_load_n(own, __ATOMIC_SEQ_CST), theirs = __atomic_load_n(other, __ATOMIC_SEQ_CST);

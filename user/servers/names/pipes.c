@@ -1,11 +1,10 @@
 /* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
 #include "names.h"
 
+#include <os/pipe_ring.h>
 #include <os/syscall.h>
 #include <string.h>
 
-/* Writes up to this size are never split (POSIX calls it PIPE_BUF). */
-#define ATOMIC_BYTES   512u
 #define PIPES_RATIONED 256u /* and as many waiters */
 
 /* What pipes may hold beyond PIPE_BYTES each is at most this fraction of the pool. */
@@ -159,7 +158,7 @@ static bool can_read(const struct pipe_state *p)
 
 static bool can_write(const struct pipe_state *p, uint32_t count)
 {
-    uint32_t needed = count <= ATOMIC_BYTES ? count : 1;
+    uint32_t needed = count <= PIPE_ATOMIC_BYTES ? count : 1;
     return pipe_room(&p->pipe) >= needed || !p->readers;
 }
 
@@ -364,7 +363,7 @@ uint32_t pipes_ready(const struct open_file *file, uint32_t events)
     if (file->flags & OPEN_READ && (p->had_writer || events & POLL_HANGUP))
         ready |= (can_read(p) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
     if (file->flags & OPEN_WRITE)
-        ready |= (can_write(p, ATOMIC_BYTES) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
+        ready |= (can_write(p, PIPE_ATOMIC_BYTES) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
     return ready & (events | POLL_HANGUP);
 }
 

@@ -4,6 +4,9 @@
 #include <abi/pipe_ring.h>
 #include <os/syscall.h>
 
+/* Writes up to this size are never split, with or without a ring. Linux programs rely on it as their PIPE_BUF. */
+#define PIPE_ATOMIC_BYTES 4096u
+
 static inline uint8_t *pipe_ring_bytes(struct pipe_ring *ring)
 {
     return (uint8_t *)ring + PAGE_BYTES;
