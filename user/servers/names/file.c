@@ -171,11 +171,15 @@ static err_t write_moving(const struct request *r, struct open_file *file, uint6
     if (own && file->flags & OPEN_APPEND)
         file->position = names.fs.nodes[file->index].bytes;
     tasks_before_write(r, file->index, count);
-    const uint32_t pages_before = names.fs.nodes[file->index].page_count;
-    err_t err = memfs_write(&names.fs, file->index, own ? file->position : offset, from, count, now_ns(), written_out);
+    struct memfs_node *node = &names.fs.nodes[file->index];
+    const uint32_t pages_before = node->page_count;
+    offset = own ? file->position : offset;
+    err_t err = memfs_write(&names.fs, file->index, offset, from, count, now_ns(), written_out);
+    mapping_note_growth(node, pages_before);
+    if (err != E_TOO_BIG && *written_out < count && mapping_demote(node))
+        err = memfs_write(&names.fs, file->index, offset, from, count, now_ns(), written_out);
     if (!err && own)
         file->position += *written_out;
-    mapping_note_growth(&names.fs.nodes[file->index], pages_before);
     return err;
 }
 

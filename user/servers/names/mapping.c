@@ -153,10 +153,14 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
 static void move_to_pool(struct memfs_node *node)
 {
     uint8_t page[PAGE_BYTES];
+    const uint32_t memory_pages = node->memory_pages;
+    set_memory_pages(node, 0); /* or the file would count twice */
     for (uint64_t at = 0; (at = next_page(node, at)) < node->bytes; at += PAGE_BYTES) {
-        uint32_t count = read_page(node, at, page);
+        const uint32_t count = /* written zeros stay, as in copy_runs */
+            node->promoted ? memfs_read(&names.fs, node->content, at, page, PAGE_BYTES) : read_page(node, at, page);
         if (memfs_write_pages(&names.fs, node->content, at, page, count) != count) {
             memfs_free_pages(&names.fs, node->content);
+            set_memory_pages(node, memory_pages);
             return;
         }
     }
@@ -183,12 +187,22 @@ static bool make_room(void)
 void mapping_note_growth(struct memfs_node *node, uint32_t pages_before)
 {
     if (node->page_count < LARGE_PAGES || pages_before >= LARGE_PAGES || promoted_count >= names.memories_max / 2 ||
-        memory_is_fragmented() || !evict(false))
+        memory_gap_pages() > names.fs.reserve / 2 || !evict(false))
         return;
     node->promoted = true;
     if (move_to_new_memory(node, node->bytes) != E_OK)
         node->promoted = false;
     promoted_count += node->promoted;
+}
+
+bool mapping_demote(struct memfs_node *node)
+{
+    const uint32_t margin = names.fs.reserve / 2; /* for its tables */
+    if (!node->memory || !memfs_pages_left(&names.fs, node->content) || mapping_is_in_use(node) ||
+        memory_gap_pages() < mapping_resident_bytes(node) / PAGE_BYTES + margin)
+        return false;
+    move_to_pool(node);
+    return !node->memory;
 }
 
 /* Before a change that keeps the first `bytes`. */

@@ -82,9 +82,9 @@ void memory_init(void)
     names.fs.memory_ops = &mapping_ops;
 }
 
-bool memory_is_fragmented(void)
+uint32_t memory_gap_pages(void)
 {
-    return committed_pages - names.pages.used > names.fs.reserve / 2;
+    return committed_pages - names.pages.used;
 }
 
 uint64_t memory_free_bytes(uint32_t node)

@@ -181,14 +181,16 @@ uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or M
 /* memory.c: sets up names.pages, names.fs and the tables. */
 void memory_init(void);
 uint64_t memory_free_bytes(uint32_t node); /* for this file, or for new ones in this directory */
-/* Whether the pool has much free space between its used pages, which no Memory can get. */
-bool memory_is_fragmented(void);
+/* The free space between the pool's used pages, which no Memory can get. */
+uint32_t memory_gap_pages(void);
 
 /* mapping.c */
 extern const struct memfs_memory_ops mapping_ops;
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
 /* After a write: promotes a file whose page_count has just become large. */
 void mapping_note_growth(struct memfs_node *node, uint32_t pages_before);
+/* After a short write: moves the file back to the pool if it can grow only there. */
+bool mapping_demote(struct memfs_node *node);
 /* Updates the node's times if a mapping has stored to it. */
 void mapping_note_stores(struct memfs_node *node);
 bool mapping_is_in_use(const struct memfs_node *node); /* it has a Memory */

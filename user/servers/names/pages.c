@@ -13,7 +13,8 @@ static uint32_t chunk_count(const struct pages *pool)
 void pages_init(struct pages *pool, void *base, uint64_t bytes, void *storage)
 {
     ASSERT(bytes >= 2 * PAGE_BYTES && bytes <= POOL_BYTES_MAX);
-    *pool = (struct pages){.base = base, .limit = (uint32_t)(bytes / PAGE_BYTES), .spare = NO_CHUNK, .taken = storage};
+    *pool = (struct pages){
+        .base = base, .limit = (uint32_t)(bytes / PAGE_BYTES), .spare = NO_CHUNK, .gaps = NO_CHUNK, .taken = storage};
     pool->taken[0] = 1; /* PAGE_REF_NONE */
 }
 
@@ -44,6 +45,24 @@ static uint32_t take_between(struct pages *pool, uint32_t first, uint32_t end)
     return page;
 }
 
+static bool has_gaps(const struct pages *pool, uint32_t chunk)
+{
+    return chunk >= pool->kept_chunks && pool->taken[chunk] && pool->taken[chunk] != UINT64_MAX;
+}
+
+/* The lowest free page could not be committed, but chunks above it may have free ones. */
+static uint32_t take_from_gaps(struct pages *pool)
+{
+    const uint32_t count = chunk_count(pool), first = pool->gaps == NO_CHUNK ? 0 : pool->gaps;
+    for (uint32_t i = 0; i < count; i++) {
+        pool->gaps = (first + i) % count;
+        if (has_gaps(pool, pool->gaps))
+            return take_between(pool, pool->gaps, pool->gaps + 1);
+    }
+    pool->gaps = NO_CHUNK;
+    return PAGE_REF_NONE;
+}
+
 uint32_t pages_take(struct pages *pool)
 {
     uint32_t page = take_between(pool, 0, pool->kept_chunks);
@@ -54,10 +73,14 @@ uint32_t pages_take_leaving(struct pages *pool, uint32_t reserve)
 {
     if (pages_left(pool) <= reserve)
         return PAGE_REF_NONE;
+    if (pool->gaps != NO_CHUNK && has_gaps(pool, pool->gaps))
+        return take_from_gaps(pool);
     uint32_t first = pool->search_from > pool->kept_chunks ? pool->search_from : pool->kept_chunks;
     uint32_t page = take_between(pool, first, chunk_count(pool));
-    if (page != PAGE_REF_NONE)
-        pool->search_from = page / CHUNK_PAGES;
+    if (page == PAGE_REF_NONE)
+        return pool->commit ? take_from_gaps(pool) : PAGE_REF_NONE;
+    pool->search_from = page / CHUNK_PAGES;
+    pool->gaps = NO_CHUNK;
     return page;
 }
 

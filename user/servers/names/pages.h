@@ -19,6 +19,7 @@ struct pages {
     uint32_t kept_chunks; /* the first chunks: always committed, and only pages_take uses them */
     uint32_t spare;       /* an empty chunk that is still committed */
     uint32_t search_from; /* chunks below it are full or kept */
+    uint32_t gaps;        /* the partly used chunk that serves since a commit has failed */
     uint64_t *taken;      /* a word for each chunk */
 };
 
