@@ -89,7 +89,7 @@ def disk_arguments(spec):
 def command(spec):
     """spec: node, folder, boot, build, mem, smp, cpu, accel, uuid, extra; port and disk (socket paths), or group and disk_file."""
     folder = spec["folder"]
-    accel = "kvm" if spec["accel"] == "kvm" else "tcg,thread=multi" if int(spec["smp"].split(",")[0]) > 1 else "tcg"
+    accel = "kvm" if spec["accel"] == "kvm" else tcg_for(int(spec["smp"].split(",")[0]))
     arguments = [QEMU, "-name", f"shoal-node{spec['node']}", "-machine", spec.get("machine") or "q35", "-cpu", spec["cpu"],
                  "-accel", accel, "-m", str(spec["mem"]), "-smp", str(spec["smp"]), "-nodefaults", "-no-user-config",
                  "-display", "none", "-uuid", spec["uuid"], *DEBUG_EXIT]
@@ -122,6 +122,13 @@ def probe_image():
     notes = struct.pack("<IIQQQQQQ", 4, 4, 64 + 2 * 56, 0, 0, len(note), len(note), 4)
     image = header + load + notes + note
     return image + bytes(text_offset - len(image)) + code
+
+
+def tcg_for(cpus: int) -> str:
+    """With far more threads than the host has cores, those that spin on a lock keep its holder from running."""
+    if cpus == 1:
+        return "tcg"
+    return "tcg,thread=multi" if cpus <= 8 * (os.cpu_count() or 1) else "tcg,thread=single"
 
 
 def runs_tiny_guest(accel):
