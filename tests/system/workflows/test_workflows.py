@@ -131,6 +131,15 @@ def test_batchtools(ann):
     assert ok(ann(f"sacct -nXP -j {element.removesuffix('_1')} -o State")) == "COMPLETED\nCOMPLETED\nCANCELLED by 40000\n"
 
 
+def test_snakemake_reports_a_failure_and_cancels_its_jobs(sh, ann):
+    with snakemake(sh, ann, "--keep-going broken endless") as (ssh, until):
+        until("test -e started.endless && grep 'status is: .FAILED' .snakemake/log/*")
+        ssh.communicate(b"\x03", HANG_S)
+    sh.until(lambda: sh("squeue -h") == "", "no job is left")
+    assert states(ann, "broken") + states(ann, "endless") == ["FAILED", "CANCELLED by 40000"]
+    assert "out of 42" in ok(ann("test ! -e broken.txt && cat .snakemake/slurm_logs/rule_broken/*"))
+
+
 def test_an_array(sh, ann):
     array = int(ok(ann("sbatch --parsable array.sh")))
     sh.until(lambda: at_home(sh, "cat element.? | sort") == "node1\nnode2\nnode3\n", "an element runs on each node")
