@@ -22,6 +22,7 @@ UNUSED = ["usr/lib/python3/dist-packages/azure*", "usr/lib/python3/dist-packages
           "usr/share/perl", "usr/lib/*/perl", "usr/lib/*/gconv", "usr/lib/R/library/translations", "usr/lib/R/*library/*/help",
           "usr/share/R/doc", "usr/share/doc", "usr/share/fonts", "var/lib/dpkg"]
 POLL_S = 2
+STATUS_RATE = "--max-status-checks-per-second 0.5"  # by default, Snakemake asks for three states in 100 s
 
 
 def write_image(root, config, path):
@@ -75,7 +76,7 @@ def snakemake(sh, ann, arguments):
             return at_home(sh, f"({command}) >/dev/null 2>&1; echo $?") == "0\n"
         sh.cluster.wait_until(holds, command, HANG_S, POLL_S)
 
-    words = [*map(str, ann.ssh[:-1]), "-tt", ann.ssh[-1], f"snakemake --slurm --jobs 3 {arguments}"]
+    words = [*map(str, ann.ssh[:-1]), "-tt", ann.ssh[-1], f"snakemake --slurm --jobs 3 {STATUS_RATE} {arguments}"]
     with subprocess.Popen(words, stdin=subprocess.PIPE) as ssh:
         try:
             yield ssh, until
