@@ -253,6 +253,8 @@ def test_mistakes_are_named(sh):
         ("job retry once", 1, "no rank has failed"),
     ]:
         assert message in sh(command, status=status)
+    assert "temporary storage" in sh("job plan -n 1 'echo cd > result'")
+    assert "temporary storage" not in sh("job plan -n 1 'cd /data && echo r > result'")
 
 
 def test_a_web_service_is_updated_reverted_and_drained_without_a_failed_request(sh):

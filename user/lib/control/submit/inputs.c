@@ -160,12 +160,12 @@ static void warn_if_local(const struct control_submission *s, const char *word)
 }
 
 /* The copy that a word of a command line stands for, or NULL. Sets s->draft.error on failure. */
-static const struct input *copy_for_word(struct control_submission *s, const struct shell_word *word)
+static const struct input *copy_for_word(struct control_submission *s, const struct shell_word *word, bool follows_cd)
 {
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
-        if (text[0] == '/' ? is_under(text, "/tmp") : !s->directory)
+        if (text[0] == '/' ? is_under(text, "/tmp") : !s->directory && !follows_cd)
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
                          text);
@@ -190,8 +190,10 @@ static bool add_line(struct control_submission *s, const char *line)
     if (!out)
         return sched_draft_fail(&s->draft, "out of memory");
     const char *rest = line;
+    bool follows_cd = false;
     for (struct shell_word word = {0}; !s->draft.error[0] && shell_word_next(line, &word);) {
-        const struct input *copy = copy_for_word(s, &word);
+        const struct input *copy = copy_for_word(s, &word, follows_cd);
+        follows_cd |= word.role == WORD_CODE && word.bytes == strlen("cd") && memcmp(word.at, "cd", word.bytes) == 0;
         if (!copy ||
             (word.at[0] != '/' && word.role != WORD_CODE && word.bytes == strlen(copy->name) && starts_in_scratch(s)))
             continue; /* a bare name is found in the scratch directory */
