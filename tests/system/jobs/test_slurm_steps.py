@@ -124,6 +124,12 @@ def test_a_single_task_stands_for_its_script(sh):
         assert sh(f"scancel {option} -s USR2 {job}; job wait {job} >/dev/null 2>&1; sacct -nXP -j {job} -o ExitCode") == "4:0\n"
 
 
+def test_a_failure_is_seen_while_another_task_writes_to_its_own_file(sh):
+    task = shlex.quote("[ $SLURM_PROCID = 0 ] && exec sh -c 'touch up; sleep 999' >log 2>&1; "
+                       "until [ -e up ]; do sleep 0.2; done; exit 3")
+    sh(f"cd /data/w; srun --mpi=none -K -n2 sh -c {task}", status=3)
+
+
 def test_time_limits(sh):
     limited = submit(sh, "", "srun -t 1 sleep 999; echo status $?")
     late = submit(sh, "-e errors", "#SHOAL --timeout 5s", "echo before >&2; exec sleep 999")

@@ -162,6 +162,15 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
     return true;
 }
 
+/* Once a task has closed its streams, srun waits only for that task, and would miss the failure of another. */
+static void keep_stream_of_srun(void)
+{
+    const int above_those_of_scripts = 100;
+    const char *tasks = getenv("SLURM_STEP_NUM_TASKS");
+    if (tasks && strcmp(tasks, "1") != 0 && !getenv("PMI_FD")) /* otherwise mpi-rank has them */
+        (void)fcntl(STDERR_FILENO, F_DUPFD, above_those_of_scripts);
+}
+
 /* The runner has started this program once more, after it has stopped the script. See runner/notice.c. */
 static int write_notice(const struct start *s, const struct pattern_values *values, const char *cause)
 {
@@ -239,6 +248,8 @@ int task_start_run(int argc, char **argv)
         return write_notice(&s, &values, getenv("SHOAL_NOTICE"));
     if (s.is_step)
         set_variable("SLURM_TASK_PID", "%d", (int)getpid());
+    if (s.is_step)
+        keep_stream_of_srun();
     if (!open_streams(&s, &values)) {
         if (s.is_slurm)
             raise(SIGNAL_NO_STREAM);
