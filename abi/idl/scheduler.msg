@@ -185,6 +185,13 @@ op set_ranks 47 "Give the ranks in a rising list such as 1-7:2,10, or with an em
   out string refusal[255]
   fail E_NOT_FOUND, E_NO_RIGHT, E_BAD_MESSAGE
 
+op stop_ranks 48 "As `stop_rank` for each u32 in `ranks`, until one is refused. With `only_pending`, it skips those that have begun"
+  in  u64 job
+  in  u32 only_pending
+  in  bytes ranks[1024]
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT, E_BAD_MESSAGE
+
 op task_versions 31 "As `tasks`, with the version of each"
   in  u64 job
   in  u32 rank

@@ -87,6 +87,8 @@ bool rank_has_demand(const struct sched_job *job, uint32_t rank, const struct sc
 enum job_wait_cause rank_gate(const struct sched *s, const struct sched_job *job, uint32_t rank);
 /* The rank up to which the job may give out rows in order to start one, or NO_RANK. */
 uint32_t ranks_next_open(const struct sched *s, const struct sched_job *job);
+/* False: with these holds, a rank that has none could never start. */
+bool ranks_stay_in_reach(const struct sched_job *job, const struct sched_spec *changed, char refusal[JOB_TEXT_MAX + 1]);
 /* How many ranks without a row could start next with this demand. */
 uint32_t ranks_alike(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
 void ranks_review(const struct sched *s, struct sched_job *job); /* sets job->ranks */

@@ -95,6 +95,8 @@ void sched_set_ranks(struct sched *s, struct sched_job *job, const char *ranks, 
     for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++)
         if (which >> setting & 1 && !change(s, &r, &d, setting, values[setting]))
             return;
+    if (which >> JOB_RANK_HOLD & 1 && !ranks_stay_in_reach(job, &d.spec, refusal))
+        return;
     const bool is_new_version = which & ~(1u << JOB_RANK_HOLD | 1u << JOB_RANK_FROZEN);
     if (is_new_version)
         d.spec.version = job_unused_version(job);

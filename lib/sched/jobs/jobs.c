@@ -107,6 +107,14 @@ void sched_stop_rank(struct sched *s, struct sched_job *job, uint32_t rank, char
     }
 }
 
+void sched_stop_pending_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal[JOB_TEXT_MAX + 1])
+{
+    const struct sched_task *task = task_find(job, rank);
+    refusal[0] = 0;
+    if (!task || (!task_is_allocated(task) && !task_is_saved(task)))
+        sched_stop_rank(s, job, rank, refusal);
+}
+
 void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;

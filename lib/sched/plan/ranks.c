@@ -91,6 +91,30 @@ uint32_t ranks_next_open(const struct sched *s, const struct sched_job *job)
     return NO_RANK;
 }
 
+bool ranks_stay_in_reach(const struct sched_job *job, const struct sched_spec *changed, char refusal[JOB_TEXT_MAX + 1])
+{
+    const char *text = sched_runs_of(changed, JOB_RANK_HOLD);
+    uint32_t held = 0, passed = 0, next = job->next_rank;
+    for (struct sched_run run = {0}; sched_run_next(&text, &run);) {
+        for (uint32_t rank = run.ranks.first; rank <= run.ranks.last && rank < job->count; rank += run.ranks.step) {
+            if (rank < next)
+                continue;
+            passed = rank > next ? held : passed;
+            held++;
+            next = rank + 1;
+        }
+    }
+    passed = next < job->count ? held : passed;
+    for (const struct sched_task *task = passed ? job->tasks : NULL; task; task = task->next)
+        passed += task->row.state == TASK_WAITING && sched_rank_value(changed, JOB_RANK_HOLD, task->row.rank);
+    if (passed > GATED_ROWS_MAX)
+        REFUSE(refusal,
+               "a rank would have to pass %u held ranks, and the limit is %u; release earlier ranks or hold the later "
+               "ones too",
+               passed, GATED_ROWS_MAX);
+    return !refusal[0];
+}
+
 uint32_t ranks_alike(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand)
 {
     uint32_t count = 0;

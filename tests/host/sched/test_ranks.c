@@ -59,7 +59,8 @@ static void test_a_rank_passes_held_ones_in_a_million(void)
     CHECK(!*set(id, "2,1000", JOB_RANK_HOLD, 0) && job(id).running == 2 && running(id, 2) && running(id, 1000));
     CHECK(sched_find(s, id)->next_rank == 1001 && wait_row(id).cause == JOB_WAIT_HELD);
     CHECK(strcmp(sched_runs_of(&sched_find(s, id)->spec, JOB_RANK_HOLD), "1=0-1,3-999,1001-999999") == 0);
-    CHECK(!*set(id, "999999", JOB_RANK_HOLD, 0) && job(id).running == 2 && strstr(job(id).reason, "rank 0 is held"));
+    CHECK(strstr(set(id, "4099", JOB_RANK_HOLD, 0), "pass 4097 held") && strstr(job(id).reason, "rank 0 is held"));
+    CHECK(!*set(id, "4098", JOB_RANK_HOLD, 0) && running(id, 4098));
     sched_hold(s, sched_find(s, id), false, true, world.refusal);
     plan();
     CHECK(running(id, 0) && !sched_item_next(&sched_find(s, id)->spec, SCHED_RANKS, NULL));
@@ -75,6 +76,23 @@ static void test_a_job_ends_once_its_held_ranks_are_stopped(void)
     sched_stop_rank(s, sched_find(s, id), 2, world.refusal);
     plan();
     CHECK(job(id).state == JOB_FAILED && job(id).succeeded == 1);
+}
+
+static void test_a_hold_strands_no_later_rank(void)
+{
+    reset();
+    const uint64_t id = submit("count=10000;max-running=1");
+    CHECK(strstr(set(id, "0-5000", JOB_RANK_HOLD, 1), "pass 5000 held") && !*set(id, "5-9999", JOB_RANK_HOLD, 1));
+}
+
+static void test_stopping_pending_ranks_spares_one_that_has_started(void)
+{
+    reset();
+    const uint64_t id = submit("count=3;max-running=1");
+    for (uint32_t rank = 0; rank < 3; rank++)
+        sched_stop_pending_rank(s, sched_find(s, id), rank, world.refusal);
+    plan();
+    CHECK(!obey_stops() && exit_all(id, 0) == 1 && job(id).state == JOB_FAILED && job(id).succeeded == 1);
 }
 
 static void test_held_ranks_preempt_nothing(void)
@@ -213,6 +231,8 @@ int main(void)
 {
     RUN(test_a_rank_passes_held_ones_in_a_million);
     RUN(test_a_job_ends_once_its_held_ranks_are_stopped);
+    RUN(test_a_hold_strands_no_later_rank);
+    RUN(test_stopping_pending_ranks_spares_one_that_has_started);
     RUN(test_held_ranks_preempt_nothing);
     RUN(test_a_rank_gets_no_more_than_its_job_could);
     RUN(test_too_many_separate_settings_change_nothing);

@@ -36,6 +36,18 @@ static void scheduler_stop_rank(struct sched_job *job)
         forfeit(job, rank);
 }
 
+/* Only with `only_pending` does it differ from stop_rank. A rank that runs forfeits nothing. */
+static void scheduler_stop_ranks(struct sched_job *job)
+{
+    const uint32_t rank = draw_rank(job);
+    bool runs = false;
+    for (const struct sched_task *task = job->tasks; task; task = task->next)
+        runs |= task->row.rank == rank && task->row.state == TASK_RUNNING;
+    sched_stop_pending_rank(s, job, rank, world.refusal);
+    if (!world.refusal[0] && !runs)
+        forfeit(job, rank);
+}
+
 static void scheduler_scale(struct sched_job *job)
 {
     const uint32_t count = job->count > SCHED_SMALL_JOB ? SCHED_SMALL_JOB + draw(4) : draw(7);

@@ -114,3 +114,12 @@ def test_a_suspended_task_outlives_the_process_server(sh, shared):
     shared.cluster.type(3, "service stop process\n")
     sh.awaits("on 3 log | grep -q 'supervisor: process ended'")
     sh("touch ends; job resume patient && timeout 60 job wait patient")
+
+
+def test_many_pending_elements_are_cancelled_and_the_running_one_stays(sh):
+    array, single = submit(sh, "-a 1-700%1", "until [ -e many.go ]; do sleep 1; done"), submit(sh, "-H")
+    sh.awaits(f"squeue -h -t R | grep -q {array}_1")
+    assert "names no node" in sh("scancel -w ''", status=1)
+    assert sh("scancel -t PD && squeue -h -o %i && touch many.go") == f"{array}_1\n"
+    states = outcome(sh, array)
+    assert (states[0], states.count("CANCELLED"), outcome(sh, single)[0]) == ("COMPLETED", 699, "CANCELLED")

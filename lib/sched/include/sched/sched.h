@@ -351,6 +351,8 @@ void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char re
 void sched_report(struct sched *s, uint32_t node, uint64_t fence, const struct task_report *report);
 void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct task_news *news);
 void sched_stop_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal_out[JOB_TEXT_MAX + 1]);
+/* The same, unless the rank runs or is saved. */
+void sched_stop_pending_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal_out[JOB_TEXT_MAX + 1]);
 /* Returns a failed job from the history to the tables, for sched_retry(). No job there may have its id. */
 struct sched_job *sched_restore(struct sched *s, const struct job_summary *past, const void *spec, uint32_t spec_bytes,
                                 char refusal_out[JOB_TEXT_MAX + 1]);

@@ -29,9 +29,11 @@ static void add_row(const struct slurm_row *row, void *context)
 }
 
 struct action {
-    slurm_change *each; /* NULL: it takes lists */
+    err_t (*apply)(struct target *target, const struct action *action);
+    slurm_change *each;
     slurm_list_change *lists;
     void *context;
+    bool only_pending;
 };
 
 static err_t apply_to_each(struct target *target, const struct action *action)
@@ -59,13 +61,23 @@ static err_t apply_to_lists(struct target *target, const struct action *action)
     return err;
 }
 
+/* A job may have started since the query listed it. */
+static err_t cancel(struct target *target, const struct action *action)
+{
+    struct job_row *job = &target->job.row;
+    if (target->is_part)
+        return control_ranks_stop(control(), job, target->ranks, target->count, action->only_pending);
+    const err_t err = action->only_pending ? control_job_refresh(control(), job, 0) : E_OK;
+    return err || (action->only_pending && job->running) ? err : control_job_stop(control(), job);
+}
+
 static struct slurm_outcome change_all(struct slurm_query query, const struct action *action)
 {
     struct targets targets = {0};
     query.splits_parts = true;
     struct slurm_outcome outcome = {.missing = slurm_rows_each(&query, add_row, &targets)};
     for (struct target *target = targets.list; target < targets.list + targets.count; target++) {
-        const err_t err = action->each ? apply_to_each(target, action) : apply_to_lists(target, action);
+        const err_t err = action->apply(target, action);
         if (err)
             slurm_error("job %llu: %s", (unsigned long long)target->job.row.id,
                         err == E_NO_RIGHT ? "Access/permission denied" : control()->error);
@@ -79,10 +91,15 @@ static struct slurm_outcome change_all(struct slurm_query query, const struct ac
 
 struct slurm_outcome slurm_change_each(struct slurm_query query, slurm_change *change, void *context)
 {
-    return change_all(query, &(struct action){.each = change, .context = context});
+    return change_all(query, &(struct action){.apply = apply_to_each, .each = change, .context = context});
 }
 
 struct slurm_outcome slurm_change_lists(struct slurm_query query, slurm_list_change *change, void *context)
 {
-    return change_all(query, &(struct action){.lists = change, .context = context});
+    return change_all(query, &(struct action){.apply = apply_to_lists, .lists = change, .context = context});
+}
+
+struct slurm_outcome slurm_cancel(struct slurm_query query)
+{
+    return change_all(query, &(struct action){.apply = cancel, .only_pending = query.states == 1u << STATE_PENDING});
 }

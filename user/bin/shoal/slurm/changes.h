@@ -1,4 +1,4 @@
-/* scontrol's changes that take many elements of an array at once. */
+/* Changes that take many elements of an array at once. */
 #pragma once
 
 #include "slurm.h"
@@ -8,6 +8,7 @@ typedef err_t slurm_list_change(struct job_summary *job, const char *ranks, void
 
 /* As slurm_change_each(). */
 struct slurm_outcome slurm_change_lists(struct slurm_query query, slurm_list_change *change, void *context);
+struct slurm_outcome slurm_cancel(struct slurm_query query);
 
 /* amend.c. They return an exit status. */
 int slurm_hold_for_owner(const char *jobs);

@@ -3,6 +3,8 @@
 
 #include <signal.h>
 
+#include "changes.h"
+
 struct selection {
     const char *qos, *wckey;
     bool asks;
@@ -15,12 +17,6 @@ struct signalling {
     uint32_t number;
     enum job_signal_target target;
 };
-
-static err_t cancel(struct job_summary *job, uint32_t rank, void *context)
-{
-    return rank == ANY_RANK ? control_job_stop(control(), &job->row)
-                            : control_job_stop_rank(control(), &job->row, rank);
-}
 
 static err_t send_signal(struct job_summary *job, uint32_t rank, void *context)
 {
@@ -66,9 +62,9 @@ static uint32_t change_jobs(struct slurm_query query, struct selection *s, enum 
             return 0;
         query.jobs = chosen;
     }
-    return slurm_change_each(query, s->number == SIGKILL ? cancel : send_signal,
-                             &(struct signalling){s->number, target})
-        .refused;
+    if (s->number == SIGKILL)
+        return slurm_cancel(query).refused;
+    return slurm_change_each(query, send_signal, &(struct signalling){s->number, target}).refused;
 }
 
 static void signal_step(const struct slurm_row *row, void *context)
@@ -171,6 +167,8 @@ int scancel_run(int argc, char **argv)
     if (!query.jobs && !query.users && !is_mine && !query.names && !query.accounts && !query.partitions &&
         !query.nodes && !states && !s.qos && !s.wckey)
         slurm_die("No job identification provided");
+    if (query.nodes && !slurm_read_nodes(query.nodes, (uint32_t[NODES_MAX]){0}))
+        slurm_die("--nodelist names no node");
     if (is_mine || (!query.jobs && !query.users && slurm_own_user()))
         query.users = text_of("%u", slurm_own_user());
     if (states)

@@ -24,6 +24,23 @@ err_t control_job_hold(struct control *c, struct job_summary *job, bool held)
     return conclude(c, job, SCHEDULER_CALL(c, hold, job->row.id, held, refusal), refusal);
 }
 
+err_t control_ranks_stop(struct control *c, struct job_row *job, const uint32_t *ranks, uint32_t count,
+                         bool only_pending)
+{
+    const uint32_t most = SCHEDULER_STOP_RANKS_RANKS_MAX / sizeof *ranks;
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    err_t err = E_OK;
+    while (count && !err && !refusal[0]) {
+        const uint32_t part = count < most ? count : most;
+        err = SCHEDULER_CALL(c, stop_ranks, job->id, only_pending, ranks + count - part, part * sizeof *ranks, refusal);
+        if (err == E_BAD_SYSCALL) /* a scheduler of release 0.4 */
+            err = control_job_stop_rank(c, job, ranks[--count]);
+        else
+            count -= part;
+    }
+    return err && err != E_NOT_FOUND ? err : scheduler_refusal(c, job->name, refusal);
+}
+
 err_t ranks_set_several(struct control *c, struct job_summary *job, const char *ranks, uint32_t which,
                         const uint64_t values[JOB_RANK_SETTINGS])
 {

@@ -32,6 +32,23 @@ err_t handle_set_ranks(struct request *r, const struct scheduler_set_ranks_in *i
     return change_end();
 }
 
+err_t handle_stop_ranks(struct request *r, const struct scheduler_stop_ranks_in *in,
+                        struct scheduler_stop_ranks_out *out)
+{
+    struct sched_job *job;
+    uint32_t rank;
+    const err_t err = in->ranks_length % sizeof rank ? E_BAD_MESSAGE : job_to_change(r, in->job, &job);
+    if (err)
+        return err;
+    refusal[0] = 0;
+    for (size_t at = 0; at < in->ranks_length && !refusal[0] && !sched->error; at += sizeof rank) {
+        memcpy(&rank, (const uint8_t *)in->ranks + at, sizeof rank);
+        (in->only_pending ? sched_stop_pending_rank : sched_stop_rank)(sched, job, rank, refusal);
+    }
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
 err_t handle_requeue(struct request *r, const struct scheduler_requeue_in *in, struct scheduler_requeue_out *out)
 {
     struct sched_job *job;

@@ -417,6 +417,7 @@ const struct scheduler_server scheduler_handlers = {
     .remove = handle_remove,
     .evict = handle_evict,
     .hold = handle_hold,
+    .stop_ranks = handle_stop_ranks,
     .set_ranks = handle_set_ranks,
     .requeue = handle_requeue,
     .waits = handle_waits,

@@ -66,6 +66,8 @@ static inline bool may_be_retried(const struct sched_job *job)
 
 /* queue.c */
 err_t handle_hold(struct request *r, const struct scheduler_hold_in *in, struct scheduler_hold_out *out);
+err_t handle_stop_ranks(struct request *r, const struct scheduler_stop_ranks_in *in,
+                        struct scheduler_stop_ranks_out *out);
 err_t handle_set_ranks(struct request *r, const struct scheduler_set_ranks_in *in, struct scheduler_set_ranks_out *out);
 err_t handle_requeue(struct request *r, const struct scheduler_requeue_in *in, struct scheduler_requeue_out *out);
 err_t handle_waits(struct request *r, const struct scheduler_waits_in *in, struct scheduler_waits_out *out);

@@ -11,6 +11,10 @@ err_t control_job_requeue(struct control *c, struct job_summary *job, uint32_t r
 err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t rank, uint32_t signal,
                          enum job_signal_target target);
 
+/* It begins with the last of the rising `ranks`, which are least likely to start meanwhile. */
+err_t control_ranks_stop(struct control *c, struct job_row *job, const uint32_t *ranks, uint32_t count,
+                         bool only_pending);
+
 /* `ranks` is a rising list such as 1-7:2,10; NULL means all. The second takes the options begin, timeout and mem. */
 err_t control_ranks_set(struct control *c, struct job_summary *job, const char *ranks, enum job_rank_setting setting,
                         uint64_t value);
