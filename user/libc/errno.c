@@ -55,6 +55,7 @@ static const unsigned char numbers[E_COUNT] = {
     [E_DEADLOCK] = EDEADLK,
     [E_TOO_BIG] = EFBIG,
     [E_NO_DEVICE] = ENXIO,
+    [E_QUOTA] = EDQUOT,
 };
 
 int libc_errno(err_t err)

@@ -32,7 +32,7 @@ struct PACKED number_record {
 
 static struct history histories[REGISTERS + 1];
 static uint64_t moment, last_number, appends, creations, highest_count;
-static bool append_acknowledged[OPS_MAX], created[OPS_MAX], filled[OPS_MAX], stopping, uses_flock;
+static bool append_acknowledged[OPS_MAX], created[OPS_MAX], filled[OPS_MAX], stopping, uses_flock, takes_snapshots;
 static enum ordeal ordeal;
 static uint32_t clients[NODES_MAX + 1];
 static const char *const token_places[] = {"a/token", "b/token", "b/other"};
@@ -184,10 +184,17 @@ static void file_client(struct fs *fs)
     clients[fs->node]--;
 }
 
+static void snapshot_client(struct fs *fs)
+{
+    for (; !stopping; pause_for(below(SECOND / 2)))
+        snapshot_client_step(fs);
+    clients[fs->node]--;
+}
+
 static void start_clients(uint32_t node)
 {
     clients[node] = 2;
-    host_spawn(on(node), register_client);
+    host_spawn(on(node), takes_snapshots ? snapshot_client : register_client);
     host_spawn(on(node), file_client);
 }
 
@@ -369,8 +376,10 @@ void scenario_faults(void)
     overwrite_shared(on(1));
     append_record(on(1));
     count_under_lock(on(1));
+    if (takes_snapshots)
+        snapshot_clients_prepare();
     if (ordeal == NEARLY_FULL)
-        OK(write_file(on(1), "filler", 0, pattern(0, (6600 + below(500)) << 10)));
+        OK(write_file(on(1), "filler", 0, pattern(0, ((takes_snapshots ? 5500 : 6600) + below(500)) << 10)));
     for (uint32_t node = 1; node <= world.count; node++)
         start_clients(node);
     for (int i = 0; i < 24; i++) {
@@ -382,12 +391,22 @@ void scenario_faults(void)
     for (uint32_t node = 1; node <= world.count; node++)
         while (clients[node])
             pause_for(SECOND);
+    if (takes_snapshots && ordeal == NEARLY_FULL) /* repair needs their space */
+        snapshot_clients_check();
     if (ordeal == NEARLY_FULL)
         OK(path_remove(on(1), "filler", false));
     await_health(on(1));
     EXPECT(status_of(on(1), &sum).replicas == 3);
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
+    if (takes_snapshots)
+        snapshot_clients_check();
     check_outcome(on(1));
     expect_no_garbage(on(2), REGISTERS);
+}
+
+void scenario_snapshot_faults(void)
+{
+    takes_snapshots = true;
+    scenario_faults();
 }

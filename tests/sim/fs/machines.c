@@ -35,6 +35,12 @@ void host_log(struct fs *fs, const char *format, ...)
     va_end(arguments);
 }
 
+void host_report(struct fs *fs, const char *kind, const char *text)
+{
+    host_log(fs, "%s %s", kind, text);
+    world.reports++;
+}
+
 static bool reaches(uint32_t from, uint32_t to)
 {
     return on(to) && world.nodes[from].isolated == world.nodes[to].isolated;

@@ -9,8 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define NOT_CORRECT 129 /* as tools/check/mutants.py expects */
-#define CYCLE       100u
+#define NOT_CORRECT    129 /* as tools/check/mutants.py expects */
+#define CYCLE          100u
+#define SNAPSHOT_SEEDS 20u /* of each cycle */
 
 struct scenario {
     const char *name;
@@ -51,7 +52,11 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"conversion in turn", scenario_conversion_in_turn},
                                            {"tails", scenario_tails},
                                            {"silent sectors", scenario_silent_sectors},
-                                           {"erased spare", scenario_erased_spare}};
+                                           {"erased spare", scenario_erased_spare},
+                                           {"snapshots", scenario_snapshots},
+                                           {"snapshot cut", scenario_snapshot_cut},
+                                           {"snapshot space", scenario_snapshot_space},
+                                           {"snapshot faults", scenario_snapshot_faults}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 
@@ -76,6 +81,8 @@ static struct scenario scenario_of_seed(void)
         return scenario_named(only);
     if (index < sizeof directed / sizeof *directed)
         return directed[index];
+    if (index >= CYCLE - SNAPSHOT_SEEDS)
+        return scenario_named("snapshot faults");
     return seed % 4 ? random_faults : model;
 }
 

@@ -80,7 +80,7 @@ struct world {
     uint32_t loss_percent, delay_percent;
     uint64_t lost_object; /* not 0: no message about it reaches another node */
     bool keeps_order;     /* what is sent together arrives together, as on one connection */
-    uint64_t flushes, transfers, messages;
+    uint64_t flushes, transfers, messages, reports;
     uint64_t files;        /* of the scale scenario; 0: it does not run */
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
     struct buffer *ring;
@@ -126,6 +126,15 @@ void destroy_structure(uint32_t node, struct place place); /* all its copies */
 /* space.c */
 uint64_t reboot_missing_ten_files(void);
 
+/* snapshots.c */
+struct fs_snapshot take_snapshot(struct fs *fs, const char *name);
+void remove_snapshots(struct fs *fs);
+
+/* snapshot_faults.c: a workload beside those of faults.c. */
+void snapshot_clients_prepare(void);
+void snapshot_client_step(struct fs *fs);
+void snapshot_clients_check(void);
+
 /* locks.c */
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
 void revoke_grants(const char *name_part);
@@ -152,6 +161,10 @@ void fixture_write(void);
 void fixture_check(void);
 void scenario_scale(void);
 void scenario_faults(void);
+void scenario_snapshot_faults(void);
+void scenario_snapshots(void);
+void scenario_snapshot_cut(void);
+void scenario_snapshot_space(void);
 void scenario_model(void);
 void scenario_corruption(void);
 void scenario_full_disk(void);

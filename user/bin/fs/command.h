@@ -19,4 +19,5 @@ int status_command(bool json);
 int scrub_command(bool wait);
 int where_command(const char *path);
 int check_command(const char *path);
+int snapshot_command(char **words, bool json, const char *usage);
 int df_command(int argc, char **argv);

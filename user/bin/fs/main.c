@@ -14,7 +14,11 @@ static const char usage[] = "usage: fs status [--json]\n"
                             "       fs where PATH\n"
                             "       fs check [PATH]\n"
                             "       fs scrub [--no-wait]\n"
-                            "       fs abandon NUMBER --accept-data-loss\n";
+                            "       fs abandon NUMBER --accept-data-loss\n"
+                            "       fs snapshot create [NAME]\n"
+                            "       fs snapshot list [--json] [--no-sizes]\n"
+                            "       fs snapshot remove NAME...\n"
+                            "       fs snapshot schedule [--hourly COUNT] [--daily COUNT]\n";
 
 handle_t file_server(void)
 {
@@ -65,6 +69,8 @@ static int fs_command(char **words)
     p = (struct cli_parser){0};
     if (!strcmp(verb, "status"))
         return cli_parse(&p, fs_options, words) ? status_command(json) : cli_usage(&p, usage);
+    if (!strcmp(verb, "snapshot"))
+        return snapshot_command(words, json, usage);
     if (!strcmp(verb, "scrub") && !json)
         return cli_parse(&p, fs_scrub_options, words) ? scrub_command(!no_wait) : cli_usage(&p, usage);
     const bool abandons = !strcmp(verb, "abandon");
@@ -72,7 +78,7 @@ static int fs_command(char **words)
     if (!cli_parse(&p, abandons ? fs_abandon_options : fs_options, words))
         return cli_usage(&p, usage);
     if (json)
-        errx(2, "only `fs status` has --json");
+        errx(2, "`fs %s` has no --json", verb);
     if (!strcmp(verb, "where") && p.count)
         return where_command(p.operands[0]);
     if (!strcmp(verb, "check"))

@@ -4,6 +4,7 @@
  * - /tmp is the admin's home directory, where programs read start-up files, and jobs' inputs are staged in /tmp/.jobs.
  *   So its names with a dot are the admin's, except those of libc's named semaphores and shared memory.
  * - Only the admin role adds images to /data/.images, because they run with the role of whoever uses them.
+ * - A file named /data/.snapshots would hide the snapshots.
  * - The job servers use /data/.jobs with the admin role, so no user owns it. Submitters may create it and its `blobs`,
  *   and add regular files there, which the job servers check against their hash. They need a path through /data. */
 #include <base/mem.h>
@@ -39,7 +40,7 @@ static uint32_t store_at(const struct vfs_place *p)
 static bool is_reserved(const struct vfs_place *p)
 {
     if (p->directory.traits & VFS_DATA_ROOT)
-        return IS_NAMED(p->name, p->name_bytes, ".images");
+        return IS_NAMED(p->name, p->name_bytes, ".images") || IS_NAMED(p->name, p->name_bytes, ".snapshots");
     if (!(p->directory.traits & VFS_ADMINS_HOME) || p->name[0] != '.')
         return false;
     return p->name_bytes < 5 || (memcmp(p->name, ".sem", 4) != 0 && memcmp(p->name, ".shm", 4) != 0);

@@ -26,6 +26,11 @@ struct slice slice_from(struct slice whole, size_t offset)
     return offset < whole.bytes ? (struct slice){(const uint8_t *)whole.at + offset, whole.bytes - offset} : NO_BYTES;
 }
 
+bool slices_equal(struct slice a, struct slice b)
+{
+    return a.bytes == b.bytes && (!a.bytes || memcmp(a.at, b.at, a.bytes) == 0);
+}
+
 bool slice_get(struct slice from, void *to, size_t bytes)
 {
     if (from.bytes < bytes)

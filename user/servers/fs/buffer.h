@@ -53,6 +53,7 @@ void *allocate(size_t bytes); /* zeroed */
 void release(void *memory);
 uint64_t checksum(struct slice bytes, uint64_t seed);
 struct slice slice_from(struct slice whole, size_t offset);
+bool slices_equal(struct slice a, struct slice b);
 /* Copies the slice's first bytes. False if it is too short. */
 bool slice_get(struct slice from, void *to, size_t bytes);
 

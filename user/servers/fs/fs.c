@@ -2,6 +2,7 @@
 #include "files/file.h"
 #include "heal/heal.h"
 #include "quorum/lease.h"
+#include "snapshots/catalog.h"
 
 #include <base/format.h>
 
@@ -33,6 +34,17 @@ void fs_start_tasks(struct fs *fs)
     host_spawn(fs, write_back_task);
 }
 
+/* A file system that has never had a snapshot does without their tasks. */
+void fs_release_versions(struct fs *fs)
+{
+    if (!fs->snapshots.has_tasks) {
+        host_spawn(fs, release_task);
+        host_spawn(fs, schedule_task);
+    }
+    fs->snapshots.has_tasks = fs->snapshots.has_garbage = true;
+    host_wake(&fs->snapshots.changed);
+}
+
 bool fs_has_level(struct fs *fs, uint32_t level)
 {
     if (fs->level < level)
@@ -45,15 +57,16 @@ uint64_t fs_token(struct fs *fs)
     return ++fs->last_token;
 }
 
-/* The epoch is a lower bound, which keeps ids unique even if the register was lost with abandoned stores. */
+/* The epoch is a lower bound, which keeps ids unique even if the register was lost with abandoned stores. The
+ * epochs of snapshots do not count, or they would use up the ids. */
 static err_t claim_id_range(struct fs *fs)
 {
     struct value *value;
     struct id_ranges ranges = {{RECORD_VERSION, RECORD_COUNTER}, 0};
     TRY(register_read(fs, ID_RANGES_REGISTER, &value));
     slice_get(value->payload, &ranges, sizeof ranges);
-    ranges.last = max64(ranges.last + 1, fs->ring->epoch * RANGES_PER_EPOCH);
-    err_t err = register_swap(fs, value, SLICE_OF(ranges), HOUSEKEEPING, NULL);
+    ranges.last = max64(ranges.last + 1, (fs->ring->epoch - fs->ring->snapshots.epochs) * RANGES_PER_EPOCH);
+    err_t err = register_swap(fs, value, SLICE_OF(ranges), UNSEEN, NULL);
     value_drop(value);
     if (!err) {
         fs->ids.next = ranges.last << ID_RANGE_BITS;

@@ -89,7 +89,8 @@ struct fs {
     } transactions;
 
     struct {
-        struct array queue;
+        struct array queue, shared; /* struct garbage; chunks that a snapshot may have */
+        struct array postponed;     /* struct garbage for whose version there was no room */
         uint64_t queued, finished;
         struct event work, progress;
     } reaper;
@@ -112,6 +113,12 @@ struct fs {
     struct {
         bool review;
     } manager;
+
+    struct {
+        bool has_tasks;
+        bool has_garbage, is_releasing; /* versions in this node's store */
+        struct event changed;           /* the ring, or has_garbage */
+    } snapshots;
 };
 
 /* Paces the attempts of one operation. */
@@ -123,6 +130,7 @@ struct retry {
 /* `fs` starts out zeroed. `domain` may be NULL. */
 void fs_init(struct fs *fs, uint32_t node, const char *domain);
 void fs_start_tasks(struct fs *fs);
+void fs_release_versions(struct fs *fs);          /* in the background */
 bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
 /* A number that no other call on any node returns. */
 uint64_t fs_token(struct fs *fs);

@@ -65,7 +65,8 @@ err_t host_keep_delete(struct fs *fs, uint32_t node);
 /* A store's mark is a stamp that was durable on it; see store/mark.c. */
 err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark); /* linearizable; E_NOT_FOUND if there is none */
 err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark);
-uint32_t host_format_level(struct fs *fs); /* 0 if it is not known */
+void host_report(struct fs *fs, const char *kind, const char *text); /* an event for the operator */
+uint32_t host_format_level(struct fs *fs);                           /* 0 if it is not known */
 /* The cluster's lock service; these block. A grant ends with this server or with its node's lease, but never freezes
  * it. Deadline 0 only tries: E_BUSY if the lock is taken. */
 err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant);

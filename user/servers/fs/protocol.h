@@ -92,7 +92,7 @@ static inline bool ids_contain(struct slice ids, uint64_t id)
 struct PACKED chunk_header {
     uint64_t checksum;
     uint8_t version;
-    uint8_t level;       /* 0: file data; above: ids of chunks one level down */
+    uint8_t level;       /* 0: file data; above: ids of chunks one level down. See also snapshots/versions.h */
     uint32_t generation; /* of the inode when the chunk was written */
     uint64_t id, inode;
     uint64_t index; /* among the file's chunks of this level */
@@ -102,8 +102,9 @@ enum report_flags {
     REPORT_MOUNTED = 1,
     REPORT_IN_MEMORY = 2,
     REPORT_CORRUPT = 4,
-    REPORT_STUCK = 8,    /* it has lost registers that it cannot get back from the other replicas */
-    REPORT_IN_DOUBT = 16 /* it does not vote on some registers */
+    REPORT_STUCK = 8,     /* it has lost registers that it cannot get back from the other replicas */
+    REPORT_IN_DOUBT = 16, /* it does not vote on some registers */
+    REPORT_RELEASING = 32 /* it is freeing the space of removed snapshots */
 };
 
 struct report {

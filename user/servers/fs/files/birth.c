@@ -5,6 +5,7 @@
  * 2. An inode is deleted only after its entries. If a quorum has promised for an empty register, and the birth is still
  *    there afterwards, the inode has never existed. So a deleted inode is not created again. */
 #include "files/birth.h"
+#include "snapshots/frozen.h"
 
 /* Followed by the encoded inode. */
 struct PACKED birth {
@@ -28,7 +29,7 @@ static err_t check_birth_remains(void *context)
 {
     const struct question *q = context;
     struct inode now;
-    err_t err = inode_read(q->fs, q->shard->value->id, &now);
+    err_t err = inode_read(q->fs, value_register(q->shard->value), &now);
     TRY(err == E_GONE ? E_CONFLICT : err);
     bool remains = birth_inode(&now) == birth_inode(q->shard);
     value_drop(now.value);
@@ -50,7 +51,7 @@ static err_t complete(struct fs *fs, const struct inode *shard)
 
 err_t birth_get(struct view *view, const struct inode *shard, uint64_t id, struct inode **inode)
 {
-    err_t err = view_get(view, id, inode);
+    err_t err = view_get_in(view, shard ? shard->value->snapshot : 0, id, inode);
     if (err != E_GONE || !view->uncached || !shard || !id || birth_inode(shard) != id)
         return err;
     TRY(complete(view->fs, shard));

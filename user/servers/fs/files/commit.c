@@ -64,9 +64,9 @@ static err_t try_commit(struct file *file, void *context)
         err = manifest_build(file, &change, &scratch);
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
     if (!err)
-        err = outcome = file_swap(file, &next, (struct terms){grows, commit->lease});
+        err = outcome = file_swap(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
     commit->maybe_applied = outcome != E_CONFLICT;
-    tree_change_end(&change, outcome);
+    tree_change_end(&change, outcome, file->inode.value);
     array_free(&fences);
     array_free(&scratch);
     return err;

@@ -2,8 +2,10 @@
 #include "files/directory.h"
 #include "files/birth.h"
 #include "heal/heal.h"
+#include "snapshots/frozen.h"
 
-#define DEPTH_MAX (HASH_BITS / SHARD_BITS)
+#define DEPTH_MAX        (HASH_BITS / SHARD_BITS)
+#define LISTED_BYTES_MAX 3600u /* one more entry fits in the reply */
 
 struct listing {
     uint64_t directory, position, next;
@@ -34,7 +36,8 @@ static err_t descend(struct view *view, struct inode *directory, uint64_t hash, 
     for (; slot->shard->fields.children; slot->depth++) {
         if (slot->depth == DEPTH_MAX)
             return E_CORRUPT;
-        TRY(view_get(view, slot->shard->fields.children + child_index(hash, slot->depth), &slot->shard));
+        TRY(view_get_in(view, directory->value->snapshot, slot->shard->fields.children + child_index(hash, slot->depth),
+                        &slot->shard));
     }
     return E_OK;
 }
@@ -52,11 +55,21 @@ static struct slice locate(const struct slot *slot)
     return (struct slice){(const char *)slot->shard->data.at + slot->shard->data.bytes, 0};
 }
 
+uint64_t directory_hash(uint64_t directory, struct slice name)
+{
+    return checksum(name, directory) >> (64 - HASH_BITS);
+}
+
+uint32_t directory_entry_snapshot(const struct inode *shard, const struct entry *entry)
+{
+    return shard->value->snapshot == CATALOG ? (uint32_t)entry->link : shard->value->snapshot;
+}
+
 err_t directory_find(struct view *view, struct inode *directory, struct slice name, struct slot *slot)
 {
     if (name.bytes > NAME_BYTES_MAX)
         return E_TOO_LONG;
-    TRY(descend(view, directory, checksum(name, directory->value->id) >> (64 - HASH_BITS), slot));
+    TRY(descend(view, directory, directory_hash(value_register(directory->value), name), slot));
     slot->name = name;
     struct slice found = locate(slot);
     slot->entry = found.bytes ? found.at : NULL;
@@ -206,6 +219,8 @@ uint32_t directory_count_links(struct fs *fs, const struct inode *directory)
     uint32_t links = 2;
     if (!directory->fields.children)
         return links + count_subdirectories(directory);
+    if (directory->value->snapshot)
+        return 1;
     for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
         ids[i] = directory->fields.children + i;
         if (is_known_split(fs, ids[i]))
@@ -261,7 +276,8 @@ err_t directory_visit(struct fs *fs, uint64_t directory, err_t (*visit)(const st
     return err;
 }
 
-/* A whole shard fits in one reply, because a listed entry is smaller than a stored one. */
+/* A whole shard fits in one reply, because a listed entry is smaller than a stored one. The list of snapshots
+ * can be longer. */
 static err_t list_shard(struct view *view, void *context)
 {
     struct listing *l = context;
@@ -270,7 +286,11 @@ static err_t list_shard(struct view *view, void *context)
     TRY(directory_shard_at(view, l->directory, l->position, &shard, &l->next));
     for (const struct entry *e = NULL; shard && (e = directory_next_entry(shard, e));) {
         uint32_t head[2] = {e->kind, e->name_bytes};
-        uint64_t inode = e->inode;
+        uint64_t inode = alias_of(directory_entry_snapshot(shard, e), e->inode);
+        if (l->entries->bytes > LISTED_BYTES_MAX) {
+            l->next = e->hash;
+            break;
+        }
         if (e->hash >= l->position && !(e->link & LINK_HIDDEN)) {
             array_add(l->entries, SLICE_OF(head));
             array_add(l->entries, (struct slice){e->name, e->name_bytes});

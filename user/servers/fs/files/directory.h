@@ -26,6 +26,9 @@ struct slot {
     const struct entry *entry; /* as found, or NULL */
 };
 
+uint64_t directory_hash(uint64_t directory, struct slice name);
+/* The snapshot to which the entry leads, or 0. */
+uint32_t directory_entry_snapshot(const struct inode *shard, const struct entry *entry);
 err_t directory_find(struct view *view, struct inode *directory, struct slice name, struct slot *slot);
 err_t directory_find_link(struct view *view, const struct link *link, struct slot *slot);
 /* Call these two before changing anything else. They may commit a step of their own and return E_CONFLICT. */

@@ -9,17 +9,12 @@ struct file *file_find(struct fs *fs, uint64_t id)
     return file;
 }
 
-static bool same_bytes(struct slice a, struct slice b)
-{
-    return a.bytes == b.bytes && memcmp(a.at, b.at, a.bytes) == 0;
-}
-
 /* Takes over the inode's reference to its value. */
 static void replace_inode(struct file *file, const struct inode *inode)
 {
     const struct inode *old = &file->inode;
-    if (old->fields.bytes != inode->fields.bytes || !same_bytes(old->roots, inode->roots) ||
-        !same_bytes(old->data, inode->data) || !same_bytes(old->patches, inode->patches))
+    if (old->fields.bytes != inode->fields.bytes || !slices_equal(old->roots, inode->roots) ||
+        !slices_equal(old->data, inode->data) || !slices_equal(old->patches, inode->patches))
         file->overtaken++;
     value_drop(old->value);
     file->inode = *inode;

@@ -1,6 +1,7 @@
 /* Encodes and decodes inodes. */
 #include "files/inode.h"
 #include "files/tree.h"
+#include "snapshots/frozen.h"
 
 #include <vfs/vfs.h>
 
@@ -20,7 +21,7 @@ err_t inode_decode(struct value *value, struct inode *inode)
     *inode = inode_new(FILE_DIRECTORY, 0777);
     inode->value = value;
     if (!value->payload.bytes) /* these two exist before their first change */
-        return value->id == ROOT_INODE || value->id == RENAME_REGISTER ? E_OK : E_GONE;
+        return value_register(value) == ROOT_INODE || value->id == RENAME_REGISTER ? E_OK : E_GONE;
     if (record_type(value) == RECORD_NONE || record_type(value) > RECORD_SHARD)
         return E_NOT_SUPPORTED;
     if (!slice_get(value->payload, &inode->fields, sizeof inode->fields))
@@ -61,7 +62,7 @@ err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode)
 {
     struct value *value;
     inode->value = NULL;
-    TRY(record_read(fs, id, &value));
+    TRY(id_is_alias(id) ? frozen_read_alias(fs, id, &value) : record_read(fs, id, &value));
     err_t err = inode_decode(value, inode);
     if (err) {
         value_drop(value);
@@ -140,7 +141,7 @@ uint32_t inode_visible_links(const struct inode *inode)
 
 bool inode_is_removed(const struct inode *inode)
 {
-    return inode->value->id != ROOT_INODE && !inode_visible_links(inode);
+    return value_register(inode->value) != ROOT_INODE && !inode_visible_links(inode);
 }
 
 struct file_attributes inode_attributes(const struct inode *inode)

@@ -1,12 +1,18 @@
 /* Changes an inode's links together with their entries. */
 #include "files/links.h"
 #include "heal/heal.h"
+#include "snapshots/versions.h"
 
 #include <base/format.h>
 
 /* An intent holds a register's old and new value, and must fit in one message. */
 #define TRANSACTION_INODE_BYTES_MAX (BODY_BYTES_MAX / 2 - 1024)
 #define HOLDS_MAX                   32u /* of one file, so that thousands of tasks can share an input */
+
+_Static_assert(2ull * TRANSACTION_INODE_BYTES_MAX + FS_SNAPSHOTS_MAX * sizeof(struct version) +
+                       sizeof(struct paxos_history) + 192 <=
+                   BODY_BYTES_MAX,
+               "with its versions, a new link and the headers");
 
 struct hold {
     uint64_t inode, directory;

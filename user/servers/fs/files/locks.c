@@ -210,7 +210,7 @@ static err_t try_publish(struct file *file, void *context)
     if (!err && acquires && locks.bytes > LOCKS_MAX * sizeof(struct range_lock))
         err = E_FULL;
     if (!err)
-        err = file_swap(file, &next, HOUSEKEEPING);
+        err = file_swap(file, &next, UNSEEN);
     array_free(&locks);
     return err;
 }
@@ -370,8 +370,7 @@ static err_t try_save(struct file *file, void *context)
         park(file, s, &locks);
         next.locks = array_slice(&locks);
     }
-    const err_t err =
-        locks.bytes > LOCKS_MAX * sizeof(struct range_lock) ? E_FULL : file_swap(file, &next, HOUSEKEEPING);
+    const err_t err = locks.bytes > LOCKS_MAX * sizeof(struct range_lock) ? E_FULL : file_swap(file, &next, UNSEEN);
     array_free(&locks);
     return err;
 }
@@ -416,7 +415,7 @@ static err_t try_guard(struct file *file, void *context)
     if (!err && locks.bytes > LOCKS_MAX * sizeof guard)
         err = E_FULL;
     if (!err && g->anchor)
-        err = file_swap(file, &next, HOUSEKEEPING);
+        err = file_swap(file, &next, UNSEEN);
     array_free(&locks);
     return err;
 }

@@ -1,5 +1,6 @@
 #include "files/nodes.h"
 #include "files/birth.h"
+#include "snapshots/frozen.h"
 
 #define NESTING_MAX 4096u
 
@@ -11,7 +12,9 @@ static struct view *view_of(const struct vfs *v)
 static struct vfs_node node_of(const struct inode *inode)
 {
     const struct inode_fields *f = &inode->fields;
-    const uint32_t traits = inode->value->id == ROOT_INODE ? VFS_DATA_ROOT | VFS_SHARED : 0;
+    uint32_t traits = inode->value->id == ROOT_INODE ? VFS_DATA_ROOT | VFS_SHARED : 0;
+    if (inode->value->snapshot)
+        traits = VFS_READ_ONLY | VFS_FIXED | VFS_CLOSED;
     return (struct vfs_node){inode->value->id, f->header.type, f->mode, f->user, f->group, traits};
 }
 
@@ -31,6 +34,26 @@ static err_t find_slot(struct view *view, uint64_t id, struct slice name, struct
     return directory_find(view, directory, name, slot);
 }
 
+static err_t describe_in(struct view *view, uint32_t snapshot, uint64_t id, struct vfs_node *node_out)
+{
+    struct inode *inode;
+    TRY(view_get_in(view, snapshot, id, &inode));
+    *node_out = node_of(inode);
+    return E_OK;
+}
+
+/* The root does not list it. The validation brings the ring up to date, except for a snapshot's last step. */
+static err_t look_up_catalog(struct view *view, const struct slot *slot, struct vfs_node *node_out)
+{
+    if (slot->directory->value->id != ROOT_INODE ||
+        !slices_equal(slot->name, (struct slice){FS_SNAPSHOTS_NAME, strlen(FS_SNAPSHOTS_NAME)}))
+        return E_NO_ENTRY;
+    TRY(view_validate(view));
+    if (view->fs->ring->snapshots.pending)
+        (void)ring_refresh(view->fs);
+    return view->fs->ring->snapshots.epochs ? describe_in(view, CATALOG, ROOT_INODE, node_out) : E_NO_ENTRY;
+}
+
 /* The admin role can remove an entry whose inode was lost. Any other use of it gives E_GONE later. */
 static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs_node *node_out)
 {
@@ -39,10 +62,12 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     struct inode *inode;
     TRY(find_slot(view, step->directory->id, (struct slice){step->name, step->bytes}, &slot));
     if (!slot.entry)
-        return E_NO_ENTRY;
+        return look_up_catalog(view, &slot, node_out);
+    if (slot.shard->value->snapshot == CATALOG)
+        return describe_in(view, directory_entry_snapshot(slot.shard, slot.entry), ROOT_INODE, node_out);
     const err_t err = birth_get(view, slot.shard, slot.entry->inode, &inode);
     *node_out = err ? (struct vfs_node){.id = slot.entry->inode, .kind = slot.entry->kind} : node_of(inode);
-    return err == E_GONE && view->uncached && !v->user ? E_OK : err;
+    return err == E_GONE && view->uncached && !v->user && !slot.shard->value->snapshot ? E_OK : err;
 }
 
 static err_t parent(const struct vfs *v, const struct vfs_node *directory, struct vfs_node *node_out)
@@ -50,11 +75,12 @@ static err_t parent(const struct vfs *v, const struct vfs_node *directory, struc
     struct inode *inode;
     TRY(view_get(view_of(v), directory->id, &inode));
     const struct link *link = inode_first_visible_link(inode);
-    if (!link) /* the root */
+    const uint32_t snapshot = inode->value->snapshot;
+    if (link)
+        return describe_in(view_of(v), snapshot, link->directory, node_out);
+    if (!snapshot) /* the root */
         return E_SYMLINK;
-    TRY(view_get(view_of(v), link->directory, &inode));
-    *node_out = node_of(inode);
-    return E_OK;
+    return describe_in(view_of(v), snapshot == CATALOG ? 0 : CATALOG, ROOT_INODE, node_out);
 }
 
 static err_t read_link(const struct vfs *v, const struct vfs_node *link, char target_out[VFS_TARGET_BYTES])
@@ -80,6 +106,8 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
 {
     struct nodes *tree = v->tree;
     struct inode *ancestor;
+    if (id_is_alias(outer->id) || id_is_alias(inner->id))
+        return E_READ_ONLY;
     tree->wants_order = true;
     if (!tree->has_order || !tree->view->uncached)
         return E_CONFLICT;

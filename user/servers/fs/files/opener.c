@@ -241,6 +241,8 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
 {
     struct change_request r = {
         {o->user, which, values}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
+    if (o->file->inode.value->snapshot)
+        return E_READ_ONLY;
     struct file *file = enter(o);
     return leave(o, file_commit_and_change(file, &r.change, writer) ? E_OK : file_retry(file, try_change, &r));
 }
@@ -292,6 +294,10 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
         return E_INVALID;
     if (o->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
+    if (o->file->inode.value->snapshot) { /* nothing changes there, so no lock is in another's way */
+        lock->type = FILE_UNLOCKED;
+        return E_OK;
+    }
     lock->server = o->file->fs->incarnation;
     lock->node = (uint16_t)o->file->fs->node;
     lock->opener = o->id;

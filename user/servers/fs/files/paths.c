@@ -8,6 +8,7 @@
 #include "files/nodes.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
+#include "snapshots/frozen.h"
 
 #define LINKS_MAX   1000u
 #define NESTING_MAX 4096u
@@ -338,6 +339,21 @@ err_t entry_move(struct fs *fs, struct writer writer, const struct entry_move *m
     return run(fs, move->to_directory ? rename_step : remove_step, &r, NULL);
 }
 
+static void prepend(struct array *path, const char *name, size_t bytes)
+{
+    array_insert(path, 0, (struct slice){name, bytes});
+    array_insert(path, 0, (struct slice){"/", 1});
+}
+
+static err_t prepend_snapshot(const struct ring *ring, uint32_t epoch, struct array *path)
+{
+    const struct fs_snapshot *snapshot = ring_snapshot(ring, epoch);
+    if (snapshot)
+        prepend(path, snapshot->name, strlen(snapshot->name));
+    prepend(path, FS_SNAPSHOTS_NAME, strlen(FS_SNAPSHOTS_NAME));
+    return snapshot || epoch == CATALOG ? E_OK : E_NO_ENTRY;
+}
+
 static err_t ancestry_step(struct view *view, void *context)
 {
     const struct ancestry *a = context;
@@ -345,18 +361,23 @@ static err_t ancestry_step(struct view *view, void *context)
     struct slot slot;
     a->path->bytes = 0;
     TRY(view_get_named(view, a->inode, &inode));
-    for (; inode->value->id != ROOT_INODE; inode = slot.directory) {
+    const uint32_t snapshot = inode->value->snapshot;
+    for (; value_register(inode->value) != ROOT_INODE; inode = slot.directory) {
         if (inode_is_removed(inode))
             return E_NO_ENTRY;
-        TRY(directory_find_link(view, inode_first_visible_link(inode), &slot));
+        struct link link = *inode_first_visible_link(inode);
+        if (snapshot) {
+            TRY(view_get_in(view, snapshot, link.directory, &slot.directory));
+            link.directory = slot.directory->value->id;
+        }
+        TRY(directory_find_link(view, &link, &slot));
         if (!slot.entry) /* a file loses its link after its entry */
             return inode->fields.header.type == FILE_DIRECTORY ? E_GONE : E_NO_ENTRY;
         if (a->path->bytes > NESTING_MAX)
             return E_TOO_LONG;
-        array_insert(a->path, 0, (struct slice){slot.entry->name, slot.entry->name_bytes});
-        array_insert(a->path, 0, (struct slice){"/", 1});
+        prepend(a->path, slot.entry->name, slot.entry->name_bytes);
     }
-    return E_OK;
+    return snapshot ? prepend_snapshot(view->fs->ring, snapshot, a->path) : E_OK;
 }
 
 err_t path_of_inode(struct fs *fs, uint64_t inode, struct array *path)

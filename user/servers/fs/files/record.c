@@ -5,6 +5,7 @@
  *   - Below format level 4 a pending record names its registers too. Release 0.2 finishes only those that it first
  * read.
  *   - A committed record is deleted only when no intent names it.
+ *   - The intents and the commit are on one side of each snapshot. Otherwise the transaction aborts.
  * A series of transactions takes two steps for each, since the commit also creates the next record. The server then
  * treats its cached intents as their outcome, and the reaper replaces those that no later change has. */
 #include "files/record.h"
@@ -51,25 +52,19 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
     return E_IO;
 }
 
-/* As the replicas have it. */
-static struct slice stored_payload(const struct value *value)
-{
-    return slice_from(value->encoded, paxos_history_bytes(&value->history));
-}
-
 /* 0 unless the value is an intent. */
 static uint64_t transaction_of(const struct value *value)
 {
     struct intent intent;
-    bool is_intent = slice_get(stored_payload(value), &intent, sizeof intent) &&
-                     intent.header.version == RECORD_VERSION && intent.header.type == RECORD_INTENT;
+    bool is_intent = slice_get(value->stored, &intent, sizeof intent) && intent.header.version == RECORD_VERSION &&
+                     intent.header.type == RECORD_INTENT;
     return is_intent ? intent.transaction : 0;
 }
 
 static struct slice outcome_of_intent(const struct value *value, bool committed)
 {
-    const struct intent *intent = stored_payload(value).at;
-    struct slice both = slice_from(stored_payload(value), sizeof *intent);
+    const struct intent *intent = value->stored.at;
+    struct slice both = slice_from(value->stored, sizeof *intent);
     struct slice old = {both.at, min64(intent->old_bytes, both.bytes)};
     return committed ? slice_from(both, old.bytes) : old;
 }
@@ -228,6 +223,8 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
         return register_swap(fs, first->expected, buffer_slice(first->payload), terms, NULL);
     struct value *record;
     TRY(begin_transaction(fs, writes, terms, &record));
+    terms.has_cut = true;
+    terms.cut = ring_cut(fs->ring);
     struct value **intents = allocate(count * sizeof(struct value *));
     err_t err = place_intents(fs, record->id, writes, terms, intents);
     bool aborted = err == E_FULL;

@@ -7,7 +7,14 @@
 #define RECORD_VERSION 1u
 
 /* An inode has its enum file_kind as its type. */
-enum record_type { RECORD_NONE = 0, RECORD_SHARD = 16, RECORD_INTENT, RECORD_TRANSACTION, RECORD_COUNTER };
+enum record_type {
+    RECORD_NONE = 0,
+    RECORD_SHARD = 16,
+    RECORD_INTENT,
+    RECORD_TRANSACTION,
+    RECORD_COUNTER,
+    RECORD_VERSIONED /* comes before any of those; see snapshots/versions.c */
+};
 
 struct PACKED record_header {
     uint8_t version, type;

@@ -52,11 +52,11 @@ uint64_t tree_upload(struct fs *fs, struct uploads *uploads, const struct inode 
     return header.id;
 }
 
-static void note(struct array *list, uint64_t id, uint32_t levels_below)
+static void supersede(struct tree_change *change, uint64_t id, uint32_t level, uint64_t index, bool is_shallow)
 {
-    struct garbage garbage = {GARBAGE_CHUNKS, id, levels_below};
+    const struct superseded chunk = {id, index, (uint8_t)level, is_shallow};
     if (id)
-        array_add(list, SLICE_OF(garbage));
+        array_add(&change->obsolete, SLICE_OF(chunk));
 }
 
 uint64_t tree_change_upload(struct tree_change *change, uint32_t level, uint64_t index, struct slice data)
@@ -64,7 +64,7 @@ uint64_t tree_change_upload(struct tree_change *change, uint32_t level, uint64_t
     if (!data.bytes || change->uploads.err)
         return 0;
     uint64_t id = tree_upload(change->fs, &change->uploads, change->inode, level, index, data);
-    note(&change->created, id, 0);
+    array_add(&change->created, SLICE_OF(id));
     return id;
 }
 
@@ -81,7 +81,7 @@ static err_t rewrite_node(struct tree_change *change, uint64_t *id, uint32_t lev
     array_add(&ids, chunk_data(old));
     buffer_drop(old);
     err_t err = rewrite_ids(change, &ids, level - 1, index * TREE_FANOUT, leaves);
-    note(&change->obsolete, *id, 0);
+    supersede(change, *id, level, index, true);
     if (!err)
         *id = tree_change_upload(change, level, index, array_slice(&ids));
     array_free(&ids);
@@ -99,14 +99,14 @@ static err_t rewrite_ids(struct tree_change *change, struct array *ids, uint32_t
         const struct tree_leaf *leaf = leaves->at;
         bool has_leaf = leaves->bytes && leaf->index < end;
         if (start >= change->cut) {
-            note(&change->obsolete, *id, level);
+            supersede(change, *id, level, first + i, false);
             *id = 0;
         } else if (level > 0 && (has_leaf || (*id && end > change->cut))) {
             TRY(rewrite_node(change, id, level, first + i, leaves));
         } else if (has_leaf) {
             bool keeps_base = leaf->chunk & CHUNK_DELTA;
             if (!keeps_base || *id & CHUNK_DELTA)
-                note(&change->obsolete, keeps_base ? chunk_id(*id) : *id, 0);
+                supersede(change, keeps_base ? chunk_id(*id) : *id, 0, first + i, true);
             change->inode->fields.chunks += !*id;
             *id = leaf->chunk;
             *leaves = slice_from(*leaves, sizeof *leaf);
@@ -144,16 +144,16 @@ err_t tree_change_apply(struct tree_change *change)
     return uploads_wait(change->fs, &change->uploads);
 }
 
-void tree_change_end(struct tree_change *change, err_t outcome)
+void tree_change_end(struct tree_change *change, err_t outcome, const struct value *written)
 {
     uploads_wait(change->fs, &change->uploads);
-    struct slice unused = NO_BYTES;
-    if (!outcome)
-        unused = array_slice(&change->obsolete);
-    else if (outcome == E_CONFLICT)
-        unused = array_slice(&change->created);
-    EACH (const struct garbage, garbage, unused) {
-        reaper_add(change->fs, *garbage);
+    EACH (const struct superseded, chunk, change->obsolete) {
+        if (!outcome)
+            reaper_add_superseded(change->fs, written, *chunk);
+    }
+    EACH (const uint64_t, id, change->created) {
+        if (outcome == E_CONFLICT)
+            reaper_add(change->fs, (struct garbage){GARBAGE_CHUNKS, *id, 0});
     }
     array_free(&change->leaves);
     array_free(&change->created);

@@ -21,7 +21,8 @@ struct tree_change {
     struct array leaves; /* ordered by index */
     uint64_t cut;        /* leaves from this index on are removed */
     struct uploads uploads;
-    struct array created, obsolete; /* struct garbage: to delete if the attempt fails; if it succeeds */
+    struct array created;  /* ids, to delete if the attempt fails */
+    struct array obsolete; /* struct superseded, to delete if it succeeds */
     struct array roots;
 };
 
@@ -35,5 +36,5 @@ uint64_t tree_upload(struct fs *fs, struct uploads *uploads, const struct inode 
 uint64_t tree_change_upload(struct tree_change *change, uint32_t level, uint64_t index, struct slice data);
 /* Sets the inode's new roots, and returns once all new chunks are durable. */
 err_t tree_change_apply(struct tree_change *change);
-/* `outcome` is that of the inode's swap; E_CONFLICT also if none was tried. */
-void tree_change_end(struct tree_change *change, err_t outcome);
+/* `outcome` is that of the inode's swap; E_CONFLICT also if none was tried. `written` is the inode after a success. */
+void tree_change_end(struct tree_change *change, err_t outcome, const struct value *written);

@@ -1,6 +1,7 @@
 /* Runs, validates and commits optimistic operations. */
 #include "files/view.h"
 #include "heal/heal.h"
+#include "snapshots/frozen.h"
 
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
 
@@ -62,28 +63,39 @@ static err_t fetch(struct view *view, uint64_t id, struct value **value, bool *f
     return record_read(view->fs, id, value);
 }
 
-err_t view_get(struct view *view, uint64_t id, struct inode **inode)
+err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inode **inode)
 {
+    const uint64_t alias = alias_of(snapshot, id);
     struct view_item **link = &view->items;
-    while (*link && (*link)->inode.value->id < id)
+    while (*link && (*link)->inode.value->id < alias)
         link = &(*link)->next;
-    if (!*link || (*link)->inode.value->id != id) {
-        struct view_item item = {.next = *link};
+    if (!*link || (*link)->inode.value->id != alias) {
+        struct view_item item = {.next = *link, .validated = true};
         struct value *value;
-        TRY(fetch(view, id, &value, &item.validated));
+        if (snapshot)
+            TRY(frozen_read(view->fs, snapshot, id, &value));
+        else if (id_is_alias(id))
+            TRY(frozen_read_alias(view->fs, id, &value));
+        else
+            TRY(fetch(view, id, &value, &item.validated));
         err_t err = inode_decode(value, &item.inode);
         if (err) {
             value_drop(value);
             return err;
         }
         if (item.inode.fields.header.type == RECORD_SHARD || item.inode.fields.header.type == FILE_DIRECTORY)
-            register_keep(view->fs, id);
+            register_keep(view->fs, alias);
         /* A split shard changes only when its children are deleted, which their validation shows. */
         item.validated |= item.inode.fields.header.type == RECORD_SHARD && item.inode.fields.children;
         *link = memcpy(allocate(sizeof item), &item, sizeof item);
     }
     *inode = &(*link)->inode;
     return E_OK;
+}
+
+err_t view_get(struct view *view, uint64_t id, struct inode **inode)
+{
+    return view_get_in(view, 0, id, inode);
 }
 
 err_t view_get_named(struct view *view, uint64_t id, struct inode **inode)
@@ -128,7 +140,7 @@ static err_t write_changes(const struct view *view, struct slice writes, struct 
     ASSERT(writes.bytes == sizeof *write);
     struct swap swaps[] = {{.expected = write->expected,
                             .payload = buffer_slice(write->payload),
-                            .terms = {other->terms.growth, view->lease}},
+                            .terms = {.growth = other->terms.growth, .lease = view->lease}},
                            *other};
     register_swap_many(view->fs, swaps, 2);
     value_drop(swaps[0].result);

@@ -18,6 +18,8 @@ err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *c
 
 /* The same id gives the same object, which the operation may change. It lives as long as the attempt. */
 err_t view_get(struct view *view, uint64_t id, struct inode **inode);
+/* For an id that an inode of that snapshot names; 0: of /data itself. */
+err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inode **inode);
 /* For an id that no entry in the view has given. E_NO_ENTRY: the inode is gone. */
 err_t view_get_named(struct view *view, uint64_t id, struct inode **inode);
 void view_mark_changed(struct inode *inode);

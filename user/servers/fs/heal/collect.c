@@ -2,8 +2,9 @@
  * nothing refers to may be part of a write in flight. The collector therefore first changes the register in which that
  * write would commit, and so never depends on timing. */
 #include "files/directory.h"
-#include "files/tree.h"
 #include "heal/heal.h"
+#include "snapshots/holders.h"
+#include "snapshots/versions.h"
 
 struct reference {
     uint64_t id;
@@ -72,39 +73,58 @@ err_t collect_register(struct fs *fs, struct value *value)
 }
 
 /* Makes all uncommitted chunks of the inode uncommittable. E_BUSY if a reachable node has it open. */
-static err_t start_generation(struct fs *fs, struct inode *inode)
+static err_t start_generation(struct fs *fs, struct owner *owner, struct inode *inode)
 {
     struct array open = {0};
-    struct inode next = *inode;
     struct value *written;
     find_open_inodes(fs, SLICE_OF(inode->value->id), &open);
     bool is_open = open.bytes > 0;
     array_free(&open);
-    next.fields.generation++;
-    TRY(is_open ? E_BUSY : inode_swap(fs, &next, HOUSEKEEPING, &written));
-    value_drop(inode->value);
+    inode->fields.generation++;
+    TRY(is_open ? E_BUSY : inode_swap(fs, inode, UNSEEN, &written));
+    value_drop(owner->value);
+    owner->value = written;
     return inode_decode(written, inode);
 }
 
-err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inode *owner, bool *is_garbage)
+void owner_free(struct owner *owner)
 {
-    uint64_t referenced, base;
+    value_drop(owner->value);
+    owner->value = NULL;
+    holders_free(&owner->holders);
+}
+
+static err_t read_owner(struct fs *fs, uint64_t id, struct owner *owner)
+{
+    struct value *value;
+    owner_free(owner);
+    TRY(record_read(fs, id, &value));
+    owner->value = value;
+    const err_t err = holders_add_all(fs, value, &owner->holders);
+    if (err)
+        owner_free(owner);
+    return err;
+}
+
+err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage)
+{
+    const uint32_t snapshot_epochs = fs->ring->snapshots.epochs;
+    struct inode inode;
+    bool is_held;
     *is_garbage = false;
-    if (!owner->value || owner->value->id != chunk->inode) {
-        value_drop(owner->value);
-        err_t err = inode_read(fs, chunk->inode, owner);
-        *is_garbage = err == E_GONE;
-        if (err)
-            return *is_garbage ? E_OK : err;
+    if (chunk_is_version(chunk)) /* it goes after its chunks, in snapshots/space.c */
+        return version_keeper(fs->ring, version_of_chunk(chunk)) ? E_OK : E_BUSY;
+    if (!owner->value || owner->value->id != chunk->inode)
+        TRY(read_owner(fs, chunk->inode, owner));
+    const err_t err = holders_have(fs, &owner->holders, chunk, &is_held);
+    if (err || is_held) /* a holder's snapshot may just have gone, and a missing chunk is then no damage */
+        return snapshot_epochs == fs->ring->snapshots.epochs ? err : E_BUSY;
+    if (inode_decode(owner->value, &inode) == E_GONE) {
+        *is_garbage = true;
+        return E_OK;
     }
-    TRY(tree_find(fs, owner, chunk->level, chunk->index, &referenced));
-    if (chunk_id(referenced) == chunk->id)
-        return E_OK;
-    TRY(chunk_base(fs, referenced, &base));
-    if (base == chunk->id)
-        return E_OK;
-    if (chunk->generation == owner->fields.generation)
-        TRY(start_generation(fs, owner));
-    *is_garbage = chunk->generation < owner->fields.generation;
+    if (chunk->generation == inode.fields.generation)
+        TRY(start_generation(fs, owner, &inode));
+    *is_garbage = chunk->generation < inode.fields.generation;
     return E_OK;
 }

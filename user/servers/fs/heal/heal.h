@@ -19,8 +19,18 @@ struct garbage {
     uint64_t id, detail;
 };
 
+/* Chunks that a commit has replaced, and that a snapshot may have. */
+struct superseded {
+    uint64_t id, index;
+    uint8_t level;
+    bool is_shallow; /* the chunks below it stay */
+};
+
 void reaper_task(struct fs *fs);
 void reaper_add(struct fs *fs, struct garbage garbage);
+/* `written` is the inode after the commit. */
+void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk);
+void reaper_resume(struct fs *fs);   /* after a snapshot was removed */
 void reaper_flush(struct fs *fs);    /* waits, for a bounded time, until all that is queued is deleted */
 void reaper_throttle(struct fs *fs); /* the same, if the queue is long */
 /* Deletes the inode with its last link, unless it is open (E_BUSY). */
@@ -30,9 +40,16 @@ void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open);
 
 /* ---- collect.c: finds garbage that crashes left ---- */
 
+/* The inode of the last chunk. */
+struct owner {
+    struct value *value;
+    struct array holders; /* see snapshots/holders.h */
+};
+
+void owner_free(struct owner *owner);
 err_t collect_register(struct fs *fs, struct value *value);
 /* `owner` caches the inode between calls; it must have been read after the chunk was listed. */
-err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inode *owner, bool *is_garbage);
+err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage);
 
 /* ---- sweep.c, visit.c, recall.c: repair the objects of the local store ---- */
 

@@ -1,6 +1,7 @@
 /* Answers for `fs status`, `fs where`, `fs check`, `df` and the scheduler. */
 #include "files/tree.h"
 #include "heal/heal.h"
+#include "snapshots/frozen.h"
 
 #define PIECES_PER_CALL 64u
 #define HOLDER_SAMPLES  256u
@@ -127,7 +128,7 @@ err_t inspect_holders(struct fs *fs, const struct inode *inode, struct array *ho
 {
     uint64_t bytes = inode->fields.bytes, stride = (bytes / CHUNK_BYTES / HOLDER_SAMPLES + 1) * CHUNK_BYTES;
     if (!inode->roots.bytes)
-        credit(fs, holders, inode->value->id, inode->data.bytes);
+        credit(fs, holders, value_register(inode->value), inode->data.bytes);
     for (uint64_t offset = 0, id; offset < bytes; offset += stride) {
         TRY(tree_find(fs, inode, 0, offset / CHUNK_BYTES, &id));
         if (id & CHUNK_DELTA)
@@ -167,7 +168,7 @@ err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint
     struct fanout f;
     struct tree_leaf leaf = {.index = *position};
     if (*position == 0)
-        add_piece(pieces, &f, FS_PIECE_INODE, register_survey(fs, inode->value->id, &f));
+        add_piece(pieces, &f, FS_PIECE_INODE, register_survey(fs, value_register(inode->value), &f));
     for (uint32_t i = 0; i < PIECES_PER_CALL; i++, leaf.index++) {
         TRY(tree_next(fs, inode, &leaf));
         if (!leaf.chunk)

@@ -136,15 +136,15 @@ static void update_current(const struct plan *p)
 static bool data_has_moved(const struct plan *p)
 {
     const struct members *current = &p->ring->current;
-    bool unswept[FS_STORES_MAX] = {0}, abandoned[FS_STORES_MAX] = {0};
+    bool unswept[FS_STORES_MAX] = {0};
     for (uint32_t i = 0; i < current->count; i++) {
         const struct report *report = &survey_of_member(p->survey, &current->at[i])->report;
-        abandoned[i] = current->at[i].abandoned;
-        unswept[i] = !abandoned[i] && (report->store != current->at[i].store || report->swept_epoch != p->ring->epoch);
+        unswept[i] = !current->at[i].abandoned &&
+                     (report->store != current->at[i].store || report->swept_epoch != p->ring->epoch);
         if (unswept[i] && survey_state(p->survey, p->ring, &current->at[i]) == FS_STORE_UP)
             return false;
     }
-    return 2 * members_overlap(current, unswept) <= members_replicas(current) - members_overlap(current, abandoned);
+    return !members_have_majority(current, unswept);
 }
 
 /* A majority is enough to go on, but a store that could stay goes only when nothing is short of a replica. */

@@ -1,10 +1,12 @@
 /* Deletes superseded chunks and unlinked inodes in batches, after the call that made them garbage has returned.
  *   - The queue is in memory and bounded. What it drops or a crash loses is found by collect.c.
  *   - An inode is deleted before its chunks, so no inode names a chunk that is gone.
+ *   - A chunk stays if a version of its inode has it.
  *   - An inode without links stays while a reachable node has it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
 #include "heal/heal.h"
 #include "quorum/chunk.h"
+#include "snapshots/holders.h"
 
 #define BATCH_DELAY        (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
 #define RECHECK_DELAY      (5 * SECOND)        /* for unlinked files that are still open */
@@ -14,6 +16,12 @@
 #define BACKLOG_ITEMS      1024u
 #define QUEUE_ITEMS_MAX    16384u
 
+struct shared {
+    uint64_t inode;
+    uint32_t stamp; /* of the commit */
+    struct superseded chunk;
+};
+
 void reaper_add(struct fs *fs, struct garbage garbage)
 {
     if (fs->reaper.queue.bytes >= QUEUE_ITEMS_MAX * sizeof garbage)
@@ -22,6 +30,26 @@ void reaper_add(struct fs *fs, struct garbage garbage)
         host_wake(&fs->reaper.work);
     array_add(&fs->reaper.queue, SLICE_OF(garbage));
     fs->reaper.queued++;
+}
+
+void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk)
+{
+    const struct shared shared = {written->id, written->stamp, chunk};
+    if (!written->versions.bytes) {
+        reaper_add(fs, (struct garbage){GARBAGE_CHUNKS, chunk.id, chunk.is_shallow ? 0 : chunk.level});
+    } else if (fs->reaper.shared.bytes < QUEUE_ITEMS_MAX * sizeof shared) {
+        array_add(&fs->reaper.shared, SLICE_OF(shared));
+        fs->reaper.queued++;
+        host_wake(&fs->reaper.work);
+    }
+}
+
+void reaper_resume(struct fs *fs)
+{
+    EACH (const struct garbage, garbage, fs->reaper.postponed) {
+        reaper_add(fs, *garbage);
+    }
+    array_free(&fs->reaper.postponed);
 }
 
 static void wait_for(struct fs *fs, uint64_t finished)
@@ -40,16 +68,15 @@ void reaper_throttle(struct fs *fs)
     wait_for(fs, fs->reaper.queued - min64(fs->reaper.queued, BACKLOG_ITEMS));
 }
 
-static void delete_trees(struct fs *fs, struct slice ids, uint64_t level)
+/* `written` is the deleted inode's register. */
+static void delete_contents(struct fs *fs, const struct inode *inode, const struct value *written)
 {
-    EACH (const struct packed_id, root, ids) {
-        struct buffer *chunk;
-        if (level && root->id && chunk_fetch(fs, root->id, &chunk) == E_OK) {
-            delete_trees(fs, chunk_data(chunk), level - 1);
-            buffer_drop(chunk);
-        }
-    }
-    chunks_delete(fs, ids);
+    struct array holders = {0};
+    if (!inode->roots.bytes)
+        return;
+    if (!written->versions.bytes || holders_add_around(fs, written->id, written->stamp, EARLIER, &holders) == E_OK)
+        (void)holders_delete_rest(fs, &holders, subtrees_of(inode));
+    holders_free(&holders);
 }
 
 static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped, bool is_open)
@@ -65,13 +92,15 @@ static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped,
         inode->fields.changed_ns = host_calendar_time();
     if (deletes)
         inode->fields.header.type = RECORD_NONE;
-    err_t err = changed || deletes ? inode_swap(fs, inode, HOUSEKEEPING, NULL) : E_OK;
+    struct value *written = NULL;
+    err_t err = changed || deletes ? inode_swap(fs, inode, HOUSEKEEPING, &written) : E_OK;
     array_free(&links);
     TRY(err);
     if (deletes) {
-        delete_trees(fs, inode->roots, inode->fields.level);
+        delete_contents(fs, inode, written);
         register_forget(fs, inode->value->id);
     }
+    value_drop(written);
     return unlinked && is_open ? E_BUSY : E_OK;
 }
 
@@ -144,12 +173,13 @@ static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
     }
     register_swap_many(fs, swaps, swap_count);
     for (size_t i = 0, at = 0; i < count && !err; i++) {
-        err_t outcome = at < swap_count && swaps[at].expected == values[i] ? swaps[at++].err : outcomes[i];
+        const struct swap *swap = at < swap_count && swaps[at].expected == values[i] ? &swaps[at++] : NULL;
+        err_t outcome = swap ? swap->err : outcomes[i];
         struct inode inode = inodes[i];
         if (outcome)
             array_add(left, SLICE_OF(items[i]));
-        else if (inode.fields.level)
-            delete_trees(fs, inode.roots, inode.fields.level);
+        else if (swap && (inode.fields.level || swap->result->versions.bytes))
+            delete_contents(fs, &inode, swap->result);
         else
             array_add(&chunks, inode.roots);
         if (!outcome)
@@ -228,7 +258,9 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
         else if (garbage->kind == GARBAGE_TRANSACTION)
             array_add(&transactions, SLICE_OF(garbage->id));
         else if (garbage->kind == GARBAGE_CHUNKS && garbage->detail)
-            delete_trees(fs, SLICE_OF(garbage->id), garbage->detail);
+            (void)holders_delete_rest(
+                fs, &(struct array){0},
+                (struct subtrees){.ids = SLICE_OF(garbage->id), .level = (uint32_t)garbage->detail});
         else if (garbage->kind == GARBAGE_CHUNKS)
             array_add(&chunks, SLICE_OF(garbage->id));
     }
@@ -242,6 +274,8 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
         err = garbage->kind == GARBAGE_LINK
                   ? reaper_drop_link(fs, *garbage, ids_contain(array_slice(&open), garbage->id))
                   : delete_register(fs, garbage->id);
+        if (err == E_FULL && fs->reaper.postponed.bytes < QUEUE_ITEMS_MAX * sizeof *garbage)
+            array_add(&fs->reaper.postponed, SLICE_OF(*garbage));
         if (err == E_BUSY && !ids_contain(array_slice(still_open), garbage->id))
             array_add(still_open, SLICE_OF(garbage->id));
     }
@@ -254,18 +288,40 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
     array_free(&open);
 }
 
+/* No later state has these chunks, so only the version before the commit counts. */
+static void reap_shared(struct fs *fs, struct slice queue)
+{
+    struct array holders = {0};
+    struct shared read = {0};
+    err_t err = E_OK;
+    EACH (const struct shared, s, queue) {
+        const struct subtrees tree = {SLICE_OF(s->chunk.id), s->chunk.level, s->chunk.index, s->chunk.is_shallow};
+        if (err != E_IO && (err || s->inode != read.inode || s->stamp != read.stamp)) {
+            read = *s;
+            holders_free(&holders);
+            err = holders_add_around(fs, s->inode, s->stamp, EARLIER, &holders);
+        }
+        if (!err)
+            err = holders_delete_rest(fs, &holders, tree);
+        fs->reaper.finished++;
+        host_wake(&fs->reaper.progress);
+    }
+    leave_to_audits(fs, err);
+    holders_free(&holders);
+}
+
 void reaper_task(struct fs *fs)
 {
     struct array still_open = {0};
     for (;;) {
-        if (!fs->reaper.queue.bytes)
+        if (!fs->reaper.queue.bytes && !fs->reaper.shared.bytes)
             host_wait(&fs->reaper.work, still_open.bytes ? host_now() + RECHECK_DELAY : DEADLINE_NEVER);
         EACH (const struct packed_id, inode, still_open) {
             reaper_add(fs, (struct garbage){GARBAGE_LINK, inode->id, 0});
         }
         array_free(&still_open);
-        struct array queue = fs->reaper.queue;
-        fs->reaper.queue = (struct array){0};
+        struct array queue = fs->reaper.queue, shared = fs->reaper.shared;
+        fs->reaper.queue = fs->reaper.shared = (struct array){0};
         pause_for(BATCH_DELAY);
         for (struct slice rest = array_slice(&queue); rest.bytes;) {
             struct slice batch = {rest.at, min64(rest.bytes, BATCH_ITEMS * sizeof(struct garbage))};
@@ -274,6 +330,8 @@ void reaper_task(struct fs *fs)
             host_wake(&fs->reaper.progress);
             rest = slice_from(rest, batch.bytes);
         }
+        reap_shared(fs, array_slice(&shared));
+        array_free(&shared);
         array_free(&queue);
     }
 }

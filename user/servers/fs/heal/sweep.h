@@ -13,7 +13,7 @@ struct sweep {
     bool scrubs;
     bool collects_all; /* also registers whose first replica is elsewhere */
     bool collects_registers;
-    struct inode owner;        /* of the last chunk */
+    struct owner owner;
     uint64_t unreadable_owner; /* so that its other chunks do not each wait for it */
     uint64_t incomplete;       /* objects that some target replica still lacks */
     uint64_t refused;          /* of these: the replica could not store it, or it may be damaged */

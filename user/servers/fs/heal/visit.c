@@ -5,6 +5,7 @@
  * 3. A failure is counted and the sweep goes on. */
 #include "heal/sweep.h"
 #include "quorum/chunk.h"
+#include "snapshots/versions.h"
 
 #define NOTED_MAX 1024u
 
@@ -30,8 +31,7 @@ struct sweep sweep_begin(struct fs *fs)
 
 void sweep_end_batch(struct sweep *s)
 {
-    value_drop(s->owner.value);
-    s->owner.value = NULL;
+    owner_free(&s->owner);
 }
 
 err_t sweep_ask(const struct sweep *s, enum rpc_op op, uint64_t object, struct slice body, struct buffer **reply)
@@ -158,7 +158,10 @@ static void judge_lost_chunk(struct sweep *s, const struct chunk_header *chunk, 
 static void visit_chunk(struct sweep *s, const struct chunk_header *chunk)
 {
     bool is_garbage = false;
-    check_owner(s, chunk, &is_garbage);
+    if (check_owner(s, chunk, &is_garbage) == E_BUSY && chunk_is_version(chunk)) {
+        fs_release_versions(s->fs);
+        return;
+    }
     if (!is_garbage && !replicate_chunk(s, chunk->id))
         judge_lost_chunk(s, chunk, &is_garbage);
     if (!is_garbage)

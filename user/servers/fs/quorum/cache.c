@@ -6,6 +6,14 @@
 #define RECENT_MIN        251u
 #define RECENT_MAX        16384u
 
+struct value *value_of_bytes(struct slice bytes)
+{
+    struct value *value = host_resize(NULL, sizeof *value + bytes.bytes);
+    bytes.at = memcpy(value + 1, bytes.at, bytes.bytes);
+    *value = (struct value){.refs = 1, .encoded = bytes, .payload = bytes};
+    return value;
+}
+
 struct value *value_hold(struct value *value)
 {
     value->refs++;

@@ -122,7 +122,7 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
     struct upload *upload = uploads->first;
     if (upload->lingers)
         end_lingering(fs, uploads);
-    if (!uploads->err && (uploads->err = finish_put(&upload->put)) == E_FULL) {
+    if (!uploads->err && (uploads->err = finish_put(&upload->put)) == E_FULL && !uploads->is_impatient) {
         reaper_flush(fs);
         restart_put(&upload->put);
         uploads->err = finish_put(&upload->put);
@@ -184,7 +184,7 @@ static void rewrite(const struct fanout *get, uint32_t replicas, struct buffer *
     }
 }
 
-static err_t try_fetch(struct fanout *get, struct buffer **chunk)
+static err_t try_fetch(struct fanout *get, bool repairs, struct buffer **chunk)
 {
     *chunk = NULL;
     for (bool asked = get->sent != 0; !*chunk && (asked || fanout_send_next(get)); asked = false) {
@@ -194,7 +194,7 @@ static err_t try_fetch(struct fanout *get, struct buffer **chunk)
     }
     uint32_t missing = fanout_with(get, E_NOT_FOUND), bad = missing | fanout_with(get, E_CORRUPT);
     if (*chunk) {
-        rewrite(get, bad, *chunk);
+        rewrite(get, repairs ? bad : 0, *chunk);
         return E_OK;
     }
     if (bad == fanout_all(get))
@@ -202,17 +202,27 @@ static err_t try_fetch(struct fanout *get, struct buffer **chunk)
     return paxos_is_quorum(get->placement.config, missing) ? E_NOT_FOUND : E_AGAIN;
 }
 
-err_t chunk_fetch(struct fs *fs, uint64_t id, struct buffer **chunk)
+static err_t fetch(struct fs *fs, uint64_t id, bool repairs, struct buffer **chunk)
 {
     struct retry retry = retry_for(PATIENCE);
     err_t err;
     do {
         struct fanout get;
         fanout_begin(&get, fs, RPC_GET, id, NULL);
-        err = try_fetch(&get, chunk);
+        err = try_fetch(&get, repairs, chunk);
         fanout_end(&get);
     } while (err == E_AGAIN && retry_again(&retry));
     return err == E_AGAIN ? E_IO : err;
+}
+
+err_t chunk_fetch(struct fs *fs, uint64_t id, struct buffer **chunk)
+{
+    return fetch(fs, id, true, chunk);
+}
+
+err_t chunk_fetch_garbage(struct fs *fs, uint64_t id, struct buffer **chunk)
+{
+    return fetch(fs, id, false, chunk);
 }
 
 static void end_prefetch(struct fanout *get)
@@ -237,7 +247,7 @@ static bool take_prefetched(struct fs *fs, uint64_t id, struct buffer **chunk)
         struct fanout *get = fs->chunks.prefetched[i];
         if (get && get->header.object == id) {
             fs->chunks.prefetched[i] = NULL;
-            err_t err = try_fetch(get, chunk);
+            err_t err = try_fetch(get, true, chunk);
             end_prefetch(get);
             return err == E_OK;
         }

@@ -15,7 +15,8 @@ static inline uint64_t chunk_id(uint64_t reference)
 /* Chunks on their way to their replicas. */
 struct uploads {
     struct upload *first;
-    err_t err; /* the first failure */
+    err_t err;         /* the first failure */
+    bool is_impatient; /* on a full disk it does not wait for the reaper */
 };
 
 struct buffer *chunk_make(struct chunk_header header, struct slice data);
@@ -34,6 +35,8 @@ err_t uploads_wait(struct fs *fs, struct uploads *uploads);
  * so it was probably deleted. */
 err_t chunk_fetch(struct fs *fs, uint64_t id, struct buffer **chunk);
 err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk); /* the same, through the cache */
+/* The same without rewriting, which would bring back a copy that another server has just deleted. */
+err_t chunk_fetch_garbage(struct fs *fs, uint64_t id, struct buffer **chunk);
 /* The base of a reference with CHUNK_DELTA; 0 for any other. */
 err_t chunk_base(struct fs *fs, uint64_t reference, uint64_t *base);
 void chunk_prefetch(struct fs *fs, uint64_t id); /* for a later chunk_read; does not block */

@@ -2,9 +2,14 @@
  *   - A server has one proposal at a time for each register, so it never uses a ballot for two values.
  *   - An accept needs a quorum's promise for its ballot, unless nobody else writes the id.
  *   - A first write that others may repeat is sent once, and they use higher ballots. So it cannot overwrite them.
- *   - A program's change is sent only in an epoch in which the node's lease was confirmed. */
+ *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
+ *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew. */
 #include "quorum/register.h"
+#include "heal/heal.h"
+#include "quorum/chunk.h"
 #include "quorum/lease.h"
+#include "snapshots/catalog.h"
+#include "snapshots/versions.h"
 
 /* A challenger skips this many rounds to overtake a proposer that keeps using its next ballot. */
 #define OVERTAKE_ROUNDS 256u
@@ -13,6 +18,12 @@
 struct claim {
     struct claim *next;
     uint64_t id;
+};
+
+/* The versions that a batch stores. */
+struct saving {
+    struct fs *fs;
+    struct uploads uploads;
 };
 
 enum phase { PHASE_NONE, PHASE_PREPARE, PHASE_ACCEPT };
@@ -25,7 +36,8 @@ struct proposal {
     struct buffer *encoded;       /* the new value */
     struct paxos_change change;
     struct terms terms;
-    bool unused_id;
+    struct versioning versioning;
+    bool unused_id, has_missed_cut;
     uint32_t sent;            /* accepts of the new value that a replica may have taken */
     struct paxos_ballot only; /* as in struct swap */
     err_t (*check)(void *);   /* as in register_create_again, or NULL */
@@ -41,17 +53,14 @@ struct proposal {
 
 static err_t remember(struct fs *fs, uint64_t id, struct paxos_ballot ballot, struct slice encoded, struct value **out)
 {
-    struct paxos_history history;
-    if (!paxos_history_decode(&history, encoded.at, encoded.bytes))
+    struct value *value = value_of_bytes(encoded);
+    value->id = id;
+    value->ballot = ballot;
+    if (!paxos_history_decode(&value->history, encoded.at, encoded.bytes) ||
+        !versions_decode(slice_from(value->encoded, paxos_history_bytes(&value->history)), value)) {
+        value_drop(value);
         return E_CORRUPT;
-    struct value *value = host_resize(NULL, sizeof *value + encoded.bytes);
-    encoded.at = memcpy(value + 1, encoded.at, encoded.bytes);
-    *value = (struct value){.refs = 1,
-                            .id = id,
-                            .ballot = ballot,
-                            .history = history,
-                            .encoded = encoded,
-                            .payload = slice_from(encoded, paxos_history_bytes(&history))};
+    }
     register_cache(fs, value);
     *out = value;
     return E_OK;
@@ -100,6 +109,12 @@ static void end_phase(struct proposal *p)
     p->phase = PHASE_NONE;
 }
 
+static bool misses_cut(const struct proposal *p)
+{
+    const struct ring *ring = p->fs->ring;
+    return p->versioning.is_bound && (ring->snapshots.pending || ring_cut(ring) != p->versioning.cut);
+}
+
 static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct slice encoded)
 {
     if (ballot.epoch != p->fs->ring->epoch)
@@ -107,6 +122,7 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
     bool own = p->decision == PAXOS_PROPOSE;
     if (own && p->terms.lease && !lease_is_confirmed(p->fs, p->terms.lease))
         return E_AGAIN;
+    ASSERT(!own || !misses_cut(p));
     p->sent += own;
     p->fs->registers.round = max64(p->fs->registers.round, paxos_next(ballot).round);
     begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
@@ -157,6 +173,9 @@ static err_t propose_on(struct proposal *p, struct paxos_ballot ballot, struct s
     p->decision = p->expected ? paxos_decide(&history, &p->expected->history, p->change, p->sent > 0) : PAXOS_APPLIED;
     if (p->check && p->decision == PAXOS_PROPOSE)
         TRY(p->check(p->context));
+    p->has_missed_cut = p->decision == PAXOS_PROPOSE && misses_cut(p);
+    if (p->has_missed_cut)
+        p->decision = PAXOS_CONFLICT;
     return begin_accept(p, ballot, p->decision == PAXOS_PROPOSE ? buffer_slice(p->encoded) : current);
 }
 
@@ -194,7 +213,7 @@ static err_t finish_prepare(struct proposal *p)
 /* The prepare phase is not needed for an id that nobody else writes, or with a promise left from the last accept. */
 static err_t try_one_phase(struct proposal *p)
 {
-    if (p->check)
+    if (p->check || misses_cut(p))
         return E_AGAIN;
     if (p->unused_id)
         return begin_accept(p, p->only.epoch ? p->only : register_new_ballot(p->fs), buffer_slice(p->encoded));
@@ -276,14 +295,15 @@ static bool changes_foreign_value(const struct proposal *p)
     return p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
 }
 
-/* Blocks. Sets each proposal's `err`. */
+/* Blocks. Sets each proposal's `err`, and skips those that have one. */
 static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_t started)
 {
     struct retry retry = {.deadline = started + PATIENCE};
     struct proposal *end = batch + count, *p;
     bool claimed = claim_all(fs, batch, count, retry.deadline);
     for (p = batch; p < end; p++)
-        p->err = claimed ? check_lease(p, changes_foreign_value(p), retry.deadline) : E_IO;
+        if (!p->err)
+            p->err = claimed ? check_lease(p, changes_foreign_value(p), retry.deadline) : E_IO;
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_round(p);
@@ -309,7 +329,11 @@ static void begin_change(struct fs *fs, const struct swap *swap, struct proposal
     p->terms = swap->terms;
     p->change = (struct paxos_change){fs->node, fs_token(fs)};
     struct paxos_history history = paxos_history_extend(&p->expected->history, p->change);
-    p->encoded = buffer_join((struct slice){&history, paxos_history_bytes(&history)}, swap->payload);
+    if (!p->err)
+        p->versioning = versions_plan(fs, swap);
+    array_insert(&p->versioning.prefix, 0, (struct slice){&history, paxos_history_bytes(&history)});
+    p->encoded = buffer_join(array_slice(&p->versioning.prefix), swap->payload);
+    array_free(&p->versioning.prefix);
 }
 
 /* If the value is already overwritten, the caller gets it under a ballot that no replica has. */
@@ -325,20 +349,69 @@ static err_t take_result(const struct proposal *p, struct value **result)
     return E_OK;
 }
 
+/* Blocks. */
+static err_t prepare_for_snapshots(struct fs *fs, const struct swap *swap)
+{
+    if (swap->expected && swap->expected->snapshot)
+        return E_READ_ONLY;
+    if (!fs->ring->snapshots.epochs || (!versions_sees(swap) && !swap->terms.has_cut))
+        return E_OK;
+    TRY(fs_reserve_ids(fs));
+    return snapshots_await_cut(fs);
+}
+
+static err_t await_versions(void *context)
+{
+    struct saving *saving = context;
+    return uploads_wait(saving->fs, &saving->uploads);
+}
+
+/* Blocks. The version shares a flush with the prepare phase, which a new epoch needs anyway. */
+static void save_version(struct proposal *p, struct saving *saving)
+{
+    p->check = await_versions;
+    p->context = saving;
+    uploads_add(p->fs, &saving->uploads, buffer_hold(p->versioning.chunk));
+}
+
+/* Blocks. */
+static void end_change(struct proposal *p, struct swap *swap)
+{
+    const struct buffer *version = p->versioning.chunk;
+    swap->result = NULL;
+    swap->err = take_result(p, &swap->result);
+    if (version && (swap->err == E_CONFLICT || (swap->err && !p->sent)))
+        reaper_add(p->fs,
+                   (struct garbage){.kind = GARBAGE_CHUNKS, .id = ((const struct chunk_header *)version->data)->id});
+    value_drop(p->chosen);
+    buffer_drop(p->encoded);
+    buffer_drop(p->versioning.chunk);
+    if (swap->err == E_CONFLICT && p->has_missed_cut)
+        register_swap_many(p->fs, swap, 1);
+}
+
 void register_swap_many(struct fs *fs, struct swap *swaps, size_t count)
 {
     if (!count)
         return;
     struct proposal *batch = allocate(count * sizeof *batch);
-    for (size_t i = 0; i < count; i++)
-        begin_change(fs, &swaps[i], &batch[i]);
-    propose(fs, batch, count, host_now());
+    struct saving saving = {fs, {.is_impatient = true}}; /* the caller may be the reaper */
+    err_t err = E_OK;
+    for (size_t i = 0; i < count && !err; i++)
+        err = prepare_for_snapshots(fs, &swaps[i]);
     for (size_t i = 0; i < count; i++) {
-        swaps[i].result = NULL;
-        swaps[i].err = take_result(&batch[i], &swaps[i].result);
-        value_drop(batch[i].chosen);
-        buffer_drop(batch[i].encoded);
+        batch[i].err = err;
+        if (!err && swaps[i].terms.has_cut && swaps[i].terms.cut != ring_cut(fs->ring))
+            batch[i].err = E_CONFLICT;
+        begin_change(fs, &swaps[i], &batch[i]);
     }
+    for (size_t i = 0; i < count; i++)
+        if (batch[i].versioning.chunk)
+            save_version(&batch[i], &saving);
+    propose(fs, batch, count, host_now());
+    (void)await_versions(&saving);
+    for (size_t i = 0; i < count; i++)
+        end_change(&batch[i], &swaps[i]);
     release(batch);
 }
 
@@ -369,6 +442,7 @@ err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(voi
     struct value *result = NULL;
     fs->registers.round = max64(fs->registers.round, first.only.round);
     first.only = (struct paxos_ballot){0};
+    first.terms.is_unseen = true; /* the first attempt may have come before a snapshot */
     begin_change(fs, &first, &p);
     propose(fs, &p, 1, host_now());
     err_t err = take_result(&p, &result);
@@ -470,6 +544,24 @@ uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f)
     return finish_survey(f);
 }
 
+err_t register_read_final(struct fs *fs, uint64_t id, uint32_t epoch, struct value **value)
+{
+    struct fanout f;
+    ASSERT(fs->ring->epoch >= epoch);
+    begin_survey(fs, id, &f);
+    (void)fanout_wait_quorum(&f);
+    fanout_wait_responsive(&f, host_now() + HEDGE_DELAY);
+    const struct paxos_votes votes = count_votes(&f);
+    const bool is_unanimous = votes.voters == fanout_all(&f) && paxos_agreeing(&votes, 0) == votes.voters;
+    const err_t err = take_agreed(&f, NULL, value);
+    fanout_end(&f);
+    if (!err && (is_unanimous || (*value)->ballot.epoch >= epoch))
+        return E_OK;
+    if (!err)
+        value_drop(*value);
+    return settle(fs, id, host_now(), value);
+}
+
 /* A replica whose value is unreadable gets it from one that accepted the same ballot. Returns whether one did. */
 static bool restore_unreadable(const struct fanout *survey)
 {
@@ -551,7 +643,7 @@ static void purge_if_deleted(struct fanout *f)
     bool unanimous = newest == fanout_all(f) && f->header.epoch == fs->ring->epoch && !ring_changing(fs->ring) &&
                      take_agreed(f, NULL, &value) == E_OK;
     fanout_end(f);
-    if (unanimous && !value->payload.bytes) {
+    if (unanimous && !value->payload.bytes && !versions_are_kept(fs->ring, value)) {
         fanout_begin(f, fs, RPC_PURGE, value->id, buffer_join(SLICE_OF(value->ballot), NO_BYTES));
         fanout_send(f, fanout_all(f));
         fanout_end(f);

@@ -16,16 +16,24 @@ struct value {
     struct paxos_ballot ballot;
     struct paxos_history history;
     struct slice encoded;
-    struct slice payload; /* of an intent that this server has committed, its outcome; see files/record.c */
+    uint32_t snapshot; /* not 0: it is frozen; see snapshots/frozen.h */
+    uint32_t stamp;
+    struct slice versions; /* these two: see snapshots/versions.c */
+    struct slice stored;   /* the payload as the replicas have it */
+    struct slice payload;  /* of an intent that this server has committed, its outcome; see files/record.c */
 };
 
 /* The conditions of a change. */
 struct terms {
     bool growth;    /* it fails with E_FULL when only the space reserved for deleting is left */
     uint32_t lease; /* not 0: it fails with E_IO once the lease of this generation has ended */
+    bool is_unseen; /* it changes nothing that a snapshot shows */
+    bool has_cut;   /* it fails with E_CONFLICT unless `cut` is still the ring's */
+    uint32_t cut;
 };
 
 #define HOUSEKEEPING ((struct terms){0})
+#define UNSEEN       ((struct terms){.is_unseen = true})
 
 /* One change of a batch. */
 struct swap {
@@ -38,6 +46,7 @@ struct swap {
     struct value *result; /* NULL after an error */
 };
 
+struct value *value_of_bytes(struct slice bytes); /* of no register, with a copy as its payload */
 struct value *value_hold(struct value *value);
 void value_drop(struct value *value); /* accepts NULL */
 bool value_same(const struct value *a, const struct value *b);
@@ -48,6 +57,8 @@ void register_cache(struct fs *fs, struct value *value);
 void register_keep(struct fs *fs, uint64_t id);
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
+/* Also makes sure that no change from before the epoch takes effect later. */
+err_t register_read_final(struct fs *fs, uint64_t id, uint32_t epoch, struct value **value);
 /* Reads concurrently. The caller drops all values, also after an error. */
 err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struct value **values);
 /* E_CONFLICT: the register no longer holds `expected`, and the change will never take effect. `result` may be NULL. */
@@ -70,6 +81,6 @@ uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f);
 /* Reads, and rewrites the value if a reachable replica lacks it. `complete`: all target replicas now have it.
  * Does not wait for a quorum. E_CORRUPT: all replicas answer, but too few can read the value. */
 err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete);
-/* Removes the rows of a deleted register, if all its replicas agree that it is deleted. */
+/* Removes the rows of a deleted register, if all its replicas agree that it is deleted and no snapshot has it. */
 void register_forget(struct fs *fs, uint64_t id);
 void register_forget_many(struct fs *fs, const uint64_t *ids, size_t count);

@@ -6,9 +6,10 @@
  *    quorum is a majority of both. */
 #include "heal/heal.h"
 
-#define RING_VERSION 1u
+#define RING_VERSION        1u
+#define RING_WITH_SNAPSHOTS 2u /* the version from the first snapshot or schedule on */
 
-/* Followed by the current members, then the target members. */
+/* Followed by the current members, the target members, and in version 2 a struct snapshots. */
 struct PACKED ring_header {
     uint8_t version, in_memory;
     uint16_t current_count, target_count;
@@ -21,14 +22,25 @@ static struct slice members_slice(const struct members *members)
     return (struct slice){members->at, members->count * sizeof *members->at};
 }
 
+static size_t snapshots_bytes(const struct snapshots *all)
+{
+    return offsetof(struct snapshots, at) + all->count * sizeof *all->at;
+}
+
 struct buffer *ring_encode(const struct ring *ring)
 {
     struct ring_header header = {
         RING_VERSION, ring->in_memory, (uint16_t)ring->current.count, (uint16_t)ring->target.count,
         ring->epoch,  ring->volume};
-    struct buffer *head = buffer_join(SLICE_OF(header), members_slice(&ring->current));
-    struct buffer *whole = buffer_join(buffer_slice(head), members_slice(&ring->target));
-    buffer_drop(head);
+    struct array body = {0};
+    array_add(&body, members_slice(&ring->current));
+    array_add(&body, members_slice(&ring->target));
+    if (ring->snapshots.epochs) {
+        header.version = RING_WITH_SNAPSHOTS;
+        array_add(&body, (struct slice){&ring->snapshots, snapshots_bytes(&ring->snapshots)});
+    }
+    struct buffer *whole = buffer_join(SLICE_OF(header), array_slice(&body));
+    array_free(&body);
     return whole;
 }
 
@@ -48,10 +60,21 @@ static bool decode_members(struct members *members, uint32_t count, struct slice
     return true;
 }
 
+static bool decode_snapshots(struct snapshots *all, struct slice bytes)
+{
+    if (bytes.bytes > sizeof *all || !slice_get(bytes, all, bytes.bytes) || bytes.bytes != snapshots_bytes(all))
+        return false;
+    for (uint32_t i = 0, previous = 0; i < all->count; previous = all->at[i++].epoch)
+        if (all->at[i].epoch <= previous || all->at[i].kind > FS_SNAPSHOT_TEMPORARY ||
+            all->at[i].name[FS_SNAPSHOT_NAME_MAX])
+            return false;
+    return all->epochs > 0;
+}
+
 struct ring *ring_decode(struct slice bytes)
 {
     struct ring_header header;
-    if (!slice_get(bytes, &header, sizeof header) || header.version != RING_VERSION)
+    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > RING_WITH_SNAPSHOTS)
         return NULL;
     struct ring *ring = allocate(sizeof *ring);
     ring->volume = header.volume;
@@ -59,7 +82,8 @@ struct ring *ring_decode(struct slice bytes)
     ring->in_memory = header.in_memory;
     bytes = slice_from(bytes, sizeof header);
     if (decode_members(&ring->current, header.current_count, &bytes) &&
-        decode_members(&ring->target, header.target_count, &bytes) && !bytes.bytes)
+        decode_members(&ring->target, header.target_count, &bytes) &&
+        (header.version == RING_VERSION ? !bytes.bytes : decode_snapshots(&ring->snapshots, bytes)))
         return ring;
     release(ring);
     return NULL;
@@ -103,6 +127,35 @@ uint32_t members_overlap(const struct members *members, const bool marked[FS_STO
     return (uint32_t)min64(overlap, HASHRING_REPLICAS);
 }
 
+bool members_have_majority(const struct members *members, const bool marked[FS_STORES_MAX])
+{
+    bool abandoned[FS_STORES_MAX] = {0};
+    for (uint32_t i = 0; i < members->count; i++)
+        abandoned[i] = members->at[i].abandoned;
+    return 2 * members_overlap(members, marked) > members_replicas(members) - members_overlap(members, abandoned);
+}
+
+uint32_t ring_cut(const struct ring *ring)
+{
+    return ring->snapshots.count ? ring->snapshots.at[ring->snapshots.count - 1].epoch : 0;
+}
+
+const struct fs_snapshot *ring_snapshot(const struct ring *ring, uint32_t epoch)
+{
+    for (uint32_t i = 0; i < ring->snapshots.count; i++)
+        if (ring->snapshots.at[i].epoch == epoch)
+            return &ring->snapshots.at[i];
+    return NULL;
+}
+
+const struct fs_snapshot *ring_snapshot_named(const struct ring *ring, const char *name)
+{
+    for (uint32_t i = 0; i < ring->snapshots.count; i++)
+        if (strcmp(ring->snapshots.at[i].name, name) == 0)
+            return &ring->snapshots.at[i];
+    return NULL;
+}
+
 bool ring_changing(const struct ring *ring)
 {
     return !members_equal(&ring->current, &ring->target);
@@ -140,6 +193,13 @@ struct placement ring_place(const struct ring *ring, uint64_t object)
     return placement;
 }
 
+static bool may_have_dropped_snapshots(const struct ring *old, const struct ring *ring)
+{
+    if (!old || !old->snapshots.epochs)
+        return ring->snapshots.epochs > 0;
+    return ring->snapshots.count < old->snapshots.count || ring->snapshots.epochs > old->snapshots.epochs + 1;
+}
+
 void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
 {
     struct ring *old = fs->ring, *ring = ring_decode(bytes);
@@ -152,6 +212,9 @@ void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
     manager_request_review(fs);
     if (!old)
         fs_start_tasks(fs);
+    if (may_have_dropped_snapshots(old, ring))
+        fs_release_versions(fs);
+    host_wake(&fs->snapshots.changed);
     release(old);
 }
 

@@ -5,6 +5,7 @@
 #include "host.h"
 #include "protocol.h"
 
+#include <abi/snapshots.h>
 #include <hashring/hashring.h>
 
 struct PACKED member {
@@ -21,12 +22,22 @@ struct members {
     struct hashring_node hashing[FS_STORES_MAX];
 };
 
+/* See snapshots/catalog.c. Stored up to the last one in use. */
+struct snapshots {
+    uint32_t epochs;        /* how many were begun for a change to this structure */
+    uint32_t pending;       /* the snapshot that is being taken, or 0 */
+    uint32_t hourly, daily; /* how many the schedule keeps */
+    uint32_t count, reserved;
+    struct fs_snapshot at[FS_SNAPSHOTS_MAX]; /* the oldest first */
+};
+
 /* While `current` and `target` differ, data moves and every operation needs a majority of both. */
 struct ring {
     uint64_t volume;
     uint32_t epoch;
     bool in_memory; /* the current members have no disks */
     struct members current, target;
+    struct snapshots snapshots;
 };
 
 struct placement {
@@ -40,6 +51,9 @@ struct ring *ring_decode(struct slice bytes); /* NULL if malformed or of an unkn
 bool ring_changing(const struct ring *ring);
 bool ring_has_store(const struct ring *ring, uint64_t store);
 struct placement ring_place(const struct ring *ring, uint64_t object);
+uint32_t ring_cut(const struct ring *ring); /* the epoch of the newest snapshot, or 0 */
+const struct fs_snapshot *ring_snapshot(const struct ring *ring, uint32_t epoch);
+const struct fs_snapshot *ring_snapshot_named(const struct ring *ring, const char *name);
 
 bool members_equal(const struct members *a, const struct members *b);
 const struct member *members_find(const struct members *members, uint64_t store);
@@ -47,6 +61,8 @@ const struct member *members_on_node(const struct members *members, uint32_t nod
 uint32_t members_replicas(const struct members *members);
 /* The most replicas that any one object has on the marked members. */
 uint32_t members_overlap(const struct members *members, const bool marked[FS_STORES_MAX]);
+/* Whether the marked members may be a majority of some object's replicas. */
+bool members_have_majority(const struct members *members, const bool marked[FS_STORES_MAX]);
 
 /* Adopts a newer epoch. A ring of another volume is adopted only if it is `authoritative`. */
 void ring_learn(struct fs *fs, struct slice bytes, bool authoritative);

@@ -2,9 +2,12 @@
 #include "shoal/server.h"
 
 #include <abi/cluster.h>
+#include <abi/node.h>
 #include <base/format.h>
 #include <idl/cluster.h>
+#include <idl/node.h>
 #include <os/fence.h>
+#include <os/memory.h>
 #include <os/setting.h>
 #include <stdlib.h>
 
@@ -85,19 +88,50 @@ err_t cluster_service_key(uint64_t *id, uint8_t key[32])
     return UNLOCKED(cluster_derive_key(SERVICE, *id, "fs", id, key, 32, &length));
 }
 
+static err_t get_large_ring(struct buffer **ring, uint64_t *revision)
+{
+    struct os_memory lent;
+    uint32_t length;
+    TRY(os_memory_create(IPC_LENT_MAX, 0, &lent));
+    const err_t err = UNLOCKED(cluster_get_large(SERVICE, RING_KEY, lent.handle, 0, IPC_LENT_MAX, revision, &length));
+    if (!err)
+        *ring = buffer_join((struct slice){lent.at, length}, NO_BYTES);
+    os_memory_destroy(&lent);
+    return err;
+}
+
 err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)
 {
     uint8_t value[CLUSTER_GET_VALUE_MAX];
     uint32_t length;
     TRY(learn_own_number());
-    TRY(UNLOCKED(cluster_get(SERVICE, RING_KEY, revision, value, sizeof value, &length)));
-    *ring = buffer_join((struct slice){value, length}, NO_BYTES);
-    return E_OK;
+    const err_t err = UNLOCKED(cluster_get(SERVICE, RING_KEY, revision, value, sizeof value, &length));
+    if (!err)
+        *ring = buffer_join((struct slice){value, length}, NO_BYTES);
+    return err == E_TOO_LONG ? get_large_ring(ring, revision) : err;
 }
 
 err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
 {
-    return UNLOCKED(cluster_put(SERVICE, if_revision, RING_KEY, ring.at, (uint32_t)ring.bytes, NULL));
+    struct os_memory lent;
+    if (ring.bytes <= CLUSTER_PUT_VALUE_MAX)
+        return UNLOCKED(cluster_put(SERVICE, if_revision, RING_KEY, ring.at, (uint32_t)ring.bytes, NULL));
+    TRY(os_memory_create(ring.bytes, 0, &lent));
+    memcpy(lent.at, ring.at, ring.bytes);
+    const err_t err =
+        UNLOCKED(cluster_put_large(SERVICE, if_revision, 0, 0, RING_KEY, lent.handle, 0, ring.bytes, NULL, NULL));
+    os_memory_destroy(&lent);
+    return err;
+}
+
+void host_report(struct fs *fs, const char *kind, const char *text)
+{
+    handle_t server;
+    host_log(fs, "%s %s", kind, text);
+    if (UNLOCKED(cluster_node_service(SERVICE, 0, NODE_SERVERS_OFFER, &server)) != E_OK)
+        return;
+    (void)UNLOCKED(node_report(server, os_deadline_ms(5000), 0, kind, text));
+    os_handle_close(server);
 }
 
 static struct lock_name keep_key(uint32_t node)

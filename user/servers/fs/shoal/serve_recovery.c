@@ -245,7 +245,7 @@ static err_t on_hold(struct request *r, const struct recovery_hold_in *in, struc
     struct opener *o;
     TRY(admit_on_file(r, in->authority, &o));
     struct file *file = o->file;
-    if (file->inode.fields.header.type == FILE_REGULAR)
+    if (file->inode.fields.header.type == FILE_REGULAR && !file->inode.value->snapshot)
         TRY(links_hold(&the_fs, file->id, in->directory));
     mutex_lock(&file->mutex);
     const err_t err = lock_of(o, 0) ? locks_save(file, o->id, in->task, in->anchor) : E_OK;

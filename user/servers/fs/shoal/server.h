@@ -9,6 +9,7 @@
 #include <idl/fs.h>
 #include <idl/names.h>
 #include <idl/recovery.h>
+#include <idl/snapshots.h>
 #include <os/owners.h>
 #include <os/serve.h>
 #include <os/service.h>
@@ -31,6 +32,7 @@ extern handle_t fs_endpoint;
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct fs_server admin_handlers;
+extern const struct snapshots_server snapshot_handlers;
 extern const struct capture_server capture_handlers;
 extern const struct recovery_server recovery_handlers;
 

@@ -1,6 +1,7 @@
 /* Stores chunks. A good copy is never written over: a power cut could garble it. */
 #include "heal/heal.h"
 #include "quorum/chunk.h"
+#include "snapshots/versions.h"
 #include "store/store.h"
 
 #define BAD_CHUNKS_MAX 4096u
@@ -57,7 +58,8 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
     err_t old = get(s, id, NULL);
     if (old != E_NOT_FOUND && old != E_CORRUPT)
         return old;
-    err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), old == E_CORRUPT ? ROOM_RESERVE : ROOM_ORDINARY);
+    const bool is_needed = old == E_CORRUPT || ((const struct chunk_header *)chunk->data)->level == RESERVE_LEVEL;
+    err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), is_needed ? ROOM_RESERVE : ROOM_ORDINARY);
     if (!err)
         set_bad(s, id, false);
     return err;

@@ -118,6 +118,8 @@ static struct buffer *make_report(struct store *s)
         report.flags |= REPORT_IN_DOUBT;
     if (fs->sweep.unreadable || (s->state.doubt_count && fs->sweep.recall_stuck))
         report.flags |= REPORT_STUCK;
+    if (fs->snapshots.has_garbage || fs->snapshots.is_releasing)
+        report.flags |= REPORT_RELEASING;
     memcpy(report.row.domain, fs->domain, sizeof fs->domain);
     report.row.total_bytes = usage.total_bytes;
     report.row.free_bytes = usage.free_bytes;

@@ -1,0 +1,200 @@
+/* The ring lists the snapshots, so a server knows all of them up to its epoch. Taking one costs two epochs:
+ *
+ * 1. An epoch names itself as `pending`. A server proposes no change that a snapshot would show while one is pending.
+ * 2. A member of every majority saves that epoch, so no change of an earlier one can gain a quorum any more.
+ * 3. An epoch adds the snapshot, if it is still the pending one. Changes go on, under the new cut.
+ *
+ * So no change after the cut precedes one before it, even if their programs talk to each other by other means.
+ * Whoever has waited too long for step 3 calls the snapshot off. */
+#include "snapshots/catalog.h"
+#include "files/paths.h"
+#include "heal/heal.h"
+
+#define CUT_PATIENCE (3 * SECOND)
+#define CUT_POLL     (SECOND / 5) /* a node without a store is not told of new epochs */
+
+/* E_AGAIN: `next` is to be published. Anything else is the result. */
+typedef err_t ring_edit(struct ring *next, void *context);
+
+/* After a publication with an unknown outcome, the edit must recognize its own work. */
+static err_t edit_ring(struct fs *fs, ring_edit *edit, void *context)
+{
+    struct ring *next = allocate(sizeof *next);
+    err_t err = E_AGAIN;
+    for (struct retry retry = retry_for(PATIENCE); err == E_AGAIN && retry_again(&retry);) {
+        if (ring_refresh(fs) != E_OK)
+            continue;
+        *next = *fs->ring;
+        next->epoch++;
+        next->snapshots.epochs++;
+        if ((err = edit(next, context)) == E_AGAIN && (err = ring_publish(fs, next)) && err != E_FULL)
+            err = E_AGAIN;
+    }
+    release(next);
+    return err == E_AGAIN ? E_IO : err;
+}
+
+static err_t call_off(struct ring *next, void *epoch)
+{
+    if (next->snapshots.pending != *(const uint32_t *)epoch)
+        return E_OK;
+    next->snapshots.pending = 0;
+    return E_AGAIN;
+}
+
+err_t snapshots_await_cut(struct fs *fs)
+{
+    for (uint32_t pending; (pending = fs->ring->snapshots.pending);) {
+        const uint64_t deadline = host_now() + CUT_PATIENCE;
+        while (fs->ring->snapshots.pending == pending && host_now() < deadline) {
+            host_wait(&fs->snapshots.changed, host_now() + CUT_POLL);
+            if (fs->ring->snapshots.pending == pending)
+                (void)ring_refresh(fs);
+        }
+        if (fs->ring->snapshots.pending == pending && edit_ring(fs, call_off, &pending) != E_OK)
+            return E_IO;
+    }
+    return E_OK;
+}
+
+static err_t begin(struct ring *next, void *context)
+{
+    struct fs_snapshot *snapshot = context;
+    if (ring_snapshot_named(next, snapshot->name))
+        return E_EXISTS;
+    if (next->snapshots.count == FS_SNAPSHOTS_MAX)
+        return E_RANGE;
+    if (next->snapshots.pending)
+        return E_CONFLICT;
+    snapshot->epoch = next->snapshots.pending = next->epoch;
+    snapshot->created_ns = host_calendar_time();
+    return E_AGAIN;
+}
+
+static err_t finish(struct ring *next, void *context)
+{
+    const struct fs_snapshot *snapshot = context;
+    if (next->snapshots.pending != snapshot->epoch)
+        return ring_snapshot(next, snapshot->epoch) ? E_OK : E_CONFLICT;
+    ASSERT(next->snapshots.count < FS_SNAPSHOTS_MAX && ring_cut(next) < snapshot->epoch);
+    next->snapshots.pending = 0;
+    next->snapshots.at[next->snapshots.count++] = *snapshot;
+    return E_AGAIN;
+}
+
+static bool has_saved(const struct call *call, const struct member *member, uint32_t epoch)
+{
+    struct report report;
+    if (call->err || !slice_get(buffer_slice(call->reply), &report, sizeof report) || report.store != member->store)
+        return false;
+    struct ring *saved = ring_decode(slice_from(buffer_slice(call->reply), sizeof report));
+    const bool is_current = saved && saved->epoch >= epoch;
+    release(saved);
+    return is_current;
+}
+
+/* Step 2. It does not wait for a silent store that it can do without. */
+static bool close_earlier_epochs(struct fs *fs, uint32_t epoch)
+{
+    struct members *members = memcpy(allocate(sizeof *members), &fs->ring->current, sizeof *members);
+    struct call *calls = allocate(members->count * sizeof *calls);
+    struct buffer *ring = ring_encode(fs->ring);
+    struct event answered = {0};
+    bool is_open[FS_STORES_MAX] = {0}, waits = true;
+    for (uint32_t i = 0; i < members->count; i++) {
+        is_open[i] = !members->at[i].abandoned;
+        rpc_start(fs, &calls[i], &answered, members->at[i].node, (struct rpc_header){.op = RPC_REPORT}, ring);
+    }
+    const uint64_t deadline = host_now() + CUT_PATIENCE;
+    while (waits && members_have_majority(members, is_open) && host_now() < deadline) {
+        host_wait(&answered, deadline);
+        waits = false;
+        for (uint32_t i = 0; i < members->count; i++) {
+            is_open[i] = is_open[i] && !has_saved(&calls[i], &members->at[i], epoch);
+            waits |= calls[i].pending;
+        }
+    }
+    const bool is_closed = !members_have_majority(members, is_open);
+    for (uint32_t i = 0; i < members->count; i++)
+        rpc_end(fs, &calls[i]);
+    buffer_drop(ring);
+    release(calls);
+    release(members);
+    return is_closed;
+}
+
+/* E_CONFLICT: another snapshot came in between, or this one was called off. */
+static err_t try_create(struct fs *fs, struct fs_snapshot *snapshot)
+{
+    TRY(snapshots_await_cut(fs));
+    TRY(edit_ring(fs, begin, snapshot));
+    const err_t err = close_earlier_epochs(fs, snapshot->epoch) ? edit_ring(fs, finish, snapshot) : E_IO;
+    if (err)
+        (void)edit_ring(fs, call_off, &snapshot->epoch);
+    return err;
+}
+
+static bool is_valid_name(const char *name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-+:@";
+    const size_t length = strspn(name, allowed);
+    return length && length <= FS_SNAPSHOT_NAME_MAX && !name[length] && name[0] != '.' && name[0] != '-';
+}
+
+/* A real entry hides the snapshots. */
+static err_t require_support(struct fs *fs)
+{
+    uint64_t inode, link;
+    const err_t err = entry_find(fs, ROOT_INODE, FS_SNAPSHOTS_NAME, &inode, &link);
+    if (err != E_NO_ENTRY)
+        return err ? E_IO : E_BUSY;
+    return fs_has_level(fs, LEVEL_SNAPSHOTS) ? E_OK : E_NOT_SUPPORTED;
+}
+
+err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kind, uint32_t *epoch)
+{
+    struct fs_snapshot snapshot = {.kind = kind};
+    if (!is_valid_name(name) || kind < FS_SNAPSHOT_MANUAL || kind > FS_SNAPSHOT_TEMPORARY)
+        return E_INVALID;
+    memcpy(snapshot.name, name, strlen(name) + 1);
+    TRY(require_support(fs));
+    err_t err = E_CONFLICT;
+    for (struct retry retry = retry_for(PATIENCE); err == E_CONFLICT && retry_again(&retry);)
+        err = try_create(fs, &snapshot);
+    *epoch = snapshot.epoch;
+    return err == E_CONFLICT ? E_IO : err;
+}
+
+static err_t drop(struct ring *next, void *epoch)
+{
+    struct snapshots *all = &next->snapshots;
+    const struct fs_snapshot *found = ring_snapshot(next, *(const uint32_t *)epoch);
+    if (!found)
+        return E_OK;
+    const size_t index = (size_t)(found - all->at);
+    memmove(&all->at[index], found + 1, (--all->count - index) * sizeof *found);
+    return E_AGAIN;
+}
+
+err_t snapshot_remove(struct fs *fs, uint32_t epoch)
+{
+    return edit_ring(fs, drop, &epoch);
+}
+
+static err_t set_counts(struct ring *next, void *context)
+{
+    const uint32_t *counts = context;
+    if (next->snapshots.hourly == counts[0] && next->snapshots.daily == counts[1])
+        return E_OK;
+    next->snapshots.hourly = counts[0];
+    next->snapshots.daily = counts[1];
+    return E_AGAIN;
+}
+
+err_t snapshots_set_schedule(struct fs *fs, uint32_t hourly, uint32_t daily)
+{
+    if ((uint64_t)hourly + daily > FS_SCHEDULED_MAX)
+        return E_RANGE;
+    TRY(hourly || daily ? require_support(fs) : volume_open(fs));
+    return edit_ring(fs, set_counts, (uint32_t[]){hourly, daily});
+}

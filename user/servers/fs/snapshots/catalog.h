@@ -1,0 +1,19 @@
+/* Takes and removes snapshots; catalog.c has the protocol. The errors are those of snapshots.msg. All functions block.
+ */
+#pragma once
+
+#include "fs.h"
+
+err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kind, uint32_t *epoch);
+err_t snapshot_remove(struct fs *fs, uint32_t epoch);
+err_t snapshots_set_schedule(struct fs *fs, uint32_t hourly, uint32_t daily);
+/* Returns E_OK when no snapshot is being taken. */
+err_t snapshots_await_cut(struct fs *fs);
+
+/* schedule.c: takes and expires snapshots. */
+void schedule_task(struct fs *fs);
+
+/* space.c: frees what only removed snapshots had. */
+void release_task(struct fs *fs);
+/* One step of snapshots.space. */
+err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces);

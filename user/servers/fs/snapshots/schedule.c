@@ -1,0 +1,168 @@
+/* Takes the hourly and daily snapshots, and expires those and temporary ones. The lowest-numbered node that is up does
+ * it. A snapshot is named after its hour or day, so it is harmless if two nodes do. */
+#include "heal/heal.h"
+#include "snapshots/catalog.h"
+#include "snapshots/frozen.h"
+
+#include <base/format.h>
+#include <time.h>
+
+#define TICK           (5 * SECOND)
+#define RETRY_DELAY    (600 * SECOND)
+#define UNUSED_LIMIT   (60 * SECOND)
+#define EXPIRY_PERCENT 10u /* scheduled snapshots expire while a store has less free */
+#define TAKING_PERCENT 12u /* and none is taken below this */
+
+struct unused {
+    uint32_t epoch;
+    uint64_t since;
+};
+
+struct schedule {
+    struct fs *fs;
+    struct array unused; /* temporary snapshots */
+    uint64_t retry_at;
+    bool has_reported_skip;
+};
+
+static void report(struct fs *fs, const char *name, const char *what)
+{
+    char text[160];
+    base_format(text, sizeof text, "%s %s", name, what);
+    host_report(fs, "snapshot", text);
+}
+
+static bool leads(struct fs *fs)
+{
+    struct array nodes = {0};
+    bool is_lowest = host_nodes(fs, &nodes) == E_OK;
+    EACH (const struct node_state, node, nodes) {
+        is_lowest &= !node->up || node->node >= fs->node;
+    }
+    array_free(&nodes);
+    return is_lowest;
+}
+
+/* `kinds` is a mask. Returns their number. */
+static uint32_t find_oldest(const struct ring *ring, uint32_t kinds, struct fs_snapshot *oldest)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ring->snapshots.count; i++)
+        if (kinds >> ring->snapshots.at[i].kind & 1 && !count++)
+            *oldest = ring->snapshots.at[i];
+    return count;
+}
+
+/* Of the fullest store. */
+static uint64_t free_percent(struct fs *fs, bool *is_releasing)
+{
+    struct array survey = {0};
+    uint64_t least = 100;
+    (void)survey_take(fs, &survey, NULL);
+    EACH (const struct surveyed, row, survey) {
+        const struct report *r = &row->report;
+        if (r->row.total_bytes && members_find(&fs->ring->target, r->store))
+            least = min64(least, 100 * r->row.free_bytes / r->row.total_bytes);
+        *is_releasing |= (r->flags & REPORT_RELEASING) != 0;
+    }
+    array_free(&survey);
+    return least;
+}
+
+static const char *explain(err_t err)
+{
+    if (err == E_RANGE)
+        return "was not taken: there are too many snapshots";
+    if (err == E_FULL)
+        return "was not taken: the cluster's tables are full";
+    return err == E_BUSY ? "was not taken: /data has a file named " FS_SNAPSHOTS_NAME
+                         : "was not taken: too few stores answer";
+}
+
+static void take_if_due(struct schedule *s, enum fs_snapshot_kind kind, bool has_room)
+{
+    char name[FS_SNAPSHOT_NAME_MAX + 1];
+    const time_t now = (time_t)(host_calendar_time() / SECOND);
+    struct tm t;
+    uint32_t epoch;
+    gmtime_r(&now, &t);
+    (void)strftime(name, sizeof name, kind == FS_SNAPSHOT_HOURLY ? "hourly-%Y-%m-%d-%H" : "daily-%Y-%m-%d", &t);
+    if (ring_snapshot_named(s->fs->ring, name) || host_now() < s->retry_at)
+        return;
+    if (!has_room && !s->has_reported_skip)
+        report(s->fs, name, "and later ones are not taken while /data is nearly full");
+    s->has_reported_skip = !has_room;
+    const err_t err = has_room ? snapshot_create(s->fs, name, kind, &epoch) : E_OK;
+    if (err && err != E_EXISTS) {
+        report(s->fs, name, explain(err));
+        s->retry_at = host_now() + RETRY_DELAY;
+    }
+}
+
+/* A schedule that is switched off removes nothing. */
+static void rotate(struct schedule *s, enum fs_snapshot_kind kind, uint32_t kept, bool has_room)
+{
+    struct fs_snapshot oldest = {0};
+    if (!kept)
+        return;
+    take_if_due(s, kind, has_room);
+    if (find_oldest(s->fs->ring, 1u << kind, &oldest) > kept)
+        (void)snapshot_remove(s->fs, oldest.epoch);
+}
+
+/* One snapshot expires at a time, once the space of the last has returned. */
+static void follow_schedule(struct schedule *s)
+{
+    struct fs *fs = s->fs;
+    struct fs_snapshot oldest = {0};
+    bool is_releasing = false;
+    const uint32_t count = find_oldest(fs->ring, 1u << FS_SNAPSHOT_HOURLY | 1u << FS_SNAPSHOT_DAILY, &oldest);
+    if (!count && !fs->ring->snapshots.hourly && !fs->ring->snapshots.daily)
+        return;
+    const uint64_t percent = free_percent(fs, &is_releasing);
+    if (count && percent < EXPIRY_PERCENT && !is_releasing && snapshot_remove(fs, oldest.epoch) == E_OK)
+        report(fs, oldest.name, "expired early, because /data is nearly full");
+    rotate(s, FS_SNAPSHOT_DAILY, fs->ring->snapshots.daily, percent >= TAKING_PERCENT);
+    rotate(s, FS_SNAPSHOT_HOURLY, fs->ring->snapshots.hourly, percent >= TAKING_PERCENT);
+}
+
+static bool is_open(struct fs *fs, uint32_t epoch)
+{
+    struct array open = {0};
+    const uint64_t root = alias_of(epoch, ROOT_INODE);
+    find_open_inodes(fs, SLICE_OF(root), &open);
+    const bool is_found = open.bytes > 0;
+    array_free(&open);
+    return is_found;
+}
+
+static void expire_temporary(struct schedule *s)
+{
+    struct array before = s->unused;
+    s->unused = (struct array){0};
+    for (uint32_t i = 0; i < s->fs->ring->snapshots.count; i++) {
+        struct unused unused = {s->fs->ring->snapshots.at[i].epoch, host_now()};
+        if (s->fs->ring->snapshots.at[i].kind != FS_SNAPSHOT_TEMPORARY || is_open(s->fs, unused.epoch))
+            continue;
+        EACH (const struct unused, known, before) {
+            if (known->epoch == unused.epoch)
+                unused.since = known->since;
+        }
+        array_add(&s->unused, SLICE_OF(unused));
+        if (host_now() - unused.since >= UNUSED_LIMIT)
+            (void)snapshot_remove(s->fs, unused.epoch);
+    }
+    array_free(&before);
+}
+
+void schedule_task(struct fs *fs)
+{
+    for (struct schedule s = {.fs = fs};; pause_for(TICK)) {
+        if (!leads(fs) || ring_refresh(fs) != E_OK) {
+            array_free(&s.unused);
+            continue;
+        }
+        follow_schedule(&s);
+        expire_temporary(&s);
+    }
+}

@@ -1,0 +1,173 @@
+/* Goes through the versions in the stores, to free or to measure them. The work grows with what has changed since the
+ * oldest snapshot, not with /data.
+ *
+ * 1. A version is garbage once no snapshot has it. Its header tells, so freeing it writes nothing and needs no room.
+ * 2. Its chunks go before it does, so that an interrupted release is repeated. */
+#include "heal/sweep.h"
+#include "snapshots/catalog.h"
+#include "snapshots/holders.h"
+#include "snapshots/versions.h"
+
+#define RETRY_DELAY (10 * SECOND)
+#define SWEEP_DELAY (SECOND / 2) /* for the catch-up of the new epoch, which copies back a half-deleted chunk */
+
+/* Deletes the chunks that only this version has; or adds the size of those that no later state has to `bytes`. */
+static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint64_t *bytes)
+{
+    const struct version version = version_of_chunk(header);
+    struct array holders = {0};
+    struct buffer *stored;
+    struct inode inode;
+    if (!version_has_chunks(header))
+        return E_OK;
+    err_t err = chunk_fetch_garbage(fs, version.chunk, &stored);
+    if (err)
+        return err == E_IO ? err : E_OK; /* another store has released it */
+    struct value *value = value_of_bytes(chunk_data(stored));
+    buffer_drop(stored);
+    err = inode_decode(value, &inode);
+    if (!err)
+        err = holders_add_around(fs, header->inode, bytes ? version.until : version.from,
+                                 bytes ? LATER : EARLIER | LATER, &holders);
+    if (!err)
+        err = bytes ? holders_measure_rest(fs, &holders, &inode, bytes)
+                    : holders_delete_rest(fs, &holders, subtrees_of(&inode));
+    holders_free(&holders);
+    value_drop(value);
+    return err;
+}
+
+/* ---- freeing ---- */
+
+static err_t release_listed(struct sweep *s, struct slice listed, bool only_leading)
+{
+    struct array chunks = {0}, owners = {0};
+    err_t err = E_OK;
+    EACH (const struct listed, row, listed) {
+        const struct chunk_header *header = &row->head.chunk;
+        if (err == E_IO || !chunk_is_version(header) || version_keeper(s->fs->ring, version_of_chunk(header)) ||
+            (only_leading && sweep_own_replica(s, row->id) != 1))
+            continue;
+        if ((err = visit_chunks(s->fs, header, NULL))) { /* the file may just have changed */
+            s->incomplete++;
+            continue;
+        }
+        if (!sweep_own_replica(s, row->id))
+            s->incomplete += sweep_ask(s, RPC_DELETE, row->id, NO_BYTES, NULL) != E_OK;
+        array_add(&chunks, SLICE_OF(header->id));
+        array_add(&owners, SLICE_OF(header->inode));
+    }
+    register_forget_many(s->fs, owners.at, owners.bytes / sizeof(uint64_t));
+    chunks_delete(s->fs, array_slice(&chunks));
+    array_free(&chunks);
+    array_free(&owners);
+    return err == E_IO ? err : E_OK;
+}
+
+static bool release_pass(struct fs *fs, bool only_leading)
+{
+    struct selection selection = {VERSION_IDS, 0, UINT64_MAX, SCAN_BATCH, TABLE_CHUNKS, false};
+    bool is_complete = true;
+    for (size_t count = SCAN_BATCH; count == SCAN_BATCH;) {
+        struct sweep s = sweep_begin(fs);
+        struct buffer *rows;
+        if (!s.store || sweep_ask(&s, RPC_LIST, 0, SLICE_OF(selection), &rows) != E_OK)
+            return !s.store;
+        if ((count = rows->bytes / sizeof(struct listed)))
+            selection.after = ((const struct listed *)rows->data)[count - 1].id;
+        if (release_listed(&s, buffer_slice(rows), only_leading) != E_OK)
+            count = 0;
+        is_complete &= !s.incomplete;
+        buffer_drop(rows);
+    }
+    return is_complete;
+}
+
+/* Each store begins with the versions whose first replica it is, so that they share the work. */
+void release_task(struct fs *fs)
+{
+    for (uint64_t delay = RETRY_DELAY, retry_at = DEADLINE_NEVER;;) {
+        while (!fs->snapshots.has_garbage && host_now() < retry_at)
+            host_wait(&fs->snapshots.changed, retry_at);
+        delay = fs->snapshots.has_garbage ? RETRY_DELAY : 2 * delay;
+        fs->snapshots.has_garbage = false;
+        fs->snapshots.is_releasing = true;
+        pause_for(SWEEP_DELAY);
+        (void)release_pass(fs, true);
+        retry_at = release_pass(fs, false) ? DEADLINE_NEVER : host_now() + delay;
+        reaper_resume(fs);
+        reaper_flush(fs);
+        fs->snapshots.is_releasing = false;
+    }
+}
+
+/* ---- measuring ---- */
+
+/* Lists the versions above `after`, each once. Lowers `last` to where the list is complete. */
+static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct array *headers)
+{
+    struct array ids = {0};
+    struct event answered = {0};
+    const uint32_t count = fs->ring->current.count, epoch = fs->ring->epoch;
+    struct call *calls = allocate(count * sizeof *calls);
+    bool is_silent[FS_STORES_MAX] = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct member *m = &fs->ring->current.at[i];
+        const struct rpc_header scan = {.op = RPC_SCAN_CHUNKS, .epoch = epoch, .store = m->store, .object = after};
+        rpc_start(fs, &calls[i], &answered, m->node, scan, NULL);
+    }
+    const uint64_t deadline = host_now() + RPC_PATIENCE;
+    for (uint32_t i = 0; i < count; i++) {
+        is_silent[i] = rpc_wait(&calls[i], deadline) != E_OK;
+        const struct slice rows = is_silent[i] ? NO_BYTES : buffer_slice(calls[i].reply);
+        if (rows.bytes == SCAN_BATCH * sizeof(struct chunk_header))
+            *last = min64(*last, ((const struct chunk_header *)rows.at)[SCAN_BATCH - 1].id);
+        EACH (const struct chunk_header, header, rows) {
+            if (chunk_is_version(header) && !ids_contain(array_slice(&ids), header->id)) {
+                array_add(&ids, SLICE_OF(header->id));
+                array_add(headers, SLICE_OF(*header));
+            }
+        }
+        rpc_end(fs, &calls[i]);
+    }
+    release(calls);
+    array_free(&ids);
+    return fs->ring->epoch == epoch && !members_have_majority(&fs->ring->current, is_silent) ? E_OK : E_IO;
+}
+
+static void add_space(struct array *spaces, struct fs_snapshot_space more)
+{
+    EACH (struct fs_snapshot_space, space, *spaces) {
+        if (space->epoch == more.epoch) {
+            space->bytes += more.bytes;
+            return;
+        }
+    }
+    array_add(spaces, SLICE_OF(more));
+}
+
+static err_t try_measure(struct fs *fs, uint64_t *position, struct array *spaces)
+{
+    struct array headers = {0};
+    uint64_t last = UINT64_MAX;
+    err_t err = list_versions(fs, max64(*position, VERSION_IDS), &last, &headers);
+    spaces->bytes = 0;
+    EACH (const struct chunk_header, header, headers) {
+        struct fs_snapshot_space space = {version_keeper(fs->ring, version_of_chunk(header)), 0, version_bytes(header)};
+        if (!err && space.epoch && header->id <= last && !(err = visit_chunks(fs, header, &space.bytes)))
+            add_space(spaces, space);
+    }
+    array_free(&headers);
+    if (!err)
+        *position = last == UINT64_MAX ? 0 : last;
+    return err;
+}
+
+err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces)
+{
+    TRY(volume_open(fs));
+    err_t err = E_IO;
+    for (struct retry retry = retry_for(PATIENCE); err && retry_again(&retry);)
+        err = try_measure(fs, position, spaces);
+    return err == E_NOT_FOUND ? E_IO : err;
+}
