@@ -56,7 +56,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"snapshots", scenario_snapshots},
                                            {"snapshot cut", scenario_snapshot_cut},
                                            {"snapshot space", scenario_snapshot_space},
-                                           {"snapshot faults", scenario_snapshot_faults}};
+                                           {"snapshot faults", scenario_snapshot_faults},
+                                           {"reserve", scenario_reserve}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -165,6 +165,7 @@ void scenario_snapshot_faults(void);
 void scenario_snapshots(void);
 void scenario_snapshot_cut(void);
 void scenario_snapshot_space(void);
+void scenario_reserve(void);
 void scenario_model(void);
 void scenario_corruption(void);
 void scenario_full_disk(void);

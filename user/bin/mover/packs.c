@@ -5,10 +5,13 @@
  *     a uint32_t: the number of blocks
  *
  * Nothing here has a checksum, because the image has the hash of each page. */
+#include <abi/roles.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <idl/quotas.h>
 #include <lz4.h>
 #include <os/memory.h>
+#include <shoal/fd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -101,6 +104,8 @@ void pack_create(void)
     own.room = space.f_bavail > spared ? (space.f_bavail - spared) * space.f_frsize : 0;
     must(add_chunk() ? E_OK : E_NO_MEMORY, "get memory");
     own.fd = file_create(mover.number, PAGES_SUFFIX);
+    if (user_is_account(mover.owner))
+        must(quotas_enforce(shoal_fd_handle(own.fd), DEADLINE_NEVER), "write the checkpoint to " STORE_MOUNT);
 }
 
 void pack_hold(bool held)

@@ -115,6 +115,10 @@ struct fs {
     } manager;
 
     struct {
+        bool is_warned; /* a store may have only its reserve left */
+    } accounts;
+
+    struct {
         bool has_tasks;
         bool has_garbage, is_releasing; /* versions in this node's store */
         struct event changed;           /* the ring, or has_garbage */

@@ -16,12 +16,13 @@
 enum rpc_op {
     RPC_REPLY = 0,
     /* Served by any server. */
-    RPC_RING = 1,    /* an encoded ring -> nothing */
-    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
-                      * ignores. `object`: the task for which it asks */
-    RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
-                      * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
-    RPC_REPORT = 4,  /* the caller's ring -> struct report, the ring on its disk */
+    RPC_RING = 1,      /* an encoded ring -> nothing */
+    RPC_IS_OPEN = 2,   /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
+                        * ignores. `object`: the task for which it asks */
+    RPC_SWEEP = 3,     /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
+                        * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
+    RPC_REPORT = 4,    /* the caller's ring -> struct report, the ring on its disk */
+    RPC_LOW_SPACE = 5, /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
      * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */

@@ -1,6 +1,6 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
-FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files journal heal snapshots,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) \
+FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files journal heal snapshots accounts,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) \
   $(VFS_RULES)
 FS_INCLUDE := -I$(FS) $(VFS_INCLUDE) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 

@@ -1,5 +1,6 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
+#include "accounts/reserve.h"
 #include "files/directory.h"
 #include "files/uses.h"
 #include "journal/journal.h"
@@ -51,7 +52,8 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
     const uint64_t id = fs_token(file->fs);
     if (flags & (OPEN_WRITE | OPEN_CREATE))
         uses_add(file, id, task);
-    return (struct opener){file, id, 0, flags, file->failures, file->failures, user, 0, file->retirements};
+    return (struct opener){
+        file, id, 0, flags, file->failures, file->failures, user, 0, file->retirements, user != OWNER_ADMIN};
 }
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
@@ -127,10 +129,18 @@ static err_t untold_failure(const struct file *file, uint32_t *told)
     return untold ? file->last_failure : E_OK;
 }
 
+static err_t admit(struct opener *o, uint64_t offset, size_t bytes)
+{
+    return o->is_limited && bytes ? reserve_check(o->file->fs) : E_OK;
+}
+
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin)
 {
     TRY(check_access(o, OPEN_WRITE));
     TRY(journal_watch_space(o->file->fs, origin.writer, data.bytes, 0));
+    const err_t refusal = admit(o, offset, data.bytes);
+    if (refusal)
+        TRY(journal_give_way(o->file->fs, origin.writer) ? admit(o, offset, data.bytes) : refusal);
     struct file *file = enter(o);
     bool own = offset == FILE_OFFSET_OWN, appends = own && o->flags & OPEN_APPEND;
     err_t err = untold_failure(file, &o->failures_told_to_write);

@@ -2,6 +2,7 @@
  * A crash can therefore leave a link without an entry, which garbage collection removes, but never the reverse.
  * The exception is the newest inode of a shard; see birth.c. */
 #include "files/paths.h"
+#include "accounts/reserve.h"
 #include "files/birth.h"
 #include "files/file.h"
 #include "files/links.h"
@@ -108,6 +109,8 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     struct slot slot;
     struct value *created = NULL;
     TRY(nodes_slot(view, place, &slot));
+    if (r->caller->user)
+        TRY(reserve_check(view->fs));
     bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
@@ -208,6 +211,8 @@ static err_t link_step(struct view *view, void *context)
     TRY(nodes_slot(view, &pair.to, &to));
     if (inode_visible_links(inode) >= LINKS_MAX)
         return E_FULL;
+    if (r->caller->user)
+        TRY(reserve_check(view->fs));
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &to));
     TRY(naming_link(view, &r->change, &to, inode));
@@ -279,6 +284,8 @@ static err_t run_creation(struct fs *fs, struct path_request *r, struct inode *i
     const err_t err = run(fs, create_step, r, inode);
     if (err != E_FULL)
         return err;
+    if (r->caller->user)
+        (void)journal_give_way(fs, r->caller->writer);
     reaper_flush(fs);
     return run(fs, create_step, r, inode);
 }

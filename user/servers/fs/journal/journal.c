@@ -1,5 +1,6 @@
 /* The table of journals, their files, and their space. */
 #include "journal/journal.h"
+#include "accounts/reserve.h"
 #include "files/file.h"
 #include "files/paths.h"
 #include "heal/heal.h"
@@ -318,6 +319,7 @@ static bool is_in_the_way(struct journal *j, uint64_t more_bytes)
     j->checked_at = host_now();
     const err_t err = inspect_status(j->fs, &s, &rows);
     array_free(&rows);
+    s.free_bytes = reserve_deduct(s.free_bytes, s.total_bytes);
     j->allowance = s.free_bytes / 4;
     if (err || !s.total_bytes)
         return false;
@@ -337,4 +339,12 @@ err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_
     const err_t err = is_in_the_way(j, kept_bytes) ? journal_abandon(j, NULL) : E_OK;
     journal_leave(j);
     return err;
+}
+
+bool journal_give_way(struct fs *fs, struct writer writer)
+{
+    const struct journal *j = writer.journal ? find(fs, writer) : NULL;
+    if (!j || j->state != JOURNAL_RECORDS || (!j->removed && j->kept_bytes + j->kept_before < NOTICEABLE_BYTES))
+        return false;
+    return journal_abandon_for(fs, writer, "needed the space that its journal took") == E_OK;
 }

@@ -145,6 +145,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         reply = uses_answer(fs, &request->header, buffer_slice(request->body));
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
+    } else if (request->header.op == RPC_LOW_SPACE) {
+        fs->accounts.is_warned = true;
     }
     rpc_make_reply(request, err, reply);
     rpc_send(fs, request);
@@ -156,7 +158,8 @@ void rpc_receive(struct fs *fs, struct envelope *envelope)
         ring_learn(fs, buffer_slice(envelope->body), !fs->ring);
     if (envelope->header.op == RPC_REPLY)
         receive_reply(fs, envelope);
-    else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT)
+    else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT ||
+             envelope->header.op == RPC_LOW_SPACE)
         serve_node_request(fs, envelope);
     else
         replica_submit(fs, envelope);

@@ -104,8 +104,9 @@ static err_t dispatch(const void *handlers, struct request *r)
 {
     const struct service *service = handlers;
     bool is_open_file = r->badge && !badge_user(r->badge);
-    bool is_for_mover = service->handlers == &capture_handlers || service->handlers == &recovery_handlers;
-    bool on_file = service->handlers == &file_handlers || (is_for_mover && is_open_file);
+    bool serves_both = service->handlers == &capture_handlers || service->handlers == &recovery_handlers ||
+                       service->handlers == &quota_handlers;
+    bool on_file = service->handlers == &file_handlers || (serves_both && is_open_file);
     begin_work(r->server->context);
     err_t err = E_OK;
     if (on_file)
@@ -131,10 +132,10 @@ static void on_closed(struct server *server, uint64_t badge)
 static void worker_task(void *worker)
 {
     static const struct service inner[] = {
-        NAMES_SERVED_BY(&path_handlers),        FILE_SERVED_BY(&file_handlers),
-        FS_SERVED_BY(&admin_handlers),          CAPTURE_SERVED_BY(&capture_handlers),
-        RECOVERY_SERVED_BY(&recovery_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
-        SNAPSHOTS_SERVED_BY(&snapshot_handlers)};
+        NAMES_SERVED_BY(&path_handlers),         FILE_SERVED_BY(&file_handlers),
+        FS_SERVED_BY(&admin_handlers),           CAPTURE_SERVED_BY(&capture_handlers),
+        RECOVERY_SERVED_BY(&recovery_handlers),  DIRECTORY_SERVED_BY(&directory_handlers),
+        SNAPSHOTS_SERVED_BY(&snapshot_handlers), QUOTAS_SERVED_BY(&quota_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

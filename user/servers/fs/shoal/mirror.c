@@ -9,6 +9,7 @@
  * changes only after a commit succeeds, so a failed one is repeated by the next sync.
  *
  * The caller holds file->mutex throughout, and whatever reads or commits the file blocks. */
+#include "accounts/reserve.h"
 #include "journal/journal.h"
 #include "shoal/server.h"
 
@@ -35,6 +36,7 @@ struct mirrors {
     struct mirror snapshot, shared;
     uint64_t used_at, written_back_at;
     struct origin origin; /* of the latest caller that asked to store; no task's if several programs store */
+    bool is_limited;      /* like the opener of that caller */
     struct array pending; /* uint64_t, from MEMORY_TAKE_DIRTY: runs that are not committed yet */
 };
 
@@ -264,8 +266,12 @@ static err_t commit_batch(struct mirrors *ms)
     struct slice data, rest;
     if (stores.bytes)
         forget(&ms->snapshot);
-    for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)
-        err = file_buffer_changes(ms->file, offset, data, (const uint8_t *)data.at + data.bytes, ms->origin);
+    for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);) {
+        if (ms->is_limited)
+            err = reserve_check(&the_fs);
+        if (!err)
+            err = file_buffer_changes(ms->file, offset, data, (const uint8_t *)data.at + data.bytes, ms->origin);
+    }
     if (!err)
         err = file_commit(ms->file);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)
@@ -520,6 +526,8 @@ err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct
     err_t err = attach(file);
     if (!err && stores)
         err = admit_stores(file->mirrors, origin, is_alone);
+    if (!err && stores)
+        file->mirrors->is_limited = o->is_limited;
     if (!err)
         err = prepare(file, in, stores);
     if (err == E_NO_MEMORY) {

@@ -1,4 +1,5 @@
 /* directory.msg and names.msg for paths under /data. */
+#include "accounts/reserve.h"
 #include "files/paths.h"
 #include "heal/heal.h"
 #include "shoal/server.h"
@@ -158,6 +159,8 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     reaper_flush(&the_fs);
     err_t err = inspect_status(&the_fs, &s, &rows);
     array_free(&rows);
+    if (badge_user(r->badge))
+        s.free_bytes = reserve_deduct(s.free_bytes, s.total_bytes);
     *out = (struct names_space_out){s.total_bytes, s.free_bytes, s.total_bytes / BYTES_PER_FILE,
                                     s.free_bytes / BYTES_PER_FILE, false};
     return attributes.kind == FILE_SYMLINK ? E_SYMLINK : err;

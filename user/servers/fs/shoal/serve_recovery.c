@@ -183,6 +183,7 @@ static err_t on_open(struct request *r, const struct recovery_open_in *in, struc
     struct opener opener = opener_of_file(file, in->flags, in->user, in->task);
     opener.position = in->position;
     opener.undone_token = in->token;
+    opener.is_limited &= !in->token; /* an undo must not stop halfway */
     out->file_give = true;
     return badge_create(&opener, &out->file);
 }

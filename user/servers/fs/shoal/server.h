@@ -8,6 +8,7 @@
 #include <idl/file.h>
 #include <idl/fs.h>
 #include <idl/names.h>
+#include <idl/quotas.h>
 #include <idl/recovery.h>
 #include <idl/snapshots.h>
 #include <os/owners.h>
@@ -33,6 +34,7 @@ extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct fs_server admin_handlers;
 extern const struct snapshots_server snapshot_handlers;
+extern const struct quotas_server quota_handlers;
 extern const struct capture_server capture_handlers;
 extern const struct recovery_server recovery_handlers;
 

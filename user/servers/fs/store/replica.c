@@ -5,6 +5,7 @@
  * 3. A store that the ring has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only after
  *    every member has verified all of its objects on all their replicas. */
 #include "store/replica.h"
+#include "accounts/reserve.h"
 #include "heal/heal.h"
 #include "store/store.h"
 
@@ -176,6 +177,7 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         return E_GONE;
     if ((op == RPC_LIST || op == RPC_PEEK || op == RPC_ADOPT) && request->node != s->fs->node)
         return E_NOT_SUPPORTED;
+    reserve_warn(s, request);
     switch (op) {
     case RPC_LIST:
         return list(s, buffer_slice(request->body), reply);

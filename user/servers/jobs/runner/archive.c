@@ -4,12 +4,15 @@
  * One thread takes the output that has been due for longest, and writes it with that of the job's other tasks in one
  * commit. Output leaves its buffer only once that has succeeded. While /data fails, a batch task waits.
  * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss.
+ * If an account has no space left, that holds only for its own tasks.
  *
  * A failed write may have been stored in part or whole. The next one repeats it in a new segment, and readers skip the
  * duplicates by their offsets. A task in a batch has `due_at` set. Its worker then waits for `settled`, so the task is
  * not freed while this thread uses it without the lock. */
 #include <errno.h>
+#include <idl/quotas.h>
 #include <os/setting.h>
+#include <shoal/fd.h>
 #include <sys/statvfs.h>
 
 #include "runner.h"
@@ -36,11 +39,17 @@ void archive_by(struct output *o, uint64_t deadline)
     os_cond_signal(&due);
 }
 
+static bool is_failing(const struct output *o)
+{
+    return runner.store == STORE_FAILING ||
+           (o->refused_at && now_ns() - o->refused_at >= FULL_PATIENCE_MS * 1000000ull);
+}
+
 bool archive_may_drop(const struct task *task)
 {
     bool is_to_stop = task->stop_cause || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
     return runner.store == STORE_ABSENT ||
-           (runner.store == STORE_FAILING && (is_to_stop || task->job->spec.restart == JOB_RESTART_ALWAYS));
+           (is_failing(&task->output) && (is_to_stop || task->job->spec.restart == JOB_RESTART_ALWAYS));
 }
 
 void archive_log(struct task *task)
@@ -174,6 +183,8 @@ static int write_batch(struct task *batch)
     if (error)
         return error;
     bool was_empty = ftell(segment) == 0;
+    if (cluster_account(job->spec.classes) && quotas_enforce(shoal_fd_handle(fileno(segment)), DEADLINE_NEVER))
+        error = EIO;
     for (struct task *task = batch; task && !error; task = task->next_in_batch)
         error = write_record(segment, task, is_format_1);
     if (fclose(segment) != 0 && !error)
@@ -226,6 +237,7 @@ static void stored(struct task *task)
     output_release(o, o->sent);
     o->due_at = 0;
     o->has_failed = false;
+    o->refused_at = 0;
     if (o->sent_resumption)
         o->resumption.allocation = 0;
     if (task->job->spec.movable)
@@ -238,14 +250,17 @@ static void stored(struct task *task)
         output_schedule(o);
 }
 
-static void not_stored(struct task *task)
+static void not_stored(struct task *task, bool is_refused)
 {
     struct output *o = &task->output;
+    if (is_refused && !o->refused_at)
+        o->refused_at = now_ns();
+    const bool works = runner.store == STORE_WORKS && !is_failing(o);
     bool drops = archive_may_drop(task);
     o->has_failed = true;
-    set_waiting(task, runner.store != STORE_WORKS && !drops);
+    set_waiting(task, !works && !drops);
     if (!drops || !o->closed) {
-        o->due_at = os_deadline_ms(runner.store == STORE_WORKS ? RETRY_MS : FAILING_MS);
+        o->due_at = os_deadline_ms(works ? RETRY_MS : FAILING_MS);
         return;
     }
     o->lost = true;
@@ -260,9 +275,15 @@ void archive_thread(void)
         os_mutex_unlock(&runner.lock);
         int error = write_batch(batch);
         os_mutex_lock(&runner.lock);
-        note_result(error, batch->job->id);
-        for (struct task *task = batch; task; task = task->next_in_batch)
-            (error ? not_stored : stored)(task);
+        const bool is_refused = cluster_account(batch->job->spec.classes) && (error == ENOSPC || error == EDQUOT);
+        if (!is_refused)
+            note_result(error, batch->job->id);
+        for (struct task *task = batch; task; task = task->next_in_batch) {
+            if (error)
+                not_stored(task, is_refused);
+            else
+                stored(task);
+        }
         os_signal(job_server.output_events, OUTPUT_ROOM);
     }
 }

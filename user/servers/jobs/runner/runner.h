@@ -71,6 +71,7 @@ struct output {
     bool closed, sent_last, settled, lost;
     bool waits;                       /* /data has failed for a while, and none of it may be dropped */
     bool has_failed;                  /* the last try to store it, so `due_at` ends a pause */
+    uint64_t refused_at;              /* since when its account has had no space for it, or 0 */
     struct log_resumption resumption; /* allocation 0: there is none to store */
     bool sent_resumption;
     bool is_held; /* its task has not arrived yet, so none of it may be stored */

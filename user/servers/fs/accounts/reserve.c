@@ -1,0 +1,52 @@
+/* 1. A store that has only its reserve left warns each server that writes to it. It still takes the write.
+ * 2. A server that was warned asks the stores before each write of an account, until all have room again.
+ *
+ * So the reserve costs no message while there is room, and a refusal loses no earlier write. Accounts take as much of
+ * it as they had buffered or in flight when the warning came. */
+#include "accounts/reserve.h"
+#include "heal/sweep.h"
+
+#define RESERVE_SHARE 20u
+
+uint64_t reserve_deduct(uint64_t free_bytes, uint64_t total_bytes)
+{
+    return free_bytes - min64(free_bytes, total_bytes / RESERVE_SHARE);
+}
+
+void reserve_warn(struct store *s, const struct envelope *request)
+{
+    const enum rpc_op op = request->header.op;
+    if (op != RPC_PUT && op != RPC_ACCEPT && op != RPC_ACCEPT_GROWTH)
+        return;
+    const struct usage usage = s->format->usage(s);
+    if (!reserve_deduct(usage.free_bytes, usage.total_bytes))
+        rpc_notify(s->fs, request->node, (struct rpc_header){.op = RPC_LOW_SPACE}, NULL);
+}
+
+/* Returns its node, or 0. */
+static uint32_t find_low_store(struct fs *fs)
+{
+    struct array survey = {0};
+    uint32_t node = 0;
+    (void)survey_take(fs, &survey, NULL); /* a store that it misses warns again */
+    EACH (const struct surveyed, other, survey) {
+        const struct fs_store_row *row = &other->report.row;
+        if (row->total_bytes && ring_has_store(fs->ring, other->report.store) &&
+            !reserve_deduct(row->free_bytes, row->total_bytes))
+            node = row->node;
+    }
+    array_free(&survey);
+    return node;
+}
+
+err_t reserve_check(struct fs *fs)
+{
+    if (!fs->accounts.is_warned)
+        return E_OK;
+    reaper_flush(fs);
+    const uint32_t node = find_low_store(fs);
+    fs->accounts.is_warned = node != 0;
+    if (node)
+        (void)sweep_on_node(fs, node, SWEEP_AUDIT); /* it may find garbage */
+    return node ? E_FULL : E_OK;
+}
