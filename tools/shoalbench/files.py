@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import fleet, linux_cluster, moosefs, small_files
+from . import fleet, linux_cluster, moosefs, small_files, snapshots
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
@@ -79,10 +79,12 @@ def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale"),
+    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "snapshots"),
                         help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
+    parser.add_argument("--before-snapshots", default=os.path.join(paths.build_folder(), "release-0.4", "build"),
+                        help="the image folder of a build without snapshots")
     parser.add_argument("--no-moosefs", action="store_true", help="in the part `small`")
     parser.add_argument("--divide", type=int, default=1, help="divide all sizes, for a trial run")
     parser.add_argument("--mebibytes", type=int, default=1024, help="of the scale run's file")
@@ -106,6 +108,12 @@ def main() -> int:
                                                  processes=SCALE_PROCESSES)
         title = "{} MiB and {} files on 256 MiB nodes, against a tenth of that".format(*large)
         met &= report(title, full, tenth, dict.fromkeys(UNITS, LINEAR_RATIO), elections)
+    if options.only in (None, "snapshots"):
+        print("snapshots")
+        with running(PEER_MEMORY) as cluster:
+            with running(PEER_MEMORY, options.before_snapshots) as before:
+                met &= snapshots.without_snapshots(cluster, before)
+            met &= snapshots.first_changes(cluster) & snapshots.taking(cluster, options.divide)
     return 0 if met else 1
 
 

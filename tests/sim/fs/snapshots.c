@@ -223,6 +223,20 @@ static void ignore_a_half_finished_write(void)
     await_health(on(1));
 }
 
+static void finish_a_write_after_the_cut(void)
+{
+    OK(write_file(on(1), "slow", 0, pattern(1, 100)));
+    OK(opener_open(on(1), "slow", OPEN_WRITE, 0, NO_FENCE, &late));
+    isolate(1, true);
+    host_spawn(on(1), write_late_task);
+    take_snapshot(on(2), "t");
+    expect_file(on(2), ".snapshots/t/slow", pattern(1, 100));
+    isolate(1, false);
+    OK(opener_close(&late));
+    expect_file(on(3), "slow", pattern(2, 100));
+    expect_file(on(3), ".snapshots/t/slow", pattern(1, 100));
+}
+
 static void create_task(struct fs *fs)
 {
     take_snapshot(fs, "unfinished");
@@ -245,6 +259,7 @@ void scenario_snapshot_cut(void)
     start_cluster(3, 16 << 20, false);
     rename_across_cuts();
     ignore_a_half_finished_write();
+    finish_a_write_after_the_cut();
     outlive_the_creator();
     remove_snapshots(on(1));
     expect_no_garbage(on(1), 0);

@@ -58,11 +58,11 @@ def test_programs_and_databases_work_in_a_snapshot(cluster):
     assert not listed(cluster)
 
 
-def test_a_task_moves_with_a_file_of_a_snapshot_open(cluster):
+def test_a_task_resumes_with_a_file_of_a_snapshot_open(cluster):
     script = "cd /data/.snapshots/m; exec 3<lines; : >/data/open; until [ -e /data/go ]; do sleep 0.2; done; cat - lines <&3"
     shell(cluster, "echo old > /data/lines; fs snapshot create m; echo new > /data/lines")
     shell(cluster, f"run --job --name reader --movable sh -c '{script}'; until [ -e /data/open ]; do sleep 0.2; done")
-    shell(cluster, "job move reader && touch /data/go && job wait reader")
+    shell(cluster, "job suspend reader && job resume reader && touch /data/go && job wait reader")
     assert shell(cluster, "job logs reader").split() == ["old", "old"]
 
 
