@@ -90,6 +90,34 @@ def test_backup_into_a_new_cluster(node, tmp_path):
     assert "not new" in say(new, 1, "restore /etc/good", status=1)
 
 
+def test_tar_goes_on_after_files_shrink_or_vanish(node):
+    cluster = ready(node())
+    log, gone, *others = say(cluster, 1, "mkdir /data/d; cd /data/d; for i in $(seq 9); do echo $i >$i; done; find . -type f").split()
+    rotate = f"{{ dd bs=1k count=10 2>/dev/null; : >{log}; rm {gone}; cat; }}"
+    told = say(cluster, 1, f"cd /data/d; seq 300000 >{log}; {{ tar -c .; echo status $? >&2; }} | {rotate} >/tmp/t")
+    assert f"{log}: file shrank" in told and "status 1" in told
+    assert say(cluster, 1, f"tar -xOf /tmp/t {' '.join(others)}").split() == [name[2:] for name in others]
+
+
+def test_no_restore_gives_files_to_another_account(node, tmp_path):
+    add = "for name in {}; do access add-token $name --role account >/dev/null 2>&1; id -u $name; done"
+    old = ready(node())
+    say(old, 1, add.format("ann") + "; backup /tmp/tables")
+    say(old, 1, add.format("bob eve") + "; mv /data/home/eve /data/eves; rmdir /data/home/.ids/40001; tar -C /data -cf /tmp/files .")
+    build = image_with(tmp_path, {name: old.exec(1, f"cat /tmp/{name}", limit=HANG_S).output for name in ("tables", "files")})
+    old.down()
+    new = ready(node(build=build))
+    assert "/data/home/zoe" in say(new, 1, "mkdir -p /data/home/zoe; chown 40000 /data/home/zoe; restore /etc/tables", status=1)
+    say(new, 1, "rmdir /data/home/zoe; tar -C /data -xf /etc/files && restore /etc/tables")
+    assert say(new, 1, add.format("zoe bob ann")).split() == ["40003", "40001", "40000"]
+    new.down()
+    used = ready(node(build=build))
+    say(used, 1, add.format("zoe"))
+    assert "ann is no account here" in say(used, 1, "tar -C /data -xf /etc/files")
+    assert say(used, 1, "stat -c %u:%g /data/home/ann") == "0:0\n"
+    assert "ann in the backup, and zoe here" in say(used, 1, "restore --force /etc/tables", status=1)
+
+
 def restarts(cluster):
     return [row["restarts"] for row in cluster.status()["nodes"]]
 

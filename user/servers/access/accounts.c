@@ -1,10 +1,12 @@
 /* An account is two cluster keys and a home directory. Its id is never given to another name, because files keep it.
+ * Restored files can be newer than the restored keys, so /data/home also tells which ids are taken.
  * Each step can be repeated, and the credential is stored last. */
 #include "accounts.h"
 #include "credentials.h"
 
 #include <base/levels.h>
 #include <control/cluster.h>
+#include <dirent.h>
 #include <errno.h>
 #include <idl/cluster.h>
 #include <os/account.h>
@@ -15,6 +17,7 @@
 #include <unistd.h>
 
 #define NEXT_ID_KEY ".shoal/accounts/next"
+#define TAKEN_IDS ACCOUNT_HOMES "/.ids" /* has an entry for each id, which outlasts the home */
 
 static err_t result(struct control *c, err_t err)
 {
@@ -42,21 +45,79 @@ static void put_number(struct shoal_txn *txn, const char *key, uint32_t number)
     shoal_txn_put(txn, SHOAL_THEN, key, digits, (size_t)snprintf(digits, sizeof digits, "%u", number));
 }
 
+/* Sets a bit for each id that an entry of the directory has as its name, or else as its owner. */
+static err_t mark_ids(struct control *c, const char *path, bool by_name, uint8_t *taken)
+{
+    char child[sizeof TAKEN_IDS + 256];
+    DIR *directory = opendir(path);
+    int error = directory || errno == ENOENT ? 0 : errno;
+    while (directory && !error) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        error = entry ? 0 : errno;
+        if (!entry)
+            break;
+        struct stat status = {0};
+        snprintf(child, sizeof child, "%s/%s", path, entry->d_name);
+        if (!by_name && lstat(child, &status) != 0 && errno != ENOENT)
+            error = errno;
+        const uint32_t id = by_name ? (uint32_t)strtoul(entry->d_name, NULL, 10) : status.st_uid;
+        if (user_is_account(id))
+            taken[id / 8] |= 1u << id % 8;
+    }
+    if (directory)
+        closedir(directory);
+    return error ? control_fail(c, E_IO, "cannot read %s: %s", path, strerror(error)) : E_OK;
+}
+
+static err_t has_name(struct control *c, uint32_t id, bool *has_name_out)
+{
+    char key[sizeof ACCOUNT_NAME_KEYS + 16], name[ACCOUNT_NAME_MAX];
+    uint64_t revision;
+    uint32_t bytes;
+    snprintf(key, sizeof key, ACCOUNT_NAME_KEYS "%u", id);
+    const err_t err = cluster_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, &revision, name, sizeof name, &bytes);
+    *has_name_out = !err;
+    return result(c, err == E_NOT_FOUND ? E_OK : err);
+}
+
+/* An account whose home was restored without its keys gets its id back. Any other advances `next`. */
+static err_t choose_id(struct control *c, const char *home, uint32_t *next, uint32_t *id_out)
+{
+    uint8_t taken[OWNER_ACCOUNT_LAST / 8 + 1] = {0};
+    struct stat status = {0};
+    bool is_taken = true;
+    if (lstat(home, &status) != 0 && errno != ENOENT)
+        return control_fail(c, E_IO, "cannot read %s: %s", home, strerror(errno));
+    *id_out = status.st_uid;
+    err_t err = mark_ids(c, ACCOUNT_HOMES, false, taken);
+    if (!err)
+        err = mark_ids(c, TAKEN_IDS, true, taken);
+    if (!err && user_is_account(*id_out))
+        err = has_name(c, *id_out, &is_taken);
+    while (!err && is_taken) {
+        *id_out = (*next)++;
+        if (!user_is_account(*id_out))
+            return control_fail(c, E_CONFLICT, "a cluster has at most %u accounts",
+                                OWNER_ACCOUNT_LAST - OWNER_ACCOUNT_FIRST + 1);
+        if (!(taken[*id_out / 8] >> *id_out % 8 & 1))
+            err = has_name(c, *id_out, &is_taken);
+    }
+    return err;
+}
+
 /* Does nothing if another account is created at the same time. */
-static err_t try_create(struct control *c, const char *name, const char *id_key)
+static err_t try_create(struct control *c, const char *name, const char *id_key, const char *home)
 {
     char name_key[sizeof ACCOUNT_NAME_KEYS + 16];
     struct shoal_txn txn;
     uint64_t revision;
-    uint32_t id;
+    uint32_t id = 0, next;
     bool created;
-    err_t err = read_number(c, NEXT_ID_KEY, &id, &revision);
-    if (err)
+    err_t err = read_number(c, NEXT_ID_KEY, &next, &revision);
+    next = revision ? next : OWNER_ACCOUNT_FIRST;
+    if (err || (err = choose_id(c, home, &next, &id)))
         return err;
-    id = revision ? id : OWNER_ACCOUNT_FIRST;
-    if (!user_is_account(id))
-        return control_fail(c, E_CONFLICT, "a cluster has at most %u accounts",
-                            OWNER_ACCOUNT_LAST - OWNER_ACCOUNT_FIRST + 1);
     snprintf(name_key, sizeof name_key, ACCOUNT_NAME_KEYS "%u", id);
     shoal_txn_begin(&txn);
     if (revision)
@@ -64,7 +125,7 @@ static err_t try_create(struct control *c, const char *name, const char *id_key)
     else
         shoal_txn_if_absent(&txn, NEXT_ID_KEY);
     shoal_txn_if_absent(&txn, id_key);
-    put_number(&txn, NEXT_ID_KEY, id + 1);
+    put_number(&txn, NEXT_ID_KEY, next);
     put_number(&txn, id_key, id);
     shoal_txn_put(&txn, SHOAL_THEN, name_key, name, strlen(name));
     return result(c, shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &created, NULL));
@@ -81,6 +142,14 @@ static err_t make_directory(struct control *c, const char *path, mode_t mode, ui
     if (status.st_uid != owner && chown(path, owner, owner) != 0)
         return control_fail(c, E_IO, "cannot give %s to the account: %s", path, strerror(errno));
     return E_OK;
+}
+
+static err_t mark_taken(struct control *c, uint32_t id)
+{
+    char path[sizeof TAKEN_IDS + 16];
+    snprintf(path, sizeof path, TAKEN_IDS "/%u", id);
+    const err_t err = make_directory(c, TAKEN_IDS, 0755, OWNER_ADMIN);
+    return err ? err : make_directory(c, path, 0755, OWNER_ADMIN);
 }
 
 static err_t may_create(struct control *c, const char *name)
@@ -126,12 +195,14 @@ err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
     if (!err)
         err = make_directory(c, ACCOUNT_HOMES, 0755, OWNER_ADMIN);
     snprintf(id_key, sizeof id_key, ACCOUNT_ID_KEYS "%s", name);
+    snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
     while (!err && !(err = read_number(c, id_key, id_out, &revision)) && !revision)
-        err = try_create(c, name, id_key);
+        err = try_create(c, name, id_key, home);
     if (!err && !user_is_account(*id_out))
         err = control_fail(c, E_CONFLICT, "the key %s holds no account's id", id_key);
     if (!err)
         err = unmark_removed(c, *id_out);
-    snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
+    if (!err)
+        err = mark_taken(c, *id_out);
     return err ? err : make_directory(c, home, 0700, *id_out);
 }

@@ -1,5 +1,6 @@
 /* restore: verifies a backup, moves fences above the old cluster's, and writes its keys in batches. */
 #include "../shoal.h"
+#include "accounts.h"
 #include "backup_file.h"
 
 #include <abi/node.h>
@@ -131,7 +132,12 @@ static int restore(struct restore *r, FILE *file)
                (unsigned long long)s.keys);
         return 0;
     }
-    if (!cluster_handle() || (!r->force && require_new_cluster()) || raise_counters(r, &s))
+    if (!cluster_handle() || (!r->force && require_new_cluster()))
+        return 1;
+    rewind(file);
+    if ((error = backup_read(file, accounts_check_key, NULL, &s)) || (error = accounts_check_homes()))
+        return fail("%s", error);
+    if (raise_counters(r, &s))
         return 1;
     admin_action_record();
     error = write_keys(r, file);

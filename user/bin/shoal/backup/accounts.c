@@ -1,0 +1,60 @@
+#include "accounts.h"
+#include "../shoal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <os/account.h>
+#include <shoal/keys.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static bool lacks_home[OWNER_ACCOUNT_LAST - OWNER_ACCOUNT_FIRST + 1], any_lacks_home;
+static char message[512];
+
+static uint32_t owner_of_home(const char *name, size_t bytes)
+{
+    char path[sizeof ACCOUNT_HOMES + 256];
+    struct stat status;
+    snprintf(path, sizeof path, ACCOUNT_HOMES "/%.*s", (int)bytes, name);
+    return stat(path, &status) == 0 ? status.st_uid : OWNER_ADMIN;
+}
+
+const char *accounts_check_key(void *context, const char *key, const void *value, size_t bytes)
+{
+    char here[ACCOUNT_NAME_MAX + 1] = "";
+    const bool is_name = strncmp(key, ACCOUNT_NAME_KEYS, strlen(ACCOUNT_NAME_KEYS)) == 0;
+    if (!is_name && strncmp(key, ACCOUNT_ID_KEYS, strlen(ACCOUNT_ID_KEYS)) != 0)
+        return NULL;
+    const char *subject = strrchr(key, '/') + 1;
+    const err_t err = shoal_get(shoal_cluster(), soon(), key, here, sizeof here - 1, NULL, NULL);
+    if (err && err != E_NOT_FOUND)
+        return words_for(err);
+    if (!err && (strlen(here) != bytes || memcmp(here, value, bytes) != 0)) {
+        snprintf(message, sizeof message,
+                 "the account %s is %.*s in the backup, and %s here. Restore into a cluster without accounts", subject,
+                 (int)bytes, (const char *)value, here);
+        return message;
+    }
+    const uint32_t id = is_name ? (uint32_t)strtoul(subject, NULL, 10) : 0;
+    if (err && user_is_account(id) && owner_of_home(value, bytes) != id)
+        any_lacks_home = lacks_home[id - OWNER_ACCOUNT_FIRST] = true;
+    return NULL;
+}
+
+const char *accounts_check_homes(void)
+{
+    DIR *homes = any_lacks_home ? opendir(ACCOUNT_HOMES) : NULL;
+    if (!homes)
+        return !any_lacks_home || errno == ENOENT ? NULL : "cannot read " ACCOUNT_HOMES "; see `fs status`";
+    message[0] = 0;
+    for (const struct dirent *entry; !message[0] && (entry = readdir(homes));) {
+        const uint32_t id = owner_of_home(entry->d_name, strlen(entry->d_name));
+        if (user_is_account(id) && lacks_home[id - OWNER_ACCOUNT_FIRST])
+            snprintf(message, sizeof message,
+                     "the id %u owns " ACCOUNT_HOMES "/%s, but is another account's in the backup. Give its files to "
+                     "root first, or move that directory away if they are that account's", id, entry->d_name);
+    }
+    closedir(homes);
+    return message[0] ? message : NULL;
+}
