@@ -4,6 +4,7 @@ system_files = $(foreach name,$(1),$(or $(filter %/test_$(name).py,$(SYSTEM_FILE
 system_entries = $(addprefix pytest:,$(call system_files,$(1)))
 
 # Each folder of tests/system is a subject. These are split off, so that each takes at most 15 minutes on two cores.
+LONG_TESTS_backup      += $(call system_entries,whole_backup)
 LONG_TESTS_checkpoints += $(call system_entries,checkpoints undo)
 LONG_TESTS_dpdk        += $(call system_entries,dpdk)
 LONG_TESTS_faults      += $(call system_entries,faults hostile wire)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import fleet, linux_cluster, moosefs, small_files, snapshots
+from . import backup, fleet, linux_cluster, moosefs, small_files, snapshots
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
@@ -79,7 +79,7 @@ def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "snapshots"),
+    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "backup", "snapshots"),
                         help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
@@ -114,6 +114,8 @@ def main() -> int:
             with running(PEER_MEMORY, options.before_snapshots) as before:
                 met &= snapshots.without_snapshots(cluster, before)
             met &= snapshots.first_changes(cluster) & snapshots.taking(cluster, options.divide)
+    if options.only in (None, "backup"):
+        met &= backup.measure(functools.partial(running, 256), *size(64, 5000))
     return 0 if met else 1
 
 

@@ -85,7 +85,7 @@ static void changed(struct tables *t, struct key *key)
     key->revision = t->index;
     tables_changed(t, &t->keys, key);
     history_add(t, TABLES_CHANGE_PUT, (struct tables_text){key->by_name.name, key->by_name.name_bytes},
-                (struct tables_text){key->value, key->value_bytes + segments_bytes(t, key)}, 0);
+                (struct tables_text){key->value, key->value_bytes + segments_bytes(t, key)}, key->session != 0);
 }
 
 void keys_set(struct tables *t, struct tables_text name, struct tables_text value, uint64_t session)

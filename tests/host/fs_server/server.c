@@ -91,6 +91,9 @@ void server_start(uint32_t node)
 }
 
 const struct fs_server admin_handlers;
+const struct quotas_server quota_handlers;
+const struct snapshots_server snapshot_handlers;
+const struct transfer_server transfer_handlers;
 
 // clang-format off
 void tasks_lock(void) {}

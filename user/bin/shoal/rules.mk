@@ -2,6 +2,8 @@ PROGRAM_FLAGS_shoal += -Ilib/wire/include
 PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/*/*.c user/lib/slurm/*.c)
 PROGRAM_FLAGS_shoal += $(CONTROL_INCLUDE) -Iuser/lib/slurm/include
 PROGRAM_LIBS_shoal += $(CONTROL_LIBS)
+PROGRAM_FLAGS_shoal += -isystem $(THIRD)/xxhash/src
+$(USER)/programs/bin/shoal.dir/user/bin/shoal/backup/archive.o: | $(THIRD)/xxhash/src.stamp
 
 # One program under the names of its commands; the bundle holds it once.
 SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define NEXT_ID_KEY ".shoal/accounts/next"
-#define TAKEN_IDS ACCOUNT_HOMES "/.ids" /* has an entry for each id, which outlasts the home */
+#define TAKEN_IDS   ACCOUNT_HOMES "/.ids" /* has an entry for each id, which outlasts the home */
 
 static err_t result(struct control *c, err_t err)
 {

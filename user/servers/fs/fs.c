@@ -3,6 +3,7 @@
 #include "heal/heal.h"
 #include "quorum/lease.h"
 #include "snapshots/catalog.h"
+#include "snapshots/transfer.h"
 
 #include <base/format.h>
 
@@ -59,26 +60,48 @@ uint64_t fs_token(struct fs *fs)
 
 /* The epoch is a lower bound, which keeps ids unique even if the register was lost with abandoned stores. The
  * epochs of snapshots do not count, or they would use up the ids. */
+static uint64_t least_range(const struct ring *ring)
+{
+    return ring->snapshots.first_range + (ring->epoch - ring->snapshots.epochs) * RANGES_PER_EPOCH;
+}
+
+/* The random start keeps the ids that a new file system has used apart from those of a backup that it then gets. */
 static err_t claim_id_range(struct fs *fs)
 {
     struct value *value;
     struct id_ranges ranges = {{RECORD_VERSION, RECORD_COUNTER}, 0};
     TRY(register_read(fs, ID_RANGES_REGISTER, &value));
     slice_get(value->payload, &ranges, sizeof ranges);
-    ranges.last = max64(ranges.last + 1, (fs->ring->epoch - fs->ring->snapshots.epochs) * RANGES_PER_EPOCH);
+    ranges.last = max64(ranges.last + 1, least_range(fs->ring));
     err_t err = register_swap(fs, value, SLICE_OF(ranges), UNSEEN, NULL);
     value_drop(value);
     if (!err) {
-        fs->ids.next = ranges.last << ID_RANGE_BITS;
+        fs->ids.next = ranges.last << ID_RANGE_BITS | fs->incarnation >> (64 - ID_RANGE_BITS + 1);
         fs->ids.end = (ranges.last + 1) << ID_RANGE_BITS;
     }
     return err;
 }
 
+err_t fs_last_id_range(struct fs *fs, uint32_t *range)
+{
+    struct value *value;
+    struct id_ranges ranges = {0};
+    TRY(register_read(fs, ID_RANGES_REGISTER, &value));
+    slice_get(value->payload, &ranges, sizeof ranges);
+    value_drop(value);
+    *range = (uint32_t)max64(ranges.last, least_range(fs->ring));
+    return E_OK;
+}
+
+bool fs_is_restored_id(const struct fs *fs, uint64_t id)
+{
+    return id > RENAME_REGISTER && id >> ID_RANGE_BITS < fs->ring->snapshots.first_range;
+}
+
 err_t fs_reserve_ids(struct fs *fs)
 {
     struct retry retry = retry_for(CONTENTION_PATIENCE);
-    while (fs->ids.end - fs->ids.next < IDS_RESERVED) {
+    while (fs->ids.end - fs->ids.next < IDS_RESERVED || fs_is_restored_id(fs, fs->ids.next)) {
         err_t err = claim_id_range(fs);
         if (err && (err != E_CONFLICT || !retry_again(&retry)))
             return E_IO;

@@ -1,5 +1,6 @@
 /* Small helpers for calls to the file server. */
 #include <abi/roles.h>
+#include <abi/transfer.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -35,6 +36,28 @@ uint64_t data_volume(void)
     uint64_t volume;
     must(recovery_volume(DATA_CALL, mover.authority, &volume), "reach " STORE_MOUNT);
     return volume;
+}
+
+bool data_has_ids_of(uint64_t volume)
+{
+    const uint64_t own = data_volume();
+    uint64_t origin = 0;
+    bool is_listed = false;
+    struct file_attributes a;
+    handle_t file;
+    if (volume == own)
+        return true;
+    const err_t err = names_open(DATA_CALL, OPEN_READ, 0, STORE_MOUNT TRANSFER_ORIGINS, &file, NULL, NULL);
+    if (err == E_NO_ENTRY)
+        return false;
+    must(err, "read " STORE_MOUNT TRANSFER_ORIGINS);
+    must(file_attributes(file, DEADLINE_NEVER, &a, sizeof a, NULL), "read " STORE_MOUNT TRANSFER_ORIGINS);
+    for (uint64_t at = 0; at + sizeof origin <= a.bytes; at += sizeof origin) {
+        data_read(file, at, &origin, sizeof origin, "read " STORE_MOUNT TRANSFER_ORIGINS);
+        is_listed |= origin == volume;
+    }
+    os_handle_close(file);
+    return is_listed && origin == own;
 }
 
 bool data_describe(uint64_t inode, bool with_path, struct data_inode *out)

@@ -71,6 +71,13 @@ struct state {
     bool is_broken;                   /* another program has changed it since */
 };
 
+/* A digest covers the ids of chunks, which a restored file does not keep. */
+static bool is_restored_from(const struct file_attributes *now, const struct change_claim *claim)
+{
+    return plan.is_restored && now->bytes == claim->bytes && now->modified_ns == claim->modified_ns &&
+           now->mode == claim->mode && now->user == claim->user && now->group == claim->group;
+}
+
 /* What the inode was before the task's claims. A claim that the inode does not show was not carried out if nothing has
  * changed since, or if it has lost a race with the task's own claim of the same state. */
 static struct state follow_claims(uint64_t inode, const struct data_inode *now)
@@ -81,7 +88,8 @@ static struct state follow_claims(uint64_t inode, const struct data_inode *now)
     for (size_t at = file ? plan.files[file - 1].last_claim : 0; at; at = plan.claims[at - 1].earlier) {
         const struct change_claim *claim = &plan.claims[at - 1].before;
         const bool is_shown = claim->token == s.token;
-        const bool was_last = claim->digest == s.digest || (s.token && claim->previous_token == s.token);
+        const bool was_last = claim->digest == s.digest || (s.token && claim->previous_token == s.token) ||
+                              (!s.claim && is_restored_from(&now->attributes, claim));
         plan.claims[at - 1].is_void = was_last && !is_shown;
         if (plan.claims[at - 1].has_failed || plan.claims[at - 1].is_void)
             continue;

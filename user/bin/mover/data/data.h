@@ -24,6 +24,7 @@
 void *grow(void *items, size_t item_bytes, size_t count);
 
 uint64_t data_volume(void);
+bool data_has_ids_of(uint64_t volume); /* it is this one, or this one was restored from its whole backup */
 bool data_describe(uint64_t inode, bool with_path, struct data_inode *out); /* false: it is gone */
 err_t data_attributes(const char *path, struct file_attributes *out);
 /* Returns its inode. One that exists is left as it is. */
@@ -112,6 +113,7 @@ struct plan {
     size_t name_count, chain_count, claim_count, piece_count, file_count, known_name_count, locked_count;
     struct map links, tokens, inodes;     /* indexes of names, claims and files, plus 1 */
     uint64_t volume;                      /* of the earliest journal */
+    bool is_restored;                     /* that volume is another one */
     uint32_t first_attempt, last_attempt; /* of the earliest journal, and of the last that has one */
     char **folders;                       /* of earlier undos */
     size_t folder_count;

@@ -141,7 +141,8 @@ void undo_require_permission(bool may_have_served)
 
 static void check(void)
 {
-    if (plan.volume && plan.volume != data_volume())
+    plan.is_restored = plan.volume && plan.volume != data_volume();
+    if (plan.is_restored && !data_has_ids_of(plan.volume))
         GIVE_UP("it was still running when " STORE_MOUNT " was backed up");
     const bool has_changes = plan_check(), has_older_changes = released_check();
     if (has_changes && has_older_changes)

@@ -1,7 +1,7 @@
 /* Opens a task's files in /data again, with its owner's rights, and takes their locks.
  *
- * On the volume where they were saved, they are known by inode. On another one, such as a restored backup, they are
- * known by path, and must be as they were. */
+ * On the volume where they were saved, and after the restore of its whole backup, they are known by inode. In any
+ * other copy they are known by path, and must be as they were. */
 #include <abi/directory.h>
 #include <abi/roles.h>
 #include <string.h>
@@ -110,7 +110,7 @@ void data_files_restore(void)
         restored_set(record_of(older)->owner, open_inode(&saved));
     }
     IMAGE_EACH (const struct data_file, saved, RECORD_DATA_FILE, ANY_OWNER) {
-        const bool is_same_volume = saved->volume == data_volume();
+        const bool is_same_volume = data_has_ids_of(saved->volume);
         const handle_t file = is_same_volume ? open_inode(saved) : open_path(saved);
         restored_set(record_of(saved)->owner, file);
         if (saved->has_locks)

@@ -53,7 +53,8 @@ const char *accounts_check_homes(void)
         if (user_is_account(id) && lacks_home[id - OWNER_ACCOUNT_FIRST])
             snprintf(message, sizeof message,
                      "the id %u owns " ACCOUNT_HOMES "/%s, but is another account's in the backup. Give its files to "
-                     "root first, or move that directory away if they are that account's", id, entry->d_name);
+                     "root first, or move that directory away if they are that account's",
+                     id, entry->d_name);
     }
     closedir(homes);
     return message[0] ? message : NULL;

@@ -1,9 +1,10 @@
 /* restore: verifies a backup, moves fences above the old cluster's, and writes its keys in batches. */
 #include "../shoal.h"
 #include "accounts.h"
-#include "backup_file.h"
+#include "whole.h"
 
 #include <abi/node.h>
+#include <abi/roles.h>
 #include <abi/system_keys.h>
 #include <errno.h>
 #include <idl/cluster.h>
@@ -81,8 +82,8 @@ static err_t write_key(struct restore *r, const char *key, const void *value, si
  * it, so then its own stay too. */
 static bool is_left_out(const struct restore *r, const char *key)
 {
-    return starts_with(key, FS_PREFIX) || starts_with(key, NODE_KEY_PREFIX) ||
-           (r->scheduler_runs && starts_with(key, JOBS_PREFIX));
+    return (starts_with(key, FS_PREFIX) && !starts_with(key, FS_PREFIX "quota/")) ||
+           starts_with(key, NODE_KEY_PREFIX) || (r->scheduler_runs && starts_with(key, JOBS_PREFIX));
 }
 
 static const char *visit(void *context, const char *key, const void *value, size_t bytes)
@@ -101,9 +102,17 @@ static const char *visit(void *context, const char *key, const void *value, size
     return err ? words_for(err) : NULL;
 }
 
+/* Without a file, those of the whole backup that was unpacked. */
+static const char *visit_keys(FILE *file, backup_visitor *visitor, void *context)
+{
+    if (!file)
+        return unpack_visit_keys(visitor, context);
+    rewind(file);
+    return backup_read(file, visitor, context, &(struct backup_summary){0});
+}
+
 static const char *write_keys(struct restore *r, FILE *file)
 {
-    struct backup_summary summary;
     err_t err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), JOBS_HEAD, r->head, sizeof r->head, NULL, NULL);
     if (err && err != E_NOT_FOUND)
         return words_for(err);
@@ -111,14 +120,27 @@ static const char *write_keys(struct restore *r, FILE *file)
     if (r->scheduler_runs)
         puts("This cluster has jobs of its own; those of the backup are left out.");
     shoal_txn_begin(&r->batch);
-    rewind(file);
-    const char *error = backup_read(file, visit, r, &summary);
+    const char *error = visit_keys(file, visit, r);
     if (error)
         return error;
     err = r->has_jobs ? write_key(r, JOBS_HEAD, r->head, r->head_bytes) : E_OK;
     if (!err)
         err = flush(r);
     return err ? words_for(err) : NULL;
+}
+
+static int load_keys(struct restore *r, FILE *file, const struct backup_summary *s)
+{
+    const char *error = write_keys(r, file);
+    if (error)
+        return fail("the restore is incomplete: %s. Remove the cause and repeat it with --force", error);
+    printf("restored %llu keys of revision %llu\n", (unsigned long long)s->keys, (unsigned long long)s->revision);
+    if (r->has_jobs)
+        printf("Unfinished jobs continue.%s\n",
+               file ? " Their inputs and logs are in /data/.jobs, which is not part of this backup." : "");
+    if (r->has_access)
+        puts("The SSH host key, the TLS authority and the credentials are now those of the backup.");
+    return 0;
 }
 
 static int restore(struct restore *r, FILE *file)
@@ -134,24 +156,57 @@ static int restore(struct restore *r, FILE *file)
     }
     if (!cluster_handle() || (!r->force && require_new_cluster()))
         return 1;
-    rewind(file);
-    if ((error = backup_read(file, accounts_check_key, NULL, &s)) || (error = accounts_check_homes()))
+    if ((error = visit_keys(file, accounts_check_key, NULL)) || (error = accounts_check_homes()))
         return fail("%s", error);
     if (raise_counters(r, &s))
         return 1;
     admin_action_record();
-    error = write_keys(r, file);
+    return load_keys(r, file, &s);
+}
+
+static int require_no_key(const char *prefix, const char *cause)
+{
+    struct shoal_keys keys;
+    struct shoal_key key;
+    err_t err = shoal_keys_begin(&keys, shoal_cluster(), prefix);
+    if (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CALL_MS), &key)))
+        return fail("this cluster is not new: %s", cause);
+    return err == E_NOT_FOUND ? 0 : fail("%s", words_for(err));
+}
+
+static int require_unused_cluster(const struct restore *r)
+{
+    return !cluster_handle() || require_no_key(JOBS_HEAD, "it has run jobs") ||
+           (!r->force && (require_new_cluster() ||
+                          require_no_key(ACCOUNT_ID_KEYS, "it has accounts. Use --force if they are the backup's")));
+}
+
+static int restore_whole(struct restore *r, FILE *file)
+{
+    struct backup_summary s;
+    if (r->check) {
+        (void)unpack(file, true, &s);
+        return 0;
+    }
+    if (require_unused_cluster(r))
+        return 1;
+    staging_begin(r->force);
+    const struct archive_label *label = unpack(file, false, &s);
+    const char *error = visit_keys(NULL, accounts_check_key, NULL);
     if (error)
-        return fail("the restore is incomplete: %s. Remove the cause and repeat it with --force", error);
-    printf("restored %llu keys of revision %llu\n", (unsigned long long)s.keys, (unsigned long long)s.revision);
-    if (r->has_jobs)
-        puts("Unfinished jobs continue. Their inputs and logs are in /data/.jobs, which is not part of a backup.");
-    if (r->has_access)
-        puts("The SSH host key, the TLS authority and the credentials are now those of the backup.");
+        return fail("%s", error);
+    if (require_unused_cluster(r) || raise_counters(r, &s))
+        return 1;
+    admin_action_record();
+    staging_publish(label);
+    printf("restored the files of %s\n", snapshot_text(&label->snapshot));
+    if (load_keys(r, NULL, &s))
+        return 1;
+    staging_end();
     return 0;
 }
 
-/* A backup is read twice, so a pipe is kept in memory. */
+/* A backup of the tables is read twice, so a pipe is kept in memory. */
 static int restore_from_input(struct restore *r)
 {
     char block[4096], *bytes = NULL;
@@ -180,18 +235,22 @@ int restore_run(int argc, char **argv)
     const struct cli_option restore_options[] = {
         CLI_FLAG("check", 0, &r.check),
         CLI_FLAG("force", 0, &r.force),
+        CLI_FLAG("quiet", 0, &progress.is_quiet),
         CLI_NUMBER("fence-above", 0, &r.fence_above, 0, INT64_MAX),
         CLI_END,
     };
     if (!parse_words(argv + 1, restore_options, 0, 1, 1))
         return usage();
     r.path = parsed.operands[0];
-    if (strcmp(r.path, "-") == 0)
-        return restore_from_input(&r);
-    FILE *file = fopen(r.path, "rb");
+    FILE *file = strcmp(r.path, "-") == 0 ? stdin : fopen(r.path, "rb");
     if (!file)
         return fail("%s: %s", r.path, strerror(errno));
-    int status = restore(&r, file);
+    setvbuf(file, NULL, _IOFBF, BLOCK_BYTES);
+    int status;
+    if (ungetc(getc(file), file) == ARCHIVE_INDEX[0])
+        status = restore_whole(&r, file);
+    else
+        status = file == stdin ? restore_from_input(&r) : restore(&r, file);
     fclose(file);
     return status;
 }

@@ -27,7 +27,7 @@ struct shoal_change {
     const void *value; /* PUT, ELECTED */
     uint32_t value_bytes;
     uint32_t left_out;   /* not 0: so many bytes, too long to go along; read the key */
-    uint64_t process_id; /* ELECTED: who holds the election, as the cluster knows it (election.h) */
+    uint64_t process_id; /* ELECTED: its holder, as the cluster knows it (election.h). PUT: 1 for an ephemeral key */
 };
 
 /* Watches what begins with `prefix` ("": all), from `revision` on; 0: from now on, which is asked of the cluster.

@@ -131,6 +131,7 @@ err_t locks_holders(struct file *file, const struct range_lock *wanted, struct a
 err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anchor);
 /* For an undo; see recovery.guard. */
 err_t locks_guard(struct file *file, uint64_t token, uint64_t task, uint64_t anchor);
+bool lock_is_parked(const struct range_lock *lock);
 struct lock_count locks_count(const struct inode *inode);
 void locks_release(struct file *file, uint64_t opener);
 /* Another node removed a lock of this node from the inode, because its grant had ended. */

@@ -59,6 +59,11 @@ static bool conflict(const struct range_lock *held, const struct range_lock *wan
            (held->type == FILE_LOCK_EXCLUSIVE || wanted->type == FILE_LOCK_EXCLUSIVE);
 }
 
+bool lock_is_parked(const struct range_lock *lock)
+{
+    return lock->server == PARKED;
+}
+
 static bool is_parked_by(const struct range_lock *lock, uint64_t task)
 {
     return lock->server == PARKED && lock->opener == task;

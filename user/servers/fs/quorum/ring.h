@@ -27,7 +27,8 @@ struct snapshots {
     uint32_t epochs;        /* how many were begun for a change to this structure */
     uint32_t pending;       /* the snapshot that is being taken, or 0 */
     uint32_t hourly, daily; /* how many the schedule keeps */
-    uint32_t count, reserved;
+    uint32_t count;
+    uint32_t first_range;                    /* of new ids. Those below are for restored inodes */
     struct fs_snapshot at[FS_SNAPSHOTS_MAX]; /* the oldest first */
 };
 

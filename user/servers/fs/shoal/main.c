@@ -135,7 +135,8 @@ static void worker_task(void *worker)
         NAMES_SERVED_BY(&path_handlers),         FILE_SERVED_BY(&file_handlers),
         FS_SERVED_BY(&admin_handlers),           CAPTURE_SERVED_BY(&capture_handlers),
         RECOVERY_SERVED_BY(&recovery_handlers),  DIRECTORY_SERVED_BY(&directory_handlers),
-        SNAPSHOTS_SERVED_BY(&snapshot_handlers), QUOTAS_SERVED_BY(&quota_handlers)};
+        SNAPSHOTS_SERVED_BY(&snapshot_handlers), QUOTAS_SERVED_BY(&quota_handlers),
+        TRANSFER_SERVED_BY(&transfer_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

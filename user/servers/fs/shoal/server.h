@@ -11,6 +11,7 @@
 #include <idl/quotas.h>
 #include <idl/recovery.h>
 #include <idl/snapshots.h>
+#include <idl/transfer.h>
 #include <os/owners.h>
 #include <os/serve.h>
 #include <os/service.h>
@@ -34,6 +35,7 @@ extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct fs_server admin_handlers;
 extern const struct snapshots_server snapshot_handlers;
+extern const struct transfer_server transfer_handlers;
 extern const struct quotas_server quota_handlers;
 extern const struct capture_server capture_handlers;
 extern const struct recovery_server recovery_handlers;

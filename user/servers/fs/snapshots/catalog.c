@@ -12,6 +12,8 @@
 
 #define CUT_PATIENCE (3 * SECOND)
 #define CUT_POLL     (SECOND / 5) /* a node without a store is not told of new epochs */
+#define RANGES_MAX   (1u << 29)
+#define RANGES_SPARE (1u << 18) /* for the incremental backups that follow a restored one */
 
 /* E_AGAIN: `next` is to be published. Anything else is the result. */
 typedef err_t ring_edit(struct ring *next, void *context);
@@ -197,4 +199,24 @@ err_t snapshots_set_schedule(struct fs *fs, uint32_t hourly, uint32_t daily)
         return E_RANGE;
     TRY(hourly || daily ? require_support(fs) : volume_open(fs));
     return edit_ring(fs, set_counts, (uint32_t[]){hourly, daily});
+}
+
+static err_t raise_first_range(struct ring *next, void *context)
+{
+    const uint32_t *last_range = context;
+    if (next->snapshots.first_range > *last_range)
+        return E_OK;
+    next->snapshots.first_range = *last_range + RANGES_SPARE;
+    return E_AGAIN;
+}
+
+/* The survey tells the nodes without a store. */
+err_t snapshots_reserve_ranges(struct fs *fs, uint32_t last_range)
+{
+    struct array survey = {0};
+    TRY(last_range < RANGES_MAX ? require_support(fs) : E_RANGE);
+    TRY(edit_ring(fs, raise_first_range, &last_range));
+    const err_t err = survey_take(fs, &survey, NULL);
+    array_free(&survey);
+    return err;
 }

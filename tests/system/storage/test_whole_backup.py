@@ -1,0 +1,185 @@
+"""`backup --all`, and its restore into a new cluster."""
+import json
+import shlex
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from access_clients import Visitor, ok, shell
+from clusters import booted
+from images import SHELL, add_image, debian_image
+from limits import HANG_S
+
+LONG = "n" * 200
+PATCH = "patch() { echo $3 | dd of=$1 bs=1 seek=$2 conv=notrunc 2>/dev/null; }; cd /data; set -e; "
+FILES = f"""mkdir -p a/b/c many gone/sub {LONG}; seq 200000 >a/b/large; seq 9000 >medium; seq 2000 >gone/sub/saved; : >empty
+for i in $(seq 150); do echo $i >many/$i; done; echo text >{LONG}/{LONG}; echo odd >'a/ä b'; seq 40000 >cut; seq 30000 >shrunk
+ln medium a/medium; ln {LONG}/{LONG} a/short; ln -s {LONG}/{LONG} symbolic; ln -s nowhere a/dangling
+for i in $(seq 6); do patch holes ${{i}}50000 x; done; truncate -s 1000000 holes; patch huge 1099511627776 end
+chown 1234:3000000 medium; chmod 2750 a; touch -d '2001-02-03 04:05:06' medium a/b
+put kept 1; put changed 1; put removed 1; seq 12000 | put large -; fs snapshot schedule --hourly 0 --daily 3"""
+CHANGES = ("""mv a/b b; mv a b/c/a; patch b/large 700000 new; echo more >>medium; mkdir new; mv gone/sub/saved new; rm -r gone many/1?
+: >cut; patch cut 200000 x; truncate -s 70000 shrunk; rm empty; mkdir empty; ln many/2 new/two; echo 3 >new/x; ln new/x y
+chmod 600 many/3; put changed 2; del removed""",
+           "mv b t; mv new b; mv t new; mv many/4 many/5; truncate -s 90000 shrunk; patch holes 0 y; rm y; put removed 3")
+TREE = "cd /data; find . -mindepth 1 -name .jobs -prune -o "
+SUMS = "-type f ! -name huge -exec md5sum {} + | sort"
+STATE = (f"{TREE} -exec stat -c '%N %i %f %u %g %y' {{}} + | sort; {TREE} -type f -exec stat -c '%n %s %h' {{}} + | sort; "
+         f"{TREE} {SUMS}; dd if=huge bs=1M skip=1048576 2>/dev/null; get --prefix '' | md5sum")
+GATE = "gate() { echo at $1; until [ -e /data/$1.open ]; do sleep 1; done; }; "
+
+
+def backup(cluster, flags=""):
+    done = cluster.ssh(1, f"backup --all {flags}")
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def refusal(cluster, command, data=b""):
+    done = cluster.ssh(1, command, data)
+    assert done.returncode == 1, done
+    return done.stderr.decode()
+
+
+@pytest.fixture(scope="module")
+def made():
+    with booted("test_whole_backup", 1) as old:
+        ok(old.ssh(1, PATCH + FILES))
+        sums, chain = ok(old.ssh(1, TREE + SUMS)), [backup(old, "--keep 0")]
+        for number, changes in enumerate(CHANGES):
+            ok(old.ssh(1, PATCH + changes))
+            chain.append(backup(old, f"--since {number} --keep {number + 1}"))
+        assert "not that of a complete backup" in refusal(old, "fs snapshot create plain; backup --all --since plain")
+        assert "not new" in refusal(old, "restore --force -", chain[0])
+        assert "admin" in refusal(old, "allow read key -- backup --all")
+        shell(old, "backup --all --keep broken | head -c 1; backup --all /tmp/b && restore --check /tmp/b")
+        assert shell(old, "ls /data/.snapshots | grep -v daily").split() == ["0", "1", "2", "plain"]
+        return SimpleNamespace(sums=sums, chain=chain, state=ok(old.ssh(1, STATE)))
+
+
+def test_gnu_tar_extracts_the_files(made, tmp_path):
+    done = subprocess.run(["tar", "-xpC", tmp_path, "--no-same-owner", "data"], input=made.chain[0], capture_output=True, check=True)
+    data = tmp_path / "data"
+    assert not done.stderr
+    assert set(subprocess.check_output(f"find . {SUMS}", shell=True, cwd=data, text=True).splitlines()) == set(made.sums.splitlines())
+    assert (data / "symbolic").samefile(data / "a/short") and (data / "medium").stat().st_mtime == 981173106
+    assert (data / "huge").stat().st_size == (1 << 40) + 4
+    (data / "huge").unlink()
+
+
+def test_a_chain_is_restored_after_bad_ones_were_refused(made, logs):
+    full, first, second = made.chain
+    assert len(first) < 20000 and len(second) < 80000
+    with booted(logs, 2) as new:
+        assert ok(new.ssh(1, "restore --check -", full + first + second)).count("intact") == 3
+        for at in (200, 530, 700, len(first) - 2100, len(first) - 1100, len(first) - 1):
+            assert "damaged" in refusal(new, "restore --check -", first[:at] + bytes([first[at] ^ 1]) + first[at + 1:]), at
+        assert "must follow" in refusal(new, "restore --check -", full + second)
+        for data, cause in ((first, "must follow"), (full[:-1], "truncated"), (full.replace(b"\n123456\n", b"\n654321\n"), "damaged")):
+            assert cause in refusal(new, "restore -", data)
+            assert shell(new, "ls /data; get --prefix ''") == ""
+        shell(new, "cd /data; mkdir $(echo .restore-*)/published; mv .restore-*/data/* .")
+        assert "--force" in refusal(new, "restore -", full)
+        ok(new.ssh(1, "restore --force -", full + first + second))
+        shell(new, "fs check")
+        assert ok(new.ssh(2, STATE)) == made.state
+        assert int(shell(new, "du -k /data/cut").split()[0]) <= 64
+        new.wait_until(lambda: "daily" in shell(new, "ls /data/.snapshots"), "the schedule goes on", HANG_S)
+
+
+def test_keys_and_files_are_of_one_moment(logs):
+    count = "i=0; while :; do i=$((i+1)); put n $i; echo $i >>/data/n; done"
+    with booted(logs / "old", 1) as old:
+        old.type(1, f"({count}) & while :; do put --ephemeral e 1 -- sleep 0.1; done\r")
+        old.wait_until(lambda: not old.exec(1, "grep -q 3 /data/n", HANG_S).status, "it counts", HANG_S)
+        whole = backup(old)
+    with booted(logs, 1) as new:
+        ok(new.ssh(1, "restore -", whole))
+        name, key, line = shell(new, "get --prefix ''; tail -n 1 /data/n").split()
+        assert name == "n" and int(key) - int(line) in (0, 1)
+
+
+# The task has a removed file open, and a transaction. After its checkpoint it changes files in each way.
+TASK = GATE + """cd; mkdir NAME; cd NAME; seq 3000 >old; seq 3 >open; exec 3<open 4>>log; rm open; echo $SHOAL_ATTEMPT >&4
+{ echo 'create table r(v); begin; insert into r values(1);'; until [ -e db-journal ]; do sleep 1; done; gate first >&2
+  echo 'commit; update r set v = v * 10;'; wc -l <old >&4; rm old; mkdir made || echo twice >&4; gate last >&2
+  echo 'insert into r values(2); select sum(v) from r;'; } | sqlite3 -bail db >&4; cat <&3 >&4"""
+
+
+def start_tasks(cluster, owner):
+    def await_gate(name, gate):
+        cluster.wait_until(lambda: f"at {gate}" in cluster.exec(1, f"job logs {name}", HANG_S).text, f"{name} to reach {gate}", HANG_S)
+
+    for name, flags in (("running", "--checkpoint 1h"), ("suspended", "--movable")):
+        ok(owner(f"run --job --name {name} {flags} {shlex.quote(TASK.replace('NAME', name))}"))
+        await_gate(name, "first")
+        shell(cluster, f"job suspend {name}")
+    shell(cluster, "job resume running; touch /data/first.open")
+    await_gate("running", "last")
+
+
+def finish_tasks(cluster):
+    cluster.wait_until(lambda: not cluster.exec(1, "job resume suspended", HANG_S).status, "it resumes", HANG_S)
+    for name in ("running", "suspended"):
+        shell(cluster, f"touch /data/last.open; job wait {name} || {{ job why {name}; job logs {name}; false; }}")
+        assert shell(cluster, f"cat /data/home/ann/{name}/log").split() == ["1", "3000", "12", "1", "2", "3"]
+
+
+def invite(cluster, folder):
+    folder.mkdir()
+    visitor = Visitor(cluster, folder)
+    ok(cluster.ssh(1, f"access add-key {folder.name} --role account", visitor.public))
+    return visitor
+
+
+def test_tasks_continue_after_two_restores(logs, tmp_path):
+    with booted(logs / "old", 1) as old:
+        chain = backup(old, "--keep empty")
+        start_tasks(old, invite(old, tmp_path / "ann"))
+        chain += backup(old, "--since empty")
+    with booted(logs / "between", 1) as between:
+        ok(between.ssh(1, "restore -", chain))
+        between.wait_until(lambda: "undone" in between.exec(1, "job logs running 2>&1", HANG_S).text, "the undo", HANG_S)
+        whole = backup(between)
+    with booted(logs, 1) as new:
+        ok(new.ssh(1, "restore -", whole))
+        finish_tasks(new)
+
+
+def test_a_busy_cluster_is_restored_on_fewer_nodes(logs, tmp_path):
+    program = "image run --user 65534 pg bash /data/database.sh"
+
+    def await_database(cluster):
+        def ready():
+            [task] = json.loads(shell(cluster, "job show db --json"))["tasks"]
+            return task["state"] == "running" and not cluster.exec(1, f"{program} -c 'select 1'", HANG_S).status
+        cluster.wait_until(ready, "PostgreSQL to start", 4 * HANG_S, pause_s=5)
+
+    with booted(logs / "old", 3, mem=512) as old:
+        add_image(old, "pg", debian_image((*SHELL, "postgresql")))
+        old.copy_in(1, Path(__file__).parents[1] / "programs/linux/database.sh", "/data/database.sh")
+        shell(old, f"run --job --name db --restart always --overlap no {program}")
+        ann, bob = invite(old, tmp_path / "ann"), invite(old, tmp_path / "bob")
+        ok(bob("mkdir thesis; echo draft >thesis/text"))
+        start_tasks(old, ann)
+        await_database(old)
+        shell(old, f"{program} -c 'create table rows (n int primary key)'; touch /tmp/committed")
+        old.type(1, f"seq 1000000 | sed 's/.*/insert into rows values (&) returning n;/' | {program} -q >/tmp/committed\r")
+
+        def committed():
+            return int(shell(old, "wc -l </tmp/committed"))
+
+        old.wait_until(lambda: committed() >= 30, "some commits", HANG_S, pause_s=1)
+        before, whole, after = committed(), backup(old, "--keep night"), committed()
+        assert ok(bob("rm -r thesis; cp -a /data/.snapshots/night/home/bob/thesis .; cat thesis/text")) == "draft\n"
+    with booted(logs, 2, mem=512) as new:
+        ok(new.ssh(1, "restore -", whole))
+        finish_tasks(new)
+        await_database(new)
+        rows = [int(line) for line in shell(new, f"{program} -c 'select n from rows order by n'").split()]
+        assert rows == list(range(1, len(rows) + 1)) and before <= len(rows) < after
+        for visitor in (ann, bob):
+            visitor.ssh[visitor.ssh.index("-p") + 1] = new.forward(1, 22)
+        assert ok(bob("cat thesis/text")) == "draft\n" and b"denied" in ann("cat ~bob/thesis/text").stderr

@@ -1,0 +1,210 @@
+/* Takes the tables and /data at one moment, as a power cut would leave them.
+ *
+ * A snapshot writes the ring's key twice. No change to /data that it lacks precedes the second write, and none that it
+ * has follows it. So the moment is that write's revision. The tables are copied before, and a watch brings the copy up
+ * to that revision. If the watch misses a change, or the ring changes for another reason, all begins again. */
+#include "whole.h"
+
+#include <abi/system_keys.h>
+#include <idl/snapshots.h>
+#include <pthread.h>
+#include <shoal/watch.h>
+#include <stdatomic.h>
+#include <unistd.h>
+
+#define RING_KEY SYSTEM_KEY_PREFIX "fs/ring"
+#define CALL_MS  60000
+#define TRIES    10
+
+enum outcome { KEY_PUT, KEY_ABSENT, KEY_UNKNOWN };
+
+/* Followed by the key, a zero byte and the value. */
+struct __attribute__((packed)) change {
+    uint64_t revision;
+    uint32_t outcome, bytes;
+};
+
+static struct {
+    struct shoal_watch watch;
+    struct bytes changes;
+    _Atomic uint64_t until, deadline; /* both 0 until the snapshot is taken */
+    bool has_arrived;
+} follower;
+
+static char snapshot_name[FS_SNAPSHOT_NAME_MAX + 1];
+static bool removes_snapshot;
+static struct control_backup tables;
+static struct hash_table latest; /* the last change of each key, by the checksum of the key */
+static uint64_t change_count;
+
+/* A watch leaves large values out. */
+static void note_change(const struct shoal_change *seen)
+{
+    static uint8_t large[SHOAL_LARGE_VALUE_MAX];
+    struct change c = {seen->revision, seen->kind == CLUSTER_CHANGE_PUT && !seen->process_id ? KEY_PUT : KEY_ABSENT, 0};
+    size_t bytes = seen->value_bytes;
+    uint64_t revision;
+    if (seen->left_out && c.outcome == KEY_PUT &&
+        (shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), seen->name, large, sizeof large, &bytes, &revision) ||
+         revision != c.revision)) {
+        c.outcome = KEY_UNKNOWN;
+        bytes = 0;
+    }
+    c.bytes = (uint32_t)(strlen(seen->name) + 1 + bytes);
+    bytes_add(&follower.changes, &c, sizeof c);
+    bytes_add(&follower.changes, seen->name, strlen(seen->name) + 1);
+    bytes_add(&follower.changes, seen->left_out ? large : seen->value, bytes);
+}
+
+static void *follow(void *unused)
+{
+    for (uint64_t revision = 0; !follower.until || revision < follower.until;) {
+        struct shoal_change seen;
+        const err_t err = shoal_watch_next(&follower.watch, shoal_in_ms(100), &seen);
+        if (err && (err != E_TIMED_OUT || (follower.deadline && shoal_in_ms(0) > follower.deadline)))
+            return NULL;
+        if (!err) {
+            note_change(&seen);
+            revision = seen.revision;
+        }
+    }
+    follower.has_arrived = true;
+    return NULL;
+}
+
+static uint64_t number_of(const char *key)
+{
+    return archive_checksum(key, strlen(key), follower.deadline);
+}
+
+/* Whether they lead from the copy to the moment. */
+static bool collect_changes(void)
+{
+    uint32_t ring_changes = 0;
+    for (const struct hash_link *link; (link = hash_after(&latest, NULL));)
+        (void)item_remove(&latest, link->hash);
+    for (size_t at = 0; at < follower.changes.count; change_count++) {
+        const struct change *c = (const void *)(follower.changes.at + at);
+        const char *key = (const char *)(c + 1);
+        at += sizeof *c + c->bytes;
+        if (c->revision <= tables.revision || c->revision > follower.until)
+            continue;
+        ring_changes += strcmp(key, RING_KEY) == 0;
+        item_set(&latest, number_of(key), c, sizeof *c + c->bytes);
+    }
+    EACH_ITEM (item, &latest) {
+        if (((const struct change *)item->at)->outcome == KEY_UNKNOWN)
+            return false;
+    }
+    return ring_changes == 2;
+}
+
+static void remove_snapshot(void)
+{
+    if (removes_snapshot)
+        (void)snapshots_remove(DATA_CALL, snapshot_name, shoal_cluster());
+    removes_snapshot = false;
+}
+
+static uint32_t create_snapshot(enum fs_snapshot_kind kind)
+{
+    uint32_t epoch;
+    const err_t err = snapshots_create(DATA_CALL, kind, snapshot_name, shoal_cluster(), &epoch);
+    if (err == E_EXISTS)
+        DIE("the snapshot %s exists; choose another name", snapshot_name);
+    if (err == E_INVALID)
+        DIE("a snapshot's name has letters, digits and ._-+:@, and begins with neither a dot nor a dash");
+    if (err == E_RANGE)
+        DIE("/data has %u snapshots; remove one first", FS_SNAPSHOTS_MAX);
+    if (err == E_BUSY)
+        DIE("/data has a file named " FS_SNAPSHOTS_NAME "; rename it first");
+    if (err == E_FULL)
+        DIE("cannot take a snapshot: the cluster's tables are full");
+    data_require(err, "take", "a snapshot");
+    removes_snapshot = true;
+    return epoch;
+}
+
+/* Returns the epoch, or 0. */
+static uint32_t try_take(enum fs_snapshot_kind kind)
+{
+    static uint8_t ring[SHOAL_LARGE_VALUE_MAX];
+    pthread_t thread;
+    uint64_t revision;
+    follower.changes.count = 0;
+    follower.until = 0;
+    follower.deadline = 0;
+    follower.has_arrived = false;
+    err_t err = shoal_watch_begin(&follower.watch, shoal_cluster(), shoal_in_ms(CALL_MS), SHOAL_WATCH_KEYS, "", 0);
+    if (err || pthread_create(&thread, NULL, follow, NULL) != 0)
+        DIE("%s", words_for(err ? err : E_NO_MEMORY));
+    if (control_backup_begin(control(), false, &tables))
+        DIE("%s", control()->error);
+    const uint32_t epoch = create_snapshot(kind);
+    if ((err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), RING_KEY, ring, sizeof ring, NULL, &revision)))
+        DIE("%s", words_for(err));
+    follower.deadline = shoal_in_ms(CALL_MS);
+    follower.until = revision;
+    pthread_join(thread, NULL);
+    return follower.has_arrived && collect_changes() ? epoch : 0;
+}
+
+uint32_t moment_take(const char *name)
+{
+    if (!name)
+        snprintf(snapshot_name, sizeof snapshot_name, "backup-%x-%llx", (unsigned)getpid(),
+                 (unsigned long long)shoal_in_ms(0));
+    else if (snprintf(snapshot_name, sizeof snapshot_name, "%s", name) >= (int)sizeof snapshot_name)
+        DIE("a snapshot's name has at most %u characters", FS_SNAPSHOT_NAME_MAX);
+    (void)atexit(remove_snapshot);
+    for (unsigned i = 0; i < TRIES; sleep(i++)) {
+        handle_t root; /* while it is open, the snapshot does not expire */
+        const uint32_t epoch = try_take(name ? FS_SNAPSHOT_MANUAL : FS_SNAPSHOT_TEMPORARY);
+        if (epoch) {
+            data_require(transfer_open(DATA_CALL, epoch, TRANSFER_ROOT, shoal_cluster(), &root), "open", "/data");
+            return epoch;
+        }
+        remove_snapshot();
+    }
+    DIE("the keys or the stores of /data changed too fast in each of %u tries; repeat the backup later", TRIES);
+}
+
+void moment_keep(void)
+{
+    removes_snapshot = false;
+}
+
+struct visit {
+    backup_visitor *visit;
+    void *context;
+};
+
+static const char *visit_unchanged(void *context, const char *key, const void *value, size_t bytes)
+{
+    const struct visit *v = context;
+    return item_find(&latest, number_of(key)) ? NULL : v->visit(v->context, key, value, bytes);
+}
+
+/* Each revision can give out one job id, and each change one sequence number. */
+void moment_visit_keys(backup_visitor *visit, void *context, struct backup_summary *summary_out)
+{
+    FILE *copy = fmemopen(NULL, tables.bytes + 1, "w+b");
+    if (!copy)
+        DIE("out of memory");
+    if (control_backup_write(control(), &tables, copy))
+        DIE("%s", control()->error);
+    rewind(copy);
+    const char *error = backup_read(copy, visit_unchanged, &(struct visit){visit, context}, summary_out);
+    fclose(copy);
+    EACH_ITEM (item, &latest) {
+        const struct change *c = (const void *)item->at;
+        const char *key = (const char *)(c + 1);
+        if (!error && c->outcome == KEY_PUT)
+            error = visit(context, key, key + strlen(key) + 1, c->bytes - strlen(key) - 1);
+    }
+    if (error)
+        DIE("cannot copy the tables: %s", error);
+    summary_out->job += follower.until - tables.revision;
+    summary_out->sequence += change_count;
+    summary_out->revision = follower.until;
+}
