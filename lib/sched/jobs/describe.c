@@ -117,8 +117,9 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
         base_format(to, capacity, "its record under " SCHED_KEY_PREFIX " is damaged");
     else if (waiting)
         base_format(to, capacity,
-                    "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`", waiting,
-                    waiting == 1 ? "" : "s");
+                    "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`, or `fs "
+                    "usage` for quotas",
+                    waiting, waiting == 1 ? "" : "s");
     else if (job->overdue.tasks && !job->finished)
         base_format(to, capacity, "a checkpoint is overdue: saving takes very long");
     else if (job->failed_dependency)

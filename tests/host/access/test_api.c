@@ -60,6 +60,7 @@ static const struct example {
     {"DELETE /v1/leases/known", "", 200, "release"},
     {"PUT /v1/leases/expired", "", 404, ""},
     {"GET /v1/fs", "", 200, " storage"},
+    {"GET /v1/fs/usage", "", 200, " space"},
     {"POST " FILES "/a/b", "", 200, ""},
     {"GET " FILES "/a", "", 200, ""},
     {"DELETE " FILES "/a", "", 409, ""},

@@ -1,4 +1,5 @@
 /* The space of accounts. */
+#include "accounts/quota.h"
 #include "sim.h"
 
 #define ALICE  OWNER_ACCOUNT_FIRST
@@ -7,13 +8,26 @@
 #define PIECE  16384ull
 #define MIB    (1ull << 20)
 
+static uint64_t default_limits[QUOTA_RESOURCES], alices_limits[QUOTA_RESOURCES]; /* 0: not set */
+
+err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit)
+{
+    const uint64_t *limits = user == ALICE ? alices_limits : default_limits;
+    pause_for(below(MILLISECOND / 10));
+    if ((user != ALICE && user != QUOTA_ALL_ACCOUNTS) || !limits[resource])
+        return E_NOT_FOUND;
+    *limit = limits[resource];
+    return E_OK;
+}
+
 /* In pieces, as programs do. A refused write must not cost the earlier ones, so an error of the close goes first. */
 static err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, uint64_t bytes)
 {
     static const uint8_t data[PIECE];
     struct opener o;
     const bool appends = offset == FILE_OFFSET_OWN;
-    TRY((opener_open)(fs, AS(user), path, OPEN_WRITE | OPEN_CREATE | (appends ? OPEN_APPEND : 0), 0666, NO_FENCE, &o));
+    const uint32_t creates = path_describe(fs, path, &(struct file_attributes){0}) ? OPEN_CREATE : 0;
+    TRY((opener_open)(fs, AS(user), path, OPEN_WRITE | creates | (appends ? OPEN_APPEND : 0), 0666, NO_FENCE, &o));
     err_t err = E_OK;
     for (uint64_t at = 0; at < bytes && !err; at += PIECE)
         err =
@@ -41,4 +55,199 @@ void scenario_reserve(void)
     OK((path_remove)(on(3), AS(ALICE), "large", false));
     OK(write_as(on(3), BOB, "next", 0, 8 * MIB));
     EXPECT(!on(3)->accounts.is_warned);
+}
+
+/* ---- quotas ---- */
+
+static struct charge usage_of(struct fs *fs, uint32_t user)
+{
+    struct array charges = {0};
+    struct charge charge = {0};
+    pause_for(SECOND); /* for the reaper */
+    OK(usage_read(fs, (struct user_range){user, user}, PATIENCE, &charges));
+    (void)slice_get(array_slice(&charges), &charge, sizeof charge);
+    array_free(&charges);
+    return charge;
+}
+
+static void expect_usage(struct fs *fs, uint32_t user, uint64_t bytes, uint64_t files)
+{
+    const struct charge c = usage_of(fs, user);
+    if (c.amounts[QUOTA_BYTES] != (int64_t)bytes || c.amounts[QUOTA_FILES] != (int64_t)files)
+        fail("user %u has %ld bytes in %ld files, not %lu in %lu", user, c.amounts[QUOTA_BYTES], c.amounts[QUOTA_FILES],
+             bytes, files);
+}
+
+static err_t give(struct fs *fs, const char *path, uint32_t user, uint32_t group)
+{
+    return path_change(fs, ADMIN, path, CHANGE_USER | CHANGE_GROUP,
+                       &(struct file_attributes){.user = user, .group = group});
+}
+
+static struct name numbered(const char *prefix, uint64_t number)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "%s%lu", prefix, number);
+    return name;
+}
+
+/* Alice has 1 MiB in "old", and may have 4. */
+static void limit_bytes(void)
+{
+    EXPECT_ERROR(write_as(on(2), ALICE, "new", below(2) ? 0 : FILE_OFFSET_OWN, 8 * MIB), E_QUOTA);
+    expect_usage(on(3), ALICE, 4 * MIB, 2);
+    EXPECT_ERROR(write_as(on(3), BOB, "old", MIB, 1), E_QUOTA);
+    OK(write_as(on(3), OWNER_ADMIN, "old", MIB, MIB));
+    OK(write_as(on(3), ALICE, "old", 100, MIB));
+    OK((path_rename)(on(3), AS(ALICE), "new", "renamed"));
+    (void)take_snapshot(on(1), "holds");
+    OK((path_remove)(on(3), AS(ALICE), "renamed", false));
+    OK(write_as(on(3), ALICE, "sparse", 1000 * MIB, MIB));
+    EXPECT_ERROR(write_as(on(3), ALICE, "sparse", 0, 2 * MIB), E_QUOTA);
+    expect_usage(on(1), ALICE, 4 * MIB, 2);
+    OK(give(on(1), "sparse", BOB, ALICE));
+    OK(give(on(1), "old", OWNER_ADMIN, BOB)); /* like a log */
+    expect_usage(on(1), ALICE, 0, 0);
+    expect_usage(on(1), BOB, 4 * MIB, 2);
+}
+
+static void limit_files(void)
+{
+    default_limits[QUOTA_FILES] = 150;
+    pause_for(2 * SECOND);
+    for (uint32_t i = 2; i < 150; i++)
+        OK(write_as(on(1), BOB, numbered("f", i).text, 0, 0));
+    pause_for(SECOND);
+    EXPECT_ERROR((path_create)(on(2), AS(BOB), "d", FILE_DIRECTORY, 0755, NO_BYTES, NULL), E_QUOTA);
+    OK(write_as(on(2), BOB, "f2", 0, MIB));
+    OK((path_remove)(on(2), AS(BOB), "f2", false));
+    OK((path_create)(on(2), AS(BOB), "d", FILE_DIRECTORY, 0755, NO_BYTES, NULL));
+}
+
+static uint32_t racers;
+
+static void race(struct fs *fs)
+{
+    err_t err = E_OK;
+    for (uint32_t i = 0; !err; i++)
+        err = write_as(fs, ALICE, numbered("race", 1000ull * fs->node + i).text, 0, 8 * PIECE);
+    EXPECT_ERROR(err, E_QUOTA);
+    racers--;
+}
+
+static void limit_all_nodes(void)
+{
+    for (racers = 0; racers < world.count; racers++)
+        host_spawn(on(racers + 1), race);
+    while (racers)
+        pause_for(SECOND);
+    const uint64_t bytes = (uint64_t)usage_of(on(1), ALICE).amounts[QUOTA_BYTES];
+    EXPECT(bytes >= 4 * MIB && bytes <= 6 * MIB);
+}
+
+/* The node's own store counts while its files change. */
+static void count_during_changes(void)
+{
+    power_off(1);
+    power_on(1);
+    await_health(on(2));
+    for (uint32_t i = 149; i > 99; i--) {
+        struct array charges = {0};
+        (void)usage_read(on(1), (struct user_range){BOB, BOB}, 0, &charges);
+        array_free(&charges);
+        OK(give(on(1), numbered("f", i).text, OWNER_USER_ROLE, 0));
+        if (i > 100)
+            on(1)->replica.store->doubts_raised++;
+        if (i % 2)
+            continue;
+        (void)usage_read(on(1), (struct user_range){BOB, BOB}, 0, &charges);
+        array_free(&charges);
+        OK(write_as(on(1), OWNER_USER_ROLE, numbered("f", i).text, 0, 1));
+        expect_usage(on(1), OWNER_USER_ROLE, (150 - i) / 2, 150 - i);
+    }
+}
+
+void scenario_quotas(void)
+{
+    world.level = 3;
+    start_cluster(4 + (uint32_t)below(3), 64 * MIB, false);
+    OK(write_as(on(1), ALICE, "old", 0, MIB));
+    expect_usage(on(2), ALICE, MIB, 1);
+    world.level = TABLES_LEVEL_NOW;
+    world.keeps_order = true;
+    alices_limits[QUOTA_BYTES] = 4 * MIB;
+    limit_bytes();
+    limit_files();
+    limit_all_nodes();
+    power_off(4);
+    expect_usage(on(1), BOB, 4 * MIB, 150);
+    pause_for(100 * SECOND);
+    await_health(on(1));
+    expect_usage(on(1), BOB, 4 * MIB, 150);
+    power_on(4);
+    await_health(on(1));
+    expect_usage(on(4), BOB, 4 * MIB, 150);
+    EXPECT_ERROR(write_as(on(4), ALICE, "more", 0, 1), E_QUOTA);
+    count_during_changes();
+}
+
+/* In messages and disk operations. */
+static uint64_t cost_of_writes(const char *directory)
+{
+    OK((path_create)(on(1), AS(ALICE), directory, FILE_DIRECTORY, 0755, NO_BYTES, NULL));
+    const uint64_t before = world.messages + world.transfers + world.flushes;
+    for (uint32_t i = 0; i < 300; i++)
+        OK(write_as(on(1), ALICE, numbered(directory, i).text, 0, i % 100 ? 2000 : 4 * MIB));
+    return world.messages + world.transfers + world.flushes - before;
+}
+
+void scenario_quota_cost(void)
+{
+    world.keeps_order = true;
+    world.server_bytes = 64 * MIB;
+    start_cluster(3, 64 * MIB, false);
+    OK(volume_open(on(1)));
+    await_health(on(1));
+    const uint64_t without = cost_of_writes("a/");
+    alices_limits[QUOTA_BYTES] = 50 * MIB;
+    await_health(on(1));
+    const uint64_t with = cost_of_writes("b/");
+    host_log(on(1), "writes cost %lu with a quota, and %lu without", with, without);
+    EXPECT(100 * with <= 102 * without);
+}
+
+/* ---- a workload beside those of faults.c ---- */
+
+#define NAMES 24u
+
+void quota_client_step(struct fs *fs)
+{
+    const struct name name = numbered("q", below(NAMES));
+    const uint32_t user = below(2) ? ALICE : BOB;
+    const uint64_t action = below(8);
+    default_limits[QUOTA_BYTES] = 150000;
+    if (action == 0)
+        (void)path_remove(fs, name.text, false);
+    else if (action == 1)
+        (void)path_rename(fs, name.text, numbered("q", below(NAMES)).text);
+    else if (action == 2)
+        (void)give(fs, name.text, user, user);
+    else
+        (void)write_as(fs, user, name.text, below(2) ? 0 : FILE_OFFSET_OWN, below(20000));
+}
+
+/* Once repair and collection are done, the ledgers agree with the files. */
+void quota_clients_check(void)
+{
+    for (uint32_t user = ALICE; user <= BOB; user++) {
+        uint64_t bytes = 0, files = 0;
+        for (uint32_t i = 0; i < NAMES; i++) {
+            struct file_attributes a;
+            const err_t err = path_describe(on(1), numbered("q", i).text, &a);
+            OK(err == E_NO_ENTRY ? E_OK : err);
+            bytes += !err && a.user == user ? a.allocated_bytes : 0;
+            files += !err && a.user == user;
+        }
+        expect_usage(on(1), user, bytes, files);
+    }
 }

@@ -33,6 +33,7 @@ struct PACKED number_record {
 static struct history histories[REGISTERS + 1];
 static uint64_t moment, last_number, appends, creations, highest_count;
 static bool append_acknowledged[OPS_MAX], created[OPS_MAX], filled[OPS_MAX], stopping, uses_flock, takes_snapshots;
+static bool has_quotas;
 static enum ordeal ordeal;
 static uint32_t clients[NODES_MAX + 1];
 static const char *const token_places[] = {"a/token", "b/token", "b/other"};
@@ -191,9 +192,18 @@ static void snapshot_client(struct fs *fs)
     clients[fs->node]--;
 }
 
+static void quota_client(struct fs *fs)
+{
+    for (; !stopping; pause_for(below(SECOND)))
+        quota_client_step(fs);
+    clients[fs->node]--;
+}
+
 static void start_clients(uint32_t node)
 {
-    clients[node] = 2;
+    clients[node] = 2 + has_quotas;
+    if (has_quotas)
+        host_spawn(on(node), quota_client);
     host_spawn(on(node), takes_snapshots ? snapshot_client : register_client);
     host_spawn(on(node), file_client);
 }
@@ -401,6 +411,8 @@ void scenario_faults(void)
     await_health(on(1));
     if (takes_snapshots)
         snapshot_clients_check();
+    if (has_quotas)
+        quota_clients_check();
     check_outcome(on(1));
     expect_no_garbage(on(2), REGISTERS);
 }
@@ -408,5 +420,11 @@ void scenario_faults(void)
 void scenario_snapshot_faults(void)
 {
     takes_snapshots = true;
+    scenario_faults();
+}
+
+void scenario_quota_faults(void)
+{
+    has_quotas = true;
     scenario_faults();
 }

@@ -57,7 +57,10 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"snapshot cut", scenario_snapshot_cut},
                                            {"snapshot space", scenario_snapshot_space},
                                            {"snapshot faults", scenario_snapshot_faults},
-                                           {"reserve", scenario_reserve}};
+                                           {"reserve", scenario_reserve},
+                                           {"quotas", scenario_quotas},
+                                           {"quota cost", scenario_quota_cost},
+                                           {"quota faults", scenario_quota_faults}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

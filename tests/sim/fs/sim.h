@@ -135,6 +135,10 @@ void snapshot_clients_prepare(void);
 void snapshot_client_step(struct fs *fs);
 void snapshot_clients_check(void);
 
+/* accounts.c: another one. */
+void quota_client_step(struct fs *fs);
+void quota_clients_check(void);
+
 /* locks.c */
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
 void revoke_grants(const char *name_part);
@@ -166,6 +170,9 @@ void scenario_snapshots(void);
 void scenario_snapshot_cut(void);
 void scenario_snapshot_space(void);
 void scenario_reserve(void);
+void scenario_quotas(void);
+void scenario_quota_cost(void);
+void scenario_quota_faults(void);
 void scenario_model(void);
 void scenario_corruption(void);
 void scenario_full_disk(void);

@@ -190,6 +190,7 @@ def test_web_service_moves_when_its_node_loses_power(cluster, page, tmp_path, lo
     page.shows("#raft", "2 of 3")
     page.shows("#tasks", f"node{serving_node(cluster, {viewer, other})} running")
     page.shows("#storage", "Replicas")
+    page.shows("#space", "(admin)")
     page.shows("#raft", "degraded")
     page.browser.save_screenshot(str(logs / "dashboard.png"))
 

@@ -1,7 +1,9 @@
 """The space of accounts in /data."""
+import json
+
 import pytest
 
-from access_clients import HANG_S, Visitor, ok, shell
+from access_clients import HANG_S, Api, Visitor, ok, shell
 from clusters import booted
 
 
@@ -20,6 +22,79 @@ def invite(cluster, folders, name):
 @pytest.fixture(scope="module")
 def alice(cluster, tmp_path_factory):
     return invite(cluster, tmp_path_factory, "alice")
+
+
+@pytest.fixture(scope="module")
+def bob(cluster, alice, tmp_path_factory):
+    return invite(cluster, tmp_path_factory, "bob")
+
+
+def usage(cluster, account):
+    return next(row for row in json.loads(shell(cluster, "fs usage --json")) if row["account"] == account)
+
+
+def over_quota(done):
+    return done.returncode != 0 and b"quota" in done.stderr.lower()
+
+
+def test_a_quota_limits_one_account_on_every_node(cluster, alice, bob):
+    ok(alice("dd if=/dev/zero of=before bs=64k count=8"))
+    assert shell(cluster, "fs quota alice --bytes 1.5M") == "bytes: 1.5M\nfiles: none\n"
+    assert over_quota(alice("dd if=/dev/zero of=big bs=64k"))
+    assert usage(cluster, "alice") == {"user": 40000, "role": "account", "account": "alice", "bytes": 3 << 19, "files": 3,
+                                       "quota_bytes": 3 << 19, "quota_files": None}
+    assert "alice 1.5M 1.5M 3 none" in " ".join(ok(alice("fs usage")).split())
+    assert over_quota(alice("on 2 dd if=/dev/zero of=/data/home/alice/more count=1"))
+    api = Api(cluster, 3, shell(cluster, "access add-token alice --role account").strip())
+    api("PUT", "/v1/files/data/home/alice/more", b"more", expect=507)
+    assert [row["bytes"] for row in api("GET", "/v1/fs/usage") if row["account"] == "alice"] == [3 << 19]
+    assert 'shoal_fs_quota_bytes{account="alice",uid="40000"} 1572864\n' in api("GET", "/metrics")
+    ok(bob("dd if=/dev/zero of=big bs=64k count=32"))
+    shell(cluster, "chown 40001 /data/home/alice/before")
+    assert [usage(cluster, name)["bytes"] for name in ("alice", "bob")] == [1 << 20, 5 << 19]
+    ok(alice("rm -f big before && dd if=/dev/zero of=more bs=64k count=24 && rm more"))
+    shell(cluster, "fs quota alice --bytes default")
+
+
+def test_the_default_holds_for_accounts_without_a_limit_of_their_own(cluster, alice, bob):
+    shell(cluster, "fs quota --default --files 1 && fs quota alice --files none")
+    assert over_quota(bob("mkdir d"))
+    ok(alice("mkdir d"))
+    assert b"permission `admin`" in bob("fs quota bob --files none").stderr
+    for words, cause in [("carol --files 1", b"no account"), ("bob --bytes 1X", b"not a size"), ("bob --bytes -1", b"not a size"),
+                         ("bob --bytes 9999P", b"too large"),
+                         ("bob --bytes 1 --files 1.5", b"not a number"), ("--files 1", b"usage")]:
+        assert cause in cluster.ssh(1, f"fs quota {words}").stderr
+    assert ok(bob("fs quota bob")) == "bytes: none\nfiles: 1\n"
+    shell(cluster, "fs quota --default --files none")
+    ok(bob("mkdir d"))
+
+
+def test_a_log_over_the_quota_waits_and_holds_up_nobody_else(cluster, alice, bob):
+    shell(cluster, "fs quota alice --bytes 100K")
+    ok(alice("run --job --name talks seq 100000"))
+    cluster.wait_until(lambda: "`fs usage` for quotas" in ok(alice("job why talks")), "its output waits", HANG_S)
+    ok(bob("run --job --count 3 --wait seq 1000"))
+    shell(cluster, "fs quota alice --bytes none")
+    assert ok(alice("job wait talks >/dev/null; job logs talks")).split() == [str(n + 1) for n in range(100000)]
+    assert usage(cluster, "alice")["bytes"] > 588895
+    ok(alice("job remove talks"))
+    cluster.wait_until(lambda: usage(cluster, "alice")["bytes"] < 10000, "the log is gone", HANG_S)
+
+
+def test_a_checkpoint_counts(cluster, alice):
+    ok(alice("run --job --name saved --movable 'echo begun; sleep 999'"))
+    cluster.wait_until(lambda: ok(alice("job logs saved")), "the task has begun", HANG_S)
+    before = usage(cluster, "alice")["bytes"]
+    shell(cluster, "fs quota alice --bytes 0")
+    cluster.wait_until(lambda: all(over_quota(alice(f"on {node} ln -sf x /data/home/alice/link")) for node in (1, 2, 3)),
+                       "it holds", HANG_S)
+    assert over_quota(alice("timeout 20 job suspend saved"))
+    shell(cluster, "fs quota alice --bytes none")
+    ok(alice("job suspend saved"))
+    pages = int(shell(cluster, "cat /data/.jobs/checkpoints/*/*.pages | wc -c"))
+    assert usage(cluster, "alice")["bytes"] >= before + pages > before
+    ok(alice("job stop saved"))
 
 
 def test_neither_files_nor_logs_of_an_account_take_the_last_space(cluster, alice):

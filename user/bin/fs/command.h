@@ -4,6 +4,8 @@
 #include <control/storage.h>
 #include <idl/fs.h>
 
+#define QUOTA_SYNOPSIS "fs quota ACCOUNT|--default [--bytes SIZE] [--files COUNT]\n"
+
 struct size_text {
     char text[24];
 };
@@ -20,4 +22,6 @@ int scrub_command(bool wait);
 int where_command(const char *path);
 int check_command(const char *path);
 int snapshot_command(char **words, bool json, const char *usage);
+int usage_command(bool json);
+int quota_command(char **words);
 int df_command(int argc, char **argv);

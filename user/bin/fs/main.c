@@ -11,11 +11,12 @@
 #include <string.h>
 
 static const char usage[] = "usage: fs status [--json]\n"
+                            "       fs usage [--json]\n"
                             "       fs where PATH\n"
                             "       fs check [PATH]\n"
                             "       fs scrub [--no-wait]\n"
                             "       fs abandon NUMBER --accept-data-loss\n"
-                            "       fs snapshot create [NAME]\n"
+                            "       " QUOTA_SYNOPSIS "       fs snapshot create [NAME]\n"
                             "       fs snapshot list [--json] [--no-sizes]\n"
                             "       fs snapshot remove NAME...\n"
                             "       fs snapshot schedule [--hourly COUNT] [--daily COUNT]\n";
@@ -71,6 +72,10 @@ static int fs_command(char **words)
         return cli_parse(&p, fs_options, words) ? status_command(json) : cli_usage(&p, usage);
     if (!strcmp(verb, "snapshot"))
         return snapshot_command(words, json, usage);
+    if (!strcmp(verb, "usage"))
+        return cli_parse(&p, fs_options, words) ? usage_command(json) : cli_usage(&p, usage);
+    if (!strcmp(verb, "quota") && !json)
+        return quota_command(words);
     if (!strcmp(verb, "scrub") && !json)
         return cli_parse(&p, fs_scrub_options, words) ? scrub_command(!no_wait) : cli_usage(&p, usage);
     const bool abandons = !strcmp(verb, "abandon");

@@ -50,6 +50,8 @@ const char *image_store_error(int error)
         return "permission denied: this needs the admin role";
     case ENOSPC:
         return "/data is full";
+    case EDQUOT:
+        return "the account's quota is exceeded; see `fs usage`";
     case EIO:
     case ENXIO:
         return "/data is unavailable; see `fs status`";

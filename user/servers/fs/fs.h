@@ -116,6 +116,8 @@ struct fs {
 
     struct {
         bool is_warned; /* a store may have only its reserve left */
+        struct payer *payers;
+        struct array admitted; /* see accounts/quota.c */
     } accounts;
 
     struct {

@@ -65,6 +65,8 @@ err_t host_keep_delete(struct fs *fs, uint32_t node);
 /* A store's mark is a stamp that was durable on it; see store/mark.c. */
 err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark); /* linearizable; E_NOT_FOUND if there is none */
 err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark);
+/* From this node's copy of the tables. E_NOT_FOUND if it is not set. */
+err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit);
 void host_report(struct fs *fs, const char *kind, const char *text); /* an event for the operator */
 uint32_t host_format_level(struct fs *fs);                           /* 0 if it is not known */
 /* The cluster's lock service; these block. A grant ends with this server or with its node's lease, but never freezes

@@ -45,7 +45,8 @@ enum rpc_op {
     RPC_COMPARE = 48,     /* struct compared, of the table `object` -> for each a byte: 1 if the store has it */
     RPC_LIST = 49,        /* local; struct selection -> struct listed */
     RPC_COMMIT = 50,      /* local; makes the store's state durable */
-    RPC_UPGRADE = 51      /* local, in any epoch; converts the store to format 2 */
+    RPC_UPGRADE = 51,     /* local, in any epoch; converts the store to format 2 */
+    RPC_USAGE = 52        /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
 };
 
 enum open_query {

@@ -4,6 +4,7 @@
 #include <control/backup.h>
 #include <control/cluster.h>
 #include <control/health.h>
+#include <control/quotas.h>
 #include <control/storage.h>
 #include <os/syscall.h>
 #include <stdatomic.h>
@@ -119,6 +120,13 @@ void api_fs(struct exchange *x)
     else if (controlled(x, control_storage_read(&x->control, storage)))
         control_storage_json(&x->json, storage);
     free(storage);
+}
+
+void api_fs_usage(struct exchange *x)
+{
+    json_array(&x->json, NULL);
+    if (controlled(x, control_space_each(&x->control, control_space_json, &x->json)))
+        json_end(&x->json);
 }
 
 void api_backup(struct exchange *x)

@@ -23,9 +23,9 @@ static bool refuse_errno(struct exchange *x, const char *path)
 {
     static const struct {
         int error, status;
-    } statuses[] = {{ENOENT, 404}, {ENOTDIR, 404}, {EACCES, 403},    {EPERM, 403},        {EROFS, 403},
-                    {EEXIST, 409}, {EISDIR, 409},  {ENOTEMPTY, 409}, {ENAMETOOLONG, 400}, {ELOOP, 400},
-                    {EINVAL, 400}, {ENOSPC, 507},  {ENOMEM, 507},    {EFBIG, 413},        {EIO, 503}};
+    } statuses[] = {{ENOENT, 404}, {ENOTDIR, 404},   {EACCES, 403},       {EPERM, 403}, {EROFS, 403},  {EEXIST, 409},
+                    {EISDIR, 409}, {ENOTEMPTY, 409}, {ENAMETOOLONG, 400}, {ELOOP, 400}, {EINVAL, 400}, {ENOSPC, 507},
+                    {EDQUOT, 507}, {ENOMEM, 507},    {EFBIG, 413},        {EIO, 503}};
     int status = 500;
     for (size_t i = 0; i < COUNT_OF(statuses); i++)
         status = statuses[i].error == errno ? statuses[i].status : status;

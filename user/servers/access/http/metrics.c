@@ -257,6 +257,25 @@ static void write_fs(struct page *p, const cJSON *fs)
     write_stores(p, stores, "fs_store_free_bytes", "free_bytes", "Free space in a node's data partition.");
 }
 
+static void write_owners(struct page *p, const cJSON *owners, const char *name, const char *field, const char *help)
+{
+    family(p, name, help);
+    for (const cJSON *owner = owners->child; owner; owner = owner->next) {
+        char id[12];
+        if (cJSON_IsNumber(cJSON_GetObjectItem(owner, field)))
+            SAMPLE(p, number_of(owner, field), "account", text_of(owner, "account"), "uid",
+                   utoa((unsigned)number_of(owner, "user"), id, 10));
+    }
+}
+
+static void write_fs_usage(struct page *p, const cJSON *owners)
+{
+    write_owners(p, owners, "fs_used_bytes", "bytes", "Data of an account or a role in /data.");
+    write_owners(p, owners, "fs_used_files", "files", "Files of an account or a role in /data.");
+    write_owners(p, owners, "fs_quota_bytes", "quota_bytes", "An account's limit of data.");
+    write_owners(p, owners, "fs_quota_files", "quota_files", "An account's limit of files.");
+}
+
 /* Writes metrics from the JSON response of another route. Its failure does not fail the scrape. */
 static bool write_from(struct page *p, handle_t cluster, handler *source, void (*convert)(struct page *, const cJSON *))
 {
@@ -291,8 +310,10 @@ void api_metrics(struct exchange *x)
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);
     bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs) && write_overdue(&p, x->cluster);
     bool fs = locks && write_from(&p, x->cluster, api_fs, write_fs);
+    bool fs_usage = fs && write_from(&p, x->cluster, api_fs_usage, write_fs_usage);
     family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");
     SAMPLE(&p, locks, "collector", "locks");
     SAMPLE(&p, jobs, "collector", "jobs");
     SAMPLE(&p, fs, "collector", "fs");
+    SAMPLE(&p, fs_usage, "collector", "fs_usage");
 }

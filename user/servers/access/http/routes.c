@@ -91,6 +91,7 @@ static const struct route {
     {"PUT", "/v1/leases/*", "", QUORUM, api_lease_renew},
     {"DELETE", "/v1/leases/*", "", QUORUM, api_lease_release},
     {"GET", "/v1/fs", "", QUORUM, api_fs},
+    {"GET", "/v1/fs/usage", "", QUORUM, api_fs_usage},
     {"GET", "/v1/files/*", "offset", FILES, api_file_get},
     {"PUT", "/v1/files/*", "mode", FILES | UPLOAD, api_file_put},
     {"POST", "/v1/files/*", "mode", FILES, api_directory_make},

@@ -105,10 +105,15 @@ static int open_flags(uint32_t flags)
            (flags & SSH_FXF_TRUNC ? O_TRUNC : 0) | (flags & SSH_FXF_EXCL ? O_EXCL : 0);
 }
 
+static bool lacks_space(int error)
+{
+    return error == ENOSPC || error == EDQUOT;
+}
+
 static int close_entry(struct sftp_entry *entry)
 {
     int error = errno_of(entry->directory ? closedir(entry->directory) : close(entry->fd));
-    if ((entry->failure == ENOSPC || error == ENOSPC) && entry->was_empty)
+    if ((lacks_space(entry->failure) || lacks_space(error)) && entry->was_empty)
         unlink(entry->path); /* a useless part would keep the file system full */
     free(entry->path);
     entry->path = NULL;
@@ -360,7 +365,7 @@ static uint32_t status_of(int result)
 static void explain_failure(struct sftp_server *server, int error)
 {
     char line[128];
-    if (error == server->explained || (error != ENOSPC && error != EFBIG && error != EIO && error != ENOMEM))
+    if (error == server->explained || (!lacks_space(error) && error != EFBIG && error != EIO && error != ENOMEM))
         return;
     server->explained = error;
     snprintf(line, sizeof line, "sftp: %s%s\n", strerror(error),

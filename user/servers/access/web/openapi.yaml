@@ -420,6 +420,17 @@ components:
         total_bytes: {type: integer}
         free_bytes: {type: integer}
         stores: {type: array, items: {$ref: "#/components/schemas/Store"}}
+    Space:
+      type: object
+      required: [user, role, bytes, files]
+      properties:
+        user: {type: integer}
+        role: {type: string, enum: [admin, user, account]}
+        account: {type: string, nullable: true}
+        bytes: {type: integer}
+        files: {type: integer}
+        quota_bytes: {type: integer, nullable: true}
+        quota_files: {type: integer, nullable: true}
     Store:
       type: object
       properties:
@@ -902,6 +913,12 @@ paths:
       summary: The state of the cluster file system, as `fs status --json` prints it
       responses:
         "200": {description: The state, content: {application/json: {schema: {$ref: "#/components/schemas/Storage"}}}}
+        default: *error
+  /v1/fs/usage:
+    get:
+      summary: The usage and quotas of each owner in /data, as `fs usage --json` prints them
+      responses:
+        "200": {description: The owners, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Space"}}}}}
         default: *error
   /v1/files/{path}:
     parameters:

@@ -60,3 +60,11 @@ export function storage(fs, members) {
     "Repaired": (store) => store.repaired,
   })];
 }
+
+export const space = (rows) => table([...rows].sort((a, b) => b.bytes - a.bytes), "/data has no files.", {
+  "Owner": (row) => row.account ?? `(${row.role === "account" ? row.user : row.role})`,
+  "Used": (row) => size(row.bytes),
+  "Quota": (row) => row.quota_bytes === null ? "none" : size(row.quota_bytes),
+  "Files": (row) => row.files,
+  "File quota": (row) => row.quota_files ?? "none",
+});

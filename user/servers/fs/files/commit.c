@@ -1,4 +1,5 @@
 /* Buffers writes and commits them: new chunks become durable first, then one swap of the inode makes them visible. */
+#include "accounts/quota.h"
 #include "files/file.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
@@ -62,6 +63,7 @@ static err_t try_commit(struct file *file, void *context)
         err = journal_contents(file, &next, file->blocks.bytes, commit->origin.writer, &commit->claims);
     if (!err)
         err = manifest_build(file, &change, &scratch);
+    quota_end_writes(file); /* from now on the stores may count them */
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
     if (!err)
         err = outcome = file_swap(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
@@ -93,6 +95,7 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
         file->last_failure = err;
     }
     file->commit_at = 0;
+    quota_end_writes(file);
     return err;
 }
 

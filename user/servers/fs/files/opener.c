@@ -1,6 +1,6 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
-#include "accounts/reserve.h"
+#include "accounts/quota.h"
 #include "files/directory.h"
 #include "files/uses.h"
 #include "journal/journal.h"
@@ -131,7 +131,10 @@ static err_t untold_failure(const struct file *file, uint32_t *told)
 
 static err_t admit(struct opener *o, uint64_t offset, size_t bytes)
 {
-    return o->is_limited && bytes ? reserve_check(o->file->fs) : E_OK;
+    if (!o->is_limited || !bytes)
+        return E_OK;
+    const bool is_at_position = offset == FILE_OFFSET_OWN && !(o->flags & OPEN_APPEND);
+    return leave(o, quota_admit_write(enter(o), is_at_position ? o->position : offset, bytes));
 }
 
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin)

@@ -2,6 +2,7 @@
  * A crash can therefore leave a link without an entry, which garbage collection removes, but never the reverse.
  * The exception is the newest inode of a shard; see birth.c. */
 #include "files/paths.h"
+#include "accounts/quota.h"
 #include "accounts/reserve.h"
 #include "files/birth.h"
 #include "files/file.h"
@@ -110,7 +111,7 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     struct value *created = NULL;
     TRY(nodes_slot(view, place, &slot));
     if (r->caller->user)
-        TRY(reserve_check(view->fs));
+        TRY(quota_admit_inode(view->fs, payer_of(place->node.user, place->node.group), r->data.bytes));
     bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
@@ -282,10 +283,10 @@ err_t path_lookup(struct fs *fs, const struct caller *caller, const char *path, 
 static err_t run_creation(struct fs *fs, struct path_request *r, struct inode *inode)
 {
     const err_t err = run(fs, create_step, r, inode);
-    if (err != E_FULL)
+    const bool has_freed =
+        (err == E_FULL || err == E_QUOTA) && r->caller->user && journal_give_way(fs, r->caller->writer);
+    if (err != E_FULL && !has_freed)
         return err;
-    if (r->caller->user)
-        (void)journal_give_way(fs, r->caller->writer);
     reaper_flush(fs);
     return run(fs, create_step, r, inode);
 }

@@ -69,6 +69,11 @@ static struct slice outcome_of_intent(const struct value *value, bool committed)
     return committed ? slice_from(both, old.bytes) : old;
 }
 
+struct slice record_if_committed(const struct value *value)
+{
+    return transaction_of(value) ? outcome_of_intent(value, true) : value->payload;
+}
+
 /* A conflict means that somebody else has replaced the intent. */
 static err_t resolve(struct fs *fs, const struct value *intent)
 {

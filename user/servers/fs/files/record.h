@@ -27,6 +27,8 @@ struct record_write {
 
 /* RECORD_NONE also for an unknown version. */
 uint32_t record_type(const struct value *value);
+/* The payload, or an intent's new one. Does not block. */
+struct slice record_if_committed(const struct value *value);
 /* As register_read, but never returns an intent. */
 err_t record_read(struct fs *fs, uint64_t id, struct value **value);
 /* Makes all writes, or none (E_CONFLICT). Needs reserved ids. */

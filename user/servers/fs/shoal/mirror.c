@@ -9,7 +9,7 @@
  * changes only after a commit succeeds, so a failed one is repeated by the next sync.
  *
  * The caller holds file->mutex throughout, and whatever reads or commits the file blocks. */
-#include "accounts/reserve.h"
+#include "accounts/quota.h"
 #include "journal/journal.h"
 #include "shoal/server.h"
 
@@ -268,7 +268,7 @@ static err_t commit_batch(struct mirrors *ms)
         forget(&ms->snapshot);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);) {
         if (ms->is_limited)
-            err = reserve_check(&the_fs);
+            err = quota_admit_write(ms->file, offset, data.bytes);
         if (!err)
             err = file_buffer_changes(ms->file, offset, data, (const uint8_t *)data.at + data.bytes, ms->origin);
     }

@@ -59,7 +59,10 @@ static err_t save(struct store *s, const struct stored *r, struct slice value, e
     ASSERT(paxos_compare(r->acceptor.promised, r->acceptor.accepted) >= 0 && !is_void(s, r->acceptor));
     struct buffer *record = buffer_join(SLICE_OF(r->acceptor), value);
     forget_state(s, r->id);
+    const uint64_t first = ledger_prepare(s, r->id, r->exists);
     err_t err = store_put(s, TABLE_REGISTERS, r->id, buffer_slice(record), room);
+    if (!err)
+        ledger_change(s, r->id, first, value);
     buffer_drop(record);
     return err;
 }
@@ -69,6 +72,7 @@ static void purge(struct store *s, const struct stored *r)
     if (paxos_compare(r->acceptor.promised, s->state.floor) > 0)
         s->state.floor = r->acceptor.promised;
     forget_state(s, r->id);
+    ledger_change(s, r->id, ledger_prepare(s, r->id, r->exists), NO_BYTES);
     store_remove(s, TABLE_REGISTERS, r->id);
 }
 
@@ -151,6 +155,14 @@ bool acceptor_has(struct store *s, uint64_t id, struct paxos_ballot accepted)
 {
     struct stored r = load(s, id, false);
     return !in_doubt(s, id) && paxos_compare(r.acceptor.accepted, accepted) == 0;
+}
+
+bool acceptor_peek(struct store *s, uint64_t id, struct buffer **record, struct slice *value)
+{
+    const struct stored r = load(s, id, true);
+    *record = r.record;
+    *value = r.value;
+    return !r.unreadable;
 }
 
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply)

@@ -184,6 +184,8 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     case RPC_COMPARE:
         *reply = compare(s, (enum table)request->header.object, buffer_slice(request->body));
         return E_OK;
+    case RPC_USAGE:
+        return ledger_serve(s, buffer_slice(request->body), reply);
     case RPC_COMMIT:
         store_change_state(s);
         return E_OK;
@@ -238,12 +240,15 @@ static void replica_task(struct fs *fs)
     host_spawn(fs, mark_task);
     for (uint64_t commit_at = DEADLINE_NEVER;;) {
         uint32_t doubts_raised = s->doubts_raised;
-        while (!fs->replica.inbox.first && host_now() < commit_at)
-            host_wait(&fs->replica.arrived, commit_at);
+        const uint64_t wake_at = min64(commit_at, ledger_due_at(s));
+        while (!fs->replica.inbox.first && host_now() < wake_at)
+            host_wait(&fs->replica.arrived, wake_at);
         if (host_now() >= commit_at)
             store_commit(s);
         prepare_store(&r);
         serve_batch(s);
+        if (!s->failed)
+            ledger_count_some(s);
         if (s->failed) {
             store_close(s);
             r.mount_after = host_now() + REMOUNT_DELAY;

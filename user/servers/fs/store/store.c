@@ -113,6 +113,7 @@ void store_close(struct store *s)
 {
     if (s->format)
         s->format->close(s);
+    ledger_drop(s);
     release(s->states);
     s->states = NULL;
     s->format = NULL;

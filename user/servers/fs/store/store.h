@@ -120,6 +120,7 @@ struct store {
     bool urgent;                   /* replies must wait for that commit */
     struct register_state *states; /* see acceptor.c */
     size_t state_count;
+    struct ledger *ledger;   /* may be NULL */
     struct array bad_chunks; /* ids of copies that were found bad, so that repair does not count them */
 };
 
@@ -169,6 +170,15 @@ void doubt_everything(struct store *s);
 bool doubt_overlaps(const struct store *s, struct doubt range);
 void doubt_remove(struct store *s, struct doubt range);
 
+/* ledger.c. ledger_prepare and ledger_count_some block. */
+err_t ledger_serve(struct store *s, struct slice body, struct buffer **reply);
+/* Before a register's record is changed. ledger_change follows if that succeeds, and takes the result as `first`. */
+uint64_t ledger_prepare(struct store *s, uint64_t id, bool exists);
+void ledger_change(struct store *s, uint64_t id, uint64_t first, struct slice value);
+uint64_t ledger_due_at(const struct store *s); /* for ledger_count_some */
+void ledger_count_some(struct store *s);
+void ledger_drop(struct store *s);
+
 /* mark.c */
 err_t mark_check(struct store *s); /* blocks */
 void mark_task(struct fs *fs);
@@ -177,5 +187,7 @@ void mark_then_reply(struct fs *fs, struct envelope *reply); /* takes the reply 
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply);
 bool acceptor_has(struct store *s, uint64_t id, struct paxos_ballot accepted);
+/* False if it is unreadable. `value` borrows from `record`, which the caller drops. */
+bool acceptor_peek(struct store *s, uint64_t id, struct buffer **record, struct slice *value);
 err_t chunks_have(struct store *s, uint64_t id); /* without reading its data */
 err_t chunks_serve(struct store *s, const struct envelope *request, struct buffer **reply);

@@ -1,0 +1,208 @@
+/* Each server enforces the limits for its own clients, before it buffers a write. No commit fails for a quota.
+ *
+ * 1. A server reads a payer's usage from the stores, and adds its own uncommitted writes. It then admits its share of
+ *    what is left, for a few seconds, without asking again.
+ * 2. It refuses only after a new reading, so what was deleted is free at once.
+ * 3. While the stores cannot tell, it goes on from the last reading.
+ * 4. A change that adds nothing is always admitted.
+ *
+ * Servers do not see each other's shares and uncommitted writes, so together they can exceed a limit by those. */
+#include "accounts/quota.h"
+#include "accounts/reserve.h"
+#include "heal/heal.h"
+
+#define LIMITS_LIFETIME   SECOND
+#define SHARE_LIFETIME    (5 * SECOND)
+#define COUNTING_PATIENCE (3 * SECOND)
+
+struct payer {
+    struct payer *next;
+    uint32_t user;
+    struct mutex mutex; /* for the fields from `used` on */
+    uint64_t limits[QUOTA_RESOURCES], limits_until;
+    uint64_t used[QUOTA_RESOURCES], share[QUOTA_RESOURCES], share_until;
+    bool is_estimated; /* the last reading failed */
+};
+
+/* What a file's uncommitted writes add. */
+struct growth {
+    uint64_t bytes, chunks;
+    uint64_t inode;
+    uint32_t user;
+};
+
+err_t quota_limits(struct fs *fs, uint32_t user, uint64_t limits[QUOTA_RESOURCES])
+{
+    for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
+        limits[i] = QUOTA_NONE;
+        err_t err = host_quota_get(fs, user, i, &limits[i]);
+        if (err == E_NOT_FOUND)
+            err = host_quota_get(fs, QUOTA_ALL_ACCOUNTS, i, &limits[i]);
+        if (err && err != E_NOT_FOUND)
+            return E_IO;
+    }
+    return E_OK;
+}
+
+void quota_forget(struct fs *fs)
+{
+    for (struct payer *p = fs->accounts.payers; p; p = p->next)
+        p->limits_until = 0;
+}
+
+static void refresh_limits(struct fs *fs, struct payer *p)
+{
+    uint64_t limits[QUOTA_RESOURCES];
+    if (quota_limits(fs, p->user, limits) == E_OK && memcmp(limits, p->limits, sizeof limits) != 0) {
+        memcpy(p->limits, limits, sizeof limits);
+        p->share_until = 0;
+    }
+    p->limits_until = host_now() + LIMITS_LIFETIME;
+}
+
+/* NULL if it has no limit. */
+static struct payer *find_limited(struct fs *fs, uint32_t user)
+{
+    struct payer *p = fs->accounts.payers;
+    if (!user_is_account(user))
+        return NULL;
+    while (p && p->user != user)
+        p = p->next;
+    if (!p) {
+        p = allocate(sizeof *p);
+        *p = (struct payer){fs->accounts.payers, user, .limits = {QUOTA_NONE, QUOTA_NONE}};
+        fs->accounts.payers = p;
+    }
+    if (host_now() >= p->limits_until)
+        refresh_limits(fs, p);
+    return p->limits[QUOTA_BYTES] == QUOTA_NONE && p->limits[QUOTA_FILES] == QUOTA_NONE ? NULL : p;
+}
+
+static struct growth *find_admitted(const struct file *file)
+{
+    EACH (struct growth, growth, file->fs->accounts.admitted) {
+        if (growth->inode == file->id)
+            return growth;
+    }
+    return NULL;
+}
+
+void quota_end_writes(const struct file *file)
+{
+    struct array *all = &file->fs->accounts.admitted;
+    struct growth *growth = find_admitted(file);
+    if (!growth)
+        return;
+    all->bytes -= sizeof *growth;
+    *growth = ((const struct growth *)all->at)[all->bytes / sizeof *growth];
+}
+
+static void read_usage(struct fs *fs, struct payer *p)
+{
+    struct array charges = {0};
+    struct charge stored = {0};
+    const uint64_t patience = p->is_estimated ? 0 : COUNTING_PATIENCE;
+    p->is_estimated = usage_read(fs, (struct user_range){p->user, p->user}, patience, &charges) != E_OK;
+    (void)slice_get(array_slice(&charges), &stored, sizeof stored);
+    array_free(&charges);
+    if (p->is_estimated)
+        return;
+    for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
+        p->used[i] = (uint64_t)stored.amounts[i];
+    EACH (const struct growth, growth, fs->accounts.admitted) {
+        const struct file *file = growth->user == p->user ? file_find(fs, growth->inode) : NULL;
+        if (file && file->commit_at) /* an admitted write may have failed */
+            p->used[QUOTA_BYTES] += growth->bytes;
+    }
+}
+
+static bool covers(const uint64_t have[QUOTA_RESOURCES], const uint64_t wanted[QUOTA_RESOURCES])
+{
+    return have[QUOTA_BYTES] >= wanted[QUOTA_BYTES] && have[QUOTA_FILES] >= wanted[QUOTA_FILES];
+}
+
+static bool renew_share(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_RESOURCES])
+{
+    read_usage(fs, p);
+    for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
+        const uint64_t left = p->limits[i] - min64(p->limits[i], p->used[i]);
+        p->share[i] = min64(left, max64(wanted[i], left / (fs->ring->current.count + 1)));
+    }
+    p->share_until = host_now() + SHARE_LIFETIME;
+    return covers(p->share, wanted);
+}
+
+static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_RESOURCES])
+{
+    mutex_lock(&p->mutex);
+    bool fits = (host_now() < p->share_until && covers(p->share, wanted)) || renew_share(fs, p, wanted);
+    if (!fits) {
+        reaper_flush(fs);
+        refresh_limits(fs, p);
+        fits = renew_share(fs, p, wanted);
+    }
+    for (uint32_t i = 0; fits && i < QUOTA_RESOURCES; i++) {
+        p->share[i] -= wanted[i];
+        p->used[i] += wanted[i];
+    }
+    mutex_unlock(&p->mutex);
+    return fits ? E_OK : E_QUOTA;
+}
+
+err_t quota_admit_inode(struct fs *fs, uint32_t payer, size_t bytes)
+{
+    TRY(reserve_check(fs));
+    struct payer *p = find_limited(fs, payer);
+    return p ? spend(fs, p, (uint64_t[]){bytes, 1}) : E_OK;
+}
+
+static bool is_buffered(const struct file *file, uint64_t index)
+{
+    EACH (const struct block, block, file->blocks) {
+        if (block->index == index)
+            return true;
+    }
+    return false;
+}
+
+/* Of the blocks that the bytes are in. */
+static uint64_t count_holes(const struct file *file, uint64_t offset, size_t bytes)
+{
+    uint64_t holes = 0;
+    for (uint64_t index = offset / CHUNK_BYTES, chunk; index * CHUNK_BYTES < offset + bytes; index++)
+        if (!is_buffered(file, index))
+            holes += index * CHUNK_BYTES >= file->inode.fields.bytes ||
+                     (tree_find(file->fs, &file->inode, 0, index, &chunk) == E_OK && !chunk);
+    return holes;
+}
+
+/* What the write will add to the inode's allocated bytes. */
+static struct growth growth_of(const struct file *file, struct growth admitted, uint64_t offset, size_t bytes)
+{
+    if (offset == FILE_OFFSET_OWN)
+        return (struct growth){.bytes = bytes};
+    const uint64_t before = inode_attributes(&file->inode).allocated_bytes + admitted.bytes;
+    const uint64_t size = max64(file_size(file, &file->inode), offset + bytes);
+    if (size <= before || offset > FILE_BYTES_MAX)
+        return (struct growth){0};
+    const uint64_t holes = count_holes(file, offset, bytes);
+    const uint64_t after = min64(size, (file->inode.fields.chunks + admitted.chunks + holes) * CHUNK_BYTES);
+    return (struct growth){after - min64(after, before), .chunks = holes};
+}
+
+err_t quota_admit_write(struct file *file, uint64_t offset, size_t bytes)
+{
+    TRY(reserve_check(file->fs));
+    struct payer *p = find_limited(file->fs, payer_of(file->inode.fields.user, file->inode.fields.group));
+    if (!p)
+        return E_OK;
+    const struct growth *known = file->commit_at ? find_admitted(file) : NULL;
+    const struct growth before = known ? *known : (struct growth){0};
+    const struct growth growth = growth_of(file, before, offset, bytes);
+    if (growth.bytes)
+        TRY(spend(file->fs, p, (uint64_t[]){growth.bytes, 0}));
+    const struct growth sum = {before.bytes + growth.bytes, before.chunks + growth.chunks, file->id, p->user};
+    quota_end_writes(file);
+    array_add(&file->fs->accounts.admitted, SLICE_OF(sum));
+    return E_OK;
+}
