@@ -105,3 +105,12 @@ def test_neither_files_nor_logs_of_an_account_take_the_last_space(cluster, alice
     assert shell(cluster, "run --job --name admins --wait seq 20000 >/dev/null; job logs admins").split()[-1] == "20000"
     ok(alice("job stop loud"))
     ok(alice("rm big && seq 20000 > small && rm small && job remove loud"))
+
+
+def test_a_full_disk_ends_scheduled_snapshots_with_an_event(cluster, alice):
+    shell(cluster, "fs snapshot create kept; fs snapshot schedule --daily 1")
+    cluster.wait_until(lambda: "daily" in shell(cluster, "ls /data/.snapshots"), "a daily snapshot", HANG_S)
+    assert b"No space left" in alice("dd if=/dev/zero of=big bs=64k").stderr
+    cluster.wait_until(lambda: "expired early" in shell(cluster, "events"), "the event", HANG_S)
+    assert shell(cluster, "ls /data/.snapshots") == "kept\n"
+    shell(cluster, "fs snapshot schedule --daily 0; fs snapshot remove kept; rm /data/home/alice/big")

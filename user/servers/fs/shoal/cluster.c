@@ -2,10 +2,8 @@
 #include "shoal/server.h"
 
 #include <abi/cluster.h>
-#include <abi/node.h>
 #include <base/format.h>
 #include <idl/cluster.h>
-#include <idl/node.h>
 #include <os/fence.h>
 #include <os/memory.h>
 #include <os/setting.h>
@@ -124,14 +122,10 @@ err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
     return err;
 }
 
+/* The node server has a higher level and cannot be called. It finds the line in the log (node/observe.c). */
 void host_report(struct fs *fs, const char *kind, const char *text)
 {
-    handle_t server;
-    host_log(fs, "%s %s", kind, text);
-    if (UNLOCKED(cluster_node_service(SERVICE, 0, NODE_SERVERS_OFFER, &server)) != E_OK)
-        return;
-    (void)UNLOCKED(node_report(server, os_deadline_ms(5000), 0, kind, text));
-    os_handle_close(server);
+    host_log(fs, "%s: %s", kind, text);
 }
 
 static struct lock_name keep_key(uint32_t node)
