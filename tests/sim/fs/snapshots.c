@@ -281,6 +281,18 @@ static uint64_t held_kib(uint32_t epoch)
     return bytes >> 10;
 }
 
+/* One message in twenty is lost without notice. */
+static void measure_without_a_store(uint32_t epoch, uint64_t kib)
+{
+    power_off(3);
+    for (uint32_t i = 0; i < 100; i++) {
+        const uint64_t start = host_now();
+        EXPECT(held_kib(epoch) == kib && host_now() - start < RPC_PATIENCE);
+    }
+    power_on(3);
+    await_health(on(1));
+}
+
 static void measure(void)
 {
     OK(write_file(on(1), "f", 0, pattern(1, 1 << 20)));
@@ -288,6 +300,7 @@ static void measure(void)
     OK(write_file(on(1), "f", 0, pattern(2, 256 << 10)));
     const uint32_t second = take_snapshot(on(1), "second").epoch;
     EXPECT(held_kib(first) == 256 && held_kib(second) == 0);
+    measure_without_a_store(first, 256);
     OK(path_remove(on(1), "f", false));
     pause_for(SECOND);
     EXPECT(held_kib(first) == 256 && held_kib(second) == 1024);

@@ -103,6 +103,24 @@ void release_task(struct fs *fs)
 
 /* ---- measuring ---- */
 
+/* Each version is on a majority, so a silent store is awaited only briefly if the others are enough. */
+static void await_enough(const struct fs *fs, const struct call *calls, uint32_t count, bool is_silent[FS_STORES_MAX])
+{
+    for (const uint64_t start = host_now();;) {
+        const struct call *pending = NULL;
+        for (uint32_t i = 0; i < count; i++) {
+            is_silent[i] = calls[i].pending || calls[i].err;
+            if (calls[i].pending)
+                pending = &calls[i];
+        }
+        const bool needs_more = members_have_majority(&fs->ring->current, is_silent);
+        const uint64_t deadline = start + (needs_more ? RPC_PATIENCE : HEDGE_DELAY);
+        if (!pending || host_now() >= deadline)
+            return;
+        host_wait(pending->answered, deadline);
+    }
+}
+
 /* Lists the versions above `after`, each once. Lowers `last` to where the list is complete. */
 static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct array *headers)
 {
@@ -116,9 +134,8 @@ static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct
         const struct rpc_header scan = {.op = RPC_SCAN_CHUNKS, .epoch = epoch, .store = m->store, .object = after};
         rpc_start(fs, &calls[i], &answered, m->node, scan, NULL);
     }
-    const uint64_t deadline = host_now() + RPC_PATIENCE;
+    await_enough(fs, calls, count, is_silent);
     for (uint32_t i = 0; i < count; i++) {
-        is_silent[i] = rpc_wait(&calls[i], deadline) != E_OK;
         const struct slice rows = is_silent[i] ? NO_BYTES : buffer_slice(calls[i].reply);
         if (rows.bytes == SCAN_BATCH * sizeof(struct chunk_header))
             *last = min64(*last, ((const struct chunk_header *)rows.at)[SCAN_BATCH - 1].id);
