@@ -5,6 +5,8 @@ from contextlib import AbstractContextManager
 
 from shoalcluster.client import Cluster
 
+from . import fleet
+
 MIB = 1 << 20
 RATIO, ALLOWANCE = 1.2, MIB  # an incremental backup's size, against what has changed
 PAGE, STRIDE = 4096, 32768  # one page of the large file changes in each stride
@@ -16,7 +18,9 @@ def timed(cluster: Cluster, command: str, data: bytes = b"") -> tuple[bytes, flo
     done = cluster.ssh(1, command, data, HANG_S)
     if done.returncode:
         raise RuntimeError(f"{command}: {done.stderr.decode()}")
-    return done.stdout, time.monotonic() - started
+    seconds = time.monotonic() - started
+    fleet.log(f"{command[:30]}: {seconds:.1f} s")
+    return done.stdout, seconds
 
 
 def change(cluster: Cluster, mebibytes: int, files: int) -> int:

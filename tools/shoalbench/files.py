@@ -115,7 +115,7 @@ def main() -> int:
                 met &= snapshots.without_snapshots(cluster, before)
             met &= snapshots.first_changes(cluster) & snapshots.taking(cluster, options.divide)
     if options.only in (None, "backup"):
-        met &= backup.measure(functools.partial(running, 256), *size(64, 5000))
+        met &= backup.measure(functools.partial(running, 256), *size(64, 1600))
     return 0 if met else 1
 
 

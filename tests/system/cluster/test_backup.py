@@ -92,7 +92,8 @@ def test_backup_into_a_new_cluster(node, tmp_path):
 
 def test_tar_goes_on_after_files_shrink_or_vanish(node):
     cluster = ready(node())
-    log, gone, *others = say(cluster, 1, "mkdir /data/d; cd /data/d; for i in $(seq 9); do echo $i >$i; done; find . -type f").split()
+    say(cluster, 1, "mkdir /data/d; for i in $(seq 9); do echo $i >/data/d/$i; done")
+    log, gone, *others = say(cluster, 1, "cd /data/d; find . -type f").split()
     rotate = f"{{ dd bs=1k count=10 2>/dev/null; : >{log}; rm {gone}; cat; }}"
     told = say(cluster, 1, f"cd /data/d; seq 300000 >{log}; {{ tar -c .; echo status $? >&2; }} | {rotate} >/tmp/t")
     assert f"{log}: file shrank" in told and "status 1" in told
@@ -103,7 +104,8 @@ def test_no_restore_gives_files_to_another_account(node, tmp_path):
     add = "for name in {}; do access add-token $name --role account >/dev/null 2>&1; id -u $name; done"
     old = ready(node())
     say(old, 1, add.format("ann") + "; backup /tmp/tables")
-    say(old, 1, add.format("bob eve") + "; mv /data/home/eve /data/eves; rmdir /data/home/.ids/40001; tar -C /data -cf /tmp/files .")
+    say(old, 1, add.format("bob eve") + "; mv /data/home/eve /data/eves; rmdir /data/home/.ids/40001")
+    say(old, 1, "tar -C /data -cf /tmp/files .")
     build = image_with(tmp_path, {name: old.exec(1, f"cat /tmp/{name}", limit=HANG_S).output for name in ("tables", "files")})
     old.down()
     new = ready(node(build=build))

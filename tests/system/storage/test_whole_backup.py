@@ -20,7 +20,8 @@ ln medium a/medium; ln {LONG}/{LONG} a/short; ln -s {LONG}/{LONG} symbolic; ln -
 for i in $(seq 6); do patch holes ${{i}}50000 x; done; truncate -s 1000000 holes; patch huge 1099511627776 end
 chown 1234:3000000 medium; chmod 2750 a; touch -d '2001-02-03 04:05:06' medium a/b
 put kept 1; put changed 1; put removed 1; seq 12000 | put large -; fs snapshot schedule --hourly 0 --daily 3"""
-CHANGES = ("""mv a/b b; mv a b/c/a; patch b/large 700000 new; echo more >>medium; mkdir new; mv gone/sub/saved new; rm -r gone many/1?
+CHANGES = ("""mv a/b b; mv a b/c/a; patch b/large 700000 new; echo more >>medium; mkdir new; mv gone/sub/saved new
+rm -r gone many/1?
 : >cut; patch cut 200000 x; truncate -s 70000 shrunk; rm empty; mkdir empty; ln many/2 new/two; echo 3 >new/x; ln new/x y
 chmod 600 many/3; put changed 2; del removed""",
            "mv b t; mv new b; mv t new; mv many/4 many/5; truncate -s 90000 shrunk; patch holes 0 y; rm y; put removed 3")
@@ -60,10 +61,12 @@ def made():
 
 
 def test_gnu_tar_extracts_the_files(made, tmp_path):
-    done = subprocess.run(["tar", "-xpC", tmp_path, "--no-same-owner", "data"], input=made.chain[0], capture_output=True, check=True)
+    done = subprocess.run(["tar", "-xpC", tmp_path, "--no-same-owner", "data"], input=made.chain[0],
+                          capture_output=True, check=True)
     data = tmp_path / "data"
     assert not done.stderr
-    assert set(subprocess.check_output(f"find . {SUMS}", shell=True, cwd=data, text=True).splitlines()) == set(made.sums.splitlines())
+    sums = subprocess.check_output(f"find . {SUMS}", shell=True, cwd=data, text=True)
+    assert set(sums.splitlines()) == set(made.sums.splitlines())
     assert (data / "symbolic").samefile(data / "a/short") and (data / "medium").stat().st_mtime == 981173106
     assert (data / "huge").stat().st_size == (1 << 40) + 4
     (data / "huge").unlink()
@@ -77,7 +80,8 @@ def test_a_chain_is_restored_after_bad_ones_were_refused(made, logs):
         for at in (200, 530, 700, len(first) - 2100, len(first) - 1100, len(first) - 1):
             assert "damaged" in refusal(new, "restore --check -", first[:at] + bytes([first[at] ^ 1]) + first[at + 1:]), at
         assert "must follow" in refusal(new, "restore --check -", full + second)
-        for data, cause in ((first, "must follow"), (full[:-1], "truncated"), (full.replace(b"\n123456\n", b"\n654321\n"), "damaged")):
+        for data, cause in ((first, "must follow"), (full[:-1], "truncated"),
+                            (full.replace(b"\n123456\n", b"\n654321\n"), "damaged")):
             assert cause in refusal(new, "restore -", data)
             assert shell(new, "ls /data; get --prefix ''") == ""
         shell(new, "cd /data; mkdir $(echo .restore-*)/published; mv .restore-*/data/* .")
@@ -110,7 +114,7 @@ TASK = GATE + """cd; mkdir NAME; cd NAME; seq 3000 >old; seq 3 >open; exec 3<ope
 
 def start_tasks(cluster, owner):
     def await_gate(name, gate):
-        cluster.wait_until(lambda: f"at {gate}" in cluster.exec(1, f"job logs {name}", HANG_S).text, f"{name} to reach {gate}", HANG_S)
+        cluster.wait_until(lambda: f"at {gate}" in cluster.exec(1, f"job logs {name}", HANG_S).text, "the gate", HANG_S)
 
     for name, flags in (("running", "--checkpoint 1h"), ("suspended", "--movable")):
         ok(owner(f"run --job --name {name} {flags} {shlex.quote(TASK.replace('NAME', name))}"))
