@@ -105,3 +105,9 @@ void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
 uint64_t mirrors_bytes_max(void) { return UINT64_MAX; }
 // clang-format on
+
+/* No account has a quota. */
+err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit)
+{
+    return E_NOT_FOUND;
+}
