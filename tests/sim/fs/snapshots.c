@@ -75,8 +75,11 @@ static void refuse_changes(void)
     OK(lock_whole(&o, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
     OK(opener_close(&o));
     EXPECT(count_chunks() == chunks);
+    OK(opener_open(on(2), ".snapshots/s/d", OPEN_READ, 0, NO_FENCE, &o));
     remove_snapshots(on(1));
     EXPECT(!inode_of(".snapshots/s"));
+    EXPECT_ERROR(directory_list(on(2), o.file->id, false, &(uint64_t){0}, &(struct array){0}), E_IO);
+    OK(opener_close(&o));
 }
 
 /* Patches, deltas, whole chunks and truncations of a file that stays open, so that the collector cannot help. */

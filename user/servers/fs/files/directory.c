@@ -243,8 +243,8 @@ err_t directory_shard_at(struct view *view, uint64_t directory, uint64_t positio
     *shard = NULL;
     *next = DIRECTORY_END;
     const err_t err = view_get_named(view, directory, &inode);
-    if (err)
-        return err == E_NO_ENTRY ? E_OK : err;
+    if (err) /* a directory is empty when it is removed, but not when its snapshot is */
+        return err == E_NO_ENTRY && !id_is_alias(directory) ? E_OK : err;
     TRY(descend(view, inode, position, &slot));
     *shard = slot.shard;
     *next = (position | ((1ull << (HASH_BITS - SHARD_BITS * slot.depth)) - 1)) + 1;
@@ -306,7 +306,8 @@ err_t directory_list(struct fs *fs, uint64_t directory, bool with_inodes, uint64
 {
     while (!entries->bytes && *position < DIRECTORY_END) {
         struct listing listing = {directory, *position, 0, entries, with_inodes};
-        TRY(view_run(fs, list_shard, &listing));
+        const err_t err = view_run(fs, list_shard, &listing);
+        TRY(err == E_NO_ENTRY ? E_IO : err); /* glibc takes ENOENT for the end */
         *position = listing.next;
     }
     return E_OK;

@@ -56,8 +56,12 @@ static err_t add_described(struct view *view, struct comparison *c, struct trans
     struct inode *before;
     struct array marks = {0};
     TRY(find_in_base(view, c->base, &e, &before));
-    e.flags |= (before ? 0 : TRANSFER_IS_NEW) | (before && may_differ(inode, before) ? TRANSFER_IS_CHANGED : 0) |
-               (inode->links.bytes > sizeof(struct link) ? TRANSFER_IS_SHARED : 0);
+    if (!before)
+        e.flags |= TRANSFER_IS_NEW;
+    else if (may_differ(inode, before))
+        e.flags |= TRANSFER_IS_CHANGED;
+    if (inode->links.bytes > sizeof(struct link))
+        e.flags |= TRANSFER_IS_SHARED;
     e.bytes = e.kind == FILE_DIRECTORY ? 0 : f->bytes;
     e.accessed_ns = f->accessed_ns;
     e.modified_ns = f->modified_ns;

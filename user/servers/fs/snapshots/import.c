@@ -88,6 +88,7 @@ static err_t write_batch(struct view *view, const struct creation *c)
 {
     struct record_write writes[2 * BATCH_MAX];
     size_t count = 0;
+    ASSERT(c->done && c->done <= BATCH_MAX && c->shard_count <= c->done);
     for (size_t i = 0; i < c->shard_count; i++)
         writes[count++] = (struct record_write){c->shards[i]->value, inode_encode(c->shards[i])};
     for (size_t i = 0; i < c->done; i++) {
