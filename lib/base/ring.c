@@ -80,23 +80,36 @@ static void copy_out(const struct ring_end *end, uint64_t position, void *to, ui
         __builtin_memcpy((uint8_t *)to + first, end->bytes, bytes - first);
 }
 
-err_t ring_put(struct ring_end *end, const void *first, uint32_t first_bytes, const void *second, uint32_t second_bytes)
+err_t ring_reserve(struct ring_end *end, uint64_t bytes)
 {
-    uint32_t most = end->capacity / 4, used;
-    if (first_bytes > most || second_bytes > most || first_bytes + second_bytes > most)
+    uint32_t used;
+    if (bytes > end->capacity / 4)
         return E_TOO_LONG;
     err_t err = producer_used(end, &used);
-    if (err != E_OK)
-        return err;
-    uint32_t bytes = first_bytes + second_bytes, span = record_span(bytes);
-    if (end->capacity - used < span)
-        return E_FULL;
+    return err == E_OK && end->capacity - used < record_span((uint32_t)bytes) ? E_FULL : err;
+}
+
+void ring_write(struct ring_end *end, uint32_t offset, const void *from, uint32_t bytes)
+{
+    copy_in(end, end->position + LENGTH_BYTES + offset, from, bytes);
+}
+
+void ring_commit(struct ring_end *end, uint32_t bytes)
+{
     copy_in(end, end->position, &bytes, LENGTH_BYTES);
-    copy_in(end, end->position + LENGTH_BYTES, first, first_bytes);
-    copy_in(end, end->position + LENGTH_BYTES + first_bytes, second, second_bytes);
-    end->position += span;
+    end->position += record_span(bytes);
     end->changed = 1;
     __atomic_store_n(&end->header->head, end->position, __ATOMIC_RELEASE);
+}
+
+err_t ring_put(struct ring_end *end, const void *first, uint32_t first_bytes, const void *second, uint32_t second_bytes)
+{
+    err_t err = ring_reserve(end, (uint64_t)first_bytes + second_bytes);
+    if (err != E_OK)
+        return err;
+    ring_write(end, 0, first, first_bytes);
+    ring_write(end, first_bytes, second, second_bytes);
+    ring_commit(end, first_bytes + second_bytes);
     return E_OK;
 }
 

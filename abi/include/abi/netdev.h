@@ -14,11 +14,30 @@
 #define NETDEV_MTU_MAX          9000u
 #define NETDEV_FRAME_BYTES(mtu) ((mtu) + 18u) /* with the Ethernet header and a VLAN tag */
 
+/* Version 2 adds offloads. A driver that lacks it refuses to attach, with E_INVALID.
+ *   - Each record starts with a struct netdev_frame, and may then hold up to NETDEV_LARGE_FRAME_MAX bytes of TCP.
+ *   - Both rings have the capacity that their headers say, a power of two of at least NETDEV_RING_BYTES.
+ *   - A driver leaves frames in the NIC while the ring is full. */
+#define NETDEV_VERSION_OFFLOADS 2u
+#define NETDEV_LARGE_FRAME_MAX  65520u
+
+/* The frame is a whole TCP packet over IPv4 or IPv6, with or without a VLAN tag, and its TCP checksum field means nothing.
+ * The driver computes the sum of a frame that it sends, and has verified that of a frame that it delivers. The IP header is
+ * correct for the frame as it is. To the driver, it has no options or extension headers. */
+#define NETDEV_TCP_SUM 1u
+
+struct netdev_frame {
+    uint16_t flags;
+    /* To the driver, with NETDEV_TCP_SUM: send segments with this much data each, and with consecutive IPv4 ids. Only the last
+     * has FIN and PSH. 0: send one frame. */
+    uint16_t segment_bytes;
+};
+
 struct netdev_shared {
-    uint32_t version; /* 1 */
+    uint32_t version; /* 1, or NETDEV_VERSION_OFFLOADS */
     uint32_t link_up;
     uint64_t rx_dropped, tx_dropped;
     uint8_t reserved[40];
-    struct ring_header rx, tx; /* followed by NETDEV_RING_BYTES of rx, then of tx */
+    struct ring_header rx, tx; /* followed by the bytes of rx, then of tx */
 };
 _Static_assert(sizeof(struct netdev_shared) == 64 + 512, "netdev_shared");
