@@ -1,4 +1,4 @@
-/* A slab allocator. Each slab holds blocks of one size; empty slabs beyond a few go back to the kernel. */
+/* A slab allocator. Each slab holds blocks of one size; slabs that stay empty go back to the kernel. */
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, CLASSES = 9 };
+enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, TRIMMED_AT_ONCE = 1024, CLASSES = 9 };
 enum { OUTSIDE_HEAP_BYTES = 2560 * 1024 }; /* of the Budget: code, rings and page tables */
 enum { TIMER_SLABS = 2 };                  /* beyond the limit, for the smallest blocks: lwIP cannot lose a timer */
 
@@ -28,6 +28,7 @@ struct slab {
 static const uint32_t block_bytes[CLASSES] = {48, 128, 320, 576, 1664, 4336, 17392, 34784, 69568};
 static struct slab *open[CLASSES], *spare;
 static uint64_t slabs_used, slabs_spare, slabs_limit;
+static uint64_t slabs_unneeded; /* the fewest spare slabs since heap_trim */
 
 void heap_start(void)
 {
@@ -41,6 +42,27 @@ void heap_start(void)
 bool heap_is_low(void)
 {
     return slabs_used >= slabs_limit / 4 * 3;
+}
+
+bool heap_is_tight(void)
+{
+    return slabs_used >= slabs_limit / 2;
+}
+
+size_t heap_bytes(void)
+{
+    return slabs_limit * SLAB_BYTES;
+}
+
+void heap_trim(void)
+{
+    for (uint32_t n = 0; n < TRIMMED_AT_ONCE && slabs_unneeded > SPARE_SLABS; n++, slabs_unneeded--) {
+        struct slab *slab = spare;
+        spare = slab->next;
+        slabs_spare--;
+        os_vm_unmap(os_process(), (uint64_t)slab, SLAB_BYTES);
+    }
+    slabs_unneeded = slabs_spare;
 }
 
 static void list_slab(struct slab *slab)
@@ -67,7 +89,8 @@ static struct slab *add_slab(uint32_t size_class)
         return NULL;
     if (slab) {
         spare = slab->next;
-        slabs_spare--;
+        if (--slabs_spare < slabs_unneeded)
+            slabs_unneeded = slabs_spare;
     } else if (os_pages(SLAB_BYTES, (void **)&slab) != E_OK) {
         return NULL;
     }
@@ -81,10 +104,6 @@ static void remove_slab(struct slab *slab)
 {
     unlist_slab(slab);
     slabs_used--;
-    if (slabs_spare == SPARE_SLABS) {
-        os_vm_unmap(os_process(), (uint64_t)slab, SLAB_BYTES);
-        return;
-    }
     slab->next = spare;
     spare = slab;
     slabs_spare++;

@@ -2,6 +2,7 @@
 #include "server.h"
 
 #include "../peer/peer.h"
+#include "tcp/flow.h"
 
 #include <abi/socket.h>
 #include <base/format.h>
@@ -13,6 +14,7 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <port/heap.h>
+#include <port/timer.h>
 
 #include <string.h>
 
@@ -116,14 +118,16 @@ static void watch_card(void *context)
 {
     card_check();
     address_tell();
+    heap_trim();
     sys_timeout(card_absent() ? NO_CARD_MS : CHECK_CARD_MS, watch_card, NULL);
 }
 
-static void arm_timer(void)
+static void arm_timer(uint64_t now)
 {
     uint32_t sleep_ms = sys_timeouts_sleeptime();
-    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
     uint64_t at = sleep_ms == SYS_TIMEOUTS_SLEEPTIME_INFINITE ? UINT64_MAX : now + (uint64_t)sleep_ms * 1000000;
+    if (timers_next_us() < at / 1000)
+        at = timers_next_us() * 1000;
     if (at >= armed_ns && armed_ns > now)
         return; /* it fires early enough, and is then set anew */
     armed_ns = at;
@@ -134,15 +138,17 @@ static void arm_timer(void)
  * whose answer has inline bytes sends it itself. */
 static void after(struct server *server)
 {
+    const uint64_t now_us = timer_now_us();
     sys_check_timeouts();
+    timers_run(now_us);
+    peer_output();
     do
         netif_poll_all();
-    while (sockets_progress());
-    peer_output();
+    while (sockets_progress() || flows_send());
     card_flush();
     peer_flush();
     multicast_schedule();
-    arm_timer();
+    arm_timer(now_us * 1000);
 }
 
 static void notified(struct server *server, uint64_t bits)

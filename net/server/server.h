@@ -18,6 +18,7 @@ struct node_net {
     handle_t endpoint, notification;
     struct netif netif;
     bool card;     /* a driver is attached */
+    bool offloads; /* it computes TCP checksums and cuts large frames */
     uint32_t vlan; /* 0: frames have no tag */
 };
 
@@ -31,7 +32,10 @@ static inline bool is_vital_port(uint32_t port)
 }
 
 /* ---- card.c: the driver's client ---- */
-void card_input(void);  /* works off frames that arrived */
+/* The eighths of the ring to the driver that may be in use when a frame is added. The rest is for vital frames. */
+enum traffic { TRAFFIC_BULK = 4, TRAFFIC_USUAL = 7 };
+bool card_has_space(enum traffic traffic); /* if not, the server is woken when that changes */
+void card_input(void);  /* works off a batch of frames, and wakes the server again if there are more */
 void card_check(void);  /* attaches to the driver, or to its successor; called from time to time */
 void card_flush(void);  /* wakes the driver if it sleeps on what was sent */
 void card_link(void);   /* the carrier changed */

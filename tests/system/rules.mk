@@ -5,7 +5,7 @@ system-needs: $(BUILD)/host/linear
 # test's.
 HOSTILE := $(USER)/programs/test/hostile_net
 HOSTILE_SOURCES := $(wildcard tests/system/cluster/hostile/*.c)
-$(HOSTILE_SOURCES:%.c=$(HOSTILE).dir/%.o): | $(LWIP).stamp
+$(HOSTILE_SOURCES:%.c=$(HOSTILE).dir/%.o): $(LWIP_HEADERS)
 $(foreach source,$(HOSTILE_SOURCES),\
   $(eval $(call PROGRAM_OBJECT,test/hostile_net,$(source),$(LWIP_FLAGS) -Iuser/lib/plain/include)))
 $(HOSTILE): $(patsubst %.c,$(USER)/programs/bin/net.dir/%.o,$(filter-out net/peer/%,$(NET_SOURCES))) \

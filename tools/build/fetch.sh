@@ -27,11 +27,12 @@ package_of() {
     esac
 }
 
-# The oldest version that has security support. Debian 12 lacks these, so there they come from Debian 13.
+# The oldest version that has security support, or that our patches fit. Debian 12 lacks these, so there they come from Debian 13.
 least_version() {
     case $name in
     mbedtls) echo 3.6 ;;
     libssh) echo 0.11 ;;
+    lwip) echo 2.2 ;;
     *) echo 0 ;;
     esac
 }

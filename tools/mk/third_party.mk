@@ -1,6 +1,6 @@
 # Sources of others: $(THIRD)/NAME/src, unpacked from the distribution's source packages. Depend on $(THIRD)/NAME/src.stamp.
 $(THIRD)/%/src.stamp:
-	@tools/build/fetch.sh $*
+	@tools/build/fetch.sh $* && touch $@
 .PRECIOUS: $(THIRD)/%/src.stamp
 
 # $(call patches_of,PACKAGE): what apply_patches.sh reads. The folder's time changes when a patch is removed.

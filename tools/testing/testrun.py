@@ -63,6 +63,8 @@ def judge(name, log, status, why):
     """Turns exit status and output into an outcome: neither alone is believed when it tells of a failure."""
     with open(log, errors="replace") as stream:
         text = stream.read()
+    if status == 0 and text.startswith("skipped: "):
+        return Outcome(name, log, skipped=1, why=text.removeprefix("skipped: ").strip())
     passed, failed = count_checks(text) or (max(1, len(RUN_LINE.findall(text))) if status == 0 else 0, 0)
     if status != 0 and failed == 0:
         failed = 1

@@ -21,15 +21,15 @@
 #define NETDEV_VERSION_OFFLOADS 2u
 #define NETDEV_LARGE_FRAME_MAX  65520u
 
-/* The frame is a whole TCP packet over IPv4 or IPv6, with or without a VLAN tag, and its TCP checksum field means nothing.
- * The driver computes the sum of a frame that it sends, and has verified that of a frame that it delivers. The IP header is
- * correct for the frame as it is. To the driver, it has no options or extension headers. */
+/* The frame is a whole TCP packet over IPv4 or IPv6, with or without a VLAN tag, and its TCP checksum field means
+ * nothing. The driver computes the sum of a frame that it sends, and has verified that of a frame that it delivers. The
+ * IP header is correct for the frame as it is. To the driver, it has no options or extension headers. */
 #define NETDEV_TCP_SUM 1u
 
 struct netdev_frame {
     uint16_t flags;
-    /* To the driver, with NETDEV_TCP_SUM: send segments with this much data each, and with consecutive IPv4 ids. Only the last
-     * has FIN and PSH. 0: send one frame. */
+    /* To the driver, with NETDEV_TCP_SUM: send segments with this much data each, and with consecutive IPv4 ids. Only
+     * the last has FIN and PSH. 0: send one frame. */
     uint16_t segment_bytes;
 };
 

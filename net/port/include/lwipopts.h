@@ -29,8 +29,7 @@
 #define LWIP_HAVE_LOOPIF           1
 #define LWIP_NETIF_LOOPBACK        1
 #define LWIP_LOOPBACK_MAX_PBUFS    0
-#define LWIP_DHCP_DOES_ACD_CHECK   0
-#define DHCP_DOES_ARP_CHECK        0 /* server/conflict.c checks without delaying the boot */
+#define LWIP_DHCP_DOES_ACD_CHECK   0 /* server/conflict.c checks without delaying the boot */
 #define LWIP_DHCP_MAX_DNS_SERVERS  3
 #define IP_REASSEMBLY              1
 #define IP_FRAG                    1
@@ -57,30 +56,29 @@
 #define ARP_TABLE_SIZE    72 /* all nodes of a cluster and some more */
 #define ARP_QUEUEING      1
 
-#define TCP_MSS                  8960 /* the limit; a connection gets what the MTU and its peer allow */
-#define TCP_USUAL_MSS            1460
-#define TCP_WND_UPDATE_THRESHOLD (4 * TCP_USUAL_MSS)
-#define LWIP_WND_SCALE           1
-#define TCP_RCV_SCALE            2
-#define TCP_WND                  (72 * TCP_USUAL_MSS)
-#define TCP_SND_BUF              (132 * TCP_USUAL_MSS)
-#define TCP_SND_QUEUELEN         528
-#define TCP_SNDLOWAT             (8 * TCP_USUAL_MSS)
-#define TCP_QUEUE_OOSEQ          1
-#define TCP_OOSEQ_MAX_PBUFS      72
-#define LWIP_TCP_SACK_OUT        1
-#define LWIP_TCP_KEEPALIVE       1
-#define TCP_LISTEN_BACKLOG       1
-#define TCP_OVERSIZE             TCP_USUAL_MSS
+#define TCP_MSS                    8960 /* the limit; a connection gets what the MTU and its peer allow */
+#define TCP_USUAL_MSS              1460
+#define TCP_WND_UPDATE_THRESHOLD   (4 * TCP_USUAL_MSS)
+#define LWIP_WND_SCALE             1
+#define TCP_RCV_SCALE              7
+#define TCP_WND                    (4 << 20) /* the limit; server/tcp sizes the windows and queues what is sent */
+#define TCP_QUEUE_OOSEQ            1
+#define TCP_OOSEQ_PBUFS_LIMIT(pcb) flow_reassembly_limit()
+#define TCP_PCB_HASH_SIZE          8192
+#define TCP_IDLE_WHEEL_SIZE        1024
+#define LWIP_TCP_PCB_NUM_EXT_ARGS  1
+#define LWIP_TCP_SACK_OUT          1
+#define LWIP_TCP_KEEPALIVE         1
+#define TCP_LISTEN_BACKLOG         1
+#define TCP_OVERSIZE               0
 
-/* The driver hands over whole, checked copies, but what a card computed is not offered: software does the sums. */
-#define CHECKSUM_GEN_IP       1
-#define LWIP_CHECKSUM_ON_COPY 1
-#define LWIP_CHKSUM           port_checksum
-#define LWIP_CHKSUM_COPY      port_checksum_copy
-#define LWIP_HOOK_TCP_ISN     port_initial_sequence
-#define lwip_htons            __builtin_bswap16
-#define lwip_htonl            __builtin_bswap32
+#define LWIP_TCP_SEGMENTATION_OFFLOAD 1
+#define LWIP_CHECKSUM_CTRL_PER_NETIF  1
+
+#define LWIP_CHKSUM       port_checksum
+#define LWIP_HOOK_TCP_ISN port_initial_sequence
+#define lwip_htons        __builtin_bswap16
+#define lwip_htonl        __builtin_bswap32
 
 /* server/ntp.c keeps the answers, and the node server steers the clock by them. */
 #define LWIP_DHCP_GET_NTP_SRV                       1

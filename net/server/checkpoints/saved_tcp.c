@@ -51,17 +51,6 @@ err_t saved_tcp_describe(const struct sock *holder, uint64_t place, struct captu
     return E_OK;
 }
 
-static uint32_t copy_segment(const struct tcp_seg *segment, uint32_t sequence, uint8_t *to, uint16_t capacity)
-{
-    for (; segment; segment = segment->next) {
-        const uint32_t skipped = sequence - lwip_ntohl(segment->tcphdr->seqno);
-        const uint32_t headers = segment->p->tot_len - segment->len;
-        if (skipped < segment->len)
-            return pbuf_copy_partial(segment->p, to, capacity, (u16_t)(headers + skipped));
-    }
-    return 0;
-}
-
 /* Returns how many bytes it has copied: 0 only at the end. */
 static uint32_t copy_stream(const struct sock *s, uint64_t offset, uint8_t *to, uint16_t capacity)
 {
@@ -83,8 +72,10 @@ static uint32_t copy_stream(const struct sock *s, uint64_t offset, uint8_t *to, 
     if (!sender)
         return 0;
     const uint32_t sequence = s->tcp->rcv_nxt + (uint32_t)offset - (refused ? refused->tot_len : 0);
-    const uint32_t count = copy_segment(sender->unacked, sequence, to, capacity);
-    return count ? count : copy_segment(sender->unsent, sequence, to, capacity);
+    const uint8_t *queued = to;
+    const uint32_t adjacent = flow_peek(sender, sequence, &queued), count = LWIP_MIN(adjacent, capacity);
+    memmove(to, queued, count);
+    return count;
 }
 
 err_t saved_tcp_read(const struct sock *holder, uint64_t place, uint64_t offset, struct capture_save_out *out)

@@ -45,7 +45,7 @@ static err_t connect_socket(struct sock *s, struct operation *op)
 /* As much as the send buffer and the receiver's window would hold. A program may write that before anyone reads. */
 static uint32_t send_space(const struct sock *s, const struct sock *peer)
 {
-    const uint32_t limit = s->settings[SOCKET_SEND_BYTES] + TCP_UNREAD_FREE_BYTES + TCP_WND;
+    const uint32_t limit = s->settings[SOCKET_SEND_BYTES] + 2 * TCP_BASE_WINDOW_BYTES;
     if (heap_is_low())
         return peer->input ? 0 : TCP_USUAL_MSS;
     return peer->input_bytes < limit ? limit - peer->input_bytes : 0;

@@ -3,7 +3,7 @@
 #include "../server.h"
 
 #include "../../peer/peer.h"
-#include "ack_merge.h"
+#include "frames.h"
 #include "nic_choice.h"
 
 #include <abi/netdev.h>
@@ -13,18 +13,12 @@
 #include <os/memory.h>
 #include <os/service.h>
 #include <os/syscall.h>
+#include <port/heap.h>
 
 #include <string.h>
 
-enum { SHARED_BYTES = sizeof(struct netdev_shared) + 2 * NETDEV_RING_BYTES, INPUT_AT_ONCE = 64 };
-enum { CALL_MS = 2000, CONFIGURE_MS = 5000, FRAME_MAX = NETDEV_FRAME_BYTES(NETDEV_MTU_MAX) };
-enum { ADDRESS_BYTES = 2 * ETH_HWADDR_LEN, VLAN_ID_MASK = 0xfff };
-
-/* The start of a frame with an 802.1Q tag. lwIP sees no tags: they are added and removed here. */
-struct tagged_head {
-    uint8_t addresses[ADDRESS_BYTES];
-    uint16_t type, tag;
-};
+enum { INPUT_AT_ONCE = 64, INPUT_BYTES_AT_ONCE = 192 * 1024, CALL_MS = 2000, CONFIGURE_MS = 5000 };
+enum { LARGE_RING_BYTES = 1 << 20, LARGE_HEAP_BYTES = 128 << 20 };
 
 static struct {
     handle_t driver, to_driver;
@@ -34,8 +28,6 @@ static struct {
     uint64_t lost;
     bool none; /* this machine has no card that a driver knows */
     bool added;
-    bool ack_held;
-    struct ack_frame ack; /* sent by card_flush unless a later one replaces it */
 } card;
 
 static void detach(void)
@@ -54,60 +46,39 @@ static void detach(void)
     card.memory.at = NULL;
 }
 
-static err_t make_rings(void)
+static err_t make_rings(uint32_t version)
 {
-    err_t err = os_memory_create(SHARED_BYTES, 0, &card.memory);
+    const bool is_large = version == NETDEV_VERSION_OFFLOADS && heap_bytes() >= LARGE_HEAP_BYTES;
+    const uint32_t capacity = is_large ? LARGE_RING_BYTES : NETDEV_RING_BYTES;
+    err_t err = os_memory_create(sizeof *card.shared + 2ull * capacity, 0, &card.memory);
     if (err != E_OK)
         return err;
     card.shared = card.memory.at;
     uint8_t *bytes = (uint8_t *)(card.shared + 1);
-    card.shared->version = 1;
-    ring_create(&card.shared->rx, NETDEV_RING_BYTES);
-    ring_create(&card.shared->tx, NETDEV_RING_BYTES);
-    ring_attach(&card.rx, &card.shared->rx, bytes, NETDEV_RING_BYTES, true);
-    ring_attach(&card.tx, &card.shared->tx, bytes + NETDEV_RING_BYTES, NETDEV_RING_BYTES, false);
+    card.shared->version = version;
+    net.offloads = version == NETDEV_VERSION_OFFLOADS;
+    ring_create(&card.shared->rx, capacity);
+    ring_create(&card.shared->tx, capacity);
+    ring_attach(&card.rx, &card.shared->rx, bytes, capacity, true);
+    ring_attach(&card.tx, &card.shared->tx, bytes + capacity, capacity, false);
     return E_OK;
 }
 
-static err_t put_tagged(const uint8_t *frame, uint32_t bytes)
+bool card_has_space(enum traffic traffic)
 {
-    struct tagged_head head = {.type = PP_HTONS(ETHTYPE_VLAN), .tag = lwip_htons((uint16_t)net.vlan)};
-    memcpy(head.addresses, frame, ADDRESS_BYTES);
-    return ring_put(&card.tx, &head, sizeof head, frame + ADDRESS_BYTES, bytes - ADDRESS_BYTES);
-}
-
-static lwip_err_t put_frame(const void *frame, uint32_t bytes)
-{
-    err_t err = net.vlan ? put_tagged(frame, bytes) : ring_put(&card.tx, frame, bytes, NULL, 0);
-    if (err == E_FULL) {
-        card.lost++;
-        ring_producer_may_sleep(&card.tx, NETDEV_FRAME_BYTES(net.netif.mtu));
-        return ERR_MEM;
-    }
-    return err == E_OK ? ERR_OK : ERR_IF;
-}
-
-static void release_ack(void)
-{
-    if (card.ack_held)
-        put_frame(&card.ack, sizeof card.ack);
-    card.ack_held = false;
+    const uint32_t limit = card.tx.capacity / 8 * traffic;
+    return !net.card || ring_used(&card.tx) < limit || !ring_producer_may_sleep(&card.tx, card.tx.capacity - limit);
 }
 
 static lwip_err_t output(struct netif *netif, struct pbuf *p)
 {
-    static uint8_t joined[FRAME_MAX];
-    if (!net.card || p->tot_len > sizeof joined)
+    if (!net.card)
         return ERR_IF;
-    const struct ack_frame *frame = pbuf_get_contiguous(p, joined, sizeof joined, p->tot_len, 0);
-    const bool is_ack = ack_is_plain(frame, p->tot_len);
-    if (!is_ack || !ack_supersedes(frame, &card.ack))
-        release_ack();
-    if (!is_ack)
-        return put_frame(frame, p->tot_len);
-    card.ack = *frame;
-    card.ack_held = true;
-    return ERR_OK;
+    const bool may_pass = card_has_space(TRAFFIC_USUAL) || frame_is_vital(p->payload, p->len);
+    if (may_pass && frame_put(&card.tx, p) == E_OK)
+        return ERR_OK;
+    card.lost++;
+    return ERR_MEM;
 }
 
 static lwip_err_t init(struct netif *netif)
@@ -121,73 +92,17 @@ static lwip_err_t init(struct netif *netif)
     return ERR_OK;
 }
 
-static uint32_t read_u16(const uint8_t *at)
-{
-    return (uint32_t)at[0] << 8 | at[1];
-}
-
-/* What the cluster lives by comes in through buffers of its own when the heap is full: its datagrams, ARP and
- * DHCP. lwIP keeps none of those; fragments it does, so they are never among them. */
-static bool is_vital(const uint8_t *frame, uint32_t bytes)
-{
-    const uint8_t *ip = frame + SIZEOF_ETH_HDR;
-    uint32_t type = read_u16(frame + 12);
-    if (type != ETHTYPE_IP || bytes < SIZEOF_ETH_HDR + IP_HLEN + UDP_HLEN)
-        return type == ETHTYPE_ARP;
-    uint32_t ip_bytes = (uint32_t)(ip[0] & 0x0f) * 4;
-    bool fragment = read_u16(ip + 6) & (IP_MF | IP_OFFMASK);
-    return !fragment && ip[9] == IP_PROTO_UDP && SIZEOF_ETH_HDR + ip_bytes + UDP_HLEN <= bytes &&
-           is_vital_port(read_u16(ip + ip_bytes + 2));
-}
-
-/* Copies the ring's next frame into a pbuf, without the tag_bytes after its addresses. */
-static struct pbuf *take_frame(const struct tagged_head *head, uint32_t bytes, uint32_t tag_bytes)
-{
-    static uint8_t frame[FRAME_MAX];
-    if (bytes < SIZEOF_ETH_HDR + tag_bytes || bytes > sizeof frame)
-        return NULL;
-    bytes -= tag_bytes;
-    struct pbuf *p = pbuf_alloc(PBUF_RAW, (u16_t)bytes, PBUF_RAM);
-    uint8_t *to = p ? p->payload : frame;
-    memcpy(to, head->addresses, ADDRESS_BYTES);
-    ring_copy(&card.rx, ADDRESS_BYTES + tag_bytes, to + ADDRESS_BYTES, bytes - ADDRESS_BYTES);
-    return p || !is_vital(frame, bytes) ? p : peer_receive_buffer(frame, bytes);
-}
-
-/* A tag with id 0 carries only a priority, and counts as none. */
-static bool input_one(void)
-{
-    struct tagged_head head = {0};
-    uint32_t bytes;
-    if (ring_peek(&card.rx, &bytes) != E_OK)
-        return false;
-    ring_copy(&card.rx, 0, &head, LWIP_MIN(bytes, sizeof head));
-    const bool tagged = head.type == PP_HTONS(ETHTYPE_VLAN);
-    if ((tagged ? lwip_ntohs(head.tag) & VLAN_ID_MASK : 0u) != net.vlan) {
-        ring_drop(&card.rx, bytes);
-        return true;
-    }
-    struct pbuf *p = take_frame(&head, bytes, tagged ? SIZEOF_VLAN_HDR : 0);
-    ring_drop(&card.rx, bytes);
-    if (!p)
-        card.lost++;
-    else if (net.netif.input(p, &net.netif) != ERR_OK)
-        pbuf_free(p);
-    return true;
-}
-
-/* A bounded number at once, then the cluster's own frames out, then the next. */
 void card_input(void)
 {
-    while (net.card) {
-        for (uint32_t n = 0; n < INPUT_AT_ONCE && input_one(); n++)
-            ;
-        sockets_progress(); /* so that the acknowledgement carries the new window */
-        peer_output();
-        card_flush(); /* unmaps the rings if the driver has ended */
-        if (!net.card || ring_consumer_may_sleep(&card.rx))
+    uint32_t bytes, total = 0;
+    for (uint32_t n = 0; net.card && n < INPUT_AT_ONCE && total < INPUT_BYTES_AT_ONCE; n++) {
+        if (ring_peek(&card.rx, &bytes) != E_OK)
             break;
+        card.lost += !frame_take(&card.rx, bytes);
+        total += bytes;
     }
+    if (net.card && !ring_consumer_may_sleep(&card.rx))
+        os_signal(net.notification, BIT_RINGS);
 }
 
 err_t card_configure(uint32_t mtu, uint32_t *granted_out)
@@ -204,21 +119,21 @@ static void bring_up(uint64_t mac, uint32_t mtu)
     }
     memcpy(net.netif.hwaddr, &mac, ETH_HWADDR_LEN);
     net.card = true;
+    frames_start();
     mtu_start(mtu);
     netif_set_up(&net.netif);
     card_link();
     address_start();
     peer_state_changed();
-    card_input(); /* from now on the driver wakes us */
+    os_signal(net.notification, BIT_RINGS); /* after card_input, the driver wakes us */
 }
 
-static err_t attach(handle_t driver)
+static err_t attach_version(handle_t driver, uint32_t version)
 {
     uint64_t mac;
     uint32_t mtu;
     handle_t to_client;
-    card.driver = driver;
-    err_t err = make_rings();
+    err_t err = make_rings(version);
     if (err == E_OK)
         err = os_handle_dup(net.notification, RIGHT_SIGNAL | RIGHT_TRANSFER, &to_client);
     if (err == E_OK) {
@@ -228,7 +143,19 @@ static err_t attach(handle_t driver)
     }
     if (err == E_OK)
         bring_up(mac, mtu);
-    else
+    return err;
+}
+
+static err_t attach(handle_t driver)
+{
+    card.driver = driver;
+    err_t err = attach_version(driver, NETDEV_VERSION_OFFLOADS);
+    if (err == E_INVALID && card.memory.at) {
+        os_memory_destroy(&card.memory);
+        card.memory.at = NULL;
+        err = attach_version(driver, 1);
+    }
+    if (err != E_OK)
         detach();
     return err;
 }
@@ -274,7 +201,6 @@ void card_flush(void)
 {
     if (!net.card)
         return;
-    release_ack();
     bool tx = ring_must_wake_consumer(&card.tx), rx = ring_must_wake_producer(&card.rx);
     if ((tx || rx) && os_signal(card.to_driver, NETDEV_BIT_DATA) != E_OK)
         card_check();

@@ -4,7 +4,7 @@
 #include <os/capture.h>
 #include <string.h>
 
-enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_USUAL_MSS };
+enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255 };
 
 static void forget_pcb(struct sock *s)
 {
@@ -44,19 +44,6 @@ static void peer_finished(struct sock *s)
     }
 }
 
-/* Input beyond TCP_UNREAD_FREE_BYTES shrinks the window. Up to there it stays open, so the peer sends while the program
- * reads. */
-static void open_window(struct sock *s)
-{
-    const uint32_t free_bytes = heap_is_low() ? 0 : TCP_UNREAD_FREE_BYTES;
-    const uint32_t closed = s->input_bytes > free_bytes ? s->input_bytes - free_bytes : 0;
-    while (s->tcp && s->window_closed > closed) {
-        u16_t part = (u16_t)LWIP_MIN(s->window_closed - closed, UINT16_MAX);
-        tcp_recved(s->tcp, part);
-        s->window_closed -= part;
-    }
-}
-
 static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, lwip_err_t err)
 {
     struct sock *s = context;
@@ -65,26 +52,23 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         return ERR_OK;
     }
     const bool offered_again = pcb->state <= CLOSE_WAIT;
-    struct chunk *chunk = offered_again && s->input && heap_is_low() ? NULL : input_reserve(s, p->tot_len, false);
+    struct chunk *chunk = input_reserve(s, p->tot_len, false);
     if (chunk)
         input_commit(s, chunk, pbuf_copy_partial(p, chunk->data + chunk->end, p->tot_len, 0));
     else if (offered_again)
         return ERR_MEM;
     else
         s->error = E_FULL;
-    s->window_closed += p->tot_len;
+    flow_received(pcb, p->tot_len, s->input_bytes);
     pbuf_free(p);
-    open_window(s);
     return ERR_OK;
 }
 
 const struct tcp_pcb *tcp_peer_pcb(const struct tcp_pcb *own)
 {
-    const struct tcp_pcb *pcb = tcp_active_pcbs;
-    while (pcb && (pcb->local_port != own->remote_port || pcb->remote_port != own->local_port ||
-                   !ip_addr_cmp(&pcb->local_ip, &own->remote_ip) || !ip_addr_cmp(&pcb->remote_ip, &own->local_ip)))
-        pcb = pcb->next;
-    return pcb;
+    const struct tcp_pcb *pcb =
+        tcp_find_connection(&own->remote_ip, own->remote_port, &own->local_ip, own->local_port, NETIF_NO_INDEX);
+    return pcb && pcb->state != TIME_WAIT ? pcb : NULL;
 }
 
 struct sock *tcp_socket_of(const struct tcp_pcb *pcb)
@@ -95,7 +79,7 @@ struct sock *tcp_socket_of(const struct tcp_pcb *pcb)
 /* How long the peer has left data or a keep-alive probe unanswered, at least. */
 static uint64_t silence_ms(struct sock *s, const struct tcp_pcb *pcb)
 {
-    if (pcb->unacked || pcb->unsent)
+    if (flow_queued(pcb))
         return (uint64_t)s->stalled_polls++ * TCP_SLOW_INTERVAL;
     s->stalled_polls = 0;
     return pcb->keep_cnt_sent ? (uint64_t)(tcp_ticks - pcb->tmr) * TCP_SLOW_INTERVAL : 0;
@@ -116,9 +100,6 @@ static lwip_err_t polled(void *context, struct tcp_pcb *pcb)
 
 static lwip_err_t acknowledged(void *context, struct tcp_pcb *pcb, u16_t bytes)
 {
-    /* Slow start in lwIP credits two segments at most, but one acknowledgement covers a whole batch. */
-    if (pcb->cwnd < pcb->ssthresh && bytes > 2 * pcb->mss && !(pcb->flags & TF_RTO))
-        pcb->cwnd = LWIP_MIN(pcb->cwnd + bytes - 2u * pcb->mss, pcb->ssthresh);
     struct sock *s = context;
     s->stalled_polls = 0;
     sock_touch(s);
@@ -139,9 +120,10 @@ static void configure(struct sock *s)
     s->tcp->keep_idle = s->settings[SOCKET_KEEP_IDLE_S] * 1000;
     s->tcp->keep_intvl = s->settings[SOCKET_KEEP_INTERVAL_S] * 1000;
     s->tcp->keep_cnt = s->settings[SOCKET_KEEP_COUNT];
+    tcp_wake(s->tcp);
 }
 
-/* lwIP searches this list linearly and would let it fill the heap. The newest come first. */
+/* lwIP would let this list fill the heap. The newest come first. */
 static void trim_time_wait(void)
 {
     struct tcp_pcb *last = tcp_tw_pcbs;
@@ -185,7 +167,7 @@ static void close_socket(struct sock *s)
     forget_pcb(s);
     const bool unread = s->input_bytes > 0 && (s->tcp->state == ESTABLISHED || s->tcp->state == CLOSE_WAIT);
     const bool reset = s->state == SOCKET_CONNECTED && (unread || s->settings[SOCKET_LINGER] == 1);
-    if (reset || tcp_close(s->tcp) != ERR_OK)
+    if (reset || flow_close(s->tcp) != ERR_OK)
         tcp_abort(s->tcp);
 }
 
@@ -233,6 +215,7 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
 static lwip_err_t connected(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
     struct sock *s = context;
+    flow_establish(pcb);
     s->state = SOCKET_CONNECTED;
     note_local(s);
     inet_export(s, &pcb->remote_ip, pcb->remote_port, &s->peer);
@@ -360,8 +343,8 @@ static void consumed(struct sock *s, uint32_t bytes)
 {
     if (s->state == SOCKET_LISTENING)
         regulate(s);
-    else
-        open_window(s);
+    else if (s->state == SOCKET_CONNECTED)
+        flow_read(s->tcp, bytes, s->input_bytes);
 }
 
 /* The program wants more and has not answered, so a delayed ACK would only stall a peer that uses Nagle's algorithm. */
@@ -373,36 +356,38 @@ static void starved(struct sock *s)
     }
 }
 
+/* A buffer that the program has made smaller does not grow. */
 static uint32_t send_space(const struct sock *s)
 {
-    uint32_t queued = TCP_SND_BUF - s->tcp->snd_buf, limit = s->settings[SOCKET_SEND_BYTES];
+    const uint32_t queued = flow_queued(s->tcp), chosen = s->settings[SOCKET_SEND_BYTES];
+    const bool is_local = ip_addr_eq(&s->tcp->local_ip, &s->tcp->remote_ip);
+    const uint32_t limit = chosen < TCP_BASE_SEND_BYTES || is_local ? chosen : flow_queue_limit(s->tcp);
     if (heap_is_low())
         return queued ? 0 : TCP_USUAL_MSS;
-    return queued < limit && tcp_sndqueuelen(s->tcp) < TCP_SND_QUEUELEN / 2 ? limit - queued : 0;
+    return queued < limit ? limit - queued : 0;
 }
 
 static bool writable(struct sock *s)
 {
-    return send_space(s) >= s->settings[SOCKET_SEND_BYTES] / 3 || s->tcp->snd_buf == TCP_SND_BUF;
+    return send_space(s) >= s->settings[SOCKET_SEND_BYTES] / 3 || !flow_queued(s->tcp);
+}
+
+static err_t fill(const void *operation, void *to, uint32_t bytes)
+{
+    return operation_data(operation, to, bytes);
 }
 
 static err_t send_stream(struct sock *s, struct operation *op, uint32_t *sent_out)
 {
-    static uint8_t staging[IPC_LENT_MAX];
-    const uint32_t bytes = LWIP_MIN(op->bytes, send_space(s));
-    if (bytes < op->bytes && !writable(s))
+    const uint32_t space = send_space(s);
+    if (space < op->bytes && !writable(s))
         return E_AGAIN;
-    err_t err = op->data ? E_OK : operation_data(op, staging, bytes);
-    const uint8_t *data = op->data ? op->data : staging;
-    while (err == E_OK && *sent_out < bytes) {
-        u16_t part = (u16_t)LWIP_MIN(bytes - *sent_out, WRITE_MAX);
-        err = port_error(tcp_write(s->tcp, data + *sent_out, part, TCP_WRITE_FLAG_COPY));
-        *sent_out += err == E_OK ? part : 0;
-    }
-    if (*sent_out == 0)
-        return err == E_FULL ? E_AGAIN : err;
-    tcp_output(s->tcp);
-    return E_OK;
+    *sent_out = LWIP_MIN(op->bytes, space);
+    const err_t err = flow_write(s->tcp, *sent_out, fill, op);
+    if (err != E_FULL)
+        return err;
+    tcp_wake(s->tcp); /* for `polled` */
+    return E_AGAIN;
 }
 
 static err_t end_output(struct sock *s)

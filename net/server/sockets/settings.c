@@ -16,7 +16,7 @@ static const struct rule {
     [SOCKET_RECEIVE_MS] = {ANY_SOCKET, 0, 0, 1000000000, true},
     [SOCKET_SEND_MS] = {ANY_SOCKET, 0, 0, 1000000000, true},
     [SOCKET_RECEIVE_BYTES] = {ANY_SOCKET, 192 * 1024, 4096, 1024 * 1024, true},
-    [SOCKET_SEND_BYTES] = {ANY_SOCKET, TCP_SND_BUF, 4 * TCP_USUAL_MSS, TCP_SND_BUF, true},
+    [SOCKET_SEND_BYTES] = {ANY_SOCKET, TCP_BASE_SEND_BYTES, 4 * TCP_USUAL_MSS, TCP_BASE_SEND_BYTES, true},
     [SOCKET_LINGER] = {ANY_SOCKET, 0, 0, INT32_MAX, true},
     [SOCKET_KEEP_IDLE_S] = {TCP_SOCKET, 7200, 1, 32767, false},
     [SOCKET_KEEP_INTERVAL_S] = {TCP_SOCKET, 75, 1, 32767, false},
@@ -94,7 +94,8 @@ err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
     else if (which == SOCKET_SEGMENT_BYTES && tcp)
         *value_out = s->state == SOCKET_CONNECTED && s->protocol == &tcp_protocol ? tcp_mss(s->tcp) : TCP_USUAL_MSS;
     else if (which == SOCKET_RECEIVE_BYTES && tcp)
-        *value_out = TCP_WND; /* lwIP's window is fixed */
+        *value_out =
+            s->state == SOCKET_CONNECTED && s->protocol == &tcp_protocol ? flow_window(s->tcp) : TCP_BASE_WINDOW_BYTES;
     else if (which == SOCKET_PEER_IS_OWN && tcp)
         *value_out = peer_is_own(s);
     else if (applies(s, which))

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "../server.h"
+#include "../tcp/flow.h"
 
 #include <abi/socket.h>
 #include <base/hash_table.h>
@@ -12,9 +13,8 @@
 #include <os/watch.h>
 #include <port/heap.h>
 
-#define SOCKET_SETTINGS       (SOCKET_DEFER_ACCEPT_S + 1)
-#define SOCKET_BACKLOG_MAX    4096u
-#define TCP_UNREAD_FREE_BYTES TCP_WND
+#define SOCKET_SETTINGS    (SOCKET_DEFER_ACCEPT_S + 1)
+#define SOCKET_BACKLOG_MAX 4096u
 
 enum socket_state { SOCKET_NEW, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_LISTENING, SOCKET_ENDED };
 
@@ -39,7 +39,6 @@ struct operation {
     const uint8_t *data;             /* to send; NULL if it is in lent Memory */
     const struct socket_address *to; /* or NULL */
     bool started;                    /* this call began a TCP handshake */
-    bool timed;
     handle_t reply;
     struct sock *sock;
     struct operation *next;
@@ -99,7 +98,6 @@ struct sock {
     };
     struct chunk *input, *input_last;
     uint32_t input_bytes, input_chunks;
-    uint32_t window_closed;       /* TCP: received bytes that the window does not offer again yet */
     uint32_t stalled_polls;       /* TCP: how often it was polled since its data was last acknowledged */
     struct operation *waiting[2]; /* by direction, oldest first */
     struct report *reports;       /* UDP: ICMP errors, oldest first */

@@ -7,12 +7,14 @@
 
 #include <abi/file.h>
 #include <os/syscall.h>
+#include <port/timer.h>
 
 #include <string.h>
 
 /* A waiting operation, with copies of what it pointed to in the request. */
 struct parked {
     struct operation op;
+    struct timer timer;
     struct socket_address to;
     uint8_t data[];
 };
@@ -33,10 +35,9 @@ static void conclude(struct operation *op, err_t err)
         parcels_free(parcel_take(op->sock, op->parcel));
 }
 
-static void expired(void *context)
+static void expired(struct timer *t)
 {
-    struct operation *op = context;
-    op->timed = false;
+    struct operation *op = (void *)((char *)t - offsetof(struct parked, timer));
     op->flags |= SOCKET_NO_WAIT;
     sock_touch(op->sock);
 }
@@ -45,8 +46,7 @@ static void unpark(struct operation **link, err_t err)
 {
     struct operation *op = *link;
     *link = op->next;
-    if (op->timed)
-        sys_untimeout(expired, op);
+    timer_set(&((struct parked *)op)->timer, TIMER_NEVER);
     conclude(op, err);
     heap_free(op);
 }
@@ -62,9 +62,9 @@ static err_t park(struct sock *s, enum direction direction, const struct operati
         parked->op.to = memcpy(&parked->to, op->to, sizeof parked->to);
     if (op->data)
         parked->op.data = memcpy(parked->data, op->data, op->bytes);
-    parked->op.timed = timeout_ms != 0;
+    parked->timer = (struct timer){.expired = expired};
     if (timeout_ms)
-        sys_timeout(timeout_ms + 1, expired, parked); /* the current millisecond is partly over */
+        timer_set(&parked->timer, timer_now_us() + timeout_ms * 1000ull);
     struct operation **link = &s->waiting[direction];
     while (*link)
         link = &(*link)->next;

@@ -154,7 +154,7 @@ static void event(struct input *in)
     else if (what == DRIVER_ENDS)
         nic.has_ended = true;
     else if (what == LOSS)
-        nic.loses_every = value % 8;
+        path.loses_every = value % 8;
     else if (what == PING)
         net_ping(server, IN_BACKGROUND, OTHER_IPV4, value * 40u, 100, NULL);
     else if (what == TIME)
@@ -184,7 +184,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     for (uint32_t i = 0; i < SOCKETS; i++)
         replace(&sockets[i], HANDLE_NONE);
     machine_cancel_calls();
-    nic.loses_every = 0;
+    path.loses_every = 0;
     nic_set_link(true);
     machine_run(1100);
     MUST(net_status(server, IN_BACKGROUND, NULL, NULL, NULL, NULL, status) == E_OK && strstr(status, "; 0 sockets;"));

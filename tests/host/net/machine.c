@@ -4,12 +4,12 @@
 #include <base/assert.h>
 #include <os/startup.h>
 
-enum { BUDGET_BYTES = 8 << 20 };
 #define HANG_MS      600000
 #define BOOT_REAL_NS 1798761600000000000ull
 
 __typeof__(os_call) __wrap_os_call;
 
+uint64_t machine_budget_bytes = 8 << 20;
 static struct ipc_call *background[HANDLES_MAX];
 static uint32_t background_count;
 static err_t background_result;
@@ -39,14 +39,14 @@ static void settle(void)
     do {
         while (threads_next_ns() <= the_kernel.now_ns)
             sleep_ms(0);
-    } while (nic_transmit());
+    } while (nic_transmit() || path_deliver());
     collect_answers();
 }
 
-/* Moves the clock to the server's timer, or to `limit_ns` if that comes first. */
+/* Moves the clock to the server's timer or the next packet, or to `limit_ns` if that comes first. */
 static void advance(uint64_t limit_ns)
 {
-    const uint64_t timer_ns = threads_next_ns();
+    const uint64_t timer_ns = threads_next_ns() < path_next_ns() ? threads_next_ns() : path_next_ns();
     (void)wait_on(NULL, timer_ns < limit_ns ? timer_ns : limit_ns);
     settle();
 }
@@ -101,7 +101,7 @@ struct peer_shared *machine_peer_rings(void)
 static struct sys_result control(handle_t h, uint32_t op, uint64_t a, uint64_t b)
 {
     if (op == OP_BUDGET_INFO)
-        *(struct budget_info *)a = (struct budget_info){.limit_bytes = BUDGET_BYTES};
+        *(struct budget_info *)a = (struct budget_info){.limit_bytes = machine_budget_bytes};
     else if (op == OP_SYSTEM_ATTACH_PEER)
         peer_rings = (struct peer_shared *)memory_at((handle_t)a);
     else

@@ -20,6 +20,7 @@
 
 /* Returns the server's endpoint. `settings` are "KEY=VALUE" strings and a NULL. Once in a process. */
 handle_t machine_start(const char *const *settings);
+extern uint64_t machine_budget_bytes; /* set it before the start */
 void machine_run(uint64_t ms);
 /* The result of the latest call that stayed in the background; E_AGAIN while it waits. */
 err_t machine_background_result(void);
@@ -42,6 +43,9 @@ uint32_t process_heap_blocks(void);
 #define FRAME_MAX  9100u
 
 enum { ETHERNET_BYTES = 14, IPV4_BYTES = 20, IPV6_BYTES = 40, UDP_BYTES = 8 };
+enum { IPV4_TOTAL_BYTES = 2, IPV4_FRAGMENT = 6, IPV4_PROTOCOL = 9, IPV4_CHECKSUM = 10, IPV4_FROM = 12, IPV4_TO = 16 };
+enum { TCP_TO_PORT = 2, TCP_SEQUENCE = 4, TCP_ACKNOWLEDGED = 8, TCP_LENGTH = 12, TCP_FLAGS = 13, TCP_BYTES = 20 };
+enum { FLAG_FIN = 1, FLAG_SYN = 2, FLAG_PUSH = 8 };
 enum { TYPE_IPV4 = 0x0800, TYPE_ARP = 0x0806, TYPE_IPV6 = 0x86dd };
 enum { PROTOCOL_ICMP = 1, PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ICMPV6 = 58 };
 
@@ -53,18 +57,20 @@ struct datagram {
 };
 
 extern struct nic {
-    bool mirrors;         /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
-    uint32_t loses_every; /* of the mirrored packets; 0: none */
-    bool has_ended;       /* the driver, until the server attaches to its successor */
-    uint32_t datagrams;   /* UDP datagrams sent, of which `last` is the latest */
+    bool mirrors;        /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
+    bool lacks_offloads; /* a driver of release 0.4 */
+    bool is_stalled;     /* it sends nothing */
+    bool has_ended;      /* the driver, until the server attaches to its successor */
+    uint32_t datagrams;  /* UDP datagrams sent, of which `last` is the latest */
     struct datagram last;
 } nic;
 
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */
 bool nic_transmit(void);
 void nic_set_link(bool up);
-/* These queue a frame for the server. All but the first add headers and checksums. */
+/* These queue a frame for the server. All but the first two add headers and checksums. */
 void nic_receive(const void *frame, uint32_t bytes);
+void nic_receive_packet(const uint8_t *ipv4, uint32_t bytes);
 void nic_receive_arp_reply(uint32_t ipv4);
 void nic_receive_ipv4(uint32_t from, uint32_t to, uint8_t protocol, uint16_t fragment, const void *data,
                       uint32_t bytes);
@@ -73,6 +79,29 @@ void nic_receive_udp(const struct datagram *d);
 /* These answer nic.last. */
 void nic_answer(const void *data, uint32_t bytes);
 void nic_answer_icmp(uint8_t type, uint8_t code);
+
+/* ---- path.c: the way of IPv4 packets to and from OTHER_IPV4 ---- */
+
+extern struct path {
+    uint32_t delay_ms;            /* each way */
+    uint32_t loses_every;         /* 0: none */
+    uint32_t lost, late, doubled; /* random packets in a thousand */
+    unsigned seed;
+    bool (*passes)(uint8_t *packet, uint32_t bytes); /* optional; it may change the packet */
+    int tunnel;                                      /* a TUN device behind which that host is, or 0 */
+} path;
+
+void path_send(uint8_t *packet, uint32_t bytes);
+bool path_deliver(void); /* false if nothing was due */
+uint64_t path_next_ns(void);
+
+static inline uint32_t get_big_endian(const uint8_t *at, uint32_t bytes)
+{
+    uint32_t value = 0;
+    while (bytes--)
+        value = value << 8 | *at++;
+    return value;
+}
 
 static inline void put_big_endian(uint8_t *at, uint64_t value, uint32_t bytes)
 {

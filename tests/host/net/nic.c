@@ -11,7 +11,7 @@
 #define OWN_MAC   0x020000000001ull
 #define OTHER_MAC 0x020000000002ull
 
-enum { MAC_BYTES = 6, ETHERNET_TYPE = 12, IPV4_FRAGMENT = 6, IPV4_PROTOCOL = 9, IPV4_FROM = 12, IPV4_TO = 16 };
+enum { MAC_BYTES = 6, ETHERNET_TYPE = 12 };
 enum { ARP_BYTES = 28, ARP_OPERATION = 6, ARP_SENDER = 8, ARP_TARGET = 18, ARP_REQUEST = 1, ARP_REPLY = 2 };
 
 struct nic nic;
@@ -20,12 +20,9 @@ static struct netdev_shared *shared;
 static struct ring_end rx, tx;
 static uint8_t last_headers[IPV4_BYTES + UDP_BYTES];
 
-static uint32_t get_big_endian(const uint8_t *at, uint32_t bytes)
+static uint32_t head_bytes(void)
 {
-    uint32_t value = 0;
-    while (bytes--)
-        value = value << 8 | *at++;
-    return value;
+    return shared->version == NETDEV_VERSION_OFFLOADS ? sizeof(struct netdev_frame) : 0;
 }
 
 /* ---- what the server calls ---- */
@@ -57,14 +54,16 @@ err_t netdev_probe(handle_t service, uint64_t deadline, uint64_t *mac_out, uint3
 err_t netdev_attach(handle_t service, uint64_t deadline, handle_t rings, handle_t to_client, handle_t *to_driver_out,
                     uint64_t *mac_out, uint32_t *mtu_out)
 {
+    if (nic.lacks_offloads && ((struct netdev_shared *)memory_at(rings))->version != 1)
+        return E_INVALID;
     os_handle_close(memory);
     os_handle_close(to_server);
     memory = handle_receive(rings);
     to_server = handle_receive(to_client);
     shared = (void *)memory_at(memory);
     uint8_t *bytes = (uint8_t *)(shared + 1);
-    ring_attach(&rx, &shared->rx, bytes, NETDEV_RING_BYTES, false);
-    ring_attach(&tx, &shared->tx, bytes + NETDEV_RING_BYTES, NETDEV_RING_BYTES, true);
+    ring_attach(&rx, &shared->rx, bytes, shared->rx.capacity, false);
+    ring_attach(&tx, &shared->tx, bytes + shared->rx.capacity, shared->tx.capacity, true);
     nic.has_ended = false;
     *mtu_out = NETDEV_MTU_DEFAULT;
     os_create(HANDLE_NONE, OBJECT_NOTIFICATION, 0, 0, 0, to_driver_out);
@@ -93,7 +92,7 @@ void nic_set_link(bool up)
 
 void nic_receive(const void *frame, uint32_t bytes)
 {
-    shared->rx_dropped += ring_put(&rx, frame, bytes, NULL, 0) != E_OK;
+    shared->rx_dropped += ring_put(&rx, &(struct netdev_frame){0}, head_bytes(), frame, bytes) != E_OK;
     if (ring_must_wake_consumer(&rx))
         os_signal(to_server, NETDEV_BIT_DATA);
 }
@@ -104,6 +103,13 @@ static uint8_t *begin_frame(uint8_t frame[FRAME_MAX], uint16_t type)
     put_big_endian(frame + MAC_BYTES, OTHER_MAC, MAC_BYTES);
     put_big_endian(frame + ETHERNET_TYPE, type, 2);
     return memset(frame + ETHERNET_BYTES, 0, IPV6_BYTES);
+}
+
+void nic_receive_packet(const uint8_t *ipv4, uint32_t bytes)
+{
+    uint8_t frame[FRAME_MAX];
+    memcpy(begin_frame(frame, TYPE_IPV4), ipv4, bytes);
+    nic_receive(frame, ETHERNET_BYTES + bytes);
 }
 
 static uint32_t add_words(uint32_t sum, const uint8_t *at, uint32_t bytes)
@@ -133,21 +139,21 @@ static void put_payload(uint8_t *to, uint8_t protocol, uint32_t addresses, const
     else if (protocol == PROTOCOL_UDP)
         offset = UDP_CHECKSUM;
     ASSERT(bytes <= FRAME_MAX - ETHERNET_BYTES - IPV6_BYTES);
-    memcpy(to, data, bytes);
+    memmove(to, data, bytes);
     put_checksum(to, bytes, offset, protocol == PROTOCOL_ICMP ? 0 : addresses + protocol + bytes);
 }
 
 void nic_receive_ipv4(uint32_t from, uint32_t to, uint8_t protocol, uint16_t fragment, const void *data, uint32_t bytes)
 {
-    enum { VERSION_AND_LENGTH = 0x45, TOTAL_BYTES = 2, HOPS = 8, CHECKSUM = 10 };
+    enum { VERSION_AND_LENGTH = 0x45, HOPS = 8 };
     uint8_t frame[FRAME_MAX], *ip = begin_frame(frame, TYPE_IPV4);
     ip[0] = VERSION_AND_LENGTH;
     ip[HOPS] = 64;
     ip[IPV4_PROTOCOL] = protocol;
-    put_big_endian(ip + TOTAL_BYTES, IPV4_BYTES + bytes, 2);
+    put_big_endian(ip + IPV4_TOTAL_BYTES, IPV4_BYTES + bytes, 2);
     put_big_endian(ip + IPV4_FRAGMENT, fragment, 2);
     put_big_endian(ip + IPV4_FROM, (uint64_t)from << 32 | to, 8);
-    put_checksum(ip, IPV4_BYTES, CHECKSUM, 0);
+    put_checksum(ip, IPV4_BYTES, IPV4_CHECKSUM, 0);
     put_payload(ip + IPV4_BYTES, protocol, add_words(0, ip + IPV4_FROM, 8), data, bytes);
     nic_receive(frame, ETHERNET_BYTES + IPV4_BYTES + bytes);
 }
@@ -227,22 +233,9 @@ static void note_datagram(const uint8_t *ip, uint32_t bytes)
     memcpy(nic.last.data, ip + sizeof last_headers, nic.last.bytes);
 }
 
-/* Exchanging the addresses changes no checksum. */
-static void mirror(uint8_t *frame, uint32_t bytes)
-{
-    static uint32_t count;
-    if (nic.loses_every && ++count % nic.loses_every == 0)
-        return;
-    put_big_endian(frame, OWN_MAC, MAC_BYTES);
-    put_big_endian(frame + MAC_BYTES, OTHER_MAC, MAC_BYTES);
-    memcpy(frame + ETHERNET_BYTES + IPV4_TO, frame + ETHERNET_BYTES + IPV4_FROM, 4);
-    put_big_endian(frame + ETHERNET_BYTES + IPV4_FROM, OTHER_IPV4, 4);
-    nic_receive(frame, bytes);
-}
-
 static void take_frame(uint8_t *frame, uint32_t bytes)
 {
-    const uint8_t *packet = frame + ETHERNET_BYTES;
+    uint8_t *packet = frame + ETHERNET_BYTES;
     const uint32_t type = get_big_endian(frame + ETHERNET_TYPE, 2);
     if (type == TYPE_ARP && get_big_endian(packet + ARP_OPERATION, 2) == ARP_REQUEST) {
         const uint32_t target = get_big_endian(packet + ARP_TARGET + MAC_BYTES, 4);
@@ -254,16 +247,51 @@ static void take_frame(uint8_t *frame, uint32_t bytes)
         return;
     if (packet[IPV4_PROTOCOL] == PROTOCOL_UDP && !get_big_endian(packet + IPV4_FRAGMENT, 2))
         note_datagram(packet, bytes - ETHERNET_BYTES);
-    if (nic.mirrors && get_big_endian(packet + IPV4_TO, 4) == OTHER_IPV4)
-        mirror(frame, bytes);
+    if (get_big_endian(packet + IPV4_TO, 4) != OTHER_IPV4)
+        return;
+    if (nic.mirrors) { /* exchanging the addresses changes no checksum */
+        memcpy(packet + IPV4_TO, packet + IPV4_FROM, 4);
+        put_big_endian(packet + IPV4_FROM, OTHER_IPV4, 4);
+    }
+    if (nic.mirrors || path.tunnel)
+        path_send(packet, bytes - ETHERNET_BYTES);
+}
+
+static void take_segments(const uint8_t *large, uint32_t bytes, uint32_t segment_bytes)
+{
+    uint8_t frame[FRAME_MAX], *ip = frame + ETHERNET_BYTES, *tcp = ip + IPV4_BYTES;
+    const uint32_t headers = ETHERNET_BYTES + IPV4_BYTES + (large[tcp - frame + TCP_LENGTH] >> 4) * 4;
+    uint32_t at = headers;
+    do {
+        const uint32_t part = segment_bytes && bytes - at > segment_bytes ? segment_bytes : bytes - at;
+        const uint32_t ip_bytes = headers + part - ETHERNET_BYTES;
+        memcpy(frame, large, headers);
+        memcpy(frame + headers, large + at, part);
+        put_big_endian(ip + IPV4_TOTAL_BYTES, ip_bytes, 2);
+        put_checksum(ip, IPV4_BYTES, IPV4_CHECKSUM, 0);
+        put_big_endian(tcp + TCP_SEQUENCE, get_big_endian(tcp + TCP_SEQUENCE, 4) + at - headers, 4);
+        at += part;
+        if (at < bytes)
+            tcp[TCP_FLAGS] &= ~(FLAG_FIN | FLAG_PUSH);
+        put_payload(tcp, PROTOCOL_TCP, add_words(0, ip + IPV4_FROM, 8), tcp, ip_bytes - IPV4_BYTES);
+        take_frame(frame, headers + part);
+    } while (at < bytes);
 }
 
 bool nic_transmit(void)
 {
-    uint8_t frame[FRAME_MAX];
+    static uint8_t frame[NETDEV_LARGE_FRAME_MAX];
     bool any = false;
-    for (uint32_t bytes; !nic.has_ended && ring_take(&tx, frame, sizeof frame, &bytes) == E_OK; any = true)
-        take_frame(frame, bytes);
+    for (uint32_t bytes; !nic.has_ended && !nic.is_stalled && ring_peek(&tx, &bytes) == E_OK; any = true) {
+        struct netdev_frame head = {0};
+        ring_copy(&tx, 0, &head, head_bytes());
+        ring_copy(&tx, head_bytes(), frame, bytes - head_bytes());
+        ring_drop(&tx, bytes);
+        if ((head.flags & NETDEV_TCP_SUM) && get_big_endian(frame + ETHERNET_TYPE, 2) == TYPE_IPV4)
+            take_segments(frame, bytes - head_bytes(), head.segment_bytes);
+        else
+            take_frame(frame, bytes - head_bytes());
+    }
     if (ring_must_wake_producer(&tx))
         os_signal(to_server, NETDEV_BIT_DATA);
     return any;

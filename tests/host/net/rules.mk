@@ -4,7 +4,7 @@ NET_HOST_FLAGS := $(FAKE_KERNEL_FLAGS)
 NET_HOST_LDFLAGS := -Wl,--wrap=os_call,--wrap=os_serve,--wrap=heap_allocate,--wrap=heap_allocate_zeroed,--wrap=heap_free
 NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(NET_SOURCES))
 NET_HOST_LWIP := $(patsubst %.c,$(NET_HOST)/%.o,$(LWIP_SOURCES))
-NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,machine.c nic.c process.c) \
+NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,machine.c nic.c path.c process.c) \
   $(addprefix user/libos/,hosts.c serve.c setting.c stub.c watch.c) $(addprefix lib/base/,drbg.c format.c ring.c sha256.c) \
   $(filter $(foreach name,net socket file capture,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
@@ -14,6 +14,7 @@ $(NET_HOST_LWIP): private NET_HOST_OPTIONS += -w -fno-sanitize=undefined $(LWIP_
 $(NET_HOST_OBJECTS): $(NET_HOST)/%.o: %.c tests/host/net/rules.mk | $(IDL_STAMP) $(LWIP).stamp
 	@mkdir -p $(@D)
 	@$(COMPILE) $(HOST_CFLAGS) $(UNOPTIMISED) -fno-strict-aliasing -Iabi/include -Itests/host/include $(NET_HOST_FLAGS) $(NET_HOST_OPTIONS) -c $< -o $@
+$(NET_HOST_OWN) $(NET_HOST_LWIP): $(LWIP_HEADERS)
 -include $(NET_HOST_OBJECTS:.o=.d)
 $(NET_HOST).a: $(NET_HOST_OBJECTS) $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o)
 	@rm -f $@; ar rcs $@ $^

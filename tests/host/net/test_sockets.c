@@ -1,71 +1,15 @@
 /* Sockets of the network server: data, waiting callers, descriptors in flight, and a full heap. */
-#include "cases.h"
+#include "streams.h"
 
 #include <abi/file.h>
 #include <abi/peer.h>
-
-enum { PORT = 80, LENT_BYTES = 60000 };
-
-static handle_t listen_on(uint16_t port)
-{
-    handle_t listener = new_socket(SOCKET_IPV4, SOCKET_STREAM);
-    OK(socket_bind(listener, WAIT, 0, port));
-    OK(socket_listen(listener, WAIT, 4));
-    return listener;
-}
-
-static void connect_pair(handle_t listener, uint32_t ipv4, uint16_t port, handle_t *client_out, handle_t *accepted_out)
-{
-    *client_out = new_socket(SOCKET_IPV4, SOCKET_STREAM);
-    OK(socket_connect(*client_out, WAIT, ipv4, port));
-    OK(socket_accept(listener, WAIT, accepted_out, NULL, NULL));
-}
-
-static uint8_t pattern(uint32_t offset)
-{
-    return (uint8_t)(offset + offset / 251);
-}
-
-static void stream(handle_t from, handle_t to, uint32_t total)
-{
-    struct os_memory lent;
-    uint32_t sent = 0, count;
-    OK(os_memory_create(LENT_BYTES, 0, &lent));
-    uint8_t *bytes = lent.at;
-    for (uint32_t received = 0; received < total; received += count) {
-        const uint32_t next = total - sent < LENT_BYTES ? total - sent : LENT_BYTES;
-        for (uint32_t i = 0; i < next; i++)
-            bytes[i] = pattern(sent + i);
-        const uint32_t flags = sent > received ? SOCKET_NO_WAIT : 0;
-        const err_t err = socket_send_bulk(from, WAIT, flags, 0, NULL, 0, lent.handle, 0, next, &count);
-        CHECK(err == E_OK || err == E_AGAIN);
-        sent += err ? 0 : count;
-        OK(file_read_bulk(to, WAIT, 0, lent.handle, 0, LENT_BYTES / 3, &count));
-        CHECK(count > 0);
-        for (uint32_t i = 0; i < count; i++)
-            CHECK_EQUAL(bytes[i], pattern(received + i));
-    }
-    os_memory_destroy(&lent);
-}
-
-/* After everything is closed and TCP's timers have run out, the server holds what it held before. */
-static void check_nothing_is_left(void (*work)(void))
-{
-    START(FIXED_ADDRESS);
-    machine_run(10000);
-    const uint32_t blocks = process_heap_blocks(), handles = handles_open();
-    work();
-    machine_run(300000);
-    CHECK_EQUAL(process_heap_blocks(), blocks);
-    CHECK_EQUAL(handles_open(), handles);
-}
 
 static void use_tcp(void)
 {
     static const uint32_t destinations[] = {0x7f000001, OTHER_IPV4};
     handle_t listener = listen_on(PORT), client, accepted;
     nic.mirrors = true;
-    nic.loses_every = 23;
+    path.loses_every = 23;
     for (size_t i = 0; i < sizeof destinations / sizeof *destinations; i++) {
         uint32_t count;
         uint8_t byte;

@@ -30,7 +30,8 @@ err_t ring_attach(struct ring_end *end, struct ring_header *header, void *bytes,
 err_t ring_put(struct ring_end *end, const void *first, uint32_t first_bytes, const void *second,
                uint32_t second_bytes);
 
-/* The same in steps: checks for room, copies parts to any offsets within `bytes`, and adds a record of at most `bytes`. */
+/* The same in steps: checks for room, copies parts to any offsets within `bytes`, and adds a record of at most `bytes`.
+ */
 err_t ring_reserve(struct ring_end *end, uint64_t bytes);
 void ring_write(struct ring_end *end, uint32_t offset, const void *from, uint32_t bytes);
 void ring_commit(struct ring_end *end, uint32_t bytes);

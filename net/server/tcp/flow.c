@@ -1,0 +1,200 @@
+/* The life of a flow, lwIP's hooks, and the order in which connections send.
+ *   - A flow is made before the SYN is sent, and freed with its pcb. lwIP sends the handshake and in TIME-WAIT.
+ *   - In between, tcp_output only marks the flow as due. flows_send runs after each batch of input, so one
+ *     acknowledgement covers the batch.
+ *   - Flows that find the NIC busy take turns, a frame each. Their acknowledgements do not wait. */
+#include "state.h"
+
+#include <port/hooks.h>
+
+enum { ACK_DELAY_US = 40000 };
+enum { SYN_FIRST_TICKS = 1000 / TCP_SLOW_INTERVAL, SYN_DOUBLINGS = 2 };
+
+struct flow_list {
+    struct flow *first, **end;
+};
+
+static struct flow_list due = {.end = &due.first}, waiting = {.end = &waiting.first};
+static struct flow *arrived; /* `arrival` is for this flow */
+static struct arrival arrival;
+
+static void leave(struct flow *f)
+{
+    if (!f->list)
+        return;
+    *f->link = f->next;
+    *(f->next ? &f->next->link : &f->list->end) = f->link;
+    f->list = NULL;
+}
+
+static void join(struct flow *f, struct flow_list *list)
+{
+    OS_ASSERT(!f->list);
+    f->list = list;
+    f->next = NULL;
+    f->link = list->end;
+    *list->end = f;
+    list->end = &f->next;
+}
+
+/* Sends or schedules the acknowledgement that no data has carried, and sets the timer. */
+static void conclude(struct flow *f, uint64_t now_us)
+{
+    if (f->pcb->flags & TF_ACK_NOW)
+        (void)tcp_send_empty_ack(f->pcb);
+    if (!(f->pcb->flags & TF_ACK_DELAY))
+        f->ack_us = TIMER_NEVER;
+    else if (f->ack_us == TIMER_NEVER)
+        f->ack_us = now_us + ACK_DELAY_US;
+    recovery_set_alarm(f, now_us);
+    timer_set(&f->timer, LWIP_MIN(f->ack_us, f->recovery.alarm_us));
+}
+
+static void schedule(struct flow *f)
+{
+    if (f->list == &waiting)
+        conclude(f, timer_now_us());
+    else if (!f->list)
+        join(f, &due);
+}
+
+bool flows_send(void)
+{
+    if (!due.first && !waiting.first)
+        return false;
+    const uint64_t now_us = timer_now_us();
+    bool any = due.first != NULL;
+    enum sending result;
+    while (waiting.first && (result = sender_next(waiting.first, false, now_us)) != NIC_IS_BUSY) {
+        struct flow *f = waiting.first;
+        leave(f);
+        if (result == SENT_FRAME)
+            join(f, &waiting);
+        conclude(f, now_us);
+        any = true;
+    }
+    while (due.first) {
+        struct flow *f = due.first;
+        leave(f);
+        result = sender_next(f, waiting.first != NULL, now_us);
+        if (result != SENT_NOTHING)
+            join(f, result == SENT_FRAME ? &due : &waiting);
+        if (result != SENT_FRAME)
+            conclude(f, now_us);
+    }
+    return any;
+}
+
+static void expired(struct timer *t)
+{
+    struct flow *f = (struct flow *)t;
+    const uint64_t now_us = timer_now_us();
+    if (f->list == &due) /* its times are out of date, and are about to be set */
+        return;
+    if (f->ack_us <= now_us) {
+        f->ack_us = TIMER_NEVER;
+        tcp_ack_now(f->pcb);
+    }
+    if (f->recovery.alarm_us <= now_us && !recovery_alarm(f, now_us))
+        tcp_abort(f->pcb);
+    else
+        schedule(f);
+}
+
+static void stop(struct flow *f)
+{
+    leave(f);
+    timer_set(&f->timer, TIMER_NEVER);
+    queue_release(&f->queue, f->pcb->snd_lbb);
+    scoreboard_release(&f->board, f->pcb->snd_nxt);
+    f->established = false;
+    if (arrived == f)
+        arrived = NULL;
+}
+
+static void destroy(u8_t argument, void *flow)
+{
+    stop(flow);
+    heap_free(flow);
+}
+
+/* False: without memory, the SYN waits for lwIP's next timer. */
+static bool prepare_handshake(struct tcp_pcb *pcb)
+{
+    static const struct tcp_ext_arg_callbacks callbacks = {.destroy = destroy};
+    pcb->rto = (s16_t)(SYN_FIRST_TICKS << LWIP_MIN(pcb->nrtx, SYN_DOUBLINGS));
+    if (flow_of(pcb))
+        return true;
+    struct flow *f = heap_allocate(sizeof *f);
+    if (!f)
+        return false;
+    *f = (struct flow){.timer.expired = expired, .pcb = pcb, .sent_us = timer_now_us(), .ack_us = TIMER_NEVER};
+    tcp_ext_arg_set(pcb, FLOW_ARGUMENT, f);
+    tcp_ext_arg_set_callbacks(pcb, FLOW_ARGUMENT, &callbacks);
+    return true;
+}
+
+void flow_establish(struct tcp_pcb *pcb)
+{
+    struct flow *f = flow_of(pcb);
+    OS_ASSERT(!f->established && pcb->snd_nxt == pcb->snd_lbb);
+    f->established = true;
+    f->small_end = pcb->snd_nxt;
+    recovery_start(f, timer_now_us());
+    window_start(f);
+}
+
+lwip_err_t flow_close(struct tcp_pcb *pcb)
+{
+    if (pcb->state >= ESTABLISHED) /* lwIP takes a smaller window for a sign of unread data */
+        pcb->rcv_wnd = TCP_WND_MAX(pcb);
+    return tcp_close(pcb);
+}
+
+bool flow_input(struct tcp_pcb *pcb, const struct tcp_hdr *header, uint16_t option_bytes, uint16_t data_bytes)
+{
+    if (pcb->state == LISTEN)
+        return true;
+    struct flow *f = flow_of(pcb);
+    arrived = NULL;
+    if (!f || pcb->state == TIME_WAIT)
+        return f != NULL;
+    if (!f->established) /* data may end the handshake; the check of arrival_inspect needs the final window */
+        return !data_bytes || (TCPH_FLAGS(header) & TCP_SYN) ||
+               header->seqno - pcb->rcv_nxt + 0ull + data_bytes < UINT16_MAX;
+    window_before_input(f);
+    if (arrival_inspect(pcb, header, option_bytes, data_bytes, &arrival))
+        arrived = f;
+    return arrived != NULL;
+}
+
+static void after_input(struct flow *f)
+{
+    struct tcp_pcb *pcb = f->pcb;
+    const bool advances = pcb->lastack != f->recovery.unacknowledged;
+    arrived = NULL;
+    if (arrival.needs_answer)
+        tcp_ack_now(pcb);
+    if (arrival.needs_no_answer)
+        tcp_clear_flags(pcb, TF_ACK_NOW);
+    if (advances || flow_queued(pcb)) /* lwIP would end a closed connection while its peer is still reading */
+        pcb->tmr = tcp_ticks;
+    recovery_acknowledged(f, &arrival, timer_now_us());
+    if (advances && pcb->sent)
+        (void)pcb->sent(pcb->callback_arg, pcb, 0);
+}
+
+bool flow_output(struct tcp_pcb *pcb)
+{
+    struct flow *f = flow_of(pcb);
+    if (pcb->state == SYN_SENT || pcb->state == SYN_RCVD)
+        return !prepare_handshake(pcb);
+    if (f && pcb->state == TIME_WAIT)
+        stop(f);
+    if (!f || !f->established)
+        return false;
+    if (arrived == f && tcp_input_pcb != pcb)
+        after_input(f);
+    schedule(f);
+    return true;
+}

@@ -1,0 +1,76 @@
+/* A connection's queue of bytes to send. They stay until they are acknowledged. */
+#include "state.h"
+
+enum { BLOCK_BYTES_MAX = 64 * 1024 };
+
+struct queue_block {
+    struct queue_block *next;
+    uint32_t start, bytes, capacity;
+    uint8_t data[];
+};
+
+uint32_t flow_queued(const struct tcp_pcb *pcb)
+{
+    return pcb->snd_lbb - pcb->lastack;
+}
+
+/* After a loss, nothing is acknowledged for two round trips. */
+uint32_t flow_queue_limit(const struct tcp_pcb *pcb)
+{
+    const struct congestion *c = &flow_of(pcb)->congestion;
+    const uint32_t useful = 3 * LWIP_MIN(LWIP_MAX(c->window, c->peak), pcb->snd_wnd_max);
+    return LWIP_MAX(TCP_BASE_SEND_BYTES, LWIP_MIN(useful, window_limit() / 2 * 3));
+}
+
+err_t flow_write(struct tcp_pcb *pcb, uint32_t bytes, flow_fill *fill, const void *context)
+{
+    struct queue *q = &flow_of(pcb)->queue;
+    struct queue_block *block = q->last;
+    OS_ASSERT(bytes > 0 && !(pcb->flags & TF_FIN));
+    if (!block || block->capacity - block->bytes < bytes) { /* blocks grow with the backlog */
+        const uint32_t capacity = LWIP_MAX(bytes, LWIP_MIN(2 * flow_queued(pcb), BLOCK_BYTES_MAX));
+        block = heap_allocate(sizeof *block + capacity);
+        if (!block)
+            return E_FULL;
+        *block = (struct queue_block){.start = pcb->snd_lbb, .capacity = capacity};
+    }
+    const err_t err = fill(context, block->data + block->bytes, bytes);
+    if (err != E_OK) {
+        heap_free(block == q->last ? NULL : block);
+        return err;
+    }
+    if (block != q->last) {
+        *(q->last ? &q->last->next : &q->first) = block;
+        q->last = block;
+    }
+    block->bytes += bytes;
+    pcb->snd_lbb += bytes;
+    tcp_output(pcb);
+    return E_OK;
+}
+
+uint32_t flow_peek(const struct tcp_pcb *pcb, uint32_t sequence, const uint8_t **bytes_out)
+{
+    struct queue *q = &flow_of(pcb)->queue;
+    struct queue_block *block = q->recent && TCP_SEQ_LEQ(q->recent->start, sequence) ? q->recent : q->first;
+    while (block && sequence - block->start >= block->bytes)
+        block = block->next;
+    if (!block)
+        return 0;
+    q->recent = block;
+    *bytes_out = block->data + (sequence - block->start);
+    return block->start + block->bytes - sequence;
+}
+
+void queue_release(struct queue *q, uint32_t sequence)
+{
+    while (q->first && TCP_SEQ_LEQ(q->first->start + q->first->bytes, sequence)) {
+        struct queue_block *block = q->first;
+        q->first = block->next;
+        if (q->recent == block)
+            q->recent = NULL;
+        if (q->last == block)
+            q->last = NULL;
+        heap_free(block);
+    }
+}

@@ -1,0 +1,10 @@
+#!/bin/bash
+# Runs lwIP's own unit tests on the patched source. The patches switch their options on for these tests.
+set -eu -o pipefail
+
+copy=$(mktemp -d)
+trap 'rm -rf "$copy"' EXIT
+cp -r "${BUILD:-build}"/lwip/* "$copy"
+cd "$copy/contrib/ports/unix/check"
+env -u MAKEFLAGS make -s CC='clang -w' lwip_unittests
+./lwip_unittests
