@@ -29,3 +29,10 @@ uint32_t flow_peek(const struct tcp_pcb *pcb, uint32_t sequence, const uint8_t *
 void flow_received(struct tcp_pcb *pcb, uint32_t bytes, uint32_t unread);
 void flow_read(struct tcp_pcb *pcb, uint32_t bytes, uint32_t unread);
 uint32_t flow_window(const struct tcp_pcb *pcb);
+
+/* For TCP_INFO. Sizes are in bytes. */
+struct flow_report {
+    uint32_t round_trip_us, variation_us, timeout_us, congestion_window, threshold, in_flight, repeated_segments;
+};
+
+struct flow_report flow_report(const struct tcp_pcb *pcb);

@@ -72,6 +72,18 @@ void recovery_start(struct flow *f, uint64_t now_us)
     congestion_start(&f->congestion, f->pcb->mss);
 }
 
+struct flow_report flow_report(const struct tcp_pcb *pcb)
+{
+    const struct flow *f = flow_of(pcb);
+    return (struct flow_report){.round_trip_us = f->recovery.smooth_us,
+                                .variation_us = f->recovery.variation_us,
+                                .timeout_us = (uint32_t)timeout_us(&f->recovery),
+                                .congestion_window = f->congestion.window,
+                                .threshold = f->congestion.threshold,
+                                .in_flight = in_flight(f),
+                                .repeated_segments = f->recovery.repeated_segments};
+}
+
 /* ---- episodes ---- */
 
 static void begin_episode(struct flow *f, enum phase phase)
@@ -329,7 +341,10 @@ void recovery_sent(struct flow *f, struct run *run, uint64_t now_us)
     if (run == f->board.first)
         r->progress_us = now_us;
     r->episode.sent += run->end - run->start;
-    r->episode.repeated += run->resent ? run->end - run->start : 0;
+    if (run->resent) {
+        r->episode.repeated += run->end - run->start;
+        r->repeated_segments += (run->end - run->start + c->mss - 1) / c->mss;
+    }
     if (in_flight(f) + c->mss > (c->window < c->threshold ? c->window / 2 : c->window))
         r->limited_until = f->pcb->snd_nxt;
 }

@@ -81,7 +81,7 @@ struct recovery {
     uint32_t smooth_us, variation_us, least_us, latest_us; /* round trips */
     uint32_t newest_serial, newest_end, highest_end;       /* of what was delivered */
     uint32_t reorder_quarters, reorder_round;              /* of a round trip; 0: no reordering was seen */
-    uint32_t duplicates, backoff, unanswered;
+    uint32_t duplicates, backoff, unanswered, repeated_segments;
     uint32_t limited_until; /* the congestion window held back data when this was the next byte to send */
     uint32_t probe_end;
     bool has_probed, probe_repeated;
