@@ -89,8 +89,13 @@ static void test_without_sack_each_round_trip_repairs_a_loss(void)
 
 static void test_a_lost_tail_is_probed(void)
 {
-    round_trips_to_repair(8, 1, 8 * MSS);
-    CHECK_EQUAL(seen.repeated_bytes, MSS);
+    start(8);
+    struct stream s = {.from = client, .to = accepted, .total = 4 * MSS};
+    path.lost = 1000;
+    stream_send(&s);
+    path.lost = 0;
+    CHECK(streams_finish(&s, 1) < 5 * ROUND_TRIP_MS); /* before the timeout */
+    CHECK_EQUAL(seen.repeated_bytes, s.total);
 }
 
 static void test_the_window_grows_to_its_limit(void)
@@ -174,6 +179,21 @@ static void test_a_silent_peer_is_given_up(void)
     machine_run(6000);
     CHECK_EQUAL(file_write(accepted, WAIT, 0, "x", 1, NULL), E_TIMED_OUT);
     CHECK_EQUAL(file_read(client, WAIT, 0, 1, NULL, 0, NULL), E_TIMED_OUT);
+}
+
+static void test_a_client_can_use_its_port_again(void)
+{
+    start(8);
+    for (int round = 0; round < 2; round++) {
+        client = new_socket(SOCKET_IPV4, SOCKET_STREAM);
+        OK(socket_bind(client, WAIT, 0, 5000));
+        OK(socket_connect(client, os_deadline_ms(2ull * ROUND_TRIP_MS), OTHER_IPV4, PORT));
+        OK(socket_accept(listener, WAIT, &accepted, NULL, NULL));
+        os_handle_close(accepted);
+        machine_run(1000);
+        os_handle_close(client);
+        machine_run(1000);
+    }
 }
 
 static void test_readers_that_stop_do_not_fill_the_heap(void)
@@ -265,6 +285,7 @@ int main(void)
     RUN_APART(test_two_closed_windows_wait_quietly);
     RUN_APART(test_a_closed_socket_delivers_to_a_late_reader);
     RUN_APART(test_a_silent_peer_is_given_up);
+    RUN_APART(test_a_client_can_use_its_port_again);
     RUN_APART(test_readers_that_stop_do_not_fill_the_heap);
     RUN_APART(test_bulk_data_leaves_space_for_the_cluster);
     RUN_APART(test_streams_survive_faulty_paths);
