@@ -91,9 +91,13 @@ def add_programs(tree: Path, root: Path, names: list[str]) -> None:
         add_libraries(tree, root, program(tree, name))
 
 
+def libraries_of(tree: Path, *users: Path) -> set[str]:
+    return set(re.findall(r"(/\S+) \(0x", output_with_libraries(tree, "ldd", *users)))
+
+
 def add_libraries(tree: Path, root: Path, *users: Path) -> None:
     """Copies the libraries that these programs or plugins need."""
-    for library in set(re.findall(r"(/\S+) \(0x", output_with_libraries(tree, "ldd", *users))):
+    for library in libraries_of(tree, *users):
         shutil.copy(library, root / ("lib64" if "ld-linux" in library else "lib"))
 
 

@@ -1,6 +1,8 @@
 /* size-tcp local                       loopback, with few and with many connections
  * size-tcp serve MIB ROUNDS            receives a stream from another machine, and then answers round trips
- * size-tcp send MIB ROUNDS ADDRESS     the other end */
+ * size-tcp send MIB ROUNDS ADDRESS     the other end
+ * size-tcp crowd [ADDRESS]             round trips among 10,000 connections between two machines; without ADDRESS it
+ * answers */
 #include "measure.h"
 
 #include <arpa/inet.h>
@@ -133,6 +135,20 @@ static void send_to(const char *host, long mib, long rounds)
     COUNT("round trip, client", rounds, ask(s, 1));
 }
 
+static void crowd(const char *host)
+{
+    static int sockets[2 * PAIRS];
+    const int listener = host ? -1 : listen_here();
+    address.sin_addr.s_addr = host ? inet_addr(host) : 0;
+    allow_many_files();
+    for (int n = 0; n < 2 * PAIRS; n++)
+        sockets[n] = host ? dial() : without_delay(accept(listener, NULL, NULL));
+    sleep(2);
+    COUNT("idle second, 10,000 connections", 2, sleep(1));
+    (host ? ask : answer)(sockets[0], 1);
+    COUNT("round trip, 10,000 connections", 300, (host ? ask : answer)(sockets[i * 31], 1));
+}
+
 int main(int count, char **words)
 {
     address.sin_port = htons(PORT);
@@ -142,7 +158,9 @@ int main(int count, char **words)
         serve(atol(words[2]), atol(words[3]));
     else if (count == 5 && strcmp(words[1], "send") == 0)
         send_to(words[4], atol(words[2]), atol(words[3]));
+    else if ((count == 2 || count == 3) && strcmp(words[1], "crowd") == 0)
+        crowd(words[2]);
     else
-        errx(2, "usage: size-tcp local | serve MIB ROUNDS | send MIB ROUNDS ADDRESS");
+        errx(2, "usage: size-tcp local | serve MIB ROUNDS | send MIB ROUNDS ADDRESS | crowd [ADDRESS]");
     return 0;
 }

@@ -7,8 +7,9 @@ import socket
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import BinaryIO
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
@@ -50,14 +51,17 @@ class Guest:
     def __init__(self, qemu: subprocess.Popen[bytes], counter: Counter) -> None:
         self.qemu, self.counter = qemu, counter
 
-    def costs(self) -> dict[str, Cost]:
+    def output(self) -> str:
         """Waits for the command."""
         output = b""
         while b"THE END" not in output:
             if not (more := image_guest.await_output(self.qemu, SILENCE_S)):
                 raise RuntimeError(f"the guest failed or hangs:\n{output.decode(errors='replace')[-1500:]}")
             output += more
-        return self.counter.take(output.decode(errors="replace"))
+        return output.decode(errors="replace")
+
+    def costs(self) -> dict[str, Cost]:
+        return self.counter.take(self.output())
 
 
 class CountedCluster:
@@ -83,23 +87,24 @@ class CountedCluster:
 class Machines(contextlib.ExitStack):
     """Builds each image and the cluster when they are first used, and removes them on exit. `qemu` runs the single guests."""
 
-    def __init__(self, profile: bool = False, qemu: str = QEMU) -> None:
+    def __init__(self, profile: bool = False, qemu: str = QEMU, files: Sequence[Path] = ()) -> None:
         super().__init__()
         self.profile, self.qemu = profile, qemu
+        self.files = files  # for /bin, beside the programs
         self.work = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="shoal-size-")))
 
     @functools.cached_property
     def shoal_image(self) -> Path:
         image = self.work / "shoal.img"
         subprocess.run([sys.executable, Path(paths.TOP, "tools/build/mkimage.py"), "-o", image, "--base", BUILD / "shoal.img",
-                        *(f"--file=bin/{path.name}={path}" for path in programs())], check=True)
+                        *(f"--file=bin/{path.name}={path}" for path in (*programs(), *self.files))], check=True)
         (self.work / "kernel.elf").symlink_to(KERNEL)
         return image
 
     @functools.cached_property
     def linux_archive(self) -> Path:
         root = linux_image.new_root(self.work.name, LINUX_SCRIPT, linux_image.MODULES)
-        for path in programs():
+        for path in (*programs(), *self.files):
             shutil.copy(path, root / "bin")
         archive = shutil.move(linux_image.pack(root), self.work)
         shutil.rmtree(root)
@@ -115,16 +120,17 @@ class Machines(contextlib.ExitStack):
 
     @contextlib.contextmanager
     def guest(self, system: str, command: str, mib: int = 2048, smp: str = "1", node: int = 1,
-              cable: socket.socket | None = None) -> Iterator[Guest]:
-        """Its clock counts instructions. Idle time is skipped, unless it has a cable to another machine."""
+              cable: socket.socket | BinaryIO | None = None, counted: bool = True) -> Iterator[Guest]:
+        """A counted one has a clock of instructions. Idle time is skipped, unless it has a cable to another machine."""
         counter = Counter(self.work / f"guest{node}.json", system, self.profile)
         clock = [word.replace("sleep=off", "sleep=on") for word in COUNT_INSTRUCTIONS] if cable else COUNT_INSTRUCTIONS
+        kind = "socket" if isinstance(cable, socket.socket) else "tap"
         with subprocess.Popen(
                 [self.qemu, "-machine", "q35", "-cpu", CPU, "-accel", "tcg,thread=single", "-m", str(mib), "-smp", smp,
-                 *lazy_memory(mib), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot", *DEBUG_EXIT, *clock,
-                 "-netdev", f"socket,id=net,fd={cable.fileno()}" if cable else "hubport,id=net,hubid=0",
+                 *lazy_memory(mib), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot", *DEBUG_EXIT,
+                 "-netdev", f"{kind},id=net,fd={cable.fileno()}" if cable else "hubport,id=net,hubid=0",
                  "-device", f"virtio-net-pci,netdev=net,mac=52:54:00:00:00:0{node},romfile=",
-                 *counter.arguments, *self.boot_arguments(system, node, command)],
+                 *([*clock, *counter.arguments] if counted else []), *self.boot_arguments(system, node, command)],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                 pass_fds=[cable.fileno()] if cable else [], preexec_fn=die_with_parent) as qemu:
             try:

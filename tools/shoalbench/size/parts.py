@@ -3,9 +3,11 @@ import functools
 import json
 from collections.abc import Callable, Container
 
+from . import iperf3
 from .counter import Cost
 from .machines import LIMIT_S, CountedCluster, Machines
 from .report import Row, number, show_cost, show_costs
+from .taps import Taps
 from .wire import RECEIVER, SENDER, Stream, Wire
 
 MIB = 1 << 20
@@ -106,11 +108,15 @@ def boot(bench: Bench) -> list[Row]:
 
 # ---- the network ----
 
-def stream(machines: Machines, system: str, wire: Wire, mib: int, rounds: int = 0) -> Costs:
+def two_machines(machines: Machines, system: str, wire: Wire | Taps, serving: str, sending: str) -> Costs:
     with (wire,
-          machines.guest(system, f"size-tcp serve {mib} {rounds}", 1024, node=2, cable=wire.plugs[RECEIVER]) as server,
-          machines.guest(system, f"size-tcp send {mib} {rounds} 10.0.0.2", 1024, cable=wire.plugs[SENDER]) as client):
+          machines.guest(system, f"size-tcp {serving}", 1024, node=2, cable=wire.plugs[RECEIVER]) as server,
+          machines.guest(system, f"size-tcp {sending} 10.0.0.2", 1024, cable=wire.plugs[SENDER]) as client):
         return client.costs() | server.costs()
+
+
+def stream(machines: Machines, system: str, wire: Wire | Taps, mib: int, rounds: int = 0) -> Costs:
+    return two_machines(machines, system, wire, f"serve {mib} {rounds}", f"send {mib} {rounds}")
 
 
 def tcp(bench: Bench) -> list[Row]:
@@ -118,6 +124,27 @@ def tcp(bench: Bench) -> list[Row]:
     shoal, linux = bench.compare(lambda system: stream(bench.machines, system, Wire(), 32, 300))
     return [Row(f"A {name} by TCP", shoal[name].instructions, "at most", 2e6, linux.get(name))
             for name in ("MiB sent", "MiB received")]
+
+
+def offloads(bench: Bench) -> list[Row]:
+    """the same with virtio's offloads; needs a network namespace with TAP devices"""
+    shoal, linux = bench.compare(lambda system: stream(bench.machines, system, Taps(), 128, 300))
+    return [Row(f"A {name} by TCP, with offloads", shoal[name].instructions, "at most", linux[name], linux[name])
+            for name in ("MiB sent", "MiB received") if linux]
+
+
+def crowd(bench: Bench) -> list[Row]:
+    """a server with 10,000 connections from another machine; no target"""
+    bench.compare(lambda system: two_machines(bench.machines, system, Wire(), "crowd", "crowd"))
+    return []
+
+
+def iperf(_bench: Bench) -> list[Row]:
+    """iperf3 against a Linux guest, with a round trip of 20 ms and 0.1 % loss, timed by the host"""
+    with Machines(files=iperf3.files()) as machines:
+        rates = [iperf3.mbit_s(machines, system) for system in ("Shoal", "Linux")]
+    return [Row(f"iperf3 {direction} Linux on a lossy path, Mbit/s", shoal, "at least", 0.8 * linux, linux)
+            for direction, shoal, linux in zip(("to", "from"), *rates)]
 
 
 def loopback(bench: Bench) -> list[Row]:
@@ -236,5 +263,5 @@ def random(bench: Bench) -> list[Row]:
 
 
 # In the order in which they run: the last two would add to what the repair copies.
-PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, loopback, losses, window,
+PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, losses, window, iperf,
                                           pipe, idle, write, read, scrub, repair, random, tree)}

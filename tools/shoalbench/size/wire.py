@@ -1,5 +1,6 @@
 """A cable between two guests. It delays frames, loses chosen segments of the first guest's TCP stream, and watches it."""
 import collections
+import random
 import select
 import socket
 import struct
@@ -55,9 +56,10 @@ class Stream:
 
 
 class Wire:
-    """A context manager. The guests get `plugs`."""
+    """A context manager. The guests get `plugs`. `loss` is the share of all frames that it drops at random."""
 
-    def __init__(self, round_trip_s: float = 0, lost: Container[int] = ()) -> None:
+    def __init__(self, round_trip_s: float = 0, lost: Container[int] = (), loss: float = 0) -> None:
+        self.loss, self.chances = loss, [random.Random(side) for side in (SENDER, RECEIVER)]
         self.plugs, self.ends = zip(socket.socketpair(), socket.socketpair())
         self.delay_s, self.stream = round_trip_s / 2, Stream(lost)
         self.incoming, self.outgoing = [bytearray(), bytearray()], [bytearray(), bytearray()]
@@ -81,6 +83,8 @@ class Wire:
         while len(data) >= LENGTH.size and len(data) >= (end := LENGTH.size + LENGTH.unpack_from(data)[0]):
             frame = bytes(data[LENGTH.size:end])
             del data[:end]
+            if self.chances[side].random() < self.loss:
+                continue
             if side == RECEIVER or not is_tcp(frame) or self.stream.passes(frame, time.monotonic()):
                 self.in_flight.append((time.monotonic() + self.delay_s, side, frame))
 
