@@ -1,8 +1,7 @@
 /* Saves and loads TCP connections whose other end is on this node too. The mover decides whether that is in the task.
  *
  * A connection is saved as its *stream*: all that the peer has written and this end has not read, and whether the peer
- * has finished. lwIP goes on moving those bytes while the task is frozen, from the peer's send queue to this end's
- * input. The stream stays the same meanwhile, so it can be read piece by piece. It is loaded into tcp_pair.c. */
+ * has finished. */
 #include "../sockets/socket.h"
 
 #include <abi/file.h>
@@ -20,30 +19,15 @@ static const struct sock *connection_at(const struct sock *s, uint64_t place)
     return s;
 }
 
-/* False: its peer is on another node, or is no socket, or the handshake has not finished. NULL: the peer has closed. */
-static bool find_peer(const struct sock *s, const struct sock **peer_out)
-{
-    *peer_out = s->protocol == &tcp_pair_protocol ? tcp_pair_peer(s) : NULL;
-    if (s->protocol == &tcp_pair_protocol || s->state == SOCKET_ENDED)
-        return true;
-    if (s->state != SOCKET_CONNECTED)
-        return false;
-    const struct tcp_pcb *own = s->tcp, *pcb = tcp_peer_pcb(own);
-    if (!pcb) {
-        const bool is_here = ip_addr_isloopback(&own->remote_ip) || ip_addr_cmp(&own->remote_ip, &own->local_ip);
-        return is_here && (own->state == CLOSE_WAIT || own->state == LAST_ACK);
-    }
-    *peer_out = tcp_socket_of(pcb);
-    return *peer_out || (!pcb->callback_arg && pcb->state > ESTABLISHED);
-}
-
 err_t saved_tcp_describe(const struct sock *holder, uint64_t place, struct capture_save_out *out)
 {
     static struct saved_connection saved;
-    const struct sock *s = connection_at(holder, place), *peer;
+    const struct sock *s = connection_at(holder, place);
     if (!s)
         return E_NOT_FOUND;
-    saved = (struct saved_connection){.badge = s->badge, .is_local = find_peer(s, &peer), .is_queued = place != 0};
+    const struct sock *peer = tcp_pair_peer(s);
+    const bool is_local = s->protocol == &tcp_pair_protocol || s->state == SOCKET_ENDED;
+    saved = (struct saved_connection){.badge = s->badge, .is_local = is_local, .is_queued = place != 0};
     saved_describe(s, &saved.socket);
     saved.socket.peer_badge = peer ? peer->badge : 0;
     saved.socket.input_ended |= !peer || peer->output_ended;
@@ -63,19 +47,7 @@ static uint32_t copy_stream(const struct sock *s, uint64_t offset, uint8_t *to, 
         }
         offset -= bytes;
     }
-    if (s->protocol != &tcp_protocol || s->state != SOCKET_CONNECTED)
-        return 0;
-    const struct pbuf *refused = s->tcp->refused_data;
-    if (refused && offset < refused->tot_len)
-        return pbuf_copy_partial(refused, to, capacity, (u16_t)offset);
-    const struct tcp_pcb *sender = tcp_peer_pcb(s->tcp);
-    if (!sender)
-        return 0;
-    const uint32_t sequence = s->tcp->rcv_nxt + (uint32_t)offset - (refused ? refused->tot_len : 0);
-    const uint8_t *queued = to;
-    const uint32_t adjacent = flow_peek(sender, sequence, &queued), count = LWIP_MIN(adjacent, capacity);
-    memmove(to, queued, count);
-    return count;
+    return 0;
 }
 
 err_t saved_tcp_read(const struct sock *holder, uint64_t place, uint64_t offset, struct capture_save_out *out)
@@ -103,9 +75,9 @@ static err_t load_connection(struct sock *s, const struct saved_socket *saved, c
     for (uint32_t which = 1; which < SOCKET_SETTINGS; which++)
         (void)settings_set(s, which, saved->settings[which]);
     s->protocol->close(s);
-    s->protocol = &tcp_pair_protocol;
+    s->tcp = NULL;
+    tcp_pair_begin(s, peer);
     s->state = saved->connected ? SOCKET_CONNECTED : SOCKET_ENDED;
-    s->peer_badge = peer ? peer->badge : 0;
     s->local = saved->local;
     s->peer = saved->peer;
     s->bound = true;

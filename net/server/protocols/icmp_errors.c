@@ -78,9 +78,8 @@ static u8_t received(void *context, struct raw_pcb *pcb, struct pbuf *p, const i
     struct quote q;
     if (!read_quote(p, ip_current_header_tot_len(), IP_IS_V6(from), &q))
         return 0;
-    for (struct sock *s = sock_next(NULL); s; s = sock_next(s))
-        if (s->protocol == &udp_protocol && s->bound && s->udp->local_port == lwip_ntohs(q.udp.src) &&
-            (s->family == SOCKET_IPV6 || !IP_IS_V6(from)))
+    for (struct sock *s = NULL; (s = ports_next(&udp_protocol, lwip_ntohs(q.udp.src), s));)
+        if (s->family == SOCKET_IPV6 || !IP_IS_V6(from))
             tell(s, p, &q, from);
     return 0;
 }

@@ -56,7 +56,7 @@ static err_t to_lwip(const struct sock *s, const struct socket_address *address,
     return zone && address->scope && address->scope != zone ? E_UNREACHABLE : E_OK;
 }
 
-static bool is_own(const ip_addr_t *ip)
+bool inet_is_own(const ip_addr_t *ip)
 {
     if (ip_addr_isany(ip) || ip_addr_isloopback(ip) || ip_addr_isbroadcast(ip, &net.netif))
         return true;
@@ -66,7 +66,7 @@ static bool is_own(const ip_addr_t *ip)
 
 err_t inet_local(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out)
 {
-    if (to_lwip(s, address, ip_out) != E_OK || !is_own(ip_out))
+    if (to_lwip(s, address, ip_out) != E_OK || !inet_is_own(ip_out))
         return E_SOCKET_NOT_LOCAL;
     if (IP_IS_V6(ip_out) && ip_addr_isany(ip_out) && !s->settings[SOCKET_IPV6_ONLY])
         *ip_out = *IP_ANY_TYPE;

@@ -1,9 +1,6 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "../sockets/socket.h"
 
-#include <os/capture.h>
-#include <string.h>
-
 enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255 };
 
 static void forget_pcb(struct sock *s)
@@ -19,6 +16,16 @@ static void forget_pcb(struct sock *s)
     tcp_err(s->tcp, NULL);
 }
 
+void tcp_end(struct sock *s)
+{
+    s->state = SOCKET_ENDED;
+    s->input_ended = s->output_ended = true;
+    sock_unname(s);
+    chain_leave(&s->in_awaiting);
+    timer_set(&s->timer, TIMER_NEVER);
+    sock_touch(s);
+}
+
 static void failed(void *context, lwip_err_t err)
 {
     struct sock *s = context;
@@ -29,9 +36,7 @@ static void failed(void *context, lwip_err_t err)
     else if (err != ERR_CLSD && !s->input_ended)
         s->error = port_error(err);
     s->tcp = NULL;
-    s->state = SOCKET_ENDED;
-    s->input_ended = s->output_ended = true;
-    sock_touch(s);
+    tcp_end(s);
 }
 
 static void peer_finished(struct sock *s)
@@ -62,18 +67,6 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
     flow_received(pcb, p->tot_len, s->input_bytes);
     pbuf_free(p);
     return ERR_OK;
-}
-
-const struct tcp_pcb *tcp_peer_pcb(const struct tcp_pcb *own)
-{
-    const struct tcp_pcb *pcb =
-        tcp_find_connection(&own->remote_ip, own->remote_port, &own->local_ip, own->local_port, NETIF_NO_INDEX);
-    return pcb && pcb->state != TIME_WAIT ? pcb : NULL;
-}
-
-struct sock *tcp_socket_of(const struct tcp_pcb *pcb)
-{
-    return pcb->recv == received ? pcb->callback_arg : NULL;
 }
 
 /* How long the peer has left data or a keep-alive probe unanswered, at least. */
@@ -162,6 +155,11 @@ static err_t open_socket(struct sock *s)
 static void close_socket(struct sock *s)
 {
     trim_time_wait();
+    sock_unname(s);
+    if (s->state == SOCKET_LISTENING) {
+        s->input_ended = true;
+        tcp_local_admit(s);
+    }
     if (!s->tcp)
         return;
     forget_pcb(s);
@@ -171,34 +169,6 @@ static void close_socket(struct sock *s)
         tcp_abort(s->tcp);
 }
 
-static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err);
-
-/* The listener's socket, if one session or task has set SO_REUSEPORT on both it and `s`. Others could take its
- * clients. The cluster's own listener has no socket. */
-static struct sock *partner_of(const struct sock *s, const struct tcp_pcb_listen *pcb)
-{
-    struct sock *other = pcb->accept == accepted ? pcb->callback_arg : NULL;
-    const bool both = other && s->settings[SOCKET_REUSE_PORT] && other->settings[SOCKET_REUSE_PORT];
-    return both && s->user == other->user && s->share == other->share ? other : NULL;
-}
-
-/* The resolver of images listens on loopback. A DNS server may take the node's other addresses beside it. */
-static bool surrounds_resolver(const ip_addr_t *ip, const struct tcp_pcb_listen *pcb)
-{
-    return pcb->local_port == DNS_PORT && ip_addr_isany(ip) && ip_addr_isloopback(&pcb->local_ip);
-}
-
-/* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */
-static bool has_listener(const struct sock *s, const ip_addr_t *ip, uint16_t port)
-{
-    for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
-        if (pcb->local_port == port && ports_overlap(ip, &pcb->local_ip) && !partner_of(s, pcb) &&
-            !surrounds_resolver(ip, pcb))
-            return true;
-    }
-    return false;
-}
-
 static err_t bind_socket(struct sock *s, const struct socket_address *address)
 {
     ip_addr_t ip;
@@ -206,10 +176,13 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     if (err == E_OK)
         err = ports_check(s, &ip, address->port);
     if (err == E_OK)
-        err = has_listener(s, &ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
-    if (err == E_OK)
-        note_local(s);
-    return err;
+        err =
+            listeners_exclude(s, &ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
+    if (err != E_OK)
+        return err;
+    note_local(s);
+    sock_name(s, s->local.port);
+    return E_OK;
 }
 
 static lwip_err_t connected(void *context, struct tcp_pcb *pcb, lwip_err_t err)
@@ -234,22 +207,6 @@ static err_t renew(struct sock *s)
     return err;
 }
 
-/* A task that has moved still reaches its own listener by the address to which it has bound that. */
-static void follow_moved_listener(const struct operation *op, ip_addr_t *ip)
-{
-    for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb && IP_IS_V4(ip); pcb = pcb->next) {
-        const struct sock *listener = pcb->accept == accepted ? pcb->callback_arg : NULL;
-        struct task_mark mark;
-        if (listener && listener->moved_task && pcb->local_port == op->to->port &&
-            inet_ipv4_of(&listener->local) == lwip_ntohl(ip_2_ip4(ip)->addr) &&
-            os_capture(op->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0).err == E_OK &&
-            mark.task == listener->moved_task) {
-            *ip = pcb->local_ip;
-            return;
-        }
-    }
-}
-
 static err_t connect_socket(struct sock *s, struct operation *op)
 {
     ip_addr_t ip;
@@ -260,20 +217,26 @@ static err_t connect_socket(struct sock *s, struct operation *op)
         return op->started ? E_OK : E_SOCKET_CONNECTED;
     err_t err = inet_destination(s, op->to, &ip);
     if (err == E_OK)
-        follow_moved_listener(op, &ip);
+        listeners_follow_moved(op, &ip);
     if (err == E_OK && (ip_addr_ismulticast(&ip) || ip_addr_isbroadcast(&ip, &net.netif)))
         err = E_UNREACHABLE;
     if (err == E_OK && s->state == SOCKET_ENDED)
         err = renew(s);
     if (err == E_OK && !IP_ADDR_PCB_VERSION_MATCH(s->tcp, &ip))
         err = E_UNREACHABLE;
-    if (err == E_OK)
+    const bool is_local = err == E_OK && inet_is_own(&ip);
+    if (is_local)
+        err = tcp_local_aim(s->tcp, &ip, op->to->port);
+    else if (err == E_OK)
         err = port_error(tcp_connect(s->tcp, &ip, op->to->port, connected));
     if (err != E_OK)
         return err;
     note_local(s);
     s->state = SOCKET_CONNECTING;
+    sock_unname(s);
     op->started = true;
+    if (is_local)
+        tcp_local_connect(s);
     return E_AGAIN;
 }
 
@@ -284,38 +247,13 @@ static void regulate(struct sock *listener)
         listener->unaccepted_count < listener->backlog ? HALF_OPEN_MAX : 0;
 }
 
-/* lwIP always picks the same one of the listeners that share an address. They take turns, unless a queue is full. */
-static struct sock *choose_listener(struct sock *picked)
-{
-    static uint64_t turns;
-    struct sock *chosen = picked;
-    if (!picked->settings[SOCKET_REUSE_PORT])
-        return picked;
-    for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
-        struct sock *other = partner_of(picked, pcb);
-        if (other && memcmp(&other->local, &picked->local, sizeof other->local) == 0 && !other->input_ended &&
-            other->settings[SOCKET_IPV6_ONLY] == picked->settings[SOCKET_IPV6_ONLY] &&
-            other->unaccepted_count < other->backlog && (other->turn < chosen->turn || chosen->input_ended))
-            chosen = other;
-    }
-    chosen->turn = ++turns;
-    return chosen;
-}
-
-/* The socket at the other end, or NULL unless that is on this node. */
-static const struct sock *client_of(const struct tcp_pcb *pcb)
-{
-    const struct tcp_pcb *other = clients_is_local(&pcb->remote_ip, &pcb->local_ip) ? tcp_peer_pcb(pcb) : NULL;
-    return other ? tcp_socket_of(other) : NULL;
-}
-
 static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
-    struct sock *listener = choose_listener(context);
+    struct sock *listener = listeners_take_turn(context);
     struct sock *s = pcb && err == ERR_OK && !listener->input_ended ? sock_add_connection(listener) : NULL;
     if (!s)
         return ERR_MEM; /* lwIP resets the connection */
-    s->origin = clients_origin(client_of(pcb));
+    s->origin = clients_origin(NULL);
     adopt(s, pcb);
     regulate(listener);
     return connected(s, pcb, ERR_OK);
@@ -326,7 +264,7 @@ static err_t listen_socket(struct sock *s)
     lwip_err_t err;
     if (!s->tcp->local_port && bind_socket(s, &s->local) != E_OK)
         return E_ADDR_IN_USE;
-    if (s->settings[SOCKET_REUSE_PORT] && has_listener(s, &s->tcp->local_ip, s->tcp->local_port))
+    if (s->settings[SOCKET_REUSE_PORT] && listeners_exclude(s, &s->tcp->local_ip, s->tcp->local_port))
         return E_ADDR_IN_USE;
     if (s->settings[SOCKET_REUSE_PORT]) /* with this option, lwIP rejects a second listener */
         ip_reset_option(s->tcp, SOF_REUSEADDR);
@@ -341,10 +279,12 @@ static err_t listen_socket(struct sock *s)
 
 static void consumed(struct sock *s, uint32_t bytes)
 {
-    if (s->state == SOCKET_LISTENING)
+    if (s->state == SOCKET_LISTENING) {
+        tcp_local_admit(s);
         regulate(s);
-    else if (s->state == SOCKET_CONNECTED)
+    } else if (s->state == SOCKET_CONNECTED) {
         flow_read(s->tcp, bytes, s->input_bytes);
+    }
 }
 
 /* The program wants more and has not answered, so a delayed ACK would only stall a peer that uses Nagle's algorithm. */
@@ -360,8 +300,7 @@ static void starved(struct sock *s)
 static uint32_t send_space(const struct sock *s)
 {
     const uint32_t queued = flow_queued(s->tcp), chosen = s->settings[SOCKET_SEND_BYTES];
-    const bool is_local = ip_addr_eq(&s->tcp->local_ip, &s->tcp->remote_ip);
-    const uint32_t limit = chosen < TCP_BASE_SEND_BYTES || is_local ? chosen : flow_queue_limit(s->tcp);
+    const uint32_t limit = chosen < TCP_BASE_SEND_BYTES ? chosen : flow_queue_limit(s->tcp);
     if (heap_is_low())
         return queued ? 0 : TCP_USUAL_MSS;
     return queued < limit ? limit - queued : 0;

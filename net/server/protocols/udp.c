@@ -20,14 +20,14 @@ static struct socket_details details_of_input(const struct sock *s)
     return details;
 }
 
-/* The socket of this node that has sent the datagram which lwIP is delivering to `receiver`, or NULL. */
-static const struct sock *sender_of(const struct udp_pcb *receiver, const ip_addr_t *from, u16_t port)
+/* The socket of this node that has sent the datagram which lwIP is delivering, or NULL. */
+static const struct sock *sender_of(const ip_addr_t *from, u16_t port)
 {
     if (!clients_is_local(from, ip_current_dest_addr()))
         return NULL;
-    for (const struct udp_pcb *pcb = udp_pcbs; pcb; pcb = pcb->next)
-        if (pcb->local_port == port && pcb->recv == receiver->recv && ports_overlap(from, &pcb->local_ip))
-            return pcb->recv_arg;
+    for (struct sock *s = NULL; (s = ports_next(&udp_protocol, port, s));)
+        if (ports_overlap(from, &s->udp->local_ip))
+            return s;
     return NULL;
 }
 
@@ -38,7 +38,7 @@ static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const i
     if (chunk) {
         inet_export(s, from, port, chunk->from);
         chunk->from->details = details_of_input(s);
-        chunk->origin = clients_origin(sender_of(pcb, from, port));
+        chunk->origin = clients_origin(sender_of(from, port));
         input_commit(s, chunk, pbuf_copy_partial(p, chunk->data, p->tot_len, 0));
     }
     pbuf_free(p);
@@ -75,10 +75,12 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
         err = ports_check(s, &ip, address->port);
     if (err == E_OK)
         err = port_error(udp_bind(s->udp, &ip, address->port));
-    s->bound = err == E_OK;
-    if (s->bound)
-        inet_export(s, &ip, s->udp->local_port, &s->local);
-    return err;
+    if (err != E_OK)
+        return err;
+    s->bound = true;
+    inet_export(s, &ip, s->udp->local_port, &s->local);
+    sock_name(s, s->local.port);
+    return E_OK;
 }
 
 /* Checks a destination, and gives the socket a port if it has none. */

@@ -5,11 +5,12 @@
 #include "../sockets/socket.h"
 
 #include <abi/roles.h>
+#include <base/crc32c.h>
 #include <string.h>
 
 #define REFERENCE_BIT (1ull << 56)
 
-static struct sock *named;
+static struct chain awaiting_several; /* senders that have found more than one queue full */
 
 static bool is_abstract(const struct socket_address *address)
 {
@@ -23,11 +24,18 @@ static bool has_address(const struct sock *s, const struct socket_address *addre
     return s->local.length == address->length && memcmp(s->local.name, address->name, address->length) == 0;
 }
 
+/* The lowest bit of a token is always set. */
+static uint64_t hash_of(const struct socket_address *address, uint64_t token)
+{
+    return is_abstract(address) ? crc32c(0, address->name, address->length) : token >> 1;
+}
+
 static struct sock *find(const struct socket_address *address)
 {
-    struct sock *s = named;
-    while (s && !has_address(s, address))
-        s = s->next_named;
+    const uint64_t hash = hash_of(address, address->token);
+    struct sock *s = sock_next_named(hash, NULL);
+    while (s && (s->family != SOCKET_UNIX || !has_address(s, address)))
+        s = sock_next_named(hash, s);
     return s;
 }
 
@@ -100,11 +108,21 @@ err_t unix_peer(struct request *r, const struct socket_peer_in *in, struct socke
 
 static err_t wait_for(struct sock *s, struct sock *full)
 {
-    if (full->peer_badge != s->badge) { /* a peer is always woken */
-        s->has_waited = true;
-        full->awaited = true;
-    }
+    if (full->peer_badge == s->badge) /* a peer is always woken */
+        return E_AGAIN;
+    const bool awaits_another = s->in_awaiting.next && s->awaited_badge != full->badge;
+    if (awaits_another)
+        chain_leave(&s->in_awaiting);
+    chain_join(awaits_another ? &awaiting_several : &full->awaiting, &s->in_awaiting);
+    s->awaited_badge = full->badge;
+    full->awaited = true;
     return E_AGAIN;
+}
+
+static void wake_all(struct chain *senders)
+{
+    for (struct sock *s; (s = CHAIN_TAKE(senders, struct sock, in_awaiting));)
+        sock_touch(s);
 }
 
 static void wake_senders(struct sock *s, uint32_t bytes)
@@ -115,9 +133,8 @@ static void wake_senders(struct sock *s, uint32_t bytes)
     if (!s->awaited)
         return;
     s->awaited = false;
-    for (struct sock *other = sock_next(NULL); other; other = sock_next(other))
-        if (other->family == SOCKET_UNIX && other->has_waited)
-            sock_touch(other);
+    wake_all(&s->awaiting);
+    wake_all(&awaiting_several);
 }
 
 static err_t open_socket(struct sock *s)
@@ -127,16 +144,12 @@ static err_t open_socket(struct sock *s)
 
 static void close_socket(struct sock *s)
 {
-    struct sock *peer = sock_of(s->peer_badge), **link = &named;
+    struct sock *peer = sock_of(s->peer_badge);
     if (peer && s->type != SOCKET_DATAGRAM) {
         peer->input_ended = peer->output_ended = true;
         peer->error = s->input ? E_CONN_RESET : E_OK;
     }
     wake_senders(s, 0);
-    while (*link && *link != s)
-        link = &(*link)->next_named;
-    if (*link)
-        *link = s->next_named;
 }
 
 static err_t bind_socket(struct sock *s, const struct socket_address *address)
@@ -147,8 +160,7 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
         return E_ADDR_IN_USE;
     s->local = *address;
     s->bound = true;
-    s->next_named = named;
-    named = s;
+    sock_name(s, hash_of(address, s->token));
     return E_OK;
 }
 

@@ -12,21 +12,19 @@ bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b)
                               : IP_IS_ANY_TYPE_VAL(*a) || IP_IS_ANY_TYPE_VAL(*b);
 }
 
-/* NULL: it gets no new peers. A TCP connection has its own pair of addresses. */
-static const ip_addr_t *offered_address(const struct sock *s)
+struct sock *ports_next(const struct protocol *protocol, uint16_t port, struct sock *after)
 {
-    if (s->protocol == &udp_protocol)
-        return &s->udp->local_ip;
-    return s->state == SOCKET_NEW || s->state == SOCKET_LISTENING ? &s->tcp->local_ip : NULL;
+    do
+        after = sock_next_named(port, after);
+    while (after && after->protocol != protocol);
+    return after;
 }
 
 static bool is_another_users(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
-    for (const struct sock *other = NULL; (other = sock_next(other));) {
-        if (other->user == s->user || other->protocol != s->protocol || !other->bound || other->local.port != port)
-            continue;
-        const ip_addr_t *offered = offered_address(other);
-        if (offered && ports_overlap(ip, offered))
+    for (struct sock *other = NULL; (other = ports_next(s->protocol, port, other));) {
+        const ip_addr_t *offered = s->protocol == &udp_protocol ? &other->udp->local_ip : &other->tcp->local_ip;
+        if (other->user != s->user && ports_overlap(ip, offered))
             return true;
     }
     return false;

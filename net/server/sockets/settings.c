@@ -66,11 +66,7 @@ err_t settings_set(struct sock *s, uint32_t which, uint32_t value)
 
 static bool peer_is_own(const struct sock *s)
 {
-    const struct sock *peer = s->protocol == &tcp_pair_protocol ? tcp_pair_peer(s) : NULL;
-    if (s->protocol == &tcp_protocol && s->state == SOCKET_CONNECTED) {
-        const struct tcp_pcb *pcb = tcp_peer_pcb(s->tcp);
-        peer = pcb ? tcp_socket_of(pcb) : NULL;
-    }
+    const struct sock *peer = tcp_pair_peer(s);
     return peer && peer->user == s->user;
 }
 

@@ -6,12 +6,14 @@
 
 #include "../server.h"
 #include "../tcp/flow.h"
+#include "chain.h"
 
 #include <abi/socket.h>
 #include <base/hash_table.h>
 #include <idl/socket.h>
 #include <os/watch.h>
 #include <port/heap.h>
+#include <port/timer.h>
 
 #define SOCKET_SETTINGS    (SOCKET_DEFER_ACCEPT_S + 1)
 #define SOCKET_BACKLOG_MAX 4096u
@@ -72,13 +74,14 @@ struct sock {
     const struct protocol *protocol;
     uint64_t badge;
     uint32_t user; /* who created it, or its listener */
-    struct hash_link by_badge;
-    struct sock *next_touched;
+    struct hash_link by_badge, by_name;
+    struct chain in_touched;
+    struct chain awaiting, in_awaiting; /* the sockets that wait for space in its queue; its own place among such */
     enum socket_family family;
     enum socket_type type;
     enum socket_state state;
     err_t error; /* pending; reported once */
-    bool touched, bound, input_ended, output_ended, end_told;
+    bool is_named, bound, input_ended, output_ended, end_told;
     bool outlives_handle; /* the mover has put it into a listener's queue, and has yet to close its own handle */
     bool serves;          /* datagrams: it gets requests, and not only answers */
     uint64_t sender;      /* the origin of what it sends; 0: it has not connected or sent yet */
@@ -90,12 +93,13 @@ struct sock {
         struct tcp_pcb *tcp;
         struct udp_pcb *udp;
         struct {
-            uint64_t peer_badge, token;
-            struct sock *next_named;
-            bool has_waited; /* for the full queue of a socket whose peer it is not */
-            bool awaited;    /* by such a sender */
+            uint64_t token;
+            uint64_t awaited_badge; /* of the socket among whose `awaiting` it is */
+            bool awaited;           /* by a sender that is not its peer */
         };
     };
+    uint64_t peer_badge; /* Unix sockets, and TCP within the node */
+    struct timer timer;  /* TCP within the node */
     struct chunk *input, *input_last;
     uint32_t input_bytes, input_chunks;
     uint32_t stalled_polls;       /* TCP: how often it was polled since its data was last acknowledged */
@@ -115,10 +119,18 @@ static inline bool sock_is_tcp(const struct sock *s)
     return s->protocol == &tcp_protocol || s->protocol == &tcp_pair_protocol;
 }
 
+static inline struct sock *sock_of_timer(struct timer *t)
+{
+    return (void *)((char *)t - offsetof(struct sock, timer));
+}
+
 /* sockets.c */
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type); /* NULL: out of memory */
 struct sock *sock_of(uint64_t badge);
-struct sock *sock_next(const struct sock *after); /* iterates over all, from NULL */
+/* A socket is named while new peers can find it, by its port or by the hash of its Unix address. */
+void sock_name(struct sock *s, uint64_t hash);
+void sock_unname(struct sock *s);
+struct sock *sock_next_named(uint64_t hash, const struct sock *after); /* from NULL to NULL */
 void sock_close(struct sock *s);
 err_t sock_mint(uint64_t badge, handle_t *handle_out);
 void sock_touch(struct sock *s);
@@ -178,6 +190,7 @@ void parcels_free(struct parcel *list);
 struct socket_address inet_ipv4_address(uint32_t ipv4, uint16_t port); /* host byte order */
 uint32_t inet_ipv4_of(const struct socket_address *address);
 void inet_export(const struct sock *s, const ip_addr_t *ip, uint16_t port, struct socket_address *address_out);
+bool inet_is_own(const ip_addr_t *ip);
 err_t inet_local(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
 err_t inet_destination(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
 void inet_configure(const struct sock *s, struct ip_pcb *pcb);
@@ -188,6 +201,8 @@ static inline bool is_login_port(uint16_t port)
     enum { SSH_PORT = 22, HTTPS_PORT = 443 };
     return port == SSH_PORT || port == HTTPS_PORT;
 }
+/* Iterates, from NULL, over the named sockets that have a port. */
+struct sock *ports_next(const struct protocol *protocol, uint16_t port, struct sock *after);
 bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b);
 /* Whether the socket's user may bind this address, or send from it. E_ADDR_IN_USE, E_ACCESS. */
 err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port);
@@ -196,9 +211,25 @@ err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port);
 err_t icmp_errors_start(void); /* may be repeated */
 err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
 
-/* tcp.c, tcp_pair.c: NULL if there is none */
-const struct tcp_pcb *tcp_peer_pcb(const struct tcp_pcb *own);
-struct sock *tcp_socket_of(const struct tcp_pcb *pcb);
+/* tcp.c */
+void tcp_end(struct sock *s); /* the connection, or the attempt to make one, is over */
+
+/* tcp_listeners.c */
+/* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */
+bool listeners_exclude(const struct sock *s, const ip_addr_t *ip, uint16_t port);
+/* Listeners that share an address get connections in turn, unless a queue is full. */
+struct sock *listeners_take_turn(struct sock *found);
+struct sock *listeners_find(const ip_addr_t *ip, uint16_t port); /* whose turn it is, or NULL */
+/* A task that has moved still reaches its own listener by the address to which it has bound that. */
+void listeners_follow_moved(const struct operation *op, ip_addr_t *ip);
+
+/* tcp_local.c */
+err_t tcp_local_aim(struct tcp_pcb *pcb, const ip_addr_t *ip, uint16_t port); /* gives it both addresses */
+void tcp_local_connect(struct sock *s);
+void tcp_local_admit(struct sock *listener); /* its queue has become shorter, or its input has ended */
+
+/* tcp_pair.c: a peer is NULL if it has closed */
+void tcp_pair_begin(struct sock *s, const struct sock *peer);
 struct sock *tcp_pair_peer(const struct sock *s);
 
 /* saved.c, saved_tcp.c */

@@ -1,4 +1,5 @@
 /* The table of sockets, and their life cycle. */
+#include "index.h"
 #include "socket.h"
 
 #include <abi/roles.h>
@@ -6,26 +7,37 @@
 
 #include <string.h>
 
-enum { BUCKETS = 1024 };
-
-static struct hash_link *buckets[BUCKETS];
-static struct hash_table all = {.buckets = buckets, .bucket_count = BUCKETS};
-static struct sock *touched;
+static struct index all, named;
+static struct chain touched;
 static uint64_t last_badge; /* badges are never reused */
 
 struct sock *sock_of(uint64_t badge)
 {
-    return HASH_ITEM(hash_find(&all, badge), struct sock, by_badge);
+    return HASH_ITEM(hash_find(&all.table, badge), struct sock, by_badge);
 }
 
-struct sock *sock_next(const struct sock *after)
+void sock_name(struct sock *s, uint64_t hash)
 {
-    return HASH_ITEM(hash_after(&all, after ? &after->by_badge : NULL), struct sock, by_badge);
+    sock_unname(s);
+    s->is_named = true;
+    index_insert(&named, &s->by_name, hash);
+}
+
+void sock_unname(struct sock *s)
+{
+    if (s->is_named)
+        hash_remove(&named.table, &s->by_name);
+    s->is_named = false;
+}
+
+struct sock *sock_next_named(uint64_t hash, const struct sock *after)
+{
+    return HASH_ITEM(after ? hash_find_next(&after->by_name) : hash_find(&named.table, hash), struct sock, by_name);
 }
 
 uint32_t sockets_used(void)
 {
-    return (uint32_t)all.count;
+    return (uint32_t)all.table.count;
 }
 
 /* Neither full buffers nor leaked sockets may lock an operator out. The access servers limit their own connections. */
@@ -33,7 +45,7 @@ static bool may_add(const struct sock *listener)
 {
     enum { ALWAYS_ALLOWED = 256 };
     bool is_login = listener && listener->protocol == &tcp_protocol && is_login_port(listener->local.port);
-    return !heap_is_low() || all.count < ALWAYS_ALLOWED || is_login;
+    return !heap_is_low() || all.table.count < ALWAYS_ALLOWED || is_login;
 }
 
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type)
@@ -47,7 +59,7 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
     s->local.family = family;
     s->type = type;
     s->badge = ++last_badge;
-    hash_insert(&all, &s->by_badge, s->badge);
+    index_insert(&all, &s->by_badge, s->badge);
     settings_init(s);
     return s;
 }
@@ -58,20 +70,20 @@ static void destroy(struct sock *s)
     waiting_end(s);
     input_clear(s);
     parcels_free(s->parcels);
-    hash_remove(&all, &s->by_badge);
-    if (s->touched) {
-        struct sock **link = &touched;
-        while (*link != s)
-            link = &(*link)->next_touched;
-        *link = s->next_touched;
-    }
+    sock_unname(s);
+    hash_remove(&all.table, &s->by_badge);
+    chain_leave(&s->in_touched);
+    chain_leave(&s->in_awaiting);
+    timer_set(&s->timer, TIMER_NEVER);
     heap_free(s);
 }
 
 void sock_close(struct sock *s)
 {
-    while (s->unaccepted_count > 0)
+    while (s->unaccepted_count > 0) {
+        s->unaccepted->settings[SOCKET_LINGER] = 1; /* TCP resets it */
         destroy(sock_take_connection(s));
+    }
     destroy(s);
 }
 
@@ -131,22 +143,14 @@ err_t sockets_create_pair(uint64_t caller, uint32_t type, handle_t *first_out, h
 
 void sock_touch(struct sock *s)
 {
-    if (s->touched)
-        return;
-    s->touched = true;
-    s->next_touched = touched;
-    touched = s;
+    chain_join(&touched, &s->in_touched);
 }
 
 bool sockets_progress(void)
 {
-    bool any = touched != NULL;
-    while (touched) {
-        struct sock *s = touched;
-        touched = s->next_touched;
-        s->touched = false;
+    bool any = false;
+    for (struct sock *s; (s = CHAIN_TAKE(&touched, struct sock, in_touched)); any = true)
         waiting_serve(s);
-    }
     return any;
 }
 

@@ -7,7 +7,6 @@
 
 #include <abi/file.h>
 #include <os/syscall.h>
-#include <port/timer.h>
 
 #include <string.h>
 
@@ -15,9 +14,14 @@
 struct parked {
     struct operation op;
     struct timer timer;
+    struct chain in_all;
+    enum direction direction;
     struct socket_address to;
     uint8_t data[];
 };
+
+static struct chain all_parked;
+static uint32_t parked_count, unchecked_count; /* the latter: since a call was last cancelled */
 
 err_t operation_data(const struct operation *op, void *to, uint32_t bytes)
 {
@@ -47,6 +51,8 @@ static void unpark(struct operation **link, err_t err)
     struct operation *op = *link;
     *link = op->next;
     timer_set(&((struct parked *)op)->timer, TIMER_NEVER);
+    chain_leave(&((struct parked *)op)->in_all);
+    parked_count--;
     conclude(op, err);
     heap_free(op);
 }
@@ -58,6 +64,10 @@ static err_t park(struct sock *s, enum direction direction, const struct operati
     if (!parked)
         return E_FULL;
     parked->op = *op;
+    parked->direction = direction;
+    parked->in_all = (struct chain){0};
+    chain_join(&all_parked, &parked->in_all);
+    parked_count++;
     if (op->to)
         parked->op.to = memcpy(&parked->to, op->to, sizeof parked->to);
     if (op->data)
@@ -102,16 +112,21 @@ err_t operation_run(struct request *r, enum direction direction, struct operatio
     return REPLY_LATER;
 }
 
+/* Input is consumed only after the answer has reached its caller. A wait for more of it would hold back others. */
+static bool is_harmless_if_cancelled(const struct operation *op)
+{
+    return op->attempt == attempt_receive && !(op->flags & SOCKET_WAIT_ALL);
+}
+
 static void serve_queue(struct sock *s, struct operation **link)
 {
     bool blocked = false;
     while (*link) {
         struct operation *op = *link;
-        /* A receive needs no check: input is consumed only after the answer has reached its caller. */
         err_t err = E_INTERRUPTED;
         if (blocked)
             err = E_AGAIN;
-        else if (op->attempt == attempt_receive || reply_wanted(op->reply))
+        else if (is_harmless_if_cancelled(op) || reply_wanted(op->reply))
             err = op->attempt(s, op);
         blocked = err == E_AGAIN;
         if (blocked && !(op->flags & SOCKET_NO_WAIT))
@@ -121,15 +136,36 @@ static void serve_queue(struct sock *s, struct operation **link)
     }
 }
 
+static void drop_cancelled(struct parked *parked)
+{
+    struct operation **link = &parked->op.sock->waiting[parked->direction];
+    while (*link != &parked->op)
+        link = &(*link)->next;
+    sock_touch(parked->op.sock);
+    unpark(link, E_INTERRUPTED);
+}
+
+/* The kernel does not say which call was cancelled. Such a call only takes memory, so the search goes in steps. */
+static void search_cancelled(struct timer *t)
+{
+    enum { AT_ONCE = 32, PAUSE_US = 5000 };
+    unchecked_count = LWIP_MIN(unchecked_count, parked_count);
+    for (uint32_t n = 0; n < AT_ONCE && unchecked_count; n++, unchecked_count--) {
+        struct parked *parked = CHAIN_TAKE(&all_parked, struct parked, in_all);
+        ASSERT(parked);
+        if (reply_wanted(parked->op.reply))
+            chain_join(&all_parked, &parked->in_all);
+        else
+            drop_cancelled(parked);
+    }
+    timer_set(t, unchecked_count ? timer_now_us() + PAUSE_US : TIMER_NEVER);
+}
+
 void sockets_cancelled(void)
 {
-    for (struct sock *s = sock_next(NULL); s; s = sock_next(s))
-        for (int direction = INPUT; direction <= OUTPUT; direction++)
-            for (struct operation **link = &s->waiting[direction]; *link;)
-                if (reply_wanted((*link)->reply))
-                    link = &(*link)->next;
-                else
-                    unpark(link, E_INTERRUPTED);
+    static struct timer timer = {.expired = search_cancelled};
+    unchecked_count = parked_count;
+    search_cancelled(&timer);
 }
 
 static uint32_t readiness(struct sock *s)

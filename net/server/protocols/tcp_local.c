@@ -1,0 +1,99 @@
+/* Connects to a TCP listener of this node, without a handshake.
+ *   - The client's pcb never leaves the state CLOSED. It holds the port, and remembers the destination.
+ *   - While the listener's queue is full, the client is SOCKET_CONNECTING and among the listener's `awaiting`.
+ *   - Once joined, both ends are sockets of tcp_pair.c. */
+#include "../sockets/socket.h"
+
+enum { CONNECT_MS = 127000 }; /* as long as Linux repeats a SYN */
+
+static void fail(struct sock *s, err_t err)
+{
+    s->protocol->close(s);
+    s->error = err;
+    s->tcp = NULL;
+    tcp_end(s);
+}
+
+static void timed_out(struct timer *t)
+{
+    fail(sock_of_timer(t), E_TIMED_OUT);
+}
+
+static err_t join(struct sock *s, struct sock *listener)
+{
+    const struct tcp_pcb *from = s->tcp;
+    struct tcp_pcb *pcb = tcp_new();
+    struct sock *accepted = pcb ? sock_add_connection(listener) : NULL;
+    if (!accepted) {
+        if (pcb)
+            tcp_close(pcb);
+        return E_FULL;
+    }
+    pcb->local_ip = from->remote_ip;
+    pcb->local_port = from->remote_port;
+    TCP_REG(&tcp_bound_pcbs, pcb); /* tcp_bind would reject the listener's port */
+    accepted->tcp = pcb;
+    accepted->origin = clients_origin(s);
+    inet_export(accepted, &from->remote_ip, from->remote_port, &accepted->local);
+    inet_export(accepted, &from->local_ip, from->local_port, &accepted->peer);
+    inet_export(s, &from->remote_ip, from->remote_port, &s->peer);
+    tcp_pair_begin(s, accepted);
+    tcp_pair_begin(accepted, s);
+    return E_OK;
+}
+
+static void try_listener(struct sock *s)
+{
+    struct sock *listener = listeners_find(&s->tcp->remote_ip, s->tcp->remote_port);
+    if (listener && listener->unaccepted_count >= listener->backlog) {
+        chain_join(&listener->awaiting, &s->in_awaiting);
+        return;
+    }
+    const err_t err = listener ? join(s, listener) : E_CONN_REFUSED;
+    if (err)
+        fail(s, err);
+}
+
+void tcp_local_admit(struct sock *listener)
+{
+    struct sock *s;
+    while ((listener->input_ended || listener->unaccepted_count < listener->backlog) &&
+           (s = CHAIN_TAKE(&listener->awaiting, struct sock, in_awaiting)))
+        try_listener(s);
+}
+
+/* With SO_REUSEADDR, two clients can have one port. */
+static bool connection_exists(const ip_addr_t *from, uint16_t from_port, const ip_addr_t *to, uint16_t to_port)
+{
+    for (const struct tcp_pcb *pcb = NULL; (pcb = tcp_find_port(from_port, pcb));)
+        if (pcb->state == CLOSED && pcb->remote_port == to_port && ip_addr_eq(&pcb->remote_ip, to) &&
+            ip_addr_eq(&pcb->local_ip, from))
+            return true;
+    return false;
+}
+
+err_t tcp_local_aim(struct tcp_pcb *pcb, const ip_addr_t *ip, uint16_t port)
+{
+    ip_addr_t from = *ip;
+    if (!ip_addr_isany(&pcb->local_ip))
+        from = pcb->local_ip;
+    else if (ip_addr_isloopback(ip))
+        ip_addr_set_loopback_val(IP_IS_V6(ip), from);
+    if (pcb->local_port ? port && connection_exists(&from, pcb->local_port, ip, port)
+                        : tcp_bind(pcb, &from, 0) != ERR_OK)
+        return E_SOCKET_NOT_LOCAL;
+    pcb->local_ip = from;
+    pcb->remote_ip = *ip;
+    pcb->remote_port = port;
+    return E_OK;
+}
+
+void tcp_local_connect(struct sock *s)
+{
+    const uint32_t chosen_ms = s->settings[SOCKET_USER_TIMEOUT_MS];
+    try_listener(s);
+    if (s->state != SOCKET_CONNECTING)
+        return;
+    s->timer.expired = timed_out;
+    timer_set(&s->timer, timer_now_us() + 1000ull * (chosen_ms ? LWIP_MIN(chosen_ms, CONNECT_MS) : CONNECT_MS));
+}

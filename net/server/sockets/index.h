@@ -1,0 +1,14 @@
+/* A hash table that grows with its items. Without the memory for that, it only becomes slower. */
+#pragma once
+
+#include <base/hash_table.h>
+
+#define INDEX_FIRST_BUCKETS 256u
+
+/* All zero is an empty one. Find and remove with the functions of `table`. */
+struct index {
+    struct hash_table table;
+    struct hash_link *first_buckets[INDEX_FIRST_BUCKETS];
+};
+
+void index_insert(struct index *index, struct hash_link *link, uint64_t hash);
