@@ -2,7 +2,7 @@
 #include <abi/peer.h>
 #include <kernel/bundle.h>
 #include <kernel/system.h>
-#include <seal/primitives.h>
+#include <seal/cipher.h>
 
 #include "cluster.h"
 #include <node/text.h>
@@ -77,6 +77,16 @@ static uint32_t image_checksum(void)
     return checksum;
 }
 
+static bool offers_aes(void)
+{
+    static const struct seal_vector_unit unit = {arch_vector_begin, seal_chacha20_avx2, arch_vector_end};
+    seal_use_vector_unit(&unit);
+    const char *choice = config_get("link_cipher");
+    if (!choice || strcmp(choice, "auto") == 0)
+        return seal_fastest_cipher(time_now_ns) == SEAL_AES;
+    return strcmp(choice, "aes") == 0 && seal_has_aes();
+}
+
 void cluster_configure(void)
 {
     struct node_config *c = &cluster.config;
@@ -89,6 +99,8 @@ void cluster_configure(void)
     copy_text(c->cluster_name, sizeof(c->cluster_name), config_get("cluster"));
     copy_text(c->name, sizeof(c->name), name ? name : "");
     c->genesis = genesis && genesis[0] == 'y';
+    c->aes = offers_aes();
+    klog("cluster: links prefer %s", c->aes ? "AES-256-GCM" : "ChaCha20-Poly1305");
     c->cpus = cpu_count();
     c->image = image_checksum();
     c->lease_ns = config_get_number("lease_ms", 0) * 1000000;

@@ -62,6 +62,7 @@ static err_t open_link(struct node *n, const uint8_t random[32])
     struct link_config config = {.cluster_name = n->config.cluster_name,
                                  .self = make_identity(n),
                                  .log_key = n->log_key.pair,
+                                 .offers = LINK_HEADER_CHECKSUM | (n->config.aes ? LINK_AES : 0),
                                  .vet = {node_log_key_vet, n},
                                  .memory = {link_take, link_give, n, n->config.link_bytes},
                                  .entropy = {n->hooks.entropy, n->hooks.context},

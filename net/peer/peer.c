@@ -192,6 +192,7 @@ void peer_start(handle_t notification)
         return;
     }
     ip_set_option(peer.udp, SOF_BROADCAST);
+    udp_set_flags(peer.udp, UDP_FLAGS_NOCHKSUM); /* every frame has a CRC and an authentication tag */
     udp_recv(peer.udp, received, NULL);
     peer.attached = true;
     peer_state_changed();

@@ -85,6 +85,11 @@ size_t greet_output(struct link *l, uint64_t now_ns, struct link_address *to, ui
 
 /* ---- handshakes, what they share ---- */
 
+static enum seal_cipher cipher_with(const struct link *l, const struct seal_identity *them)
+{
+    return l->config.offers & them->flags & LINK_AES ? SEAL_AES : SEAL_CHACHA;
+}
+
 static void make_payload(const struct link *l, const struct seal_identity *them, uint32_t number, uint64_t attempt,
                          struct standing renews, uint8_t payload[HANDSHAKE_PAYLOAD])
 {
@@ -371,7 +376,7 @@ static void answer(struct link *l, struct peer *p, uint64_t now_ns, struct first
         return;
     seal_header_write(&l->cluster, (struct seal_header){SEAL_SECOND, f->theirs, (uint16_t)f->secret->id}, to->answer,
                       sizeof(to->answer));
-    seal_session_begin(&to->seal, &keys);
+    seal_session_begin(&to->seal, &keys, cipher_with(l, &f->identity));
     seal_wipe(&keys, sizeof(keys));
     to->identity = f->identity;
     to->own = own;
@@ -509,15 +514,14 @@ static void use_answer(struct link *l, struct peer *p, uint64_t now_ns, const st
     struct seal_session seal;
     uint64_t key_id = p->attempt.key_id;
     bool same = session_stands(p, p->attempt.renews) && same_end(p, &a->identity, a->log_key);
-    if (!a->renews.own) {
-        session_start(l, p, now_ns, &a->keys, p->attempt.own, a->theirs, &a->identity, a->log_key);
-    } else if (same && session_stands(p, a->renews)) {
-        seal_session_begin(&seal, &a->keys);
-        session_renew(l, p, now_ns, &seal, p->attempt.own, a->theirs);
-        seal_wipe(&seal, sizeof(seal));
-    } else {
+    if (a->renews.own && !(same && session_stands(p, a->renews)))
         return; /* the session that it was for is over */
-    }
+    seal_session_begin(&seal, &a->keys, cipher_with(l, &a->identity));
+    if (a->renews.own)
+        session_renew(l, p, now_ns, &seal, p->attempt.own, a->theirs);
+    else
+        session_start(l, p, now_ns, &seal, p->attempt.own, a->theirs, &a->identity, a->log_key);
+    seal_wipe(&seal, sizeof(seal));
     p->session.key_id = key_id;
 }
 

@@ -100,6 +100,7 @@ void link_identify(struct link *l, const struct seal_identity *self, const struc
     l->config.self = *self;
     l->config.log_key = *log_key;
     l->config.self.protocol = SEAL_PROTOCOL;
+    l->config.self.flags |= l->config.offers;
     l->config.self.attempt = 0;
     for (uint32_t i = 0; another && i < l->peer_end; i++) {
         if (!l->peers[i])
@@ -232,6 +233,7 @@ void link_input(struct link *l, uint64_t now_ns, struct link_address from, const
 {
     struct seal_header header;
     struct seal_counters before = l->statistics.rejected;
+    l->burst = 0;
     l->statistics.frames_in++;
     l->statistics.bytes_in += bytes;
     if (seal_header_read(&l->cluster, datagram, bytes, &header, &l->statistics.rejected)) {
@@ -252,13 +254,20 @@ static size_t output_peer(struct link *l, struct peer *p, uint64_t now_ns, struc
     return bytes ? bytes : session_output(l, p, now_ns, to, frame);
 }
 
+/* A peer that alone has frames keeps its turn for a burst, so that idle peers add little to the cost of a frame. Any
+ * input or new message ends the burst. */
 size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     size_t bytes = greet_output(l, now_ns, to, frame);
+    if (!bytes && l->burst) {
+        l->burst--;
+        bytes = output_peer(l, l->peers[l->turn], now_ns, to, frame);
+    }
     for (uint32_t i = 0; i < l->peer_end && !bytes; i++) {
         l->turn = (l->turn + 1) % l->peer_end;
         if (l->peers[l->turn])
             bytes = output_peer(l, l->peers[l->turn], now_ns, to, frame);
+        l->burst = bytes && i + 1 == l->peer_end ? BURST_FRAMES : 0;
     }
     l->statistics.frames_out += bytes > 0;
     l->statistics.bytes_out += bytes;

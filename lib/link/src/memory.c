@@ -8,7 +8,7 @@ void *take(struct link *l, size_t bytes)
     if (!block)
         return NULL;
     l->statistics.memory_bytes += bytes;
-    return memset(block, 0, bytes);
+    return block;
 }
 
 void *take_spare(struct link *l, size_t bytes)

@@ -45,6 +45,7 @@ struct peer *peer_make(struct link *l, const struct seal_identity *identity)
     if (!p)
         return NULL;
     l->peer_end = slot < l->peer_end ? l->peer_end : slot + 1;
+    memset(p, 0, sizeof(*p));
     p->slot = slot;
     p->identity = *identity;
     return p;
@@ -123,6 +124,7 @@ bool link_peer(const struct link *l, uint32_t slot, struct link_peer_view *view)
                                     .address = p->address,
                                     .session = p->session.own ? p->session.id : 0,
                                     .key_id = p->session.key_id,
+                                    .aes = p->session.seal.send_key.cipher == SEAL_AES,
                                     .heard_ns = p->heard_ns,
                                     .rtt_ns = p->session.rtt_ns};
     memcpy(view->log_key, p->log_key, sizeof(view->log_key));

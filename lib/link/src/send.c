@@ -45,8 +45,7 @@ static struct fragment *cut(struct link *l, const uint8_t *first, size_t first_b
             free_chain(l, chain);
             return NULL;
         }
-        f->bytes = (uint16_t)bytes;
-        f->message_bytes = offset ? 0 : (uint32_t)total;
+        *f = (struct fragment){.bytes = (uint16_t)bytes, .message_bytes = offset ? 0 : (uint32_t)total};
         copy_part(f->data, offset, bytes, first, first_bytes, second);
         *end = *last_out = f;
         end = &f->next;
@@ -89,6 +88,7 @@ err_t link_send(struct link *l, uint32_t peer, uint32_t session, uint32_t channe
         return E_FULL;
     *number_out = q->next_number;
     enqueue(q, chain, last);
+    l->burst = 0;
     return E_OK;
 }
 
@@ -102,13 +102,14 @@ err_t link_send_datagram(struct link *l, uint32_t peer, uint32_t session, const 
     struct datagram *d = p->session.datagram_count < DATAGRAMS_MAX ? take_spare(l, sizeof(*d) + bytes) : NULL;
     if (!d)
         return E_FULL;
-    d->bytes = (uint32_t)bytes;
+    *d = (struct datagram){.bytes = (uint32_t)bytes};
     memcpy(d->data, data, bytes);
     struct datagram **end = &p->session.datagrams;
     while (*end)
         end = &(*end)->next;
     *end = d;
     p->session.datagram_count++;
+    l->burst = 0;
     return E_OK;
 }
 
@@ -117,6 +118,7 @@ static void arrived(struct session *s, struct fragment *f)
     if (!f->lost)
         s->under_way--;
     f->arrived = true;
+    s->lost -= f->lost;
     f->lost = false;
     pace_arrived(s);
 }
@@ -124,6 +126,7 @@ static void arrived(struct session *s, struct fragment *f)
 static void mark_lost(struct session *s, struct fragment *f)
 {
     f->lost = true;
+    s->lost++;
     s->under_way--;
 }
 
@@ -208,7 +211,7 @@ static struct fragment *next_to_send(const struct session *s, struct sending *q)
 {
     if (s->under_way >= s->window && has_under_way(q))
         return NULL;
-    struct fragment *f = next_lost(q);
+    struct fragment *f = s->lost ? next_lost(q) : NULL;
     return f ? f : in_window(q) ? q->fresh : NULL;
 }
 
@@ -234,6 +237,7 @@ static void put_fragment(struct session *s, struct sending *q, struct fragment *
     wire_put_bytes(w, f->data, f->bytes);
     if (f == q->fresh)
         q->fresh = f->next;
+    s->lost -= f->lost;
     f->lost = false;
     f->sent_ns = now_ns;
     f->times += f->times < 255;
@@ -274,7 +278,10 @@ uint64_t send_deadline(const struct session *s)
 
 void send_check_timeout(struct session *s, uint64_t now_ns)
 {
-    if (send_deadline(s) > now_ns)
+    if (s->oldest_ns + s->timeout_ns > now_ns)
+        return;
+    s->oldest_ns = s->under_way ? oldest_sent(s) : now_ns;
+    if (s->oldest_ns + s->timeout_ns > now_ns)
         return;
     uint64_t late = now_ns - s->timeout_ns;
     for (uint32_t c = 0; c < LINK_CHANNELS; c++) {

@@ -10,13 +10,13 @@
 #define RENEW_TIMES      4u /* keys are never used for longer than so many times what they should be */
 #define DROPPED_SILENCES 2u
 
-void session_start(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_keys *keys, uint32_t own,
+void session_start(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_session *seal, uint32_t own,
                    uint32_t theirs, const struct seal_identity *identity, const uint8_t log_key[32])
 {
     session_end(l, p);
     greet_proven(l, p, identity->boot_id);
     struct session *s = &p->session;
-    seal_session_begin(&s->seal, keys);
+    s->seal = *seal;
     s->own = s->id = own;
     s->theirs = theirs;
     s->keyed_ns = now_ns;
@@ -221,14 +221,12 @@ static void heard(struct link *l, struct peer *p, uint64_t now_ns, struct link_a
 
 bool session_confirm(struct link *l, struct peer *p, uint64_t now_ns, struct pending *answered)
 {
-    static const struct seal_keys none;
     bool renews = answered->renews.own != 0, stands = session_stands(p, answered->renews);
     if (renews && stands)
         session_renew(l, p, now_ns, &answered->seal, answered->own, answered->theirs);
     else if (!renews)
-        session_start(l, p, now_ns, &none, answered->own, answered->theirs, &answered->identity, answered->log_key);
-    if (!renews)
-        p->session.seal = answered->seal;
+        session_start(l, p, now_ns, &answered->seal, answered->own, answered->theirs, &answered->identity,
+                      answered->log_key);
     if (!renews || stands)
         p->session.key_id = answered->key_id;
     greet_proven_attempt(p, &answered->identity);
@@ -296,15 +294,17 @@ static void put_datagrams(struct link *l, struct session *s, struct wire_writer 
     }
 }
 
-static size_t seal_frame(struct link *l, struct session *s, uint8_t *frame, size_t text_bytes)
+static size_t seal_frame(struct link *l, struct peer *p, uint8_t *frame, size_t text_bytes)
 {
+    struct session *s = &p->session;
     struct seal_header header = {SEAL_DATA, s->theirs, 0};
     size_t bytes = SEAL_DATA_OVERHEAD + text_bytes;
     seal_header_write(&l->cluster, header, frame, SEAL_HEADER_BYTES);
     uint64_t counter = seal_send(&s->seal, frame, BOUND_BYTES, frame + SEAL_HEADER_BYTES + 8, text_bytes);
     struct wire_writer w = wire_writer(frame + SEAL_HEADER_BYTES, 8);
     wire_put_u64(&w, counter);
-    seal_header_write(&l->cluster, header, frame, bytes);
+    if (!(l->config.offers & p->identity.flags & LINK_HEADER_CHECKSUM))
+        seal_header_write(&l->cluster, header, frame, bytes);
     return bytes;
 }
 
@@ -348,7 +348,7 @@ size_t session_output(struct link *l, struct peer *p, uint64_t now_ns, struct li
     ASSERT(!w.failed);
     s->sent_ns = now_ns;
     *to = p->address;
-    return seal_frame(l, s, frame, w.used);
+    return seal_frame(l, p, frame, w.used);
 }
 
 void session_check(struct link *l, struct peer *p, uint64_t now_ns)

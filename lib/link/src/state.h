@@ -14,6 +14,7 @@
 #define FRAGMENT_MAX  1336u          /* accepted: earlier releases send this */
 #define FRAGMENT_SENT 1156u          /* with the acknowledgements of all channels it fills LINK_FRAME_SENT_MAX */
 #define QUEUE_MAX     (512u * 1024u) /* bytes queued on one channel of one session */
+#define BURST_FRAMES  16u
 #define EVENTS_MAX    256u
 #define DATAGRAMS_MAX 16u
 
@@ -100,6 +101,8 @@ struct session {
     /* pace */
     uint64_t rtt_ns, rtt_spread_ns, timeout_ns;
     uint32_t window, threshold, under_way, credit;
+    uint32_t lost;      /* fragments that wait to be sent again */
+    uint64_t oldest_ns; /* no fragment in flight was sent before this */
     uint64_t shrunk_ns;
 };
 
@@ -193,7 +196,8 @@ struct link {
     struct lottery {          /* of what came beyond the rates: in this second, and in the one before */
         uint64_t since_ns, seen, before, state;
     } spare;
-    uint32_t turn; /* peer that link_output() looks at first */
+    uint32_t turn;  /* peer that link_output() looks at first */
+    uint32_t burst; /* frames that it may still send before the others are asked */
     struct link_event events[EVENTS_MAX];
     uint32_t event_first, event_count;
     uint8_t *reserve; /* LINK_MESSAGE_MAX bytes, see take_message() */
@@ -202,7 +206,7 @@ struct link {
 };
 
 /* memory.c */
-void *take(struct link *l, size_t bytes); /* zeroed; NULL: none, or beyond the limit */
+void *take(struct link *l, size_t bytes); /* not zeroed; NULL: none, or beyond the limit */
 /* The same for what can wait or come again: it leaves room for new peers, and for short messages while a long one has
  * the reserve. */
 void *take_spare(struct link *l, size_t bytes);
@@ -256,7 +260,7 @@ void greet_check(struct peer *p, uint64_t now_ns);                            /*
 void greet_proven(struct link *l, struct peer *p, const uint64_t boot_id[2]); /* a session with that boot begins */
 
 /* session.c */
-void session_start(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_keys *keys, uint32_t own,
+void session_start(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_session *seal, uint32_t own,
                    uint32_t theirs, const struct seal_identity *identity, const uint8_t log_key[32]);
 void session_renew(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_session *seal, uint32_t own,
                    uint32_t theirs);

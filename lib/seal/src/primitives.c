@@ -107,19 +107,19 @@ bool seal_x25519(const uint8_t secret[32], const uint8_t public[32], uint8_t sha
 
 #define VECTOR_BYTES_MIN 256u /* shorter texts do not repay the switch of registers */
 
-static const struct seal_vector_unit *vector_unit;
+const struct seal_vector_unit *seal_vector_unit;
 
 void seal_use_vector_unit(const struct seal_vector_unit *unit)
 {
-    vector_unit = unit;
+    seal_vector_unit = unit;
 }
 
 static uint32_t chacha20_run(const void *key, const void *nonce, uint32_t counter, void *text, size_t bytes)
 {
-    if (bytes < VECTOR_BYTES_MIN || !vector_unit || !vector_unit->begin())
+    if (bytes < VECTOR_BYTES_MIN || !seal_vector_unit || !seal_vector_unit->begin())
         return br_chacha20_ct_run(key, nonce, counter, text, bytes);
-    vector_unit->chacha20(key, nonce, counter, text, bytes);
-    vector_unit->end();
+    seal_vector_unit->chacha20(key, nonce, counter, text, bytes);
+    seal_vector_unit->end();
     return counter + (uint32_t)((bytes + 63) / 64);
 }
 

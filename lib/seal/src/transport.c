@@ -5,19 +5,19 @@
 #define PERIOD(counter) ((counter) / SEAL_REKEY_PACKETS)
 
 /* Noise's REKEY: the new key is the old one's sealing of zeroes, with the counter that no packet uses. */
-static void next_key(const uint8_t key[32], uint8_t next_out[32])
+static void next_key(const struct seal_key *key, struct seal_key *next_out)
 {
     uint8_t text[32 + SEAL_TAG_BYTES] = {0};
-    seal_encrypt(key, UINT64_MAX, "", 0, text, 32);
-    memcpy(next_out, text, 32);
+    seal_key_encrypt(key, UINT64_MAX, "", 0, text, 32);
+    seal_key_set(next_out, key->cipher, text);
     seal_wipe(text, sizeof(text));
 }
 
-void seal_session_begin(struct seal_session *s, const struct seal_keys *keys)
+void seal_session_begin(struct seal_session *s, const struct seal_keys *keys, enum seal_cipher cipher)
 {
     memset(s, 0, sizeof(*s));
-    memcpy(s->send_key, keys->send, 32);
-    memcpy(s->receive_key[0], keys->receive, 32);
+    seal_key_derive(&s->send_key, cipher, keys->send);
+    seal_key_derive(&s->receive_key[0], cipher, keys->receive);
 }
 
 void seal_session_end(struct seal_session *s)
@@ -29,9 +29,9 @@ uint64_t seal_send(struct seal_session *s, const void *bound, size_t bound_bytes
 {
     uint64_t counter = s->send_counter++;
     if (counter && counter % SEAL_REKEY_PACKETS == 0)
-        next_key(s->send_key, s->send_key);
+        next_key(&s->send_key, &s->send_key);
     s->sent_bytes += text_bytes;
-    seal_encrypt(s->send_key, counter, bound, bound_bytes, text, text_bytes);
+    seal_key_encrypt(&s->send_key, counter, bound, bound_bytes, text, text_bytes);
     return counter;
 }
 
@@ -45,20 +45,20 @@ static bool open_packet(struct seal_session *s, uint64_t counter, const void *bo
                         size_t text_bytes)
 {
     uint64_t newest = newest_period(s), period = PERIOD(counter);
-    uint8_t ahead[32];
+    struct seal_key ahead;
     if (period == newest)
-        return seal_decrypt(s->receive_key[0], counter, bound, bound_bytes, text, text_bytes);
+        return seal_key_decrypt(&s->receive_key[0], counter, bound, bound_bytes, text, text_bytes);
     if (period + 1 == newest)
-        return seal_decrypt(s->receive_key[1], counter, bound, bound_bytes, text, text_bytes);
+        return seal_key_decrypt(&s->receive_key[1], counter, bound, bound_bytes, text, text_bytes);
     if (period != newest + 1)
         return false;
-    next_key(s->receive_key[0], ahead);
-    bool good = seal_decrypt(ahead, counter, bound, bound_bytes, text, text_bytes);
+    next_key(&s->receive_key[0], &ahead);
+    bool good = seal_key_decrypt(&ahead, counter, bound, bound_bytes, text, text_bytes);
     if (good) {
-        memcpy(s->receive_key[1], s->receive_key[0], 32);
-        memcpy(s->receive_key[0], ahead, 32);
+        s->receive_key[1] = s->receive_key[0];
+        s->receive_key[0] = ahead;
     }
-    seal_wipe(ahead, sizeof(ahead));
+    seal_wipe(&ahead, sizeof(ahead));
     return good;
 }
 

@@ -123,6 +123,7 @@ void network_boot(uint32_t node, const char *cluster, uint8_t key_byte, uint64_t
     struct link_config config = {.cluster_name = cluster,
                                  .self = identity_of(n),
                                  .log_key = net.log_key[node],
+                                 .offers = net.offers[node],
                                  .vet = {net.vet.ask, net.vet.context ? net.vet.context : n},
                                  .memory = {take, give, n, net.memory_limit},
                                  .entropy = {net.entropy ? entropy : NULL, n},

@@ -50,6 +50,7 @@ struct network {
     size_t block_most;      /* memory is so fragmented that there is no longer block; 0: it is not */
     size_t memory_limit;    /* of links opened from now on */
     bool cut[NODES][NODES]; /* from, to */
+    uint32_t offers[NODES]; /* of links opened from now on */
     uint64_t log_id[NODES]; /* of links opened from now on, as the next two */
     struct noise_pair log_key[NODES];
     struct link_vet vet; /* without a context: the node that asks is that */

@@ -104,8 +104,8 @@ static void check_vector(const struct vector *v)
         CHECK(!memcmp(first.peer, second.own.public, 32) && !memcmp(second.peer, first.own.public, 32));
     noise_split(&first, a.send, a.receive);
     noise_split(&second, b.receive, b.send);
-    seal_session_begin(&of_first, &a);
-    seal_session_begin(&of_second, &b);
+    seal_session_begin(&of_first, &a, SEAL_CHACHA);
+    seal_session_begin(&of_second, &b, SEAL_CHACHA);
     for (uint32_t i = 2; i < MESSAGES; i++) /* they take turns */
         packet(v, i, i % 2 ? &of_second : &of_first, i % 2 ? &of_first : &of_second);
 }

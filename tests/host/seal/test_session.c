@@ -4,6 +4,7 @@
 #include <seal/transport.h>
 #include <test/check.h>
 #include <test/random.h>
+#include <test/vector_unit.h>
 
 static struct random random_source = {3};
 
@@ -38,6 +39,8 @@ static const uint8_t *fresh(void)
 
 #define MESSAGE (SEAL_MESSAGE_BYTES + 5)
 
+static enum seal_cipher cipher = SEAL_CHACHA;
+
 static void make_sessions(struct seal_session *a, struct seal_session *b)
 {
     struct noise first, second;
@@ -57,8 +60,8 @@ static void make_sessions(struct seal_session *a, struct seal_session *b)
     CHECK(!memcmp(payload, "reply", 5) && !memcmp(peer, of_second.public, 32));
     CHECK(!memcmp(keys_a.send, keys_b.receive, 32) && !memcmp(keys_a.receive, keys_b.send, 32));
     CHECK(memcmp(keys_a.send, keys_a.receive, 32));
-    seal_session_begin(a, &keys_a);
-    seal_session_begin(b, &keys_b);
+    seal_session_begin(a, &keys_a, cipher);
+    seal_session_begin(b, &keys_b, cipher);
 }
 
 static void test_handshake_binds(void)
@@ -108,7 +111,7 @@ static void test_handshake_keys_are_fresh(void)
     struct seal_session a, b, c, d;
     make_sessions(&a, &b);
     make_sessions(&c, &d);
-    CHECK(memcmp(a.send_key, c.send_key, 32));
+    CHECK(memcmp(a.send_key.secret, c.send_key.secret, 32));
 }
 
 static void test_identity(void)
@@ -173,7 +176,8 @@ static void test_packets_any_order(void)
         *p = make_packet(&a, sent++);
     }
     CHECK(received > sent * 9 / 10);
-    CHECK(memcmp(a.send_key, b.send_key, 32));
+    CHECK(memcmp(a.send_key.secret, b.send_key.secret, 32));
+    CHECK_EQUAL(a.send_key.cipher, cipher);
 }
 
 static void test_counters_far_ahead(void)
@@ -350,5 +354,10 @@ int main(void)
     RUN(test_hellos_of_old_keys);
     RUN(test_jump_beyond_the_window);
     RUN(test_names_that_do_not_end);
+    if (use_host_vectors()) {
+        cipher = SEAL_AES;
+        RUN(test_packets_any_order);
+        RUN(test_counters_far_ahead);
+    }
     return 0;
 }

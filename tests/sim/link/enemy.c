@@ -56,6 +56,7 @@ static void own_the_wire(struct packet *p)
     CHECK(seal_header_read(&enemy.cluster, p->data, p->bytes, &header, &counters) && header.kind <= SEAL_DATA);
     MUST(!memmem(p->data, p->bytes, &secret, sizeof(secret)), "what node %u sends can be read", p->from);
     keys_check_frame(p, &header);
+    offers_check_frame(&enemy.cluster, p, &header);
     enemy.hellos[p->from] += header.kind == SEAL_HELLO && p->to == NODES;
     if (withholds(p, &header)) {
         p->to = p->from;

@@ -33,6 +33,7 @@ static void count_life(const struct node *n)
 
 static void boot(uint32_t node)
 {
+    offers_draw(node);
     network_boot(node, CLUSTER, 0, 100 + node);
     keys_give(node);
     traffic_forget(node);

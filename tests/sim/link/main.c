@@ -91,6 +91,7 @@ static void pass(uint32_t ms)
                 continue;
             traffic_check(a, b);
             keys_check(a, b);
+            offers_check(a, b);
         }
     }
 }
@@ -103,6 +104,7 @@ static void begin(void)
     net.delay_ms = drawn(60);
     traffic_begin();
     keys_begin();
+    offers_begin();
     machines_begin();
     enemy_begin();
 }

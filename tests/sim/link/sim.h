@@ -97,6 +97,12 @@ void keys_calm(void);                           /* nothing keeps sessions from f
 void keys_check(uint32_t node, uint32_t other); /* of a session that stands on a node that is awake */
 void keys_check_frame(const struct packet *p, const struct seal_header *header);
 
+/* offers.c: ciphers and checksums */
+void offers_begin(void);
+void offers_draw(uint32_t node); /* for its next boot */
+void offers_check(uint32_t node, uint32_t other);
+void offers_check_frame(const struct seal_cluster *cluster, const struct packet *p, const struct seal_header *header);
+
 /* machines.c: what happens to them, and what they ask of their links */
 void machines_begin(void);
 void machines_harm(void);

@@ -24,7 +24,8 @@ SILENCE_S = 600
 LIMIT_S = 1800
 CLUSTER_MIB = 4096
 # The kernel's addresses must be those of its file. Long timers keep a busy host from causing elections.
-CLUSTER_CONFIGURATION = ["kaslr = off", "lease_ms = 60000", "election_ms = 10000", "heartbeat_ms = 1000"]
+# AES takes fewer instructions, but an emulated node would not choose it: there it takes more time.
+CLUSTER_CONFIGURATION = ["kaslr = off", "lease_ms = 60000", "election_ms = 10000", "heartbeat_ms = 1000", "link_cipher = aes"]
 LINUX_OPTIONS = "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable no_timer_check cryptomgr.notests"
 LINUX_SCRIPT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin

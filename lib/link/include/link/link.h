@@ -34,6 +34,9 @@
 
 enum link_channel { LINK_RAFT = 0, LINK_CALLS = 1, LINK_BULK = 2 };
 
+/* Flags of an identity. A session uses what both ends offer in its handshake. Releases up to 0.4 offer nothing. */
+enum link_offer { LINK_AES = 1u << 8, LINK_HEADER_CHECKSUM = 1u << 9 };
+
 struct link;
 
 struct link_address {
@@ -70,6 +73,7 @@ struct link_config {
     uint8_t random[32];        /* fresh entropy */
     struct seal_identity self; /* attempt, hello, protocol and the lowest flag are filled in here */
     struct noise_pair log_key; /* of the log in it */
+    uint32_t offers;           /* enum link_offer */
     struct link_vet vet;
     struct link_memory memory;
     struct { /* fresh entropy at each call, mixed into every secret that is drawn: so a machine that was saved and goes
@@ -114,6 +118,7 @@ struct link_peer_view {
     uint64_t rtt_ns;
     uint64_t key_id;     /* of the cluster key that the session's keys were proven with */
     uint8_t log_key[32]; /* public; proven by the session that stands */
+    bool aes;            /* is the cipher of that session */
     uint32_t queued_bytes[LINK_CHANNELS];
 };
 

@@ -30,6 +30,7 @@ struct node_config {
     uint32_t voter_count; /* of the shared configuration */
     uint32_t voter;       /* own place among them, from 1; 0: none of them */
     bool genesis;         /* a new cluster may be begun */
+    bool aes;             /* links offer AES-256-GCM */
     uint32_t cpus;
     uint64_t heartbeat_ns, election_ns;
     uint64_t lease_ns; /* that this node sets when it leads; 0: TABLES_LEASE_NS */

@@ -6,7 +6,8 @@
  *
  * The tag is a hash of the cluster's name: other clusters on the same wire are foreign, not damaged. The checksum tells
  * a frame hurt on the way from one that somebody with a wrong key made. The key is the low bits of the id of the
- * cluster key that a hello or handshake was made with; 0 in data. None of them protects anything: the seal does. */
+ * cluster key that a hello or handshake was made with; 0 in data. None of them protects anything: the seal does.
+ * The checksum of a data frame may cover only its header. */
 #pragma once
 
 #include <abi/types.h>

@@ -42,4 +42,5 @@ struct seal_vector_unit {
     void (*end)(void);
 };
 void seal_use_vector_unit(const struct seal_vector_unit *unit);
+extern const struct seal_vector_unit *seal_vector_unit;
 void seal_chacha20_avx2(const uint8_t key[32], const uint8_t nonce[12], uint32_t counter, uint8_t *text, size_t bytes);

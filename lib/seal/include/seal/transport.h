@@ -3,21 +3,22 @@
 #pragma once
 
 #include <abi/types.h>
+#include <seal/cipher.h>
 #include <seal/handshake.h>
 
 #define SEAL_REKEY_PACKETS (1ull << 16) /* packets a key is used for */
 #define SEAL_WINDOW        1024u        /* how far behind the newest a packet may come */
 
 struct seal_session {
-    uint8_t send_key[32];
-    uint8_t receive_key[2][32]; /* of the newest key period seen, and the one before */
+    struct seal_key send_key;
+    struct seal_key receive_key[2]; /* of the newest key period seen, and the one before */
     uint64_t send_counter;
     uint64_t sent_bytes, received_bytes; /* sealed with the keys that it began with, and those that followed */
     uint64_t receive_newest;             /* highest counter seen + 1 */
     uint64_t receive_seen[SEAL_WINDOW / 64];
 };
 
-void seal_session_begin(struct seal_session *s, const struct seal_keys *keys);
+void seal_session_begin(struct seal_session *s, const struct seal_keys *keys, enum seal_cipher cipher);
 void seal_session_end(struct seal_session *s); /* wipes it */
 
 /* Seals in place (the tag goes behind the text) and returns the counter that must travel with it. */

@@ -1,0 +1,22 @@
+"""Nodes with different CPUs agree on a cipher, which leaves the programs' vector registers alone."""
+import pathlib
+import subprocess
+
+from limits import HANG_S
+from sdk_build import BUILD, image_with, make
+
+CPUS = {1: "max", 2: "max", 3: "max,-aes", 4: "max,-avx2"}
+
+
+def test_nodes_with_and_without_aes(start, tmp_path):
+    make("build/sdk.stamp")
+    program = tmp_path / "vectors"
+    subprocess.run([BUILD / "sdk/bin/shoal-cc", "-s", pathlib.Path(__file__).with_name("vectors.c"), "-o", program], check=True)
+    cluster = start(nodes=len(CPUS), build=image_with(tmp_path, [program]), conf=[(0, "link_cipher = aes")],
+                    node_settings={str(node): {"extra": ["-cpu", cpu]} for node, cpu in CPUS.items()})
+    cluster.wait_quorum(CPUS, HANG_S)
+    for node, cpu in CPUS.items():
+        assert f"links prefer {'AES' if cpu == 'max' else 'ChaCha20'}" in cluster.exec(node, "log", HANG_S).text
+        other = f"node{node % len(CPUS) + 1}"
+        cluster.wait_until(lambda: cluster.exec(node, f"on {other} true", HANG_S).status == 0, f"{other} runs programs", HANG_S)
+        assert cluster.exec(node, f"vectors fill | on {other} vectors drain", HANG_S).text == "intact\n"
