@@ -5,16 +5,44 @@
 
 typedef uint64_t __attribute__((may_alias, aligned(1))) word;
 
-__attribute__((noinline)) void *memcpy(void *restrict to, const void *restrict from, size_t bytes)
+typedef uint8_t __attribute__((vector_size(16), may_alias, aligned(1))) vector;
+
+/* `bytes` is a constant power of two, at most 256. */
+static inline __attribute__((always_inline)) void copy_block(uint8_t **to, const uint8_t **from, size_t bytes)
+{
+    if (bytes == 1)
+        **to = **from;
+    else if (bytes == 2)
+        __builtin_memmove(*to, *from, 2);
+    else if (bytes == 4)
+        __builtin_memmove(*to, *from, 4);
+    else if (bytes == 8)
+        *(word *)*to = *(const word *)*from;
+#pragma clang loop unroll(full)
+    for (size_t i = 0; i < 256 / sizeof(vector); i++)
+        if (i < bytes / sizeof(vector))
+            ((vector *)*to)[i] = ((const vector *)*from)[i];
+    *to += bytes;
+    *from += bytes;
+}
+
+/* Ascending, so `to` may overlap the start of `from`. */
+__attribute__((noinline)) static void *copy_up(void *to, const void *from, size_t bytes)
 {
     uint8_t *t = to;
     const uint8_t *f = from;
-#pragma clang loop unroll_count(16)
-    for (; bytes >= 8; bytes -= 8, t += 8, f += 8)
-        *(word *)t = *(const word *)f;
-    while (bytes--)
-        *t++ = *f++;
+    for (size_t left = bytes / 256; left > 0; left--)
+        copy_block(&t, &f, 256);
+#pragma clang loop unroll(full)
+    for (int bit = 7; bit >= 0; bit--)
+        if (bytes >> bit & 1)
+            copy_block(&t, &f, (size_t)1 << bit);
     return to;
+}
+
+__attribute__((noinline)) void *memcpy(void *restrict to, const void *restrict from, size_t bytes)
+{
+    return copy_up(to, from, bytes);
 }
 
 void *memmove(void *to, const void *from, size_t bytes)
@@ -22,7 +50,7 @@ void *memmove(void *to, const void *from, size_t bytes)
     uint8_t *t = to;
     const uint8_t *f = from;
     if ((uintptr_t)t - (uintptr_t)f >= bytes)
-        return memcpy(to, from, bytes);
+        return copy_up(to, from, bytes);
     for (; bytes >= 8; bytes -= 8)
         *(word *)(t + bytes - 8) = *(const word *)(f + bytes - 8);
     while (bytes--)
