@@ -7,9 +7,9 @@ LWIP_CORE := altcp altcp_alloc altcp_tcp def dns inet_chksum init ip mem memp ne
   timeouts udp ipv4/dhcp ipv4/etharp ipv4/icmp ipv4/ip4 ipv4/ip4_addr ipv4/ip4_frag \
   $(addprefix ipv6/,ethip6 icmp6 inet6 ip6 ip6_addr ip6_frag mld6 nd6)
 LWIP_SOURCES := $(LWIP_CORE:%=$(LWIP)/src/core/%.c) $(LWIP)/src/netif/ethernet.c $(LWIP)/src/apps/sntp/sntp.c
-LWIP_FLAGS := $(WHOLE) -isystem net/port/include -isystem $(LWIP)/src/include
+LWIP_FLAGS := $(WHOLE) -Ilib/base/include -isystem net/port/include -isystem $(LWIP)/src/include
 # The compiler lists no system headers as prerequisites.
-LWIP_HEADERS := $(LWIP).stamp $(wildcard net/port/include/*.h net/port/include/*/*.h)
+LWIP_HEADERS := $(LWIP).stamp lib/base/include/base/checksum.h $(wildcard net/port/include/*.h net/port/include/*/*.h)
 LWIP_FLAGS_timeouts := -DLWIP_IPV6_MLD=0
 LWIP_FLAGS_tcp := -Wno-tautological-constant-out-of-range-compare
 LWIP_REDIRECTS_dhcp := -Ddns_setserver=resolve_dhcp_server

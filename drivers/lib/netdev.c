@@ -1,11 +1,10 @@
 /* The netdev kind. */
-#include <base/ring.h>
+#include "net/receiver.h"
+#include "net/sender.h"
+
 #include <driver/netdev.h>
 #include <idl/netdev.h>
 #include <os/syscall.h>
-#include <string.h>
-
-enum { MIN_FRAME = 14, SHARED_BYTES = sizeof(struct netdev_shared) + 2 * NETDEV_RING_BYTES };
 
 struct card {
     struct driver *driver;
@@ -13,17 +12,14 @@ struct card {
     struct os_memory memory; /* the client's; at NULL: no client */
     handle_t to_client;
     struct netdev_shared *shared;
-    struct ring_end rx, tx;
+    struct receiver rx;
+    struct sender tx;
+    bool paused;  /* frames were left in the NIC */
     uint32_t mtu; /* that the hardware is prepared for */
 };
 
 static struct card card;
-
-/* The leading parts of the frame that is arriving. */
-static struct {
-    uint32_t bytes; /* beyond the size of `data`: the frame is too long */
-    uint8_t data[NETDEV_FRAME_BYTES(NETDEV_MTU_MAX)];
-} parts;
+static struct arrival arriving;
 
 static void detach(void)
 {
@@ -40,68 +36,47 @@ static void signal_client(uint64_t bits)
         detach();
 }
 
+bool netdev_can_receive(void)
+{
+    const bool can = !card.memory.at || !card.rx.offloads || receiver_has_space(&card.rx);
+    card.paused |= !can;
+    return can;
+}
+
+void netdev_received_sum(struct netdev_sum sum)
+{
+    arriving.sum = sum;
+}
+
 void netdev_received_part(const void *part, uint32_t bytes)
 {
-    const bool fits = (uint64_t)parts.bytes + bytes <= sizeof parts.data;
-    if (fits)
-        memcpy(parts.data + parts.bytes, part, bytes);
-    parts.bytes = fits ? parts.bytes + bytes : sizeof parts.data + 1;
+    arrival_add(&arriving, part, bytes);
+}
+
+static void end_frame(bool delivered)
+{
+    arriving.count = arriving.bytes = 0;
+    arriving.sum.state = NETDEV_SUM_UNKNOWN;
+    if (!delivered && card.memory.at)
+        card.shared->rx_dropped++;
 }
 
 void netdev_received_bad(void)
 {
-    parts.bytes = 0;
-    if (card.memory.at)
-        card.shared->rx_dropped++;
+    end_frame(false);
 }
 
 bool netdev_received(const void *frame, uint32_t bytes)
 {
-    const uint32_t leading = parts.bytes;
-    const uint64_t total = (uint64_t)leading + bytes;
-    parts.bytes = 0;
-    if (!card.memory.at)
-        return false;
-    if (total < MIN_FRAME || total > sizeof parts.data ||
-        ring_put(&card.rx, parts.data, leading, frame, bytes) != E_OK) {
-        card.shared->rx_dropped++;
-        return false;
-    }
-    return true;
-}
-
-/* From the client's ring to the card, until one is empty or the other full. Lengths the card cannot send are dropped.
- */
-static void pump(void)
-{
-    uint32_t bytes = 0;
-    bool sent = false;
-    void *room;
-    while (ring_peek(&card.tx, &bytes) == E_OK && (room = card.hardware->send_room(card.hardware->context)) != NULL) {
-        if (bytes >= MIN_FRAME && bytes <= NETDEV_FRAME_BYTES(card.mtu)) {
-            ring_copy(&card.tx, 0, room, bytes);
-            card.hardware->send(card.hardware->context, bytes);
-            sent = true;
-        } else {
-            card.shared->tx_dropped++;
-        }
-        ring_drop(&card.tx, bytes);
-    }
-    if (sent)
-        card.hardware->send_end(card.hardware->context);
-}
-
-/* The client must wake us again when the ring was found empty; a full card wakes us by itself. */
-static void pump_until_quiet(void)
-{
-    do
-        pump();
-    while (!ring_consumer_may_sleep(&card.tx) && card.hardware->send_room(card.hardware->context) != NULL);
+    arrival_add(&arriving, frame, bytes);
+    const bool delivered = card.memory.at && receiver_take(&card.rx, &arriving, card.mtu);
+    end_frame(delivered);
+    return delivered;
 }
 
 static void wake_client(void)
 {
-    bool rx = ring_must_wake_consumer(&card.rx), tx = ring_must_wake_producer(&card.tx);
+    bool rx = ring_must_wake_consumer(&card.rx.ring), tx = ring_must_wake_producer(&card.tx.ring);
     if (rx || tx)
         signal_client(NETDEV_BIT_DATA);
 }
@@ -109,11 +84,15 @@ static void wake_client(void)
 static void notified(void *context, uint64_t bits)
 {
     driver_irq_again(card.driver, bits);
+    if (card.paused)
+        bits |= NETDEV_BIT_RESUME;
+    card.paused = false;
     if (bits >> 32)
         card.hardware->interrupt(card.hardware->context, bits);
     if (!card.memory.at)
         return;
-    pump_until_quiet();
+    receiver_flush(&card.rx);
+    sender_run(&card.tx, card.mtu);
     wake_client();
 }
 
@@ -131,18 +110,25 @@ static err_t take_client(struct os_memory *memory, handle_t to_client)
     struct netdev_shared *shared = memory->at;
     uint8_t *rings = (uint8_t *)(shared + 1);
     struct ring_end rx, tx;
-    if (memory->bytes < SHARED_BYTES || shared->version != 1 ||
-        ring_attach(&rx, &shared->rx, rings, NETDEV_RING_BYTES, false) != E_OK ||
-        ring_attach(&tx, &shared->tx, rings + NETDEV_RING_BYTES, NETDEV_RING_BYTES, true) != E_OK)
+    if (memory->bytes < sizeof *shared)
+        return E_INVALID;
+    const bool offloads = shared->version == NETDEV_VERSION_OFFLOADS;
+    const uint32_t capacity = offloads ? __atomic_load_n(&shared->rx.capacity, __ATOMIC_RELAXED) : NETDEV_RING_BYTES;
+    if ((!offloads && shared->version != 1) || capacity < NETDEV_RING_BYTES ||
+        memory->bytes < sizeof *shared + 2ull * capacity ||
+        ring_attach(&rx, &shared->rx, rings, capacity, false) != E_OK ||
+        ring_attach(&tx, &shared->tx, rings + capacity, capacity, true) != E_OK)
         return E_INVALID;
     detach();
+    notified(NULL, 0); /* discards the frames that waited for the previous client */
     card.memory = *memory;
     card.shared = shared;
-    card.rx = rx;
-    card.tx = tx;
+    card.rx = (struct receiver){.ring = rx, .offloads = offloads};
+    card.tx =
+        (struct sender){.ring = tx, .hardware = card.hardware, .dropped = &shared->tx_dropped, .offloads = offloads};
     card.to_client = to_client;
     shared->link_up = card.hardware->link_up;
-    pump_until_quiet();
+    sender_run(&card.tx, card.mtu);
     return E_OK;
 }
 

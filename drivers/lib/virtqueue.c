@@ -40,7 +40,8 @@ void virtqueue_init(struct virtqueue *q, uint32_t size, void *memory, uint64_t b
         q->next_free[i] = (uint16_t)(i + 1 < count ? i + 1 : NO_DESCRIPTOR);
 }
 
-err_t virtqueue_add(struct virtqueue *q, const struct virtqueue_piece *pieces, uint32_t count, void *cookie)
+__attribute__((always_inline)) err_t virtqueue_add(struct virtqueue *q, const struct virtqueue_piece *pieces,
+                                                   uint32_t count, void *cookie)
 {
     if (count == 0 || count > q->free_count)
         return q->broken ? E_BAD_MESSAGE : E_FULL;

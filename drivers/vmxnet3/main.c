@@ -4,9 +4,10 @@
 #include <driver/ethernet.h>
 #include <driver/frame_buffers.h>
 #include <driver/registers.h>
+#include <driver/send_queue.h>
 #include <string.h>
 
-enum { RX_ENTRIES = 256, TX_ENTRIES = 128, TX_DATA_BYTES = 128 };
+enum { RX_ENTRIES = 256, TX_ENTRIES = SEND_QUEUE_ENTRIES, TX_DATA_BYTES = 128 };
 
 /* Rings are aligned to 512 bytes. The device requires `rx_bodies` and `tx_data`, which stay empty. */
 static struct dma {
@@ -21,7 +22,8 @@ static struct frame_buffers rx_buffers, tx_buffers;
 
 static struct driver *self;
 static struct registers doorbells, control;
-static uint32_t posted, received, queued, sent; /* running counts */
+static uint32_t posted, received; /* running counts */
+static struct send_queue tx;
 
 #define BUS(member) (dma_bus + offsetof(struct dma, member))
 
@@ -62,16 +64,17 @@ static bool receive_one(void)
 
 static void *send_room(void *context)
 {
-    while (sent != queued && dma->tx_done[sent % TX_ENTRIES].flags >> GENERATION_SHIFT == generation(sent, TX_ENTRIES))
-        sent++;
-    return queued - sent < TX_ENTRIES - 1 ? frame_buffer(&tx_buffers, queued % TX_ENTRIES) : NULL;
+    while (tx.sent != tx.queued &&
+           dma->tx_done[tx.sent % TX_ENTRIES].flags >> GENERATION_SHIFT == generation(tx.sent, TX_ENTRIES))
+        tx.sent++;
+    return send_queue_has_space(&tx) ? frame_buffer(&tx_buffers, tx.queued % TX_ENTRIES) : NULL;
 }
 
 static void send(void *context, uint32_t bytes)
 {
-    uint32_t i = queued % TX_ENTRIES;
-    uint32_t length = ethernet_pad(frame_buffer(&tx_buffers, i), bytes) | generation(queued++, TX_ENTRIES)
-                                                                              << TX_GENERATION_SHIFT;
+    uint32_t i = tx.queued % TX_ENTRIES;
+    uint32_t length = ethernet_pad(frame_buffer(&tx_buffers, i), bytes) |
+                      generation(send_queue_add(&tx, bytes), TX_ENTRIES) << TX_GENERATION_SHIFT;
     dma->tx[i].address = frame_buffer_bus(&tx_buffers, i);
     dma->tx[i].flags = TX_END | TX_REPORT;
     __atomic_store_n(&dma->tx[i].length, length, __ATOMIC_RELEASE);
@@ -79,7 +82,7 @@ static void send(void *context, uint32_t bytes)
 
 static void send_end(void *context)
 {
-    reg_write(&doorbells, TX_PRODUCED, queued % TX_ENTRIES);
+    reg_write(&doorbells, TX_PRODUCED, tx.queued % TX_ENTRIES);
 }
 
 static uint64_t lower_pin(void)
@@ -101,7 +104,7 @@ static void handle_events(uint32_t events)
 static void interrupt(void *context, uint64_t bits)
 {
     uint32_t count = 0, events = dma->shared.events;
-    while (count < RX_ENTRIES && receive_one())
+    while (count < RX_ENTRIES && netdev_can_receive() && receive_one())
         count++;
     if (count > 0 && (dma->rx_queue.control & 0xff))
         reg_write(&doorbells, RX_PRODUCED, posted % RX_ENTRIES);
@@ -124,7 +127,7 @@ static err_t reset(void)
 static void describe_rings(uint32_t mtu)
 {
     memset(dma, 0, sizeof *dma);
-    posted = received = queued = sent = 0;
+    posted = received = tx.queued = tx.sent = 0;
     dma->tx_queue =
         (struct queue){.rings = {BUS(tx), BUS(tx_data), BUS(tx_done)}, .entries = {TX_ENTRIES, TX_ENTRIES, TX_ENTRIES}};
     dma->rx_queue = (struct queue){.rings = {BUS(rx), BUS(rx_bodies), BUS(rx_done)},

@@ -2,10 +2,11 @@
 #include <driver/ethernet.h>
 #include <driver/frame_buffers.h>
 #include <driver/intel_nic.h>
+#include <driver/send_queue.h>
 
 enum {
     RX_ENTRIES = 256,
-    TX_ENTRIES = 128,
+    TX_ENTRIES = SEND_QUEUE_ENTRIES,
     BUFFER_BYTES = 2048,
     QUEUE_ENABLE = 1 << 25,
     ENABLE_MS = 100,
@@ -40,7 +41,8 @@ static struct {
     struct driver *driver;
     const struct intel_family *family;
     struct registers regs;
-    uint32_t received, queued, sent; /* running counts */
+    uint32_t received, released; /* running counts; a buffer is released at the end of its frame */
+    struct send_queue tx;
     uint32_t sent_at_watchdog;
     bool link_changed, watchdog_set;
 } nic;
@@ -57,7 +59,7 @@ static bool receive_one(void)
     uint32_t i = nic.received % RX_ENTRIES;
     bool advanced = nic.family->advanced;
     uint32_t status = advanced ? dma->rx[i].low : dma->rx[i].high;
-    if (!(status & DONE))
+    if (!(status & DONE) || !netdev_can_receive())
         return false;
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
     uint32_t bytes = (advanced ? dma->rx[i].high : dma->rx[i].low) & 0xffff;
@@ -71,29 +73,31 @@ static bool receive_one(void)
         netdev_received_bad();
     post_receive(i);
     nic.received++;
+    if (status & END_OF_PACKET)
+        nic.released = nic.received;
     return true;
 }
 
 static void write_receive_tail(void)
 {
-    reg_write(&nic.regs, nic.family->rx_queue + QUEUE_TAIL, (nic.received - 1) % RX_ENTRIES);
+    reg_write(&nic.regs, nic.family->rx_queue + QUEUE_TAIL, (nic.released - 1) % RX_ENTRIES);
 }
 
 static void reclaim(void)
 {
-    while (nic.sent != nic.queued && (dma->tx[nic.sent % TX_ENTRIES].high & DONE))
-        nic.sent++;
+    while (nic.tx.sent != nic.tx.queued && (dma->tx[nic.tx.sent % TX_ENTRIES].high & DONE))
+        nic.tx.sent++;
 }
 
 static void *send_room(void *context)
 {
     reclaim();
-    return nic.queued - nic.sent < TX_ENTRIES - 1 ? frame_buffer(&tx_buffers, nic.queued % TX_ENTRIES) : NULL;
+    return send_queue_has_space(&nic.tx) ? frame_buffer(&tx_buffers, nic.tx.queued % TX_ENTRIES) : NULL;
 }
 
 static void send(void *context, uint32_t bytes)
 {
-    uint32_t i = nic.queued++ % TX_ENTRIES;
+    uint32_t i = send_queue_add(&nic.tx, bytes) % TX_ENTRIES;
     bytes = ethernet_pad(frame_buffer(&tx_buffers, i), bytes);
     struct descriptor d = {frame_buffer_bus(&tx_buffers, i), bytes | TX_END | TX_ADD_CRC | TX_REPORT, 0};
     if (nic.family->advanced) {
@@ -105,10 +109,10 @@ static void send(void *context, uint32_t bytes)
 
 static void set_watchdog(void)
 {
-    if (nic.watchdog_set || nic.sent == nic.queued)
+    if (nic.watchdog_set || nic.tx.sent == nic.tx.queued)
         return;
     nic.watchdog_set = true;
-    nic.sent_at_watchdog = nic.sent;
+    nic.sent_at_watchdog = nic.tx.sent;
     driver_timer(nic.driver, WATCHDOG_MS);
 }
 
@@ -118,14 +122,14 @@ static void check_transmitter(void)
     reclaim();
     if (!nic.family->link_up(&nic.regs))
         return;
-    if (nic.sent == nic.sent_at_watchdog)
+    if (nic.tx.sent == nic.sent_at_watchdog)
         driver_restart(nic.driver, "the transmitter hangs");
     set_watchdog();
 }
 
 static void send_end(void *context)
 {
-    reg_write(&nic.regs, nic.family->tx_queue + QUEUE_TAIL, nic.queued % TX_ENTRIES);
+    reg_write(&nic.regs, nic.family->tx_queue + QUEUE_TAIL, nic.tx.queued % TX_ENTRIES);
     set_watchdog();
 }
 

@@ -75,7 +75,7 @@
 #define LWIP_TCP_SEGMENTATION_OFFLOAD 1
 #define LWIP_CHECKSUM_CTRL_PER_NETIF  1
 
-#define LWIP_CHKSUM       port_checksum
+#define LWIP_CHKSUM       checksum_of
 #define LWIP_HOOK_TCP_ISN port_initial_sequence
 #define lwip_htons        __builtin_bswap16
 #define lwip_htonl        __builtin_bswap32

@@ -67,9 +67,10 @@ $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/sr
 $(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message
 $(FUZZ)/fuzz_submit: $(FUZZ)/third/cjson/src/cJSON.o
 # These link or include single files of programs, and supply what those call.
-FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log netlink passwd pmi scsi strptime submit zone)
+FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log merge netlink passwd pmi scsi strptime submit zone)
 FUZZ_LOG_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/file $(addprefix user/lib/control/logs/,logs log_index log_print))
-FUZZ_PART_OBJECTS := $(FUZZ_LOG_OBJECTS) $(FUZZ)/obj/drivers/lib/block_identity.o \
+FUZZ_MERGE_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/offloads/oracle $(addprefix drivers/lib/net/,receiver tcp_frame))
+FUZZ_PART_OBJECTS := $(FUZZ_LOG_OBJECTS) $(FUZZ_MERGE_OBJECTS) $(FUZZ)/obj/drivers/lib/block_identity.o \
   $(FUZZ_PARTS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o)
 $(FUZZ_PART_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE= -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) $(ACCESS_INCLUDE) \
   $(CONTROL_INCLUDE) -Iuser/libos/include $(addprefix -iquote user/,lib/jobs lib/control bin bin/mpi-rank libc linux) \
@@ -77,6 +78,7 @@ $(FUZZ_PART_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE= -include tests/host/fuzz/bsd
 $(FUZZ_PART_OBJECTS): | $(ACCESS_NEEDS)
 $(FUZZ)/fuzz_history $(FUZZ)/fuzz_passwd: $(FUZZ)/obj/tests/host/fuzz/file.o
 $(FUZZ)/fuzz_job_log: $(FUZZ_LOG_OBJECTS) $(patsubst %,$(FUZZ)/obj/user/lib/cli/%.o,json lines)
+$(FUZZ)/fuzz_merge: $(FUZZ_MERGE_OBJECTS)
 $(FUZZ)/fuzz_scsi: $(FUZZ)/obj/drivers/lib/block_identity.o
 $(FUZZ)/fuzz_zone: $(FUZZ)/obj/tests/host/fuzz/file.o $(patsubst %,$(FUZZ)/musl/%.o,__tz __month_to_secs __year_to_secs)
 $(FUZZ)/musl/%.o: $(MUSL_TREE).stamp tests/host/fuzz/musl_zone.h

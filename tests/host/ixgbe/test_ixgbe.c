@@ -54,6 +54,11 @@ void netdev_carrier(bool up)
     nic->link_up = up;
 }
 
+bool netdev_can_receive(void)
+{
+    return true;
+}
+
 void netdev_received_part(const void *part, uint32_t bytes)
 {
     leading_bytes += bytes;

@@ -1,6 +1,7 @@
 /* lwIP's view of the compiler and of this system. */
 #pragma once
 
+#include <base/checksum.h>
 #include <limits.h>
 #include <stdint.h>
 
@@ -20,8 +21,6 @@ typedef long ssize_t;
 
 _Noreturn void port_assert_failed(const char *text, const char *file, int line);
 uint32_t port_random(void);
-uint16_t port_checksum(const void *data, int bytes);
-uint16_t port_checksum_copy(void *to, const void *from, uint16_t bytes);
 struct ip_addr;
 uint32_t port_initial_sequence(const struct ip_addr *local, uint16_t local_port, const struct ip_addr *remote,
                                uint16_t remote_port);

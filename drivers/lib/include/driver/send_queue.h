@@ -1,0 +1,25 @@
+/* Counts the frames and bytes in a transmit ring that completes in order. */
+#pragma once
+
+#include <driver/netdev.h>
+
+enum { SEND_QUEUE_ENTRIES = 128 };
+
+struct send_queue {
+    uint32_t queued, sent;                     /* running counts of frames */
+    uint32_t bytes_before[SEND_QUEUE_ENTRIES]; /* a running count at each frame, up to the next one to be queued */
+};
+
+static inline bool send_queue_has_space(const struct send_queue *q)
+{
+    const uint32_t bytes =
+        q->bytes_before[q->queued % SEND_QUEUE_ENTRIES] - q->bytes_before[q->sent % SEND_QUEUE_ENTRIES];
+    return q->queued - q->sent < SEND_QUEUE_ENTRIES - 1 && bytes < NETDEV_QUEUED_BYTES_MAX;
+}
+
+/* Returns the frame's running number. */
+static inline uint32_t send_queue_add(struct send_queue *q, uint32_t bytes)
+{
+    q->bytes_before[(q->queued + 1) % SEND_QUEUE_ENTRIES] = q->bytes_before[q->queued % SEND_QUEUE_ENTRIES] + bytes;
+    return q->queued++;
+}
