@@ -51,6 +51,17 @@ static void check_finishes(uint64_t job)
     CHECK_EQUAL(count_entries(TMP_MOUNT "/.jobs"), 0);
 }
 
+/* The log's first record precedes the commit that ends the resumption, which takes a millisecond. */
+static void read_log_until_it_runs(uint64_t job)
+{
+    for (uint32_t ms = 0; first_task(job).state != TASK_RUNNING; sleep_ms(1)) {
+        const char *text;
+        CHECK(ms++ < 60000);
+        CHECK_EQUAL(read_log(job, 0, false, &text), E_OK);
+        CHECK_EQUAL(text[0], task_byte(0, 0));
+    }
+}
+
 static void test_suspend_and_resume(void)
 {
     const uint64_t job = start(MOVABLE);
@@ -58,6 +69,7 @@ static void test_suspend_and_resume(void)
         suspend(job);
         sleep_ms(40000); /* a sweep keeps its checkpoint */
         set_suspended(job, false);
+        read_log_until_it_runs(job);
         AWAIT(move_of(job).moves == moves);
         sleep_ms(1200);
     }

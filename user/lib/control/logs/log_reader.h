@@ -21,7 +21,10 @@ struct extent {
     struct segment *segment; /* NULL: this stands for the running attempt */
     union {
         long from;
-        uint32_t node;
+        struct {
+            uint32_t node;
+            bool may_lack_resumption;
+        };
     };
     long to;
 };

@@ -184,8 +184,13 @@ static void note_task(const struct task_row *task, void *context)
         r->newest_listed = task->allocation;
     const bool may_lack_resumption =
         task->flags & TASK_RESUMING || (task->state == TASK_PLACED && task->cause == TASK_MOVED);
-    if ((task->state == TASK_PLACED || task->state == TASK_RUNNING) && !may_lack_resumption)
-        index_add(r, &(struct extent){task->rank, task->allocation, UINT64_MAX, NULL, {.node = task->node}, 0});
+    if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
+        index_add(r, &(struct extent){task->rank,
+                                      task->allocation,
+                                      UINT64_MAX,
+                                      NULL,
+                                      {.node = task->node, .may_lack_resumption = may_lack_resumption},
+                                      0});
     r->rank_was_lost |= task->rank == r->query->rank && task->state == TASK_ENDED && task->cause == EXIT_NODE_LOST;
 }
 
@@ -257,6 +262,18 @@ static void print_attempt(struct reader *r, size_t first, size_t end, bool is_sh
         end_attempt(r, cursor, last.allocation);
 }
 
+/* Only the first record of a resuming allocation tells which output it continues. Until then it would hide that. */
+static void drop_unstored_resumptions(struct reader *r)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct extent e = r->extents[i];
+        if (e.segment || !e.may_lack_resumption || (kept && r->extents[kept - 1].allocation == e.allocation))
+            r->extents[kept++] = e;
+    }
+    r->count = kept;
+}
+
 static err_t print_round(struct reader *r, bool all)
 {
     if (r->sorted)
@@ -266,9 +283,10 @@ static err_t print_round(struct reader *r, bool all)
     if (err && err != E_NOT_FOUND)
         return err;
     scan(r);
-    r->sorted = r->count;
     if (r->count)
         qsort(r->extents, r->count, sizeof r->extents[0], compare);
+    drop_unstored_resumptions(r);
+    r->sorted = r->count;
     for (size_t first = 0, end; first < r->sorted && !ferror(r->lines.out) && !r->denied; first = end) {
         for (end = first + 1; end < r->sorted && r->extents[end].allocation == r->extents[first].allocation;)
             end++;
