@@ -167,6 +167,22 @@ static void count_during_changes(void)
     }
 }
 
+static void prolong_counting(struct fs *fs)
+{
+    for (const uint64_t end = host_now() + 30 * SECOND; host_now() < end; pause_for(10 * MILLISECOND))
+        fs->replica.store->doubts_raised++;
+}
+
+static void limit_after_a_restart(void)
+{
+    power_off(2);
+    power_on(2);
+    await_health(on(1));
+    for (uint32_t node = 1; node <= world.count; node++)
+        host_spawn(on(node), prolong_counting);
+    EXPECT_ERROR(write_as(on(2), ALICE, "more", 0, 1), E_QUOTA);
+}
+
 void scenario_quotas(void)
 {
     world.level = 3;
@@ -189,6 +205,7 @@ void scenario_quotas(void)
     expect_usage(on(4), BOB, 4 * MIB, 150);
     EXPECT_ERROR(write_as(on(4), ALICE, "more", 0, 1), E_QUOTA);
     count_during_changes();
+    limit_after_a_restart();
 }
 
 /* In messages and disk operations. */

@@ -118,6 +118,7 @@ struct fs {
         bool is_warned; /* a store may have only its reserve left */
         struct payer *payers;
         struct array admitted; /* see accounts/quota.c */
+        uint64_t waits_until;  /* for a first reading of usage; 0: the last one succeeded */
     } accounts;
 
     struct {

@@ -3,7 +3,8 @@
  * 1. A server reads a payer's usage from the stores, and adds its own uncommitted writes. It then admits its share of
  *    what is left, for a few seconds, without asking again.
  * 2. It refuses only after a new reading, so what was deleted is free at once.
- * 3. While the stores cannot tell, it goes on from the last reading.
+ * 3. While the stores cannot tell, it goes on from the last reading. Without one it waits, up to FIRST_PATIENCE for
+ *    all payers together.
  * 4. A change that adds nothing is always admitted.
  *
  * Servers do not see each other's shares and uncommitted writes, so together they can exceed a limit by those. */
@@ -14,6 +15,8 @@
 #define LIMITS_LIFETIME   SECOND
 #define SHARE_LIFETIME    (5 * SECOND)
 #define COUNTING_PATIENCE (3 * SECOND)
+#define FIRST_PATIENCE    (60 * SECOND)
+#define FIRST_POLL        (SECOND / 4)
 
 struct payer {
     struct payer *next;
@@ -22,6 +25,7 @@ struct payer {
     uint64_t limits[QUOTA_RESOURCES], limits_until;
     uint64_t used[QUOTA_RESOURCES], share[QUOTA_RESOURCES], share_until;
     bool is_estimated; /* the last reading failed */
+    bool is_known;     /* some reading has not */
 };
 
 /* What a file's uncommitted writes add. */
@@ -99,6 +103,7 @@ void quota_end_writes(const struct file *file)
 
 static void read_usage(struct fs *fs, struct payer *p)
 {
+    ASSERT(p->mutex.held);
     struct array charges = {0};
     struct charge stored = {0};
     const uint64_t patience = p->is_estimated ? 0 : COUNTING_PATIENCE;
@@ -107,6 +112,8 @@ static void read_usage(struct fs *fs, struct payer *p)
     array_free(&charges);
     if (p->is_estimated)
         return;
+    p->is_known = true;
+    fs->accounts.waits_until = 0;
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
         p->used[i] = (uint64_t)stored.amounts[i];
     EACH (const struct growth, growth, fs->accounts.admitted) {
@@ -116,6 +123,13 @@ static void read_usage(struct fs *fs, struct payer *p)
     }
 }
 
+static bool may_wait(struct fs *fs)
+{
+    if (!fs->accounts.waits_until)
+        fs->accounts.waits_until = host_now() + FIRST_PATIENCE;
+    return host_now() < fs->accounts.waits_until;
+}
+
 static bool covers(const uint64_t have[QUOTA_RESOURCES], const uint64_t wanted[QUOTA_RESOURCES])
 {
     return have[QUOTA_BYTES] >= wanted[QUOTA_BYTES] && have[QUOTA_FILES] >= wanted[QUOTA_FILES];
@@ -123,7 +137,8 @@ static bool covers(const uint64_t have[QUOTA_RESOURCES], const uint64_t wanted[Q
 
 static bool renew_share(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_RESOURCES])
 {
-    read_usage(fs, p);
+    for (read_usage(fs, p); !p->is_known && may_wait(fs); read_usage(fs, p))
+        pause_for(FIRST_POLL);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
         const uint64_t left = p->limits[i] - min64(p->limits[i], p->used[i]);
         p->share[i] = min64(left, max64(wanted[i], left / (fs->ring->current.count + 1)));
@@ -142,6 +157,7 @@ static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_R
         fits = renew_share(fs, p, wanted);
     }
     for (uint32_t i = 0; fits && i < QUOTA_RESOURCES; i++) {
+        ASSERT(p->share[i] >= wanted[i]);
         p->share[i] -= wanted[i];
         p->used[i] += wanted[i];
     }
@@ -192,6 +208,7 @@ static struct growth growth_of(const struct file *file, struct growth admitted, 
 
 err_t quota_admit_write(struct file *file, uint64_t offset, size_t bytes)
 {
+    ASSERT(file->mutex.held);
     TRY(reserve_check(file->fs));
     struct payer *p = find_limited(file->fs, payer_of(file->inode.fields.user, file->inode.fields.group));
     if (!p)
@@ -203,6 +220,7 @@ err_t quota_admit_write(struct file *file, uint64_t offset, size_t bytes)
         TRY(spend(file->fs, p, (uint64_t[]){growth.bytes, 0}));
     const struct growth sum = {before.bytes + growth.bytes, before.chunks + growth.chunks, file->id, p->user};
     quota_end_writes(file);
+    ASSERT(!find_admitted(file));
     array_add(&file->fs->accounts.admitted, SLICE_OF(sum));
     return E_OK;
 }
