@@ -1,6 +1,6 @@
 service quotas 0x4900 level 3 "The space of accounts in /data, at the file server; rows are in abi/quotas.h"
 
-op enforce 1 "On a file that the admin role has opened for an account: limit the writes through this handle like an account's"
+op enforce 1 "On a file that the admin role has opened for an account or the user role: limit the writes through this handle like theirs"
 
 op usage 2 "struct quota_usage rows of the owners from `first` on, in order; `next` is 0 after the last. E_AGAIN: the stores are still counting"
   in  u32 first

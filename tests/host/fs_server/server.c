@@ -4,6 +4,8 @@
 #include "shoal/channel.h"
 #include "sim.h"
 
+#include <idl/cluster.h>
+
 __typeof__(os_serve) __real_os_serve, __wrap_os_serve;
 int server_main(void);
 
@@ -91,7 +93,6 @@ void server_start(uint32_t node)
 }
 
 const struct fs_server admin_handlers;
-const struct quotas_server quota_handlers;
 const struct snapshots_server snapshot_handlers;
 const struct transfer_server transfer_handlers;
 
@@ -107,7 +108,25 @@ uint64_t mirrors_bytes_max(void) { return UINT64_MAX; }
 // clang-format on
 
 /* No account has a quota. */
-err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit)
+err_t cluster_get_local(handle_t service, uint64_t deadline, const char *key, uint64_t *revision_out, void *value_out,
+                        uint32_t value_room, uint32_t *value_length_out)
 {
     return E_NOT_FOUND;
+}
+
+/* Nobody may set one. */
+err_t cluster_require(handle_t authority, uint32_t classes)
+{
+    return E_NO_RIGHT;
+}
+
+err_t cluster_put(handle_t service, uint64_t deadline, uint64_t if_revision, const char *key, const void *value,
+                  uint32_t value_length, uint64_t *revision_out)
+{
+    return E_NO_RIGHT;
+}
+
+err_t cluster_del(handle_t service, uint64_t deadline, uint64_t if_revision, const char *key, uint64_t *revision_out)
+{
+    return E_NO_RIGHT;
 }

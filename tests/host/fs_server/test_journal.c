@@ -534,6 +534,56 @@ static void test_a_copy_that_fills_the_disk_is_removed(void)
     check_text(KEPT "/old.appended", NULL);
 }
 
+/* Node 1 writes, so it is warned. */
+static void leave_only_the_reserve(void)
+{
+    const struct slice filler = pattern(1, CHUNK_BYTES);
+    while (!on(1)->accounts.is_warned)
+        OK(write_file(on(1), "/filler", OPEN_APPEND, filler));
+    OK(write_file(on(1), "/filler", OPEN_APPEND, filler));
+}
+
+static const char *take_back_a_cut_in_the_reserve(void)
+{
+    begin();
+    leave_only_the_reserve();
+    os_handle_close(open_file(OLD, OPEN_WRITE | OPEN_TRUNCATE));
+    return take_back();
+}
+
+static void test_an_admins_journal_may_take_the_reserve(void)
+{
+    CHECK_STRING(take_back_a_cut_in_the_reserve(), "");
+    check_text(OLD, "old");
+}
+
+static void test_other_journals_spare_the_reserve(void)
+{
+    act_as(OWNER_USER_ROLE);
+    CHECK_STRING(take_back_a_cut_in_the_reserve(), "/data was too full to keep what would undo its changes");
+    CHECK_EQUAL(attributes_of(OLD).bytes, 0);
+}
+
+static void test_copies_spare_the_reserve(void)
+{
+    act_as(OWNER_ACCOUNT_FIRST);
+    begin();
+    OK(put(OLD, OPEN_APPEND, " own"));
+    after_check = leave_only_the_reserve;
+    CHECK_STRING(take_back(), "/data is too full to keep what the undo would take back");
+    check_text(OLD, "old own");
+}
+
+static void test_an_undo_of_names_finishes_in_the_reserve(void)
+{
+    act_as(OWNER_ACCOUNT_FIRST);
+    begin();
+    OK(names_rename(data, NEVER, OLD, "/data/new"));
+    leave_only_the_reserve();
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
+}
+
 static void test_undo_after_a_commit_without_quorum(void)
 {
     begin();
@@ -663,6 +713,10 @@ int main(void)
     TEST(test_a_task_that_replaces_its_input_has_the_space);
     TEST(test_a_copy_that_does_not_fit_is_not_begun);
     TEST(test_a_copy_that_fills_the_disk_is_removed);
+    TEST(test_an_admins_journal_may_take_the_reserve);
+    TEST(test_other_journals_spare_the_reserve);
+    TEST(test_copies_spare_the_reserve);
+    TEST(test_an_undo_of_names_finishes_in_the_reserve);
     TEST(test_undo_after_a_commit_without_quorum);
     TEST(test_a_restarted_server_continues_the_journal);
     TEST(test_a_busy_directory_costs_no_more_records);

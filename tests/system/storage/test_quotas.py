@@ -97,13 +97,18 @@ def test_a_checkpoint_counts(cluster, alice):
     ok(alice("job stop saved"))
 
 
-def test_neither_files_nor_logs_of_an_account_take_the_last_space(cluster, alice):
+def test_neither_files_nor_logs_of_others_take_the_admins_space(cluster, alice, tmp_path):
+    user = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key guest --role user", user.public))
     assert b"No space left" in alice("dd if=/dev/zero of=big bs=64k").stderr
     assert ok(alice("df -P /data")).split()[-3] == "0"
     ok(alice("run --job --name loud yes"))
+    ok(user("run --job --name louder yes"))
     cluster.wait_until(lambda: "waits for /data" in ok(alice("job why loud")), "its output waits", HANG_S)
+    cluster.wait_until(lambda: "waits for /data" in ok(user("job why louder")), "its output waits", HANG_S)
     assert shell(cluster, "run --job --name admins --wait seq 20000 >/dev/null; job logs admins").split()[-1] == "20000"
     ok(alice("job stop loud"))
+    ok(user("job stop louder"))
     ok(alice("rm big && seq 20000 > small && rm small && job remove loud"))
 
 

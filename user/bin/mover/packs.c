@@ -104,7 +104,7 @@ void pack_create(void)
     own.room = space.f_bavail > spared ? (space.f_bavail - spared) * space.f_frsize : 0;
     must(add_chunk() ? E_OK : E_NO_MEMORY, "get memory");
     own.fd = file_create(mover.number, PAGES_SUFFIX);
-    if (user_is_account(mover.owner))
+    if (mover.owner != OWNER_ADMIN)
         must(quotas_enforce(shoal_fd_handle(own.fd), DEADLINE_NEVER), "write the checkpoint to " STORE_MOUNT);
 }
 

@@ -41,16 +41,20 @@ void journal_append(uint64_t number, enum change_kind kind, uint64_t subject, co
                  (struct change_record){.kind = (uint8_t)kind, .bytes = strlen(text) + 1, .subject = subject}, text);
 }
 
+/* Its group tells the file server whose journals it has. */
 void make_task_directory(void)
 {
     char path[STORE_PATH_MAX];
     struct file_attributes a;
     checkpoint_path(mover.task, 0, NULL, path);
-    if (!data_attributes(path, &a))
+    if (!data_attributes(path, &a) && (mover.owner == OWNER_ADMIN || a.group == mover.owner))
         return;
     (void)data_directory(STORE_ROOT, 0755);
     (void)data_directory(CHECKPOINT_ROOT, 0755);
     (void)data_directory(path, 0755);
+    if (mover.owner != OWNER_ADMIN)
+        must(names_change(DATA_CALL, CHANGE_GROUP, 0, 0, mover.owner, 0, 0, path),
+             "create a directory in " CHECKPOINT_ROOT);
 }
 
 /* It gets its name only with its first record, since an empty journal is an abandoned one. Only admins can read it: it

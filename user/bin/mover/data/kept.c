@@ -1,6 +1,7 @@
 /* The folder that gets what an undo takes back: UNDONE_ROOT/JOB/rankRANK.N, with the paths of /data below it. Its
  * directories are the admin's, so nobody else can redirect a name in it. */
 #include <abi/roles.h>
+#include <idl/quotas.h>
 #include <os/owners.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,8 +27,9 @@ void kept_require_space(uint64_t bytes)
     uint64_t free_bytes;
     if (!bytes)
         return;
-    must(names_space(DATA_CALL, STORE_MOUNT, NULL, &free_bytes, NULL, NULL, NULL),
-         "find the free space in " STORE_MOUNT);
+    must(
+        names_space(server_for(TO_DATA, mover.owner), DEADLINE_NEVER, STORE_MOUNT, NULL, &free_bytes, NULL, NULL, NULL),
+        "find the free space in " STORE_MOUNT);
     if (bytes > free_bytes - free_bytes / 8)
         GIVE_UP(STORE_MOUNT " is too full: the undo needs %llu KiB", (unsigned long long)bytes / 1024 + 1);
 }
@@ -135,6 +137,8 @@ handle_t kept_create(const struct data_inode *original, const char *suffix)
                          NULL, NULL));
     char *path = memcpy(resize(NULL, strlen(whole) + 1), whole, strlen(whole) + 1);
     *APPEND(copies, copy_count) = path;
+    if (mover.owner != OWNER_ADMIN)
+        must_keep(quotas_enforce(file, DEADLINE_NEVER));
     return file;
 }
 

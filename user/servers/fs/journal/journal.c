@@ -170,10 +170,26 @@ struct batch batch_begin(struct journal *j)
     return b;
 }
 
+/* The task's directory has the group of its owner. */
+static err_t spare_reserve(struct journal *j)
+{
+    struct inode directory;
+    if (!j->fs->accounts.is_warned || j->state != JOURNAL_RECORDS)
+        return E_OK;
+    if (j->role == ROLE_UNKNOWN) {
+        TRY(path_lookup(j->fs, ADMIN, path_of(j->task, 0, NULL).text, &directory));
+        j->role = directory.fields.group == OWNER_ADMIN ? ROLE_ADMIN : ROLE_LIMITED;
+        value_drop(directory.value);
+    }
+    return j->role == ROLE_ADMIN ? E_OK : reserve_check(j->fs);
+}
+
 /* One append, so a commit never holds a part of a record. */
 void batch_append(struct batch *b, struct slice records)
 {
     if (b->err || !records.bytes)
+        return;
+    if (!b->undoes && (b->err = spare_reserve(b->journal)))
         return;
     mutex_lock(&b->file->mutex);
     b->err = file_buffer_write(b->file, FILE_OFFSET_OWN, records, as_writer);

@@ -3,6 +3,7 @@
  *
  *   - A change is recorded inside the attempt that makes it, from the inodes that its swap compares.
  *   - A journal never fails a change for lack of space, or makes it wait for other writers. It is abandoned instead.
+ *   - Only the journals of the admin role's tasks may take the reserve.
  *   - A journal that is sealed or removed takes no record, so a copy of a task that was restored cannot commit.
  *
  * The functions that return an err_t block. */
@@ -20,6 +21,7 @@ struct journal {
     uint64_t task, number, inode;
     uint32_t users;
     enum { JOURNAL_RECORDS, JOURNAL_NEVER_UNDONE, JOURNAL_OF_0_3, JOURNAL_ABANDONED } state;
+    enum { ROLE_UNKNOWN, ROLE_ADMIN, ROLE_LIMITED } role; /* of the task */
     uint64_t removed;                 /* the inode of its directory for removed files; 0: not known yet */
     uint64_t kept_bytes, kept_before; /* the space that it takes, and that the task's previous journal does */
     uint64_t checked_at,
@@ -34,6 +36,7 @@ struct batch {
     struct file *file;
     uint32_t failures;
     err_t err;
+    bool undoes; /* an undo must not stop halfway, so it may take the reserve */
 };
 
 /* For a change that is about to be made. NULL: it needs no record. journal_leave() accepts that too. */

@@ -170,6 +170,7 @@ err_t naming_record(struct naming *c)
     if (c->count++ == RECORDS_MAX)
         return abandon(c, "renamed or removed a file in /data that another program was changing");
     struct batch b = batch_begin(c->journal);
+    b.undoes = c->undoes;
     if (c->recorded.bytes)
         add_failure(&b, c);
     batch_append(&b, array_slice(&c->pending));
@@ -191,6 +192,7 @@ void naming_end(struct naming *c, err_t outcome, uint64_t created)
         c->journal->kept_bytes += c->kept_bytes;
     if (records(c) && c->recorded.bytes && outcome && outcome != E_IO && outcome != E_FULL) {
         struct batch b = batch_begin(c->journal);
+        b.undoes = c->undoes;
         add_failure(&b, c);
         (void)batch_finish(&b); /* without it, an undo may only be refused */
     }

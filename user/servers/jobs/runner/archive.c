@@ -4,7 +4,7 @@
  * One thread takes the output that has been due for longest, and writes it with that of the job's other tasks in one
  * commit. Output leaves its buffer only once that has succeeded. While /data fails, a batch task waits.
  * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss.
- * If an account has no space left, that holds only for its own tasks.
+ * If an account or the user role has no space left, that holds only for its own tasks.
  *
  * A failed write may have been stored in part or whole. The next one repeats it in a new segment, and readers skip the
  * duplicates by their offsets. A task in a batch has `due_at` set. Its worker then waits for `settled`, so the task is
@@ -167,6 +167,11 @@ static uint64_t service_log_bytes(void)
     return known < SERVICE_LOG_MIN ? SERVICE_LOG_MIN : known;
 }
 
+static bool is_limited(const struct local_job *job)
+{
+    return cluster_user(job->spec.classes) != OWNER_ADMIN;
+}
+
 /* Blocks, without the lock. */
 static int write_batch(struct task *batch)
 {
@@ -183,7 +188,7 @@ static int write_batch(struct task *batch)
     if (error)
         return error;
     bool was_empty = ftell(segment) == 0;
-    if (cluster_account(job->spec.classes) && quotas_enforce(shoal_fd_handle(fileno(segment)), DEADLINE_NEVER))
+    if (is_limited(job) && quotas_enforce(shoal_fd_handle(fileno(segment)), DEADLINE_NEVER))
         error = EIO;
     for (struct task *task = batch; task && !error; task = task->next_in_batch)
         error = write_record(segment, task, is_format_1);
@@ -275,7 +280,7 @@ void archive_thread(void)
         os_mutex_unlock(&runner.lock);
         int error = write_batch(batch);
         os_mutex_lock(&runner.lock);
-        const bool is_refused = cluster_account(batch->job->spec.classes) && (error == ENOSPC || error == EDQUOT);
+        const bool is_refused = is_limited(batch->job) && (error == ENOSPC || error == EDQUOT);
         if (!is_refused)
             note_result(error, batch->job->id);
         for (struct task *task = batch; task; task = task->next_in_batch) {
