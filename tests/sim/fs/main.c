@@ -12,6 +12,7 @@
 #define NOT_CORRECT    129 /* as tools/check/mutants.py expects */
 #define CYCLE          100u
 #define SNAPSHOT_SEEDS 20u /* of each cycle */
+#define BACKUP_SEEDS   5u
 
 struct scenario {
     const char *name;
@@ -60,7 +61,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"reserve", scenario_reserve},
                                            {"quotas", scenario_quotas},
                                            {"quota cost", scenario_quota_cost},
-                                           {"quota faults", scenario_quota_faults}};
+                                           {"quota faults", scenario_quota_faults},
+                                           {"backup", scenario_backup}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 
@@ -87,6 +89,8 @@ static struct scenario scenario_of_seed(void)
         return directed[index];
     if (index >= CYCLE - SNAPSHOT_SEEDS)
         return scenario_named("snapshot faults");
+    if (index >= CYCLE - SNAPSHOT_SEEDS - BACKUP_SEEDS)
+        return scenario_named("backup");
     return seed % 4 ? random_faults : model;
 }
 

@@ -173,6 +173,7 @@ void scenario_reserve(void);
 void scenario_quotas(void);
 void scenario_quota_cost(void);
 void scenario_quota_faults(void);
+void scenario_backup(void);
 void scenario_model(void);
 void scenario_corruption(void);
 void scenario_full_disk(void);

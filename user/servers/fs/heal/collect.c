@@ -4,6 +4,7 @@
 #include "files/directory.h"
 #include "heal/heal.h"
 #include "snapshots/holders.h"
+#include "snapshots/transfer.h"
 #include "snapshots/versions.h"
 
 struct reference {
@@ -106,7 +107,7 @@ static err_t read_owner(struct fs *fs, uint64_t id, struct owner *owner)
     return err;
 }
 
-err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage)
+static err_t judge_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage)
 {
     const uint32_t snapshot_epochs = fs->ring->snapshots.epochs;
     struct inode inode;
@@ -127,4 +128,13 @@ err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owne
         TRY(start_generation(fs, owner, &inode));
     *is_garbage = chunk->generation < inode.fields.generation;
     return E_OK;
+}
+
+err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage)
+{
+    TRY(judge_chunk(fs, chunk, owner, is_garbage));
+    if (!*is_garbage || !fs_is_restored_id(fs, chunk->inode))
+        return E_OK;
+    owner_free(owner); /* a repeated restore may have created the inode again since it was read */
+    return judge_chunk(fs, chunk, owner, is_garbage);
 }

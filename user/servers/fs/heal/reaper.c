@@ -4,9 +4,11 @@
  *   - A chunk stays if a version of its inode has it.
  *   - An inode without links stays while a reachable node has it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
+#include "files/links.h"
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 #include "snapshots/holders.h"
+#include "snapshots/transfer.h"
 
 #define BATCH_DELAY        (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
 #define RECHECK_DELAY      (5 * SECOND)        /* for unlinked files that are still open */
@@ -79,9 +81,20 @@ static void delete_contents(struct fs *fs, const struct inode *inode, const stru
     holders_free(&holders);
 }
 
+/* A repeated restore creates the same inodes and links again, maybe since they were queued. That changes the inode, so
+ * the answer holds for a swap of the value that was read before. */
+static err_t confirm_unlinked(struct fs *fs, uint64_t inode, uint64_t link)
+{
+    const err_t err = link && fs_is_restored_id(fs, inode) ? links_require(fs, inode, link) : E_NO_ENTRY;
+    if (!err)
+        return E_EXISTS;
+    return err == E_NO_ENTRY ? E_OK : err;
+}
+
 static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped, bool is_open)
 {
     struct array links = {0};
+    TRY(confirm_unlinked(fs, inode->value->id, dropped));
     EACH (const struct link, link, inode->links) {
         if (link->id != dropped)
             array_add(&links, SLICE_OF(*link));
@@ -168,6 +181,8 @@ static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
     err_t err = register_read_many(fs, ids, count, values);
     for (size_t i = 0; i < count && !err; i++) {
         outcomes[i] = is_deletable(items[i], values[i], &inodes[i]) ? E_OK : E_CONFLICT;
+        if (!outcomes[i] && items[i].kind == GARBAGE_LINK)
+            outcomes[i] = confirm_unlinked(fs, items[i].id, items[i].detail);
         if (!outcomes[i] && values[i]->payload.bytes)
             swaps[swap_count++] = (struct swap){.expected = values[i], .payload = NO_BYTES};
     }
