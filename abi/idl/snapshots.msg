@@ -30,3 +30,9 @@ op schedule 5 "Set how many hourly and daily snapshots are kept"
   in  u32 daily
   in  handle authority
   fail E_IO, E_NO_RIGHT, E_RANGE, E_BUSY, E_FULL, E_NOT_SUPPORTED
+
+op keep 6 "Make a snapshot a manual one with this name. Epoch 0 only checks that the name is valid and free"
+  in  u32 epoch
+  in  string name[255]
+  in  handle authority
+  fail E_IO, E_NO_RIGHT, E_INVALID, E_EXISTS, E_NO_ENTRY, E_FULL

@@ -6,7 +6,7 @@ op volume 1 "The file system's random number, and the last range of ids that it 
   out u32 last_range
   fail E_NO_RIGHT, E_IO
 
-op list 2 "A directory's entries from a position on, hidden ones too. Directory 0 has only the root. The first position is 0, and `next` is 0 after the last. With `only_added`: those that the base lacks, without attributes"
+op list 2 "A directory's entries from a position on, hidden ones too. Directory 0 has only the root. The first position is 0, and `next` is 0 after the last. With `only_added`: those that the base lacks, without attributes. In a snapshot, an entry of kind 0 has an inode that cannot be read"
   in  u32 snapshot
   in  u32 base
   in  u64 directory

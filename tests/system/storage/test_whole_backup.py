@@ -1,6 +1,7 @@
 """`backup --all`, and its restore into a new cluster."""
 import json
 import shlex
+import struct
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,6 +13,7 @@ from clusters import booted
 from images import SHELL, add_image, debian_image
 from limits import HANG_S
 
+LABEL_OFFSET = 512 + 48 + 9  # after the headers of the tar member, the index and the record
 LONG = "n" * 200
 PATCH = "patch() { echo $3 | dd of=$1 bs=1 seek=$2 conv=notrunc 2>/dev/null; }; cd /data; set -e; "
 FILES = f"""mkdir -p a/b/c many gone/sub {LONG}; seq 200000 >a/b/large; seq 9000 >medium; seq 2000 >gone/sub/saved; : >empty
@@ -53,6 +55,7 @@ def made():
             ok(old.ssh(1, PATCH + changes))
             chain.append(backup(old, f"--since {number} --keep {number + 1}"))
         assert "not that of a complete backup" in refusal(old, "fs snapshot create plain; backup --all --since plain")
+        assert "exists" in refusal(old, "backup --all --keep plain") and "letters" in refusal(old, "backup --all --keep a/b")
         assert "not new" in refusal(old, "restore --force -", chain[0])
         assert "admin" in refusal(old, "allow read key -- backup --all")
         shell(old, "backup --all --keep broken | head -c 1; backup --all /tmp/b && restore --check /tmp/b")
@@ -84,13 +87,52 @@ def test_a_chain_is_restored_after_bad_ones_were_refused(made, logs):
                             (full.replace(b"\n123456\n", b"\n654321\n"), "damaged")):
             assert cause in refusal(new, "restore -", data)
             assert shell(new, "ls /data; get --prefix ''") == ""
-        shell(new, "cd /data; mkdir $(echo .restore-*)/published; mv .restore-*/data/* .")
-        assert "--force" in refusal(new, "restore -", full)
-        ok(new.ssh(1, "restore --force -", full + first + second))
+        assert "what follows" in refusal(new, "restore -", full + first + second + b"x")
+        volume, _, epoch = struct.unpack_from("<QQI", second, LABEL_OFFSET)  # as if it was cut while it moved the files
+        shell(new, f"cd /data/.restore-*; ln -s {volume:x}-{epoch} published; mv data/many /data; ln data/cut /data; "
+                   "cd /data; echo mine >since; echo too >medium")
+        assert "another backup" in refusal(new, "restore --force -", full)
+        assert "/data/medium exists" in refusal(new, "restore --force -", full + first + second)
+        ok(new.ssh(1, "mv /data/medium /data/away; restore -", full + first + second))
+        assert shell(new, "cat /data/since /data/away; rm /data/since /data/away") == "mine\ntoo\n"
         shell(new, "fs check")
         assert ok(new.ssh(2, STATE)) == made.state
         assert int(shell(new, "du -k /data/cut").split()[0]) <= 64
         new.wait_until(lambda: "daily" in shell(new, "ls /data/.snapshots"), "the schedule goes on", HANG_S)
+
+
+def test_a_killed_backup_leaves_only_a_temporary_snapshot(logs):
+    with booted(logs, 1) as old:
+        ok(old.ssh(1, "seq 200000 >/data/large; sh -c 'echo $$ >/tmp/pid; exec backup --all --keep night' | "
+                      "{ head -c 1; kill -9 $(cat /tmp/pid); }"))
+        backup(old, "--keep night")
+        listed = shell(old, "fs snapshot list")
+        assert (listed.count("temporary"), listed.count("manual"), listed.count("night")) == (1, 1, 1)
+
+
+def test_unreadable_files_are_named_and_the_rest_is_saved(logs):
+    numbers = "".join(f"{n + 1}\n" for n in range(40000))
+    with booted(logs / "old", 1, disk_size=64 << 20) as old:
+        shell(old, "cd /data; mkdir d; seq 40000 >d/large; seq 700000 701000 >d/small; for i in $(seq 9); do echo $i >d/$i; done")
+        # These replace the store's log, which has the small file too.
+        shell(old, "cd /data; text=$(seq 1500); for i in $(seq 200); do echo $i $text >filler; done")
+        old.kill(1)
+        with open(Path(old.folder) / "node1/disk.img", "r+b") as disk:
+            damaged = disk.read().replace(b"\n20000\n", b"\nxxxxx\n").replace(b"\n700500\n", b"\nxxxxxx\n")
+            disk.seek(0)
+            disk.write(damaged)
+        old.restart(1)
+        old.wait_shell(1, HANG_S)
+        old.wait_quorum([1], HANG_S)
+        messages = [refusal(old, "backup --all --keep night /tmp/b"), refusal(old, "restore --check /tmp/b")]
+        assert shell(old, "ls /data/.snapshots 2>/dev/null; true") == ""
+        whole = old.ssh(1, "cat /tmp/b").stdout
+    with booted(logs, 1) as new:
+        assert "truncated" in refusal(new, "restore -", whole[:-1])
+        for text in (*messages, refusal(new, "restore -", whole)):
+            assert "/data/d/large: some of its data" in text and "/data/d/small: it was" in text and "2 files were" in text, text
+        assert shell(new, "cat /data/d/?").split() == list("123456789")
+        assert ok(new.ssh(1, "cat /data/d/large")) == numbers[:65536] + "\0" * 65536 + numbers[2 * 65536:]
 
 
 def test_keys_and_files_are_of_one_moment(logs):
@@ -114,7 +156,7 @@ TASK = GATE + """cd; mkdir NAME; cd NAME; seq 3000 >old; seq 3 >open; exec 3<ope
 
 def start_tasks(cluster, owner):
     def await_gate(name, gate):
-        cluster.wait_until(lambda: f"at {gate}" in cluster.exec(1, f"job logs {name}", HANG_S).text, "the gate", HANG_S)
+        cluster.wait_until(lambda: f"at {gate}" in shell(cluster, f"job logs {name} 2>&1"), "the gate", HANG_S)
 
     for name, flags in (("running", "--checkpoint 1h"), ("suspended", "--movable")):
         ok(owner(f"run --job --name {name} {flags} {shlex.quote(TASK.replace('NAME', name))}"))

@@ -38,7 +38,8 @@ enum record_kind {
     RECORD_EXTENT, /* struct file_range, whose data is in the body */
     RECORD_WRITE,  /* struct file_range, and its data */
     RECORD_CUT,    /* struct file_range: the file is truncated at the offset */
-    RECORD_END     /* struct backup_summary */
+    RECORD_END,    /* struct backup_summary */
+    RECORD_GAP     /* a byte of enum gap, a path and a zero byte */
 };
 
 struct __attribute__((packed)) record {

@@ -78,7 +78,9 @@ int backup_run(int argc, char **argv)
     if (!whole.is_wanted && control_backup_begin(control(), local, &b))
         return fail("%s", control()->error);
     const int status = to_stdout ? write_backup(&b, stdout) : replace_file(&b, path);
+    if (!status && progress.gaps)
+        return fail_for_gaps(whole.keep ? "The rest is saved, but the snapshot is not kept" : "The rest is saved");
     if (!status && whole.keep)
-        moment_keep();
+        moment_keep(whole.keep);
     return status;
 }

@@ -32,7 +32,7 @@ static struct {
 } follower;
 
 static char snapshot_name[FS_SNAPSHOT_NAME_MAX + 1];
-static bool removes_snapshot;
+static uint32_t temporary; /* the epoch of the snapshot, until it is removed or kept */
 static struct control_backup tables;
 static struct hash_table latest; /* the last change of each key, by the checksum of the key */
 static uint64_t change_count;
@@ -87,6 +87,7 @@ static bool collect_changes(void)
         const struct change *c = (const void *)(follower.changes.at + at);
         const char *key = (const char *)(c + 1);
         at += sizeof *c + c->bytes;
+        ASSERT(at <= follower.changes.count && strlen(key) < c->bytes);
         if (c->revision <= tables.revision || c->revision > follower.until)
             continue;
         ring_changes += strcmp(key, RING_KEY) == 0;
@@ -101,19 +102,16 @@ static bool collect_changes(void)
 
 static void remove_snapshot(void)
 {
-    if (removes_snapshot)
+    if (temporary)
         (void)snapshots_remove(DATA_CALL, snapshot_name, shoal_cluster());
-    removes_snapshot = false;
+    temporary = 0;
 }
 
-static uint32_t create_snapshot(enum fs_snapshot_kind kind)
+static void create_snapshot(void)
 {
     uint32_t epoch;
-    const err_t err = snapshots_create(DATA_CALL, kind, snapshot_name, shoal_cluster(), &epoch);
-    if (err == E_EXISTS)
-        DIE("the snapshot %s exists; choose another name", snapshot_name);
-    if (err == E_INVALID)
-        DIE("a snapshot's name has letters, digits and ._-+:@, and begins with neither a dot nor a dash");
+    ASSERT(!temporary);
+    const err_t err = snapshots_create(DATA_CALL, FS_SNAPSHOT_TEMPORARY, snapshot_name, shoal_cluster(), &epoch);
     if (err == E_RANGE)
         DIE("/data has %u snapshots; remove one first", FS_SNAPSHOTS_MAX);
     if (err == E_BUSY)
@@ -121,12 +119,10 @@ static uint32_t create_snapshot(enum fs_snapshot_kind kind)
     if (err == E_FULL)
         DIE("cannot take a snapshot: the cluster's tables are full");
     data_require(err, "take", "a snapshot");
-    removes_snapshot = true;
-    return epoch;
+    temporary = epoch;
 }
 
-/* Returns the epoch, or 0. */
-static uint32_t try_take(enum fs_snapshot_kind kind)
+static bool try_take(void)
 {
     static uint8_t ring[SHOAL_LARGE_VALUE_MAX];
     pthread_t thread;
@@ -140,38 +136,54 @@ static uint32_t try_take(enum fs_snapshot_kind kind)
         DIE("%s", words_for(err ? err : E_NO_MEMORY));
     if (control_backup_begin(control(), false, &tables))
         DIE("%s", control()->error);
-    const uint32_t epoch = create_snapshot(kind);
+    create_snapshot();
     if ((err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), RING_KEY, ring, sizeof ring, NULL, &revision)))
         DIE("%s", words_for(err));
+    ASSERT(revision > tables.revision);
     follower.deadline = shoal_in_ms(CALL_MS);
     follower.until = revision;
     pthread_join(thread, NULL);
-    return follower.has_arrived && collect_changes() ? epoch : 0;
+    return follower.has_arrived && collect_changes();
 }
 
-uint32_t moment_take(const char *name)
+uint32_t moment_take(void)
 {
-    if (!name)
-        snprintf(snapshot_name, sizeof snapshot_name, "backup-%x-%llx", (unsigned)getpid(),
-                 (unsigned long long)shoal_in_ms(0));
-    else if (snprintf(snapshot_name, sizeof snapshot_name, "%s", name) >= (int)sizeof snapshot_name)
-        DIE("a snapshot's name has at most %u characters", FS_SNAPSHOT_NAME_MAX);
+    snprintf(snapshot_name, sizeof snapshot_name, "backup-%x-%llx", (unsigned)getpid(),
+             (unsigned long long)shoal_in_ms(0));
     (void)atexit(remove_snapshot);
     for (unsigned i = 0; i < TRIES; sleep(i++)) {
         handle_t root; /* while it is open, the snapshot does not expire */
-        const uint32_t epoch = try_take(name ? FS_SNAPSHOT_MANUAL : FS_SNAPSHOT_TEMPORARY);
-        if (epoch) {
-            data_require(transfer_open(DATA_CALL, epoch, TRANSFER_ROOT, shoal_cluster(), &root), "open", "/data");
-            return epoch;
+        if (try_take()) {
+            data_require(transfer_open(DATA_CALL, temporary, TRANSFER_ROOT, shoal_cluster(), &root), "open", "/data");
+            return temporary;
         }
         remove_snapshot();
     }
     DIE("the keys or the stores of /data changed too fast in each of %u tries; repeat the backup later", TRIES);
 }
 
-void moment_keep(void)
+static void keep_as(uint32_t epoch, const char *name)
 {
-    removes_snapshot = false;
+    const err_t err = snapshots_keep(DATA_CALL, epoch, name, shoal_cluster());
+    if (err == E_EXISTS)
+        DIE("the snapshot %s exists; choose another name", name);
+    if (err == E_INVALID)
+        DIE("a snapshot's name has letters, digits and ._-+:@, and begins with neither a dot nor a dash");
+    data_require(err, "keep the snapshot", name);
+}
+
+void moment_check_name(const char *name)
+{
+    if (strlen(name) > FS_SNAPSHOT_NAME_MAX)
+        DIE("a snapshot's name has at most %u characters", FS_SNAPSHOT_NAME_MAX);
+    keep_as(0, name);
+}
+
+void moment_keep(const char *name)
+{
+    ASSERT(temporary);
+    keep_as(temporary, name);
+    temporary = 0;
 }
 
 struct visit {
@@ -188,6 +200,7 @@ static const char *visit_unchanged(void *context, const char *key, const void *v
 /* Each revision can give out one job id, and each change one sequence number. */
 void moment_visit_keys(backup_visitor *visit, void *context, struct backup_summary *summary_out)
 {
+    ASSERT(temporary && follower.has_arrived);
     FILE *copy = fmemopen(NULL, tables.bytes + 1, "w+b");
     if (!copy)
         DIE("out of memory");
@@ -199,6 +212,7 @@ void moment_visit_keys(backup_visitor *visit, void *context, struct backup_summa
     EACH_ITEM (item, &latest) {
         const struct change *c = (const void *)item->at;
         const char *key = (const char *)(c + 1);
+        ASSERT(c->outcome != KEY_UNKNOWN && c->revision > tables.revision && c->revision <= follower.until);
         if (!error && c->outcome == KEY_PUT)
             error = visit(context, key, key + strlen(key) + 1, c->bytes - strlen(key) - 1);
     }

@@ -93,11 +93,17 @@ void pack_cluster(FILE *out, const char *keep, const char *since)
     (void)signal(SIGPIPE, SIG_IGN);
     umask(022);
     read_volume();
+    if (keep)
+        moment_check_name(keep);
     if (since)
         load_base(since);
     (void)store_sweep(KEY_LISTS, has_snapshot, NULL);
-    if (!find_snapshot(NULL, moment_take(keep), &label.snapshot))
+    if (!find_snapshot(NULL, moment_take(), &label.snapshot))
         DIE("the backup's snapshot was removed");
+    if (keep) {
+        label.snapshot.kind = FS_SNAPSHOT_MANUAL;
+        strncpy(label.snapshot.name, keep, FS_SNAPSHOT_NAME_MAX);
+    }
     read_volume(); /* for the ranges that were given out meanwhile */
     label.level = TABLES_LEVEL_NOW;
     archive_create(out, &label);
@@ -112,7 +118,7 @@ void pack_cluster(FILE *out, const char *keep, const char *since)
         store_key_list(draft);
     pack_files(label.snapshot.epoch, label.base.epoch);
     archive_finish(&summary);
-    if (keep && rename(draft, path) != 0)
+    if (keep && !progress.gaps && rename(draft, path) != 0)
         DIE("%s: %s", path, strerror(errno));
     if (!progress.is_quiet)
         fprintf(stderr, "backup: %llu files and %llu keys in %s\n", (unsigned long long)progress.files,

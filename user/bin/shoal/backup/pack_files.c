@@ -1,5 +1,6 @@
 /* Writes the records that turn the base's files into the snapshot's. Files are known by inode, so a rename sends no
- * data. A directory comes before its entries, and loses entries before it gains any. */
+ * data. A directory comes before its entries, and loses entries before it gains any. What cannot be read becomes a gap.
+ */
 #include "whole.h"
 
 #include <idl/file.h>
@@ -12,14 +13,31 @@ static struct bytes path;        /* of the present entry, from "/data" on; a zer
 static struct hash_table shared; /* the first path of each packed inode that may have others */
 static struct bytes jobs_entry;
 static struct os_memory block, old_block;
+static bool lacks_data; /* of the present file */
 
 static void require(err_t err)
 {
     data_require(err, "read", (const char *)path.at);
 }
 
+/* Without a quorum each further read would wait and fail, so that ends the backup. */
+static bool is_damage(err_t err)
+{
+    if ((err == E_IO || err == E_CORRUPT) && data_is_available())
+        return true;
+    require(err);
+    return false;
+}
+
+static void record_gap(enum gap gap)
+{
+    archive_record(RECORD_GAP, &(uint8_t){(uint8_t)gap}, 1, path.at, path.count + 1);
+    gap_report(gap, (const char *)path.at);
+}
+
 static void path_cut(size_t count)
 {
+    ASSERT(count <= path.count);
     bytes_extend(&path, 1);
     path.at[path.count = count] = 0;
 }
@@ -37,38 +55,56 @@ static void record_range(enum record_kind kind, struct file_range range, const v
     archive_record(kind, &range, sizeof range, data, data ? range.bytes : 0);
 }
 
+/* HANDLE_NONE after damage. */
 static handle_t open_in(uint32_t epoch, uint64_t inode)
 {
     handle_t file;
-    require(transfer_open(DATA_CALL, epoch, inode, shoal_cluster(), &file));
-    return file;
+    ASSERT(epoch);
+    return is_damage(transfer_open(DATA_CALL, epoch, inode, shoal_cluster(), &file)) ? HANDLE_NONE : file;
 }
 
+/* Returns 0 after damage. */
 static uint32_t read_block(handle_t file, uint64_t offset, uint64_t bytes, struct os_memory *to)
 {
     uint32_t count;
-    require(file_read_bulk(file, DEADLINE_NEVER, offset, data_block(to)->handle, 0, bytes, &count));
-    return count;
+    ASSERT(bytes && bytes <= BLOCK_BYTES);
+    data_block(to);
+    return !file || is_damage(file_read_bulk(file, DEADLINE_NEVER, offset, to->handle, 0, bytes, &count)) ? 0 : count;
 }
 
 /* Reads the start of the extent into `block`, and removes it from the extent. */
 static uint32_t take_block(handle_t file, struct transfer_extent *extent)
 {
-    const uint32_t count = read_block(file, extent->offset, least(extent->bytes, BLOCK_BYTES), &block);
-    require(count ? E_OK : E_IO);
+    const uint32_t wanted = (uint32_t)least(extent->bytes, BLOCK_BYTES);
+    uint32_t count = read_block(file, extent->offset, wanted, &block);
+    ASSERT(count <= wanted);
+    if (!count) {
+        count = wanted;
+        memset(block.at, 0, count);
+        lacks_data = true;
+    }
     extent->offset += count;
     extent->bytes -= count;
     return count;
 }
 
-/* Appends some, and advances the offset. Returns whether the file was cut there. */
-static bool find_extents(uint32_t since, uint64_t inode, uint64_t *offset, struct bytes *extents)
+/* Appends some, and advances the offset. Returns whether the base's data is of no use from there on. */
+static bool find_extents(uint32_t since, const struct transfer_entry *e, uint64_t *offset, struct bytes *extents)
 {
     static uint8_t rows[TRANSFER_EXTENTS_ROWS_MAX];
+    uint64_t next;
     uint32_t bytes;
     bool is_cut;
-    require(transfer_extents(DATA_CALL, snapshot, since, inode, *offset, shoal_cluster(), offset, &is_cut, rows,
-                             sizeof rows, &bytes));
+    if (is_damage(transfer_extents(DATA_CALL, snapshot, since, e->inode, *offset, shoal_cluster(), &next, &is_cut, rows,
+                                   sizeof rows, &bytes))) {
+        if (since) /* it may be the base's */
+            return true;
+        lacks_data = true;
+        *offset = e->bytes;
+        return false;
+    }
+    ASSERT(next <= e->bytes && (is_cut ? since != 0 : next > *offset));
+    *offset = next;
     bytes_add(extents, rows, bytes);
     return is_cut;
 }
@@ -80,11 +116,12 @@ static void pack_large(const struct transfer_entry *e)
     static struct bytes found;
     found.count = 0;
     for (uint64_t offset = 0; offset < e->bytes;)
-        (void)find_extents(0, e->inode, &offset, &found);
+        (void)find_extents(0, e, &offset, &found);
     struct transfer_extent *extents = (void *)found.at;
     struct member m = {(const char *)path.at + 1, e, NULL, extents, found.count / sizeof *extents, 0};
     for (size_t i = 0; i < m.extent_count; i++)
         m.data_bytes += extents[i].bytes;
+    ASSERT(m.data_bytes <= e->bytes);
     archive_member(&m);
     record_entry(RECORD_CREATE, e);
     for (size_t i = 0; i < m.extent_count; i++)
@@ -138,7 +175,7 @@ static void pack_changes(const struct transfer_entry *e)
     uint32_t since = base;
     for (uint64_t next = 0; next < e->bytes;) {
         found.count = 0;
-        const bool is_cut = find_extents(since, e->inode, &next, &found);
+        const bool is_cut = find_extents(since, e, &next, &found);
         struct transfer_extent *extents = (void *)found.at;
         for (size_t i = 0; i < found.count / sizeof *extents; i += !extents[i].bytes) {
             const uint64_t offset = extents[i].offset;
@@ -177,9 +214,13 @@ static void pack_or_defer(const struct transfer_entry *e, void *directory_has_ch
 static void pack_directory(const struct transfer_entry *e)
 {
     bool has_changed = e->flags & TRANSFER_IS_CHANGED || e->inode == TRANSFER_ROOT;
+    err_t err = E_OK;
     if (!(e->flags & TRANSFER_IS_NEW))
-        require(data_visit((struct listing){base, snapshot, e->inode, true}, pack_removal, &has_changed));
-    require(data_visit((struct listing){snapshot, base, e->inode, false}, pack_or_defer, &has_changed));
+        err = data_visit((struct listing){base, snapshot, e->inode, true}, pack_removal, &has_changed);
+    if (!err)
+        err = data_visit((struct listing){snapshot, base, e->inode, false}, pack_or_defer, &has_changed);
+    if (is_damage(err))
+        record_gap(GAP_ENTRIES);
     if (e->inode == TRANSFER_ROOT && jobs_entry.count)
         pack_entry((const void *)jobs_entry.at, &has_changed);
     if (has_changed)
@@ -188,10 +229,14 @@ static void pack_directory(const struct transfer_entry *e)
 
 static void pack_inode(const struct transfer_entry *e)
 {
+    ASSERT(e->flags & TRANSFER_IS_NEW ? !(e->flags & TRANSFER_IS_CHANGED) : base != 0);
+    lacks_data = false;
     if (e->flags & TRANSFER_IS_NEW)
         pack_new(e);
     if (e->flags & TRANSFER_IS_CHANGED && e->kind == FILE_REGULAR)
         pack_changes(e);
+    if (lacks_data)
+        record_gap(GAP_DATA);
     if (e->flags & TRANSFER_IS_CHANGED && e->kind != FILE_DIRECTORY)
         record_entry(RECORD_SET, e);
     if (e->flags & TRANSFER_IS_SHARED && e->flags & (TRANSFER_IS_NEW | TRANSFER_IS_CHANGED))
@@ -207,6 +252,11 @@ static void pack_entry(const struct transfer_entry *e, void *directory_has_chang
     bytes_add(&path, "/", e->name_bytes > 0);
     bytes_add(&path, transfer_name(e), e->name_bytes);
     path_cut(path.count);
+    if (!e->kind && is_damage(E_IO)) {
+        record_gap(GAP_INODE);
+        path_cut(parent_bytes);
+        return;
+    }
     progress.files += !packed && e->inode != TRANSFER_ROOT;
     *(bool *)directory_has_changed |= (e->flags & TRANSFER_IS_ADDED) != 0;
     if (e->flags & TRANSFER_IS_ADDED && (packed || !(e->flags & TRANSFER_IS_NEW)))

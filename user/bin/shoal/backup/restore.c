@@ -186,11 +186,11 @@ static int restore_whole(struct restore *r, FILE *file)
     struct backup_summary s;
     if (r->check) {
         (void)unpack(file, true, &s);
-        return 0;
+        return progress.gaps ? fail_for_gaps("The rest can be restored") : 0;
     }
     if (require_unused_cluster(r))
         return 1;
-    staging_begin(r->force);
+    staging_begin();
     const struct archive_label *label = unpack(file, false, &s);
     const char *error = visit_keys(NULL, accounts_check_key, NULL);
     if (error)
@@ -203,7 +203,7 @@ static int restore_whole(struct restore *r, FILE *file)
     if (load_keys(r, NULL, &s))
         return 1;
     staging_end();
-    return 0;
+    return progress.gaps ? fail_for_gaps("The rest is restored") : 0;
 }
 
 /* A backup of the tables is read twice, so a pipe is kept in memory. */

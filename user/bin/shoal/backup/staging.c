@@ -2,9 +2,10 @@
  *
  *     data/        stands for /data. Its entries have other link ids until they move
  *     trash/       what an incremental backup has unlinked, and may link again
- *     published/   exists from the first move on: the other files in /data are this restore's
+ *     published    a symbolic link that names the backup; exists from the first move on
  *
- * A restore begins by removing what an earlier one has left. */
+ * A restore begins by removing what an earlier one has staged. If that one had begun to move its files, they may be in
+ * use. Then it stages nothing, and only moves the rest. It never removes a file outside the work directory. */
 #include "whole.h"
 
 #include <errno.h>
@@ -20,7 +21,8 @@
 
 static char work_path[48];
 static uint64_t volume, work, root, trash;
-static bool has_removed;
+static bool resumes;
+static char published[32];
 static struct bytes root_entry;
 static struct os_memory batch; /* entries that are yet to be created */
 static size_t batch_bytes;
@@ -62,12 +64,9 @@ static void visit_names(uint64_t directory, void (*visit)(const struct transfer_
 
 static void remove_tree(const struct transfer_entry *e, void *unused)
 {
-    if (e->inode == work)
-        return;
     if (e->kind == FILE_DIRECTORY)
         visit_names(e->inode, remove_tree);
     change(TRANSFER_UNLINK, e, 0);
-    has_removed |= !root;
 }
 
 static void require_no_file(const struct transfer_entry *e, void *unused)
@@ -78,7 +77,15 @@ static void require_no_file(const struct transfer_entry *e, void *unused)
         visit_names(e->inode, require_no_file);
 }
 
-void staging_begin(bool force)
+static void remove_empty_tree(const struct transfer_entry *e, void *unused)
+{
+    if (e->kind != FILE_DIRECTORY || e->inode == work)
+        return;
+    visit_names(e->inode, remove_empty_tree);
+    change(TRANSFER_UNLINK, e, 0);
+}
+
+void staging_begin(void)
 {
     uint32_t last_range;
     require(transfer_volume(DATA_CALL, shoal_cluster(), &volume, &last_range));
@@ -89,10 +96,12 @@ void staging_begin(bool force)
     const int lock = open(work_path, O_RDONLY | O_DIRECTORY);
     if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) != 0)
         DIE("%s: %s", work_path, errno == EWOULDBLOCK ? "another restore is running" : strerror(errno));
-    const bool was_published = access(path_of("/published"), F_OK) == 0;
-    if (was_published && !force)
-        DIE("an earlier restore was interrupted at its end. Repeat it with --force, which erases /data first");
-    visit_names(TRANSFER_ROOT, was_published ? remove_tree : require_no_file);
+    resumes = readlink(path_of("/published"), published, sizeof published - 1) > 0;
+    if (resumes)
+        return;
+    if (errno != ENOENT)
+        DIE("%s: %s", work_path, strerror(errno));
+    visit_names(TRANSFER_ROOT, require_no_file);
     visit_names(work, remove_tree);
 }
 
@@ -118,6 +127,8 @@ static void flush(void)
 
 void staging_apply(enum record_kind kind, struct transfer_entry *e)
 {
+    if (resumes && e->inode != TRANSFER_ROOT)
+        return;
     if (e->directory == TRANSFER_ROOT) {
         e->directory = root;
         e->link ^= STAGED_LINK;
@@ -150,13 +161,16 @@ static handle_t opened(uint64_t inode)
 void staging_write(uint64_t inode, uint64_t offset, const struct os_memory *data, size_t bytes)
 {
     uint32_t written;
+    if (resumes)
+        return;
     require(file_write_bulk(opened(inode), DEADLINE_NEVER, offset, data->handle, 0, bytes, &written));
     ASSERT(written == bytes);
 }
 
 void staging_cut(uint64_t inode, uint64_t bytes)
 {
-    require(file_truncate(opened(inode), DEADLINE_NEVER, bytes));
+    if (!resumes)
+        require(file_truncate(opened(inode), DEADLINE_NEVER, bytes));
 }
 
 void staging_settle(void)
@@ -182,11 +196,17 @@ static void add_origin(uint64_t origin)
         DIE("%s: %s", path, strerror(errno));
 }
 
-/* Another node's collector may still have been deleting an inode of the earlier restore, which had the same id. */
-static void require_inodes(const struct transfer_entry *e, void *unused)
+/* An interrupted move leaves a file in both places. */
+static bool is_published(const struct transfer_entry *e)
 {
-    if (e->kind == FILE_DIRECTORY)
-        require(data_visit((struct listing){.directory = e->inode}, require_inodes, NULL));
+    char path[sizeof STORE_MOUNT + 1 + UINT8_MAX];
+    struct stat status;
+    snprintf(path, sizeof path, STORE_MOUNT "/%.*s", e->name_bytes, transfer_name(e));
+    if (lstat(path, &status) != 0)
+        return false;
+    if (status.st_ino != e->inode)
+        DIE("%s exists, and the backup has that name too. Move it away and repeat the restore", path);
+    return true;
 }
 
 static void publish(const struct transfer_entry *staged, void *unused)
@@ -194,18 +214,28 @@ static void publish(const struct transfer_entry *staged, void *unused)
     struct transfer_entry *e = memcpy(data_block(&batch)->at, staged, transfer_entry_bytes(staged));
     e->directory = TRANSFER_ROOT;
     e->link ^= STAGED_LINK;
-    change(TRANSFER_LINK, e, 0);
+    const err_t err = transfer_change(DATA_CALL, TRANSFER_LINK, 0, e, transfer_entry_bytes(e), shoal_cluster());
+    require(err == E_EXISTS && is_published(e) ? E_OK : err);
     change(TRANSFER_UNLINK, staged, 0);
+}
+
+static void begin_publishing(uint64_t origin, const char *backup)
+{
+    add_origin(origin);
+    visit_names(TRANSFER_ROOT, require_no_file);
+    visit_names(TRANSFER_ROOT, remove_empty_tree);
+    if (symlink(backup, path_of("/published")) != 0)
+        DIE("%s: %s", work_path, strerror(errno));
 }
 
 void staging_publish(const struct archive_label *label)
 {
-    add_origin(label->volume);
-    if (has_removed)
-        visit_names(work, require_inodes);
-    visit_names(TRANSFER_ROOT, require_no_file);
-    (void)make_directory("/published");
-    visit_names(TRANSFER_ROOT, remove_tree);
+    char backup[sizeof published];
+    snprintf(backup, sizeof backup, "%llx-%u", (unsigned long long)label->volume, label->snapshot.epoch);
+    if (!resumes)
+        begin_publishing(label->volume, backup);
+    else if (strcmp(backup, published) != 0)
+        DIE("the restore of another backup was interrupted at its end. Repeat that one, or start a new cluster");
     visit_names(root, publish);
     change(TRANSFER_SET, (const void *)root_entry.at, 0);
     data_require(snapshots_schedule(DATA_CALL, label->hourly, label->daily, shoal_cluster()), "set",

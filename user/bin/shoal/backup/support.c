@@ -73,6 +73,22 @@ void progress_show(void)
     due = shoal_in_ms(PROGRESS_MS);
 }
 
+void gap_report(enum gap gap, const char *path)
+{
+    static const char *const texts[GAP_KINDS] = {
+        [GAP_INODE] = "it was unreadable, and is not in this backup",
+        [GAP_ENTRIES] = "some of its entries were unreadable, and are not in this backup",
+        [GAP_DATA] = "some of its data was unreadable, and is zeros in this backup"};
+    progress.gaps++;
+    fprintf(stderr, "%s: %s: %s\n", command_name(), path, texts[gap]);
+}
+
+int fail_for_gaps(const char *outcome)
+{
+    return fail("the backup is incomplete: %llu %s unreadable. %s", (unsigned long long)progress.gaps,
+                progress.gaps == 1 ? "file was" : "files were", outcome);
+}
+
 handle_t data_server(void)
 {
     static handle_t server;
@@ -101,6 +117,19 @@ void data_require(err_t err, const char *action, const char *subject)
 {
     if (err)
         DIE("cannot %s %.1024s: %s", action, subject, explain(err));
+}
+
+/* A store counts as failed for one unreadable inode. It is still mounted then, and serves the others. */
+bool data_is_available(void)
+{
+    static struct control_storage storage;
+    uint32_t absent = 0;
+    if (control_storage_read(control(), &storage) != E_OK)
+        return false;
+    for (const struct fs_store_row *row = storage.stores; row < storage.stores + storage.status.store_count; row++)
+        absent += row->state == FS_STORE_DOWN || row->state == FS_STORE_LOST ||
+                  (row->state == FS_STORE_FAILED && !row->total_bytes);
+    return storage.status.health != FS_UNAVAILABLE || 2 * absent < storage.status.replicas;
 }
 
 struct os_memory *data_block(struct os_memory *block)

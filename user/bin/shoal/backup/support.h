@@ -41,10 +41,16 @@ bool item_remove(struct hash_table *t, uint64_t number);
 #define EACH_ITEM(i, t) for (const struct item *i = NULL; ((i) = (const void *)hash_after(t, (const void *)(i)));)
 
 extern struct progress {
-    uint64_t files, bytes;
+    uint64_t files, bytes, gaps;
     bool is_quiet;
 } progress;
 void progress_show(void); /* every few seconds */
+
+/* What a backup could not read of a file. Backups store these numbers. */
+enum gap { GAP_INODE, GAP_ENTRIES, GAP_DATA, GAP_KINDS };
+
+void gap_report(enum gap gap, const char *path);
+int fail_for_gaps(const char *outcome); /* returns the exit status */
 
 /* ---- calls to the file server ---- */
 
@@ -56,6 +62,7 @@ struct listing {
 
 handle_t data_server(void);
 void data_require(err_t err, const char *action, const char *subject);
+bool data_is_available(void);
 /* Gives it BLOCK_BYTES at the first call. */
 struct os_memory *data_block(struct os_memory *block);
 /* Returns an error of transfer.list. */

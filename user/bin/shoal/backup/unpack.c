@@ -77,6 +77,13 @@ static void read_range(const struct record *r)
     }
 }
 
+static void read_gap(const struct record *r)
+{
+    const uint8_t *bytes = (const void *)(r + 1);
+    archive_require(r->bytes > 1 && bytes[0] < GAP_KINDS && !bytes[r->bytes - 1]);
+    gap_report(bytes[0], (const char *)bytes + 1);
+}
+
 static void read_record(const struct record *r)
 {
     uint64_t checksum;
@@ -101,6 +108,9 @@ static void read_record(const struct record *r)
     case RECORD_CUT:
         read_range(r);
         break;
+    case RECORD_GAP:
+        read_gap(r);
+        break;
     default:
         archive_require(false);
     }
@@ -121,8 +131,8 @@ const struct archive_label *unpack(FILE *in, bool checks, struct backup_summary 
         if (stages)
             staging_settle();
         else
-            printf("intact: the backup of %s%s%s\n", snapshot_text(&label.snapshot),
-                   label.base.epoch ? ", which follows that of " : "",
+            printf("%s: the backup of %s%s%s\n", progress.gaps ? "incomplete" : "intact",
+                   snapshot_text(&label.snapshot), label.base.epoch ? ", which follows that of " : "",
                    label.base.epoch ? snapshot_text(&label.base) : "");
     } while (ungetc(getc(in), in) != EOF);
     if (ferror(in))

@@ -10,9 +10,10 @@
 
 /* ---- moment.c: the tables and /data at one moment ---- */
 
-/* Without a name the snapshot is temporary. Returns its epoch. It is removed at exit, unless it was kept. */
-uint32_t moment_take(const char *name);
-void moment_keep(void);
+/* Returns the snapshot's epoch. Unless it is kept, it is removed at exit, or expires after a kill. */
+uint32_t moment_take(void);
+void moment_check_name(const char *name);
+void moment_keep(const char *name);
 void moment_visit_keys(backup_visitor *visit, void *context, struct backup_summary *summary_out); /* once */
 
 /* ---- pack.c, pack_files.c ---- */
@@ -31,7 +32,7 @@ const char *snapshot_text(const struct fs_snapshot *snapshot); /* valid for two 
 
 /* ---- staging.c ---- */
 
-void staging_begin(bool force);
+void staging_begin(void);
 void staging_reserve(const struct archive_label *label);
 /* The entry comes with its data. */
 void staging_apply(enum record_kind kind, struct transfer_entry *entry);

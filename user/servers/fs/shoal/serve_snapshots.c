@@ -10,6 +10,12 @@ static err_t on_create(struct request *r, const struct snapshots_create_in *in, 
     return snapshot_create(&the_fs, in->name, in->kind, &out->epoch);
 }
 
+static err_t on_keep(struct request *r, const struct snapshots_keep_in *in, struct snapshots_keep_out *out)
+{
+    TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
+    return snapshot_keep(&the_fs, in->epoch, in->name);
+}
+
 /* The ring stays NULL if /data is unused. */
 static err_t refresh(void)
 {
@@ -57,5 +63,9 @@ static err_t on_schedule(struct request *r, const struct snapshots_schedule_in *
     return snapshots_set_schedule(&the_fs, in->hourly, in->daily);
 }
 
-const struct snapshots_server snapshot_handlers = {
-    .create = on_create, .remove = on_remove, .list = on_list, .space = on_space, .schedule = on_schedule};
+const struct snapshots_server snapshot_handlers = {.create = on_create,
+                                                   .remove = on_remove,
+                                                   .list = on_list,
+                                                   .space = on_space,
+                                                   .schedule = on_schedule,
+                                                   .keep = on_keep};

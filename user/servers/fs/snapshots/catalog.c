@@ -167,6 +167,33 @@ err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kin
     return err == E_CONFLICT ? E_IO : err;
 }
 
+static err_t make_manual(struct ring *next, void *context)
+{
+    const struct fs_snapshot *wanted = context, *named = ring_snapshot_named(next, wanted->name);
+    if (named && named->epoch != wanted->epoch)
+        return E_EXISTS;
+    if (!wanted->epoch || (named && named->kind == FS_SNAPSHOT_MANUAL))
+        return E_OK;
+    const struct fs_snapshot *found = ring_snapshot(next, wanted->epoch);
+    if (!found)
+        return E_NO_ENTRY;
+    struct fs_snapshot *kept = &next->snapshots.at[found - next->snapshots.at];
+    kept->kind = FS_SNAPSHOT_MANUAL;
+    memcpy(kept->name, wanted->name, sizeof kept->name);
+    next->snapshots.pending = 0; /* it may have the same name, and begins again */
+    return E_AGAIN;
+}
+
+err_t snapshot_keep(struct fs *fs, uint32_t epoch, const char *name)
+{
+    struct fs_snapshot wanted = {.epoch = epoch};
+    if (!is_valid_name(name))
+        return E_INVALID;
+    memcpy(wanted.name, name, strlen(name) + 1);
+    TRY(volume_open(fs));
+    return edit_ring(fs, make_manual, &wanted);
+}
+
 static err_t drop(struct ring *next, void *epoch)
 {
     struct snapshots *all = &next->snapshots;

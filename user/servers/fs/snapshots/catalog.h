@@ -5,6 +5,7 @@
 #include "fs.h"
 
 err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kind, uint32_t *epoch);
+err_t snapshot_keep(struct fs *fs, uint32_t epoch, const char *name);
 err_t snapshot_remove(struct fs *fs, uint32_t epoch);
 err_t snapshots_set_schedule(struct fs *fs, uint32_t hourly, uint32_t daily);
 err_t snapshots_reserve_ranges(struct fs *fs, uint32_t last_range); /* transfer.reserve */

@@ -93,10 +93,15 @@ static err_t add_entry(struct view *view, struct comparison *c, struct inode *be
         TRY(directory_find(view, before, name, &slot));
     e.flags = slot.entry && slot.entry->link == entry->link ? 0 : TRANSFER_IS_ADDED;
     if (!c->only_added) {
-        TRY(birth_get(view, shard, entry->inode, &inode));
-        return add_described(view, c, e, entry->name, inode);
+        err_t err = birth_get(view, shard, entry->inode, &inode);
+        if (!err)
+            err = add_described(view, c, e, entry->name, inode);
+        c->has_unreadable = c->snapshot && (err == E_IO || err == E_CORRUPT || (err == E_GONE && view->uncached));
+        if (!c->has_unreadable)
+            return err;
+        e.kind = 0;
     }
-    if (e.flags) {
+    if (e.flags || c->has_unreadable) {
         array_add(&c->rows, SLICE_OF(e));
         array_add(&c->rows, name);
     }
@@ -110,6 +115,7 @@ static err_t entries_step(struct view *view, void *context)
     struct comparison *c = context;
     struct inode *directory, *shard, *before = NULL;
     c->rows.bytes = 0;
+    c->has_unreadable = false;
     TRY(view_get_in(view, c->snapshot, c->inode ? c->inode : ROOT_INODE, &directory));
     if (directory->fields.header.type != FILE_DIRECTORY || c->rows_bytes_max < entry_bytes_max)
         return E_INVALID;
@@ -123,7 +129,7 @@ static err_t entries_step(struct view *view, void *context)
     TRY(directory_shard_at(view, directory->value->id, c->position, &shard, &c->next));
     c->next %= DIRECTORY_END;
     for (const struct entry *e = NULL; (e = directory_next_entry(shard, e));) {
-        if (c->rows.bytes + entry_bytes_max > c->rows_bytes_max) {
+        if (c->has_unreadable || c->rows.bytes + entry_bytes_max > c->rows_bytes_max) {
             c->next = e->hash;
             break;
         }

@@ -21,6 +21,7 @@ struct comparison {
     uint64_t inode, position;
     size_t rows_bytes_max;
     bool only_added, is_cut;
+    bool has_unreadable; /* such an entry is the last row, since each can take PATIENCE */
     uint64_t next;
     struct array rows;
 };
