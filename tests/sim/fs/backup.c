@@ -1,5 +1,6 @@
-/* A chain of backups of a random tree, and its restore into a new cluster, both under faults. The client makes the calls
- * of user/bin/shoal/backup, and begins again after a failure. The restored tree must equal the last snapshot. */
+/* A chain of backups of a random tree, and its restore into a new cluster, both under faults.
+ * The client makes the calls of user/bin/shoal/backup, and begins again after a failure.
+ * The restored tree must equal the last snapshot. */
 #include "heal/heal.h"
 #include "sim.h"
 #include "snapshots/catalog.h"
@@ -40,7 +41,8 @@ static err_t visit_entries(struct fs *fs, struct comparison c, visitor *visit)
     do {
         c.rows = (struct array){0};
         TRY(export_entries(fs, &c));
-        for (struct slice rest = array_slice(&c.rows); rest.bytes; rest = slice_from(rest, transfer_entry_bytes(rest.at)))
+        for (struct slice rest = array_slice(&c.rows); rest.bytes;
+             rest = slice_from(rest, transfer_entry_bytes(rest.at)))
             TRY(visit(fs, rest.at));
     } while ((c.position = c.next));
     return E_OK;
@@ -169,7 +171,8 @@ static err_t pack_entry(struct fs *fs, const struct transfer_entry *e)
 {
     const uint64_t inode = e->inode;
     const bool is_packed = ids_contain(array_slice(&backup->packed), inode), is_new = e->flags & TRANSFER_IS_NEW;
-    const bool has_data = e->kind == FILE_REGULAR && (is_new ? e->bytes > e->data_bytes : e->flags & TRANSFER_IS_CHANGED);
+    const bool has_data =
+        e->kind == FILE_REGULAR && (is_new ? e->bytes > e->data_bytes : e->flags & TRANSFER_IS_CHANGED);
     if (!e->kind)
         return E_IO;
     if (e->flags & TRANSFER_IS_ADDED && inode != ROOT_INODE)
@@ -181,7 +184,8 @@ static err_t pack_entry(struct fs *fs, const struct transfer_entry *e)
     if (has_data)
         TRY(pack_data(fs, e, is_new ? 0 : backup->base));
     if (e->kind == FILE_DIRECTORY && !is_new)
-        TRY(visit_entries(fs, (struct comparison){backup->base, backup->snapshot, inode, .only_added = true}, pack_removal));
+        TRY(visit_entries(fs, (struct comparison){backup->base, backup->snapshot, inode, .only_added = true},
+                          pack_removal));
     if (e->kind == FILE_DIRECTORY)
         TRY(visit_entries(fs, (struct comparison){backup->snapshot, backup->base, .inode = inode}, pack_entry));
     if (has_data || (e->kind == FILE_DIRECTORY && inode != ROOT_INODE))
@@ -230,7 +234,8 @@ static err_t apply_to_data(struct fs *fs, const struct step *step)
 
 static err_t apply(struct fs *fs, const struct step *step)
 {
-    static const enum transfer_change changes[] = {[LINK] = TRANSFER_LINK, [UNLINK] = TRANSFER_UNLINK, [SET] = TRANSFER_SET};
+    static const enum transfer_change changes[] = {
+        [LINK] = TRANSFER_LINK, [UNLINK] = TRANSFER_UNLINK, [SET] = TRANSFER_SET};
     if (step->action != CREATE)
         TRY(flush(fs));
     if (step->action >= WRITE)
