@@ -181,7 +181,7 @@ def named(text, kind):
 
 def is_excluded(name: str, patterns: list[str]) -> bool:
     """A program's symbol table is excluded with the program."""
-    return any(fnmatch.fnmatchcase(name.removeprefix("sym/"), pattern) for pattern in patterns)
+    return any(fnmatch.fnmatchcase(each, pattern) for each in (name, name.removeprefix("sym/")) for pattern in patterns)
 
 
 def make(options):
