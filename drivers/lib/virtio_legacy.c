@@ -24,7 +24,7 @@ err_t legacy_open(struct virtio *v, uint64_t wanted, uint64_t needed)
     v->legacy = true;
     legacy_write(v, LEGACY_STATUS, 1, 0);
     err_t err = legacy_read(v, LEGACY_STATUS, 1) == 0 ? driver_enable(v->driver) : E_IO;
-    if (err == E_OK)
+    if (err == E_OK && !v->driver->irqs[0])
         err = driver_irq(v->driver, 0); /* now, because enabling MSI-X moves the configuration */
     if (err != E_OK)
         return err;

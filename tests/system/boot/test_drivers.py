@@ -13,6 +13,7 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "tools"))
 import strangers  # noqa: E402
+import tap_peer  # noqa: E402
 from shoalcluster import agent  # noqa: E402
 from shoalcluster.node import die_with_parent  # noqa: E402
 from limits import HANG_S  # noqa: E402
@@ -351,3 +352,11 @@ def test_card_and_disk_are_asked_for_no_more_than_is_needed(node):
     for number in range(10):
         assert cluster.exec(1, f"put key{number} value", limit=HANG_S).status == 0
     assert counts()[0] >= writes + 10 and counts()[1] == flushes
+
+
+@pytest.mark.parametrize("options, large", [
+    ("disable-legacy=on", [True, True]),
+    ("disable-legacy=off,disable-modern=on,mrg_rxbuf=off,any_layout=off", [True, False]),
+    ("host_tso4=off,host_tso6=off", [False, True])], ids=["all", "legacy", "no-tso"])
+def test_virtio_exchanges_large_frames_with_linux(logs, options, large):
+    assert [size > 1514 for size in tap_peer.mean_frame_bytes(logs, f"virtio-net-pci,{options}")] == large
