@@ -1,5 +1,6 @@
 /* Sends messages to the server of `syslog` in shoal.conf: RFC 5424 over UDP, with the facility daemon. */
 #include "server.h"
+#include "severity.h"
 
 #include <idl/net.h>
 #include <netdb.h>
@@ -13,7 +14,7 @@
 #define DOUBLINGS_MAX 5u
 #define PAUSE_US      20000
 
-enum { DAEMON_NOTICE = 3 * 8 + 5, DAEMON_INFO = 3 * 8 + 6 };
+enum { FACILITY_DAEMON = 3 * 8 };
 
 static struct {
     struct os_mutex lock;
@@ -83,14 +84,14 @@ static bool send_message(const char *id, uint64_t time_ms, const char *text)
     static uint64_t named_until_ns;
     char message[900], stamp[24];
     struct tm civil;
+    const enum severity severity = strcmp(id, "event") == 0 ? severity_of_event(text) : severity_of_line(text);
     if (shoal_now_ns() >= named_until_ns) {
         read_name();
         named_until_ns = shoal_now_ns() + RETRY_NS;
     }
     strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", gmtime_r(&(time_t){(time_t)(time_ms / 1000)}, &civil));
-    snprintf(message, sizeof message, "<%d>1 %s.%03uZ %s shoal - %s - %s",
-             strcmp(id, "event") == 0 ? DAEMON_NOTICE : DAEMON_INFO, stamp, (unsigned)(time_ms % 1000), server.name, id,
-             text);
+    snprintf(message, sizeof message, "<%d>1 %s.%03uZ %s shoal - %s - %s", FACILITY_DAEMON + severity, stamp,
+             (unsigned)(time_ms % 1000), server.name, id, text);
     if (++server.sent % BURST == 0)
         usleep(PAUSE_US);
     return send(server.socket, message, strlen(message), 0) > 0;
