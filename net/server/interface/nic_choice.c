@@ -1,4 +1,5 @@
-/* Surveys the drivers of class `netdev`. */
+/* Surveys the drivers of class `netdev`. The whole server waits meanwhile, so a driver that was silent last time gets
+ * only a moment, except while the node starts. One that runs gets the full time again once a minute. */
 #include "nic_choice.h"
 
 #include <idl/netdev.h>
@@ -9,7 +10,8 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 
-enum { ANSWER_MS = 200, SETTLE_MS = 8000 /* link negotiation takes seconds */ };
+enum { ANSWER_MS = 200, MOMENT_MS = 2, SILENT_MS = 60000, REMEMBERED = 64 };
+enum { SETTLE_MS = 8000 /* link negotiation takes seconds */ };
 enum { RANK_ANSWERS = 1, RANK_IN_USE = 2, RANK_PREFERRED = 4, RANK_LINK = 8 };
 
 struct nic {
@@ -20,6 +22,7 @@ struct nic {
 
 static struct nic in_use;
 static uint32_t nic_count;
+static uint64_t silent_until_ns[REMEMBERED]; /* by index; 0: it answered */
 
 /* First byte lowest; 0 if none is configured. The kernel has checked the syntax. */
 static uint64_t preferred_mac(void)
@@ -31,14 +34,36 @@ static uint64_t preferred_mac(void)
     return __builtin_bswap64(mac) >> 16;
 }
 
-static err_t probe(struct nic *nic)
+static bool is_starting(void)
+{
+    static uint64_t settled_ns;
+    if (settled_ns == 0)
+        settled_ns = os_deadline_ms(SETTLE_MS);
+    return !in_use.rank && os_clock(CLOCK_ID_MONOTONIC_NS) < settled_ns;
+}
+
+static uint64_t deadline_for(bool was_silent)
+{
+    return os_deadline_ms(was_silent && !is_starting() ? MOMENT_MS : ANSWER_MS);
+}
+
+static err_t probe(struct nic *nic, uint64_t *silent_until)
 {
     handle_t driver;
     uint32_t up;
-    err_t err = os_lookup(nic->driver, os_deadline_ms(ANSWER_MS), &driver);
+    const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
+    err_t err = supervisor_find(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, nic->driver, &driver);
     if (err != E_OK)
+        err = os_lookup(nic->driver, deadline_for(*silent_until != 0), &driver);
+    if (err != E_OK) {
+        *silent_until = err == E_NOT_FOUND ? 0 : now; /* its successor gets the full time */
         return err;
-    err = netdev_probe(driver, os_deadline_ms(ANSWER_MS), &nic->mac, &up);
+    }
+    err = netdev_probe(driver, deadline_for(now < *silent_until), &nic->mac, &up);
+    if (err == E_OK)
+        *silent_until = 0;
+    else if (now >= *silent_until)
+        *silent_until = os_deadline_ms(SILENT_MS);
     os_handle_close(driver);
     if (err == E_OK)
         nic->rank = RANK_ANSWERS | (up ? RANK_LINK : 0) | (nic->mac == preferred_mac() ? RANK_PREFERRED : 0) |
@@ -54,7 +79,7 @@ static struct nic find_best(void)
         struct nic nic = {0};
         if (supervisor_driver(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, "netdev", n, nic.driver) != E_OK)
             return best;
-        nic_count += probe(&nic) != E_NOT_FOUND;
+        nic_count += probe(&nic, &silent_until_ns[n % REMEMBERED]) != E_NOT_FOUND;
         if (nic.rank > best.rank)
             best = nic;
     }
@@ -68,10 +93,7 @@ static bool is_ideal(uint32_t rank)
 /* The node is known to the cluster by the first MAC that it uses, so the first choice waits for the links. */
 static bool is_too_early(const struct nic *best)
 {
-    static uint64_t settled_ns;
-    if (settled_ns == 0)
-        settled_ns = os_deadline_ms(SETTLE_MS);
-    return !in_use.rank && nic_count > 1 && !is_ideal(best->rank) && os_clock(CLOCK_ID_MONOTONIC_NS) < settled_ns;
+    return is_starting() && nic_count > 1 && !is_ideal(best->rank);
 }
 
 err_t nic_choose(handle_t *driver_out)

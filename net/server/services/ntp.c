@@ -1,5 +1,8 @@
 /* Runs lwIP's SNTP client and keeps its last answer. The servers are those of `ntp` in shoal.conf, or else of DHCP.
- * The client's own clock is the monotonic one plus the last offset, so a step of the real time spoils no exchange. */
+ * The client's own clock is the monotonic one plus the last offset, so a step of the real time spoils no exchange.
+ *
+ * lwIP goes on to the next server after 3 s of silence, without end. ntp_send holds back the requests that RFC 4330
+ * forbids, which lwIP takes for more silence. */
 #include "../server.h"
 
 #include <idl/net.h>
@@ -13,6 +16,17 @@
 #define SECONDS_1970 2208988800u       /* in NTP's count, which wraps in 2036; this covers 1970 to 2106 */
 #define FAR_NS       (SECOND_NS << 29) /* lwIP subtracts the round trip only from a clock within 34 years */
 
+enum { PAUSE_MIN_S = 15, PAUSE_SILENT_S = 60, PAUSE_RATE_MAX_S = 900, PAUSE_DENIED_S = 86400 };
+enum { KISS_CODE_AT = 12, ORIGIN_AT = 24, TRANSMITTED_AT = 40 };
+
+static struct time_server {
+    ip_addr_t address;
+    uint64_t next_ns;
+    uint32_t pause_s, least_pause_s;
+    uint8_t stamp[8];                              /* of the last request */
+} servers[4 * SNTP_MAX_SERVERS], *asked = servers; /* a name can have several addresses */
+
+static uint32_t answered_by;
 static uint64_t offset_ns, answered_ns; /* monotonic; 0: never */
 
 unsigned ntp_now(unsigned *fraction_out)
@@ -20,6 +34,56 @@ unsigned ntp_now(unsigned *fraction_out)
     const uint64_t ns = os_clock(CLOCK_ID_MONOTONIC_NS) + offset_ns;
     *fraction_out = (unsigned)((ns % SECOND_NS << 32) / SECOND_NS);
     return (unsigned)(ns / SECOND_NS) + SECONDS_1970;
+}
+
+static struct time_server *server_at(const ip_addr_t *address)
+{
+    struct time_server *oldest = servers;
+    for (struct time_server *s = servers; s < servers + LWIP_ARRAYSIZE(servers); s++) {
+        if (ip_addr_eq(&s->address, address))
+            return s;
+        if (s->next_ns < oldest->next_ns)
+            oldest = s;
+    }
+    *oldest = (struct time_server){.address = *address, .least_pause_s = PAUSE_MIN_S};
+    return oldest;
+}
+
+static void pause_asking(uint32_t seconds)
+{
+    asked->pause_s = LWIP_MAX(seconds, asked->least_pause_s);
+    asked->next_ns = os_clock(CLOCK_ID_MONOTONIC_NS) + asked->pause_s * SECOND_NS;
+}
+
+__typeof__(udp_sendto) ntp_send; /* net/rules.mk redirects the client's calls */
+
+lwip_err_t ntp_send(struct udp_pcb *pcb, struct pbuf *request, const ip_addr_t *address, uint16_t port)
+{
+    asked = server_at(address);
+    if (os_clock(CLOCK_ID_MONOTONIC_NS) < asked->next_ns)
+        return ERR_OK;
+    pbuf_copy_partial(request, asked->stamp, sizeof asked->stamp, TRANSMITTED_AT);
+    const lwip_err_t err = udp_sendto(pcb, request, address, port);
+    if (err == ERR_OK)
+        pause_asking(LWIP_MIN(2 * asked->pause_s, PAUSE_SILENT_S));
+    return err;
+}
+
+static bool has_kiss_code(const struct pbuf *answer, const char *code)
+{
+    return pbuf_memcmp(answer, ORIGIN_AT, asked->stamp, sizeof asked->stamp) == 0 &&
+           pbuf_memcmp(answer, KISS_CODE_AT, code, 4) == 0;
+}
+
+static void obey_refusal(const struct pbuf *answer)
+{
+    if (has_kiss_code(answer, "RATE")) {
+        asked->least_pause_s = LWIP_MIN(2 * LWIP_MAX(asked->least_pause_s, PAUSE_SILENT_S), PAUSE_RATE_MAX_S);
+        pause_asking(0);
+    } else if (has_kiss_code(answer, "DENY") || has_kiss_code(answer, "RSTR")) {
+        os_log("ntp: %s refuses this node, and is not asked for a day", ipaddr_ntoa(&asked->address));
+        pause_asking(PAUSE_DENIED_S);
+    }
 }
 
 /* lwIP believes a server that says it has no time, and asks the next one without a pause after a refusal (stratum 0).
@@ -34,6 +98,8 @@ uint8_t ntp_header_byte(const struct pbuf *answer, uint16_t offset)
     if (was_usable && !usable)
         os_log("ntp: ignoring a server that is not synchronized or refuses this node");
     was_usable = usable;
+    if (stratum == 0)
+        obey_refusal(answer);
     return usable ? pbuf_get_at(answer, offset) : 0;
 }
 
@@ -48,8 +114,10 @@ void ntp_answered(unsigned seconds, unsigned fraction)
     const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), before = offset_ns;
     offset_ns = (seconds - SECONDS_1970) * SECOND_NS + (fraction * SECOND_NS >> 32) - now;
     if (!answered_ns && offset_ns - before + FAR_NS > 2 * FAR_NS)
-        sys_timeout(2000, ask_again, NULL);
+        sys_timeout((PAUSE_MIN_S + 1) * 1000, ask_again, NULL);
     answered_ns = now;
+    answered_by = IP_IS_V4(&asked->address) ? lwip_ntohl(ip_2_ip4(&asked->address)->addr) : 0;
+    pause_asking(0);
 }
 
 static bool has_server(void)
@@ -82,8 +150,6 @@ err_t ntp_handle_time(struct request *r, const struct net_time_in *in, struct ne
         return has_server() ? E_AGAIN : E_NOT_FOUND;
     out->at_ns = answered_ns;
     out->time_ns = answered_ns + offset_ns;
-    for (uint8_t i = 0; i < SNTP_MAX_SERVERS && !out->server; i++)
-        if (sntp_getreachability(i) & 1 && IP_IS_V4(sntp_getserver(i)))
-            out->server = lwip_ntohl(ip_2_ip4(sntp_getserver(i))->addr);
+    out->server = answered_by;
     return E_OK;
 }

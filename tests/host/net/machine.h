@@ -57,11 +57,13 @@ struct datagram {
 };
 
 extern struct nic {
-    bool mirrors;        /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
-    bool lacks_offloads; /* a driver of release 0.4 */
-    bool is_stalled;     /* it sends nothing */
-    bool has_ended;      /* the driver, until the server attaches to its successor */
-    uint32_t datagrams;  /* UDP datagrams sent, of which `last` is the latest */
+    bool mirrors;          /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
+    bool lacks_offloads;   /* a driver of release 0.4 */
+    bool is_stalled;       /* it sends nothing */
+    bool has_ended;        /* the driver, until the server attaches to its successor */
+    bool has_failing_twin; /* a second driver, which never starts */
+    uint64_t waited_ns;    /* for that one */
+    uint32_t datagrams;    /* UDP datagrams sent, of which `last` is the latest */
     struct datagram last;
 } nic;
 

@@ -29,13 +29,21 @@ static uint32_t head_bytes(void)
 
 err_t supervisor_driver(handle_t service, uint64_t deadline, const char *device_class, uint32_t index, char *name_out)
 {
-    memcpy(name_out, "nic0", sizeof "nic0");
-    return index == 0 ? E_OK : E_NOT_FOUND;
+    memcpy(name_out, index ? "nic1" : "nic0", sizeof "nic0");
+    return index <= nic.has_failing_twin ? E_OK : E_NOT_FOUND;
+}
+
+err_t supervisor_find(handle_t service, uint64_t deadline, const char *name, handle_t *endpoint_out)
+{
+    return strcmp(name, "nic1") == 0 ? E_NOT_FOUND : os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
 }
 
 err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out)
 {
-    return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
+    if (supervisor_find(HANDLE_NONE, deadline, name, endpoint_out) == E_OK)
+        return E_OK;
+    nic.waited_ns += deadline - os_deadline_ms(0);
+    return E_TIMED_OUT;
 }
 
 err_t cluster_nodes(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
@@ -282,6 +290,8 @@ bool nic_transmit(void)
 {
     static uint8_t frame[NETDEV_LARGE_FRAME_MAX];
     bool any = false;
+    if (!shared)
+        return false;
     for (uint32_t bytes; !nic.has_ended && !nic.is_stalled && ring_peek(&tx, &bytes) == E_OK; any = true) {
         struct netdev_frame head = {0};
         ring_copy(&tx, 0, &head, head_bytes());

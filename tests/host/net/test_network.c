@@ -179,6 +179,45 @@ static void test_ntp_believes_only_a_synchronized_server(void)
     CHECK_EQUAL(from, OTHER_IPV4);
 }
 
+static uint32_t seconds_to_next_datagram(uint32_t limit)
+{
+    uint32_t seconds = 0;
+    for (const uint32_t before = nic.datagrams; nic.datagrams == before && seconds < limit; seconds++)
+        machine_run(1000);
+    return seconds;
+}
+
+static void refuse_ntp(const char *code, bool quotes_request)
+{
+    uint8_t message[48] = {0xe4};
+    memcpy(message + 12, code, 4);
+    memcpy(message + 24, nic.last.data + 40, quotes_request ? 8 : 0);
+    nic_answer(message, sizeof message);
+}
+
+static void test_ntp_backs_off_and_obeys_refusals(void)
+{
+    START(FIXED_ADDRESS, "ntp=10.0.0.2, 10.0.0.2");
+    CHECK_EQUAL(net_time(server, WAIT, NULL, NULL, NULL), E_AGAIN);
+    for (uint32_t pause = 15; pause <= 240; pause *= 2) {
+        refuse_ntp(pause > 60 ? "RATE" : "DENY", pause > 60);
+        const uint32_t seconds = seconds_to_next_datagram(1000);
+        CHECK(seconds >= pause && seconds <= pause + 4);
+    }
+    refuse_ntp("DENY", true);
+    CHECK_EQUAL(seconds_to_next_datagram(2000), 2000);
+}
+
+static void test_a_failing_driver_does_not_stall_each_survey(void)
+{
+    nic.has_failing_twin = true;
+    START(FIXED_ADDRESS, "nic=02:00:00:00:00:09");
+    machine_run(10000);
+    nic.waited_ns = 0;
+    machine_run(20000);
+    CHECK(nic.waited_ns > 0 && nic.waited_ns < 50000000);
+}
+
 static void test_an_icmp_error_quotes_its_datagram(void)
 {
     enum { UNREACHABLE = 3, PORT = 3 };
@@ -212,6 +251,8 @@ int main(void)
     RUN_APART(test_a_contested_lease_is_declined);
     RUN_APART(test_dns_tells_a_missing_name_from_a_silent_server);
     RUN_APART(test_ntp_believes_only_a_synchronized_server);
+    RUN_APART(test_ntp_backs_off_and_obeys_refusals);
+    RUN_APART(test_a_failing_driver_does_not_stall_each_survey);
     RUN_APART(test_an_icmp_error_quotes_its_datagram);
     RUN_APART(test_a_ping_needs_a_carrier_and_an_answer);
     return 0;
