@@ -8,6 +8,7 @@
 
 #include <driver/driver.h>
 
+struct rte_eth_dev;
 struct rte_pci_device;
 
 enum { CONTROL_VECTOR = 0, RECEIVE_VECTOR = 1 };
@@ -16,6 +17,13 @@ enum { CONTROL_VECTOR = 0, RECEIVE_VECTOR = 1 };
 #define NS_PER_MS 1000000ull
 
 extern struct driver *dpdk_driver;
+
+/* Corrections to one driver, from its file in quirks/. All are optional. */
+extern struct dpdk_quirks {
+    void (*probed)(struct rte_eth_dev *device);
+    bool (*was_reset)(void);       /* asked every second, in the control thread */
+    bool starts_with_jumbo_frames; /* because a restart for DHCP's MTU would drop the link */
+} dpdk_quirks;
 
 /* Ends the process with a message that names the request. */
 _Noreturn void dpdk_unsupported(const char *request);

@@ -195,8 +195,21 @@ int rte_intr_callback_unregister_sync(const struct rte_intr_handle *handle, rte_
     return rte_intr_callback_unregister(handle, function, argument);
 }
 
+/* A driver enables interrupts after it has reset its device, which may have cleared the MSI-X table. The kernel writes
+ * an entry when it creates the IRQ object. */
+static void program_msix_again(void)
+{
+    os_mutex_lock(&control.lock);
+    os_handle_close(control.irq);
+    if (bind_interrupt() != E_OK)
+        driver_restart(dpdk_driver, "cannot set up interrupts again");
+    os_mutex_unlock(&control.lock);
+}
+
 int rte_intr_enable(const struct rte_intr_handle *handle)
 {
+    if (control.msix && !__atomic_load_n(&control.enabled, __ATOMIC_ACQUIRE))
+        program_msix_again();
     __atomic_store_n(&control.enabled, true, __ATOMIC_RELEASE);
     os_signal(control.notification, BIT_CHANGE);
     return os_control(control.irq, OP_IRQ_ACK, 0, 0, 0, 0).err == E_OK ? 0 : -1;
@@ -225,7 +238,10 @@ int rte_intr_efd_enable(struct rte_intr_handle *handle, uint32_t queues)
     if (queues != 1)
         dpdk_unsupported("interrupts for more than one receive queue");
     rte_intr_efd_disable(handle);
-    if (control.msix ? !dpdk_driver->irqs[RECEIVE_VECTOR] && driver_irq(dpdk_driver, RECEIVE_VECTOR) != E_OK
+    if (dpdk_driver->irqs[RECEIVE_VECTOR])
+        os_handle_close(dpdk_driver->irqs[RECEIVE_VECTOR]);
+    dpdk_driver->irqs[RECEIVE_VECTOR] = HANDLE_NONE;
+    if (control.msix ? driver_irq(dpdk_driver, RECEIVE_VECTOR) != E_OK
                      : rte_intr_callback_register(handle, announce_frames, NULL) != 0)
         return -EIO;
     rte_intr_nb_efd_set(handle, 1);

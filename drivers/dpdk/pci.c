@@ -7,7 +7,7 @@
 #include <os/syscall.h>
 #include <string.h>
 
-enum { CONFIG_BYTES = 4096, EXTENDED_CAPABILITIES = 0x100 };
+enum { CONFIG_BYTES = 4096, EXTENDED_CAPABILITIES = 0x100, CONFIG_BARS = 0x10, BAR_PREFETCHABLE = 8 };
 
 static TAILQ_HEAD(, rte_pci_driver) drivers = TAILQ_HEAD_INITIALIZER(drivers);
 
@@ -32,7 +32,9 @@ int rte_pci_map_device(struct rte_pci_device *device)
         struct os_memory memory;
         if (dpdk_driver->info.bar_bytes[bar] == 0 || device->mem_resource[bar].addr)
             continue;
-        err_t err = driver_bar(dpdk_driver, bar, &memory);
+        const bool combines = (device->driver->drv_flags & RTE_PCI_DRV_WC_ACTIVATE) &&
+                              (driver_config(dpdk_driver, CONFIG_BARS + 4 * bar, 4) & BAR_PREFETCHABLE);
+        err_t err = (combines ? driver_bar_combining : driver_bar)(dpdk_driver, bar, &memory);
         if (err != E_OK) {
             os_log("%s: cannot map BAR %u: %s", dpdk_driver->name, bar, os_error_text(err));
             return -EIO;

@@ -1,15 +1,17 @@
-/* One DPDK port as a netdev: one queue each way, no offloads, and a copy between DPDK's buffers and the client's rings.
+/* One DPDK port as a netdev: one queue each way, and a copy between DPDK's buffers and the client's rings.
  *
  * The port is polled, with a pause that doubles while nothing arrives. A receive interrupt ends the pause early. Once
  * interrupts are seen to announce the frames, only a slow tick remains; if they stop doing so, polling resumes.
  * A driver written for polling may limit its device's interrupts: e1000 allows 60 a second. So from a long run of
  * frames until the next quiet moment, the port is also polled unless interrupts follow each other closely. */
 #include "adapter.h"
+#include "offloads.h"
 
 #include <driver/ethernet.h>
 #include <driver/netdev.h>
 #include <ethdev_driver.h>
 #include <os/log.h>
+#include <os/setting.h>
 #include <os/syscall.h>
 #include <rte_alarm.h>
 #include <rte_timer.h>
@@ -38,13 +40,16 @@ enum {
 static struct {
     struct netdev_hardware hardware;
     struct rte_mempool *pool;
-    struct rte_mbuf *room, *unsent[BURST];
-    uint16_t unsent_count, rx_entries, tx_entries;
+    struct rte_mbuf *room, *unsent[BURST], *arrived[BURST];
+    struct dpdk_offloads offloads;
+    uint16_t unsent_count, unsent_buffers, arrived_count, delivered, rx_entries, tx_entries;
     uint32_t mtu, vlan;
     bool has_interrupts, filters_vlans, busy, close_interrupts;
     uint32_t unannounced;
     uint64_t pause_ns, timer_ns, stalled_ns, interrupt_ns;
 } port = {.rx_entries = RX_ENTRIES, .tx_entries = TX_ENTRIES, .pause_ns = PAUSE_MIN_NS};
+
+__attribute__((weak)) struct dpdk_quirks dpdk_quirks;
 
 static void check(int result, const char *step)
 {
@@ -77,8 +82,11 @@ static void transmit(void)
         taken = port.unsent_count;
     }
     port.unsent_count -= taken;
-    for (uint16_t i = 0; i < port.unsent_count; i++)
+    port.unsent_buffers = 0;
+    for (uint16_t i = 0; i < port.unsent_count; i++) {
         port.unsent[i] = port.unsent[taken + i];
+        port.unsent_buffers += port.unsent[i]->nb_segs;
+    }
     if (taken > 0)
         port.stalled_ns = 0;
     else if (port.stalled_ns == 0)
@@ -87,55 +95,87 @@ static void transmit(void)
         driver_restart(dpdk_driver, "the transmit queue has stalled");
 }
 
+static bool make_space(void)
+{
+    if (port.unsent_buffers >= BURST)
+        transmit();
+    return port.unsent_buffers < BURST;
+}
+
+static struct rte_mbuf *allocate(void)
+{
+    struct rte_mbuf *buffer = rte_pktmbuf_alloc(port.pool);
+    if (!buffer)
+        driver_restart(dpdk_driver, "the driver holds more buffers than its queues have entries");
+    return buffer;
+}
+
+static void add_unsent(struct rte_mbuf *frame)
+{
+    port.unsent[port.unsent_count++] = frame;
+    port.unsent_buffers += frame->nb_segs;
+}
+
 static void *send_room(void *context)
 {
-    if (port.unsent_count == BURST)
-        transmit();
-    if (port.unsent_count == BURST)
+    if (!make_space())
         return NULL;
     if (!port.room)
-        port.room = rte_pktmbuf_alloc(port.pool);
-    if (!port.room)
-        driver_restart(dpdk_driver, "the driver holds more buffers than its queues have entries");
+        port.room = allocate();
     return rte_pktmbuf_mtod(port.room, void *);
 }
 
 static void send_frame(void *context, uint32_t bytes)
 {
     rte_pktmbuf_append(port.room, (uint16_t)ethernet_pad(rte_pktmbuf_mtod(port.room, uint8_t *), bytes));
-    port.unsent[port.unsent_count++] = port.room;
+    add_unsent(port.room);
     port.room = NULL;
+}
+
+static err_t send_tcp(void *context, const struct netdev_tcp *tcp, const struct netdev_source *source)
+{
+    if (!make_space())
+        return E_FULL;
+    struct rte_mbuf *frame = dpdk_offloaded_frame(&rte_eth_devices[PORT], tcp, source, allocate);
+    if (frame)
+        add_unsent(frame);
+    return frame ? E_OK : E_NOT_SUPPORTED;
 }
 
 static void send_end(void *context)
 {
-    port.busy |= port.unsent_count >= BUSY_FRAMES;
+    port.busy |= port.unsent_buffers >= BUSY_FRAMES;
     transmit();
     port.pause_ns = PAUSE_MIN_NS; /* an answer is likely */
     set_timer();
 }
 
-/* Returns the number of frames. */
-static uint32_t receive_burst(void)
+/* False if the client has no space for all frames of the last burst. */
+static bool deliver(void)
 {
-    struct rte_mbuf *frames[BURST];
-    uint16_t count = rte_eth_rx_burst(PORT, QUEUE, frames, BURST);
-    for (uint16_t i = 0; i < count; i++) {
-        const struct rte_mbuf *part = frames[i];
+    while (port.delivered < port.arrived_count && netdev_can_receive()) {
+        struct rte_mbuf *frame = port.arrived[port.delivered++], *part = frame;
+        if (port.offloads.rx && dpdk_is_verified(frame))
+            netdev_received_sum((struct netdev_sum){.state = NETDEV_SUM_VERIFIED});
         for (; part->next; part = part->next)
             netdev_received_part(rte_pktmbuf_mtod(part, void *), part->data_len);
         netdev_received(rte_pktmbuf_mtod(part, void *), part->data_len);
     }
-    rte_pktmbuf_free_bulk(frames, count);
-    return count;
+    if (port.delivered < port.arrived_count)
+        return false;
+    rte_pktmbuf_free_bulk(port.arrived, port.arrived_count);
+    port.delivered = port.arrived_count = 0;
+    return true;
 }
 
-/* Ends with an empty queue and the interrupt armed before that was seen, or with BIT_MORE signalled. */
+/* Ends with an empty queue and the interrupt armed before that was seen, or before BIT_MORE or NETDEV_BIT_RESUME. */
 static uint32_t receive(void)
 {
     bool armed = false;
     for (uint32_t total = 0;;) {
-        uint32_t count = receive_burst();
+        if (!deliver())
+            return total;
+        const uint32_t count = port.arrived_count = rte_eth_rx_burst(PORT, QUEUE, port.arrived, BURST);
         total += count;
         if (total >= RX_ENTRIES) {
             os_signal(dpdk_driver->notification, BIT_MORE);
@@ -187,6 +227,8 @@ static void interrupt(void *context, uint64_t bits)
 static void check_link(void *unused)
 {
     struct rte_eth_dev *device = &rte_eth_devices[PORT];
+    if (dpdk_quirks.was_reset && dpdk_quirks.was_reset())
+        driver_restart(dpdk_driver, "the NIC was reset");
     device->dev_ops->link_update(device, 0);
     os_signal(dpdk_driver->notification, BIT_LINK);
     check(rte_eal_alarm_set(LINK_CHECK_US, check_link, NULL), "set an alarm");
@@ -209,7 +251,8 @@ static void configure_device(void)
     bool msix = rte_intr_cap_multiple(device->intr_handle);
     port.has_interrupts = (!msix || dpdk_driver->info.irqs > RECEIVE_VECTOR) && device->dev_ops->rx_queue_intr_enable;
     struct rte_eth_conf conf = {
-        .rxmode = {.mtu = port.mtu, .offloads = port.vlan ? RTE_ETH_RX_OFFLOAD_VLAN_FILTER : 0},
+        .rxmode = {.mtu = port.mtu, .offloads = port.offloads.rx | (port.vlan ? RTE_ETH_RX_OFFLOAD_VLAN_FILTER : 0)},
+        .txmode = {.offloads = port.offloads.tx},
         .intr_conf = {.lsc = (device->data->dev_flags & RTE_ETH_DEV_INTR_LSC) != 0, .rxq = port.has_interrupts}};
     int result = rte_eth_dev_configure(PORT, 1, 1, &conf);
     if (result < 0 && port.has_interrupts && !msix) { /* not every driver can share its one interrupt */
@@ -269,7 +312,7 @@ static void stop(void)
     rte_eal_alarm_cancel(check_link, NULL);
     rte_pktmbuf_free_bulk(port.unsent, port.unsent_count);
     rte_pktmbuf_free(port.room);
-    port.unsent_count = 0;
+    port.unsent_count = port.unsent_buffers = 0;
     port.room = NULL;
     port.stalled_ns = 0;
     check(rte_eth_dev_stop(PORT), "stop the port");
@@ -306,19 +349,41 @@ static void describe(void)
     most = RTE_MIN(most, info.max_mtu);
     port.mtu = RTE_MIN(most, rte_eth_devices[PORT].data->mtu);
     port.filters_vlans = info.rx_offload_capa & RTE_ETH_RX_OFFLOAD_VLAN_FILTER;
+    port.offloads = dpdk_offloads_of(&info);
     port.hardware = (struct netdev_hardware){.mtu = port.mtu,
                                              .mtu_max = most,
                                              .send_room = send_room,
                                              .send = send_frame,
+                                             .send_tcp = send_tcp,
+                                             .offloads = {port.offloads.netdev, port.offloads.netdev},
                                              .send_end = send_end,
                                              .interrupt = interrupt,
                                              .configure = configure};
     memcpy(&port.hardware.mac, &mac, sizeof mac);
 }
 
+static uint32_t setting_number(const char *key)
+{
+    return os_setting(key) ? (uint32_t)strtoul(os_setting(key), NULL, 10) : 0;
+}
+
+/* Starts with what the network server will ask for, so that `configure` need not restart the port. */
+static void anticipate_configuration(void)
+{
+    uint32_t mtu = setting_number("mtu");
+    if (!mtu && dpdk_quirks.starts_with_jumbo_frames)
+        mtu = NETDEV_MTU_MAX;
+    mtu = RTE_MIN(mtu, port.hardware.mtu_max);
+    port.mtu = RTE_MAX(port.mtu, mtu);
+    port.vlan = port.filters_vlans ? setting_number("vlan") : 0;
+}
+
 err_t dpdk_port_run(void)
 {
+    if (dpdk_quirks.probed)
+        dpdk_quirks.probed(&rte_eth_devices[PORT]);
     describe();
+    anticipate_configuration();
     for (enum rte_eth_event_type event = RTE_ETH_EVENT_INTR_LSC; event < RTE_ETH_EVENT_MAX; event++)
         check(rte_eth_dev_callback_register(PORT, event, handle_event, NULL), "register for events");
     port.pool = pool_for(port.mtu);

@@ -34,10 +34,19 @@ $(DPDK_OUT)/%.o: $(DPDK_SRC)/%.c $(DPDK_HEADERS) $(FLAGS) | $(NEWLIB_STAMP)
 
 DPDK_ADAPTER := $(call user_objs,$(wildcard drivers/dpdk/*.c))
 DPDK_ADAPTER_FLAGS := $(DPDK_CFLAGS) -Idrivers/lib/include $(BUNDLE_INCLUDE) $(USER_INCLUDE_C) $(USER_INCLUDE_OS)
-$(DPDK_ADAPTER): USER_INCLUDE := $(DPDK_ADAPTER_FLAGS)
-$(DPDK_ADAPTER): $(DPDK_HEADERS) $(FLAGS) | $(IDL_STAMP) $(NEWLIB_STAMP)
--include $(DPDK_ADAPTER:.o=.d)
-lint-commands: $(DPDK_ADAPTER)
+DPDK_QUIRKS := $(call user_objs,$(wildcard drivers/dpdk/quirks/*.c))
+# $(1) driver: its objects; the flags with which Shoal's code includes its headers.
+dpdk_driver_objs = $(call dpdk_objs,$(DPDK_FILES_$(1))) $(call user_objs,$(DPDK_QUIRKS_$(1):%=drivers/dpdk/quirks/%.c))
+dpdk_header_flags = $(patsubst -I%,-isystem %,$(DPDK_FLAGS_$(1)) $(addprefix -I,$(sort $(dir $(DPDK_FILES_$(1):%=$(DPDK_SRC)/%)))))
+
+# $(1) objects. One that is named after a driver sees that driver's headers.
+define DPDK_OWN_OBJECTS
+$(1): USER_INCLUDE = $$(call dpdk_header_flags,$$(basename $$(@F))) $(DPDK_ADAPTER_FLAGS)
+$(1): $(DPDK_HEADERS) $(FLAGS) | $(IDL_STAMP) $(NEWLIB_STAMP)
+-include $(1:.o=.d)
+lint-commands: $(1)
+endef
+$(eval $(call DPDK_OWN_OBJECTS,$(DPDK_ADAPTER) $(DPDK_QUIRKS)))
 endif
 
 ifeq ($(DPDK),1)
@@ -51,7 +60,7 @@ DPDK_COMMON := $(DPDK_ADAPTER) $(DPDK_OUT)/driver.o $(call dpdk_objs,$(DPDK_LIBR
 
 define DPDK_DRIVER
 $(call dpdk_objs,$(DPDK_FILES_$(1))): DPDK_OWN := $(DPDK_FLAGS_$(1)) $(addprefix -I,$(sort $(dir $(DPDK_FILES_$(1):%=$(DPDK_SRC)/%))))
-$(call C_PROGRAM,bin/dpdk_$(1),$(BUNDLE_TREE),$(BUNDLE_INCLUDE),$(call dpdk_objs,$(DPDK_FILES_$(1))) $(DPDK_COMMON) $(USER)/libdriver.a)
+$(call C_PROGRAM,bin/dpdk_$(1),$(BUNDLE_TREE),$(BUNDLE_INCLUDE),$(call dpdk_driver_objs,$(1)) $(DPDK_COMMON) $(USER)/libdriver.a)
 $(DPDK_OUT)/$(1).svc: $(USER)/programs/bin/dpdk_$(1) $(addprefix drivers/dpdk/,manifest.py common.svc.in sources.mk)
 	@$(PYTHON) drivers/dpdk/manifest.py $$< $(DPDK_IDS_$(1)) $(if $(filter $(1),$(DPDK_WITH_FIRMWARE)),--line bundle) \
 	  $(if $(filter $(1),$(DPDK_ALTERNATIVES)),--line 'if nic_driver dpdk') >$$@

@@ -17,10 +17,11 @@ DPDK_ALTERNATIVES := e1000 virtio vmxnet3
 DPDK_WITH_FIRMWARE := ice qede
 DPDK_FIRMWARE := intel/ice/ddp/ice.pkg qed/qed_init_values-8.40.33.0.bin
 
-# For each driver: FILES, the tables of PCI IDS, and compiler FLAGS.
+# For each driver: FILES, the tables of PCI IDS, compiler FLAGS, and its file in QUIRKS.
 DPDK_FILES_bnxt := $(call dpdk_net,bnxt,tf_ulp/*.c tf_ulp/*/*.c tf_core/*.c hcapi/cfa/*.c)
 DPDK_IDS_bnxt := bnxt_pci_id_map
 DPDK_FLAGS_bnxt := -DSUPPORT_CFA_HW_ALL=1 -DIPVERSION=4 -Dbasename=bnxt_basename '-Droundup(x,y)=(((x)+(y)-1)/(y)*(y))'
+DPDK_QUIRKS_bnxt := bnxt
 DPDK_FILES_e1000 := $(call dpdk_net,e1000,,$(addprefix /igb_,ethdev.c flow.c pf.c rxtx.c))
 DPDK_IDS_e1000 := pci_id_em_map
 DPDK_FILES_ena := $(call dpdk_net,ena)
@@ -31,9 +32,11 @@ DPDK_IDS_gve := pci_id_gve_map
 DPDK_FILES_i40e := $(call dpdk_net,i40e)
 DPDK_IDS_i40e := pci_id_i40e_map
 DPDK_FLAGS_i40e := -DPF_DRIVER -DVF_DRIVER -DINTEGRATED_VF -DX722_A0_SUPPORT
+DPDK_QUIRKS_i40e := intel
 DPDK_FILES_ice := $(call dpdk_net,ice,,$(addprefix /ice_dcf,.c _ethdev.c _parent.c _sched.c _vf_representor.c))
 DPDK_IDS_ice := pci_id_ice_map
 DPDK_FLAGS_ice := -I$(DPDK_SRC)/drivers/common/iavf
+DPDK_QUIRKS_ice := intel
 DPDK_FILES_igc := $(call dpdk_net,igc)
 DPDK_IDS_igc := pci_id_igc_map
 DPDK_FILES_qede := $(call dpdk_net,qede,,/ecore_mng_tlv.c)

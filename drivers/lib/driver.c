@@ -103,12 +103,22 @@ void driver_unused(const char *reason)
     os_exit(1, DRIVER_EXIT_UNUSED);
 }
 
-err_t driver_bar(struct driver *driver, uint32_t bar, struct os_memory *memory_out)
+static err_t map_bar(struct driver *driver, uint32_t bar, bool combining, struct os_memory *memory_out)
 {
-    struct sys_result memory = os_control(driver->device, OP_DEVICE_BAR, bar, os_budget(), 0, 0);
+    struct sys_result memory = os_control(driver->device, OP_DEVICE_BAR, bar, os_budget(), combining, 0);
     if (memory.err != E_OK)
         return memory.err;
     return os_memory_attach((handle_t)memory.value, VM_READ | VM_WRITE, memory_out);
+}
+
+err_t driver_bar(struct driver *driver, uint32_t bar, struct os_memory *memory_out)
+{
+    return map_bar(driver, bar, false, memory_out);
+}
+
+err_t driver_bar_combining(struct driver *driver, uint32_t bar, struct os_memory *memory_out)
+{
+    return map_bar(driver, bar, true, memory_out);
 }
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)

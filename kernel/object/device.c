@@ -104,7 +104,7 @@ err_t control_DEVICE_BAR(struct control *c)
     struct memory *m;
     device_decode_memory(d);
     err = memory_borrow(b, d->bar_phys[bar] & ~(PAGE_BYTES - 1), d->info.bar_bytes[bar],
-                        screen ? PAGE_COMBINE : PAGE_DEVICE, &m);
+                        screen || c->c == 1 ? PAGE_COMBINE : PAGE_DEVICE, &m);
     if (err != E_OK)
         return err;
     hide_msix(d, bar, m);

@@ -1,4 +1,4 @@
-"""DPDK's drivers through the adapter. These tests need `make build DPDK=1`, which `make test-long` runs."""
+"""DPDK's drivers through the adapter. These tests need `make system-needs DPDK=1`, which `make test-long` runs."""
 import pathlib
 import re
 import shutil
@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 import pytest
+import tap_peer
 from shoalcluster import paths
 from shoalmachines import devices, matrix
 from shoalmachines.matrix import HANG_S, Machine, say, until
@@ -19,7 +20,7 @@ MACHINES = [Machine("e1000", "virtio", iommu=True, dpdk=True), Machine("vmxnet3"
 
 @pytest.fixture(autouse=True)
 def built_with_dpdk():
-    assert (BUILD / "root/etc/drivers.conf").exists(), "run `make build DPDK=1` first"
+    assert (BUILD / "root/etc/drivers.conf").exists(), "run `make system-needs DPDK=1` first"
 
 
 @pytest.mark.parametrize("machine", MACHINES, ids=str)
@@ -80,18 +81,23 @@ def test_the_manual_lists_the_ids_of_the_manifests():
     assert devices.table(BUILD / "root/svc") in page, "run `make hardware-table`"
 
 
+def build_with_driver(folder, name, manifest, files):
+    """Adds a driver and files to the image, as an operator would."""
+    manifest = (TOP / "drivers/dpdk/common.svc.in").read_text() + "bundle\n" + manifest
+    arguments = []
+    for number, (path, data) in enumerate({f"svc/{name}": manifest, "etc/drivers.conf": f"start {name}\n", **files}.items()):
+        (folder / str(number)).write_bytes(data.encode() if isinstance(data, str) else data)
+        arguments += ["--file", f"{path}={folder / str(number)}"]
+    subprocess.run([sys.executable, TOP / "tools/build/mkimage.py", "-o", folder / "shoal.img",
+                    "--base", BUILD / "testing/shoal.img", *arguments], check=True)
+    shutil.copy(BUILD / "kernel.elf", folder)
+
+
 @pytest.fixture
 def edu(node, tmp_path):
-    """edu(files) -> a node whose image has tests/dpdk/requests.c as a driver, and these files, added as an operator would."""
+    """edu(files) -> a node whose image has tests/dpdk/requests.c as a driver, and these files."""
     def boot(files, conf=()):
-        manifest = (TOP / "drivers/dpdk/common.svc.in").read_text() + "device pci 1234:11e8\nbundle\nprogram test/dpdk_requests\n"
-        arguments = []
-        for number, (name, text) in enumerate({"svc/edu": manifest, "etc/drivers.conf": "start edu\n", **files}.items()):
-            (tmp_path / str(number)).write_text(text)
-            arguments += ["--file", f"{name}={tmp_path / str(number)}"]
-        subprocess.run([sys.executable, TOP / "tools/build/mkimage.py", "-o", tmp_path / "shoal.img",
-                        "--base", BUILD / "testing/shoal.img", *arguments], check=True)
-        shutil.copy(BUILD / "kernel.elf", tmp_path)
+        build_with_driver(tmp_path, "edu", "device pci 1234:11e8\nprogram test/dpdk_requests\n", files)
         extra = [*matrix.IOMMU, "-device", "edu,dma_mask=0xffffffffff"]
         return node(build=str(tmp_path), conf=list(conf), node_settings={"1": {"extra": extra}})
     return boot
@@ -109,3 +115,49 @@ def test_the_requests_of_drivers_that_have_no_emulator(edu, interrupts):
     assert "edu0: PMD: the device returned 'microcode'" in log and "iommu: blocked" not in log, log
     assert "unsupported request: a write to PCI configuration space at 0xa8" in log
     until(cluster, 1, "hw", r"1234:11e8 .* edu0 .*made an unsupported request")
+
+
+def test_virtio_sends_large_frames_to_linux(logs):
+    assert tap_peer.mean_frame_bytes(logs, "virtio-net-pci", "nic_driver = dpdk")[0] > 1514
+
+
+@pytest.fixture
+def modelled(start, tmp_path):
+    """modelled(driver, variant) -> two nodes whose NICs are that driver's model in tests/dpdk/models."""
+    def boot(driver, variant, conf=(), **settings):
+        build_with_driver(tmp_path, "model", "device pci 8086:10d3\n", {"bin/model": (BUILD / "dpdk/models" / driver).read_bytes()})
+        cluster = start(nodes=2, nic="e1000e", mem=256, build=str(tmp_path), conf=[(0, f"labels = {variant}=1"), *conf], **settings)
+        cluster.wait_quorum(matrix.NODES, HANG_S)
+        return cluster
+    return boot
+
+
+def restarts(cluster, service):
+    return [int(re.search(rf"^{service} +running +[\d.]+ +(\d+) ", say(cluster, node, "service"), re.M)[1]) for node in matrix.NODES]
+
+
+@pytest.mark.parametrize("driver", ["i40e", "ice"])
+def test_a_transfer_survives_the_reset_of_a_modelled_nic(modelled, driver):
+    cluster = modelled(driver, "reset")
+    assert restarts(cluster, "model0") == [0, 0]
+    matrix.transfer(cluster, 4)
+    assert restarts(cluster, "model0") == [1, 1] and restarts(cluster, "net") == [0, 0]
+    assert all("model0: the NIC was reset" in say(cluster, node, "log") for node in matrix.NODES)
+
+
+JUMBO_VLAN = {"conf": [(0, "vlan = 2049"), (0, "mtu = 9000"), *((node, f"address = 10.0.0.{node}/24") for node in matrix.NODES)]}
+SETTINGS = {"usual": {}, "jumbo-vlan": JUMBO_VLAN, "jumbo-dhcp": {"mtu": 9000}}
+
+
+@pytest.mark.parametrize("driver, variant, network", [
+    ("i40e", "plain", "jumbo-vlan"), ("ice", "plain", "jumbo-dhcp"), ("bnxt", "truflow", "jumbo-vlan"), ("bnxt", "thor", "usual"),
+    ("ena", "plain", "jumbo-vlan")])
+def test_a_modelled_nic_starts_once_and_uses_interrupts_and_offloads(modelled, driver, variant, network):
+    cluster = modelled(driver, variant, **SETTINGS[network])
+    assert re.search(rf"^mtu +{1500 if network == 'usual' else 9000}", say(cluster, 2, "ifconfig"), re.M)
+    matrix.transfer(cluster, 4)
+    until(cluster, 2, "log", "model: uses receive interrupts")
+    log = say(cluster, 2, "log")
+    expected = ["uses checksum offload", "MTU 9000", "BAR 2 combines writes"] if driver == "ena" else ["uses segmentation offload"]
+    assert all(f"model: {line}" in log for line in expected) and not re.search("the port was stopped|BAR 0 combines", log), log
+    assert restarts(cluster, "model0") == [0, 0]

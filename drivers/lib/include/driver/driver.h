@@ -65,6 +65,8 @@ _Noreturn void driver_unused(const char *reason);
 
 /* Maps a memory BAR and turns memory decoding on. */
 err_t driver_bar(struct driver *driver, uint32_t bar, struct os_memory *memory_out);
+/* The same with write-combining, for a prefetchable BAR. */
+err_t driver_bar_combining(struct driver *driver, uint32_t bar, struct os_memory *memory_out);
 
 /* Contiguous, zeroed memory that the device may reach, and its bus address. Whole pages. */
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out);
