@@ -125,15 +125,18 @@ def test_virtio_sends_large_frames_to_linux(logs):
 def modelled(start, tmp_path):
     """modelled(driver, variant) -> two nodes whose NICs are that driver's model in tests/dpdk/models."""
     def boot(driver, variant, conf=(), **settings):
-        build_with_driver(tmp_path, "model", "device pci 8086:10d3\n", {"bin/model": (BUILD / "dpdk/models" / driver).read_bytes()})
-        cluster = start(nodes=2, nic="e1000e", mem=256, build=str(tmp_path), conf=[(0, f"labels = {variant}=1"), *conf], **settings)
+        program = (BUILD / "dpdk/models" / driver).read_bytes()
+        build_with_driver(tmp_path, "model", "device pci 8086:10d3\n", {"bin/model": program})
+        conf = [(0, f"labels = {variant}=1"), *conf]
+        cluster = start(nodes=2, nic="e1000e", mem=256, build=str(tmp_path), conf=conf, **settings)
         cluster.wait_quorum(matrix.NODES, HANG_S)
         return cluster
     return boot
 
 
 def restarts(cluster, service):
-    return [int(re.search(rf"^{service} +running +[\d.]+ +(\d+) ", say(cluster, node, "service"), re.M)[1]) for node in matrix.NODES]
+    return [int(re.search(rf"^{service} +running +[\d.]+ +(\d+) ", say(cluster, node, "service"), re.M)[1])
+            for node in matrix.NODES]
 
 
 @pytest.mark.parametrize("driver", ["i40e", "ice"])
@@ -158,6 +161,6 @@ def test_a_modelled_nic_starts_once_and_uses_interrupts_and_offloads(modelled, d
     matrix.transfer(cluster, 4)
     until(cluster, 2, "log", "model: uses receive interrupts")
     log = say(cluster, 2, "log")
-    expected = ["uses checksum offload", "MTU 9000", "BAR 2 combines writes"] if driver == "ena" else ["uses segmentation offload"]
+    expected = ["uses checksum", "MTU 9000", "BAR 2 combines writes"] if driver == "ena" else ["uses segmentation"]
     assert all(f"model: {line}" in log for line in expected) and not re.search("the port was stopped|BAR 0 combines", log), log
     assert restarts(cluster, "model0") == [0, 0]

@@ -49,8 +49,9 @@ def mean_frame_bytes(logs: Path, device: str, conf: str = "") -> tuple[float, fl
         stack.callback(os.close, tap)
         listener, statistics = stack.enter_context(socket.socket(fileno=listening)), stack.enter_context(open(counters))
         qemu = stack.enter_context(subprocess.Popen(
-            ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display", "none",
-             "-serial", f"file:{logs}/console.log", "-kernel", build / "kernel.elf", "-initrd", build / "testing/shoal.img",
+            ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults",
+             "-display", "none", "-serial", f"file:{logs}/console.log",
+             "-kernel", build / "kernel.elf", "-initrd", build / "testing/shoal.img",
              "-fw_cfg", f"name=opt/shoal/conf,string=disk = none\naddress = 10.0.0.1/24\n{conf}\nrun = {script}",
              "-netdev", f"tap,id=net,fd={tap}", "-device", f"{device},netdev=net,romfile="],
             pass_fds=[tap], preexec_fn=die_with_parent))
