@@ -1,5 +1,7 @@
-/* Copying and comparing memory, a word at a time where that is possible. Compiled without builtins, lest the compiler
- * make calls to these very functions of the loops. */
+/* Copying and comparing memory, a vector or a word at a time where that is possible. Compiled without builtins, lest
+ * the compiler make calls to these very functions of the loops. */
+#include <cpuid.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -26,12 +28,39 @@ static inline __attribute__((always_inline)) void copy_block(uint8_t **to, const
     *from += bytes;
 }
 
+static uint32_t enabled_state; /* XCR0; 0 until it is read */
+
+static bool has_avx(void)
+{
+    enum { SSE_AND_AVX_STATE = 6 };
+    uint32_t state = __atomic_load_n(&enabled_state, __ATOMIC_RELAXED), a, b, c, d;
+    if (state == 0) {
+        state = 1;
+        __cpuid(1, a, b, c, d);
+        if ((c & bit_OSXSAVE) && (c & bit_AVX))
+            __asm__ volatile("xgetbv" : "=a"(state), "=d"(d) : "c"(0));
+        __atomic_store_n(&enabled_state, state, __ATOMIC_RELAXED);
+    }
+    return (state & SSE_AND_AVX_STATE) == SSE_AND_AVX_STATE;
+}
+
 /* Ascending, so `to` may overlap the start of `from`. */
 __attribute__((noinline)) static void *copy_up(void *to, const void *from, size_t bytes)
 {
     uint8_t *t = to;
     const uint8_t *f = from;
-    for (size_t left = bytes / 256; left > 0; left--)
+    const uint8_t *blocks_end = f + bytes / 256 * 256;
+    if (f != blocks_end && has_avx()) {
+        for (; f != blocks_end; t += 256, f += 256)
+            __asm__ volatile(".irp at, 0, 32, 64, 96, 128, 160, 192, 224\n"
+                             "vmovups \\at(%1), %%ymm0; vmovups %%ymm0, \\at(%0)\n"
+                             ".endr"
+                             :
+                             : "r"(t), "r"(f)
+                             : "xmm0", "memory");
+        __asm__ volatile("vzeroupper");
+    }
+    while (f != blocks_end)
         copy_block(&t, &f, 256);
 #pragma clang loop unroll(full)
     for (int bit = 7; bit >= 0; bit--)
