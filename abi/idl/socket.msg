@@ -136,6 +136,10 @@ op take_report 24 "The oldest struct socket_report of a socket with SOCKET_REPOR
   out bytes report[768]
   fail E_AGAIN
 
+op tcp_status 25 "A struct socket_tcp_status"
+  out bytes status[128]
+  fail E_NOT_SUPPORTED
+
 op introduce 50 "Of a Unix socket, before connect or listen, or of one of a pair: who uses it. The server adds the owner that it has checked"
   in  u32 pid
   in  u32 user

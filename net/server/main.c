@@ -9,6 +9,7 @@
 #include <idl/file.h>
 #include <idl/net.h>
 #include <idl/socket.h>
+#include <idl/socket_view.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -144,7 +145,8 @@ static void after(struct server *server)
     peer_output();
     do
         netif_poll_all();
-    while (sockets_progress() || flows_send());
+    while (sockets_progress() || flows_send() || views_yield());
+    views_show();
     card_flush();
     peer_flush();
     multicast_schedule();
@@ -174,15 +176,17 @@ static void closed(struct server *server, uint64_t badge)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {NET_SERVED_BY(&net_handlers), SOCKET_SERVED_BY(&socket_handlers),
-                                              FILE_SERVED_BY(&file_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
+                                              FILE_SERVED_BY(&file_handlers), CAPTURE_SERVED_BY(&capture_handlers),
+                                              SOCKET_VIEW_SERVED_BY(&shared_memory_handlers)};
     static struct server server = {
-        .services = services, .service_count = 4, .notified = notified, .closed = closed, .after = after};
+        .services = services, .service_count = 5, .notified = notified, .closed = closed, .after = after};
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &net.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &net.notification) != E_OK)
         os_panic("net: no endpoint");
     heap_start();
     lwip_init();
     net.vlan = setting_number("vlan");
+    views_start();
     resolve_start();
     ntp_configure();
     peer_start(net.notification);
@@ -190,6 +194,8 @@ _Noreturn void os_main(const struct startup *startup)
     err_t err = os_server_bind(&server, net.notification);
     if (err == E_OK)
         err = watches_start(&server, &waiting_watch_ops);
+    if (err == E_OK)
+        err = shared_memory_start();
     if (err == E_OK)
         err = os_publish_for_users("net", net.endpoint);
     if (err == E_OK)

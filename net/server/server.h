@@ -99,5 +99,12 @@ uint32_t sockets_used(void);
 extern const struct socket_server socket_handlers;
 extern const struct file_server file_handlers;
 
+/* shared_memory.c, views.c */
+err_t shared_memory_start(void);
+void views_start(void);
+bool views_yield(void); /* closes them all while the heap is low; false if it has closed none */
+void views_show(void);  /* after sockets_progress */
+extern const struct socket_view_server shared_memory_handlers;
+
 /* saved.c */
 extern const struct capture_server capture_handlers;

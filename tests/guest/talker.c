@@ -84,6 +84,27 @@ static _Noreturn void echo(int fd)
     _exit(0);
 }
 
+/* The first pair has a ring at each capture, and the second has views. Both have unread bytes. */
+static _Noreturn void keep_memory_shared(const char *stop)
+{
+    int ringed[2], viewed[2];
+    const int set = epoll_create1(0);
+    CHECK(!socketpair(AF_UNIX, SOCK_STREAM, 0, ringed) && !socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, viewed));
+    CHECK(!epoll_ctl(set, EPOLL_CTL_ADD, viewed[0], &(struct epoll_event){.events = EPOLLIN}));
+    for (uint32_t round = 1, got; round % 256 || access(stop, F_OK) != 0; round++) {
+        const uint32_t numbers[2] = {round, ~round};
+        CHECK(write(ringed[1], numbers, sizeof numbers) > 0 && write(viewed[1], numbers, sizeof numbers) > 0);
+        for (int i = 0; i < 2; i++) {
+            CHECK(epoll_wait(set, &(struct epoll_event){0}, 1, 0) == 1);
+            CHECK(read(ringed[0], &got, sizeof got) == sizeof got && got == numbers[i]);
+            CHECK(read(viewed[0], &got, sizeof got) == sizeof got && got == numbers[i]);
+            if (i == 0 && round % 256 == 0)
+                usleep(100000);
+        }
+    }
+    _exit(0);
+}
+
 /* It waits for edges, so a lost event stops it. */
 static void exchange(int fd, const char *stop)
 {
@@ -104,6 +125,9 @@ static void exchange(int fd, const char *stop)
 int main(int argc, char **argv)
 {
     CHECK(argc == 3);
+    const pid_t sharer = fork();
+    if (!sharer)
+        keep_memory_shared(argv[1]);
     const struct listener loopback = listen_at("127.0.0.1"), own = listen_at(argv[2]);
     const int busy = connect_to(&own);
     const pid_t child = fork();
@@ -124,6 +148,7 @@ int main(int argc, char **argv)
     CHECK(!getpeername(busy, (struct sockaddr *)&peer, &(socklen_t){sizeof peer}));
     CHECK(peer.sin_port == own.address.sin_port && peer.sin_addr.s_addr == own.address.sin_addr.s_addr);
     CHECK(!close(busy) && waitpid(child, &status, 0) == child && status == 0);
+    CHECK(waitpid(sharer, &status, 0) == sharer && status == 0);
     check_to_the_end(other_half, half_bytes);
     check_carries(other_half, half);
     check_carries(waiting, accept(loopback.fd, NULL, NULL));

@@ -424,16 +424,31 @@ static int dial(const char *host)
     return 0;
 }
 
+/* Shoal only: the network server ends while one pair has a ring and the other a view. */
+static void outlive_server(void)
+{
+    int ringed[2], viewed[2];
+    CHECK(!socketpair(AF_UNIX, SOCK_STREAM, 0, ringed) && !socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, viewed));
+    for (int i = 0; i < 200; i++)
+        CHECK(write(ringed[1], "x", 1) == 1 && read(ringed[0], data, 1) == 1 && read(viewed[0], data, 1) < 0);
+    CHECK(puts("busy") >= 0 && !fflush(stdout));
+    while (read(viewed[0], data, 1) < 0 && errno == EAGAIN)
+        usleep(1000);
+    CHECK(errno == EIO);
+    FAILS(read(ringed[0], data, 1), EIO);
+    puts("failed");
+}
+
 int main(int argc, char **argv)
 {
     static const struct {
         const char *name;
         void (*run)(void);
-    } groups[] = {{"ipv4", test_ipv4},       {"ipv6", test_ipv6},     {"pairs", test_pairs},
-                  {"paths", test_paths},     {"errors", test_errors}, {"text", test_text},
-                  {"many", test_many},       {"exec", test_exec},     {"inherited", echo_inherited},
-                  {"signals", test_signals}, {"serve", serve},        {"shared_port", test_shared_port},
-                  {"details", test_details}};
+    } groups[] = {{"ipv4", test_ipv4},       {"ipv6", test_ipv6},        {"pairs", test_pairs},
+                  {"paths", test_paths},     {"errors", test_errors},    {"text", test_text},
+                  {"many", test_many},       {"exec", test_exec},        {"inherited", echo_inherited},
+                  {"signals", test_signals}, {"serve", serve},           {"shared_port", test_shared_port},
+                  {"details", test_details}, {"outlive", outlive_server}};
     program = argv[0];
     for (size_t i = 0; i < sizeof pattern; i++)
         pattern[i] = (char)(i % 251);

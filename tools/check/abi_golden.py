@@ -47,12 +47,12 @@ def record_fields(node, prefix=""):
 
 
 def collect(tree):
-    """({struct name: [fields]}, [enum constants]) of everything declared in the contract."""
+    """({"struct NAME" or "union NAME": [fields]}, [enum constants]) of everything declared in the contract."""
     structs, constants = {}, []
     for node in tree["inner"]:
         if node["kind"] == "RecordDecl" and node.get("completeDefinition") and node.get("name"):
             if not node["name"].startswith("__"):
-                structs[node["name"]] = list(record_fields(node))
+                structs[f"{node['tagUsed']} {node['name']}"] = list(record_fields(node))
         elif node["kind"] == "EnumDecl":
             constants += [child["name"] for child in node.get("inner", []) if child["kind"] == "EnumConstantDecl"]
     return structs, constants
@@ -83,10 +83,10 @@ def c_program(structs, constants, defines):
     for name in constants:
         body.append(f'printf("enum {name} %lld\\n", (long long){name});')
     for name in sorted(structs):
-        body.append(f'printf("struct {name} size %zu\\n", sizeof(struct {name}));')
+        body.append(f'printf("{name} size %zu\\n", sizeof({name}));')
         for field in structs[name]:
-            access = f"((struct {name} *)0)->{field}"
-            body.append(f'printf("struct {name}.{field} at %zu size %zu\\n", offsetof(struct {name}, {field}), '
+            access = f"(({name} *)0)->{field}"
+            body.append(f'printf("{name}.{field} at %zu size %zu\\n", offsetof({name}, {field}), '
                         f"sizeof({access}));")
     return "\n".join(lines), "int main(void)\n{\n" + "\n".join(body) + "\nreturn 0;\n}\n"
 

@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include "files/pipe_end.h"
+#include "net/viewer.h"
 
 #define FDS_MAX        65536 /* as many as a process can have handles */
 #define PATH_MAX_BYTES 1024
@@ -35,12 +36,14 @@ struct open_file {
     bool uncommitted;            /* written since the last sync */
     bool lost_input;             /* what was read ahead could not be given back, so its position is wrong */
     bool short_input;            /* a socket whose last message would have fitted inline */
+    bool lacks_rings;            /* a socket whose server rejects SOCKET_MAY_SHARE */
     uint32_t read_in_a_row;      /* bytes since anything else was done with it */
     int32_t direct_credit;       /* see direct_read_credit */
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
-    struct epoll *epoll; /* if it is an epoll instance */
-    struct pipe_end pipe;
+    struct epoll *epoll;                 /* if it is an epoll instance */
+    struct pipe_end pipe, socket_output; /* `pipe` also has a socket's input */
+    struct viewer viewer;
 };
 
 void fd_start(void);

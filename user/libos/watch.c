@@ -10,12 +10,14 @@
 #include <abi/saved_watch.h>
 #include <abi/socket.h>
 #include <idl/capture.h>
+#include <idl/socket_view.h>
 #include <os/capture.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <os/watch.h>
+#include <os/watch_view.h>
 
 #define ALWAYS_REPORTED (POLL_HANGUP | SOCKET_POLL_ERROR)
 #define BUCKETS         256u
@@ -33,6 +35,7 @@ struct subscriber {
     uint64_t server; /* what file.watch answers for a set; a restored one keeps that of its first server */
     struct watch *queue, **queue_end;
     struct watch_source waiters; /* for the queue */
+    struct view *view;
 };
 
 /* A place in a list that can be left in constant time. */
@@ -60,6 +63,7 @@ union node {
 
 static struct {
     const struct watch_ops *ops;
+    const struct watch_view_ops *view_ops;
     uint64_t identity;
     union node *nodes, *free;
     uint32_t limit, touched, lasting, listeners;
@@ -85,8 +89,21 @@ static void leave(struct watch *w, int list)
     m->link = NULL;
 }
 
+static void withdraw_view(const struct subscriber *s)
+{
+    if (s->view)
+        table.view_ops->withdraw(s->view);
+}
+
+static void close_view(const struct subscriber *s)
+{
+    if (s->view)
+        table.view_ops->close(s->view);
+}
+
 static void enqueue(struct watch *w)
 {
+    withdraw_view(w->subscriber);
     if (w->in[OF_QUEUE].link)
         return;
     join(w->subscriber->queue_end, w, OF_QUEUE);
@@ -97,6 +114,7 @@ static void dequeue(struct watch *w)
 {
     if (!w->in[OF_QUEUE].link)
         return;
+    withdraw_view(w->subscriber);
     if (!w->in[OF_QUEUE].next)
         w->subscriber->queue_end = w->in[OF_QUEUE].link;
     leave(w, OF_QUEUE);
@@ -318,6 +336,7 @@ err_t watch_serve(struct watch_source *source, struct request *r, const struct f
     if (!w && !make_room(true))
         return E_FULL;
     w = w ? w : watch_new(source, set, r->badge);
+    withdraw_view(set);
     w->key = in->key;
     w->events = in->events;
     w->data = in->data;
@@ -328,15 +347,19 @@ err_t watch_serve(struct watch_source *source, struct request *r, const struct f
     return E_OK;
 }
 
+static bool is_over(const struct watch *w)
+{
+    return w->spent || (w->reported && (w->events & WATCH_EDGE));
+}
+
 /* The events that a queued watch has now. Without any it leaves the queue. */
 static uint32_t test_again(struct watch *w)
 {
     uint32_t ready = table.ops->ready(w->badge);
-    bool over = w->spent || (w->reported && (w->events & WATCH_EDGE));
     if (!(ready & POLL_READABLE) && table.ops->starved)
         table.ops->starved(w->badge);
     w->was_ready &= ready; /* a rise that watch_changed has not seen yet remains an edge */
-    ready &= over ? 0 : w->events | ALWAYS_REPORTED;
+    ready &= is_over(w) ? 0 : w->events | ALWAYS_REPORTED;
     if (!ready)
         dequeue(w);
     return ready;
@@ -387,6 +410,39 @@ static err_t set_watch(struct request *r, const struct file_watch_in *in, struct
     return E_OK;
 }
 
+/* ---- views ---- */
+
+void watch_views_start(const struct watch_view_ops *ops)
+{
+    table.view_ops = ops;
+}
+
+struct view **watch_view_of(uint64_t set_badge)
+{
+    return &set_of(set_badge)->view;
+}
+
+void watch_views_withdraw(const struct watch_source *source)
+{
+    for (const struct watch *w = source->first; w; w = w->in[OF_SOURCE].next)
+        withdraw_view(w->subscriber);
+}
+
+/* Reporting an edge or a single shot changes the watch, so that takes a message. */
+bool watch_view_fill(uint64_t set_badge, struct socket_view_watch *queue_out, uint16_t *count_out)
+{
+    const struct watch *w = set_of(set_badge)->queue;
+    *count_out = 0;
+    for (uint32_t n = 0; w && n < SOCKET_VIEW_WATCHES; n++, w = w->in[OF_QUEUE].next) {
+        if (is_over(w))
+            continue;
+        if (w->events & (WATCH_EDGE | WATCH_ONCE))
+            return false;
+        queue_out[(*count_out)++] = (struct socket_view_watch){w->badge, w->data, w->key, w->events | ALWAYS_REPORTED};
+    }
+    return !w;
+}
+
 /* ---- checkpoints. Like set_collect, these answer at once. ---- */
 
 static err_t set_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
@@ -397,6 +453,7 @@ static err_t set_save(struct request *r, const struct capture_save_in *in, struc
         return E_NO_RIGHT;
     const struct subscriber *set = set_of(r->badge);
     const struct saved_set saved = {set->name, set->server};
+    close_view(set);
     for (const struct watch *w = set->watches; w && count < sizeof rows / sizeof *rows; w = w->in[OF_SUBSCRIBER].next)
         if (out->next++ >= in->index)
             rows[count++] = (struct saved_watch){w->badge,  w->data,  w->key,
@@ -450,6 +507,8 @@ static bool set_call(struct request *r, err_t *err_out)
         *err_out = capture_dispatch(&capture_handlers, r);
         return true;
     }
+    if (table.view_ops && (TAG_OP(r->in.tag) & 0xff00) == SOCKET_VIEW_SERVICE)
+        return false;
     if (r->badge & WATCH_SET_BADGE)
         *err_out = (TAG_OP(r->in.tag) & 0xff00) == FILE_SERVICE ? file_dispatch(&handlers, r) : E_BAD_SYSCALL;
     return r->badge & WATCH_SET_BADGE;
@@ -463,6 +522,7 @@ static bool set_closed(uint64_t badge)
     while (set->watches)
         watch_end(set->watches);
     watch_forget_all(&set->waiters);
+    close_view(set);
     subscriber_free(set);
     return true;
 }

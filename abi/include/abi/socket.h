@@ -45,6 +45,27 @@ struct socket_report {
     uint8_t data[512];
 };
 
+/* Linux has the same numbers. */
+enum socket_tcp_state {
+    SOCKET_TCP_ESTABLISHED = 1,
+    SOCKET_TCP_SYN_SENT = 2,
+    SOCKET_TCP_FIN_WAIT_1 = 4,
+    SOCKET_TCP_FIN_WAIT_2 = 5,
+    SOCKET_TCP_CLOSED = 7,
+    SOCKET_TCP_CLOSE_WAIT = 8,
+    SOCKET_TCP_LAST_ACK = 9,
+    SOCKET_TCP_LISTEN = 10
+};
+
+/* Sizes are in bytes. What does not apply is 0. */
+struct socket_tcp_status {
+    uint32_t state, segment_bytes, mtu;
+    uint32_t round_trip_us, variation_us, timeout_us;
+    uint32_t receive_window, send_window, congestion_window, threshold, in_flight;
+    uint32_t repeated_segments;
+    uint32_t unaccepted, backlog;
+};
+
 enum socket_flags {
     SOCKET_NO_WAIT = 1,
     SOCKET_PEEK = 2,
@@ -52,7 +73,8 @@ enum socket_flags {
     SOCKET_RESUME = 8,     /* connect: wait for the handshake that an interrupted call began */
     SOCKET_PARTIAL = 16,   /* send: the data is only a part, which is an error except on a stream */
     SOCKET_FLAGS_ALL = 31, /* those above */
-    SOCKET_IF_FITS = 32    /* receive: if more than the count is waiting, take nothing and fail with E_TOO_LONG */
+    SOCKET_IF_FITS = 32,   /* receive: if more than the count is waiting, take nothing and fail with E_TOO_LONG */
+    SOCKET_MAY_SHARE = 64  /* send and receive: the caller can use a ring instead; see socket_view.ring */
 };
 
 enum socket_setting {

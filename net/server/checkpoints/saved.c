@@ -84,8 +84,10 @@ static err_t save_message(const struct sock *s, uint64_t number, uint64_t offset
 /* It answers at once, because the server's `after` uses the IPC buffer. */
 static err_t serve_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
 {
-    const struct sock *s = sock_of(r->badge);
+    const struct sock *s = sock_called(r);
     err_t err = !capture_is_permitted(in->authority) ? E_NO_RIGHT : E_OK;
+    if (!err && s)
+        view_close(s->view);
     if (!err && !s)
         err = CAPTURE_REFUSE(out, "has a handle of the network server that cannot be saved");
     else if (!err && in->what == SAVED_CONNECTION)
@@ -150,7 +152,7 @@ static err_t load_message(struct sock *s, const struct saved_message *saved, uin
 static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
 {
     const uint32_t head = offsetof(struct saved_message, data);
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     if (!capture_is_permitted(in->authority) || !s)
         return E_NO_RIGHT;
     if (in->what == SAVED_MESSAGE && in->record_length >= head)

@@ -83,7 +83,7 @@ void unix_join(struct sock *a, struct sock *b)
 
 err_t unix_introduce(struct request *r, const struct socket_introduce_in *in, struct socket_introduce_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     if (!s || s->family != SOCKET_UNIX)
         return E_NOT_SUPPORTED;
     struct sock *peer = sock_of(s->peer_badge);
@@ -95,7 +95,7 @@ err_t unix_introduce(struct request *r, const struct socket_introduce_in *in, st
 
 err_t unix_peer(struct request *r, const struct socket_peer_in *in, struct socket_peer_out *out)
 {
-    const struct sock *s = sock_of(r->badge);
+    const struct sock *s = sock_called(r);
     if (!s || s->family != SOCKET_UNIX || (s->state != SOCKET_CONNECTED && s->state != SOCKET_LISTENING) ||
         (s->type == SOCKET_DATAGRAM && !s->other.pid))
         return E_NOT_CONNECTED;

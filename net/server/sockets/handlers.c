@@ -57,7 +57,7 @@ static err_t handle_write_bulk(struct request *r, const struct file_write_bulk_i
 
 static err_t handle_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
 {
-    const struct sock *s = sock_of(r->badge);
+    const struct sock *s = sock_called(r);
     if (!s)
         return E_INVALID;
     *out = (struct file_stat_out){.kind = FILE_SOCKET, .mode = 0600, .bytes = s->input_bytes, .inode = r->badge};
@@ -66,13 +66,13 @@ static err_t handle_stat(struct request *r, const struct file_stat_in *in, struc
 
 static err_t handle_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     return s ? waiting_poll(s, r, in, &out->ready) : E_INVALID;
 }
 
 static err_t handle_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     return s ? watch_serve(&s->watchers, r, in, out) : E_NOT_SUPPORTED;
 }
 
@@ -89,7 +89,7 @@ const struct file_server file_handlers = {.read = handle_read,
 static err_t handle_bind(struct request *r, const struct socket_bind_in *in, struct socket_bind_out *out)
 {
     struct socket_address address = inet_ipv4_address(in->ipv4, (uint16_t)in->port);
-    return in->port > UINT16_MAX ? E_INVALID : bind_socket(sock_of(r->badge), &address);
+    return in->port > UINT16_MAX ? E_INVALID : bind_socket(sock_called(r), &address);
 }
 
 static err_t handle_accept(struct request *r, const struct socket_accept_in *in, struct socket_accept_out *out)
@@ -106,7 +106,7 @@ static err_t handle_connect(struct request *r, const struct socket_connect_in *i
 
 static err_t handle_send_to(struct request *r, const struct socket_send_to_in *in, struct socket_send_to_out *out)
 {
-    const struct sock *s = sock_of(r->badge);
+    const struct sock *s = sock_called(r);
     struct socket_address to = inet_ipv4_address(in->ipv4, (uint16_t)in->port);
     if (!s || s->type != SOCKET_DATAGRAM || in->port > UINT16_MAX)
         return E_NOT_CONNECTED;
@@ -121,7 +121,7 @@ static err_t handle_receive_from(struct request *r, const struct socket_receive_
 
 static err_t handle_names(struct request *r, const struct socket_names_in *in, struct socket_names_out *out)
 {
-    const struct sock *s = sock_of(r->badge);
+    const struct sock *s = sock_called(r);
     if (!s)
         return E_NOT_CONNECTED;
     *out = (struct socket_names_out){inet_ipv4_of(&s->local), s->local.port, inet_ipv4_of(&s->peer), s->peer.port};
@@ -130,7 +130,7 @@ static err_t handle_names(struct request *r, const struct socket_names_in *in, s
 
 static err_t handle_option(struct request *r, const struct socket_option_in *in, struct socket_option_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     if (s && in->which == SOCKET_BROADCAST) /* had no effect in release 0.1, whose programs send this message */
         return E_OK;
     return s && in->which < SOCKET_BROADCAST ? settings_set(s, in->which, in->value) : E_NOT_SUPPORTED;
@@ -140,7 +140,7 @@ static err_t handle_option(struct request *r, const struct socket_option_in *in,
 
 static err_t handle_listen(struct request *r, const struct socket_listen_in *in, struct socket_listen_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     if (s && s->type == SOCKET_DATAGRAM)
         return E_NOT_SUPPORTED;
     if (!s || (s->state != SOCKET_NEW && s->state != SOCKET_LISTENING))
@@ -157,7 +157,7 @@ static err_t handle_listen(struct request *r, const struct socket_listen_in *in,
 static err_t handle_shutdown(struct request *r, const struct socket_shutdown_in *in, struct socket_shutdown_out *out)
 {
     enum { READING, WRITING, BOTH };
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     if (!s || in->how > BOTH)
         return E_INVALID;
     if (s->state != SOCKET_CONNECTED && s->state != SOCKET_LISTENING)
@@ -177,7 +177,7 @@ static err_t handle_shutdown(struct request *r, const struct socket_shutdown_in 
 
 static err_t handle_bind_to(struct request *r, const struct socket_bind_to_in *in, struct socket_bind_to_out *out)
 {
-    return bind_socket(sock_of(r->badge), address_in(in->address, in->address_length));
+    return bind_socket(sock_called(r), address_in(in->address, in->address_length));
 }
 
 static err_t handle_connect_to(struct request *r, const struct socket_connect_to_in *in,
@@ -221,7 +221,7 @@ static err_t handle_receive_bulk(struct request *r, const struct socket_receive_
 static err_t handle_address_of(struct request *r, const struct socket_address_of_in *in,
                                struct socket_address_of_out *out)
 {
-    const struct sock *s = sock_of(r->badge);
+    const struct sock *s = sock_called(r);
     if (!s || (in->peer && s->state != SOCKET_CONNECTED))
         return E_NOT_CONNECTED;
     out->address = (const void *)(in->peer ? &s->peer : &s->local);
@@ -232,7 +232,7 @@ static err_t handle_address_of(struct request *r, const struct socket_address_of
 
 static err_t handle_set(struct request *r, const struct socket_set_in *in, struct socket_set_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     if (s && in->which == SOCKET_REUSE_PORT)
         s->share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0).value;
     return s ? settings_set(s, in->which, in->value) : E_INVALID;
@@ -240,7 +240,7 @@ static err_t handle_set(struct request *r, const struct socket_set_in *in, struc
 
 static err_t handle_get(struct request *r, const struct socket_get_in *in, struct socket_get_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     return s ? settings_get(s, in->which, &out->value) : E_INVALID;
 }
 
@@ -248,16 +248,28 @@ static err_t handle_take_report(struct request *r, const struct socket_take_repo
                                 struct socket_take_report_out *out)
 {
     struct socket_report report;
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     const struct socket_take_report_out taken = {.report = (const void *)&report, .report_length = sizeof report};
     const err_t err = s ? icmp_errors_take(s, &report) : E_INVALID;
     socket_take_report_reply(request_keep(r), err, &taken); /* at once: see `after` in main.c */
     return REPLY_LATER;
 }
 
+static err_t handle_tcp_status(struct request *r, const struct socket_tcp_status_in *in,
+                               struct socket_tcp_status_out *out)
+{
+    const struct sock *s = sock_of(r->badge);
+    if (!s || !sock_is_tcp(s))
+        return E_NOT_SUPPORTED;
+    const struct socket_tcp_status status = tcp_status(s);
+    const struct socket_tcp_status_out answer = {.status = (const void *)&status, .status_length = sizeof status};
+    socket_tcp_status_reply(request_keep(r), E_OK, &answer); /* at once: see `after` in main.c */
+    return REPLY_LATER;
+}
+
 static err_t handle_reference(struct request *r, const struct socket_reference_in *in, struct socket_reference_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     out->reference_give = true;
     return s ? unix_reference(s, &out->reference) : E_INVALID;
 }
@@ -269,7 +281,7 @@ static err_t handle_token(struct request *r, const struct socket_token_in *in, s
 
 static err_t handle_attach(struct request *r, const struct socket_attach_in *in, struct socket_attach_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     out->number = in->parcel;
     err_t err = s && s->family == SOCKET_UNIX ? parcel_attach(s, &out->number, in->file, in->properties) : E_INVALID;
     if (err == E_OK)
@@ -279,7 +291,7 @@ static err_t handle_attach(struct request *r, const struct socket_attach_in *in,
 
 static err_t handle_detach(struct request *r, const struct socket_detach_in *in, struct socket_detach_out *out)
 {
-    struct sock *s = sock_of(r->badge);
+    struct sock *s = sock_called(r);
     out->file_give = true;
     return s ? parcel_detach(s, in->parcel, &out->file, &out->properties) : E_INVALID;
 }
@@ -304,6 +316,7 @@ const struct socket_server socket_handlers = {.bind = handle_bind,
                                               .set = handle_set,
                                               .get = handle_get,
                                               .take_report = handle_take_report,
+                                              .tcp_status = handle_tcp_status,
                                               .reference = handle_reference,
                                               .token = handle_token,
                                               .introduce = unix_introduce,

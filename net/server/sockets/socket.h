@@ -11,6 +11,8 @@
 #include <abi/socket.h>
 #include <base/hash_table.h>
 #include <idl/socket.h>
+#include <idl/socket_view.h>
+#include <os/memory.h>
 #include <os/watch.h>
 #include <port/heap.h>
 #include <port/timer.h>
@@ -106,6 +108,9 @@ struct sock {
     struct operation *waiting[2]; /* by direction, oldest first */
     struct report *reports;       /* UDP: ICMP errors, oldest first */
     struct watch_source watchers;
+    struct view *view;
+    struct shared_ring *ring; /* that has its input */
+    uint32_t ring_traffic, ring_doublings;
     uint32_t edges;                            /* POLL_* that count as new when the watchers are next told */
     struct parcel *parcels;                    /* being packed or unpacked */
     struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
@@ -127,6 +132,7 @@ static inline struct sock *sock_of_timer(struct timer *t)
 /* sockets.c */
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type); /* NULL: out of memory */
 struct sock *sock_of(uint64_t badge);
+struct sock *sock_called(const struct request *r); /* the same, with nothing of it left in shared memory */
 /* A socket is named while new peers can find it, by its port or by the hash of its Unix address. */
 void sock_name(struct sock *s, uint64_t hash);
 void sock_unname(struct sock *s);
@@ -156,8 +162,27 @@ void input_clear(struct sock *s);
 err_t operation_run(struct request *r, enum direction direction, struct operation *op);
 err_t operation_data(const struct operation *op, void *to, uint32_t bytes);
 err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in *in, uint32_t *ready_out);
+uint32_t waiting_readiness(struct sock *s);
 void waiting_serve(struct sock *s);
 void waiting_end(struct sock *s);
+
+/* shared_memory.c */
+enum shared_kind { SHARED_VIEW, SHARED_RING };
+bool shared_memory_create(enum shared_kind kind, uint64_t bytes, struct os_memory *memory_out);
+bool shared_memory_is_allowed(const struct request *r);
+err_t shared_memory_give(const struct os_memory *memory, handle_t *handle_out);
+
+/* rings.c */
+/* Before each operation. True: the caller is to use the ring. False: the server has the bytes of that direction. */
+bool rings_divert(struct sock *s, enum direction direction, const struct operation *op);
+void rings_recall(struct sock *s); /* of both directions */
+err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, struct socket_view_ring_out *out);
+
+/* views.c */
+err_t view_open(struct request *r, const struct socket_view_open_in *in, struct socket_view_open_out *out);
+void views_withdraw(struct sock *s); /* its own, and those of the sets that watch it */
+void view_settle(struct sock *s);
+void view_close(struct view *v); /* or NULL */
 
 /* transfer.c: the `attempt` functions */
 err_t attempt_receive(struct sock *s, struct operation *op);
@@ -213,6 +238,9 @@ err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
 
 /* tcp.c */
 void tcp_end(struct sock *s); /* the connection, or the attempt to make one, is over */
+
+/* tcp_status.c */
+struct socket_tcp_status tcp_status(const struct sock *s);
 
 /* tcp_listeners.c */
 /* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */

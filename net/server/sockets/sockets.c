@@ -16,6 +16,17 @@ struct sock *sock_of(uint64_t badge)
     return HASH_ITEM(hash_find(&all.table, badge), struct sock, by_badge);
 }
 
+struct sock *sock_called(const struct request *r)
+{
+    struct sock *s = sock_of(r->badge);
+    if (s) {
+        views_withdraw(s);
+        view_settle(s);
+        rings_recall(s);
+    }
+    return s;
+}
+
 void sock_name(struct sock *s, uint64_t hash)
 {
     sock_unname(s);
@@ -66,6 +77,8 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
 
 static void destroy(struct sock *s)
 {
+    view_close(s->view);
+    rings_recall(s);
     s->protocol->close(s);
     waiting_end(s);
     input_clear(s);
@@ -143,6 +156,7 @@ err_t sockets_create_pair(uint64_t caller, uint32_t type, handle_t *first_out, h
 
 void sock_touch(struct sock *s)
 {
+    views_withdraw(s);
     chain_join(&touched, &s->in_touched);
 }
 

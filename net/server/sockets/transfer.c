@@ -40,6 +40,8 @@ static err_t answer_receive(const struct sock *s, const struct operation *op, co
 
 static err_t may_receive(struct sock *s, const struct operation *op)
 {
+    if (s->ring) /* it has opened while the caller waited */
+        return E_BUSY;
     if (s->input) {
         bool wants_more =
             (op->flags & (SOCKET_WAIT_ALL | SOCKET_NO_WAIT)) == SOCKET_WAIT_ALL && s->input_bytes < op->bytes;

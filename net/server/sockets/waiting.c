@@ -91,8 +91,14 @@ static void starve(struct sock *s)
 err_t operation_run(struct request *r, enum direction direction, struct operation *op)
 {
     struct sock *s = sock_of(r->badge);
-    if (!s || op->flags & ~(uint32_t)(SOCKET_FLAGS_ALL | SOCKET_IF_FITS))
+    if (!s || op->flags & ~(uint32_t)(SOCKET_FLAGS_ALL | SOCKET_IF_FITS | SOCKET_MAY_SHARE))
         return E_INVALID;
+    views_withdraw(s);
+    view_settle(s);
+    if (!shared_memory_is_allowed(r))
+        op->flags &= ~(uint32_t)SOCKET_MAY_SHARE;
+    if (rings_divert(s, direction, op))
+        return E_BUSY;
     op->sock = s;
     op->message = TAG_OP(r->in.tag);
     op->reply = request_keep(r);
@@ -180,10 +186,16 @@ static uint32_t readiness(struct sock *s)
     return ready;
 }
 
+uint32_t waiting_readiness(struct sock *s)
+{
+    return readiness(s) | (s->input_ended ? POLL_INPUT_ENDED : 0);
+}
+
 static uint32_t ready_for_watch(uint64_t badge)
 {
     struct sock *s = sock_of(badge);
-    return readiness(s) | (s->input_ended ? POLL_INPUT_ENDED : 0);
+    view_settle(s);
+    return waiting_readiness(s);
 }
 
 static void starved_for_watch(uint64_t badge)
@@ -204,6 +216,7 @@ err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in 
 
 void waiting_serve(struct sock *s)
 {
+    view_settle(s);
     serve_queue(s, &s->waiting[OUTPUT]);
     serve_queue(s, &s->waiting[INPUT]);
     if (s->input_ended && !s->end_told) /* unread input does not hide its end */

@@ -76,7 +76,7 @@ static void request(struct input *in)
 {
     enum { OPEN, CLOSE, BIND, LISTEN, CONNECT, ACCEPT, SEND, RECEIVE, SHUTDOWN, SET, GET, POLL, REPORT, REQUESTS };
     const uint8_t what = input_byte(in) % REQUESTS, small = input_byte(in),
-                  flags = small & (SOCKET_FLAGS_ALL | SOCKET_IF_FITS);
+                  flags = small & (SOCKET_FLAGS_ALL | SOCKET_IF_FITS | SOCKET_MAY_SHARE);
     handle_t *slot = &sockets[input_byte(in) % SOCKETS], s = *slot, accepted;
     const struct socket_address address = what == BIND || what == CONNECT ? some_address(in) : ipv4_address(0, 0);
     if (what == OPEN || !s)

@@ -54,6 +54,13 @@ err_t os_pages_commit(void *at, uint64_t bytes)
     return E_OK;
 }
 
+err_t os_vm_map(handle_t process, handle_t memory, uint64_t offset, uint64_t bytes, uint64_t address, uint32_t flags,
+                uint64_t *at_out)
+{
+    *at_out = (uint64_t)memory_at(memory) + offset;
+    return E_OK;
+}
+
 err_t os_vm_unmap(handle_t process, uint64_t address, uint64_t bytes)
 {
     ASSERT(munmap((void *)address, bytes) == 0);

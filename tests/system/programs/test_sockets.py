@@ -82,3 +82,7 @@ def test_an_address_conflict_is_reported(cluster):
     cluster.switch("inject", 0, frame=frame.hex(), times=1)
     report = "address conflict with " + strangers.MAC.hex(":")
     cluster.wait_until(lambda: report in run(cluster, 2, "log"), "the conflict in the log", HANG_S)
+
+
+def test_busy_sockets_fail_after_a_restart_of_the_server(cluster):
+    assert run(cluster, 1, "test_sockets outlive | { read -r busy; service stop net >/dev/null; cat; }") == "failed\n"

@@ -197,7 +197,7 @@ static enum memory_role role_of(const struct object *o)
                                                                                                  : MEMORY_OWN;
 }
 
-/* The names server has released the ring of each pipe that was saved since the holders were counted. */
+/* Servers have released the pipes' rings and the sockets' views since the holders were counted. */
 static void recount_holders(struct object *o)
 {
     struct captured_handle own = {0};

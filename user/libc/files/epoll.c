@@ -26,6 +26,8 @@ struct set {
     handle_t handle;
     uint64_t server;
     bool gone; /* its server has ended */
+    bool has_sockets;
+    struct viewer viewer;
 };
 
 /* The latest subscription of a descriptor, for the cases that its server cannot handle. */
@@ -236,6 +238,8 @@ static err_t change(struct epoll *e, enum watch_action action, int fd, struct op
     if (file->epoll)
         return change_nested(e, action, interest, file->epoll, event);
     err_t err = subscribe(e, file->handle, action, (uint32_t)fd, event, &set);
+    if (!err && set < e->set_count && file_kind(file) == FILE_SOCKET)
+        e->sets[set].has_sockets = true;
     if (action == WATCH_REMOVE)
         *interest = (struct interest){0};
     else if (!err)
@@ -281,8 +285,10 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
 
 void epoll_free(struct epoll *e)
 {
-    for (uint32_t i = 0; i < e->set_count; i++)
+    for (uint32_t i = 0; i < e->set_count; i++) {
+        viewer_end(&e->sets[i].viewer);
         os_handle_close(e->sets[i].handle);
+    }
     free(e->interests);
     free(e);
 }
@@ -353,11 +359,19 @@ static int report(struct epoll *e, const struct watch_event *found, uint32_t fou
 static int collect(struct epoll *e, uint32_t set, struct epoll_event *events, int most, handle_t notification)
 {
     struct watch_event found[WATCH_EVENTS_MAX];
-    uint32_t bytes = 0;
+    struct viewer *viewer = &e->sets[set].viewer;
+    uint32_t bytes = 0, shown;
     int count = 0;
+    if (viewer_collect(viewer, found, (uint32_t)most, &shown)) {
+        count = shown ? report(e, found, shown, events) : 0;
+        if (count || !notification)
+            return count;
+    }
     do { /* a set that answers with events has not taken the Notification */
         err_t err = file_collect(e->sets[set].handle, DEADLINE_NEVER, (uint32_t)most, 1ull << set, notification, NULL,
                                  found, sizeof found, &bytes);
+        if (e->sets[set].has_sockets)
+            viewer_note_answer(viewer, e->sets[set].handle, err, notification != HANDLE_NONE);
         if (err == E_GONE)
             return report_lost(e, set, events, most);
         if (err)

@@ -84,7 +84,11 @@ void file_release(struct open_file *file)
         if (file->signals)
             signalfd_free(file->signals);
         pipe_end_detach(&file->pipe);
+        pipe_end_detach(&file->socket_output);
+        viewer_end(&file->viewer);
         os_handle_close(file->handle);
+        if (file->kind == FILE_SOCKET || !file->kind)
+            viewers_note_close();
         libc_free(file);
     }
 }

@@ -12,7 +12,7 @@ enum {
     IDLE_MS = 2000              /* then an end waits at the server, which frees the ring, or learns that it is gone */
 };
 
-static bool had_tickets;
+static bool had_busy_ends;
 
 /* Another thread may fork at any point, so the pointer goes first. */
 static void unmap(struct pipe_end *end)
@@ -33,33 +33,37 @@ void pipe_end_detach(struct pipe_end *end)
 void pipe_ends_forked(void)
 {
     const int error = errno;
-    for (int fd = 0; had_tickets && fd < fd_end(); fd++) {
+    for (int fd = 0; had_busy_ends && fd < fd_end(); fd++) {
         struct open_file *file = file_for_reading(fd);
         if (!file)
             continue;
         unmap(&file->pipe);
-        file->pipe = (struct pipe_end){0};
+        unmap(&file->socket_output);
+        file->pipe = file->socket_output = (struct pipe_end){0};
         file_release(file);
     }
-    had_tickets = false;
+    had_busy_ends = false;
     errno = error;
 }
 
-static err_t attach(struct open_file *file)
+err_t pipe_end_map(struct pipe_end *end, handle_t memory)
 {
-    struct pipe_end *end = &file->pipe;
-    handle_t memory;
     uint64_t at;
-    err_t err = pipe_ring_attach(file->handle, DEADLINE_NEVER, end->ticket, &memory, &end->capacity);
-    if (err)
-        return err;
-    err = end->capacity < PIPE_ATOMIC_BYTES
-              ? E_BAD_MESSAGE
-              : os_vm_map(os_process(), memory, 0, PAGE_BYTES + end->capacity, 0, VM_READ | VM_WRITE, &at);
+    had_busy_ends = true;
+    const err_t err = end->capacity < PIPE_ATOMIC_BYTES
+                          ? E_BAD_MESSAGE
+                          : os_vm_map(os_process(), memory, 0, PAGE_BYTES + end->capacity, 0, VM_READ | VM_WRITE, &at);
     if (!err)
         end->ring = (struct pipe_ring *)at;
     os_handle_close(memory);
     return err;
+}
+
+static err_t attach(struct open_file *file)
+{
+    handle_t memory;
+    const err_t err = pipe_ring_attach(file->handle, DEADLINE_NEVER, file->pipe.ticket, &memory, &file->pipe.capacity);
+    return err ? err : pipe_end_map(&file->pipe, memory);
 }
 
 static err_t await_change(struct pipe_end *end, uint32_t *counter, uint32_t seen)
@@ -69,8 +73,9 @@ static err_t await_change(struct pipe_end *end, uint32_t *counter, uint32_t seen
     if (!__atomic_compare_exchange_n(counter, &seen, seen | PIPE_RING_AWAITED, false, __ATOMIC_SEQ_CST,
                                      __ATOMIC_SEQ_CST))
         return E_OK;
-    const err_t err = os_futex_wait(counter, seen | PIPE_RING_AWAITED, end->idle_at);
-    if (err != E_TIMED_OUT || !end->was_busy)
+    const err_t err = os_futex_wait(counter, seen | PIPE_RING_AWAITED,
+                                    end->patience_ms ? os_deadline_ms(end->patience_ms) : end->idle_at);
+    if (err != E_TIMED_OUT || !end->was_busy || end->patience_ms)
         return err == E_AGAIN ? E_OK : err;
     end->was_busy = false;
     end->idle_at = os_deadline_ms(IDLE_MS);
@@ -124,6 +129,16 @@ static err_t move_in_ring(struct pipe_end *end, void *data, size_t bytes, uint32
     }
 }
 
+err_t pipe_end_use_ring(struct pipe_end *end, void *data, size_t bytes, uint32_t *count_out)
+{
+    const err_t err = end->ring ? move_in_ring(end, data, bytes, count_out) : E_GONE;
+    if (err == E_OK || err == E_INTERRUPTED)
+        return err;
+    *count_out = 0;
+    pipe_end_detach(end);
+    return E_GONE;
+}
+
 static err_t move_with_ticket(struct open_file *file, void *data, size_t bytes, uint32_t *count_out)
 {
     struct pipe_end *end = &file->pipe;
@@ -138,10 +153,9 @@ static err_t move_with_ticket(struct open_file *file, void *data, size_t bytes, 
             return err;
     }
     if (end->ring)
-        err = move_in_ring(end, data, bytes, count_out);
+        err = pipe_end_use_ring(end, data, bytes, count_out);
     if (err == E_OK || err == E_INTERRUPTED)
         return err;
-    pipe_end_detach(end);
     return file_move_some(file, FILE_OFFSET_OWN, data, bytes, end->writes, count_out);
 }
 
@@ -150,7 +164,7 @@ static void count_traffic(struct open_file *file, uint32_t bytes)
     struct pipe_end *end = &file->pipe;
     if (end->traffic >= TICKET_TRAFFIC || (end->traffic += CALL_TRAFFIC + bytes) < TICKET_TRAFFIC)
         return;
-    had_tickets = true;
+    had_busy_ends = true;
     if (pipe_ring_ticket(file->handle, DEADLINE_NEVER, &end->ticket, &end->writes) != E_OK)
         end->ticket = 0;
 }

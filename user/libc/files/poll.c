@@ -40,6 +40,19 @@ void poll_thread_ended(void)
         os_handle_close(notification);
 }
 
+static err_t poll_socket(struct open_file *file, uint32_t events, uint64_t bit, handle_t signal_to, uint32_t *ready_out)
+{
+    uint32_t shown;
+    const uint32_t reported = events | POLL_HANGUP | SOCKET_POLL_ERROR;
+    if (viewer_poll(&file->viewer, &shown) && (!signal_to || (shown & reported))) {
+        *ready_out = shown & reported;
+        return E_OK;
+    }
+    const err_t err = file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, ready_out);
+    viewer_note_answer(&file->viewer, file->handle, err, signal_to != HANDLE_NONE);
+    return err;
+}
+
 static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
 {
     uint32_t ready = 0, events = (p->events & READ_EVENTS ? POLL_READABLE : 0) |
@@ -56,6 +69,8 @@ static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
     err_t err = E_OK;
     if (file->epoll)
         ready = epoll_ready(file->epoll, bit, signal_to);
+    else if (file->kind == FILE_SOCKET)
+        err = poll_socket(file, events, bit, signal_to, &ready);
     else
         err = file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, &ready);
     if (ready & POLL_HANGUP && file->kind == FILE_PIPE && (file->flags & O_ACCMODE) == O_WRONLY) /* no reader */

@@ -1,4 +1,5 @@
 /* Sending and receiving on sockets. Short data travels inline; longer data through a lent Memory. */
+#include <abi/socket_view.h>
 #include <errno.h>
 #include <idl/socket.h>
 #include <os/memory.h>
@@ -91,7 +92,30 @@ static ssize_t result_of(size_t done, int error)
     return -1;
 }
 
-static err_t send_once(const struct transfer *t, uint32_t *sent_out)
+/* Tries `by_message` only when there is no ring for this call. */
+static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(struct transfer *, uint32_t *),
+                       uint32_t *count_out)
+{
+    if (t->flags || t->parcel || t->address.family || t->message->msg_iovlen != 1 || !t->total || t->file->lacks_rings)
+        return by_message(t, count_out);
+    err_t err = E_BUSY;
+    if (!socket_end(t->file, writes)->ring) {
+        t->flags = SOCKET_MAY_SHARE;
+        err = by_message(t, count_out);
+        t->flags = 0;
+    }
+    if (err == E_INVALID) { /* the server is of an older release */
+        t->file->lacks_rings = true;
+        return by_message(t, count_out);
+    }
+    if (err != E_BUSY)
+        return err;
+    const struct iovec rest = {(char *)t->message->msg_iov->iov_base + t->done, MIN(t->total - t->done, IPC_LENT_MAX)};
+    err = socket_ring_move(t->file, &rest, writes, count_out);
+    return err == E_GONE ? by_message(t, count_out) : err;
+}
+
+static err_t send_by_message(struct transfer *t, uint32_t *sent_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
     const uint32_t address_bytes = t->address.family ? sizeof t->address : 0;
@@ -127,7 +151,7 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
         if (error)
             break;
         blocking_begin();
-        err_t err = send_once(&t, &sent);
+        err_t err = move_once(&t, true, send_by_message, &sent);
         if (err != E_OK)
             socket_unpack(file, t.parcel, &(struct msghdr){0}, 0);
         t.parcel = 0;
@@ -171,7 +195,7 @@ static err_t receive_lent(struct transfer *t, uint32_t bytes, uint32_t *whole_ou
 }
 
 /* Programs offer large buffers for short messages. After a short one, the next is expected to fit inline. */
-static err_t receive_once(struct transfer *t, uint32_t *whole_out)
+static err_t receive_by_message(struct transfer *t, uint32_t *whole_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
     err_t err = E_TOO_LONG;
@@ -181,6 +205,30 @@ static err_t receive_once(struct transfer *t, uint32_t *whole_out)
         err = receive_inline(t, t->flags | SOCKET_IF_FITS, SOCKET_RECEIVE_DATA_MAX, whole_out);
     if (err == E_TOO_LONG && bytes > SOCKET_RECEIVE_DATA_MAX)
         err = receive_lent(t, bytes, whole_out);
+    viewer_note_answer(&t->file->viewer, t->file->handle, err, !(t->flags & SOCKET_NO_WAIT));
+    return err;
+}
+
+/* False: the server must be asked. */
+static bool receive_from_view(struct transfer *t, uint32_t bytes, uint32_t *whole_out)
+{
+    char data[SOCKET_VIEW_BYTES];
+    uint32_t count;
+    if (!bytes || (t->flags & SOCKET_PEEK) || !viewer_receive(&t->file->viewer, data, bytes, &count))
+        return false;
+    copy_pieces(t, data, count, SCATTER);
+    *whole_out = count;
+    return count || (t->flags & SOCKET_NO_WAIT);
+}
+
+static err_t receive_once(struct transfer *t, uint32_t *whole_out)
+{
+    const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
+    err_t err;
+    if (receive_from_view(t, bytes, whole_out))
+        err = *whole_out ? E_OK : E_AGAIN;
+    else
+        err = move_once(t, false, receive_by_message, whole_out);
     if (err == E_OK)
         t->done += MIN(*whole_out, bytes);
     return err;

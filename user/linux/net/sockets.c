@@ -197,6 +197,8 @@ LINUX_CALL(setsockopt, int fd, int level, int option, const void *value, int byt
     int native_level = level, native = option;
     if (bytes < 0)
         return -EINVAL;
+    if (is_extra_tcp_option(level, option))
+        return extra_tcp_option_set(fd, option, value, bytes);
     translate_option(&native_level, &native);
     return option_result(setsockopt(fd, native_level, native, readable(value, (size_t)bytes), (socklen_t)bytes), level,
                          option);
@@ -207,6 +209,8 @@ LINUX_CALL(getsockopt, int fd, int level, int option, void *value, int *bytes)
     int native_level = level, native = option, *number = value;
     if (*OUT(bytes) < 0)
         return -EINVAL;
+    if (is_extra_tcp_option(level, option))
+        return extra_tcp_option_get(fd, option, value, bytes);
     translate_option(&native_level, &native);
     const int outcome = getsockopt(fd, native_level, native, writable(value, (size_t)*bytes), (socklen_t *)bytes);
     if (!outcome && level == LINUX_SOL_SOCKET && option == LINUX_SO_ERROR && *bytes == sizeof *number && *number)

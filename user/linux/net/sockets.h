@@ -1,4 +1,4 @@
-/* Between sockets.c and netlink.c. The functions that return a long return a call's result. */
+/* Between the files of this folder. The functions that return a long return a call's result. */
 #pragma once
 
 #include <sys/socket.h>
@@ -10,6 +10,10 @@
 
 /* Gives a Unix socket an abstract name that no other has. */
 long bind_unused_name(int fd);
+
+bool is_extra_tcp_option(int level, int name);
+long extra_tcp_option_get(int fd, int name, void *value, int *bytes);
+long extra_tcp_option_set(int fd, int name, const void *value, int bytes);
 
 long netlink_open(int type, int protocol);
 bool is_netlink(int fd);

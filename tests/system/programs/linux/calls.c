@@ -614,6 +614,25 @@ static void datagram_errors(void)
     CHECK(queued.revents == POLLERR && poll(&queued, 1, 0) == 0);
 }
 
+static void tcp_information(void)
+{
+    struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+    struct tcp_info info;
+    char name[16] = "";
+    socklen_t bytes = sizeof address, info_bytes = sizeof info;
+    const int listener = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(!bind(listener, (struct sockaddr *)&address, bytes) && !listen(listener, 5));
+    CHECK(!getsockname(listener, (struct sockaddr *)&address, &bytes));
+    CHECK(!connect(client, (struct sockaddr *)&address, bytes) && poll(&(struct pollfd){listener, POLLIN}, 1, WAIT_MS));
+    CHECK(!getsockopt(listener, SOL_TCP, TCP_INFO, &info, &info_bytes) && info_bytes == sizeof info);
+    CHECK(info.tcpi_state == TCP_LISTEN && info.tcpi_unacked == 1 && info.tcpi_sacked == 5);
+    CHECK(!getsockopt(client, SOL_TCP, TCP_INFO, &info, &info_bytes) && info.tcpi_state == TCP_ESTABLISHED);
+    CHECK(info.tcpi_snd_mss > 0 && info.tcpi_rcv_space > 0 && info.tcpi_total_retrans == 0);
+    CHECK(!getsockopt(client, SOL_TCP, TCP_CONGESTION, name, &(socklen_t){sizeof name}));
+    CHECK(!setsockopt(client, SOL_TCP, TCP_CONGESTION, name, strlen(name)));
+    FAILS(setsockopt(client, SOL_TCP, TCP_CONGESTION, "none", 4), ENOENT);
+}
+
 static const struct test tests[] = {TEST(bad_pointers),
                                     TEST(flags_and_devices),
                                     TEST(realtime_signals_queue),
@@ -636,6 +655,7 @@ static const struct test tests[] = {TEST(bad_pointers),
                                     TEST(inode_numbers),
                                     TEST(network),
                                     TEST(datagram_errors),
+                                    TEST(tcp_information),
                                     {0}};
 
 static bool selected(const char *name, char **argv)

@@ -27,6 +27,8 @@ err_t os_handle_mint(handle_t endpoint, uint64_t badge, uint32_t rights, handle_
 err_t os_handle_info(handle_t h, struct handle_info *out);
 err_t os_create(handle_t budget, enum object_type type, uint64_t a, uint64_t b, uint64_t c, handle_t *out);
 struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_t b, uint64_t c, uint64_t d);
+err_t os_vm_map(handle_t process, handle_t memory, uint64_t offset, uint64_t bytes, uint64_t address, uint32_t flags,
+                uint64_t *at_out);
 err_t os_vm_unmap(handle_t process, uint64_t address, uint64_t bytes);
 err_t os_memory_rw(handle_t reply, uint64_t offset, void *buffer, uint64_t bytes, enum ipc_lend direction,
                    uint64_t *done_out);

@@ -1,0 +1,144 @@
+/* The server's side of abi/socket_view.h.
+ *
+ * Withdrawing only notes what readers have taken, so lwIP's callbacks may do it. *Settling* also consumes that input,
+ * and precedes whatever looks at a socket's input. Taken input counts as queued until then, so a view offers none
+ * while that could hold back a sender. */
+#include "socket.h"
+
+#include <os/watch_view.h>
+
+_Static_assert(sizeof(struct socket_view) <= PAGE_BYTES && POLL_INPUT_ENDED <= UINT8_MAX, "struct socket_view");
+
+struct view {
+    struct chain in_all, in_withdrawn;
+    struct socket_view *page;
+    struct os_memory memory;
+    struct sock *sock; /* NULL: it shows a set */
+    uint64_t badge;
+    uint32_t sequence, offered, taken;
+};
+
+static struct chain all, withdrawn;
+
+static void withdraw(struct view *v)
+{
+    if (v->in_withdrawn.next)
+        return;
+    const union socket_view_state was = {__atomic_exchange_n(&v->page->state, 0, __ATOMIC_SEQ_CST)};
+    v->taken = was.count < v->offered ? v->offered - was.count : 0;
+    v->offered = 0;
+    chain_join(&withdrawn, &v->in_withdrawn);
+}
+
+void views_withdraw(struct sock *s)
+{
+    if (s->view)
+        withdraw(s->view);
+    watch_views_withdraw(&s->watchers);
+}
+
+void view_settle(struct sock *s)
+{
+    if (!s->view)
+        return;
+    withdraw(s->view);
+    const uint32_t taken = s->view->taken;
+    s->view->taken = 0;
+    if (taken)
+        input_consume(s, taken);
+}
+
+static struct view **place_of(struct sock *s, uint64_t badge)
+{
+    return s ? &s->view : watch_view_of(badge);
+}
+
+void view_close(struct view *v)
+{
+    if (!v)
+        return;
+    if (v->sock)
+        view_settle(v->sock);
+    __atomic_store_n(&v->page->state, (union socket_view_state){.flags = SOCKET_VIEW_CLOSED}.word, __ATOMIC_SEQ_CST);
+    *place_of(v->sock, v->badge) = NULL;
+    chain_leave(&v->in_all);
+    chain_leave(&v->in_withdrawn);
+    os_memory_destroy(&v->memory);
+    heap_free(v);
+}
+
+static bool can_show_all_input(const struct sock *s)
+{
+    if (s->error || s->input_ended || (s->state != SOCKET_CONNECTED && s->type != SOCKET_DATAGRAM))
+        return false;
+    if (!s->input)
+        return true;
+    return s->type == SOCKET_STREAM && s->input_bytes <= SOCKET_VIEW_BYTES && !s->waiting[INPUT] && !s->input->parcel &&
+           input_span(s, s->input_bytes) == s->input_bytes && input_space(s) > 0;
+}
+
+static void describe_socket(struct view *v, union socket_view_state *state)
+{
+    struct sock *s = v->sock;
+    ASSERT(!v->taken);
+    state->ready = (uint8_t)waiting_readiness(s);
+    if (!can_show_all_input(s))
+        return;
+    v->offered = s->input_bytes;
+    (void)input_copy(s, v->page->input + SOCKET_VIEW_BYTES - v->offered, HANDLE_NONE, v->offered);
+    state->count = (uint16_t)v->offered;
+    state->ready &= ~POLL_READABLE;
+    state->flags |= SOCKET_VIEW_WHOLE;
+}
+
+void views_show(void)
+{
+    for (struct view *v; (v = CHAIN_TAKE(&withdrawn, struct view, in_withdrawn));) {
+        union socket_view_state state = {.sequence = ++v->sequence, .flags = SOCKET_VIEW_VALID};
+        if (v->sock)
+            describe_socket(v, &state);
+        if (v->sock || watch_view_fill(v->badge, v->page->queue, &state.count))
+            __atomic_store_n(&v->page->state, state.word, __ATOMIC_RELEASE);
+    }
+}
+
+bool views_yield(void)
+{
+    bool any = false;
+    for (struct view *v; heap_is_low() && (v = CHAIN_TAKE(&all, struct view, in_all)); any = true)
+        view_close(v);
+    return any;
+}
+
+/* Other senders fill the peer of a Unix datagram socket unnoticed. */
+static bool may_have_view(const struct sock *s, uint64_t badge)
+{
+    return s ? s->family != SOCKET_UNIX || s->type != SOCKET_DATAGRAM : (badge & WATCH_SET_BADGE) != 0;
+}
+
+err_t view_open(struct request *r, const struct socket_view_open_in *in, struct socket_view_open_out *out)
+{
+    struct sock *s = sock_called(r);
+    if (!shared_memory_is_allowed(r) || !may_have_view(s, r->badge))
+        return E_NOT_SUPPORTED;
+    struct view *v = heap_allocate_zeroed(1, sizeof *v), **place = place_of(s, r->badge);
+    if (!v || !shared_memory_create(SHARED_VIEW, PAGE_BYTES, &v->memory)) {
+        heap_free(v);
+        return E_NO_MEMORY;
+    }
+    view_close(*place);
+    *place = v;
+    v->sock = s;
+    v->page = v->memory.at;
+    v->page->badge = v->badge = r->badge;
+    chain_join(&all, &v->in_all);
+    withdraw(v);
+    out->memory_give = true;
+    return shared_memory_give(&v->memory, &out->memory);
+}
+
+void views_start(void)
+{
+    static const struct watch_view_ops ops = {withdraw, view_close};
+    watch_views_start(&ops);
+}

@@ -1,0 +1,143 @@
+/* The program's side of abi/socket_view.h. A forked child shares its parent's views. */
+#include <abi/socket_view.h>
+#include <idl/socket_view.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "libc.h"
+
+#define TRUST_TICKS (1ull << 28) /* 0.1 s at 2.7 GHz */
+#define BUSY_TICKS  (1ull << 32)
+#define BUSY_CALLS  32u
+
+static uint32_t closes;
+
+void viewers_note_close(void)
+{
+    __atomic_add_fetch(&closes, 1, __ATOMIC_SEQ_CST);
+}
+
+/* Another thread may fork at any point, so the pointer goes first. */
+void viewer_end(struct viewer *v)
+{
+    struct socket_view *page = __atomic_exchange_n(&v->page, NULL, __ATOMIC_SEQ_CST);
+    if (page)
+        os_vm_unmap(os_process(), (uint64_t)page, PAGE_BYTES);
+}
+
+static void open_view(struct viewer *v, handle_t object)
+{
+    handle_t memory;
+    uint64_t at;
+    if (socket_view_open(object, DEADLINE_NEVER, &memory) != E_OK)
+        return;
+    if (os_vm_map(os_process(), memory, 0, PAGE_BYTES, 0, VM_READ | VM_WRITE, &at) == E_OK)
+        v->page = (struct socket_view *)at;
+    os_handle_close(memory);
+}
+
+/* It asks for a view at most once in BUSY_TICKS, since processes that share a socket close each other's. */
+void viewer_note_answer(struct viewer *v, handle_t object, err_t err, bool could_wait)
+{
+    if ((could_wait && !v->page) || (err != E_OK && err != E_AGAIN) || !os_mutex_try(&v->lock))
+        return;
+    v->answered_at = __builtin_ia32_rdtsc();
+    v->closes_answered = v->closes_asked;
+    if (v->answered_at - v->counted_from > BUSY_TICKS) {
+        v->counted_from = v->answered_at;
+        v->calls = 0;
+    }
+    if (!v->page && ++v->calls == BUSY_CALLS)
+        open_view(v, object);
+    os_mutex_unlock(&v->lock);
+}
+
+static bool leave(struct viewer *v, bool result)
+{
+    os_mutex_unlock(&v->lock);
+    return result;
+}
+
+/* True: the view is valid, and the caller has the lock. */
+static bool enter(struct viewer *v, union socket_view_state *state_out)
+{
+    if (!__atomic_load_n(&v->page, __ATOMIC_RELAXED) || !os_mutex_try(&v->lock))
+        return false;
+    state_out->word = v->page ? __atomic_load_n(&v->page->state, __ATOMIC_ACQUIRE) : 0;
+    if (state_out->flags & SOCKET_VIEW_CLOSED)
+        viewer_end(v);
+    return (v->page && (state_out->flags & SOCKET_VIEW_VALID)) || leave(v, false);
+}
+
+static bool is_trusted(struct viewer *v)
+{
+    v->closes_asked = __atomic_load_n(&closes, __ATOMIC_SEQ_CST);
+    return v->closes_asked == v->closes_answered && __builtin_ia32_rdtsc() - v->answered_at < TRUST_TICKS;
+}
+
+static uint32_t readiness_of(union socket_view_state state)
+{
+    return state.ready | (state.count ? POLL_READABLE : 0);
+}
+
+bool viewer_poll(struct viewer *v, uint32_t *ready_out)
+{
+    union socket_view_state state;
+    if (!enter(v, &state))
+        return false;
+    *ready_out = readiness_of(state);
+    return leave(v, is_trusted(v));
+}
+
+bool viewer_receive(struct viewer *v, void *to, uint32_t bytes, uint32_t *count_out)
+{
+    union socket_view_state state;
+    if (!enter(v, &state))
+        return false;
+    if (!is_trusted(v) || !(state.flags & SOCKET_VIEW_WHOLE) || state.count > SOCKET_VIEW_BYTES)
+        return leave(v, false);
+    *count_out = MIN(bytes, state.count);
+    if (!*count_out)
+        return leave(v, true);
+    memcpy(to, v->page->input + SOCKET_VIEW_BYTES - state.count, *count_out);
+    uint64_t seen = state.word;
+    state.count -= *count_out;
+    return leave(
+        v, __atomic_compare_exchange_n(&v->page->state, &seen, state.word, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST));
+}
+
+/* The key is a descriptor, which may have been closed or reused. The trust in the set covers its sockets. */
+static bool test_watch(const struct socket_view_watch *watch, uint32_t *events_out)
+{
+    union socket_view_state state = {0};
+    struct open_file *file = file_for_reading((int)watch->key);
+    if (!file)
+        return false;
+    const bool is_known =
+        enter(&file->viewer, &state) && leave(&file->viewer, file->viewer.page->badge == watch->badge);
+    file_release(file);
+    *events_out = readiness_of(state) & watch->events;
+    return is_known;
+}
+
+/* If more are ready than the caller takes, the server lets them take turns. */
+bool viewer_collect(struct viewer *v, struct watch_event *events, uint32_t most, uint32_t *count_out)
+{
+    union socket_view_state state;
+    if (!enter(v, &state))
+        return false;
+    if (!is_trusted(v) || state.count > SOCKET_VIEW_WATCHES)
+        return leave(v, false);
+    *count_out = 0;
+    for (uint32_t i = 0, ready; i < state.count; i++) {
+        const struct socket_view_watch watch = v->page->queue[i];
+        if (!test_watch(&watch, &ready) || (ready && *count_out == most))
+            return leave(v, false);
+        if (ready)
+            events[(*count_out)++] = (struct watch_event){.data = watch.data, .key = watch.key, .events = ready};
+    }
+    __atomic_thread_fence(__ATOMIC_ACQUIRE);
+    return leave(v, __atomic_load_n(&v->page->state, __ATOMIC_RELAXED) == state.word);
+}

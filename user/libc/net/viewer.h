@@ -1,0 +1,26 @@
+/* One process's use of the view of a socket or of an epoll set. */
+#pragma once
+
+#include <abi/file.h>
+#include <os/sync.h>
+
+/* Times are in ticks of the TSC, which takes no system call to read. */
+struct viewer {
+    struct os_mutex lock; /* only tried: a second thread asks the server */
+    uint32_t calls;       /* that a view could have spared, since `counted_from` */
+    struct socket_view *page;
+    uint64_t counted_from, answered_at;
+    uint32_t closes_asked, closes_answered; /* the process's count of closed sockets */
+};
+
+/* These three return false if the server must be asked. Signals are held. */
+bool viewer_poll(struct viewer *v, uint32_t *ready_out);
+/* A count of 0: a receive would wait. */
+bool viewer_receive(struct viewer *v, void *to, uint32_t bytes, uint32_t *count_out);
+bool viewer_collect(struct viewer *v, struct watch_event *events, uint32_t most, uint32_t *count_out);
+
+/* After the server was asked instead. Frequent calls that do not wait get a view. */
+void viewer_note_answer(struct viewer *v, handle_t object, err_t err, bool could_wait);
+void viewer_end(struct viewer *v);
+/* The server learns of a closed socket later, but before the next call. Until then, no view is used. */
+void viewers_note_close(void);
