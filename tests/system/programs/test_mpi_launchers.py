@@ -81,6 +81,13 @@ def test_a_script_on_one_node(alice):
     assert outcome(alice, job) == ["COMPLETED|0:0", "2 ranks, 2 here, sum 1\n" * 2 + "1 ranks, 1 here, sum 0\n" * 2]
 
 
+@pytest.mark.parametrize(("shape", "way"), [("-N1 -n2", "through shared memory"), ("-N2 -n2", "through a socket")])
+def test_ranks_on_one_node_share_memory(alice, shape, way):
+    state, output = outcome(alice, submit(alice, "before=$(ls /dev/shm); mpirun ./world trace && srun ./world trace && "
+                                                 '[ "$(ls /dev/shm)" = "$before" ]', shape))
+    assert state == "COMPLETED|0:0" and output.count(way) == 2, output
+
+
 def test_run_starts_two_programs_in_turn(shell, alice):
     assert ok(alice("run --mpi -n 6 --cpu 1 sh -c './world && ./world'")) == "6 ranks, 2 here, sum 15\n" * 2
     assert_all_ended(shell)

@@ -19,9 +19,10 @@ void exec_command(char *const *words)
 bool exec_set_mpi_defaults(void)
 {
     static const char *const defaults[][2] = {
-        /* UCX's shared memory needs /proc/PID/fd or segments that can be attached after their removal, and its
-         * adaptive progress waits for one epoll instance with another. */
-        {"UCX_TLS", "self,tcp"},
+        /* UCX's shared memory needs named files, because no process can open another's /proc/PID/fd. Its adaptive
+         * progress waits for one epoll instance with another. */
+        {"UCX_TLS", "self,posix,tcp"},
+        {"UCX_POSIX_USE_PROC_LINK", "n"},
         {"UCX_NET_DEVICES", "eth0"},
         {"UCX_ADAPTIVE_PROGRESS", "n"},
         /* Open MPI 4 and 5. There is no process_vm_readv. */

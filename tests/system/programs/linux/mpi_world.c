@@ -1,5 +1,6 @@
-/* mpi_world [FAULT]: describes its world, with Open MPI or MPICH, whichever the image has. Rank 2 commits the fault.
+/* mpi_world [FAULT | trace]: describes its world, with the image's Open MPI or MPICH. Rank 2 commits the fault.
  * The library is loaded by name, so that the test needs no MPI on the machine that compiles it. */
+#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <signal.h>
 #include <stdio.h>
@@ -34,6 +35,30 @@ static void commit(const char *fault, void *world)
             pause();
 }
 
+static int is_in_shared_memory(const char *text)
+{
+    char line[512], access[5], *start, *end;
+    FILE *maps = fopen("/proc/self/maps", "r");
+    while (fgets(line, sizeof line, maps))
+        if (sscanf(line, "%p-%p %4s", (void **)&start, (void **)&end, access) == 3 && strcmp(access, "rw-s") == 0 &&
+            end - start > 4096 /* no view of a socket */ && memmem(start, (size_t)(end - start), text, strlen(text)))
+            return 1;
+    return 0;
+}
+
+/* Rank 1 looks for the trace of a message from rank 0. */
+static void trace_message(int rank, void *world)
+{
+    char text[] = "a message to trace", status[64];
+    void *bytes = handle("ompi_mpi_byte", 0x4c00010d);
+    if (rank == 0)
+        CALL(Send, text, (int)sizeof text, bytes, 1, 0, world);
+    if (rank != 1)
+        return;
+    CALL(Recv, text, (int)sizeof text, bytes, 0, 0, world, status);
+    puts(is_in_shared_memory(text) ? "through shared memory" : "through a socket");
+}
+
 int main(int argc, char **argv)
 {
     int rank, size, on_node;
@@ -47,6 +72,8 @@ int main(int argc, char **argv)
     CALL(Comm_size, node, &on_node);
     const char *fault = argc > 1 && rank == 2 ? argv[1] : "";
     commit(fault, world);
+    if (argc > 1 && strcmp(argv[1], "trace") == 0)
+        trace_message(rank, world);
     own[NUMBERS - 1] = rank;
     CALL(Allreduce, own, sums, NUMBERS, handle("ompi_mpi_long", 0x4c000807), handle("ompi_mpi_op_sum", 0x58000003),
          world);
