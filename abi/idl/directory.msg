@@ -1,4 +1,4 @@
-service directory 0x4400 level 3 "Paths relative to an open directory. The call goes to the endpoint that takes names.msg, and has that endpoint's rights. An absolute path ignores its directory. E_SYMLINK: the path leaves what this server can resolve, or the directory is not its own; nothing was done"
+service directory 0x4400 level 3 "Paths relative to an open directory. The call goes to the endpoint that takes names.msg, and has that endpoint's rights. An absolute path ignores its directory. E_SYMLINK: the path leaves what this server can resolve, or the directory is not its own; nothing was done, and `advance` tells how to continue. From a directory whose handle lacks RIGHT_DUP, no link and no `..` is followed"
 
 op open_at 1 "As names.open. `follow` applies to a final symbolic link"
   in  u32 flags
@@ -65,3 +65,14 @@ op readlink_at 8 "The target of a symbolic link; E_INVALID for any other kind of
   in  handle directory
   out string target[1023]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
+
+op advance 9 "Walk as far as the first link, mount or last name; `stop` is an enum path_stop. The path continues at `reached`, or else where it began, with `head` and then what follows its first `consumed` bytes. A `..` does not leave `top`"
+  in  bool follow
+  in  string path[1023]
+  in  handle directory
+  in  optional handle top
+  out u32 stop
+  out u32 consumed
+  out string head[2039]
+  out optional handle reached
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_FULL

@@ -1,5 +1,6 @@
 /* path_oracle DIRECTORY SEED CALLS: makes seeded calls on paths in a new directory, and prints each with its result.
- * Every file system must print what Linux prints. No path leaves the directory. */
+ * Every file system must print what Linux prints. DIRECTORY is absolute. The calls begin DEPTH levels below it, for the
+ * sake of "..". */
 #define _GNU_SOURCE
 #include <err.h>
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include <shoal/files.h>
 #endif
 
-enum { HELD = 3, TEXT_BYTES = 32 };
+enum { HELD = 3, DEPTH = 8, TEXT_BYTES = 400 };
 enum call {
     STAT,
     LSTAT,
@@ -37,7 +38,8 @@ struct operand {
 };
 
 static unsigned long long state;
-static int held[HELD]; /* open directories; the first is the working directory */
+static int held[HELD];            /* open directories; the first is the working directory */
+static char base[TEXT_BYTES / 2]; /* its absolute path */
 
 static unsigned below(unsigned limit)
 {
@@ -50,11 +52,16 @@ static struct operand random_operand(void)
     static const char *const names[] = {"a", "a", "a", "b", "b", "b", "c", "c", "d", "."};
     const unsigned which = below(2) ? 0 : below(HELD);
     struct operand o = {held[which], ""};
+    if (!below(4)) /* half of these pass another file system */
+        snprintf(o.text, sizeof o.text, "%s%s/", below(2) ? "/dev/.." : "", base);
+    const char *own = o.text + strlen(o.text);
     for (unsigned depth = 1 + below(1 + below(3)); depth; depth--) {
-        strcat(o.text, names[below(sizeof names / sizeof *names)]);
-        strcat(o.text, depth > 1 ? "/" : "");
+        const char *name = names[below(sizeof names / sizeof *names)];
+        strcat(o.text, name);
+        strcat(o.text, *name != '.' && !below(8) ? "/.." : "");
+        strcat(o.text, depth > 1 || !below(10) ? "/" : "");
     }
-    printf(" %u:%s", which, o.text);
+    printf(" %u:%s%s", which, own == o.text ? "" : "/", own);
     return o;
 }
 
@@ -65,7 +72,7 @@ static int describe(const struct operand *o, int flags)
         return -1;
     printf(" %o", (unsigned)s.st_mode);
     if (!S_ISDIR(s.st_mode))
-        printf(" %d links %d bytes", (int)s.st_nlink, (int)s.st_size);
+        printf(" %d links %d bytes", (int)s.st_nlink, S_ISLNK(s.st_mode) ? 0 : (int)s.st_size);
     return 0;
 }
 
@@ -98,7 +105,9 @@ static int call_with_one(enum call call, const struct operand *o)
     case MKDIR:
         return mkdirat(o->directory, o->text, 0755);
     case READLINK:
-        return readlinkat(o->directory, o->text, target, sizeof target - 1) < 0 ? -1 : printf(" -> %s", target);
+        if (readlinkat(o->directory, o->text, target, sizeof target - 1) < 0)
+            return -1;
+        return printf(" -> %s", *target == '/' ? strstr(target, base) + strlen(base) : target);
     case CHMOD:
         return fchmodat(o->directory, o->text, 0700 | below(0100), 0);
     default:
@@ -142,6 +151,9 @@ int main(int argc, char **argv)
         errx(2, "usage: path_oracle DIRECTORY SEED CALLS");
     if (mkdir(argv[1], 0755) || chdir(argv[1]))
         err(2, "%s", argv[1]);
+    for (int i = 0; i < DEPTH; i++)
+        if (mkdir("p", 0755) || chdir("p") || !getcwd(base, sizeof base))
+            err(2, "p");
     state = strtoull(argv[2], NULL, 10);
     held[0] = AT_FDCWD;
     for (int i = 1; i < HELD; i++)

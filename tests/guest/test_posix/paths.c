@@ -32,6 +32,42 @@ static void renamed_directory(void)
     CHECK(pthread_join(thread, NULL) == 0 && wrong == 0 && close(directory) == 0);
 }
 
+static void make_chain(int directory, int links, const char *target)
+{
+    char name[16], next[16];
+    for (int i = 1; i <= links; i++) {
+        snprintf(name, sizeof name, "%d", i);
+        snprintf(next, sizeof next, "%d", i - 1);
+        CHECK(symlinkat(i == 1 ? target : next, directory, name) == 0);
+    }
+}
+
+/* Each of these calls leaves the directory's server, or has a second path that begins elsewhere. */
+static void detours_beside_renames(void)
+{
+    char outside[1024];
+    struct stat s;
+    pthread_t thread;
+    bool finished = false;
+    int wrong = 0;
+    CHECK(mkdir("a", 0755) == 0 && mkdir("b", 0755) == 0 && close(create("out", "")) == 0 && realpath("out", outside));
+    const int directory = open("a", O_RDONLY | O_DIRECTORY);
+    make_chain(directory, 10, outside);
+    CHECK(pthread_create(&thread, NULL, swap_names, &finished) == 0);
+    for (; !__atomic_load_n(&finished, __ATOMIC_ACQUIRE); usleep(100))
+        wrong += fstatat(directory, "10", &s, 0) || renameat(AT_FDCWD, outside, directory, "in") ||
+                 fstatat(directory, "in", &s, 0) || renameat(directory, "in", AT_FDCWD, outside);
+    CHECK(pthread_join(thread, NULL) == 0 && wrong == 0 && close(directory) == 0);
+}
+
+static void forty_links(void)
+{
+    struct stat s;
+    make_chain(AT_FDCWD, 41, "/dev/../dev/null");
+    CHECK(stat("40", &s) == 0 && S_ISCHR(s.st_mode));
+    FAILS(stat("41", &s), ELOOP);
+}
+
 static void long_paths(void)
 {
     enum { DEPTH = 20, NAME_BYTES = 199, END = DEPTH * (NAME_BYTES + 1) };
@@ -47,6 +83,7 @@ static void long_paths(void)
     memcpy(other, path, END + 1);
     CHECK(close(create(path, "deep")) == 0 && rename(path, other) == 0 && holds(other, "deep"));
     CHECK(fstatat(deepest, "f", &s, 0) == 0 && s.st_size == 4 && unlinkat(deepest, "f", 0) == 0 && close(deepest) == 0);
+    CHECK(symlink("/dev/null", other) == 0 && stat(other, &s) == 0 && S_ISCHR(s.st_mode) && unlink(other) == 0);
     path[4095] = 'f';
     FAILS(stat(path, &s), ENAMETOOLONG);
     for (int end = END; end; end -= NAME_BYTES + 1) {
@@ -117,6 +154,8 @@ static void lock_after_close(void)
 }
 
 const struct test path_tests[] = {{"renamed_directory", renamed_directory},
+                                  {"detours_beside_renames", detours_beside_renames},
+                                  {"forty_links", forty_links},
                                   {"long_paths", long_paths},
                                   {"rename_flags", rename_flags},
                                   {"name_only", name_only},

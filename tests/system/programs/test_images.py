@@ -109,15 +109,20 @@ def test_a_layer_is_a_posix_file_system(cluster):
         rm -r /many/new; stat -c %h /many""").split() == ["3", "2", "2", "3", "3", "2"]
 
 
-@pytest.mark.parametrize("top", ["/shoal/tmp", "/data", "/app"])
+@pytest.mark.parametrize("top", ["/shoal/tmp", "/data", "/app", "volume"])
 def test_every_file_system_treats_paths_as_linux_does(cluster, tmp_path, top):
     """ORACLE_SEED and ORACLE_CASES choose other and more calls."""
+    top, enter = ("/data", "mkdir -p /data/volume; SHOAL_VOLUME=/data/volume on 2 ") if top == "volume" else (top, "")
     calls = [os.environ.get("ORACLE_SEED", "1"), os.environ.get("ORACLE_CASES", "600")]
     subprocess.run(["gcc", TOP / "tests/guest/path_oracle.c", "-o", tmp_path / "oracle"], check=True)
     expected = subprocess.check_output([tmp_path / "oracle", tmp_path / "work", *calls], text=True, timeout=HANG_S)
-    assert inside(cluster, f"path_oracle {top}/oracle {' '.join(calls)}", "on 1").splitlines() == expected.splitlines()
+    assert inside(cluster, f"{enter}path_oracle {top}/oracle {' '.join(calls)}", "on 1").splitlines() == expected.splitlines()
     checks = "renamed_directory long_paths rename_flags name_only set_id_bits open_file_locks lock_after_close"
-    assert " 0 failed" in inside(cluster, f"test_posix {top} {checks}", "on 1")
+    assert " 0 failed" in inside(cluster, f"{enter}test_posix {top} {checks} detours_beside_renames forty_links", "on 1")
+    if enter:
+        script = "ln -s ../../etc/version /data/oracle/up; cd /data/oracle; cat up ../../etc/version"
+        renamed = "mv /shoal/data/volume /shoal/data/moved; echo /data/o*"
+        assert inside(cluster, f"{enter}sh -c '{script}; {renamed}'", "on 1").split() == ["one", "one", "/data/oracle"]
 
 
 def test_a_program_has_data_the_callers_files_and_shoals_commands(cluster):

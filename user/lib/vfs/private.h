@@ -24,8 +24,32 @@ struct vfs_walk {
     const struct vfs_path *path;
     uint32_t links;     /* that it has followed */
     bool is_redirected; /* so that ".." and links no longer mean what the caller sees */
+    bool minds_mounts;  /* the caller's mount table has not seen the names that come now */
 };
 
+static inline bool vfs_is_dots(const struct vfs_step *step)
+{
+    return step->name[0] == '.' && step->bytes <= 2 && step->name[step->bytes - 1] == '.';
+}
+
+/* Takes a name and the slashes after it from the text. `is_final`: nothing comes after the text. */
+static inline struct vfs_step vfs_next_step(const char **text, struct vfs_place *p, bool is_final)
+{
+    const char *at = *text;
+    struct vfs_step step = {.directory = &p->directory, .name = at};
+    while (*at && *at != '/')
+        at++;
+    step.bytes = (size_t)(at - step.name);
+    while (*at == '/')
+        at++;
+    step.is_last = is_final && !*at;
+    p->has_final_slash |= step.is_last && at[-1] == '/';
+    *text = at;
+    return step;
+}
+
+err_t vfs_walk_start(struct vfs_walk *w, struct vfs_place *p);
+err_t vfs_take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p);
 err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p);
 /* Moves the place, a final link, to the link's target. */
 err_t vfs_walk_follow(struct vfs_walk *w, struct vfs_place *p);

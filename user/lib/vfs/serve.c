@@ -17,7 +17,26 @@ err_t vfs_path_of(const struct request *r, handle_t directory, const char *text,
     if (os_handle_info(directory, &given) || os_handle_info(r->server->endpoint, &own) || given.remote ||
         given.serial != own.serial || !(given.rights & RIGHT_CALL))
         return E_SYMLINK;
+    path_out->is_confined = !(given.rights & RIGHT_DUP);
     return directory_of_badge(r, given.badge, &path_out->start);
+}
+
+err_t vfs_serve_advance(struct request *r, const struct directory_advance_in *in, struct directory_advance_out *out)
+{
+    struct vfs_path path, top = {.start = VFS_ROOT};
+    struct vfs_stop stop;
+    TRY(vfs_path_of(r, in->directory, in->path, in->follow, &path));
+    if (in->top)
+        TRY(vfs_path_of(r, in->top, ".", false, &top));
+    TRY(directory_walk(r, &path, top.start, &stop));
+    *out = (struct directory_advance_out){.stop = stop.kind,
+                                          .consumed = (uint32_t)(stop.rest - in->path),
+                                          .head = stop.head,
+                                          .head_length = (uint32_t)__builtin_strlen(stop.head),
+                                          .reached_give = true};
+    if (out->head_length > DIRECTORY_ADVANCE_HEAD_MAX)
+        return E_TOO_LONG;
+    return stop.has_directory ? directory_handle(r, stop.directory, &out->reached) : E_OK;
 }
 
 err_t vfs_check_make(const struct directory_make_at_in *in)

@@ -14,14 +14,9 @@
 
 static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, struct vfs_place *p);
 
-static bool is_dots(const struct vfs_step *step)
-{
-    return step->name[0] == '.' && step->bytes <= 2 && step->name[step->bytes - 1] == '.';
-}
-
 static err_t check_mount_point(const struct vfs_walk *w, const struct vfs_node *node)
 {
-    return node->traits & VFS_MOUNT_POINT && (w->links || w->path->start != VFS_ROOT) ? E_SYMLINK : E_OK;
+    return node->traits & VFS_MOUNT_POINT && w->minds_mounts ? E_SYMLINK : E_OK;
 }
 
 static err_t begin_at(struct vfs_walk *w, uint64_t id, struct vfs_place *p)
@@ -38,8 +33,10 @@ __attribute__((noinline)) static err_t follow(struct vfs_walk *w, bool is_final,
     char target[VFS_TARGET_BYTES];
     const struct vfs *v = w->v;
     ASSERT(p->exists && w->links <= LINKS_MAX);
-    if ((!v->is_callers_root && w->path->start == VFS_ROOT) || w->is_redirected || ++w->links > LINKS_MAX)
+    if ((!v->is_callers_root && w->path->start == VFS_ROOT) || w->path->is_confined || w->is_redirected ||
+        ++w->links > LINKS_MAX)
         return E_SYMLINK;
+    w->minds_mounts = true;
     TRY(v->ops->readlink(v, &p->node, target));
     if (!target[0])
         return E_NO_ENTRY;
@@ -62,7 +59,7 @@ static err_t enter(struct vfs_walk *w, struct vfs_place *p)
 static err_t step_up(struct vfs_walk *w, struct vfs_place *p)
 {
     p->ending = VFS_ENDS_IN_DOTS;
-    if (w->is_redirected || p->directory.traits & VFS_REMOVED)
+    if (w->path->is_confined || w->is_redirected || p->directory.traits & VFS_REMOVED)
         return E_SYMLINK;
     TRY(w->v->ops->parent(w->v, &p->directory, &p->node));
     return check_mount_point(w, &p->node);
@@ -76,7 +73,7 @@ static err_t step_down(struct vfs_walk *w, struct vfs_step *step, struct vfs_pla
     const bool is_removed = p->directory.traits & VFS_REMOVED;
     if (p->directory.traits & VFS_REDIRECTS && !is_removed && v->ops->redirect(v, w->path, step)) {
         ASSERT(step->directory == &p->directory);
-        ASSERT(step->bytes && step->bytes <= VFS_NAME_MAX && !is_dots(step));
+        ASSERT(step->bytes && step->bytes <= VFS_NAME_MAX && !vfs_is_dots(step));
         w->is_redirected = true;
         if (!vfs_permits(v->user, &p->directory, MAY_SEARCH))
             return E_ACCESS;
@@ -95,13 +92,13 @@ static err_t step_down(struct vfs_walk *w, struct vfs_step *step, struct vfs_pla
     return check_mount_point(w, &p->node);
 }
 
-static err_t take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p)
+err_t vfs_take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p)
 {
     ASSERT(p->exists && step->bytes);
     p->directory = p->node;
     if (!vfs_permits(w->v->user, &p->directory, MAY_SEARCH))
         return E_ACCESS;
-    if (!is_dots(step))
+    if (!vfs_is_dots(step))
         return step_down(w, step, p);
     if (step->bytes == 2)
         return step_up(w, p);
@@ -115,15 +112,8 @@ static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, stru
     while (*text == '/')
         text++;
     while (*text) {
-        struct vfs_step step = {.directory = &p->directory, .name = text};
-        while (*text && *text != '/')
-            text++;
-        step.bytes = (size_t)(text - step.name);
-        while (*text == '/')
-            text++;
-        step.is_last = is_final && !*text;
-        p->has_final_slash |= step.is_last && text[-1] == '/';
-        TRY(take_step(w, &step, p));
+        struct vfs_step step = vfs_next_step(&text, p, is_final);
+        TRY(vfs_take_step(w, &step, p));
         if (*text)
             TRY(enter(w, p));
     }
@@ -131,11 +121,17 @@ static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, stru
     return E_OK;
 }
 
-err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p)
+err_t vfs_walk_start(struct vfs_walk *w, struct vfs_place *p)
 {
     ASSERT(!w->links && !w->is_redirected);
     p->has_final_slash = false;
-    TRY(begin_at(w, w->path->start, p));
+    w->minds_mounts = w->path->start != VFS_ROOT;
+    return begin_at(w, w->path->start, p);
+}
+
+err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p)
+{
+    TRY(vfs_walk_start(w, p));
     return walk_text(w, w->path->text, true, p);
 }
 

@@ -1,7 +1,6 @@
 /* Reading and setting file attributes, and the capacity of file systems. */
 #include <abi/devices.h>
 #include <fcntl.h>
-#include <idl/directory.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <limits.h>
@@ -141,26 +140,13 @@ int access(const char *path, int wanted)
 
 /* ---- modes, owners and times ---- */
 
-static err_t request_change(handle_t server, const char *absolute, void *context)
-{
-    const struct file_change_in *c = context;
-    return names_change(server, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns, c->modified_ns,
-                        absolute);
-}
-
-static err_t relative_change(const struct start *s, bool follow, void *context)
-{
-    const struct file_change_in *c = context;
-    return directory_change_at(s->server, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns,
-                               c->modified_ns, s->path, s->directory);
-}
-
 static int change_path(int directory, const char *path, int flags, struct file_change_in change)
 {
     if (flags & ~AT_SYMLINK_NOFOLLOW)
         return libc_fail(EINVAL);
     change.which |= flags ? CHANGE_LINK : 0;
-    return libc_result(path_call(directory, path, !flags, relative_change, request_change, &change));
+    return libc_result(
+        path_call((struct path_at){directory, path, flags ? FINAL_LINK : FINAL_TARGET}, path_send_change, &change));
 }
 
 static int change_file(int fd, struct file_change_in c)
@@ -283,8 +269,9 @@ int utime(const char *path, const struct utimbuf *times)
 
 /* ---- file systems ---- */
 
-static err_t request_space(handle_t server, const char *absolute, void *context)
+static err_t request_space(handle_t server, const struct start *start, void *context)
 {
+    const char *absolute = start->directory ? start->name : start->path; /* a volume has the space of /data */
     struct names_space_out *s = context;
     return names_space(server, DEADLINE_NEVER, absolute, &s->total_bytes, &s->free_bytes, &s->total_files,
                        &s->free_files, &s->read_only);

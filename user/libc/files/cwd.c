@@ -2,9 +2,9 @@
  * its present name. `name` is the last answer, and stands in where there is no handle: for a directory that cannot be
  * renamed, before the first use in a process that inherited none, and if the server is old. */
 #define _GNU_SOURCE
+#include <abi/directory.h>
 #include <fcntl.h>
 #include <idl/file.h>
-#include <idl/names.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -33,17 +33,23 @@ void cwd_start(void)
         cwd_forget();
 }
 
-static err_t request_directory(handle_t server, const char *absolute, void *directory)
+/* Outside an image, the root and its entries have fixed names. */
+static bool is_fixed(const char *absolute)
 {
-    return names_open(server, DEADLINE_NEVER, OPEN_DIRECTORY, 0, absolute, directory, NULL, NULL);
+    return !absolute[1] || (!shoal_root() && !strchr(absolute + 1, '/') && absolute[1] != '.');
 }
 
-/* Outside an image, the root and its entries have fixed names. */
-static err_t open_if_movable(const char *absolute, handle_t *directory_out)
+static err_t request_directory(handle_t server, const struct start *s, void *directory_out)
 {
-    bool is_fixed = !absolute[1] || (!shoal_root() && !strchr(absolute + 1, '/'));
-    *directory_out = HANDLE_NONE;
-    return is_fixed ? E_OK : mount_call(absolute, request_directory, directory_out);
+    struct opening o = {.flags = OPEN_DIRECTORY | OPEN_NAME_ONLY};
+    if (s->name && is_fixed(s->name))
+        return E_OK;
+    err_t err = path_send_open(server, s, &o);
+    o.flags = OPEN_DIRECTORY;
+    if (err == E_INVALID) /* a server of release 0.3 or earlier */
+        err = path_send_open(server, s, &o);
+    *(handle_t *)directory_out = err ? HANDLE_NONE : o.handle;
+    return err;
 }
 
 /* Takes the handle over. Does nothing if `seen` is not NULL and another change came first. */
@@ -126,7 +132,7 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
         strcpy(absolute, name);
         libc_unlock();
         if (!directory && !tried && deadline == DEADLINE_NEVER) {
-            err_t err = open_if_movable(absolute, &directory);
+            err_t err = is_fixed(absolute) ? E_OK : mount_call(absolute, request_directory, &directory);
             replace(&seen, NULL, err ? HANDLE_NONE : directory, true);
             return err == E_IO || err == E_NO_DEVICE ? err : E_OK;
         }
@@ -136,19 +142,33 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
     }
 }
 
-static int enter(int from, const char *path)
+/* For a directory that is not opened. It may exist only above a bound file. */
+static err_t find_name(struct path_at path, char absolute[PATH_MAX_BYTES])
 {
-    char absolute[PATH_MAX_BYTES];
     struct file_attributes attributes;
-    handle_t directory;
-    if (libc_result(path_resolve_at(from, path, true, absolute)) ||
-        libc_result(mount_attributes(absolute, &attributes)))
-        return -1;
-    if (attributes.kind != FILE_DIRECTORY)
-        return libc_fail(ENOTDIR);
-    err_t err = open_if_movable(absolute, &directory);
-    replace(NULL, absolute, err ? HANDLE_NONE : directory, true);
-    return 0;
+    const err_t err = path_call(path, path_send_attributes, &attributes);
+    if (err)
+        return err;
+    return attributes.kind == FILE_DIRECTORY ? path_resolve(path, absolute) : E_NOT_DIRECTORY;
+}
+
+static int enter(int from, const char *text)
+{
+    const struct path_at path = {from, text, FINAL_TARGET};
+    char absolute[PATH_MAX_BYTES];
+    handle_t directory = HANDLE_NONE;
+    err_t err = path_call(path, request_directory, &directory);
+    if (directory)
+        err = directory_path(directory, DEADLINE_NEVER, absolute);
+    if ((!err && !directory) || err == E_BAD_SYSCALL || err == E_FULL || (err == E_NO_ENTRY && mount_binds_exist()))
+        err = find_name(path, absolute);
+    if (directory && (err || is_fixed(absolute))) {
+        os_handle_close(directory);
+        directory = HANDLE_NONE;
+    }
+    if (!err)
+        replace(NULL, absolute, directory, true);
+    return libc_result(err);
 }
 
 int chdir(const char *path)

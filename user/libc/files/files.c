@@ -3,7 +3,6 @@
 #include <abi/directory.h>
 #include <abi/mounts.h>
 #include <fcntl.h>
-#include <idl/directory.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/syscall.h>
@@ -35,10 +34,9 @@ mode_t file_creation_mode(mode_t requested)
 
 /* ---- open ---- */
 
-struct opening {
-    uint32_t flags, mode, kind, device;
-    handle_t handle;
-    uint64_t bytes;
+struct file_opening {
+    struct opening file;
+    uint32_t device;
     char special[32]; /* the path led to this descriptor or terminal */
 };
 
@@ -52,40 +50,19 @@ static uint32_t open_flags(int flags)
            (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0) | (flags & O_NONBLOCK ? OPEN_NO_WAIT : 0);
 }
 
-static err_t request_open(handle_t server, const char *absolute, void *context)
+static err_t request_file(handle_t server, const struct start *s, void *context)
 {
-    struct opening *o = context;
+    struct file_opening *o = context;
     err_t err;
-    if (file_descriptor_named(absolute) >= 0 || tty_is_path(absolute))
-        return strlcpy(o->special, absolute, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
-    o->device = mount_is_data(absolute) ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
+    if (!s->directory && (file_descriptor_named(s->path) >= 0 || tty_is_path(s->path)))
+        return strlcpy(o->special, s->path, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
+    o->device = s->mount == DATA ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
-    if (o->device == FILE_DEVICE_DATA || server == shoal_root())
-        return names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, &o->bytes);
+    if (s->mount == DATA || s->mount == ROOT)
+        return path_send_open(server, s, &o->file);
     do {
         blocking_begin();
-        err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, &o->bytes);
-    } while (blocking_end(err));
-    return err;
-}
-
-static err_t send_open(const struct start *s, bool follow, struct opening *o)
-{
-    return directory_open_at(s->server, DEADLINE_NEVER, o->flags, o->mode, follow, s->path, s->directory, &o->handle,
-                             &o->kind, &o->bytes);
-}
-
-/* Only the name space waits for a named pipe, as in request_open. */
-static err_t relative_open(const struct start *s, bool follow, void *context)
-{
-    struct opening *o = context;
-    err_t err;
-    o->device = s->server == libc_names() || s->server == shoal_root() ? FILE_DEVICE_MEMORY : FILE_DEVICE_DATA;
-    if (s->server != libc_names())
-        return send_open(s, follow, o);
-    do {
-        blocking_begin();
-        err = send_open(s, follow, o);
+        err = path_send_open(server, s, &o->file);
     } while (blocking_end(err));
     return err;
 }
@@ -111,13 +88,13 @@ bool tty_is_path(const char *path)
     return strcmp(path, "/dev/tty") == 0 || strcmp(path, "/dev/ptmx") == 0 || strncmp(path, "/dev/pts/", 9) == 0;
 }
 
-static int adopt(const struct opening *o, int flags)
+static int adopt(const struct opening *o, uint32_t device, int flags)
 {
     int fd = fd_open(o->handle, o->kind, flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC | O_PATH), 0);
     struct open_file *file = fd < 0 ? NULL : file_of(fd);
     if (!file)
         return -1;
-    file->device = o->device;
+    file->device = device;
     direct_read_credit(file, o->bytes);
     int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
     if (o->kind == FILE_SOCKET && !(flags & O_PATH))
@@ -148,7 +125,7 @@ static int open_special(const char *path, int flags)
 static bool is_out_of_open_files(uint32_t device)
 {
     struct opening probe = {.flags = OPEN_READ | OPEN_DIRECTORY};
-    const err_t err = mount_call(device == FILE_DEVICE_DATA ? MOUNT_DATA : "/", request_open, &probe);
+    const err_t err = mount_call(device == FILE_DEVICE_DATA ? MOUNT_DATA : "/", path_send_open, &probe);
     if (!err)
         os_handle_close(probe.handle);
     return err == E_FULL;
@@ -156,15 +133,16 @@ static bool is_out_of_open_files(uint32_t device)
 
 static int open_named(int directory, const char *path, int flags, mode_t mode)
 {
-    struct opening o = {.flags = open_flags(flags), .mode = file_creation_mode(mode)};
+    struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)}};
     bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
-    const err_t err = path_call(directory, path, follow, relative_open, request_open, &o);
+    const err_t err =
+        path_call((struct path_at){directory, path, follow ? FINAL_TARGET : FINAL_LINK}, request_file, &o);
     if (err)
         return err == E_FULL && (!(flags & O_CREAT) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
                                                                                        : libc_result(err);
-    return o.special[0] ? open_special(o.special, flags) : adopt(&o, flags);
+    return o.special[0] ? open_special(o.special, flags) : adopt(&o.file, o.device, flags);
 }
 
 /* The servers know only the account, so ids that the process has chosen apply here. */
@@ -197,8 +175,6 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
         flags &= O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     if ((flags & O_ACCMODE) == O_ACCMODE)
         return libc_fail(EINVAL);
-    if (flags & O_CREAT && path[strlen(path) - 1] == '/')
-        return libc_fail(EISDIR);
     if (file_descriptor_named(path) >= 0 || tty_is_path(path))
         return open_special(path, flags);
     const mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
@@ -254,45 +230,16 @@ int pipe(int ends[2])
 
 /* ---- creating ---- */
 
-struct making {
-    uint32_t kind, mode;
-    const char *target;
-};
-
-static err_t request_make(handle_t server, const char *absolute, void *context)
+static int create_name(int directory, const char *path, uint32_t kind, uint32_t mode, const char *target)
 {
-    const struct making *m = context;
-    if (m->kind == FILE_DIRECTORY)
-        return names_mkdir(server, DEADLINE_NEVER, m->mode, absolute);
-    if (m->kind == FILE_SYMLINK)
-        return names_symlink(server, DEADLINE_NEVER, m->target, absolute);
-    const err_t err = names_mknod(server, DEADLINE_NEVER, m->kind, m->mode, absolute, HANDLE_NONE);
-    return err == E_BAD_SYSCALL ? E_NOT_PERMITTED : err;
-}
-
-static err_t relative_make(const struct start *s, bool follow, void *context)
-{
-    const struct making *m = context;
-    return directory_make_at(s->server, DEADLINE_NEVER, m->kind, m->mode, m->target, s->path, s->directory,
-                             HANDLE_NONE);
-}
-
-/* Only the name of a new directory may end in a slash, which resolving it by name would drop. */
-static int create_name(int directory, const char *path, struct making m)
-{
-    struct file_attributes attributes;
-    if (m.kind == FILE_DIRECTORY || !path || !*path || path[strlen(path) - 1] != '/')
-        return ids_give_file(directory, path,
-                             libc_result(path_call(directory, path, false, relative_make, request_make, &m)));
-    err_t err = relative_call(directory, path, false, relative_make, &m);
-    if (err == E_SYMLINK)
-        err = path_attributes(directory, path, false, &attributes);
-    return libc_result(err ? err : E_EXISTS);
+    struct making m = {.kind = kind, .mode = mode, .target = target};
+    const err_t err = path_call((struct path_at){directory, path, FINAL_NAME}, path_send_make, &m);
+    return ids_give_file(directory, path, libc_result(err));
 }
 
 int mkdirat(int directory, const char *path, mode_t mode)
 {
-    return create_name(directory, path, (struct making){FILE_DIRECTORY, file_creation_mode(mode), ""});
+    return create_name(directory, path, FILE_DIRECTORY, file_creation_mode(mode), "");
 }
 
 int mkdir(const char *path, mode_t mode)
@@ -303,8 +250,7 @@ int mkdir(const char *path, mode_t mode)
 int mknodat(int directory, const char *path, mode_t mode, dev_t device)
 {
     if (S_ISFIFO(mode) || S_ISSOCK(mode))
-        return create_name(directory, path,
-                           (struct making){S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode), ""});
+        return create_name(directory, path, S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode), "");
     if (mode & S_IFMT && !S_ISREG(mode))
         return libc_fail(EPERM);
     int fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL, mode);
@@ -328,7 +274,7 @@ int mkfifo(const char *path, mode_t mode)
 
 int symlinkat(const char *target, int directory, const char *path)
 {
-    return create_name(directory, path, (struct making){FILE_SYMLINK, 0777, target});
+    return create_name(directory, path, FILE_SYMLINK, 0777, target);
 }
 
 int symlink(const char *target, const char *path)
@@ -336,20 +282,11 @@ int symlink(const char *target, const char *path)
     return symlinkat(target, AT_FDCWD, path);
 }
 
-static err_t request_readlink(handle_t server, const char *absolute, void *target)
-{
-    return names_readlink(server, DEADLINE_NEVER, absolute, target);
-}
-
-static err_t relative_readlink(const struct start *s, bool follow, void *target)
-{
-    return directory_readlink_at(s->server, DEADLINE_NEVER, s->path, s->directory, target);
-}
-
 ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, size_t room)
 {
     char target[PATH_MAX_BYTES];
-    if (libc_result(room ? path_call(directory, path, false, relative_readlink, request_readlink, target) : E_INVALID))
+    if (libc_result(room ? path_call((struct path_at){directory, path, FINAL_LINK}, path_send_readlink, target)
+                         : E_INVALID))
         return -1;
     size_t length = strnlen(target, room);
     memcpy(to, target, length);
@@ -363,37 +300,11 @@ ssize_t readlink(const char *restrict path, char *restrict to, size_t room)
 
 /* ---- removing ---- */
 
-/* 1 if the last name is ".", 2 if it is "..", else 0. Resolving a path by name would drop it. */
-static size_t final_dots(const char *path)
-{
-    size_t end = path ? strlen(path) : 0, dots = 0;
-    while (end > 0 && path[end - 1] == '/')
-        end--;
-    while (dots < end && dots < 2 && path[end - 1 - dots] == '.')
-        dots++;
-    return dots == end || path[end - 1 - dots] == '/' ? dots : 0;
-}
-
-static err_t request_unlink(handle_t server, const char *absolute, void *flags)
-{
-    return names_unlink(server, DEADLINE_NEVER, *(int *)flags == AT_REMOVEDIR, absolute);
-}
-
-static err_t relative_unlink(const struct start *s, bool follow, void *flags)
-{
-    return directory_remove_at(s->server, DEADLINE_NEVER, *(int *)flags == AT_REMOVEDIR, s->path, s->directory);
-}
-
 int unlinkat(int directory, const char *path, int flags)
 {
     if (flags && flags != AT_REMOVEDIR)
         return libc_fail(EINVAL);
-    if (!flags || !final_dots(path))
-        return libc_result(path_call(directory, path, false, relative_unlink, request_unlink, &flags));
-    const err_t err = relative_call(directory, path, false, relative_unlink, &flags);
-    if (err != E_SYMLINK)
-        return libc_result(err);
-    return libc_fail(final_dots(path) == 1 ? EINVAL : ENOTEMPTY);
+    return libc_result(path_call((struct path_at){directory, path, FINAL_NAME}, path_send_remove, &(bool){flags != 0}));
 }
 
 int unlink(const char *path)
@@ -413,77 +324,13 @@ int remove(const char *path)
 
 /* ---- two names ---- */
 
-static err_t request_rename(handle_t server, const char *from, void *to)
-{
-    return names_rename(server, DEADLINE_NEVER, from, to);
-}
-
-/* The paths are absolute, so any handle stands for their directories. */
-static err_t rename_with_flags(handle_t server, uint32_t flags, const char *from, const char *to)
-{
-    const err_t err = directory_rename_at(server, DEADLINE_NEVER, flags, from, to, server, server);
-    return err == E_BAD_SYSCALL ? E_INVALID : err;
-}
-
-static err_t request_rename_to_free(handle_t server, const char *from, void *to)
-{
-    return rename_with_flags(server, RENAME_FLAG_NO_REPLACE, from, to);
-}
-
-static err_t request_exchange(handle_t server, const char *from, void *to)
-{
-    return rename_with_flags(server, RENAME_FLAG_EXCHANGE, from, to);
-}
-
-static err_t relative_rename(const struct start *from, const struct start *to, uint32_t flags)
-{
-    return directory_rename_at(from->server, DEADLINE_NEVER, flags, from->path, to->path, from->directory,
-                               to->directory);
-}
-
-static err_t relative_link(const struct start *from, const struct start *to, uint32_t flags)
-{
-    return directory_link_at(from->server, DEADLINE_NEVER, flags != 0, from->path, to->path, from->directory,
-                             to->directory);
-}
-
-static err_t request_link(handle_t server, const char *from, void *to)
-{
-    return names_link(server, DEADLINE_NEVER, from, to);
-}
-
-/* A new name with a final slash can only be a directory's. */
-static err_t check_final_slash(const char *source, const char *to)
-{
-    struct file_attributes attributes = {.kind = FILE_DIRECTORY};
-    err_t err = to[strlen(to) - 1] == '/' ? mount_attributes(source, &attributes) : E_OK;
-    return !err && attributes.kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : err;
-}
-
-static int give_name(path_request *request, int from_directory, const char *from, bool follow, int to_directory,
-                     const char *to)
-{
-    char source[ABSOLUTE_BYTES], target[ABSOLUTE_BYTES];
-    err_t err = path_resolve_long(from_directory, from, follow, source);
-    if (!err)
-        err = path_resolve_long(to_directory, to, false, target);
-    if (!err && request != request_exchange)
-        err = check_final_slash(source, to);
-    return libc_result(err ? err : mount_call_pair(source, target, request));
-}
-
 int renameat2(int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
 {
-    static path_request *const requests[] = {request_rename, request_rename_to_free, request_exchange};
     _Static_assert(RENAME_NOREPLACE == RENAME_FLAG_NO_REPLACE && RENAME_EXCHANGE == RENAME_FLAG_EXCHANGE, "flags");
     if (flags > RENAME_EXCHANGE)
         return libc_fail(EINVAL);
-    const err_t err = relative_call_pair(from_directory, from, to_directory, to, flags, relative_rename);
-    if (err != E_SYMLINK)
-        return libc_result(err);
-    if (final_dots(from) || final_dots(to))
-        return libc_fail(EBUSY);
-    return give_name(requests[flags], from_directory, from, false, to_directory, to);
+    const struct path_at source = {from_directory, from, FINAL_NAME}, target = {to_directory, to, FINAL_NAME};
+    return libc_result(path_call_pair(source, target, path_send_rename, &flags));
 }
 
 int renameat(int from_directory, const char *from, int to_directory, const char *to)
@@ -500,10 +347,8 @@ int linkat(int from_directory, const char *from, int to_directory, const char *t
 {
     if (flags & ~AT_SYMLINK_FOLLOW)
         return libc_fail(EINVAL);
-    const err_t err = relative_call_pair(from_directory, from, to_directory, to, (uint32_t)flags, relative_link);
-    if (err != E_SYMLINK)
-        return libc_result(err);
-    return give_name(request_link, from_directory, from, flags != 0, to_directory, to);
+    const struct path_at source = {from_directory, from, flags ? FINAL_TARGET : FINAL_LINK};
+    return libc_result(path_call_pair(source, (struct path_at){to_directory, to, FINAL_NAME}, path_send_link, NULL));
 }
 
 int link(const char *from, const char *to)

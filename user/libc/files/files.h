@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "libc.h"
+#include "route.h"
 
 struct flock;
 
@@ -13,42 +13,9 @@ static inline int libc_fail(int error)
     return -1;
 }
 
-/* One request to the server of a canonical path. */
-typedef err_t path_request(handle_t server, const char *absolute, void *context);
-
-/* A path below an open directory, and the directory's server. */
-struct start {
-    handle_t server, directory;
-    const char *path;
-    struct open_file *file; /* that has the directory; NULL: the handle is its own */
-};
-
-typedef err_t relative_request(const struct start *start, bool follow, void *context);
-typedef err_t relative_pair_request(const struct start *from, const struct start *to, uint32_t flags);
-
-/* --- relative.c. E_SYMLINK: nothing was done, and the caller resolves the path by name. --- */
-err_t relative_call(int directory, const char *path, bool follow, relative_request *request, void *context);
-err_t relative_call_pair(int from_directory, const char *from, int to_directory, const char *to, uint32_t flags,
-                         relative_pair_request *request);
-
 /* --- mounts.c --- */
-void mounts_start(void);
 /* The name space of the node that the process runs on; the handle stays libc's. */
 handle_t mount_local_names(void);
-bool mount_is_data(const char *absolute);
-/* Sends the request to the server of the path's file system. */
-err_t mount_call(const char *absolute, path_request *request, void *context);
-/* The same for a request with two paths; the second is its context. E_CROSS_DEVICE: their servers differ. */
-err_t mount_call_pair(const char *from, const char *to, path_request *request);
-/* What the inherited name space, and so the boot bundle, calls a path. NULL: it belongs to another server. */
-const char *mount_inherited_path(const char *absolute);
-/* Turns the path that its server gave for an open directory into this process's path. */
-err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
-/* Describes a final symbolic link itself. */
-err_t mount_attributes(const char *absolute, struct file_attributes *attributes_out);
-err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES]);
-/* The server for paths below an open directory. HANDLE_NONE: only whole paths can be routed. */
-handle_t mount_server_of(handle_t directory);
 
 /* --- dir.c --- */
 /* Blocks. Lists an open directory without a descriptor. */
@@ -69,15 +36,6 @@ void cwd_forget(void);
 err_t directory_path(handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES]);
 
 /* --- path.c. `directory` is a descriptor or AT_FDCWD; `follow` applies to a final symbolic link. --- */
-/* The canonical path without symbolic links. Its last name need not exist. */
-err_t path_resolve_long(int directory, const char *path, bool follow, char absolute[ABSOLUTE_BYTES]);
-/* The same, for a result that programs will see. */
-err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES]);
-/* As path_resolve_at for the working directory, following links; -1 and errno on failure. */
-int path_resolve(const char *path, char absolute[PATH_MAX_BYTES]);
-/* Sends one of the two requests, and resolves the path only if that turns out to be necessary. */
-err_t path_call(int directory, const char *path, bool follow, relative_request *relative, path_request *request,
-                void *context);
 err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out);
 
 /* --- files.c --- */

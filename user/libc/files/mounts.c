@@ -10,6 +10,7 @@
  *     anything else              the root
  *   otherwise:
  *     anything else              the inherited name space (STARTUP_NAMES) */
+#include <abi/directory.h>
 #include <abi/mounts.h>
 #include <idl/images.h>
 #include <idl/names.h>
@@ -31,15 +32,8 @@
  */
 #define VOLUME_LINK MOUNT_OUTSIDE "/volume"
 
-enum server { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, VOLUME /* DATA, after resolve_volume() */ };
-
-struct route {
-    enum server server;
-    const char *path;
-};
-
 static handle_t data_server, local_names;
-static char *binds, *binds_end;        /* pairs of strings */
+static handle_t volume_top;            /* under libc_lock */
 static char volume[VOLUME_PATH_BYTES]; /* empty: the root has none */
 static bool knows_volume;
 
@@ -49,43 +43,7 @@ static bool knows_volume;
 
 /* ---- routing ---- */
 
-static const char *next_string(const char *text)
-{
-    return text + strlen(text) + 1;
-}
-
-void mounts_start(void)
-{
-    const struct startup *startup = os_startup();
-    const char *variable = (const char *)startup + startup->envv_offset;
-    uint32_t left = startup->envc;
-    for (; left && strncmp(variable, MOUNT_BINDS "=", sizeof MOUNT_BINDS) != 0; left--)
-        variable = next_string(variable);
-    binds = binds_end = left ? strdup(variable + sizeof MOUNT_BINDS) : NULL;
-    for (char *middle, *end; binds && (middle = strchr(binds_end, '\n')) && (end = strchr(middle + 1, '\n'));) {
-        *middle = *end = 0;
-        binds_end = end + 1;
-    }
-}
-
-static const char *bound_file(const char *absolute)
-{
-    for (const char *path = binds; path != binds_end; path = next_string(next_string(path)))
-        if (strcmp(path, absolute) == 0)
-            return next_string(path);
-    return absolute;
-}
-
-static bool leads_to_bound_file(const char *absolute)
-{
-    const size_t length = strlen(absolute);
-    for (const char *path = binds; path != binds_end; path = next_string(next_string(path)))
-        if (strncmp(path, absolute, length) == 0 && path[length] == '/')
-            return true;
-    return false;
-}
-
-bool mount_is_data(const char *absolute)
+static bool mount_is_data(const char *absolute)
 {
     return IS_UNDER(absolute, MOUNT_DATA);
 }
@@ -118,41 +76,88 @@ static err_t learn_volume(void)
     return E_OK;
 }
 
-static err_t resolve_volume(struct route *route, char path[ABSOLUTE_BYTES])
-{
-    if (route->server != VOLUME)
-        return E_OK;
-    const err_t err = learn_volume();
-    route->server = DATA;
-    if (err || !volume[0])
-        return err;
-    strcpy(path, volume);
-    const size_t length = strlcat(path, route->path + strlen(MOUNT_DATA), ABSOLUTE_BYTES);
-    route->path = path;
-    return length < ABSOLUTE_BYTES ? E_OK : E_TOO_LONG;
-}
-
-static struct route route_of(const char *absolute)
+/* Returns whether the path would be in a volume. */
+static bool look_up(const char *absolute, struct start *s)
 {
     const bool in_image = shoal_root() != HANDLE_NONE;
-    const char *path = bound_file(absolute);
-    if (mount_is_data(path))
-        return (struct route){in_image && !is_in_store(path) ? VOLUME : DATA, path};
+    const char *path = s->path = mount_binds_target(absolute);
+    s->mount = INHERITED_NAMES;
+    if (mount_is_data(path)) {
+        s->mount = DATA;
+        return in_image && !is_in_store(path);
+    }
     if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
-        (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES))))
-        return (struct route){info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES, path};
-    if (!in_image || IS_UNDER(path, MOUNT_JOBS))
-        return (struct route){INHERITED_NAMES, path};
-    if (!IS_UNDER(path, MOUNT_OUTSIDE))
-        return (struct route){ROOT, path};
-    path += strlen(MOUNT_OUTSIDE);
-    return (struct route){mount_is_data(path) ? DATA : INHERITED_NAMES, *path ? path : "/"};
+        (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES)))) {
+        s->mount = info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES;
+    } else if (in_image && IS_UNDER(path, MOUNT_OUTSIDE)) {
+        path += strlen(MOUNT_OUTSIDE);
+        s->mount = mount_is_data(path) ? DATA : INHERITED_NAMES;
+        s->path = *path ? path : "/";
+    } else if (in_image && !IS_UNDER(path, MOUNT_JOBS)) {
+        s->mount = ROOT;
+    }
+    return false;
+}
+
+/* Another thread may drop the handle, so the caller gets a copy. */
+static err_t copy_top(handle_t fresh, handle_t *directory_out)
+{
+    libc_lock();
+    if (!volume_top)
+        volume_top = fresh;
+    else if (fresh)
+        os_handle_close(fresh);
+    const err_t err =
+        volume_top ? os_handle_dup(volume_top, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, directory_out)
+                   : E_GONE;
+    libc_unlock();
+    return err;
+}
+
+err_t mount_top(enum mount mount, handle_t *directory_out)
+{
+    struct opening o = {.flags = OPEN_NAME_ONLY | OPEN_DIRECTORY};
+    *directory_out = HANDLE_NONE;
+    if (mount != DATA || !shoal_root())
+        return E_OK;
+    err_t err = learn_volume();
+    if (err || !volume[0] || copy_top(HANDLE_NONE, directory_out) == E_OK)
+        return err;
+    err = mount_send(&(struct start){.mount = DATA, .path = volume}, path_send_open, &o);
+    return err ? err : copy_top(o.handle, directory_out);
+}
+
+void mount_forget_top(void)
+{
+    libc_lock();
+    if (volume_top)
+        os_handle_close(volume_top);
+    volume_top = HANDLE_NONE;
+    libc_unlock();
+}
+
+err_t mount_find(const char *absolute, struct start *start_out)
+{
+    start_out->name = absolute;
+    start_out->directory = HANDLE_NONE;
+    const err_t err = look_up(absolute, start_out) ? mount_top(DATA, &start_out->directory) : E_OK;
+    if (start_out->directory) {
+        const char *below = start_out->path + strlen(MOUNT_DATA);
+        start_out->path = below[0] && below[1] ? below + 1 : ".";
+    }
+    return err;
+}
+
+bool mount_is_confined(enum mount mount)
+{
+    return mount_binds_exist() || (mount == DATA && shoal_root() && (learn_volume() || volume[0]));
 }
 
 const char *mount_inherited_path(const char *absolute)
 {
-    const struct route route = route_of(absolute);
-    return route.server == INHERITED_NAMES ? route.path : NULL;
+    struct start s;
+    look_up(absolute, &s);
+    return s.mount == INHERITED_NAMES ? s.path : NULL;
 }
 
 static err_t move_outside(char path[PATH_MAX_BYTES])
@@ -183,10 +188,10 @@ err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
 {
     if (!shoal_root())
         return E_OK;
-    const enum server server = route_of(path).server;
-    if (server == VOLUME)
+    struct start s;
+    if (look_up(path, &s))
         return move_to_volume(path);
-    return server != ROOT || info_of(directory).serial == info_of(shoal_root()).serial ? E_OK : move_outside(path);
+    return s.mount != ROOT || info_of(directory).serial == info_of(shoal_root()).serial ? E_OK : move_outside(path);
 }
 
 /* ---- servers ---- */
@@ -210,6 +215,7 @@ void shoal_mounts_forget(void)
     os_handle_close(data_server);
     os_handle_close(local_names);
     data_server = local_names = HANDLE_NONE;
+    mount_forget_top();
     cwd_forget();
 }
 
@@ -247,6 +253,7 @@ err_t shoal_root_enter(const char *hash)
     os_handle_close(shoal_root());
     os_startup_set(STARTUP_ROOT, root);
     knows_volume = false;
+    mount_forget_top();
     cwd_forget();
     return E_OK;
 }
@@ -258,19 +265,23 @@ err_t shoal_root_set_volume(const char *folder)
     if (strlen(folder) >= sizeof volume)
         return E_TOO_LONG;
     knows_volume = false;
+    mount_forget_top();
     cwd_forget();
     return names_symlink(shoal_root(), DEADLINE_NEVER, folder, VOLUME_LINK);
 }
 
 /* ---- requests ---- */
 
-static err_t call_data(const char *path, path_request *request, void *context)
+/* An open directory has ended with its server, so only an absolute path waits for the next one. */
+static err_t send_to_data(const struct start *s, path_request *request, void *context)
 {
     for (int tries = 0; tries < CONNECT_TRIES; tries++) {
         uint32_t never_woken = 0;
         handle_t server = connect_data_server();
-        err_t err = server ? request(server, path, context) : E_GONE;
-        if (err != E_GONE)
+        if (!server && request == path_send_attributes && strcmp(s->path, MOUNT_DATA) == 0)
+            return request(libc_names(), s, context); /* listing the root must not wait */
+        err_t err = server ? request(server, s, context) : E_GONE;
+        if (err != E_GONE || s->directory)
             return err;
         if (server && swap(&data_server, server, HANDLE_NONE))
             os_handle_close(server);
@@ -280,94 +291,47 @@ static err_t call_data(const char *path, path_request *request, void *context)
 }
 
 /* A root has its named pipes in the node's name space. */
-static err_t call_root(const char *path, path_request *request, void *context)
+static err_t send_to_root(const struct start *s, path_request *request, void *context)
 {
     char stored[IMAGES_LOCATE_STORED_MAX + 1];
-    err_t err = request(shoal_root(), path, context);
-    if (err != E_NODE_BOUND)
+    err_t err = request(shoal_root(), s, context);
+    if (err != E_NODE_BOUND || s->directory)
         return err;
-    err = images_locate(shoal_root(), DEADLINE_NEVER, path, stored);
-    return err ? err : request(mount_local_names(), stored, context);
+    err = images_locate(shoal_root(), DEADLINE_NEVER, s->path, stored);
+    return err ? err : request(mount_local_names(), &(struct start){.mount = LOCAL_NAMES, .path = stored}, context);
 }
 
-static err_t call_route(struct route route, path_request *request, void *context)
+err_t mount_send(const struct start *s, path_request *request, void *context)
 {
-    if (route.server == DATA)
-        return call_data(route.path, request, context);
-    if (route.server == ROOT)
-        return call_root(route.path, request, context);
-    return request(route.server == LOCAL_NAMES ? mount_local_names() : libc_names(), route.path, context);
-}
-
-/* Not inlined, so that other paths need no stack for its buffer. */
-__attribute__((noinline)) static err_t call_volume(struct route route, path_request *request, void *context)
-{
-    char path[ABSOLUTE_BYTES];
-    const err_t err = resolve_volume(&route, path);
-    return err ? err : call_route(route, request, context);
+    if (s->mount == DATA)
+        return send_to_data(s, request, context);
+    if (s->mount == ROOT)
+        return send_to_root(s, request, context);
+    return request(s->mount == LOCAL_NAMES ? mount_local_names() : libc_names(), s, context);
 }
 
 err_t mount_call(const char *absolute, path_request *request, void *context)
 {
-    const struct route route = route_of(absolute);
-    return route.server == VOLUME ? call_volume(route, request, context) : call_route(route, request, context);
+    struct start s = {0};
+    err_t err = mount_find(absolute, &s);
+    if (!err)
+        err = mount_send(&s, request, context);
+    if (s.directory)
+        os_handle_close(s.directory);
+    return err;
 }
 
-err_t mount_call_pair(const char *from, const char *to, path_request *request)
-{
-    char source_path[ABSOLUTE_BYTES], target_path[ABSOLUTE_BYTES];
-    struct route source = route_of(from), target = route_of(to);
-    err_t err = resolve_volume(&source, source_path);
-    if (err || (err = resolve_volume(&target, target_path)))
-        return err;
-    return source.server == target.server ? call_route(source, request, (void *)target.path) : E_CROSS_DEVICE;
-}
-
-static err_t request_attributes(handle_t server, const char *absolute, void *context)
-{
-    uint8_t bytes[NAMES_ATTRIBUTES_ATTRIBUTES_MAX] = {0};
-    struct file_attributes *a = context;
-    err_t err = names_attributes(server, DEADLINE_NEVER, absolute, bytes, sizeof bytes, NULL);
-    memcpy(a, bytes, sizeof *a);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    a->links = 1; /* the name space of a node that runs an older release */
-    return names_stat(server, DEADLINE_NEVER, absolute, &a->kind, &a->mode, &a->bytes, &a->modified_ns, &a->inode);
-}
-
-err_t mount_attributes(const char *absolute, struct file_attributes *attributes_out)
-{
-    if (strcmp(absolute, MOUNT_DATA) == 0 && !connect_data_server()) /* listing the root must not wait */
-        return request_attributes(libc_names(), absolute, attributes_out);
-    err_t err = mount_call(absolute, request_attributes, attributes_out);
-    if (err != E_NO_ENTRY || !leads_to_bound_file(absolute))
-        return err;
-    *attributes_out = (struct file_attributes){.kind = FILE_DIRECTORY, .mode = 0555, .links = 1};
-    return E_OK;
-}
-
-static err_t request_readlink(handle_t server, const char *absolute, void *target)
-{
-    return names_readlink(server, DEADLINE_NEVER, absolute, target);
-}
-
-err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES])
-{
-    return mount_call(absolute, request_readlink, target);
-}
-
-/* A server knows its own mount points, but not those of bound files and volumes. */
-handle_t mount_server_of(handle_t directory)
+enum mount mount_of(handle_t directory)
 {
     const struct handle_info given = info_of(directory), names = info_of(libc_names());
-    if (binds != binds_end || (shoal_root() && (learn_volume() || volume[0])))
-        return HANDLE_NONE;
     if (given.remote) /* only the server can tell whether it is its own */
-        return names.remote ? libc_names() : HANDLE_NONE;
+        return names.remote ? INHERITED_NAMES : UNKNOWN_MOUNT;
     if (!names.remote && given.serial == names.serial)
-        return libc_names();
+        return INHERITED_NAMES;
     if (shoal_root() && given.serial == info_of(shoal_root()).serial)
-        return shoal_root();
+        return ROOT;
     const handle_t data = connect_data_server();
-    return data && given.serial == info_of(data).serial ? data : HANDLE_NONE;
+    if (data && given.serial == info_of(data).serial)
+        return DATA;
+    return names.remote && given.serial == info_of(mount_local_names()).serial ? LOCAL_NAMES : UNKNOWN_MOUNT;
 }

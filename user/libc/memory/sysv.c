@@ -2,7 +2,6 @@
 #include <abi/mounts.h>
 #include <base/format.h>
 #include <idl/file.h>
-#include <idl/names.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -30,22 +29,11 @@ struct ipc_perm sysv_permissions(key_t key, int flags)
         .key = key, .uid = geteuid(), .gid = getegid(), .cuid = geteuid(), .cgid = getegid(), .mode = flags & 0777};
 }
 
-struct opening {
-    uint32_t flags, kind;
-    handle_t file;
-};
-
-static err_t request_open(handle_t server, const char *absolute, void *context)
-{
-    struct opening *o = context;
-    return names_open(server, DEADLINE_NEVER, o->flags, 0600, absolute, &o->file, &o->kind, NULL);
-}
-
 /* The server knows only the account, so ids that the process has chosen apply here. */
 static bool own_ids_deny(const char *path, int wanted)
 {
     struct file_attributes file;
-    return ids_are_changed() && !mount_attributes(path, &file) &&
+    return ids_are_changed() && !mount_call(path, path_send_attributes, &file) &&
            ids_deny(ids_shown(file.user, geteuid()), file.mode, wanted);
 }
 
@@ -55,14 +43,14 @@ int sysv_open(const char *path, bool writes, void *start_out, uint32_t bytes, ha
     uint32_t count = 0;
     if (own_ids_deny(path, writes ? R_OK | W_OK : R_OK))
         return libc_fail(EACCES);
-    if (libc_result(mount_call(path, request_open, &o)))
+    if (libc_result(mount_call(path, path_send_open, &o)))
         return -1;
-    if (o.kind != FILE_REGULAR || (bytes && file_read(o.file, DEADLINE_NEVER, 0, bytes, start_out, bytes, &count)) ||
+    if (o.kind != FILE_REGULAR || (bytes && file_read(o.handle, DEADLINE_NEVER, 0, bytes, start_out, bytes, &count)) ||
         count != bytes) {
-        os_handle_close(o.file);
+        os_handle_close(o.handle);
         return libc_fail(EINVAL);
     }
-    *file_out = o.file;
+    *file_out = o.handle;
     return 0;
 }
 
@@ -143,23 +131,23 @@ static bool fill(handle_t file, const struct sysv_contents *c)
 static int create(const char *family, const struct sysv_contents *c)
 {
     char draft[SYSV_PATH_BYTES], by_id[SYSV_PATH_BYTES], by_key[SYSV_PATH_BYTES];
-    struct opening o = {.flags = OPEN_READ | OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE};
+    struct opening o = {.flags = OPEN_READ | OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, .mode = 0600};
     const key_t key = c->start->key;
     if (!c->bytes)
         return libc_fail(EINVAL);
     sysv_path(draft, family, "draft", (int)arc4random());
-    if (ids_give_file(AT_FDCWD, draft, libc_result(mount_call(draft, request_open, &o))))
+    if (ids_give_file(AT_FDCWD, draft, libc_result(mount_call(draft, path_send_open, &o))))
         return -1;
-    int id = (int)(inode_of(o.file) & INT32_MAX);
+    int id = (int)(inode_of(o.handle) & INT32_MAX);
     while (access(sysv_path(by_id, family, "id", id), F_OK) == 0) /* it came with a task */
         id = (int)(((unsigned)id + 1) & INT32_MAX);
     STORED_ID(c->start) = (unsigned)id;
-    const bool named = fill(o.file, c) && !link(draft, by_id);
+    const bool named = fill(o.handle, c) && !link(draft, by_id);
     const int error = named && (key == IPC_PRIVATE || !link(draft, sysv_path(by_key, family, "key", key))) ? 0 : errno;
     if (named && error)
         unlink(by_id);
     unlink(draft);
-    os_handle_close(o.file);
+    os_handle_close(o.handle);
     if (error)
         return libc_fail(error == EFBIG ? EINVAL : error);
     return id;
@@ -217,10 +205,10 @@ int sysv_survey(const char *family, void (*visit)(int id, const struct stat *sta
     struct survey s = {.visit = visit, .context = context};
     struct opening o = {.flags = OPEN_READ | OPEN_DIRECTORY};
     base_format(s.prefix, sizeof s.prefix, NAME "%sid-", family);
-    if (libc_result(mount_call(MOUNT_SHARED_MEMORY, request_open, &o)))
+    if (libc_result(mount_call(MOUNT_SHARED_MEMORY, path_send_open, &o)))
         return -1;
-    const err_t err = directory_visit(o.file, survey_name, &s);
-    os_handle_close(o.file);
+    const err_t err = directory_visit(o.handle, survey_name, &s);
+    os_handle_close(o.handle);
     return err ? libc_result(err) : s.count;
 }
 

@@ -1,6 +1,6 @@
 /* Conversion between struct sockaddr and the network server's addresses, and the paths of Unix sockets. */
 #include <errno.h>
-#include <idl/names.h>
+#include <fcntl.h>
 #include <idl/socket.h>
 #include <netinet/in.h>
 #include <os/syscall.h>
@@ -79,56 +79,41 @@ void socket_address_export(const struct socket_address *address, struct sockaddr
     *length = made.any.sa_len;
 }
 
-static int locate(const struct socket_address *address, char absolute[PATH_MAX_BYTES])
+static err_t call_path(const struct socket_address *address, enum final_link final, path_request *request,
+                       void *context)
 {
     char path[SOCKET_NAME_BYTES + 1] = "";
     memcpy(path, address->name, address->length);
-    return path_resolve(path, absolute);
-}
-
-static err_t request_socket_name(handle_t server, const char *absolute, void *reference)
-{
-    return names_mknod(server, DEADLINE_NEVER, FILE_SOCKET, file_creation_mode(0777), absolute, *(handle_t *)reference);
-}
-
-static err_t request_reference(handle_t server, const char *absolute, void *reference)
-{
-    return names_open(server, DEADLINE_NEVER, OPEN_READ | OPEN_NO_WAIT, 0, absolute, reference, NULL, NULL);
+    return path_call((struct path_at){AT_FDCWD, path, final}, request, context);
 }
 
 int socket_create_path(struct open_file *file, const struct socket_address *address)
 {
-    char path[PATH_MAX_BYTES];
-    handle_t reference;
+    struct making name = {.kind = FILE_SOCKET, .mode = file_creation_mode(0777), .target = ""};
     if (!has_path(address))
         return 0;
-    if (locate(address, path))
-        return errno;
-    if (mount_is_data(path))
-        return EOPNOTSUPP;
-    err_t err = socket_reference(file->handle, DEADLINE_NEVER, &reference);
+    err_t err = socket_reference(file->handle, DEADLINE_NEVER, &name.endpoint);
     if (err != E_OK)
         return socket_errno(err);
-    err = mount_call(path, request_socket_name, &reference);
-    os_handle_close(reference);
+    err = call_path(address, FINAL_NAME, path_send_make, &name);
+    os_handle_close(name.endpoint);
     if (err == E_OK)
         return 0;
+    if (err == E_NOT_SUPPORTED)
+        return EOPNOTSUPP;
     return err == E_EXISTS ? EADDRINUSE : libc_errno(err);
 }
 
 int socket_destination(const struct sockaddr *address, socklen_t length, struct socket_address *address_out)
 {
-    char path[PATH_MAX_BYTES];
-    handle_t reference;
+    struct opening reference = {.flags = OPEN_READ | OPEN_NO_WAIT};
     int error = socket_address_import(address, length, address_out);
     if (error || !has_path(address_out))
         return error;
-    if (locate(address_out, path))
-        return errno;
-    err_t err = mount_call(path, request_reference, &reference);
+    err_t err = call_path(address_out, FINAL_TARGET, path_send_open, &reference);
     if (err != E_OK)
         return err == E_NO_DEVICE || err == E_GONE ? ECONNREFUSED : libc_errno(err);
-    err = socket_token(reference, DEADLINE_NEVER, &address_out->token);
-    os_handle_close(reference);
+    err = socket_token(reference.handle, DEADLINE_NEVER, &address_out->token);
+    os_handle_close(reference.handle);
     return err == E_OK ? 0 : ECONNREFUSED;
 }

@@ -55,17 +55,18 @@ static err_t take_image(handle_t file, struct load *load)
     return err ? err : share_or_read(file, load);
 }
 
-static err_t request_image(handle_t server, const char *absolute, void *context)
+static err_t request_image(handle_t server, const struct start *s, void *context)
 {
     struct load *load = context;
-    handle_t file;
-    err_t err = names_open(server, DEADLINE_NEVER, OPEN_READ, 0, absolute, &file, NULL, &load->image_bytes);
+    struct opening file = {.flags = OPEN_READ};
+    err_t err = path_send_open(server, s, &file);
     if (err)
         return err;
     os_handle_close(load->memory); /* of an earlier try */
     load->memory = HANDLE_NONE;
-    err = take_image(file, load);
-    os_handle_close(file);
+    load->image_bytes = file.bytes;
+    err = take_image(file.handle, load);
+    os_handle_close(file.handle);
     return err;
 }
 
@@ -99,14 +100,15 @@ static err_t find_image(struct load *load, const char *path, bool check_mode)
     const int fd = file_descriptor_named(path);
     if (fd >= 0)
         return find_open_image(load, fd, check_mode);
-    err_t err = *path ? path_resolve_at(AT_FDCWD, path, true, absolute) : E_NO_ENTRY;
-    if (!err)
-        err = mount_attributes(absolute, &file);
+    const struct path_at program = {AT_FDCWD, path, FINAL_TARGET};
+    const err_t err = path_call(program, path_send_attributes, &file);
     if (err)
         return err;
     if (file.kind != FILE_REGULAR || (check_mode && !(file.mode & 0111)))
         return file.kind == FILE_DIRECTORY ? E_IS_DIRECTORY : E_ACCESS;
-    return find_in_bundle(load, absolute) == E_OK ? E_OK : mount_call(absolute, request_image, load);
+    if (file.device == FILE_DEVICE_BUNDLE && !path_resolve(program, absolute) && !find_in_bundle(load, absolute))
+        return E_OK;
+    return path_call(program, request_image, load);
 }
 
 static void close_image(struct load *load)

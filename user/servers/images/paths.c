@@ -160,6 +160,18 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     return p.exists ? open_existing(l, entry_of(&p.node), in->flags, out) : open_new(l, &p, in->flags, out);
 }
 
+err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
+{
+    const struct vfs v = layer_vfs(layer_of(r));
+    stop_out->head = worker_of(r)->scratch;
+    return vfs_advance(&v, path, top, stop_out);
+}
+
+err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
+{
+    return object_create(layer_of(r), entry_of(&(struct vfs_node){.id = id}), OPEN_NAME_ONLY, handle_out);
+}
+
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out)
 {
     struct entry *e;
@@ -249,6 +261,7 @@ const struct directory_server directory_handlers = {.open_at = serve_open,
                                                     .rename_at = serve_rename,
                                                     .link_at = serve_link,
                                                     .change_at = serve_change,
-                                                    .readlink_at = serve_readlink};
+                                                    .readlink_at = serve_readlink,
+                                                    .advance = vfs_serve_advance};
 
 const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = serve_space};

@@ -168,6 +168,23 @@ static err_t tree_open(struct request *r, const struct directory_open_at_in *in,
     return open_memory(r, memfs_content(&names.fs, n), in->flags, out);
 }
 
+err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
+{
+    path->use = VIEW_LOOK;
+    stop_out->head = (char *)names_bulk;
+    return vfs_advance(&vfs, path, top, stop_out);
+}
+
+err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
+{
+    struct directory_open_at_out out = {0};
+    if (node_is_in_memory(id))
+        return open_make(OPEN_MEMORY, (uint32_t)id, OPEN_NAME_ONLY, handle_out, NULL);
+    const err_t err = open_bundle(id, OPEN_NAME_ONLY, &out);
+    *handle_out = out.file;
+    return err;
+}
+
 /* ---- attributes ---- */
 
 static err_t find(const struct request *r, handle_t directory, const char *text, bool follow, enum view_use use,
@@ -336,7 +353,8 @@ const struct directory_server directory_handlers = {.open_at = tree_open,
                                                     .rename_at = tree_rename,
                                                     .link_at = tree_link,
                                                     .change_at = tree_change,
-                                                    .readlink_at = tree_readlink};
+                                                    .readlink_at = tree_readlink,
+                                                    .advance = vfs_serve_advance};
 
 const struct names_server tree_handlers = {
     VFS_NAMES_HANDLERS,       .space = tree_space,          .bind = devices_bind,     .pipe = tree_pipe,

@@ -45,8 +45,9 @@ static err_t inode_at(struct view *view, const struct slot *slot, struct inode *
 }
 
 #define VFS_OF(view, r) ((struct vfs[]){nodes_vfs(&(struct nodes){.view = (view)}, (r)->caller->user)})
-#define FIRST_PATH(r)   (&(struct vfs_path){(r)->caller->start, (r)->path, (r)->caller->follows, 0})
-#define SECOND_PATH(r)  (&(struct vfs_path){(r)->caller->to_start, (r)->to, false, 0})
+#define FIRST_PATH(r)                                                                                                  \
+    (&(struct vfs_path){(r)->caller->start, (r)->path, (r)->caller->follows, 0, (r)->caller->is_confined})
+#define SECOND_PATH(r) (&(struct vfs_path){(r)->caller->to_start, (r)->to, false, 0, (r)->caller->to_is_confined})
 
 static err_t find_moved(struct view *view, const struct entry_move *move, struct slot *slot)
 {
@@ -78,6 +79,26 @@ static err_t lookup_step(struct view *view, void *context)
     struct vfs_place place;
     TRY(vfs_find(VFS_OF(view, r), FIRST_PATH(r), &place));
     return take_found(view, place.node.id, r);
+}
+
+struct advance {
+    uint32_t user;
+    const struct vfs_path *path;
+    uint64_t top;
+    struct vfs_stop *stop;
+};
+
+static err_t advance_step(struct view *view, void *context)
+{
+    const struct advance *a = context;
+    const struct vfs v = nodes_vfs(&(struct nodes){.view = view}, a->user);
+    TRY(vfs_advance(&v, a->path, a->top, a->stop));
+    return view_validate(view);
+}
+
+err_t path_advance(struct fs *fs, uint32_t user, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop)
+{
+    return view_run(fs, advance_step, &(struct advance){user, path, top, stop});
 }
 
 static err_t entry_step(struct view *view, void *context)
@@ -311,7 +332,7 @@ err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, 
 {
     struct path_request r = {caller, .path = path, .directory = directory};
     err_t err = run(fs, remove_step, &r, NULL);
-    if (err == E_NOT_EMPTY && !caller->user && links_release(fs, r.not_empty) == E_OK)
+    if (err == E_NOT_EMPTY && r.not_empty && !caller->user && links_release(fs, r.not_empty) == E_OK)
         err = run(fs, remove_step, &r, NULL);
     return err ? err : journal_watch_space(fs, caller->writer, 0, 0);
 }

@@ -8,10 +8,11 @@
 
 /* Who asks for an operation, and how. */
 struct caller {
-    uint32_t user;            /* 0: the admin role */
-    uint64_t start, to_start; /* the directories at which its two paths start, or VFS_ROOT */
-    bool follows;             /* a final symbolic link of the first */
-    bool keeps_target;        /* a rename replaces nothing */
+    uint32_t user;                    /* 0: the admin role */
+    uint64_t start, to_start;         /* the directories at which its two paths start, or VFS_ROOT */
+    bool follows;                     /* a final symbolic link of the first */
+    bool is_confined, to_is_confined; /* as in struct vfs_path */
+    bool keeps_target;                /* a rename replaces nothing */
     struct writer writer;
 };
 
@@ -27,6 +28,7 @@ struct entry_move {
 
 /* On success the caller drops inode->value. */
 err_t path_lookup(struct fs *fs, const struct caller *caller, const char *path, struct inode *inode);
+err_t path_advance(struct fs *fs, uint32_t user, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop);
 /* `inode` may be NULL. With E_EXISTS it is set to what is there. */
 err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
                   struct slice data, struct inode *inode);

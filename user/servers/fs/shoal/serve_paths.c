@@ -7,11 +7,12 @@
 #define BYTES_PER_FILE 512u /* roughly what an empty file takes in the index */
 
 /* Sets *start and *text to the directory and the path in it. */
-static err_t locate(const struct request *r, handle_t directory, const char **text, uint64_t *start)
+static err_t locate(const struct request *r, handle_t directory, const char **text, uint64_t *start, bool *is_confined)
 {
     struct vfs_path path;
     TRY(vfs_path_of(r, directory, *text, false, &path));
     *start = path.start;
+    *is_confined = path.is_confined;
     return path.start == VFS_ROOT ? path_below_mount(*text, text) : E_OK;
 }
 
@@ -19,7 +20,7 @@ static err_t reader_of(const struct request *r, handle_t directory, const char *
                        struct caller *caller)
 {
     *caller = (struct caller){.user = badge_user(r->badge), .follows = follows};
-    return locate(r, directory, path, &caller->start);
+    return locate(r, directory, path, &caller->start, &caller->is_confined);
 }
 
 static err_t writer_of(const struct request *r, handle_t directory, const char **path, bool follows,
@@ -53,6 +54,23 @@ static err_t on_open(struct request *r, const struct directory_open_at_in *in, s
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
     return badge_create(&opener, &out->file);
+}
+
+err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
+{
+    *stop_out = (struct vfs_stop){.kind = PATH_STOP_END, .head = request_scratch(r), .rest = path->text};
+    stop_out->head[0] = 0;
+    if (path->start == VFS_ROOT)
+        TRY(path_below_mount(path->text, &path->text));
+    return *path->text ? path_advance(&the_fs, badge_user(r->badge), path, top, stop_out) : E_OK;
+}
+
+err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
+{
+    const struct caller caller = {.user = badge_user(r->badge), .start = id, .writer = request_writer(r)};
+    struct opener opener;
+    TRY(opener_open(&the_fs, &caller, "", OPEN_NAME_ONLY, 0, request_fence(r), &opener));
+    return badge_create(&opener, handle_out);
 }
 
 static bool root_is_reachable(void)
@@ -116,7 +134,7 @@ static err_t on_rename(struct request *r, const struct directory_rename_at_in *i
     if (in->flags & ~(uint32_t)RENAME_FLAG_NO_REPLACE)
         return E_INVALID;
     TRY(writer_of(r, in->from_directory, &from, false, &caller));
-    TRY(locate(r, in->to_directory, &to, &caller.to_start));
+    TRY(locate(r, in->to_directory, &to, &caller.to_start, &caller.to_is_confined));
     caller.keeps_target = in->flags != 0;
     return path_rename(&the_fs, &caller, from, to);
 }
@@ -126,7 +144,7 @@ static err_t on_link(struct request *r, const struct directory_link_at_in *in, s
     const char *from = in->from, *to = in->to;
     struct caller caller;
     TRY(writer_of(r, in->from_directory, &from, in->follow, &caller));
-    TRY(locate(r, in->to_directory, &to, &caller.to_start));
+    TRY(locate(r, in->to_directory, &to, &caller.to_start, &caller.to_is_confined));
     return path_link(&the_fs, &caller, from, to);
 }
 
@@ -173,6 +191,7 @@ const struct directory_server directory_handlers = {.open_at = on_open,
                                                     .rename_at = on_rename,
                                                     .link_at = on_link,
                                                     .change_at = on_change,
-                                                    .readlink_at = on_readlink};
+                                                    .readlink_at = on_readlink,
+                                                    .advance = vfs_serve_advance};
 
 const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = on_space};

@@ -10,6 +10,10 @@
 extern const struct directory_server directory_handlers;
 /* The id of the open directory that has the badge. E_NOT_DIRECTORY. E_SYMLINK: it is no file of this file system. */
 err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_out);
+/* vfs_advance, with a head that lasts until the answer. */
+err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out);
+/* Opens a directory with OPEN_NAME_ONLY. */
+err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out);
 
 /* The path that a request names. */
 err_t vfs_path_of(const struct request *r, handle_t directory, const char *text, bool follow,
@@ -26,6 +30,7 @@ err_t vfs_path_of(const struct request *r, handle_t directory, const char *text,
 /* Whether directory.make_at asks for a kind that it can make. */
 err_t vfs_check_make(const struct directory_make_at_in *in);
 
+err_t vfs_serve_advance(struct request *r, const struct directory_advance_in *in, struct directory_advance_out *out);
 err_t vfs_names_open(struct request *r, const struct names_open_in *in, struct names_open_out *out);
 err_t vfs_names_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out);
 err_t vfs_names_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out);

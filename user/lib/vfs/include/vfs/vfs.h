@@ -12,6 +12,7 @@
 #pragma once
 
 #include <abi/directory.h>
+#include <abi/path_stop.h>
 
 #define VFS_ROOT         0u /* the id at which absolute paths start */
 #define VFS_NAME_MAX     255u
@@ -49,8 +50,9 @@ struct vfs_step {
 struct vfs_path {
     uint64_t start; /* a directory, or VFS_ROOT. Leading slashes mean nothing */
     const char *text;
-    bool follow;  /* a final symbolic link. If the walk cannot, that gives E_SYMLINK */
-    uint32_t use; /* for vfs_ops.redirect */
+    bool follow;      /* a final symbolic link. If the walk cannot, that gives E_SYMLINK */
+    uint32_t use;     /* for vfs_ops.redirect */
+    bool is_confined; /* any link or ".." gives E_SYMLINK */
 };
 
 struct vfs;
@@ -106,6 +108,18 @@ err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags,
 err_t vfs_create(const struct vfs *v, const struct vfs_path *path, uint32_t kind, uint32_t mode,
                  struct vfs_place *place_out);
 err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool is_directory, struct vfs_place *place_out);
+
+/* Where a path continues: at `directory` if it has one, with `head` and then `rest`. */
+struct vfs_stop {
+    enum path_stop kind;
+    bool has_directory;
+    uint64_t directory;
+    char *head;       /* the caller supplies 2 * VFS_TARGET_BYTES */
+    const char *rest; /* in the path's text */
+};
+
+/* For directory.advance. The text is shorter than VFS_TARGET_BYTES. `top` is a directory, or VFS_ROOT. */
+err_t vfs_advance(const struct vfs *v, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop);
 
 struct vfs_pair {
     struct vfs_place from, to;

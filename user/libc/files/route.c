@@ -1,0 +1,351 @@
+/* The route of a path: it starts at an open directory or at a mount, and goes to that server as it is.
+ *
+ * - If the server cannot resolve all of it, directory.advance moves the start past one link or up to one mount, and the
+ *   request is sent again. The start stays a handle, so a rename of the directories before it changes nothing.
+ * - Only a directory next to a mount is asked for its name, which the mount table needs.
+ * - The mount table sees only the beginning of an absolute path. One with ".." therefore advances first.
+ * - A server follows up to SERVERS_LINKS links in a request without saying so. Near SYMLOOP_MAX a path advances to its
+ *   end first, so that all are counted. */
+#define _GNU_SOURCE
+#include <abi/path_stop.h>
+#include <fcntl.h>
+#include <idl/directory.h>
+#include <limits.h>
+#include <os/log.h>
+#include <os/syscall.h>
+#include <string.h>
+
+#include "files.h"
+
+enum { LONG_PATH_BYTES = 4096, SERVERS_LINKS = 8, HOPS_MAX = LONG_PATH_BYTES };
+
+struct route {
+    struct start start;
+    struct open_file *file; /* that has the start's directory; NULL: the handle is the route's own */
+    enum final_link final;
+    uint32_t links, hops;
+    bool is_at_cwd, must_advance, is_at_end;
+    char text[LONG_PATH_BYTES];
+};
+
+static void drop_directory(struct route *r)
+{
+    if (r->file)
+        file_release(r->file);
+    else if (r->start.directory)
+        os_handle_close(r->start.directory);
+    r->file = NULL;
+    r->start.directory = HANDLE_NONE;
+    r->is_at_cwd = false;
+}
+
+static bool begins_with_dots(const char *path)
+{
+    return path[0] == '.' && path[1] == '.' && (!path[2] || path[2] == '/');
+}
+
+/* `absolute` may be the route's own text. */
+static err_t start_at_mount(struct route *r, const char *absolute)
+{
+    char *to = r->text;
+    r->must_advance = false;
+    for (const char *from = absolute; *from; from++) {
+        if (*from == '/' && from[1] == '.' && from[2] == '/' && from[2 + strspn(from + 2, "/")]) {
+            from++;
+        } else if (*from != '/' || from[1] != '/') {
+            r->must_advance |= *from == '/' && begins_with_dots(from + 1);
+            *to++ = *from;
+        }
+    }
+    *to = 0;
+    r->must_advance |= to - r->text >= PATH_MAX_BYTES;
+    drop_directory(r);
+    return mount_find(r->text, &r->start);
+}
+
+/* The path becomes the three texts, of which `rest` may lie in the route's own. */
+static err_t continue_with(struct route *r, const char *head, const char *separator, const char *rest)
+{
+    const size_t head_bytes = strlen(head), rest_at = head_bytes + strlen(separator), rest_bytes = strlen(rest);
+    if (rest_at + rest_bytes >= sizeof r->text)
+        return E_TOO_LONG;
+    memmove(r->text + rest_at, rest, rest_bytes + 1);
+    memcpy(mempcpy(r->text, head, head_bytes), separator, rest_at - head_bytes);
+    if (r->text[0] == '/')
+        return start_at_mount(r, r->text);
+    r->start.path = r->text[0] ? r->text : ".";
+    r->start.name = NULL;
+    r->must_advance = rest_at + rest_bytes >= PATH_MAX_BYTES;
+    return r->start.directory ? E_OK : E_BAD_MESSAGE;
+}
+
+/* The process's name for the start's directory. The path continues with `*rest_out`. */
+static err_t name_start(const struct route *r, char absolute[PATH_MAX_BYTES], const char **rest_out)
+{
+    *rest_out = r->start.name ? r->start.name : r->start.path;
+    if (r->start.name) {
+        memcpy(absolute, "/", sizeof "/");
+        return E_OK;
+    }
+    if (!r->is_at_cwd)
+        return directory_path(r->start.directory, DEADLINE_NEVER, absolute);
+    const err_t err = cwd_name(DEADLINE_NEVER, absolute);
+    return err == E_NO_ENTRY && begins_with_dots(r->start.path) ? E_OK : err; /* a removed one can still be left */
+}
+
+/* Functions with a buffer are not inlined, so that a usual path needs no stack for it. */
+
+__attribute__((noinline)) static err_t cross_mount(struct route *r)
+{
+    char name[PATH_MAX_BYTES];
+    const char *rest;
+    const err_t err = name_start(r, name, &rest);
+    if (err)
+        return err;
+    if (!begins_with_dots(rest))
+        return continue_with(r, name, "/", rest);
+    *strrchr(name, '/') = 0;
+    return continue_with(r, name, "/", rest + 1);
+}
+
+static bool follows(const struct route *r)
+{
+    return r->final == FINAL_TARGET || (r->final == FINAL_LINK && r->start.path[strlen(r->start.path) - 1] == '/');
+}
+
+/* What a canonical path lacks of the meaning of this one. */
+static const char *ending_of(const char *path)
+{
+    size_t end = strlen(path), dots = 0;
+    while (end > 0 && path[end - 1] == '/')
+        end--;
+    while (dots < end && dots < 2 && path[end - 1 - dots] == '.')
+        dots++;
+    if (dots && (dots == end || path[end - 1 - dots] == '/'))
+        return "/.";
+    return path[end] ? "/" : "";
+}
+
+/* For a server of an earlier release, and for bound files, which exist only as names. */
+__attribute__((noinline)) static err_t end_by_name(struct route *r, bool only_if_bound)
+{
+    char name[ABSOLUTE_BYTES];
+    const char *rest;
+    bool is_bound = false;
+    err_t err = name_start(r, name, &rest);
+    if (!err)
+        err = path_name_walk(name, rest, follows(r), &is_bound);
+    if (only_if_bound && !is_bound)
+        return E_OK;
+    r->is_at_end = true;
+    return err ? err : continue_with(r, name, ending_of(rest), "");
+}
+
+struct advance {
+    handle_t top, reached;
+    uint32_t stop, consumed;
+    char head[DIRECTORY_ADVANCE_HEAD_MAX + 1];
+};
+
+static err_t request_advance(handle_t server, const struct start *s, void *context)
+{
+    struct advance *a = context;
+    return directory_advance(server, DEADLINE_NEVER, s->follow, s->path, start_handle(server, s), a->top, &a->stop,
+                             &a->consumed, a->head, &a->reached);
+}
+
+/* Of a long path, the server gets the first directories and a "." in place of the next name. */
+static err_t send_advance(const struct route *r, bool is_long, struct advance *a)
+{
+    struct start s = r->start;
+    s.follow = follows(r);
+    if (is_long) {
+        const char *slash = memrchr(s.path, '/', PATH_MAX_BYTES - sizeof ".");
+        if (!slash || slash == s.path)
+            return E_TOO_LONG;
+        memcpy(mempcpy(a->head, s.path, (size_t)(slash - s.path)), "/.", sizeof "/.");
+        s.path = a->head;
+    }
+    err_t err = mount_top(s.mount, &a->top);
+    if (!err)
+        err = mount_send(&s, request_advance, a);
+    if (a->top)
+        os_handle_close(a->top);
+    if (a->top && (err == E_SYMLINK || err == E_GONE)) /* the server has restarted */
+        mount_forget_top();
+    return err;
+}
+
+/* E_SYMLINK: the mount table is to take the next step. */
+__attribute__((noinline)) static err_t ask_server(struct route *r)
+{
+    struct advance a;
+    const size_t length = strlen(r->start.path);
+    a.top = a.reached = HANDLE_NONE;
+    err_t err = send_advance(r, length >= PATH_MAX_BYTES, &a);
+    if (err)
+        return err == E_GONE && r->start.directory && !r->hops ? E_SYMLINK : err;
+    if (a.reached) {
+        drop_directory(r);
+        r->start.directory = a.reached;
+    }
+    if (a.consumed > length)
+        return E_BAD_MESSAGE;
+    r->links += a.stop == PATH_STOP_LINK;
+    r->is_at_end = a.stop == PATH_STOP_END && length < PATH_MAX_BYTES;
+    if (r->is_at_end && !a.reached && r->start.name)
+        return E_OK;
+    const char *rest = r->start.path + a.consumed;
+    err = continue_with(r, a.head, "", a.head[0] ? rest : rest + strspn(rest, "/"));
+    return !err && a.stop == PATH_STOP_MOUNT ? E_SYMLINK : err;
+}
+
+/* Takes one hop. E_SYMLINK: there are too many links. */
+static err_t advance(struct route *r)
+{
+    r->is_at_end = false;
+    err_t err = mount_binds_mention(r->start.path) ? end_by_name(r, true) : E_OK;
+    if (err || r->is_at_end)
+        return err;
+    err = ask_server(r);
+    if (++r->hops > HOPS_MAX || r->links > SYMLOOP_MAX)
+        return E_SYMLINK;
+    if (err == E_BAD_SYSCALL)
+        return end_by_name(r, false);
+    return err == E_SYMLINK ? cross_mount(r) : err;
+}
+
+static err_t advance_to_end(struct route *r)
+{
+    err_t err = E_OK;
+    while (!err && !r->is_at_end)
+        err = advance(r);
+    return err;
+}
+
+static bool is_ready(const struct route *r)
+{
+    return r->is_at_end || (!r->must_advance && r->links + SERVERS_LINKS <= SYMLOOP_MAX &&
+                            (r->start.name || !mount_binds_mention(r->start.path)));
+}
+
+/* drop_directory ends a route, also after an error. */
+static err_t begin(struct route *r, struct path_at path)
+{
+    __builtin_memset(r, 0, offsetof(struct route, text));
+    r->final = path.final;
+    r->start.follow = path.final == FINAL_TARGET;
+    if (!path.text || !*path.text)
+        return path.text ? E_NO_ENTRY : E_BAD_POINTER;
+    const size_t length = strnlen(path.text, LONG_PATH_BYTES);
+    if (length == LONG_PATH_BYTES)
+        return E_TOO_LONG;
+    if (*path.text == '/')
+        return start_at_mount(r, path.text);
+    r->start.path = path.text;
+    r->must_advance = length >= PATH_MAX_BYTES;
+    r->is_at_cwd = path.directory == AT_FDCWD;
+    if (!r->is_at_cwd && !(r->file = file_of(path.directory)))
+        return E_BAD_HANDLE;
+    if (r->file && file_kind(r->file) != FILE_DIRECTORY)
+        return E_NOT_DIRECTORY;
+    r->start.directory = r->file ? r->file->handle : cwd_duplicate();
+    r->start.mount = r->start.directory ? mount_of(r->start.directory) : UNKNOWN_MOUNT;
+    return r->start.mount == UNKNOWN_MOUNT ? cross_mount(r) : E_OK;
+}
+
+/* ---- requests ---- */
+
+/* From a directory whose handle lacks RIGHT_DUP, a server follows no link and no "..". */
+static err_t send(const struct route *routes, uint32_t count, path_request *request, void *context)
+{
+    struct start starts[2];
+    bool has_directory = false, is_at_end = true;
+    err_t err = E_OK;
+    for (uint32_t i = 0; i < count; i++) {
+        handle_t confined;
+        starts[i] = routes[i].start;
+        has_directory |= starts[i].directory != HANDLE_NONE;
+        is_at_end &= routes[i].is_at_end;
+        if (!err && starts[i].directory && !routes[i].is_at_end && mount_is_confined(starts[i].mount) &&
+            !(err = os_handle_dup(starts[i].directory, RIGHT_CALL | RIGHT_TRANSFER | RIGHT_INFO, &confined)))
+            starts[i].directory = confined;
+    }
+    if (!err)
+        err = mount_send(starts, request, context);
+    for (uint32_t i = 0; i < count; i++)
+        if (starts[i].directory != routes[i].start.directory)
+            os_handle_close(starts[i].directory);
+    if (!has_directory || (err != E_SYMLINK && err != E_NODE_BOUND && err != E_GONE && err != E_BAD_SYSCALL))
+        return err;
+    return is_at_end ? path_name_send(starts, count, request, context) : E_SYMLINK;
+}
+
+static err_t call(struct route *r, path_request *request, void *context)
+{
+    for (;;) {
+        err_t err = is_ready(r) ? send(r, 1, request, context) : E_SYMLINK;
+        /* At its end, a link is either the call's error or new. */
+        if (err != E_SYMLINK || (r->is_at_end && (!follows(r) || ++r->links > SYMLOOP_MAX)))
+            return err;
+        err = advance(r);
+        if (err)
+            return err;
+    }
+}
+
+err_t path_call(struct path_at path, path_request *request, void *context)
+{
+    struct route r;
+    err_t err = begin(&r, path);
+    if (!err)
+        err = call(&r, request, context);
+    drop_directory(&r);
+    return err;
+}
+
+static err_t call_pair(struct route r[2], path_request *request, void *context)
+{
+    const bool may_try = is_ready(&r[0]) && is_ready(&r[1]) && r[0].start.mount == r[1].start.mount;
+    err_t err = may_try ? send(r, 2, request, context) : E_SYMLINK;
+    if (err != E_SYMLINK && err != E_BAD_SYSCALL)
+        return err;
+    if ((err = advance_to_end(&r[0])) || (err = advance_to_end(&r[1])))
+        return err;
+    r[0].start.follow = false;
+    return r[0].start.mount == r[1].start.mount ? send(r, 2, request, context) : E_CROSS_DEVICE;
+}
+
+err_t path_call_pair(struct path_at from, struct path_at to, path_request *request, void *context)
+{
+    struct route r[2];
+    err_t err = begin(&r[0], from);
+    if (!err) {
+        if (!(err = begin(&r[1], to)))
+            err = call_pair(r, request, context);
+        drop_directory(&r[1]);
+    }
+    drop_directory(&r[0]);
+    return err;
+}
+
+__attribute__((noinline)) static err_t name_end(const struct route *r, char absolute[PATH_MAX_BYTES])
+{
+    char whole[ABSOLUTE_BYTES];
+    const char *rest;
+    OS_ASSERT(r->is_at_end);
+    err_t err = name_start(r, whole, &rest);
+    if (err || (err = path_name_append(whole, rest)))
+        return err;
+    return strlcpy(absolute, whole, PATH_MAX_BYTES) < PATH_MAX_BYTES ? E_OK : E_TOO_LONG;
+}
+
+err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES])
+{
+    struct route r;
+    err_t err = begin(&r, path);
+    if (!err && !(err = advance_to_end(&r)))
+        err = name_end(&r, absolute);
+    drop_directory(&r);
+    return err;
+}

@@ -1,0 +1,100 @@
+/* How a request for a path finds its server; see docs/internals/paths.md. All functions block. */
+#pragma once
+
+#include "libc.h"
+
+enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, UNKNOWN_MOUNT };
+
+/* A path as one server takes it. */
+struct start {
+    enum mount mount;
+    handle_t directory; /* HANDLE_NONE: the path is absolute, in the server's own naming */
+    const char *path;
+    const char *name; /* the process's own absolute path, if the mount table has made the start; else NULL */
+    bool follow;      /* a final symbolic link */
+};
+
+/* directory.msg ignores the directory of an absolute path, so any handle stands for it. */
+static inline handle_t start_handle(handle_t server, const struct start *s)
+{
+    return s->directory ? s->directory : server;
+}
+
+/* One message. E_SYMLINK: nothing was done, because the server cannot resolve all of the path. A request with two paths
+ * gets an array. */
+typedef err_t path_request(handle_t server, const struct start *s, void *context);
+
+/* What a call means by a final symbolic link. */
+enum final_link {
+    FINAL_NAME,  /* its name, which the call adds or removes */
+    FINAL_LINK,  /* the link, unless a slash follows */
+    FINAL_TARGET /* what it leads to */
+};
+
+/* A program's path, with a descriptor or AT_FDCWD. */
+struct path_at {
+    int directory;
+    const char *text;
+    enum final_link final;
+};
+
+/* ---- route.c ---- */
+err_t path_call(struct path_at path, path_request *request, void *context);
+/* E_CROSS_DEVICE: the paths end at different servers. */
+err_t path_call_pair(struct path_at from, struct path_at to, path_request *request, void *context);
+/* The canonical path without symbolic links, for a program to see. Its last name need not exist. */
+err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES]);
+
+/* ---- mounts.c. An `absolute` path has no empty name, and "." only at its end. ---- */
+/* The caller closes the start's directory. */
+err_t mount_find(const char *absolute, struct start *start_out);
+enum mount mount_of(handle_t directory);
+err_t mount_send(const struct start *s, path_request *request, void *context);
+/* mount_find and mount_send, for a path without links. */
+err_t mount_call(const char *absolute, path_request *request, void *context);
+/* Whether the process has mounts in that file system that its server does not know. */
+bool mount_is_confined(enum mount mount);
+/* The directory that the process has as that file system's root, which the caller closes, or HANDLE_NONE. */
+err_t mount_top(enum mount mount, handle_t *directory_out);
+void mount_forget_top(void);
+/* What the inherited name space, and so the boot bundle, calls a path. NULL: it belongs to another server. */
+const char *mount_inherited_path(const char *absolute);
+/* Turns the path that its server gave for an open directory into this process's path. */
+err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
+
+/* ---- binds.c ---- */
+void mount_binds_start(void);
+bool mount_binds_exist(void);
+const char *mount_binds_target(const char *absolute); /* `absolute` itself if it is not bound */
+bool mount_binds_are_below(const char *absolute);
+bool mount_binds_mention(const char *path); /* one of its names is in a bound path */
+
+/* ---- by_name.c ---- */
+/* Appends the names of `path` to a canonical path; "." and ".." work on the text. */
+err_t path_name_append(char absolute[ABSOLUTE_BYTES], const char *path);
+/* The same, but asks for each name and follows links. `is_bound_out`: the result depends on bound files. */
+err_t path_name_walk(char absolute[ABSOLUTE_BYTES], const char *path, bool follow, bool *is_bound_out);
+/* Sends the request with the present names of its one or two directories. */
+err_t path_name_send(const struct start *starts, uint32_t count, path_request *request, void *context);
+
+/* ---- requests.c: each with the type of its context ---- */
+struct opening {
+    uint32_t flags, mode, kind;
+    handle_t handle;
+    uint64_t bytes;
+};
+
+struct making {
+    uint32_t kind, mode;
+    const char *target;
+    handle_t endpoint;
+};
+
+path_request path_send_open;       /* struct opening */
+path_request path_send_attributes; /* struct file_attributes */
+path_request path_send_make;       /* struct making */
+path_request path_send_readlink;   /* char[PATH_MAX_BYTES] */
+path_request path_send_remove;     /* bool: it is a directory */
+path_request path_send_change;     /* struct file_change_in */
+path_request path_send_rename;     /* uint32_t: enum rename_flags */
+path_request path_send_link;
