@@ -47,8 +47,8 @@ static err_t may_receive(struct sock *s, const struct operation *op)
             (op->flags & (SOCKET_WAIT_ALL | SOCKET_NO_WAIT)) == SOCKET_WAIT_ALL && s->input_bytes < op->bytes;
         return wants_more && s->type == SOCKET_STREAM && !s->input_ended ? E_AGAIN : E_OK;
     }
-    if (s->error || s->input_ended)
-        return sock_take_error(s);
+    if (s->error || s->input_ended) /* the rest of a receive leaves the error to the next one */
+        return op->flags & SOCKET_PARTIAL ? s->error : sock_take_error(s);
     if (s->type != SOCKET_DATAGRAM && (s->state == SOCKET_NEW || s->state == SOCKET_LISTENING))
         return E_NOT_CONNECTED;
     return op->bytes == 0 && s->type == SOCKET_STREAM ? E_OK : E_AGAIN;

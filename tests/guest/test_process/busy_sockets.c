@@ -236,6 +236,15 @@ static void busy_socket_resets_only_with_unread_input(void)
         }
 }
 
+static void busy_socket_reports_a_reset_after_a_short_read(void)
+{
+    begin_with_ring(AF_INET);
+    put(3);
+    CHECK(!setsockopt(writer, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger)) && !close(writer));
+    CHECK(take(MOST, MSG_WAITALL) == 3);
+    FAILS(take(MOST, MSG_WAITALL), ECONNRESET);
+}
+
 #ifdef __shoal__
 /* A mapping of shared Memory with that size. */
 static void *find_shared(uint64_t bytes)
@@ -288,6 +297,7 @@ const struct test_case busy_socket_cases[] = {CASE(busy_socket_is_ready_at_once)
                                               CASE(busy_socket_outlives_its_writer),
                                               CASE(busy_socket_holds_more_than_its_ring),
                                               CASE(busy_socket_resets_only_with_unread_input),
+                                              CASE(busy_socket_reports_a_reset_after_a_short_read),
 #ifdef __shoal__
                                               CASE(socket_view_spares_the_server),
                                               CASE(socket_ring_spares_the_server),

@@ -167,11 +167,17 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
     return result_of(t.done, error);
 }
 
+/* A call that already has bytes cannot report an error, so the server is to keep that for the next. */
+static uint32_t partial_flag(const struct transfer *t)
+{
+    return t->done ? SOCKET_PARTIAL : 0;
+}
+
 static err_t receive_inline(struct transfer *t, uint32_t flags, uint32_t bytes, uint32_t *whole_out)
 {
     char data[SOCKET_RECEIVE_DATA_MAX];
-    err_t err = socket_receive(t->file->handle, DEADLINE_NEVER, flags, bytes, whole_out, &t->parcel, &t->address,
-                               sizeof t->address, NULL, data, bytes, NULL);
+    err_t err = socket_receive(t->file->handle, DEADLINE_NEVER, flags | partial_flag(t), bytes, whole_out, &t->parcel,
+                               &t->address, sizeof t->address, NULL, data, bytes, NULL);
     if (err == E_OK)
         copy_pieces(t, data, MIN(*whole_out, bytes), SCATTER);
     return err;
@@ -183,8 +189,8 @@ static err_t receive_lent(struct transfer *t, uint32_t bytes, uint32_t *whole_ou
     err_t err = buffer_take(&buffer);
     if (err != E_OK)
         return err;
-    err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags, buffer.handle, 0, bytes, whole_out, &t->parcel,
-                              &t->address, sizeof t->address, NULL);
+    err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags | partial_flag(t), buffer.handle, 0, bytes,
+                              whole_out, &t->parcel, &t->address, sizeof t->address, NULL);
     if (err == E_OK) {
         copy_pieces(t, buffer.at, MIN(*whole_out, bytes), SCATTER);
         if (!(t->flags & SOCKET_PEEK))
