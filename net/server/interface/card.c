@@ -3,6 +3,7 @@
 #include "../server.h"
 
 #include "../../peer/peer.h"
+#include "../tcp/flow.h"
 #include "frames.h"
 #include "nic_choice.h"
 
@@ -18,7 +19,7 @@
 #include <string.h>
 
 enum { INPUT_AT_ONCE = 64, INPUT_BYTES_AT_ONCE = 192 * 1024, CALL_MS = 2000, CONFIGURE_MS = 5000 };
-enum { LARGE_RING_BYTES = 1 << 20, LARGE_HEAP_BYTES = 128 << 20 };
+enum { LARGE_RING_BYTES = 1 << 20, LARGE_HEAP_BYTES = 128 << 20, OVERTAKING_BYTES_MAX = 96 * 1024 };
 
 static struct {
     handle_t driver, to_driver;
@@ -26,7 +27,8 @@ static struct {
     struct netdev_shared *shared;
     struct ring_end rx, tx;
     uint64_t lost;
-    bool none; /* this machine has no card that a driver knows */
+    uint64_t overtaking_bytes; /* of the datagrams that have passed waiting TCP data */
+    bool none;                 /* this machine has no card that a driver knows */
     bool added;
 } card;
 
@@ -67,14 +69,27 @@ static err_t make_rings(uint32_t version)
 bool card_has_space(enum traffic traffic)
 {
     const uint32_t limit = card.tx.capacity / 8 * traffic;
-    return !net.card || ring_used(&card.tx) < limit || !ring_producer_may_sleep(&card.tx, card.tx.capacity - limit);
+    const bool has_space =
+        !net.card || ring_used(&card.tx) < limit || !ring_producer_may_sleep(&card.tx, card.tx.capacity - limit);
+    if (has_space && traffic == TRAFFIC_BULK)
+        card.overtaking_bytes = 0;
+    return has_space;
+}
+
+/* Datagrams do not slow down by themselves, and could keep the ring too full for bulk data. */
+static bool must_yield(const struct pbuf *p)
+{
+    if (!flows_wait_for_nic() || frame_is_tcp(p->payload, p->len))
+        return false;
+    card.overtaking_bytes += p->tot_len;
+    return card.overtaking_bytes > OVERTAKING_BYTES_MAX;
 }
 
 static lwip_err_t output(struct netif *netif, struct pbuf *p)
 {
     if (!net.card)
         return ERR_IF;
-    const bool may_pass = card_has_space(TRAFFIC_USUAL) || frame_is_vital(p->payload, p->len);
+    const bool may_pass = frame_is_vital(p->payload, p->len) || (!must_yield(p) && card_has_space(TRAFFIC_USUAL));
     if (may_pass && frame_put(&card.tx, p) == E_OK)
         return ERR_OK;
     card.lost++;

@@ -49,7 +49,7 @@ bool frame_is_vital(const uint8_t *frame, uint32_t bytes)
            is_vital_port(read_u16(ip + ip_bytes + 2));
 }
 
-static bool is_tcp(const uint8_t *frame, uint32_t bytes)
+bool frame_is_tcp(const uint8_t *frame, uint32_t bytes)
 {
     const struct ip_hdr *ipv4 = (const void *)(frame + SIZEOF_ETH_HDR);
     const struct ip6_hdr *ipv6 = (const void *)ipv4;
@@ -61,7 +61,7 @@ static bool is_tcp(const uint8_t *frame, uint32_t bytes)
 
 err_t frame_put(struct ring_end *tx, const struct pbuf *p)
 {
-    struct record_head head = {.offloads = {is_tcp(p->payload, p->len) ? NETDEV_TCP_SUM : 0, p->tso_mss},
+    struct record_head head = {.offloads = {frame_is_tcp(p->payload, p->len) ? NETDEV_TCP_SUM : 0, p->tso_mss},
                                .type = PP_HTONS(ETHTYPE_VLAN),
                                .tag = lwip_htons((uint16_t)net.vlan)};
     uint32_t at = sizeof head - omitted_bytes() - (net.vlan ? 0 : SIZEOF_VLAN_HDR);

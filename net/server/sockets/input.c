@@ -13,7 +13,7 @@ struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate)
     if (stream && !separate && chunk && !chunk->parcel && chunk->capacity - chunk->end >= bytes)
         return chunk;
     /* Chunks grow with the backlog: an interactive connection stays small, and bulk data needs few copies. */
-    uint32_t roomy = stream && !separate ? LWIP_MIN(8 * s->input_bytes, STREAM_CHUNK_BYTES) : 0;
+    uint32_t roomy = stream && !separate && !heap_is_low() ? LWIP_MIN(8 * s->input_bytes, STREAM_CHUNK_BYTES) : 0;
     uint32_t capacity = LWIP_MAX(bytes, roomy);
     size_t address_at = LWIP_MEM_ALIGN_SIZE(sizeof *chunk + capacity);
     chunk = heap_allocate(address_at + (stream ? 0 : sizeof *chunk->from));

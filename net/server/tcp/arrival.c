@@ -80,7 +80,11 @@ bool arrival_inspect(struct tcp_pcb *pcb, const struct tcp_hdr *header, uint32_t
         (void)tcp_send_empty_ack(pcb);
         return false;
     }
-    *out = (struct arrival){.acknowledged = header->ackno, .bytes = end - data.start, .window_before = pcb->snd_wnd};
+    *out = (struct arrival){.sequence = data.start,
+                            .acknowledged = header->ackno,
+                            .bytes = end - data.start,
+                            .window = SND_WND_SCALE(pcb, (uint32_t)header->wnd),
+                            .window_before = pcb->snd_wnd};
     out->needs_answer = data_bytes > pcb->mss || (data_bytes && pcb->ooseq);
     /* lwIP answers an acknowledgement that meets a closed window. Two such ends would never stop. */
     out->needs_no_answer =

@@ -85,12 +85,19 @@ bool flows_send(void)
     return any;
 }
 
+bool flows_wait_for_nic(void)
+{
+    return waiting.first != NULL;
+}
+
 static void expired(struct timer *t)
 {
     struct flow *f = (struct flow *)t;
     const uint64_t now_us = timer_now_us();
     if (f->list == &due) /* its times are out of date, and are about to be set */
         return;
+    if (f->pcb->state == LAST_ACK && flow_queued(f->pcb) > 1) /* lwIP would drop the data after two silent minutes */
+        f->pcb->tmr = tcp_ticks;
     if (f->ack_us <= now_us) {
         f->ack_us = TIMER_NEVER;
         tcp_ack_now(f->pcb);
@@ -151,7 +158,7 @@ lwip_err_t flow_close(struct tcp_pcb *pcb)
     return tcp_close(pcb);
 }
 
-bool flow_input(struct tcp_pcb *pcb, const struct tcp_hdr *header, uint16_t option_bytes, uint16_t data_bytes)
+bool flow_input(struct tcp_pcb *pcb, struct tcp_hdr *header, uint16_t option_bytes, uint16_t data_bytes)
 {
     if (pcb->state == LISTEN)
         return true;
@@ -159,6 +166,9 @@ bool flow_input(struct tcp_pcb *pcb, const struct tcp_hdr *header, uint16_t opti
     arrived = NULL;
     if (!f || pcb->state == TIME_WAIT)
         return f != NULL;
+    /* A FIN can end the pcb, and with it the data for which the socket had no memory. The peer will repeat it. */
+    if (heap_is_low() && TCP_SEQ_GT(header->seqno + data_bytes, pcb->rcv_nxt))
+        TCPH_UNSET_FLAG(header, TCP_FIN);
     if (!f->established) /* data may end the handshake; the check of arrival_inspect needs the final window */
         return !data_bytes || (TCPH_FLAGS(header) & TCP_SYN) ||
                header->seqno - pcb->rcv_nxt + 0ull + data_bytes < UINT16_MAX;
@@ -166,6 +176,17 @@ bool flow_input(struct tcp_pcb *pcb, const struct tcp_hdr *header, uint16_t opti
     if (arrival_inspect(pcb, header, option_bytes, data_bytes, &arrival))
         arrived = f;
     return arrived != NULL;
+}
+
+/* lwIP ignores the window in a repeated segment, and one that is taken back. A closed window would then pass for a
+ * silent peer. */
+static void take_window(struct tcp_pcb *pcb, bool advances)
+{
+    const bool closes = !arrival.window && arrival.sequence == pcb->snd_wl1;
+    if (arrival.acknowledged != pcb->lastack || !(advances || closes))
+        return;
+    pcb->snd_wl2 = pcb->lastack;
+    pcb->snd_wnd = arrival.window;
 }
 
 static void after_input(struct flow *f)
@@ -179,6 +200,7 @@ static void after_input(struct flow *f)
         tcp_clear_flags(pcb, TF_ACK_NOW);
     if (advances || flow_queued(pcb)) /* lwIP would end a closed connection while its peer is still reading */
         pcb->tmr = tcp_ticks;
+    take_window(pcb, advances);
     recovery_acknowledged(f, &arrival, timer_now_us());
     if (advances && pcb->sent)
         (void)pcb->sent(pcb->callback_arg, pcb, 0);

@@ -16,6 +16,7 @@ void flow_establish(struct tcp_pcb *pcb);
 lwip_err_t flow_close(struct tcp_pcb *pcb);
 /* Sends what is due on all connections, as far as the NIC has space. False if nothing was. */
 bool flows_send(void);
+bool flows_wait_for_nic(void);
 
 /* Queues `bytes` that `fill` copies. Their acknowledgement is reported to the pcb's `sent` callback. */
 typedef err_t flow_fill(const void *context, void *to, uint32_t bytes);

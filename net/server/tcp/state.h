@@ -13,7 +13,7 @@ struct range {
 
 /* What a received segment said, kept while lwIP processes it. */
 struct arrival {
-    uint32_t acknowledged, bytes, window_before, sack_count;
+    uint32_t sequence, acknowledged, bytes, window, window_before, sack_count;
     struct range sacks[4], duplicate; /* in ascending order; bytes that the peer got twice */
     bool needs_answer, needs_no_answer;
 };

@@ -45,7 +45,7 @@ uint32_t process_heap_blocks(void);
 enum { ETHERNET_BYTES = 14, IPV4_BYTES = 20, IPV6_BYTES = 40, UDP_BYTES = 8 };
 enum { IPV4_TOTAL_BYTES = 2, IPV4_FRAGMENT = 6, IPV4_PROTOCOL = 9, IPV4_CHECKSUM = 10, IPV4_FROM = 12, IPV4_TO = 16 };
 enum { TCP_TO_PORT = 2, TCP_SEQUENCE = 4, TCP_ACKNOWLEDGED = 8, TCP_LENGTH = 12, TCP_FLAGS = 13, TCP_BYTES = 20 };
-enum { FLAG_FIN = 1, FLAG_SYN = 2, FLAG_PUSH = 8 };
+enum { FLAG_FIN = 1, FLAG_SYN = 2, FLAG_PUSH = 8, FLAG_ACK = 16 };
 enum { TYPE_IPV4 = 0x0800, TYPE_ARP = 0x0806, TYPE_IPV6 = 0x86dd };
 enum { PROTOCOL_ICMP = 1, PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ICMPV6 = 58 };
 
@@ -60,6 +60,7 @@ extern struct nic {
     bool mirrors;          /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
     bool lacks_offloads;   /* a driver of release 0.4 */
     bool is_stalled;       /* it sends nothing */
+    uint32_t credit_bytes; /* that it sends nevertheless */
     bool has_ended;        /* the driver, until the server attaches to its successor */
     bool has_failing_twin; /* a second driver, which never starts */
     uint64_t waited_ns;    /* for that one */
@@ -70,9 +71,10 @@ extern struct nic {
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */
 bool nic_transmit(void);
 void nic_set_link(bool up);
-/* These queue a frame for the server. All but the first two add headers and checksums. */
+/* These queue a frame for the server. All but the first three add headers and checksums. */
 void nic_receive(const void *frame, uint32_t bytes);
 void nic_receive_packet(const uint8_t *ipv4, uint32_t bytes);
+void nic_receive_merged(const uint8_t *ipv4, uint32_t bytes); /* TCP whose checksums the driver has verified */
 void nic_receive_arp_reply(uint32_t ipv4);
 void nic_receive_ipv4(uint32_t from, uint32_t to, uint8_t protocol, uint16_t fragment, const void *data,
                       uint32_t bytes);
@@ -89,6 +91,7 @@ extern struct path {
     uint32_t loses_every;         /* 0: none */
     uint32_t lost, late, doubled; /* random packets in a thousand */
     unsigned seed;
+    bool merges;                                     /* adjacent TCP segments, as a driver does */
     bool (*passes)(uint8_t *packet, uint32_t bytes); /* optional; it may change the packet */
     int tunnel;                                      /* a TUN device behind which that host is, or 0 */
 } path;

@@ -98,11 +98,16 @@ void nic_set_link(bool up)
 
 /* ---- frames for the server ---- */
 
-void nic_receive(const void *frame, uint32_t bytes)
+static void put_frame(const void *frame, uint32_t bytes, uint16_t flags)
 {
-    shared->rx_dropped += ring_put(&rx, &(struct netdev_frame){0}, head_bytes(), frame, bytes) != E_OK;
+    shared->rx_dropped += ring_put(&rx, &(struct netdev_frame){.flags = flags}, head_bytes(), frame, bytes) != E_OK;
     if (ring_must_wake_consumer(&rx))
         os_signal(to_server, NETDEV_BIT_DATA);
+}
+
+void nic_receive(const void *frame, uint32_t bytes)
+{
+    put_frame(frame, bytes, 0);
 }
 
 static uint8_t *begin_frame(uint8_t frame[FRAME_MAX], uint16_t type)
@@ -135,6 +140,15 @@ static void put_checksum(uint8_t *data, uint32_t bytes, uint32_t offset, uint32_
     for (sum = add_words(sum, data, bytes); sum > UINT16_MAX;)
         sum = (sum & UINT16_MAX) + (sum >> 16);
     put_big_endian(data + offset, ~sum, 2);
+}
+
+void nic_receive_merged(const uint8_t *ipv4, uint32_t bytes)
+{
+    static uint8_t frame[NETDEV_LARGE_FRAME_MAX];
+    uint8_t *ip = memcpy(begin_frame(frame, TYPE_IPV4), ipv4, bytes);
+    put_big_endian(ip + IPV4_TOTAL_BYTES, bytes, 2);
+    put_checksum(ip, IPV4_BYTES, IPV4_CHECKSUM, 0);
+    put_frame(frame, ETHERNET_BYTES + bytes, NETDEV_TCP_SUM);
 }
 
 /* `addresses` is the sum of the packet's source and destination. */
@@ -281,7 +295,8 @@ static void take_segments(const uint8_t *large, uint32_t bytes, uint32_t segment
         at += part;
         if (at < bytes)
             tcp[TCP_FLAGS] &= ~(FLAG_FIN | FLAG_PUSH);
-        put_payload(tcp, PROTOCOL_TCP, add_words(0, ip + IPV4_FROM, 8), tcp, ip_bytes - IPV4_BYTES);
+        if (!path.merges)
+            put_payload(tcp, PROTOCOL_TCP, add_words(0, ip + IPV4_FROM, 8), tcp, ip_bytes - IPV4_BYTES);
         take_frame(frame, headers + part);
     } while (at < bytes);
 }
@@ -292,7 +307,10 @@ bool nic_transmit(void)
     bool any = false;
     if (!shared)
         return false;
-    for (uint32_t bytes; !nic.has_ended && !nic.is_stalled && ring_peek(&tx, &bytes) == E_OK; any = true) {
+    for (uint32_t bytes; !nic.has_ended && ring_peek(&tx, &bytes) == E_OK; any = true) {
+        if (nic.is_stalled && bytes > nic.credit_bytes)
+            break;
+        nic.credit_bytes -= nic.is_stalled ? bytes : 0;
         struct netdev_frame head = {0};
         ring_copy(&tx, 0, &head, head_bytes());
         ring_copy(&tx, head_bytes(), frame, bytes - head_bytes());

@@ -1,6 +1,8 @@
 /* TCP on long and faulty paths, with the server at both ends. All times are simulated. */
 #include "streams.h"
 
+#include "../../../net/port/include/port/heap.h"
+
 #include <abi/peer.h>
 
 enum { MSS = 1460, MIB = 1 << 20, ROUND_TRIP_MS = 40, OPTION_SACK_PERMITTED = 0x01010402 };
@@ -165,6 +167,72 @@ static void test_a_closed_socket_delivers_to_a_late_reader(void)
     CHECK(s.has_ended);
 }
 
+/* The reader has ended its own output, and the whole answer is lost on the way. */
+static struct stream lose_last_answer(uint32_t outage_ms)
+{
+    start(8);
+    struct stream s = {.from = client, .to = accepted, .total = 1000};
+    OK(socket_shutdown(accepted, WAIT, 1));
+    machine_run(1000);
+    path.lost = 1000;
+    stream_send(&s);
+    os_handle_close(client);
+    machine_run(outage_ms);
+    path.lost = 0;
+    return s;
+}
+
+static void test_a_closed_socket_delivers_after_an_outage(void)
+{
+    struct stream s = lose_last_answer(300000);
+    machine_run(61000);
+    stream_receive(&s);
+    CHECK(s.has_ended && s.received == s.total);
+}
+
+static void test_the_end_of_a_stream_waits_for_memory(void)
+{
+    static void *blocks[8 * MIB / MSS];
+    struct stream s = lose_last_answer(2000);
+    uint32_t count = 0;
+    while ((blocks[count] = heap_allocate(MSS)))
+        count++;
+    heap_free(blocks[--count]); /* for the frame, but not for the socket's copy */
+    machine_run(5000);
+    while (count > 0)
+        heap_free(blocks[--count]);
+    machine_run(61000);
+    stream_receive(&s);
+    CHECK(s.has_ended && s.received == s.total);
+}
+
+/* As Linux does when it is short of memory: it drops the data, and closes the window that it has offered. */
+static bool refuse_data(uint8_t *packet, uint32_t bytes)
+{
+    const uint8_t *tcp = packet + IPV4_BYTES;
+    uint8_t answer[TCP_BYTES] = {[TCP_LENGTH] = TCP_BYTES / 4 << 4, [TCP_FLAGS] = FLAG_ACK};
+    put_big_endian(answer, PORT, 2);
+    memcpy(answer + TCP_TO_PORT, tcp, 2);
+    memcpy(answer + TCP_SEQUENCE, tcp + TCP_ACKNOWLEDGED, 4);
+    put_big_endian(answer + TCP_ACKNOWLEDGED, seen.first + seen.acknowledged, 4);
+    nic_receive_ipv4(OTHER_IPV4, OWN_IPV4, PROTOCOL_TCP, 0, answer, sizeof answer);
+    return false;
+}
+
+static void test_a_peer_may_take_its_window_back(void)
+{
+    start(8);
+    struct stream s = {.from = client, .to = accepted, .total = 20 * MSS};
+    stream(client, accepted, 1);
+    machine_run(1000);
+    path.passes = refuse_data;
+    stream_send(&s);
+    machine_run(1500000);
+    path.passes = watch;
+    machine_run(60000);
+    streams_finish(&s, 1);
+}
+
 static void test_a_silent_peer_is_given_up(void)
 {
     start(64);
@@ -284,6 +352,9 @@ int main(void)
     RUN_APART(test_a_pause_repeats_little);
     RUN_APART(test_two_closed_windows_wait_quietly);
     RUN_APART(test_a_closed_socket_delivers_to_a_late_reader);
+    RUN_APART(test_a_closed_socket_delivers_after_an_outage);
+    RUN_APART(test_the_end_of_a_stream_waits_for_memory);
+    RUN_APART(test_a_peer_may_take_its_window_back);
     RUN_APART(test_a_silent_peer_is_given_up);
     RUN_APART(test_a_client_can_use_its_port_again);
     RUN_APART(test_readers_that_stop_do_not_fill_the_heap);

@@ -67,6 +67,14 @@ def test_between_nodes(cluster, label):
     assert run(cluster, 1, f"on 2 test_sockets serve | test_sockets dial {address(2)}") == ""
 
 
+@pytest.mark.parametrize("node", [1, 2])
+def test_parallel_streams_stay_intact_with_every_kind_of_call(cluster, node):
+    run(cluster, 1, f"run --job --name echo{node} --node {node} --cpu 1 --mem 30M echoes 7000")
+    cluster.wait_until(lambda: run(cluster, 1, f"job logs echo{node}"), "the echo server", HANG_S)
+    address = run(cluster, node, "ifconfig").split()[1]
+    assert run(cluster, 1, f"echoes 7000 {address} 4 2000; job stop echo{node} >/dev/null") == "4 intact\n"
+
+
 def test_a_signal_interrupts_a_remote_read(cluster):
     assert run(cluster, 1, "on 2 sh -c 'export SHOAL_NET=caller; test_sockets signals'") == ""
 

@@ -17,7 +17,7 @@ void resolve_inspect(struct pbuf *packet);
 /* dhcp.c is compiled to call this in place of dns_setserver. */
 void resolve_dhcp_server(uint8_t index, const struct ip_addr *server);
 /* False: drop the segment. */
-bool flow_input(struct tcp_pcb *pcb, const struct tcp_hdr *header, uint16_t option_bytes, uint16_t data_bytes);
+bool flow_input(struct tcp_pcb *pcb, struct tcp_hdr *header, uint16_t option_bytes, uint16_t data_bytes);
 bool flow_output(struct tcp_pcb *pcb); /* false: lwIP is to send */
 uint16_t flow_reassembly_limit(void);  /* how many frames a connection may hold out of order */
 
