@@ -86,7 +86,7 @@ static void random_operand(struct operand *o)
     char *end = o->text;
     for (uint32_t depth = 1 + below(1 + below(3)); depth; depth--)
         end += sprintf(end, "%s%s", names[below(10)], depth > 1 || !below(10) ? "/" : "");
-    o->path = (struct vfs_path){held[which].node, o->text, below(2), 0};
+    o->path = (struct vfs_path){.start = held[which].node, .text = o->text, .follow = below(2)};
     o->fd = held[which].fd;
 }
 
