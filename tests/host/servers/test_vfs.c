@@ -265,7 +265,7 @@ static void test_each_step_needs_permission(void)
 {
     struct vfs_place p;
     struct vfs_pair pair;
-    set_up(VFS_ADMINS_HOME);
+    set_up(LAYOUT_ADMINS_HOME);
     make(AS(ALICE), "/top/closed", FILE_DIRECTORY, 0700);
     const uint32_t inner = make(AS(ALICE), "/top/closed/inner", FILE_DIRECTORY, 0755)->content;
     make(AS(ALICE), "/top/hers", FILE_REGULAR, 0600);
@@ -291,7 +291,7 @@ static void test_the_stores_of_data_stay_the_admins(void)
 {
     struct vfs_place p;
     struct vfs_pair pair;
-    set_up(VFS_DATA_ROOT);
+    set_up(LAYOUT_DATA_ROOT);
     make(AS(BOB), "/top/mine", FILE_DIRECTORY, 0755);
     CHECK_EQUAL(vfs_create(AS(BOB), PATH("/top/mine/../.images"), FILE_DIRECTORY, 0, &p), E_ACCESS);
     CHECK_EQUAL(vfs_create(AS(BOB), PATH("/top/.jobs"), FILE_SYMLINK, 0, &p), E_ACCESS);

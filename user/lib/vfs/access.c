@@ -1,13 +1,4 @@
-/* Who may do what. A user's only group has the user's id, and every directory counts as sticky.
- *
- * Some names are reserved:
- * - /tmp is the admin's home directory, where programs read start-up files, and jobs' inputs are staged in /tmp/.jobs.
- *   So its names with a dot are the admin's, except those of libc's named semaphores and shared memory.
- * - Only the admin role adds images to /data/.images, because they run with the role of whoever uses them.
- * - A file named /data/.snapshots would hide the snapshots.
- * - The job servers use /data/.jobs with the admin role, so no user owns it. Submitters may create it and its `blobs`,
- *   and add regular files there, which the job servers check against their hash. They need a path through /data. */
-#include <base/mem.h>
+/* Who may do what. A user's only group has the user's id, and every directory counts as sticky. */
 #include <os/owners.h>
 
 #include "private.h"
@@ -16,8 +7,6 @@
 #define SET_GROUP_ID  02000u
 #define GROUP_EXECUTE 010u
 
-#define IS_NAMED(name, bytes, text) ((bytes) == sizeof(text) - 1 && memcmp(name, text, sizeof(text) - 1) == 0)
-
 bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted)
 {
     const struct file_attributes file = {
@@ -25,25 +14,9 @@ bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted)
     return !user || owners_permit(user, &file, wanted);
 }
 
-uint32_t vfs_store_named(const struct vfs_node *directory, const char *name, size_t bytes)
-{
-    if (directory->traits & VFS_DATA_ROOT && IS_NAMED(name, bytes, ".jobs"))
-        return VFS_JOB_STORE;
-    return directory->traits & VFS_JOB_STORE && IS_NAMED(name, bytes, "blobs") ? VFS_JOB_INPUTS : 0;
-}
-
 static uint32_t store_at(const struct vfs_place *p)
 {
-    return vfs_store_named(&p->directory, p->name, p->name_bytes);
-}
-
-static bool is_reserved(const struct vfs_place *p)
-{
-    if (p->directory.traits & VFS_DATA_ROOT)
-        return IS_NAMED(p->name, p->name_bytes, ".images") || IS_NAMED(p->name, p->name_bytes, ".snapshots");
-    if (!(p->directory.traits & VFS_ADMINS_HOME) || p->name[0] != '.')
-        return false;
-    return p->name_bytes < 5 || (memcmp(p->name, ".sem", 4) != 0 && memcmp(p->name, ".shm", 4) != 0);
+    return p->name_traits & (VFS_STORE | VFS_DROP_BOX);
 }
 
 bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind)
@@ -52,21 +25,21 @@ bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind)
         return true;
     if (store_at(p))
         return kind == FILE_DIRECTORY;
-    if (p->directory.traits & VFS_JOB_INPUTS)
+    if (p->directory.traits & VFS_DROP_BOX)
         return kind == FILE_REGULAR;
-    return !is_reserved(p) && vfs_permits(user, &p->directory, MAY_WRITE);
+    return !(p->name_traits & VFS_RESERVED) && vfs_permits(user, &p->directory, MAY_WRITE);
 }
 
 bool vfs_may_remove(uint32_t user, const struct vfs_place *p)
 {
-    const bool may_write = p->directory.traits & VFS_JOB_INPUTS || p->node.kind == FILE_ENDPOINT ||
+    const bool may_write = p->directory.traits & VFS_DROP_BOX || p->node.kind == FILE_ENDPOINT ||
                            vfs_permits(user, &p->directory, MAY_WRITE);
     return !user || (may_write && (p->directory.user == user || p->node.user == user));
 }
 
 bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to)
 {
-    if (user && (store_at(to) || (from->directory.traits ^ to->directory.traits) & VFS_JOB_INPUTS))
+    if (user && (store_at(to) || (from->directory.traits ^ to->directory.traits) & VFS_DROP_BOX))
         return false;
     return vfs_may_remove(user, from) && (!to->exists || vfs_may_remove(user, to)) &&
            vfs_may_add(user, to, from->node.kind);
@@ -98,7 +71,7 @@ void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, u
     if (p->directory.mode & SET_GROUP_ID)
         node->group = p->directory.group;
     if (v->user && store_at(p))
-        *node = (struct vfs_node){.kind = kind, .mode = store_at(p) == VFS_JOB_INPUTS ? 0711 : 0755};
+        *node = (struct vfs_node){.kind = kind, .mode = store_at(p) == VFS_DROP_BOX ? 0711 : 0755};
 }
 
 /* Without the group's execute bit, the set-group-id bit means something else, and stays. */

@@ -2,6 +2,7 @@
  * An id is the length of a path in `walked`. */
 #include <base/mem.h>
 #include <idl/names.h>
+#include <layout/reserved.h>
 #include <os/owners.h>
 
 #include "private.h"
@@ -28,11 +29,7 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     memcpy(d->walked + start + 1, step->name, step->bytes);
     d->walked[end] = 0;
     TRY(d->tree.describe(d->tree.context, d->walked, &a));
-    *node_out = (struct vfs_node){end, a.kind, a.mode, a.user, a.group, 0};
-    if (strcmp(d->walked, "/tmp") == 0)
-        node_out->traits = VFS_ADMINS_HOME;
-    if (strcmp(d->walked, "/data") == 0)
-        node_out->traits = VFS_DATA_ROOT;
+    *node_out = (struct vfs_node){end, a.kind, a.mode, a.user, a.group, layout_traits_of_path(d->walked)};
     return E_OK;
 }
 
@@ -48,8 +45,12 @@ static err_t unrelated(const struct vfs *v, const struct vfs_node *a, const stru
     return E_OK;
 }
 
-static const struct vfs_ops ops = {
-    .describe = describe_root, .lookup = lookup, .parent = no_parent, .is_same = unrelated, .contains = unrelated};
+static const struct vfs_ops ops = {.describe = describe_root,
+                                   .lookup = lookup,
+                                   .parent = no_parent,
+                                   .is_same = unrelated,
+                                   .contains = unrelated,
+                                   .traits_of_name = layout_traits_of_name};
 
 #define PATH(name) (&(struct vfs_path){.text = (name)})
 
@@ -115,7 +116,7 @@ uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode)
 {
     struct vfs v = {.ops = &ops, .tree = &(struct described){.tree.describe = describe_any_directory}, .owner = user};
     struct vfs_place p;
-    if (!user || vfs_walk(&v, PATH(path), &p) || !(p.node.traits & (VFS_JOB_STORE | VFS_JOB_INPUTS)))
+    if (!user || vfs_walk(&v, PATH(path), &p) || !(p.node.traits & (VFS_STORE | VFS_DROP_BOX)))
         return user;
     v.user = user;
     vfs_describe_new(&v, &p, FILE_DIRECTORY, *mode);

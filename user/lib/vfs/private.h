@@ -58,8 +58,6 @@ err_t vfs_walk_follow(struct vfs_walk *w, struct vfs_place *p);
 
 /* `wanted` is MAY_* of os/owners.h. */
 bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
-/* VFS_JOB_STORE or VFS_JOB_INPUTS for the names of these directories, else 0. */
-uint32_t vfs_store_named(const struct vfs_node *directory, const char *name, size_t bytes);
 bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind);
 bool vfs_may_remove(uint32_t user, const struct vfs_place *p);
 bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to);

@@ -84,11 +84,12 @@ static err_t step_down(struct vfs_walk *w, struct vfs_step *step, struct vfs_pla
         p->name[step->bytes] = 0;
         p->name_bytes = step->bytes;
     }
+    p->name_traits = p->directory.traits >= VFS_STORE ? v->ops->traits_of_name(step) : 0;
     const err_t err = is_removed ? E_NO_ENTRY : v->ops->lookup(v, step, &p->node);
     p->exists = !err;
     if (err)
         return err == E_NO_ENTRY ? E_OK : err;
-    p->node.traits |= vfs_store_named(&p->directory, step->name, step->bytes);
+    p->node.traits |= p->name_traits;
     return check_mount_point(w, &p->node);
 }
 

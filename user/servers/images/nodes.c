@@ -66,7 +66,7 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
 /* A layer is private, so modes restrict nobody. Programs of the user role take themselves for root. */
 struct vfs layer_vfs(struct layer *l)
 {
-    static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL};
+    static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL, NULL};
     return (struct vfs){&ops, l, OWNER_ADMIN, user_is_account(l->user) ? l->user : OWNER_ADMIN, true};
 }
 

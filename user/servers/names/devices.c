@@ -92,7 +92,7 @@ void devices_init(void)
     static const char *const devices[] = {"null", "zero", "full", "random", "urandom"}; /* in the order of their tags */
     names.fs.freed = release_tag;
     names.nodes = (struct nodes){&names.fs, &names.bundle, tree_redirect};
-    names.tmp = add_node(MEMFS_ROOT, "tmp", FILE_DIRECTORY, 01777, VFS_ADMINS_HOME | VFS_REDIRECTS);
+    names.tmp = add_node(MEMFS_ROOT, "tmp", FILE_DIRECTORY, 01777, LAYOUT_ADMINS_HOME | VFS_REDIRECTS);
     names.devices = add_node(MEMFS_ROOT, "dev", FILE_DIRECTORY, 0755, VFS_CLOSED | VFS_MOUNT_POINT);
     names.services = add_node(MEMFS_ROOT, "svc", FILE_DIRECTORY, 0755, VFS_CLOSED);
     for (uint32_t i = 0; i < sizeof devices / sizeof *devices; i++)

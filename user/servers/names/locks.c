@@ -38,35 +38,36 @@ void locks_advance(void)
 static const struct range_lock *awaited_by(uint64_t owner)
 {
     for (uint32_t i = 0; i < queued; i++)
-        if (queue[i].wanted.owner == owner)
+        if (queue[i].wanted.lock.owner == owner)
             return ranges_conflict(&table, &queue[i].wanted);
     return NULL;
 }
 
 static bool would_deadlock(const struct range_lock *wanted)
 {
-    const struct range_lock *blocker = vfs_lock_is_open_files(wanted->owner) ? NULL : ranges_conflict(&table, wanted);
-    for (uint32_t steps = 0; blocker && steps <= queued; steps++, blocker = awaited_by(blocker->owner))
-        if (blocker->owner == wanted->owner)
+    const struct range_lock *blocker =
+        vfs_lock_is_open_files(wanted->lock.owner) ? NULL : ranges_conflict(&table, wanted);
+    for (uint32_t steps = 0; blocker && steps <= queued; steps++, blocker = awaited_by(blocker->lock.owner))
+        if (blocker->lock.owner == wanted->lock.owner)
             return true;
     return false;
 }
 
 /* Checks a request and adds the file that it is about. */
-static err_t complete(const struct request *r, struct range_lock *lock)
+static err_t complete(const struct request *r, struct range_lock *wanted)
 {
     const struct open_file *file = open_of_badge(r->badge);
     if (!file || file->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
-    lock->inode = attributes_of_file(file).inode;
-    lock->file = (uint32_t)r->badge;
-    return lock->type > FILE_LOCK_EXCLUSIVE || lock->first > lock->last ? E_INVALID : E_OK;
+    wanted->inode = attributes_of_file(file).inode;
+    wanted->lock.file = (uint32_t)r->badge;
+    return wanted->lock.type > FILE_LOCK_EXCLUSIVE || wanted->lock.first > wanted->lock.last ? E_INVALID : E_OK;
 }
 
 err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
     struct range_lock wanted = {
-        .owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)};
+        .lock = {.owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)}};
     err_t err = complete(r, &wanted);
     if (!err)
         err = ranges_set(&table, wanted);
@@ -80,8 +81,8 @@ err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lo
         return E_FULL;
     queue[queued].wanted = wanted;
     queue[queued++].reply = request_keep(r);
-    if (wanted.owner == FILE_LOCK_FLOCK) { /* two holders that both upgrade must not wait for each other */
-        wanted.type = FILE_UNLOCKED;
+    if (wanted.lock.owner == FILE_LOCK_FLOCK) { /* two holders that both upgrade must not wait for each other */
+        wanted.lock.type = FILE_UNLOCKED;
         ranges_set(&table, wanted);
         locks_advance();
     }
@@ -91,11 +92,11 @@ err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lo
 err_t locks_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
 {
     struct range_lock wanted = {
-        .owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)};
+        .lock = {.owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)}};
     err_t err = complete(r, &wanted);
     const struct range_lock *held = err ? NULL : ranges_conflict(&table, &wanted);
     if (held)
-        *out = (struct file_lock_test_out){held->type, held->owner, held->first, held->last};
+        *out = (struct file_lock_test_out){held->lock.type, held->lock.owner, held->lock.first, held->lock.last};
     return err;
 }
 
@@ -110,7 +111,7 @@ void locks_file_closed(uint32_t badge)
 const struct range_lock *locks_of_file(uint32_t badge, uint64_t *index)
 {
     while (*index < table.count)
-        if (table.held[(*index)++].file == badge)
+        if (table.held[(*index)++].lock.file == badge)
             return &table.held[*index - 1];
     return NULL;
 }

@@ -105,7 +105,7 @@ static err_t parent(const struct vfs *v, const struct vfs_node *directory, struc
         return describe(v, parent_in_bundle(tree, directory->id), node_out);
     const struct memfs_node *node = &tree->fs->nodes[directory->id];
     *node_out = nodes_describe(tree, node->parent);
-    return node_out->traits & VFS_ADMINS_HOME && strcmp(node->name, ".jobs") == 0 ? E_SYMLINK : E_OK;
+    return node_out->traits & LAYOUT_ADMINS_HOME && strcmp(node->name, ".jobs") == 0 ? E_SYMLINK : E_OK;
 }
 
 static err_t read_link(const struct vfs *v, const struct vfs_node *link, char target_out[VFS_TARGET_BYTES])
@@ -146,4 +146,5 @@ const struct vfs_ops nodes_ops = {.describe = describe,
                                   .readlink = read_link,
                                   .is_same = is_same,
                                   .contains = contains,
-                                  .redirect = redirect};
+                                  .redirect = redirect,
+                                  .traits_of_name = layout_traits_of_name};

@@ -7,7 +7,7 @@
 #include "memfs.h"
 
 #include <bundle/tree.h>
-#include <vfs/vfs.h>
+#include <layout/reserved.h>
 
 #define NODE_BUNDLE (1ull << 32)
 

@@ -1,16 +1,13 @@
-/* The table of byte-range locks, with the splitting and merging that POSIX specifies. Pure. */
+/* The table of byte-range locks. Pure. */
 #pragma once
 
-#include <abi/file.h>
+#include <vfs/locks.h>
 
 #define RANGES_MAX 4096u
 
 struct range_lock {
     uint64_t inode;
-    uint64_t owner; /* a process, or FILE_LOCK_FLOCK: then the open file owns it */
-    uint64_t first, last;
-    uint32_t file; /* the open file through which it was taken */
-    uint32_t type; /* enum file_lock_type */
+    struct vfs_lock lock;
 };
 
 struct ranges {

@@ -159,10 +159,10 @@ static err_t save_bytes(const struct pipe *pipe, uint64_t offset, struct capture
 static err_t save_lock(uint64_t badge, uint64_t index, struct capture_save_out *out)
 {
     static struct saved_lock saved;
-    const struct range_lock *lock = locks_of_file((uint32_t)badge, &index);
-    if (!lock)
+    const struct range_lock *held = locks_of_file((uint32_t)badge, &index);
+    if (!held)
         return E_NOT_FOUND;
-    saved = (struct saved_lock){lock->owner, lock->first, lock->last, lock->type};
+    saved = (struct saved_lock){held->lock.owner, held->lock.first, held->lock.last, held->lock.type};
     CAPTURE_RECORD(out, &saved);
     out->next = index;
     return E_OK;

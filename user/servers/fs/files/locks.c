@@ -9,7 +9,7 @@
  * touches. Two undos can guard one file, since at most one of them may change it. */
 #include "files/file.h"
 
-#include <vfs/vfs.h>
+#include <vfs/locks.h>
 
 #define LOCKS_MAX 256u /* on one file */
 #define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
@@ -29,34 +29,22 @@ struct guarding {
     uint64_t token, task, anchor;
 };
 
-enum lock_kind { KIND_RANGE, KIND_FLOCK, KIND_MAPPING };
-
-static enum lock_kind kind_of(const struct range_lock *lock)
+static bool is_mapping(const struct range_lock *lock)
 {
-    if (lock->owner == FILE_LOCK_FLOCK)
-        return KIND_FLOCK;
-    return lock->owner == FS_LOCK_MAPPING ? KIND_MAPPING : KIND_RANGE;
+    return lock->owner == FS_LOCK_MAPPING;
 }
 
-static bool same_owner(const struct range_lock *a, const struct range_lock *b)
+static struct vfs_lock decode(const struct range_lock *lock)
 {
-    const bool is_of_process = kind_of(a) == KIND_RANGE && !vfs_lock_is_open_files(a->owner);
-    return a->server == b->server && a->owner == b->owner && (is_of_process || a->opener == b->opener);
-}
-
-static bool overlap(const struct range_lock *a, const struct range_lock *b)
-{
-    return a->first <= b->last && b->first <= a->last;
+    return (struct vfs_lock){lock->server, lock->owner, lock->opener, lock->first, lock->last, lock->type};
 }
 
 static bool conflict(const struct range_lock *held, const struct range_lock *wanted)
 {
-    if (wanted->type == FILE_UNLOCKED || kind_of(held) != kind_of(wanted))
-        return false;
-    if (kind_of(held) == KIND_MAPPING)
-        return held->server != wanted->server;
-    return !same_owner(held, wanted) && overlap(held, wanted) &&
-           (held->type == FILE_LOCK_EXCLUSIVE || wanted->type == FILE_LOCK_EXCLUSIVE);
+    if (is_mapping(held) || is_mapping(wanted))
+        return wanted->type != FILE_UNLOCKED && held->owner == wanted->owner && held->server != wanted->server;
+    const struct vfs_lock of_holder = decode(held), of_caller = decode(wanted);
+    return vfs_lock_excludes(&of_holder, &of_caller);
 }
 
 bool lock_is_parked(const struct range_lock *lock)
@@ -206,8 +194,8 @@ static err_t try_publish(struct file *file, void *context)
         array_add(&locks, SLICE_OF(change->wanted));
     next.locks = array_slice(&locks);
     struct lock_count count = locks_count(&next);
-    const struct range_lock counted = {.first = count.first, .last = count.last};
-    if (next.lock_count.bytes && change->wanted.type == FILE_LOCK_EXCLUSIVE && overlap(&counted, &change->wanted)) {
+    const bool is_counted = count.first <= change->wanted.last && change->wanted.first <= count.last;
+    if (next.lock_count.bytes && change->wanted.type == FILE_LOCK_EXCLUSIVE && is_counted) {
         count.count += !change->task || change->task != count.task;
         count.task = change->task;
         next.lock_count = SLICE_OF(count);
@@ -249,18 +237,16 @@ static err_t publish(struct file *file, struct lock_change *change)
 /* Keeps what `wanted` leaves of `held`, or merges the two. */
 static void carve(struct array *locks, struct range_lock held, struct range_lock *wanted)
 {
-    bool adjacent = (held.first && held.first - 1 == wanted->last) || (wanted->first && wanted->first - 1 == held.last);
-    if (same_owner(&held, wanted) && held.type == wanted->type && (adjacent || overlap(&held, wanted))) {
-        wanted->first = min64(wanted->first, held.first);
-        wanted->last = max64(wanted->last, held.last);
-    } else if (same_owner(&held, wanted) && overlap(&held, wanted)) {
-        if (held.first < wanted->first)
-            ((struct range_lock *)array_add(locks, SLICE_OF(held)))->last = wanted->first - 1;
-        if (held.last > wanted->last)
-            ((struct range_lock *)array_add(locks, SLICE_OF(held)))->first = wanted->last + 1;
-    } else {
+    struct vfs_lock old = decode(&held), merged = decode(wanted), parts[2] = {old};
+    const bool is_other_mapping = is_mapping(&held) && held.opener != wanted->opener;
+    const uint32_t count = is_other_mapping ? 1 : vfs_lock_carve(&old, &merged, parts);
+    for (uint32_t i = 0; i < count; i++) {
+        held.first = parts[i].first;
+        held.last = parts[i].last;
         array_add(locks, SLICE_OF(held));
     }
+    wanted->first = merged.first;
+    wanted->last = merged.last;
 }
 
 err_t locks_set(struct file *file, struct range_lock lock, uint64_t task)
@@ -390,11 +376,11 @@ err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anc
 static err_t locks_beside_guard(struct file *file, uint64_t task, struct array *locks)
 {
     EACH (const struct range_lock, own, file->locks) {
-        if (kind_of(own) != KIND_MAPPING)
+        if (!is_mapping(own))
             return E_AGAIN;
     }
     EACH (const struct range_lock, held, file->inode.locks) {
-        const bool is_harmless = held->server == file->fs->incarnation || kind_of(held) == KIND_MAPPING;
+        const bool is_harmless = held->server == file->fs->incarnation || is_mapping(held);
         if (is_parked_by(held, task) || (!is_harmless && check_grant(file, held, &(struct range_lock){0}) == E_OK))
             continue;
         if (!is_harmless && (held->server != PARKED || held->node != GUARD))

@@ -2,6 +2,8 @@
 #include "files/birth.h"
 #include "snapshots/frozen.h"
 
+#include <layout/reserved.h>
+
 #define NESTING_MAX 4096u
 
 static struct view *view_of(const struct vfs *v)
@@ -12,7 +14,7 @@ static struct view *view_of(const struct vfs *v)
 static struct vfs_node node_of(const struct inode *inode)
 {
     const struct inode_fields *f = &inode->fields;
-    uint32_t traits = inode->value->id == ROOT_INODE ? VFS_DATA_ROOT | VFS_SHARED : 0;
+    uint32_t traits = inode->value->id == ROOT_INODE ? LAYOUT_DATA_ROOT | VFS_SHARED : 0;
     if (inode->value->snapshot)
         traits = VFS_READ_ONLY | VFS_FIXED | VFS_CLOSED;
     return (struct vfs_node){inode->value->id, f->header.type, f->mode, f->user, f->group, traits};
@@ -123,7 +125,8 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
 
 struct vfs nodes_vfs(struct nodes *tree, uint32_t user)
 {
-    static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL};
+    static const struct vfs_ops ops = {describe, lookup,   parent, read_link,
+                                       is_same,  contains, NULL,   layout_traits_of_name};
     return (struct vfs){.ops = &ops, .tree = tree, .user = user, .owner = user};
 }
 

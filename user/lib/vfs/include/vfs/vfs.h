@@ -26,11 +26,11 @@ enum vfs_trait {
     VFS_MOUNT_POINT = 16, /* the caller may have another file system here */
     VFS_SHARED = 32,      /* a directory in which another user may have planted a name */
     VFS_REDIRECTS = 64,   /* a directory for vfs_ops.redirect */
-    /* Directories with reserved names; see access.c. A back end sets the first two, and the walk the others. */
-    VFS_ADMINS_HOME = 128,
-    VFS_DATA_ROOT = 256,
-    VFS_JOB_STORE = 512,
-    VFS_JOB_INPUTS = 1024
+    /* The next three come with a name; see vfs_ops.traits_of_name. */
+    VFS_RESERVED = 128,        /* only the admin role adds the name */
+    VFS_STORE = 256,           /* a directory that anybody may create, and that then belongs to the admin role */
+    VFS_DROP_BOX = 512,        /* the same, and anybody may add regular files to it, but not list it */
+    VFS_FIRST_OWN_TRAIT = 1024 /* this bit and the higher ones are the back end's */
 };
 
 struct vfs_node {
@@ -71,6 +71,8 @@ struct vfs_ops {
                       bool *contains_out);
     /* May replace the step's directory and name, and returns whether it has. */
     bool (*redirect)(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step);
+    /* Also of a missing name. Only called in a directory that has VFS_STORE or a higher trait. */
+    uint32_t (*traits_of_name)(const struct vfs_step *step);
 };
 
 /* A file system, as one request sees it. */
@@ -94,6 +96,7 @@ struct vfs_place {
     enum vfs_ending ending;
     /* Only with VFS_ENDS_IN_NAME: */
     struct vfs_node directory;
+    uint32_t name_traits;
     size_t name_bytes;
     char name[VFS_NAME_MAX + 1];
 };
