@@ -1,7 +1,7 @@
 /* The table of byte-range locks. Pure. */
 #pragma once
 
-#include <vfs/locks.h>
+#include <vfs/lock_rules.h>
 
 #define RANGES_MAX 4096u
 
