@@ -127,7 +127,12 @@ err_t vfs_walk_start(struct vfs_walk *w, struct vfs_place *p)
     ASSERT(!w->links && !w->is_redirected);
     p->has_final_slash = false;
     w->minds_mounts = w->path->start != VFS_ROOT;
-    return begin_at(w, w->path->start, p);
+    const err_t err = begin_at(w, w->path->start, p);
+    const char *text = w->path->text;
+    /* A back end may have forgotten a removed directory. The caller can still leave it, as in step_up. */
+    if (err == E_NO_ENTRY && text[0] == '.' && text[1] == '.' && (!text[2] || text[2] == '/'))
+        return E_SYMLINK;
+    return err;
 }
 
 err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p)
