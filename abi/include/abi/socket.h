@@ -70,8 +70,8 @@ enum socket_flags {
     SOCKET_NO_WAIT = 1,
     SOCKET_PEEK = 2,
     SOCKET_WAIT_ALL = 4,   /* with SOCKET_PEEK */
-    SOCKET_RESUME = 8,     /* connect: wait for the handshake that an interrupted call began */
-    SOCKET_PARTIAL = 16,   /* send: the data is only a part, which is an error except on a stream */
+    SOCKET_RESUME = 8,     /* connect: wait for an interrupted handshake. Send: this is a rest, so keep any error */
+    SOCKET_PARTIAL = 16,   /* send: only a part, which is an error except on a stream. Receive: keep any error */
     SOCKET_FLAGS_ALL = 31, /* those above */
     SOCKET_IF_FITS = 32,   /* receive: if more than the count is waiting, take nothing and fail with E_TOO_LONG */
     SOCKET_MAY_SHARE = 64  /* send and receive: the caller can use a ring instead; see socket_view.ring */

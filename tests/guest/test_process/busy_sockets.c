@@ -245,6 +245,27 @@ static void busy_socket_reports_a_reset_after_a_short_read(void)
     FAILS(take(MOST, MSG_WAITALL), ECONNRESET);
 }
 
+static void *reset_at_the_first_byte(void *unused)
+{
+    char byte;
+    CHECK(read(reader, &byte, 1) == 1 && !close(reader));
+    return unused;
+}
+
+static void busy_socket_reports_a_reset_after_a_short_write(void)
+{
+    enum { PIECES = 400 };
+    static struct iovec pieces[PIECES];
+    pthread_t thread;
+    begin(AF_INET);
+    for (size_t i = 0; i < PIECES; i++)
+        pieces[i] = (struct iovec){pattern, MOST};
+    CHECK(!pthread_create(&thread, NULL, reset_at_the_first_byte, NULL));
+    const ssize_t count = sendmsg(writer, &(struct msghdr){.msg_iov = pieces, .msg_iovlen = PIECES}, 0);
+    CHECK(count > 0 && count < (ssize_t)PIECES * MOST && !pthread_join(thread, NULL));
+    FAILS(read(writer, got, 1), ECONNRESET);
+}
+
 #ifdef __shoal__
 /* A mapping of shared Memory with that size. */
 static void *find_shared(uint64_t bytes)
@@ -298,6 +319,7 @@ const struct test_case busy_socket_cases[] = {CASE(busy_socket_is_ready_at_once)
                                               CASE(busy_socket_holds_more_than_its_ring),
                                               CASE(busy_socket_resets_only_with_unread_input),
                                               CASE(busy_socket_reports_a_reset_after_a_short_read),
+                                              CASE(busy_socket_reports_a_reset_after_a_short_write),
 #ifdef __shoal__
                                               CASE(socket_view_spares_the_server),
                                               CASE(socket_ring_spares_the_server),

@@ -119,7 +119,7 @@ static err_t send_by_message(struct transfer *t, uint32_t *sent_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
     const uint32_t address_bytes = t->address.family ? sizeof t->address : 0;
-    const uint32_t flags = t->flags | (bytes < t->total ? SOCKET_PARTIAL : 0);
+    const uint32_t flags = t->flags | (bytes < t->total ? SOCKET_PARTIAL : 0) | (t->done ? SOCKET_RESUME : 0);
     struct os_memory buffer;
     if (bytes <= SOCKET_SEND_DATA_MAX) {
         char data[SOCKET_SEND_DATA_MAX];
