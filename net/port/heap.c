@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, TRIMMED_AT_ONCE = 1024, CLASSES = 9 };
+enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, TRIMMED_AT_ONCE = 1024, CLASSES = 10 };
 enum { OUTSIDE_HEAP_BYTES = 2560 * 1024 }; /* of the Budget: code, rings and page tables */
 enum { TIMER_SLABS = 2 };                  /* beyond the limit, for the smallest blocks: lwIP cannot lose a timer */
 
@@ -25,7 +25,7 @@ struct slab {
     size_t fresh; /* offset of the first block that was never used */
 };
 
-static const uint32_t block_bytes[CLASSES] = {48, 128, 320, 576, 1664, 4336, 17392, 34784, 69568};
+static const uint32_t block_bytes[CLASSES] = {48, 128, 320, 576, 832, 1664, 4336, 17392, 34784, 69568};
 static struct slab *open[CLASSES], *spare;
 static uint64_t slabs_used, slabs_spare, slabs_limit;
 static uint64_t slabs_unneeded; /* the fewest spare slabs since heap_trim */
