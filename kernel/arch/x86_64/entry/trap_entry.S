@@ -366,8 +366,9 @@ load_stack:
  * memory. A fault in it that cannot be cured goes on at the fixup with rcx holding what is left. */
     .globl usercopy
 usercopy:
-    cmpq $128, %rdx /* unrolled for emulators, as in memory_ops.c */
-    jb 6f
+    leaq -128(%rdx), %rax /* unrolled from 128 bytes to 2 KiB, where a string instruction starts too slowly */
+    cmpq $2048 - 128, %rax
+    jae 6f
     .irp at, 0, 8, 16, 24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 104, 112, 120
 7:  movq \at(%rsi), %rax
 8:  movq %rax, \at(%rdi)
