@@ -56,6 +56,10 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         peer_finished(s);
         return ERR_OK;
     }
+    if (input_adopt(s, p)) {
+        flow_received(pcb, p->tot_len, s->input_bytes);
+        return ERR_OK;
+    }
     const bool offered_again = pcb->state <= CLOSE_WAIT;
     struct chunk *chunk = input_reserve(s, p->tot_len, false);
     if (chunk)

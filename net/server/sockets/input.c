@@ -4,7 +4,7 @@
 #include <os/log.h>
 #include <string.h>
 
-enum { STREAM_CHUNK_BYTES = 23 * TCP_USUAL_MSS, CHUNK_OVERHEAD = 256 };
+enum { STREAM_CHUNK_BYTES = 23 * TCP_USUAL_MSS, CHUNK_OVERHEAD = 256, ADOPTED_BYTES_MIN = 20 * 1024 };
 
 struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate)
 {
@@ -18,7 +18,9 @@ struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate)
     size_t address_at = LWIP_MEM_ALIGN_SIZE(sizeof *chunk + capacity);
     chunk = heap_allocate(address_at + (stream ? 0 : sizeof *chunk->from));
     if (chunk)
-        *chunk = (struct chunk){.capacity = capacity, .from = stream ? NULL : (void *)((char *)chunk + address_at)};
+        *chunk = (struct chunk){.capacity = capacity,
+                                .data = (uint8_t *)(chunk + 1),
+                                .from = stream ? NULL : (void *)((char *)chunk + address_at)};
     return chunk;
 }
 
@@ -34,6 +36,18 @@ void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes)
     s->input_bytes += bytes;
     s->edges |= POLL_READABLE;
     sock_touch(s);
+}
+
+/* Its block can be three times as large, so this ends when memory is short. */
+bool input_adopt(struct sock *s, struct pbuf *frame)
+{
+    const bool is_worth_it = !frame->next && frame->len >= ADOPTED_BYTES_MIN && !heap_is_tight();
+    struct chunk *chunk = is_worth_it ? heap_allocate(sizeof *chunk) : NULL;
+    if (!chunk)
+        return false;
+    *chunk = (struct chunk){.capacity = frame->len, .frame = frame, .data = frame->payload};
+    input_commit(s, chunk, frame->len);
+    return true;
 }
 
 void input_abandon(struct sock *s, struct chunk *chunk)
@@ -88,6 +102,8 @@ static void drop_first(struct sock *s)
         s->input_last = NULL;
     s->input_chunks--;
     parcels_free(chunk->parcel);
+    if (chunk->frame)
+        pbuf_free(chunk->frame);
     heap_free(chunk);
 }
 

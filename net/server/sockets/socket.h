@@ -29,7 +29,8 @@ struct chunk {
     struct socket_address *from; /* messages only; stored in the same block */
     uint64_t origin;             /* datagrams only; see clients.c. 0: it comes from a checkpoint */
     uint32_t start, end, capacity;
-    uint8_t data[];
+    struct pbuf *frame; /* holds the data; NULL if that follows in the same block */
+    uint8_t *data;
 };
 
 struct sock;
@@ -150,6 +151,8 @@ struct sock *sock_take_connection(struct sock *listener);
 struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate);
 void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes);
 void input_abandon(struct sock *s, struct chunk *chunk);
+/* Takes the buffer of a large segment instead of copying it. False if it does not. */
+bool input_adopt(struct sock *s, struct pbuf *frame);
 uint32_t input_space(const struct sock *s);
 /* What one read of `count` bytes covers: the length of the next message, or at most `count` bytes of a stream. */
 uint32_t input_span(const struct sock *s, uint32_t count);
