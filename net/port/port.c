@@ -5,10 +5,11 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <port/lwip.h>
+#include <port/timer.h>
 
 u32_t sys_now(void)
 {
-    return (u32_t)(os_clock(CLOCK_ID_MONOTONIC_NS) / 1000000);
+    return (u32_t)(timer_now_us() / 1000);
 }
 
 void port_assert_failed(const char *text, const char *file, int line)

@@ -10,10 +10,18 @@ enum { LISTS = 64 };
 static struct timer *lists[LISTS];
 static uint64_t earliest_ms[LISTS]; /* may belong to a timer that was stopped */
 static uint64_t used, last_run_ms;  /* `used` has a bit for each list that is not known to be empty */
+static uint64_t reading_us;         /* 0: none */
 
 uint64_t timer_now_us(void)
 {
-    return os_clock(CLOCK_ID_MONOTONIC_NS) / 1000;
+    if (!reading_us)
+        reading_us = os_clock(CLOCK_ID_MONOTONIC_NS) / 1000;
+    return reading_us;
+}
+
+void timer_forget_now(void)
+{
+    reading_us = 0;
 }
 
 static int list_for(uint64_t ms)

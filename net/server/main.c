@@ -118,6 +118,7 @@ static const struct net_server net_handlers = {.socket = handle_socket,
 static void watch_card(void *context)
 {
     card_check();
+    timer_forget_now();
     address_tell();
     heap_trim();
     sys_timeout(card_absent() ? NO_CARD_MS : CHECK_CARD_MS, watch_card, NULL);
@@ -139,9 +140,8 @@ static void arm_timer(uint64_t now)
  * whose answer has inline bytes sends it itself. */
 static void after(struct server *server)
 {
-    const uint64_t now_us = timer_now_us();
     sys_check_timeouts();
-    timers_run(now_us);
+    timers_run(timer_now_us());
     peer_output();
     do
         netif_poll_all();
@@ -150,7 +150,8 @@ static void after(struct server *server)
     card_flush();
     peer_flush();
     multicast_schedule();
-    arm_timer(now_us * 1000);
+    arm_timer(timer_now_us() * 1000);
+    timer_forget_now();
 }
 
 static void notified(struct server *server, uint64_t bits)

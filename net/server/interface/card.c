@@ -15,6 +15,7 @@
 #include <os/service.h>
 #include <os/syscall.h>
 #include <port/heap.h>
+#include <port/timer.h>
 
 #include <string.h>
 
@@ -122,11 +123,13 @@ void card_input(void)
 
 err_t card_configure(uint32_t mtu, uint32_t *granted_out)
 {
+    timer_forget_now();
     return net.card ? netdev_configure(card.driver, os_deadline_ms(CONFIGURE_MS), mtu, net.vlan, granted_out) : E_GONE;
 }
 
 static void bring_up(uint64_t mac, uint32_t mtu)
 {
+    timer_forget_now();
     if (!card.added) {
         netif_add_noaddr(&net.netif, NULL, init, ethernet_input);
         netif_set_default(&net.netif);

@@ -11,7 +11,9 @@ struct timer {
     uint64_t due_ms;
 };
 
+/* Reads the clock once, and repeats that until timer_forget_now, which must accompany every wait. */
 uint64_t timer_now_us(void);
+void timer_forget_now(void);
 /* It expires within a millisecond after `at_us`. TIMER_NEVER stops it. */
 void timer_set(struct timer *t, uint64_t at_us);
 void timers_run(uint64_t now_us);
