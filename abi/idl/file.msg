@@ -116,6 +116,11 @@ op path 19 "The absolute path of an open directory, for fchdir and the *at calls
   out string path[1023]
   fail E_NOT_DIRECTORY, E_NO_ENTRY
 
+op name 60 "The present path of any open file, in its server's naming; empty if it has none. Optional"
+  out u32 device
+  out u64 inode
+  out string path[1023]
+
 op unread 20 "Put the first `count` lent bytes back at the front of the pipe that they were read from. Optional"
   in   u32 count
   lend in data

@@ -21,3 +21,8 @@ op locate 4 "On a root, after `names.open` gave E_NODE_BOUND: the path in this n
 op make_store 5 "Create the store in /data of the account that `names` stands for, as in `mount`"
   in  handle names
   fail E_ACCESS, E_NOT_PERMITTED, E_IO, E_FULL
+
+op name 10 "On a root: the path of the file that it stores at `stored` in the node's name space"
+  in  string stored[63]
+  out string path[1023]
+  fail E_NO_ENTRY

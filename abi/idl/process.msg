@@ -249,3 +249,27 @@ op affinity 91 "The struct cpu_mask of a thread, or with 0 of the oldest one. A 
   in  bytes wanted[32]
   out bytes mask[32]
   fail E_NOT_FOUND, E_NOT_PERMITTED, E_INVALID
+
+op descriptor 100 "The lowest descriptor from `least` on of a process that the caller may signal (abi/open_files.h). E_NO_ENTRY: there is none"
+  in  u32 pid
+  in  u32 least
+  in  bool wants_file
+  out u32 number
+  out u32 flags
+  out bool close_on_exec
+  out optional handle file
+  fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED
+
+op directory 101 "STARTUP_DIRECTORY, STARTUP_TOP or STARTUP_ROOT of such a process, if it has one"
+  in  u32 pid
+  in  u32 slot
+  out optional handle directory
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID, E_NOT_SUPPORTED
+
+op region 102 "Its first struct region_info that ends above `address`. If that maps a file: the offset there, and a struct shown_name. E_NO_ENTRY: there is none"
+  in  u32 pid
+  in  u64 address
+  out u64 offset
+  out bytes region[64]
+  out bytes name[1040]
+  fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED

@@ -47,11 +47,11 @@ void process_note_lock(struct process *p, struct object *o)
 
 err_t control_PROCESS_GRANT(struct control *c)
 {
-    struct process *p = process_of(c);
+    struct process *from = c->c == 1 ? process_of(c) : c->self, *p = c->c == 1 ? c->self : process_of(c);
     struct handle_entry *e;
     if (c->b & ~(uint64_t)RIGHTS_ALL)
         return E_INVALID;
-    err_t err = handle_decode(c->self, c->a, OBJECT_NONE, RIGHT_TRANSFER, &e);
+    err_t err = handle_decode(from, c->a, c->c == 1 ? OBJECT_ENDPOINT : OBJECT_NONE, RIGHT_TRANSFER, &e);
     if (err == E_OK)
         err = handle_reserve(p, 1);
     if (err != E_OK)

@@ -29,6 +29,7 @@ enum startup_handle {
     STARTUP_CLUSTER = 11,   /* Endpoint of the cluster service with this process's permissions */
     STARTUP_FDS = 12,       /* first of 4 more inherited file descriptors, 3..6 */
     STARTUP_EXTRA = 16,     /* first of the handles named by a server's manifest (devices, peers), in its order */
+    STARTUP_TOP = 21,       /* with STARTUP_HAS_TOP: the directory that chroot has made its root */
     STARTUP_DIRECTORY = 22, /* the working directory, open */
     STARTUP_ROOT = 23       /* the image that it runs in (abi/idl/images.msg) */
 };
@@ -37,6 +38,8 @@ enum startup_handle {
 #define STARTUP_DIRECTORY_IS_CURRENT (1u << 31)
 /* In fd_mask. The process has taken record locks before its exec, so `close` and `exit` must release them. */
 #define STARTUP_HAS_RECORD_LOCKS (1u << 30)
+/* In fd_mask. Without it, STARTUP_TOP is one of the extra handles. */
+#define STARTUP_HAS_TOP (1u << 29)
 
 struct startup {
     uint64_t magic;

@@ -54,7 +54,7 @@ err_t serve_pids(struct request *r, const struct process_pids_in *in, struct pro
 
 /* ---- parts ---- */
 
-static bool read_exactly(const struct child *c, uint64_t address, void *to, uint64_t bytes)
+bool child_read(const struct child *c, uint64_t address, void *to, uint64_t bytes)
 {
     for (uint64_t done = 0; done < bytes;) {
         const struct sys_result r =
@@ -70,11 +70,11 @@ static bool find_part(const struct child *c, enum process_part part, struct proc
 {
     struct process_parts parts;
     struct startup startup;
-    if (read_exactly(c, PROCESS_PARTS_VA, &parts, sizeof parts) && parts.magic == PROCESS_PARTS_MAGIC) {
+    if (child_read(c, PROCESS_PARTS_VA, &parts, sizeof parts) && parts.magic == PROCESS_PARTS_MAGIC) {
         *span_out = parts.spans[part];
         return true;
     }
-    if (part != PART_ARGUMENTS || !read_exactly(c, STARTUP_VA, &startup, sizeof startup))
+    if (part != PART_ARGUMENTS || !child_read(c, STARTUP_VA, &startup, sizeof startup))
         return false;
     *span_out = (struct process_span){STARTUP_VA + startup.argv_offset, startup.envv_offset - startup.argv_offset};
     return true;
@@ -96,7 +96,7 @@ err_t serve_part(struct request *r, const struct process_part_in *in, struct pro
     const uint64_t left = in->offset < span.bytes && in->offset < STARTUP_ARGUMENTS_MAX ? span.bytes - in->offset : 0;
     const uint32_t bytes = left < sizeof data ? (uint32_t)left : sizeof data;
     out->data = data;
-    out->data_length = read_exactly(c, span.address + in->offset, data, bytes) ? bytes : 0;
+    out->data_length = child_read(c, span.address + in->offset, data, bytes) ? bytes : 0;
     return E_OK;
 }
 
@@ -110,7 +110,7 @@ static void describe_ids(const struct request *r, const struct child *c, struct 
     d->owner = c->user;
     d->user = d->user_group = (struct shown_ids){c->user, c->user, c->user};
     if ((c->user == OWNER_ADMIN || c->user == caller_user(r)) && find_part(c, PART_IDS, &span) &&
-        read_exactly(c, span.address, ids, sizeof ids)) {
+        child_read(c, span.address, ids, sizeof ids)) {
         d->user = ids[0];
         d->user_group = ids[1];
     }

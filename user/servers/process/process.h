@@ -221,7 +221,13 @@ void child_signal(const struct child *c, uint32_t number, uint64_t detail);
 void group_listen(struct child *c); /* subscribes it to the terminal signals of its group */
 void group_hang_up(const struct child *ended);
 
+/* open_files.c */
+PROCESS_HANDLER(descriptor);
+PROCESS_HANDLER(directory);
+PROCESS_HANDLER(region);
+
 /* monitor.c, activity.c, nice.c */
+bool child_read(const struct child *c, uint64_t address, void *to, uint64_t bytes);
 PROCESS_HANDLER(pids);
 PROCESS_HANDLER(details);
 PROCESS_HANDLER(part);

@@ -1,0 +1,133 @@
+/* The descriptors, directories and mappings that a process shows (abi/open_files.h).
+ *
+ * The process may be running, and may have written anything. So every loop has a bound, and no handle of it is called. */
+#include "process.h"
+
+#include <abi/open_files.h>
+#include <os/syscall.h>
+
+#define DESCRIPTORS_MAX (1u << HANDLE_INDEX_BITS)
+
+static err_t find_files(const struct request *r, uint32_t pid, const struct child **child_out, struct shown_files *out)
+{
+    uint64_t magic;
+    const struct child *c = *child_out = child_shown(r, pid);
+    if (!c)
+        return pid < PROCESS_SERIAL_FIRST ? E_NOT_SUPPORTED : E_NOT_FOUND;
+    if (!caller_may_signal(r, c) || r->remote)
+        return E_ACCESS;
+    const bool shows = child_read(c, PROCESS_PARTS_VA, &magic, sizeof magic) && magic == PROCESS_PARTS_MAGIC &&
+                       child_read(c, SHOWN_FILES_VA, out, sizeof *out) && out->descriptors;
+    return shows ? E_OK : E_NOT_SUPPORTED;
+}
+
+static err_t copy_handle(const struct child *c, handle_t its, handle_t *copy_out)
+{
+    const struct sys_result r = os_control(c->process, OP_PROCESS_GRANT, its, RIGHTS_ALL, 1, 0);
+    *copy_out = r.err ? HANDLE_NONE : (handle_t)r.value;
+    return r.err ? E_NO_ENTRY : E_OK;
+}
+
+/* A page of the table that was never touched cannot be read. */
+static bool next_descriptor(const struct child *c, const struct shown_files *files, uint32_t *number,
+                            struct shown_descriptor *out)
+{
+    static struct shown_descriptor part[PAGE_BYTES / sizeof *out];
+    uint32_t end;
+    if (!child_read(c, files->descriptor_end, &end, sizeof end) || end > DESCRIPTORS_MAX ||
+        files->descriptors % sizeof *out)
+        return false;
+    for (uint32_t count; *number < end; *number += count) {
+        const uint64_t address = files->descriptors + *number * sizeof *out;
+        count = (uint32_t)((PAGE_BYTES - address % PAGE_BYTES) / sizeof *out);
+        if (!child_read(c, address, part, count * sizeof *out))
+            continue;
+        for (uint32_t i = 0; i < count && *number + i < end; i++) {
+            if (part[i].file) {
+                *number += i;
+                *out = part[i];
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+err_t serve_descriptor(struct request *r, const struct process_descriptor_in *in, struct process_descriptor_out *out)
+{
+    const struct child *c;
+    struct shown_files files;
+    struct shown_descriptor d, after;
+    struct shown_file file;
+    const err_t err = find_files(r, in->pid, &c, &files);
+    if (err)
+        return err;
+    out->number = in->least;
+    if (!next_descriptor(c, &files, &out->number, &d) || !child_read(c, d.file, &file, sizeof file))
+        return E_NO_ENTRY;
+    out->flags = file.flags;
+    out->close_on_exec = d.close_on_exec != 0;
+    if (!in->wants_file)
+        return E_OK;
+    if (!child_read(c, files.descriptors + out->number * sizeof d, &after, sizeof after) || after.file != d.file)
+        return E_NO_ENTRY; /* it was closed, so `file` may be anything */
+    out->file_give = true;
+    return copy_handle(c, file.handle, &out->file);
+}
+
+err_t serve_directory(struct request *r, const struct process_directory_in *in, struct process_directory_out *out)
+{
+    const struct child *c;
+    struct shown_files files;
+    struct startup startup;
+    if (in->slot != STARTUP_DIRECTORY && in->slot != STARTUP_TOP && in->slot != STARTUP_ROOT)
+        return E_INVALID;
+    const err_t err = find_files(r, in->pid, &c, &files);
+    if (err || !child_read(c, STARTUP_VA, &startup, sizeof startup))
+        return err ? err : E_NOT_FOUND;
+    if (!startup.handles[in->slot] || (in->slot == STARTUP_TOP && !(startup.fd_mask & STARTUP_HAS_TOP)))
+        return E_OK;
+    out->directory_give = true;
+    return copy_handle(c, startup.handles[in->slot], &out->directory) ? E_NOT_FOUND : E_OK;
+}
+
+static bool find_mapping(const struct child *c, const struct shown_files *files, uint64_t address,
+                         struct shown_mapping *out)
+{
+    struct shown_mappings all;
+    if (!child_read(c, files->mappings, &all, sizeof all))
+        return false;
+    for (uint64_t low = 0, high = all.count; low < high;) {
+        const uint64_t middle = low + (high - low) / 2;
+        if (!child_read(c, all.address + middle * sizeof *out, out, sizeof *out))
+            return false;
+        if (address >= out->end)
+            low = middle + 1;
+        else if (address < out->start)
+            high = middle;
+        else
+            return true;
+    }
+    return false;
+}
+
+err_t serve_region(struct request *r, const struct process_region_in *in, struct process_region_out *out)
+{
+    static struct region_info region;
+    static struct shown_name name;
+    const uint32_t head = offsetof(struct shown_name, path);
+    const struct child *c;
+    struct shown_files files;
+    struct shown_mapping m;
+    _Static_assert(sizeof region <= PROCESS_REGION_REGION_MAX && sizeof name <= PROCESS_REGION_NAME_MAX, "sizes");
+    const err_t err = find_files(r, in->pid, &c, &files);
+    if (err || os_control(c->process, OP_PROCESS_REGION, in->address, (uint64_t)&region, 0, 0).err)
+        return err ? err : E_NO_ENTRY;
+    *out = (struct process_region_out){.region = &region, .region_length = sizeof region, .name = &name};
+    if (find_mapping(c, &files, region.start, &m) && child_read(c, m.name, &name, head) &&
+        name.path_bytes < sizeof name.path && child_read(c, m.name + head, name.path, name.path_bytes)) {
+        out->offset = m.offset + (region.start - m.start);
+        out->name_length = head + name.path_bytes;
+    }
+    return E_OK;
+}
