@@ -74,6 +74,21 @@ op readlink_at 8 "The target of a symbolic link; E_INVALID for any other kind of
   out string target[1023]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
 
+op xattr_at 20 "As file.xattr, for the actions that change nothing"
+  in  u32 action
+  in  bool follow
+  in  bytes argument[256]
+  in  string path[2039]
+  in  handle directory
+  out bytes answer[4000]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_NOT_FOUND, E_NOT_SUPPORTED
+
+op link_file 21 "Give an open file the additional name `path`"
+  in  string path[2039]
+  in  handle file
+  in  handle directory
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL, E_CROSS_DEVICE, E_NOT_PERMITTED
+
 op advance 9 "Walk as far as the first link, mount or last name; `stop` is an enum path_stop. The path continues at `reached`, or else where it began, with `head` and then what follows its first `consumed` bytes. A `..` does not leave `top`"
   in  bool follow
   in  string path[1023]

@@ -166,6 +166,19 @@ op merge 25 "Write those bytes of `data` at `offset` whose bit in `mask` is set,
   in  bytes mask[256]
   fail E_READ_ONLY, E_FULL, E_INVALID
 
+op xattr 45 "Read or change extended attributes (enum xattr_action). Optional"
+  in  u32 action
+  in  bytes argument[4000]
+  out bytes answer[4000]
+  fail E_NOT_FOUND, E_EXISTS, E_NOT_SUPPORTED, E_NOT_PERMITTED, E_READ_ONLY, E_FULL, E_QUOTA
+
+op allocate 46 "Apply an enum allocate_action to the first `done` bytes of a range, at least one. Optional"
+  in  u32 action
+  in  u64 offset
+  in  u64 bytes
+  out u64 done
+  fail E_TOO_BIG, E_FULL, E_QUOTA
+
 op capacity 50 "What a pipe can hold. Unless `bytes` is 0, that first becomes the next power of two pages. Optional"
   in  u32 bytes
   out u32 capacity

@@ -49,6 +49,6 @@ op create 6 "Create these entries in order, each with its inode. E_EXISTS: a nam
 op change 7 "Apply one entry (enum transfer_change)"
   in  u32 change
   in  u64 trash
-  in  bytes entry[3600]
   in  handle authority
+  lend in entry
   fail E_NO_RIGHT, E_INVALID, E_EXISTS, E_NO_ENTRY, E_NOT_EMPTY, E_FULL, E_IO

@@ -28,7 +28,8 @@ enum change_kind {
     CHANGE_CUT,       /* a 64-bit length to which the inode shrinks. CHANGE_BYTES has all beyond it but the holes */
     CHANGE_UNDOING,   /* text: the folder of an undo that begins */
     CHANGE_UNDONE,    /* all that precedes this was taken back, from the journal on whose number is `subject` */
-    CHANGE_LOCKED     /* the task asks for an exclusive lock on the inode */
+    CHANGE_LOCKED,    /* the task asks for an exclusive lock on the inode */
+    CHANGE_XATTRS     /* follows the claim of an inode that has extended attributes: their set (abi/xattr.h) */
 };
 
 /* Followed by its body, padded to a multiple of 8. */

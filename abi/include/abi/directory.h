@@ -7,6 +7,19 @@
  * may be a symbolic link. It needs no permission on the file, and cannot read, list or lock it. */
 #define OPEN_NAME_ONLY 256u
 
+/* With OPEN_WRITE: creates a regular file without a name in the directory that the path names. Unless OPEN_EXCLUSIVE is
+ * set, directory.link_file can give it one. */
+#define OPEN_UNNAMED 0x1000u
+/* For file.flags in /data: each write is committed before its answer, and each read sees all committed writes. */
+#define OPEN_DIRECT 0x2000u
+
+enum allocate_action {
+    ALLOCATE_CHECK = 1, /* fails if the space or the quota cannot suffice, and changes nothing */
+    ALLOCATE_GROW,      /* fills holes with stored zeros, and extends the file */
+    ALLOCATE_INSIDE,    /* the same, up to the file's end */
+    ALLOCATE_PUNCH      /* makes a hole */
+};
+
 enum rename_flags { RENAME_FLAG_NO_REPLACE = 1, RENAME_FLAG_EXCHANGE = 2 };
 
 /* As a record lock's owner: the open file owns it. A request also has FILE_LOCK_OF_OPEN_FILE in its type, so that a

@@ -4,7 +4,7 @@
 #include <abi/types.h>
 
 #define TRANSFER_ROOT      1u /* the inode of /data */
-#define TRANSFER_MARKS_MAX 3000u
+#define TRANSFER_MARKS_MAX 7000u
 #define TRANSFER_DATA_MAX  12288u
 
 /* The 64-bit numbers of the volumes from which this one was restored with its ids, and then its own. */
@@ -24,7 +24,8 @@ enum transfer_change {
 };
 
 /* A directory entry and its inode. The name, the marks and the data follow. The marks are what the file server keeps in
- * an inode for checkpoints. The data is all of a small new file or a symbolic link, or nothing. */
+ * an inode for checkpoints, and its extended attributes. The data is all of a small new file or a symbolic link, or
+ * nothing. */
 struct __attribute__((packed)) transfer_entry {
     uint64_t directory, link, inode;
     uint64_t bytes, accessed_ns, modified_ns, changed_ns;

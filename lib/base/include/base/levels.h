@@ -35,5 +35,6 @@
 #define LEVEL_KEPT_ATTEMPTS   6u /* ended attempts on their way into the history */
 #define LEVEL_LONG_ARGUMENTS  6u /* a script's arguments among its stored variables */
 #define LEVEL_SNAPSHOTS       6u /* of /data: ring 2, and versions in registers */
+#define LEVEL_XATTRS          6u /* extended attributes in inodes, journals and checkpoints */
 #define LEVEL_QUOTAS          6u
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */

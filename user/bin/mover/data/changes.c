@@ -1,5 +1,6 @@
 #include "changes.h"
 
+#include <abi/xattr.h>
 #include <base/crc32c.h>
 #include <string.h>
 
@@ -28,6 +29,8 @@ bool change_record_is_valid(const struct change_record *r)
     case CHANGE_BYTES:
     case CHANGE_CUT:
         return r->bytes >= sizeof(uint64_t);
+    case CHANGE_XATTRS:
+        return r->bytes <= XATTR_SET_MAX;
     default:
         return r->kind == CHANGE_FAILED || r->kind == CHANGE_UNDONE || r->kind == CHANGE_LOCKED;
     }

@@ -69,18 +69,19 @@ struct chain {
     char *path;      /* below /data, while it is pending */
 };
 
-struct claim {
-    struct change_claim before;
-    size_t earlier; /* the file's claim before it, plus 1 */
-    bool has_failed;
-    bool is_void; /* the check has found that it was not carried out */
-};
-
 /* Earlier bytes of a file, in a journal. */
 struct piece {
     uint64_t offset, bytes, stored_at;
     handle_t journal;
     size_t earlier;
+};
+
+struct claim {
+    struct change_claim before;
+    struct piece xattrs; /* the set that the inode had */
+    size_t earlier;      /* the file's claim before it, plus 1 */
+    bool has_failed;
+    bool is_void; /* the check has found that it was not carried out */
 };
 
 /* An inode that the task has claimed. */

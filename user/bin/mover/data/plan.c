@@ -167,6 +167,10 @@ static void read_record(const struct journal_file *journal, const struct change_
         read_claim(r->subject, body);
         read_known_names(r);
         break;
+    case CHANGE_XATTRS:
+        plan.claims[file_of(r->subject)->last_claim - 1].xattrs =
+            (struct piece){.bytes = r->bytes, .stored_at = at + sizeof *r, .journal = journal->file};
+        break;
     case CHANGE_LOCKED:
         *APPEND(plan.locked, plan.locked_count) = r->subject;
         break;

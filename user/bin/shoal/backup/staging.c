@@ -52,9 +52,16 @@ static uint64_t make_directory(const char *suffix)
     return status.st_ino;
 }
 
+static err_t try_change(enum transfer_change kind, const struct transfer_entry *e, uint64_t to)
+{
+    static struct os_memory lent;
+    memcpy(data_block(&lent)->at, e, transfer_entry_bytes(e));
+    return transfer_change(DATA_CALL, kind, to, shoal_cluster(), lent.handle, 0, transfer_entry_bytes(e));
+}
+
 static void change(enum transfer_change kind, const struct transfer_entry *e, uint64_t to)
 {
-    require(transfer_change(DATA_CALL, kind, to, e, transfer_entry_bytes(e), shoal_cluster()));
+    require(try_change(kind, e, to));
 }
 
 static void visit_names(uint64_t directory, void (*visit)(const struct transfer_entry *, void *))
@@ -214,7 +221,7 @@ static void publish(const struct transfer_entry *staged, void *unused)
     struct transfer_entry *e = memcpy(data_block(&batch)->at, staged, transfer_entry_bytes(staged));
     e->directory = TRANSFER_ROOT;
     e->link ^= STAGED_LINK;
-    const err_t err = transfer_change(DATA_CALL, TRANSFER_LINK, 0, e, transfer_entry_bytes(e), shoal_cluster());
+    const err_t err = try_change(TRANSFER_LINK, e, 0);
     require(err == E_EXISTS && is_published(e) ? E_OK : err);
     change(TRANSFER_UNLINK, staged, 0);
 }

@@ -20,3 +20,14 @@
 #define POSIX_FADV_NOREUSE    5
 
 int posix_fadvise(int fd, off_t offset, off_t length, int advice);
+int posix_fallocate(int fd, off_t offset, off_t length);
+
+#if __GNU_VISIBLE
+#define O_TMPFILE (0x800000 | O_DIRECTORY)
+
+#define FALLOC_FL_KEEP_SIZE  0x01
+#define FALLOC_FL_PUNCH_HOLE 0x02
+#define FALLOC_FL_ZERO_RANGE 0x10
+
+int fallocate(int fd, int mode, off_t offset, off_t length);
+#endif

@@ -82,8 +82,9 @@ static err_t on_create(struct request *r, const struct transfer_create_in *in, s
 
 static err_t on_change(struct request *r, const struct transfer_change_in *in, struct transfer_change_out *out)
 {
-    const struct slice entry = {memcpy(request_scratch(r), in->entry, in->entry_length), in->entry_length};
+    const struct slice entry = {request_scratch(r), in->entry_length};
     TRY(admit(in->authority));
+    TRY(entry.bytes > IPC_LENT_MAX ? E_INVALID : lent_read(r->reply, 0, request_scratch(r), entry.bytes));
     return import_change(&the_fs, in->change, entry, in->trash);
 }
 

@@ -1,0 +1,20 @@
+/* Extended attributes. Those of a file form one *set*: for each, the value's length in two bytes, the name with its
+ * zero byte, and the value. Inodes, journals, checkpoints and backups store sets. */
+#pragma once
+
+#define XATTR_SET_MAX    4000u
+#define XATTR_NAME_BYTES 256u /* with the zero byte */
+#define XATTR_PREFIX     "user."
+
+/* The argument is a name with its zero byte, and for a change then the value. */
+enum xattr_action {
+    XATTR_ACTION_GET = 1,
+    XATTR_ACTION_LIST, /* no argument; answers with the names, each with its zero byte */
+    XATTR_ACTION_SAVE, /* no argument; answers with the set */
+    /* Changes: */
+    XATTR_ACTION_SET,
+    XATTR_ACTION_CREATE,
+    XATTR_ACTION_REPLACE,
+    XATTR_ACTION_REMOVE,
+    XATTR_ACTION_LOAD /* the argument is a set, which replaces the file's */
+};
