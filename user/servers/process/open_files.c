@@ -1,9 +1,11 @@
 /* The descriptors, directories and mappings that a process shows (abi/open_files.h).
  *
- * The process may be running, and may have written anything. So every loop has a bound, and no handle of it is called. */
+ * The process may be running, and may have written anything. So every loop has a bound, and no handle of it is called.
+ */
 #include "process.h"
 
 #include <abi/open_files.h>
+#include <abi/paging.h>
 #include <os/syscall.h>
 
 #define DESCRIPTORS_MAX (1u << HANDLE_INDEX_BITS)
