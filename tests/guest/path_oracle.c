@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 #ifndef RENAME_NOREPLACE
 #include <shoal/files.h>
@@ -29,6 +30,8 @@ enum call {
     RENAME,
     RENAME_TO_FREE,
     CHMOD,
+    XATTR,
+    TMPFILE,
     KINDS
 };
 
@@ -89,6 +92,20 @@ static int use(int fd, int flags)
     return close(fd);
 }
 
+static int link_unnamed(const struct operand *o)
+{
+    char name[32];
+    const int fd = openat(AT_FDCWD, o->text, O_TMPFILE | O_WRONLY, 0644);
+    if (fd < 0)
+        return -1;
+    const struct operand to = random_operand();
+    snprintf(name, sizeof name, "/dev/fd/%d", fd);
+    const int result = linkat(AT_FDCWD, name, to.directory, to.text, AT_SYMLINK_FOLLOW), error = errno;
+    close(fd);
+    errno = error;
+    return result;
+}
+
 static int call_with_one(enum call call, const struct operand *o)
 {
     static const int open_flags[] = {O_RDONLY, O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_WRONLY, O_RDONLY | O_TRUNC};
@@ -108,6 +125,12 @@ static int call_with_one(enum call call, const struct operand *o)
         if (readlinkat(o->directory, o->text, target, sizeof target - 1) < 0)
             return -1;
         return printf(" -> %s", *target == '/' ? strstr(target, base) + strlen(base) : target);
+    case XATTR:
+        if (below(2))
+            return (below(2) ? setxattr : lsetxattr)(o->text, "user.a", "", 0, XATTR_CREATE);
+        return (int)(below(2) ? getxattr : lgetxattr)(o->text, "user.a", NULL, 0);
+    case TMPFILE:
+        return link_unnamed(o);
     case CHMOD:
         return fchmodat(o->directory, o->text, 0700 | below(0100), 0);
     default:
@@ -133,9 +156,9 @@ static const char *name_of(int error)
     static const struct {
         int number;
         const char *name;
-    } errors[] = {{ENOENT, "ENOENT"}, {EEXIST, "EEXIST"}, {ENOTDIR, "ENOTDIR"},
-                  {EISDIR, "EISDIR"}, {EINVAL, "EINVAL"}, {EPERM, "EPERM"},
-                  {EBUSY, "EBUSY"},   {ELOOP, "ELOOP"},   {ENOTEMPTY, "ENOTEMPTY"}};
+    } errors[] = {{ENOENT, "ENOENT"},       {EEXIST, "EEXIST"},  {ENOTDIR, "ENOTDIR"}, {EISDIR, "EISDIR"},
+                  {EINVAL, "EINVAL"},       {EPERM, "EPERM"},    {EBUSY, "EBUSY"},     {ELOOP, "ELOOP"},
+                  {ENOTEMPTY, "ENOTEMPTY"}, {ENODATA, "ENODATA"}};
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
         if (errors[i].number == error)
             return errors[i].name;
@@ -144,8 +167,9 @@ static const char *name_of(int error)
 
 int main(int argc, char **argv)
 {
-    static const char *const names[KINDS] = {"stat",   "lstat", "open", "create", "mkdir",     "symlink", "readlink",
-                                             "unlink", "rmdir", "link", "rename", "noreplace", "chmod"};
+    static const char *const names[KINDS] = {"stat",    "lstat",     "open",   "create", "mkdir",
+                                             "symlink", "readlink",  "unlink", "rmdir",  "link",
+                                             "rename",  "noreplace", "chmod",  "xattr",  "tmpfile"};
     umask(022);
     if (argc != 4)
         errx(2, "usage: path_oracle DIRECTORY SEED CALLS");

@@ -15,6 +15,8 @@
 #include "quorum/lease.h"
 #include "sim.h"
 
+#include <abi/xattr.h>
+#include <idl/directory.h>
 #include <os/syscall.h>
 
 #define WORK       "/w"
@@ -24,7 +26,7 @@
 #define PATH_BYTES 160u
 
 struct item {
-    uint64_t directory, inode, bytes, modified_ns, sum;
+    uint64_t directory, inode, bytes, modified_ns, sum, xattrs_sum;
     uint64_t fresh_bytes; /* that the task has written since its checkpoint */
     uint32_t kind, mode;
     bool is_kept; /* in the folder of an undo */
@@ -78,6 +80,10 @@ static void read_item(const char *path, struct item *n)
     struct file_attributes a;
     OK(path_describe(elsewhere(), path, &a));
     *n = (struct item){.inode = a.inode, .kind = a.kind, .mode = a.mode};
+    struct inode inode;
+    OK(path_lookup(elsewhere(), path, &inode));
+    n->xattrs_sum = checksum(inode.xattrs, 0);
+    value_drop(inode.value);
     if (a.kind != FILE_REGULAR)
         return;
     OK(read_file(elsewhere(), path, &bytes));
@@ -190,11 +196,33 @@ static err_t task_open(const char *path)
     return below(2) ? file_sync(*file, NEVER) : E_OK;
 }
 
+static err_t task_mark_file(const char *path)
+{
+    char argument[] = "user.a\0x", answer;
+    handle_t file;
+    argument[sizeof "user.a"] = (char)below(100);
+    TRY(names_open(data, NEVER, OPEN_NAME_ONLY, 0, path, &file, NULL, NULL));
+    const err_t err = file_xattr(file, NEVER, below(4) ? XATTR_ACTION_SET : XATTR_ACTION_REMOVE, argument,
+                                 sizeof argument, &answer, 0, NULL);
+    os_handle_close(file);
+    return err;
+}
+
+static err_t task_link_unnamed(const char *to)
+{
+    handle_t file;
+    OK(names_open(data, NEVER, OPEN_UNNAMED | OPEN_WRITE, 0644, "/data" WORK, &file, NULL, NULL));
+    task_write(file, 0);
+    const err_t err = directory_link_file(data, NEVER, to, file, data);
+    os_handle_close(file);
+    return err;
+}
+
 static void task_step(void)
 {
     char path[PATH_BYTES], to[PATH_BYTES];
     const handle_t file = open_files[below(OPEN_FILES)];
-    const uint64_t choice = below(20);
+    const uint64_t choice = below(24);
     pick_path(path, choice != 16 && choice != 19 && (choice >= 6 || below(2)));
     pick_path(to, false);
     has_linked |= choice == 17;
@@ -219,8 +247,15 @@ static void task_step(void)
     else if (choice < 19)
         trace("task", "chmod", path, "",
               names_change(data, NEVER, CHANGE_MODE, 0700 | (uint32_t)below(64), 0, 0, 0, 0, path));
-    else
+    else if (choice < 20)
         trace("task", "symlink", path, "", names_symlink(data, NEVER, "target", path));
+    else if (choice < 21)
+        trace("task", "link unnamed", to, "", task_link_unnamed(to));
+    else if (choice < 23 && file)
+        OK(file_allocate(file, NEVER, below(3) ? ALLOCATE_PUNCH : ALLOCATE_GROW, pick_offset(), 1 + below(200000),
+                         NULL));
+    else
+        trace("task", "setxattr", path, "", task_mark_file(path));
 }
 
 static struct touched *note_touch(const char *path)
@@ -420,7 +455,8 @@ static void run_until_loss(void)
 
 static bool is_alike(const struct item *a, const struct item *b)
 {
-    return a && b && a->sum == b->sum && a->bytes == b->bytes && a->mode == b->mode && a->modified_ns == b->modified_ns;
+    return a && b && a->sum == b->sum && a->xattrs_sum == b->xattrs_sum && a->bytes == b->bytes && a->mode == b->mode &&
+           a->modified_ns == b->modified_ns;
 }
 
 static void check_unchanged(void)

@@ -193,6 +193,9 @@ err_t names_change(handle_t names, uint64_t deadline, uint32_t which, uint32_t m
 /* Only guests test these. */
 err_t names_mknod(handle_t names, uint64_t deadline, uint32_t kind, uint32_t mode, const char *path, handle_t endpoint) { abort(); }
 err_t names_space(handle_t names, uint64_t deadline, const char *path, uint64_t *bytes, uint64_t *free_bytes, uint64_t *files, uint64_t *free_files, bool *read_only) { abort(); }
+err_t file_xattr(handle_t file, uint64_t deadline, uint32_t action, const void *argument, uint32_t bytes, void *answer, uint32_t room, uint32_t *bytes_out) { abort(); }
+err_t file_change(handle_t file, uint64_t deadline, uint32_t which, uint32_t mode, uint32_t user, uint32_t group, uint64_t accessed_ns, uint64_t modified_ns) { abort(); }
+err_t directory_link_file(handle_t names, uint64_t deadline, const char *path, handle_t file, handle_t directory) { abort(); }
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out) { abort(); }
 err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t bytes) { abort(); }
 

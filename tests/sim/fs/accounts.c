@@ -208,6 +208,27 @@ void scenario_quotas(void)
     limit_after_a_restart();
 }
 
+void scenario_quota_features(void)
+{
+    struct opener o;
+    world.keeps_order = true;
+    alices_limits[QUOTA_BYTES] = 4 * MIB;
+    start_cluster(3, 64 * MIB, false);
+    OK((opener_open)(on(1), AS(ALICE), "", OPEN_UNNAMED | OPEN_WRITE, 0600, NO_FENCE, &o));
+    EXPECT_ERROR(allocate_range(&o, ALLOCATE_CHECK, 0, 5 * MIB), E_QUOTA);
+    OK(allocate_range(&o, ALLOCATE_CHECK, 0, 4 * MIB));
+    EXPECT_ERROR(allocate_range(&o, ALLOCATE_GROW, 0, 5 * MIB), E_QUOTA);
+    expect_usage(on(2), ALICE, 4 * MIB, 1);
+    OK(opener_write(&o, MIB, pattern(1, 100000), NO_ORIGIN));
+    EXPECT_ERROR(set_xattr(&o, pattern(1, 991)), E_QUOTA);
+    OK(allocate_range(&o, ALLOCATE_PUNCH, MIB, 2 * MIB));
+    expect_usage(on(2), ALICE, 2 * MIB, 1);
+    OK(set_xattr(&o, pattern(1, 991)));
+    expect_usage(on(2), ALICE, 2 * MIB + 1000, 1);
+    OK(opener_close(&o));
+    expect_usage(on(2), ALICE, 0, 0);
+}
+
 /* In messages and disk operations. */
 static uint64_t cost_of_writes(const char *directory)
 {

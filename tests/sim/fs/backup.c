@@ -26,6 +26,7 @@ static struct backup {
     struct array steps, packed;
 } chain[BACKUPS], *backup;
 static uint32_t last_range;
+static bool has_holes; /* punched ones, and extended attributes */
 
 typedef err_t visitor(struct fs *fs, const struct transfer_entry *e);
 
@@ -37,7 +38,7 @@ static struct slice bytes_of(const struct transfer_entry *e)
 /* The entries are never freed. */
 static err_t visit_entries(struct fs *fs, struct comparison c, visitor *visit)
 {
-    c.rows_bytes_max = 16000 + below(50000);
+    c.rows_bytes_max = max64(20000, 16000 + below(50000));
     do {
         c.rows = (struct array){0};
         TRY(export_entries(fs, &c));
@@ -68,6 +69,10 @@ static void change_contents(struct fs *fs, const char *path)
     if (!below(3))
         (void)opener_truncate(&o, below(2) * below(300000), NO_ORIGIN);
     (void)opener_write(&o, below(2) * below(300000), pattern(host_random(), below(below(3) ? 500 : 100000)), NO_ORIGIN);
+    if (has_holes) {
+        (void)allocate_range(&o, below(3) ? ALLOCATE_PUNCH : ALLOCATE_GROW, below(200000), below(200000));
+        (void)set_xattr(&o, pattern(host_random(), below(3990)));
+    }
     (void)opener_close(&o);
 }
 
@@ -96,6 +101,15 @@ static void change_tree(struct fs *fs)
         change_contents(fs, file.text);
 }
 
+static uint64_t digest_xattrs(const char *path)
+{
+    struct inode inode;
+    OK(path_lookup(on(2), path, &inode));
+    const uint64_t sum = checksum(inode.xattrs, inode.value->id);
+    value_drop(inode.value);
+    return sum;
+}
+
 /* Of the names, ids, attributes and contents, as programs see them. */
 static uint64_t digest_tree(const char *path)
 {
@@ -112,6 +126,7 @@ static uint64_t digest_tree(const char *path)
         const uint64_t facts[] = {a.inode, a.mode, a.modified_ns, a.links,
                                   a.kind == FILE_REGULAR ? checksum(array_slice(&data), 0) : digest_tree(child)};
         host_log(on(2), "file %s: %lx %o %lu %u %lx", child, a.inode, a.mode, a.modified_ns, a.links, facts[4]);
+        sum += has_holes ? digest_xattrs(child) : 0;
         sum += checksum(SLICE_OF(facts), checksum(SLICE_OF(*name), 0));
     }
     array_free(&names);
@@ -374,4 +389,10 @@ void scenario_backup(void)
     await_health(on(1));
     EXPECT(digest_tree("data") == digest);
     expect_no_garbage(on(1), 0);
+}
+
+void scenario_backup_with_holes(void)
+{
+    has_holes = true;
+    scenario_backup();
 }

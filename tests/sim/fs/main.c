@@ -62,7 +62,10 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"quotas", scenario_quotas},
                                            {"quota cost", scenario_quota_cost},
                                            {"quota faults", scenario_quota_faults},
-                                           {"backup", scenario_backup}};
+                                           {"backup", scenario_backup},
+                                           {"backup with holes", scenario_backup_with_holes},
+                                           {"allocation", scenario_allocation},
+                                           {"quota features", scenario_quota_features}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -1,4 +1,5 @@
 /* Random operations from changing nodes, each compared with the same call in a directory of the host. */
+#include "files/xattrs.h"
 #include "sim.h"
 
 #include <dirent.h>
@@ -6,6 +7,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define READ_BYTES 150000u
@@ -52,19 +54,58 @@ static void compare_read(struct opener *o, int fd, uint64_t offset)
     EXPECT(pread(fd, theirs, sizeof theirs, (off_t)offset) == count && !memcmp(ours, theirs, count));
 }
 
+static void allocate_or_punch(struct opener *o, int fd, uint64_t offset)
+{
+    static const int modes[] = {
+        [ALLOCATE_INSIDE] = FALLOC_FL_KEEP_SIZE, [ALLOCATE_PUNCH] = FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE};
+    const enum allocate_action action = ALLOCATE_GROW + below(3);
+    const uint64_t bytes = 1 + (action == ALLOCATE_PUNCH ? random_offset() : below(below(2) ? 2000 : 140000));
+    OK(allocate_range(o, action, offset, bytes));
+    EXPECT(fallocate(fd, modes[action], (off_t)offset, (off_t)bytes) == 0);
+    compare_read(o, fd, offset - min64(offset, 100));
+}
+
+/* The host's file system may have none. */
+static void replace_xattr(struct opener *o, int fd)
+{
+    char ours[XATTR_SET_MAX], theirs[XATTR_SET_MAX];
+    struct vfs_xattr_call get = {0, XATTR_ACTION_GET, "user.a", sizeof "user.a", ours, 0};
+    const err_t err = opener_xattr(o, &get, (struct writer){0});
+    const ssize_t bytes = fgetxattr(fd, "user.a", theirs, sizeof theirs);
+    if (world.level < LEVEL_XATTRS || (bytes < 0 && errno == ENOTSUP))
+        return;
+    EXPECT(bytes < 0 ? err == E_NOT_FOUND
+                     : !err && bytes == get.result_bytes && !memcmp(ours, theirs, get.result_bytes));
+    const struct slice value = pattern(host_random(), below(3000));
+    EXPECT(fsetxattr(fd, "user.a", value.at, value.bytes, 0) == 0);
+    OK(set_xattr(o, value));
+}
+
+static void link_open_file(struct opener *o, int fd)
+{
+    char name[32];
+    const struct name to = random_path();
+    const err_t err = opener_link(o, ADMIN, to.text);
+    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
+    agree("link an open file to", to.text, err, linkat(AT_FDCWD, name, AT_FDCWD, to.text, AT_SYMLINK_FOLLOW));
+}
+
 static void edit_file(struct fs *fs, const char *path)
 {
     bool creates = below(2), truncates = !below(8), appends = !below(5), exclusive = creates && !below(8);
     uint32_t flags =
         creates * OPEN_CREATE | truncates * OPEN_TRUNCATE | appends * OPEN_APPEND | exclusive * OPEN_EXCLUSIVE;
+    const bool is_unnamed = !creates && !truncates && !below(3);
     struct opener o;
-    err_t err = opener_open(fs, path, OPEN_READ | OPEN_WRITE | flags, 0600, NO_FENCE, &o);
-    int fd =
-        open(path, O_RDWR | creates * O_CREAT | truncates * O_TRUNC | appends * O_APPEND | exclusive * O_EXCL, 0600);
+    err_t err = opener_open(fs, path, OPEN_READ | OPEN_WRITE | flags | is_unnamed * OPEN_UNNAMED, 0600, NO_FENCE, &o);
+    int fd = open(path,
+                  O_RDWR | creates * O_CREAT | truncates * O_TRUNC | appends * O_APPEND | exclusive * O_EXCL |
+                      is_unnamed * O_TMPFILE,
+                  0600);
     if (!agree("open", path, err, fd))
         return;
     for (uint64_t steps = below(10); steps; steps--) {
-        uint64_t offset = random_offset(), kind = below(8);
+        uint64_t offset = random_offset(), kind = below(12);
         if (kind < 3) {
             struct slice data = pattern(host_random(), below(below(3) ? 2000 : 140000));
             OK(opener_seek(&o, (int64_t)offset, SEEK_SET));
@@ -74,6 +115,12 @@ static void edit_file(struct fs *fs, const char *path)
         } else if (kind == 3) {
             OK(opener_truncate(&o, offset, NO_ORIGIN));
             EXPECT(ftruncate(fd, (off_t)offset) == 0);
+        } else if (kind < 6) {
+            allocate_or_punch(&o, fd, offset);
+        } else if (kind == 6) {
+            replace_xattr(&o, fd);
+        } else if (kind == 7) {
+            link_open_file(&o, fd);
         } else {
             compare_read(&o, fd, offset);
         }

@@ -171,6 +171,13 @@ void scenario_snapshot_cut(void);
 void scenario_snapshot_space(void);
 void scenario_reserve(void);
 void scenario_quotas(void);
+void scenario_quota_features(void);
+void scenario_backup_with_holes(void);
+
+/* allocation.c */
+void scenario_allocation(void);
+err_t allocate_range(struct opener *o, enum allocate_action action, uint64_t offset, uint64_t bytes);
+err_t set_xattr(struct opener *o, struct slice value); /* user.a */
 void scenario_quota_cost(void);
 void scenario_quota_faults(void);
 void scenario_backup(void);

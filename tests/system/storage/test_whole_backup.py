@@ -21,15 +21,17 @@ for i in $(seq 150); do echo $i >many/$i; done; echo text >{LONG}/{LONG}; echo o
 ln medium a/medium; ln {LONG}/{LONG} a/short; ln -s {LONG}/{LONG} symbolic; ln -s nowhere a/dangling
 for i in $(seq 6); do patch holes ${{i}}50000 x; done; truncate -s 1000000 holes; patch huge 1099511627776 end
 chown 1234:3000000 medium; chmod 2750 a; touch -d '2001-02-03 04:05:06' medium a/b
+file_features mark first a/b medium many/6 empty
 put kept 1; put changed 1; put removed 1; seq 12000 | put large -; fs snapshot schedule --hourly 0 --daily 3"""
 CHANGES = ("""mv a/b b; mv a b/c/a; patch b/large 700000 new; echo more >>medium; mkdir new; mv gone/sub/saved new
 rm -r gone many/1?
 : >cut; patch cut 200000 x; truncate -s 70000 shrunk; rm empty; mkdir empty; ln many/2 new/two; echo 3 >new/x; ln new/x y
-chmod 600 many/3; put changed 2; del removed""",
+chmod 600 many/3; file_features mark second many many/6; put changed 2; del removed""",
            "mv b t; mv new b; mv t new; mv many/4 many/5; truncate -s 90000 shrunk; patch holes 0 y; rm y; put removed 3")
 TREE = "cd /data; find . -mindepth 1 -name .jobs -prune -o "
 SUMS = "-type f ! -name huge -exec md5sum {} + | sort"
 STATE = (f"{TREE} -exec stat -c '%N %i %f %u %g %y' {{}} + | sort; {TREE} -type f -exec stat -c '%n %s %h' {{}} + | sort; "
+         "file_features show new medium many many/6 empty; "
          f"{TREE} {SUMS}; dd if=huge bs=1M skip=1048576 2>/dev/null; get --prefix '' | md5sum")
 GATE = "gate() { echo at $1; until [ -e /data/$1.open ]; do sleep 1; done; }; "
 
@@ -97,6 +99,7 @@ def test_a_chain_is_restored_after_bad_ones_were_refused(made, logs):
         assert shell(new, "cat /data/since /data/away; rm /data/since /data/away") == "mine\ntoo\n"
         shell(new, "fs check")
         assert ok(new.ssh(2, STATE)) == made.state
+        assert "first\nfirst\nsecond\nsecond\n-\n" in made.state
         assert int(shell(new, "du -k /data/cut").split()[0]) <= 64
         new.wait_until(lambda: "daily" in shell(new, "ls /data/.snapshots"), "the schedule goes on", HANG_S)
 

@@ -42,6 +42,7 @@ enum record_kind {
     RECORD_SET_WATCHES, /* of a set: some struct saved_watch */
     RECORD_CONNECTION,  /* version 2. Of an endpoint in place of RECORD_SOCKET, or of a listener: saved_connection */
     RECORD_DATA_FILE,   /* version 2. Of an endpoint of /data, in place of RECORD_FILE: struct data_file */
+    RECORD_XATTRS,      /* from LEVEL_XATTRS on. Of a node: a set of abi/xattr.h */
     RECORD_KINDS
 };
 

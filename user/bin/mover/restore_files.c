@@ -2,6 +2,7 @@
  * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed. */
 #include <abi/directory.h>
 #include <abi/roles.h>
+#include <abi/xattr.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -276,6 +277,20 @@ handle_t node_memory(uint64_t serial)
     return memory;
 }
 
+/* An input that was kept may be read-only. */
+static void restore_xattrs(uint64_t id, const char *path)
+{
+    IMAGE_EACH (const char, set, RECORD_XATTRS, ID_NODE + id) {
+        handle_t file;
+        char answer;
+        must_for(names_open(names(), DEADLINE_NEVER, OPEN_NAME_ONLY, 0, path, &file, NULL, NULL), path);
+        must_for(file_change(file, DEADLINE_NEVER, CHANGE_MODE, 0700, 0, 0, 0, 0), path);
+        must_for(file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_LOAD, set, record_of(set)->bytes, &answer, 0, NULL),
+                 path);
+        os_handle_close(file);
+    }
+}
+
 void nodes_finish(void)
 {
     const uint32_t which = CHANGE_MODE | CHANGE_ACCESSED | CHANGE_MODIFIED | CHANGE_LINK;
@@ -286,6 +301,7 @@ void nodes_finish(void)
         if (map_get(&kept_directories, nodes[i]->id, 0) || map_get(&first_names, nodes[i]->id, 0) != i + 1 ||
             !is_owners(nodes[i]))
             continue;
+        restore_xattrs(nodes[i]->id, path);
         must_for(names_change(names(), DEADLINE_NEVER, which, a->mode, 0, 0, a->accessed_ns, a->modified_ns, path),
                  path);
         must_for(mark_node(nodes[i], a->user, a->group), path);
@@ -392,6 +408,8 @@ handle_t file_restore(const struct endpoint_record *endpoint, const struct saved
         break;
     }
     const handle_t file = open_at(names(), path_of_id(saved->node, path), saved);
+    if (saved->flags & OPEN_UNNAMED)
+        must_for(server_load(file, SAVED_FILE, mover.task, saved, sizeof *saved, HANDLE_NONE, NULL, NULL), path);
     IMAGE_EACH (const struct saved_lock, lock, RECORD_LOCK, id)
         must_for(file_lock(file, DEADLINE_NEVER, (uint32_t)lock->type, false, lock->owner, lock->first, lock->last),
                  path);

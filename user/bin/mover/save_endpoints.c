@@ -1,5 +1,6 @@
 /* Saves what servers keep for a frozen task. An Endpoint that is of no kind named here refuses the checkpoint. */
 #include <abi/roles.h>
+#include <abi/xattr.h>
 #include <idl/file.h>
 #include <os/watch.h>
 #include <string.h>
@@ -110,6 +111,18 @@ static bool is_readable(const struct file_attributes *a)
     return mover.owner == OWNER_ADMIN || a->user == mover.owner || a->mode & (a->group == mover.owner ? 040 : 04);
 }
 
+static void save_xattrs(const struct saved_node *node, handle_t file)
+{
+    char set[XATTR_SET_MAX];
+    uint32_t bytes;
+    must(file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_SAVE, "", 0, set, sizeof set, &bytes),
+         "read a file of the task");
+    if (bytes && !mover.has_level_6)
+        refuse("has a file with extended attributes, %.80s, which needs format level 6", node->path);
+    if (bytes)
+        image_add(RECORD_XATTRS, ID_NODE + node->id, set, bytes);
+}
+
 void nodes_save(bool with_records, bool with_contents)
 {
     static struct map saved;
@@ -133,6 +146,8 @@ void nodes_save(bool with_records, bool with_contents)
             target[length] = 0;
             image_add(RECORD_BYTES, id, target, length + 1);
         }
+        if (with_records && a.related && node->attributes.kind != FILE_SYMLINK && !map_get(&saved, id, 0))
+            save_xattrs(node, a.related);
         map_set(&saved, id, 0, true);
         if (a.related)
             os_handle_close(a.related);

@@ -75,7 +75,7 @@ void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, u
 }
 
 /* Without the group's execute bit, the set-group-id bit means something else, and stays. */
-static uint32_t without_set_ids(uint32_t mode)
+uint32_t vfs_without_set_ids(uint32_t mode)
 {
     return mode & ~(SET_USER_ID | (mode & GROUP_EXECUTE ? SET_GROUP_ID : 0));
 }
@@ -88,7 +88,7 @@ err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *va
         return E_INVALID;
     TRY(owners_check_change(user, file, values, now_ns, &which));
     if (sets_owner && file->kind != FILE_DIRECTORY)
-        file->mode = without_set_ids(file->mode);
+        file->mode = vfs_without_set_ids(file->mode);
     if (which & CHANGE_MODE)
         file->mode = values->mode & 07777;
     if (which & CHANGE_USER)

@@ -2,6 +2,8 @@
  *
  * - A name that a server may add is free, and its directory was not removed.
  * - A name that it may remove or replace exists. The path ends in that name, not in ".", ".." or the root. */
+#include <os/owners.h>
+
 #include "private.h"
 
 #define OPEN_CHANGES (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND)
@@ -82,8 +84,28 @@ static err_t check_open(const struct vfs *v, const struct vfs_place *p, uint32_t
     return flags & OPEN_CHANGES && p->node.traits & VFS_READ_ONLY ? E_READ_ONLY : E_OK;
 }
 
+static err_t open_unnamed(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode,
+                          struct vfs_place *p)
+{
+    if ((flags & ~(uint32_t)(OPEN_READ | OPEN_APPEND | OPEN_EXCLUSIVE | OPEN_NO_WAIT)) != (OPEN_UNNAMED | OPEN_WRITE))
+        return E_INVALID;
+    TRY(vfs_find(v, path, p));
+    TRY(check_open(v, p, OPEN_NAME_ONLY | OPEN_DIRECTORY));
+    if (p->node.traits & VFS_CLOSED)
+        return E_READ_ONLY;
+    if (!vfs_permits(v->user, &p->node, MAY_WRITE | MAY_SEARCH))
+        return E_ACCESS;
+    p->directory = p->node;
+    p->exists = false;
+    p->name_bytes = p->name_traits = 0;
+    vfs_describe_new(v, p, FILE_REGULAR, mode);
+    return E_OK;
+}
+
 err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct vfs_place *p)
 {
+    if (flags & OPEN_UNNAMED)
+        return open_unnamed(v, path, flags, mode, p);
     if (flags >= OPEN_NAME_ONLY && (flags & ~(uint32_t)(OPEN_DIRECTORY | OPEN_NO_WAIT)) != OPEN_NAME_ONLY)
         return E_INVALID;
     TRY(flags & OPEN_CREATE ? find_for_creation(v, path, flags, p) : vfs_find(v, path, p));
@@ -125,17 +147,36 @@ err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool as_direc
 /* ---- two names ---- */
 
 /* A user links only its own files, and no second name counts as a job's input. */
-err_t vfs_link(const struct vfs *v, const struct vfs_path *from, const struct vfs_path *to, struct vfs_pair *pair)
+static err_t check_link(const struct vfs *v, const struct vfs_node *file, const struct vfs_path *to,
+                        struct vfs_place *p)
 {
-    const struct vfs_node *file = &pair->from.node;
-    TRY(vfs_find(v, from, &pair->from));
-    TRY(find_free(v, to, FILE_SYMLINK, &pair->to));
+    TRY(find_free(v, to, FILE_SYMLINK, p));
     if (v->user && file->user != v->user)
         return E_NOT_PERMITTED;
     if (file->traits & VFS_FIXED || file->kind == FILE_ENDPOINT)
         return E_CROSS_DEVICE;
-    TRY(check_add(v, &pair->to, FILE_SYMLINK));
+    TRY(check_add(v, p, FILE_SYMLINK));
     return file->kind == FILE_DIRECTORY ? E_NOT_PERMITTED : E_OK;
+}
+
+err_t vfs_link(const struct vfs *v, const struct vfs_path *from, const struct vfs_path *to, struct vfs_pair *pair)
+{
+    TRY(vfs_find(v, from, &pair->from));
+    return check_link(v, &pair->from.node, to, &pair->to);
+}
+
+err_t vfs_link_file(const struct vfs *v, const struct vfs_node *file, uint32_t links, uint32_t flags,
+                    const struct vfs_path *to, struct vfs_place *to_out)
+{
+    TRY(check_link(v, file, to, to_out));
+    return links || (flags & (OPEN_UNNAMED | OPEN_EXCLUSIVE)) == OPEN_UNNAMED ? E_OK : E_NO_ENTRY;
+}
+
+err_t vfs_link_foreign(const struct vfs *v, const struct vfs_path *to)
+{
+    struct vfs_place p;
+    TRY(find_free(v, to, FILE_SYMLINK, &p));
+    return E_CROSS_DEVICE;
 }
 
 static err_t check_rename_names(const struct vfs_place *from, const struct vfs_place *to, uint32_t flags)

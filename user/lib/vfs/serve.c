@@ -4,9 +4,22 @@
 
 #include "private.h"
 
+static bool is_own(const struct request *r, handle_t handle, struct handle_info *given)
+{
+    struct handle_info own;
+    return !os_handle_info(handle, given) && !os_handle_info(r->server->endpoint, &own) && !given->remote &&
+           given->serial == own.serial && given->rights & RIGHT_CALL;
+}
+
+uint64_t vfs_badge_of(const struct request *r, handle_t file)
+{
+    struct handle_info given;
+    return is_own(r, file, &given) ? given.badge : 0;
+}
+
 err_t vfs_path_of(const struct request *r, handle_t directory, const char *text, bool follow, struct vfs_path *path_out)
 {
-    struct handle_info given, own;
+    struct handle_info given;
     *path_out = (struct vfs_path){.start = VFS_ROOT, .text = text, .follow = follow};
     if (text[0] == '/')
         return E_OK;
@@ -14,8 +27,7 @@ err_t vfs_path_of(const struct request *r, handle_t directory, const char *text,
         return E_INVALID;
     if (!text[0])
         return E_NO_ENTRY;
-    if (os_handle_info(directory, &given) || os_handle_info(r->server->endpoint, &own) || given.remote ||
-        given.serial != own.serial || !(given.rights & RIGHT_CALL))
+    if (!is_own(r, directory, &given))
         return E_SYMLINK;
     path_out->is_confined = !(given.rights & RIGHT_DUP);
     return directory_of_badge(r, given.badge, &path_out->start);

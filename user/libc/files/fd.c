@@ -272,7 +272,7 @@ int dup3(int from, int to, int flags)
 
 static int control(struct open_file *file, int fd, int command, long argument)
 {
-    const int settable = O_APPEND | O_NONBLOCK;
+    const int settable = O_APPEND | O_NONBLOCK | O_DIRECT;
     switch (command) {
     case F_GETFD:
         return fd_closes_on_exec(fd) ? FD_CLOEXEC : 0;
@@ -284,6 +284,8 @@ static int control(struct open_file *file, int fd, int command, long argument)
     case F_SETFL:
         if (argument & FASYNC) /* nothing sends SIGIO */
             return libc_fail(EINVAL);
+        if ((file->flags ^ argument) & O_DIRECT && file_set_direct(file, argument & O_DIRECT))
+            return -1;
         if ((file->flags ^ argument) & O_APPEND && file_set_append(file, argument & O_APPEND))
             return -1;
         file->flags = (file->flags & ~settable) | ((int)argument & settable);

@@ -195,6 +195,15 @@ int file_set_append(struct open_file *file, bool append)
     return libc_result(file_flags(file->handle, DEADLINE_NEVER, OPEN_APPEND, append ? OPEN_APPEND : 0, NULL));
 }
 
+/* Files in memory have no cache to bypass, and their servers answer E_INVALID. */
+int file_set_direct(struct open_file *file, bool direct)
+{
+    if (file_kind(file) != FILE_REGULAR)
+        return libc_fail(EINVAL);
+    const err_t err = file_flags(file->handle, DEADLINE_NEVER, OPEN_DIRECT, direct ? OPEN_DIRECT : 0, NULL);
+    return libc_result(err == E_INVALID ? E_OK : err);
+}
+
 /* ---- locks ---- */
 
 static int lock_result(err_t err)

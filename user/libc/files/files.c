@@ -3,6 +3,7 @@
 #include <abi/directory.h>
 #include <abi/mounts.h>
 #include <fcntl.h>
+#include <idl/directory.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/syscall.h>
@@ -40,11 +41,23 @@ struct file_opening {
     char special[32]; /* the path led to this descriptor or terminal */
 };
 
+static bool is_unnamed(int flags)
+{
+    return flags & O_TMPFILE & ~O_DIRECTORY;
+}
+
+static bool creates(int flags)
+{
+    return flags & O_CREAT || is_unnamed(flags);
+}
+
 static uint32_t open_flags(int flags)
 {
     static const uint32_t access[] = {OPEN_READ, OPEN_WRITE, OPEN_READ | OPEN_WRITE};
     if (flags & O_PATH)
         return OPEN_NAME_ONLY | (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0);
+    if (is_unnamed(flags))
+        return OPEN_UNNAMED | open_flags(flags & ~(O_TMPFILE | O_TRUNC));
     return access[flags & O_ACCMODE] | (flags & O_CREAT ? OPEN_CREATE : 0) | (flags & O_EXCL ? OPEN_EXCLUSIVE : 0) |
            (flags & O_TRUNC ? OPEN_TRUNCATE : 0) | (flags & O_APPEND && flags & O_ACCMODE ? OPEN_APPEND : 0) |
            (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0) | (flags & O_NONBLOCK ? OPEN_NO_WAIT : 0);
@@ -90,7 +103,8 @@ bool tty_is_path(const char *path)
 
 static int adopt(const struct opening *o, uint32_t device, int flags)
 {
-    int fd = fd_open(o->handle, o->kind, flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC | O_PATH), 0);
+    int fd = fd_open(o->handle, o->kind,
+                     flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC | O_PATH | O_DIRECT), 0);
     struct open_file *file = fd < 0 ? NULL : file_of(fd);
     if (!file)
         return -1;
@@ -99,6 +113,8 @@ static int adopt(const struct opening *o, uint32_t device, int flags)
     int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
     if (o->kind == FILE_SOCKET && !(flags & O_PATH))
         error = ENXIO;
+    if (!error && flags & O_DIRECT && file_set_direct(file, true))
+        error = errno;
     if (flags & (O_CREAT | O_TRUNC))
         (void)file_modified(file);
     file_release(file);
@@ -140,8 +156,8 @@ static int open_named(int directory, const char *path, int flags, mode_t mode)
     const err_t err =
         path_call((struct path_at){directory, path, follow ? FINAL_TARGET : FINAL_LINK}, request_file, &o);
     if (err)
-        return err == E_FULL && (!(flags & O_CREAT) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
-                                                                                       : libc_result(err);
+        return err == E_FULL && (!creates(flags) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
+                                                                                    : libc_result(err);
     return o.special[0] ? open_special(o.special, flags) : adopt(&o.file, o.device, flags);
 }
 
@@ -150,7 +166,7 @@ static int open_with_own_ids(int directory, const char *path, int flags, mode_t 
 {
     static const int needed[] = {R_OK, W_OK, R_OK | W_OK};
     struct file_attributes file;
-    const bool exists = path_attributes(directory, path, true, &file) == E_OK;
+    const bool exists = !is_unnamed(flags) && path_attributes(directory, path, true, &file) == E_OK;
     const int wanted = needed[flags & O_ACCMODE] | (flags & O_TRUNC ? W_OK : 0);
     if (exists && !(flags & O_CREAT && flags & O_EXCL) && ids_deny(ids_shown(file.user, geteuid()), file.mode, wanted))
         return libc_fail(EACCES);
@@ -162,7 +178,7 @@ static int open_with_own_ids(int directory, const char *path, int flags, mode_t 
     if (is_own && (fd >= 0 || errno != ENOENT))
         return fd;
     fd = open_named(directory, path, flags, mode);
-    if (fd >= 0 && (!exists || is_own) && (flags & O_CREAT))
+    if (fd >= 0 && (!exists || is_own) && creates(flags))
         (void)fchown(fd, geteuid(), getegid());
     return fd;
 }
@@ -175,9 +191,11 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
         flags &= O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     if ((flags & O_ACCMODE) == O_ACCMODE)
         return libc_fail(EINVAL);
+    if (is_unnamed(flags) && (!(flags & O_DIRECTORY) || flags & O_CREAT || !(flags & O_ACCMODE)))
+        return libc_fail(EINVAL);
     if (file_descriptor_named(path) >= 0 || tty_is_path(path))
         return open_special(path, flags);
-    const mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
+    const mode_t mode = creates(flags) ? va_arg(arguments, mode_t) : 0;
     return (ids_are_changed() && !(flags & O_PATH) ? open_with_own_ids : open_named)(directory, path, flags, mode);
 }
 
@@ -343,10 +361,31 @@ int rename(const char *from, const char *to)
     return renameat(AT_FDCWD, from, AT_FDCWD, to);
 }
 
+static err_t request_link(handle_t server, const struct start *s, void *context)
+{
+    const struct open_file *file = context;
+    return directory_link_file(server, DEADLINE_NEVER, s->path, file->handle, start_handle(server, s));
+}
+
+static int link_descriptor(int fd, int directory, const char *path)
+{
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    const err_t err = path_call((struct path_at){directory, path, FINAL_NAME}, request_link, file);
+    file_release(file);
+    return libc_result(err == E_BAD_SYSCALL ? E_CROSS_DEVICE : err);
+}
+
 int linkat(int from_directory, const char *from, int to_directory, const char *to, int flags)
 {
-    if (flags & ~AT_SYMLINK_FOLLOW)
+    if (flags & ~(AT_SYMLINK_FOLLOW | AT_EMPTY_PATH))
         return libc_fail(EINVAL);
+    if (flags & AT_EMPTY_PATH && from && !*from)
+        return link_descriptor(from_directory, to_directory, to);
+    flags &= AT_SYMLINK_FOLLOW;
+    if (flags && file_descriptor_named(from) >= 0)
+        return link_descriptor(file_descriptor_named(from), to_directory, to);
     const struct path_at source = {from_directory, from, flags ? FINAL_TARGET : FINAL_LINK};
     return libc_result(path_call_pair(source, (struct path_at){to_directory, to, FINAL_NAME}, path_send_link, NULL));
 }

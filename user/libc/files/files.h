@@ -53,6 +53,8 @@ int file_record_lock(int fd, int command, struct flock *lock);
 bool files_may_have_record_locks(void);
 /* Tells the server about a change of O_APPEND. */
 int file_set_append(struct open_file *file, bool append);
+/* The same for O_DIRECT, which only regular files take. */
+int file_set_direct(struct open_file *file, bool direct);
 /* After data was written or the length changed. */
 err_t file_modified(struct open_file *file);
 /* Before a descriptor gives up its reference: commits data and releases record locks. */

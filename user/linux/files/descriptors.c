@@ -189,9 +189,8 @@ static long get_status_flags(int fd)
 
 static long set_status_flags(int fd, uint64_t flags)
 {
-    const long native = (flags & LINUX_O_APPEND ? O_APPEND : 0) | (flags & LINUX_O_NONBLOCK ? O_NONBLOCK : 0);
-    if (flags & LINUX_O_DIRECT)
-        return unsupported(EINVAL, "flag", LINUX_O_DIRECT);
+    const long native = (flags & LINUX_O_APPEND ? O_APPEND : 0) | (flags & LINUX_O_NONBLOCK ? O_NONBLOCK : 0) |
+                        (flags & LINUX_O_DIRECT ? O_DIRECT : 0);
     return fcntl(fd, F_SETFL, native) ? -errno : sigio_enable(fd, flags & LINUX_O_ASYNC);
 }
 

@@ -160,15 +160,9 @@ LINUX_CALL(ftruncate, int fd, off_t bytes)
     return result(ftruncate(fd, bytes));
 }
 
-/* No server reserves space. C libraries and databases then write the blocks themselves. */
-LINUX_CALL(fallocate, int fd, unsigned mode, off_t offset, off_t bytes)
+LINUX_CALL(fallocate, int fd, int mode, off_t offset, off_t bytes)
 {
-    struct stat status;
-    if (fstat(fd, &status))
-        return -errno;
-    if (offset < 0 || bytes <= 0)
-        return -EINVAL;
-    return S_ISFIFO(status.st_mode) ? -ESPIPE : -EOPNOTSUPP;
+    return result(fallocate(fd, mode, offset, bytes));
 }
 
 LINUX_CALL(fadvise64, int fd, off_t offset, off_t bytes, int advice)

@@ -8,13 +8,22 @@
 
 enum { LINUX_O_DIRECT = 0x4000, LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
 
-static const struct flag_pair open_flags[] = {{1, O_WRONLY},          {2, O_RDWR},
-                                              {0x40, O_CREAT},        {0x80, O_EXCL},
-                                              {0x100, O_NOCTTY},      {0x200, O_TRUNC},
-                                              {0x400, O_APPEND},      {LINUX_O_NONBLOCK, O_NONBLOCK},
-                                              {0x101000, O_SYNC},     {0x10000, O_DIRECTORY},
-                                              {0x20000, O_NOFOLLOW},  {LINUX_O_CLOEXEC, O_CLOEXEC},
-                                              {LINUX_O_PATH, O_PATH}, {0}};
+static const struct flag_pair open_flags[] = {{1, O_WRONLY},
+                                              {2, O_RDWR},
+                                              {0x40, O_CREAT},
+                                              {0x80, O_EXCL},
+                                              {0x100, O_NOCTTY},
+                                              {0x200, O_TRUNC},
+                                              {0x400, O_APPEND},
+                                              {LINUX_O_NONBLOCK, O_NONBLOCK},
+                                              {0x101000, O_SYNC},
+                                              {0x10000, O_DIRECTORY},
+                                              {0x20000, O_NOFOLLOW},
+                                              {LINUX_O_CLOEXEC, O_CLOEXEC},
+                                              {LINUX_O_PATH, O_PATH},
+                                              {LINUX_O_DIRECT, O_DIRECT},
+                                              {LINUX_O_TMPFILE, O_TMPFILE & ~O_DIRECTORY},
+                                              {0}};
 
 /* Linux's open ignores the flags that it does not know. */
 int open_flags_from_linux(unsigned flags)
@@ -75,8 +84,6 @@ LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
     int native = open_flags_from_linux(flags);
     if (flags & LINUX_O_PATH)
         native = (native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) | O_NONBLOCK;
-    else if (flags & (LINUX_O_TMPFILE | LINUX_O_DIRECT))
-        return flags & LINUX_O_TMPFILE ? -EOPNOTSUPP : unsupported(EINVAL, "flag", LINUX_O_DIRECT);
     const struct place place = place_at(directory, path, native & O_NOFOLLOW ? LINUX_AT_SYMLINK_NOFOLLOW : 0);
     if (place.proc[0])
         return proc_open(place.proc, native);
@@ -146,9 +153,16 @@ LINUX_CALL(symlink, const char *target, const char *path)
 
 LINUX_CALL(linkat, int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
 {
-    static const struct flag_pair pairs[] = {{LINUX_AT_SYMLINK_FOLLOW, AT_SYMLINK_FOLLOW}, {0}};
-    const struct place source = name_at(from_directory, from), target = name_at(to_directory, to);
-    return result(linkat(source.directory, source.path, target.directory, target.path, flags_from_linux(pairs, flags)));
+    static const struct flag_pair pairs[] = {
+        {LINUX_AT_SYMLINK_FOLLOW, AT_SYMLINK_FOLLOW}, {LINUX_AT_EMPTY_PATH, AT_EMPTY_PATH}, {0}};
+    const int native = flags_from_linux(pairs, flags);
+    const unsigned link = flags & LINUX_AT_SYMLINK_FOLLOW ? 0 : LINUX_AT_SYMLINK_NOFOLLOW;
+    const struct place source = place_at(from_directory, from, flags | link), target = name_at(to_directory, to);
+    if (source.proc[0])
+        return -EXDEV;
+    if (source.fd >= 0)
+        return result(linkat(source.fd, "", target.directory, target.path, AT_EMPTY_PATH));
+    return result(linkat(source.directory, source.path, target.directory, target.path, native));
 }
 
 LINUX_CALL(link, const char *from, const char *to)

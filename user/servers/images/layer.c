@@ -324,6 +324,7 @@ err_t entry_remove(struct layer *l, struct entry *e)
     leave(l, e, hiding);
     if (e->stored)
         stored_unlink(l, e->stored);
+    stored_drop_xattrs(l, e);
     e->stored = e->attributes.links = 0;
     if (e->attributes.kind == FILE_DIRECTORY)
         e->data = (struct erofs_data){0};

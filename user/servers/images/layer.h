@@ -34,6 +34,7 @@ struct entry {
     bool removed;     /* it only hides that name */
     bool mount_point; /* libc sends its paths to another server */
     uint64_t stored;  /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
+    uint64_t xattrs;  /* of a directory: the stored file that holds its extended attributes, or 0 */
     struct file_attributes attributes;
     struct erofs_data data; /* in the image; empty for a new directory */
 };
@@ -96,12 +97,14 @@ err_t stored_user_of(handle_t names, uint32_t *user_out);
 void stored_clean_up(void);
 err_t stored_begin(struct layer *l);
 void stored_end(struct layer *l);
+void stored_directory(const struct layer *l, char path_out[STORED_PATH_BYTES]);
 void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PATH_BYTES]);
 void stored_unlink(const struct layer *l, uint64_t number);
 /* Copies a file of the image into the layer, unless it is there. `empty` leaves its bytes out. */
 err_t stored_copy_up(struct layer *l, struct entry *e, bool empty);
 /* Deletes a stored file that the present request has made. The entry is as it was before. */
 void stored_drop_copy(struct layer *l, struct entry *e);
+void stored_drop_xattrs(const struct layer *l, struct entry *e);
 /* These work on any entry, stored or not. */
 err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out);
 err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values);

@@ -71,13 +71,19 @@ struct vfs layer_vfs(struct layer *l)
 }
 
 /* The request's handle keeps the object. */
-err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_out)
+struct entry *entry_of_badge(const struct request *r, uint64_t badge)
 {
     struct object *o = object_hold(badge);
     if (!o)
-        return E_SYMLINK;
-    const struct entry *e = o->layer == layer_of(r) ? o->entry : NULL;
+        return NULL;
+    struct entry *e = o->layer == layer_of(r) ? o->entry : NULL;
     object_release(o);
+    return e;
+}
+
+err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_out)
+{
+    const struct entry *e = entry_of_badge(r, badge);
     if (!e)
         return E_SYMLINK;
     *id_out = (uintptr_t)e;

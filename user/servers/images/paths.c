@@ -81,22 +81,56 @@ static err_t serve_make(struct request *r, const struct directory_make_at_in *in
     return end_creation(l, &c, err ? err : inherit_group(l, &p, &c));
 }
 
-static err_t serve_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
+static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place *to)
 {
     char stored[STORED_PATH_BYTES];
+    struct creation c;
+    err_t err = stored_copy_up(l, e, false);
+    if (err || (err = begin_creation(l, to, e->attributes.kind, &c)))
+        return err;
+    stored_path(l, e->stored, stored);
+    return end_creation(l, &c, names_link(l->names, DEADLINE_NEVER, stored, c.path));
+}
+
+static err_t serve_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
+{
     struct layer *l = layer_of(r);
     const struct vfs v = layer_vfs(l);
     struct vfs_path from, to;
     struct vfs_pair pair;
-    struct creation c;
     err_t err = vfs_path_of(r, in->from_directory, in->from, in->follow, &from);
     if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) || (err = vfs_link(&v, &from, &to, &pair)))
         return err;
-    struct entry *e = entry_of(&pair.from.node);
-    if ((err = stored_copy_up(l, e, false)) || (err = begin_creation(l, &pair.to, e->attributes.kind, &c)))
+    return link_entry(l, entry_of(&pair.from.node), &pair.to);
+}
+
+/* The name space checks a handle that is not this layer's. Only then is it safe to ask for the file's kind. */
+static err_t link_stored(struct layer *l, handle_t file, const struct vfs_place *to)
+{
+    struct file_attributes a;
+    struct creation c;
+    err_t err = begin_creation(l, to, FILE_REGULAR, &c);
+    if (err)
         return err;
-    stored_path(l, e->stored, stored);
-    return end_creation(l, &c, names_link(l->names, DEADLINE_NEVER, stored, c.path));
+    err = directory_link_file(l->names, DEADLINE_NEVER, c.path, file, l->names);
+    if (!err && !(err = entry_attributes(l, c.entry, &a)))
+        c.entry->attributes.kind = a.kind;
+    return end_creation(l, &c, err);
+}
+
+static err_t serve_link_file(struct request *r, const struct directory_link_file_in *in,
+                             struct directory_link_file_out *out)
+{
+    struct layer *l = layer_of(r);
+    const struct vfs v = layer_vfs(l);
+    struct entry *e = entry_of_badge(r, vfs_badge_of(r, in->file));
+    const struct vfs_node node = {.kind = e ? e->attributes.kind : FILE_REGULAR};
+    struct vfs_path path;
+    struct vfs_place to;
+    err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
+    if (err || (err = vfs_link_file(&v, &node, !e || e->parent, 0, &path, &to)))
+        return err;
+    return e ? link_entry(l, e, &to) : link_stored(l, in->file, &to);
 }
 
 /* ---- opening ---- */
@@ -147,6 +181,17 @@ static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags
     return end_creation(l, &c, err);
 }
 
+static err_t open_unnamed(const struct layer *l, const struct vfs_place *p, uint32_t flags,
+                          struct directory_open_at_out *out)
+{
+    char path[STORED_PATH_BYTES];
+    stored_directory(l, path);
+    const err_t err = open_stored(l, path, flags, p->node.mode, out);
+    if (!err && p->directory.mode & SET_GROUP_ID) /* if that is refused, it keeps its creator's group */
+        (void)file_change(out->file, DEADLINE_NEVER, CHANGE_MODE | CHANGE_GROUP, p->node.mode, 0, p->node.group, 0, 0);
+    return err;
+}
+
 static err_t serve_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct layer *l = layer_of(r);
@@ -157,6 +202,8 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     if (err || (err = vfs_open(&v, &path, in->flags, in->mode, &p)))
         return err;
     out->file_give = true;
+    if (in->flags & OPEN_UNNAMED)
+        return open_unnamed(l, &p, in->flags, out);
     return p.exists ? open_existing(l, entry_of(&p.node), in->flags, out) : open_new(l, &p, in->flags, out);
 }
 
@@ -235,6 +282,13 @@ static err_t serve_change(struct request *r, const struct directory_change_at_in
     return err ? err : entry_change(layer_of(r), e, in->which, &VFS_VALUES_OF(in));
 }
 
+static err_t serve_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)
+{
+    struct entry *e;
+    const err_t err = find(r, in->directory, in->path, in->follow, &e);
+    return err ? err : xattrs_read(r, e, in, out);
+}
+
 static err_t serve_readlink(struct request *r, const struct directory_readlink_at_in *in,
                             struct directory_readlink_at_out *out)
 {
@@ -260,6 +314,8 @@ const struct directory_server directory_handlers = {.open_at = serve_open,
                                                     .remove_at = serve_remove,
                                                     .rename_at = serve_rename,
                                                     .link_at = serve_link,
+                                                    .link_file = serve_link_file,
+                                                    .xattr_at = serve_xattr,
                                                     .change_at = serve_change,
                                                     .readlink_at = serve_readlink,
                                                     .advance = vfs_serve_advance};

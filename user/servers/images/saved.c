@@ -25,8 +25,8 @@ static err_t save_entries(const struct layer *l, uint64_t index, struct saved_en
     for (const struct entry *e = l->root; e && count < ENTRIES_PER_ANSWER; e = next_entry(e, &depth)) {
         if ((!e->changed && !e->first) || out->next++ < index)
             continue;
-        rows[count] = (struct saved_entry){e->attributes, e->sequence, e->stored,      depth, e->changed,
-                                           e->shadows,    e->removed,  e->mount_point, ""};
+        rows[count] = (struct saved_entry){e->attributes, e->sequence, e->stored | e->xattrs, depth, e->changed,
+                                           e->shadows,    e->removed,  e->mount_point,        ""};
         strlcpy(rows[count++].name, e->name ? e->name : "", sizeof rows->name);
     }
     out->record = (const void *)rows;
@@ -82,7 +82,7 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
     e->attributes = saved->attributes;
     e->attributes.inode = inode;
     e->sequence = saved->sequence;
-    e->stored = saved->stored;
+    *(e->attributes.kind == FILE_DIRECTORY ? &e->xattrs : &e->stored) = saved->stored;
     e->changed = saved->changed;
     e->shadows = saved->shadows;
     e->removed = saved->removed;

@@ -50,6 +50,8 @@ void object_closed(uint64_t badge);
 
 /* nodes.c */
 struct vfs layer_vfs(struct layer *l);
+/* Of an open file that came with the request. NULL: it is not of the request's layer. */
+struct entry *entry_of_badge(const struct request *r, uint64_t badge);
 
 static inline struct entry *entry_of(const struct vfs_node *node)
 {
@@ -60,6 +62,11 @@ static inline struct entry *entry_of(const struct vfs_node *node)
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
+
+/* xattrs.c */
+err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out);
+err_t xattrs_read(struct request *r, struct entry *e, const struct directory_xattr_at_in *in,
+                  struct directory_xattr_at_out *out);
 
 /* dns.c: starts to answer on DNS_ADDRESS, unless it does. */
 void dns_start(void);

@@ -19,7 +19,7 @@
 
 #define LAYERS LAYERS_DIRECTORY
 
-static void layer_path(const struct layer *l, char path_out[STORED_PATH_BYTES])
+void stored_directory(const struct layer *l, char path_out[STORED_PATH_BYTES])
 {
     base_format(path_out, STORED_PATH_BYTES, LAYERS "/%llu", (unsigned long long)l->number);
 }
@@ -85,7 +85,7 @@ err_t stored_begin(struct layer *l)
         return err;
     do {
         l->number = __atomic_add_fetch(&last_number, 1, __ATOMIC_RELAXED);
-        layer_path(l, path);
+        stored_directory(l, path);
     } while ((err = names_mkdir(admin, DEADLINE_NEVER, 0700, path)) == E_EXISTS);
     if (err)
         l->number = 0;
@@ -95,7 +95,7 @@ err_t stored_begin(struct layer *l)
 void stored_end(struct layer *l)
 {
     char path[STORED_PATH_BYTES];
-    layer_path(l, path);
+    stored_directory(l, path);
     if (l->number)
         remove_directory(l->names, path, 0);
     os_handle_close(l->names);
@@ -210,4 +210,11 @@ void stored_drop_copy(struct layer *l, struct entry *e)
     OS_ASSERT(e->stored);
     stored_unlink(l, e->stored);
     e->stored = 0;
+}
+
+void stored_drop_xattrs(const struct layer *l, struct entry *e)
+{
+    if (e->xattrs)
+        stored_unlink(l, e->xattrs);
+    e->xattrs = 0;
 }

@@ -119,6 +119,13 @@ struct file_attributes attributes_of_file(const struct open_file *file)
     return attributes;
 }
 
+void attributes_before_write(uint32_t content, uint32_t user)
+{
+    struct memfs_node *node = &names.fs.nodes[content];
+    if (user)
+        node->mode = (uint16_t)vfs_without_set_ids(node->mode);
+}
+
 err_t attributes_change(uint32_t n, uint32_t which, const struct file_attributes *values, uint32_t user)
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];

@@ -171,6 +171,8 @@ static err_t write_moving(const struct request *r, struct open_file *file, uint6
     if (own && file->flags & OPEN_APPEND)
         file->position = names.fs.nodes[file->index].bytes;
     tasks_before_write(r, file->index, count);
+    if (count)
+        attributes_before_write(file->index, file->user);
     struct memfs_node *node = &names.fs.nodes[file->index];
     const uint32_t pages_before = node->page_count;
     offset = own ? file->position : offset;
@@ -337,6 +339,7 @@ static err_t file_handle_truncate(struct request *r, const struct file_truncate_
         return err;
     if (file->kind != OPEN_MEMORY)
         return E_INVALID;
+    attributes_before_write(file->index, file->user);
     views_note_truncate(file->index, in->bytes);
     return memfs_truncate(&names.fs, file->index, in->bytes, now_ns());
 }
@@ -487,6 +490,8 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .stat = file_handle_stat,
                                           .seek = file_handle_seek,
                                           .truncate = file_handle_truncate,
+                                          .allocate = allocate_serve,
+                                          .xattr = xattrs_serve_file,
                                           .readdir = file_handle_readdir,
                                           .list = file_handle_list,
                                           .terminal_get = no_terminal_get,

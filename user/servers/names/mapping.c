@@ -9,6 +9,7 @@
 
 #include <abi/mounts.h>
 #include <abi/paging.h>
+#include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -84,7 +85,7 @@ static void close_memory(struct memfs_node *node)
 }
 
 /* The offset of the first page from `offset` on that is no hole. At or beyond the file's end if there is none. */
-static uint64_t next_page(const struct memfs_node *node, uint64_t offset)
+uint64_t mapping_next_page(const struct memfs_node *node, uint64_t offset)
 {
     struct memory_info info;
     if (!node->memory)
@@ -104,7 +105,7 @@ static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_
 static err_t copy_sparsely(const struct memfs_node *node, handle_t memory, uint64_t bytes)
 {
     uint8_t page[PAGE_BYTES];
-    for (uint64_t at = 0; at < bytes && (at = next_page(node, at)) < bytes; at += PAGE_BYTES) {
+    for (uint64_t at = 0; at < bytes && (at = mapping_next_page(node, at)) < bytes; at += PAGE_BYTES) {
         const uint32_t count = read_page(node, at, page);
         if (put(memory, at, page, count) != count)
             return E_FULL;
@@ -115,7 +116,7 @@ static err_t copy_sparsely(const struct memfs_node *node, handle_t memory, uint6
 /* Copies every page that the file has in the pool. A program may have written zeros to reserve space. */
 static err_t copy_runs(const struct memfs_node *node, handle_t memory)
 {
-    for (uint64_t at = 0; at < node->bytes && (at = next_page(node, at)) < node->bytes;) {
+    for (uint64_t at = 0; at < node->bytes && (at = mapping_next_page(node, at)) < node->bytes;) {
         uint32_t count = LARGE_PAGES * PAGE_BYTES;
         const void *from = memfs_peek(&names.fs, node->content, at, &count);
         if (put(memory, at, from, count) != count)
@@ -136,7 +137,7 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
         return E_FULL;
     err_t err = resize(memory, bytes);
     if (!err)
-        err = node->promoted && !node->memory ? copy_runs(node, memory) : copy_sparsely(node, memory, bytes);
+        err = node->memory ? copy_sparsely(node, memory, bytes) : copy_runs(node, memory);
     if (err) {
         os_handle_close(memory);
         return err;
@@ -155,7 +156,7 @@ static void move_to_pool(struct memfs_node *node)
     uint8_t page[PAGE_BYTES];
     const uint32_t memory_pages = node->memory_pages;
     set_memory_pages(node, 0); /* or the file would count twice */
-    for (uint64_t at = 0; (at = next_page(node, at)) < node->bytes; at += PAGE_BYTES) {
+    for (uint64_t at = 0; (at = mapping_next_page(node, at)) < node->bytes; at += PAGE_BYTES) {
         const uint32_t count = /* written zeros stay, as in copy_runs */
             node->promoted ? memfs_read(&names.fs, node->content, at, page, PAGE_BYTES) : read_page(node, at, page);
         if (memfs_write_pages(&names.fs, node->content, at, page, count) != count) {
@@ -205,6 +206,12 @@ bool mapping_demote(struct memfs_node *node)
     return !node->memory;
 }
 
+void mapping_try_pool(struct memfs_node *node)
+{
+    if (!mapping_is_in_use(node) && pages_left(&names.pages) > (uint64_t)memfs_withheld(&names.fs) + node->memory_pages)
+        move_to_pool(node);
+}
+
 /* Before a change that keeps the first `bytes`. */
 static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
 {
@@ -218,9 +225,23 @@ static uint32_t allowed_count(const struct memfs_node *node, uint64_t offset, ui
     if (left > pages_of(count))
         return count;
     for (uint64_t at = offset - offset % PAGE_BYTES; at < offset + count; at += PAGE_BYTES)
-        if ((at >= node->bytes || next_page(node, at) != at) && left-- == 0)
+        if ((at >= node->bytes || mapping_next_page(node, at) != at) && left-- == 0)
             return at > offset ? (uint32_t)(at - offset) : 0;
     return count;
+}
+
+/* Written zeros could replace what a mapping stores meanwhile, so it only touches the pages. */
+err_t mapping_fill(struct memfs_node *node, uint64_t offset, uint32_t count)
+{
+    const uint64_t bytes = pages_of(count) * PAGE_BYTES;
+    uint64_t address;
+    if (leave_private_users(node, node->bytes) || allowed_count(node, offset, count) < count ||
+        os_vm_map(os_process(), node->memory, MOUNT_MEMORY_OFFSET + offset, bytes, 0, VM_READ, &address))
+        return E_FULL;
+    const err_t err = os_pages_commit((void *)address, bytes);
+    os_vm_unmap(os_process(), address, bytes);
+    mapping_charge(node);
+    return err ? E_FULL : E_OK;
 }
 
 /* How long its Memory is while the file has `bytes`. */

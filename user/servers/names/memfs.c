@@ -76,6 +76,8 @@ static void node_free_if_unused(struct memfs *fs, uint32_t n)
     if (node->memory)
         fs->memory_ops->close(node);
     memfs_free_pages(fs, n);
+    if (node->xattrs)
+        memfs_release(fs, node->xattrs);
     if (fs->freed)
         fs->freed(node);
     fs->node_count--;
@@ -144,6 +146,24 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
     node_link(fs, n, dir, name);
     node->inode = node->sequence; /* never given twice */
     mark_modified(&fs->nodes[dir], now_ns);
+    *node_out = n;
+    return E_OK;
+}
+
+err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint64_t now_ns, uint32_t *node_out)
+{
+    const uint32_t n = node_take(fs);
+    if (n == MEMFS_NONE)
+        return E_FULL;
+    struct memfs_node *node = &fs->nodes[n];
+    node->kind = FILE_REGULAR;
+    node->mode = (uint16_t)(mode & 07777);
+    node->holds = 1;
+    node->parent = beside;
+    node->quota = (struct quota){.payer = fs->nodes[beside].quota.payer, .serial = fs->nodes[beside].quota.serial};
+    node->accessed_ns = node->modified_ns = node->changed_ns = now_ns;
+    node->inode = ++fs->sequence;
+    node->name[0] = 0;
     *node_out = n;
     return E_OK;
 }
@@ -392,6 +412,15 @@ void memfs_free_pages(struct memfs *fs, uint32_t n)
 {
     pages_cut(fs, &fs->nodes[n], 0);
     set_page_count(fs, n, 0);
+}
+
+void memfs_free_page(struct memfs *fs, uint32_t n, uint64_t offset)
+{
+    uint64_t span;
+    uint32_t *ref = walk(fs, &fs->nodes[n], offset / PAGE_BYTES, false, &span);
+    pages_give(fs->pages, *ref);
+    *ref = PAGE_REF_NONE;
+    set_page_count(fs, n, fs->nodes[n].page_count - 1);
 }
 
 err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_ns)

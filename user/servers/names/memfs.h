@@ -52,6 +52,7 @@ struct memfs_node {
     uint32_t table, far_table; /* pages of refs: two levels for the next 4 GiB, and three for the rest */
     handle_t memory;           /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
     uint32_t memory_pages;     /* of that, when they were last counted */
+    uint32_t xattrs;           /* a node that it holds, whose contents are its extended attributes; or 0 */
     struct memfs_users users;
     uint8_t view;   /* enum memfs_view */
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
@@ -120,6 +121,8 @@ uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, siz
 /* A new, empty node. E_EXISTS, E_FULL. */
 err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode,
                    uint64_t now_ns, uint32_t *node_out);
+/* A regular file without a name, which the caller holds. Whoever pays for `beside` pays for it. E_FULL. */
+err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint64_t now_ns, uint32_t *node_out);
 /* One more name for a node. It is no directory. E_EXISTS, E_FULL. */
 err_t memfs_link(struct memfs *fs, uint32_t node, uint32_t dir, const char *name, uint64_t now_ns);
 /* The path of a linked node, written at the end of `buffer`; NULL if it has none that fits. */
@@ -144,6 +147,7 @@ err_t memfs_truncate(struct memfs *fs, uint32_t node, uint64_t bytes, uint64_t n
 /* For moving contents to and from `memory`: these change only the node's pages. */
 uint32_t memfs_write_pages(struct memfs *fs, uint32_t node, uint64_t offset, const void *from, uint32_t count);
 void memfs_free_pages(struct memfs *fs, uint32_t node);
+void memfs_free_page(struct memfs *fs, uint32_t node, uint64_t offset); /* which is no hole */
 /* The offset of the first page from `offset` on that is no hole; MEMFS_FILE_MAX if there is none. */
 uint64_t memfs_next_page(const struct memfs *fs, uint32_t node, uint64_t offset);
 

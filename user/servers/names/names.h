@@ -146,7 +146,7 @@ err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct
 err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out);
 err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct names_clone_out *out);
 /* Lets the caller's reservation pay for the file, if there is no other space for `count` more bytes. */
-void tasks_before_write(const struct request *r, uint32_t node, uint32_t count);
+void tasks_before_write(const struct request *r, uint32_t node, uint64_t count);
 
 /* views.c */
 err_t views_make(struct request *r, const struct names_view_in *in, struct names_view_out *out);
@@ -191,6 +191,12 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
 void mapping_note_growth(struct memfs_node *node, uint32_t pages_before);
 /* After a short write: moves the file back to the pool if it can grow only there. */
 bool mapping_demote(struct memfs_node *node);
+/* Moves the file back to the pool, unless it is in use or there is no space for the copy. */
+void mapping_try_pool(struct memfs_node *node);
+/* Gives pages to the holes of a Memory. `offset` is that of a page. */
+err_t mapping_fill(struct memfs_node *node, uint64_t offset, uint32_t count);
+/* As memfs_next_page, for a file with or without a Memory. */
+uint64_t mapping_next_page(const struct memfs_node *node, uint64_t offset);
 /* Updates the node's times if a mapping has stored to it. */
 void mapping_note_stores(struct memfs_node *node);
 bool mapping_is_in_use(const struct memfs_node *node); /* it has a Memory */
@@ -208,7 +214,16 @@ err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, st
 void old_shm_spoil_sums(const struct open_file *file);
 bool old_shm_is_copying(const struct open_file *file);
 
+/* allocate.c */
+err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struct file_allocate_out *out);
+
+/* xattrs.c */
+err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out);
+err_t xattrs_read(const struct vfs_node *file, const struct directory_xattr_at_in *in,
+                  struct directory_xattr_at_out *out);
+
 /* attributes.c */
+void attributes_before_write(uint32_t content, uint32_t user); /* clears the set-id bits */
 struct file_attributes attributes_of_node(uint32_t node);
 struct file_attributes attributes_of_part(const struct bundle_part *part);
 struct file_attributes attributes_of_bundle_directory(const char *path);

@@ -85,7 +85,7 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
     CAPTURE_RECORD(out, &saved);
     out->next = index + 1;
     out->related_give = true;
-    if (content->kind != FILE_REGULAR && content->kind != FILE_SYMLINK)
+    if (content->kind != FILE_REGULAR && content->kind != FILE_SYMLINK && !content->xattrs)
         return E_OK;
     return open_make(OPEN_MEMORY, id, OPEN_READ, &out->related, NULL);
 }
@@ -258,6 +258,9 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
              file->kind == OPEN_COUNTER)
         file->counter.count = ((const struct saved_file *)in->record)->count;
+    else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
+             file->kind == OPEN_MEMORY)
+        file->flags |= ((const struct saved_file *)in->record)->flags & (OPEN_UNNAMED | OPEN_EXCLUSIVE);
     else
         return E_BAD_MESSAGE;
     return E_OK;

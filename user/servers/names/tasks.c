@@ -34,9 +34,9 @@ err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct
     return err;
 }
 
-void tasks_before_write(const struct request *r, uint32_t node, uint32_t count)
+void tasks_before_write(const struct request *r, uint32_t node, uint64_t count)
 {
-    const uint32_t growth = count / PAGE_BYTES + 4; /* with two partial pages and two tables */
+    const uint32_t growth = (uint32_t)(count / PAGE_BYTES) + 4; /* with two partial pages and two tables */
     if (quota_left(&names.fs, node) >= growth || quota_is_paid(&names.fs, node))
         return;
     const struct sys_result share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0);

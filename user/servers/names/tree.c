@@ -150,6 +150,21 @@ static err_t open_memory(struct request *r, uint32_t n, uint32_t flags, struct d
     return E_OK;
 }
 
+static err_t open_unnamed(struct request *r, const struct vfs_place *p, uint32_t flags,
+                          struct directory_open_at_out *out)
+{
+    uint32_t n;
+    err_t err = memfs_create_unnamed(&names.fs, views_scratch((uint32_t)p->directory.id), p->node.mode, now_ns(), &n);
+    if (err)
+        return err;
+    names.fs.nodes[n].user = p->node.user;
+    names.fs.nodes[n].group = p->node.group;
+    saved_note_creation(n);
+    err = open_memory(r, n, flags, out);
+    memfs_release(&names.fs, n);
+    return err;
+}
+
 static err_t tree_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct vfs_path path;
@@ -157,6 +172,8 @@ static err_t tree_open(struct request *r, const struct directory_open_at_in *in,
     err_t err = take_path(r, in->directory, in->path, in->follow, views_use_of_open(in->flags), &path);
     if (err || (err = vfs_open(&vfs, &path, in->flags, in->mode, &p)))
         return err;
+    if (in->flags & OPEN_UNNAMED)
+        return open_unnamed(r, &p, in->flags, out);
     if (p.exists && !node_is_in_memory(p.node.id))
         return open_bundle(p.node.id, in->flags, out);
     uint32_t n = (uint32_t)p.node.id;
@@ -165,7 +182,10 @@ static err_t tree_open(struct request *r, const struct directory_open_at_in *in,
             return err;
         views_note_open(n, in->flags, true);
     }
-    return open_memory(r, memfs_content(&names.fs, n), in->flags, out);
+    n = memfs_content(&names.fs, n);
+    if (p.exists && p.node.kind == FILE_REGULAR && in->flags & OPEN_TRUNCATE)
+        attributes_before_write(n, names.user);
+    return open_memory(r, n, in->flags, out);
 }
 
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
@@ -215,6 +235,13 @@ static err_t tree_attributes(struct request *r, const struct directory_attribute
     attributes = attributes_of(p.node.id);
     *out = (struct directory_attributes_at_out){(const void *)&attributes, sizeof attributes};
     return E_OK;
+}
+
+static err_t tree_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)
+{
+    struct vfs_place p;
+    const err_t err = find(r, in->directory, in->path, in->follow, VIEW_LOOK, &p);
+    return err ? err : xattrs_read(&p.node, in, out);
 }
 
 static err_t tree_readlink(struct request *r, const struct directory_readlink_at_in *in,
@@ -272,6 +299,14 @@ static err_t tree_remove(struct request *r, const struct directory_remove_at_in 
     return memfs_unlink(&names.fs, (uint32_t)p.node.id, now_ns());
 }
 
+static err_t add_link(uint32_t n, const struct vfs_place *to)
+{
+    const err_t err = memfs_link(&names.fs, n, (uint32_t)to->directory.id, to->name, now_ns());
+    if (!err)
+        (void)users_note(n, USE_RENAMES);
+    return err;
+}
+
 static err_t tree_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
 {
     struct vfs_path from, to;
@@ -280,10 +315,22 @@ static err_t tree_link(struct request *r, const struct directory_link_at_in *in,
     if (err || (err = take_path(r, in->to_directory, in->to, false, VIEW_SECOND_NEW, &to)) ||
         (err = vfs_link(&vfs, &from, &to, &pair)))
         return err;
-    const uint32_t n = (uint32_t)pair.from.node.id;
-    err = memfs_link(&names.fs, n, (uint32_t)pair.to.directory.id, pair.to.name, now_ns());
-    if (!err)
-        (void)users_note(n, USE_RENAMES);
+    return add_link((uint32_t)pair.from.node.id, &pair.to);
+}
+
+static err_t tree_link_file(struct request *r, const struct directory_link_file_in *in,
+                            struct directory_link_file_out *out)
+{
+    struct open_file *file = open_of_badge(vfs_badge_of(r, in->file));
+    struct vfs_path path;
+    struct vfs_place to;
+    err_t err = take_path(r, in->directory, in->path, false, VIEW_SECOND_NEW, &path);
+    if (err || !file || file->kind != OPEN_MEMORY)
+        return err ? err : vfs_link_foreign(&vfs, &path);
+    const struct vfs_node node = nodes_describe(&names.nodes, file->index);
+    err = vfs_link_file(&vfs, &node, names.fs.nodes[file->index].links, file->flags, &path, &to);
+    if (!err && !(err = add_link(file->index, &to)))
+        file->flags &= (uint16_t)~OPEN_UNNAMED;
     return err;
 }
 
@@ -352,6 +399,8 @@ const struct directory_server directory_handlers = {.open_at = tree_open,
                                                     .remove_at = tree_remove,
                                                     .rename_at = tree_rename,
                                                     .link_at = tree_link,
+                                                    .link_file = tree_link_file,
+                                                    .xattr_at = tree_xattr,
                                                     .change_at = tree_change,
                                                     .readlink_at = tree_readlink,
                                                     .advance = vfs_serve_advance};

@@ -6,6 +6,7 @@
  *   - Nothing is changed before the copies and the record CHANGE_UNDOING are durable.
  *   - A pending file has a claim to go back to, and a pending chain has a name that exists. */
 #include <abi/roles.h>
+#include <abi/xattr.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -103,6 +104,18 @@ static void restore_attributes(const struct change_claim *before, handle_t handl
                 "restore a file that the task has changed");
 }
 
+static void restore_xattrs(const struct change_claim *before, handle_t handle)
+{
+    _Static_assert(offsetof(struct claim, before) == 0, "the cast");
+    const struct piece *stored = &((const struct claim *)before)->xattrs;
+    char set[XATTR_SET_MAX] = "";
+    OS_ASSERT(stored->bytes <= sizeof set);
+    if (stored->bytes)
+        data_read(stored->journal, stored->stored_at, set, stored->bytes, "read a journal");
+    must_restore(
+        file_xattr(handle, DEADLINE_NEVER, XATTR_ACTION_LOAD, set, (uint32_t)stored->bytes, set, sizeof set, NULL));
+}
+
 static void each_file(bool restores)
 {
     OS_ASSERT(stage == (restores ? STAGE_CHANGING : STAGE_RESERVED));
@@ -119,6 +132,8 @@ static void each_file(bool restores)
             restore_contents(file, handle, now.attributes.bytes);
         if (restores)
             restore_attributes(file->first, handle, now.attributes.kind);
+        if (restores && (is_regular || now.attributes.kind == FILE_DIRECTORY))
+            restore_xattrs(file->first, handle);
         os_handle_close(handle);
     }
 }

@@ -172,6 +172,13 @@ err_t quota_admit_inode(struct fs *fs, uint32_t payer, size_t bytes)
     return p ? spend(fs, p, (uint64_t[]){bytes, 1}) : E_OK;
 }
 
+err_t quota_admit_bytes(const struct file *file, uint64_t bytes)
+{
+    TRY(reserve_check(file->fs));
+    struct payer *p = find_limited(file->fs, payer_of(file->inode.fields.user, file->inode.fields.group));
+    return p ? spend(file->fs, p, (uint64_t[]){bytes, 0}) : E_OK;
+}
+
 static bool is_buffered(const struct file *file, uint64_t index)
 {
     EACH (const struct block, block, file->blocks) {

@@ -23,7 +23,8 @@ struct charge charge_of(const struct inode *inode)
     const struct file_attributes a = inode_attributes(inode);
     if (a.kind == RECORD_SHARD)
         return (struct charge){0};
-    return (struct charge){payer_of(a.user, a.group), {a.kind == FILE_DIRECTORY ? 0 : (int64_t)a.allocated_bytes, 1}};
+    const uint64_t bytes = inode->xattrs.bytes + (a.kind == FILE_DIRECTORY ? 0 : a.allocated_bytes);
+    return (struct charge){payer_of(a.user, a.group), {(int64_t)bytes, 1}};
 }
 
 void charges_add(struct array *charges, struct charge more)

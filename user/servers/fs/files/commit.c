@@ -4,6 +4,8 @@
 #include "heal/heal.h"
 #include "journal/journal.h"
 
+#include <vfs/vfs.h>
+
 #define COMMIT_DELAY       SECOND
 #define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
 #define APPENDED_BYTES_MAX (448u << 10)
@@ -53,6 +55,8 @@ static err_t try_commit(struct file *file, void *context)
     }
     next.fields.bytes = commit->resizes && commit->bytes != FILE_SIZE_KEPT ? commit->bytes : file_size(file, &next);
     next.fields.modified_ns = next.fields.changed_ns = commit->resizes ? host_calendar_time() : file->written_ns;
+    if (commit->origin.clears_set_ids)
+        next.fields.mode = (uint16_t)vfs_without_set_ids(next.fields.mode);
     commit->changed = commit->change && inode_change(&next, commit->change) == E_OK;
     err_t outcome = E_CONFLICT;
     err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit, &fences);
@@ -140,6 +144,29 @@ err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to)
 {
     return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = to, .only_from = from});
+}
+
+struct chosen_commit {
+    struct commit commit;
+    err_t (*choose)(struct file *, void *);
+    void *context;
+};
+
+static err_t try_commit_chosen(struct file *file, void *context)
+{
+    struct chosen_commit *c = context;
+    blocks_clear(file, false);
+    TRY(c->choose(file, c->context));
+    return try_commit(file, &c->commit);
+}
+
+err_t file_commit_chosen(struct file *file, err_t (*choose)(struct file *, void *), void *context, struct origin origin)
+{
+    struct chosen_commit c = {
+        {file->fs->lease.generation, .resizes = true, .bytes = FILE_SIZE_KEPT, .origin = origin}, choose, context};
+    ASSERT(!file->commit_at);
+    TRY(fs_reserve_ids(file->fs));
+    return end_writes(file, file_retry(file, try_commit_chosen, &c), true);
 }
 
 static err_t write_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before)

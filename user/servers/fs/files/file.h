@@ -18,6 +18,7 @@ struct block {
     uint64_t chunk; /* not 0: the whole block was uploaded under this id, and `data` is empty */
     struct array data;
     struct array ranges; /* ordered, and apart */
+    enum { BLOCK_WRITTEN, BLOCK_FILLED /* gets a chunk */, BLOCK_PUNCHED /* loses it */ } fate;
 };
 
 struct file_grant {
@@ -115,6 +116,9 @@ err_t file_commit(struct file *file);
  * commit, or the commit failed. */
 bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer);
 err_t file_resize(struct file *file, uint64_t bytes, struct origin origin);
+/* Commits the blocks that `choose` makes anew for each attempt. */
+err_t file_commit_chosen(struct file *file, err_t (*choose)(struct file *, void *), void *context,
+                         struct origin origin);
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to); /* shortens it. E_BUSY: its size is not `from` */
 
 /* locks.c. E_AGAIN if another lock conflicts. `task` is that of the caller's struct writer. */

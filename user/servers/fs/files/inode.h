@@ -53,6 +53,7 @@ struct writer {
 struct origin {
     struct fence fence;
     struct writer writer;
+    uint64_t clears_set_ids; /* a boolean without padding, since origins are compared as bytes */
 };
 
 /* Only one task has changed the inode since the record that has this token; see journal/contents.c. */
@@ -86,8 +87,9 @@ struct inode {
                 struct slice birth;   /* of a directory or shard; see birth.c */
             };
             struct slice tenure, lock_count; /* from LEVEL_RECOVERY on */
+            struct slice xattrs;             /* a set of abi/xattr.h, from LEVEL_XATTRS on */
         };
-        struct slice parts[8];
+        struct slice parts[9];
     };
 };
 

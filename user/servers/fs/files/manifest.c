@@ -20,7 +20,7 @@ static bool add_writes(const struct block *block, struct array *patches, size_t 
         if (patches->bytes > limit)
             return false;
     }
-    return !block->chunk && patches->bytes <= limit;
+    return !block->chunk && block->fate == BLOCK_WRITTEN && patches->bytes <= limit;
 }
 
 static bool keep_in_inode(const struct file *file, struct array *patches)
@@ -67,6 +67,10 @@ static err_t add_leaf(struct file *file, const struct block *block, bool may_pat
     uint64_t offset = block->index * CHUNK_BYTES;
     if (offset >= change->inode->fields.bytes) /* it only had patches, and was cut off */
         return E_OK;
+    if (block->fate == BLOCK_PUNCHED) {
+        array_add(&change->leaves, SLICE_OF(leaf));
+        return E_OK;
+    }
     size_t bytes = min64(change->inode->fields.bytes - offset, CHUNK_BYTES);
     scratch->bytes = 0;
     if (!leaf.chunk && may_patch)

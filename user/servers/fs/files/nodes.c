@@ -11,7 +11,7 @@ static struct view *view_of(const struct vfs *v)
     return ((const struct nodes *)v->tree)->view;
 }
 
-static struct vfs_node node_of(const struct inode *inode)
+struct vfs_node nodes_describe(const struct inode *inode)
 {
     const struct inode_fields *f = &inode->fields;
     uint32_t traits = inode->value->id == ROOT_INODE ? LAYOUT_DATA_ROOT | VFS_SHARED : 0;
@@ -24,7 +24,7 @@ static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *node_ou
 {
     struct inode *inode;
     TRY(id == VFS_ROOT ? view_get(view_of(v), ROOT_INODE, &inode) : view_get_named(view_of(v), id, &inode));
-    *node_out = node_of(inode);
+    *node_out = nodes_describe(inode);
     node_out->traits |= inode_is_removed(inode) ? VFS_REMOVED : 0;
     return inode->fields.header.type == FILE_DIRECTORY ? E_OK : E_NO_ENTRY;
 }
@@ -40,7 +40,7 @@ static err_t describe_in(struct view *view, uint32_t snapshot, uint64_t id, stru
 {
     struct inode *inode;
     TRY(view_get_in(view, snapshot, id, &inode));
-    *node_out = node_of(inode);
+    *node_out = nodes_describe(inode);
     return E_OK;
 }
 
@@ -68,7 +68,7 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     if (slot.shard->value->snapshot == CATALOG)
         return describe_in(view, directory_entry_snapshot(slot.shard, slot.entry), ROOT_INODE, node_out);
     const err_t err = birth_get(view, slot.shard, slot.entry->inode, &inode);
-    *node_out = err ? (struct vfs_node){.id = slot.entry->inode, .kind = slot.entry->kind} : node_of(inode);
+    *node_out = err ? (struct vfs_node){.id = slot.entry->inode, .kind = slot.entry->kind} : nodes_describe(inode);
     return err == E_GONE && view->uncached && !v->user && !slot.shard->value->snapshot ? E_OK : err;
 }
 

@@ -3,6 +3,7 @@
 #include "accounts/quota.h"
 #include "files/directory.h"
 #include "files/uses.h"
+#include "heal/heal.h"
 #include "journal/journal.h"
 
 #define SIZE_LIFETIME    (SECOND / 2) /* for which an open file trusts the size that it knows */
@@ -32,6 +33,11 @@ static struct file *enter(struct opener *o)
         file_adopt(o->file, cached);
     value_drop(cached);
     return o->file;
+}
+
+struct file *opener_enter(struct opener *o)
+{
+    return enter(o);
 }
 
 static err_t leave(struct opener *o, err_t err)
@@ -66,7 +72,7 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     value_drop(inode.value);
     const bool truncates = flags & OPEN_TRUNCATE && !is_new;
     *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
-    const err_t err = truncates ? opener_truncate(o, 0, (struct origin){fence, caller->writer}) : E_OK;
+    const err_t err = truncates ? opener_truncate(o, 0, (struct origin){fence, .writer = caller->writer}) : E_OK;
     o->flags = flags;
     if (err) {
         uses_remove(file, o->id);
@@ -81,12 +87,23 @@ err_t opener_close(struct opener *o)
     locks_release(enter(o), o->id);
     leave(o, E_OK);
     uses_remove(o->file, o->id);
+    if (o->flags & OPEN_UNNAMED)
+        reaper_add(o->file->fs, (struct garbage){GARBAGE_LINK, o->file->id, 0});
     file_put(o->file);
     return err;
 }
 
+/* Whoever sees the name also sees what was written before. */
+err_t opener_link(struct opener *o, const struct caller *caller, const char *to)
+{
+    TRY(o->flags & OPEN_WRITE ? opener_sync(o) : E_OK);
+    TRY(path_link_inode(o->file->fs, caller, o->file->id, o->flags, to));
+    o->flags &= ~OPEN_UNNAMED;
+    return E_OK;
+}
+
 /* Lets `tail -f` follow a writer on another node. A deleted inode keeps its last size. */
-static err_t refresh_size(struct file *file)
+err_t opener_refresh(struct file *file)
 {
     err_t err = host_now() - file->refreshed_at > SIZE_LIFETIME ? file_refresh(file) : E_OK;
     return err == E_NO_ENTRY ? E_OK : err;
@@ -96,7 +113,7 @@ static err_t try_read(struct file *file, void *context)
 {
     struct read_request *r = context;
     if (r->offset >= file_size(file, &file->inode))
-        TRY(refresh_size(file));
+        TRY(opener_refresh(file));
     if (locks_lost(file))
         return E_STALE_FENCE;
     uint64_t size = file_size(file, &file->inode);
@@ -111,7 +128,9 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
     if (file->appended.bytes)
         file_commit(file);
     struct read_request r = {offset == FILE_OFFSET_OWN ? o->position : offset, to, bytes, 0};
-    err_t err = file_retry(file, try_read, &r);
+    err_t err = o->flags & OPEN_DIRECT ? file_refresh(file) : E_OK;
+    if (!err)
+        err = file_retry(file, try_read, &r);
     if (!err)
         blocks_read_ahead(file, r.offset, r.count);
     if (!err && file->mirrors)
@@ -150,9 +169,12 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     if (err || !data.bytes)
         return leave(o, err);
     const uint64_t at = own && !appends ? o->position : offset;
+    origin.clears_set_ids = o->user != OWNER_ADMIN;
     err = file_buffer_write(file, at, data, origin);
     if (!err && file->mirrors)
         file->mirror_ops->written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
+    if (!err && o->flags & OPEN_DIRECT)
+        err = file_commit(file);
     if (err)
         o->failures_told_to_write = file->failures;
     else if (own)
@@ -166,7 +188,7 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     err_t err = whence > FROM_END ? E_INVALID : E_OK;
     uint64_t base = whence == FROM_POSITION ? o->position : 0;
     if (whence == FROM_END) {
-        err = refresh_size(file);
+        err = opener_refresh(file);
         base = file_size(file, &file->inode);
     }
     if (!err && base + (uint64_t)offset > INT64_MAX)
@@ -181,6 +203,7 @@ err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin)
     TRY(check_access(o, OPEN_WRITE));
     if (bytes > FILE_BYTES_MAX)
         return E_TOO_BIG;
+    origin.clears_set_ids = o->user != OWNER_ADMIN;
     err_t err = file_resize(enter(o), bytes, origin);
     if (!err && o->file->mirrors)
         o->file->mirror_ops->resized(o->file);
@@ -203,6 +226,8 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
     if (file && file->commit_at) {
         attributes.bytes = max64(attributes.bytes, file_size(file, &file->inode));
         attributes.modified_ns = attributes.changed_ns = file->written_ns;
+        if (file->origin.clears_set_ids)
+            attributes.mode = vfs_without_set_ids(attributes.mode);
     }
     if (attributes.kind == FILE_DIRECTORY)
         attributes.links = directory_count_links(fs, inode);
@@ -211,7 +236,7 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
 
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
 {
-    err_t err = refresh_size(enter(o));
+    err_t err = opener_refresh(enter(o));
     *attributes = describe(o->file->fs, o->file, &o->file->inode);
     return leave(o, err);
 }

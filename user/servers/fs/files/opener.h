@@ -28,6 +28,12 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
                   struct fence fence, struct opener *o);
 /* Takes the reference. */
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task);
+/* Takes the file's mutex, which the caller releases. */
+struct file *opener_enter(struct opener *o);
+/* With the mutex: reads the inode again, unless that was done a moment ago. */
+err_t opener_refresh(struct file *file);
+/* Gives the file another name. */
+err_t opener_link(struct opener *o, const struct caller *caller, const char *to);
 err_t opener_close(struct opener *o);
 err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count);
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin);

@@ -32,6 +32,7 @@ struct path_request {
     const struct entry_move *move; /* not NULL: it has the paths' directories, and each path is one name */
     uint64_t link;                 /* of the entry that was looked up */
     struct naming change;
+    uint64_t linked; /* the open file that is to get a name */
 };
 
 struct ancestry {
@@ -162,6 +163,20 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     return err;
 }
 
+/* Like a removed file, it stays while it is open. A journal takes it for an empty file that has always existed. */
+static err_t create_unnamed(struct view *view, const struct vfs_node *node, struct path_request *r)
+{
+    const struct inode inode = new_inode(node, NO_BYTES);
+    struct value *created;
+    TRY(view_validate(view));
+    if (r->caller->user)
+        TRY(quota_admit_inode(view->fs, payer_of(node->user, node->group), 0));
+    TRY(fs_reserve_ids(view->fs));
+    TRY(inode_create(view->fs, fs_take_ids(view->fs, 1), &inode, &created));
+    r->found = created;
+    return E_OK;
+}
+
 /* An open has no `kind`. */
 static err_t create_step(struct view *view, void *context)
 {
@@ -170,6 +185,8 @@ static err_t create_step(struct view *view, void *context)
     err_t err = r->kind ? vfs_create(VFS_OF(view, r), FIRST_PATH(r), r->kind, r->mode, &place)
                         : vfs_open(VFS_OF(view, r), FIRST_PATH(r), r->flags, r->mode, &place);
     r->is_new = !place.exists || (r->rejected && place.node.id == r->rejected);
+    if (!err && r->flags & OPEN_UNNAMED)
+        return create_unnamed(view, &place.node, r);
     if (!place.exists)
         return err ? err : create_at(view, &place, r);
     if (r->is_new)
@@ -222,13 +239,24 @@ static err_t remove_step(struct view *view, void *context)
     return view_commit(view);
 }
 
+static err_t check_file_link(struct view *view, const struct path_request *r, struct vfs_pair *pair)
+{
+    struct inode *inode;
+    if (!r->linked)
+        return vfs_link_foreign(VFS_OF(view, r), SECOND_PATH(r));
+    TRY(view_get_named(view, r->linked, &inode));
+    pair->from.node = nodes_describe(inode);
+    return vfs_link_file(VFS_OF(view, r), &pair->from.node, inode_visible_links(inode), r->flags, SECOND_PATH(r),
+                         &pair->to);
+}
+
 static err_t link_step(struct view *view, void *context)
 {
     struct path_request *r = context;
-    struct vfs_pair pair;
+    struct vfs_pair pair = {0};
     struct slot to;
     struct inode *inode;
-    TRY(vfs_link(VFS_OF(view, r), FIRST_PATH(r), SECOND_PATH(r), &pair));
+    TRY(r->path ? vfs_link(VFS_OF(view, r), FIRST_PATH(r), SECOND_PATH(r), &pair) : check_file_link(view, r, &pair));
     TRY(view_get(view, pair.from.node.id, &inode));
     TRY(nodes_slot(view, &pair.to, &to));
     if (inode_visible_links(inode) >= LINKS_MAX)
@@ -340,6 +368,11 @@ err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, 
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to)
 {
     return run(fs, link_step, &(struct path_request){caller, .path = from, .to = to}, NULL);
+}
+
+err_t path_link_inode(struct fs *fs, const struct caller *caller, uint64_t inode, uint32_t flags, const char *to)
+{
+    return run(fs, link_step, &(struct path_request){caller, .to = to, .flags = flags, .linked = inode}, NULL);
 }
 
 err_t path_rename(struct fs *fs, const struct caller *caller, const char *from, const char *to)

@@ -37,6 +37,8 @@ err_t path_open(struct fs *fs, const struct caller *caller, const char *path, ui
                 struct inode *inode, bool *is_new);
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory);
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to);
+/* For a file that is open with these flags; inode 0 is another server's. `to` is the caller's second path. */
+err_t path_link_inode(struct fs *fs, const struct caller *caller, uint64_t inode, uint32_t flags, const char *to);
 err_t path_rename(struct fs *fs, const struct caller *caller, const char *from, const char *to);
 /* The present path by the inode's first name, without a terminator; empty for the root. E_NO_ENTRY: it has none. */
 err_t path_of_inode(struct fs *fs, uint64_t inode, struct array *path);

@@ -108,6 +108,7 @@ static err_t rewrite_ids(struct tree_change *change, struct array *ids, uint32_t
             if (!keeps_base || *id & CHUNK_DELTA)
                 supersede(change, keeps_base ? chunk_id(*id) : *id, 0, first + i, true);
             change->inode->fields.chunks += !*id;
+            change->inode->fields.chunks -= !leaf->chunk;
             *id = leaf->chunk;
             *leaves = slice_from(*leaves, sizeof *leaf);
         }

@@ -22,6 +22,8 @@ uint64_t inode_digest(const struct inode *inode)
     const struct inode_fields *f = &inode->fields;
     const uint64_t rights[] = {f->mode, f->user, f->group}, contents[] = {f->bytes, f->modified_ns};
     uint64_t digest = checksum(SLICE_OF(rights), 0);
+    if (inode->xattrs.bytes)
+        digest = checksum(inode->xattrs, digest);
     if (f->header.type == FILE_DIRECTORY)
         return digest;
     digest = checksum(SLICE_OF(contents), digest);
@@ -44,6 +46,8 @@ struct tenure claim_encode(struct array *to, const struct journal *j, const stru
             array_add(&names, SLICE_OF(name));
     }
     change_encode(to, CHANGE_CLAIM, inode->value->id, SLICE_OF(claim), array_slice(&names));
+    if (inode->xattrs.bytes)
+        change_encode(to, CHANGE_XATTRS, inode->value->id, inode->xattrs, NO_BYTES);
     array_free(&names);
     return (struct tenure){j->inode, token, f->bytes, false};
 }
@@ -70,7 +74,8 @@ static uint32_t pieces_to_save(const struct file *file, const struct block *bloc
         return 0;
     const uint32_t limit = (uint32_t)min64(tenure->base - start, CHUNK_BYTES);
     const struct byte_range whole = {0, CHUNK_BYTES};
-    const struct slice ranges = block->chunk ? SLICE_OF(whole) : array_slice(&block->ranges);
+    const struct slice ranges =
+        block->chunk || block->fate == BLOCK_PUNCHED ? SLICE_OF(whole) : array_slice(&block->ranges);
     uint32_t pieces = 0;
     EACH (const struct byte_range, range, ranges) {
         for (uint32_t at = range->start; at < min64(range->end, limit); at += PIECE_BYTES - at % PIECE_BYTES)

@@ -46,7 +46,7 @@ static bool only_appends(const struct file *file, const struct inode *next)
     const uint64_t size = file->inode.fields.bytes;
     EACH (const struct block, block, file->blocks) {
         const struct byte_range *first = block->ranges.at;
-        if ((block->chunk && block->index * CHUNK_BYTES < size) ||
+        if (block->fate == BLOCK_PUNCHED || (block->chunk && block->index * CHUNK_BYTES < size) ||
             (block->ranges.bytes && block->index * CHUNK_BYTES + first->start < size))
             return false;
     }

@@ -1,6 +1,8 @@
 /* file.msg for open files under /data. */
+#include "files/allocate.h"
 #include "files/directory.h"
 #include "files/paths.h"
+#include "files/xattrs.h"
 #include "shoal/server.h"
 
 #define OPEN_FILES_MIN    4096u
@@ -54,7 +56,7 @@ static struct opener *opener_of(const struct request *r)
 
 struct origin request_origin(const struct request *r)
 {
-    struct origin origin = {request_fence(r), request_writer(r)};
+    struct origin origin = {request_fence(r), .writer = request_writer(r)};
     origin.writer.undone_token = opener_of(r)->undone_token;
     return origin;
 }
@@ -188,6 +190,22 @@ static err_t on_truncate(struct request *r, const struct file_truncate_in *in, s
     return opener_truncate(opener_of(r), in->bytes, request_origin(r));
 }
 
+static err_t on_allocate(struct request *r, const struct file_allocate_in *in, struct file_allocate_out *out)
+{
+    struct vfs_allocation a = {in->action, in->offset, in->offset + in->bytes};
+    TRY(opener_allocate(opener_of(r), &a, request_origin(r)));
+    out->done = a.offset - in->offset;
+    return E_OK;
+}
+
+static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
+{
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, opener_of(r)->user, request_scratch(r));
+    TRY(opener_xattr(opener_of(r), &call, request_origin(r).writer));
+    *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
+    return E_OK;
+}
+
 static err_t require_directory(const struct request *r)
 {
     return opener_of(r)->file->inode.fields.header.type == FILE_DIRECTORY ? E_OK : E_NOT_DIRECTORY;
@@ -241,7 +259,7 @@ static err_t on_sync(struct request *r, const struct file_sync_in *in, struct fi
 static err_t on_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
 {
     struct opener *opener = opener_of(r);
-    uint32_t mask = in->mask & OPEN_APPEND;
+    uint32_t mask = in->mask & (OPEN_APPEND | OPEN_DIRECT);
     opener->flags = (opener->flags & ~mask) | (in->value & mask);
     out->flags = opener->flags;
     return E_OK;
@@ -267,6 +285,8 @@ const struct file_server file_handlers = {.read = on_read,
                                           .attributes = on_attributes,
                                           .seek = on_seek,
                                           .truncate = on_truncate,
+                                          .allocate = on_allocate,
+                                          .xattr = on_xattr,
                                           .readdir = on_readdir,
                                           .list = on_list,
                                           .path = on_path,

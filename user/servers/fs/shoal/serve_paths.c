@@ -1,6 +1,7 @@
 /* directory.msg and names.msg for paths under /data. */
 #include "accounts/reserve.h"
 #include "files/paths.h"
+#include "files/xattrs.h"
 #include "heal/heal.h"
 #include "shoal/server.h"
 
@@ -148,6 +149,31 @@ static err_t on_link(struct request *r, const struct directory_link_at_in *in, s
     return path_link(&the_fs, &caller, from, to);
 }
 
+static err_t on_link_file(struct request *r, const struct directory_link_file_in *in,
+                          struct directory_link_file_out *out)
+{
+    const char *to = in->path;
+    const uint64_t badge = vfs_badge_of(r, in->file);
+    struct caller caller = {.user = badge_user(r->badge), .writer = request_writer(r)};
+    TRY(locate(r, in->directory, &to, &caller.to_start, &caller.to_is_confined));
+    if (badge_hold(badge) != E_OK)
+        return path_link_inode(&the_fs, &caller, 0, 0, to);
+    const err_t err = opener_link(badge_opener(badge), &caller, to);
+    badge_release(badge);
+    return err;
+}
+
+static err_t on_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)
+{
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, badge_user(r->badge), request_scratch(r));
+    const char *path = in->path;
+    struct caller caller;
+    TRY(reader_of(r, in->directory, &path, in->follow, &caller));
+    TRY(path_xattr(&the_fs, &caller, path, &call));
+    *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
+    return E_OK;
+}
+
 static err_t on_change(struct request *r, const struct directory_change_at_in *in, struct directory_change_at_out *out)
 {
     const char *path = in->path;
@@ -190,6 +216,8 @@ const struct directory_server directory_handlers = {.open_at = on_open,
                                                     .remove_at = on_remove,
                                                     .rename_at = on_rename,
                                                     .link_at = on_link,
+                                                    .link_file = on_link_file,
+                                                    .xattr_at = on_xattr,
                                                     .change_at = on_change,
                                                     .readlink_at = on_readlink,
                                                     .advance = vfs_serve_advance};

@@ -9,11 +9,12 @@
 
 static void encode_marks(const struct inode *inode, struct array *to)
 {
-    struct marks marks = {inode->tenure.bytes > 0, inode->lock_count.bytes > 0, inode_tenure(inode),
-                          locks_count(inode)};
-    if (!marks.has_tenure && !marks.has_lock_count)
+    struct marks marks = {inode->tenure.bytes > 0, inode->lock_count.bytes > 0, inode_tenure(inode), locks_count(inode),
+                          (uint16_t)inode->xattrs.bytes};
+    if (!marks.has_tenure && !marks.has_lock_count && !marks.xattrs_bytes)
         return;
     array_add(to, SLICE_OF(marks));
+    array_add(to, inode->xattrs);
     EACH (const struct range_lock, lock, inode->locks) {
         if (lock_is_parked(lock) && to->bytes + sizeof *lock <= TRANSFER_MARKS_MAX)
             array_add(to, SLICE_OF(*lock));

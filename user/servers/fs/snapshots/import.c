@@ -11,6 +11,8 @@
 #include "heal/heal.h"
 #include "snapshots/transfer.h"
 
+#include <abi/xattr.h>
+
 #define BATCH_MAX 16u /* inodes in one transaction */
 
 struct creation {
@@ -52,7 +54,9 @@ static void set_attributes(struct inode *inode, const struct transfer_entry *e)
     inode->fields.changed_ns = e->changed_ns;
     inode->tenure = marks && marks->has_tenure ? SLICE_OF(marks->tenure) : NO_BYTES;
     inode->lock_count = marks && marks->has_lock_count ? SLICE_OF(marks->lock_count) : NO_BYTES;
-    inode->locks = slice_from(bytes, sizeof *marks);
+    inode->xattrs = slice_from(bytes, sizeof *marks);
+    inode->xattrs.bytes = marks ? min64(inode->xattrs.bytes, min64(marks->xattrs_bytes, XATTR_SET_MAX)) : 0;
+    inode->locks = slice_from(bytes, sizeof *marks + inode->xattrs.bytes);
 }
 
 static err_t find_free_slot(struct view *view, const struct transfer_entry *e, struct slot *slot)

@@ -8,11 +8,13 @@
 
 _Static_assert(TRANSFER_ROOT == ROOT_INODE && TRANSFER_DATA_MAX == WHOLE_BYTES_MAX, "abi/transfer.h");
 
-/* The marks of an entry, unless it has none. Parked locks follow. A part that the inode lacks is all zeros. */
+/* The marks of an entry, unless it has none. The extended attributes follow, and then parked locks. A part that the
+ * inode lacks is all zeros. */
 struct PACKED marks {
     uint8_t has_tenure, has_lock_count;
     struct tenure tenure;
     struct lock_count lock_count;
+    uint16_t xattrs_bytes;
 };
 
 /* The caller frees `rows`. */

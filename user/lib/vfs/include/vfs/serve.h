@@ -15,6 +15,8 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
 /* Opens a directory with OPEN_NAME_ONLY. */
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out);
 
+/* The badge of a handle to this server; 0 for any other. */
+uint64_t vfs_badge_of(const struct request *r, handle_t file);
 /* The path that a request names. */
 err_t vfs_path_of(const struct request *r, handle_t directory, const char *text, bool follow,
                   struct vfs_path *path_out);

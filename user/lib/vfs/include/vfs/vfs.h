@@ -105,7 +105,8 @@ struct vfs_place {
 err_t vfs_walk(const struct vfs *v, const struct vfs_path *path, struct vfs_place *place_out);
 /* A file that exists. */
 err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_place *place_out);
-/* `flags` are enum open_flags. If the place does not exist, a regular file is to be created. */
+/* `flags` are enum open_flags. If the place does not exist, a regular file is to be created. With
+ * OPEN_UNNAMED it has a directory and no name. */
 err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode,
                struct vfs_place *place_out);
 err_t vfs_create(const struct vfs *v, const struct vfs_path *path, uint32_t kind, uint32_t mode,
@@ -130,9 +131,17 @@ struct vfs_pair {
 };
 
 err_t vfs_link(const struct vfs *v, const struct vfs_path *from, const struct vfs_path *to, struct vfs_pair *pair_out);
+/* For an open file with these open flags, which has `links` names. */
+err_t vfs_link_file(const struct vfs *v, const struct vfs_node *file, uint32_t links, uint32_t flags,
+                    const struct vfs_path *to, struct vfs_place *to_out);
+/* For an open file of another server. E_CROSS_DEVICE, unless the path fails first or leads elsewhere. */
+err_t vfs_link_foreign(const struct vfs *v, const struct vfs_path *to);
 /* `flags` are enum rename_flags. */
 err_t vfs_rename(const struct vfs *v, const struct vfs_path *from, const struct vfs_path *to, uint32_t flags,
                  struct vfs_pair *pair_out);
+
+/* The mode after a change of the owner, or of the contents without the admin role. */
+uint32_t vfs_without_set_ids(uint32_t mode);
 
 /* Applies to `file` those of the values that `which` selects (enum file_change). After an error it is unchanged. */
 err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *values, uint64_t now_ns,

@@ -1,0 +1,93 @@
+"""Extended attributes, unnamed files, O_DIRECT, fallocate and set-id bits, for an account in an image."""
+import json
+import os
+import shlex
+import subprocess
+
+import pytest
+
+from access_clients import Visitor, ok, run, shell
+from clusters import booted
+from images import SHELL, add_image, debian_image
+from limits import HANG_S
+from sdk_build import TOP
+
+HOME = "/data/home/ann"
+PLACES = ["/shoal/tmp", HOME, "/var"]
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_file_features", 2, mem=256) as started:
+        add_image(started, "box", debian_image((*SHELL, "rsync")))
+        yield started
+
+
+@pytest.fixture(scope="module")
+def ann(cluster, tmp_path_factory):
+    visitor = Visitor(cluster, tmp_path_factory.mktemp("ann"))
+    ok(cluster.ssh(1, "access add-key ann --role account", visitor.public))
+    return visitor
+
+
+@pytest.fixture(scope="module")
+def oracle(ann, tmp_path_factory):
+    program = tmp_path_factory.mktemp("oracle") / "linux_oracle"
+    subprocess.run(["gcc", "-O", "-static", TOP / "tests/guest/file_oracle.c", "-o", program], check=True)
+    ok(ann.copy(program, program.name))
+    return program
+
+
+def inside(ann, script):
+    return ok(ann(f"image run box sh -ec {shlex.quote(script)}"))
+
+
+@pytest.mark.parametrize("place", PLACES)
+@pytest.mark.parametrize("number,program", list(enumerate(["file_oracle", f"{HOME}/linux_oracle"])))
+def test_every_file_system_does_as_linux(ann, oracle, tmp_path, place, number, program):
+    """ORACLE_SEED and ORACLE_CASES choose other and more calls."""
+    calls = [str(int(os.environ.get("ORACLE_SEED", "1")) + number), os.environ.get("ORACLE_CASES", "600")]
+    if run("fallocate", "--zero-range", "--length=1", "--offset=1G", "--keep-size", oracle).returncode:
+        pytest.skip("the host's temporary files have no FALLOC_FL_ZERO_RANGE")
+    expected = subprocess.check_output([oracle, tmp_path / "work", *calls], text=True, timeout=HANG_S)
+    assert inside(ann, f"{program} {place}/oracle{number} {' '.join(calls)}").splitlines() == expected.splitlines()
+
+
+@pytest.mark.parametrize("place", PLACES)
+def test_fallocate_takes_and_frees_space(ann, place):
+    assert inside(ann, f"file_features space {place}") == ""
+
+
+def test_rsync_cp_and_tar_keep_attributes_and_so_does_a_snapshot(cluster, ann, tmp_path):
+    source, back = tmp_path / "project", tmp_path / "back"
+    source.mkdir()
+    (source / "notes").write_text("text\n")
+    (source / "link").symlink_to("notes")
+    attributes = {".": {"user.empty": b""}, "notes": {"user.bytes": bytes(range(256)) * 8, "user.ä b": b"1"}}
+    for name, values in attributes.items():
+        for item in values.items():
+            os.setxattr(source / name, *item)
+    rsync = ["rsync", "-aXi", "--no-group", "--no-owner", "-e", shlex.join(map(str, ann.ssh[:-1])),
+             "--rsync-path=image run box rsync"]
+    there = f"{ann.ssh[-1]}:{HOME}"
+    assert "notes" in ok(run(*rsync, source, there)) and ok(run(*rsync, source, there)) == ""
+    inside(ann, f"cd {HOME}; rsync -aX project/ second; cp -a second /var/third; tar --xattrs -cC /var third | tar --xattrs -x")
+    shell(cluster, "fs snapshot create kept")
+    inside(ann, f"cd {HOME}; cp -r second bare; rsync -aX bare/ third; file_features mark later third third/notes")
+    ok(run(*rsync, f"{ann.ssh[-1]}:/data/.snapshots/kept/home/ann/third/", back))
+    assert {name: {key: os.getxattr(back / name, key) for key in os.listxattr(back / name) if key.startswith("user.")}
+            for name in attributes} == attributes
+    assert b"Read-only" in ann("file_features mark no /data/.snapshots/kept/home/ann/third").stderr
+
+
+def test_a_task_moves_with_attributes_and_unnamed_files(cluster, ann):
+    folders = ["/shoal/tmp/moving", f"{HOME}/moving", "/var/moving"]
+    marked, named = " ".join([*folders, "/ /etc /etc/debian_version"]), " ".join(f"{f}/named" for f in folders)
+    script = (f"mkdir {' '.join(folders)}; file_features mark kept {marked}; "
+              f"file_features wait {HOME}/gate {' '.join(folders)}; file_features show {marked} {named}; cat {named}")
+    ok(ann(f"run --job --name mover --checkpoint 1h --image box sh -ec {shlex.quote(script)}"))
+    cluster.wait_until(lambda: ok(ann("job logs mover")), "the task waits", HANG_S)
+    node = json.loads(shell(cluster, "job show mover --json"))["tasks"][0]["node"]
+    shell(cluster, f"job move mover {3 - node}")
+    assert ann("touch gate; job wait mover; job logs --all --stdout mover").stdout.decode().split()[-13:] == [
+        "waiting", *["kept"] * 6, *["unnamed"] * 3, *["text"] * 3]

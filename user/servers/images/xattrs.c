@@ -1,0 +1,75 @@
+/* Extended attributes in a layer. The name space keeps them, so they are charged and saved with the stored files. A
+ * regular file is copied up for its first one. A directory gets an empty stored file that holds them. */
+#include "server.h"
+
+#include <vfs/xattr.h>
+
+static uint64_t holder_of(const struct entry *e)
+{
+    return e->stored ? e->stored : e->xattrs;
+}
+
+static err_t forward(const struct layer *l, uint64_t number, uint32_t flags, struct vfs_xattr_call *call)
+{
+    char path[STORED_PATH_BYTES];
+    handle_t file;
+    stored_path(l, number, path);
+    err_t err = names_open(l->names, DEADLINE_NEVER, flags, 0600, path, &file, NULL, NULL);
+    if (err)
+        return err;
+    err = file_xattr(file, DEADLINE_NEVER, call->action, call->argument, call->argument_bytes, call->result,
+                     XATTR_SET_MAX, &call->result_bytes);
+    os_handle_close(file);
+    return err;
+}
+
+static err_t add_first(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
+{
+    if (!e->parent && e != l->root)
+        return E_NO_ENTRY;
+    if (e->attributes.kind == FILE_REGULAR) {
+        const err_t err = stored_copy_up(l, e, false);
+        return err ? err : forward(l, e->stored, OPEN_NAME_ONLY, call);
+    }
+    e->xattrs = ++l->sequence;
+    return forward(l, e->xattrs, OPEN_CREATE | OPEN_EXCLUSIVE, call);
+}
+
+/* A directory keeps no empty holder, which a node of release 0.4 would misread in a checkpoint. */
+static void drop_empty_holder(const struct layer *l, struct entry *e, char *scratch)
+{
+    struct vfs_xattr_call list = {.action = XATTR_ACTION_LIST, .argument = "", .result = scratch};
+    const err_t err = forward(l, e->xattrs, OPEN_NAME_ONLY, &list);
+    if (err == E_NO_ENTRY || (!err && !list.result_bytes))
+        stored_drop_xattrs(l, e);
+}
+
+static err_t apply(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
+{
+    err_t err = holder_of(e) ? forward(l, holder_of(e), OPEN_NAME_ONLY, call)
+                             : vfs_xattr(call, &(struct vfs_node){.kind = e->attributes.kind}, NULL, 0);
+    if (err || !vfs_xattr_changes(call->action))
+        return err;
+    if (!holder_of(e))
+        err = add_first(l, e, call);
+    if (e->xattrs)
+        drop_empty_holder(l, e, call->result);
+    return err || e->stored ? err : entry_change(l, e, 0, &e->attributes);
+}
+
+err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
+{
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, 0, worker_of(r)->scratch);
+    const err_t err = apply(layer_of(r), worker_of(r)->object->entry, &call);
+    *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
+    return err;
+}
+
+err_t xattrs_read(struct request *r, struct entry *e, const struct directory_xattr_at_in *in,
+                  struct directory_xattr_at_out *out)
+{
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, 0, worker_of(r)->scratch);
+    const err_t err = vfs_xattr_changes(in->action) ? E_INVALID : apply(layer_of(r), e, &call);
+    *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
+    return err;
+}
