@@ -1,5 +1,5 @@
 /* Conflicts, splitting and merging of locks. An owner's locks never overlap, and those of one type never touch. */
-#include <vfs/lock_rules.h>
+#include <vfs/locks.h>
 
 static bool same_owner(const struct vfs_lock *a, const struct vfs_lock *b)
 {

@@ -1,7 +1,7 @@
 /* The table of byte-range locks. Pure. */
 #pragma once
 
-#include <vfs/lock_rules.h>
+#include <vfs/locks.h>
 
 #define RANGES_MAX 4096u
 

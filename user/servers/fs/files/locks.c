@@ -9,7 +9,7 @@
  * touches. Two undos can guard one file, since at most one of them may change it. */
 #include "files/file.h"
 
-#include <vfs/lock_rules.h>
+#include <vfs/locks.h>
 
 #define LOCKS_MAX 256u /* on one file */
 #define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
