@@ -91,11 +91,13 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
 }
 
 /* A file without a name is the task's, since no other can reach it. */
-static void describe_memory_file(const struct open_file *file, uint64_t task, struct saved_file *saved)
+static void describe_memory_file(struct open_file *file, uint64_t task, struct saved_file *saved)
 {
     struct memfs_node *node = &names.fs.nodes[file->index];
     if (!node->links && !node->users.task)
         node->users.task = task;
+    if (!node->links && node->users.task == task) /* the image server may have opened it for the task */
+        file->opener = 0;
     const bool has_path = copy_path(file->index, saved->path);
     if (content_belongs_to(file->index, task))
         saved->kind = SAVED_AS_NODE;
@@ -119,7 +121,7 @@ static void describe_pipe(const struct open_file *file, uint64_t task, struct sa
 }
 
 /* The kind stays 0 for a file that is the node's. */
-static err_t save_file(const struct open_file *file, uint64_t task, struct capture_save_out *out)
+static err_t save_file(struct open_file *file, uint64_t task, struct capture_save_out *out)
 {
     static struct saved_file saved;
     saved =
@@ -177,7 +179,7 @@ static bool admit(struct request *r, handle_t authority)
 
 static err_t serve_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
 {
-    const struct open_file *file = open_of_badge(r->badge);
+    struct open_file *file = open_of_badge(r->badge);
     if (!admit(r, in->authority))
         return E_NO_RIGHT;
     if (in->what == SAVED_NODE && in->subject)
