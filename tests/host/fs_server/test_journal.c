@@ -6,6 +6,7 @@
 #include "sim.h"
 
 #include <abi/changes.h>
+#include <idl/directory.h>
 #include <os/syscall.h>
 
 #define JOURNALS CHECKPOINTS_DIRECTORY "/100000"
@@ -51,6 +52,42 @@ static struct file_attributes attributes_of(const char *path)
 }
 
 /* ---- what is taken back ---- */
+
+static handle_t unnamed_file(const char *text)
+{
+    const handle_t file = open_file("/data", OPEN_UNNAMED | OPEN_READ | OPEN_WRITE);
+    write_text(file, 0, text);
+    OK(file_sync(file, NEVER));
+    return file;
+}
+
+static void test_a_new_unnamed_file_is_not_copied(void)
+{
+    begin();
+    (void)unnamed_file("scratch");
+    CHECK_STRING(take_back(), "");
+    CHECK_STRING(undo.log, "");
+}
+
+static void test_unnamed_files_lose_their_new_names(void)
+{
+    char text[16] = "";
+    begin();
+    const handle_t older = unnamed_file("saved");
+    begin_journal(2);
+    const handle_t newer = unnamed_file("result");
+    OK(directory_link_file(data, NEVER, "/data/older", older, data));
+    write_text(older, 0, "replaced");
+    OK(file_sync(older, NEVER));
+    OK(directory_link_file(data, NEVER, "/data/newer", newer, data));
+    options.checkpoint = 2;
+    CHECK_STRING(take_back(), "");
+    check_text("/data/older", NULL);
+    check_text("/data/newer", NULL);
+    check_text(KEPT "/newer", "result");
+    OK(file_read(older, NEVER, 0, sizeof text - 1, text, sizeof text - 1, NULL));
+    CHECK_STRING(text, "saved");
+}
 
 static void test_what_is_taken_back_is_kept(void)
 {
@@ -683,6 +720,8 @@ static void test_a_copied_journal_of_0_3_is_not_used(void)
 int main(void)
 {
     TEST(test_what_is_taken_back_is_kept);
+    TEST(test_a_new_unnamed_file_is_not_copied);
+    TEST(test_unnamed_files_lose_their_new_names);
     TEST(test_only_the_owner_reads_what_is_kept);
     TEST(test_stores_are_taken_back);
     TEST(test_shared_stores_are_not_taken_back);

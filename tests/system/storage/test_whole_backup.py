@@ -14,6 +14,7 @@ from images import SHELL, add_image, debian_image
 from limits import HANG_S
 
 LABEL_OFFSET = 512 + 48 + 9  # after the headers of the tar member, the index and the record
+XATTRS_BYTES = 4000  # of each record of a marked file
 LONG = "n" * 200
 PATCH = "patch() { echo $3 | dd of=$1 bs=1 seek=$2 conv=notrunc 2>/dev/null; }; cd /data; set -e; "
 FILES = f"""mkdir -p a/b/c many gone/sub {LONG}; seq 200000 >a/b/large; seq 9000 >medium; seq 2000 >gone/sub/saved; : >empty
@@ -79,7 +80,7 @@ def test_gnu_tar_extracts_the_files(made, tmp_path):
 
 def test_a_chain_is_restored_after_bad_ones_were_refused(made, logs):
     full, first, second = made.chain
-    assert len(first) < 20000 and len(second) < 80000
+    assert len(first) < 20000 + 5 * XATTRS_BYTES and len(second) < 80000 + 2 * XATTRS_BYTES
     with booted(logs, 2) as new:
         assert ok(new.ssh(1, "restore --check -", full + first + second)).count("intact") == 3
         for at in (200, 530, 700, len(first) - 2100, len(first) - 1100, len(first) - 1):

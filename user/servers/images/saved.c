@@ -1,4 +1,5 @@
-/* Saves and loads the entries of a root, for checkpoints. Its stored files go with the task's other files. */
+/* Saves and loads the entries of a root, for checkpoints. Its stored files go with the task's other files.
+ * For a directory, `stored` is the file that holds its extended attributes. */
 #include "server.h"
 
 #include <abi/saved.h>

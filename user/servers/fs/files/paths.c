@@ -163,14 +163,16 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     return err;
 }
 
-/* Like a removed file, it stays while it is open. A journal takes it for an empty file that has always existed. */
+/* Like a removed file, it stays while it is open. */
 static err_t create_unnamed(struct view *view, const struct vfs_node *node, struct path_request *r)
 {
-    const struct inode inode = new_inode(node, NO_BYTES);
+    struct inode inode = new_inode(node, NO_BYTES);
+    struct tenure tenure;
     struct value *created;
     TRY(view_validate(view));
     if (r->caller->user)
         TRY(quota_admit_inode(view->fs, payer_of(node->user, node->group), 0));
+    TRY(naming_create_unnamed(view->fs, r->caller->writer, &inode, &tenure));
     TRY(fs_reserve_ids(view->fs));
     TRY(inode_create(view->fs, fs_take_ids(view->fs, 1), &inode, &created));
     r->found = created;

@@ -98,6 +98,7 @@ err_t naming_begin(struct view *view, struct naming *c);
 uint64_t naming_link_id(struct fs *fs, struct naming *c);
 /* These note a change. `inode` gets a tenure, which borrows from `storage` or the view. */
 err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage);
+err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *inode, struct tenure *storage);
 err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode);
 err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
                     struct inode *inode);

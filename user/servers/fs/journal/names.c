@@ -97,10 +97,25 @@ err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode
     return E_OK;
 }
 
+/* No checkpoint has the file, and no program can find it. So it needs no record until it gets a name. */
+err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *inode, struct tenure *storage)
+{
+    struct journal *j;
+    TRY(journal_enter(fs, writer, &j));
+    if (j && j->state == JOURNAL_RECORDS) {
+        *storage = (struct tenure){j->inode, fs_token(fs), 0, true};
+        inode->tenure = SLICE_OF(*storage);
+    }
+    journal_leave(j);
+    return E_OK;
+}
+
 err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode)
 {
     if (!records(c))
         return is_of_0_3(c) ? released_abandon(c->journal, "made a hard link") : E_OK;
+    if (inode_is_removed(inode) && inode_tenure(inode).is_new) /* no record has that token */
+        inode->tenure = NO_BYTES;
     claim(view, c, inode, c->link);
     add_name(c, inode, NULL, to, c->link);
     return E_OK;
