@@ -48,7 +48,10 @@ struct fs_store_row {
     uint32_t node;
     uint32_t state;    /* enum fs_store_state */
     uint32_t activity; /* enum fs_activity */
-    uint32_t reserved;
+    union {
+        uint32_t reserved;
+        uint32_t seconds_left; /* of that activity, at its rate so far; 0: not known */
+    };
     uint64_t total_bytes, free_bytes, registers, chunks;
     uint64_t visited;                      /* objects, in the current or last pass */
     uint64_t incomplete, damaged;          /* objects that the last pass left short of copies; with no good copy */

@@ -1,6 +1,6 @@
 /* Scenarios for bad sectors, failed reads, and stores that have forgotten acknowledged writes. */
 #include "sim.h"
-#include "store/format2/format2.h"
+#include "store/format2/bitmap.h"
 
 #define SAMPLES       60u
 #define FIRST_COUNTER 100u
@@ -90,13 +90,13 @@ static void damage_same_object(uint32_t node, enum structure kind, uint64_t id, 
 static void repair_onto_bad_sectors(void)
 {
     struct place place;
-    const struct format2 *v2 = on(3)->replica.store->v2;
+    struct format2 *v2 = on(3)->replica.store->v2;
     scrub();
     EXPECT(pick_structure(3, CHUNK_BODY, &place));
     damage_block(3, place.blocks[0], SECTOR_GARBLED);
     for (uint64_t block = 0, single = 0, runs = 0; !runs; block++) {
-        bool starts_run = block % 16 == 0 && !v2->bitmap[block / 8] && !v2->bitmap[block / 8 + 1];
-        if (starts_run || (!(v2->bitmap[block / 8] >> block % 8 & 1) && single++ < 3))
+        bool starts_run = block % 16 == 0 && !((const uint16_t *)bitmap_bits(v2, 0))[block / 16];
+        if (starts_run || (!block_is_used(v2, block) && single++ < 3))
             damage_block(3, block, SECTOR_UNREADABLE);
         runs += starts_run;
     }
@@ -107,11 +107,11 @@ static void repair_onto_bad_sectors(void)
 /* A checkpoint moves a register's value from the log, and the first free blocks are bad. */
 static void checkpoint_onto_bad_sectors(void)
 {
-    const struct format2 *v2 = on(3)->replica.store->v2;
+    struct format2 *v2 = on(3)->replica.store->v2;
     scrub();
     OK(write_file(on(1), sample_name(1).text, OPEN_TRUNCATE, sample(1)));
     for (uint64_t block = 0, damaged = 0; damaged < 4; block++) {
-        if (!(v2->bitmap[block / 8] >> block % 8 & 1)) {
+        if (!block_is_used(v2, block)) {
             damage_block(3, block, SECTOR_UNREADABLE);
             damaged++;
         }
@@ -134,18 +134,18 @@ static void restart_after_a_repair(void)
     pause_for(SECOND);
     restart(3);
     await_health(on(1));
-    EXPECT(on(3)->replica.store->v2->bitmap[place.blocks[0] / 8] >> place.blocks[0] % 8 & 1);
+    EXPECT(block_is_used(on(3)->replica.store->v2, place.blocks[0]));
 }
 
 /* The block for a page's second copy is bad. */
 static void page_onto_a_bad_sector(void)
 {
-    const struct format2 *v2 = on(3)->replica.store->v2;
+    struct format2 *v2 = on(3)->replica.store->v2;
     struct array places = {0};
     scrub();
     OK(write_file(on(1), sample_name(0).text, OPEN_TRUNCATE, sample(0)));
     uint64_t bad = v2->blocks - 1;
-    while (v2->bitmap[bad / 8] >> bad % 8 & 1)
+    while (block_is_used(v2, bad))
         bad--;
     damage_block(3, bad, SECTOR_UNREADABLE);
     restart(3);

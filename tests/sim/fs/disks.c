@@ -1,6 +1,8 @@
 /* Simulated disks and their faults. */
 #include "sim.h"
 
+#include <sys/mman.h>
+
 #define SECTOR 512u
 
 static struct disk *disk_of(const struct fs *fs)
@@ -20,7 +22,7 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     EXPECT(offset % BLOCK_BYTES == 0 && bytes % BLOCK_BYTES == 0 && bytes <= CHUNK_BYTES &&
            offset + bytes <= disk->bytes);
     world.transfers++;
-    pause_for(below(MILLISECOND / 4));
+    pause_for(disk->transfer_time + below(MILLISECOND / 4));
     if (disk->broken || (disk->error_percent && below(100) < disk->error_percent))
         return E_IO;
     if (!writes && disk->failing_reads) {
@@ -41,6 +43,7 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
 err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
 {
     TRY(check_transfer(disk_of(fs), offset, bytes, false));
+    disk_of(fs)->read_bytes += bytes;
     memcpy(to, disk_of(fs)->cache + offset, bytes);
     return E_OK;
 }
@@ -79,6 +82,7 @@ err_t host_disk_flush(struct fs *fs)
         cut_power_soon(fs->node);
     pause_for(MILLISECOND + below(19 * MILLISECOND));
     world.flushes++;
+    disk->flushes++;
     if (!disk->broken)
         settle(disk, 100, 0);
     return disk->broken ? E_IO : E_OK;
@@ -94,10 +98,12 @@ void disk_lose_power(struct disk *disk)
 void blank_disk(uint32_t node)
 {
     struct disk *disk = &world.nodes[node].disk;
-    free(disk->cache);
-    free(disk->medium);
-    disk->cache = calloc(1, disk->bytes);
-    disk->medium = calloc(1, disk->bytes);
+    if (disk->cache)
+        munmap(disk->cache, 2 * (size_t)(disk->medium - disk->cache));
+    disk->cache =
+        mmap(NULL, 2 * disk->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    EXPECT(disk->cache != MAP_FAILED);
+    disk->medium = disk->cache + disk->bytes;
     disk->bad_blocks.bytes = 0;
 }
 

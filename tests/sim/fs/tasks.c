@@ -37,7 +37,7 @@ uint64_t host_now(void)
 
 uint64_t host_calendar_time(void)
 {
-    return now + 1700000000 * SECOND;
+    return now + world.calendar_offset + 1700000000 * SECOND;
 }
 
 uint64_t host_random(void)

@@ -41,6 +41,17 @@ void print_warning(void)
         fprintf(stderr, "WARNING: %s\n", warning);
 }
 
+static void print_time_left(uint32_t seconds)
+{
+    enum { MINUTE = 60, HOUR = 3600 };
+    if (seconds >= 2 * HOUR)
+        printf(", %u h left", seconds / HOUR);
+    else if (seconds >= 2 * MINUTE)
+        printf(", %u min left", seconds / MINUTE);
+    else if (seconds)
+        printf(", %u s left", seconds);
+}
+
 static void print_store(const struct fs_store_row *row)
 {
     if (!row->total_bytes) {
@@ -52,6 +63,7 @@ static void print_store(const struct fs_store_row *row)
            row->registers, row->chunks, row->repaired, control_store_activity_text(row->activity));
     if (row->activity && row->visited < row->registers + row->chunks)
         printf(" %lu%%", 100 * row->visited / (row->registers + row->chunks));
+    print_time_left(row->seconds_left);
     if (row->incomplete)
         printf(", %lu short of replicas", row->incomplete);
     if (row->damaged)

@@ -51,7 +51,8 @@ struct fs {
 
     struct {
         bool started;
-        struct queue inbox;
+        struct queue inbox, background;
+        uint32_t background_count;
         struct queue unmarked; /* replies that wait for the mark */
         struct event arrived, drained, committed, mark_wanted;
         struct store *store; /* NULL until the task has started */
@@ -101,8 +102,9 @@ struct fs {
         uint64_t audit_at, audited_at;
         uint32_t swept_epoch;
         uint32_t fenced_doubts; /* the store's `doubts_raised` when recall last began an epoch */
-        bool recall_stuck;
-        bool unreadable; /* some register has no quorum of readable copies */
+        bool recall_stuck, is_leading;
+        struct crew *crew; /* see heal/visit.c */
+        bool unreadable;   /* some register has no quorum of readable copies */
         struct fs_store_row progress;
         struct event work;
         bool mends;

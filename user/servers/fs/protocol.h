@@ -12,6 +12,10 @@
 #define BODY_BYTES_MAX   (CHUNK_BYTES + 256u)
 #define SCAN_BATCH       32u
 
+/* As the `err` of RPC_PUT or RPC_VERIFY: it yields to other requests, and gets E_AGAIN if too many such wait. The chunk
+ * is durable only after an answer to another request about it. Release 0.4 ignores this. */
+#define IN_BACKGROUND E_BUSY
+
 /* Each line: request body -> reply body. */
 enum rpc_op {
     RPC_REPLY = 0,
@@ -46,7 +50,8 @@ enum rpc_op {
     RPC_LIST = 49,        /* local; struct selection -> struct listed */
     RPC_COMMIT = 50,      /* local; makes the store's state durable */
     RPC_UPGRADE = 51,     /* local, in any epoch; converts the store to format 2 */
-    RPC_USAGE = 52        /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
+    RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
+    RPC_NOTES = 53        /* local; struct pass_notes -> nothing, as RPC_COMMIT. Or nothing -> the stored ones */
 };
 
 enum open_query {
@@ -104,9 +109,10 @@ enum report_flags {
     REPORT_MOUNTED = 1,
     REPORT_IN_MEMORY = 2,
     REPORT_CORRUPT = 4,
-    REPORT_STUCK = 8,     /* it has lost registers that it cannot get back from the other replicas */
-    REPORT_IN_DOUBT = 16, /* it does not vote on some registers */
-    REPORT_RELEASING = 32 /* it is freeing the space of removed snapshots */
+    REPORT_STUCK = 8,      /* it has lost registers that it cannot get back from the other replicas */
+    REPORT_IN_DOUBT = 16,  /* it does not vote on some registers */
+    REPORT_RELEASING = 32, /* it is freeing the space of removed snapshots */
+    REPORT_LEADING = 64    /* its repair has yet to copy chunks that it leads */
 };
 
 struct report {

@@ -84,6 +84,7 @@ static void store_json(struct json *j, const struct fs_store_row *row)
     json_uint(j, "registers", row->registers);
     json_uint(j, "chunks", row->chunks);
     json_uint(j, "visited", row->visited);
+    json_uint(j, "seconds_left", row->seconds_left);
     json_uint(j, "incomplete", row->incomplete);
     json_uint(j, "damaged", row->damaged);
     json_uint(j, "repaired", row->repaired);

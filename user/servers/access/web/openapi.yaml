@@ -443,6 +443,7 @@ components:
         registers: {type: integer}
         chunks: {type: integer}
         visited: {type: integer}
+        seconds_left: {type: integer, description: "Of the activity, at its rate so far; 0 if not known"}
         incomplete: {type: integer}
         damaged: {type: integer}
         repaired: {type: integer}

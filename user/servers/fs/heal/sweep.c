@@ -5,34 +5,22 @@
  * 2. A full pass visits everything. Repair needs one only when the ring's members change. Its position is saved, up to
  *    the first object that it could not complete.
  * 3. Otherwise the store catches up: it compares the records that changed since all replicas last had everything.
- *    Every acknowledged change is on a majority, so one of those stores finds what a replica missed.
- * 4. An audit is a slow full pass in the background, which finds garbage. A scrub also reads all data. Both give way
- *    to repair, and continue afterwards. */
+ *    Every acknowledged change is on a majority, so one of those stores finds what a replica missed. */
 #include "heal/sweep.h"
 
-#define MINUTE           (60 * SECOND)
-#define FIRST_AUDIT      MINUTE
-#define AUDIT_INTERVAL   (6 * 60 * MINUTE)
 #define AUDIT_REST       MINUTE
-#define AUDIT_SLOWDOWN   4u
-#define SCRUB_INTERVAL   (7 * 24 * 60 * MINUTE)
 #define FOLLOW_INTERVAL  (4 * SECOND)
-#define RETRY_DELAY      (3 * SECOND)
 #define SAVE_INTERVAL    (5 * SECOND)
 #define COMPARISON_BATCH 256u
 
-/* A store first visits the objects whose first replica it is, so that stores start on different ones. */
-enum pass { LEADING_REGISTERS, OTHER_REGISTERS, LEADING_CHUNKS, OTHER_CHUNKS, PASSES };
-
 struct schedule {
     struct fs *fs;
-    uint64_t repair_at, retry_delay, follow_at, scrub_at;
+    uint64_t repair_at, retry_delay, follow_at;
     uint64_t followed_stamp; /* durable at the last catch-up in the background */
-    bool auditing, scrubbing;
-    bool after_restart;       /* the audit looks for what this server meant to delete before it ended */
-    uint64_t collected;       /* when the audit began */
-    struct sweep_state audit; /* its position */
-    uint64_t audit_damaged;
+    uint64_t repair_visited; /* up to the saved position */
+    struct audit audit;
+    uint64_t noted_store;
+    struct pass_notes noted; /* as that store has them */
 };
 
 static struct rpc_header request_for(enum sweep_kind kind)
@@ -40,7 +28,7 @@ static struct rpc_header request_for(enum sweep_kind kind)
     return (struct rpc_header){.op = RPC_SWEEP, .epoch = kind, .object = kind == SWEEP_SCRUB ? FS_SCRUB : FS_REPAIR};
 }
 
-static err_t broadcast(struct fs *fs, enum sweep_kind kind)
+err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind)
 {
     struct array calls = {0};
     err_t err = rpc_broadcast(fs, request_for(kind), NULL, &calls);
@@ -48,46 +36,47 @@ static err_t broadcast(struct fs *fs, enum sweep_kind kind)
     return err;
 }
 
+/* While the ring changes, release 0.4 leads other objects. The seed keeps its position from being used. */
 static uint64_t members_digest(const struct ring *ring)
 {
-    uint64_t current = checksum((struct slice){ring->current.at, ring->current.count * sizeof(struct member)}, 0);
+    uint64_t current =
+        checksum((struct slice){ring->current.at, ring->current.count * sizeof(struct member)}, ring_changing(ring));
     return checksum((struct slice){ring->target.at, ring->target.count * sizeof(struct member)}, current) | 1;
 }
 
-static err_t check_epoch(const struct sweep *s)
+static err_t load_notes(struct schedule *plan, const struct sweep *s)
 {
-    return s->fs->ring->epoch == s->epoch ? E_OK : E_STALE_FENCE;
+    struct buffer *stored;
+    if (plan->noted_store == s->store)
+        return E_OK;
+    const err_t err = sweep_ask(s, RPC_NOTES, 0, NO_BYTES, &stored);
+    TRY(err == E_NOT_FOUND || err == E_CORRUPT ? E_OK : err);
+    if (!slice_get(buffer_slice(stored), &plan->noted, sizeof plan->noted) || plan->noted.version != NOTES_VERSION)
+        plan->noted = (struct pass_notes){0};
+    buffer_drop(stored);
+    plan->noted_store = s->store;
+    plan->repair_visited = plan->noted.repair_visited;
+    audit_take_notes(&plan->audit, &plan->noted);
+    return E_OK;
 }
 
-/* Visits the next objects of a full pass. */
-static err_t advance(struct sweep *s, struct sweep_state *position)
+/* True if the store has committed new ones. */
+static bool save_notes(struct schedule *plan)
 {
-    struct buffer *rows;
-    enum table table = position->pass >= LEADING_CHUNKS ? TABLE_CHUNKS : TABLE_REGISTERS;
-    bool leading = position->pass == LEADING_REGISTERS || position->pass == LEADING_CHUNKS;
-    struct selection selection = {position->after, 0, UINT64_MAX, SCAN_BATCH, (uint8_t)table, s->scrubs && leading};
-    TRY(sweep_ask(s, RPC_LIST, 0, SLICE_OF(selection), &rows));
-    struct slice listed = buffer_slice(rows);
-    s->collects_registers = leading || s->collects_all;
-    EACH (const struct listed, object, listed) {
-        if (!check_epoch(s) && (sweep_own_replica(s, object->id) == 1) == leading)
-            visit(s, table, object);
-        if (!check_epoch(s))
-            position->after = object->id;
-    }
-    if (!listed.bytes) {
-        position->pass++;
-        position->after = 0;
-    }
-    sweep_end_batch(s);
-    buffer_drop(rows);
-    return check_epoch(s);
+    struct pass_notes notes = {.version = NOTES_VERSION, .repair_visited = plan->repair_visited};
+    const struct sweep s = sweep_begin(plan->fs);
+    audit_give_notes(&plan->audit, &notes);
+    if (!s.store || s.store != plan->noted_store || slices_equal(SLICE_OF(notes), SLICE_OF(plan->noted)) ||
+        !fs_has_level(plan->fs, LEVEL_STORE_FORMAT3) || sweep_ask(&s, RPC_NOTES, 0, SLICE_OF(notes), NULL) != E_OK)
+        return false;
+    plan->noted = notes;
+    return true;
 }
 
 /* What failed may succeed after the event that led to a new request. */
 static err_t check_progress(const struct sweep *s)
 {
-    return s->failed && s->fs->sweep.wanted ? E_AGAIN : check_epoch(s);
+    return s->failed && s->fs->sweep.wanted ? E_AGAIN : sweep_check_epoch(s);
 }
 
 /* The store saves its state with its next commit. A store that was mounted anew may have other records. */
@@ -98,15 +87,22 @@ static void save(const struct sweep *s, struct sweep_state state, uint32_t doubt
         store->state.sweep = state;
 }
 
-static err_t run_full_pass(struct sweep *s, struct sweep_state *state)
+static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_state *state)
 {
-    uint32_t doubts_raised = s->fs->replica.store->doubts_raised;
+    struct fs *fs = s->fs;
+    const uint32_t doubts_raised = fs->replica.store->doubts_raised;
+    struct pace pace = pace_from(state->pass || state->after ? plan->repair_visited : 0);
     for (uint64_t save_at = host_now() + SAVE_INTERVAL; state->pass < PASSES;) {
-        TRY(advance(s, state));
+        fs->sweep.is_leading = state->pass <= LEADING_CHUNKS;
+        if (state->pass == OTHER_CHUNKS && !state->after && ring_changing(fs->ring))
+            pass_await_leaders(s);
+        TRY(pass_advance(s, state, &pace));
         TRY(check_progress(s));
         save(s, *state, doubts_raised);
+        if (!s->incomplete)
+            plan->repair_visited = pace.visited;
         if (host_now() >= save_at || state->pass == PASSES) {
-            TRY(sweep_ask(s, RPC_COMMIT, 0, NO_BYTES, NULL));
+            TRY(save_notes(plan) ? E_OK : sweep_ask(s, RPC_COMMIT, 0, NO_BYTES, NULL));
             save_at = host_now() + SAVE_INTERVAL;
         }
     }
@@ -125,7 +121,6 @@ static err_t catch_up(struct sweep *s, struct sweep_state state, uint64_t until)
             if ((count = rows->bytes / sizeof(struct listed)))
                 selection.after = ((const struct listed *)rows->data)[count - 1].id;
             visit_differing(s, table, buffer_slice(rows));
-            sweep_end_batch(s);
             buffer_drop(rows);
             TRY(check_progress(s));
         }
@@ -142,19 +137,20 @@ static err_t open_epoch(struct sweep *s)
     return sweep_ask(s, RPC_LIST, 0, SLICE_OF(nothing), NULL);
 }
 
-static err_t repair_store(struct sweep *s)
+static err_t repair_store(struct schedule *plan, struct sweep *s)
 {
     struct fs *fs = s->fs;
     TRY(open_epoch(s));
+    TRY(load_notes(plan, s));
     struct store *store = fs->replica.store;
     TRY(recall(fs));
-    TRY(check_epoch(s));
+    TRY(sweep_check_epoch(s));
     uint32_t doubts_raised = store->doubts_raised;
     if (store->state.sweep.members != members_digest(fs->ring) || fs->sweep.wants_full)
         store->state.sweep = (struct sweep_state){members_digest(fs->ring), .clean = store->durable_stamp};
     fs->sweep.wants_full = false;
     struct sweep_state state = store->state.sweep;
-    TRY(run_full_pass(s, &state));
+    TRY(run_full_pass(plan, s, &state));
     TRY(catch_up(s, state, store->durable_stamp));
     return store->doubts_raised == doubts_raised ? E_OK : E_AGAIN;
 }
@@ -165,8 +161,10 @@ static void repair(struct schedule *plan)
     struct sweep s = sweep_begin(fs);
     fs->sweep.wanted = FS_IDLE;
     fs->sweep.progress.activity = FS_REPAIR;
-    fs->sweep.progress.visited = 0;
-    err_t err = s.store ? repair_store(&s) : E_OK;
+    fs->sweep.progress.visited = fs->sweep.progress.seconds_left = 0;
+    fs->sweep.is_leading = true;
+    err_t err = s.store ? repair_store(plan, &s) : E_OK;
+    fs->sweep.is_leading = false;
     if (!err) {
         fs->sweep.swept_epoch = s.failed ? 0 : s.epoch;
         fs->sweep.unreadable = s.unreadable > 0;
@@ -175,11 +173,11 @@ static void repair(struct schedule *plan)
         fs->sweep.progress.damaged = max64(s.damaged - s.unreadable, fs->sweep.progress.damaged);
     }
     if (!err && !s.failed)
-        fs->sweep.progress.activity = plan->scrubbing ? FS_SCRUB : FS_IDLE;
+        fs->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
     bool clean = !err && !s.incomplete;
     plan->repair_at = clean ? DEADLINE_NEVER : host_now() + plan->retry_delay;
-    uint64_t longest = err || s.failed ? 20 * RETRY_DELAY : AUDIT_INTERVAL;
-    plan->retry_delay = clean || fs->sweep.wanted ? RETRY_DELAY : min64(2 * plan->retry_delay, longest);
+    uint64_t longest = err || s.failed ? 20 * SWEEP_RETRY_DELAY : AUDIT_INTERVAL;
+    plan->retry_delay = clean || fs->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
 }
 
 /* Catches up in the background, so that little is left to compare after a failure. It keeps one interval behind, clear
@@ -194,51 +192,9 @@ static void follow(struct schedule *plan)
         plan->followed_stamp = store->durable_stamp;
         struct sweep_state state = store->state.sweep;
         if (until > state.clean && state.pass == PASSES && (catch_up(&s, state, until) != E_OK || s.incomplete))
-            plan->repair_at = host_now() + RETRY_DELAY;
+            plan->repair_at = host_now() + SWEEP_RETRY_DELAY;
     }
     plan->follow_at = host_now() + FOLLOW_INTERVAL;
-}
-
-static void start_audit(struct schedule *plan, bool scrubs)
-{
-    plan->auditing = true;
-    plan->scrubbing = scrubs;
-    plan->audit = (struct sweep_state){0};
-    plan->audit_damaged = 0;
-    plan->collected = plan->fs->sweep.progress.collected;
-    plan->fs->sweep.audit_at = host_now() + AUDIT_INTERVAL;
-    plan->fs->sweep.progress.visited = 0;
-    if (scrubs) {
-        plan->scrub_at = host_now() + SCRUB_INTERVAL;
-        plan->fs->sweep.wants_scrub = false;
-        if (!plan->fs->sweep.progress.activity)
-            plan->fs->sweep.progress.activity = FS_SCRUB;
-    }
-}
-
-/* Returns when to go on. */
-static uint64_t continue_audit(struct schedule *plan)
-{
-    struct fs *fs = plan->fs;
-    struct sweep s = sweep_begin(fs);
-    uint64_t started = host_now();
-    s.scrubs = plan->scrubbing;
-    s.collects_all = plan->after_restart;
-    if (s.store && advance(&s, &plan->audit) != E_OK)
-        return host_now() + RETRY_DELAY;
-    plan->audit_damaged += s.damaged - s.unreadable;
-    if (s.refused || (s.unreadable && !fs->sweep.unreadable))
-        sweep_request(fs, SWEEP_FULL);
-    if (s.store && plan->audit.pass < PASSES)
-        return plan->scrubbing ? 0 : host_now() + AUDIT_SLOWDOWN * (host_now() - started);
-    fs->sweep.progress.damaged = max64(plan->audit_damaged, plan->scrubbing ? 0 : fs->sweep.progress.damaged);
-    if (fs->sweep.progress.activity == FS_SCRUB)
-        fs->sweep.progress.activity = FS_IDLE;
-    fs->sweep.audited_at = host_now();
-    if (plan->after_restart && fs->sweep.progress.collected != plan->collected)
-        broadcast(fs, SWEEP_AUDIT); /* the other stores have more of it */
-    plan->auditing = plan->scrubbing = plan->after_restart = false;
-    return 0;
 }
 
 static bool all_is_verified(const struct ring *ring, const struct array *survey)
@@ -273,30 +229,19 @@ static void ask_for_audits(struct fs *fs)
 
 void sweep_task(struct fs *fs)
 {
-    struct schedule plan = {.fs = fs, .retry_delay = RETRY_DELAY, .scrub_at = host_now() + SCRUB_INTERVAL};
-    fs->sweep.audit_at = host_now() + AUDIT_INTERVAL;
-    for (uint64_t audit_resumes = 0;;) {
-        if (fs->replica.store && fs->replica.store->inherited) {
-            fs->replica.store->inherited = false;
-            fs->sweep.audit_at = min64(fs->sweep.audit_at, host_now() + FIRST_AUDIT);
-            plan.after_restart = true;
-        }
+    struct schedule plan = {.fs = fs, .retry_delay = SWEEP_RETRY_DELAY, .audit = audit_plan(fs)};
+    for (;;) {
         if (fs->sweep.wanted || host_now() >= plan.repair_at) {
             repair(&plan);
-        } else if (fs->sweep.wants_scrub || host_now() >= plan.scrub_at) {
-            start_audit(&plan, true);
-            audit_resumes = 0;
         } else if (host_now() >= plan.follow_at) {
+            save_notes(&plan);
             follow(&plan);
             ask_for_audits(fs);
             consider_erasing(fs);
-        } else if (!plan.auditing && host_now() >= fs->sweep.audit_at) {
-            start_audit(&plan, false);
-        } else if (plan.auditing && host_now() >= audit_resumes) {
-            audit_resumes = continue_audit(&plan);
         } else {
-            uint64_t next = min64(plan.repair_at, plan.follow_at);
-            host_wait(&fs->sweep.work, plan.auditing ? min64(next, audit_resumes) : next);
+            const uint64_t audit_at = audit_run(&plan.audit);
+            if (audit_at)
+                host_wait(&fs->sweep.work, min64(audit_at, min64(plan.repair_at, plan.follow_at)));
         }
     }
 }
@@ -336,10 +281,10 @@ err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind)
 
 err_t sweep_everywhere(struct fs *fs, enum fs_activity activity)
 {
-    return broadcast(fs, activity == FS_SCRUB ? SWEEP_SCRUB : SWEEP_FULL);
+    return sweep_broadcast(fs, activity == FS_SCRUB ? SWEEP_SCRUB : SWEEP_FULL);
 }
 
 err_t sweep_catch_up_everywhere(struct fs *fs)
 {
-    return broadcast(fs, SWEEP_CATCH_UP);
+    return sweep_broadcast(fs, SWEEP_CATCH_UP);
 }

@@ -5,12 +5,45 @@
 #include "store/replica.h"
 #include "store/store.h"
 
+#define MINUTE            (60 * SECOND)
+#define AUDIT_INTERVAL    (6 * 60 * MINUTE)
+#define SWEEP_RETRY_DELAY (3 * SECOND)
+#define NOTES_VERSION     1u
+
+/* A store first visits the objects that it leads, so that stores start on different ones. */
+enum pass { LEADING_REGISTERS, OTHER_REGISTERS, LEADING_CHUNKS, OTHER_CHUNKS, PASSES };
+
+/* What a store keeps about its passes, beside the position of its repair. No data depends on it. */
+struct PACKED pass_notes {
+    uint8_t version, is_scrubbing;
+    uint64_t scrubbed_at; /* by the calendar: when the last scrub ended, or these notes began */
+    struct sweep_state scrub_position;
+    uint64_t scrub_visited, scrub_damaged, repair_visited;
+};
+
+/* The objects that a pass has visited. It had `first` of them at the time `since`. */
+struct pace {
+    uint64_t visited, first, since;
+};
+
+struct audit {
+    struct fs *fs;
+    bool is_running, scrubs;
+    bool after_restart; /* it looks for what this server meant to delete before it ended */
+    bool has_resumed;   /* an earlier server began it */
+    uint64_t resumes_at, scrub_at, scrubbed_at;
+    uint64_t collected; /* when it began */
+    uint64_t damaged;
+    struct sweep_state position;
+    struct pace pace;
+};
+
 /* One run over objects of this node's store, in one epoch. */
 struct sweep {
     struct fs *fs;
     uint64_t store;
     uint32_t epoch;
-    bool scrubs;
+    bool is_audit, scrubs;
     bool collects_all; /* also registers whose first replica is elsewhere */
     bool collects_registers;
     struct owner owner;
@@ -22,16 +55,32 @@ struct sweep {
     uint64_t unreadable;       /* of these: registers */
 };
 
-/* visit.c; all but the first two block. */
+/* visit.c; the last three block. */
 struct sweep sweep_begin(struct fs *fs); /* `store` is 0 if this node has no member of the ring */
 /* This store as a mask of the object's replicas; 0 if it is none. */
 uint32_t sweep_own_replica(const struct sweep *s, uint64_t id);
+bool sweep_leads(const struct sweep *s, uint64_t id); /* it is the first of the replicas that stay */
+err_t sweep_check_epoch(const struct sweep *s);
 err_t sweep_ask(const struct sweep *s, enum rpc_op op, uint64_t object, struct slice body, struct buffer **reply);
-/* Copies the object to replicas that lack it, collects it if it is garbage, and drops it if it belongs elsewhere. */
-void visit(struct sweep *s, enum table table, const struct listed *object);
+/* Copies each object to replicas that lack it, collects it if it is garbage, and drops it if it belongs elsewhere. */
+void visit(struct sweep *s, enum table table, struct slice listed);
 /* Asks the replicas about all objects at once, and visits those that one of them lacks. */
 void visit_differing(struct sweep *s, enum table table, struct slice listed);
-void sweep_end_batch(struct sweep *s); /* before more objects are listed */
+
+void copies_repair(struct sweep *s, struct slice listed); /* copies.c; blocks */
+
+/* pass.c; the last two block. */
+struct pace pace_from(uint64_t visited);
+err_t pass_advance(struct sweep *s, struct sweep_state *position, struct pace *pace); /* by one batch */
+void pass_await_leaders(const struct sweep *s);
+
+/* audit.c */
+struct audit audit_plan(struct fs *fs);
+void audit_take_notes(struct audit *a, const struct pass_notes *notes);
+void audit_give_notes(const struct audit *a, struct pass_notes *notes);
+uint64_t audit_run(struct audit *a); /* blocks for a batch, if one is due. Returns when to call it again */
+
+err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind); /* sweep.c; blocks */
 
 /* recall.c; blocks. E_OK once the store has no doubts. */
 err_t recall(struct fs *fs);

@@ -1,13 +1,23 @@
-/* Repairs one object.
+/* Repairs a batch of objects. Several tasks take its registers, so that they share round trips and flushes.
  *
- * 1. A copy that was just made, or that is to replace another, counts only after it was read back and verified.
- * 2. The local copy is dropped last, once every target replica has one that counts.
- * 3. A failure is counted and the sweep goes on. */
+ * 1. The local copy is dropped last, once every target replica has one.
+ * 2. A failure is counted and the sweep goes on. */
 #include "heal/sweep.h"
 #include "quorum/chunk.h"
-#include "snapshots/versions.h"
 
-#define NOTED_MAX 1024u
+#define NOTED_MAX        1024u
+#define WORKERS_MIN      3u
+#define WORKERS_MAX      31u
+#define BYTES_PER_WORKER (16u << 20) /* of the server's memory */
+#define SHARED_FROM      8u          /* registers in a batch */
+
+/* The tasks that help the sweep's own. */
+struct crew {
+    struct sweep *sweep;
+    struct slice left; /* struct listed */
+    uint32_t busy;
+    struct event work, done;
+};
 
 struct noted {
     enum table table;
@@ -29,9 +39,9 @@ struct sweep sweep_begin(struct fs *fs)
     return (struct sweep){.fs = fs, .store = member ? member->store : 0, .epoch = fs->ring->epoch};
 }
 
-void sweep_end_batch(struct sweep *s)
+err_t sweep_check_epoch(const struct sweep *s)
 {
-    owner_free(&s->owner);
+    return s->fs->ring->epoch == s->epoch ? E_OK : E_STALE_FENCE;
 }
 
 err_t sweep_ask(const struct sweep *s, enum rpc_op op, uint64_t object, struct slice body, struct buffer **reply)
@@ -47,6 +57,13 @@ uint32_t sweep_own_replica(const struct sweep *s, uint64_t id)
         if (placement.replicas[i].store == s->store)
             return 1u << i;
     return 0;
+}
+
+bool sweep_leads(const struct sweep *s, uint64_t id)
+{
+    const struct paxos_config config = ring_place(s->fs->ring, id).config;
+    const uint32_t staying = config.current & config.target, candidates = staying ? staying : config.current;
+    return sweep_own_replica(s, id) == (candidates & -candidates);
 }
 
 static void note_unreadable_register(struct sweep *s, uint64_t id)
@@ -79,104 +96,49 @@ static void visit_register(struct sweep *s, uint64_t id)
     value_drop(value);
 }
 
-/* Returns the replicas that answered E_OK. `lacking`, unless NULL, gets those that have no good copy. */
-static uint32_t ask_replicas(struct sweep *s, enum rpc_op op, uint64_t id, struct buffer *body, uint32_t replicas,
-                             uint32_t *lacking)
+static void visit_registers(struct sweep *s, struct slice *left)
 {
-    struct fanout f;
-    fanout_begin(&f, s->fs, op, id, body);
-    fanout_send(&f, f.header.epoch == s->epoch ? replicas : 0);
-    fanout_wait_all(&f);
-    uint32_t good = fanout_with(&f, E_OK);
-    if (lacking)
-        *lacking = fanout_with(&f, E_NOT_FOUND) | fanout_with(&f, E_CORRUPT);
-    fanout_end(&f);
-    return good;
-}
-
-/* Prefers the local copy, which may be the only one and need not be on a replica. E_NOT_FOUND: it was deleted. */
-static err_t good_copy(struct sweep *s, uint64_t id, struct buffer **chunk)
-{
-    err_t err = sweep_ask(s, RPC_GET, id, NO_BYTES, chunk);
-    if (!err && chunk_is_valid(*chunk, id))
-        return E_OK;
-    buffer_drop(*chunk);
-    if (err && err != E_CORRUPT)
-        return err;
-    err = chunk_fetch(s->fs, id, chunk);
-    return err == E_NOT_FOUND ? E_CORRUPT : err;
-}
-
-/* False if there is no good copy. */
-static bool replicate_chunk(struct sweep *s, uint64_t id)
-{
-    struct buffer *chunk;
-    struct paxos_config config = ring_place(s->fs->ring, id).config;
-    uint32_t own = sweep_own_replica(s, id), target = config.target, lacking;
-    bool moves = !own || config.current != target;
-    uint32_t corrupt = s->scrubs && sweep_ask(s, RPC_VERIFY, id, NO_BYTES, NULL) == E_CORRUPT ? own : 0;
-    uint32_t good = ask_replicas(s, moves ? RPC_VERIFY : RPC_HAS, id, NULL, target, &lacking) & ~corrupt;
-    if ((lacking |= corrupt)) {
-        err_t err = good_copy(s, id, &chunk);
-        if (err == E_CORRUPT || err == E_NOT_FOUND)
-            return err == E_NOT_FOUND;
-        uint32_t stored = err ? 0 : ask_replicas(s, RPC_PUT, id, chunk, lacking, NULL);
-        uint32_t verified = ask_replicas(s, RPC_VERIFY, id, NULL, stored, NULL);
-        s->fs->sweep.progress.repaired += (uint64_t)__builtin_popcount(verified);
-        s->refused += verified != lacking;
-        good |= verified;
-    }
-    bool complete = !(target & ~good);
-    s->incomplete += !complete || (!own && sweep_ask(s, RPC_DELETE, id, NO_BYTES, NULL) != E_OK);
-    s->failed += !paxos_is_quorum((struct paxos_config){target, target}, good);
-    return true;
-}
-
-static err_t check_owner(struct sweep *s, const struct chunk_header *chunk, bool *is_garbage)
-{
-    err_t err = chunk->inode == s->unreadable_owner ? E_IO : collect_chunk(s->fs, chunk, &s->owner, is_garbage);
-    if (err == E_IO)
-        s->unreadable_owner = chunk->inode;
-    return err;
-}
-
-/* The others may have deleted a chunk that has no good copy. A file is damaged only if its inode, read afterwards,
- * still names the chunk. If that cannot be told now, a later pass decides. */
-static void judge_lost_chunk(struct sweep *s, const struct chunk_header *chunk, bool *is_garbage)
-{
-    sweep_end_batch(s);
-    err_t err = check_owner(s, chunk, is_garbage);
-    if (!err || err == E_CORRUPT || err == E_NOT_FOUND) {
-        s->damaged += !*is_garbage;
-    } else if (err != E_BUSY) {
-        s->incomplete++;
-        s->refused++;
+    for (struct listed object; slice_get(*left, &object, sizeof object);) {
+        *left = slice_from(*left, sizeof object);
+        if (!sweep_check_epoch(s))
+            visit_register(s, object.id);
     }
 }
 
-/* A chunk whose inode cannot be read is kept, and copied like any other. So is an uncommitted one of an open file. */
-static void visit_chunk(struct sweep *s, const struct chunk_header *chunk)
+static void worker_task(struct fs *fs)
 {
-    bool is_garbage = false;
-    if (check_owner(s, chunk, &is_garbage) == E_BUSY && chunk_is_version(chunk)) {
-        fs_release_versions(s->fs);
-        return;
+    for (struct crew *crew = fs->sweep.crew;; host_wait(&crew->work, DEADLINE_NEVER)) {
+        crew->busy++;
+        visit_registers(crew->sweep, &crew->left);
+        crew->busy--;
+        host_wake(&crew->done);
     }
-    if (!is_garbage && !replicate_chunk(s, chunk->id))
-        judge_lost_chunk(s, chunk, &is_garbage);
-    if (!is_garbage)
-        return;
-    s->fs->sweep.progress.collected++;
-    s->incomplete += sweep_ask(s, RPC_DELETE, chunk->id, NO_BYTES, NULL) != E_OK;
 }
 
-void visit(struct sweep *s, enum table table, const struct listed *object)
+static void share_registers(struct sweep *s, struct slice listed)
+{
+    struct crew *crew = s->fs->sweep.crew;
+    if (!crew) {
+        crew = s->fs->sweep.crew = allocate(sizeof *crew);
+        for (uint64_t i = min64(max64(host_memory_bytes() / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX); i > 0; i--)
+            host_spawn(s->fs, worker_task);
+    }
+    crew->sweep = s;
+    crew->left = listed;
+    host_wake(&crew->work);
+    visit_registers(s, &crew->left);
+    while (crew->busy)
+        host_wait(&crew->done, DEADLINE_NEVER);
+}
+
+void visit(struct sweep *s, enum table table, struct slice listed)
 {
     if (table == TABLE_CHUNKS)
-        visit_chunk(s, &object->head.chunk);
+        copies_repair(s, listed);
+    else if (s->is_audit || listed.bytes < SHARED_FROM * sizeof(struct listed))
+        visit_registers(s, &listed);
     else
-        visit_register(s, object->id);
-    s->fs->sweep.progress.visited++;
+        share_registers(s, listed);
 }
 
 static struct comparison *comparison_with(struct array *comparisons, const struct member *member)
@@ -234,7 +196,7 @@ static uint32_t take_answers(struct sweep *s, struct array *comparisons, const s
 
 void visit_differing(struct sweep *s, enum table table, struct slice listed)
 {
-    struct array comparisons = {0};
+    struct array comparisons = {0}, differing = {0};
     if (s->fs->ring->epoch == s->epoch)
         compare(s, table, listed, &comparisons);
     EACH (const struct listed, object, listed) {
@@ -244,7 +206,7 @@ void visit_differing(struct sweep *s, enum table table, struct slice listed)
         uint32_t silent, same = take_answers(s, &comparisons, &placement, &silent);
         bool stays = placement.config.current == placement.config.target && sweep_own_replica(s, object->id);
         if (!stays || (same | silent) != placement.config.target || !paxos_is_quorum(placement.config, same))
-            visit(s, table, object);
+            array_add(&differing, SLICE_OF(*object));
         else
             s->incomplete += silent != 0;
     }
@@ -253,6 +215,8 @@ void visit_differing(struct sweep *s, enum table table, struct slice listed)
         array_free(&c->items);
     }
     array_free(&comparisons);
+    visit(s, table, array_slice(&differing));
+    array_free(&differing);
 }
 
 /* A fetch rewrites the bad copies that it meets, and it tries the local one first. */

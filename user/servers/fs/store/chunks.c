@@ -4,7 +4,8 @@
 #include "snapshots/versions.h"
 #include "store/store.h"
 
-#define BAD_CHUNKS_MAX 4096u
+#define BAD_CHUNKS_MAX  4096u
+#define UNCONFIRMED_MAX 1024u
 
 static uint64_t *find_bad(const struct store *s, uint64_t id)
 {
@@ -26,9 +27,16 @@ static void set_bad(struct store *s, uint64_t id, bool is_bad)
     }
 }
 
+/* An answer that counts as a copy waits for that copy's commit. */
+static void confirm(struct store *s, uint64_t id)
+{
+    s->urgent |= ids_contain(array_slice(&s->unconfirmed), id);
+}
+
 err_t chunks_have(struct store *s, uint64_t id)
 {
     struct listed found;
+    confirm(s, id);
     TRY(s->format->get(s, TABLE_CHUNKS, id, &found, NULL));
     return find_bad(s, id) ? E_CORRUPT : E_OK;
 }
@@ -38,6 +46,8 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
 {
     struct listed found;
     struct buffer *chunk = NULL;
+    if (!reply)
+        confirm(s, id);
     err_t err = s->format->get(s, TABLE_CHUNKS, id, &found, &chunk);
     if (!err && !reply && !chunk_is_valid(chunk, id))
         err = E_CORRUPT;
@@ -65,6 +75,17 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
     return err;
 }
 
+static err_t put_unconfirmed(struct store *s, uint64_t id, const struct buffer *chunk)
+{
+    const bool was_urgent = s->urgent;
+    TRY(put(s, id, chunk));
+    if (s->urgent && !was_urgent && s->unconfirmed.bytes < UNCONFIRMED_MAX * sizeof id) {
+        array_add(&s->unconfirmed, SLICE_OF(id));
+        s->urgent = false;
+    }
+    return E_OK;
+}
+
 static struct buffer *scan(struct store *s, uint64_t after)
 {
     struct array rows = {0}, headers = {0};
@@ -84,7 +105,7 @@ err_t chunks_serve(struct store *s, const struct envelope *request, struct buffe
     uint64_t id = request->header.object;
     switch (request->header.op) {
     case RPC_PUT:
-        return put(s, id, request->body);
+        return (request->header.err == IN_BACKGROUND ? put_unconfirmed : put)(s, id, request->body);
     case RPC_GET:
         return get(s, id, reply);
     case RPC_VERIFY:

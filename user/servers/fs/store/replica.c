@@ -1,18 +1,22 @@
 /* Serves requests in batches, with one commit for each batch.
  *
  * 1. A reply waits until what it reports is durable. Only removals are committed later: if one is lost, garbage stays.
+ *    Copies for a repair are too, and their reply promises nothing.
  * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
  * 3. A store that the ring has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only after
- *    every member has verified all of its objects on all their replicas. */
+ *    every member has verified all of its objects on all their replicas.
+ * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns. */
 #include "store/replica.h"
 #include "accounts/reserve.h"
 #include "heal/heal.h"
 #include "store/store.h"
 
-#define BATCH_REQUESTS 64u
-#define LINGER_TIME    (SECOND / 10) /* for which a batch waits for a request that was announced */
-#define REMOUNT_DELAY  SECOND
-#define REMOVAL_DELAY  (SECOND / 2)
+#define BATCH_REQUESTS   64u
+#define LINGER_TIME      (SECOND / 10) /* for which a batch waits for a request that was announced */
+#define BACKGROUND_MAX   32u           /* requests that wait */
+#define FOREGROUND_TURNS 4u            /* for each of the background */
+#define REMOUNT_DELAY    SECOND
+#define REMOVAL_DELAY    (SECOND / 2)
 
 struct replica {
     struct store store;
@@ -121,6 +125,10 @@ static struct buffer *make_report(struct store *s)
         report.flags |= REPORT_STUCK;
     if (fs->snapshots.has_garbage || fs->snapshots.is_releasing)
         report.flags |= REPORT_RELEASING;
+    if (fs->sweep.is_leading)
+        report.flags |= REPORT_LEADING;
+    if (!fs->sweep.progress.activity)
+        report.row.seconds_left = 0;
     memcpy(report.row.domain, fs->domain, sizeof fs->domain);
     report.row.total_bytes = usage.total_bytes;
     report.row.free_bytes = usage.free_bytes;
@@ -154,6 +162,16 @@ static struct buffer *compare(struct store *s, enum table table, struct slice bo
     return same;
 }
 
+static err_t serve_notes(struct store *s, struct slice body, struct buffer **reply)
+{
+    struct listed found;
+    if (s->format->version == 1)
+        return E_NOT_FOUND;
+    if (body.bytes)
+        return store_put(s, TABLE_RING, NOTES_ID, body, ROOM_RESERVE);
+    return s->format->get(s, TABLE_RING, NOTES_ID, &found, reply);
+}
+
 static err_t serve(struct store *s, const struct envelope *request, struct buffer **reply)
 {
     enum rpc_op op = request->header.op;
@@ -175,7 +193,7 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         return E_IO;
     if (request->header.store != s->id || s->state.epoch != ring->epoch)
         return E_GONE;
-    if ((op == RPC_LIST || op == RPC_PEEK || op == RPC_ADOPT) && request->node != s->fs->node)
+    if ((op == RPC_LIST || op == RPC_PEEK || op == RPC_ADOPT || op == RPC_NOTES) && request->node != s->fs->node)
         return E_NOT_SUPPORTED;
     reserve_warn(s, request);
     switch (op) {
@@ -186,6 +204,8 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         return E_OK;
     case RPC_USAGE:
         return ledger_serve(s, buffer_slice(request->body), reply);
+    case RPC_NOTES:
+        return serve_notes(s, buffer_slice(request->body), reply);
     case RPC_COMMIT:
         store_change_state(s);
         return E_OK;
@@ -194,13 +214,15 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     }
 }
 
-static void serve_batch(struct store *s)
+/* Returns how many it has served. */
+static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
 {
     struct fs *fs = s->fs;
     struct queue held = {0}, unmarked = {0};
     struct envelope *envelope;
     uint64_t deadline = host_now() + LINGER_TIME;
-    for (uint32_t i = 0; i < BATCH_REQUESTS && !s->failed && (envelope = queue_pop(&fs->replica.inbox)); i++) {
+    uint32_t count = 0;
+    for (; count < most && !s->failed && (envelope = queue_pop(queue)); count++) {
         struct buffer *reply = NULL;
         host_wake(&fs->replica.drained);
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
@@ -231,6 +253,7 @@ static void serve_batch(struct store *s)
             rpc_make_reply(envelope, E_IO, NULL);
         rpc_send(fs, envelope);
     }
+    return count;
 }
 
 static void replica_task(struct fs *fs)
@@ -241,19 +264,24 @@ static void replica_task(struct fs *fs)
     for (uint64_t commit_at = DEADLINE_NEVER;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at = min64(commit_at, ledger_due_at(s));
-        while (!fs->replica.inbox.first && host_now() < wake_at)
+        while (!fs->replica.inbox.first && !fs->replica.background.first && host_now() < wake_at)
             host_wait(&fs->replica.arrived, wake_at);
         if (host_now() >= commit_at)
             store_commit(s);
         prepare_store(&r);
-        serve_batch(s);
+        const uint32_t turns = 1 + serve_batch(s, &fs->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
+        if (fs->replica.background.first) {
+            const uint32_t served = serve_batch(s, &fs->replica.background, turns);
+            fs->replica.background_count -= served;
+        }
         if (!s->failed)
             ledger_count_some(s);
         if (s->failed) {
             store_close(s);
             r.mount_after = host_now() + REMOUNT_DELAY;
         }
-        commit_at = s->changed ? min64(commit_at, host_now() + REMOVAL_DELAY) : DEADLINE_NEVER;
+        const uint64_t delay = s->unconfirmed.bytes ? PATIENCE : REMOVAL_DELAY;
+        commit_at = s->changed ? min64(commit_at, host_now() + delay) : DEADLINE_NEVER;
         if (s->doubts_raised != doubts_raised && s->state.doubt_count)
             sweep_request(fs, SWEEP_CATCH_UP);
     }
@@ -261,15 +289,17 @@ static void replica_task(struct fs *fs)
 
 void replica_submit(struct fs *fs, struct envelope *request)
 {
-    if (fs->replica.inbox.bytes > 2ull * INBOX_BYTES_MAX) {
-        rpc_make_reply(request, E_IO, NULL);
+    const bool yields = request->header.err == IN_BACKGROUND;
+    if (yields ? fs->replica.background_count >= BACKGROUND_MAX : fs->replica.inbox.bytes > 2ull * INBOX_BYTES_MAX) {
+        rpc_make_reply(request, yields ? E_AGAIN : E_IO, NULL);
         rpc_send(fs, request);
         return;
     }
     if (!fs->replica.started)
         host_spawn(fs, replica_task);
     fs->replica.started = true;
-    queue_push(&fs->replica.inbox, request);
+    fs->replica.background_count += yields;
+    queue_push(yields ? &fs->replica.background : &fs->replica.inbox, request);
     host_wake(&fs->replica.arrived);
 }
 

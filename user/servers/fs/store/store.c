@@ -2,6 +2,7 @@
 #include "store/store.h"
 
 #define DISK_BYTES_MIN (8u << 20)
+#define VERSION_MAX    3u
 #define STATES_SHARE   64u /* of the server's memory */
 #define STATES_MAX     (1u << 18)
 
@@ -56,7 +57,8 @@ static err_t load(struct store *s, uint8_t *blocks)
         if (medium_read(s, i, blocks + i * BLOCK_BYTES, 1) != E_OK)
             memset(blocks + i * BLOCK_BYTES, 0xff, BLOCK_BYTES);
         is_blank &= i == SUPERBLOCKS || memcmp(super, &blank, sizeof blank) == 0;
-        is_newer |= i < SUPERBLOCKS && !memcmp(super->magic, STORE_MAGIC, sizeof super->magic) && super->version > 2;
+        is_newer |=
+            i < SUPERBLOCKS && !memcmp(super->magic, STORE_MAGIC, sizeof super->magic) && super->version > VERSION_MAX;
     }
     if (s->failed)
         return E_IO;
@@ -114,6 +116,7 @@ void store_close(struct store *s)
     if (s->format)
         s->format->close(s);
     ledger_drop(s);
+    array_free(&s->unconfirmed);
     release(s->states);
     s->states = NULL;
     s->format = NULL;
@@ -168,6 +171,7 @@ void store_commit(struct store *s)
     if (!s->changed || s->failed)
         return;
     s->changed = s->urgent = false;
+    array_free(&s->unconfirmed);
     s->format->commit(s);
     if (s->failed)
         return;

@@ -11,12 +11,14 @@
 
 #include "fs.h"
 
-#define BLOCK_BYTES     4096u
-#define TRANSFER_BLOCKS (CHUNK_BYTES / BLOCK_BYTES)
-#define DOUBTS_MAX      16u
-#define STORE_MAGIC     "SHOALDAT"
-#define RING_ID         1u /* the one record of TABLE_RING */
-#define SUPERBLOCKS     2u /* at the start of the partition, in every format */
+#define BLOCK_BYTES         4096u
+#define TRANSFER_BLOCKS     (CHUNK_BYTES / BLOCK_BYTES)
+#define DOUBTS_MAX          16u
+#define STORE_MAGIC         "SHOALDAT"
+#define RING_ID             1u /* in TABLE_RING */
+#define NOTES_ID            2u /* the same; a struct pass_notes */
+#define LEVEL_STORE_FORMAT3 6u
+#define SUPERBLOCKS         2u /* at the start of the partition, in every format */
 
 enum table { TABLE_RING, TABLE_REGISTERS, TABLE_CHUNKS, TABLE_COUNT };
 
@@ -116,12 +118,14 @@ struct store {
     bool inherited;                /* an earlier server formatted it */
     bool unmountable;              /* its superblocks are bad */
     bool corrupt;                  /* it is of format 1 and has a bad page */
+    bool has_bad_bitmap;           /* the next mount rebuilds it */
     bool changed;                  /* there is something to commit */
     bool urgent;                   /* replies must wait for that commit */
     struct register_state *states; /* see acceptor.c */
     size_t state_count;
-    struct ledger *ledger;   /* may be NULL */
-    struct array bad_chunks; /* ids of copies that were found bad, so that repair does not count them */
+    struct ledger *ledger;    /* may be NULL */
+    struct array unconfirmed; /* ids of chunks that were answered before their commit */
+    struct array bad_chunks;  /* ids of copies that were found bad, so that repair does not count them */
 };
 
 static inline size_t head_bytes(enum table table)

@@ -1,30 +1,38 @@
 /* Allocates blocks. A body takes one run if there is one, and otherwise any free blocks, so no space is unusable. */
-#include "store/format2/format2.h"
+#include "store/format2/bitmap.h"
 
-#define BITS_PER_BLOCK  (8ull * BLOCK_BYTES)
 #define WRITE_ATTEMPTS  8u
 #define MOVE_ATTEMPTS   32u
 #define UNREADABLE_MAX  1024u
 #define UNREADABLE_FILL 0xdb
 
-static bool in_use(const struct format2 *v2, uint64_t block)
+static uint8_t *byte_of(struct format2 *v2, uint64_t block)
 {
-    return v2->bitmap[block / 8] >> block % 8 & 1;
+    ASSERT(block < v2->blocks);
+    return bitmap_bits(v2, block / BITS_PER_PAGE) + block % BITS_PER_PAGE / 8;
+}
+
+static struct page_summary *summary_to_change(const struct format2 *v2, uint64_t block)
+{
+    v2->bitmap->sections[block / BITS_PER_PAGE / PAGES_PER_SECTION].checksum = 0;
+    return &v2->bitmap->summary[block / BITS_PER_PAGE];
+}
+
+bool block_is_used(struct format2 *v2, uint64_t block)
+{
+    return *byte_of(v2, block) >> block % 8 & 1;
 }
 
 static void set_in_use(struct format2 *v2, uint64_t block, bool used)
 {
-    ASSERT(block < v2->blocks);
-    if (in_use(v2, block) == used)
+    if (block_is_used(v2, block) == used)
         return;
-    v2->bitmap[block / 8] ^= (uint8_t)(1u << block % 8);
-    v2->sums[block / BITS_PER_BLOCK].in_memory = 0;
+    *byte_of(v2, block) ^= (uint8_t)(1u << block % 8);
+    struct page_summary *page = summary_to_change(v2, block);
+    page->checksum = 0;
+    page->lacks_run &= used;
+    page->used += used ? 1 : -1u;
     v2->free_blocks += used ? -1ull : 1;
-}
-
-uint64_t bitmap_blocks(const struct format2 *v2)
-{
-    return (v2->blocks + BITS_PER_BLOCK - 1) / BITS_PER_BLOCK;
 }
 
 void blocks_claim(struct format2 *v2, struct run run)
@@ -35,8 +43,7 @@ void blocks_claim(struct format2 *v2, struct run run)
 
 void bitmap_reset(struct format2 *v2)
 {
-    memset(v2->bitmap, 0, bitmap_blocks(v2) * BLOCK_BYTES);
-    memset(v2->sums, 0, bitmap_blocks(v2) * sizeof *v2->sums);
+    bitmap_clear(v2->bitmap);
     v2->free_blocks = v2->blocks;
     v2->cursors[LOWEST_BLOCK] = v2->cursors[LOWEST_RUN] = 0;
     v2->cursors[HIGHEST_END] = v2->blocks;
@@ -48,41 +55,7 @@ void bitmap_reset(struct format2 *v2)
         blocks_claim(v2, *run);
     }
     if (v2->super.bitmap_first)
-        blocks_claim(v2, (struct run){v2->super.bitmap_first, COPIES * bitmap_blocks(v2)});
-}
-
-static struct slice bitmap_block(const struct format2 *v2, uint64_t index)
-{
-    return (struct slice){v2->bitmap + index * BLOCK_BYTES, BLOCK_BYTES};
-}
-
-static uint64_t bitmap_checksum(struct format2 *v2)
-{
-    uint64_t sum = 0;
-    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
-        if (!v2->sums[i].in_memory)
-            v2->sums[i].in_memory = checksum(bitmap_block(v2, i), i) | 1;
-        sum += v2->sums[i].in_memory;
-    }
-    return sum;
-}
-
-bool bitmap_load(struct store *s)
-{
-    struct format2 *v2 = s->v2;
-    uint64_t copy = v2->super.checkpoint % COPIES;
-    if (medium_read(s, v2->super.bitmap_first + copy * bitmap_blocks(v2), v2->bitmap, bitmap_blocks(v2)) != E_OK ||
-        bitmap_checksum(v2) != v2->super.bitmap_checksum)
-        return false;
-    v2->free_blocks = v2->blocks;
-    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
-        struct slice words = bitmap_block(v2, i);
-        v2->sums[i].on_disk[copy] = v2->sums[i].in_memory;
-        EACH (const uint64_t, word, words) {
-            v2->free_blocks -= (uint64_t)__builtin_popcountll(*word);
-        }
-    }
-    return true;
+        blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
 }
 
 static bool is_unreadable(const struct format2 *v2, struct run run)
@@ -117,23 +90,10 @@ void blocks_free_released(struct format2 *v2)
     v2->retires_blocks = false;
 }
 
-/* If a write fails, the next mount rebuilds the bitmap. */
-void bitmap_save(struct store *s)
-{
-    struct format2 *v2 = s->v2;
-    uint64_t copy = v2->super.checkpoint % COPIES, first = v2->super.bitmap_first + copy * bitmap_blocks(v2);
-    v2->super.bitmap_checksum = bitmap_checksum(v2);
-    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
-        struct bitmap_sums *sums = &v2->sums[i];
-        if (sums->on_disk[copy] != sums->in_memory && medium_write(s, first + i, bitmap_block(v2, i)) == E_OK)
-            sums->on_disk[copy] = sums->in_memory;
-    }
-}
-
-uint64_t blocks_find_run(const struct format2 *v2, uint64_t count)
+uint64_t blocks_find_run(struct format2 *v2, uint64_t count)
 {
     for (uint64_t block = 0, length = 0; block < v2->blocks; block++) {
-        length = in_use(v2, block) ? 0 : length + 1;
+        length = block_is_used(v2, block) ? 0 : length + 1;
         if (length == count)
             return block + 1 - count;
     }
@@ -143,10 +103,30 @@ uint64_t blocks_find_run(const struct format2 *v2, uint64_t count)
 static uint64_t next_free_run(struct format2 *v2)
 {
     _Static_assert(TRANSFER_BLOCKS == 16, "a run is two bytes of the bitmap");
-    uint64_t *at = &v2->cursors[LOWEST_RUN];
-    while (*at + TRANSFER_BLOCKS <= v2->blocks && (v2->bitmap[*at / 8] || v2->bitmap[*at / 8 + 1]))
+    for (uint64_t *at = &v2->cursors[LOWEST_RUN]; *at + TRANSFER_BLOCKS <= v2->blocks && !v2->store->failed;) {
+        const struct page_summary *page = &v2->bitmap->summary[*at / BITS_PER_PAGE];
+        if (page->lacks_run || page->used + TRANSFER_BLOCKS > BITS_PER_PAGE) {
+            *at += BITS_PER_PAGE - *at % BITS_PER_PAGE;
+            continue;
+        }
+        const uint8_t *bytes = byte_of(v2, *at);
+        if (!bytes[0] && !bytes[1])
+            return *at;
         *at += TRANSFER_BLOCKS;
-    return *at + TRANSFER_BLOCKS <= v2->blocks ? *at : 0;
+        if (*at % BITS_PER_PAGE == 0)
+            summary_to_change(v2, *at - 1)->lacks_run = true;
+    }
+    return 0;
+}
+
+/* The length of an aligned run of used blocks around this one. 0: it is free, or the store has failed. */
+static uint64_t used_around(struct format2 *v2, uint64_t block)
+{
+    if (v2->store->failed)
+        return 0;
+    if (v2->bitmap->summary[block / BITS_PER_PAGE].used == BITS_PER_PAGE)
+        return BITS_PER_PAGE;
+    return *byte_of(v2, block) == 0xff ? 8 : block_is_used(v2, block);
 }
 
 static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum placing placing)
@@ -155,15 +135,16 @@ static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum p
     uint64_t *low = &v2->cursors[LOWEST_BLOCK], *end = &v2->cursors[HIGHEST_END];
     ASSERT(v2->free_blocks);
     if (placing == PLACE_HIGH) {
-        while (in_use(v2, *end - 1))
-            *end -= *end % 8 == 0 && v2->bitmap[*end / 8 - 1] == 0xff ? 8 : 1;
+        for (uint64_t used; (used = used_around(v2, *end - 1));)
+            *end = (*end - 1) / used * used;
         extent.first = *end - 1;
     } else if (!extent.first) {
-        while (in_use(v2, *low))
-            *low += *low % 8 == 0 && v2->bitmap[*low / 8] == 0xff ? 8 : 1;
+        for (uint64_t used; (used = used_around(v2, *low));)
+            *low += used - *low % used;
         extent.first = *low;
     }
-    for (uint64_t at = extent.first; extent.count < wanted && at < v2->blocks && !in_use(v2, at); at++, extent.count++)
+    for (uint64_t at = extent.first; extent.count < wanted && at < v2->blocks && !block_is_used(v2, at);
+         at++, extent.count++)
         set_in_use(v2, at, true);
     return extent;
 }

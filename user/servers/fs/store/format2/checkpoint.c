@@ -8,36 +8,32 @@
 #define SMALL_DISK      (16u << 20) /* below which the least log is half as long */
 #define LOG_BLOCKS_MIN  64u
 #define LOG_BLOCKS_MAX  256u
-#define BITMAP_SHARE    4u /* of the server's memory, at most */
+#define SUMMARY_FROM    (4ull << 30) /* a smaller disk's bitmap is read in a few transfers */
 #define CACHE_SHARE     16u
 #define CACHE_PAGES_MIN 8u
 #define CACHE_PAGES_MAX 8192u
-
-static uint64_t blocks_max(void)
-{
-    return host_memory_bytes() / BITMAP_SHARE * 8;
-}
 
 struct superblock2 format2_layout(const struct store *s)
 {
     uint32_t least = s->bytes < SMALL_DISK ? LOG_BLOCKS_MIN / 2 : LOG_BLOCKS_MIN;
     uint32_t log_blocks = (uint32_t)min64(max64(s->bytes / BLOCK_BYTES / LOG_SHARE, least), LOG_BLOCKS_MAX);
-    return (struct superblock2){.log_blocks = log_blocks, .log_first = {SUPERBLOCKS, SUPERBLOCKS + log_blocks}};
+    return (struct superblock2){.common.version = format2.version,
+                                .log_blocks = log_blocks,
+                                .log_first = {SUPERBLOCKS, SUPERBLOCKS + log_blocks}};
 }
 
 err_t format2_open(struct store *s, const struct superblock2 *super)
 {
     uint64_t blocks = s->bytes / BLOCK_BYTES;
-    if (blocks > 2 * blocks_max())
+    if (blocks > 2 * bitmap_capacity(FORMAT_WITH_SUMMARY))
         return E_NO_MEMORY;
     struct format2 *v2 = s->v2 = allocate(sizeof *v2);
     v2->super = *super;
     v2->blocks = blocks;
-    v2->bitmap = allocate(bitmap_blocks(v2) * BLOCK_BYTES);
-    v2->sums = allocate(bitmap_blocks(v2) * sizeof *v2->sums);
+    v2->store = s;
+    bitmap_open(v2);
     v2->cache_pages = min64(max64(host_memory_bytes() / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
     v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
-    bitmap_reset(v2);
     return E_OK;
 }
 
@@ -66,8 +62,7 @@ void format2_close(struct store *s)
     array_free(&v2->flaws);
     array_free(&v2->lost);
     release(v2->cache);
-    release(v2->bitmap);
-    release(v2->sums);
+    bitmap_close(v2);
     release(v2);
     s->v2 = NULL;
 }
@@ -94,7 +89,7 @@ void checkpoint(struct store *s)
     medium_flush(s);
     v2->super.salt = host_random();
     v2->super.state = s->state;
-    superblock_seal(s, &v2->super.common, format2.version, sizeof v2->super);
+    superblock_seal(s, &v2->super.common, v2->super.common.version, sizeof v2->super);
     for (uint64_t copy = 0; copy < SUPERBLOCKS; copy++) {
         if (copy && v2->super.third_superblock)
             written += medium_write(s, v2->super.third_superblock, SLICE_OF(v2->super)) == E_OK;
@@ -134,17 +129,20 @@ void mend_flaws(struct store *s)
 
 err_t format2_create(struct store *s)
 {
-    if (s->bytes / BLOCK_BYTES > blocks_max()) {
-        s->bytes = blocks_max() * BLOCK_BYTES;
+    const bool has_summary = s->bytes >= SUMMARY_FROM && fs_has_level(s->fs, LEVEL_STORE_FORMAT3);
+    const uint32_t version = has_summary ? FORMAT_WITH_SUMMARY : format2.version;
+    if (s->bytes / BLOCK_BYTES > bitmap_capacity(version)) {
+        s->bytes = bitmap_capacity(version) * BLOCK_BYTES;
         host_log(s->fs, "this node's memory suffices for %llu GiB of the data partition",
                  (unsigned long long)(s->bytes >> 30));
     }
     struct superblock2 super = format2_layout(s);
+    super.common.version = version;
+    super.bitmap_first = SUPERBLOCKS + super.log_blocks;
     super.third_superblock = s->bytes / BLOCK_BYTES - 1;
     super.log_first[1] = super.third_superblock - super.log_blocks;
     TRY(format2_open(s, &super));
     s->format = &format2;
-    s->v2->super.bitmap_first = blocks_find_run(s->v2, COPIES * bitmap_blocks(s->v2));
     bitmap_reset(s->v2);
     checkpoint(s);
     return s->failed ? E_IO : E_OK;
@@ -152,7 +150,8 @@ err_t format2_create(struct store *s)
 
 static bool is_superblock(const struct superblock2 *super)
 {
-    return super->common.version == format2.version && superblock_is_valid(super, sizeof *super);
+    const uint32_t version = super->common.version;
+    return (version == format2.version || version == FORMAT_WITH_SUMMARY) && superblock_is_valid(super, sizeof *super);
 }
 
 /* A checkpoint that was cut short left other superblocks behind, and those need blocks that are free now. */
@@ -195,9 +194,12 @@ err_t format2_load(struct store *s, const uint8_t *blocks)
 
 err_t format2_load_third(struct store *s, const uint8_t *blocks)
 {
-    uint64_t last = min64(s->bytes / BLOCK_BYTES, blocks_max()) - 1;
     struct superblock2 *third = allocate(BLOCK_BYTES);
-    bool found = medium_read(s, last, third, 1) == E_OK && is_superblock(third) && third->third_superblock == last;
+    bool found = false;
+    for (uint32_t version = FORMAT_WITH_SUMMARY; version >= format2.version && !found; version--) {
+        const uint64_t last = min64(s->bytes / BLOCK_BYTES, bitmap_capacity(version)) - 1;
+        found = medium_read(s, last, third, 1) == E_OK && is_superblock(third) && third->third_superblock == last;
+    }
     err_t err = E_CORRUPT;
     if (found)
         err = load_from(s, third, blocks);

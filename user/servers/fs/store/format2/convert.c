@@ -71,11 +71,12 @@ static err_t build(struct store *s)
     ASSERT(s->failed || log_end * BLOCK_BYTES <= space_index_start(s));
     TRY(s->failed ? E_IO : E_OK);
     struct run old_index = {log_end, index_end - log_end}; /* with the rest of its log */
+    bitmap_reset(v2);
     blocks_claim(v2, old_index);
     TRY(each_cell(s, TABLE_CHUNKS, claim_data));
-    if (!(v2->super.bitmap_first = blocks_find_run(v2, COPIES * bitmap_blocks(v2))))
+    if (!(v2->super.bitmap_first = blocks_find_run(v2, bitmap_blocks(v2))))
         return E_FULL;
-    blocks_claim(v2, (struct run){v2->super.bitmap_first, COPIES * bitmap_blocks(v2)});
+    blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
     TRY(each_cell(s, TABLE_CHUNKS, copy_cell));
     TRY(each_cell(s, TABLE_REGISTERS, copy_cell));
     struct buffer *ring = inline_cell(s, TABLE_RING, RING_ID);

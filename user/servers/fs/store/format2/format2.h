@@ -9,14 +9,15 @@
  * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most the bodies on it.
  * 3. A page's checksum is in its parent, so a lost or misplaced write is noticed. The parent also knows which ids a
  *    page covers. If both copies are bad, only those ids are in doubt.
- * 4. Checkpoints write two bitmaps alternately. The bitmap is only a cache: if its checksum is wrong, it is
- *    rebuilt from the trees.
+ * 4. The bitmap is only a cache, which can be rebuilt from the trees. Format 3 differs only there; see bitmap.h.
  * 5. A change is admitted only if the free blocks suffice for the checkpoint that will contain it.
  * 6. A checkpoint reads back the pages, bodies and tails that it writes, so it never puts a good copy on a bad sector.
  */
 #pragma once
 
 #include "store/store.h"
+
+#define FORMAT_WITH_SUMMARY 3u
 
 #define COPIES      2u
 #define EXTENTS_MAX 17u /* the blocks of the largest body */
@@ -86,11 +87,6 @@ struct run {
     uint64_t first, count;
 };
 
-struct bitmap_sums {
-    uint64_t in_memory; /* 0: changed since it was computed */
-    uint64_t on_disk[COPIES];
-};
-
 struct cached_page {
     uint64_t block, checksum;
     struct buffer *page;
@@ -112,12 +108,12 @@ struct flaw {
 enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
 
 struct format2 {
+    struct store *store;
     struct superblock2 super; /* as the next checkpoint will write it */
     uint64_t blocks;
 
-    uint8_t *bitmap;          /* 1: in use */
-    struct bitmap_sums *sums; /* for each block of the bitmap */
-    uint64_t free_blocks;     /* without the released ones */
+    struct bitmap *bitmap;
+    uint64_t free_blocks; /* without the released ones */
     uint64_t cursors[CURSORS];
     struct array released; /* struct run */
     uint64_t released_blocks;
@@ -159,17 +155,23 @@ static inline bool cell_is_unplaced(const struct cell *cell)
          item && (size_t)((const char *)item - (const char *)(cells).at) < (cells).bytes;                              \
          item = (const struct cell *)(item->payload + item->bytes))
 
-/* blocks.c */
-enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
-uint64_t bitmap_blocks(const struct format2 *v2);
-void bitmap_reset(struct format2 *v2);
+/* bitmap.c; the last two block. */
+uint64_t bitmap_capacity(uint32_t version);       /* the blocks that this node's memory suffices for */
+uint64_t bitmap_blocks(const struct format2 *v2); /* all that it takes on the disk */
+void bitmap_open(struct format2 *v2);
+void bitmap_close(struct format2 *v2);
 bool bitmap_load(struct store *s);
 void bitmap_save(struct store *s);
+
+/* blocks.c; all but blocks_release block. */
+enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
+void bitmap_reset(struct format2 *v2);
+bool block_is_used(struct format2 *v2, uint64_t block);
 void blocks_claim(struct format2 *v2, struct run run);
 void blocks_release(struct format2 *v2, struct run run);
 void blocks_free_released(struct format2 *v2); /* no superblock may need them when the next block is allocated */
-uint64_t blocks_find_run(const struct format2 *v2, uint64_t count); /* 0: none */
-/* Block. Write to free blocks, and return how many extents that took. 0: `failed` is set. */
+uint64_t blocks_find_run(struct format2 *v2, uint64_t count); /* 0: none */
+/* Write to free blocks, and return how many extents that took. 0: `failed` is set. */
 size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placing, struct extent *extents);
 /* The same, and reads them back. Lists each block. */
 void blocks_write_verified(struct store *s, struct slice bytes, enum placing placing, uint64_t *blocks);

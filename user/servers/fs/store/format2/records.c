@@ -222,7 +222,7 @@ static struct usage usage(struct store *s)
     const struct format2 *v2 = s->v2;
     uint64_t kept = kept_free(v2, ROOM_ORDINARY), unused = v2->free_blocks + v2->released_blocks;
     uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
-                     COPIES * bitmap_blocks(v2) - kept;
+                     bitmap_blocks(v2) - kept;
     int64_t free_bytes = ((int64_t)unused - (int64_t)kept) * BLOCK_BYTES - v2->growth_bytes;
     return (struct usage){total * BLOCK_BYTES, free_bytes < 0 ? 0 : min64((uint64_t)free_bytes, total * BLOCK_BYTES),
                           record_count(v2, TABLE_REGISTERS), record_count(v2, TABLE_CHUNKS)};

@@ -1,0 +1,223 @@
+/* What a store of many terabytes needs: a bitmap that stays on the disk, repair in batches, and a scrub that goes on.
+ */
+#include "sim.h"
+#include "store/format2/bitmap.h"
+
+#define MIB   (1ull << 20)
+#define DAY   (24 * 60 * MINUTE)
+#define FILES 24u
+
+static struct store *store_of(uint32_t node)
+{
+    return on(node)->replica.store;
+}
+
+static struct disk *count_anew(uint32_t node)
+{
+    struct disk *disk = &world.nodes[node].disk;
+    disk->flushes = disk->read_bytes = disk->written_bytes = 0;
+    return disk;
+}
+
+static void reboot(uint32_t node)
+{
+    power_off(node);
+    power_on(node);
+    OK(volume_open(on(node)));
+}
+
+static struct name name_of(uint64_t file)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "file%lu", file);
+    return name;
+}
+
+/* ---- the bitmap. One store, so that no replica hides a block that was given out twice. ---- */
+
+static void write_to_some_page(uint64_t *contents)
+{
+    const uint64_t file = below(FILES);
+    OK(path_describe(on(1), "", &(struct file_attributes){0}));
+    if (store_of(1)->format)
+        store_of(1)->v2->cursors[LOWEST_RUN] = below(16) * (store_of(1)->v2->bitmap->page_count / 16) * BITS_PER_PAGE;
+    contents[file] = host_random();
+    OK(write_file(on(1), name_of(file).text, OPEN_TRUNCATE, pattern(contents[file], 2ull * CHUNK_BYTES)));
+}
+
+static void damage_bitmap(void)
+{
+    const struct format2 *v2 = store_of(1)->v2;
+    const uint64_t pages = v2->bitmap->page_count, slot = below(COPIES) * pages + below(16) * (pages / 16);
+    damage_block(1, v2->super.bitmap_first + (below(4) ? slot : bitmap_blocks(v2) - 1), 1 + below(SECTOR_UNREADABLE));
+}
+
+static void expect_contents(const uint64_t *contents)
+{
+    for (uint64_t file = 0; file < FILES; file++)
+        if (contents[file])
+            expect_file(on(1), name_of(file).text, pattern(contents[file], 2ull * CHUNK_BYTES));
+}
+
+static void churn(uint64_t *contents, bool damages)
+{
+    for (uint32_t round = 0; round < 12; round++) {
+        const uint32_t mounts = store_of(1)->doubts_raised;
+        for (uint32_t i = 0; i < 12; i++)
+            write_to_some_page(contents);
+        await_health(on(1));
+        EXPECT(damages || store_of(1)->doubts_raised == mounts);
+        EXPECT(store_of(1)->v2->bitmap->resident.bytes <= 4 * sizeof(uint64_t));
+        if (damages)
+            damage_bitmap();
+        reboot(1);
+        expect_contents(contents);
+        await_health(on(1));
+        EXPECT(damages || store_of(1)->doubts_raised == 1);
+    }
+}
+
+void scenario_paged_bitmap(void)
+{
+    uint64_t contents[FILES] = {0};
+    const bool has_summary = below(3);
+    start_cluster(1, has_summary ? 64ull << 30 : 2ull << 30, false);
+    OK(make_directory(on(1), "first"));
+    await_health(on(1));
+    EXPECT(store_of(1)->v2->super.common.version == 2u + has_summary);
+    const uint64_t free_at_first = store_of(1)->format->usage(store_of(1)).free_bytes;
+    churn(contents, false);
+    churn(contents, true);
+    expect_no_garbage(on(1), 1);
+    const uint64_t free_at_last = store_of(1)->format->usage(store_of(1)).free_bytes;
+    EXPECT(free_at_last + CHUNK_BYTES > free_at_first && free_at_last < free_at_first + CHUNK_BYTES);
+}
+
+void scenario_large_mount(void)
+{
+    const bool has_summary = below(2);
+    world.server_bytes = 38 * MIB; /* on a node of 128 MiB */
+    world.level = LEVEL_STORE_FORMAT3 - !has_summary;
+    start_cluster(1, has_summary ? 20000000000000 : 64ull << 30, false);
+    OK(write_file(on(1), "file", 0, pattern(1, MIB)));
+    await_health(on(1));
+    EXPECT(store_of(1)->bytes == world.nodes[1].disk.bytes && world.nodes[1].disk.written_bytes < 8 * MIB);
+    EXPECT(store_of(1)->v2->super.common.version == 2u + has_summary);
+    reboot(1);
+    await_health(on(1));
+    const struct disk *disk = count_anew(1);
+    reboot(1);
+    await_health(on(1));
+    host_log(on(1), "a mount read %lu KiB and wrote %lu KiB", disk->read_bytes >> 10, disk->written_bytes >> 10);
+    EXPECT(disk->read_bytes < 8 * MIB && disk->written_bytes < MIB / 4);
+    expect_file(on(1), "file", pattern(1, MIB));
+}
+
+/* ---- repair ---- */
+
+static void fill_cluster(uint64_t mib)
+{
+    world.keeps_order = true;
+    world.server_bytes = 72 * MIB;
+    start_cluster(3, (2 * mib + 64) * MIB, false);
+    OK(write_file(on(1), "file", 0, pattern(1, mib * MIB)));
+    await_health(on(1));
+}
+
+static const struct disk *replace_third_disk(void)
+{
+    power_off(3);
+    blank_disk(3);
+    power_on(3);
+    return count_anew(3);
+}
+
+static void await_repaired(uint32_t node, uint64_t count)
+{
+    while (on(node)->sweep.progress.repaired < count)
+        pause_for(MILLISECOND);
+}
+
+static uint64_t chunks_on(uint32_t node)
+{
+    return store_of(node)->format->usage(store_of(node)).chunks;
+}
+
+void scenario_streamed_repair(void)
+{
+    enum { FILE_MIB = 96, FIXED_FLUSHES = 30 };
+    fill_cluster(FILE_MIB);
+    const struct disk *disk = replace_third_disk();
+    await_health(on(1));
+    host_log(on(3), "the repair took %lu flushes and read %lu MiB", disk->flushes, disk->read_bytes >> 20);
+    EXPECT(chunks_on(3) == chunks_on(1));
+    EXPECT(disk->flushes <= FIXED_FLUSHES + FILE_MIB / 4 && disk->read_bytes <= FILE_MIB * MIB * 11 / 10);
+}
+
+/* The power fails just after a sender has counted its copies. */
+void scenario_cut_repair(void)
+{
+    fill_cluster(8);
+    replace_third_disk();
+    await_repaired(1, on(1)->sweep.progress.repaired + 20);
+    reboot(3);
+    await_health(on(1));
+    EXPECT(chunks_on(3) == chunks_on(1));
+}
+
+/* A store with a full queue of background requests serves a program's next. */
+static void expect_background_to_yield(void)
+{
+    struct call calls[40];
+    struct event answered = {0};
+    struct place place;
+    uint32_t waiting = 0, refused = 0;
+    const struct sweep s = sweep_begin(on(1));
+    EXPECT(pick_structure(1, CHUNK_BODY, &place));
+    const struct rpc_header verify = {
+        .op = RPC_VERIFY, .err = IN_BACKGROUND, .epoch = s.epoch, .store = s.store, .object = place.id};
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
+        rpc_start(on(1), &calls[i], &answered, 1, verify, NULL);
+    OK(sweep_ask(&s, RPC_GET, place.id, NO_BYTES, NULL));
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        waiting += calls[i].pending;
+        refused += calls[i].err == E_AGAIN;
+        rpc_end(on(1), &calls[i]);
+    }
+    EXPECT(waiting > 28 && refused == 8);
+}
+
+/* ---- scrubs ---- */
+
+static uint64_t mib_read_after_days_off(uint64_t days)
+{
+    const struct disk *disk = count_anew(3);
+    world.calendar_offset += days * DAY;
+    reboot(3);
+    pause_for(2 * MINUTE);
+    await_health(on(1));
+    return disk->read_bytes / MIB;
+}
+
+/* The disk is so slow that a scrub takes about 40 s. */
+void scenario_long_scrub(void)
+{
+    enum { FILE_MIB = 48 };
+    fill_cluster(FILE_MIB);
+    EXPECT(mib_read_after_days_off(4) < FILE_MIB / 4);
+    EXPECT(mib_read_after_days_off(4) >= FILE_MIB);
+    EXPECT(mib_read_after_days_off(4) < FILE_MIB / 4);
+    struct disk *disk = count_anew(3);
+    disk->transfer_time = 50 * MILLISECOND;
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    while (disk->read_bytes < FILE_MIB * MIB * 2 / 3)
+        pause_for(SECOND);
+    const struct fs_store_row row = on(3)->sweep.progress;
+    EXPECT(row.activity == FS_SCRUB && row.seconds_left > 5 && row.seconds_left < 40);
+    OK(sweep_on_node(on(1), 3, SWEEP_SCRUB));
+    pause_for(8 * SECOND);
+    EXPECT(on(3)->sweep.progress.visited >= row.visited);
+    const uint64_t before = disk->read_bytes / MIB, rest = mib_read_after_days_off(0);
+    EXPECT(before < FILE_MIB && before + rest >= FILE_MIB && rest < FILE_MIB / 2);
+    expect_background_to_yield();
+}

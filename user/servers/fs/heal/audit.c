@@ -1,0 +1,113 @@
+/* An audit is a slow full pass in the background, which finds garbage. A scrub also reads all data.
+ *
+ * 1. Both give way to repair, and continue afterwards. A scrub also continues after a restart.
+ * 2. A scrub is never begun anew, so that it ends on a disk of any size. One that is requested meanwhile follows it.
+ * 3. The next is due some time after the last has ended. For a scrub, that time includes restarts. */
+#include "heal/sweep.h"
+
+#define FIRST_AUDIT    MINUTE
+#define AUDIT_SLOWDOWN 4u
+#define SCRUB_INTERVAL (7 * 24 * 60 * MINUTE)
+
+/* The calendar can be wrong, or not yet set. That delays a scrub by one interval at most. */
+void audit_take_notes(struct audit *a, const struct pass_notes *notes)
+{
+    const uint64_t now = host_calendar_time();
+    a->scrubbed_at = notes->scrubbed_at ? min64(notes->scrubbed_at, now) : now;
+    a->scrub_at = host_now() + max64(SCRUB_INTERVAL - min64(now - a->scrubbed_at, SCRUB_INTERVAL), FIRST_AUDIT);
+    if (!notes->is_scrubbing)
+        return;
+    a->is_running = a->scrubs = a->has_resumed = true;
+    a->position = notes->scrub_position;
+    a->pace = pace_from(notes->scrub_visited);
+    a->damaged = notes->scrub_damaged;
+}
+
+void audit_give_notes(const struct audit *a, struct pass_notes *notes)
+{
+    notes->scrubbed_at = a->scrubbed_at;
+    if (!a->scrubs)
+        return;
+    notes->is_scrubbing = true;
+    notes->scrub_position = a->position;
+    notes->scrub_visited = a->pace.visited;
+    notes->scrub_damaged = a->damaged;
+}
+
+static void start(struct audit *a, bool scrubs)
+{
+    a->is_running = true;
+    a->scrubs = scrubs;
+    a->position = (struct sweep_state){0};
+    a->pace = pace_from(0);
+    a->damaged = a->resumes_at = 0;
+    a->collected = a->fs->sweep.progress.collected;
+    a->fs->sweep.audit_at = DEADLINE_NEVER;
+    a->fs->sweep.wants_scrub &= !scrubs;
+}
+
+static void finish(struct audit *a)
+{
+    struct fs *fs = a->fs;
+    fs->sweep.progress.damaged = max64(a->damaged, a->scrubs ? 0 : fs->sweep.progress.damaged);
+    if (fs->sweep.progress.activity == FS_SCRUB)
+        fs->sweep.progress.activity = FS_IDLE;
+    fs->sweep.audited_at = host_now();
+    fs->sweep.audit_at = min64(fs->sweep.audit_at, host_now() + AUDIT_INTERVAL);
+    if (a->scrubs) {
+        a->scrubbed_at = host_calendar_time();
+        a->scrub_at = host_now() + SCRUB_INTERVAL;
+    }
+    if (a->after_restart && fs->sweep.progress.collected != a->collected)
+        sweep_broadcast(fs, SWEEP_AUDIT); /* the other stores have more of it */
+    a->after_restart &= a->has_resumed;
+    a->is_running = a->scrubs = a->has_resumed = false;
+}
+
+static void take_step(struct audit *a)
+{
+    struct fs *fs = a->fs;
+    struct sweep s = sweep_begin(fs);
+    const uint64_t started = host_now();
+    s.is_audit = true;
+    s.scrubs = a->scrubs;
+    s.collects_all = a->after_restart;
+    if (a->scrubs && !fs->sweep.progress.activity)
+        fs->sweep.progress.activity = FS_SCRUB;
+    if (s.store && pass_advance(&s, &a->position, &a->pace) != E_OK) {
+        a->resumes_at = host_now() + SWEEP_RETRY_DELAY;
+        return;
+    }
+    a->damaged += s.damaged - s.unreadable;
+    if (s.refused || (s.unreadable && !fs->sweep.unreadable))
+        sweep_request(fs, SWEEP_FULL);
+    a->resumes_at = a->scrubs ? 0 : host_now() + AUDIT_SLOWDOWN * (host_now() - started);
+    if (!s.store || a->position.pass >= PASSES)
+        finish(a);
+}
+
+struct audit audit_plan(struct fs *fs)
+{
+    fs->sweep.audit_at = host_now() + AUDIT_INTERVAL;
+    return (struct audit){.fs = fs, .scrub_at = host_now() + SCRUB_INTERVAL};
+}
+
+uint64_t audit_run(struct audit *a)
+{
+    struct fs *fs = a->fs;
+    if (fs->replica.store && fs->replica.store->inherited) {
+        fs->replica.store->inherited = false;
+        fs->sweep.audit_at = min64(fs->sweep.audit_at, host_now() + FIRST_AUDIT);
+        a->after_restart = true;
+    }
+    if (!a->scrubs && (fs->sweep.wants_scrub || host_now() >= a->scrub_at))
+        start(a, true);
+    else if (!a->is_running && host_now() >= fs->sweep.audit_at)
+        start(a, false);
+    if (!a->is_running)
+        return fs->sweep.audit_at;
+    if (host_now() < a->resumes_at)
+        return a->resumes_at;
+    take_step(a);
+    return 0;
+}
