@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import functools
 import os
+import statistics
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
@@ -20,6 +21,7 @@ PEER_MEMORY = 2048  # MiB on both sides; MooseFS runs out of memory with 1,024
 SCALE_PROCESSES = 8  # that create and stat the files of the scale run
 SETTLE_S = 5  # a new file system starts with a repair pass
 STORED_FILES, STORED_FILES_RELEASE = 20000, 1600  # while a node catches up; the release's time grows with them
+LINK_DELAY_MS, DELAYED_RATIO = 5, 0.8  # each way
 HANG_S = 6 * 3600
 Rates = dict[str, float]
 
@@ -36,9 +38,9 @@ def measure(run: Callable[[int, str], str], mebibytes: int, files: int, processe
 
 
 @contextlib.contextmanager
-def running(memory: object, build: str | None = None) -> Iterator[Cluster]:
+def running(memory: object, build: str | None = None, direct: bool = True) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory(prefix="shoal-files", dir=fleet.DISKS) as folder, \
-            fleet.Fleet("files", folder=f"{folder}/c", direct=True, mem=memory, disk_size=4 << 30,
+            fleet.Fleet("files", folder=f"{folder}/c", direct=direct, mem=memory, disk_size=4 << 30,
                         build=build or os.path.join(paths.build_folder(), "testing")) as cluster:
         for node in fleet.NODES:
             cluster.wait_shell(node)
@@ -77,9 +79,25 @@ def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections:
     return not missed and not elections
 
 
+def compare_delays(mebibytes: int) -> bool:
+    """Medians of three alternating writes."""
+    rates: dict[int, list[float]] = {0: [], LINK_DELAY_MS: []}
+    with running(PEER_MEMORY, direct=False) as cluster:
+        term = fleet.wait_leadership(cluster)[1]
+        fleet.run(cluster, 2, f"mkdir /data/delay && sleep {SETTLE_S}", limit=HANG_S)
+        for number, delay in enumerate(3 * list(rates)):
+            for node in (1, 3):
+                cluster.delay(2, node, delay)
+            output = fleet.run(cluster, 2, f"fs_load write /data/delay/{number} {mebibytes} 1", limit=HANG_S)
+            rates[delay].append(mebibytes * 1e6 / int(output.split()[-1]))
+        elections = fleet.wait_leadership(cluster)[1] - term
+    near, far = ({"write": statistics.median(values)} for values in rates.values())
+    return report(f"{LINK_DELAY_MS} ms of link delay, against none", far, near, {"write": DELAYED_RATIO}, elections)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "backup", "snapshots"),
+    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "backup", "snapshots", "delay"),
                         help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
@@ -116,6 +134,8 @@ def main() -> int:
             met &= snapshots.first_changes(cluster) & snapshots.taking(cluster, options.divide)
     if options.only in (None, "backup"):
         met &= backup.measure(functools.partial(running, 256), *size(64, 1600))
+    if options.only in (None, "delay"):
+        met &= compare_delays(size(16, 0)[0])
     return 0 if met else 1
 
 

@@ -20,3 +20,6 @@ def test_nodes_with_and_without_aes(start, tmp_path):
         other = f"node{node % len(CPUS) + 1}"
         cluster.wait_until(lambda: cluster.exec(node, f"on {other} true", HANG_S).status == 0, f"{other} runs programs", HANG_S)
         assert cluster.exec(node, f"vectors fill | on {other} vectors drain", HANG_S).text == "intact\n"
+    assert cluster.exec(1, "seq 60000 >/data/0", HANG_S).status == 0
+    for node in CPUS:
+        assert cluster.exec(node, f"cp /data/{node - 1} /data/{node} && seq 60000 | cmp - /data/{node}", HANG_S).status == 0

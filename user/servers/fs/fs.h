@@ -70,8 +70,8 @@ struct fs {
     } registers;
 
     struct {
-        struct buffer *cache[CACHED_CHUNKS]; /* most recently used first */
-        uint32_t uploading;
+        struct buffer *cache[CACHED_CHUNKS];          /* most recently used first */
+        uint32_t uploading, extra_uploads;            /* in flight; that may be, beyond the least */
         struct fanout *prefetched[PREFETCHED_CHUNKS]; /* a ring */
         uint32_t prefetches;
     } chunks;

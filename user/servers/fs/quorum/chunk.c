@@ -7,8 +7,10 @@
 #include "quorum/chunk.h"
 #include "heal/heal.h"
 
-#define UPLOADS_MAX        8u
-#define UPLOADS_PER_FLUSH  4u
+#define UPLOADS_MIN        8u
+#define UPLOADS_MAX        64u
+#define BYTES_PER_UPLOAD   (8u << 20) /* of the server's memory */
+#define UPLOAD_TIME        (HEDGE_DELAY / 2)
 #define STRAGGLER_PATIENCE (2 * SECOND)
 
 struct upload {
@@ -133,6 +135,25 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
     release(upload);
 }
 
+uint32_t uploads_max(void)
+{
+    return (uint32_t)min64(max64(host_memory_bytes() / BYTES_PER_UPLOAD, UPLOADS_MIN), UPLOADS_MAX);
+}
+
+/* Other requests queue behind the uploads. So more may be in flight only while each is done within UPLOAD_TIME. */
+static void make_room(struct fs *fs, struct uploads *uploads)
+{
+    uint32_t *extra = &fs->chunks.extra_uploads;
+    while (uploads->first && fs->chunks.uploading > UPLOADS_MIN + *extra) {
+        const uint64_t started = uploads->first->put.started;
+        finish_oldest(fs, uploads);
+        if (host_now() - started > UPLOAD_TIME)
+            *extra -= *extra > 0;
+        else if (UPLOADS_MIN + *extra < uploads_max())
+            ++*extra;
+    }
+}
+
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk)
 {
     struct upload **link = &uploads->first;
@@ -144,10 +165,9 @@ void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk)
     fs->chunks.uploading++;
     cache_promote(fs, chunk, CACHED_CHUNKS - 1);
     start_put(&(*link)->put, fs, chunk, true);
-    if (lingering == UPLOADS_PER_FLUSH)
+    if (lingering >= (UPLOADS_MIN + fs->chunks.extra_uploads) / 2)
         end_lingering(fs, uploads);
-    while (uploads->first && fs->chunks.uploading > UPLOADS_MAX)
-        finish_oldest(fs, uploads);
+    make_room(fs, uploads);
 }
 
 err_t uploads_wait(struct fs *fs, struct uploads *uploads)

@@ -26,6 +26,7 @@ struct slice chunk_data(const struct buffer *chunk); /* empty for NULL */
 uint64_t delta_base(const struct buffer *delta);
 struct slice delta_patches(const struct buffer *delta); /* empty for NULL */
 
+uint32_t uploads_max(void); /* in flight from this server */
 /* Takes the chunk. Blocks only while too many are in flight. */
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk);
 /* Returns once all are durable on a quorum. */

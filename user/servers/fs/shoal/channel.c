@@ -1,10 +1,14 @@
 /* The wire format. Each side sends a greeting with its half of a Noise NNpsk0 handshake, keyed by the service key. Then
- * come records: a 32-bit length, and the RPC header and body under ChaCha20-Poly1305. */
+ * come records: a 32-bit length, and the RPC header and body under ChaCha20-Poly1305.
+ *   - A side that prefers AES-256-GCM sends an offer as its first record. Release 0.4 drops that as a stray reply.
+ *   - Once it has also received one, it uses AES and sets the top bit of the length. The tag covers the length.
+ *   - Records are copied and encrypted without the tasks' lock, so each direction of a connection can use a core. */
 #include "shoal/channel.h"
 
 #include <abi/socket.h>
 #include <cpuid.h>
 #include <idl/socket.h>
+#include <os/setting.h>
 #include <seal/noise.h>
 #include <seal/primitives.h>
 
@@ -12,9 +16,9 @@
 #define CHANNEL_VERSION 1u
 #define RECORD_OVERHEAD (sizeof(uint32_t) + sizeof(struct rpc_header) + SEAL_TAG_BYTES)
 #define BUFFER_BYTES    (CHUNK_BYTES + 4096u)
-/* Larger bursts to two replicas overflow small network buffers, and lwIP takes over a second to recover from that. */
-#define IN_FLIGHT_BYTES (32u << 10)
-_Static_assert(BODY_BYTES_MAX + RECORD_OVERHEAD <= BUFFER_BYTES, "a record fits in a buffer");
+#define UNDER_AES       (1u << 31)
+#define UNLOCKS_FROM    2048u /* bytes received; less is not worth a change of tasks */
+_Static_assert(BODY_BYTES_MAX + 2 * RECORD_OVERHEAD <= BUFFER_BYTES, "an offer and a record fit in a buffer");
 
 struct PACKED greeting {
     struct PACKED {
@@ -26,6 +30,9 @@ struct PACKED greeting {
 
 static const struct noise_pattern pattern = {
     .name = "Noise_NNpsk0_25519_ChaChaPoly_SHA256", .psk0 = true, .messages = {{NOISE_E}, {NOISE_E, NOISE_EE}}};
+
+static const struct rpc_header aes_offer = {.version = PROTOCOL_VERSION, .op = RPC_REPLY, .object = CHANNEL_MAGIC};
+static enum seal_cipher preferred;
 
 static bool vectors_begin(void)
 {
@@ -44,6 +51,11 @@ void channel_choose_cipher(void)
     __asm__("xgetbv" : "=a"(a), "=d"(d) : "c"(0));
     if ((a & SSE_AND_AVX_STATE) == SSE_AND_AVX_STATE && __get_cpuid_count(7, 0, &a, &b, &c, &d) && b & bit_AVX2)
         seal_use_vector_unit(&unit);
+    const char *choice = os_setting("link_cipher");
+    if (!choice || strcmp(choice, "auto") == 0)
+        preferred = seal_fastest_cipher(host_now);
+    else if (strcmp(choice, "aes") == 0 && seal_has_aes())
+        preferred = SEAL_AES;
 }
 
 static uint8_t *at(const struct direction *d, size_t offset)
@@ -51,13 +63,13 @@ static uint8_t *at(const struct direction *d, size_t offset)
     return (uint8_t *)d->memory.at + offset;
 }
 
+/* Without the lock. */
 static err_t flush(struct channel *c)
 {
     struct direction *d = &c->out;
     for (uint32_t sent; d->start < d->end; d->start += sent) {
         size_t bytes = min64(d->end - d->start, IPC_LENT_MAX);
-        TRY(UNLOCKED(
-            socket_send_bulk(c->socket, host_now() + PATIENCE, 0, 0, "", 0, d->memory.handle, d->start, bytes, &sent)));
+        TRY(socket_send_bulk(c->socket, host_now() + PATIENCE, 0, 0, "", 0, d->memory.handle, d->start, bytes, &sent));
     }
     d->start = d->end = 0;
     return E_OK;
@@ -103,7 +115,7 @@ static err_t send_greeting(struct channel *c, struct noise *noise, struct greeti
     seal_wipe(ephemeral, sizeof ephemeral);
     memcpy(at(&c->out, 0), greeting, sizeof *greeting);
     c->out.end = sizeof *greeting;
-    return written ? flush(c) : E_ACCESS;
+    return written ? UNLOCKED(flush(c)) : E_ACCESS;
 }
 
 static err_t shake_hands(struct channel *c, struct noise *noise, bool dialed)
@@ -127,6 +139,32 @@ static err_t shake_hands(struct channel *c, struct noise *noise, bool dialed)
     return dialed ? E_OK : send_greeting(c, noise, &greeting, 1);
 }
 
+static void add_record(struct direction *d, enum seal_cipher cipher, const struct rpc_header *header, struct slice body)
+{
+    const uint32_t length = (uint32_t)(sizeof *header + body.bytes),
+                   word = length | (cipher == SEAL_AES ? UNDER_AES : 0);
+    uint8_t *text = at(d, d->end + sizeof word);
+    memcpy(at(d, d->end), &word, sizeof word);
+    memcpy(text, header, sizeof *header);
+    memcpy(text + sizeof *header, body.at, body.bytes);
+    seal_key_encrypt(&d->keys[cipher], d->counter++, &word, sizeof word, text, length);
+    d->end += RECORD_OVERHEAD + body.bytes;
+}
+
+/* The offer leaves with the first message. */
+static void begin_records(struct channel *c, struct noise *noise, bool dialed)
+{
+    uint8_t secrets[2][SEAL_KEY_BYTES];
+    noise_split(noise, secrets[0], secrets[1]);
+    for (enum seal_cipher cipher = SEAL_CHACHA; cipher <= preferred; cipher++) {
+        seal_key_derive(&c->out.keys[cipher], cipher, secrets[!dialed]);
+        seal_key_derive(&c->in.keys[cipher], cipher, secrets[dialed]);
+    }
+    seal_wipe(secrets, sizeof secrets);
+    if (preferred == SEAL_AES)
+        add_record(&c->out, SEAL_CHACHA, &aes_offer, NO_BYTES);
+}
+
 err_t channel_greet(struct channel *c, bool dialed)
 {
     struct noise noise;
@@ -134,47 +172,70 @@ err_t channel_greet(struct channel *c, bool dialed)
     TRY(os_memory_create(BUFFER_BYTES, 0, &c->out.memory));
     TRY(UNLOCKED(socket_set(c->socket, host_now() + RPC_PATIENCE, SOCKET_NO_DELAY, 1)));
     TRY(UNLOCKED(socket_set(c->socket, host_now() + RPC_PATIENCE, SOCKET_LATE_ACK, 1)));
-    TRY(UNLOCKED(socket_set(c->socket, host_now() + RPC_PATIENCE, SOCKET_SEND_BYTES, IN_FLIGHT_BYTES)));
     err_t err = shake_hands(c, &noise, dialed);
     if (!err)
-        noise_split(&noise, dialed ? c->out.key : c->in.key, dialed ? c->in.key : c->out.key);
+        begin_records(c, &noise, dialed);
     seal_wipe(&noise, sizeof noise);
     return err;
 }
 
+/* Without the lock. */
+static err_t send_records(struct channel *c, enum seal_cipher cipher, const struct queue *taken)
+{
+    for (const struct envelope *envelope = taken->first; envelope; envelope = envelope->next)
+        add_record(&c->out, cipher, &envelope->header, buffer_slice(envelope->body));
+    return flush(c);
+}
+
 err_t channel_send(struct channel *c, struct queue *queue)
 {
-    struct direction *d = &c->out;
-    while (queue->first && d->end + RECORD_OVERHEAD + buffer_slice(queue->first->body).bytes <= BUFFER_BYTES) {
-        struct envelope *envelope = queue_pop(queue);
-        struct slice body = buffer_slice(envelope->body);
-        uint32_t length = (uint32_t)(sizeof envelope->header + body.bytes);
-        uint8_t *text = at(d, d->end + sizeof length);
-        memcpy(at(d, d->end), &length, sizeof length);
-        memcpy(text, &envelope->header, sizeof envelope->header);
-        memcpy(text + sizeof envelope->header, body.at, body.bytes);
-        seal_encrypt(d->key, d->counter++, &length, sizeof length, text, length);
-        d->end += RECORD_OVERHEAD + body.bytes;
-        envelope_free(envelope);
+    struct queue taken = {0};
+    const enum seal_cipher cipher = c->cipher;
+    for (size_t end = c->out.end; queue->first; queue_push(&taken, queue_pop(queue))) {
+        end += RECORD_OVERHEAD + buffer_slice(queue->first->body).bytes;
+        if (end > BUFFER_BYTES)
+            break;
     }
-    return d->end ? flush(c) : E_TOO_LONG;
+    const err_t err = taken.first ? UNLOCKED(send_records(c, cipher, &taken)) : E_TOO_LONG;
+    while (taken.first)
+        envelope_free(queue_pop(&taken));
+    return err;
+}
+
+/* Needs no lock. */
+static err_t open_record(struct direction *d, uint32_t word, uint8_t *text, struct envelope *to)
+{
+    const struct seal_key *key = &d->keys[word & UNDER_AES ? SEAL_AES : SEAL_CHACHA];
+    if (!seal_key_decrypt(key, d->counter++, &word, sizeof word, text, word & ~UNDER_AES))
+        return E_ACCESS;
+    memcpy(&to->header, text, sizeof to->header);
+    memcpy(to->body->data, text + sizeof to->header, to->body->bytes);
+    return E_OK;
 }
 
 err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **envelope)
 {
     uint8_t *text;
-    uint32_t length;
-    struct envelope received = {.node = c->node};
-    TRY(take(c, sizeof length, deadline, &text));
-    memcpy(&length, text, sizeof length);
-    if (length < sizeof received.header || length > sizeof received.header + BODY_BYTES_MAX)
+    uint32_t word;
+    TRY(take(c, sizeof word, deadline, &text));
+    memcpy(&word, text, sizeof word);
+    const uint32_t length = word & ~UNDER_AES;
+    if (length < sizeof(struct rpc_header) || length > sizeof(struct rpc_header) + BODY_BYTES_MAX)
         return E_BAD_MESSAGE;
-    TRY(take(c, length + SEAL_TAG_BYTES, deadline, &text));
-    if (!seal_decrypt(c->in.key, c->in.counter++, &length, sizeof length, text, length))
+    if (word & UNDER_AES && c->cipher != SEAL_AES) /* that key is not set */
         return E_ACCESS;
-    memcpy(&received.header, text, sizeof received.header);
-    received.body = buffer_join(slice_from((struct slice){text, length}, sizeof received.header), NO_BYTES);
-    *envelope = memcpy(allocate(sizeof received), &received, sizeof received);
+    TRY(take(c, length + SEAL_TAG_BYTES, deadline, &text));
+    struct envelope *received = allocate(sizeof *received);
+    *received = (struct envelope){.node = c->node, .body = buffer_new(length - sizeof received->header)};
+    const err_t err = length < UNLOCKS_FROM ? open_record(&c->in, word, text, received)
+                                            : UNLOCKED(open_record(&c->in, word, text, received));
+    if (err) {
+        envelope_free(received);
+        return err;
+    }
+    if (slices_equal(SLICE_OF(received->header), SLICE_OF(aes_offer)))
+        c->cipher = preferred;
+    *envelope = received;
     return E_OK;
 }
 

@@ -5,11 +5,12 @@
 #include "shoal/server.h"
 
 #include <os/memory.h>
+#include <seal/cipher.h>
 
 struct direction {
     struct os_memory memory;
     size_t start, end; /* of the bytes in it */
-    uint8_t key[32];
+    struct seal_key keys[SEAL_AES + 1];
     uint64_t counter;
 };
 
@@ -17,6 +18,7 @@ struct channel {
     handle_t socket;
     uint32_t node; /* the peer: set by the caller, or by channel_greet when accepting */
     uint64_t key_id;
+    enum seal_cipher cipher; /* of what it sends */
     struct direction in, out;
 };
 

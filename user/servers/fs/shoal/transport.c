@@ -11,7 +11,6 @@
 #include <seal/primitives.h>
 
 #define FS_PORT             7402u
-#define QUEUED_BYTES_MAX    (2u << 20)
 #define UNAUTHENTICATED_MAX 32u
 #define REDIAL_DELAY        (SECOND / 4)
 
@@ -59,9 +58,9 @@ static void apply_back_pressure(void)
 {
     static bool stalled;
     uint64_t deadline = host_now() + SECOND;
-    while (!stalled && the_fs.replica.inbox.bytes > INBOX_BYTES_MAX && host_now() < deadline)
+    while (!stalled && the_fs.replica.inbox.bytes > inbox_bytes_max() && host_now() < deadline)
         host_wait(&the_fs.replica.drained, deadline);
-    stalled = the_fs.replica.inbox.bytes > INBOX_BYTES_MAX;
+    stalled = the_fs.replica.inbox.bytes > inbox_bytes_max();
 }
 
 static void receive_until_closed(struct connection *c)
@@ -159,7 +158,7 @@ static struct connection *connection_to(uint32_t node)
 void host_send(struct fs *fs, struct envelope *envelope)
 {
     struct connection *c = connection_to(envelope->node);
-    if (!c || c->closed || c->queue.bytes > QUEUED_BYTES_MAX) {
+    if (!c || c->closed || c->queue.bytes > 2 * inbox_bytes_max()) {
         rpc_peer_failed(fs, envelope->node);
         envelope_free(envelope);
         return;

@@ -290,7 +290,7 @@ static void replica_task(struct fs *fs)
 void replica_submit(struct fs *fs, struct envelope *request)
 {
     const bool yields = request->header.err == IN_BACKGROUND;
-    if (yields ? fs->replica.background_count >= BACKGROUND_MAX : fs->replica.inbox.bytes > 2ull * INBOX_BYTES_MAX) {
+    if (yields ? fs->replica.background_count >= BACKGROUND_MAX : fs->replica.inbox.bytes > 2 * inbox_bytes_max()) {
         rpc_make_reply(request, yields ? E_AGAIN : E_IO, NULL);
         rpc_send(fs, request);
         return;
