@@ -65,7 +65,12 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"backup", scenario_backup},
                                            {"backup with holes", scenario_backup_with_holes},
                                            {"allocation", scenario_allocation},
-                                           {"quota features", scenario_quota_features}};
+                                           {"quota features", scenario_quota_features},
+                                           {"paged bitmap", scenario_paged_bitmap},
+                                           {"large mount", scenario_large_mount},
+                                           {"streamed repair", scenario_streamed_repair},
+                                           {"cut repair", scenario_cut_repair},
+                                           {"long scrub", scenario_long_scrub}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -61,7 +61,8 @@ struct disk {
     uint32_t garbled_chunks;    /* the next so many writes of a whole chunk seem to work */
     uint32_t error_percent;     /* of all transfers */
     uint32_t flushes_until_cut; /* not 0: the power fails during that flush */
-    uint64_t written_bytes;
+    uint64_t transfer_time;     /* added to each */
+    uint64_t written_bytes, read_bytes, flushes;
 };
 
 struct node {
@@ -83,6 +84,7 @@ struct world {
     uint64_t flushes, transfers, messages, reports;
     uint64_t files;        /* of the scale scenario; 0: it does not run */
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
+    uint64_t calendar_offset;
     struct buffer *ring;
     uint64_t ring_revision;
     struct array marks;
@@ -208,6 +210,11 @@ void scenario_conversion(void);
 void scenario_conversion_in_turn(void);
 void scenario_tails(void);
 void scenario_repair_cost(void);
+void scenario_paged_bitmap(void);
+void scenario_large_mount(void);
+void scenario_streamed_repair(void);
+void scenario_cut_repair(void);
+void scenario_long_scrub(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);
