@@ -139,7 +139,8 @@ static err_t check_access(const struct vfs_xattr_call *call, const struct vfs_no
         return changes ? E_NOT_PERMITTED : E_NOT_FOUND;
     if (changes && file->kind == FILE_DIRECTORY && call->user && call->user != file->user)
         return E_NOT_PERMITTED;
-    return vfs_permits(call->user, file, changes ? MAY_WRITE : MAY_READ) ? E_OK : E_ACCESS;
+    const uint32_t wanted = changes ? MAY_WRITE : MAY_READ;
+    return vfs_permits(call->user, file, wanted) ? E_OK : E_ACCESS;
 }
 
 err_t vfs_xattr(struct vfs_xattr_call *call, const struct vfs_node *file, const void *set, size_t set_bytes)

@@ -25,7 +25,8 @@ static err_t change_range(const struct open_file *file, int mode, uint64_t offse
     err_t err = apply(file, ALLOCATE_CHECK, offset, end);
     if (!err && mode & FALLOC_FL_ZERO_RANGE)
         err = apply(file, ALLOCATE_PUNCH, offset, end);
-    return err ? err : apply(file, mode & FALLOC_FL_KEEP_SIZE ? ALLOCATE_INSIDE : ALLOCATE_GROW, offset, end);
+    const enum allocate_action filling = mode & FALLOC_FL_KEEP_SIZE ? ALLOCATE_INSIDE : ALLOCATE_GROW;
+    return err ? err : apply(file, filling, offset, end);
 }
 
 /* Returns an errno value. The checks are in Linux's order. */

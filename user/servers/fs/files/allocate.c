@@ -36,8 +36,9 @@ static err_t check_space(struct file *file, const struct step *s)
     const err_t err = inspect_status(file->fs, &status, &rows);
     array_free(&rows);
     TRY(err);
-    return need > (s->is_limited ? reserve_deduct(status.free_bytes, status.total_bytes) : status.free_bytes) ? E_FULL
-                                                                                                              : E_OK;
+    if (s->is_limited)
+        status.free_bytes = reserve_deduct(status.free_bytes, status.total_bytes);
+    return need > status.free_bytes ? E_FULL : E_OK;
 }
 
 static err_t choose_filled(struct file *file, struct step *s, uint64_t offset, uint64_t end)
