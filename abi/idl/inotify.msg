@@ -1,6 +1,7 @@
 service inotify 0x5400 level 2 "Change events, with the masks of abi/inotify.h and the records of abi/file_event.h. A node's name space keeps its queues and watches, and its other file servers report to it. Ops from 10 on need the admin role. The level lets the server of /data call the name space"
 
-op create 1 "On the name space: an empty queue. It is read as a file, and gives E_AGAIN instead of waiting"
+op create 1 "On the name space: an empty queue. It is read as a file, and gives E_AGAIN instead of waiting. `is_movable`: the caller's task is"
+  out bool is_movable
   out handle queue
   fail E_FULL
 

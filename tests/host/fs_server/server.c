@@ -104,6 +104,7 @@ err_t tasks_relock(err_t result) { return result; }
 void channel_choose_cipher(void) {}
 void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
+err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out) { return E_NOT_FOUND; }
 uint64_t mirrors_bytes_max(void) { return UINT64_MAX; }
 // clang-format on
 

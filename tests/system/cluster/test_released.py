@@ -147,6 +147,20 @@ def level(cluster):
     return json.loads(shell(cluster, "upgrade status --json"))["level"]
 
 
+def test_named_pipes_and_saved_watches_wait_for_their_level(recorded, answers, clocks, logs):
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks,
+                         cpu=answers.get("cpu", "max"))
+    try:
+        wait_ready(cluster)
+        assert "not supported" in shell(cluster, "! mkfifo /data/pipe").lower()
+        shell(cluster, "event_oracle /data/watched 1 0")
+        if level(cluster) >= 4:
+            shell(cluster, "! run --job --wait --movable --name watcher event_oracle /tmp/watched 1 0")
+            assert "not implemented" in shell(cluster, "job logs --stderr watcher")
+    finally:
+        cluster.down()
+
+
 @pytest.mark.parametrize("cuts_power", [pytest.param(False, marks=pytest.mark.gate, id="running"), pytest.param(True, id="cut")])
 def test_the_disks_open(release, recorded, answers, clocks, logs, cuts_power):
     cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks,

@@ -78,7 +78,7 @@ def test_files_are_the_same_on_every_node(cluster):
 
 @pytest.mark.gate
 def test_posix_semantics(cluster):
-    run(cluster, 2, "test_posix /data attributes hard_links symbolic_links path_errors directories working_directory "
+    run(cluster, 2, "test_posix /data named_pipes attributes hard_links symbolic_links path_errors directories working_directory "
                     "regular_files appends_of_threads append_mode write_time")
 
 

@@ -19,7 +19,7 @@ LONG = "n" * 200
 PATCH = "patch() { echo $3 | dd of=$1 bs=1 seek=$2 conv=notrunc 2>/dev/null; }; cd /data; set -e; "
 FILES = f"""mkdir -p a/b/c many gone/sub {LONG}; seq 200000 >a/b/large; seq 9000 >medium; seq 2000 >gone/sub/saved; : >empty
 for i in $(seq 150); do echo $i >many/$i; done; echo text >{LONG}/{LONG}; echo odd >'a/ä b'; seq 40000 >cut; seq 30000 >shrunk
-ln medium a/medium; ln {LONG}/{LONG} a/short; ln -s {LONG}/{LONG} symbolic; ln -s nowhere a/dangling
+ln medium a/medium; ln {LONG}/{LONG} a/short; ln -s {LONG}/{LONG} symbolic; ln -s nowhere a/dangling; mkfifo a/pipe
 for i in $(seq 6); do patch holes ${{i}}50000 x; done; truncate -s 1000000 holes; patch huge 1099511627776 end
 chown 1234:3000000 medium; chmod 2750 a; touch -d '2001-02-03 04:05:06' medium a/b
 file_features mark first a/b medium many/6 empty

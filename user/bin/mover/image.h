@@ -5,6 +5,7 @@
 #pragma once
 
 #include <abi/capture.h>
+#include <abi/file_event.h>
 #include <abi/recovery.h>
 #include <abi/saved.h>
 #include <abi/saved_watch.h>
@@ -29,7 +30,7 @@ enum record_kind {
     RECORD_NOTIFICATION, /* struct captured_object */
     RECORD_ENDED,        /* struct captured_object: an object of any type that can only say that it has ended */
     RECORD_NODE,         /* struct saved_node, for each of its names */
-    RECORD_BYTES,        /* of a pipe, a symbolic link or a stream */
+    RECORD_BYTES,        /* of a pipe, a symbolic link, a stream or an inotify queue */
     RECORD_ENDPOINT,     /* struct endpoint_record, and then one of the next five */
     RECORD_PROCESS_HANDLE,
     RECORD_FILE,
@@ -43,6 +44,8 @@ enum record_kind {
     RECORD_CONNECTION,  /* version 2. Of an endpoint in place of RECORD_SOCKET, or of a listener: saved_connection */
     RECORD_DATA_FILE,   /* version 2. Of an endpoint of /data, in place of RECORD_FILE: struct data_file */
     RECORD_XATTRS,      /* from LEVEL_XATTRS on. Of a node: a set of abi/xattr.h */
+    RECORD_QUEUE_WATCH, /* level 6. Of an inotify queue: the used part of a struct saved_queue_watch */
+    RECORD_PROXY,       /* level 6. Of an open file or a socket: struct file_attributes of its name in /data */
     RECORD_KINDS
 };
 

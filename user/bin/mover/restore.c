@@ -301,6 +301,7 @@ void task_restore(void)
     endpoints_restore(&members);
     restore_processes();
     nodes_finish();
+    queues_finish();
     IMAGE_EACH (const struct process_record, p, RECORD_PROCESS, ANY_OWNER) {
         restore_signals(&p->process);
         start_process(p);

@@ -71,6 +71,10 @@ static void restore_socket(const struct saved_socket *s)
     const bool is_stream_end = s->was_connection || (s->connected && s->type != SOCKET_DATAGRAM);
     for (uint32_t which = 1; which < SAVED_SETTINGS; which++) /* a socket refuses those that it does not have */
         (void)socket_set(socket, DEADLINE_NEVER, which, s->settings[which]);
+    if (image_find(RECORD_PROXY, id)) {
+        const struct endpoint_record *endpoint = image_find(RECORD_ENDPOINT, id);
+        os_handle_close(proxy_restore(id, socket_reference_for(endpoint->badge)));
+    }
     if (s->bound && !is_stream_end)
         bind_socket(socket, s);
     if (s->connected && !s->was_connection && s->family != SOCKET_UNIX)

@@ -8,6 +8,7 @@
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/names.h>
+#include <idl/special.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -336,20 +337,43 @@ static handle_t open_copy(uint64_t id, const struct saved_file *saved)
     return file;
 }
 
+/* The task's server has checked the permissions for an open end already. */
+handle_t proxy_restore(uint64_t id, handle_t reference)
+{
+    const struct file_attributes *a = image_find(RECORD_PROXY, id);
+    const struct saved_file *file = image_find(RECORD_FILE, id);
+    const uint32_t user = file && file->kind == SAVED_AS_PIPE ? OWNER_ADMIN : mover.owner;
+    handle_t proxy = HANDLE_NONE;
+    if (a)
+        must(special_proxy(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, user, a, sizeof *a, reference, &proxy),
+             "restore a named pipe or socket in /data");
+    return proxy;
+}
+
+static handle_t open_named_pipe(const struct saved_file *saved, uint32_t flags)
+{
+    char path[SAVED_PATH_BYTES];
+    const handle_t proxy = proxy_restore(record_of(saved)->owner, HANDLE_NONE);
+    handle_t end;
+    if (!proxy)
+        return open_at(names(), path_of_id(saved->node, path), &(struct saved_file){.flags = flags});
+    must(special_open(proxy, DEADLINE_NEVER, flags | OPEN_NO_WAIT, &end, NULL, NULL), "restore a named pipe in /data");
+    os_handle_close(proxy);
+    return end;
+}
+
 /* The mover holds both ends until it ends, so that each of the task's can be opened without waiting. */
 static handle_t open_pipe(const struct saved_file *saved)
 {
     static struct map pipes; /* the write end << 32 | the read end */
-    char path[SAVED_PATH_BYTES] = "a pipe";
+    const char *const path = "a pipe";
     uint64_t ends = map_get(&pipes, saved->pipe, 0);
-    if (saved->node)
-        path_of_id(saved->node, path);
     if (!ends && saved->had_writer) {
         handle_t read_end = HANDLE_NONE, write_end;
-        must_for(saved->node
-                     ? names_open(names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, path, &write_end, NULL, NULL)
-                     : names_pipe(names(), DEADLINE_NEVER, &read_end, &write_end),
-                 path);
+        if (saved->node)
+            write_end = open_named_pipe(saved, OPEN_READ | OPEN_WRITE);
+        else
+            must_for(names_pipe(names(), DEADLINE_NEVER, &read_end, &write_end), path);
         if (saved->capacity)
             must_for(file_capacity(write_end, DEADLINE_NEVER, saved->capacity, NULL), path);
         IMAGE_EACH (const uint8_t, bytes, RECORD_BYTES, ID_PIPE + saved->pipe) {
@@ -362,7 +386,7 @@ static handle_t open_pipe(const struct saved_file *saved)
         map_set(&pipes, saved->pipe, 0, ends = (uint64_t)write_end << 32 | read_end);
     }
     if (saved->node)
-        return open_at(names(), path, saved);
+        return open_named_pipe(saved, saved->flags);
     return (handle_t)(saved->flags & OPEN_READ ? ends : ends >> 32);
 }
 
@@ -401,12 +425,14 @@ handle_t file_restore(const struct endpoint_record *endpoint, const struct saved
     case SAVED_AS_PIPE:
         return open_pipe(saved);
     case SAVED_AS_COUNTER:
-        return open_counter(*saved);
+        return saved->counter_type == COUNTER_INOTIFY ? queue_restore(saved) : open_counter(*saved);
     case SAVED_AS_INODE:
         return restored(id); /* data_files_restore() has opened it */
     default:
         break;
     }
+    if (image_find(RECORD_PROXY, id))
+        return proxy_restore(id, HANDLE_NONE);
     const handle_t file = open_at(names(), path_of_id(saved->node, path), saved);
     if (saved->flags & OPEN_UNNAMED)
         must_for(server_load(file, SAVED_FILE, mover.task, saved, sizeof *saved, HANDLE_NONE, NULL, NULL), path);

@@ -24,6 +24,7 @@
 #include <idl/names.h>
 #include <idl/process.h>
 #include <idl/socket.h>
+#include <idl/special.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -212,7 +213,8 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
         return moves_bytes || op == SOCKET_OP_ACCEPT || op == SOCKET_OP_ACCEPT_FROM || op == SOCKET_OP_RECEIVE_FROM ||
                (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK);
     if (server == TO_NAMES)
-        return moves_bytes || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT || op == FILE_OP_LOCK;
+        return moves_bytes || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT || op == SPECIAL_OP_OPEN ||
+               op == FILE_OP_LOCK;
     return server == TO_OUTPUT && moves_bytes;
 }
 

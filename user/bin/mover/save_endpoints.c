@@ -1,4 +1,5 @@
 /* Saves what servers keep for a frozen task. An Endpoint that is of no kind named here refuses the checkpoint. */
+#include <abi/directory.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <idl/file.h>
@@ -49,6 +50,21 @@ static void save_pipe(const struct object *o, const struct saved_file *file)
     map_set(&pipe_ends_found, file->pipe, 0, found + 1);
 }
 
+static void save_proxy(const struct object *o, handle_t asked, uint64_t socket)
+{
+    struct answer a;
+    if (server_save(asked, (enum saved_kind)SAVED_PROXY, socket, 0, &a))
+        image_add(RECORD_PROXY, o->id, a.record, a.bytes);
+}
+
+static void save_queue(const struct object *o)
+{
+    if (!mover.has_level_6)
+        refuse("uses inotify, which a checkpoint holds only from format level 6 on");
+    save_all(o, (enum saved_kind)SAVED_QUEUE_WATCH, RECORD_QUEUE_WATCH, o->id);
+    save_all(o, (enum saved_kind)SAVED_QUEUE, RECORD_BYTES, o->id);
+}
+
 static void save_file_of_names(const struct object *o, struct saved_file *file)
 {
     struct answer lock;
@@ -60,6 +76,10 @@ static void save_file_of_names(const struct object *o, struct saved_file *file)
         refuse("holds a lock on a file that it has not created");
     if (file->kind == SAVED_AS_PIPE)
         save_pipe(o, file);
+    if ((file->kind == SAVED_AS_PIPE && file->node) || file->flags & OPEN_NAME_ONLY)
+        save_proxy(o, o->copy, 0);
+    if (file->counter_type == COUNTER_INOTIFY)
+        save_queue(o);
     if (file->kind == SAVED_AS_COUNTER && file->deadline_ns != DEADLINE_NEVER)
         file->deadline_ns = os_clock(CLOCK_ID_REALTIME_NS) + (file->deadline_ns - os_clock(CLOCK_ID_MONOTONIC_NS));
     if (file->kind != SAVED_AS_COPY)
@@ -184,6 +204,8 @@ static void save_socket(const struct object *o)
         !(mover.version > 1 && listener_follows_node(s)))
         refuse("has a socket that is bound to this node's own address");
     IMAGE_ADD(RECORD_SOCKET, o->id, s);
+    if (s->bound && s->family == SOCKET_UNIX)
+        save_proxy(o, server_for(TO_NAMES, OWNER_ADMIN), o->info.endpoint.badge);
     for (uint64_t number = 0; server_save(o->copy, SAVED_MESSAGE, number, 0, &message); number++)
         do
             image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);

@@ -61,7 +61,6 @@ bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
 bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind);
 bool vfs_may_remove(uint32_t user, const struct vfs_place *p);
 bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to);
-bool vfs_may_open(uint32_t user, const struct vfs_node *node, uint32_t flags);
 /* Whether another user has taken the name in a directory that all share. */
 bool vfs_is_planted(uint32_t user, const struct vfs_place *p);
 /* Sets the kind, mode, user and group of the place's new file. */

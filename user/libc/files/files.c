@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/names.h>
+#include <idl/special.h>
 #include <limits.h>
 #include <os/syscall.h>
 #include <reent.h>
@@ -51,6 +52,21 @@ static bool creates(int flags)
     return flags & O_CREAT || is_unnamed(flags);
 }
 
+/* A named pipe in /data or in an image is opened at its proxy, where the caller can wait for the other end. */
+static err_t open_by_proxy(handle_t server, const struct start *s, struct opening *o)
+{
+    handle_t proxy;
+    err_t err = special_find_at(server, DEADLINE_NEVER, s->follow, s->path, start_handle(server, s), &proxy);
+    if (err)
+        return err == E_BAD_SYSCALL ? E_NODE_BOUND : err;
+    do {
+        blocking_begin();
+        err = special_open(proxy, DEADLINE_NEVER, o->flags, &o->handle, &o->kind, &o->bytes);
+    } while (blocking_end(err));
+    os_handle_close(proxy);
+    return err;
+}
+
 static uint32_t open_flags(int flags)
 {
     static const uint32_t access[] = {OPEN_READ, OPEN_WRITE, OPEN_READ | OPEN_WRITE};
@@ -71,8 +87,10 @@ static err_t request_file(handle_t server, const struct start *s, void *context)
         return strlcpy(o->special, s->path, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
     o->device = s->mount == DATA ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
-    if (s->mount == DATA || s->mount == ROOT)
-        return path_send_open(server, s, &o->file);
+    if (s->mount == DATA || s->mount == ROOT) {
+        err = path_send_open(server, s, &o->file);
+        return err == E_NODE_BOUND ? open_by_proxy(server, s, &o->file) : err;
+    }
     do {
         blocking_begin();
         err = path_send_open(server, s, &o->file);

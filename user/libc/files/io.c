@@ -104,6 +104,14 @@ static err_t move_regular(struct open_file *file, uint64_t offset, void *data, s
     return err;
 }
 
+/* One read takes all inotify events that fit, but an answer holds only some. A counter's value is shorter than any. */
+static void read_more_events(struct open_file *file, char *to, size_t bytes, uint32_t *count)
+{
+    for (uint32_t part = *count; part > FILE_READ_DATA_MAX / 2; *count += part)
+        if (read_some(file, FILE_OFFSET_OWN, to + *count, bytes - *count, &part))
+            return;
+}
+
 /* One read or write, which waits unless the file is O_NONBLOCK. */
 static err_t move_once(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
                        uint32_t *count_out)
@@ -119,6 +127,8 @@ static err_t move_once(struct open_file *file, uint64_t offset, void *data, size
                !(file->flags & O_NONBLOCK))
             if ((err = file_await(file, event)))
                 break;
+        if (!err && !writes)
+            read_more_events(file, data, bytes, count_out);
         return err;
     }
     if (!(file->flags & O_NONBLOCK) && file->kind == FILE_PIPE)

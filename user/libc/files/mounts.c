@@ -290,7 +290,7 @@ static err_t send_to_data(const struct start *s, path_request *request, void *co
     return E_NO_DEVICE;
 }
 
-/* A root has its named pipes in the node's name space. */
+/* An image server of an earlier release gives only the path of a named pipe in the node's name space. */
 static err_t send_to_root(const struct start *s, path_request *request, void *context)
 {
     char stored[IMAGES_LOCATE_STORED_MAX + 1];

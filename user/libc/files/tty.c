@@ -2,6 +2,7 @@
 #include <abi/terminal.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <idl/inotify.h>
 #include <idl/process.h>
 #include <idl/terminal.h>
 #include <shoal/fd.h>
@@ -137,6 +138,8 @@ static int readable_bytes(int fd, struct open_file *file, int *count)
     struct stat status;
     if (file_kind(file) == FILE_SOCKET)
         return socket_pending(file, count);
+    if (file->kind == FILE_COUNTER && inotify_pending(file->handle, DEADLINE_NEVER, (uint32_t *)count) == E_OK)
+        return 0;
     if (terminal_query(file->handle, &state) == E_OK) {
         *count = (int)state.readable_bytes;
         return 0;

@@ -112,7 +112,7 @@ int socket_destination(const struct sockaddr *address, socklen_t length, struct 
         return error;
     err_t err = call_path(address_out, FINAL_TARGET, path_send_open, &reference);
     if (err != E_OK)
-        return err == E_NO_DEVICE || err == E_GONE ? ECONNREFUSED : libc_errno(err);
+        return err == E_NO_DEVICE || err == E_GONE || err == E_NODE_BOUND ? ECONNREFUSED : libc_errno(err);
     err = socket_token(reference.handle, DEADLINE_NEVER, &address_out->token);
     os_handle_close(reference.handle);
     return err == E_OK ? 0 : ECONNREFUSED;

@@ -82,7 +82,8 @@ struct fs {
         struct event dirtied;
     } files;
 
-    struct journal *journals; /* the newest first */
+    const struct observer *observer; /* NULL: nothing is watched */
+    struct journal *journals;        /* the newest first */
 
     struct {
         struct value *spare;  /* a pending record that no intent names */

@@ -1,6 +1,6 @@
 /* file.msg for directories, and for files that are read from the image. Such a file keeps the image's bytes even if
  * its name is written later. */
-#include "server.h"
+#include "layer_events.h"
 
 #include <string.h>
 
@@ -25,6 +25,7 @@ static err_t read_to_scratch(struct request *r, uint64_t offset, uint64_t wanted
     offset = offset == FILE_OFFSET_OWN ? file->position : offset;
     offset = offset < data->bytes ? offset : data->bytes;
     *count_out = (uint32_t)(wanted < data->bytes - offset ? wanted : data->bytes - offset);
+    events_of_object(file, *count_out ? IN_ACCESS : 0);
     return erofs_read(&file->layer->content->fs, data, offset, worker_of(r)->scratch, *count_out);
 }
 
@@ -112,6 +113,7 @@ static err_t list(struct request *r, uint32_t inode_bytes, uint64_t *position, u
         *used += (uint32_t)sizeof head + padded + inode_bytes;
         *position = next;
     }
+    events_of_object(file, IN_ACCESS);
     return err == E_NO_ENTRY || *used ? E_OK : err;
 }
 
@@ -157,7 +159,7 @@ static err_t serve_attributes(struct request *r, const struct file_attributes_in
 
 static err_t serve_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
-    return entry_change(layer_of(r), file_of(r)->entry, in->which, &VFS_VALUES_OF(in));
+    return events_change(layer_of(r), file_of(r)->entry, in->which, &VFS_VALUES_OF(in));
 }
 
 /* A layer has no slower copy to update. */

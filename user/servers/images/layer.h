@@ -29,6 +29,7 @@ struct entry {
     uint64_t sequence;
     char *name;
     uint32_t opens;
+    uint32_t watched; /* the masks of all watches that it has had */
     bool changed;     /* it differs from the image */
     bool shadows;     /* the image's directory has this name too */
     bool removed;     /* it only hides that name */
@@ -50,6 +51,7 @@ struct layer {
     struct entry *root;
     struct hash_table entries; /* by directory and name */
     uint32_t looked_up;
+    uint64_t space; /* of its struct file_key; 0 before the first watch */
 };
 
 /* ---- layer.c: the tree ---- */

@@ -144,9 +144,11 @@ static void on_closed(struct server *server, uint64_t badge)
 
 static void worker_thread(void *worker)
 {
-    static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
-                                           IMAGES_SERVED_BY(&image_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
-                                           CAPTURE_SERVED_BY(&capture_handlers)};
+    static const struct service inner[] = {
+        NAMES_SERVED_BY(&path_handlers),      FILE_SERVED_BY(&file_handlers),
+        IMAGES_SERVED_BY(&image_handlers),    DIRECTORY_SERVED_BY(&directory_handlers),
+        CAPTURE_SERVED_BY(&capture_handlers), INOTIFY_SERVED_BY(&inotify_handlers),
+        SPECIAL_SERVED_BY(&special_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

@@ -3,7 +3,7 @@
  *
  * `lock` guards the table. It may be taken under a layer's mutex, never the reverse. The table has one hold on each
  * object, so a worker that finds an object under `lock` can add its own. */
-#include "server.h"
+#include "layer_events.h"
 
 #include <os/log.h>
 #include <stdlib.h>
@@ -85,6 +85,7 @@ err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *
     l->badges++;
     if (e)
         e->opens++;
+    events_of_object(o, IN_OPEN);
     return E_OK;
 }
 
@@ -106,6 +107,7 @@ void object_release(struct object *o)
         return;
     os_mutex_lock(&l->mutex);
     OS_ASSERT(l->badges > 0);
+    events_of_object(o, IN_CLOSE_NOWRITE);
     if (o->entry)
         entry_close(o->entry);
     bool was_last = --l->badges == 0;

@@ -1,5 +1,5 @@
 /* Requests for the paths of a root. */
-#include "server.h"
+#include "layer_events.h"
 
 #include <string.h>
 
@@ -36,9 +36,13 @@ static err_t begin_creation(struct layer *l, const struct vfs_place *p, uint32_t
 
 static err_t end_creation(struct layer *l, const struct creation *c, err_t err)
 {
-    if (err)
+    if (err) {
         entry_withdraw(l, c->entry);
-    return err;
+        return err;
+    }
+    events_label(l, c->entry);
+    events_of_entry(l, c->entry, IN_CREATE);
+    return E_OK;
 }
 
 /* The name space gives a stored file its creator's group. */
@@ -56,6 +60,7 @@ static err_t make_directory(struct layer *l, const struct vfs_place *p)
         return err;
     e->attributes.user = p->node.user;
     e->attributes.group = p->node.group;
+    events_of_entry(l, e, IN_CREATE);
     return E_OK;
 }
 
@@ -88,6 +93,7 @@ static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place
     err_t err = stored_copy_up(l, e, false);
     if (err || (err = begin_creation(l, to, e->attributes.kind, &c)))
         return err;
+    events_label(l, e);
     stored_path(l, e->stored, stored);
     return end_creation(l, &c, names_link(l->names, DEADLINE_NEVER, stored, c.path));
 }
@@ -148,13 +154,15 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, str
     const uint32_t kind = e->attributes.kind;
     const bool is_special = !(flags & OPEN_NAME_ONLY) && kind != FILE_REGULAR && kind != FILE_DIRECTORY;
     if (is_special && kind == FILE_PIPE)
-        return E_NODE_BOUND; /* the caller itself must wait for the other end: images.locate */
+        return E_NODE_BOUND; /* the caller itself must wait for the other end: special.find_at */
     if (is_special && !e->stored)
         return E_NO_DEVICE;
     const bool copies = flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND) && !e->stored;
     err_t err = copies ? stored_copy_up(l, e, flags & OPEN_TRUNCATE) : E_OK;
     if (err)
         return err;
+    if (copies)
+        events_label(l, e);
     if (e->stored) {
         stored_path(l, e->stored, path);
         err = open_stored(l, path, flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), 0, out);
@@ -178,7 +186,9 @@ static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags
         os_handle_close(out->file);
         out->file = HANDLE_NONE;
     }
-    return end_creation(l, &c, err);
+    if (!(err = end_creation(l, &c, err)))
+        events_of_entry(l, c.entry, IN_OPEN);
+    return err;
 }
 
 static err_t open_unnamed(const struct layer *l, const struct vfs_place *p, uint32_t flags,
@@ -219,6 +229,21 @@ err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
     return object_create(layer_of(r), entry_of(&(struct vfs_node){.id = id}), OPEN_NAME_ONLY, handle_out);
 }
 
+static err_t serve_find(struct request *r, const struct special_find_at_in *in, struct special_find_at_out *out)
+{
+    char path[STORED_PATH_BYTES];
+    struct layer *l = layer_of(r);
+    struct entry *e;
+    err_t err = find(r, in->directory, in->path, in->follow, &e);
+    if (err || (err = e->attributes.kind == FILE_PIPE ? stored_copy_up(l, e, false) : E_NODE_BOUND))
+        return err;
+    events_label(l, e);
+    stored_path(l, e->stored, path);
+    out->proxy_give = true;
+    return names_open(l->names, DEADLINE_NEVER, OPEN_NAME_ONLY, 0, path, &out->proxy, NULL, NULL);
+}
+
+/* Released programs open a named pipe by this path. */
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out)
 {
     struct entry *e;
@@ -242,7 +267,7 @@ static err_t serve_remove(struct request *r, const struct directory_remove_at_in
     err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
     if (err || (err = vfs_remove(&v, &path, in->is_directory, &p)))
         return err;
-    return entry_remove(layer_of(r), entry_of(&p.node));
+    return events_remove(layer_of(r), entry_of(&p.node));
 }
 
 static err_t serve_rename(struct request *r, const struct directory_rename_at_in *in,
@@ -256,10 +281,7 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
     if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) ||
         (err = vfs_rename(&v, &from, &to, in->flags, &pair)) || pair.is_same)
         return err;
-    if (!(in->flags & RENAME_FLAG_EXCHANGE))
-        return entry_move(l, entry_of(&pair.from.node), entry_of(&pair.to.directory), pair.to.name);
-    entry_exchange(l, entry_of(&pair.from.node), entry_of(&pair.to.node));
-    return E_OK;
+    return events_rename(l, &pair, in->flags & RENAME_FLAG_EXCHANGE);
 }
 
 /* ---- attributes ---- */
@@ -279,7 +301,7 @@ static err_t serve_change(struct request *r, const struct directory_change_at_in
 {
     struct entry *e;
     err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e);
-    return err ? err : entry_change(layer_of(r), e, in->which, &VFS_VALUES_OF(in));
+    return err ? err : events_change(layer_of(r), e, in->which, &VFS_VALUES_OF(in));
 }
 
 static err_t serve_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)
@@ -321,3 +343,13 @@ const struct directory_server directory_handlers = {.open_at = serve_open,
                                                     .advance = vfs_serve_advance};
 
 const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = serve_space};
+
+static err_t serve_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
+{
+    struct entry *e;
+    const err_t err = find(r, in->directory, in->path, in->follow, &e);
+    return err ? err : events_watch(layer_of(r), e, in, &out->watch);
+}
+
+const struct inotify_server inotify_handlers = {.watch_at = serve_watch};
+const struct special_server special_handlers = {.find_at = serve_find};

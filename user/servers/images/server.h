@@ -6,7 +6,9 @@
 #include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/images.h>
+#include <idl/inotify.h>
 #include <idl/names.h>
+#include <idl/special.h>
 #include <os/serve.h>
 #include <os/syscall.h>
 #include <vfs/serve.h>
@@ -60,6 +62,8 @@ static inline struct entry *entry_of(const struct vfs_node *node)
 
 /* paths.c, files.c */
 extern const struct names_server path_handlers;
+extern const struct inotify_server inotify_handlers;
+extern const struct special_server special_handlers;
 extern const struct file_server file_handlers;
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
 

@@ -1,6 +1,6 @@
 /* Extended attributes in a layer. The name space keeps them, so they are charged and saved with the stored files. A
  * regular file is copied up for its first one. A directory gets an empty stored file that holds them. */
-#include "server.h"
+#include "layer_events.h"
 
 #include <vfs/xattr.h>
 
@@ -29,6 +29,7 @@ static err_t add_first(struct layer *l, struct entry *e, struct vfs_xattr_call *
         return E_NO_ENTRY;
     if (e->attributes.kind == FILE_REGULAR) {
         const err_t err = stored_copy_up(l, e, false);
+        events_label(l, e);
         return err ? err : forward(l, e->stored, OPEN_NAME_ONLY, call);
     }
     e->xattrs = ++l->sequence;
@@ -61,6 +62,8 @@ err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struc
 {
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, 0, worker_of(r)->scratch);
     const err_t err = apply(layer_of(r), worker_of(r)->object->entry, &call);
+    if (!err && vfs_xattr_changes(in->action) && !worker_of(r)->object->entry->stored)
+        events_of_entry(layer_of(r), worker_of(r)->object->entry, IN_ATTRIB);
     *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
     return err;
 }

@@ -1,5 +1,5 @@
 /* file.allocate. Each function takes one step, and sets *next to the offset at which the caller continues. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <os/syscall.h>
 #include <vfs/allocate.h>
@@ -81,6 +81,7 @@ err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struc
     node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
     if (a.offset < end)
         err = (a.action == ALLOCATE_PUNCH ? punch : fill)(node, a.offset, end, &next);
+    events_of_file(file, IN_MODIFY);
     out->done = next - a.offset;
     return err;
 }

@@ -44,7 +44,7 @@ static uint32_t bundle_subdirectories(const char *path)
 static uint32_t links_of(uint32_t n, const struct memfs_node *node)
 {
     if (node->kind != FILE_DIRECTORY || !node->links)
-        return node->links;
+        return node->links + node->is_proxy;
     return directory_links(n == MEMFS_ROOT ? bundle_subdirectories("/") : node->subdirectories);
 }
 
@@ -66,7 +66,7 @@ struct file_attributes attributes_of_node(uint32_t n)
                                     .links = links_of(n, node),
                                     .user = node->user,
                                     .group = node->group,
-                                    .device = FILE_DEVICE_MEMORY,
+                                    .device = node->is_proxy ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY,
                                     .inode = inode_of(node),
                                     .bytes = node->bytes,
                                     .allocated_bytes =
@@ -130,7 +130,8 @@ err_t attributes_change(uint32_t n, uint32_t which, const struct file_attributes
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
     struct file_attributes a = attributes_of_node(n); /* notes stores, which would later overwrite a time that is set */
-    const err_t err = vfs_change(user, which, values, os_clock(CLOCK_ID_REALTIME_NS), &a);
+    const err_t err =
+        node->is_proxy ? E_NOT_SUPPORTED : vfs_change(user, which, values, os_clock(CLOCK_ID_REALTIME_NS), &a);
     node->mode = (uint16_t)a.mode;
     node->user = a.user;
     node->group = a.group;

@@ -1,7 +1,7 @@
 /* Counters: what eventfd and timerfd are. They live here so that fork and exec share them. No call on one ever waits:
  * the C library polls after E_AGAIN. A timer is on the armed list only while its count is zero, and later expirations
  * are added when it is read, so a short interval costs nothing. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <os/capture.h>
 #include <os/syscall.h>
@@ -92,13 +92,15 @@ err_t counters_make(struct request *r, const struct names_counter_in *in, struct
 
 static bool is_timer(const struct counter *c)
 {
-    return c->type >= COUNTER_TIMER;
+    return c->type == COUNTER_TIMER || c->type == COUNTER_REALTIME_TIMER;
 }
 
 err_t counters_read(struct open_file *file, uint32_t bytes, struct file_read_out *out)
 {
     static uint64_t taken;
     struct counter *c = &file->counter;
+    if (c->type == COUNTER_INOTIFY)
+        return queues_read(file, bytes, out);
     if (bytes < sizeof taken)
         return E_INVALID;
     if (is_timer(c))
@@ -161,10 +163,14 @@ err_t counters_timer(struct request *r, const struct file_timer_in *in, struct f
 uint32_t counters_ready(const struct open_file *file)
 {
     const struct counter *c = &file->counter;
+    if (c->type == COUNTER_INOTIFY)
+        return vfs_queue_bytes(queue_of(file)) ? POLL_READABLE : 0;
     return (c->count ? POLL_READABLE : 0u) | (!is_timer(c) && c->count < COUNT_MAX ? POLL_WRITABLE : 0u);
 }
 
 void counters_closed(struct open_file *file)
 {
+    if (queue_of(file))
+        vfs_queue_close(events, queue_of(file));
     disarm(&file->counter);
 }

@@ -1,5 +1,6 @@
 /* What the name space has from the start, and the names that stand for devices, services and bound endpoints. */
-#include "names.h"
+#include "memory_events.h"
+#include "proxies.h"
 
 #include <abi/mounts.h>
 #include <os/log.h>
@@ -24,6 +25,8 @@ static err_t link_take(const char *service, handle_t endpoint, uint32_t *link_ou
 /* The tag of a socket is the handle of its endpoint, and that of a binding is its link. */
 static void release_tag(const struct memfs_node *node)
 {
+    events_freed(node);
+    proxies_freed(node);
     if (node->kind == FILE_SOCKET && node->tag)
         os_handle_close(node->tag);
     if (node->kind == FILE_ENDPOINT) {

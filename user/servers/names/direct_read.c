@@ -1,6 +1,6 @@
 /* Reads of a file that has a Memory. The server decides which bytes a read gets, and the reader copies them in its own
  * time. Before bytes below the file's end change, or the file leaves its Memory, mapping.c recalls the grants. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <abi/mounts.h>
 #include <os/syscall.h>
@@ -21,6 +21,8 @@ static err_t serve_begin(struct request *r, const struct direct_read_begin_in *i
     if (out->count && os_control(r->reply, OP_REPLY_GRANT, node->memory, 0, 0, 0).err)
         return E_NOT_SUPPORTED;
     node->granted = true;
+    if (out->count)
+        events_of_file(file, IN_ACCESS);
     if (own)
         file->position += out->count;
     return E_OK;

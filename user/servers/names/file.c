@@ -1,5 +1,5 @@
 /* Open files: the file service. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <base/format.h>
 #include <os/startup.h>
@@ -73,6 +73,8 @@ static err_t read_moving(struct open_file *file, uint64_t offset, void *to, uint
     err_t err = read_at(file, own ? file->position : offset, to, count, done_out);
     if (!err && own)
         file->position += *done_out;
+    if (*done_out)
+        events_of_file(file, IN_ACCESS);
     return err;
 }
 
@@ -127,6 +129,8 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
     err = read_lent(file, own ? file->position : in->offset, r->reply, (uint32_t)in->data_length, &out->count);
     if (!err && own)
         file->position += out->count;
+    if (out->count)
+        events_of_file(file, IN_ACCESS);
     return err;
 }
 
@@ -182,6 +186,8 @@ static err_t write_moving(const struct request *r, struct open_file *file, uint6
         err = memfs_write(&names.fs, file->index, offset, from, count, now_ns(), written_out);
     if (!err && own)
         file->position += *written_out;
+    if (!err && *written_out)
+        events_of_file(file, IN_MODIFY);
     return err;
 }
 
@@ -269,7 +275,11 @@ static err_t file_handle_change(struct request *r, const struct file_change_in *
     if (file->kind == OPEN_COUNTER)
         return E_INVALID;
     uint32_t node = is_pipe(file) ? names.pipes[file->index].node : file->index;
-    return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in->which, &VFS_VALUES_OF(in), file->user);
+    const err_t err =
+        node == MEMFS_NONE ? E_INVALID : attributes_change(node, in->which, &VFS_VALUES_OF(in), file->user);
+    if (!err)
+        events_of_file(file, vfs_mask_of_change(in->which));
+    return err;
 }
 
 /* Files in memory have no slower copy to update. */
@@ -341,7 +351,9 @@ static err_t file_handle_truncate(struct request *r, const struct file_truncate_
         return E_INVALID;
     attributes_before_write(file->index, file->user);
     views_note_truncate(file->index, in->bytes);
-    return memfs_truncate(&names.fs, file->index, in->bytes, now_ns());
+    if (!(err = memfs_truncate(&names.fs, file->index, in->bytes, now_ns())))
+        events_of_file(file, IN_MODIFY);
+    return err;
 }
 
 /* ---- directories ---- */
@@ -445,6 +457,7 @@ static err_t list(struct request *r, struct listing *l)
         list_directory(file->index, l);
     else
         list_bundle(file, l);
+    events_of_file(file, IN_ACCESS);
     return E_OK;
 }
 

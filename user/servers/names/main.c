@@ -1,5 +1,6 @@
 /* The names server: files of the boot bundle, /tmp in memory, endpoints under paths, pipes. */
-#include "names.h"
+#include "memory_events.h"
+#include "proxies.h"
 
 #include <os/log.h>
 #include <os/memory.h>
@@ -50,11 +51,13 @@ static void add_services(const struct startup *startup)
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct service paths[] = {NAMES_SERVED_BY(&tree_handlers), DIRECTORY_SERVED_BY(&directory_handlers)};
+    static const struct service paths[] = {NAMES_SERVED_BY(&tree_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
+                                           INOTIFY_SERVED_BY(&inotify_handlers)};
     static const struct service services[] = {
-        {NAMES_SERVICE, tree_dispatch, &paths[0]},    FILE_SERVED_BY(&file_handlers),
-        DIRECT_READ_SERVED_BY(&direct_read_handlers), {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
-        CAPTURE_SERVED_BY(&capture_handlers),         PIPE_RING_SERVED_BY(&ring_handlers)};
+        {NAMES_SERVICE, tree_dispatch, &paths[0]},     FILE_SERVED_BY(&file_handlers),
+        DIRECT_READ_SERVED_BY(&direct_read_handlers),  {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
+        CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
+        {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers)};
     make_bundle();
     memory_init();
     devices_init();

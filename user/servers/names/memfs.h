@@ -37,9 +37,10 @@ struct memfs_users {
 struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
-    bool shared, widened; /* see `memory` */
-    bool promoted;        /* it has `memory` because of its size */
-    bool given, granted;  /* others may have a handle to `memory`; a grant */
+    bool shared, widened;     /* see `memory` */
+    bool promoted;            /* it has `memory` because of its size */
+    bool given, granted;      /* others may have a handle to `memory`; a grant */
+    bool is_proxy, has_label; /* see proxies.c and events.c */
     uint16_t mode;
     uint16_t traits; /* enum vfs_trait */
     uint32_t parent, first_child, last_child, next, previous;

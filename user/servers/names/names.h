@@ -44,6 +44,7 @@ struct open_file {
     uint16_t flags;   /* enum open_flags */
     uint32_t user;    /* who opened it; 0: the admin role */
     uint32_t index;
+    uint32_t name; /* of OPEN_MEMORY: the node by which it was opened; 0: it gives no events */
     uint64_t position;
     uint64_t opener; /* of OPEN_MEMORY: a user of users.c, or 0 */
     union {
@@ -129,6 +130,7 @@ err_t tree_find_node(const char *text, err_t in_bundle, uint32_t *node_out);
 err_t tree_create(const char *text, enum file_kind kind, uint32_t mode, uint32_t *node_out);
 /* Creates the node that the place describes. */
 err_t tree_store(const struct vfs_place *p, uint32_t *node_out);
+err_t tree_unlink(uint32_t node);
 bool tree_redirect(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step);
 err_t tree_store_target(uint32_t link, const char *target); /* removes the link if it fails */
 

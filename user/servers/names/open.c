@@ -1,5 +1,5 @@
 /* The table of open files. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <os/syscall.h>
 #include <string.h>
@@ -47,6 +47,7 @@ void open_closed(uint64_t badge)
     struct open_file *file = open_of_badge(badge);
     if (!file)
         return;
+    events_of_file(file, vfs_mask_of_close(file->flags));
     locks_file_closed((uint32_t)badge);
     polls_forget(file, badge);
     if (file->kind == OPEN_COUNTER)

@@ -1,5 +1,5 @@
 /* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <os/pipe_ring.h>
 #include <os/syscall.h>
@@ -236,6 +236,8 @@ static void advance(uint32_t pipe)
     while (advance_side(pipe, true) || advance_side(pipe, false)) {
     }
     watch_changed(&names.pipes[pipe].watchers, names.pipes[pipe].written ? POLL_READABLE : 0);
+    if (names.pipes[pipe].written)
+        events_of_node(names.pipes[pipe].node, IN_MODIFY);
     names.pipes[pipe].written = false;
 }
 

@@ -2,7 +2,8 @@
  * owner's rights; this adds only what those cannot set.
  *
  * users.c decides which files are a task's. A task that has written to any other file cannot be saved. */
-#include "names.h"
+#include "memory_events.h"
+#include "proxies.h"
 
 #include <abi/saved.h>
 #include <os/capture.h>
@@ -12,8 +13,7 @@
 
 #include "ranges.h"
 
-#define PORTABLE_INODE (1ull << 61)    /* with 61 random bits, so that the file can keep its number on every node */
-#define REFERENCE_BITS (0xffull << 56) /* what a socket's reference has beside the socket's badge */
+#define PORTABLE_INODE (1ull << 61) /* with 61 random bits, so that the file can keep its number on every node */
 
 void saved_note_creation(uint32_t n)
 {
@@ -94,12 +94,12 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
 static void describe_memory_file(struct open_file *file, uint64_t task, struct saved_file *saved)
 {
     struct memfs_node *node = &names.fs.nodes[file->index];
-    if (!node->links && !node->users.task)
+    if (!node->links && !node->users.task && !node->is_proxy)
         node->users.task = task;
     if (!node->links && node->users.task == task) /* the image server may have opened it for the task */
         file->opener = 0;
     const bool has_path = copy_path(file->index, saved->path);
-    if (content_belongs_to(file->index, task))
+    if (node->is_proxy || content_belongs_to(file->index, task))
         saved->kind = SAVED_AS_NODE;
     else if (has_path && node->kind != FILE_REGULAR)
         saved->kind = SAVED_AS_PATH;
@@ -108,7 +108,9 @@ static void describe_memory_file(struct open_file *file, uint64_t task, struct s
 static void describe_pipe(const struct open_file *file, uint64_t task, struct saved_file *saved)
 {
     const struct pipe_state *p = pipe_of(file);
-    saved->kind = p->node == MEMFS_NONE || content_belongs_to(p->node, task) ? SAVED_AS_PIPE : 0;
+    saved->kind = p->node == MEMFS_NONE || names.fs.nodes[p->node].is_proxy || content_belongs_to(p->node, task)
+                      ? SAVED_AS_PIPE
+                      : 0;
     saved->node = p->node == MEMFS_NONE ? 0 : p->node;
     saved->pipe = file->index + 1;
     saved->had_writer = p->had_writer;
@@ -138,7 +140,7 @@ static err_t save_file(struct open_file *file, uint64_t task, struct capture_sav
     } else if (file->kind == OPEN_COUNTER) {
         saved.kind = SAVED_AS_COUNTER;
         saved.counter_type = file->counter.type;
-        saved.count = file->counter.count;
+        saved.count = queue_of(file) ? queue_of(file)->last_number : file->counter.count;
         saved.deadline_ns = file->counter.deadline_ns;
         saved.interval_ns = file->counter.interval_ns;
     } else {
@@ -186,6 +188,10 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return save_node(in->subject, in->index, out);
     if (in->what == SAVED_FILE && file && in->subject)
         return save_file(file, in->subject, out);
+    if ((in->what == SAVED_QUEUE || in->what == SAVED_QUEUE_WATCH) && queue_of(file))
+        return queues_save(queue_of(file), in, out);
+    if (in->what == SAVED_PROXY)
+        return proxies_save(file, in->subject, out);
     if (in->what == SAVED_BYTES && file && file->kind == OPEN_PIPE)
         return save_bytes(&pipe_of(file)->pipe, in->index, out);
     return in->what == SAVED_LOCK && file ? save_lock(r->badge, in->index, out) : E_BAD_MESSAGE;
@@ -249,6 +255,8 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     }
     if (!in->subject)
         return E_NO_RIGHT;
+    if (queue_of(file))
+        return queues_load(queue_of(file), in);
     if (in->what == SAVED_LEFTOVER && memchr(in->record, 0, in->record_length))
         return check_leftover(in->record, &out->number);
     if (in->what == SAVED_NODE && in->record_length == sizeof(struct saved_node))

@@ -1,6 +1,6 @@
 /* Requests for paths. /tmp, /dev, /svc and /usr are nodes in memory, everything else is the boot bundle. No other
  * request runs between the library's checks and the change. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <os/log.h>
 #include <os/service.h>
@@ -68,6 +68,7 @@ err_t tree_store(const struct vfs_place *p, uint32_t *node_out)
     names.fs.nodes[*node_out].user = p->node.user;
     names.fs.nodes[*node_out].group = p->node.group;
     saved_note_creation(*node_out);
+    events_created(*node_out);
     return E_OK;
 }
 
@@ -76,7 +77,7 @@ err_t tree_store_target(uint32_t link, const char *target)
     uint32_t written;
     const err_t err = memfs_write(&names.fs, link, 0, target, (uint32_t)strlen(target), now_ns(), &written);
     if (err)
-        memfs_unlink(&names.fs, link, now_ns());
+        tree_unlink(link);
     return err;
 }
 
@@ -127,8 +128,9 @@ static enum file_use use_of(uint32_t flags)
     return flags & OPEN_WRITE ? USE_WRITES : USE_READS;
 }
 
-static err_t open_memory(struct request *r, uint32_t n, uint32_t flags, struct directory_open_at_out *out)
+static err_t open_memory(struct request *r, uint32_t name, uint32_t flags, struct directory_open_at_out *out)
 {
+    const uint32_t n = memfs_content(&names.fs, name);
     const struct memfs_node *node = &names.fs.nodes[n];
     struct open_file *file;
     if (!(flags & OPEN_NAME_ONLY) && node->kind != FILE_DIRECTORY && node->kind != FILE_REGULAR) {
@@ -139,6 +141,8 @@ static err_t open_memory(struct request *r, uint32_t n, uint32_t flags, struct d
     const err_t err = open_make(OPEN_MEMORY, n, flags, &out->file, &file);
     if (err)
         return err;
+    file->name = name;
+    events_of_file(file, IN_OPEN);
     file->by_old_name = names.uses_old_name;
     file->opener = users_note(n, use_of(flags));
     views_note_open(n, flags, false);
@@ -182,10 +186,12 @@ static err_t tree_open(struct request *r, const struct directory_open_at_in *in,
             return err;
         views_note_open(n, in->flags, true);
     }
-    n = memfs_content(&names.fs, n);
-    if (p.exists && p.node.kind == FILE_REGULAR && in->flags & OPEN_TRUNCATE)
-        attributes_before_write(n, names.user);
-    return open_memory(r, n, in->flags, out);
+    const bool truncates = p.exists && p.node.kind == FILE_REGULAR && in->flags & OPEN_TRUNCATE;
+    if (truncates)
+        attributes_before_write(memfs_content(&names.fs, n), names.user);
+    if (!(err = open_memory(r, n, in->flags, out)) && truncates)
+        events_of_node(n, IN_MODIFY);
+    return err;
 }
 
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
@@ -261,10 +267,12 @@ static err_t tree_change(struct request *r, const struct directory_change_at_in 
                          struct directory_change_at_out *out)
 {
     struct vfs_place p;
-    const err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), VIEW_CHANGE, &p);
+    err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), VIEW_CHANGE, &p);
     if (err || p.node.traits & VFS_READ_ONLY)
         return err ? err : E_READ_ONLY;
-    return attributes_change((uint32_t)p.node.id, in->which, &VFS_VALUES_OF(in), names.user);
+    if (!(err = attributes_change((uint32_t)p.node.id, in->which, &VFS_VALUES_OF(in), names.user)))
+        events_of_node((uint32_t)p.node.id, vfs_mask_of_change(in->which));
+    return err;
 }
 
 static err_t tree_space(struct request *r, const struct names_space_in *in, struct names_space_out *out)
@@ -286,6 +294,12 @@ static err_t tree_space(struct request *r, const struct names_space_in *in, stru
 
 /* ---- removing, linking and renaming ---- */
 
+err_t tree_unlink(uint32_t node)
+{
+    events_removing(node);
+    return memfs_unlink(&names.fs, node, now_ns());
+}
+
 static err_t tree_remove(struct request *r, const struct directory_remove_at_in *in,
                          struct directory_remove_at_out *out)
 {
@@ -296,15 +310,17 @@ static err_t tree_remove(struct request *r, const struct directory_remove_at_in 
         return err;
     if (in->is_directory)
         views_before_rmdir((uint32_t)p.node.id);
-    return memfs_unlink(&names.fs, (uint32_t)p.node.id, now_ns());
+    return tree_unlink((uint32_t)p.node.id);
 }
 
 static err_t add_link(uint32_t n, const struct vfs_place *to)
 {
     const err_t err = memfs_link(&names.fs, n, (uint32_t)to->directory.id, to->name, now_ns());
-    if (!err)
-        (void)users_note(n, USE_RENAMES);
-    return err;
+    if (err)
+        return err;
+    (void)users_note(n, USE_RENAMES);
+    events_created(names.fs.nodes[to->directory.id].last_child);
+    return E_OK;
 }
 
 static err_t tree_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
@@ -352,7 +368,10 @@ static err_t tree_rename(struct request *r, const struct directory_rename_at_in 
         return err;
     const uint32_t n = (uint32_t)pair.from.node.id;
     const enum memfs_origin origin = pair.to.exists ? views_origin_after((uint32_t)pair.to.node.id) : ORIGIN_WRITTEN;
+    const bool replaces = pair.to.exists && !(in->flags & RENAME_FLAG_EXCHANGE);
+    events_renaming(n, &pair.to, replaces ? (uint32_t)pair.to.node.id : MEMFS_NONE);
     if (in->flags & RENAME_FLAG_EXCHANGE) {
+        events_renaming((uint32_t)pair.to.node.id, &pair.from, MEMFS_NONE);
         memfs_exchange(&names.fs, n, (uint32_t)pair.to.node.id, now_ns());
         note_renamed((uint32_t)pair.to.node.id, views_origin_after(n));
     } else if ((err = memfs_rename(&names.fs, n, (uint32_t)pair.to.directory.id, pair.to.name, now_ns()))) {

@@ -177,7 +177,7 @@ static uint64_t abandoned_pages(uint32_t n)
 static uint64_t reclaim(void)
 {
     const uint32_t top = names.shared_memory;
-    const uint64_t space = quota_unpaid_limit(&names.fs), now_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    const uint64_t space = quota_unpaid_limit(&names.fs);
     const uint64_t allowed = (space < names.pages.limit ? space : names.pages.limit) / ABANDONED_SHARE;
     uint64_t total = 0, freed = 0;
     reclaim_at = DEADLINE_NEVER;
@@ -187,7 +187,7 @@ static uint64_t reclaim(void)
         for (uint32_t n = top, next; n != MEMFS_NONE && total > freed + allowed; n = next) {
             const uint64_t pages = abandoned_pages(n);
             next = memfs_next_below(&names.fs, top, n);
-            if (pages >= least && n != top && !memfs_unlink(&names.fs, n, now_ns))
+            if (pages >= least && n != top && !tree_unlink(n))
                 freed += pages;
         }
     }
@@ -233,7 +233,7 @@ static bool remove_file(uint32_t n, uint64_t task)
 {
     struct memfs_node *content = &names.fs.nodes[memfs_content(&names.fs, n)];
     if (is_private(n, task) || !has_other_users(content, task))
-        return memfs_unlink(&names.fs, n, os_clock(CLOCK_ID_REALTIME_NS)) == E_OK;
+        return tree_unlink(n) == E_OK;
     forget_user(&content->users, user_of_task(task), LASTING_USER);
     content->users.task = 0;
     return false;

@@ -1,5 +1,5 @@
 /* Extended attributes. A file's set is the contents of a node without a name, for which the file's payer pays. */
-#include "names.h"
+#include "memory_events.h"
 
 #include <os/syscall.h>
 #include <vfs/xattr.h>
@@ -47,6 +47,8 @@ err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struc
         a.device == FILE_DEVICE_BUNDLE ? VFS_READ_ONLY : 0};
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, file->user, names_bulk);
     const err_t err = apply(r, &node, &call);
+    if (!err && vfs_xattr_changes(in->action) && file->name && events_are_wanted())
+        events_report_use(file->index, file->name, IN_ATTRIB);
     *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
     return err;
 }

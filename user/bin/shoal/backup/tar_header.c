@@ -77,6 +77,8 @@ void tar_header_add(struct bytes *to, const struct member *m)
     } else if (e->kind == FILE_SYMLINK) {
         h.type = '2';
         set_text(to, h.target, 'K', (const char *)e + transfer_data_offset(e), e->data_bytes);
+    } else if (e->kind == FILE_PIPE) {
+        h.type = '6';
     } else if (m->data_bytes != e->bytes) {
         h.type = 'S';
         h.has_more = set_extents(h.extents, sizeof h.extents / sizeof *h.extents, m, &next);

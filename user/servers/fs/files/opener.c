@@ -2,6 +2,7 @@
 #include "files/opener.h"
 #include "accounts/quota.h"
 #include "files/directory.h"
+#include "files/observer.h"
 #include "files/uses.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
@@ -59,7 +60,7 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
     if (flags & (OPEN_WRITE | OPEN_CREATE))
         uses_add(file, id, task);
     return (struct opener){
-        file, id, 0, flags, file->failures, file->failures, user, 0, file->retirements, user != OWNER_ADMIN};
+        file, id, 0, flags, file->failures, file->failures, user, 0, file->retirements, user != OWNER_ADMIN, false};
 }
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
@@ -70,10 +71,11 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
     struct file *file = file_acquire(fs, &inode);
     value_drop(inode.value);
-    const bool truncates = flags & OPEN_TRUNCATE && !is_new;
+    const bool truncates = flags & OPEN_TRUNCATE && !is_new && inode.fields.header.type == FILE_REGULAR;
     *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
     const err_t err = truncates ? opener_truncate(o, 0, (struct origin){fence, .writer = caller->writer}) : E_OK;
     o->flags = flags;
+    o->has_truncated = truncates;
     if (err) {
         uses_remove(file, o->id);
         file_put(file);
@@ -282,7 +284,10 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
     struct file *file = enter(o);
-    return leave(o, file_commit_and_change(file, &r.change, writer) ? E_OK : file_retry(file, try_change, &r));
+    TRY(leave(o, file_commit_and_change(file, &r.change, writer) ? E_OK : file_retry(file, try_change, &r)));
+    if (file->fs->observer)
+        file->fs->observer->attributes_changed(file, which);
+    return E_OK;
 }
 
 err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer)

@@ -22,6 +22,7 @@ struct opener {
     uint64_t undone_token; /* for the struct writer of each change */
     uint32_t retirements;  /* of the file when it was opened */
     bool is_limited;       /* it writes for an account or the user role */
+    bool has_truncated;    /* the file, by opening it */
 };
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,

@@ -8,6 +8,7 @@
 #include "files/file.h"
 #include "files/links.h"
 #include "files/nodes.h"
+#include "files/observer.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
 #include "snapshots/frozen.h"
@@ -32,7 +33,8 @@ struct path_request {
     const struct entry_move *move; /* not NULL: it has the paths' directories, and each path is one name */
     uint64_t link;                 /* of the entry that was looked up */
     struct naming change;
-    uint64_t linked; /* the open file that is to get a name */
+    uint64_t linked;              /* the open file that is to get a name */
+    struct name_change *observed; /* NULL: nothing is watched */
 };
 
 struct ancestry {
@@ -49,6 +51,26 @@ static err_t inode_at(struct view *view, const struct slot *slot, struct inode *
 #define FIRST_PATH(r)                                                                                                  \
     (&(struct vfs_path){(r)->caller->start, (r)->path, (r)->caller->follows, 0, (r)->caller->is_confined})
 #define SECOND_PATH(r) (&(struct vfs_path){(r)->caller->to_start, (r)->to, false, 0, (r)->caller->to_is_confined})
+
+static void copy_name(struct file_name *name, const struct vfs_place *place)
+{
+    name->directory = (struct file_key){SPACE_DATA, place->directory.id};
+    memcpy(name->text, place->name, place->name_bytes + 1);
+}
+
+/* Describes the change that this attempt is about to make. `to` may be NULL. */
+static void observe(struct path_request *r, uint32_t mask, const struct vfs_node *file, const struct vfs_place *at,
+                    const struct vfs_place *to)
+{
+    if (!r->observed)
+        return;
+    *r->observed = (struct name_change){.event = {mask, .file = {SPACE_DATA, file->id}}, .kind = file->kind};
+    copy_name(&r->observed->event.name, at);
+    if (to)
+        copy_name(&r->observed->event.new_name, to);
+    if (to && to->exists)
+        r->observed->event.replaced = (struct file_key){SPACE_DATA, to->node.id};
+}
 
 static err_t find_moved(struct view *view, const struct entry_move *move, struct slot *slot)
 {
@@ -189,6 +211,10 @@ static err_t create_step(struct view *view, void *context)
     r->is_new = !place.exists || (r->rejected && place.node.id == r->rejected);
     if (!err && r->flags & OPEN_UNNAMED)
         return create_unnamed(view, &place.node, r);
+    if (r->is_new && (!err || place.exists))
+        observe(r, IN_CREATE, &place.node, &place, NULL);
+    else if (r->observed)
+        r->observed->event.mask = 0;
     if (!place.exists)
         return err ? err : create_at(view, &place, r);
     if (r->is_new)
@@ -209,6 +235,8 @@ static err_t detach(struct view *view, const struct slot *slot, struct path_requ
     err = directory ? directory_require_empty(view, inode) : E_OK;
     r->not_empty = err == E_NOT_EMPTY ? slot->entry->inode : 0;
     TRY(err);
+    if (r->observed)
+        r->observed->is_last_link = inode_visible_links(inode) <= 1;
     bool is_kept;
     TRY(naming_remove(view, &r->change, slot, inode, &is_kept));
     if (is_kept)
@@ -233,6 +261,7 @@ static err_t remove_step(struct view *view, void *context)
     } else {
         TRY(vfs_remove(VFS_OF(view, r), FIRST_PATH(r), r->directory, &place));
         TRY(nodes_slot(view, &place, &slot));
+        observe(r, IN_DELETE, &place.node, &place, NULL);
     }
     TRY(naming_begin(view, &r->change));
     TRY(detach(view, &slot, r));
@@ -261,6 +290,7 @@ static err_t link_step(struct view *view, void *context)
     TRY(r->path ? vfs_link(VFS_OF(view, r), FIRST_PATH(r), SECOND_PATH(r), &pair) : check_file_link(view, r, &pair));
     TRY(view_get(view, pair.from.node.id, &inode));
     TRY(nodes_slot(view, &pair.to, &to));
+    observe(r, IN_CREATE, &pair.from.node, &pair.to, NULL);
     if (inode_visible_links(inode) >= LINKS_MAX)
         return E_FULL;
     if (r->caller->user)
@@ -290,6 +320,8 @@ static err_t rename_step(struct view *view, void *context)
     const err_t err =
         vfs_rename(&v, FIRST_PATH(r), SECOND_PATH(r), r->caller->keeps_target ? RENAME_FLAG_NO_REPLACE : 0, &pair);
     r->wants_order = tree.wants_order;
+    if (!err)
+        observe(r, pair.is_same ? 0 : IN_MOVE, &pair.from.node, &pair.from, &pair.to);
     if (err || pair.is_same)
         return err;
     TRY(nodes_slot(view, &pair.from, &from));
@@ -307,11 +339,24 @@ static err_t rename_step(struct view *view, void *context)
     return links_commit(view, &to, inode, from.entry->link, naming_link_id(view->fs, &r->change));
 }
 
+static err_t run_observed(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r)
+{
+    struct name_change change = {0};
+    r->observed = &change;
+    const err_t err = view_run(fs, step, r);
+    r->observed = NULL;
+    if (!err && r->is_new)
+        change.event.file.id = r->found->id;
+    if (!err && change.event.mask && fs->observer)
+        fs->observer->name_changed(&change);
+    return err;
+}
+
 static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r, struct inode *inode)
 {
     r->change = (struct naming){r->caller->writer, r->move != NULL, .path = r->path, .to = r->to};
     r->change.is_relative = !r->move && (r->caller->start != VFS_ROOT || r->caller->to_start != VFS_ROOT);
-    err_t err = view_run(fs, step, r);
+    err_t err = fs->observer && !r->move ? run_observed(fs, step, r) : view_run(fs, step, r);
     naming_end(&r->change, err, !err && r->is_new ? r->found->id : 0);
     if (r->found && inode)
         inode_decode(r->found, inode);

@@ -1,5 +1,6 @@
 /* Starts the file server and its pool of workers, which grows while all of them are busy. */
 #include "shoal/channel.h"
+#include "shoal/name_space.h"
 
 #include <malloc.h>
 #include <os/capture.h>
@@ -136,7 +137,8 @@ static void worker_task(void *worker)
         FS_SERVED_BY(&admin_handlers),           CAPTURE_SERVED_BY(&capture_handlers),
         RECOVERY_SERVED_BY(&recovery_handlers),  DIRECTORY_SERVED_BY(&directory_handlers),
         SNAPSHOTS_SERVED_BY(&snapshot_handlers), QUOTAS_SERVED_BY(&quota_handlers),
-        TRANSFER_SERVED_BY(&transfer_handlers)};
+        TRANSFER_SERVED_BY(&transfer_handlers),  INOTIFY_SERVED_BY(&inotify_handlers),
+        SPECIAL_SERVED_BY(&special_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)
@@ -151,6 +153,7 @@ static void join_task(void *unused)
     cluster_await_membership();
     if (task_start(transport_listen, NULL) != E_OK)
         os_panic("fs: cannot start the listener");
+    watched_resume(true);
     while (!the_fs.ring && ring_refresh(&the_fs) != E_NOT_FOUND)
         pause_for(2 * SECOND);
 }

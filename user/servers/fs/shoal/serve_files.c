@@ -3,7 +3,7 @@
 #include "files/directory.h"
 #include "files/paths.h"
 #include "files/xattrs.h"
-#include "shoal/server.h"
+#include "shoal/name_space.h"
 
 #define OPEN_FILES_MIN    4096u
 #define BYTES_FOR_A_FILE  (48u << 10) /* of the server's memory, which is 30 % of the node's */
@@ -92,8 +92,10 @@ void badge_release(uint64_t badge)
         return;
     *link = found->next;
     badge_count--;
+    (void)events_after(E_OK, &found->opener, vfs_mask_of_close(found->opener.flags));
     if (opener_close(&found->opener) != E_OK)
         host_log(&the_fs, "writes were lost: their program ended before they could be committed");
+    events_closed(found->inode);
     if (found->close_number) {
         for (link = &unlocking; *link != found;)
             link = &(*link)->next_unlocking;
@@ -137,31 +139,41 @@ void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline)
         host_wait(&closed, deadline);
 }
 
+static err_t read_to_scratch(struct request *r, uint64_t offset, uint64_t bytes, uint32_t *count)
+{
+    TRY(opener_read(opener_of(r), offset, request_scratch(r), (uint32_t)bytes, count));
+    return events_after(E_OK, opener_of(r), *count ? IN_ACCESS : 0);
+}
+
+static err_t write_slice(struct request *r, uint64_t offset, struct slice data)
+{
+    struct opener *o = opener_of(r);
+    return events_after(opener_write(o, offset, data, request_origin(r)), o, data.bytes ? IN_MODIFY : 0);
+}
+
 static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
     out->data = request_scratch(r);
-    return opener_read(opener_of(r), in->offset, request_scratch(r), (uint32_t)min64(in->count, FILE_READ_DATA_MAX),
-                       &out->data_length);
+    return read_to_scratch(r, in->offset, min64(in->count, FILE_READ_DATA_MAX), &out->data_length);
 }
 
 static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
 {
-    TRY(opener_read(opener_of(r), in->offset, request_scratch(r), (uint32_t)min64(in->data_length, IPC_LENT_MAX),
-                    &out->count));
+    TRY(read_to_scratch(r, in->offset, min64(in->data_length, IPC_LENT_MAX), &out->count));
     return lent_write(r->reply, 0, request_scratch(r), out->count);
 }
 
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     out->written = in->data_length;
-    return opener_write(opener_of(r), in->offset, (struct slice){in->data, in->data_length}, request_origin(r));
+    return write_slice(r, in->offset, (struct slice){in->data, in->data_length});
 }
 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
     out->written = (uint32_t)min64(in->data_length, IPC_LENT_MAX);
     TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
-    return opener_write(opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}, request_origin(r));
+    return write_slice(r, in->offset, (struct slice){request_scratch(r), out->written});
 }
 
 static err_t on_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
@@ -187,7 +199,7 @@ static err_t on_seek(struct request *r, const struct file_seek_in *in, struct fi
 
 static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
 {
-    return opener_truncate(opener_of(r), in->bytes, request_origin(r));
+    return events_after(opener_truncate(opener_of(r), in->bytes, request_origin(r)), opener_of(r), IN_MODIFY);
 }
 
 static err_t on_allocate(struct request *r, const struct file_allocate_in *in, struct file_allocate_out *out)
@@ -195,13 +207,15 @@ static err_t on_allocate(struct request *r, const struct file_allocate_in *in, s
     struct vfs_allocation a = {in->action, in->offset, in->offset + in->bytes};
     TRY(opener_allocate(opener_of(r), &a, request_origin(r)));
     out->done = a.offset - in->offset;
-    return E_OK;
+    return events_after(E_OK, opener_of(r), in->action == ALLOCATE_CHECK ? 0 : IN_MODIFY);
 }
 
 static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
 {
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, opener_of(r)->user, request_scratch(r));
     TRY(opener_xattr(opener_of(r), &call, request_origin(r).writer));
+    if (vfs_xattr_changes(in->action))
+        events_report_use(opener_of(r)->file, IN_ATTRIB);
     *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
     return E_OK;
 }
@@ -223,7 +237,7 @@ static err_t on_readdir(struct request *r, const struct file_readdir_in *in, str
     out->next = in->position;
     err_t err = directory_list(&the_fs, opener_of(r)->file->id, false, &out->next, &entries);
     out->entries = request_output(r, &entries, &out->entries_length);
-    return err;
+    return events_after(err, opener_of(r), IN_ACCESS);
 }
 
 static err_t on_list(struct request *r, const struct file_list_in *in, struct file_list_out *out)
@@ -233,7 +247,7 @@ static err_t on_list(struct request *r, const struct file_list_in *in, struct fi
     out->next = in->position;
     err_t err = directory_list(&the_fs, opener_of(r)->file->id, true, &out->next, &entries);
     out->entries = request_output(r, &entries, &out->entries_length);
-    return err;
+    return events_after(err, opener_of(r), IN_ACCESS);
 }
 
 static err_t on_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)

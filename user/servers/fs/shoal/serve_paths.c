@@ -3,7 +3,7 @@
 #include "files/paths.h"
 #include "files/xattrs.h"
 #include "heal/heal.h"
-#include "shoal/server.h"
+#include "shoal/name_space.h"
 
 #define BYTES_PER_FILE 512u /* roughly what an empty file takes in the index */
 
@@ -32,16 +32,17 @@ static err_t writer_of(const struct request *r, handle_t directory, const char *
     return E_OK;
 }
 
-static err_t look_up(const struct request *r, handle_t directory, const char *path, struct inode *inode)
+err_t request_look_up_at(const struct request *r, handle_t directory, const char *path, bool follows,
+                         struct inode *inode)
 {
     struct caller caller;
-    TRY(reader_of(r, directory, &path, false, &caller));
+    TRY(reader_of(r, directory, &path, follows, &caller));
     return path_lookup(&the_fs, &caller, path, inode);
 }
 
 err_t request_look_up(const struct request *r, const char *absolute, struct inode *inode)
 {
-    return look_up(r, HANDLE_NONE, absolute, inode);
+    return request_look_up_at(r, HANDLE_NONE, absolute, false, inode);
 }
 
 static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
@@ -54,6 +55,11 @@ static err_t on_open(struct request *r, const struct directory_open_at_in *in, s
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
+    if ((out->kind == FILE_PIPE || out->kind == FILE_SOCKET) && !(in->flags & OPEN_NAME_ONLY))
+        return special_redirect(&opener, out);
+    (void)events_after(E_OK, &opener, IN_OPEN);
+    if (opener.has_truncated)
+        (void)events_after(E_OK, &opener, IN_MODIFY);
     return badge_create(&opener, &out->file);
 }
 
@@ -112,9 +118,9 @@ static err_t on_make(struct request *r, const struct directory_make_at_in *in, s
     const char *path = in->path;
     struct caller caller;
     TRY(vfs_check_make(in));
-    if (in->kind != FILE_DIRECTORY && in->kind != FILE_SYMLINK)
-        return E_NOT_SUPPORTED;
     TRY(writer_of(r, in->directory, &path, false, &caller));
+    if (in->kind == FILE_PIPE || in->kind == FILE_SOCKET)
+        return special_make(&caller, path, in);
     const struct slice target = in->kind == FILE_SYMLINK ? (struct slice){in->target, in->target_length} : NO_BYTES;
     return path_create(&the_fs, &caller, path, in->kind, in->mode, target, NULL);
 }
@@ -186,7 +192,7 @@ static err_t on_readlink(struct request *r, const struct directory_readlink_at_i
                          struct directory_readlink_at_out *out)
 {
     struct inode inode;
-    TRY(look_up(r, in->directory, in->path, &inode));
+    TRY(request_look_up_at(r, in->directory, in->path, false, &inode));
     out->target = memcpy(request_scratch(r), inode.data.at, inode.data.bytes);
     out->target_length = (uint32_t)inode.data.bytes;
     value_drop(inode.value);

@@ -75,6 +75,8 @@ err_t path_below_mount(const char *absolute, const char **path);
 
 /* serve_paths.c. Needs the permission to search the path's directories. The caller drops inode->value. */
 err_t request_look_up(const struct request *r, const char *absolute, struct inode *inode);
+err_t request_look_up_at(const struct request *r, handle_t directory, const char *path, bool follows,
+                         struct inode *inode);
 
 /* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
 err_t badge_create(struct opener *opener, handle_t *handle);

@@ -109,6 +109,7 @@ err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_plac
  * OPEN_UNNAMED it has a directory and no name. */
 err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode,
                struct vfs_place *place_out);
+bool vfs_may_open(uint32_t user, const struct vfs_node *node, uint32_t flags);
 err_t vfs_create(const struct vfs *v, const struct vfs_path *path, uint32_t kind, uint32_t mode,
                  struct vfs_place *place_out);
 err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool is_directory, struct vfs_place *place_out);

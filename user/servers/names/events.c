@@ -1,0 +1,98 @@
+/* Reports the changes of files in memory.
+ *
+ * A layer's stored file is read and written here, but has its real name in the image server. While that layer has
+ * watches, a *label* holds the name. */
+#include "memory_events.h"
+
+#include <os/memory.h>
+#include <string.h>
+
+static struct file_name *labels; /* by node */
+
+static struct file_key key_of(uint32_t n)
+{
+    const struct memfs_node *node = &names.fs.nodes[n];
+    return node->is_proxy ? (struct file_key){SPACE_DATA, node->inode} : (struct file_key){SPACE_NAMES, node->content};
+}
+
+static void set_name(struct file_name *name, struct file_key directory, const char *text)
+{
+    name->directory = directory;
+    strcpy(name->text, text);
+}
+
+static struct file_event event_of_name(uint32_t name, uint32_t mask)
+{
+    const struct memfs_node *node = &names.fs.nodes[name];
+    struct file_event e = {.mask = mask | vfs_mask_of_kind(node->kind), .file = key_of(name)};
+    set_name(&e.name, key_of(node->parent), node->name);
+    return e;
+}
+
+err_t events_label(struct request *r, const struct inotify_label_in *in, struct inotify_label_out *out)
+{
+    uint32_t n;
+    const err_t err = in->space < SPACE_LAYERS ? E_INVALID : tree_find_node(in->path, E_NO_ENTRY, &n);
+    if (err)
+        return err;
+    if (!labels && os_pages(names.fs.node_limit * sizeof *labels, (void **)&labels))
+        return E_FULL;
+    set_name(&labels[n], (struct file_key){in->space, in->directory}, in->name);
+    names.fs.nodes[n].has_label = true;
+    if (events)
+        vfs_watches_move(events, (struct file_key){in->space, in->original}, key_of(n));
+    out->id = key_of(n).id;
+    return E_OK;
+}
+
+/* The name may have been removed since the file was opened. */
+void events_report_use(uint32_t content, uint32_t name, uint32_t mask)
+{
+    const struct memfs_node *file = &names.fs.nodes[content], *link = &names.fs.nodes[name];
+    struct file_key directory = {0};
+    if (link->linked && link->content == content)
+        directory = link->has_label ? labels[name].directory : key_of(link->parent);
+    if (!vfs_is_watched(events, directory) && !vfs_is_watched(events, key_of(content)))
+        return;
+    struct file_event e = {mask | vfs_mask_of_kind(file->kind), file->mode, file->user, file->group,
+                           .file = key_of(content)};
+    set_name(&e.name, directory, link->has_label ? labels[name].text : link->name);
+    vfs_report(events, &e);
+}
+
+void events_created(uint32_t name)
+{
+    if (!events_are_wanted())
+        return;
+    const struct file_event e = event_of_name(name, IN_CREATE);
+    vfs_report(events, &e);
+}
+
+void events_removing(uint32_t name)
+{
+    if (!events_are_wanted() || names.fs.nodes[name].first_child != MEMFS_NONE)
+        return;
+    const struct memfs_node *file = &names.fs.nodes[memfs_content(&names.fs, name)];
+    const struct file_event e =
+        event_of_name(name, IN_DELETE | (file->links == 1 && !file->holds ? IN_DELETE_SELF : 0));
+    vfs_report(events, &e);
+}
+
+void events_renaming(uint32_t name, const struct vfs_place *to, uint32_t replaced)
+{
+    if (!events_are_wanted() || (replaced != MEMFS_NONE && names.fs.nodes[replaced].first_child != MEMFS_NONE))
+        return;
+    struct file_event e = event_of_name(name, IN_MOVE);
+    set_name(&e.new_name, key_of((uint32_t)to->directory.id), to->name);
+    if (replaced != MEMFS_NONE)
+        e.replaced = key_of(replaced);
+    vfs_report(events, &e);
+}
+
+/* No watch outlasts its node, whose number is used again. */
+void events_freed(const struct memfs_node *node)
+{
+    if (events_are_wanted())
+        vfs_report(events,
+                   &(struct file_event){IN_DELETE_SELF, .file = {SPACE_NAMES, (uint64_t)(node - names.fs.nodes)}});
+}

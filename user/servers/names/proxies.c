@@ -1,0 +1,178 @@
+/* special.msg. A named pipe or a socket in /data has a *proxy* on each node that uses it: a node without a name, which
+ * has the file's inode number and the attributes that its server gave last.
+ *
+ * A proxy lasts while it is open or has a socket. Any node may remove a socket's name, and nobody reports that a socket
+ * has closed. So closed sockets are collected whenever the number of bound ones has doubled. */
+#include "proxies.h"
+
+#include <abi/saved.h>
+#include <idl/socket.h>
+#include <os/capture.h>
+#include <os/service.h>
+#include <string.h>
+
+#define BUCKETS     1021u
+#define SOCKETS_MIN 16u
+#define COLLECT_MS  200u
+
+static struct hash_link *buckets[BUCKETS];
+static struct hash_table proxies = {buckets, BUCKETS, 0}; /* by inode, through the unused link of their names */
+static uint32_t sockets, sockets_kept;
+
+static struct memfs_node *next_proxy(const struct memfs_node *node)
+{
+    return HASH_ITEM(hash_after(&proxies, node ? &node->by_name : NULL), struct memfs_node, by_name);
+}
+
+static bool is_bound(const struct memfs_node *node)
+{
+    return node->kind == FILE_SOCKET && node->tag;
+}
+
+static void unbind(struct memfs_node *node)
+{
+    os_handle_close(node->tag);
+    node->tag = HANDLE_NONE;
+    sockets--;
+    memfs_release(&names.fs, node->content);
+}
+
+static void collect_sockets(void)
+{
+    const uint64_t deadline = os_deadline_ms(COLLECT_MS);
+    for (struct memfs_node *node = next_proxy(NULL), *next; node; node = next) {
+        const err_t err = is_bound(node) ? socket_token(node->tag, deadline, NULL) : E_OK;
+        next = next_proxy(node);
+        if (err == E_CONN_REFUSED || err == E_GONE)
+            unbind(node);
+    }
+    sockets_kept = sockets;
+}
+
+/* This server calls a reference, so it must be the network server's. */
+static bool is_reference(handle_t endpoint)
+{
+    struct handle_info given, of_net;
+    handle_t net;
+    if (os_find_for("net", OWNER_ADMIN, &net))
+        return false;
+    const bool is_known = !os_handle_info(endpoint, &given) && !os_handle_info(net, &of_net);
+    os_handle_close(net);
+    return is_known && !given.remote && given.serial == of_net.serial && given.rights & RIGHT_CALL &&
+           given.badge & REFERENCE_BITS;
+}
+
+static void bind(struct memfs_node *node, handle_t reference)
+{
+    memfs_hold(&names.fs, node->content);
+    if (is_bound(node))
+        unbind(node);
+    if (sockets >= 2 * sockets_kept + SOCKETS_MIN)
+        collect_sockets();
+    node->tag = reference;
+    sockets++;
+}
+
+/* The caller releases it. NULL: there is no space. */
+static struct memfs_node *hold_proxy(const struct file_attributes *a)
+{
+    struct memfs_node *node = HASH_ITEM(hash_find(&proxies, a->inode), struct memfs_node, by_name);
+    uint32_t n;
+    if (node) {
+        memfs_hold(&names.fs, node->content);
+        return node;
+    }
+    if (memfs_create_unnamed(&names.fs, MEMFS_ROOT, 0, 0, &n))
+        return NULL;
+    node = &names.fs.nodes[n];
+    node->kind = (uint8_t)a->kind;
+    node->is_proxy = true;
+    node->inode = a->inode;
+    hash_insert(&proxies, &node->by_name, a->inode);
+    return node;
+}
+
+void proxies_freed(const struct memfs_node *node)
+{
+    if (node->is_proxy)
+        hash_remove(&proxies, &names.fs.nodes[node->content].by_name);
+}
+
+static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, struct special_proxy_out *out)
+{
+    struct file_attributes a;
+    if (r->badge || in->attributes_length != sizeof a)
+        return r->badge ? E_NO_RIGHT : E_BAD_MESSAGE;
+    memcpy(&a, in->attributes, sizeof a);
+    if ((a.kind != FILE_PIPE && a.kind != FILE_SOCKET) || (in->endpoint && !is_reference(in->endpoint)))
+        return E_INVALID;
+    struct memfs_node *node = hold_proxy(&a);
+    if (!node)
+        return E_FULL;
+    node->mode = (uint16_t)a.mode;
+    node->user = a.user;
+    node->group = a.group;
+    node->accessed_ns = a.accessed_ns;
+    node->modified_ns = a.modified_ns;
+    node->changed_ns = a.changed_ns;
+    if (in->endpoint && node->kind == FILE_SOCKET)
+        bind(node, request_take(r, in->endpoint));
+    ration_serves(r);
+    names.user = in->user;
+    out->proxy_give = true;
+    const err_t err = open_make(OPEN_MEMORY, node->content, OPEN_NAME_ONLY, &out->proxy, NULL);
+    memfs_release(&names.fs, node->content);
+    return err;
+}
+
+/* A waiting caller gets the answer of names.open, which has the same fields. */
+static err_t serve_open(struct request *r, const struct special_open_in *in, struct special_open_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    const uint32_t flags = in->flags & (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_NO_WAIT);
+    struct directory_open_at_out opened = {0};
+    if (!file || file->kind != OPEN_MEMORY)
+        return E_INVALID;
+    const struct vfs_node node = nodes_describe(&names.nodes, file->index);
+    if (node.kind != FILE_PIPE && node.kind != FILE_SOCKET)
+        return E_INVALID;
+    if (!vfs_may_open(file->user, &node, flags))
+        return E_ACCESS;
+    names.user = file->user;
+    const err_t err = node.kind == FILE_PIPE ? pipes_open_named(file->index, flags, r, &opened)
+                                             : devices_open(&names.fs.nodes[file->index], flags, &opened);
+    *out = (struct special_open_out){.file = opened.file, .file_give = opened.file_give, .kind = opened.kind};
+    return err;
+}
+
+const struct special_server special_handlers = {.open = serve_open, .proxy = serve_proxy};
+
+/* ---- for the mover ---- */
+
+static const struct memfs_node *proxy_of_file(const struct open_file *file)
+{
+    if (file->kind != OPEN_PIPE && file->kind != OPEN_MEMORY)
+        return NULL;
+    const uint32_t n = file->kind == OPEN_PIPE ? names.pipes[file->index].node : file->index;
+    return n != MEMFS_NONE && names.fs.nodes[n].is_proxy ? &names.fs.nodes[n] : NULL;
+}
+
+static const struct memfs_node *proxy_of_socket(uint64_t badge)
+{
+    struct handle_info info;
+    for (const struct memfs_node *node = NULL; (node = next_proxy(node));)
+        if (is_bound(node) && !os_handle_info(node->tag, &info) && (info.badge & ~REFERENCE_BITS) == badge)
+            return node;
+    return NULL;
+}
+
+err_t proxies_save(const struct open_file *file, uint64_t socket, struct capture_save_out *out)
+{
+    static struct file_attributes saved;
+    const struct memfs_node *node = file ? proxy_of_file(file) : proxy_of_socket(socket);
+    if (!node)
+        return E_NOT_FOUND;
+    saved = attributes_of_node(node->content);
+    CAPTURE_RECORD(out, &saved);
+    return E_OK;
+}

@@ -1,0 +1,237 @@
+/* inotify.msg: the queues and watches of all file systems of the node. They live here so that fork and exec share
+ * them, and so that they outlast the server of /data. */
+#include "memory_events.h"
+
+#include <os/capture.h>
+#include <os/memory.h>
+#include <string.h>
+
+#define WATCHES_MIN 16384u
+#define POOL_SHARE  16u /* unread events take at most this fraction of the page pool */
+
+struct vfs_events *events;
+static struct vfs_queue *queues; /* by open file */
+
+static void *take_page(void)
+{
+    const uint32_t page = pages_take_leaving(&names.pages, names.fs.memory_pages + names.fs.reserve / 2);
+    return page == PAGE_REF_NONE ? NULL : pages_at(&names.pages, page);
+}
+
+static void give_page(void *page)
+{
+    pages_give(&names.pages, (uint32_t)((size_t)((uint8_t *)page - names.pages.base) / PAGE_BYTES));
+}
+
+static void wake_readers(struct vfs_queue *q)
+{
+    watch_changed(&names.files[q - queues].counter.watchers, POLL_READABLE);
+}
+
+static err_t start(void)
+{
+    static const struct vfs_events_ops ops = {take_page, give_page, wake_readers};
+    const struct ration *files = &names.file_table.ration;
+    const uint32_t watches = names.fs.node_limit > WATCHES_MIN ? names.fs.node_limit : WATCHES_MIN;
+    void *storage;
+    if (os_pages(VFS_EVENTS_BYTES(watches) + (files->first + files->count) * sizeof *queues, &storage))
+        return E_FULL;
+    events = storage;
+    queues = (void *)((uint8_t *)storage + VFS_EVENTS_BYTES(watches));
+    vfs_events_init(events, &ops, watches, names.pages.limit / POOL_SHARE);
+    return E_OK;
+}
+
+struct vfs_queue *queue_of(const struct open_file *file)
+{
+    return file && file->kind == OPEN_COUNTER && file->counter.type == COUNTER_INOTIFY ? &queues[file - names.files]
+                                                                                       : NULL;
+}
+
+/* ---- for programs ---- */
+
+static err_t serve_create(struct request *r, const struct inotify_create_in *in, struct inotify_create_out *out)
+{
+    struct open_file *file;
+    err_t err = events ? E_OK : start();
+    if (err || (err = open_make(OPEN_COUNTER, 0, OPEN_READ, &out->queue, &file)))
+        return err;
+    file->counter = (struct counter){.type = COUNTER_INOTIFY, .deadline_ns = DEADLINE_NEVER};
+    queues[file - names.files] = (struct vfs_queue){.user = names.user};
+    out->is_movable = request_mark(r).task != 0;
+    out->queue_give = true;
+    return E_OK;
+}
+
+/* The image server calls with the admin role, so the queue's user counts for a stored file. */
+static err_t add_watch(handle_t queue, struct file_key file, uint32_t mask, uint32_t *number)
+{
+    struct handle_info given, own;
+    if (os_handle_info(queue, &given) || os_handle_info(names.endpoint, &own) || given.remote)
+        return E_NOT_SUPPORTED;
+    struct vfs_queue *q =
+        given.serial == own.serial && given.rights & RIGHT_CALL ? queue_of(open_of_badge(given.badge)) : NULL;
+    if (!q || !file.space)
+        return E_INVALID;
+    if (file.space != SPACE_NAMES)
+        return vfs_watch_add(events, q, file, mask, number);
+    const struct vfs_node node = nodes_describe(&names.nodes, file.id);
+    const err_t err = vfs_watch_check(names.user ? names.user : q->user, &node, &mask);
+    return err ? err : vfs_watch_add(events, q, file, mask, number);
+}
+
+static err_t serve_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
+{
+    const struct vfs v = {.ops = &nodes_ops, .tree = &names.nodes, .user = names.user};
+    struct vfs_path path;
+    struct vfs_place p;
+    err_t err = vfs_path_of(r, in->directory, in->path, in->follow, &path);
+    path.use = VIEW_LOOK;
+    if (err || (err = vfs_find(&v, &path, &p)))
+        return err;
+    if (node_is_in_memory(p.node.id))
+        p.node.id = views_scratch(memfs_content(&names.fs, (uint32_t)p.node.id));
+    out->watch = in->wanted;
+    return add_watch(in->queue, (struct file_key){SPACE_NAMES, p.node.id}, in->mask, &out->watch);
+}
+
+static err_t serve_remove(struct request *r, const struct inotify_remove_in *in, struct inotify_remove_out *out)
+{
+    return vfs_watch_remove(events, queue_of(open_of_badge(r->badge)), in->watch);
+}
+
+static err_t serve_pending(struct request *r, const struct inotify_pending_in *in, struct inotify_pending_out *out)
+{
+    out->bytes = vfs_queue_bytes(queue_of(open_of_badge(r->badge)));
+    return E_OK;
+}
+
+err_t queues_read(struct open_file *file, uint32_t bytes, struct file_read_out *out)
+{
+    struct vfs_queue *q = queue_of(file);
+    out->data = names_bulk;
+    out->data_length = vfs_queue_peek(q, 0, names_bulk, bytes < FILE_READ_DATA_MAX ? bytes : FILE_READ_DATA_MAX);
+    if (!out->data_length)
+        return vfs_queue_bytes(q) ? E_INVALID : E_AGAIN;
+    vfs_queue_drop(events, q, out->data_length);
+    watch_changed(&file->counter.watchers, 0);
+    return E_OK;
+}
+
+/* ---- for other servers ---- */
+
+static err_t serve_attach(struct request *r, const struct inotify_attach_in *in, struct inotify_attach_out *out)
+{
+    if (in->space == SPACE_NAMES && (in->id >= names.fs.next_new || !names.fs.nodes[in->id].kind))
+        return E_NO_ENTRY;
+    out->watch = in->wanted;
+    return add_watch(in->queue, (struct file_key){in->space, in->id}, in->mask, &out->watch);
+}
+
+static err_t serve_report(struct request *r, const struct inotify_report_in *in, struct inotify_report_out *out)
+{
+    struct file_event e;
+    if (in->event_length != sizeof e)
+        return E_BAD_MESSAGE;
+    memcpy(&e, in->event, sizeof e);
+    e.name.text[VFS_NAME_MAX] = e.new_name.text[VFS_NAME_MAX] = 0;
+    if (events)
+        vfs_report(events, &e);
+    return E_OK;
+}
+
+static err_t serve_watched(struct request *r, const struct inotify_watched_in *in, struct inotify_watched_out *out)
+{
+    *out = (struct inotify_watched_out){.next = in->index, .files = names_bulk};
+    while (events && out->next < events->end &&
+           out->files_length + sizeof(struct watched_file) <= INOTIFY_WATCHED_FILES_MAX) {
+        const struct vfs_watch *w = &events->watches[out->next++];
+        const struct watched_file row = {w->file.id, w->mask};
+        if (w->file.space != SPACE_DATA)
+            continue;
+        memcpy(names_bulk + out->files_length, &row, sizeof row);
+        out->files_length += sizeof row;
+    }
+    return E_OK;
+}
+
+const struct inotify_server inotify_handlers = {.create = serve_create,
+                                                .watch_at = serve_watch,
+                                                .remove = serve_remove,
+                                                .pending = serve_pending,
+                                                .attach = serve_attach,
+                                                .report = serve_report,
+                                                .watched = serve_watched,
+                                                .label = events_label};
+
+err_t queues_dispatch(const void *service, struct request *r)
+{
+    const struct service *inner = service;
+    const uint32_t op = TAG_OP(r->in.tag);
+    if (op == INOTIFY_OP_REMOVE || op == INOTIFY_OP_PENDING)
+        return queue_of(open_of_badge(r->badge)) ? inner->dispatch(inner->handlers, r) : E_INVALID;
+    return op >= INOTIFY_OP_ATTACH && r->badge ? E_NO_RIGHT : tree_dispatch(service, r);
+}
+
+/* ---- for the mover ---- */
+
+/* The path stays empty if the file has none that fits. */
+static void locate(struct saved_queue_watch *saved, uint64_t task)
+{
+    const uint32_t content = (uint32_t)saved->file.id;
+    uint32_t name = content;
+    if (!node_is_in_memory(saved->file.id)) {
+        (void)nodes_in_bundle(&names.nodes, saved->file.id, saved->path);
+        return;
+    }
+    for (uint32_t n = 0; !names.fs.nodes[name].linked && n < names.fs.next_new; n++)
+        if (names.fs.nodes[n].linked && memfs_content(&names.fs, n) == content)
+            name = n;
+    const char *path = memfs_path(&names.fs, name, (char *)names_bulk);
+    if (path && strlen(path) < sizeof saved->path)
+        strcpy(saved->path, path);
+    saved->is_tasks = users_is_tasks(name, task);
+}
+
+err_t queues_save(const struct vfs_queue *q, const struct capture_save_in *in, struct capture_save_out *out)
+{
+    static struct saved_queue_watch saved;
+    if (in->what == SAVED_QUEUE) {
+        out->record = names_bulk;
+        out->record_length = vfs_queue_peek(q, (uint32_t)in->index, names_bulk, CAPTURE_SAVE_RECORD_MAX);
+        out->next = in->index + out->record_length;
+        return out->record_length ? E_OK : E_NOT_FOUND;
+    }
+    for (out->next = in->index; out->next < events->end;) {
+        const struct vfs_watch *w = &events->watches[out->next++];
+        if (w->queue != q)
+            continue;
+        saved = (struct saved_queue_watch){.file = w->file, .number = w->number, .mask = w->mask};
+        if (w->file.space == SPACE_NAMES)
+            locate(&saved, in->subject);
+        out->record = (const void *)&saved;
+        out->record_length = (uint32_t)(offsetof(struct saved_queue_watch, path) + strlen(saved.path) + 1);
+        return E_OK;
+    }
+    return E_NOT_FOUND;
+}
+
+err_t queues_load(struct vfs_queue *q, const struct capture_load_in *in)
+{
+    struct inotify_event head;
+    if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file)) {
+        q->last_number = ((const struct saved_file *)in->record)->count & INT32_MAX;
+        return E_OK;
+    }
+    if (in->what != SAVED_QUEUE)
+        return E_BAD_MESSAGE;
+    for (size_t at = 0; at + sizeof head <= in->record_length; at += sizeof head + head.len) {
+        const char *name = (const char *)in->record + at + sizeof head;
+        memcpy(&head, name - sizeof head, sizeof head);
+        if (head.len > VFS_NAME_MAX + 1 || at + sizeof head + head.len > in->record_length ||
+            (head.len && name[head.len - 1]))
+            return E_BAD_MESSAGE;
+        vfs_queue_add(events, q, head, head.len ? name : "");
+    }
+    return E_OK;
+}
