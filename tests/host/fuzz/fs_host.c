@@ -75,3 +75,16 @@ UNREACHED(host_send)
 UNREACHED(host_spawn)
 UNREACHED(host_unlock)
 UNREACHED(host_wait)
+
+/* There is no free memory for a cache, so reads reach the replicas. */
+void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk) {}
+
+bool host_cache_has(struct fs *fs, uint64_t id)
+{
+    return false;
+}
+
+struct buffer *host_cache_get(struct fs *fs, uint64_t id)
+{
+    return NULL;
+}

@@ -208,3 +208,16 @@ err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t stamp)
     *(find_mark(store) ? find_mark(store) : (struct mark *)array_add(&world.marks, SLICE_OF(first))) = first;
     return reach_raft(fs);
 }
+
+/* There is no free memory for a cache, so reads reach the replicas. */
+void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk) {}
+
+bool host_cache_has(struct fs *fs, uint64_t id)
+{
+    return false;
+}
+
+struct buffer *host_cache_get(struct fs *fs, uint64_t id)
+{
+    return NULL;
+}

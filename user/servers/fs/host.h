@@ -48,6 +48,11 @@ void host_wake(struct event *event);
 /* Takes the envelope. It arrives at most once, at the peer's rpc_receive. A known loss is told to rpc_peer_failed. */
 void host_send(struct fs *fs, struct envelope *envelope);
 
+/* A cache of valid chunks, which may forget any of them at any time. */
+void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk);
+bool host_cache_has(struct fs *fs, uint64_t id);
+struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* NULL: it is not there */
+
 /* These block. Transfers are whole 4 KiB blocks, 64 KiB at most. */
 err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory);
 err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes);
