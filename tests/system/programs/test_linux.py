@@ -12,7 +12,7 @@ from clusters import booted
 from limits import HANG_S
 from sdk_build import TOP, image_with
 
-CALLS = [TOP / "tests/system/programs/linux" / name for name in ("calls.c", "processes.c")]
+CALLS = [TOP / "tests/system/programs/linux" / name for name in ("calls.c", "processes.c", "proc.c")]
 GLIBC = ["ld-linux-x86-64.so.2", "libc.so.6", "libgcc_s.so.1"]
 IN_BIN = ["-Wl,--dynamic-linker=/bin/ld-linux-x86-64.so.2,-rpath,/bin,--disable-new-dtags"]
 BUILDS = {"glibc-static": ["gcc", "-static", *CALLS],
@@ -84,6 +84,17 @@ def test_pidfds_semaphores_queues_and_proc_files_move(cluster):
     other = hold(cluster, "own")
     sh(cluster, f"job move own {other} && job move own {3 - other}")
     release(cluster, "own")
+
+
+def test_a_changed_root_moves(cluster):
+    other = hold(cluster, "root")
+    sh(cluster, f"job move root {other} && mv /data/jail /data/renamed && job move root {3 - other}")
+    sh(cluster, "touch /data/renamed/data/root.stop")
+    release(cluster, "root")
+
+
+def test_descriptor_paths_and_roots_in_data(cluster):
+    assert sh(cluster, "TMPDIR=/data musl-static reopening foreign_files mapped_names changed_root") == "4 tests, 0 failed\n"
 
 
 @pytest.mark.parametrize("kind, reason", [("foreign-set", "that it has not created"), ("watched-pidfd", "watched a pidfd")])

@@ -15,7 +15,8 @@ from limits import HANG_S
 from sdk_build import TOP
 
 SCRIPTS = TOP / "tests/system/programs/linux"
-MONITORS = (*SHELL, "procps", "time", "tini", "util-linux", "sysvinit-utils", "ncurses-base", "htop", "tmux")
+MONITORS = (*SHELL, "procps", "time", "tini", "util-linux", "sysvinit-utils", "ncurses-base", "htop", "lsof", "psmisc", "iproute2",
+            "hostname", "tmux")
 
 
 @pytest.fixture(scope="module")
@@ -40,6 +41,7 @@ def image_of(cluster, packages):
     ("bash shell.sh", PYTHON),
     ("python3 science.py", PYTHON),
     ("bash monitors.sh", MONITORS),
+    ("bash open_files.sh", MONITORS),
     ("bash compile.sh", (*SHELL, "make", "libc6-dev", "gcc")),
     ("bash etcd.sh", (*SHELL, "etcd-client", "etcd-server")),
     ("bash nginx.sh", (*SHELL, "nginx")),
@@ -117,6 +119,17 @@ def test_an_account_leaves_htop_in_tmux_and_attaches_again(cluster, tmp_path):
             second.kill()
 
 
+def test_an_account_finds_its_open_files(cluster, tmp_path):
+    dave = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key dave --role account", dave.public))
+    tool(cluster, "cp", SCRIPTS / "open_files.sh", "1:/data/open_files.sh")
+    inside = f"image run {image_of(cluster, MONITORS)}"
+    assert "all done" in ok(dave(f"{inside} bash /data/open_files.sh $HOME"))
+    for path in ("/data/admins", "/dev/shm/admins"):
+        ok(cluster.ssh(1, f"echo kept > {path}"))
+        assert ok(dave(f"{inside} sh -c 'echo lost > /proc/self/fd/0; cat /dev/stdin' < {path} 2> /dev/null")) == "kept\n"
+
+
 def test_an_account_sees_no_arguments_of_other_owners(cluster, tmp_path):
     carol = Visitor(cluster, tmp_path)
     ok(cluster.ssh(1, "access add-key carol --role account", carol.public))
@@ -126,6 +139,11 @@ def test_an_account_sees_no_arguments_of_other_owners(cluster, tmp_path):
         pid = int(admin.stdout.readline())
         assert ok(carol(f"{inside} ps -o uid=,args= -p {pid}")).split() == ["0", "dash"]
         assert carol(f"{inside} cat /proc/{pid}/environ").returncode == 1
+        for name in ("fd/0", "fdinfo/0", "maps", "cwd/x", "root/etc/passwd"):
+            refused = carol(f"{inside} cat /proc/{pid}/{name}")
+            assert refused.returncode == 1 and "Permission denied" in str(refused.stdout) + str(refused.stderr)
+        listed = ok(cluster.ssh(1, f"{inside} lsof -p {pid}"))  # from another layer
+        assert re.search(r"cwd +DIR .* rtd +DIR .* txt +REG .*/dash\n", listed, re.S), listed
         assert carol(f"{inside} prlimit --pid {pid}").returncode == 1
         assert "read secret" in cluster.exec(1, f"{inside} ps -o args= -p {pid}", HANG_S).text
 

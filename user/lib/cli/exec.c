@@ -19,7 +19,7 @@ void exec_command(char *const *words)
 bool exec_set_mpi_defaults(void)
 {
     static const char *const defaults[][2] = {
-        /* UCX's shared memory needs named files, because no process can open another's /proc/PID/fd. Its adaptive
+        /* UCX's shared memory uses named files, which need no access to another's /proc/PID/fd. Its adaptive
          * progress waits for one epoll instance with another. */
         {"UCX_TLS", "self,posix,tcp"},
         {"UCX_POSIX_USE_PROC_LINK", "n"},

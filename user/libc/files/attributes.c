@@ -91,18 +91,24 @@ int lstat(const char *restrict path, struct stat *restrict status)
     return fstatat(AT_FDCWD, path, status, AT_SYMLINK_NOFOLLOW);
 }
 
-int fstat(int fd, struct stat *status)
+err_t handle_attributes(handle_t file, uint64_t deadline, struct file_attributes *a)
 {
     uint8_t bytes[FILE_ATTRIBUTES_ATTRIBUTES_MAX] = {0};
-    struct file_attributes a = {.links = 1};
+    const err_t err = file_attributes(file, deadline, bytes, sizeof bytes, NULL);
+    memcpy(a, bytes, sizeof *a);
+    if (err != E_BAD_SYSCALL)
+        return err;
+    a->links = 1;
+    return file_stat(file, deadline, &a->kind, &a->mode, &a->bytes, &a->modified_ns, &a->inode);
+}
+
+int fstat(int fd, struct stat *status)
+{
+    struct file_attributes a;
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
-    err_t err = file_attributes(file->handle, DEADLINE_NEVER, bytes, sizeof bytes, NULL);
-    if (err == E_BAD_SYSCALL)
-        err = file_stat(file->handle, DEADLINE_NEVER, &a.kind, &a.mode, &a.bytes, &a.modified_ns, &a.inode);
-    else
-        memcpy(&a, bytes, sizeof a);
+    const err_t err = handle_attributes(file->handle, DEADLINE_NEVER, &a);
     if (!err) {
         file->kind = a.kind;
         file->device = a.device;
@@ -128,6 +134,7 @@ int faccessat(int directory, const char *path, int wanted, int flags)
     if (fstatat(directory, path, &status, flags & ~AT_EACCESS))
         return -1;
     if ((wanted & X_OK && !S_ISDIR(status.st_mode) && !(status.st_mode & 0111)) ||
+        (wanted & W_OK && status.st_dev == FILE_DEVICE_PROC && !(status.st_mode & S_IWUSR)) ||
         ids_deny(status.st_uid, status.st_mode, wanted))
         return libc_fail(EACCES);
     return wanted & W_OK && status.st_dev == FILE_DEVICE_BUNDLE ? libc_fail(EROFS) : 0;

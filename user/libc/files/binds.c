@@ -27,9 +27,14 @@ void mount_binds_start(void)
     }
 }
 
+void mount_binds_end(void)
+{
+    binds_end = binds;
+}
+
 const char *mount_binds_target(const char *absolute)
 {
-    for (const char *path = binds; path != binds_end; path = next_string(next_string(path)))
+    for (const char *path = binds; path < binds_end; path = next_string(next_string(path)))
         if (strcmp(path, absolute) == 0)
             return next_string(path);
     return absolute;
@@ -40,7 +45,7 @@ bool mount_binds_are_below(const char *absolute)
     size_t length = strlen(absolute);
     length -= length >= 2 && strcmp(absolute + length - 2, "/.") == 0;
     length -= absolute[length - 1] == '/';
-    for (const char *path = binds; path != binds_end; path = next_string(next_string(path)))
+    for (const char *path = binds; path < binds_end; path = next_string(next_string(path)))
         if (strncmp(path, absolute, length) == 0 && path[length] == '/')
             return true;
     return false;
@@ -61,7 +66,7 @@ static bool has_name(const char *path, const char *name, size_t bytes)
 
 bool mount_binds_mention(const char *path)
 {
-    for (const char *bound = binds; bound != binds_end; bound = next_string(next_string(bound)))
+    for (const char *bound = binds; bound < binds_end; bound = next_string(next_string(bound)))
         for (const char *name = path; *(name += strspn(name, "/")); name += strcspn(name, "/"))
             if (has_name(bound, name, strcspn(name, "/")))
                 return true;

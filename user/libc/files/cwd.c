@@ -36,12 +36,17 @@ void cwd_start(void)
 /* Outside an image, the root and its entries have fixed names. */
 static bool is_fixed(const char *absolute)
 {
-    return !absolute[1] || (!shoal_root() && !strchr(absolute + 1, '/') && absolute[1] != '.');
+    return !absolute[1] || (!shoal_root() && !chroot_is_set && !strchr(absolute + 1, '/') && absolute[1] != '.');
 }
 
-static err_t request_directory(handle_t server, const struct start *s, void *directory_out)
+err_t path_enter_directory(handle_t server, const struct start *s, void *directory_out)
 {
     struct opening o = {.flags = OPEN_DIRECTORY | OPEN_NAME_ONLY};
+    struct file_attributes a;
+    if (s->mount == PROC || s->mount == OPEN_FILE) {
+        const err_t found = proc_mount_send(s, path_send_attributes, &a);
+        return !found && s->mount == OPEN_FILE && a.kind == FILE_DIRECTORY ? E_ACCESS : found;
+    }
     if (s->name && is_fixed(s->name))
         return E_OK;
     err_t err = path_send_open(server, s, &o);
@@ -100,12 +105,6 @@ struct process_span shoal_directory_span(void)
     return (struct process_span){(uint64_t)name, sizeof name};
 }
 
-err_t directory_path(handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES])
-{
-    err_t err = file_path(directory, deadline, absolute);
-    return err ? err : mount_path_of(directory, absolute);
-}
-
 /* E_AGAIN: another thread changed the directory meanwhile, or the handle was dropped. */
 static err_t ask_server(uint32_t seen, handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES])
 {
@@ -132,7 +131,8 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
         strcpy(absolute, name);
         libc_unlock();
         if (!directory && !tried && deadline == DEADLINE_NEVER) {
-            err_t err = is_fixed(absolute) ? E_OK : mount_call(absolute, request_directory, &directory);
+            const struct path_at path = {AT_FDCWD, absolute, FINAL_TARGET};
+            err_t err = is_fixed(absolute) ? E_OK : path_call(path, path_enter_directory, &directory);
             replace(&seen, NULL, err ? HANDLE_NONE : directory, true);
             return err == E_IO || err == E_NO_DEVICE ? err : E_OK;
         }
@@ -140,6 +140,25 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
         if (err != E_AGAIN)
             return err;
     }
+}
+
+err_t cwd_keep_open(void)
+{
+    char absolute[PATH_MAX_BYTES];
+    struct opening o = {.flags = OPEN_DIRECTORY | OPEN_NAME_ONLY};
+    if (os_startup_handle(STARTUP_DIRECTORY) || mount_is_proc(cwd_last_name(absolute)))
+        return E_OK;
+    const err_t err = path_call((struct path_at){AT_FDCWD, absolute, FINAL_TARGET}, path_send_open, &o);
+    if (!err)
+        replace(NULL, NULL, o.handle, true);
+    return err == E_NO_ENTRY ? E_OK : err;
+}
+
+void cwd_root_changed(void)
+{
+    char absolute[PATH_MAX_BYTES];
+    if (!cwd_name(DEADLINE_NEVER, absolute) && is_fixed(absolute))
+        replace(NULL, NULL, HANDLE_NONE, true);
 }
 
 /* For a directory that is not opened. It may exist only above a bound file. */
@@ -157,9 +176,13 @@ static int enter(int from, const char *text)
     const struct path_at path = {from, text, FINAL_TARGET};
     char absolute[PATH_MAX_BYTES];
     handle_t directory = HANDLE_NONE;
-    err_t err = path_call(path, request_directory, &directory);
+    err_t err = path_call(path, path_enter_directory, &directory);
     if (directory)
         err = directory_path(directory, DEADLINE_NEVER, absolute);
+    if (directory && err == E_UNREACHABLE) { /* outside the root, so it has no name */
+        replace(NULL, "/", directory, true);
+        return 0;
+    }
     if ((!err && !directory) || err == E_BAD_SYSCALL || err == E_FULL || (err == E_NO_ENTRY && mount_binds_exist()))
         err = find_name(path, absolute);
     if (directory && (err || is_fixed(absolute))) {
@@ -190,7 +213,8 @@ char *shoal_directory_name(char *to)
 char *getcwd(char *to, size_t room)
 {
     char copy[PATH_MAX_BYTES];
-    if (cwd_name(os_deadline_ms(GETCWD_MS), copy) == E_NO_ENTRY) {
+    const err_t err = cwd_name(os_deadline_ms(GETCWD_MS), copy);
+    if (err == E_NO_ENTRY || err == E_UNREACHABLE) {
         errno = ENOENT;
         return NULL;
     }

@@ -14,7 +14,7 @@
 
 #include "files/readiness.h"
 
-static struct descriptor table[FDS_MAX];
+static _Alignas(sizeof(struct shown_descriptor)) struct descriptor table[FDS_MAX];
 static int end;        /* no descriptor from here on was ever open */
 static int first_free; /* none below is free */
 
@@ -26,6 +26,17 @@ int fd_end(void)
 int shoal_fd_end(void)
 {
     return fd_end();
+}
+
+void shoal_show_descriptors(struct shown_files *files)
+{
+    _Static_assert(sizeof *table == sizeof(struct shown_descriptor) &&
+                       offsetof(struct descriptor, close_on_exec) == offsetof(struct shown_descriptor, close_on_exec) &&
+                       offsetof(struct open_file, handle) == offsetof(struct shown_file, handle) &&
+                       offsetof(struct open_file, flags) == offsetof(struct shown_file, flags),
+                   "the process server reads them");
+    files->descriptors = (uint64_t)table;
+    files->descriptor_end = (uint64_t)&end;
 }
 
 int getdtablesize(void)

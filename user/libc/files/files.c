@@ -9,8 +9,10 @@
 #include <limits.h>
 #include <os/syscall.h>
 #include <reent.h>
+#include <shoal/fd.h>
 #include <shoal/files.h>
 #include <shoal/mounts.h>
+#include <shoal/runtime.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +41,8 @@ mode_t file_creation_mode(mode_t requested)
 struct file_opening {
     struct opening file;
     uint32_t device;
+    bool close_on_exec;
+    int result;       /* if there is no handle: a descriptor, or -1 and errno */
     char special[32]; /* the path led to this descriptor or terminal */
 };
 
@@ -79,10 +83,22 @@ static uint32_t open_flags(int flags)
            (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0) | (flags & O_NONBLOCK ? OPEN_NO_WAIT : 0);
 }
 
-static err_t request_file(handle_t server, const struct start *s, void *context)
+static err_t open_linked(const struct linked_file *file, struct file_opening *o)
+{
+    const err_t err = linked_file_open(file, &o->file, &o->device);
+    if (!err && !o->file.handle)
+        o->result = fcntl(file->descriptor, o->close_on_exec ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
+    return err;
+}
+
+err_t path_open_file(handle_t server, const struct start *s, void *context)
 {
     struct file_opening *o = context;
     err_t err;
+    if (s->mount == PROC)
+        return shoal_proc_mount->open(s->path, s->follow, o->file.flags, o->close_on_exec, &o->result);
+    if (s->mount == OPEN_FILE)
+        return open_linked(s->file, o);
     if (!s->directory && (file_descriptor_named(s->path) >= 0 || tty_is_path(s->path)))
         return strlcpy(o->special, s->path, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
     o->device = s->mount == DATA ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
@@ -142,6 +158,22 @@ static int adopt(const struct opening *o, uint32_t device, int flags)
     return libc_fail(error);
 }
 
+/* A Linux program opens the file anew. But `>/dev/stderr` must not empty a log that is appended to, such as a job's. */
+static int open_descriptor(int fd, int flags)
+{
+    const struct linked_file file = {shoal_fd_handle(fd), fd, fcntl(fd, F_GETFL)};
+    struct file_opening o = {.file.flags = open_flags(flags), .close_on_exec = flags & O_CLOEXEC};
+    if (!shoal_proc_mount || (fd <= STDERR_FILENO && file.flags & O_APPEND && flags & O_ACCMODE))
+        return fcntl(fd, o.close_on_exec ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
+    if (shoal_fd_kind(fd) == FILE_DIRECTORY)
+        return openat(fd, ".", flags, 0);
+    if (!fd_available())
+        return libc_fail(EMFILE);
+    if (libc_result(open_linked(&file, &o)))
+        return -1;
+    return o.file.handle ? adopt(&o.file, o.device, flags) : o.result;
+}
+
 /* A descriptor's name or a terminal. */
 static int open_special(const char *path, int flags)
 {
@@ -151,7 +183,7 @@ static int open_special(const char *path, int flags)
     if (flags & O_CREAT && flags & O_EXCL)
         return libc_fail(EEXIST);
     if (named >= 0)
-        return fcntl(named, flags & O_CLOEXEC ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
+        return open_descriptor(named, flags);
     return flags & O_DIRECTORY ? libc_fail(ENOTDIR) : tty_open(path, flags);
 }
 
@@ -167,16 +199,19 @@ static bool is_out_of_open_files(uint32_t device)
 
 static int open_named(int directory, const char *path, int flags, mode_t mode)
 {
-    struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)}};
+    struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)},
+                             .close_on_exec = flags & O_CLOEXEC};
     bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
     const err_t err =
-        path_call((struct path_at){directory, path, follow ? FINAL_TARGET : FINAL_LINK}, request_file, &o);
+        path_call((struct path_at){directory, path, follow ? FINAL_TARGET : FINAL_LINK}, path_open_file, &o);
     if (err)
         return err == E_FULL && (!creates(flags) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
                                                                                     : libc_result(err);
-    return o.special[0] ? open_special(o.special, flags) : adopt(&o.file, o.device, flags);
+    if (o.special[0])
+        return open_special(o.special, flags);
+    return o.file.handle ? adopt(&o.file, o.device, flags) : o.result;
 }
 
 /* The servers know only the account, so ids that the process has chosen apply here. */

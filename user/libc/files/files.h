@@ -32,7 +32,15 @@ handle_t cwd_duplicate(void);
 char *cwd_last_name(char absolute[PATH_MAX_BYTES]);
 /* The name is to be looked up again, because the mount table has changed. */
 void cwd_forget(void);
-/* Blocks. The present path of an open directory. */
+/* Both block. Before the root changes, so that the working directory stays the same; and afterwards. */
+err_t cwd_keep_open(void);
+void cwd_root_changed(void);
+
+/* --- attributes.c --- */
+err_t handle_attributes(handle_t file, uint64_t deadline, struct file_attributes *attributes_out);
+
+/* --- chroot.c --- */
+/* Blocks. The present path of an open directory. E_UNREACHABLE: it lies outside the root. */
 err_t directory_path(handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES]);
 
 /* --- path.c. `directory` is a descriptor or AT_FDCWD; `follow` applies to a final symbolic link. --- */

@@ -1,6 +1,7 @@
 /* The mount table: which server has a canonical path, and by which name. The first line that fits counts.
  *
  *     a file of MOUNT_BINDS      the other file's path is looked up instead
+ *     /proc, /sys                in a Linux program, its runtime
  *     /data                      the fs service of the node that the process runs on; see below for an image
  *     /dev/shm                   that node's name space, because Memory cannot cross nodes
  *   in an image (STARTUP_ROOT):
@@ -12,6 +13,7 @@
  *     anything else              the inherited name space (STARTUP_NAMES) */
 #include <abi/directory.h>
 #include <abi/mounts.h>
+#include <abi/saved.h>
 #include <idl/images.h>
 #include <idl/names.h>
 #include <idl/process.h>
@@ -37,15 +39,17 @@ static handle_t volume_top;            /* under libc_lock */
 static char volume[VOLUME_PATH_BYTES]; /* empty: the root has none */
 static bool knows_volume;
 
-#define IS_UNDER(path, directory)                                                                                      \
-    (strncmp(path, directory, sizeof(directory) - 1) == 0 &&                                                           \
-     ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
-
 /* ---- routing ---- */
 
 static bool mount_is_data(const char *absolute)
 {
     return IS_UNDER(absolute, MOUNT_DATA);
+}
+
+bool mount_is_proc(const char *absolute)
+{
+    return shoal_proc_mount &&
+           ((absolute[1] == 'p' && IS_UNDER(absolute, "/proc")) || (absolute[1] == 's' && IS_UNDER(absolute, "/sys")));
 }
 
 static struct handle_info info_of(handle_t handle)
@@ -86,8 +90,10 @@ static bool look_up(const char *absolute, struct start *s)
         s->mount = DATA;
         return in_image && !is_in_store(path);
     }
-    if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
-        (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES)))) {
+    if (mount_is_proc(path)) {
+        s->mount = PROC;
+    } else if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
+               (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES)))) {
         s->mount = info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES;
     } else if (in_image && IS_UNDER(path, MOUNT_OUTSIDE)) {
         path += strlen(MOUNT_OUTSIDE);
@@ -114,7 +120,7 @@ static err_t copy_top(handle_t fresh, handle_t *directory_out)
     return err;
 }
 
-err_t mount_top(enum mount mount, handle_t *directory_out)
+static err_t open_volume(enum mount mount, handle_t *directory_out)
 {
     struct opening o = {.flags = OPEN_NAME_ONLY | OPEN_DIRECTORY};
     *directory_out = HANDLE_NONE;
@@ -125,6 +131,18 @@ err_t mount_top(enum mount mount, handle_t *directory_out)
         return err;
     err = mount_send(&(struct start){.mount = DATA, .path = volume}, path_send_open, &o);
     return err ? err : copy_top(o.handle, directory_out);
+}
+
+err_t mount_top(enum mount mount, handle_t *directory_out)
+{
+    struct start top = {.mount = UNKNOWN_MOUNT};
+    const err_t err = chroot_is_set ? chroot_top(&top) : E_OK;
+    *directory_out = top.directory;
+    if (err || top.mount == mount)
+        return err;
+    if (top.directory)
+        os_handle_close(top.directory);
+    return open_volume(mount, directory_out);
 }
 
 void mount_forget_top(void)
@@ -140,7 +158,7 @@ err_t mount_find(const char *absolute, struct start *start_out)
 {
     start_out->name = absolute;
     start_out->directory = HANDLE_NONE;
-    const err_t err = look_up(absolute, start_out) ? mount_top(DATA, &start_out->directory) : E_OK;
+    const err_t err = look_up(absolute, start_out) ? open_volume(DATA, &start_out->directory) : E_OK;
     if (start_out->directory) {
         const char *below = start_out->path + strlen(MOUNT_DATA);
         start_out->path = below[0] && below[1] ? below + 1 : ".";
@@ -150,14 +168,14 @@ err_t mount_find(const char *absolute, struct start *start_out)
 
 bool mount_is_confined(enum mount mount)
 {
-    return mount_binds_exist() || (mount == DATA && shoal_root() && (learn_volume() || volume[0]));
+    return chroot_is_set || mount_binds_exist() || (mount == DATA && shoal_root() && (learn_volume() || volume[0]));
 }
 
 const char *mount_inherited_path(const char *absolute)
 {
     struct start s;
     look_up(absolute, &s);
-    return s.mount == INHERITED_NAMES ? s.path : NULL;
+    return s.mount == INHERITED_NAMES && !chroot_is_set ? s.path : NULL;
 }
 
 static err_t move_outside(char path[PATH_MAX_BYTES])
@@ -184,14 +202,29 @@ static err_t move_to_volume(char path[PATH_MAX_BYTES])
     return E_OK;
 }
 
-err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
+static err_t move_into_image(bool is_of_image, char path[PATH_MAX_BYTES])
 {
-    if (!shoal_root())
-        return E_OK;
     struct start s;
     if (look_up(path, &s))
         return move_to_volume(path);
-    return s.mount != ROOT || info_of(directory).serial == info_of(shoal_root()).serial ? E_OK : move_outside(path);
+    return s.mount != ROOT || is_of_image ? E_OK : move_outside(path);
+}
+
+err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
+{
+    return shoal_root() ? move_into_image(info_of(directory).serial == info_of(shoal_root()).serial, path) : E_OK;
+}
+
+void shoal_name_as_seen(struct shown_name *name)
+{
+    char in_layer[IMAGES_NAME_PATH_MAX + 1];
+    if (shoal_root() && IS_UNDER(name->path, LAYERS_DIRECTORY) &&
+        !images_name(shoal_root(), DEADLINE_NEVER, name->path, in_layer))
+        strcpy(name->path, in_layer);
+    else if (shoal_root())
+        (void)move_into_image(name->device == FILE_DEVICE_IMAGE, name->path);
+    if (chroot_is_set)
+        (void)chroot_shorten(DEADLINE_NEVER, name->path);
 }
 
 /* ---- servers ---- */
@@ -252,6 +285,7 @@ err_t shoal_root_enter(const char *hash)
         return err;
     os_handle_close(shoal_root());
     os_startup_set(STARTUP_ROOT, root);
+    chroot_replace(HANDLE_NONE);
     knows_volume = false;
     mount_forget_top();
     cwd_forget();
@@ -307,6 +341,8 @@ err_t mount_send(const struct start *s, path_request *request, void *context)
         return send_to_data(s, request, context);
     if (s->mount == ROOT)
         return send_to_root(s, request, context);
+    if (s->mount == PROC || s->mount == OPEN_FILE)
+        return proc_mount_send(s, request, context);
     return request(s->mount == LOCAL_NAMES ? mount_local_names() : libc_names(), s, context);
 }
 
@@ -334,4 +370,11 @@ enum mount mount_of(handle_t directory)
     if (data && given.serial == info_of(data).serial)
         return DATA;
     return names.remote && given.serial == info_of(mount_local_names()).serial ? LOCAL_NAMES : UNKNOWN_MOUNT;
+}
+
+err_t mount_check(handle_t directory)
+{
+    struct file_attributes unused;
+    const struct start s = {.mount = mount_of(directory), .directory = directory, .path = "."};
+    return s.mount == UNKNOWN_MOUNT ? E_SYMLINK : mount_send(&s, path_send_attributes, &unused);
 }

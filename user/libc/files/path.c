@@ -11,7 +11,9 @@
 
 void path_start(void)
 {
-    mount_binds_start();
+    chroot_start();
+    if (!chroot_is_set)
+        mount_binds_start();
     cwd_start();
 }
 

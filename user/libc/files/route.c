@@ -3,6 +3,7 @@
  * - If the server cannot resolve all of it, directory.advance moves the start past one link or up to one mount, and the
  *   request is sent again. The start stays a handle, so a rename of the directories before it changes nothing.
  * - Only a directory next to a mount is asked for its name, which the mount table needs.
+ * - /proc and /sys have fixed names, so a path there stays absolute. A link there may lead to an open file.
  * - The mount table sees only the beginning of an absolute path. One with ".." therefore advances first.
  * - A server follows up to SERVERS_LINKS links in a request without saying so. Near SYMLOOP_MAX a path advances to its
  *   end first, so that all are counted. */
@@ -26,6 +27,7 @@ struct route {
     uint32_t links, hops;
     bool is_at_cwd, must_advance, is_at_end;
     char text[LONG_PATH_BYTES];
+    struct linked_file linked;
 };
 
 static void drop_directory(struct route *r)
@@ -60,7 +62,7 @@ static err_t start_at_mount(struct route *r, const char *absolute)
     *to = 0;
     r->must_advance |= to - r->text >= PATH_MAX_BYTES;
     drop_directory(r);
-    return mount_find(r->text, &r->start);
+    return (chroot_is_set ? chroot_find : mount_find)(r->text, &r->start);
 }
 
 /* The path becomes the three texts, of which `rest` may lie in the route's own. */
@@ -101,7 +103,7 @@ __attribute__((noinline)) static err_t cross_mount(struct route *r)
     const char *rest;
     const err_t err = name_start(r, name, &rest);
     if (err)
-        return err;
+        return err == E_UNREACHABLE ? E_NO_ENTRY : err;
     if (!begins_with_dots(rest))
         return continue_with(r, name, "/", rest);
     *strrchr(name, '/') = 0;
@@ -132,7 +134,7 @@ __attribute__((noinline)) static err_t end_by_name(struct route *r, bool only_if
     char name[ABSOLUTE_BYTES];
     const char *rest;
     bool is_bound = false;
-    err_t err = name_start(r, name, &rest);
+    err_t err = chroot_is_set ? E_NOT_SUPPORTED : name_start(r, name, &rest);
     if (!err)
         err = path_name_walk(name, rest, follows(r), &is_bound);
     if (only_if_bound && !is_bound)
@@ -200,6 +202,39 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
     return !err && a.stop == PATH_STOP_MOUNT ? E_SYMLINK : err;
 }
 
+/* Another process's directory may lie in another root, where its name means something else. */
+static err_t continue_at_file(struct route *r, const char *rest)
+{
+    struct file_attributes a;
+    r->start = (struct start){OPEN_FILE, r->linked.handle, ".", NULL, r->start.follow, &r->linked};
+    err_t err = shoal_linked_attributes(&r->linked, &a);
+    if (err)
+        return err;
+    if (a.kind != FILE_DIRECTORY || (r->linked.descriptor < 0 && mount_check(r->linked.handle))) {
+        r->is_at_end = true;
+        if (*rest)
+            return a.kind == FILE_DIRECTORY ? E_ACCESS : E_NOT_DIRECTORY;
+        return E_OK;
+    }
+    r->start.mount = mount_of(r->linked.handle);
+    err = continue_with(r, "", "", rest + strspn(rest, "/"));
+    return !err && r->start.mount == UNKNOWN_MOUNT ? E_SYMLINK : err;
+}
+
+/* As ask_server. */
+__attribute__((noinline)) static err_t ask_proc(struct route *r)
+{
+    struct proc_stop stop;
+    OS_ASSERT(!r->start.directory);
+    const err_t err = shoal_proc_mount->advance(r->start.path, follows(r), &stop);
+    if (err)
+        return err;
+    r->links += stop.kind == PATH_STOP_LINK;
+    r->is_at_end = stop.kind == PATH_STOP_END;
+    r->linked = stop.file;
+    return stop.file.handle ? continue_at_file(r, stop.rest) : continue_with(r, stop.head, "", stop.rest);
+}
+
 /* Takes one hop. E_SYMLINK: there are too many links. */
 static err_t advance(struct route *r)
 {
@@ -207,7 +242,7 @@ static err_t advance(struct route *r)
     err_t err = mount_binds_mention(r->start.path) ? end_by_name(r, true) : E_OK;
     if (err || r->is_at_end)
         return err;
-    err = ask_server(r);
+    err = r->start.mount == PROC ? ask_proc(r) : ask_server(r);
     if (++r->hops > HOPS_MAX || r->links > SYMLOOP_MAX)
         return E_SYMLINK;
     if (err == E_BAD_SYSCALL)
@@ -245,6 +280,9 @@ static err_t begin(struct route *r, struct path_at path)
     r->start.path = path.text;
     r->must_advance = length >= PATH_MAX_BYTES;
     r->is_at_cwd = path.directory == AT_FDCWD;
+    const char *in_proc = shoal_proc_mount && !r->is_at_cwd ? shoal_proc_mount->directory_path(path.directory) : NULL;
+    if (in_proc)
+        return continue_with(r, in_proc, "/", path.text);
     if (!r->is_at_cwd && !(r->file = file_of(path.directory)))
         return E_BAD_HANDLE;
     if (r->file && file_kind(r->file) != FILE_DIRECTORY)
@@ -348,4 +386,12 @@ err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES])
         err = name_end(&r, absolute);
     drop_directory(&r);
     return err;
+}
+
+int shoal_path_descriptor(int directory, const char *path)
+{
+    struct route r;
+    const bool ends = !begin(&r, (struct path_at){directory, path, FINAL_TARGET}) && !advance_to_end(&r);
+    drop_directory(&r);
+    return ends && r.start.mount == OPEN_FILE ? r.linked.descriptor : -1;
 }

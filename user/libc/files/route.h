@@ -1,9 +1,16 @@
 /* How a request for a path finds its server; see docs/internals/paths.md. All functions block. */
 #pragma once
 
+#include <shoal/proc_mount.h>
+
 #include "libc.h"
 
-enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, UNKNOWN_MOUNT };
+#define IS_UNDER(path, directory)                                                                                      \
+    (strncmp(path, directory, sizeof(directory) - 1) == 0 &&                                                           \
+     ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
+
+/* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there. */
+enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, PROC, OPEN_FILE, UNKNOWN_MOUNT };
 
 /* A path as one server takes it. */
 struct start {
@@ -12,6 +19,7 @@ struct start {
     const char *path;
     const char *name; /* the process's own absolute path, if the mount table has made the start; else NULL */
     bool follow;      /* a final symbolic link */
+    const struct linked_file *file; /* with OPEN_FILE */
 };
 
 /* directory.msg ignores the directory of an absolute path, so any handle stands for it. */
@@ -46,9 +54,12 @@ err_t path_call_pair(struct path_at from, struct path_at to, path_request *reque
 err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES]);
 
 /* ---- mounts.c. An `absolute` path has no empty name, and "." only at its end. ---- */
-/* The caller closes the start's directory. */
+/* Ignores chroot. The caller closes the start's directory. */
 err_t mount_find(const char *absolute, struct start *start_out);
 enum mount mount_of(handle_t directory);
+bool mount_is_proc(const char *absolute);
+/* E_SYMLINK: no server of this process takes paths that start at the directory. */
+err_t mount_check(handle_t directory);
 err_t mount_send(const struct start *s, path_request *request, void *context);
 /* mount_find and mount_send, for a path without links. */
 err_t mount_call(const char *absolute, path_request *request, void *context);
@@ -62,8 +73,27 @@ const char *mount_inherited_path(const char *absolute);
 /* Turns the path that its server gave for an open directory into this process's path. */
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
 
+/* ---- chroot.c ---- */
+extern bool chroot_is_set;
+void chroot_start(void);
+void chroot_replace(handle_t top); /* takes the handle over; HANDLE_NONE: the usual root */
+/* The others need chroot_is_set. The caller closes the start's directory. */
+err_t chroot_top(struct start *start_out);
+err_t chroot_find(const char *absolute, struct start *start_out);
+/* Turns a path from the usual root into one from the present root. E_UNREACHABLE: it lies outside, and is unchanged. */
+err_t chroot_shorten(uint64_t deadline, char absolute[PATH_MAX_BYTES]);
+
+/* ---- proc_mount.c ---- */
+/* mount_send for PROC and OPEN_FILE. It calls only the two requests below, and gives them no server. */
+err_t proc_mount_send(const struct start *s, path_request *request, void *context);
+path_request path_open_file, path_enter_directory; /* of files.c and cwd.c */
+/* E_OK without a handle: the caller is to duplicate its descriptor. */
+struct opening;
+err_t linked_file_open(const struct linked_file *file, struct opening *o, uint32_t *device_out);
+
 /* ---- binds.c ---- */
 void mount_binds_start(void);
+void mount_binds_end(void);
 bool mount_binds_exist(void);
 const char *mount_binds_target(const char *absolute); /* `absolute` itself if it is not bound */
 bool mount_binds_are_below(const char *absolute);

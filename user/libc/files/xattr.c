@@ -63,12 +63,14 @@ static err_t send_to_path(handle_t server, const struct start *s, void *context)
 
 static int call(struct target t, struct exchange *x)
 {
-    const int fd = t.final == FINAL_NAME ? t.fd : file_descriptor_named(t.path);
+    int fd = t.final == FINAL_NAME ? t.fd : file_descriptor_named(t.path);
     if (t.path && tty_is_path(t.path))
         return libc_fail(ENOTSUP);
-    const err_t err = t.final == FINAL_NAME || fd >= 0
-                          ? send_to_descriptor(fd, x)
-                          : path_call((struct path_at){AT_FDCWD, t.path, t.final}, send_to_path, x);
+    err_t err = t.final == FINAL_NAME || fd >= 0
+                    ? send_to_descriptor(fd, x)
+                    : path_call((struct path_at){AT_FDCWD, t.path, t.final}, send_to_path, x);
+    if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET && (fd = shoal_path_descriptor(AT_FDCWD, t.path)) >= 0)
+        err = send_to_descriptor(fd, x);
     if (err == E_NOT_FOUND)
         return libc_fail(ENODATA);
     return libc_result(err == E_BAD_SYSCALL ? E_NOT_SUPPORTED : err);

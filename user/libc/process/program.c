@@ -307,7 +307,7 @@ void program_pass_handles(struct program *p)
         p->load.handles[slots[i]] = os_startup_handle(slots[i]);
     for (uint32_t slot = STARTUP_EXTRA; slot < STARTUP_HANDLES; slot++)
         p->load.handles[slot] = os_startup_handle(slot);
-    p->load.fd_mask |= STARTUP_DIRECTORY_IS_CURRENT;
+    p->load.fd_mask |= STARTUP_DIRECTORY_IS_CURRENT | (chroot_is_set ? STARTUP_HAS_TOP : 0);
 }
 
 void program_free(struct program *p)

@@ -84,7 +84,7 @@ static long duplicated(int from, int to)
     const struct note *note = note_of(from);
     if (!note || note->kind == NOTE_DIRECTORY)
         return to;
-    struct note copy = {.kind = note->kind};
+    struct note copy = {.kind = note->kind, .proc_access = note->proc_access};
     strcpy(copy.proc, note->proc);
     if (note_add(to, copy))
         return to;
@@ -183,7 +183,7 @@ static long get_status_flags(int fd)
     const uint32_t kind = shoal_fd_kind(fd);
     const bool has_path =
         kind != FILE_SOCKET && kind != FILE_PIPE && kind != FILE_COUNTER; /* only open sets the flag */
-    return open_flags_to_linux(flags) | (has_path ? LINUX_O_LARGEFILE : 0) |
+    return open_flags_to_linux(flags | (note ? note->proc_access : 0)) | (has_path ? LINUX_O_LARGEFILE : 0) |
            (note && note->signals_input ? LINUX_O_ASYNC : 0);
 }
 

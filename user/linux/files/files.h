@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 
 #include "../linux.h"
 
@@ -22,26 +23,24 @@ _Static_assert(sizeof((struct inherited_more){0}.proc_directory) == PROC_PATH_BY
 
 /* ---- paths.c ---- */
 
-/* What a directory descriptor and a path name: an open file, an entry of /proc or /sys, or else a path. */
+/* What a directory descriptor and a path name: an open file, or else a path. */
 struct place {
-    int fd;                     /* -1: none */
-    char proc[PROC_PATH_BYTES]; /* canonical; empty: none */
+    int fd; /* -1: none */
     int directory;
     const char *path;
 };
 /* `flags`: LINUX_AT_EMPTY_PATH and LINUX_AT_SYMLINK_NOFOLLOW count. */
 struct place place_at(int directory, const char *path, unsigned flags);
-/* For a place that is relative to the working directory. */
-const char *place_path(const struct place *place);
 int open_flags_from_linux(unsigned flags);
 int open_flags_to_linux(int flags);
 
 /* ---- descriptors.c ---- */
 
-/* What the runtime knows about a descriptor and the C library does not. dup copies the first two fields. */
+/* What the runtime knows about a descriptor and the C library does not. dup copies the first three fields. */
 struct note {
     enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_PROC_FILE, NOTE_NETLINK } kind;
     char proc[PROC_PATH_BYTES];
+    int proc_access;    /* O_ACCMODE */
     bool signals_input; /* O_ASYNC */
     pid_t input_owner;
     DIR *directory;
@@ -67,16 +66,13 @@ void sigio_forked(void);
 /* Returns the position, or a negated errno value. */
 long directory_seek(struct note *note, off_t offset, int whence);
 
-/* ---- proc.c. `path` is canonical. The functions that return a number return a call's result. ---- */
+/* ---- proc.c, nodes.c. `path` is canonical. The functions that return a number return a call's result. ---- */
 
-/* Fills in `place` if the path lies in /proc or /sys. */
-void proc_locate(struct place *place, bool follow);
-long proc_open(const char *path, int flags);
+/* While paths into /proc are refused, the first one makes it PROC_WAS_NEEDED. */
+extern __thread enum proc_use { PROC_ALLOWED, PROC_REFUSED, PROC_WAS_NEEDED } proc_use;
 long proc_refresh(int fd, const struct note *note); /* makes the text of an open file again */
-long proc_enter(const char *path);
-char *working_directory(char path[PATH_BYTES]); /* as getcwd */
-long proc_status(const char *path, struct stat *status);
-long proc_readlink(const char *path, char target[PATH_BYTES]);
+/* After libc has refused a write with EBADF. */
+long proc_write(int fd, const struct iovec *pieces, int count);
 /* The entry at or after *position, which starts at 0 and is moved on. False, with errno 0, after the last. */
 bool proc_list(const char *path, long *position, struct dirent *entry);
 

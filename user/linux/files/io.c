@@ -23,7 +23,8 @@ LINUX_CALL(read, int fd, void *to, size_t bytes)
 
 LINUX_CALL(write, int fd, const void *from, size_t bytes)
 {
-    return result(write(fd, readable(from, limited(bytes)), limited(bytes)));
+    const long written = result(write(fd, readable(from, limited(bytes)), limited(bytes)));
+    return written == -EBADF ? proc_write(fd, &(struct iovec){(void *)from, limited(bytes)}, 1) : written;
 }
 
 LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
@@ -35,7 +36,8 @@ LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
 
 LINUX_CALL(pwrite64, int fd, const void *from, size_t bytes, off_t offset)
 {
-    return result(pwrite(fd, readable(from, limited(bytes)), limited(bytes), offset));
+    const long written = result(pwrite(fd, readable(from, limited(bytes)), limited(bytes), offset));
+    return written == -EBADF ? proc_write(fd, &(struct iovec){(void *)from, limited(bytes)}, 1) : written;
 }
 
 LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
@@ -48,7 +50,8 @@ LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
 
 LINUX_CALL(writev, int fd, const struct iovec *pieces, int count)
 {
-    return result(writev(fd, guest_pieces(pieces, count, false), count));
+    const long written = result(writev(fd, guest_pieces(pieces, count, false), count));
+    return written == -EBADF ? proc_write(fd, pieces, count) : written;
 }
 
 LINUX_CALL(preadv, int fd, const struct iovec *pieces, int count, off_t offset)

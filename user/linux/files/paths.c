@@ -1,6 +1,7 @@
 /* Calls that name files: opening, creating, linking, renaming and removing them, and the working directory. */
 #include <fcntl.h>
 #include <shoal/files.h>
+#include <shoal/proc_mount.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -43,7 +44,6 @@ struct place place_at(int directory, const char *path, unsigned flags)
 {
     struct place place;
     place.fd = -1;
-    place.proc[0] = 0;
     if (directory == LINUX_AT_FDCWD)
         place.directory = AT_FDCWD;
     else
@@ -55,25 +55,15 @@ struct place place_at(int directory, const char *path, unsigned flags)
         place.fd = place.directory == AT_FDCWD ? -1 : directory;
         place.path = ".";
     }
-    if (*path)
-        proc_locate(&place, !(flags & LINUX_AT_SYMLINK_NOFOLLOW));
+    if (*path == '/' && path[1] == 'e' && !(flags & LINUX_AT_SYMLINK_NOFOLLOW) && strcmp(path, "/etc/mtab") == 0)
+        place.path = "/proc/mounts"; /* a link that container engines add to every image */
     return place;
-}
-
-const char *place_path(const struct place *place)
-{
-    if (place->proc[0])
-        call_fail(EACCES);
-    return place->path;
 }
 
 /* For a name that is created or removed. */
 static struct place name_at(int directory, const char *path)
 {
-    const struct place place = place_at(directory, path, LINUX_AT_SYMLINK_NOFOLLOW);
-    if (place.proc[0])
-        call_fail(EROFS);
-    return place;
+    return place_at(directory, path, LINUX_AT_SYMLINK_NOFOLLOW);
 }
 
 /* ---- opening ---- */
@@ -85,13 +75,6 @@ LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
     if (flags & LINUX_O_PATH)
         native = (native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) | O_NONBLOCK;
     const struct place place = place_at(directory, path, native & O_NOFOLLOW ? LINUX_AT_SYMLINK_NOFOLLOW : 0);
-    if (place.proc[0])
-        return proc_open(place.proc, native);
-    if (place.fd >= 0) {
-        char name[sizeof "/dev/fd/2147483647"];
-        snprintf(name, sizeof name, "/dev/fd/%d", place.fd);
-        return result(open(name, native, mode));
-    }
     const long fd = result(openat(place.directory, place.path, native, mode));
     if (fd == -EAGAIN && strcmp(path, "/dev/ptmx") == 0)
         return -ENOSPC;
@@ -112,8 +95,7 @@ LINUX_CALL(creat, const char *path, mode_t mode)
 
 LINUX_CALL(truncate, const char *path, off_t bytes)
 {
-    const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
-    return result(place.fd >= 0 ? ftruncate(place.fd, bytes) : truncate(place_path(&place), bytes));
+    return result(truncate(guest_string(path), bytes));
 }
 
 /* ---- creating and removing names ---- */
@@ -158,11 +140,13 @@ LINUX_CALL(linkat, int from_directory, const char *from, int to_directory, const
     const int native = flags_from_linux(pairs, flags);
     const unsigned link = flags & LINUX_AT_SYMLINK_FOLLOW ? 0 : LINUX_AT_SYMLINK_NOFOLLOW;
     const struct place source = place_at(from_directory, from, flags | link), target = name_at(to_directory, to);
-    if (source.proc[0])
-        return -EXDEV;
-    if (source.fd >= 0)
-        return result(linkat(source.fd, "", target.directory, target.path, AT_EMPTY_PATH));
-    return result(linkat(source.directory, source.path, target.directory, target.path, native));
+    int fd = source.fd;
+    if (fd < 0) {
+        const long error = result(linkat(source.directory, source.path, target.directory, target.path, native));
+        if (error != -EXDEV || link || (fd = shoal_path_descriptor(source.directory, source.path)) < 0)
+            return error;
+    }
+    return result(linkat(fd, "", target.directory, target.path, AT_EMPTY_PATH));
 }
 
 LINUX_CALL(link, const char *from, const char *to)
@@ -209,8 +193,7 @@ LINUX_CALL(readlinkat, int directory, const char *path, char *to, int capacity)
     const struct place place = place_at(directory, path, LINUX_AT_SYMLINK_NOFOLLOW);
     if (capacity <= 0)
         return -EINVAL;
-    long length = place.proc[0] ? proc_readlink(place.proc, target)
-                                : result(readlinkat(place.directory, place.path, target, sizeof target));
+    long length = result(readlinkat(place.directory, place.path, target, sizeof target));
     length = length < capacity ? length : capacity;
     if (length > 0)
         memcpy(writable(to, (size_t)length), target, (size_t)length);
@@ -227,7 +210,7 @@ LINUX_CALL(readlink, const char *path, char *to, int capacity)
 LINUX_CALL(getcwd, char *to, size_t capacity)
 {
     char path[PATH_BYTES];
-    if (!working_directory(path))
+    if (!getcwd(path, sizeof path))
         return -errno;
     const size_t bytes = strlen(path) + 1;
     if (bytes > capacity)
@@ -236,27 +219,19 @@ LINUX_CALL(getcwd, char *to, size_t capacity)
     return (long)bytes;
 }
 
-static long entered(int outcome)
-{
-    if (outcome == 0) {
-        *shoal_inherited_more()->proc_directory = 0;
-        proc_begin();
-    }
-    return result(outcome);
-}
-
 LINUX_CALL(fchdir, int fd)
 {
-    const struct note *note = note_of(fd);
-    return note && note->kind == NOTE_PROC_DIRECTORY ? proc_enter(note->proc) : entered(fchdir(fd));
+    return result(fchdir(fd));
 }
 
 LINUX_CALL(chdir, const char *path)
 {
-    const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
-    if (place.proc[0])
-        return proc_enter(place.proc);
-    return place.fd >= 0 ? linux_fchdir(place.fd) : entered(chdir(place.path));
+    return result(chdir(guest_string(path)));
+}
+
+LINUX_CALL(chroot, const char *path)
+{
+    return result(shoal_change_root(guest_string(path)));
 }
 
 LINUX_CALL(umask, mode_t mode)

@@ -1,6 +1,7 @@
 /* File attributes and file system capacity. The bits of a mode are the same on both sides. */
 #include <abi/file.h>
 #include <fcntl.h>
+#include <shoal/proc_mount.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <sys/time.h>
@@ -48,16 +49,13 @@ static int follow_flag(unsigned flags)
 static long status_of_descriptor(int fd, struct stat *status)
 {
     const struct note *note = note_of(fd);
-    return note && note->kind == NOTE_PROC_DIRECTORY && !proc_status(note->proc, status) ? 0
-                                                                                         : result(fstat(fd, status));
+    return note && note->proc[0] && !lstat(note->proc, status) ? 0 : result(fstat(fd, status));
 }
 
 static long status_at(int directory, const char *path, unsigned flags, struct stat *status)
 {
     const struct place place = place_at(directory, path, flags);
     const int native = follow_flag(flags);
-    if (place.proc[0])
-        return proc_status(place.proc, status);
     return place.fd >= 0 ? status_of_descriptor(place.fd, status)
                          : result(fstatat(place.directory, place.path, status, native));
 }
@@ -129,9 +127,9 @@ LINUX_CALL(faccessat2, int directory, const char *path, mode_t mode, unsigned fl
     const struct place place = place_at(directory, path, flags);
     const int native = follow_flag(flags & ~LINUX_AT_EACCESS);
     struct stat status;
-    if (!place.proc[0] && place.fd < 0)
+    if (place.fd < 0)
         return result(faccessat(place.directory, place.path, (int)mode, native));
-    const long error = place.proc[0] ? proc_status(place.proc, &status) : status_of_descriptor(place.fd, &status);
+    const long error = status_of_descriptor(place.fd, &status);
     if (error)
         return error;
     return (mode << 6 & ~status.st_mode & S_IRWXU) ? -EACCES : 0;
@@ -149,14 +147,6 @@ LINUX_CALL(access, const char *path, mode_t mode)
 
 /* ---- changing ---- */
 
-static struct place changeable_at(int directory, const char *path, unsigned flags)
-{
-    const struct place place = place_at(directory, path, flags);
-    if (place.proc[0])
-        call_fail(EPERM);
-    return place;
-}
-
 LINUX_CALL(fchmod, int fd, mode_t mode)
 {
     return result(fchmod(fd, mode));
@@ -164,7 +154,7 @@ LINUX_CALL(fchmod, int fd, mode_t mode)
 
 LINUX_CALL(fchmodat, int directory, const char *path, mode_t mode)
 {
-    const struct place place = changeable_at(directory, path, 0);
+    const struct place place = place_at(directory, path, 0);
     return result(place.fd >= 0 ? fchmod(place.fd, mode) : fchmodat(place.directory, place.path, mode, 0));
 }
 
@@ -180,7 +170,7 @@ LINUX_CALL(fchown, int fd, uid_t owner, gid_t group)
 
 LINUX_CALL(fchownat, int directory, const char *path, uid_t owner, gid_t group, unsigned flags)
 {
-    const struct place place = changeable_at(directory, path, flags);
+    const struct place place = place_at(directory, path, flags);
     const int native = follow_flag(flags);
     return result(place.fd >= 0 ? fchown(place.fd, owner, group)
                                 : fchownat(place.directory, place.path, owner, group, native));
@@ -213,7 +203,7 @@ static long set_times(int directory, const char *path, const struct timespec *ti
 {
     if (!path)
         return directory == LINUX_AT_FDCWD ? -EFAULT : result(futimens(directory, times));
-    const struct place place = changeable_at(directory, path, flags);
+    const struct place place = place_at(directory, path, flags);
     const int native = follow_flag(flags);
     return result(place.fd >= 0 ? futimens(place.fd, times) : utimensat(place.directory, place.path, times, native));
 }
@@ -254,7 +244,9 @@ enum { TYPE_TMPFS = 0x01021994, TYPE_PROC = 0x9fa0, TYPE_OTHER = 0x53484f41 /* "
 
 static long give_space(int outcome, const struct statvfs *s, struct linux_statfs *out)
 {
-    if (outcome == 0)
+    if (outcome == 0 && s->f_fsid == FILE_DEVICE_PROC)
+        *OUT(out) = (struct linux_statfs){.type = TYPE_PROC, .block_bytes = PAGE_BYTES, .name_bytes = MAXNAMLEN};
+    else if (outcome == 0)
         *OUT(out) = (struct linux_statfs){s->f_fsid == FILE_DEVICE_MEMORY ? TYPE_TMPFS : TYPE_OTHER,
                                           s->f_bsize,
                                           s->f_blocks,
@@ -273,16 +265,13 @@ static long give_space(int outcome, const struct statvfs *s, struct linux_statfs
 LINUX_CALL(fstatfs, int fd, struct linux_statfs *out)
 {
     struct statvfs space;
-    return give_space(fstatvfs(fd, &space), &space, out);
+    const struct note *note = note_of(fd);
+    return give_space(note && note->proc[0] ? statvfs(note->proc, &space) : fstatvfs(fd, &space), &space, out);
 }
 
 LINUX_CALL(statfs, const char *path, struct linux_statfs *out)
 {
     const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
     struct statvfs space;
-    struct stat status;
-    if (!place.proc[0])
-        return place.fd >= 0 ? linux_fstatfs(place.fd, out) : give_space(statvfs(place.path, &space), &space, out);
-    *OUT(out) = (struct linux_statfs){.type = TYPE_PROC, .block_bytes = PAGE_BYTES, .name_bytes = MAXNAMLEN};
-    return proc_status(place.proc, &status);
+    return give_space(statvfs(place.path, &space), &space, out);
 }

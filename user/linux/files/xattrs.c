@@ -11,14 +11,6 @@ static bool is_foreign(const char *name)
     return *guest_string(name) && strncmp(name, XATTR_PREFIX, sizeof XATTR_PREFIX - 1) != 0;
 }
 
-static struct place place_of(const char *path, unsigned link)
-{
-    const struct place place = place_at(LINUX_AT_FDCWD, path, link);
-    if (place.proc[0])
-        call_fail(ENOTSUP);
-    return place;
-}
-
 /* libc touches no more of a buffer. */
 static size_t used(size_t size)
 {
@@ -34,10 +26,8 @@ static long get_at(const char *path, unsigned link, const char *name, void *valu
 {
     if (is_foreign(name))
         return -ENOTSUP;
-    const struct place place = place_of(path, link);
-    if (place.fd >= 0)
-        return linux_fgetxattr(place.fd, name, value, size);
-    return result((link ? lgetxattr : getxattr)(place.path, guest_string(name), writable(value, used(size)), size));
+    return result(
+        (link ? lgetxattr : getxattr)(guest_string(path), guest_string(name), writable(value, used(size)), size));
 }
 
 LINUX_CALL(getxattr, const char *path, const char *name, void *value, size_t size)
@@ -57,10 +47,7 @@ LINUX_CALL(flistxattr, int fd, char *list, size_t size)
 
 static long list_at(const char *path, unsigned link, char *list, size_t size)
 {
-    const struct place place = place_of(path, link);
-    if (place.fd >= 0)
-        return linux_flistxattr(place.fd, list, size);
-    return result((link ? llistxattr : listxattr)(place.path, writable(list, used(size)), size));
+    return result((link ? llistxattr : listxattr)(guest_string(path), writable(list, used(size)), size));
 }
 
 LINUX_CALL(listxattr, const char *path, char *list, size_t size)
@@ -80,11 +67,8 @@ LINUX_CALL(fsetxattr, int fd, const char *name, const void *value, size_t size, 
 
 static long set_at(const char *path, unsigned link, const char *name, const void *value, size_t size, int flags)
 {
-    const struct place place = place_of(path, link);
-    if (place.fd >= 0)
-        return linux_fsetxattr(place.fd, name, value, size, flags);
-    return result(
-        (link ? lsetxattr : setxattr)(place.path, guest_string(name), readable(value, used(size)), size, flags));
+    return result((link ? lsetxattr : setxattr)(guest_string(path), guest_string(name), readable(value, used(size)),
+                                                size, flags));
 }
 
 LINUX_CALL(setxattr, const char *path, const char *name, const void *value, size_t size, int flags)
@@ -104,10 +88,7 @@ LINUX_CALL(fremovexattr, int fd, const char *name)
 
 static long remove_at(const char *path, unsigned link, const char *name)
 {
-    const struct place place = place_of(path, link);
-    if (place.fd >= 0)
-        return linux_fremovexattr(place.fd, name);
-    return result((link ? lremovexattr : removexattr)(place.path, guest_string(name)));
+    return result((link ? lremovexattr : removexattr)(guest_string(path), guest_string(name)));
 }
 
 LINUX_CALL(removexattr, const char *path, const char *name)

@@ -1,407 +1,240 @@
-/* The trees /proc and /sys, which exist only inside the runtime. proc_files.c lists their files; directories follow
- * from the paths. An open file is an anonymous copy of the text, which is made again when it is read from its start. */
+/* Serves the paths that libc's route brings to /proc and /sys. An open file is an anonymous copy of the text, which is
+ * made again when it is read from its start. For libc it is read-only, so that a write fails there and comes here. */
 #include <fcntl.h>
+#include <idl/file.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "proc.h"
+#include "proc_nodes.h"
 
-#define PROC_DEVICE 0xfffu
+__thread enum proc_use proc_use;
 
-/* ---- paths ---- */
-
-/* The rest of `path` after `directory`, or NULL if it is not below it. */
-static const char *below(const char *path, const char *directory)
-{
-    const size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (!path[length] || path[length] == '/') ? path + length : NULL;
-}
-
-static bool is_wildcard(char c)
-{
-    return c == '%' || c == '#';
-}
-
+/* Where a walk has led. */
 struct found {
-    const struct proc_file *row; /* the file, or the first one in the directory */
-    bool is_directory;
+    struct proc_tree tree;
+    struct vfs_place place;
+    const struct proc_file *file;
     struct proc_subject subject;
-    size_t number_end; /* where the row's # ends, if the path has that number; else 0 */
-    uid_t user, group;
 };
 
-/* Matches `path` against the start of a row's pattern. Returns what is left of the pattern, or NULL. */
-static const char *match(const struct proc_file *row, const char *path, struct found *found)
+static bool is_refused(void)
 {
-    const char *pattern = row->path;
-    *found = (struct found){.row = row};
-    for (; *path; pattern++) {
-        char *end = (char *)path + 1;
-        if (is_wildcard(*pattern)) {
-            const long number = *path >= '0' && *path <= '9' ? strtol(path, &end, 10) : -1;
-            if (number < (*pattern == '%') || number > INT32_MAX)
-                return NULL;
-            found->subject.outer = found->subject.number;
-            *(*pattern == '%' ? &found->subject.pid : &found->subject.number) = (int)number;
-            found->number_end = *pattern == '#' ? (size_t)(pattern + 1 - row->path) : 0;
-        } else if (*pattern != *path) {
-            return NULL;
-        }
-        path = end;
-    }
-    found->is_directory = *pattern == '/';
-    return !*pattern || found->is_directory ? pattern : NULL;
+    if (proc_use != PROC_ALLOWED)
+        proc_use = PROC_WAS_NEEDED;
+    return proc_use != PROC_ALLOWED;
 }
 
-static bool is_foreign(const struct found *found)
+/* `flags` are enum open_flags. */
+static err_t find(const char *path, bool follow, uint32_t flags, struct found *f)
 {
-    return found->subject.pid && found->subject.pid != getpid();
+    const struct vfs v = proc_vfs(memset(&f->tree, 0, sizeof f->tree));
+    if (is_refused())
+        return E_ACCESS;
+    const err_t err = vfs_open(&v, &(struct vfs_path){.text = path, .follow = follow}, flags, 0, &f->place);
+    if (err == E_READ_ONLY)
+        return f->place.exists ? E_ACCESS : E_NO_ENTRY;
+    if (err)
+        return err;
+    f->file = node_file(f->place.node.id);
+    f->subject = node_subject(&f->tree, f->place.node.id);
+    return E_OK;
 }
 
-/* Returns 0 or a negated errno value. */
-static long find(const char *path, struct found *found)
+static err_t advance(const char *path, bool follow, struct proc_stop *out)
 {
-    const struct proc_subject *s = &found->subject;
-    const struct proc_file *row = proc_files;
-    struct process_details process = {.user.effective = geteuid(), .user_group.effective = getegid()};
-    while (row->path && !match(row, path, found))
-        row++;
-    if (!row->path || (is_foreign(found) && shoal_process_details(s->pid, &process)))
-        return -ENOENT;
-    found->user = s->pid ? process.user.effective : 0;
-    found->group = s->pid ? process.user_group.effective : 0;
-    if (!found->number_end)
-        return 0;
-    if (row->is_private && is_foreign(found))
-        return -EACCES;
-    return proc_next_number(row->path, found->number_end, s->pid, s->outer, s->number) == s->number ? 0 : -ENOENT;
+    char head[2 * VFS_TARGET_BYTES];
+    struct proc_tree tree = {0};
+    const struct vfs v = proc_vfs(&tree);
+    struct vfs_stop stop = {.head = head};
+    if (is_refused())
+        return E_ACCESS;
+    const err_t err = vfs_advance(&v, &(struct vfs_path){.text = path, .follow = follow}, VFS_ROOT, &stop);
+    if (err)
+        return err;
+    out->kind = stop.kind;
+    out->file = tree.linked;
+    out->rest = stop.rest + (stop.kind == PATH_STOP_MOUNT); /* the ".." that leads to the root becomes "/." */
+    node_path(&tree, stop.kind == PATH_STOP_MOUNT || head[0] == '/' ? VFS_ROOT : stop.directory, out->head);
+    strlcat(out->head, "/", sizeof out->head);
+    strlcat(out->head, head, sizeof out->head);
+    return E_OK;
 }
 
-/* Whether it is /proc/PID/`name`, for any pid. */
-static bool is_of_process(const char *canonical, const char *name)
+/* ---- texts and attributes ---- */
+
+/* Returns 0, and then the caller frees the text, or an errno value. */
+static int text_of(const struct proc_file *file, const struct proc_subject *s, char **text_out, size_t *bytes_out)
 {
-    const size_t prefix = strlen("/proc/"), digits = below(canonical, "/proc") && canonical[prefix - 1]
-                                                         ? strspn(canonical + prefix, "0123456789")
-                                                         : 0;
-    return digits && canonical[prefix + digits] == '/' && strcmp(canonical + prefix + digits + 1, name) == 0;
-}
-
-static bool is_name(const char *path, size_t length, const char *name)
-{
-    return length == strlen(name) && strncmp(path, name, length) == 0;
-}
-
-/* A link in /sys leads up and then down to a directory there. */
-static void follow_sys_link(char *canonical)
-{
-    const struct proc_file *row = proc_files;
-    struct found found;
-    char target[PATH_BYTES];
-    while (row->path && !(row->is_link && match(row, canonical, &found) && !found.is_directory))
-        row++;
-    if (!row->path || proc_readlink(canonical, target) < 0)
-        return;
-    const char *down = target;
-    for (; below(down, ".."); down += strlen("../"))
-        *strrchr(canonical, '/') = 0;
-    strrchr(canonical, '/')[1] = 0;
-    strlcat(canonical, down, PROC_PATH_BYTES);
-}
-
-/* Appends the names of `path`. It stops after a link that leads out of the trees, and returns the rest. */
-static const char *walk(char *canonical, const char *path, bool follow)
-{
-    for (path += strspn(path, "/"); *path; path += strspn(path, "/")) {
-        const size_t length = strcspn(path, "/"), used = strlen(canonical);
-        const bool follows_self = strcmp(canonical, "/proc") == 0 && (follow || path[length]);
-        if (is_of_process(canonical, "cwd") || is_of_process(canonical, "root"))
-            break;
-        if (is_name(path, length, "..") && used)
-            *strrchr(canonical, '/') = 0;
-        else if (follows_self && is_name(path, length, "thread-self"))
-            snprintf(canonical, PROC_PATH_BYTES, "/proc/%d/task/%d", getpid(), task.id);
-        else if (follows_self && is_name(path, length, "self"))
-            snprintf(canonical, PROC_PATH_BYTES, "/proc/%d", getpid());
-        else if (!is_name(path, length, ".") && snprintf(canonical + used, PROC_PATH_BYTES - used, "/%.*s", (int)length,
-                                                         path) >= (int)(PROC_PATH_BYTES - used))
-            call_fail(ENOENT);
-        path += length;
-        if (below(canonical, "/sys") && (follow || *path))
-            follow_sys_link(canonical);
-        if (!*canonical)
-            break;
-    }
-    return path;
-}
-
-static void leave_trees(struct place *place, const char *path)
-{
-    place->proc[0] = 0;
-    place->directory = AT_FDCWD;
-    place->path = path;
-}
-
-/* Another process may have another root, so its links cannot be followed. */
-static void follow_link(struct place *place, const char *rest, bool follow)
-{
-    struct found found;
-    if (!strstr(place->proc, "/fd/") && !is_of_process(place->proc, "root") && !is_of_process(place->proc, "cwd") &&
-        !is_of_process(place->proc, "exe"))
-        return;
-    if (find(place->proc, &found))
-        return;
-    if (is_foreign(&found))
-        call_fail(EACCES);
-    if (found.number_end) {
-        place->proc[0] = 0;
-        place->fd = found.subject.number;
-    } else if (is_of_process(place->proc, "root")) {
-        leave_trees(place, *rest ? rest - 1 : "/");
-    } else if (is_of_process(place->proc, "exe")) {
-        leave_trees(place, layout.path);
-    } else {
-        leave_trees(place, *rest ? rest : ".");
-        proc_locate(place, follow);
-    }
-}
-
-void proc_locate(struct place *place, bool follow)
-{
-    const bool is_relative = *place->path != '/';
-    const struct note *note = is_relative ? note_of(place->directory) : NULL;
-    if (follow && strcmp(place->path, "/etc/mtab") == 0) /* a link that container engines add to every image */
-        place->path = "/proc/mounts";
-    if (note && note->kind == NOTE_PROC_DIRECTORY)
-        strcpy(place->proc, note->proc);
-    else if (is_relative && place->directory == AT_FDCWD && *shoal_inherited_more()->proc_directory)
-        strcpy(place->proc, shoal_inherited_more()->proc_directory);
-    else if (!below(place->path, "/proc") && !below(place->path, "/sys"))
-        return;
-    const char *rest = walk(place->proc, place->path, follow);
-    if (!place->proc[0])
-        leave_trees(place, *rest ? rest - 1 : "/");
-    else if (*rest || follow)
-        follow_link(place, rest, follow);
-}
-
-/* ---- the working directory. Inside the trees, the C library's is the empty /proc or /sys of the image. ---- */
-
-static const char *top_of(const char *path)
-{
-    return below(path, "/proc") ? "/proc" : "/sys";
-}
-
-void proc_begin(void)
-{
-    char *directory = shoal_inherited_more()->proc_directory;
-    const char *real = (const char *)shoal_directory_span().address;
-    directory[PROC_PATH_BYTES - 1] = 0;
-    if (strcmp(real, "/proc") != 0 && strcmp(real, "/sys") != 0)
-        *directory = 0;
-    else if (!below(directory, real))
-        strcpy(directory, real);
-}
-
-long proc_enter(const char *path)
-{
-    struct found found;
-    const long error = find(path, &found);
-    if (error || !found.is_directory)
-        return error ? error : -ENOTDIR;
-    if (chdir(top_of(path)))
-        return -EACCES;
-    strcpy(shoal_inherited_more()->proc_directory, path);
-    return 0;
-}
-
-char *working_directory(char path[PATH_BYTES])
-{
-    const char *inside = shoal_inherited_more()->proc_directory;
-    return *inside ? strcpy(path, inside) : getcwd(path, PATH_BYTES);
-}
-
-/* ---- files ---- */
-
-/* Returns 0, and then the caller frees the text, or a negated errno value. */
-static long text_of(const struct found *found, char **text_out, size_t *bytes_out)
-{
-    const struct proc_file *file = found->row;
     int error = 0;
-    if (file->is_private && is_foreign(found))
-        return -EACCES;
+    if (file->is_private && s->pid != getpid())
+        return EACCES;
     *text_out = NULL;
     FILE *to = open_memstream(text_out, bytes_out);
     if (!to)
-        return -ENOMEM;
+        return ENOMEM;
     if (file->text)
         fputs(file->text, to);
     else if (file->write)
-        file->write(to, found->subject.number);
+        file->write(to, s->number);
     else if (file->of_part)
-        file->of_part(to, &found->subject, file->part);
+        file->of_part(to, s, file->part);
     else
-        error = file->of_process(to, &found->subject);
+        error = file->of_process(to, s);
     const bool failed = ferror(to);
     if (fclose(to) == 0 && !failed && !error)
         return 0;
     free(*text_out);
-    return error ? -error : -ENOMEM;
+    return error ? error : ENOMEM;
 }
 
-static long fill_copy(int fd, const struct found *found, bool is_new)
+err_t proc_link_text(const struct proc_file *link, const struct proc_subject *s, char target_out[PATH_BYTES])
+{
+    size_t bytes;
+    char *text;
+    switch (text_of(link, s, &text, &bytes)) {
+    case 0:
+        strlcpy(target_out, text, PATH_BYTES);
+        free(text);
+        return bytes < PATH_BYTES ? E_OK : E_TOO_LONG;
+    case ESRCH:
+    case ENOENT:
+        return E_NO_ENTRY;
+    case EACCES:
+        return E_ACCESS;
+    case ETIMEDOUT:
+        return E_TIMED_OUT;
+    case ENOMEM:
+        return E_NO_MEMORY;
+    default:
+        return E_IO;
+    }
+}
+
+static err_t read_link(const char *path, char target_out[PATH_BYTES])
+{
+    struct found f;
+    const err_t err = find(path, false, OPEN_NAME_ONLY, &f);
+    if (err)
+        return err;
+    return f.place.node.kind == FILE_SYMLINK ? proc_link_text(f.file, &f.subject, target_out) : E_INVALID;
+}
+
+static err_t attributes(const char *path, bool follow, struct file_attributes *out)
+{
+    char canonical[PROC_PATH_BYTES];
+    struct found f;
+    const struct vfs_node *node = &f.place.node;
+    const err_t err = find(path, follow, OPEN_NAME_ONLY, &f);
+    if (err)
+        return err;
+    node_path(&f.tree, node->id, canonical);
+    *out = (struct file_attributes){
+        node->kind, node->mode, 1, node->user, node->group, FILE_DEVICE_PROC, .inode = inode_of_path(canonical)};
+    if (node_ends_with(node->id, "/fd/#"))
+        out->mode = proc_descriptor_mode(&f.subject);
+    if (node_ends_with(node->id, "/task")) { /* programs count their threads by it */
+        out->links = 2;
+        for (int id = 0; id < INT32_MAX && (id = proc_next_thread(f.subject.pid, id)) >= 0; id++)
+            out->links++;
+    }
+    return E_OK;
+}
+
+/* ---- open files ---- */
+
+/* Returns 0 or an errno value. */
+static int fill_copy(handle_t copy, const struct found *f, bool is_new)
 {
     char *text;
     size_t bytes;
-    const long error = text_of(found, &text, &bytes);
+    uint32_t written = 0;
+    err_t err = E_OK;
+    const int error = text_of(f->file, &f->subject, &text, &bytes);
     if (error)
         return error;
-    const bool filled = pwrite(fd, text, bytes, 0) == (ssize_t)bytes && (is_new || !ftruncate(fd, (off_t)bytes));
+    for (size_t at = 0; !err && at < bytes; at += written)
+        err = file_write(copy, DEADLINE_NEVER, at, text + at, (uint32_t)MIN(bytes - at, FILE_WRITE_DATA_MAX), &written);
     free(text);
-    return filled ? 0 : -ENOMEM;
+    return err || (!is_new && file_truncate(copy, DEADLINE_NEVER, bytes)) ? ENOMEM : 0;
 }
 
-static long open_copy(const char *path, const struct found *found, int flags)
+/* The descriptor of a directory is one of the root, and its note says what it stands for. */
+static int open_found(const struct found *f, uint32_t flags, bool close_on_exec)
 {
-    struct note note = {.kind = NOTE_PROC_FILE};
-    const int fd = memfd_create("proc", flags & O_CLOEXEC ? MFD_CLOEXEC : 0);
+    const bool is_directory = f->place.node.kind == FILE_DIRECTORY;
+    struct note note = {.kind = is_directory ? NOTE_PROC_DIRECTORY : NOTE_PROC_FILE};
+    const int fd = is_directory ? open("/", O_RDONLY | O_DIRECTORY | (close_on_exec ? O_CLOEXEC : 0))
+                                : memfd_create("proc", close_on_exec ? MFD_CLOEXEC : 0);
     if (fd < 0)
-        return -errno;
-    strcpy(note.proc, path);
-    const long error = fill_copy(fd, found, true);
+        return -1;
+    shoal_fd_forbid_writes(fd);
+    if (flags & OPEN_WRITE)
+        note.proc_access = flags & OPEN_READ ? O_RDWR : O_WRONLY;
+    node_path(&f->tree, f->place.node.id, note.proc);
+    const int error = is_directory || !(flags & OPEN_READ) ? 0 : fill_copy(shoal_fd_handle(fd), f, true);
     if (!error && note_add(fd, note))
         return fd;
     close(fd);
-    return error ? error : -ENOMEM;
+    errno = error ? error : ENOMEM;
+    return -1;
+}
+
+static err_t open_path(const char *path, bool follow, uint32_t flags, bool close_on_exec, int *result_out)
+{
+    struct found f;
+    const err_t err = find(path, follow, flags, &f);
+    if (err)
+        return err;
+    if ((node_ends_with(f.place.node.id, "/fd") || node_ends_with(f.place.node.id, "/fdinfo")) &&
+        !proc_shows_files(f.subject.pid))
+        return E_ACCESS;
+    *result_out = open_found(&f, flags, close_on_exec);
+    return E_OK;
 }
 
 long proc_refresh(int fd, const struct note *note)
 {
-    struct found found;
-    return find(note->proc, &found) ? -ESRCH : fill_copy(fd, &found, false);
+    struct found f;
+    return find(note->proc, false, OPEN_READ, &f) ? -ESRCH : -fill_copy(shoal_fd_handle(fd), &f, false);
 }
 
-/* The descriptor is one of the root directory, and its note says what it stands for. */
-static long open_directory(const char *path, int flags)
+long proc_write(int fd, const struct iovec *pieces, int count)
 {
-    struct note note = {.kind = NOTE_PROC_DIRECTORY};
-    const int fd = open("/", O_RDONLY | O_DIRECTORY | (flags & O_CLOEXEC));
-    strcpy(note.proc, path);
-    if (fd < 0 || note_add(fd, note))
-        return result(fd);
-    close(fd);
-    return -ENOMEM;
+    char text[64] = "";
+    size_t bytes = 0;
+    struct found f;
+    const struct note *note = note_of(fd);
+    if (!note || note->proc_access == O_RDONLY)
+        return -EBADF;
+    const err_t err = find(note->proc, false, OPEN_WRITE, &f);
+    if (err)
+        return err == E_ACCESS ? -EACCES : -ESRCH;
+    for (int i = 0; i < count; bytes += pieces[i++].iov_len)
+        if (bytes < sizeof text && pieces[i].iov_len)
+            memcpy(text + bytes, pieces[i].iov_base, MIN(pieces[i].iov_len, sizeof text - 1 - bytes));
+    const int error = bytes ? f.file->set(&f.subject, text) : 0;
+    return error ? -error : (long)bytes;
 }
 
-long proc_open(const char *path, int flags)
+static const char *directory_path(int fd)
 {
-    struct found found;
-    const long error = find(path, &found);
-    if (error)
-        return error;
-    if ((flags & O_ACCMODE) != O_RDONLY)
-        return found.is_directory ? -EISDIR : -EACCES;
-    if (found.is_directory)
-        return is_foreign(&found) && is_of_process(path, "fd") ? -EACCES : open_directory(path, flags);
-    if (found.row->is_link || (flags & O_DIRECTORY))
-        return found.row->is_link ? -ELOOP : -ENOTDIR;
-    return open_copy(path, &found, flags);
+    const struct note *note = note_of(fd);
+    return note && note->kind == NOTE_PROC_DIRECTORY ? note->proc : NULL;
 }
 
-static ino_t inode_of(const char *path)
+void proc_begin(void)
 {
-    uint32_t hash = 2166136261u; /* FNV-1a */
-    while (*path)
-        hash = (hash ^ (uint8_t)*path++) * 16777619u;
-    return hash | 1;
-}
-
-static mode_t mode_of(const struct found *found)
-{
-    if (found->is_directory)
-        return S_IFDIR | 0555;
-    return found->row->is_link ? S_IFLNK | 0777 : S_IFREG | 0444;
-}
-
-long proc_status(const char *path, struct stat *status)
-{
-    struct found found;
-    const long error = find(path, &found);
-    if (error)
-        return error;
-    *status = (struct stat){.st_dev = PROC_DEVICE,
-                            .st_ino = inode_of(path),
-                            .st_mode = mode_of(&found),
-                            .st_nlink = 1,
-                            .st_uid = found.user,
-                            .st_gid = found.group,
-                            .st_blksize = PAGE_BYTES};
-    if (is_of_process(path, "task")) { /* programs count their threads by it */
-        status->st_nlink = 2;
-        for (int id = 0; id < INT32_MAX && (id = proc_next_thread(found.subject.pid, id)) >= 0; id++)
-            status->st_nlink++;
-    }
-    return 0;
-}
-
-long proc_readlink(const char *path, char target[PATH_BYTES])
-{
-    struct found found;
-    size_t bytes;
-    char *text;
-    long error = find(path, &found);
-    if (!error)
-        error = found.is_directory || !found.row->is_link ? -EINVAL : text_of(&found, &text, &bytes);
-    if (error)
-        return error;
-    strlcpy(target, text, PATH_BYTES);
-    free(text);
-    return (long)strlen(target);
-}
-
-/* ---- directories ---- */
-
-static bool name_entry(struct dirent *entry, const char *name, size_t length, int number, unsigned char type)
-{
-    const bool numbered = is_wildcard(name[length - 1]);
-    entry->d_namlen = (unsigned char)snprintf(entry->d_name, sizeof entry->d_name, numbered ? "%.*s%d" : "%.*s",
-                                              (int)(length - numbered), name, number);
-    entry->d_ino = inode_of(entry->d_name);
-    entry->d_type = type;
-    return true;
-}
-
-/* A position is a row of the table and the number for its #, so descriptors may be closed while they are listed. */
-#define POSITION(row, number) ((long)((row) + 1) << 32 | (number))
-
-bool proc_list(const char *path, long *position, struct dirent *entry)
-{
-    const char *previous = "";
-    struct found found;
-    if (*position < 2)
-        return name_entry(entry, "..", (size_t)++ * position, 0, DT_DIR);
-    for (const struct proc_file *file = proc_files; file->path; file++) {
-        const char *rest = match(file, path, &found);
-        if (!rest || !*rest)
-            continue;
-        const size_t length = strcspn(++rest, "/"), pattern_length = (size_t)(rest - file->path) + length;
-        const unsigned char type = file->is_link ? DT_LNK : DT_REG;
-        const bool numbered = is_wildcard(rest[length - 1]);
-        const bool repeats = strncmp(previous, rest, length + 1) == 0;
-        const long first = POSITION(file - proc_files, 0), least = MAX(*position - first, 0);
-        previous = rest;
-        if (repeats || least > (numbered ? INT32_MAX : 0))
-            continue;
-        const int number =
-            numbered ? proc_next_number(file->path, pattern_length, found.subject.pid, found.subject.number, (int)least)
-                     : 0;
-        if (number < 0)
-            continue;
-        *position = first + number + 1;
-        return name_entry(entry, rest, length, number, rest[length] ? DT_DIR : type);
-    }
-    errno = 0;
-    return false;
+    static const struct proc_mount mount = {advance, attributes, read_link, open_path, directory_path};
+    char *released = shoal_inherited_more()->proc_directory; /* from the runtime in a checkpoint of release 0.4 */
+    const char *current = (const char *)shoal_directory_span().address;
+    shoal_proc_mount = &mount;
+    released[PROC_PATH_BYTES - 1] = 0;
+    if (*released && current[1] && strncmp(released, current, strlen(current)) == 0)
+        (void)chdir(released);
+    *released = 0;
 }

@@ -1,6 +1,7 @@
-/* The contents of /proc and /sys. They know nothing of how a path is resolved: proc.c does that. */
+/* The contents of /proc and /sys. They know nothing of how a path is resolved: nodes.c does that. */
 #pragma once
 
+#include <shoal/proc_mount.h>
 #include <sys/resource.h>
 
 #include "../files/files.h"
@@ -17,6 +18,9 @@ struct proc_subject {
 /* Returns 0 or an errno value. */
 typedef int process_writer(FILE *to, const struct proc_subject *subject);
 typedef void part_writer(FILE *to, const struct proc_subject *subject, int part);
+typedef int process_setter(const struct proc_subject *subject, const char *text);
+/* Without a handle in the result, the link leads where its text says. */
+typedef err_t link_follower(const struct proc_subject *subject, struct linked_file *file_out);
 
 /* It has one of `text`, `write`, `of_process` and `of_part`. */
 struct proc_file {
@@ -25,26 +29,64 @@ struct proc_file {
     void (*write)(FILE *to, int number);
     process_writer *of_process;
     part_writer *of_part;
+    process_setter *set;
+    link_follower *follow;
     int part;
     bool is_link;
     bool is_private; /* only the process itself can read it */
 };
 
+/* ---- proc.c ---- */
+
+err_t proc_link_text(const struct proc_file *link, const struct proc_subject *subject, char target_out[PATH_BYTES]);
+
 /* ---- proc_files.c ---- */
 
 extern const struct proc_file proc_files[]; /* grouped by directory; ends with {0} */
-/* The lowest number from `least` on that the % or # at the end of `pattern` stands for, or -1. */
-int proc_next_number(const char *pattern, size_t length, pid_t pid, int outer, int least);
+int proc_mount_id(uint32_t device);
 
 /* ---- proc_process.c ---- */
 
 int proc_next_process(int least); /* 0 begins a new list */
 int proc_next_thread(pid_t pid, int least);
-int proc_next_descriptor(int least);
 size_t proc_count_processes(void);
 int process_limits(pid_t pid, struct rlimit limits[RLIM_NLIMITS]); /* returns 0 or an errno value */
-process_writer write_arguments, write_auxiliary, write_descriptor, write_directory, write_environment, write_limits,
-    write_mappings, write_name, write_pages, write_program, write_stat, write_status;
+int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text);
+process_writer write_arguments, write_auxiliary, write_environment, write_limits, write_name, write_pages,
+    write_program, write_stat, write_status;
+
+/* ---- links.c ---- */
+
+/* What an error of the process server means for a path. */
+err_t proc_error(err_t of_server);
+/* Rewrites the path for the caller, and returns it. */
+const char *proc_file_name(struct shown_name *name);
+bool proc_shows_files(pid_t pid);
+int proc_next_descriptor(pid_t pid, int least);
+err_t proc_take_descriptor(const struct proc_subject *subject, struct linked_file *file_out);
+uint32_t proc_descriptor_mode(const struct proc_subject *subject);
+process_writer write_descriptor, write_descriptor_state, write_directory, write_root;
+link_follower follow_descriptor, follow_directory, follow_program, follow_root;
+
+/* ---- maps.c, mapped_files.c ---- */
+
+process_writer write_mappings, write_mapping_sizes, write_mapping_sums;
+extern struct shown_mappings mapped_files;
+/* The range now shows this file, or with -1 none. */
+void mapped_files_set(uint64_t start, uint64_t bytes, int fd, uint64_t offset);
+void mapped_files_move(uint64_t from, uint64_t bytes, uint64_t to, uint64_t new_bytes);
+/* Leaves the name unchanged if no file is mapped there. */
+void mapped_file_at(uint64_t address, uint64_t *offset_out, struct shown_name *name_out);
+
+/* ---- socket_tables.c ---- */
+
+#define SOCKET_TABLE(family, type) ((family) << 8 | (type)) /* a part; the type of Unix sockets is 0 */
+part_writer write_sockets;
+
+/* ---- settings.c ---- */
+
+process_setter set_dump_filter, set_oom_adjustment, set_thread_name;
+process_writer write_dump_filter, write_oom_adjustment;
 
 /* ---- system.c ---- */
 

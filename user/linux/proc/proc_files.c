@@ -1,9 +1,11 @@
 /* The table of /proc and /sys, and the files that describe the machine. */
 #include <abi/paging.h>
+#include <abi/socket.h>
 #include <idl/net.h>
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/mounts.h>
 #include <shoal/network.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,17 +13,6 @@
 
 #include "processor.h"
 #include "topology.h"
-
-int proc_next_number(const char *pattern, size_t length, pid_t pid, int outer, int least)
-{
-    if (pattern[length - 1] == '%')
-        return proc_next_process(least);
-    if (strncmp(pattern, "/proc/%/fd/#", length) == 0)
-        return proc_next_descriptor(least);
-    if (strncmp(pattern, "/proc/%/task/#", length) == 0)
-        return proc_next_thread(pid, least);
-    return topology_next_number(pattern, length, outer, least);
-}
 
 static void write_own_pid(FILE *to, int unused)
 {
@@ -160,9 +151,21 @@ static void write_cpu_quota(FILE *to, int unused)
 static const struct mount {
     const char *source, *path, *type, *mode;
     int parent; /* counted from 1 */
-} mounts[] = {{"root", "/", "shoal", "rw", 1},         {"data", "/data", "shoal", "rw", 1},
-              {"tmpfs", "/dev/shm", "tmpfs", "rw", 1}, {"proc", "/proc", "proc", "ro", 1},
-              {"sysfs", "/sys", "sysfs", "ro", 1},     {"cgroup2", "/sys/fs/cgroup", "cgroup2", "ro", 5}};
+    uint32_t device;
+} mounts[] = {{"root", "/", "shoal", "rw", 1, FILE_DEVICE_IMAGE},
+              {"data", "/data", "shoal", "rw", 1, FILE_DEVICE_DATA},
+              {"tmpfs", "/dev/shm", "tmpfs", "rw", 1, FILE_DEVICE_MEMORY},
+              {"proc", "/proc", "proc", "rw", 1, FILE_DEVICE_PROC},
+              {"sysfs", "/sys", "sysfs", "ro", 1, FILE_DEVICE_PROC},
+              {"cgroup2", "/sys/fs/cgroup", "cgroup2", "ro", 5, FILE_DEVICE_PROC}};
+
+int proc_mount_id(uint32_t device)
+{
+    for (int id = 1; id <= (int)COUNT_OF(mounts); id++)
+        if (mounts[id - 1].device == device)
+            return id;
+    return 1;
+}
 
 static void write_mounts(FILE *to, int unused)
 {
@@ -170,13 +173,13 @@ static void write_mounts(FILE *to, int unused)
         fprintf(to, "%s %s %s %s 0 0\n", m->source, m->path, m->type, m->mode);
 }
 
-/* The device numbers are not those of stat, which would wait while /data is unavailable. */
 static void write_mount_tree(FILE *to, int unused)
 {
     for (int id = 1; id <= (int)COUNT_OF(mounts); id++) {
         const struct mount *m = &mounts[id - 1];
-        fprintf(to, "%d %d 4095:%d / %s %s - %s %s %s\n", id, m->parent, id, m->path, m->mode, m->type, m->source,
-                m->mode);
+        const uint32_t device = id == 1 && !shoal_root() ? FILE_DEVICE_BUNDLE : m->device;
+        fprintf(to, "%d %d %u:%u / %s %s - %s %s %s\n", id, m->parent, device >> 8, device & 0xff, m->path, m->mode,
+                m->type, m->source, m->mode);
     }
 }
 
@@ -190,6 +193,32 @@ _Static_assert(CPU_MASK_BITS == 256, "kernel_max");
 #define ID(group)    .of_part = write_group_id, .part = (group)
 #define CACHE(field) .of_part = write_cache_field, .part = offsetof(struct cache, field)
 
+/* clang-format off */
+#define PROCESS_FILES(in) \
+    {in "auxv", .of_process = write_auxiliary, .is_private = true}, \
+    {in "cgroup", .text = "0::/\n"}, \
+    {in "cmdline", .of_process = write_arguments}, \
+    {in "comm", .of_process = write_name, .set = set_thread_name}, \
+    {in "coredump_filter", .of_process = write_dump_filter, .set = set_dump_filter}, \
+    {in "cpuset", .text = "/\n"}, \
+    {in "cwd", .of_process = write_directory, .follow = follow_directory, .is_link = true}, \
+    {in "environ", .of_process = write_environment}, \
+    {in "exe", .of_process = write_program, .follow = follow_program, .is_link = true}, \
+    {in "fd/#", .of_process = write_descriptor, .follow = follow_descriptor, .is_link = true}, \
+    {in "fdinfo/#", .of_process = write_descriptor_state}, \
+    {in "limits", .of_process = write_limits}, \
+    {in "maps", .of_process = write_mappings}, \
+    {in "mountinfo", .write = write_mount_tree}, \
+    {in "mounts", .write = write_mounts}, \
+    {in "oom_score_adj", .of_process = write_oom_adjustment, .set = set_oom_adjustment}, \
+    {in "root", .of_process = write_root, .follow = follow_root, .is_link = true}, \
+    {in "smaps", .of_process = write_mapping_sizes}, \
+    {in "smaps_rollup", .of_process = write_mapping_sums}, \
+    {in "stat", .of_process = write_stat}, \
+    {in "statm", .of_process = write_pages}, \
+    {in "status", .of_process = write_status}
+/* clang-format on */
+
 const struct proc_file proc_files[] = {
     {"/proc/cgroups", .text = CONTROLLERS},
     {"/proc/cpuinfo", .write = write_cpus},
@@ -198,6 +227,11 @@ const struct proc_file proc_files[] = {
     {"/proc/meminfo", .write = write_memory},
     {"/proc/mounts", .write = write_mounts},
     {"/proc/net/route", .write = write_routes},
+    {"/proc/net/tcp", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_IPV4, SOCKET_STREAM)},
+    {"/proc/net/tcp6", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_IPV6, SOCKET_STREAM)},
+    {"/proc/net/udp", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_IPV4, SOCKET_DATAGRAM)},
+    {"/proc/net/udp6", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_IPV6, SOCKET_DATAGRAM)},
+    {"/proc/net/unix", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_UNIX, 0)},
     {"/proc/self", .write = write_own_pid, .is_link = true},
     {"/proc/stat", .write = write_cpu_times},
     {"/proc/swaps", .text = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"},
@@ -215,27 +249,8 @@ const struct proc_file proc_files[] = {
     {"/proc/uptime", .write = write_uptime},
     {"/proc/version", .text = "Linux version " LINUX_RELEASE " (Shoal)\n"},
     {"/proc/vmstat", .write = write_paging},
-    {"/proc/%/auxv", .of_process = write_auxiliary, .is_private = true},
-    {"/proc/%/cgroup", .text = "0::/\n"},
-    {"/proc/%/cmdline", .of_process = write_arguments},
-    {"/proc/%/comm", .of_process = write_name},
-    {"/proc/%/cwd", .of_process = write_directory, .is_link = true},
-    {"/proc/%/environ", .of_process = write_environment},
-    {"/proc/%/exe", .of_process = write_program, .is_link = true},
-    {"/proc/%/fd/#", .of_process = write_descriptor, .is_link = true, .is_private = true},
-    {"/proc/%/limits", .of_process = write_limits},
-    {"/proc/%/maps", .of_process = write_mappings, .is_private = true},
-    {"/proc/%/mountinfo", .write = write_mount_tree},
-    {"/proc/%/mounts", .write = write_mounts},
-    {"/proc/%/root", .text = "/", .is_link = true, .is_private = true},
-    {"/proc/%/stat", .of_process = write_stat},
-    {"/proc/%/statm", .of_process = write_pages},
-    {"/proc/%/status", .of_process = write_status},
-    {"/proc/%/task/#/cmdline", .of_process = write_arguments},
-    {"/proc/%/task/#/comm", .of_process = write_name},
-    {"/proc/%/task/#/stat", .of_process = write_stat},
-    {"/proc/%/task/#/statm", .of_process = write_pages},
-    {"/proc/%/task/#/status", .of_process = write_status},
+    PROCESS_FILES("/proc/%/"),
+    PROCESS_FILES("/proc/%/task/#/"),
     {"/sys/class/net/eth0", .text = "../../devices/virtual/net/eth0", .is_link = true},
     {"/sys/class/net/lo", .text = "../../devices/virtual/net/lo", .is_link = true},
     {SYS_CPU "cpu#/cache/index#/coherency_line_size", CACHE(line_bytes)},

@@ -1,13 +1,10 @@
 /* The contents of /proc/PID. They come from the process server, except for what only the process itself knows. */
 #include <abi/devices.h>
 #include <abi/paging.h>
-#include <fcntl.h>
-#include <idl/file.h>
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/affinity.h>
-#include <shoal/fd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -33,10 +30,13 @@ void proc_publish(void)
     spans[PART_DIRECTORY] = shoal_directory_span();
     spans[PART_LIMITS] = shoal_limits_span();
     spans[PART_IDS] = (struct process_span){(uint64_t)shoal_inherited_user(), 2 * sizeof(struct shown_ids)};
+    struct shown_files *files = (void *)((char *)parts + (SHOWN_FILES_VA - PROCESS_PARTS_VA));
+    shoal_show_descriptors(files);
+    files->mappings = (uint64_t)&mapped_files;
     __atomic_store_n(&parts->magic, PROCESS_PARTS_MAGIC, __ATOMIC_RELEASE);
 }
 
-/* ---- which processes, threads and descriptors there are ---- */
+/* ---- which processes and threads there are ---- */
 
 /* The latest list, sorted. Under the runtime's lock. */
 static uint32_t *pids;
@@ -109,14 +109,6 @@ int proc_next_thread(pid_t pid, int least)
         found = t->id >= least && (found < 0 || t->id < found) ? t->id : found;
     runtime_unlock();
     return found;
-}
-
-int proc_next_descriptor(int least)
-{
-    for (int fd = least; fd < shoal_fd_end(); fd++)
-        if (!trace_owns(fd) && fcntl(fd, F_GETFD) >= 0)
-            return fd;
-    return -1;
 }
 
 /* ---- figures ---- */
@@ -281,7 +273,7 @@ static err_t copy_part(FILE *to, pid_t pid, enum process_part part, bool is_text
     }
 }
 
-static int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text)
+int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text)
 {
     const err_t err = copy_part(to, pid, part, is_text, &(char){0});
     if (err == E_NOT_FOUND || err == E_NOT_SUPPORTED)
@@ -313,17 +305,6 @@ int write_program(FILE *to, const struct proc_subject *s)
     if (s->pid != getpid())
         return write_part(to, s->pid, PART_PROGRAM, true);
     fputs(layout.path, to);
-    return 0;
-}
-
-int write_directory(FILE *to, const struct proc_subject *s)
-{
-    char path[PATH_BYTES];
-    if (s->pid != getpid())
-        return write_part(to, s->pid, PART_DIRECTORY, true);
-    if (!working_directory(path))
-        return errno;
-    fputs(path, to);
     return 0;
 }
 
@@ -363,48 +344,9 @@ int write_limits(FILE *to, const struct proc_subject *s)
 
 /* ---- what only the process itself knows ---- */
 
-/* A server knows the path of an open directory only. */
-int write_descriptor(FILE *to, const struct proc_subject *s)
-{
-    char path[PATH_BYTES];
-    struct stat status;
-    const struct note *note = note_of(s->number);
-    if (note && (note->kind == NOTE_PROC_DIRECTORY || note->kind == NOTE_PROC_FILE))
-        fputs(note->proc, to);
-    else if (!ttyname_r(s->number, path, sizeof path) || !file_path(shoal_fd_handle(s->number), DEADLINE_NEVER, path))
-        fputs(path, to);
-    else if (fstat(s->number, &status))
-        return errno;
-    else if (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode))
-        fprintf(to, "%s:[%lu]", S_ISFIFO(status.st_mode) ? "pipe" : "socket", status.st_ino);
-    else
-        fprintf(to, "file:[%lu]", status.st_ino);
-    return 0;
-}
-
 int write_auxiliary(FILE *to, const struct proc_subject *s)
 {
     if (can_read(layout.auxiliary, layout.auxiliary_bytes))
         fwrite(layout.auxiliary, 1, layout.auxiliary_bytes, to);
-    return 0;
-}
-
-/* The kernel does not know which file a mapping shows, so only the program and the stack have names. */
-static const char *name_of_region(const struct region_info *r)
-{
-    if (r->memory && r->start >= layout.start && r->end <= layout.end)
-        return layout.path;
-    return r->start <= layout.first_stack_pointer && layout.first_stack_pointer < r->end ? "[stack]" : "";
-}
-
-int write_mappings(FILE *to, const struct proc_subject *s)
-{
-    struct region_info r = {0};
-    while (os_control(os_process(), OP_PROCESS_REGION, r.end, (uint64_t)&r, 0, 0).err == E_OK) {
-        const bool shared = (r.memory_flags & MEMORY_SHARED) && !(r.flags & VM_PRIVATE);
-        fprintf(to, "%08lx-%08lx %c%c%c%c %08lx 00:00 %lu %s\n", r.start, r.end, r.flags & VM_READ ? 'r' : '-',
-                r.flags & VM_WRITE ? 'w' : '-', r.flags & VM_EXEC ? 'x' : '-', shared ? 's' : 'p',
-                r.memory ? r.offset : 0, r.memory, name_of_region(&r));
-    }
     return 0;
 }

@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "../linux.h"
+#include "../proc/proc.h"
 
 #define MOVABLE_PROGRAM_ADDRESS 0x555555554000ull /* leaves room for brk to grow */
 #define STACK_BYTES_MIN         (256ull << 10)
@@ -58,6 +58,8 @@ static _Noreturn void refuse(const char *path, const char *step)
 static bool map_at(uint64_t from, uint64_t to, int protection, int fd, uint64_t offset)
 {
     const int flags = MAP_PRIVATE | MAP_FIXED | (fd < 0 ? MAP_ANONYMOUS : 0);
+    if (from < to && fd >= 0)
+        mapped_files_set(from, to - from, fd, offset);
     return from >= to || mmap((void *)from, to - from, protection, flags, fd, (off_t)offset) != MAP_FAILED;
 }
 
@@ -224,6 +226,17 @@ static void close_program_fd(const char *path)
     *fd = 0;
 }
 
+/* A program that was started from a descriptor gets the name of its file, if that has one. */
+static void name_open_program(uint64_t address)
+{
+    struct shown_name name = {0};
+    mapped_file_at(address, &(uint64_t){0}, &name);
+    if (!name.path[0])
+        return;
+    strcpy(layout.path, proc_file_name(&name));
+    (void)set_thread_name(&(struct proc_subject){.pid = getpid()}, strrchr(layout.path, '/') + 1);
+}
+
 int main(int argc, char **argv)
 {
     struct elf_linux elf;
@@ -239,6 +252,8 @@ int main(int argc, char **argv)
         refuse(path, "find the program");
     const struct loaded_file program = load_file(layout.path, MOVABLE_PROGRAM_ADDRESS, &elf);
     close_program_fd(path);
+    if (is_open_program(path))
+        name_open_program(program.start);
     const struct loaded_file first =
         *elf.interpreter ? load_file(strcpy(interpreter, elf.interpreter), 0, &elf) : program;
     layout.start = program.start;

@@ -4,9 +4,10 @@
 #include <sys/shm.h>
 #include <unistd.h>
 
-#include "../linux.h"
+#include "../proc/proc.h"
 
 #define BREAK_STEP_BYTES (1ull << 20)
+#define USER_ADDRESSES   (1ull << 47)
 
 static struct {
     uint64_t start, now, mapped_end;
@@ -44,11 +45,16 @@ LINUX_CALL(brk, uint64_t address)
 
 LINUX_CALL(mmap, void *at, size_t bytes, unsigned protection, int flags, int fd, off_t offset)
 {
-    return pointers_remapped(result((long)mmap(at, bytes, (int)protection, flags, fd, offset)));
+    const long start = result((long)mmap(at, bytes, (int)protection, flags, fd, offset));
+    if (start >= 0 && (flags & (MAP_ANONYMOUS | MAP_FIXED)) != MAP_ANONYMOUS)
+        mapped_files_set((uint64_t)start, bytes, flags & MAP_ANONYMOUS ? -1 : fd, (uint64_t)offset);
+    return pointers_remapped(start);
 }
 
 LINUX_CALL(munmap, void *at, size_t bytes)
 {
+    if ((uint64_t)at % PAGE_BYTES == 0 && bytes && ((uint64_t)at | bytes) < USER_ADDRESSES)
+        mapped_files_set((uint64_t)at, bytes, -1, 0); /* before another thread can map the range */
     return pointers_remapped(result(munmap(at, bytes)));
 }
 
@@ -103,7 +109,10 @@ LINUX_CALL(munlockall, void)
 
 LINUX_CALL(mremap, void *at, size_t bytes, size_t new_bytes, int flags, void *to)
 {
-    return pointers_remapped(result((long)mremap(at, bytes, new_bytes, flags, to)));
+    const long start = result((long)mremap(at, bytes, new_bytes, flags, to));
+    if (start >= 0)
+        mapped_files_move((uint64_t)at, bytes, (uint64_t)start, new_bytes);
+    return pointers_remapped(start);
 }
 
 LINUX_CALL(mincore, void *at, size_t bytes, unsigned char *resident)

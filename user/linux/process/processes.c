@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../files/files.h"
+#include "../proc/proc.h"
 
 #define THREAD_FLAGS (CLONE_VM | CLONE_FS | CLONE_FILES | CLONE_SIGHAND | CLONE_THREAD)
 #define COMMON_FLAGS                                                                                                   \
@@ -114,10 +114,31 @@ static long execute_open_file(int fd, char *const *arguments, char *const *envir
     return error;
 }
 
+/* A Linux program in an open directory starts from its descriptor, so that no rename redirects it. The interpreter of a
+ * script needs a name, and an SDK program would not close the descriptor. */
+static long execute_at(const struct place *place, char *const *arguments, char *const *environment)
+{
+    char absolute[PATH_BYTES];
+    struct elf_linux elf;
+    const int named = shoal_path_descriptor(place->directory, place->path);
+    if (named >= 0)
+        return execute_open_file(named, arguments, environment);
+    if ((place->directory == AT_FDCWD || *place->path == '/') && !shoal_path_at(AT_FDCWD, place->path, absolute))
+        return result(execve(absolute, arguments, environment));
+    const int fd = openat(place->directory, place->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const bool is_linux = shoal_fd_kind(fd) == FILE_REGULAR && !shoal_linux_program(fd, &elf);
+    const long error = is_linux ? execute_open_file(fd, arguments, environment) : 0;
+    close(fd);
+    if (error)
+        return error;
+    if (shoal_path_at(place->directory, place->path, absolute))
+        return -errno;
+    return result(execve(absolute, arguments, environment));
+}
+
 LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, char *const *environment, unsigned flags)
 {
     static char *const unnamed[] = {"", NULL};
-    char absolute[PATH_BYTES];
     struct stat status;
     if (flags & ~(LINUX_AT_EMPTY_PATH | LINUX_AT_SYMLINK_NOFOLLOW))
         return -EINVAL;
@@ -126,13 +147,17 @@ LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, ch
     environment = guest_vector(environment);
     if (place.fd >= 0)
         return execute_open_file(place.fd, arguments, environment);
-    path = place_path(&place);
+    path = place.path;
     if ((flags & LINUX_AT_SYMLINK_NOFOLLOW) && !fstatat(place.directory, path, &status, AT_SYMLINK_NOFOLLOW) &&
         S_ISLNK(status.st_mode))
         return -ELOOP;
-    if (place.directory == AT_FDCWD || *path == '/')
-        return result(execve(path, arguments, environment));
-    return shoal_path_at(place.directory, path, absolute) ? -errno : result(execve(absolute, arguments, environment));
+    if (place.directory != AT_FDCWD && *path != '/')
+        return execute_at(&place, arguments, environment);
+    proc_use = PROC_REFUSED; /* the new program looks its path up again, and then /proc/self has changed */
+    const long error = result(execve(path, arguments, environment));
+    const bool needs_proc = proc_use == PROC_WAS_NEEDED;
+    proc_use = PROC_ALLOWED;
+    return needs_proc ? execute_at(&place, arguments, environment) : error;
 }
 
 LINUX_CALL(execve, const char *path, char *const *arguments, char *const *environment)

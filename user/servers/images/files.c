@@ -141,6 +141,15 @@ static err_t serve_path(struct request *r, const struct file_path_in *in, struct
     return E_OK;
 }
 
+static err_t serve_name(struct request *r, const struct file_name_in *in, struct file_name_out *out)
+{
+    const struct entry *e = file_of(r)->entry;
+    const char *path = entry_path(layer_of(r), e, worker_of(r)->scratch);
+    *out = (struct file_name_out){.device = FILE_DEVICE_IMAGE, .inode = e->attributes.inode, .path = path ? path : ""};
+    out->path_length = (uint32_t)strlen(out->path);
+    return E_OK;
+}
+
 /* ---- attributes and state ---- */
 
 static err_t serve_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
@@ -211,6 +220,7 @@ const struct file_server file_handlers = {.read = serve_read,
                                           .readdir = serve_readdir,
                                           .list = serve_list,
                                           .path = serve_path,
+                                          .name = serve_name,
                                           .stat = serve_stat,
                                           .attributes = serve_attributes,
                                           .change = serve_change,

@@ -1,6 +1,7 @@
 /* Requests for the paths of a root. */
 #include "layer_events.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define SET_GROUP_ID 02000u
@@ -217,6 +218,29 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     return p.exists ? open_existing(l, entry_of(&p.node), in->flags, out) : open_new(l, &p, in->flags, out);
 }
 
+/* The request's handle keeps the object. A file that was removed cannot be copied into the layer. */
+static err_t serve_reopen(struct request *r, const struct directory_reopen_in *in, struct directory_reopen_out *out)
+{
+    struct layer *l = layer_of(r);
+    const struct vfs v = layer_vfs(l);
+    struct directory_open_at_out anew = {0};
+    struct vfs_place p;
+    struct object *o = object_hold(vfs_badge_of(r, in->opened));
+    if (!o)
+        return E_SYMLINK;
+    struct entry *e = o->layer == l ? o->entry : NULL;
+    object_release(o);
+    if (!e || e->attributes.kind != FILE_REGULAR)
+        return e ? E_NOT_SUPPORTED : E_SYMLINK;
+    if (!e->parent && in->flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND))
+        return E_READ_ONLY;
+    err_t err = vfs_open(&v, &(struct vfs_path){.start = (uintptr_t)e, .text = ""}, in->flags, 0, &p);
+    if (!err)
+        err = open_existing(l, e, in->flags, &anew);
+    *out = (struct directory_reopen_out){.file = anew.file, .file_give = true, .kind = anew.kind, .bytes = anew.bytes};
+    return err;
+}
+
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
 {
     const struct vfs v = layer_vfs(layer_of(r));
@@ -253,6 +277,22 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
         return err;
     stored_path(layer_of(r), e->stored, path);
     *out = (struct images_locate_out){path, (uint32_t)strlen(path)};
+    return E_OK;
+}
+
+err_t serve_stored_name(struct request *r, const struct images_name_in *in, struct images_name_out *out)
+{
+    char stored[STORED_PATH_BYTES];
+    const struct layer *l = layer_of(r);
+    const char *slash = strrchr(in->stored, '/');
+    const uint64_t number = slash ? strtoull(slash + 1, NULL, 10) : 0;
+    stored_path(l, number, stored);
+    const struct entry *e = number && strcmp(stored, in->stored) == 0 ? l->root : NULL;
+    for (uint32_t depth = 0; e && e->stored != number;)
+        e = next_entry(e, &depth);
+    if (!e || !(out->path = entry_path(l, e, worker_of(r)->scratch)))
+        return E_NO_ENTRY;
+    out->path_length = (uint32_t)strlen(out->path);
     return E_OK;
 }
 
@@ -331,6 +371,7 @@ static err_t serve_space(struct request *r, const struct names_space_in *in, str
 }
 
 const struct directory_server directory_handlers = {.open_at = serve_open,
+                                                    .reopen = serve_reopen,
                                                     .attributes_at = serve_attributes,
                                                     .make_at = serve_make,
                                                     .remove_at = serve_remove,

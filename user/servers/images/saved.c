@@ -8,8 +8,7 @@
 
 #define ENTRIES_PER_ANSWER (CAPTURE_SAVE_RECORD_MAX / sizeof(struct saved_entry))
 
-/* Parents come before their children. */
-static const struct entry *next_entry(const struct entry *e, uint32_t *depth)
+const struct entry *next_entry(const struct entry *e, uint32_t *depth)
 {
     if (e->first) {
         ++*depth;

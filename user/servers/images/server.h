@@ -61,6 +61,7 @@ static inline struct entry *entry_of(const struct vfs_node *node)
 }
 
 /* paths.c, files.c */
+err_t serve_stored_name(struct request *r, const struct images_name_in *in, struct images_name_out *out);
 extern const struct names_server path_handlers;
 extern const struct inotify_server inotify_handlers;
 extern const struct special_server special_handlers;
@@ -76,4 +77,6 @@ err_t xattrs_read(struct request *r, struct entry *e, const struct directory_xat
 void dns_start(void);
 
 /* saved.c */
+/* Parents come before their children. */
+const struct entry *next_entry(const struct entry *e, uint32_t *depth);
 extern const struct capture_server capture_handlers;

@@ -314,6 +314,32 @@ static err_t file_handle_path(struct request *r, const struct file_path_in *in, 
     return out->path_length > FILE_PATH_PATH_MAX ? E_TOO_LONG : E_OK;
 }
 
+static const char *path_of_file(const struct open_file *file)
+{
+    char *buffer = (char *)names_bulk;
+    if (file->kind == OPEN_BUNDLE_LIST)
+        return file->path;
+    if (file->kind == OPEN_PART) {
+        nodes_in_bundle(&names.nodes, nodes_of_part(&names.nodes, file->index), buffer);
+        return buffer;
+    }
+    if (is_pipe(file))
+        return pipe_of(file)->node == MEMFS_NONE ? NULL : memfs_path(&names.fs, pipe_of(file)->node, buffer);
+    return file->kind == OPEN_MEMORY || file->kind == OPEN_DEVICE ? memfs_path(&names.fs, file->index, buffer) : NULL;
+}
+
+static err_t file_handle_name(struct request *r, const struct file_name_in *in, struct file_name_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    const struct file_attributes a = attributes_of_file(file);
+    const char *path = path_of_file(file);
+    *out = (struct file_name_out){.device = a.device, .inode = a.inode, .path = path ? path : ""};
+    out->path_length = (uint32_t)strlen(out->path);
+    return out->path_length > FILE_NAME_PATH_MAX ? E_TOO_LONG : E_OK;
+}
+
 static uint64_t file_bytes(const struct open_file *file)
 {
     if (file->kind == OPEN_MEMORY)
@@ -520,6 +546,7 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .lock_test = locks_test,
                                           .flags = file_handle_flags,
                                           .path = file_handle_path,
+                                          .name = file_handle_name,
                                           .unread = file_handle_unread,
                                           .peek = file_handle_peek,
                                           .capacity = file_handle_capacity,

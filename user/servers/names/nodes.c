@@ -9,6 +9,11 @@ static uint64_t bundle_id(uint32_t part, size_t bytes)
     return NODE_BUNDLE | part << 8 | bytes;
 }
 
+uint64_t nodes_of_part(const struct nodes *tree, uint32_t part)
+{
+    return bundle_id(part, strlen(tree->bundle->parts[part].name));
+}
+
 static uint32_t part_of(uint64_t id)
 {
     return (uint32_t)id >> 8;

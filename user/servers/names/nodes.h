@@ -25,6 +25,7 @@ static inline bool node_is_in_memory(uint64_t id)
     return id != VFS_ROOT && id < NODE_BUNDLE;
 }
 
+uint64_t nodes_of_part(const struct nodes *tree, uint32_t part);
 struct vfs_node nodes_describe(const struct nodes *tree, uint64_t id);
 /* For an id that is not in memory. Returns the file, or NULL for a directory. */
 const struct bundle_part *nodes_in_bundle(const struct nodes *tree, uint64_t id, char path_out[BUNDLE_NAME_MAX + 1]);

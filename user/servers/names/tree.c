@@ -169,6 +169,21 @@ static err_t open_unnamed(struct request *r, const struct vfs_place *p, uint32_t
     return err;
 }
 
+static err_t open_existing(struct request *r, const struct vfs_node *node, uint32_t flags,
+                           struct directory_open_at_out *out)
+{
+    const uint32_t n = (uint32_t)node->id;
+    const bool truncates = node->kind == FILE_REGULAR && flags & OPEN_TRUNCATE;
+    if (!node_is_in_memory(node->id))
+        return open_bundle(node->id, flags, out);
+    if (truncates)
+        attributes_before_write(memfs_content(&names.fs, n), names.user);
+    const err_t err = open_memory(r, n, flags, out);
+    if (!err && truncates)
+        events_of_node(n, IN_MODIFY);
+    return err;
+}
+
 static err_t tree_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct vfs_path path;
@@ -178,19 +193,27 @@ static err_t tree_open(struct request *r, const struct directory_open_at_in *in,
         return err;
     if (in->flags & OPEN_UNNAMED)
         return open_unnamed(r, &p, in->flags, out);
-    if (p.exists && !node_is_in_memory(p.node.id))
-        return open_bundle(p.node.id, in->flags, out);
-    uint32_t n = (uint32_t)p.node.id;
-    if (!p.exists) {
-        if ((err = tree_store(&p, &n)))
-            return err;
-        views_note_open(n, in->flags, true);
-    }
-    const bool truncates = p.exists && p.node.kind == FILE_REGULAR && in->flags & OPEN_TRUNCATE;
-    if (truncates)
-        attributes_before_write(memfs_content(&names.fs, n), names.user);
-    if (!(err = open_memory(r, n, in->flags, out)) && truncates)
-        events_of_node(n, IN_MODIFY);
+    if (p.exists)
+        return open_existing(r, &p.node, in->flags, out);
+    uint32_t n;
+    if ((err = tree_store(&p, &n)))
+        return err;
+    views_note_open(n, in->flags, true);
+    return open_memory(r, n, in->flags, out);
+}
+
+static err_t tree_reopen(struct request *r, const struct directory_reopen_in *in, struct directory_reopen_out *out)
+{
+    struct directory_open_at_out anew = {0};
+    struct vfs_place p;
+    const struct open_file *file = open_of_badge(vfs_badge_of(r, in->opened));
+    if (!file || attributes_of_file(file).kind != FILE_REGULAR)
+        return file ? E_NOT_SUPPORTED : E_SYMLINK;
+    const uint64_t id = file->kind == OPEN_PART ? nodes_of_part(&names.nodes, file->index) : file->index;
+    err_t err = vfs_open(&vfs, &(struct vfs_path){.start = id, .text = ""}, in->flags, 0, &p);
+    if (!err)
+        err = open_existing(r, &p.node, in->flags, &anew);
+    *out = (struct directory_reopen_out){.file = anew.file, .file_give = true, .kind = anew.kind, .bytes = anew.bytes};
     return err;
 }
 
@@ -413,6 +436,7 @@ err_t tree_dispatch(const void *service, struct request *r)
 }
 
 const struct directory_server directory_handlers = {.open_at = tree_open,
+                                                    .reopen = tree_reopen,
                                                     .attributes_at = tree_attributes,
                                                     .make_at = tree_make,
                                                     .remove_at = tree_remove,

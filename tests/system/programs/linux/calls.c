@@ -694,6 +694,8 @@ int main(int argc, char **argv)
         return strcmp(argv[0], "other name") == 0 ? 7 : 1;
     if (argc == 2 && strcmp(argv[1], "--user") == 0)
         return (int)geteuid();
+    if (argc == 3 && strcmp(argv[1], "--exists") == 0)
+        return access(argv[2], F_OK) != 0;
     if (argc == 2 && strcmp(argv[1], "--abort") == 0)
         abort();
     if (argc == 2 && strcmp(argv[1], "--fault") == 0)
@@ -705,9 +707,10 @@ int main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "--count") == 0)
         return strlen(argv[argc - 1]) == strlen(argv[2]) ? argc / 100 : 0;
     if (argc > 2 && strcmp(argv[1], "--hold") == 0)
-        return hold_objects(argv[2], argv[3]);
+        return strcmp(argv[2], "root") == 0 ? hold_root(argv[3]) : hold_objects(argv[2], argv[3]);
     run_selected(tests, argv);
     run_selected(process_tests, argv);
+    run_selected(proc_tests, argv);
     printf("%d tests, %d failed\n", run, failed);
     return failed != 0;
 }

@@ -26,14 +26,14 @@ static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *node_ou
     TRY(id == VFS_ROOT ? view_get(view_of(v), ROOT_INODE, &inode) : view_get_named(view_of(v), id, &inode));
     *node_out = nodes_describe(inode);
     node_out->traits |= inode_is_removed(inode) ? VFS_REMOVED : 0;
-    return inode->fields.header.type == FILE_DIRECTORY ? E_OK : E_NO_ENTRY;
+    return node_out->kind == FILE_DIRECTORY || node_out->kind == FILE_REGULAR ? E_OK : E_NO_ENTRY;
 }
 
 static err_t find_slot(struct view *view, uint64_t id, struct slice name, struct slot *slot)
 {
     struct inode *directory;
     TRY(view_get(view, id, &directory));
-    return directory_find(view, directory, name, slot);
+    return directory->fields.header.type == FILE_DIRECTORY ? directory_find(view, directory, name, slot) : E_NO_ENTRY;
 }
 
 static err_t describe_in(struct view *view, uint32_t snapshot, uint64_t id, struct vfs_node *node_out)

@@ -250,14 +250,29 @@ static err_t on_list(struct request *r, const struct file_list_in *in, struct fi
     return events_after(err, opener_of(r), IN_ACCESS);
 }
 
-static err_t on_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
+static err_t give_path(struct request *r, const char **path_out, uint32_t *bytes_out)
 {
     struct array path = {0};
-    TRY(require_directory(r));
     err_t err = path_of_inode(&the_fs, opener_of(r)->file->id, &path);
     array_insert(&path, 0, (struct slice){MOUNT_POINT, strlen(MOUNT_POINT)});
-    out->path = request_output(r, &path, &out->path_length);
+    *path_out = request_output(r, &path, bytes_out);
     return err;
+}
+
+static err_t on_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
+{
+    TRY(require_directory(r));
+    return give_path(r, &out->path, &out->path_length);
+}
+
+static err_t on_name(struct request *r, const struct file_name_in *in, struct file_name_out *out)
+{
+    *out = (struct file_name_out){.device = FILE_DEVICE_DATA, .inode = opener_of(r)->file->id};
+    const err_t err = give_path(r, &out->path, &out->path_length);
+    if (err != E_NO_ENTRY)
+        return out->path_length > FILE_NAME_PATH_MAX ? E_TOO_LONG : err;
+    out->path_length = 0;
+    return E_OK;
 }
 
 static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
@@ -304,6 +319,7 @@ const struct file_server file_handlers = {.read = on_read,
                                           .readdir = on_readdir,
                                           .list = on_list,
                                           .path = on_path,
+                                          .name = on_name,
                                           .change = on_change,
                                           .sync = on_sync,
                                           .lock = serve_lock,

@@ -45,6 +45,14 @@ err_t request_look_up(const struct request *r, const char *absolute, struct inod
     return request_look_up_at(r, HANDLE_NONE, absolute, false, inode);
 }
 
+static err_t give_opened(struct opener *opener, handle_t *file_out)
+{
+    (void)events_after(E_OK, opener, IN_OPEN);
+    if (opener->has_truncated)
+        (void)events_after(E_OK, opener, IN_MODIFY);
+    return badge_create(opener, file_out);
+}
+
 static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     const char *path = in->path;
@@ -57,10 +65,25 @@ static err_t on_open(struct request *r, const struct directory_open_at_in *in, s
     out->file_give = true;
     if ((out->kind == FILE_PIPE || out->kind == FILE_SOCKET) && !(in->flags & OPEN_NAME_ONLY))
         return special_redirect(&opener, out);
-    (void)events_after(E_OK, &opener, IN_OPEN);
-    if (opener.has_truncated)
-        (void)events_after(E_OK, &opener, IN_MODIFY);
-    return badge_create(&opener, &out->file);
+    return give_opened(&opener, &out->file);
+}
+
+static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, struct directory_reopen_out *out)
+{
+    struct opener opener;
+    const uint64_t badge = vfs_badge_of(r, in->opened);
+    if (badge_hold(badge))
+        return E_SYMLINK;
+    const struct file *file = badge_opener(badge)->file;
+    badge_release(badge); /* the request's handle keeps it */
+    if (file->inode.fields.header.type != FILE_REGULAR)
+        return E_NOT_SUPPORTED;
+    const struct caller caller = {.user = badge_user(r->badge), .start = file->id, .writer = request_writer(r)};
+    TRY(opener_open(&the_fs, &caller, "", in->flags, 0, request_fence(r), &opener));
+    out->kind = FILE_REGULAR;
+    out->bytes = file_size(opener.file, &opener.file->inode);
+    out->file_give = true;
+    return give_opened(&opener, &out->file);
 }
 
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
@@ -217,6 +240,7 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
 }
 
 const struct directory_server directory_handlers = {.open_at = on_open,
+                                                    .reopen = on_reopen,
                                                     .attributes_at = on_attributes,
                                                     .make_at = on_make,
                                                     .remove_at = on_remove,

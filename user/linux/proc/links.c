@@ -1,0 +1,253 @@
+/* The links of /proc/PID: descriptors, the working directory, the root and the program. The process server copies
+ * another process's handles, so that process may be stopped or busy. */
+#include <abi/devices.h>
+#include <abi/directory.h>
+#include <abi/mounts.h>
+#include <fcntl.h>
+#include <idl/directory.h>
+#include <idl/file.h>
+#include <idl/process.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <shoal/files.h>
+#include <shoal/mounts.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "proc.h"
+
+err_t proc_error(err_t of_server)
+{
+    if (of_server == E_NOT_SUPPORTED || of_server == E_BAD_SYSCALL)
+        return E_ACCESS;
+    return of_server == E_NOT_FOUND ? E_NO_ENTRY : of_server;
+}
+
+/* ---- names ---- */
+
+/* A file without a name shows as one from O_TMPFILE does on Linux. */
+const char *proc_file_name(struct shown_name *name)
+{
+    if (name->path[0])
+        shoal_name_as_seen(name);
+    else
+        snprintf(name->path, sizeof name->path, "%s/#%lu (deleted)",
+                 name->device == FILE_DEVICE_DATA ? MOUNT_DATA : "/tmp", name->inode);
+    return name->path;
+}
+
+static void write_terminal(FILE *to, uint32_t device)
+{
+    enum { PTY_MAJOR = 136 };
+    if (DEVICE_MAJOR(device) == PTY_MAJOR)
+        fprintf(to, "/dev/pts/%u", DEVICE_MINOR(device));
+    else
+        fputs(device == DEVICE_PTY_MASTER ? "/dev/ptmx" : "/dev/tty", to);
+}
+
+/* Closes the file. */
+static int write_linked(FILE *to, const struct linked_file *file)
+{
+    struct file_attributes a;
+    struct shown_name name = {0};
+    const uint64_t deadline = shoal_linked_deadline(file);
+    const err_t err = shoal_linked_attributes(file, &a);
+    const bool is_named = !err && (!file_name(file->handle, deadline, &name.device, &name.inode, name.path) ||
+                                   (a.kind == FILE_DIRECTORY && !file_path(file->handle, deadline, name.path)));
+    os_handle_close(file->handle);
+    if (err)
+        return shoal_errno(err);
+    if (is_named && a.device != FILE_DEVICE_PIPES)
+        fputs(proc_file_name(&name), to);
+    else if (a.kind == FILE_TERMINAL)
+        write_terminal(to, device_of_inode(a.inode));
+    else if (a.kind == FILE_PIPE || a.kind == FILE_SOCKET)
+        fprintf(to, "%s:[%lu]", a.kind == FILE_PIPE ? "pipe" : "socket", a.inode);
+    else
+        fprintf(to, "%s:[%lu]", a.kind == FILE_REGULAR ? "file" : "anon_inode", a.inode);
+    return 0;
+}
+
+/* ---- descriptors ---- */
+
+/* The lowest one from *number on. Its flags include O_CLOEXEC. */
+static err_t find_descriptor(pid_t pid, int *number, bool wants_handle, struct linked_file *out)
+{
+    uint32_t found = 0, flags = 0;
+    bool closes = false;
+    *out = (struct linked_file){.descriptor = -1};
+    if (pid != getpid()) {
+        const err_t err = process_descriptor(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)*number,
+                                             wants_handle, &found, &flags, &closes, &out->handle);
+        *number = (int)found;
+        out->flags = (int)flags | (closes ? O_CLOEXEC : 0);
+        return proc_error(err);
+    }
+    for (int fd = *number; fd < shoal_fd_end(); fd++) {
+        const int own = trace_owns(fd) ? -1 : fcntl(fd, F_GETFD);
+        if (own < 0)
+            continue;
+        out->descriptor = *number = fd;
+        out->flags = fcntl(fd, F_GETFL) | (own ? O_CLOEXEC : 0);
+        return wants_handle ? os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, &out->handle) : E_OK;
+    }
+    return E_NO_ENTRY;
+}
+
+err_t proc_take_descriptor(const struct proc_subject *s, struct linked_file *out)
+{
+    int number = s->number;
+    const err_t err = find_descriptor(s->pid, &number, true, out);
+    if (err || number == s->number)
+        return err;
+    os_handle_close(out->handle);
+    out->handle = HANDLE_NONE;
+    return E_NO_ENTRY;
+}
+
+int proc_next_descriptor(pid_t pid, int least)
+{
+    struct linked_file unused;
+    return find_descriptor(pid, &least, false, &unused) ? -1 : least;
+}
+
+bool proc_shows_files(pid_t pid)
+{
+    struct linked_file unused;
+    return find_descriptor(pid, &(int){0}, false, &unused) != E_ACCESS;
+}
+
+uint32_t proc_descriptor_mode(const struct proc_subject *s)
+{
+    static const uint32_t modes[O_ACCMODE + 1] = {[O_RDONLY] = 0500, [O_WRONLY] = 0300, [O_RDWR] = 0700};
+    struct linked_file file;
+    return find_descriptor(s->pid, &(int){s->number}, false, &file) ? 0 : modes[file.flags & O_ACCMODE];
+}
+
+/* Of a descriptor that is itself a file of /proc or /sys; else NULL. */
+static const char *path_in_proc(const struct proc_subject *s)
+{
+    const struct note *note = s->pid == getpid() ? note_of(s->number) : NULL;
+    return note && note->proc[0] ? note->proc : NULL;
+}
+
+err_t follow_descriptor(const struct proc_subject *s, struct linked_file *out)
+{
+    return path_in_proc(s) ? E_OK : proc_take_descriptor(s, out);
+}
+
+int write_descriptor(FILE *to, const struct proc_subject *s)
+{
+    char terminal[PROC_PATH_BYTES];
+    struct linked_file file;
+    const char *known = path_in_proc(s);
+    if (known || (s->pid == getpid() && !ttyname_r(s->number, terminal, sizeof terminal))) {
+        fputs(known ? known : terminal, to);
+        return 0;
+    }
+    const err_t err = proc_take_descriptor(s, &file);
+    return err ? shoal_errno(err) : write_linked(to, &file);
+}
+
+int write_descriptor_state(FILE *to, const struct proc_subject *s)
+{
+    enum { LINUX_O_LARGEFILE = 0x8000 };
+    struct linked_file file;
+    struct file_attributes a;
+    const struct note *note = s->pid == getpid() ? note_of(s->number) : NULL;
+    uint64_t position = note ? (uint64_t)note->position : 0;
+    err_t err = proc_take_descriptor(s, &file);
+    if (!err && !(err = shoal_linked_attributes(&file, &a)) &&
+        (a.kind == FILE_REGULAR || (a.kind == FILE_DIRECTORY && !note)))
+        (void)file_seek(file.handle, shoal_linked_deadline(&file), 0, SEEK_CUR, &position);
+    os_handle_close(file.handle);
+    if (!err)
+        fprintf(to, "pos:\t%lu\nflags:\t0%o\nmnt_id:\t%d\nino:\t%lu\n", position,
+                open_flags_to_linux(file.flags) | (a.kind == FILE_REGULAR ? LINUX_O_LARGEFILE : 0),
+                proc_mount_id(a.device), a.inode);
+    return shoal_errno(err);
+}
+
+/* ---- directories and the program ---- */
+
+/* There is no handle for the caller's own, which its name leads to. */
+static err_t take_directory(pid_t pid, enum startup_handle slot, struct linked_file *out)
+{
+    *out = (struct linked_file){.descriptor = -1, .flags = O_PATH};
+    if (pid == getpid())
+        return E_OK;
+    return proc_error(process_directory(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, slot, &out->handle));
+}
+
+static bool is_own_root(handle_t root)
+{
+    struct handle_info its = {0}, own = {0};
+    (void)os_handle_info(root, &its);
+    (void)os_handle_info(shoal_root(), &own);
+    return its.serial == own.serial && its.badge == own.badge;
+}
+
+/* A path of a process with another root is looked up there, if the server of that root has it. */
+static err_t follow_name(const struct proc_subject *s, process_writer *write, struct linked_file *out)
+{
+    char path[PATH_BYTES];
+    struct linked_file root;
+    err_t err = take_directory(s->pid, STARTUP_ROOT, &root);
+    if (!err && s->pid != getpid() && !is_own_root(root.handle) &&
+        !(err = proc_link_text(&(struct proc_file){.of_process = write}, s, path)) &&
+        strncmp(path, MOUNT_DATA "/", sizeof MOUNT_DATA) != 0 && strcmp(path, MOUNT_DATA) != 0) {
+        const handle_t server = root.handle ? root.handle : os_startup_handle(STARTUP_NAMES);
+        *out = (struct linked_file){.descriptor = -1, .flags = O_PATH};
+        if (directory_open_at(server, shoal_linked_deadline(out), OPEN_NAME_ONLY, 0, false, path, server, &out->handle,
+                              NULL, NULL))
+            err = E_ACCESS;
+    }
+    os_handle_close(root.handle);
+    return err;
+}
+
+int write_directory(FILE *to, const struct proc_subject *s)
+{
+    char path[PATH_BYTES];
+    struct linked_file directory;
+    if (s->pid == getpid()) {
+        if (!getcwd(path, sizeof path))
+            return errno;
+        fputs(path, to);
+        return 0;
+    }
+    if (take_directory(s->pid, STARTUP_DIRECTORY, &directory) || !directory.handle)
+        return write_part(to, s->pid, PART_DIRECTORY, true);
+    return write_linked(to, &directory);
+}
+
+int write_root(FILE *to, const struct proc_subject *s)
+{
+    struct linked_file top;
+    const err_t err = take_directory(s->pid, STARTUP_TOP, &top);
+    if (top.handle)
+        return write_linked(to, &top);
+    fputs("/", to);
+    return shoal_errno(err);
+}
+
+err_t follow_root(const struct proc_subject *s, struct linked_file *out)
+{
+    const err_t err = take_directory(s->pid, STARTUP_TOP, out);
+    return err || out->handle ? err : follow_name(s, write_root, out);
+}
+
+/* After chroot, only the root is a working directory without a handle. */
+err_t follow_directory(const struct proc_subject *s, struct linked_file *out)
+{
+    err_t err = take_directory(s->pid, STARTUP_DIRECTORY, out);
+    if (!err && !out->handle)
+        err = take_directory(s->pid, STARTUP_TOP, out);
+    return err || out->handle ? err : follow_name(s, write_directory, out);
+}
+
+err_t follow_program(const struct proc_subject *s, struct linked_file *out)
+{
+    return follow_name(s, write_program, out);
+}

@@ -1,0 +1,123 @@
+/* /proc/PID/maps and smaps. */
+#include <abi/paging.h>
+#include <idl/process.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "proc.h"
+
+struct region {
+    struct region_info info;
+    uint64_t offset;
+    struct shown_name name; /* its inode is 0 unless it maps a file */
+};
+
+/* Moves on from the region, which is zero at first. E_NO_ENTRY after the last. */
+static err_t next_region(pid_t pid, struct region *r)
+{
+    const uint64_t address = r->info.end;
+    memset(r, 0, sizeof *r);
+    if (pid != getpid())
+        return proc_error(process_region(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, address, &r->offset,
+                                         &r->info, sizeof r->info, NULL, &r->name, sizeof r->name, NULL));
+    if (os_control(os_process(), OP_PROCESS_REGION, address, (uint64_t)&r->info, 0, 0).err)
+        return E_NO_ENTRY;
+    mapped_file_at(r->info.start, &r->offset, &r->name);
+    return E_OK;
+}
+
+static void write_region(FILE *to, pid_t pid, struct region *r)
+{
+    const struct region_info *i = &r->info;
+    const bool shared = (i->memory_flags & MEMORY_SHARED) && !(i->flags & VM_PRIVATE);
+    fprintf(to, "%08lx-%08lx %c%c%c%c %08lx 00:%02x %lu ", i->start, i->end, i->flags & VM_READ ? 'r' : '-',
+            i->flags & VM_WRITE ? 'w' : '-', i->flags & VM_EXEC ? 'x' : '-', shared ? 's' : 'p', r->offset,
+            r->name.device, r->name.inode);
+    for (const char *at = r->name.inode ? proc_file_name(&r->name) : ""; *at; at++) {
+        if (*at == '\n')
+            fputs("\\012", to);
+        else
+            fputc(*at, to);
+    }
+    if (pid == getpid() && i->start <= layout.first_stack_pointer && layout.first_stack_pointer < i->end)
+        fputs("[stack]", to);
+    fputc('\n', to);
+}
+
+static int after_last(err_t err)
+{
+    return err == E_NO_ENTRY ? 0 : shoal_errno(err);
+}
+
+int write_mappings(FILE *to, const struct proc_subject *s)
+{
+    struct region r = {0};
+    err_t err;
+    while (!(err = next_region(s->pid, &r)))
+        write_region(to, s->pid, &r);
+    return after_last(err);
+}
+
+static void write_resident(FILE *to, uint64_t pages)
+{
+    static const struct {
+        const char *name;
+        bool counts;
+    } rows[] = {{"Rss:", true},
+                {"Pss:", true},
+                {"Shared_Clean:", false},
+                {"Shared_Dirty:", false},
+                {"Private_Clean:", false},
+                {"Private_Dirty:", true},
+                {"Referenced:", true},
+                {"Anonymous:", true},
+                {"Swap:", false},
+                {"SwapPss:", false},
+                {"Locked:", false}};
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
+        fprintf(to, "%-16s%8llu kB\n", rows[i].name, rows[i].counts ? pages * PAGE_BYTES / 1024 : 0);
+}
+
+static uint64_t usable_pages(const struct region_info *i)
+{
+    return i->flags & VM_READ ? (i->end - i->start) / PAGE_BYTES : 0;
+}
+
+/* The kernel counts resident pages for a whole process. They are divided by size, so only their sum is exact. */
+int write_mapping_sizes(FILE *to, const struct proc_subject *s)
+{
+    struct process_details d;
+    struct region r = {0};
+    uint64_t usable = 0;
+    err_t err;
+    if (shoal_process_details(s->pid, &d))
+        return errno;
+    while (!next_region(s->pid, &r))
+        usable += usable_pages(&r.info);
+    r.info.end = 0;
+    for (uint64_t left = d.usage.resident_bytes / PAGE_BYTES; !(err = next_region(s->pid, &r));) {
+        const uint64_t pages = usable_pages(&r.info);
+        const uint64_t share = pages < usable ? (uint64_t)((__uint128_t)left * pages / usable) : left;
+        usable -= pages < usable ? pages : usable;
+        left -= share;
+        write_region(to, s->pid, &r);
+        fprintf(to, "Size:           %8lu kB\nKernelPageSize:        4 kB\nMMUPageSize:           4 kB\n",
+                (r.info.end - r.info.start) / 1024);
+        write_resident(to, share);
+        fprintf(to, "VmFlags: %s%s%s\n", r.info.flags & VM_READ ? "rd " : "", r.info.flags & VM_WRITE ? "wr " : "",
+                r.info.flags & VM_EXEC ? "ex " : "");
+    }
+    return after_last(err);
+}
+
+int write_mapping_sums(FILE *to, const struct proc_subject *s)
+{
+    struct process_details d;
+    if (shoal_process_details(s->pid, &d))
+        return errno;
+    fputs("00000000-7ffffffff000 ---p 00000000 00:00 0 [rollup]\n", to);
+    write_resident(to, d.usage.resident_bytes / PAGE_BYTES);
+    return 0;
+}
