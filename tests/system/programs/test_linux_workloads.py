@@ -15,8 +15,8 @@ from limits import HANG_S
 from sdk_build import TOP
 
 SCRIPTS = TOP / "tests/system/programs/linux"
-MONITORS = (*SHELL, "procps", "time", "tini", "util-linux", "sysvinit-utils", "ncurses-base", "htop", "lsof", "psmisc", "iproute2",
-            "hostname", "tmux")
+MONITORS = (*SHELL, "procps", "time", "tini", "util-linux", "sysvinit-utils", "ncurses-base", "htop", "lsof", "psmisc",
+            "iproute2", "hostname", "tmux")
 
 
 @pytest.fixture(scope="module")

@@ -58,7 +58,7 @@ static int write_linked(FILE *to, const struct linked_file *file)
     os_handle_close(file->handle);
     if (err)
         return shoal_errno(err);
-    if (is_named && a.device != FILE_DEVICE_PIPES)
+    if (is_named && (name.path[0] || a.kind == FILE_REGULAR || a.kind == FILE_DIRECTORY))
         fputs(proc_file_name(&name), to);
     else if (a.kind == FILE_TERMINAL)
         write_terminal(to, device_of_inode(a.inode));

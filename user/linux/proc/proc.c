@@ -168,8 +168,9 @@ static int open_found(const struct found *f, uint32_t flags, bool close_on_exec)
 {
     const bool is_directory = f->place.node.kind == FILE_DIRECTORY;
     struct note note = {.kind = is_directory ? NOTE_PROC_DIRECTORY : NOTE_PROC_FILE};
-    const int fd = is_directory ? open("/", O_RDONLY | O_DIRECTORY | (close_on_exec ? O_CLOEXEC : 0))
-                                : memfd_create("proc", close_on_exec ? MFD_CLOEXEC : 0);
+    const int for_open = close_on_exec ? O_CLOEXEC : 0;
+    const unsigned for_copy = close_on_exec ? MFD_CLOEXEC : 0;
+    const int fd = is_directory ? open("/", O_RDONLY | O_DIRECTORY | for_open) : memfd_create("proc", for_copy);
     if (fd < 0)
         return -1;
     shoal_fd_forbid_writes(fd);

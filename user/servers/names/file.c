@@ -325,6 +325,9 @@ static const char *path_of_file(const struct open_file *file)
     }
     if (is_pipe(file))
         return pipe_of(file)->node == MEMFS_NONE ? NULL : memfs_path(&names.fs, pipe_of(file)->node, buffer);
+    const struct memfs_node *name = file->kind == OPEN_MEMORY && file->name ? &names.fs.nodes[file->name] : NULL;
+    if (name && name->kind && name->linked && name->content == file->index) /* the hard link that was opened */
+        return memfs_path(&names.fs, file->name, buffer);
     return file->kind == OPEN_MEMORY || file->kind == OPEN_DEVICE ? memfs_path(&names.fs, file->index, buffer) : NULL;
 }
 

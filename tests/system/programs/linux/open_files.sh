@@ -9,6 +9,10 @@ for top in /tmp "${1:-/data}"; do
     [ "$(cat /dev/stdin /dev/stdin < numbers | wc -l)" = 10 ]
     sh -c 'echo first; echo second > /dev/stdout' >> appended
     [ "$(wc -l < appended)" = 2 ]
+    mkfifo fifo
+    [[ $(readlink /proc/self/fd/3 3<> fifo) != *deleted* ]]
+    touch draft && ln draft linked && rm draft
+    [ "$(readlink /proc/self/fd/3 3< linked)" = "$PWD/linked" ]
 
     mkdir a
     sh -c 'cd a; exec 5> held; kill -STOP $$' &
@@ -47,4 +51,4 @@ df -h . /data
 ip route
 ss -ltn
 findmnt /data
-echo all done
+echo 'all done'
