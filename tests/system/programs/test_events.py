@@ -86,5 +86,29 @@ def test_watches_pipes_and_sockets_move_with_their_task(sh):
     assert movable.finish(sh, "move") == "ready\nok\n"
 
 
+def test_a_job_watches_its_working_directory(sh):
+    assert sh(f"run --job --wait --name here {CHECK} working_directory >/dev/null 2>&1; job logs here") == "ok\n"
+
+
+def test_a_watch_ends_if_the_new_node_lacks_its_file(sh):
+    sh("for node in 1 2 3; do on $node touch /dev/shm/left; done")
+    target = movable.start(sh, "left", f"{CHECK} left_behind") % 3 + 1
+    sh(f"on {target} rm /dev/shm/left; job move left {target}")
+    assert movable.finish(sh, "left") == "ready\nok\n"
+
+
+def test_an_undo_takes_back_changes_of_named_pipes(sh):
+    sh("mkdir /data/undone; mkfifo /data/undone/old")
+    script = f"cd /data/undone; echo ready; {movable.waiting('go')}; mkfifo new; rm old; echo made; {movable.waiting('undone')}"
+    movable.start(sh, "undone", f"sh -ec '{script}'", "--checkpoint 1h")
+    sh("job suspend undone; job resume undone; touch /data/go.stop")
+    movable.await_output(sh, "undone", "made")
+    first, moves = sh("stat -c %i /data/undone/new"), movable.row(sh, "undone")["moves"]
+    sh("service stop fs", sh.running("undone", 1)[0])
+    movable.await_moves(sh, "undone", moves + 1)
+    movable.finish(sh, "undone")
+    assert sh("ls /data/undone") == "new\n" and sh("stat -c %i /data/undone/new") != first
+
+
 def test_a_watch_outlasts_the_server_of_data(sh):
     assert sh(f"on 1 {CHECK} restart | {{ read ready; service stop fs >/dev/null; cat; }}") == "ok\n"

@@ -111,6 +111,18 @@ def other_node():
         expect(*events)
 
 
+def working_directory():
+    watch(".", CREATE | MODIFY)
+    append("new")
+    expect((1, CREATE, "new"), (1, MODIFY, "new"))
+
+
+def left_behind():
+    watch("/dev/shm/left", DELETE_SELF)
+    pause("left")
+    expect((1, DELETE_SELF, ""), (1, IGNORED, ""))
+
+
 def restart():
     os.mkdir("/data/restart")
     watch("/data/restart", CREATE)
