@@ -86,7 +86,9 @@ def other_calls():
         os.posix_fallocate(file, 0, 10)
         for name in "fd":
             os.setxattr(f"{top}/calls/{name}", "user.a", b"1")
-        expect((number, MODIFY, "f"), (number, ATTRIB, "f"), (number, ATTRIB | ISDIR, "d"))
+        os.open(f"/proc/self/fd/{file}", os.O_WRONLY | os.O_TRUNC)
+        expect((number, MODIFY, "f"), (number, ATTRIB, "f"), (number, ATTRIB | ISDIR, "d"), (number, MODIFY, "f"))
+    assert watch("/proc/uptime", MODIFY) == -errno.ENOSPC
 
 
 def permissions(top):
