@@ -11,13 +11,13 @@ op open_at 1 "As names.open. `follow` applies to a final symbolic link"
   out u64 bytes
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IS_DIRECTORY, E_EXISTS, E_READ_ONLY, E_FULL
 
-op reopen 30 "Open the regular file or directory behind `opened` anew, even if it has no name. Its mode must allow that to the caller"
+op reopen 30 "Open the regular file behind `opened` anew, even if it has no name. Its mode must allow that to the caller"
   in  u32 flags
   in  handle opened
   out handle file
   out u32 kind
   out u64 bytes
-  fail E_SYMLINK, E_NOT_SUPPORTED, E_NOT_DIRECTORY, E_IS_DIRECTORY, E_READ_ONLY, E_FULL
+  fail E_SYMLINK, E_NOT_SUPPORTED, E_NOT_DIRECTORY, E_READ_ONLY, E_FULL
 
 op attributes_at 2 "struct file_attributes of a path"
   in  bool follow
