@@ -24,3 +24,13 @@ op exercise 4 "Read 64 KiB at this many thousandths of the index-th disk, then f
   out u64 flush_ns
   out u32 flush_error
   fail E_NOT_FOUND, E_RANGE, E_IO
+
+op open_data 5 "The block endpoint of the data partition on the index-th disk"
+  in  u32 index
+  out handle block
+  fail E_IO
+
+op add 6 "As `init`, but also if this node has a data partition. Releases up to 0.4 may take the new one for that"
+  in  u32 index
+  in  string serial[40]
+  fail E_NOT_FOUND, E_BUSY, E_IO, E_RANGE, E_READ_ONLY

@@ -42,3 +42,18 @@ op medium 8 "Whether /data exists and is kept in memory, as this node last learn
 
 op sync 9 "Commit the writes to all files that are open on this node, and wait for commits in flight"
   fail E_IO
+
+op disks 10 "As `status`, with one struct fs_disk_row for each store that fits, from the `first` on"
+  in  u32 first
+  lend out report
+  fail E_IO
+
+op scan 11 "Begin to use the data partitions that this node has gained. E_BUSY: it keeps its store in memory until it reboots"
+  fail E_IO, E_BUSY, E_NOT_SUPPORTED
+
+op drain 12 "Move the data of one of a node's several disks to the other stores, or with `undo` use it again. E_FULL: they lack the room. E_BUSY: it is needed for a replica. Needs the class admin"
+  in  u32 node
+  in  bool undo
+  in  string disk[47]
+  in  handle authority
+  fail E_NOT_FOUND, E_FULL, E_BUSY, E_IO, E_NO_RIGHT

@@ -3,7 +3,9 @@
 
 #include <abi/types.h>
 
-#define FS_STORES_MAX 88u
+#define FS_STORES_MAX      88u   /* in a ring with one store on each node */
+#define FS_MEMBERS_MAX     1280u /* in any ring */
+#define FS_DISK_NAME_BYTES 48u
 
 /* For file.lock: the owner of a writable shared mapping. It conflicts only with such a mapping on another node. */
 #define FS_LOCK_MAPPING UINT64_MAX
@@ -57,6 +59,11 @@ struct fs_store_row {
     uint64_t incomplete, damaged;          /* objects that the last pass left short of copies; with no good copy */
     uint64_t repaired, corrupt, collected; /* since the server started */
     char domain[32];
+};
+
+struct fs_disk_row {
+    struct fs_store_row store;
+    char disk[FS_DISK_NAME_BYTES]; /* its serial number, or as "disk1". Empty if it is away, or its node's only one */
 };
 
 enum fs_copy { FS_COPY_NONE = 0, FS_COPY_GOOD = 1, FS_COPY_MISSING = 2, FS_COPY_CORRUPT = 3, FS_COPY_UNREACHABLE = 4 };

@@ -43,8 +43,15 @@ static uint64_t exponential(uint64_t x)
     return (shift + 1) * ONE - fraction;
 }
 
-/* Leaves the weight of each node's domain in `rate`, and in `seed` whether the node is the first of its domain. */
-static uint32_t weigh_domains(struct hashring_node *nodes, uint32_t count)
+enum grouping { BY_DOMAIN, BY_HOST };
+
+static bool are_together(const struct hashring_node *a, const struct hashring_node *b, enum grouping grouping)
+{
+    return grouping == BY_DOMAIN ? a->domain == b->domain : a->id % HASHRING_HOSTS == b->id % HASHRING_HOSTS;
+}
+
+/* Leaves the weight of each node's group in `rate`, and in `seed` whether the node is the first of its group. */
+static uint32_t weigh_domains(struct hashring_node *nodes, uint32_t count, enum grouping grouping)
 {
     uint32_t domains = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -52,7 +59,7 @@ static uint32_t weigh_domains(struct hashring_node *nodes, uint32_t count)
         nodes[i].rate = 0;
         nodes[i].seed = 1;
         for (uint32_t k = 0; k < count; k++) {
-            if (nodes[k].domain == nodes[i].domain) {
+            if (are_together(&nodes[k], &nodes[i], grouping)) {
                 nodes[i].rate += nodes[k].weight;
                 nodes[i].seed &= k >= i;
             }
@@ -64,15 +71,12 @@ static uint32_t weigh_domains(struct hashring_node *nodes, uint32_t count)
 
 uint32_t hashring_prepare(struct hashring_node *nodes, uint32_t count)
 {
-    uint32_t domains = weigh_domains(nodes, count);
+    uint32_t domains = weigh_domains(nodes, count, BY_DOMAIN);
     uint64_t total = 0, replicas = HASHRING_REPLICAS;
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count; i++)
         total += nodes[i].weight;
-        if (domains < HASHRING_REPLICAS) {
-            nodes[i].rate = nodes[i].weight;
-            nodes[i].seed = 1;
-        }
-    }
+    if (domains < HASHRING_REPLICAS)
+        weigh_domains(nodes, count, BY_HOST);
     /* Domains heavy enough to hold every key drop out; the others share the remaining replicas. */
     for (uint32_t pass = 1; pass < HASHRING_REPLICAS; pass++) {
         for (uint32_t i = 0; i < count; i++) {
@@ -87,7 +91,8 @@ uint32_t hashring_prepare(struct hashring_node *nodes, uint32_t count)
         /* Correcting fully for a domain's weight would move keys to a new node's neighbours as well. */
         bool full = nodes[i].rate * replicas >= total;
         uint64_t weight = full ? 4 * nodes[i].rate : 3 * nodes[i].rate + nodes[i].weight; /* in quarters */
-        uint64_t rate = full ? RATE_FULL : exponential((weight * replicas << 26) / (4 * total) << 6);
+        uint64_t rate =
+            full ? RATE_FULL : exponential((uint64_t)(((wide_t)weight * replicas << 26) / (4 * (wide_t)total)) << 6);
         nodes[i].rate = (uint64_t)((wide_t)rate * (4 * ONE * nodes[i].weight / weight) >> 32) + 1;
         nodes[i].seed = mix(nodes[i].id + 0x9e3779b97f4a7c15ull);
     }
@@ -99,8 +104,8 @@ static bool beats(const struct candidate *a, const struct candidate *b)
     return (wide_t)a->draw * b->rate < (wide_t)b->draw * a->rate;
 }
 
-/* Ranks the nodes; with `spread`, only the best of each domain. */
-static struct ranking rank(const struct hashring_node *nodes, uint32_t count, uint64_t hash, bool spread)
+/* Ranks the best node of each group. */
+static struct ranking rank(const struct hashring_node *nodes, uint32_t count, uint64_t hash, enum grouping grouping)
 {
     struct ranking r = {0};
     for (uint32_t i = 0; i < count; i++) {
@@ -110,7 +115,7 @@ static struct ranking rank(const struct hashring_node *nodes, uint32_t count, ui
         c.draw = exponential(c.draw);
         uint32_t at = 0;
         while (at < r.count && at < HASHRING_REPLICAS - 1 &&
-               !(spread && nodes[r.best[at].index].domain == nodes[i].domain))
+               !are_together(&nodes[r.best[at].index], &nodes[i], grouping))
             at++;
         if (at == r.count)
             r.count++;
@@ -127,12 +132,12 @@ uint32_t hashring_place(const struct hashring_node *nodes, uint32_t count, uint6
                         uint32_t replicas[HASHRING_REPLICAS])
 {
     uint32_t placed = 0, wanted = count < HASHRING_REPLICAS ? count : HASHRING_REPLICAS;
-    for (bool spread = true; placed < wanted; spread = false) {
-        struct ranking r = rank(nodes, count, mix(key), spread);
+    for (enum grouping grouping = BY_DOMAIN; placed < wanted && grouping <= BY_HOST; grouping++) {
+        struct ranking r = rank(nodes, count, mix(key), grouping);
         for (uint32_t i = 0; i < r.count && placed < wanted; i++) {
             bool taken = false;
             for (uint32_t k = 0; k < placed; k++)
-                taken |= replicas[k] == r.best[i].index;
+                taken |= are_together(&nodes[replicas[k]], &nodes[r.best[i].index], BY_HOST);
             if (!taken)
                 replicas[placed++] = r.best[i].index;
         }

@@ -34,31 +34,33 @@ void host_log(struct fs *fs, const char *format, ...) {}
 
 void host_wake(struct event *event) {}
 
-err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
+err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory)
 {
     *bytes = sizeof disk;
     *in_memory = true;
     return E_OK;
 }
 
-err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
+err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
 {
     memcpy(to, disk + offset, bytes);
     return E_OK;
 }
 
-err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes)
+err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
 {
     memcpy(disk + offset, from, bytes);
     return E_OK;
 }
 
-err_t host_disk_flush(struct fs *fs)
+err_t host_disk_flush(struct fs *fs, uint32_t bay)
 {
     return E_OK;
 }
 
 UNREACHED(host_calendar_time)
+UNREACHED(host_disk_count)
+UNREACHED(host_disk_name)
 UNREACHED(host_format_level)
 UNREACHED(host_keep_get)
 UNREACHED(host_lock)

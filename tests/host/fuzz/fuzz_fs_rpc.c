@@ -37,7 +37,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct fs fs = {.sweep.mends = true};
     struct input in = {data, bytes};
-    struct store s = {.fs = &fs};
+    if (!fs.bay_count)
+        bay_add(&fs);
+    struct store s = {.fs = &fs, .bay = fs.bays};
     MUST(store_erase(&s) == E_OK);
     while (in.left) {
         serve(&s, &in);

@@ -74,7 +74,7 @@ void scenario_power_cuts(void)
             pause_for(SECOND);
         }
     }
-    EXPECT(on(1)->replica.store->format->version == 2);
+    EXPECT(on(1)->bays[0].replica.store->format->version == 2);
     EXPECT(on(1)->ring->epoch == 1); /* it was never in doubt */
     expect_no_garbage(on(1), 0);
 }

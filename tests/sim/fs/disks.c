@@ -5,15 +5,36 @@
 
 #define SECTOR 512u
 
-static struct disk *disk_of(const struct fs *fs)
+struct disk *disk_in(uint32_t node, uint32_t bay)
 {
-    return &world.nodes[fs->node].disk;
+    EXPECT(bay <= world.nodes[node].more_count);
+    return bay ? &world.nodes[node].more[bay - 1] : &world.nodes[node].disk;
 }
 
-err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
+void add_disk(uint32_t node, uint64_t bytes)
 {
-    *bytes = disk_of(fs)->bytes;
-    *in_memory = disk_of(fs)->in_memory;
+    struct disk *disk = disk_in(node, ++world.nodes[node].more_count);
+    *disk = (struct disk){.bytes = bytes};
+    erase_disk(disk);
+}
+
+err_t host_disk_count(struct fs *fs, uint32_t *count)
+{
+    *count = 1 + world.nodes[fs->node].more_count;
+    return E_OK;
+}
+
+const char *host_disk_name(struct fs *fs, uint32_t bay)
+{
+    static char name[16];
+    snprintf(name, sizeof name, "disk%u", bay);
+    return name;
+}
+
+err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory)
+{
+    *bytes = disk_in(fs->node, bay)->bytes;
+    *in_memory = disk_in(fs->node, bay)->in_memory;
     return E_OK;
 }
 
@@ -23,6 +44,8 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
            offset + bytes <= disk->bytes);
     world.transfers++;
     pause_for(disk->transfer_time + below(MILLISECOND / 4));
+    while (disk->stalled)
+        pause_for(SECOND);
     if (disk->broken || (disk->error_percent && below(100) < disk->error_percent))
         return E_IO;
     if (!writes && disk->failing_reads) {
@@ -40,17 +63,17 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     return E_OK;
 }
 
-err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
+err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
 {
-    TRY(check_transfer(disk_of(fs), offset, bytes, false));
-    disk_of(fs)->read_bytes += bytes;
-    memcpy(to, disk_of(fs)->cache + offset, bytes);
+    TRY(check_transfer(disk_in(fs->node, bay), offset, bytes, false));
+    disk_in(fs->node, bay)->read_bytes += bytes;
+    memcpy(to, disk_in(fs->node, bay)->cache + offset, bytes);
     return E_OK;
 }
 
-err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes)
+err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
 {
-    struct disk *disk = disk_of(fs);
+    struct disk *disk = disk_in(fs->node, bay);
     TRY(check_transfer(disk, offset, bytes, true));
     memcpy(disk->cache + offset, from, bytes);
     if (bytes == CHUNK_BYTES && disk->garbled_chunks) {
@@ -75,9 +98,9 @@ static void settle(struct disk *disk, uint64_t kept_percent, uint64_t garbled_pe
     disk->unflushed.bytes = 0;
 }
 
-err_t host_disk_flush(struct fs *fs)
+err_t host_disk_flush(struct fs *fs, uint32_t bay)
 {
-    struct disk *disk = disk_of(fs);
+    struct disk *disk = disk_in(fs->node, bay);
     if (disk->flushes_until_cut && --disk->flushes_until_cut == 0)
         cut_power_soon(fs->node);
     pause_for(MILLISECOND + below(19 * MILLISECOND));
@@ -97,7 +120,11 @@ void disk_lose_power(struct disk *disk)
 
 void blank_disk(uint32_t node)
 {
-    struct disk *disk = &world.nodes[node].disk;
+    erase_disk(&world.nodes[node].disk);
+}
+
+void erase_disk(struct disk *disk)
+{
     if (disk->cache)
         munmap(disk->cache, 2 * (size_t)(disk->medium - disk->cache));
     disk->cache =

@@ -208,13 +208,23 @@ static void start_clients(uint32_t node)
     host_spawn(on(node), file_client);
 }
 
+static bool has_several_disks;
+
+static struct disk *some_disk(uint32_t node)
+{
+    return disk_in(node, has_several_disks ? (uint32_t)below(1 + world.nodes[node].more_count) : 0);
+}
+
 static void restore_everything(void)
 {
     world.loss_percent = world.delay_percent = 0;
     for (uint32_t node = 1; node <= world.count; node++) {
         isolate(node, false);
-        world.nodes[node].disk.broken = false;
-        world.nodes[node].disk.error_percent = world.nodes[node].disk.flushes_until_cut = 0;
+        for (uint32_t bay = 0; bay <= world.nodes[node].more_count; bay++) {
+            struct disk *disk = disk_in(node, bay);
+            disk->broken = disk->stalled = false;
+            disk->error_percent = disk->flushes_until_cut = 0;
+        }
         if (!on(node)) {
             power_on(node);
             start_clients(node);
@@ -268,7 +278,7 @@ static void inject_lasting_fault(uint32_t node)
         world.level = TABLES_LEVEL_NOW;
     } else if (ordeal <= UPGRADE && !disk_lost) {
         power_off(node);
-        blank_disk(node);
+        erase_disk(some_disk(node));
         disk_lost = true;
     } else if (ordeal == DECAY) {
         for (int i = 0; i < 6; i++)
@@ -282,6 +292,13 @@ static void inject_lasting_fault(uint32_t node)
     }
 }
 
+static uint32_t drained_node;
+
+static void drain_task(struct fs *fs)
+{
+    (void)departure_drain_disk(fs, drained_node, below(2) ? "disk0" : "disk1", !below(3));
+}
+
 static void inject_fault(void)
 {
     uint32_t node = 1 + (uint32_t)below(world.count);
@@ -293,19 +310,24 @@ static void inject_fault(void)
     } else if (kind == 1) {
         power_off(node);
     } else if (kind == 2) {
-        world.nodes[node].disk.flushes_until_cut = 1 + (uint32_t)below(40);
+        some_disk(node)->flushes_until_cut = 1 + (uint32_t)below(40);
     } else if (kind == 3) {
         isolate(node, true);
+    } else if (kind == 4 && has_several_disks) {
+        some_disk(node)->stalled = true;
+    } else if (kind == 13 && has_several_disks && on(1) && ordeal != NEARLY_FULL) {
+        drained_node = node;
+        host_spawn(on(1), drain_task);
     } else if (kind <= 5) {
         world.nodes[node].drained ^= true;
     } else if (kind == 6) {
         world.loss_percent = (uint32_t)below(15);
         world.delay_percent = (uint32_t)below(30);
     } else if (kind == 7) {
-        world.nodes[node].disk.broken = true;
+        some_disk(node)->broken = true;
     } else if (kind == 8) {
-        world.nodes[node].disk.error_percent = (uint32_t)below(10);
-        world.nodes[node].disk.failing_reads = (uint32_t)below(20);
+        some_disk(node)->error_percent = (uint32_t)below(10);
+        some_disk(node)->failing_reads = (uint32_t)below(20);
     } else if (kind <= 12) {
         inject_lasting_fault(node);
     } else {
@@ -379,6 +401,8 @@ void scenario_faults(void)
         start_cluster(3, 8 << 20, false);
     else
         start_cluster(3 + (uint32_t)below(4), ordeal == UPGRADE ? 64 << 20 : 24 << 20, false);
+    for (uint32_t i = 0; has_several_disks && i < 5; i++)
+        add_disk(1 + (uint32_t)below(world.count), world.nodes[1].disk.bytes);
     host_log(on(1), "ordeal %u on %u nodes", ordeal, world.count);
     OK(make_directory(on(1), "a"));
     OK(make_directory(on(2), "b"));
@@ -426,5 +450,13 @@ void scenario_snapshot_faults(void)
 void scenario_quota_faults(void)
 {
     has_quotas = true;
+    scenario_faults();
+}
+
+void scenario_disk_faults(void)
+{
+    has_several_disks = true;
+    takes_snapshots = !below(3);
+    has_quotas = !takes_snapshots && below(2);
     scenario_faults();
 }

@@ -107,7 +107,8 @@ void power_off(uint32_t node)
     end_tasks_of(n->fs);
     n->fs = NULL;
     expire_grants();
-    disk_lose_power(&n->disk);
+    for (uint32_t bay = 0; bay <= n->more_count; bay++)
+        disk_lose_power(disk_in(node, bay));
     if (n->disk.in_memory)
         blank_disk(node);
 }

@@ -70,7 +70,14 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"large mount", scenario_large_mount},
                                            {"streamed repair", scenario_streamed_repair},
                                            {"cut repair", scenario_cut_repair},
-                                           {"long scrub", scenario_long_scrub}};
+                                           {"long scrub", scenario_long_scrub},
+                                           {"disk and node", scenario_disk_and_node},
+                                           {"stalled disk", scenario_stalled_disk},
+                                           {"drained disk", scenario_drained_disk},
+                                           {"few nodes", scenario_few_nodes},
+                                           {"moved disks", scenario_moved_disks},
+                                           {"largest ring", scenario_largest_ring},
+                                           {"disk faults", scenario_disk_faults}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

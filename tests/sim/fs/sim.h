@@ -55,7 +55,7 @@ struct disk {
     uint8_t *cache, *medium;
     uint64_t bytes;
     struct array unflushed; /* sector offsets */
-    bool in_memory, broken;
+    bool in_memory, broken, stalled;
     struct array bad_blocks;
     uint32_t failing_reads;     /* the next so many */
     uint32_t garbled_chunks;    /* the next so many writes of a whole chunk seem to work */
@@ -67,7 +67,8 @@ struct disk {
 
 struct node {
     struct fs *fs; /* NULL while it is off */
-    struct disk disk;
+    struct disk disk, more[BAYS_MAX - 1];
+    uint32_t more_count;
     bool isolated, drained;
     bool unaware; /* it is not told when its grants end */
     bool doomed;
@@ -114,7 +115,10 @@ struct fs *on(uint32_t node);
 err_t reach_raft(const struct fs *fs);
 
 /* disks.c */
-void blank_disk(uint32_t node);
+struct disk *disk_in(uint32_t node, uint32_t bay);
+void add_disk(uint32_t node, uint64_t bytes);
+void erase_disk(struct disk *disk);
+void blank_disk(uint32_t node); /* its first */
 void disk_lose_power(struct disk *disk);
 uint8_t *take_image(uint32_t node);
 void restore_image(uint32_t node, const uint8_t *image);
@@ -215,6 +219,13 @@ void scenario_large_mount(void);
 void scenario_streamed_repair(void);
 void scenario_cut_repair(void);
 void scenario_long_scrub(void);
+void scenario_disk_and_node(void);
+void scenario_stalled_disk(void);
+void scenario_drained_disk(void);
+void scenario_few_nodes(void);
+void scenario_moved_disks(void);
+void scenario_largest_ring(void);
+void scenario_disk_faults(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);

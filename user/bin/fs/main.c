@@ -15,6 +15,7 @@ static const char usage[] = "usage: fs status [--json]\n"
                             "       fs where PATH\n"
                             "       fs check [PATH]\n"
                             "       fs scrub [--no-wait]\n"
+                            "       fs drain NUMBER DISK [--undo]\n"
                             "       fs abandon NUMBER --accept-data-loss\n"
                             "       " QUOTA_SYNOPSIS "       fs snapshot create [NAME]\n"
                             "       fs snapshot list [--json] [--no-sizes]\n"
@@ -29,12 +30,54 @@ handle_t file_server(void)
     return server;
 }
 
-static int abandon_command(const char *number, bool accepted)
+static unsigned long node_number(const char *number)
 {
     char *end;
     unsigned long node = strtoul(number, &end, 10);
     if (*end || !node || node > UINT16_MAX)
         errx(2, "'%s' is not a node number; see `fs status`", number);
+    return node;
+}
+
+static const char *drain_error_text(err_t err)
+{
+    switch (err) {
+    case E_NO_RIGHT:
+        return "that needs the permission `admin`";
+    case E_NOT_FOUND:
+        return "`fs status` shows no such disk; for a node's only disk, use `nodes drain`";
+    case E_FULL:
+        return "the other stores lack the room for its data; delete files or add a disk";
+    case E_BUSY:
+        return "no other store can take its part of /data; first add a disk";
+    default:
+        return "its store does not answer; see `fs status`";
+    }
+}
+
+static int drain_command(char **words)
+{
+    bool undo = false;
+    const struct cli_option fs_drain_options[] = {CLI_FLAG("undo", 0, &undo), CLI_END};
+    struct cli_parser p = {.min = 2, .max = 2};
+    if (!cli_parse(&p, fs_drain_options, words))
+        return cli_usage(&p, usage);
+    const uint32_t node = (uint32_t)node_number(p.operands[0]);
+    const char *disk = p.operands[1];
+    const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
+    const err_t err = cluster ? fs_drain(file_server(), DEADLINE_NEVER, node, undo, disk, cluster) : E_NO_RIGHT;
+    if (err)
+        errx(1, "disk '%s' of node %u: %s", disk, node, drain_error_text(err == E_TOO_LONG ? E_NOT_FOUND : err));
+    char action[CONTROL_ACTION_BYTES];
+    snprintf(action, sizeof action, "fs drain %u %s%s", node, disk, undo ? " --undo" : "");
+    control_event_report(cluster, NULL, node, action);
+    puts(undo ? "The disk joins /data again." : "The disk can be removed once `fs status` shows it as spare.");
+    return 0;
+}
+
+static int abandon_command(const char *number, bool accepted)
+{
+    const unsigned long node = node_number(number);
     if (!accepted)
         errx(1, "writes that only abandoned stores hold are lost permanently; add --accept-data-loss to go ahead");
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
@@ -76,6 +119,8 @@ static int fs_command(char **words)
         return cli_parse(&p, fs_options, words) ? usage_command(json) : cli_usage(&p, usage);
     if (!strcmp(verb, "quota") && !json)
         return quota_command(words);
+    if (!strcmp(verb, "drain") && !json)
+        return drain_command(words);
     if (!strcmp(verb, "scrub") && !json)
         return cli_parse(&p, fs_scrub_options, words) ? scrub_command(!no_wait) : cli_usage(&p, usage);
     const bool abandons = !strcmp(verb, "abandon");

@@ -55,7 +55,8 @@ static void print_time_left(uint32_t seconds)
 static void print_store(const struct fs_store_row *row)
 {
     if (!row->total_bytes) {
-        printf("%4u %s\n", row->node, control_store_state_text(row->state));
+        printf("%4u %s%s", row->node, control_store_state_text(row->state),
+               row->state == FS_STORE_SPARE ? ", cannot be used; see `log`" : "");
         return;
     }
     printf("%4u %-7s %-8s %7s %7s %9lu %8lu %8lu %s", row->node, control_store_state_text(row->state),
@@ -68,7 +69,6 @@ static void print_store(const struct fs_store_row *row)
         printf(", %lu short of replicas", row->incomplete);
     if (row->damaged)
         printf(", %lu damaged (see `fs check`)", row->damaged);
-    putchar('\n');
 }
 
 int status_command(bool json)
@@ -86,8 +86,12 @@ int status_command(bool json)
         printf(", %s free of %s, epoch %u\n", human_size(s->free_bytes).text, human_size(s->total_bytes).text,
                s->epoch);
         puts("NODE STATE   DOMAIN      SIZE    FREE REGISTERS   CHUNKS REPAIRED ACTIVITY");
-        for (uint32_t i = 0; i < s->store_count; i++)
+        for (uint32_t i = 0; i < s->store_count; i++) {
             print_store(&report->stores[i]);
+            if (report->disks[i][0])
+                printf(" [%s]", report->disks[i]);
+            putchar('\n');
+        }
         print_warning();
         if (s->health == FS_UNAVAILABLE)
             puts("Bring the missing stores back. For each that is permanently lost, run `fs abandon NUMBER`.");

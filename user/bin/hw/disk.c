@@ -3,6 +3,7 @@
 
 #include <abi/hardware.h>
 #include <cli/json.h>
+#include <control/storage.h>
 #include <idl/disks.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -137,7 +138,9 @@ static bool confirm(const struct disk_row *row)
 static int refuse(const struct disk_row *row, err_t err)
 {
     static const char *const reasons[E_COUNT] = {[E_BUSY] = "this node uses it; boot with `disk = none` to erase it",
-                                                 [E_EXISTS] = "this node already has a log and a data partition",
+                                                 [E_EXISTS] =
+                                                     "this node already has a log and a data partition; a second needs "
+                                                     "a cluster at format level 6 (see `upgrade status`)",
                                                  [E_RANGE] = "it is smaller than 6 MiB",
                                                  [E_READ_ONLY] = "it is read-only"};
     return fail("cannot initialise %s: %s", name_of(row).bytes, reasons[err] ? reasons[err] : os_error_text(err));
@@ -156,16 +159,22 @@ static int initialise(const char *word, bool confirmed)
     if (!confirmed && !confirm(row))
         return fail("nothing was erased: the answer was not %s", name_of(row).bytes);
     err_t err = disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
+    const bool adds = err == E_EXISTS && control_storage_takes_disks();
+    if (adds)
+        err = disks_add(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
     if (err == E_OK)
         err = read_rows();
     if (err != E_OK)
         return refuse(row, err);
     struct disk_row *shown = &rows[row - rows];
     bool selected = shown->in_use;
-    shown->in_use = was_in_use; /* until the reboot */
+    const bool is_added = adds && control_storage_scan() == E_OK;
+    shown->in_use = was_in_use || is_added; /* until the reboot */
     print_table(shown, 1);
     if (!selected)
         puts("The `disk` setting in shoal.conf does not select this disk.");
+    else if (is_added)
+        puts("It joins /data; see `fs status`.");
     else if (!was_in_use)
         puts("Run `reboot` to start using it.");
     return 0;

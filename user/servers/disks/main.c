@@ -71,7 +71,7 @@ static bool some_unreadable(void)
 static bool is_in_use(const struct disk *disk)
 {
     return is_selected(disk) &&
-           (disk->volume.gpt.partitions[DISK_ROLE_LOG].bytes || disk == with_partition(DISK_ROLE_DATA, 0));
+           (disk->volume.gpt.partitions[DISK_ROLE_LOG].bytes || disk->volume.gpt.partitions[DISK_ROLE_DATA].bytes);
 }
 
 static void claim(struct disk *disk)
@@ -156,6 +156,15 @@ static err_t handle_open(struct request *r, const struct disks_open_in *in, stru
     return E_OK;
 }
 
+static err_t handle_open_data(struct request *r, const struct disks_open_data_in *in, struct disks_open_data_out *out)
+{
+    const struct disk *disk = in->index < inventory.count ? &inventory.disks[in->index] : NULL;
+    if (!disk || !is_selected(disk) || !disk->volume.gpt.partitions[DISK_ROLE_DATA].bytes)
+        return E_IO;
+    out->block_give = true;
+    return inventory_open(disk, disk->volume.gpt.partitions[DISK_ROLE_DATA], &out->block) ? E_IO : E_OK;
+}
+
 static err_t handle_list(struct request *r, const struct disks_list_in *in, struct disks_list_out *out)
 {
     static struct disk_row row;
@@ -181,28 +190,38 @@ static err_t handle_list(struct request *r, const struct disks_list_in *in, stru
     return E_OK;
 }
 
-static err_t initialise(struct disk *disk)
+static err_t initialise(struct disk *disk, bool adds)
 {
     if (disk->read_only)
         return E_READ_ONLY;
     if (is_in_use(disk))
         return disk->volume.content == DISK_CHECKING ? volume_add_data(&disk->volume) : E_BUSY;
     bool has_log = is_selected(disk) && with_partition(DISK_ROLE_LOG, 0);
-    if (has_log && (with_partition(DISK_ROLE_DATA, 0) || with_content(DISK_CHECKING)))
+    if (has_log && !adds && (with_partition(DISK_ROLE_DATA, 0) || with_content(DISK_CHECKING)))
         return E_EXISTS; /* a second data partition could be mistaken for the first */
     return volume_erase(&disk->volume, !has_log);
 }
 
-static err_t handle_init(struct request *r, const struct disks_init_in *in, struct disks_init_out *out)
+static err_t initialise_named(uint32_t index, const char *serial, bool adds)
 {
     inventory_refresh();
-    struct disk *disk = in->index < inventory.count ? &inventory.disks[in->index] : NULL;
-    if (!disk || !disk->present || strcmp(disk->serial, in->serial) != 0)
+    struct disk *disk = index < inventory.count ? &inventory.disks[index] : NULL;
+    if (!disk || !disk->present || strcmp(disk->serial, serial) != 0)
         return E_NOT_FOUND;
-    err_t err = initialise(disk);
+    err_t err = initialise(disk, adds);
     if (err == E_OK)
         report(disk, "was initialised by the operator");
     return err;
+}
+
+static err_t handle_init(struct request *r, const struct disks_init_in *in, struct disks_init_out *out)
+{
+    return initialise_named(in->index, in->serial, false);
+}
+
+static err_t handle_add(struct request *r, const struct disks_add_in *in, struct disks_add_out *out)
+{
+    return initialise_named(in->index, in->serial, true);
 }
 
 static err_t handle_exercise(struct request *r, const struct disks_exercise_in *in, struct disks_exercise_out *out)
@@ -229,8 +248,12 @@ static err_t handle_exercise(struct request *r, const struct disks_exercise_in *
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct disks_server handlers = {
-        .open = handle_open, .list = handle_list, .init = handle_init, .exercise = handle_exercise};
+    static const struct disks_server handlers = {.open = handle_open,
+                                                 .list = handle_list,
+                                                 .init = handle_init,
+                                                 .exercise = handle_exercise,
+                                                 .open_data = handle_open_data,
+                                                 .add = handle_add};
     static const struct service service = DISKS_SERVED_BY(&handlers);
     struct server server = {.services = &service, .service_count = 1, .notified = check_more};
     setting = os_setting("disk") ? os_setting("disk") : "auto";

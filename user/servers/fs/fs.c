@@ -22,6 +22,7 @@ void fs_init(struct fs *fs, uint32_t node, const char *domain)
     fs->incarnation = host_random() | 1;
     fs->last_token = host_random() >> 2;
     fs->lease.generation = 1;
+    bay_add(fs);
     if (domain)
         strncpy(fs->domain, domain, sizeof fs->domain - 1);
 }
@@ -30,7 +31,9 @@ void fs_start_tasks(struct fs *fs)
 {
     host_spawn(fs, lease_task);
     host_spawn(fs, manager_task);
-    host_spawn(fs, sweep_task);
+    EACH_BAY (bay, fs) {
+        bay_spawn(bay, sweep_task);
+    }
     host_spawn(fs, reaper_task);
     host_spawn(fs, write_back_task);
 }

@@ -3,6 +3,7 @@
 
 #include "quorum/ring.h"
 #include "quorum/rpc.h"
+#include "store/bays.h"
 
 #include <base/levels.h>
 
@@ -45,20 +46,14 @@ struct fs {
     struct {
         struct call *pending;
         bool suspect[SUSPECT_SLOTS]; /* by node: slow or failing, so asked last */
+        struct array suspect_stores; /* the same by id */
         bool missed_write;           /* a replica may lack something */
         bool missed_delete[SUSPECT_SLOTS];
     } rpc;
 
-    struct {
-        bool started;
-        struct queue inbox, background;
-        uint32_t background_count;
-        struct queue unmarked; /* replies that wait for the mark */
-        struct event arrived, drained, committed, mark_wanted;
-        struct store *store; /* NULL until the task has started */
-        bool awaits_erasing;
-        uint32_t erasable_epoch; /* in which all members had verified all their objects */
-    } replica;
+    struct bay bays[BAYS_MAX];
+    uint32_t bay_count;
+    struct array starting; /* see bay_spawn */
 
     struct {
         uint64_t round;
@@ -98,20 +93,10 @@ struct fs {
     } reaper;
 
     struct {
-        enum fs_activity wanted;
-        bool wants_full, wants_scrub, gives_up;
-        uint64_t audit_at, audited_at;
-        uint32_t swept_epoch;
-        uint32_t fenced_doubts; /* the store's `doubts_raised` when recall last began an epoch */
-        bool recall_stuck, is_leading;
-        struct crew *crew; /* see heal/visit.c */
-        bool unreadable;   /* some register has no quorum of readable copies */
-        struct fs_store_row progress;
-        struct event work;
         bool mends;
         struct array noted; /* objects with a bad local copy */
         struct event damage;
-    } sweep;
+    } mender;
 
     struct {
         bool review;

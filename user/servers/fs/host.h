@@ -53,11 +53,13 @@ void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk);
 bool host_cache_has(struct fs *fs, uint64_t id);
 struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* NULL: it is not there */
 
+const char *host_disk_name(struct fs *fs, uint32_t bay);
 /* These block. Transfers are whole 4 KiB blocks, 64 KiB at most. */
-err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory);
-err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes);
-err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes);
-err_t host_disk_flush(struct fs *fs);
+err_t host_disk_count(struct fs *fs, uint32_t *count); /* looks for new ones; at most BAYS_MAX */
+err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory);
+err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes);
+err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes);
+err_t host_disk_flush(struct fs *fs, uint32_t bay);
 
 /* The cluster's Raft service; these block. */
 err_t host_nodes(struct fs *fs, struct array *node_states);

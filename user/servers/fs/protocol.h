@@ -20,12 +20,13 @@
 enum rpc_op {
     RPC_REPLY = 0,
     /* Served by any server. */
-    RPC_RING = 1,      /* an encoded ring -> nothing */
-    RPC_IS_OPEN = 2,   /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
-                        * ignores. `object`: the task for which it asks */
-    RPC_SWEEP = 3,     /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
-                        * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
-    RPC_REPORT = 4,    /* the caller's ring -> struct report, the ring on its disk */
+    RPC_RING = 1,    /* an encoded ring -> nothing */
+    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
+                      * ignores. `object`: the task for which it asks */
+    RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
+                      * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
+    RPC_REPORT = 4,  /* the caller's ring -> struct report, what `epoch` names as an enum report_trailer. It is for the
+                      * named store, or else for the bay `object` */
     RPC_LOW_SPACE = 5, /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
@@ -51,7 +52,8 @@ enum rpc_op {
     RPC_COMMIT = 50,      /* local; makes the store's state durable */
     RPC_UPGRADE = 51,     /* local, in any epoch; converts the store to format 2 */
     RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
-    RPC_NOTES = 53        /* local; struct pass_notes -> nothing, as RPC_COMMIT. Or nothing -> the stored ones */
+    RPC_NOTES = 53,       /* local; struct pass_notes -> nothing, as RPC_COMMIT. Or nothing -> the stored ones */
+    RPC_DRAIN = 54        /* in any epoch; `object`: whether the store is to leave the ring */
 };
 
 enum open_query {
@@ -95,6 +97,18 @@ static inline bool ids_contain(struct slice ids, uint64_t id)
     return false;
 }
 
+static inline void ids_set(struct array *ids, uint64_t id, bool is_member)
+{
+    EACH (uint64_t, known, *ids) {
+        if (*known == id) {
+            ids->bytes -= sizeof id;
+            *known = ((const uint64_t *)ids->at)[ids->bytes / sizeof id];
+        }
+    }
+    if (is_member)
+        array_add(ids, SLICE_OF(id));
+}
+
 /* Followed by the data. The checksum covers all that comes after it. */
 struct PACKED chunk_header {
     uint64_t checksum;
@@ -105,6 +119,10 @@ struct PACKED chunk_header {
     uint64_t index; /* among the file's chunks of this level */
 };
 
+enum report_trailer { TRAILER_RING = 0 /* that is on its disk */, TRAILER_DISK = 1 /* its name */ };
+
+#define REPORT_MORE_BAYS_SHIFT 16 /* from this bit on, the flags count the node's other bays */
+
 enum report_flags {
     REPORT_MOUNTED = 1,
     REPORT_IN_MEMORY = 2,
@@ -112,7 +130,8 @@ enum report_flags {
     REPORT_STUCK = 8,      /* it has lost registers that it cannot get back from the other replicas */
     REPORT_IN_DOUBT = 16,  /* it does not vote on some registers */
     REPORT_RELEASING = 32, /* it is freeing the space of removed snapshots */
-    REPORT_LEADING = 64    /* its repair has yet to copy chunks that it leads */
+    REPORT_LEADING = 64,   /* its repair has yet to copy chunks that it leads */
+    REPORT_DRAINED = 128
 };
 
 struct report {

@@ -36,6 +36,8 @@
 #define LEVEL_LONG_ARGUMENTS  6u /* a script's arguments among its stored variables */
 #define LEVEL_SNAPSHOTS       6u /* of /data: ring 2, and versions in registers */
 #define LEVEL_XATTRS          6u /* extended attributes in inodes, journals and checkpoints */
+#define LEVEL_STORE_FORMAT3   6u
+#define LEVEL_SEVERAL_DISKS   6u
 #define LEVEL_QUOTAS          6u
 #define LEVEL_SPECIAL_FILES   6u /* named pipes and sockets in /data */
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */

@@ -7,6 +7,7 @@
 
 #define HASHRING_REPLICAS   3u
 #define HASHRING_WEIGHT_MAX (1u << 22)
+#define HASHRING_HOSTS      1024u /* nodes whose ids differ by a multiple of this are the disks of one machine */
 
 struct hashring_node {
     uint32_t id;     /* unique */
@@ -19,6 +20,6 @@ struct hashring_node {
 uint32_t hashring_prepare(struct hashring_node *nodes, uint32_t count);
 
 /* Stores the indexes of the key's replicas, best first, and returns how many there are. Replicas share a domain only
- * if there are fewer domains than replicas. */
+ * if there are fewer domains than replicas, and never a machine. */
 uint32_t hashring_place(const struct hashring_node *nodes, uint32_t count, uint64_t key,
                         uint32_t replicas[HASHRING_REPLICAS]);

@@ -124,11 +124,15 @@ bool data_is_available(void)
 {
     static struct control_storage storage;
     uint32_t absent = 0;
+    bool is_counted[NODES_MAX + 1] = {0};
     if (control_storage_read(control(), &storage) != E_OK)
         return false;
     for (const struct fs_store_row *row = storage.stores; row < storage.stores + storage.status.store_count; row++)
-        absent += row->state == FS_STORE_DOWN || row->state == FS_STORE_LOST ||
-                  (row->state == FS_STORE_FAILED && !row->total_bytes);
+        if (row->state == FS_STORE_DOWN || row->state == FS_STORE_LOST ||
+            (row->state == FS_STORE_FAILED && !row->total_bytes)) {
+            absent += !is_counted[row->node % (NODES_MAX + 1)];
+            is_counted[row->node % (NODES_MAX + 1)] = true;
+        }
     return storage.status.health != FS_UNAVAILABLE || 2 * absent < storage.status.replicas;
 }
 

@@ -73,10 +73,15 @@ void data_recover(const struct lost_nodes *lost)
     if (report && report->status.health != FS_UNAVAILABLE)
         return;
     uint32_t count = 0, stores = report ? report->status.store_count : 0;
-    for (uint32_t i = 0; i < stores; i++)
-        count += is_lost(lost, &report->stores[i]);
-    for (uint32_t i = 0; i < stores && 2 * count >= report->status.replicas; i++)
-        if (is_lost(lost, &report->stores[i]))
-            abandon(report->stores[i].node);
+    struct lost_nodes storing = {0};
+    for (uint32_t i = 0; i < stores; i++) {
+        if (is_lost(lost, &report->stores[i]) && !storing.at[report->stores[i].node]) {
+            storing.at[report->stores[i].node] = true;
+            count++;
+        }
+    }
+    for (uint32_t node = 1; count && node <= NODES_MAX && 2 * count >= report->status.replicas; node++)
+        if (storing.at[node])
+            abandon(node);
     puts("/data: once the other survivors have joined, run `fs status` and `fs check`.");
 }

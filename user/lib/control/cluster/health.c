@@ -42,8 +42,10 @@ static void add_note(struct cluster_node *node, const char *text)
 static void note_store(struct cluster_node *node, const struct control_storage *storage)
 {
     for (const struct fs_store_row *s = storage->stores; s < storage->stores + storage->status.store_count; s++)
-        if (s->node == node->node && (s->state == FS_STORE_FAILED || s->state == FS_STORE_DOWN))
+        if (s->node == node->node && (s->state == FS_STORE_FAILED || s->state == FS_STORE_DOWN)) {
             add_note(node, s->state == FS_STORE_FAILED ? "/data store failed" : "/data store down");
+            return;
+        }
 }
 
 void control_note_storage(handle_t cluster, const struct cluster_status *status, struct cluster_node *nodes,

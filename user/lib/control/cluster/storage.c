@@ -1,10 +1,13 @@
 /* The state of the cluster file system. */
 #include "../private.h"
 
+#include <base/levels.h>
+#include <control/queue.h>
 #include <control/storage.h>
 #include <idl/fs.h>
 #include <os/log.h>
 #include <os/memory.h>
+#include <os/startup.h>
 #include <shoal/fd.h>
 
 #define WARNING_PATIENCE_MS 1000u
@@ -34,18 +37,41 @@ const char *control_storage_error_text(err_t err)
     return err == E_CROSS_DEVICE ? "not under /data" : os_error_text(err);
 }
 
+struct page {
+    struct fs_status status;
+    struct fs_disk_row rows[(IPC_LENT_MAX - sizeof(struct fs_status)) / sizeof(struct fs_disk_row)];
+};
+
+static err_t fetch_pages(handle_t server, uint64_t deadline, const struct os_memory *memory,
+                         struct control_storage *out)
+{
+    const struct page *page = memory->at;
+    uint32_t count = 0;
+    do {
+        const err_t err = fs_disks(server, deadline, count, memory->handle, 0, sizeof *page);
+        if (err)
+            return err;
+        out->status = page->status;
+        if (out->status.store_count > CONTROL_STORES_MAX)
+            out->status.store_count = CONTROL_STORES_MAX;
+        for (size_t i = 0; i < sizeof page->rows / sizeof *page->rows && count < out->status.store_count;
+             i++, count++) {
+            out->stores[count] = page->rows[i].store;
+            memcpy(out->disks[count], page->rows[i].disk, FS_DISK_NAME_BYTES);
+        }
+    } while (count < out->status.store_count);
+    return E_OK;
+}
+
 static err_t fetch(handle_t server, uint64_t deadline, struct control_storage *out)
 {
-    const uint32_t capacity = sizeof out->stores / sizeof out->stores[0];
     struct os_memory memory;
-    err_t err = os_memory_create(sizeof *out, 0, &memory);
+    err_t err = os_memory_create(sizeof(struct page), 0, &memory);
     if (err)
         return err;
-    err = fs_status(server, deadline, memory.handle, 0, sizeof *out);
-    memcpy(out, memory.at, sizeof *out);
+    out->status = (struct fs_status){0};
+    err = fetch_pages(server, deadline, &memory, out);
     os_memory_destroy(&memory);
-    if (out->status.store_count > capacity)
-        out->status.store_count = capacity;
     return err;
 }
 
@@ -72,10 +98,30 @@ const char *control_storage_warning(void)
                                "give one a blank disk.";
 }
 
-static void store_json(struct json *j, const struct fs_store_row *row)
+bool control_storage_takes_disks(void)
+{
+    struct control c;
+    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
+    const uint32_t level = control_format_level(&c);
+    control_close(&c);
+    return level >= LEVEL_SEVERAL_DISKS;
+}
+
+err_t control_storage_scan(void)
+{
+    handle_t server;
+    if (shoal_data_service(&server))
+        return E_NOT_DELIVERED;
+    const err_t err = fs_scan(server, DEADLINE_NEVER);
+    os_handle_close(server);
+    return err;
+}
+
+static void store_json(struct json *j, const struct fs_store_row *row, const char *disk)
 {
     json_object(j, NULL);
     json_uint(j, "node", row->node);
+    json_string(j, "disk", disk[0] ? disk : NULL);
     json_string(j, "state", control_store_state_text(row->state));
     json_string(j, "activity", control_store_activity_text(row->activity));
     json_string(j, "domain", row->domain[0] ? row->domain : NULL);
@@ -106,7 +152,7 @@ void control_storage_json(struct json *j, const struct control_storage *report)
     json_uint(j, "free_bytes", s->free_bytes);
     json_array(j, "stores");
     for (uint32_t i = 0; i < s->store_count; i++)
-        store_json(j, &report->stores[i]);
+        store_json(j, &report->stores[i], report->disks[i]);
     json_end(j);
     json_end(j);
 }

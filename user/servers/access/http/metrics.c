@@ -228,18 +228,27 @@ static bool write_overdue(struct page *p, handle_t cluster)
     return !err;
 }
 
-/* A node whose disk was replaced has two rows, of which the lost one is left out. */
+/* Adds up each node's stores. The lost one of a replaced disk is left out. */
 static void write_stores(struct page *p, const cJSON *stores, const char *name, const char *field, const char *help)
 {
-    uint8_t written[NODES_MAX + 1] = {0};
+    bool has_store[NODES_MAX + 1] = {0};
+    double sums[NODES_MAX + 1] = {0};
+    char number[12];
     family(p, name, help);
     for (const cJSON *store = stores ? stores->child : NULL; store; store = store->next) {
         const unsigned node = (unsigned)number_of(store, "node");
         const char *state = text_of(store, "state");
-        char number[12];
-        if (strcmp(state, "lost") != 0 && node <= NODES_MAX && !written[node]++)
-            SAMPLE(p, field ? number_of(store, field) : strcmp(state, "failed") == 0, "node", utoa(node, number, 10));
+        if (strcmp(state, "lost") == 0 || node > NODES_MAX)
+            continue;
+        has_store[node] = true;
+        if (field)
+            sums[node] += number_of(store, field);
+        else if (strcmp(state, "failed") == 0)
+            sums[node] = 1;
     }
+    for (unsigned node = 0; node <= NODES_MAX; node++)
+        if (has_store[node])
+            SAMPLE(p, sums[node], "node", utoa(node, number, 10));
 }
 
 static void write_fs(struct page *p, const cJSON *fs)

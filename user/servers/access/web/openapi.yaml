@@ -436,6 +436,7 @@ components:
       properties:
         node: {type: integer}
         state: {type: string}
+        disk: {type: string, nullable: true, description: "Its name, if the node has several"}
         activity: {type: string}
         domain: {type: string, nullable: true}
         total_bytes: {type: integer}

@@ -52,7 +52,7 @@ export function storage(fs, members) {
     [fs.in_memory ? "Free (in memory)" : "Free"]: `${size(fs.free_bytes)} of ${size(fs.total_bytes)}`,
   });
   return [element("dl", {}, summary), ...table(fs.stores, "", {
-    "Node": (store) => nameOf(members, store.node),
+    "Node": (store) => nameOf(members, store.node) + (store.disk ? ` (${store.disk})` : ""),
     "State": (store) => state(store.state),
     "Activity": (store) => store.activity,
     "Free": (store) => size(store.free_bytes),

@@ -141,7 +141,7 @@ static bool renew_share(struct fs *fs, struct payer *p, const uint64_t wanted[QU
         pause_for(FIRST_POLL);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
         const uint64_t left = p->limits[i] - min64(p->limits[i], p->used[i]);
-        p->share[i] = min64(left, max64(wanted[i], left / (fs->ring->current.count + 1)));
+        p->share[i] = min64(left, max64(wanted[i], left / (members_hosts(&fs->ring->current) + 1)));
     }
     p->share_until = host_now() + SHARE_LIFETIME;
     return covers(p->share, wanted);

@@ -44,7 +44,7 @@ void charges_add(struct array *charges, struct charge more)
 
 static bool can_do_without(const struct members *members, struct slice absent)
 {
-    bool marked[FS_STORES_MAX] = {0};
+    bool marked[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < members->count; i++)
         marked[i] = ids_contain(absent, members->at[i].store);
     return members_overlap(members, marked) < min64(members_replicas(members), 2);
@@ -74,7 +74,7 @@ static bool ask(struct fs *fs, struct user_range users, struct array *absent, st
     }
     charges->bytes = 0;
     EACH (struct question, q, questions) {
-        const bool is_suspect = fs->rpc.suspect[q->member.node % SUSPECT_SLOTS];
+        const bool is_suspect = rpc_is_suspect(fs, &q->member);
         const err_t err = rpc_wait(&q->call, is_suspect ? deadline - ANSWER_PATIENCE + HEDGE_DELAY : deadline);
         EACH (const struct charge, charge, err ? NO_BYTES : buffer_slice(q->call.reply)) {
             charges_add(charges, *charge);

@@ -7,7 +7,7 @@
 
 /* Of the samples: how many each current member has, and how many each target member would receive. */
 struct shares {
-    uint32_t held[FS_STORES_MAX], gained[FS_STORES_MAX];
+    uint32_t held[FS_MEMBERS_MAX], gained[FS_MEMBERS_MAX];
 };
 
 static void count_shares(const struct ring *ring, struct shares *shares)

@@ -15,7 +15,7 @@ struct inquiry {
     struct array survey;
     uint32_t node;
     bool removes;
-    bool absent[FS_STORES_MAX]; /* by current member */
+    bool absent[FS_MEMBERS_MAX]; /* by current member */
     bool repairing;
 };
 
@@ -32,7 +32,7 @@ static bool is_reliable(const struct inquiry *q, const struct member *member)
 
 static bool has_quorum(const struct inquiry *q)
 {
-    bool missing[FS_STORES_MAX] = {0}, abandoned[FS_STORES_MAX] = {0};
+    bool missing[FS_MEMBERS_MAX] = {0}, abandoned[FS_MEMBERS_MAX] = {0};
     const struct members *current = &q->ring->current;
     for (uint32_t i = 0; i < current->count; i++) {
         abandoned[i] = current->at[i].abandoned;
@@ -45,7 +45,9 @@ static bool has_quorum(const struct inquiry *q)
 static void judge_absent(const struct inquiry *q, const struct member *member, struct departure *d)
 {
     const struct surveyed *row = survey_of_member(&q->survey, member);
-    bool mirrored = q->ring->current.count == 2 && q->absent[0] != q->absent[1]; /* every write is on both */
+    const struct members *current = &q->ring->current;
+    bool mirrored =
+        members_hosts(current) == 2 && members_overlap(current, q->absent) == 1; /* every write is on both */
     if (row->node.up && !row->report.row.node)
         SAY(d, FS_DEPARTURE_REFUSED, "its file server does not answer; see `fs status`");
     else if (!has_quorum(q) && !(mirrored && q->removes))
@@ -55,7 +57,7 @@ static void judge_absent(const struct inquiry *q, const struct member *member, s
 /* The store stays in the ring, so all depends on the others in it. */
 static void judge_irreplaceable(const struct inquiry *q, const struct members *target, struct departure *d)
 {
-    uint32_t others = target->count - 1;
+    uint32_t others = members_hosts(target) - 1;
     for (const struct member *other = target->at; other < target->at + target->count; other++) {
         bool drained = survey_of_member(&q->survey, other)->node.drained;
         if (other->node != q->node && (drained || !is_reliable(q, other))) {
@@ -95,10 +97,19 @@ static void judge_present(struct inquiry *q, struct departure *d)
     release(next);
 }
 
+/* The node's first store that is up, or else one that still counts. */
+static const struct member *best_member(const struct inquiry *q, const struct members *members,
+                                        const struct member *best)
+{
+    for (const struct member *member = members->at; member < members->at + members->count; member++)
+        if (member->node == q->node && (!best || best->abandoned || (!is_up(q, best) && is_up(q, member))))
+            best = member;
+    return best;
+}
+
 static void judge(struct inquiry *q, struct departure *d)
 {
-    const struct member *member = members_on_node(&q->ring->target, q->node);
-    member = member ? member : members_on_node(&q->ring->current, q->node);
+    const struct member *member = best_member(q, &q->ring->current, best_member(q, &q->ring->target, NULL));
     for (uint32_t i = 0; i < q->ring->current.count; i++)
         q->absent[i] = !is_reliable(q, &q->ring->current.at[i]);
     if (member && is_up(q, member))
@@ -157,6 +168,46 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
     if (err == E_NOT_FOUND)
         return E_OK;
     return err ? err : host_keep_delete(fs, node);
+}
+
+static err_t check_disk_can_leave(const struct ring *ring, const struct array *survey, struct surveyed *row)
+{
+    const bool overdue[FS_MEMBERS_MAX] = {0};
+    struct ring *next = allocate(sizeof *next);
+    row->report.flags |= REPORT_DRAINED;
+    const err_t reason = plan_target(ring, survey, overdue, next) ? E_FULL : E_BUSY;
+    const bool stays = members_find(&next->target, row->report.store);
+    release(next);
+    return stays ? reason : E_OK;
+}
+
+static err_t drain_disk(struct fs *fs, const struct array *survey, struct surveyed *row, bool undo)
+{
+    struct call call;
+    struct event answered = {0};
+    TRY(row->report.flags & REPORT_MOUNTED ? E_OK : E_IO);
+    TRY(undo ? E_OK : check_disk_can_leave(fs->ring, survey, row));
+    const struct rpc_header header = {.op = RPC_DRAIN, .store = row->report.store, .object = !undo};
+    rpc_start(fs, &call, &answered, row->node.node, header, NULL);
+    const err_t err = rpc_wait(&call, host_now() + PATIENCE);
+    rpc_end(fs, &call);
+    fs->rpc.missed_write = true; /* so that the manager looks */
+    return err ? E_IO : E_OK;
+}
+
+err_t departure_drain_disk(struct fs *fs, uint32_t node, const char *disk, bool undo)
+{
+    struct array survey = {0};
+    TRY(volume_open(fs));
+    err_t err = survey_take(fs, &survey, NULL) || departure_find_kept(fs, &survey) ? E_IO : E_NOT_FOUND;
+    EACH (struct surveyed, row, survey) {
+        const bool is_named =
+            row->has_siblings ? disk[0] && !strcmp(row->disk, disk) : undo && row->report.flags & REPORT_DRAINED;
+        if (err == E_NOT_FOUND && row->node.node == node && is_named)
+            err = drain_disk(fs, &survey, row, undo);
+    }
+    array_free(&survey);
+    return err;
 }
 
 /* A mark lasts while the node is drained, or until it has restarted. It brings back no store that is leaving. */

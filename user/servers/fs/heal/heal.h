@@ -53,8 +53,9 @@ err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owne
 
 /* ---- sweep.c, visit.c, recall.c: repair the objects of the local store ---- */
 
-void sweep_task(struct fs *fs);
+void sweep_task(struct bay *bay);
 void sweep_request(struct fs *fs, enum sweep_kind kind);
+void sweep_request_in(struct bay *bay, enum sweep_kind kind);
 void sweep_serve(struct fs *fs, const struct rpc_header *request);
 void sweep_note_damage(struct fs *fs, uint32_t table, uint64_t id); /* the local copy is bad */
 /* These block until the request is delivered. */
@@ -68,9 +69,13 @@ struct surveyed {
     struct node_state node;
     struct report report; /* zero if the node did not answer */
     bool keeps_data;      /* see departure_find_kept */
+    bool has_siblings;    /* the node has more rows */
+    bool is_replacement;  /* a member that its node does not report is lost */
+    char disk[FS_DISK_NAME_BYTES];
 };
 
-/* Fills `survey` with a struct surveyed for each node. `newest_ring`, unless NULL, gets the newest on any disk. */
+/* Fills `survey` with a struct surveyed for each node, or each of its bays. `newest_ring`, unless NULL, gets the newest
+ * on any disk. */
 err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring);
 const struct surveyed *survey_of_member(const struct array *survey, const struct member *member);
 /* FS_STORE_UP, FS_STORE_DOWN, FS_STORE_FAILED or FS_STORE_LOST. */
@@ -79,11 +84,11 @@ enum fs_store_state survey_state(const struct array *survey, const struct ring *
 /* ---- plan.c: what the next epoch should be. Pure. ---- */
 
 /* `overdue` marks current members that have been away too long. False if nothing should change. */
-bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                     struct ring *next);
 
 /* Only chooses next->target. Returns the bytes that other stores lack, if a store stays for that reason. */
-uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                      struct ring *next);
 
 /* ---- capacity.c ---- */
@@ -91,7 +96,7 @@ uint64_t plan_target(const struct ring *ring, const struct array *survey, const 
 /* The bytes that the target members lack: to begin the move from the current ones, or to go on with it. */
 uint64_t capacity_lacking(const struct ring *planned, const struct array *survey, bool begun);
 
-/* ---- departure.c: nodes that an operator takes away. Both functions block. ---- */
+/* ---- departure.c: nodes that an operator takes away. These block. ---- */
 
 struct departure {
     enum fs_departure verdict;
@@ -99,12 +104,13 @@ struct departure {
 };
 
 err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct departure *departure);
+err_t departure_drain_disk(struct fs *fs, uint32_t node, const char *disk, bool undo); /* as fs.drain */
 /* Marks the drained or silent nodes that are expected back. They do not count as drained. */
 err_t departure_find_kept(struct fs *fs, struct array *survey);
 
 /* ---- upgrade.c ---- */
 
-void upgrade_task(struct fs *fs); /* ends once the local store has format 2 */
+void upgrade_task(struct bay *bay); /* ends once its store has format 2 */
 
 /* ---- manager.c ---- */
 
@@ -117,5 +123,6 @@ err_t volume_abandon(struct fs *fs, uint32_t node);
 /* ---- inspect.c ---- */
 
 err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *store_rows);
+err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_rows);
 err_t inspect_holders(struct fs *fs, const struct inode *inode, struct array *holders);
 err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint64_t *position, struct array *pieces);

@@ -23,25 +23,34 @@ static struct fs_store_row member_row(const struct ring *ring, const struct arra
     return row;
 }
 
+static void add_row(struct array *rows, struct fs_store_row store, const char *disk)
+{
+    struct fs_disk_row row = {.store = store};
+    memcpy(row.disk, disk, strlen(disk));
+    array_add(rows, SLICE_OF(row));
+}
+
 static void list_stores(const struct ring *ring, const struct array *survey, struct array *rows)
 {
     for (uint32_t i = 0; i < ring->current.count + ring->target.count; i++) {
         bool current = i < ring->current.count;
         const struct member *member = current ? &ring->current.at[i] : &ring->target.at[i - ring->current.count];
-        struct fs_store_row row = member_row(ring, survey, member);
-        if (current || !members_find(&ring->current, member->store))
-            array_add(rows, SLICE_OF(row));
+        if (!current && members_find(&ring->current, member->store))
+            continue;
+        const struct surveyed *found = survey_of_member(survey, member);
+        add_row(rows, member_row(ring, survey, member), found->report.store == member->store ? found->disk : "");
     }
     EACH (const struct surveyed, other, *survey) {
         const struct report *report = &other->report;
         struct fs_store_row row = report->row;
         row.state = report->volume && report->volume != ring->volume ? FS_STORE_FOREIGN : FS_STORE_SPARE;
-        if (report->store && !(report->flags & REPORT_IN_MEMORY) && !ring_has_store(ring, report->store))
-            array_add(rows, SLICE_OF(row));
+        if ((report->store || other->disk[0]) && !(report->flags & REPORT_IN_MEMORY) &&
+            !ring_has_store(ring, report->store))
+            add_row(rows, row, other->disk);
     }
 }
 
-/* How much fits if every byte needs `replicas` different stores. */
+/* How much fits if every byte needs `replicas` different nodes. */
 static uint64_t usable_bytes(const uint64_t *bytes, uint32_t count, uint32_t replicas)
 {
     uint64_t usable = 0;
@@ -57,20 +66,26 @@ static uint64_t usable_bytes(const uint64_t *bytes, uint32_t count, uint32_t rep
 static struct fs_status summarize(const struct ring *ring, const struct array *rows)
 {
     struct fs_status s = {FS_HEALTHY, ring->epoch, members_replicas(&ring->current), .in_memory = ring->in_memory};
-    const struct fs_store_row *row = rows->at;
-    uint64_t total[FS_STORES_MAX], unused[FS_STORES_MAX];
-    bool absent[FS_STORES_MAX] = {0}, busy = ring_changing(ring), damaged = false, only_abandoned = true;
+    const struct fs_disk_row *all = rows->at;
+    uint64_t total[HASHRING_HOSTS] = {0}, unused[HASHRING_HOSTS] = {0};
+    uint16_t numbers[HASHRING_HOSTS] = {0}; /* of the hosts that are present, from 1 */
+    bool absent[FS_MEMBERS_MAX] = {0}, busy = ring_changing(ring), damaged = false, only_abandoned = true;
     uint32_t present = 0;
-    for (uint32_t i = 0; i < ring->current.count; i++, row++) {
+    for (uint32_t i = 0; i < ring->current.count; i++) {
+        const struct fs_store_row *row = &all[i].store;
+        uint16_t *number = &numbers[member_host(&ring->current.at[i])];
         absent[i] = row->state >= FS_STORE_DOWN;
         only_abandoned &= !absent[i] || ring->current.at[i].abandoned;
         busy |= row->activity == FS_REPAIR || row->incomplete;
         damaged |= row->damaged > 0;
-        total[present] = row->total_bytes;
-        unused[present] = row->free_bytes;
-        present += !absent[i];
+        if (absent[i])
+            continue;
+        if (!*number)
+            *number = (uint16_t)++present;
+        total[*number - 1] += row->total_bytes;
+        unused[*number - 1] += row->free_bytes;
     }
-    s.store_count = (uint32_t)(rows->bytes / sizeof *row);
+    s.store_count = (uint32_t)(rows->bytes / sizeof *all);
     s.total_bytes = usable_bytes(total, present, s.replicas);
     s.free_bytes = usable_bytes(unused, present, s.replicas);
     s.available_replicas = s.replicas - members_overlap(&ring->current, absent);
@@ -86,12 +101,13 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
 /* Whether the store will add a replica as soon as the manager has seen it, or once it is erased. */
 static bool is_awaited(const struct ring *ring, const struct report *report)
 {
-    return ring->current.count < HASHRING_REPLICAS && report->flags & (REPORT_MOUNTED | REPORT_CORRUPT) &&
-           !(report->flags & REPORT_IN_MEMORY) && (!report->volume || report->volume == ring->volume) &&
-           !ring_has_store(ring, report->store);
+    return !ring_has_store(ring, report->store) && members_hosts(&ring->current) < HASHRING_REPLICAS &&
+           report->flags & (REPORT_MOUNTED | REPORT_CORRUPT) &&
+           !(report->flags & (REPORT_IN_MEMORY | REPORT_DRAINED)) &&
+           (!report->volume || report->volume == ring->volume);
 }
 
-err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *store_rows)
+err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_rows)
 {
     struct array survey = {0};
     err_t err = fs->ring ? E_OK : ring_refresh(fs);
@@ -100,14 +116,25 @@ err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *stor
         return E_OK;
     }
     err = survey_take(fs, &survey, NULL);
-    list_stores(fs->ring, &survey, store_rows);
-    *status = summarize(fs->ring, store_rows);
+    list_stores(fs->ring, &survey, disk_rows);
+    *status = summarize(fs->ring, disk_rows);
     EACH (const struct surveyed, row, survey) { /* a node without a store may know of a repair that is due */
         if (status->health == FS_HEALTHY &&
             (row->report.row.activity == FS_REPAIR || is_awaited(fs->ring, &row->report)))
             status->health = FS_REPAIRING;
     }
     array_free(&survey);
+    return err;
+}
+
+err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *store_rows)
+{
+    struct array rows = {0};
+    const err_t err = inspect_disks(fs, status, &rows);
+    EACH (const struct fs_disk_row, row, rows) {
+        array_add(store_rows, SLICE_OF(row->store));
+    }
+    array_free(&rows);
     return err;
 }
 

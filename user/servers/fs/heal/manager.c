@@ -16,7 +16,7 @@ struct manager {
     struct fs *fs;
     uint64_t nodes_digest, review_at;
     uint32_t lowest_node; /* of those that are up */
-    struct absence absences[FS_STORES_MAX];
+    struct absence absences[FS_MEMBERS_MAX];
 };
 
 /* `hurry`: go ahead without the nodes that are up but have not answered. */
@@ -24,7 +24,7 @@ static err_t create_volume(struct fs *fs, bool hurry)
 {
     struct array survey = {0};
     struct ring *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
-    const bool overdue[FS_STORES_MAX] = {0};
+    const bool overdue[FS_MEMBERS_MAX] = {0};
     err_t err = survey_take(fs, &survey, &found);
     EACH (const struct surveyed, row, survey) {
         if (!hurry && row->node.up && !(row->report.flags & REPORT_MOUNTED))
@@ -56,16 +56,27 @@ err_t volume_open(struct fs *fs)
     return fs->ring ? E_OK : E_IO;
 }
 
-static err_t publish_abandoned(struct fs *fs, const struct array *survey, const struct member *member)
+/* Abandons those of the node's stores that are not up. */
+static err_t publish_abandoned(struct fs *fs, const struct array *survey, uint32_t node)
 {
-    const bool overdue[FS_STORES_MAX] = {0};
-    if (member && survey_state(survey, fs->ring, member) == FS_STORE_UP &&
-        survey_of_member(survey, member)->report.flags & REPORT_STUCK)
-        return sweep_on_node(fs, member->node, SWEEP_GIVE_UP);
-    if (!member || survey_state(survey, fs->ring, member) == FS_STORE_UP)
-        return member ? E_BUSY : E_NOT_FOUND;
-    struct ring *marked = memcpy(allocate(sizeof *marked), fs->ring, sizeof *marked), *next = allocate(sizeof *next);
-    marked->current.at[member - fs->ring->current.at].abandoned = true;
+    const bool overdue[FS_MEMBERS_MAX] = {0};
+    bool is_stuck = false, is_absent = false;
+    if (!members_on_node(&fs->ring->current, node))
+        return E_NOT_FOUND;
+    struct ring *marked = memcpy(allocate(sizeof *marked), fs->ring, sizeof *marked);
+    for (struct member *member = marked->current.at; member < marked->current.at + marked->current.count; member++) {
+        if (member->node != node)
+            continue;
+        if (survey_state(survey, fs->ring, member) == FS_STORE_UP)
+            is_stuck |= (survey_of_member(survey, member)->report.flags & REPORT_STUCK) != 0;
+        else
+            is_absent = member->abandoned = true;
+    }
+    if (!is_absent || (is_stuck && members_equal(&marked->current, &fs->ring->current))) {
+        release(marked);
+        return is_stuck ? sweep_on_node(fs, node, SWEEP_GIVE_UP) : E_BUSY;
+    }
+    struct ring *next = allocate(sizeof *next);
     plan_next_ring(marked, survey, overdue, next);
     next->current = marked->current;
     next->in_memory = marked->in_memory;
@@ -84,7 +95,7 @@ err_t volume_abandon(struct fs *fs, uint32_t node)
         struct array survey = {0};
         err = survey_take(fs, &survey, NULL);
         if (!err)
-            err = publish_abandoned(fs, &survey, members_on_node(&fs->ring->current, node));
+            err = publish_abandoned(fs, &survey, node);
         array_free(&survey);
     } while (err == E_CONFLICT && retry_again(&retry));
     return err;
@@ -124,7 +135,7 @@ static void review(struct manager *m)
 {
     struct fs *fs = m->fs;
     struct array survey = {0};
-    bool overdue[FS_STORES_MAX] = {0};
+    bool overdue[FS_MEMBERS_MAX] = {0};
     uint32_t epoch = fs->ring->epoch;
     fs->manager.review = false;
     bool valid = !survey_take(fs, &survey, NULL) && !departure_find_kept(fs, &survey) && fs->ring->epoch == epoch;
@@ -132,7 +143,8 @@ static void review(struct manager *m)
     EACH (const struct surveyed, row, survey) {
         leads &= !row->report.row.node || row->node.node >= fs->node;
         /* A store that is mounting, or waits to be erased, tells nobody when it can join. */
-        starting |= row->node.up && (!(row->report.flags & REPORT_MOUNTED) || row->report.flags & REPORT_CORRUPT);
+        starting |= row->node.up && !(row->report.flags & REPORT_DRAINED) &&
+                    (!(row->report.flags & REPORT_MOUNTED) || row->report.flags & REPORT_CORRUPT);
     }
     if (leads)
         propose(fs, &survey, overdue);

@@ -1,5 +1,6 @@
 /* Chooses the ring's members, and decides when a change is complete. A store that is drained, overdue or removed
- *   - leaves the target only if three others remain, or it is removed, and only if the others have room for its data;
+ *   - leaves the target only if three nodes remain in it, or its own does, or it is removed, and only if the others
+ * have room for its data;
  *   - returns to the target if they run out of room during the move;
  *   - leaves the ring only once every object is on all of its new replicas. */
 #include "heal/heal.h"
@@ -12,6 +13,7 @@ struct plan {
     const struct array *survey;
     struct ring *next;
     bool wants_memory;
+    bool shares_nodes; /* some node has several disks, so the format level permits that */
 };
 
 static bool is_usable(const struct ring *ring, const struct report *report)
@@ -23,20 +25,67 @@ static bool is_usable(const struct ring *ring, const struct report *report)
 
 static bool is_lost(const struct plan *p, const struct member *member)
 {
-    return survey_state(p->survey, p->ring, member) == FS_STORE_LOST ||
-           survey_of_member(p->survey, member)->report.flags & REPORT_CORRUPT;
+    const enum fs_store_state state = survey_state(p->survey, p->ring, member);
+    return state == FS_STORE_LOST ||
+           (state == FS_STORE_FAILED && survey_of_member(p->survey, member)->report.flags & REPORT_CORRUPT);
 }
 
-/* Keeps the list ordered by position, and positions unique. */
-static void add_member(struct members *members, struct member member)
+static const struct member *member_at(const struct members *members, uint32_t node, uint32_t position)
 {
+    for (const struct member *member = members->at; member < members->at + members->count; member++)
+        if (member->node == node && member->position == position)
+            return member;
+    return NULL;
+}
+
+static bool has_host(const struct members *members, uint32_t host)
+{
+    for (uint32_t i = 0; i < members->count; i++)
+        if (member_host(&members->at[i]) == host)
+            return true;
+    return false;
+}
+
+/* Keeps the target ordered by position, and positions unique. Each node has a host and one domain. */
+static void add_member(const struct plan *p, struct member member)
+{
+    struct members *members = &p->next->target;
     uint32_t at = 0;
-    if (members->count == FS_STORES_MAX || members_find(members, member.store))
+    if (members->count == (p->shares_nodes ? FS_MEMBERS_MAX : FS_STORES_MAX) || members_find(members, member.store))
         return;
-    for (; at < members->count && members->at[at].position <= member.position; at++)
-        member.position += members->at[at].position == member.position;
+    const struct member *sibling = p->shares_nodes ? members_on_node(members, member.node) : NULL;
+    if (sibling) {
+        member.position += member_host(sibling) - member_host(&member);
+        member.domain = sibling->domain;
+    }
+    for (uint32_t tries = 0; member_at(members, member.node, member.position) && sibling;
+         member.position += HASHRING_HOSTS)
+        if (++tries > UINT16_MAX / HASHRING_HOSTS)
+            return;
+    while (!sibling && has_host(members, member_host(&member)))
+        member.position++;
+    while (at < members->count && members->at[at].position < member.position)
+        at++;
     memmove(&members->at[at + 1], &members->at[at], (members->count++ - at) * sizeof member);
     members->at[at] = member;
+}
+
+static bool is_taken(const struct plan *p, const struct members *members, uint32_t node, uint32_t position)
+{
+    const struct member *member = member_at(members, node, position);
+    return member && !is_lost(p, member);
+}
+
+/* A store that takes a lost one's position gets exactly its objects. */
+static uint16_t new_position(const struct plan *p, uint32_t node)
+{
+    const struct member *sibling = members_on_node(&p->ring->current, node);
+    uint32_t position = sibling ? member_host(sibling) : node;
+    while (p->shares_nodes &&
+           (is_taken(p, &p->ring->current, node, position) || is_taken(p, &p->ring->target, node, position) ||
+            member_at(&p->next->target, node, position)))
+        position += HASHRING_HOSTS;
+    return (uint16_t)position;
 }
 
 static void add_store(const struct plan *p, const struct surveyed *row)
@@ -45,13 +94,13 @@ static void add_store(const struct plan *p, const struct surveyed *row)
     if (!is_usable(p->ring, report) || p->wants_memory != !!(report->flags & REPORT_IN_MEMORY))
         return;
     const struct member *known = members_find(&p->ring->current, report->store);
-    known = known ? known : members_on_node(&p->ring->current, row->node.node);
+    known = known ? known : members_find(&p->ring->target, report->store);
     struct slice domain = {report->row.domain, strlen(report->row.domain)};
     struct member member = {.store = report->store, .node = (uint16_t)row->node.node};
-    member.position = known ? known->position : member.node;
+    member.position = known ? known->position : new_position(p, member.node);
     member.weight = (uint32_t)min64(max64(report->row.total_bytes / WEIGHT_UNIT, 1), HASHRING_WEIGHT_MAX);
     member.domain = domain.bytes ? (uint32_t)checksum(domain, 0) | NAMED_DOMAIN : member.node;
-    add_member(&p->next->target, member);
+    add_member(p, member);
 }
 
 static bool may_return(const struct plan *p, const struct member *member)
@@ -60,34 +109,72 @@ static bool may_return(const struct plan *p, const struct member *member)
            survey_state(p->survey, p->ring, member) != FS_STORE_UP;
 }
 
-/* Those of `members`; NULL: any. */
-static void add_drained(const struct plan *p, const struct members *members)
+static bool is_needed(const struct plan *p, uint32_t node)
 {
+    return !members_on_node(&p->next->target, node) && members_hosts(&p->next->target) < HASHRING_REPLICAS;
+}
+
+/* Without those that have the flag `unless`. */
+static void add_node_if_needed(const struct plan *p, uint32_t node, uint32_t unless)
+{
+    if (!is_needed(p, node))
+        return;
     EACH (const struct surveyed, row, *p->survey) {
-        if (p->next->target.count < HASHRING_REPLICAS && (!members || members_on_node(members, row->node.node)))
+        if (row->node.node == node && !(row->report.flags & unless))
             add_store(p, row);
     }
 }
 
-/* Drained and overdue stores stay only while the others are too few for all replicas. */
+/* Those of `members`; NULL: any. */
+static void add_drained(const struct plan *p, const struct members *members)
+{
+    EACH (const struct surveyed, row, *p->survey) {
+        if (members && !members_on_node(members, row->node.node))
+            continue;
+        add_node_if_needed(p, row->node.node, REPORT_DRAINED);
+        if (members && members_find(members, row->report.store))
+            add_node_if_needed(p, row->node.node, 0);
+    }
+}
+
+static void add_overdue_if_needed(const struct plan *p, uint32_t node)
+{
+    const struct members *current = &p->next->current;
+    if (!is_needed(p, node))
+        return;
+    for (uint32_t i = 0; i < current->count; i++)
+        if (current->at[i].node == node && may_return(p, &current->at[i]))
+            add_member(p, current->at[i]);
+}
+
+/* One absent disk of a drained node must not stand for that node, so it comes after the node's other disks. */
+static void add_returning(const struct plan *p, const bool *overdue, bool of_drained_nodes)
+{
+    const struct members *current = &p->next->current;
+    for (uint32_t i = 0; i < current->count; i++) {
+        const struct surveyed *row = survey_of_member(p->survey, &current->at[i]);
+        if ((row->node.drained && row->has_siblings) == of_drained_nodes && may_return(p, &current->at[i]) &&
+            !overdue[i])
+            add_member(p, current->at[i]);
+    }
+}
+
+/* Drained and overdue stores stay only while the other nodes are too few for all replicas. */
 static void choose_target(const struct plan *p, const bool *overdue)
 {
     const struct members *current = &p->next->current;
-    struct members *target = &p->next->target;
-    target->count = 0;
+    p->next->target.count = 0;
     EACH (const struct surveyed, row, *p->survey) {
-        if (!row->node.drained)
+        if (!row->node.drained && !(row->report.flags & REPORT_DRAINED))
             add_store(p, row);
     }
-    for (uint32_t i = 0; i < current->count; i++)
-        if (may_return(p, &current->at[i]) && !overdue[i])
-            add_member(target, current->at[i]);
+    add_returning(p, overdue, false);
     add_drained(p, &p->ring->target);
     add_drained(p, current);
     add_drained(p, NULL); /* last, because a node that has left the ring may be wiped at any time */
-    for (uint32_t i = 0; i < current->count && target->count < HASHRING_REPLICAS; i++)
-        if (may_return(p, &current->at[i]))
-            add_member(target, current->at[i]);
+    add_returning(p, overdue, true);
+    for (uint32_t i = 0; i < current->count; i++)
+        add_overdue_if_needed(p, current->at[i].node);
 }
 
 /* Whether the target drops a current member that could as well stay. A store that must be rebuilt cannot. */
@@ -95,7 +182,7 @@ static bool leaves_by_choice(const struct plan *p, const struct member *member)
 {
     const struct members *target = &p->next->target;
     return p->wants_memory == p->ring->in_memory && !member->abandoned && !members_find(target, member->store) &&
-           !members_on_node(target, member->node) &&
+           !member_at(target, member->node, member->position) &&
            (!is_lost(p, member) || survey_of_member(p->survey, member)->node.removed);
 }
 
@@ -103,7 +190,7 @@ static bool leaves_by_choice(const struct plan *p, const struct member *member)
 static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
 {
     const struct members *current = &p->next->current;
-    bool leaves[FS_STORES_MAX] = {0}, any = false;
+    bool leaves[FS_MEMBERS_MAX] = {0}, any = false;
     for (uint32_t i = 0; i < current->count; i++) {
         leaves[i] =
             leaves_by_choice(p, &current->at[i]) && begun == !members_find(&p->ring->target, current->at[i].store);
@@ -112,22 +199,30 @@ static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
     uint64_t lacking = any && p->next->target.count ? capacity_lacking(p->next, p->survey, begun) : 0;
     for (uint32_t i = 0; lacking && i < current->count; i++)
         if (leaves[i])
-            add_member(&p->next->target, current->at[i]);
+            add_member(p, current->at[i]);
     return lacking;
 }
 
+static bool is_mirrored(const struct plan *p, const struct member *member)
+{
+    const struct members *current = &p->next->current;
+    bool mirrored = members_hosts(current) == 2;
+    for (const struct member *other = current->at; mirrored && other < current->at + current->count; other++)
+        mirrored = member_host(other) == member_host(member) || survey_state(p->survey, p->ring, other) == FS_STORE_UP;
+    return mirrored;
+}
+
 /* A lost store is abandoned without the operator only if nothing can be saved by waiting: it was in memory, or it was
- * one of two, where every write is on both. */
+ * on one of two nodes, where every write is on both. */
 static void update_current(const struct plan *p)
 {
     struct members *current = &p->next->current;
     for (uint32_t i = 0; i < current->count; i++) {
         struct member *member = &current->at[i];
         const struct surveyed *row = survey_of_member(p->survey, member);
-        bool mirrored = current->count == 2 && survey_state(p->survey, p->ring, &current->at[1 - i]) == FS_STORE_UP;
         if (row->report.store == member->store)
             member->node = (uint16_t)row->node.node;
-        if (is_lost(p, member) && (p->ring->in_memory || mirrored))
+        if (is_lost(p, member) && (p->ring->in_memory || is_mirrored(p, member)))
             member->abandoned = true;
     }
 }
@@ -136,7 +231,7 @@ static void update_current(const struct plan *p)
 static bool data_has_moved(const struct plan *p)
 {
     const struct members *current = &p->ring->current;
-    bool unswept[FS_STORES_MAX] = {0};
+    bool unswept[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < current->count; i++) {
         const struct report *report = &survey_of_member(p->survey, &current->at[i])->report;
         unswept[i] = !current->at[i].abandoned &&
@@ -162,15 +257,16 @@ static bool replicas_are_complete(const struct plan *p)
 
 static struct plan begin_plan(const struct ring *ring, const struct array *survey, struct ring *next)
 {
-    struct plan p = {ring, survey, next, ring->in_memory};
+    struct plan p = {ring, survey, next, ring->in_memory, ring_shares_nodes(ring)};
     EACH (const struct surveyed, row, *survey) {
+        p.shares_nodes |= row->has_siblings;
         if (is_usable(ring, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
             p.wants_memory = false;
     }
     return p;
 }
 
-uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                      struct ring *next)
 {
     struct plan p = begin_plan(ring, survey, next);
@@ -182,7 +278,7 @@ uint64_t plan_target(const struct ring *ring, const struct array *survey, const 
     return lacking + keep_unless_it_fits(&p, true);
 }
 
-bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                     struct ring *next)
 {
     struct plan p = begin_plan(ring, survey, next);

@@ -1,5 +1,12 @@
-/* Asks every node for the state of its store. */
+/* Asks every node for the state of its stores. The first answer tells whether a node has several. Each of those is then
+ * asked by itself, so that a stalled disk hides no other. */
 #include "heal/heal.h"
+
+struct question {
+    struct call call;
+    size_t row;
+    uint32_t bay;
+};
 
 static void keep_newest(struct ring **newest, struct slice encoded)
 {
@@ -12,9 +19,58 @@ static void keep_newest(struct ring **newest, struct slice encoded)
     }
 }
 
+static void take_report(struct fs *fs, const struct call *call, enum report_trailer kind, struct surveyed *row,
+                        struct ring **newest_ring)
+{
+    const struct slice reply = buffer_slice(call->reply), trailer = slice_from(reply, sizeof row->report);
+    if (call->err || !slice_get(reply, &row->report, sizeof row->report))
+        return;
+    row->report.row.domain[sizeof row->report.row.domain - 1] = 0;
+    if (kind == TRAILER_DISK) {
+        memcpy(row->disk, trailer.at, min64(trailer.bytes, sizeof row->disk - 1));
+        return;
+    }
+    ring_learn(fs, trailer, false);
+    if (newest_ring)
+        keep_newest(newest_ring, trailer);
+}
+
+static uint32_t bays_of(const struct report *report)
+{
+    return 1 + (report->flags >> REPORT_MORE_BAYS_SHIFT) % BAYS_MAX;
+}
+
+static void ask_bays(struct fs *fs, struct array *questions, struct surveyed *rows, struct ring **newest_ring)
+{
+    struct event answered = {0};
+    const enum report_trailer kind = newest_ring ? TRAILER_RING : TRAILER_DISK;
+    const uint64_t deadline = host_now() + RPC_PATIENCE;
+    EACH (struct question, q, *questions) {
+        const struct rpc_header header = {.op = RPC_REPORT, .epoch = kind, .object = q->bay};
+        rpc_start(fs, &q->call, &answered, rows[q->row].node.node, header, NULL);
+    }
+    EACH (struct question, q, *questions) {
+        rpc_wait(&q->call, deadline);
+        take_report(fs, &q->call, kind, &rows[q->row], newest_ring);
+        rpc_end(fs, &q->call);
+    }
+}
+
+/* Of a node's several disks one may just be missing. Only a new store then tells that it will not return. */
+static void mark_replacements(const struct ring *ring, struct array *survey)
+{
+    const bool shares_nodes = ring_shares_nodes(ring);
+    EACH (struct surveyed, row, *survey) {
+        const struct report *report = &row->report;
+        const bool is_new = !members_find(&ring->current, report->store) &&
+                            (!report->volume || members_find(&ring->target, report->store));
+        row->is_replacement = report->store && (is_new || (!shares_nodes && !row->has_siblings));
+    }
+}
+
 err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring)
 {
-    struct array nodes = {0}, calls = {0};
+    struct array nodes = {0}, calls = {0}, questions = {0};
     struct buffer *own_ring = fs->ring ? ring_encode(fs->ring) : NULL;
     err_t err = rpc_broadcast(fs, (struct rpc_header){.op = RPC_REPORT}, own_ring, &calls);
     buffer_drop(own_ring);
@@ -23,33 +79,52 @@ err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring
     EACH (const struct node_state, node, nodes) {
         struct surveyed row = {.node = *node};
         EACH (const struct call, call, calls) {
-            struct slice reply = buffer_slice(call->reply), ring = slice_from(reply, sizeof row.report);
-            if (call->node != node->node || call->err || !slice_get(reply, &row.report, sizeof row.report))
-                continue;
-            row.report.row.domain[sizeof row.report.row.domain - 1] = 0;
-            ring_learn(fs, ring, false);
-            if (newest_ring)
-                keep_newest(newest_ring, ring);
+            if (call->node == node->node)
+                take_report(fs, call, TRAILER_RING, &row, newest_ring);
         }
-        array_add(survey, SLICE_OF(row));
+        const uint32_t count = bays_of(&row.report);
+        row.has_siblings = count > 1;
+        for (uint32_t bay = 0; bay < count; bay++, row.report = (struct report){0}) {
+            const struct question q = {.row = survey->bytes / sizeof row, .bay = bay};
+            if (row.has_siblings)
+                array_add(&questions, SLICE_OF(q));
+            array_add(survey, SLICE_OF(row));
+        }
     }
     rpc_broadcast_end(fs, &calls);
+    ask_bays(fs, &questions, survey->at, newest_ring);
+    if (fs->ring)
+        mark_replacements(fs->ring, survey);
+    array_free(&questions);
     array_free(&nodes);
     return err ? E_IO : E_OK;
+}
+
+/* How much a row tells about the member. A disk can move to another node. */
+static uint32_t relevance(const struct surveyed *row, const struct member *member)
+{
+    enum { NONE, SIBLING, REPLACEMENT, UNREADABLE, SILENT, MOVED, SAME };
+    if (row->report.store == member->store)
+        return row->node.node == member->node ? SAME : MOVED;
+    if (row->node.node != member->node)
+        return NONE;
+    if (!row->report.store)
+        return row->report.row.node ? UNREADABLE : SILENT;
+    return row->is_replacement ? REPLACEMENT : SIBLING;
 }
 
 const struct surveyed *survey_of_member(const struct array *survey, const struct member *member)
 {
     static const struct surveyed unknown;
-    const struct surveyed *last_node = &unknown;
+    const struct surveyed *best = &unknown;
+    uint32_t most = 0;
     EACH (const struct surveyed, row, *survey) {
-        if (row->report.store == member->store &&
-            (row->node.node == member->node || last_node->report.store != member->store))
-            last_node = row; /* a disk can move to another node */
-        else if (row->node.node == member->node && last_node == &unknown)
-            last_node = row;
+        if (relevance(row, member) > most) {
+            most = relevance(row, member);
+            best = row;
+        }
     }
-    return last_node;
+    return best;
 }
 
 enum fs_store_state survey_state(const struct array *survey, const struct ring *ring, const struct member *member)
@@ -61,6 +136,6 @@ enum fs_store_state survey_state(const struct array *survey, const struct ring *
     if (!row->report.row.node || (flags & REPORT_IN_MEMORY && !ring->in_memory))
         return FS_STORE_DOWN;
     if (row->report.store && row->report.store != member->store)
-        return FS_STORE_LOST;
+        return row->is_replacement ? FS_STORE_LOST : FS_STORE_DOWN;
     return flags & REPORT_MOUNTED && !(flags & REPORT_CORRUPT) ? FS_STORE_UP : FS_STORE_FAILED;
 }

@@ -14,7 +14,7 @@
 #define COMPARISON_BATCH 256u
 
 struct schedule {
-    struct fs *fs;
+    struct bay *bay;
     uint64_t repair_at, retry_delay, follow_at;
     uint64_t followed_stamp; /* durable at the last catch-up in the background */
     uint64_t repair_visited; /* up to the saved position */
@@ -64,10 +64,10 @@ static err_t load_notes(struct schedule *plan, const struct sweep *s)
 static bool save_notes(struct schedule *plan)
 {
     struct pass_notes notes = {.version = NOTES_VERSION, .repair_visited = plan->repair_visited};
-    const struct sweep s = sweep_begin(plan->fs);
+    const struct sweep s = sweep_begin(plan->bay);
     audit_give_notes(&plan->audit, &notes);
     if (!s.store || s.store != plan->noted_store || slices_equal(SLICE_OF(notes), SLICE_OF(plan->noted)) ||
-        !fs_has_level(plan->fs, LEVEL_STORE_FORMAT3) || sweep_ask(&s, RPC_NOTES, 0, SLICE_OF(notes), NULL) != E_OK)
+        !fs_has_level(s.fs, LEVEL_STORE_FORMAT3) || sweep_ask(&s, RPC_NOTES, 0, SLICE_OF(notes), NULL) != E_OK)
         return false;
     plan->noted = notes;
     return true;
@@ -76,13 +76,13 @@ static bool save_notes(struct schedule *plan)
 /* What failed may succeed after the event that led to a new request. */
 static err_t check_progress(const struct sweep *s)
 {
-    return s->failed && s->fs->sweep.wanted ? E_AGAIN : sweep_check_epoch(s);
+    return s->failed && s->bay->sweep.wanted ? E_AGAIN : sweep_check_epoch(s);
 }
 
 /* The store saves its state with its next commit. A store that was mounted anew may have other records. */
 static void save(const struct sweep *s, struct sweep_state state, uint32_t doubts_raised)
 {
-    struct store *store = s->fs->replica.store;
+    struct store *store = s->bay->replica.store;
     if (!s->incomplete && store->doubts_raised == doubts_raised)
         store->state.sweep = state;
 }
@@ -90,10 +90,11 @@ static void save(const struct sweep *s, struct sweep_state state, uint32_t doubt
 static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_state *state)
 {
     struct fs *fs = s->fs;
-    const uint32_t doubts_raised = fs->replica.store->doubts_raised;
+    struct bay *bay = s->bay;
+    const uint32_t doubts_raised = bay->replica.store->doubts_raised;
     struct pace pace = pace_from(state->pass || state->after ? plan->repair_visited : 0);
     for (uint64_t save_at = host_now() + SAVE_INTERVAL; state->pass < PASSES;) {
-        fs->sweep.is_leading = state->pass <= LEADING_CHUNKS;
+        bay->sweep.is_leading = state->pass <= LEADING_CHUNKS;
         if (state->pass == OTHER_CHUNKS && !state->after && ring_changing(fs->ring))
             pass_await_leaders(s);
         TRY(pass_advance(s, state, &pace));
@@ -111,7 +112,7 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
 
 static err_t catch_up(struct sweep *s, struct sweep_state state, uint64_t until)
 {
-    uint32_t doubts_raised = s->fs->replica.store->doubts_raised;
+    uint32_t doubts_raised = s->bay->replica.store->doubts_raised;
     s->collects_registers = false;
     for (enum table table = TABLE_REGISTERS; table <= TABLE_CHUNKS; table++) {
         struct selection selection = {0, state.clean, until, COMPARISON_BATCH, (uint8_t)table, false};
@@ -140,15 +141,17 @@ static err_t open_epoch(struct sweep *s)
 static err_t repair_store(struct schedule *plan, struct sweep *s)
 {
     struct fs *fs = s->fs;
+    struct bay *bay = s->bay;
     TRY(open_epoch(s));
+    TRY(bay_of_store(fs, s->store) == bay ? E_OK : E_AGAIN);
     TRY(load_notes(plan, s));
-    struct store *store = fs->replica.store;
-    TRY(recall(fs));
+    struct store *store = bay->replica.store;
+    TRY(recall(bay));
     TRY(sweep_check_epoch(s));
     uint32_t doubts_raised = store->doubts_raised;
-    if (store->state.sweep.members != members_digest(fs->ring) || fs->sweep.wants_full)
+    if (store->state.sweep.members != members_digest(fs->ring) || bay->sweep.wants_full)
         store->state.sweep = (struct sweep_state){members_digest(fs->ring), .clean = store->durable_stamp};
-    fs->sweep.wants_full = false;
+    bay->sweep.wants_full = false;
     struct sweep_state state = store->state.sweep;
     TRY(run_full_pass(plan, s, &state));
     TRY(catch_up(s, state, store->durable_stamp));
@@ -157,36 +160,36 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
 
 static void repair(struct schedule *plan)
 {
-    struct fs *fs = plan->fs;
-    struct sweep s = sweep_begin(fs);
-    fs->sweep.wanted = FS_IDLE;
-    fs->sweep.progress.activity = FS_REPAIR;
-    fs->sweep.progress.visited = fs->sweep.progress.seconds_left = 0;
-    fs->sweep.is_leading = true;
+    struct bay *bay = plan->bay;
+    struct sweep s = sweep_begin(bay);
+    bay->sweep.wanted = FS_IDLE;
+    bay->sweep.progress.activity = FS_REPAIR;
+    bay->sweep.progress.visited = bay->sweep.progress.seconds_left = 0;
+    bay->sweep.is_leading = true;
     err_t err = s.store ? repair_store(plan, &s) : E_OK;
-    fs->sweep.is_leading = false;
+    bay->sweep.is_leading = false;
     if (!err) {
-        fs->sweep.swept_epoch = s.failed ? 0 : s.epoch;
-        fs->sweep.unreadable = s.unreadable > 0;
-        fs->sweep.gives_up = false;
-        fs->sweep.progress.incomplete = s.incomplete;
-        fs->sweep.progress.damaged = max64(s.damaged - s.unreadable, fs->sweep.progress.damaged);
+        bay->sweep.swept_epoch = s.failed ? 0 : s.epoch;
+        bay->sweep.unreadable = s.unreadable > 0;
+        bay->sweep.gives_up = false;
+        bay->sweep.progress.incomplete = s.incomplete;
+        bay->sweep.progress.damaged = max64(s.damaged - s.unreadable, bay->sweep.progress.damaged);
     }
     if (!err && !s.failed)
-        fs->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
+        bay->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
     bool clean = !err && !s.incomplete;
     plan->repair_at = clean ? DEADLINE_NEVER : host_now() + plan->retry_delay;
     uint64_t longest = err || s.failed ? 20 * SWEEP_RETRY_DELAY : AUDIT_INTERVAL;
-    plan->retry_delay = clean || fs->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
+    plan->retry_delay = clean || bay->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
 }
 
 /* Catches up in the background, so that little is left to compare after a failure. It keeps one interval behind, clear
  * of the writes in flight. */
 static void follow(struct schedule *plan)
 {
-    struct fs *fs = plan->fs;
-    const struct store *store = fs->replica.store;
-    struct sweep s = sweep_begin(fs);
+    struct bay *bay = plan->bay;
+    const struct store *store = bay->replica.store;
+    struct sweep s = sweep_begin(bay);
     uint64_t until = plan->followed_stamp;
     if (s.store && store && store->format && store->format->version > 1 && plan->repair_at == DEADLINE_NEVER) {
         plan->followed_stamp = store->durable_stamp;
@@ -208,11 +211,12 @@ static bool all_is_verified(const struct ring *ring, const struct array *survey)
     return !ring_changing(ring);
 }
 
-static void consider_erasing(struct fs *fs)
+static void consider_erasing(struct bay *bay)
 {
+    struct fs *fs = bay->fs;
     struct array survey = {0};
-    if (fs->replica.awaits_erasing && survey_take(fs, &survey, NULL) == E_OK && all_is_verified(fs->ring, &survey))
-        fs->replica.erasable_epoch = fs->ring->epoch;
+    if (bay->replica.awaits_erasing && survey_take(fs, &survey, NULL) == E_OK && all_is_verified(fs->ring, &survey))
+        bay->replica.erasable_epoch = fs->ring->epoch;
     array_free(&survey);
 }
 
@@ -222,41 +226,49 @@ static void ask_for_audits(struct fs *fs)
     for (uint32_t i = 0; i < fs->ring->target.count; i++) {
         uint32_t node = fs->ring->target.at[i].node;
         bool *missed = &fs->rpc.missed_delete[node % SUSPECT_SLOTS];
-        if (*missed && !fs->rpc.suspect[node % SUSPECT_SLOTS])
+        if (*missed && !rpc_is_suspect(fs, &fs->ring->target.at[i]))
             *missed = sweep_on_node(fs, node, SWEEP_AUDIT) != E_OK;
     }
 }
 
-void sweep_task(struct fs *fs)
+void sweep_task(struct bay *bay)
 {
-    struct schedule plan = {.fs = fs, .retry_delay = SWEEP_RETRY_DELAY, .audit = audit_plan(fs)};
+    struct schedule plan = {.bay = bay, .retry_delay = SWEEP_RETRY_DELAY, .audit = audit_plan(bay)};
     for (;;) {
-        if (fs->sweep.wanted || host_now() >= plan.repair_at) {
+        if (bay->sweep.wanted || host_now() >= plan.repair_at) {
             repair(&plan);
         } else if (host_now() >= plan.follow_at) {
             save_notes(&plan);
             follow(&plan);
-            ask_for_audits(fs);
-            consider_erasing(fs);
+            ask_for_audits(bay->fs);
+            consider_erasing(bay);
         } else {
             const uint64_t audit_at = audit_run(&plan.audit);
             if (audit_at)
-                host_wait(&fs->sweep.work, min64(audit_at, min64(plan.repair_at, plan.follow_at)));
+                host_wait(&bay->sweep.work, min64(audit_at, min64(plan.repair_at, plan.follow_at)));
         }
     }
 }
 
-void sweep_request(struct fs *fs, enum sweep_kind kind)
+void sweep_request_in(struct bay *bay, enum sweep_kind kind)
 {
     if (kind == SWEEP_AUDIT)
-        fs->sweep.audit_at = min64(fs->sweep.audit_at, fs->sweep.audited_at ? fs->sweep.audited_at + AUDIT_REST : 0);
+        bay->sweep.audit_at =
+            min64(bay->sweep.audit_at, bay->sweep.audited_at ? bay->sweep.audited_at + AUDIT_REST : 0);
     else if (kind == SWEEP_SCRUB)
-        fs->sweep.wants_scrub = true;
+        bay->sweep.wants_scrub = true;
     else
-        fs->sweep.wanted = FS_REPAIR;
-    fs->sweep.wants_full |= kind == SWEEP_FULL || kind == SWEEP_GIVE_UP;
-    fs->sweep.gives_up |= kind == SWEEP_GIVE_UP;
-    host_wake(&fs->sweep.work);
+        bay->sweep.wanted = FS_REPAIR;
+    bay->sweep.wants_full |= kind == SWEEP_FULL || kind == SWEEP_GIVE_UP;
+    bay->sweep.gives_up |= kind == SWEEP_GIVE_UP;
+    host_wake(&bay->sweep.work);
+}
+
+void sweep_request(struct fs *fs, enum sweep_kind kind)
+{
+    EACH_BAY (bay, fs) {
+        sweep_request_in(bay, kind);
+    }
 }
 
 void sweep_serve(struct fs *fs, const struct rpc_header *request)

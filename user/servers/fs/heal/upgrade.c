@@ -11,25 +11,26 @@
 #define FAILURE_BACK_OFF 100u /* times the duration of a conversion that found no room */
 
 /* The node of such a member, or 0. */
-static uint32_t find_absent(const struct fs *fs, const struct array *survey, const struct members *members)
+static uint32_t find_absent(const struct bay *bay, const struct array *survey, const struct members *members)
 {
     for (const struct member *member = members->at; member < members->at + members->count; member++) {
-        bool votes = survey_state(survey, fs->ring, member) == FS_STORE_UP &&
+        bool votes = survey_state(survey, bay->fs->ring, member) == FS_STORE_UP &&
                      !(survey_of_member(survey, member)->report.flags & REPORT_IN_DOUBT);
-        if (!votes && member->store != fs->replica.store->id)
+        if (!votes && member->store != bay->replica.store->id)
             return member->node;
     }
     return 0;
 }
 
 /* Blocks. `awaited` is the node that the log last named. */
-static bool others_are_up(struct fs *fs, uint32_t *awaited)
+static bool others_are_up(struct bay *bay, uint32_t *awaited)
 {
+    struct fs *fs = bay->fs;
     struct array survey = {0};
     bool is_known = survey_take(fs, &survey, NULL) == E_OK && fs->ring;
-    uint32_t absent = is_known ? find_absent(fs, &survey, &fs->ring->current) : 0;
+    uint32_t absent = is_known ? find_absent(bay, &survey, &fs->ring->current) : 0;
     if (is_known && !absent)
-        absent = find_absent(fs, &survey, &fs->ring->target);
+        absent = find_absent(bay, &survey, &fs->ring->target);
     array_free(&survey);
     if (absent && absent != *awaited) {
         host_log(fs, "the data partition keeps format 1 until the store of node %u is up", absent);
@@ -38,9 +39,10 @@ static bool others_are_up(struct fs *fs, uint32_t *awaited)
     return is_known && !absent;
 }
 
-void upgrade_task(struct fs *fs)
+void upgrade_task(struct bay *bay)
 {
-    const struct store *s = fs->replica.store;
+    struct fs *fs = bay->fs;
+    const struct store *s = bay->replica.store;
     struct lock_name name = fs_lock_name("convert", 0, 0);
     uint32_t awaited = 0;
     while (!s->format || s->format->version == 1) {
@@ -48,9 +50,9 @@ void upgrade_task(struct fs *fs)
         uint64_t duration = 0;
         if (s->format && !s->corrupt && fs_has_level(fs, LEVEL_STORE_FORMAT2) &&
             host_lock(fs, name, false, 0, &turn) == E_OK) {
-            if (others_are_up(fs, &awaited)) {
+            if (others_are_up(bay, &awaited)) {
                 uint64_t started = host_now();
-                replica_call(fs, (struct rpc_header){.op = RPC_UPGRADE}, NO_BYTES, NULL);
+                replica_call(fs, (struct rpc_header){.op = RPC_UPGRADE, .store = s->id}, NO_BYTES, NULL);
                 duration = host_now() - started;
             }
             host_unlock(fs, name, turn);

@@ -8,7 +8,7 @@
 #define NOTED_MAX        1024u
 #define WORKERS_MIN      3u
 #define WORKERS_MAX      31u
-#define BYTES_PER_WORKER (16u << 20) /* of the server's memory */
+#define BYTES_PER_WORKER (16u << 20) /* of the bay's memory */
 #define SHARED_FROM      8u          /* registers in a batch */
 
 /* The tasks that help the sweep's own. */
@@ -32,11 +32,20 @@ struct comparison {
     struct call call;
 };
 
-struct sweep sweep_begin(struct fs *fs)
+/* Until the bay has mounted, its store is a guess. A request to that makes it try. */
+static const struct member *member_in(const struct bay *bay, const struct members *members)
 {
-    const struct member *member = members_on_node(&fs->ring->target, fs->node);
-    member = member ? member : members_on_node(&fs->ring->current, fs->node);
-    return (struct sweep){.fs = fs, .store = member ? member->store : 0, .epoch = fs->ring->epoch};
+    const struct store *store = bay->replica.store;
+    return store && store->id ? members_find(members, store->id) : bays_missing(bay->fs, members);
+}
+
+struct sweep sweep_begin(struct bay *bay)
+{
+    struct fs *fs = bay->fs;
+    const struct member *member = member_in(bay, &fs->ring->target);
+    member = member ? member : member_in(bay, &fs->ring->current);
+    const bool is_here = member && member->node == fs->node;
+    return (struct sweep){.fs = fs, .bay = bay, .store = is_here ? member->store : 0, .epoch = fs->ring->epoch};
 }
 
 err_t sweep_check_epoch(const struct sweep *s)
@@ -71,8 +80,8 @@ static void note_unreadable_register(struct sweep *s, uint64_t id)
     struct paxos_ballot none = {0};
     s->damaged++;
     s->unreadable++;
-    if (s->fs->sweep.gives_up && sweep_ask(s, RPC_READ, id, SLICE_OF(none), NULL) == E_CORRUPT)
-        doubt_add(s->fs->replica.store, (struct doubt){TABLE_REGISTERS, id, id});
+    if (s->bay->sweep.gives_up && sweep_ask(s, RPC_READ, id, SLICE_OF(none), NULL) == E_CORRUPT)
+        doubt_add(s->bay->replica.store, (struct doubt){TABLE_REGISTERS, id, id});
 }
 
 static void visit_register(struct sweep *s, uint64_t id)
@@ -105,9 +114,9 @@ static void visit_registers(struct sweep *s, struct slice *left)
     }
 }
 
-static void worker_task(struct fs *fs)
+static void worker_task(struct bay *bay)
 {
-    for (struct crew *crew = fs->sweep.crew;; host_wait(&crew->work, DEADLINE_NEVER)) {
+    for (struct crew *crew = bay->sweep.crew;; host_wait(&crew->work, DEADLINE_NEVER)) {
         crew->busy++;
         visit_registers(crew->sweep, &crew->left);
         crew->busy--;
@@ -117,11 +126,12 @@ static void worker_task(struct fs *fs)
 
 static void share_registers(struct sweep *s, struct slice listed)
 {
-    struct crew *crew = s->fs->sweep.crew;
+    struct crew *crew = s->bay->sweep.crew;
     if (!crew) {
-        crew = s->fs->sweep.crew = allocate(sizeof *crew);
-        for (uint64_t i = min64(max64(host_memory_bytes() / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX); i > 0; i--)
-            host_spawn(s->fs, worker_task);
+        crew = s->bay->sweep.crew = allocate(sizeof *crew);
+        for (uint64_t i = min64(max64(bay_memory_bytes(s->bay) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX); i > 0;
+             i--)
+            bay_spawn(s->bay, worker_task);
     }
     crew->sweep = s;
     crew->left = listed;
@@ -219,6 +229,16 @@ void visit_differing(struct sweep *s, enum table table, struct slice listed)
     array_free(&differing);
 }
 
+/* A full pass does that. */
+static void report_unreadable(struct fs *fs, uint64_t id)
+{
+    EACH_BAY (bay, fs) {
+        const struct sweep s = sweep_begin(bay);
+        if (!bay->sweep.unreadable && sweep_own_replica(&s, id))
+            sweep_request_in(bay, SWEEP_FULL);
+    }
+}
+
 /* A fetch rewrites the bad copies that it meets, and it tries the local one first. */
 static void mend(struct fs *fs, struct noted noted)
 {
@@ -227,8 +247,8 @@ static void mend(struct fs *fs, struct noted noted)
     bool complete;
     if (noted.table == TABLE_CHUNKS)
         chunk_fetch(fs, noted.id, &chunk);
-    else if (register_repair(fs, noted.id, &value, &complete) == E_CORRUPT && !fs->sweep.unreadable)
-        sweep_request(fs, SWEEP_FULL); /* which reports it */
+    else if (register_repair(fs, noted.id, &value, &complete) == E_CORRUPT)
+        report_unreadable(fs, noted.id);
     buffer_drop(chunk);
     value_drop(value);
 }
@@ -236,26 +256,26 @@ static void mend(struct fs *fs, struct noted noted)
 static void mend_task(struct fs *fs)
 {
     for (;; pause_for(SECOND / 4)) {
-        while (!fs->sweep.noted.bytes)
-            host_wait(&fs->sweep.damage, DEADLINE_NEVER);
-        for (size_t i = 0; fs->ring && i < fs->sweep.noted.bytes / sizeof(struct noted); i++)
-            mend(fs, ((const struct noted *)fs->sweep.noted.at)[i]);
+        while (!fs->mender.noted.bytes)
+            host_wait(&fs->mender.damage, DEADLINE_NEVER);
+        for (size_t i = 0; fs->ring && i < fs->mender.noted.bytes / sizeof(struct noted); i++)
+            mend(fs, ((const struct noted *)fs->mender.noted.at)[i]);
         if (fs->ring)
-            array_free(&fs->sweep.noted);
+            array_free(&fs->mender.noted);
     }
 }
 
 void sweep_note_damage(struct fs *fs, uint32_t table, uint64_t id)
 {
     struct noted noted = {table, id};
-    EACH (const struct noted, known, fs->sweep.noted) {
+    EACH (const struct noted, known, fs->mender.noted) {
         if (known->table == table && known->id == id)
             return;
     }
-    if (fs->sweep.noted.bytes < NOTED_MAX * sizeof noted)
-        array_add(&fs->sweep.noted, SLICE_OF(noted));
-    if (!fs->sweep.mends)
+    if (fs->mender.noted.bytes < NOTED_MAX * sizeof noted)
+        array_add(&fs->mender.noted, SLICE_OF(noted));
+    if (!fs->mender.mends)
         host_spawn(fs, mend_task);
-    fs->sweep.mends = true;
-    host_wake(&fs->sweep.damage);
+    fs->mender.mends = true;
+    host_wake(&fs->mender.damage);
 }

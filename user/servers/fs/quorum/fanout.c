@@ -26,16 +26,16 @@ void fanout_send(struct fanout *f, uint32_t replicas)
     }
 }
 
-static bool *suspect(const struct fanout *f, uint32_t replica)
+static bool suspect(const struct fanout *f, uint32_t replica)
 {
-    return &f->fs->rpc.suspect[f->placement.replicas[replica].node % SUSPECT_SLOTS];
+    return rpc_is_suspect(f->fs, &f->placement.replicas[replica]);
 }
 
 /* Peers are ordered by node number, starting after this node, so that concurrent requests share a connection. */
 static uint64_t distance(const struct fanout *f, uint32_t replica)
 {
     uint64_t joining = !(f->placement.config.current >> replica & 1);
-    return (uint64_t)*suspect(f, replica) << 33 | joining << 32 | (f->placement.replicas[replica].node - f->fs->node);
+    return (uint64_t)suspect(f, replica) << 33 | joining << 32 | (f->placement.replicas[replica].node - f->fs->node);
 }
 
 bool fanout_send_next(struct fanout *f)
@@ -72,7 +72,8 @@ bool fanout_wait(struct fanout *f, uint64_t deadline)
         return true;
     }
     for (uint32_t i = 0; i < f->placement.count; i++)
-        *suspect(f, i) |= pending >> i & 1;
+        if (pending >> i & 1)
+            rpc_set_suspect(f->fs, f->placement.replicas[i].store, true);
     return false;
 }
 
@@ -86,7 +87,7 @@ void fanout_wait_all(struct fanout *f)
 void fanout_wait_responsive(struct fanout *f, uint64_t deadline)
 {
     for (uint32_t i = 0; i < f->placement.count; i++)
-        while (f->calls[i].pending && !*suspect(f, i) && fanout_wait(f, deadline))
+        while (f->calls[i].pending && !suspect(f, i) && fanout_wait(f, deadline))
             continue;
 }
 

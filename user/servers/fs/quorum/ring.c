@@ -8,14 +8,19 @@
 
 #define RING_VERSION        1u
 #define RING_WITH_SNAPSHOTS 2u /* the version from the first snapshot or schedule on */
+#define RING_WITH_DISKS     3u /* while ring_shares_nodes */
 
-/* Followed by the current members, the target members, and in version 2 a struct snapshots. */
+/* Followed by the current members, the target members, and from version 2 on a struct snapshots. */
 struct PACKED ring_header {
     uint8_t version, in_memory;
     uint16_t current_count, target_count;
     uint32_t epoch;
     uint64_t volume;
 };
+
+_Static_assert(sizeof(struct ring_header) + sizeof(struct member[2][FS_MEMBERS_MAX]) + sizeof(struct snapshots) <=
+                   CHUNK_BYTES,
+               "a ring fits in a key, a record and a message");
 
 static struct slice members_slice(const struct members *members)
 {
@@ -35,8 +40,8 @@ struct buffer *ring_encode(const struct ring *ring)
     struct array body = {0};
     array_add(&body, members_slice(&ring->current));
     array_add(&body, members_slice(&ring->target));
-    if (ring->snapshots.epochs) {
-        header.version = RING_WITH_SNAPSHOTS;
+    if (ring->snapshots.epochs || ring_shares_nodes(ring)) {
+        header.version = ring_shares_nodes(ring) ? RING_WITH_DISKS : RING_WITH_SNAPSHOTS;
         array_add(&body, (struct slice){&ring->snapshots, snapshots_bytes(&ring->snapshots)});
     }
     struct buffer *whole = buffer_join(SLICE_OF(header), array_slice(&body));
@@ -46,7 +51,7 @@ struct buffer *ring_encode(const struct ring *ring)
 
 static bool decode_members(struct members *members, uint32_t count, struct slice *bytes)
 {
-    if (!count || count > FS_STORES_MAX || !slice_get(*bytes, members->at, count * sizeof *members->at))
+    if (!count || count > FS_MEMBERS_MAX || !slice_get(*bytes, members->at, count * sizeof *members->at))
         return false;
     *bytes = slice_from(*bytes, count * sizeof *members->at);
     for (uint32_t i = 0; i < count; i++) {
@@ -60,7 +65,7 @@ static bool decode_members(struct members *members, uint32_t count, struct slice
     return true;
 }
 
-static bool decode_snapshots(struct snapshots *all, struct slice bytes)
+static bool decode_snapshots(struct snapshots *all, uint32_t version, struct slice bytes)
 {
     if (bytes.bytes > sizeof *all || !slice_get(bytes, all, bytes.bytes) || bytes.bytes != snapshots_bytes(all))
         return false;
@@ -68,13 +73,13 @@ static bool decode_snapshots(struct snapshots *all, struct slice bytes)
         if (all->at[i].epoch <= previous || all->at[i].kind > FS_SNAPSHOT_TEMPORARY ||
             all->at[i].name[FS_SNAPSHOT_NAME_MAX])
             return false;
-    return all->epochs > 0;
+    return all->epochs > 0 || (version == RING_WITH_DISKS && !all->count && !all->pending);
 }
 
 struct ring *ring_decode(struct slice bytes)
 {
     struct ring_header header;
-    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > RING_WITH_SNAPSHOTS)
+    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > RING_WITH_DISKS)
         return NULL;
     struct ring *ring = allocate(sizeof *ring);
     ring->volume = header.volume;
@@ -83,7 +88,8 @@ struct ring *ring_decode(struct slice bytes)
     bytes = slice_from(bytes, sizeof header);
     if (decode_members(&ring->current, header.current_count, &bytes) &&
         decode_members(&ring->target, header.target_count, &bytes) &&
-        (header.version == RING_VERSION ? !bytes.bytes : decode_snapshots(&ring->snapshots, bytes)))
+        (header.version == RING_VERSION ? !bytes.bytes : decode_snapshots(&ring->snapshots, header.version, bytes)) &&
+        (header.version == RING_WITH_DISKS) == ring_shares_nodes(ring))
         return ring;
     release(ring);
     return NULL;
@@ -110,26 +116,38 @@ const struct member *members_on_node(const struct members *members, uint32_t nod
     return NULL;
 }
 
+uint32_t members_hosts(const struct members *members)
+{
+    bool is_seen[HASHRING_HOSTS] = {0};
+    uint32_t count = 0;
+    for (const struct member *member = members->at; member < members->at + members->count; member++) {
+        count += !is_seen[member_host(member)];
+        is_seen[member_host(member)] = true;
+    }
+    return count;
+}
+
 uint32_t members_replicas(const struct members *members)
 {
-    return (uint32_t)min64(members->count, HASHRING_REPLICAS);
+    return (uint32_t)min64(members_hosts(members), HASHRING_REPLICAS);
 }
 
-uint32_t members_overlap(const struct members *members, const bool marked[FS_STORES_MAX])
+uint32_t members_overlap(const struct members *members, const bool marked[FS_MEMBERS_MAX])
 {
-    uint32_t overlap = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
+    uint32_t groups[HASHRING_REPLICAS], overlap = 0;
+    for (uint32_t i = 0; i < members->count && overlap < HASHRING_REPLICAS; i++) {
         bool counts = marked[i];
-        for (uint32_t k = 0; k < i && members->domains >= HASHRING_REPLICAS; k++)
-            counts &= !marked[k] || members->at[k].domain != members->at[i].domain;
+        groups[overlap] = members->domains >= HASHRING_REPLICAS ? members->at[i].domain : member_host(&members->at[i]);
+        for (uint32_t k = 0; k < overlap; k++)
+            counts &= groups[k] != groups[overlap];
         overlap += counts;
     }
-    return (uint32_t)min64(overlap, HASHRING_REPLICAS);
+    return overlap;
 }
 
-bool members_have_majority(const struct members *members, const bool marked[FS_STORES_MAX])
+bool members_have_majority(const struct members *members, const bool marked[FS_MEMBERS_MAX])
 {
-    bool abandoned[FS_STORES_MAX] = {0};
+    bool abandoned[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < members->count; i++)
         abandoned[i] = members->at[i].abandoned;
     return 2 * members_overlap(members, marked) > members_replicas(members) - members_overlap(members, abandoned);
@@ -159,6 +177,16 @@ const struct fs_snapshot *ring_snapshot_named(const struct ring *ring, const cha
 bool ring_changing(const struct ring *ring)
 {
     return !members_equal(&ring->current, &ring->target);
+}
+
+bool ring_shares_nodes(const struct ring *ring)
+{
+    bool shares = false;
+    for (uint32_t i = 0; i < ring->current.count; i++)
+        shares |= ring->current.at[i].position >= HASHRING_HOSTS;
+    for (uint32_t i = 0; i < ring->target.count; i++)
+        shares |= ring->target.at[i].position >= HASHRING_HOSTS;
+    return shares;
 }
 
 bool ring_has_store(const struct ring *ring, uint64_t store)
@@ -202,11 +230,14 @@ static bool may_have_dropped_snapshots(const struct ring *old, const struct ring
 
 void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
 {
-    struct ring *old = fs->ring, *ring = ring_decode(bytes);
-    if (!ring || !(old && old->volume == ring->volume ? ring->epoch > old->epoch : authoritative)) {
-        release(ring);
+    struct ring_header header;
+    struct ring *old = fs->ring;
+    if (!slice_get(bytes, &header, sizeof header) ||
+        !(old && old->volume == header.volume ? header.epoch > old->epoch : authoritative))
         return;
-    }
+    struct ring *ring = ring_decode(bytes);
+    if (!ring)
+        return;
     fs->ring = ring;
     sweep_request(fs, SWEEP_CATCH_UP);
     manager_request_review(fs);
@@ -247,7 +278,8 @@ err_t ring_publish(struct fs *fs, const struct ring *next)
     if (!err) {
         ring_learn(fs, buffer_slice(bytes), true);
         for (uint32_t i = 0; i < next->target.count; i++)
-            rpc_notify(fs, next->target.at[i].node, (struct rpc_header){.op = RPC_RING}, bytes);
+            if (members_on_node(&next->target, next->target.at[i].node) == &next->target.at[i])
+                rpc_notify(fs, next->target.at[i].node, (struct rpc_header){.op = RPC_RING}, bytes);
     }
     buffer_drop(bytes);
     return err;

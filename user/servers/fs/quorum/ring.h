@@ -11,15 +11,15 @@
 struct PACKED member {
     uint64_t store;    /* drawn when the disk is formatted */
     uint16_t node;     /* where the store was last seen */
-    uint16_t position; /* its id for hashing; a replacement disk inherits it */
+    uint16_t position; /* its id for hashing; a replacement disk inherits it. Those of a node share a host */
     uint32_t weight, domain;
     uint8_t abandoned; /* permanently lost, and left out of quorums */
 };
 
 struct members {
     uint32_t count, domains;
-    struct member at[FS_STORES_MAX];
-    struct hashring_node hashing[FS_STORES_MAX];
+    struct member at[FS_MEMBERS_MAX];
+    struct hashring_node hashing[FS_MEMBERS_MAX];
 };
 
 /* See snapshots/catalog.c. Stored up to the last one in use. */
@@ -50,6 +50,7 @@ struct placement {
 struct buffer *ring_encode(const struct ring *ring);
 struct ring *ring_decode(struct slice bytes); /* NULL if malformed or of an unknown version */
 bool ring_changing(const struct ring *ring);
+bool ring_shares_nodes(const struct ring *ring); /* some member is not its node's first */
 bool ring_has_store(const struct ring *ring, uint64_t store);
 struct placement ring_place(const struct ring *ring, uint64_t object);
 uint32_t ring_cut(const struct ring *ring); /* the epoch of the newest snapshot, or 0 */
@@ -59,11 +60,16 @@ const struct fs_snapshot *ring_snapshot_named(const struct ring *ring, const cha
 bool members_equal(const struct members *a, const struct members *b);
 const struct member *members_find(const struct members *members, uint64_t store);
 const struct member *members_on_node(const struct members *members, uint32_t node);
+static inline uint32_t member_host(const struct member *member)
+{
+    return member->position % HASHRING_HOSTS;
+}
+uint32_t members_hosts(const struct members *members);
 uint32_t members_replicas(const struct members *members);
 /* The most replicas that any one object has on the marked members. */
-uint32_t members_overlap(const struct members *members, const bool marked[FS_STORES_MAX]);
+uint32_t members_overlap(const struct members *members, const bool marked[FS_MEMBERS_MAX]);
 /* Whether the marked members may be a majority of some object's replicas. */
-bool members_have_majority(const struct members *members, const bool marked[FS_STORES_MAX]);
+bool members_have_majority(const struct members *members, const bool marked[FS_MEMBERS_MAX]);
 
 /* Adopts a newer epoch. A ring of another volume is adopted only if it is `authoritative`. */
 void ring_learn(struct fs *fs, struct slice bytes, bool authoritative);

@@ -112,6 +112,17 @@ void rpc_peer_failed(struct fs *fs, uint32_t node)
             complete(fs, call->id, E_UNREACHABLE, NULL);
 }
 
+bool rpc_is_suspect(const struct fs *fs, const struct member *member)
+{
+    return fs->rpc.suspect[member->node % SUSPECT_SLOTS] ||
+           ids_contain(array_slice(&fs->rpc.suspect_stores), member->store);
+}
+
+void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect)
+{
+    ids_set(&fs->rpc.suspect_stores, store, is_suspect);
+}
+
 /* Whichever side has the older ring gets the newer one. */
 static void exchange_rings(struct fs *fs, const struct envelope *reply)
 {
@@ -128,8 +139,10 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
     if (err == E_STALE_FENCE)
         exchange_rings(fs, reply);
-    if (reply->header.store)
-        fs->rpc.suspect[reply->node % SUSPECT_SLOTS] = err == E_IO;
+    if (reply->header.store) {
+        fs->rpc.suspect[reply->node % SUSPECT_SLOTS] = false;
+        rpc_set_suspect(fs, reply->header.store, err == E_IO);
+    }
     fs->rpc.missed_write |= err == E_IO || err == E_STALE_FENCE;
     complete(fs, reply->header.call, err, reply->body);
     envelope_free(reply);

@@ -53,6 +53,10 @@ struct envelope *queue_pop(struct queue *queue);
 void rpc_receive(struct fs *fs, struct envelope *envelope);
 void rpc_peer_failed(struct fs *fs, uint32_t node);
 
+/* Whether its node or its disk was slow or failed. */
+bool rpc_is_suspect(const struct fs *fs, const struct member *member);
+void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect);
+
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
                struct buffer *body);
 err_t rpc_wait(struct call *call, uint64_t deadline);

@@ -1,34 +1,95 @@
-/* The data partition. A node without one offers memory instead, which the ring uses only if no node has a disk. */
+/* The data partitions. A node without one offers memory instead, which the ring uses only if no node has a disk.
+ * A bay keeps its disk: by the serial number, or without one by its place in the node's list. */
 #include "shoal/server.h"
 
 #include <abi/hardware.h>
+#include <base/format.h>
 #include <idl/block.h>
 #include <idl/disks.h>
 #include <os/memory.h>
 
 /* A driver gives up on a request after about 90 s, and this one may first wait for another. */
-#define DISK_PATIENCE_MS 200000u
-#define SECTOR           512u
-#define BUDGET_SHARE     3u /* a store in memory may fill this fraction of the server's Budget */
+#define DISK_DEADLINE os_deadline_ms(200000)
+#define SECTOR        512u
+#define BUDGET_SHARE  3u /* a store in memory may fill this fraction of the server's Budget */
 
-static handle_t partition;
-static struct os_memory transfer;
+struct disk {
+    char name[FS_DISK_NAME_BYTES];
+    uint32_t index; /* in the list, when it was last seen */
+    handle_t partition;
+    struct os_memory transfer;
+};
+
+static struct disk disks[BAYS_MAX];
+static uint32_t disk_count;
 static uint8_t *memory;
 static uint64_t memory_bytes;
 
-static err_t open_partition(uint64_t *bytes)
+/* Two paths to one disk show the same serial number, and get one bay. */
+static void note_disk(uint32_t index, const struct disk_row *row, bool *is_seen)
 {
-    handle_t disks;
-    if (partition)
-        os_handle_close(partition);
-    partition = HANDLE_NONE;
-    TRY(os_lookup("disks", os_deadline_ms(DISK_PATIENCE_MS), &disks));
-    err_t err = disks_open(disks, os_deadline_ms(DISK_PATIENCE_MS), DISK_ROLE_DATA, 0, &partition, NULL);
-    os_handle_close(disks);
-    TRY(err);
-    TRY(block_info(partition, os_deadline_ms(DISK_PATIENCE_MS), bytes, NULL, NULL));
+    struct disk found = {.index = index};
+    uint32_t bay = 0;
+    if (row->serial[0])
+        base_format(found.name, sizeof found.name, "%s", row->serial);
+    else
+        base_format(found.name, sizeof found.name, "disk%u", index);
+    while (bay < disk_count && strcmp(disks[bay].name, found.name) != 0)
+        bay++;
+    if (bay == BAYS_MAX || is_seen[bay])
+        return;
+    if (bay == disk_count)
+        disks[disk_count++] = found;
+    disks[bay].index = index;
+    is_seen[bay] = true;
+}
+
+/* Opening the first partition makes the server claim a blank disk, and tells why there is none. */
+static err_t list_disks(handle_t server, bool is_seen[BAYS_MAX])
+{
+    handle_t first;
+    if (!disk_count) {
+        TRY(UNLOCKED(disks_open(server, DISK_DEADLINE, DISK_ROLE_DATA, 0, &first, NULL)));
+        os_handle_close(first);
+    }
+    for (uint32_t index = 0, bytes;; index++) {
+        struct disk_row row;
+        const err_t err = UNLOCKED(disks_list(server, DISK_DEADLINE, index, &row, sizeof row, &bytes));
+        if (err)
+            return err == E_NOT_FOUND ? E_OK : err;
+        if (row.in_use && row.partition_bytes[DISK_ROLE_DATA])
+            note_disk(index, &row, is_seen);
+    }
+}
+
+err_t host_disk_count(struct fs *fs, uint32_t *count)
+{
+    handle_t server;
+    TRY(UNLOCKED(os_lookup("disks", DISK_DEADLINE, &server)));
+    const err_t err = memory ? E_OK : list_disks(server, (bool[BAYS_MAX]){0});
+    os_handle_close(server);
+    *count = disk_count;
+    return err == E_NOT_FOUND ? E_OK : err;
+}
+
+const char *host_disk_name(struct fs *fs, uint32_t bay)
+{
+    return disks[bay].name;
+}
+
+static err_t open_partition(handle_t server, uint32_t bay, uint64_t *bytes)
+{
+    struct disk *d = &disks[bay];
+    bool is_seen[BAYS_MAX] = {0};
+    if (d->partition)
+        os_handle_close(d->partition);
+    d->partition = HANDLE_NONE;
+    TRY(list_disks(server, is_seen));
+    const uint32_t index = d->index;
+    TRY(is_seen[bay] ? UNLOCKED(disks_open_data(server, DISK_DEADLINE, index, &d->partition)) : E_IO);
+    TRY(UNLOCKED(block_info(d->partition, DISK_DEADLINE, bytes, NULL, NULL)));
     *bytes *= SECTOR;
-    return transfer.at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, &transfer);
+    return d->transfer.at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, &d->transfer);
 }
 
 static err_t open_memory(void)
@@ -37,10 +98,15 @@ static err_t open_memory(void)
     return os_pages(memory_bytes, (void **)&memory);
 }
 
-err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
+err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory)
 {
-    err_t err = memory ? E_OK : UNLOCKED(open_partition(bytes));
-    if (err == E_NOT_FOUND && !transfer.at)
+    handle_t server = HANDLE_NONE;
+    err_t err = memory ? E_OK : UNLOCKED(os_lookup("disks", DISK_DEADLINE, &server));
+    if (!memory && !err) {
+        err = open_partition(server, bay, bytes);
+        os_handle_close(server);
+    }
+    if (err == E_NOT_FOUND && !disk_count)
         err = open_memory();
     *in_memory = memory != NULL;
     if (memory)
@@ -48,29 +114,42 @@ err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
     return err;
 }
 
-err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
+/* These two run without the lock. Only a bay's own task uses its disk. */
+
+static err_t read_disk(const struct disk *d, uint64_t offset, void *to, size_t bytes)
+{
+    TRY(block_read(d->partition, DISK_DEADLINE, offset / SECTOR, d->transfer.handle, 0, bytes));
+    memcpy(to, d->transfer.at, bytes);
+    return E_OK;
+}
+
+static err_t write_disk(const struct disk *d, uint64_t offset, const void *from, size_t bytes)
+{
+    memcpy(d->transfer.at, from, bytes);
+    return block_write(d->partition, DISK_DEADLINE, offset / SECTOR, d->transfer.handle, 0, bytes);
+}
+
+err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
 {
     if (bytes > IPC_LENT_MAX || (memory && offset > memory_bytes - bytes))
         return E_RANGE;
     if (!memory)
-        TRY(UNLOCKED(
-            block_read(partition, os_deadline_ms(DISK_PATIENCE_MS), offset / SECTOR, transfer.handle, 0, bytes)));
-    memcpy(to, memory ? memory + offset : transfer.at, bytes);
+        return UNLOCKED(read_disk(&disks[bay], offset, to, bytes));
+    memcpy(to, memory + offset, bytes);
     return E_OK;
 }
 
-err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes)
+err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
 {
     if (bytes > IPC_LENT_MAX || (memory && offset > memory_bytes - bytes))
         return E_RANGE;
-    memcpy(memory ? memory + offset : transfer.at, from, bytes);
-    if (memory)
-        return E_OK;
-    return UNLOCKED(
-        block_write(partition, os_deadline_ms(DISK_PATIENCE_MS), offset / SECTOR, transfer.handle, 0, bytes));
+    if (!memory)
+        return UNLOCKED(write_disk(&disks[bay], offset, from, bytes));
+    memcpy(memory + offset, from, bytes);
+    return E_OK;
 }
 
-err_t host_disk_flush(struct fs *fs)
+err_t host_disk_flush(struct fs *fs, uint32_t bay)
 {
-    return memory ? E_OK : UNLOCKED(block_flush(partition, os_deadline_ms(DISK_PATIENCE_MS)));
+    return memory ? E_OK : UNLOCKED(block_flush(disks[bay].partition, DISK_DEADLINE));
 }

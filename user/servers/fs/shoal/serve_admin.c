@@ -4,6 +4,7 @@
 #include "heal/heal.h"
 #include "quorum/lease.h"
 #include "shoal/server.h"
+#include "store/store.h"
 
 #include <abi/cluster.h>
 
@@ -40,6 +41,37 @@ static err_t on_status(struct request *r, const struct fs_status_in *in, struct 
         err = lent_write(r->reply, 0, report.at, min64(report.bytes, in->report_length));
     array_free(&report);
     return err;
+}
+
+static err_t on_disks(struct request *r, const struct fs_disks_in *in, struct fs_disks_out *out)
+{
+    struct fs_status status;
+    struct array rows = {0};
+    err_t err = inspect_disks(&the_fs, &status, &rows);
+    struct buffer *report =
+        buffer_join(SLICE_OF(status), slice_from(array_slice(&rows), in->first * sizeof(struct fs_disk_row)));
+    if (!err)
+        err = lent_write(r->reply, 0, report->data, min64(report->bytes, in->report_length));
+    buffer_drop(report);
+    array_free(&rows);
+    return err;
+}
+
+/* A server that has not yet opened its disks will find them all. */
+static err_t on_scan(struct request *r, const struct fs_scan_in *in, struct fs_scan_out *out)
+{
+    const struct store *first = the_fs.bays[0].replica.store;
+    if (!first)
+        return E_OK;
+    return first->in_memory ? E_BUSY : bays_scan(&the_fs);
+}
+
+static err_t on_drain(struct request *r, const struct fs_drain_in *in, struct fs_drain_out *out)
+{
+    char disk[FS_DISK_NAME_BYTES] = "";
+    strncpy(disk, in->disk, sizeof disk - 1);
+    TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
+    return departure_drain_disk(&the_fs, in->node, disk, in->undo);
 }
 
 static err_t on_medium(struct request *r, const struct fs_medium_in *in, struct fs_medium_out *out)
@@ -88,6 +120,9 @@ const struct fs_server admin_handlers = {.holders = on_holders,
                                          .depart = on_depart,
                                          .status = on_status,
                                          .medium = on_medium,
+                                         .disks = on_disks,
+                                         .scan = on_scan,
+                                         .drain = on_drain,
                                          .where = on_where,
                                          .sync = on_sync,
                                          .scrub = on_scrub,

@@ -54,13 +54,14 @@ static void send_task(void *argument)
 }
 
 /* Waits briefly for a busy store, but not for a stalled one: replies share the connection. */
-static void apply_back_pressure(void)
+static void apply_back_pressure(struct bay *bay)
 {
-    static bool stalled;
-    uint64_t deadline = host_now() + SECOND;
-    while (!stalled && the_fs.replica.inbox.bytes > inbox_bytes_max() && host_now() < deadline)
-        host_wait(&the_fs.replica.drained, deadline);
-    stalled = the_fs.replica.inbox.bytes > inbox_bytes_max();
+    if (bay->replica.inbox.bytes > inbox_bytes_max() && !bay->replica.is_congested) {
+        const uint64_t deadline = host_now() + SECOND;
+        while (bay->replica.inbox.bytes > inbox_bytes_max() && host_now() < deadline)
+            host_wait(&bay->replica.drained, deadline);
+    }
+    bay->replica.is_congested = bay->replica.inbox.bytes > inbox_bytes_max();
 }
 
 static void receive_until_closed(struct connection *c)
@@ -68,9 +69,10 @@ static void receive_until_closed(struct connection *c)
     struct envelope *envelope;
     c->sending = task_start(send_task, c) == E_OK;
     while (c->sending && !c->closed && channel_receive(&c->channel, DEADLINE_NEVER, &envelope) == E_OK) {
+        struct bay *bay = envelope->header.op == RPC_REPLY ? NULL : bay_for_request(&the_fs, &envelope->header);
         serve_peer(envelope);
-        if (the_fs.replica.inbox.first)
-            apply_back_pressure();
+        if (bay)
+            apply_back_pressure(bay);
     }
     close_connection(c);
     while (c->sending)

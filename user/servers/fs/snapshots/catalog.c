@@ -102,10 +102,11 @@ static bool close_earlier_epochs(struct fs *fs, uint32_t epoch)
     struct call *calls = allocate(members->count * sizeof *calls);
     struct buffer *ring = ring_encode(fs->ring);
     struct event answered = {0};
-    bool is_open[FS_STORES_MAX] = {0}, waits = true;
+    bool is_open[FS_MEMBERS_MAX] = {0}, waits = true;
     for (uint32_t i = 0; i < members->count; i++) {
         is_open[i] = !members->at[i].abandoned;
-        rpc_start(fs, &calls[i], &answered, members->at[i].node, (struct rpc_header){.op = RPC_REPORT}, ring);
+        rpc_start(fs, &calls[i], &answered, members->at[i].node,
+                  (struct rpc_header){.op = RPC_REPORT, .store = members->at[i].store}, ring);
     }
     const uint64_t deadline = host_now() + CUT_PATIENCE;
     while (waits && members_have_majority(members, is_open) && host_now() < deadline) {

@@ -64,12 +64,12 @@ static err_t release_listed(struct sweep *s, struct slice listed, bool only_lead
     return err == E_IO ? err : E_OK;
 }
 
-static bool release_pass(struct fs *fs, bool only_leading)
+static bool release_in_bay(struct bay *bay, bool only_leading)
 {
     struct selection selection = {VERSION_IDS, 0, UINT64_MAX, SCAN_BATCH, TABLE_CHUNKS, false};
     bool is_complete = true;
     for (size_t count = SCAN_BATCH; count == SCAN_BATCH;) {
-        struct sweep s = sweep_begin(fs);
+        struct sweep s = sweep_begin(bay);
         struct buffer *rows;
         if (!s.store || sweep_ask(&s, RPC_LIST, 0, SLICE_OF(selection), &rows) != E_OK)
             return !s.store;
@@ -79,6 +79,15 @@ static bool release_pass(struct fs *fs, bool only_leading)
             count = 0;
         is_complete &= !s.incomplete;
         buffer_drop(rows);
+    }
+    return is_complete;
+}
+
+static bool release_pass(struct fs *fs, bool only_leading)
+{
+    bool is_complete = true;
+    EACH_BAY (bay, fs) {
+        is_complete &= release_in_bay(bay, only_leading);
     }
     return is_complete;
 }
@@ -104,7 +113,7 @@ void release_task(struct fs *fs)
 /* ---- measuring ---- */
 
 /* Each version is on a majority, so a silent store is awaited only briefly if the others are enough. */
-static void await_enough(const struct fs *fs, const struct call *calls, uint32_t count, bool is_silent[FS_STORES_MAX])
+static void await_enough(const struct fs *fs, const struct call *calls, uint32_t count, bool is_silent[FS_MEMBERS_MAX])
 {
     for (const uint64_t start = host_now();;) {
         const struct call *pending = NULL;
@@ -128,7 +137,7 @@ static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct
     struct event answered = {0};
     const uint32_t count = fs->ring->current.count, epoch = fs->ring->epoch;
     struct call *calls = allocate(count * sizeof *calls);
-    bool is_silent[FS_STORES_MAX] = {0};
+    bool is_silent[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
         const struct member *m = &fs->ring->current.at[i];
         const struct rpc_header scan = {.op = RPC_SCAN_CHUNKS, .epoch = epoch, .store = m->store, .object = after};

@@ -7,24 +7,10 @@
 #define BAD_CHUNKS_MAX  4096u
 #define UNCONFIRMED_MAX 1024u
 
-static uint64_t *find_bad(const struct store *s, uint64_t id)
-{
-    EACH (uint64_t, bad, s->bad_chunks) {
-        if (*bad == id)
-            return bad;
-    }
-    return NULL;
-}
-
 static void set_bad(struct store *s, uint64_t id, bool is_bad)
 {
-    uint64_t *known = find_bad(s, id);
-    if (known && !is_bad) {
-        s->bad_chunks.bytes -= sizeof id;
-        *known = ((const uint64_t *)s->bad_chunks.at)[s->bad_chunks.bytes / sizeof id];
-    } else if (!known && is_bad && s->bad_chunks.bytes < BAD_CHUNKS_MAX * sizeof id) {
-        array_add(&s->bad_chunks, SLICE_OF(id));
-    }
+    if (!is_bad || s->bad_chunks.bytes < BAD_CHUNKS_MAX * sizeof id)
+        ids_set(&s->bad_chunks, id, is_bad);
 }
 
 /* An answer that counts as a copy waits for that copy's commit. */
@@ -38,7 +24,7 @@ err_t chunks_have(struct store *s, uint64_t id)
     struct listed found;
     confirm(s, id);
     TRY(s->format->get(s, TABLE_CHUNKS, id, &found, NULL));
-    return find_bad(s, id) ? E_CORRUPT : E_OK;
+    return ids_contain(array_slice(&s->bad_chunks), id) ? E_CORRUPT : E_OK;
 }
 
 /* `reply` NULL: verify the chunk here. Otherwise the reader does. */
@@ -57,7 +43,7 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
         buffer_drop(chunk);
     if (err == E_CORRUPT || (!err && !reply))
         set_bad(s, id, err == E_CORRUPT);
-    s->fs->sweep.progress.corrupt += err == E_CORRUPT;
+    s->bay->sweep.progress.corrupt += err == E_CORRUPT;
     return err;
 }
 

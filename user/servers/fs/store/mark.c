@@ -10,7 +10,7 @@
 
 #define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */
 #define QUIET_TIME    (SECOND / 10)
-#define MARK_COST     SECOND /* marks are this far apart on average, to spare Raft */
+#define MARK_COST     SECOND /* a node's marks are this far apart on average, to spare Raft */
 #define MARK_BURST    8u
 #define MARK_INTERVAL (2 * SECOND)
 
@@ -50,20 +50,20 @@ err_t mark_check(struct store *s)
     return put_mark(s) ? E_AGAIN : E_OK;
 }
 
-void mark_then_reply(struct fs *fs, struct envelope *reply)
+void mark_then_reply(struct bay *bay, struct envelope *reply)
 {
-    queue_push(&fs->replica.unmarked, reply);
-    host_wake(&fs->replica.committed);
-    host_wake(&fs->replica.mark_wanted);
+    queue_push(&bay->replica.unmarked, reply);
+    host_wake(&bay->replica.committed);
+    host_wake(&bay->replica.mark_wanted);
 }
 
 /* Blocks. `paid_until` is the time up to which earlier marks have used the allowance. */
 static void await_quiet(const struct store *s, uint64_t paid_until)
 {
     uint64_t deadline = host_now() + MARK_INTERVAL;
-    while (!s->fs->replica.unmarked.first) {
+    while (!s->bay->replica.unmarked.first) {
         uint64_t stamp = s->durable_stamp;
-        host_wait(&s->fs->replica.mark_wanted, host_now() + QUIET_TIME);
+        host_wait(&s->bay->replica.mark_wanted, host_now() + QUIET_TIME);
         if ((s->durable_stamp == stamp || host_now() >= deadline) && paid_until <= host_now() + MARK_BURST * MARK_COST)
             return;
     }
@@ -74,26 +74,26 @@ static bool needs_mark(const struct store *s, struct marked marked)
     return !s->in_memory && s->state.volume && (s->id != marked.store || s->durable_stamp != marked.stamp);
 }
 
-void mark_task(struct fs *fs)
+void mark_task(struct bay *bay)
 {
-    struct store *s = fs->replica.store;
+    struct store *s = bay->replica.store;
     struct marked marked = {0};
     for (uint64_t paid_until = 0;;) {
-        while (!fs->replica.unmarked.first && !(s->format && needs_mark(s, marked)))
-            host_wait(&fs->replica.committed, DEADLINE_NEVER);
+        while (!bay->replica.unmarked.first && !(s->format && needs_mark(s, marked)))
+            host_wait(&bay->replica.committed, DEADLINE_NEVER);
         await_quiet(s, paid_until);
-        struct queue replies = fs->replica.unmarked;
+        struct queue replies = bay->replica.unmarked;
         struct marked next = {s->id, s->durable_stamp};
-        fs->replica.unmarked = (struct queue){0};
+        bay->replica.unmarked = (struct queue){0};
         if (!replies.first)
-            paid_until = max64(paid_until, host_now()) + MARK_COST;
+            paid_until = max64(paid_until, host_now()) + MARK_COST * bay->fs->bay_count;
         err_t err = needs_mark(s, marked) ? put_mark(s) : E_OK;
         if (!err)
             marked = next;
         for (struct envelope *reply; (reply = queue_pop(&replies));) {
             if (err)
                 rpc_make_reply(reply, E_AGAIN, NULL);
-            rpc_send(fs, reply);
+            rpc_send(bay->fs, reply);
         }
     }
 }

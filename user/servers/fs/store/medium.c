@@ -5,12 +5,27 @@
 #define BAD_SECTOR_AT 5u /* failures, each after a transfer elsewhere that succeeded */
 #define RETRY_DELAY   (2 * MILLISECOND)
 
+/* Reads, writes, or with neither flushes. */
+static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *from, size_t bytes)
+{
+    err_t err;
+    s->bay->replica.transfer_began = host_now();
+    if (to)
+        err = host_disk_read(s->fs, s->bay->index, offset, to, bytes);
+    else if (from)
+        err = host_disk_write(s->fs, s->bay->index, offset, from, bytes);
+    else
+        err = host_disk_flush(s->fs, s->bay->index);
+    s->bay->replica.transfer_began = 0;
+    return err;
+}
+
 static bool disk_works(struct store *s, uint64_t suspect)
 {
     uint8_t *probe = host_resize(NULL, BLOCK_BYTES);
     uint64_t blocks = s->bytes / BLOCK_BYTES;
     err_t err =
-        host_disk_read(s->fs, (suspect + 1 + host_random() % (blocks - 1)) % blocks * BLOCK_BYTES, probe, BLOCK_BYTES);
+        use_disk(s, (suspect + 1 + host_random() % (blocks - 1)) % blocks * BLOCK_BYTES, probe, NULL, BLOCK_BYTES);
     release(probe);
     return err == E_OK;
 }
@@ -21,7 +36,7 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
     size_t bytes = blocks * BLOCK_BYTES;
     ASSERT(blocks && blocks <= TRANSFER_BLOCKS && offset + bytes <= s->bytes);
     for (uint32_t attempt = 0, alone = 0; attempt < ATTEMPTS && !s->failed; attempt++) {
-        err_t err = to ? host_disk_read(s->fs, offset, to, bytes) : host_disk_write(s->fs, offset, from, bytes);
+        err_t err = use_disk(s, offset, to, from, bytes);
         if (!err)
             return E_OK;
         if (err != E_IO) /* the driver has ended, or does not answer */
@@ -57,6 +72,6 @@ err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
 /* Not retried: a disk may drop the data that it failed to flush, and then report success. */
 err_t medium_flush(struct store *s)
 {
-    s->failed = s->failed || host_disk_flush(s->fs) != E_OK;
+    s->failed = s->failed || use_disk(s, 0, NULL, NULL, 0) != E_OK;
     return s->failed ? E_IO : E_OK;
 }

@@ -32,6 +32,8 @@ static const char *explain(err_t err)
         return "its superblocks or its index are corrupt";
     case E_NOT_SUPPORTED:
         return "it has a newer format";
+    case E_EXISTS:
+        return "it is a copy of another disk of this node";
     case E_RANGE:
         return "it is too small";
     case E_NO_MEMORY:
@@ -59,28 +61,35 @@ static bool needs_erasing(const struct store *s)
     if (is_left_out(s))
         return is_corrupt(s) || (s->format && s->format->version == 1);
     bool is_ours = ring && (!s->state.volume || (s->state.volume == ring->volume && s->state.epoch == ring->epoch));
-    return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !members_on_node(&ring->current, s->fs->node);
+    return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !bays_missing(s->fs, &ring->current);
 }
 
 static void prepare_store(struct replica *r)
 {
     struct store *s = &r->store;
     struct fs *fs = s->fs;
+    struct bay *bay = s->bay;
+    const uint64_t previous = s->id;
     if (host_now() < r->mount_after)
         return;
     err_t err = s->format ? E_OK : store_mount(s);
-    if (needs_erasing(s) && fs->replica.erasable_epoch == fs->ring->epoch) {
+    if (needs_erasing(s) && bay->replica.erasable_epoch == fs->ring->epoch) {
         host_log(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
     }
-    fs->replica.awaits_erasing = needs_erasing(s);
+    bay->replica.awaits_erasing = needs_erasing(s);
+    bay->replica.has_tried = true;
+    if (s->id != previous && fs->ring) {
+        bay->sweep.swept_epoch = 0;
+        sweep_request_in(bay, SWEEP_CATCH_UP);
+    }
     if (err && err != E_AGAIN && err != r->mount_error)
-        host_log(fs, "cannot use the data partition: %s", explain(err));
+        host_log(fs, "cannot use the data partition: %s (%s)", explain(err), host_disk_name(fs, bay->index));
     r->mount_error = err;
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
     if (!err && s->format->version == 1 && !r->upgrades) {
         r->upgrades = true;
-        host_spawn(fs, upgrade_task);
+        bay_spawn(bay, upgrade_task);
     }
 }
 
@@ -103,40 +112,6 @@ static void synchronize_ring(struct store *s)
         ring_learn(s->fs, buffer_slice(saved), false);
         buffer_drop(saved);
     }
-}
-
-static struct buffer *make_report(struct store *s)
-{
-    struct fs *fs = s->fs;
-    struct buffer *ring = s->format ? store_load_ring(s) : NULL;
-    struct usage usage = s->format ? s->format->usage(s) : (struct usage){0};
-    struct report report = {s->id, s->state.volume, 0, fs->sweep.swept_epoch, fs->sweep.progress};
-    report.flags = (s->format ? REPORT_MOUNTED : 0) | (s->in_memory ? REPORT_IN_MEMORY : 0) |
-                   (is_corrupt(s) || needs_erasing(s) ? REPORT_CORRUPT : 0);
-    report.row.node = fs->node;
-    report.row.activity = fs->sweep.wanted || fs->rpc.missed_write ? FS_REPAIR : report.row.activity;
-    if (fs->sweep.wants_scrub && !report.row.activity)
-        report.row.activity = FS_SCRUB;
-    if (s->state.doubt_count)
-        report.swept_epoch = 0;
-    if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
-        report.flags |= REPORT_IN_DOUBT;
-    if (fs->sweep.unreadable || (s->state.doubt_count && fs->sweep.recall_stuck))
-        report.flags |= REPORT_STUCK;
-    if (fs->snapshots.has_garbage || fs->snapshots.is_releasing)
-        report.flags |= REPORT_RELEASING;
-    if (fs->sweep.is_leading)
-        report.flags |= REPORT_LEADING;
-    if (!fs->sweep.progress.activity)
-        report.row.seconds_left = 0;
-    memcpy(report.row.domain, fs->domain, sizeof fs->domain);
-    report.row.total_bytes = usage.total_bytes;
-    report.row.free_bytes = usage.free_bytes;
-    report.row.registers = usage.registers;
-    report.row.chunks = usage.chunks;
-    struct buffer *reply = buffer_join(SLICE_OF(report), buffer_slice(ring));
-    buffer_drop(ring);
-    return reply;
 }
 
 static err_t list(struct store *s, struct slice body, struct buffer **reply)
@@ -172,19 +147,34 @@ static err_t serve_notes(struct store *s, struct slice body, struct buffer **rep
     return s->format->get(s, TABLE_RING, NOTES_ID, &found, reply);
 }
 
+static err_t drain(struct store *s, bool is_drained)
+{
+    if (s->format->version == 1)
+        return E_IO;
+    if (is_drained)
+        TRY(store_put(s, TABLE_RING, DRAIN_ID, SLICE_OF(is_drained), ROOM_RESERVE));
+    else if (s->is_drained)
+        store_remove(s, TABLE_RING, DRAIN_ID);
+    store_change_state(s);
+    s->is_drained = is_drained;
+    return E_OK;
+}
+
 static err_t serve(struct store *s, const struct envelope *request, struct buffer **reply)
 {
     enum rpc_op op = request->header.op;
     synchronize_ring(s);
     const struct ring *ring = s->fs->ring;
     if (op == RPC_REPORT) {
-        *reply = make_report(s);
+        *reply = report_make(s, is_corrupt(s) || needs_erasing(s), request->header.epoch);
         return E_OK;
     }
     if (op == RPC_UPGRADE && request->node == s->fs->node) {
         store_upgrade(s);
         return E_OK;
     }
+    if (op == RPC_DRAIN)
+        return s->format && request->header.store == s->id ? drain(s, request->header.object) : E_IO;
     if (!ring || request->header.epoch != ring->epoch) {
         *reply = ring ? ring_encode(ring) : NULL;
         return E_STALE_FENCE;
@@ -218,17 +208,22 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
 static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
 {
     struct fs *fs = s->fs;
+    struct bay *bay = s->bay;
     struct queue held = {0}, unmarked = {0};
     struct envelope *envelope;
     uint64_t deadline = host_now() + LINGER_TIME;
     uint32_t count = 0;
     for (; count < most && !s->failed && (envelope = queue_pop(queue)); count++) {
         struct buffer *reply = NULL;
-        host_wake(&fs->replica.drained);
+        host_wake(&bay->replica.drained);
+        if (envelope->header.store != s->id && bay_for_request(fs, &envelope->header) != bay) {
+            replica_submit(fs, envelope);
+            continue;
+        }
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
         err_t err = serve(s, envelope, &reply);
         if (err == E_FULL)
-            sweep_request(fs, SWEEP_AUDIT); /* it may find garbage */
+            sweep_request_in(bay, SWEEP_AUDIT); /* it may find garbage */
         bool awaits_mark = (envelope->header.op == RPC_MARK || envelope->header.op == RPC_COMPARE) && !err;
         rpc_make_reply(envelope, err, reply);
         if (awaits_mark)
@@ -237,8 +232,8 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
             queue_push(&held, envelope);
         else
             rpc_send(fs, envelope);
-        while (lingers && !err && !fs->replica.inbox.first && host_now() < deadline)
-            host_wait(&fs->replica.arrived, deadline);
+        while (lingers && !err && !bay->replica.inbox.first && host_now() < deadline)
+            host_wait(&bay->replica.arrived, deadline);
     }
     if (s->urgent)
         store_commit(s);
@@ -246,7 +241,7 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
         if (s->failed)
             queue_push(&held, envelope);
         else
-            mark_then_reply(fs, envelope);
+            mark_then_reply(bay, envelope);
     }
     while ((envelope = queue_pop(&held))) {
         if (s->failed)
@@ -256,23 +251,27 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     return count;
 }
 
-static void replica_task(struct fs *fs)
+static void replica_task(struct bay *bay)
 {
-    struct replica r = {.store.fs = fs};
-    struct store *s = fs->replica.store = &r.store;
-    host_spawn(fs, mark_task);
-    for (uint64_t commit_at = DEADLINE_NEVER;;) {
+    struct replica r = {.store = {.fs = bay->fs, .bay = bay}};
+    struct store *s = bay->replica.store = &r.store;
+    bay_spawn(bay, mark_task);
+    if (!bay->index)
+        bays_watch(bay->fs);
+    for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at = min64(commit_at, ledger_due_at(s));
-        while (!fs->replica.inbox.first && !fs->replica.background.first && host_now() < wake_at)
-            host_wait(&fs->replica.arrived, wake_at);
-        if (host_now() >= commit_at)
+        while (!bay->replica.inbox.first && !bay->replica.background.first && host_now() < wake_at)
+            host_wait(&bay->replica.arrived, wake_at);
+        if (host_now() >= commit_at) {
             store_commit(s);
+            commit_at = DEADLINE_NEVER;
+        }
         prepare_store(&r);
-        const uint32_t turns = 1 + serve_batch(s, &fs->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
-        if (fs->replica.background.first) {
-            const uint32_t served = serve_batch(s, &fs->replica.background, turns);
-            fs->replica.background_count -= served;
+        const uint32_t turns = 1 + serve_batch(s, &bay->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
+        if (bay->replica.background.first) {
+            const uint32_t served = serve_batch(s, &bay->replica.background, turns);
+            bay->replica.background_count -= served;
         }
         if (!s->failed)
             ledger_count_some(s);
@@ -283,24 +282,40 @@ static void replica_task(struct fs *fs)
         const uint64_t delay = s->unconfirmed.bytes ? PATIENCE : REMOVAL_DELAY;
         commit_at = s->changed ? min64(commit_at, host_now() + delay) : DEADLINE_NEVER;
         if (s->doubts_raised != doubts_raised && s->state.doubt_count)
-            sweep_request(fs, SWEEP_CATCH_UP);
+            sweep_request_in(bay, SWEEP_CATCH_UP);
     }
+}
+
+void replica_start(struct bay *bay)
+{
+    if (!bay->replica.started)
+        bay_spawn(bay, replica_task);
+    bay->replica.started = true;
+}
+
+static bool is_stalled(const struct bay *bay)
+{
+    return bay->replica.transfer_began && host_now() - bay->replica.transfer_began > RPC_PATIENCE;
 }
 
 void replica_submit(struct fs *fs, struct envelope *request)
 {
+    struct bay *bay = bay_for_request(fs, &request->header);
+    if (request->header.op == RPC_REPORT && fs->bay_count > 1 && is_stalled(bay)) {
+        rpc_make_reply(request, E_OK, report_stall(bay->replica.store, request->header.epoch));
+        rpc_send(fs, request);
+        return;
+    }
     const bool yields = request->header.err == IN_BACKGROUND;
-    if (yields ? fs->replica.background_count >= BACKGROUND_MAX : fs->replica.inbox.bytes > 2 * inbox_bytes_max()) {
+    if (yields ? bay->replica.background_count >= BACKGROUND_MAX : bay->replica.inbox.bytes > 2 * inbox_bytes_max()) {
         rpc_make_reply(request, yields ? E_AGAIN : E_IO, NULL);
         rpc_send(fs, request);
         return;
     }
-    if (!fs->replica.started)
-        host_spawn(fs, replica_task);
-    fs->replica.started = true;
-    fs->replica.background_count += yields;
-    queue_push(yields ? &fs->replica.background : &fs->replica.inbox, request);
-    host_wake(&fs->replica.arrived);
+    replica_start(bay);
+    bay->replica.background_count += yields;
+    queue_push(yields ? &bay->replica.background : &bay->replica.inbox, request);
+    host_wake(&bay->replica.arrived);
 }
 
 err_t replica_call(struct fs *fs, struct rpc_header header, struct slice body, struct buffer **reply)

@@ -1,4 +1,4 @@
-/* This node's store: the registers and chunks on the data partition. Only the replica task reads or writes the disk.
+/* A store: the registers and chunks on a data partition. Only its replica task reads or writes the disk.
  *
  * A format keeps records in tables, and one struct store_state. It obeys these rules:
  *
@@ -11,14 +11,14 @@
 
 #include "fs.h"
 
-#define BLOCK_BYTES         4096u
-#define TRANSFER_BLOCKS     (CHUNK_BYTES / BLOCK_BYTES)
-#define DOUBTS_MAX          16u
-#define STORE_MAGIC         "SHOALDAT"
-#define RING_ID             1u /* in TABLE_RING */
-#define NOTES_ID            2u /* the same; a struct pass_notes */
-#define LEVEL_STORE_FORMAT3 6u
-#define SUPERBLOCKS         2u /* at the start of the partition, in every format */
+#define BLOCK_BYTES     4096u
+#define TRANSFER_BLOCKS (CHUNK_BYTES / BLOCK_BYTES)
+#define DOUBTS_MAX      16u
+#define STORE_MAGIC     "SHOALDAT"
+#define RING_ID         1u /* in TABLE_RING */
+#define NOTES_ID        2u /* the same; a struct pass_notes */
+#define DRAIN_ID        3u /* the same; exists while the operator wants the store out of the ring */
+#define SUPERBLOCKS     2u /* at the start of the partition, in every format */
 
 enum table { TABLE_RING, TABLE_REGISTERS, TABLE_CHUNKS, TABLE_COUNT };
 
@@ -106,6 +106,7 @@ struct register_state {
 
 struct store {
     struct fs *fs;
+    struct bay *bay;
     uint64_t id, bytes;
     const struct format *format; /* NULL unless mounted */
     struct format1 *v1;
@@ -114,7 +115,7 @@ struct store {
     uint64_t durable_stamp;
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
-    bool cannot_mark;
+    bool cannot_mark, is_drained;
     bool inherited;                /* an earlier server formatted it */
     bool unmountable;              /* its superblocks are bad */
     bool corrupt;                  /* it is of format 1 and has a bad page */
@@ -185,8 +186,8 @@ void ledger_drop(struct store *s);
 
 /* mark.c */
 err_t mark_check(struct store *s); /* blocks */
-void mark_task(struct fs *fs);
-void mark_then_reply(struct fs *fs, struct envelope *reply); /* takes the reply */
+void mark_task(struct bay *bay);
+void mark_then_reply(struct bay *bay, struct envelope *reply); /* takes the reply */
 
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply);

@@ -32,7 +32,8 @@ err_t format2_open(struct store *s, const struct superblock2 *super)
     v2->blocks = blocks;
     v2->store = s;
     bitmap_open(v2);
-    v2->cache_pages = min64(max64(host_memory_bytes() / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
+    v2->cache_pages =
+        min64(max64(bay_memory_bytes(s->bay) / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
     v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
     return E_OK;
 }

@@ -100,7 +100,8 @@ void changes_apply(struct store *s, enum table table, struct buffer *cell)
 bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
 {
     size_t count = (v2->changes[TABLE_REGISTERS].bytes + v2->changes[TABLE_CHUNKS].bytes) / sizeof(struct change);
-    return count < CHANGES_MAX && v2->changed_bytes < max64(host_memory_bytes() / CHANGED_SHARE, CHANGED_MIN) &&
+    return count < CHANGES_MAX &&
+           v2->changed_bytes < max64(bay_memory_bytes(v2->store->bay) / CHANGED_SHARE, CHANGED_MIN) &&
            v2->free_blocks >= v2->promised_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
 }
 

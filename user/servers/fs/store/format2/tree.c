@@ -72,7 +72,7 @@ static void note_flaw(struct store *s, const struct node *node)
             return;
     }
     array_add(&s->v2->flaws, SLICE_OF(flaw));
-    s->fs->sweep.progress.corrupt++;
+    s->bay->sweep.progress.corrupt++;
     store_change_state(s); /* the commit mends it */
 }
 

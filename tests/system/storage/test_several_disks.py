@@ -1,0 +1,85 @@
+"""Nodes with several disks for /data, and with a large one."""
+import concurrent.futures
+import json
+import threading
+
+from limits import HANG_S
+
+NODES = (1, 2, 3)
+
+
+def run(cluster, node, command):
+    result = cluster.exec(node, command, limit=HANG_S)
+    assert result.status == 0, (command, result)
+    return result.text
+
+
+def attach(folder, name, size):
+    with open(folder / name, "wb") as image:
+        image.truncate(size)
+    return ["-drive", f"if=none,id={name},format=raw,cache=unsafe,file={folder / name}",
+            "-device", f"virtio-blk-pci,drive={name},serial={name}"]
+
+
+def wait_stores(cluster, count):
+    def healthy():
+        status = json.loads(run(cluster, 1, "fs status --json"))
+        return status["health"] == "healthy" and [store["state"] for store in status["stores"]].count("up") == count
+    cluster.wait_until(healthy, f"/data is healthy on {count} stores", 2 * HANG_S, pause_s=2)
+    return json.loads(run(cluster, 1, "fs status --json"))
+
+
+def test_a_large_second_disk_adds_room_and_is_drained(start, tmp_path):
+    cluster = start(nodes=1, node_settings={"1": {"extra": attach(tmp_path, "large", 4 << 40)}})
+    cluster.wait_quorum([1], HANG_S)
+    run(cluster, 1, "seq 100000 >/data/file")
+    assert "It joins /data" in run(cluster, 1, "disk init --yes large")
+    status = wait_stores(cluster, 2)
+    assert status["replicas"] == 1 and status["total_bytes"] > 3.9 * (1 << 40)
+    cluster.restart(1)
+    cluster.wait_quorum([1], HANG_S)
+    run(cluster, 1, "seq 100000 | cmp - /data/file")
+    wait_stores(cluster, 2)
+    (counts,) = [row["stats"] for row in cluster.qmp(1, "query-blockstats") if row["device"] == "large"]
+    assert counts["rd_bytes"] < 8 << 20 and counts["wr_bytes"] < 1 << 20
+    assert "shows no such disk" in cluster.exec(1, "fs drain 1 small", limit=HANG_S).text
+    run(cluster, 1, "fs drain 1 large")
+    assert {store["disk"]: store["state"] for store in wait_stores(cluster, 1)["stores"]}["large"] == "spare"
+    assert "first add a disk" in cluster.exec(1, "fs drain 1 shoal-log", limit=HANG_S).text
+    run(cluster, 1, "fs check")
+
+
+def test_a_disk_and_then_a_node_are_lost_under_writes(start, tmp_path):
+    written, stop = [], threading.Event()
+
+    def write():
+        while not stop.is_set():
+            number = len(written)
+            run(cluster, 1, f"seq {number} {number + 20000} >/data/w{number}")
+            written.append(number)
+            stop.wait(1)
+
+    def wait_for_more_files():
+        wanted = len(written) + 5
+        cluster.wait_until(lambda: len(written) >= wanted or writer.done(), "more files are written", HANG_S)
+
+    disks = {str(node): {"extra": attach(tmp_path, f"a{node}", 256 << 20) + attach(tmp_path, f"b{node}", 256 << 20)}
+             for node in NODES}
+    cluster = start(nodes=len(NODES), node_settings=disks)
+    cluster.wait_quorum(NODES, HANG_S)
+    run(cluster, 1, "mkdir /data/first")
+    for node in NODES:
+        run(cluster, node, f"disk init --yes a{node} && disk init --yes b{node}")
+    wait_stores(cluster, 9)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            wait_for_more_files()
+            cluster.qmp(2, "human-monitor-command", **{"command-line": "drive_del a2"})
+            wait_stores(cluster, 8)
+            cluster.kill(3)
+            wait_for_more_files()
+        finally:
+            stop.set()
+        writer.result()
+    run(cluster, 2, f"for i in $(seq 0 {written[-1]}); do seq $i $((i + 20000)) | cmp - /data/w$i || exit 1; done")

@@ -1,0 +1,50 @@
+/* A bay is this server's place for one disk: the queues and tasks of its store and of that store's repair. */
+#pragma once
+
+#include "quorum/rpc.h"
+
+#define BAYS_MAX 32u
+
+struct bay {
+    struct fs *fs;
+    uint32_t index;
+
+    struct {
+        bool started, has_tried; /* its task; to mount */
+        struct queue inbox, background;
+        uint32_t background_count;
+        struct queue unmarked; /* replies that wait for the mark */
+        struct event arrived, drained, committed, mark_wanted;
+        struct store *store;     /* NULL until the task has started */
+        uint64_t transfer_began; /* 0: none is in flight */
+        bool is_congested;       /* the transport has stopped waiting for the inbox */
+        bool awaits_erasing;
+        uint32_t erasable_epoch; /* in which all members had verified all their objects */
+    } replica;
+
+    struct {
+        enum fs_activity wanted;
+        bool wants_full, wants_scrub, gives_up;
+        uint64_t audit_at, audited_at;
+        uint32_t swept_epoch;
+        uint32_t fenced_doubts; /* the store's `doubts_raised` when recall last began an epoch */
+        bool recall_stuck, is_leading;
+        struct crew *crew;            /* see heal/visit.c */
+        bool unreadable;              /* some register has no quorum of readable copies */
+        struct fs_store_row progress; /* the first bay's also counts what the server does for no store */
+        struct event work;
+    } sweep;
+};
+
+#define EACH_BAY(item, fs) for (struct bay *item = (fs)->bays; item < (fs)->bays + (fs)->bay_count; item++)
+
+void bay_add(struct fs *fs);
+void bay_spawn(struct bay *bay, void (*task)(struct bay *));
+struct bay *bay_of_store(struct fs *fs, uint64_t store); /* or NULL */
+struct bay *bay_for_request(struct fs *fs, const struct rpc_header *request);
+/* A member on this node that is in none of its bays, or NULL. */
+const struct member *bays_missing(struct fs *fs, const struct members *members);
+uint64_t bay_memory_bytes(const struct bay *bay); /* its share of the server's */
+/* These block. */
+err_t bays_scan(struct fs *fs); /* adds a bay for each new disk. E_NOT_SUPPORTED: the format level permits only one */
+void bays_watch(struct fs *fs); /* the same, now and whenever there is a reason */

@@ -1,0 +1,64 @@
+/* What a store tells a survey about itself. */
+#include "store/replica.h"
+#include "store/store.h"
+
+static struct report identify(const struct store *s)
+{
+    const struct fs *fs = s->fs;
+    struct report report = {s->id, s->state.volume, (fs->bay_count - 1) << REPORT_MORE_BAYS_SHIFT, 0,
+                            s->bay->sweep.progress};
+    report.flags |= (s->in_memory ? REPORT_IN_MEMORY : 0) | (s->is_drained ? REPORT_DRAINED : 0);
+    report.row.node = fs->node;
+    memcpy(report.row.domain, fs->domain, sizeof fs->domain);
+    return report;
+}
+
+static struct buffer *with_disk_name(const struct store *s, struct report report)
+{
+    const char *name = host_disk_name(s->fs, s->bay->index);
+    return buffer_join(SLICE_OF(report), (struct slice){name, strlen(name)});
+}
+
+struct buffer *report_stall(const struct store *s, enum report_trailer trailer)
+{
+    const struct report report = identify(s);
+    return trailer == TRAILER_DISK ? with_disk_name(s, report) : buffer_join(SLICE_OF(report), NO_BYTES);
+}
+
+static void add_activity(const struct store *s, struct report *report)
+{
+    const struct bay *bay = s->bay;
+    if (!report->row.activity)
+        report->row.seconds_left = 0;
+    if (bay->sweep.wanted || s->fs->rpc.missed_write)
+        report->row.activity = FS_REPAIR;
+    if (bay->sweep.wants_scrub && !report->row.activity)
+        report->row.activity = FS_SCRUB;
+    if (!s->state.doubt_count)
+        report->swept_epoch = bay->sweep.swept_epoch;
+    if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
+        report->flags |= REPORT_IN_DOUBT;
+    if (bay->sweep.unreadable || (s->state.doubt_count && bay->sweep.recall_stuck))
+        report->flags |= REPORT_STUCK;
+    if (s->fs->snapshots.has_garbage || s->fs->snapshots.is_releasing)
+        report->flags |= REPORT_RELEASING;
+    if (bay->sweep.is_leading)
+        report->flags |= REPORT_LEADING;
+}
+
+struct buffer *report_make(struct store *s, bool is_corrupt, enum report_trailer trailer)
+{
+    struct buffer *ring = s->format && trailer != TRAILER_DISK ? store_load_ring(s) : NULL;
+    const struct usage usage = s->format ? s->format->usage(s) : (struct usage){0};
+    struct report report = identify(s);
+    add_activity(s, &report);
+    report.flags |= (s->format ? REPORT_MOUNTED : 0) | (is_corrupt ? REPORT_CORRUPT : 0);
+    report.row.total_bytes = usage.total_bytes;
+    report.row.free_bytes = usage.free_bytes;
+    report.row.registers = usage.registers;
+    report.row.chunks = usage.chunks;
+    struct buffer *reply =
+        trailer == TRAILER_DISK ? with_disk_name(s, report) : buffer_join(SLICE_OF(report), buffer_slice(ring));
+    buffer_drop(ring);
+    return reply;
+}
