@@ -4,7 +4,7 @@
 #include <idl/block.h>
 #include <os/syscall.h>
 
-enum { WAITING_MAX = 64, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TICK_MS = 5000 };
+enum { WAITING_MIN = 64, WAITING_PER_UNIT = 12, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TICK_MS = 5000 };
 
 /* The sectors that an endpoint may reach. Its badge is the index; range 0 is all of the first disk. */
 struct range {
@@ -42,8 +42,8 @@ struct disk {
         uint32_t retries;
         struct block_request request;
     } slots[BLOCK_SLOTS];
-    struct block_request waiting[WAITING_MAX]; /* a ring */
-    uint32_t waiting_first, waiting_count;
+    struct block_request waiting[WAITING_PER_UNIT * BLOCK_UNITS_MAX]; /* the oldest first */
+    uint32_t waiting_count;
 };
 
 static struct disk disk;
@@ -126,32 +126,43 @@ static err_t start_in_slot(uint32_t n, const struct block_request *request)
 }
 
 /* A device flushes only what had ended before. So a flush begins when no earlier write is under way, whoever asked for
- * that: a client that came after another may be about to read what that one wrote. */
-static bool may_start(void)
+ * that: a client that came after another may be about to read what that one wrote.
+ * One of several disks gets no more slots than stay free, so that a stalled one leaves some for the others. */
+static bool may_start(const struct block_request *request, uint32_t slots)
 {
-    if (disk.waiting_count == 0)
-        return false;
-    if (disk.waiting[disk.waiting_first].kind != BLOCK_FLUSH)
-        return true;
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++)
-        if (disk.slots[n].busy && is_write(disk.slots[n].request.kind))
+    uint32_t own = 0, busy = 0;
+    for (uint32_t n = 0; n < slots; n++) {
+        const bool is_own = disk.slots[n].busy && disk.slots[n].request.unit == request->unit;
+        if (is_own && request->kind == BLOCK_FLUSH && is_write(disk.slots[n].request.kind))
             return false;
-    return true;
+        own += is_own;
+        busy += disk.slots[n].busy;
+    }
+    return busy + (disk.unit_count > 1 ? own : 0) < slots;
 }
 
+/* Each disk's requests begin in their order. */
 static void start_waiting(void)
 {
-    const uint32_t slots = disk.hardware->slots ? disk.hardware->slots : BLOCK_SLOTS;
-    for (uint32_t n = 0; n < slots && n < BLOCK_SLOTS; n++) {
-        while (!disk.slots[n].busy && may_start()) {
-            struct block_request request = disk.waiting[disk.waiting_first];
-            disk.waiting_first = (disk.waiting_first + 1) % WAITING_MAX;
-            disk.waiting_count--;
-            err_t err = start_in_slot(n, &request);
-            if (err != E_OK)
-                answer(&request, err);
+    const uint32_t slots =
+        disk.hardware->slots && disk.hardware->slots < BLOCK_SLOTS ? disk.hardware->slots : BLOCK_SLOTS;
+    bool must_wait[BLOCK_UNITS_MAX] = {0};
+    uint32_t kept = 0;
+    for (uint32_t i = 0, n = 0; i < disk.waiting_count; i++) {
+        const struct block_request *request = &disk.waiting[i];
+        bool *waits = &must_wait[request->unit - disk.hardware];
+        *waits = *waits || !may_start(request, slots);
+        if (*waits) {
+            disk.waiting[kept++] = *request;
+            continue;
         }
+        while (disk.slots[n].busy)
+            n++;
+        const err_t err = start_in_slot(n, request);
+        if (err != E_OK)
+            answer(request, err);
     }
+    disk.waiting_count = kept;
 }
 
 static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_t sector, uint64_t bytes)
@@ -168,9 +179,9 @@ static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_
         return E_READ_ONLY;
     if (disk.lost)
         return E_IO;
-    if (disk.waiting_count == WAITING_MAX)
+    if (disk.waiting_count >= WAITING_MIN && disk.waiting_count >= WAITING_PER_UNIT * disk.unit_count)
         return E_FULL;
-    disk.waiting[(disk.waiting_first + disk.waiting_count++) % WAITING_MAX] = (struct block_request){
+    disk.waiting[disk.waiting_count++] = (struct block_request){
         request_keep(r),        op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit,
         &disk.ranges[r->badge], 0};
     start_waiting();

@@ -90,7 +90,8 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
 {
     static uint8_t memory[BLOCK_SLOTS][BLOCK_SLOT_BYTES];
     static uint32_t taken;
-    CHECK(bytes == BLOCK_SLOT_BYTES && taken < BLOCK_SLOTS);
+    CHECK(bytes == BLOCK_SLOT_BYTES);
+    taken %= BLOCK_SLOTS;
     *memory_out = (struct os_memory){.at = memory[taken++]};
     *bus_out = taken * 0x100000u;
     return E_OK;
@@ -427,6 +428,32 @@ static void test_a_write_that_lost_the_cache_fails_the_flushes_of_others(void)
 }
 
 /* The last test: nothing comes after that. */
+static void test_a_stalled_disk_does_not_hold_up_another(void)
+{
+    static struct driver driver;
+    static struct block_hardware units[2];
+    static struct request r;
+    struct block_open_out second;
+    units[0] = units[1] = hardware;
+    last_reply = 0;
+    CHECK_EQUAL(block_run_units(&driver, units, 2), E_OK);
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.unit = 1, .sectors = 1000}, &second), E_OK);
+    for (uint64_t sector = 0; sector < BLOCK_SLOTS; sector++)
+        ask(BLOCK_OP_WRITE, sector, 512);
+    const handle_t stalled = ask(BLOCK_OP_FLUSH, 0, 0);
+    caller_badge = second.range;
+    const handle_t write = ask(BLOCK_OP_WRITE, 500, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0);
+    caller_badge = 0;
+    CHECK_EQUAL(under_way(BLOCK_FLUSH), 0);
+    end_slot(slot_of(BLOCK_WRITE, 500), E_OK);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    CHECK(answers[write] == E_OK && answers[flush] == E_OK && answers[stalled] == NOT_YET);
+    for (uint64_t sector = 0; sector < BLOCK_SLOTS; sector++)
+        end_slot(slot_of(BLOCK_WRITE, sector), E_OK);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    CHECK_EQUAL(answers[stalled], E_OK);
+}
+
 static void test_a_lost_device_fails_everything(void)
 {
     handle_t write = ask(BLOCK_OP_WRITE, 1, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0), read = ask(BLOCK_OP_READ, 2, 512);
@@ -452,6 +479,7 @@ int main(void)
     RUN(test_a_flush_waits_for_a_retried_write);
     RUN(test_a_failed_flush_reaches_each_partition_with_cached_writes);
     RUN(test_a_write_that_lost_the_cache_fails_the_flushes_of_others);
+    RUN(test_a_stalled_disk_does_not_hold_up_another);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }
