@@ -43,7 +43,11 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     EXPECT(offset % BLOCK_BYTES == 0 && bytes % BLOCK_BYTES == 0 && bytes <= CHUNK_BYTES &&
            offset + bytes <= disk->bytes);
     world.transfers++;
+    disk->most_in_flight = (uint32_t)max64(disk->most_in_flight, ++disk->in_flight);
     pause_for(disk->transfer_time + below(MILLISECOND / 4));
+    if (disk->has_stragglers && bytes == CHUNK_BYTES && !below(4))
+        pause_for(below(300 * MILLISECOND));
+    disk->in_flight--;
     while (disk->stalled)
         pause_for(SECOND);
     if (disk->broken || (disk->error_percent && below(100) < disk->error_percent))
@@ -115,7 +119,7 @@ void disk_lose_power(struct disk *disk)
 {
     static const uint64_t kept_percents[] = {0, 50, 97, 100}, garbled_percents[] = {0, 3, 30};
     settle(disk, kept_percents[below(4)], garbled_percents[below(3)]);
-    disk->flushes_until_cut = 0;
+    disk->flushes_until_cut = disk->in_flight = 0;
 }
 
 void blank_disk(uint32_t node)

@@ -113,6 +113,41 @@ void scenario_large_mount(void)
     expect_file(on(1), "file", pattern(1, MIB));
 }
 
+void scenario_deep_queue(void)
+{
+    struct disk *disk = &world.nodes[1].disk;
+    world.server_bytes = 512 * MIB;
+    start_cluster(1, 64 * MIB, false);
+    OK(write_file(on(1), "first", 0, pattern(1, 8 * MIB)));
+    EXPECT(disk->most_in_flight == 8);
+    disk->has_stragglers = true;
+    for (uint64_t file = 0; file < 8; file++) {
+        struct uploads uploads = {0};
+        struct buffer *chunk;
+        OK(fs_reserve_ids(on(1)));
+        const uint64_t first = fs_take_ids(on(1), 6);
+        for (uint64_t id = first; id < first + 6; id++)
+            uploads_add(on(1), &uploads,
+                        chunk_make((struct chunk_header){.id = id, .inode = ROOT_INODE}, pattern(id, CHUNK_BYTES)));
+        OK(uploads_wait(on(1), &uploads));
+        reboot(1);
+        for (uint64_t id = first; id < first + 6; id++, buffer_drop(chunk))
+            OK(chunk_fetch(on(1), id, &chunk));
+    }
+    disk->has_stragglers = false;
+    disk->most_in_flight = 0;
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    await_health(on(1));
+    EXPECT(disk->most_in_flight >= 7);
+    for (uint64_t block = store_of(1)->v2->cursors[LOWEST_RUN], count = 0; count < 4; block += 5ull * TRANSFER_BLOCKS)
+        if (!block_is_used(store_of(1)->v2, block) && ++count)
+            damage_block(1, block, SECTOR_DEAD);
+    OK(write_file(on(1), "second", 0, pattern(2, 4 * MIB)));
+    reboot(1);
+    expect_file(on(1), "first", pattern(1, 8 * MIB));
+    expect_file(on(1), "second", pattern(2, 4 * MIB));
+}
+
 /* ---- repair ---- */
 
 static void fill_cluster(uint64_t mib)
@@ -209,6 +244,7 @@ void scenario_long_scrub(void)
     EXPECT(mib_read_after_days_off(4) < FILE_MIB / 4);
     struct disk *disk = count_anew(3);
     disk->transfer_time = 50 * MILLISECOND;
+    store_of(3)->avoids_lanes = true;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     while (disk->read_bytes < FILE_MIB * MIB * 2 / 3)
         pause_for(SECOND);

@@ -56,12 +56,14 @@ struct disk {
     uint64_t bytes;
     struct array unflushed; /* sector offsets */
     bool in_memory, broken, stalled;
+    bool has_stragglers; /* some large transfers take longer than a flush */
     struct array bad_blocks;
     uint32_t failing_reads;     /* the next so many */
     uint32_t garbled_chunks;    /* the next so many writes of a whole chunk seem to work */
     uint32_t error_percent;     /* of all transfers */
     uint32_t flushes_until_cut; /* not 0: the power fails during that flush */
-    uint64_t transfer_time;     /* added to each */
+    uint32_t in_flight, most_in_flight;
+    uint64_t transfer_time; /* added to each */
     uint64_t written_bytes, read_bytes, flushes;
 };
 
@@ -226,6 +228,7 @@ void scenario_few_nodes(void);
 void scenario_moved_disks(void);
 void scenario_largest_ring(void);
 void scenario_disk_faults(void);
+void scenario_deep_queue(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);

@@ -13,6 +13,7 @@
 struct envelope {
     struct envelope *next;
     uint32_t node; /* the other side */
+    bool is_read_ahead;
     struct rpc_header header;
     struct buffer *body; /* may be NULL */
 };

@@ -17,7 +17,7 @@ struct disk {
     char name[FS_DISK_NAME_BYTES];
     uint32_t index; /* in the list, when it was last seen */
     handle_t partition;
-    struct os_memory transfer;
+    struct array idle; /* struct os_memory, for transfers */
 };
 
 static struct disk disks[BAYS_MAX];
@@ -89,7 +89,7 @@ static err_t open_partition(handle_t server, uint32_t bay, uint64_t *bytes)
     TRY(is_seen[bay] ? UNLOCKED(disks_open_data(server, DISK_DEADLINE, index, &d->partition)) : E_IO);
     TRY(UNLOCKED(block_info(d->partition, DISK_DEADLINE, bytes, NULL, NULL)));
     *bytes *= SECTOR;
-    return d->transfer.at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, &d->transfer);
+    return E_OK;
 }
 
 static err_t open_memory(void)
@@ -114,19 +114,30 @@ err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memo
     return err;
 }
 
-/* These two run without the lock. Only a bay's own task uses its disk. */
-
-static err_t read_disk(const struct disk *d, uint64_t offset, void *to, size_t bytes)
+/* Without the lock. */
+static err_t transfer_through(handle_t partition, struct os_memory lent, uint64_t offset, void *to, struct slice from)
 {
-    TRY(block_read(d->partition, DISK_DEADLINE, offset / SECTOR, d->transfer.handle, 0, bytes));
-    memcpy(to, d->transfer.at, bytes);
+    if (!to) {
+        memcpy(lent.at, from.at, from.bytes);
+        return block_write(partition, DISK_DEADLINE, offset / SECTOR, lent.handle, 0, from.bytes);
+    }
+    TRY(block_read(partition, DISK_DEADLINE, offset / SECTOR, lent.handle, 0, from.bytes));
+    memcpy(to, lent.at, from.bytes);
     return E_OK;
 }
 
-static err_t write_disk(const struct disk *d, uint64_t offset, const void *from, size_t bytes)
+static err_t transfer(struct disk *d, uint64_t offset, void *to, const void *from, size_t bytes)
 {
-    memcpy(d->transfer.at, from, bytes);
-    return block_write(d->partition, DISK_DEADLINE, offset / SECTOR, d->transfer.handle, 0, bytes);
+    struct os_memory lent;
+    if (d->idle.bytes) {
+        d->idle.bytes -= sizeof lent;
+        lent = ((const struct os_memory *)d->idle.at)[d->idle.bytes / sizeof lent];
+    } else {
+        TRY(os_memory_create(IPC_LENT_MAX, 0, &lent));
+    }
+    const err_t err = UNLOCKED(transfer_through(d->partition, lent, offset, to, (struct slice){from, bytes}));
+    array_add(&d->idle, SLICE_OF(lent));
+    return err;
 }
 
 err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
@@ -134,7 +145,7 @@ err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, siz
     if (bytes > IPC_LENT_MAX || (memory && offset > memory_bytes - bytes))
         return E_RANGE;
     if (!memory)
-        return UNLOCKED(read_disk(&disks[bay], offset, to, bytes));
+        return transfer(&disks[bay], offset, to, NULL, bytes);
     memcpy(to, memory + offset, bytes);
     return E_OK;
 }
@@ -144,7 +155,7 @@ err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *
     if (bytes > IPC_LENT_MAX || (memory && offset > memory_bytes - bytes))
         return E_RANGE;
     if (!memory)
-        return UNLOCKED(write_disk(&disks[bay], offset, from, bytes));
+        return transfer(&disks[bay], offset, NULL, from, bytes);
     memcpy(memory + offset, from, bytes);
     return E_OK;
 }

@@ -35,6 +35,8 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
     uint64_t offset = block * BLOCK_BYTES;
     size_t bytes = blocks * BLOCK_BYTES;
     ASSERT(blocks && blocks <= TRANSFER_BLOCKS && offset + bytes <= s->bytes);
+    if (lanes_settle(s, block, blocks, to) || (from && lanes_write(s, block, blocks, from)))
+        return s->failed ? E_IO : E_OK;
     for (uint32_t attempt = 0, alone = 0; attempt < ATTEMPTS && !s->failed; attempt++) {
         err_t err = use_disk(s, offset, to, from, bytes);
         if (!err)
@@ -72,6 +74,7 @@ err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
 /* Not retried: a disk may drop the data that it failed to flush, and then report success. */
 err_t medium_flush(struct store *s)
 {
+    lanes_finish_writes(s);
     s->failed = s->failed || use_disk(s, 0, NULL, NULL, 0) != E_OK;
     return s->failed ? E_IO : E_OK;
 }

@@ -11,12 +11,13 @@
 #include "heal/heal.h"
 #include "store/store.h"
 
-#define BATCH_REQUESTS   64u
-#define LINGER_TIME      (SECOND / 10) /* for which a batch waits for a request that was announced */
-#define BACKGROUND_MAX   32u           /* requests that wait */
-#define FOREGROUND_TURNS 4u            /* for each of the background */
-#define REMOUNT_DELAY    SECOND
-#define REMOVAL_DELAY    (SECOND / 2)
+#define BATCH_REQUESTS      64u
+#define LINGER_TIME         (SECOND / 10) /* for which a batch waits for a request that was announced */
+#define BACKGROUND_MAX      32u           /* requests that wait */
+#define FOREGROUND_TURNS    4u            /* for each of the background */
+#define READ_AHEAD_REQUESTS 16u
+#define REMOUNT_DELAY       SECOND
+#define REMOVAL_DELAY       (SECOND / 2)
 
 struct replica {
     struct store store;
@@ -204,6 +205,18 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     }
 }
 
+static void read_ahead(struct store *s, const struct queue *queue)
+{
+    struct envelope *next = queue->first;
+    for (uint32_t i = 0; next && i < READ_AHEAD_REQUESTS; i++, next = next->next) {
+        const bool reads = next->header.op == RPC_GET || next->header.op == RPC_VERIFY;
+        if (reads && !next->is_read_ahead && next->header.store == s->id && lanes_have_room(s)) {
+            next->is_read_ahead = true;
+            s->format->read_ahead(s, next->header.object);
+        }
+    }
+}
+
 /* Returns how many it has served. */
 static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
 {
@@ -221,7 +234,10 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
             continue;
         }
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
+        read_ahead(s, queue);
+        s->source = envelope->header.op == RPC_PUT && queue->first ? envelope->body : NULL;
         err_t err = serve(s, envelope, &reply);
+        s->source = NULL;
         if (err == E_FULL)
             sweep_request_in(bay, SWEEP_AUDIT); /* it may find garbage */
         bool awaits_mark = (envelope->header.op == RPC_MARK || envelope->header.op == RPC_COMPARE) && !err;
@@ -273,6 +289,8 @@ static void replica_task(struct bay *bay)
             const uint32_t served = serve_batch(s, &bay->replica.background, turns);
             bay->replica.background_count -= served;
         }
+        if (!bay->replica.inbox.first && !bay->replica.background.first)
+            lanes_settle(s, 0, UINT64_MAX, NULL); /* drops what was read in vain */
         if (!s->failed)
             ledger_count_some(s);
         if (s->failed) {

@@ -129,6 +129,7 @@ err_t store_mount(struct store *s)
 
 void store_close(struct store *s)
 {
+    lanes_settle(s, 0, UINT64_MAX, NULL);
     if (s->format)
         s->format->close(s);
     ledger_drop(s);

@@ -1,4 +1,4 @@
-/* A store: the registers and chunks on a data partition. Only its replica task reads or writes the disk.
+/* A store: the registers and chunks on a data partition. Only its replica task uses the disk.
  *
  * A format keeps records in tables, and one struct store_state. It obeys these rules:
  *
@@ -88,6 +88,7 @@ struct format {
     struct usage (*usage)(struct store *s);
     void (*commit)(struct store *s);
     void (*close)(struct store *s);
+    void (*read_ahead)(struct store *s, uint64_t chunk); /* NULL: it uses no lanes */
 };
 
 /* The start of each superblock. The checksum covers the rest of the format's superblock. */
@@ -124,6 +125,9 @@ struct store {
     bool urgent;                   /* replies must wait for that commit */
     struct register_state *states; /* see acceptor.c */
     size_t state_count;
+    struct lanes *lanes;   /* may be NULL */
+    struct buffer *source; /* what is written from here may take a lane; or NULL */
+    bool avoids_lanes;
     struct ledger *ledger;    /* may be NULL */
     struct array unconfirmed; /* ids of chunks that were answered before their commit */
     struct array bad_chunks;  /* ids of copies that were found bad, so that repair does not count them */
@@ -146,6 +150,14 @@ static inline uint64_t blocks_for(uint64_t bytes)
 err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks);
 err_t medium_write(struct store *s, uint64_t block, struct slice bytes);
 err_t medium_flush(struct store *s);
+
+/* lanes.c; the first two block. */
+/* Frees the lanes that have any of the blocks. True if one had read exactly those; `to`, unless NULL, then has them. */
+bool lanes_settle(struct store *s, uint64_t block, uint64_t count, void *to);
+void lanes_finish_writes(struct store *s);
+bool lanes_write(struct store *s, uint64_t block, uint64_t count, const void *from); /* false: the caller must */
+bool lanes_have_room(struct store *s);
+void lanes_read(struct store *s, uint64_t block, uint64_t count);
 
 /* store.c; these block. Mounting formats a blank partition. */
 err_t store_mount(struct store *s);

@@ -175,7 +175,7 @@ static void close_format(struct store *s)
 
 static void open_format(struct store *s, uint64_t log_bytes, bool create)
 {
-    static const struct format format = {1, get, put, remove_record, list, usage, format1_commit, close_format};
+    static const struct format format = {1, get, put, remove_record, list, usage, format1_commit, close_format, NULL};
     s->format = &format;
     s->v1 = allocate(sizeof *s->v1);
     s->v1->partition.log_bytes = log_bytes;

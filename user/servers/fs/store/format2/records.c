@@ -243,4 +243,17 @@ static void commit(struct store *s)
         checkpoint(s);
 }
 
-const struct format format2 = {2, get, put, remove_record, list, usage, commit, format2_close};
+static void read_run_ahead(struct format2 *v2, struct run run)
+{
+    lanes_read(v2->store, run.first, run.count);
+}
+
+static void read_ahead(struct store *s, uint64_t chunk)
+{
+    struct buffer *cell = find_cell(s, TABLE_CHUNKS, chunk);
+    if (cell)
+        cell_each_run(s->v2, TABLE_CHUNKS, as_cell(cell), read_run_ahead);
+    buffer_drop(cell);
+}
+
+const struct format format2 = {2, get, put, remove_record, list, usage, commit, format2_close, read_ahead};
