@@ -38,6 +38,7 @@
 #define LEVEL_XATTRS          6u /* extended attributes in inodes, journals and checkpoints */
 #define LEVEL_STORE_FORMAT3   6u
 #define LEVEL_SEVERAL_DISKS   6u
+#define LEVEL_READ_LEASES     6u
 #define LEVEL_QUOTAS          6u
 #define LEVEL_SPECIAL_FILES   6u /* named pipes and sockets in /data */
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */
