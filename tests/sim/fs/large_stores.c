@@ -59,13 +59,33 @@ static void expect_contents(const uint64_t *contents)
             expect_file(on(1), name_of(file).text, pattern(contents[file], 2ull * CHUNK_BYTES));
 }
 
+static uint8_t *named_slot(uint64_t sixteenth)
+{
+    const struct format2 *v2 = store_of(1)->v2;
+    const uint64_t pages = v2->bitmap->page_count, page = sixteenth * (pages / 16);
+    return world.nodes[1].disk.cache +
+           (v2->super.bitmap_first + v2->bitmap->summary[page].slot * pages + page) * BLOCK_BYTES;
+}
+
+static uint64_t digest_of_named_slots(void)
+{
+    uint64_t digest = 0;
+    for (uint64_t i = 0; i < 16; i++)
+        digest = checksum((struct slice){named_slot(i), BLOCK_BYTES}, digest);
+    return digest;
+}
+
 static void churn(uint64_t *contents, bool damages)
 {
     for (uint32_t round = 0; round < 12; round++) {
         const uint32_t mounts = store_of(1)->doubts_raised;
+        const uint64_t checkpoints = store_of(1)->v2->super.checkpoint, digest = digest_of_named_slots();
+        for (uint64_t i = 0; damages && !round && i < 16; i++) /* they then call all blocks free */
+            memset(named_slot(i), 0, BLOCK_BYTES);
         for (uint32_t i = 0; i < 12; i++)
             write_to_some_page(contents);
         await_health(on(1));
+        EXPECT(damages || store_of(1)->v2->super.checkpoint != checkpoints || digest_of_named_slots() == digest);
         EXPECT(damages || store_of(1)->doubts_raised == mounts);
         EXPECT(store_of(1)->v2->bitmap->resident.bytes <= 4 * sizeof(uint64_t));
         if (damages)
@@ -195,7 +215,13 @@ void scenario_cut_repair(void)
     fill_cluster(8);
     replace_third_disk();
     await_repaired(1, on(1)->bays[0].sweep.progress.repaired + 20);
+    power_off(1);
+    power_off(2);
     reboot(3);
+    pause_for(5 * SECOND);
+    EXPECT(chunks_on(3) >= 15);
+    power_on(1);
+    power_on(2);
     await_health(on(1));
     EXPECT(chunks_on(3) == chunks_on(1));
 }
