@@ -7,28 +7,16 @@
 #include "cluster.h"
 
 #define PRIORITY         24u
-#define HEAP_MAX         65536u
 #define RESTART_AFTER_NS 3000000000ull /* so long an answer has to come to who asked */
 
 struct cluster cluster;
 
 /* ---- memory ---- */
 
-static uint64_t pages_of(size_t bytes)
-{
-    return (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
-}
-
 static void *hook_take(void *context, size_t bytes)
 {
     uint64_t flags = cluster_enter();
-    void *block = NULL;
-    if (bytes <= HEAP_MAX) {
-        block = kalloc(bytes);
-    } else {
-        uint64_t phys = page_alloc_contiguous(pages_of(bytes), 0);
-        block = phys == PAGE_NONE ? NULL : phys_to_virt(phys);
-    }
+    void *block = kalloc(bytes);
     cluster_leave(flags);
     return block;
 }
@@ -36,10 +24,7 @@ static void *hook_take(void *context, size_t bytes)
 static void hook_give(void *context, void *block, size_t bytes)
 {
     uint64_t flags = cluster_enter();
-    if (bytes <= HEAP_MAX)
-        kfree(block, bytes);
-    else
-        page_free_contiguous((uint64_t)block - PHYSMAP_BASE, pages_of(bytes));
+    kfree(block, bytes);
     cluster_leave(flags);
 }
 

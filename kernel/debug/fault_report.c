@@ -19,7 +19,7 @@ static const char *const kinds[] = {
     [FAULT_BREAKPOINT] = "breakpoint",
     [FAULT_ALIGNMENT] = "misaligned access",
     [FAULT_PROTECTION] = "protection fault",
-    [FAULT_BUS] = "access beyond the end of a mapped file, or its file system is full",
+    [FAULT_BUS] = "access beyond the end of a mapped file, or its file system is full or has failed",
 };
 
 struct names {

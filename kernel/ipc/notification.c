@@ -118,13 +118,8 @@ static void notification_last_handle(struct object *o)
         n->handler->unused(n);
 }
 
-static void notification_free(struct object *o)
-{
-    object_shell_free(o, sizeof(struct notification));
-}
-
 static const struct object_type_ops notification_ops = {
-    .kill = notification_kill, .free = notification_free, .last_handle = notification_last_handle};
+    .kill = notification_kill, .shell_bytes = sizeof(struct notification), .last_handle = notification_last_handle};
 
 static void notification_init(void)
 {

@@ -5,8 +5,7 @@
 #include <kernel/debug.h>
 #include <kernel/mm.h>
 
-#define HEAP_BYTES_MAX 65536u
-#define SMALL_MAX      2016u
+#define SMALL_MAX 2016u
 
 struct slab {
     struct slab *next, **previous; /* in its class's list of pages with room; previous NULL: not in it */
@@ -108,7 +107,7 @@ static void small_free(void *object, uint32_t c)
 
 void *kalloc(size_t bytes)
 {
-    assert(bytes > 0 && bytes <= HEAP_BYTES_MAX);
+    assert(bytes > 0);
     if (bytes <= SMALL_MAX)
         return small_alloc(class_of(bytes));
     uint64_t phys = page_alloc_contiguous((bytes + PAGE_BYTES - 1) / PAGE_BYTES, 0);

@@ -1,7 +1,7 @@
 /* Memory: taken from the machine page by page as it is touched. A BUDGET_BY_USE Budget pays then; any other pays in
  * full when the Memory is made.
  *
- * Its frames hang in a radix tree. A slot of a leaf (level 0) holds a frame + 1, plus SLOT_DIRTY; a slot of a higher
+ * Its frames hang in a radix tree. A slot of a leaf (level 0) holds a frame and its SLOT_ marks; a slot of a higher
  * level holds the address of a node. The root exists from the start, and is no leaf. A node has only the slots that the
  * Memory needs, except below the root of a MEMORY_FILE, which can grow. */
 #include <kernel/debug.h>
@@ -14,11 +14,8 @@
 #include "vm_local.h"
 
 #define EAGER_COPY_PAGES 64u /* up to here, copying at once is cheaper than the faults of copying on access */
-#define SLOT_RESIDENT    1u
-#define SLOT_DIRTY       2u
 #define LEVEL_BITS       9u
 #define NODE_EFFORT      3000u /* of looking through a node */
-#define FRAME_EFFORT     150u  /* of sharing or freeing a frame */
 #define AT_ONCE_NODES    8u    /* a Memory with more is freed in pieces */
 
 struct list memory_deferred = LIST_INIT(memory_deferred); /* large Memory that is being freed */
@@ -32,11 +29,6 @@ static uint64_t span(uint32_t level)
 static uint64_t slots_for(uint64_t pages, uint32_t level)
 {
     return (pages + span(level) - 1) >> LEVEL_BITS * level;
-}
-
-static uint64_t frame_of(uint64_t slot)
-{
-    return slot & ~(PAGE_BYTES - 1);
 }
 
 /* Of the node of that level which leads to page `index`. */
@@ -82,7 +74,7 @@ static void node_free(struct memory *m, uint64_t *node, size_t slots)
 }
 
 /* NULL if the page has no leaf. *end_out is the first page beyond that leaf, or beyond what is missing. */
-static uint64_t *find_slot(const struct memory *m, uint64_t index, uint64_t *end_out)
+uint64_t *find_slot(const struct memory *m, uint64_t index, uint64_t *end_out)
 {
     uint64_t *node = m->root;
     uint32_t level = m->height;
@@ -94,7 +86,7 @@ static uint64_t *find_slot(const struct memory *m, uint64_t index, uint64_t *end
 }
 
 /* The same, but it makes the nodes on the way. NULL without memory. */
-static uint64_t *frame_slot(struct memory *m, uint64_t index)
+uint64_t *frame_slot(struct memory *m, uint64_t index)
 {
     uint64_t *node = m->root;
     index = arch_index_masked(index, m->pages);
@@ -118,7 +110,7 @@ static uint64_t next_marked(const struct memory *m, uint64_t index, uint64_t mar
 }
 
 /* Takes over `phys`, which may be PAGE_NONE. */
-static bool frame_install(struct memory *m, uint64_t *slot, uint64_t phys)
+bool frame_install(struct memory *m, uint64_t *slot, uint64_t phys)
 {
     if (phys == PAGE_NONE)
         return false;
@@ -131,17 +123,32 @@ static bool frame_install(struct memory *m, uint64_t *slot, uint64_t phys)
     return true;
 }
 
-static void frame_release(struct memory *m, uint64_t *slot)
+void frame_release(struct memory *m, uint64_t *slot)
 {
     if (!*slot)
         return;
     memory_await_copies(m);
     page_release(frame_of(*slot));
     m->dirty -= (*slot & SLOT_DIRTY) != 0;
-    *slot = 0;
     m->resident--;
-    if (m->by_use)
+    if (*slot & SLOT_CACHED)
+        m->cached--, cached_pages--;
+    else if (m->by_use)
         object_uncharge(&m->object, PAGE_BYTES);
+    *slot = 0;
+}
+
+void leaf_free_if_empty(struct memory *m, uint64_t index)
+{
+    uint64_t *node = m->root, *link = NULL;
+    for (uint32_t level = m->height; level > 0; level--, node = (uint64_t *)*link)
+        link = &node[(index >> LEVEL_BITS * level) % MEMORY_LEAF_PAGES];
+    for (uint32_t i = 0; i < MEMORY_LEAF_PAGES; i++)
+        if (node[i])
+            return;
+    assert(link);
+    node_free(m, node, MEMORY_LEAF_PAGES);
+    *link = 0;
 }
 
 err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
@@ -150,6 +157,8 @@ err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
         return E_GONE;
     if (index >= m->pages) /* a MEMORY_FILE can shrink at any time */
         return E_RANGE;
+    if (cache_misses(m, index, false))
+        return E_NOT_FOUND;
     if (m->borrowed || (m->flags & MEMORY_DMA)) {
         *phys_out = m->base + index * PAGE_BYTES;
         return E_OK;
@@ -463,6 +472,8 @@ err_t memory_resize(struct memory *m, uint64_t bytes)
 
 static void free_finish(struct memory *m)
 {
+    if (m->pager)
+        list_remove(&m->cache_node);
     kfree(m->root, m->root_slots * sizeof *m->root);
     m->root = NULL;
     m->resident = 0;
@@ -514,12 +525,7 @@ void memory_deferred_work(void)
     }
 }
 
-static void memory_object_free(struct object *o)
-{
-    object_shell_free(o, sizeof(struct memory));
-}
-
-static const struct object_type_ops memory_ops = {.kill = memory_object_kill, .free = memory_object_free};
+static const struct object_type_ops memory_ops = {.kill = memory_object_kill, .shell_bytes = sizeof(struct memory)};
 
 static void memory_init(void)
 {

@@ -15,7 +15,8 @@
 static bool find_frame(struct memory *m, uint64_t index, bool reads, uint64_t *frame_out)
 {
     *frame_out = page_of_zeros;
-    return (reads && (m->flags & MEMORY_FILE) && !m->object.dead && memory_resident_frame(m, index) == PAGE_NONE) ||
+    const bool has_holes = (m->flags & MEMORY_FILE) && !m->pager && !m->object.dead;
+    return (reads && has_holes && memory_resident_frame(m, index) == PAGE_NONE) ||
            memory_frame(m, index, frame_out) == E_OK;
 }
 
@@ -30,10 +31,15 @@ static uint64_t find_run(struct memory *m, uint64_t first, uint64_t *frames, uin
 static err_t copy_user_piece(struct memory *m, uint64_t offset, uint64_t user, uint64_t n, bool to_user)
 {
     uint64_t frame;
+    if (cache_misses(m, offset / PAGE_BYTES, false))
+        return E_NOT_FOUND;
     if (!find_frame(m, offset / PAGE_BYTES, to_user, &frame))
         return m->object.dead ? E_GONE : E_NO_MEMORY;
     void *page = phys_to_virt(frame + offset % PAGE_BYTES);
-    return to_user ? copy_to_user(user, page, n) : copy_from_user(page, user, n);
+    frame_in_copy = frame; /* a fault on the other side allocates */
+    const err_t err = to_user ? copy_to_user(user, page, n) : copy_from_user(page, user, n);
+    frame_in_copy = PAGE_NONE;
+    return err;
 }
 
 static uint64_t piece_bytes(const struct memory_copy *copy)

@@ -5,14 +5,9 @@
 #include <kernel/sched.h>
 #include <kernel/syscall.h>
 
-static struct process *self(void)
-{
-    return thread_current()->process;
-}
-
 static err_t decode_process(uint64_t h, struct process **out)
 {
-    err_t err = handle_object(self(), h, OBJECT_PROCESS, RIGHT_MANAGE, out);
+    err_t err = handle_object(process_current(), h, OBJECT_PROCESS, RIGHT_MANAGE, out);
     return err == E_OK && (*out)->ending ? E_GONE : err;
 }
 
@@ -35,11 +30,12 @@ err_t sys_vm_map(struct trap_frame *f)
     bool private = flags & VM_PRIVATE, zeros = private && f->rsi == HANDLE_NONE;
     err_t err = decode_process(f->rdi, &p);
     if (err == E_OK && !zeros)
-        err = handle_object(self(), f->rsi, OBJECT_MEMORY, private ? RIGHT_READ | (rights & RIGHT_EXEC) : rights, &m);
+        err = handle_object(process_current(), f->rsi, OBJECT_MEMORY,
+                            private ? RIGHT_READ | (rights & RIGHT_EXEC) : rights, &m);
     if (err != E_OK)
         return err;
-    rights =
-        zeros ? RIGHTS_ALL : handle_entry(&self()->handles, (handle_t)f->rsi)->rights | (private ? RIGHT_WRITE : 0);
+    rights = zeros ? RIGHTS_ALL
+                   : handle_entry(&process_current()->handles, (handle_t)f->rsi)->rights | (private ? RIGHT_WRITE : 0);
     object_get(&p->object);
     err = vm_map_allowing(p, m, offset, f->r10, f->r8, (uint32_t)flags, flags & VM_CHANGEABLE ? access_of(rights) : 0,
                           &f->rdx);
@@ -91,8 +87,8 @@ static err_t rw_obstacle(const struct memory *m, const struct rw *rw)
         return E_NO_RIGHT;
     if (!rw->reply_serial)
         return E_OK;
-    const bool is_lent = handle_decode(self(), rw->handle, OBJECT_REPLY, 0, &e) == E_OK && reply_call(e->object) &&
-                         e->object->serial == rw->reply_serial;
+    const bool is_lent = handle_decode(process_current(), rw->handle, OBJECT_REPLY, 0, &e) == E_OK &&
+                         reply_call(e->object) && e->object->serial == rw->reply_serial;
     return is_lent ? E_OK : E_GONE;
 }
 
@@ -153,7 +149,7 @@ err_t sys_memory_rw(struct trap_frame *f)
         f->rdx = copy.done;
         return err;
     }
-    err_t err = handle_decode(self(), f->rdi, OBJECT_NONE, 0, &e);
+    err_t err = handle_decode(process_current(), f->rdi, OBJECT_NONE, 0, &e);
     if (err != E_OK)
         return err;
     if (e->object->type == OBJECT_REPLY) {
@@ -162,6 +158,7 @@ err_t sys_memory_rw(struct trap_frame *f)
         rw.reply_serial = e->object->serial;
         return rw_reply(reply_call(e->object), &rw, &f->rdx);
     }
-    err = handle_decode(self(), f->rdi, OBJECT_MEMORY, rw.direction == IPC_LEND_IN ? RIGHT_READ : RIGHT_WRITE, &e);
+    err = handle_decode(process_current(), f->rdi, OBJECT_MEMORY,
+                        rw.direction == IPC_LEND_IN ? RIGHT_READ : RIGHT_WRITE, &e);
     return err == E_OK ? rw_memory(container_of(e->object, struct memory, object), &rw, &f->rdx) : err;
 }

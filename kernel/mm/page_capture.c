@@ -82,7 +82,7 @@ err_t vm_capture_pages(struct process *p, struct page_batch *b)
 err_t memory_capture_pages(struct memory *m, struct page_batch *b)
 {
     struct collector c = {.batch = b};
-    if (m->page_flags)
+    if (m->page_flags || m->pager)
         return E_NOT_SUPPORTED;
     for (uint32_t looked = 0; b->next < b->end && !is_full(&c) && looked < 16 * MEMORY_LEAF_PAGES; looked++) {
         c.frames[c.count] = memory_resident_frame(m, b->next / PAGE_BYTES);

@@ -11,7 +11,7 @@
  * of code changes, and it is never PAGE_SAVED.
  *
  * Whenever the kernel lock is dropped, own_pages and cow_pages count the entries of their kinds, and no CPU has a
- * translation to a freed page. Only fill_ahead() drops it here. The functions for ranges return, and their callers do.
+ * translation to a freed page. Only vm_user_fault() drops it here. Functions for ranges return, and their callers do.
  */
 #include <base/mem.h>
 #include <kernel/debug.h>
@@ -143,6 +143,11 @@ static err_t find_view(const struct region *r, uint64_t page, bool stores, uint6
         return E_OK;
     if (index_of(r, page) - m->hole_first < m->hole_pages)
         return E_BAD_POINTER;
+    if (cache_misses(m, index_of(r, page), stores)) {
+        thread_current()->missed_page = r->process == process_current() ? page : 0;
+        thread_current()->missed_store = stores;
+        return E_RANGE;
+    }
     err_t err = memory_frame(m, index_of(r, page), phys_out);
     if (!(m->flags & MEMORY_FILE))
         return err;
@@ -396,7 +401,7 @@ err_t vm_user_fault(uint64_t address, bool write, bool exec)
     kernel_upgrade();
     const err_t err = write && page % HUGE_BYTES == 0 && fill_ahead(p, page) ? E_OK : vm_fault(address, write, exec);
     if (err != E_OK)
-        return err;
+        return err == E_RANGE && pager_await() ? E_OK : err;
     faults_count(p, 1, 0);
     stock_refill();
     return E_OK;

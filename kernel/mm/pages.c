@@ -147,7 +147,7 @@ uint64_t page_alloc(void)
 
 uint64_t page_alloc_dirty(void)
 {
-    if (!free_count)
+    if (!free_count && !caches_shrink())
         stocks_give_back();
     const uint64_t page = first_free(&free_pages, 1);
     if (page == BITSET_NONE)
@@ -175,6 +175,8 @@ void page_free_batch(const struct free_batch *batch)
 
 uint64_t page_alloc_huge(void)
 {
+    for (uint32_t leaves = 0; leaves < 2 && bitset_first(&free_blocks) == BITSET_NONE; leaves++)
+        caches_shrink(); /* two that were filled in order cover a block */
     const uint64_t block = first_free(&free_blocks, HUGE_PAGES);
     if (block == BITSET_NONE)
         return PAGE_NONE;
@@ -218,7 +220,7 @@ uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)
     uint64_t first;
     do
         first = pages <= free_count ? find_run(pages, limit) : BITSET_NONE;
-    while (first == BITSET_NONE && stocks_give_back());
+    while (first == BITSET_NONE && pages <= pages_free() && (stocks_give_back() || caches_shrink()));
     if (first == BITSET_NONE)
         return PAGE_NONE;
     mark(first, first + pages, false);
@@ -250,7 +252,7 @@ void page_free(uint64_t phys)
 
 uint64_t pages_free(void)
 {
-    return free_count + stocked_pages;
+    return free_count + stocked_pages + cached_pages;
 }
 uint64_t pages_total(void)
 {
@@ -294,7 +296,7 @@ bool page_is_shared(uint64_t phys)
 uint64_t page_copy(uint64_t phys)
 {
     uint64_t copy = page_alloc_dirty();
-    if (copy != PAGE_NONE)
+    if (copy != PAGE_NONE && copy != phys) /* if that has evicted the original, its contents are still there */
         memcpy(phys_to_virt(copy), phys_to_virt(phys), PAGE_BYTES);
     return copy;
 }

@@ -570,7 +570,7 @@ err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t f
 static err_t commit(struct region *r, uint64_t *at, uint64_t end)
 {
     bool write = r->private && (r->flags & VM_WRITE);
-    if (!r->flags || (!write && !(r->memory && memory_is_paged(r->memory))))
+    if (!r->flags || (r->memory && r->memory->pager) || (!write && !(r->memory && memory_is_paged(r->memory))))
         *at = end;
     for (; *at < end && !sched_spend(FAULT_EFFORT / 8); *at += PAGE_BYTES) {
         if (arch_aspace_lookup(&r->process->aspace, *at).flags & (write ? PAGE_OWN : PAGE_READ))

@@ -1,27 +1,33 @@
 /* Between the files that implement address spaces. */
 #pragma once
 
+#include <base/compare.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
 #define VM_ACCESS     (VM_READ | VM_WRITE | VM_EXEC)
 #define REGION_EFFORT 1000u /* of adding or removing a region */
 
-static inline uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static inline uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Breathes if the hold is spent. False: the process has ended, and its address space may be gone. */
 static inline bool vm_pace(const struct process *p, uint32_t effort)
 {
     sched_pace(effort);
     return !p->ending;
+}
+
+/* ---- memory.c: the tree of frames ---- */
+#define FRAME_EFFORT 150u /* of sharing or freeing a frame */
+enum { SLOT_RESIDENT = 1, SLOT_DIRTY = 2, SLOT_CACHED = 4 };
+extern uint64_t frame_in_copy; /* it is not evicted */
+uint64_t *find_slot(const struct memory *m, uint64_t index, uint64_t *end_out);
+uint64_t *frame_slot(struct memory *m, uint64_t index);
+bool frame_install(struct memory *m, uint64_t *slot, uint64_t phys);
+void frame_release(struct memory *m, uint64_t *slot);
+void leaf_free_if_empty(struct memory *m, uint64_t index); /* an existing one, of a MEMORY_FILE */
+
+static inline uint64_t frame_of(uint64_t slot)
+{
+    return slot & ~(PAGE_BYTES - 1);
 }
 
 /* ---- region_tree.c. A region's addresses change only while it is removed. ---- */

@@ -283,6 +283,7 @@ static bool outlives_budget(struct object *o)
 static void budget_empty(struct budget *b)
 {
     budget_exhausted = budget_refused = NULL;
+    pager_answer(b->object.serial, 0, true);
     tree_end(b);
     if (!(b->flags & BUDGET_BY_USE))
         budget_uncharge(b->parent, b->limit);
@@ -314,12 +315,7 @@ bool budget_destroy_step(struct budget *top)
     return b == top;
 }
 
-static void budget_free(struct object *o)
-{
-    object_shell_free(o, sizeof(struct budget));
-}
-
-static const struct object_type_ops budget_ops = {.free = budget_free};
+static const struct object_type_ops budget_ops = {.shell_bytes = sizeof(struct budget)};
 
 static void budget_init(void)
 {

@@ -96,3 +96,10 @@ err_t control_BUDGET_KILL(struct control *c)
     tree_kill(budget_of(c), (uint32_t)c->a, (uint32_t)c->b);
     return E_OK;
 }
+
+err_t control_BUDGET_NEXT_FAULT(struct control *c)
+{
+    if (c->b)
+        pager_answer(c->object->serial, c->b, c->c);
+    return pager_next_fault(c->object->serial, c->a);
+}

@@ -17,9 +17,7 @@ struct control {
 
 /* One function for each line of abi/ops.def, named after it. */
 #define OP(name, type, number, right, text) err_t control_##name(struct control *c);
-#include <abi/../../capture_ops.def>
-#include <abi/../../ops.def>
-#include <abi/../../setup_ops.def>
+#include "control_ops.def"
 #undef OP
 
 /* A handle with all rights to `o` for the caller, in c->value. */

@@ -1,4 +1,6 @@
 /* Operations of Memory. */
+#include <abi/pager.h>
+
 #include "control_local.h"
 
 static struct memory *memory_of(struct control *c)
@@ -45,5 +47,41 @@ err_t control_MEMORY_RESIZE(struct control *c)
 err_t control_MEMORY_TAKE_DIRTY(struct control *c)
 {
     c->value = memory_take_dirty(memory_of(c), c->a / PAGE_BYTES, c->b / PAGE_BYTES);
+    return E_OK;
+}
+
+err_t control_MEMORY_MAKE_CACHE(struct control *c)
+{
+    struct memory *m = memory_of(c);
+    if (c->self->object.budget->flags & BUDGET_PROGRAMS) /* a checkpoint could not save it */
+        return E_NO_RIGHT;
+    if (!(m->flags & MEMORY_FILE) || m->resident || m->pager)
+        return E_INVALID;
+    m->pager = m->object.budget->object.serial;
+    list_append(&caches, &m->cache_node);
+    return E_OK;
+}
+
+err_t control_MEMORY_SUPPLY(struct control *c)
+{
+    struct memory *m = memory_of(c);
+    const uint64_t size = m->pager ? m->pages * PAGE_BYTES : 0;
+    err_t err = c->a % PAGE_BYTES || c->a > size || c->c > size - c->a || c->c > SUPPLY_BYTES_MAX ? E_RANGE : E_OK;
+    for (uint64_t at = 0; err == E_OK && at < c->c; at += PAGE_BYTES)
+        err = cache_supply(m, (c->a + at) / PAGE_BYTES, c->b + at, c->c - at, c->d);
+    return err;
+}
+
+err_t control_MEMORY_UNPIN(struct control *c)
+{
+    return cache_unpin(memory_of(c), c->a / PAGE_BYTES);
+}
+
+err_t control_MEMORY_EVICT(struct control *c)
+{
+    struct memory *m = memory_of(c);
+    for (uint64_t at = c->a / PAGE_BYTES, end = c->b / PAGE_BYTES; m->cached && at < m->pages && at < end;
+         sched_pace(0))
+        at = cache_evict_leaf(m, at, end);
     return E_OK;
 }

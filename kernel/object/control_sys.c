@@ -13,17 +13,13 @@ struct control_row {
 /* An operation's number is its type and a count. The spare row and column are for arch_index_below(). */
 static const struct control_row rows[OBJECT_TYPES + 1][OPS_OF_A_TYPE + 1] = {
 #define OP(name, type, number, right, text) [OBJECT_##type][(number)&0xff] = {right, control_##name},
-#include <abi/../../capture_ops.def>
-#include <abi/../../ops.def>
-#include <abi/../../setup_ops.def>
+#include "control_ops.def"
 #undef OP
 };
 
 #define OP(name, type, number, right, text)                                                                            \
     _Static_assert((number) >> 8 == OBJECT_##type && ((number)&0xff) < OPS_OF_A_TYPE, "number of " #name);
-#include <abi/../../capture_ops.def>
-#include <abi/../../ops.def>
-#include <abi/../../setup_ops.def>
+#include "control_ops.def"
 #undef OP
 
 /* Asks only, so also about what has ended. */

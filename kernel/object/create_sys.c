@@ -8,11 +8,6 @@
 
 #include "control_local.h"
 
-static struct process *self(void)
-{
-    return thread_current()->process;
-}
-
 /* Copies a process name of at most PROCESS_NAME_MAX bytes. */
 err_t process_name_decode(uint64_t from, uint64_t length, char name_out[PROCESS_NAME_MAX + 1])
 {
@@ -55,7 +50,7 @@ static err_t create_thread(struct budget *b, const uint64_t *a, struct object **
 {
     struct process *p;
     struct thread *t;
-    err_t err = handle_object(self(), a[0], OBJECT_PROCESS, RIGHT_MANAGE, &p);
+    err_t err = handle_object(process_current(), a[0], OBJECT_PROCESS, RIGHT_MANAGE, &p);
     if (err == E_OK && a[2] > PRIORITY_MAX)
         err = E_RANGE;
     if (err == E_OK)
@@ -107,9 +102,9 @@ err_t sys_create(struct trap_frame *f)
     f->rdx = HANDLE_NONE;
     if (type >= OBJECT_TYPES || !creators[arch_index_masked(type, OBJECT_TYPES)])
         return E_WRONG_TYPE;
-    err_t err = handle_object(self(), f->rdi, OBJECT_BUDGET, RIGHT_SPEND, &b);
+    err_t err = handle_object(process_current(), f->rdi, OBJECT_BUDGET, RIGHT_SPEND, &b);
     if (err == E_OK)
-        err = handle_reserve(self(), 1);
+        err = handle_reserve(process_current(), 1);
     struct object *o;
     if (err == E_OK)
         err = creators[arch_index_masked(type, OBJECT_TYPES)](b, arguments, &o);
@@ -117,6 +112,6 @@ err_t sys_create(struct trap_frame *f)
         return err;
     struct handle_ref r = handle_ref_make(o, NULL, object_rights((enum object_type)type));
     object_put(o); /* the handle holds it */
-    f->rdx = handle_install(self(), &r);
+    f->rdx = handle_install(process_current(), &r);
     return E_OK;
 }

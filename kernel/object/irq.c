@@ -87,12 +87,7 @@ static void irq_kill(struct object *o)
     unbind(irq);
 }
 
-static void irq_free(struct object *o)
-{
-    object_shell_free(o, sizeof(struct irq));
-}
-
-static const struct object_type_ops irq_ops = {.kill = irq_kill, .free = irq_free};
+static const struct object_type_ops irq_ops = {.kill = irq_kill, .shell_bytes = sizeof(struct irq)};
 
 static void irq_type_init(void)
 {

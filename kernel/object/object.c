@@ -104,6 +104,8 @@ void object_put(struct object *o)
     object_kill(o);
     if (o->refs == 0 && ops_of(o)->free)
         ops_of(o)->free(o);
+    else if (o->refs == 0 && ops_of(o)->shell_bytes)
+        object_shell_free(o, ops_of(o)->shell_bytes);
 }
 
 err_t object_charge(struct object *o, uint64_t bytes)

@@ -184,12 +184,7 @@ static void process_object_kill(struct object *o)
     process_exit_read(p);
 }
 
-static void process_object_free(struct object *o)
-{
-    object_shell_free(o, sizeof(struct process));
-}
-
-static const struct object_type_ops process_ops = {.kill = process_object_kill, .free = process_object_free};
+static const struct object_type_ops process_ops = {.kill = process_object_kill, .shell_bytes = sizeof(struct process)};
 
 static void process_type_init(void)
 {

@@ -44,6 +44,8 @@ static __attribute__((noinline)) void plain_call(struct trap_frame *f)
         budget_refused = NULL;
         sched_effort = 0;
         f->rax = plain_calls[number](f);
+        if (f->rax == E_BAD_POINTER && !(thread_current()->pending & THREAD_DYING) && pager_await())
+            continue;
         if (f->rax != E_NO_MEMORY || asks_for_pages(number, f) || !out_of_memory_resolve_call())
             break;
     }

@@ -65,7 +65,8 @@ static err_t join_waiters(struct thread *t, uint64_t address, uint32_t expected,
 static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
 {
     err_t err;
-    while ((err = join_waiters(thread_current(), address, expected, deadline)) == E_BAD_POINTER && kernel_is_shared())
+    while ((err = join_waiters(thread_current(), address, expected, deadline)) == E_BAD_POINTER &&
+           (kernel_is_shared() || pager_await()))
         kernel_upgrade(); /* to bring the page in */
     if (err != E_OK)
         return err;
@@ -96,15 +97,24 @@ static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
     return woken;
 }
 
+static err_t read_paged(void *to, uint64_t from, size_t bytes)
+{
+    while (copy_from_user(to, from, bytes) != E_OK)
+        if (!pager_await())
+            return E_BAD_POINTER;
+    return E_OK;
+}
+
 /* Others can only add HELD_WAITERS meanwhile, and all waiters look again. A free lock may have a waiter that this
  * thread was about to wake. */
 static void release_lock(uint64_t address, uint32_t owner)
 {
     uint32_t word;
-    if (address % sizeof word || copy_from_user(&word, address, sizeof word) != E_OK)
+    if (address % sizeof word || read_paged(&word, address, sizeof word) != E_OK)
         return;
-    if ((word & HELD_OWNER_MASK) == owner)
-        (void)copy_to_user(address, &(uint32_t){(word & HELD_WAITERS) | HELD_OWNER_DIED}, sizeof word);
+    const uint32_t abandoned = (word & HELD_WAITERS) | HELD_OWNER_DIED;
+    while ((word & HELD_OWNER_MASK) == owner && copy_to_user(address, &abandoned, sizeof word) && pager_await())
+        continue;
     futex_wake(thread_current()->process, address, UINT64_MAX);
 }
 
@@ -120,7 +130,7 @@ void futex_release_held(void)
         return;
     uint64_t entry = list.first & ~1ull, next;
     for (uint32_t count = 0; count < HELD_LIST_MAX && entry != held.list; count++, entry = next & ~1ull) {
-        if (copy_from_user(&next, entry, sizeof next) != E_OK) /* first, because the next owner may change it */
+        if (read_paged(&next, entry, sizeof next) != E_OK) /* first, because the next owner may change it */
             break;
         release_lock(entry + (uint64_t)list.word_offset, held.owner);
     }

@@ -28,12 +28,12 @@ uint64_t clock_from_node(const struct budget *b, uint64_t deadline_ns)
 enum thread_position thread_position(const struct thread *t)
 {
     const struct trap_frame *f = t->arch.frame;
-    if (t->state != THREAD_WAITING || (t->pending & THREAD_DYING))
+    if (t->state != THREAD_WAITING || (t->pending & THREAD_DYING) || t->call.fault)
         return t->state == THREAD_NEW ? THREAD_IS_NEW : THREAD_IS_BUSY;
     if (t->wait == WAIT_FROZEN)
         return THREAD_IS_PARKED;
     if (t->wait == WAIT_CALL)
-        return t->call.fault ? THREAD_IS_BUSY : THREAD_IS_CALLING;
+        return THREAD_IS_CALLING;
     bool repeatable = f->rax == SYS_wait || f->rax == SYS_futex || (f->rax == SYS_control && t->signals.awaited);
     return repeatable && arch_is_in_syscall(&t->arch) ? THREAD_IS_WAITING : THREAD_IS_BUSY;
 }

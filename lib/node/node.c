@@ -211,24 +211,19 @@ size_t node_output(struct node *n, uint64_t now_ns, struct link_address *to, uin
     return n->links.network ? link_output(n->link, now_ns, to, frame) : 0;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t node_deadline(struct node *n)
 {
     uint64_t due = n->links.network ? link_deadline(n->link) : UINT64_MAX;
-    due = earlier(due, n->links.hello_due_ns);
-    due = earlier(due, node_genesis_deadline(n));
+    due = smaller(due, n->links.hello_due_ns);
+    due = smaller(due, node_genesis_deadline(n));
     if (n->raft_running)
-        due = earlier(due, raft_deadline(n->raft));
-    due = earlier(due, node_lead_deadline(n));
-    due = earlier(due, node_snapshot_deadline(n));
-    due = earlier(due, node_log_deadline(n));
-    due = earlier(due, node_members_deadline(n));
-    due = earlier(due, node_keys_deadline(n));
-    return earlier(due, node_propose_deadline(n));
+        due = smaller(due, raft_deadline(n->raft));
+    due = smaller(due, node_lead_deadline(n));
+    due = smaller(due, node_snapshot_deadline(n));
+    due = smaller(due, node_log_deadline(n));
+    due = smaller(due, node_members_deadline(n));
+    due = smaller(due, node_keys_deadline(n));
+    return smaller(due, node_propose_deadline(n));
 }
 
 struct tables *node_tables(struct node *n)

@@ -1,6 +1,7 @@
 /* What a node is made of; for node_*.c alone. Each part declares its own state and interface in its header. */
 #pragma once
 
+#include <base/compare.h>
 #include <string.h>
 
 #include <base/assert.h>
@@ -94,10 +95,6 @@ struct node {
     struct node_lead lead;
 };
 
-static inline bool same_id(const uint64_t a[2], const uint64_t b[2])
-{
-    return a[0] == b[0] && a[1] == b[1];
-}
 static inline bool no_id(const uint64_t a[2])
 {
     return !a[0] && !a[1];

@@ -57,9 +57,8 @@ bool remote_published_lives(uint64_t number); /* it has not ended */
 /* A handle to number `number` of `node`'s boot; a stand-in whose first call finds out whether it is still there. */
 err_t remote_import(uint32_t node, const uint64_t boot[2], uint64_t number, struct handle_ref *out);
 
-/* ---- for status and tests ---- */
+/* ---- for tests ---- */
 struct remote_counts {
     uint32_t exports, imports, calls_out, calls_in, queued_bytes;
-    uint64_t calls_sent, calls_served, calls_unknown, calls_not_delivered;
 };
 void remote_counts(uint32_t node, struct remote_counts *out);

@@ -157,7 +157,6 @@ static err_t begin(struct remote_peer *p, struct remote_call_in *s, const struct
     err = remote_import_all(p, m, s->call.refs);
     if (err)
         return err;
-    p->counts.calls_served++;
     return call_send(&s->call, target);
 }
 

@@ -83,7 +83,6 @@ static err_t start(struct remote_call_out *o)
     if (!q || (m.data_bytes && call_lent_read(c, 0, q->data + q->bytes - m.data_bytes, m.data_bytes) != E_OK)) {
         if (q)
             remote_dequeue(p, q);
-        p->counts.calls_not_delivered++;
         return E_NOT_DELIVERED;
     }
     err = TAG_HANDLES(m.tag) ? call_take_handles(c, refs) : E_OK;
@@ -97,7 +96,6 @@ static err_t start(struct remote_call_out *o)
     o->started = true;
     q->call = o;
     remote_share_count(o, 1);
-    p->counts.calls_sent++;
     return E_OK;
 }
 
@@ -122,10 +120,8 @@ err_t remote_call_begin(struct remote_import *target, struct call *c)
 {
     struct remote_peer *p = target->peer;
     struct remote_call_out *o = p->up ? remote_alloc(sizeof *o) : NULL;
-    if (!o) {
-        p->counts.calls_not_delivered++;
+    if (!o)
         return E_NOT_DELIVERED;
-    }
     *o = (struct remote_call_out){.call = c, .peer = p, .target = target->target};
     c->context = o;
     list_init(&o->waiting);
@@ -248,8 +244,6 @@ void remote_calls_out_end(struct remote_peer *p)
     for (struct remote_call_out *o; (o = remote_map_next(&p->out, NULL));) {
         bool sent = o->started && !o->queued;
         struct call *c = finish(o);
-        p->counts.calls_unknown += sent;
-        p->counts.calls_not_delivered += !sent;
         call_fail(c, sent ? E_UNKNOWN : E_NOT_DELIVERED);
     }
 }

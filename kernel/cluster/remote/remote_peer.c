@@ -55,38 +55,20 @@ struct remote_peer *remote_peer_get(uint32_t node)
     return node >= 1 && node <= NODES_MAX ? peers[node] : NULL;
 }
 
-#define HEAP_MAX 32768u /* beyond it whole pages waste less than the heap's size classes */
-
-static uint64_t pages_for(size_t bytes)
-{
-    return (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
-}
-
 void *remote_alloc(size_t bytes)
 {
-    size_t cost = bytes <= HEAP_MAX ? bytes : pages_for(bytes) * PAGE_BYTES;
-    if (budget_charge(budget, cost) != E_OK)
+    if (budget_charge(budget, bytes) != E_OK)
         return NULL;
-    void *p = NULL;
-    if (bytes <= HEAP_MAX) {
-        p = kalloc(bytes);
-    } else {
-        uint64_t phys = page_alloc_contiguous(pages_for(bytes), 0);
-        p = phys == PAGE_NONE ? NULL : phys_to_virt(phys);
-    }
+    void *p = kalloc(bytes);
     if (!p)
-        budget_uncharge(budget, cost);
+        budget_uncharge(budget, bytes);
     return p;
 }
 
 void remote_free(void *p, size_t bytes)
 {
-    size_t cost = bytes <= HEAP_MAX ? bytes : pages_for(bytes) * PAGE_BYTES;
-    if (bytes <= HEAP_MAX)
-        kfree(p, bytes);
-    else
-        page_free_contiguous((uint64_t)p - PHYSMAP_BASE, pages_for(bytes));
-    budget_uncharge(budget, cost);
+    kfree(p, bytes);
+    budget_uncharge(budget, bytes);
 }
 
 static struct remote_peer *make(uint32_t node)
@@ -202,17 +184,4 @@ err_t remote_import(uint32_t node, const uint64_t boot[2], uint64_t number, stru
     if (p->boot[0] != boot[0] || p->boot[1] != boot[1])
         return E_GONE;
     return remote_import_target(p, number, OBJECT_ENDPOINT, RIGHTS_ALL, false, out);
-}
-
-void remote_counts(uint32_t node, struct remote_counts *out)
-{
-    struct remote_peer *p = remote_peer_get(node);
-    *out = p ? p->counts : (struct remote_counts){0};
-    if (!p)
-        return;
-    out->exports = p->exports.count;
-    out->imports = p->imports.count;
-    out->calls_out = p->out.count;
-    out->calls_in = p->in.count;
-    out->queued_bytes = (uint32_t)p->queued_bytes;
 }

@@ -119,7 +119,6 @@ struct remote_peer {
     struct list waiting; /* calls that wait for capacity, oldest first */
     bool capacity_grew;
     struct remote_shares shares;
-    struct remote_counts counts;
 };
 
 /* ---- remote_peer.c ---- */

@@ -39,8 +39,7 @@ static void put_data(struct wire_writer *w, const struct remote_message *m)
 
 static void put_fence(struct wire_writer *w, const struct ipc_fence *f)
 {
-    wire_put_u64(w, f->lock[0]);
-    wire_put_u64(w, f->lock[1]);
+    wire_put_id(w, f->lock);
     wire_put_u64(w, f->value);
     wire_put_u8(w, (uint8_t)f->shared);
 }
@@ -176,8 +175,7 @@ static const char *get_data(struct wire_reader *r, struct remote_message *m, uin
 
 static const char *get_fence(struct wire_reader *r, struct ipc_fence *f)
 {
-    f->lock[0] = wire_get_u64(r);
-    f->lock[1] = wire_get_u64(r);
+    wire_get_id(r, f->lock);
     f->value = wire_get_u64(r);
     f->shared = wire_get_u8(r);
     return f->shared > 1 ? "a fence is neither shared nor exclusive" : NULL;

@@ -30,7 +30,9 @@ struct memory {
     uint32_t copies;           /* see memory_copy.c */
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
-    struct list free_node;
+    uint64_t pager;        /* of a cache: the serial of its first Budget; otherwise 0 */
+    uint64_t cached, hand; /* pages with SLOT_CACHED; where eviction goes on */
+    struct list free_node, cache_node;
     struct memory *copy; /* only during a PROCESS_CLONE on its Budget, which holds a reference to both */
 };
 
@@ -107,6 +109,17 @@ static inline void memory_deferred_free(void)
     if (__builtin_expect(!list_empty(&memory_deferred), 0))
         memory_deferred_work();
 }
+
+/* ---- caches and pagers, as in abi/pager_ops.def ---- */
+extern struct list caches; /* struct memory.cache_node */
+err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins); /* one page */
+err_t cache_unpin(struct memory *m, uint64_t index);
+uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end); /* returns how far it got */
+bool cache_misses(const struct memory *m, uint64_t index, bool stores);    /* the access needs the pager */
+/* After a failed access to user memory: waits for the page, if a pager can supply it. True: try again. */
+bool pager_await(void);
+void pager_answer(uint64_t budget_serial, uint64_t id, bool has_failed); /* id 0: all */
+err_t pager_next_fault(uint64_t budget_serial, uint64_t to);
 
 /* ---- address spaces. What can take long breathes, so the caller holds a reference to the process. ---- */
 err_t vm_map_allowing(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,

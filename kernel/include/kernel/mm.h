@@ -36,10 +36,11 @@ struct free_batch {
 };
 uint32_t page_alloc_batch(struct free_batch *out); /* returns how many */
 void page_free_batch(const struct free_batch *batch);
-extern uint64_t stocked_pages;
-bool stocks_give_back(void); /* false: they had no pages */
+extern uint64_t stocked_pages, cached_pages; /* both count as free */
+bool caches_shrink(void);                    /* false: they had no page to evict */
+bool stocks_give_back(void);                 /* false: they had no pages */
 
-/* ---- kernel heap: size classes over pages; zeroed memory; 16-byte aligned. Sizes up to 64 KiB. ---- */
+/* ---- kernel heap: size classes over pages; zeroed memory; 16-byte aligned. ---- */
 void *kalloc(size_t bytes); /* NULL when out */
 void kfree(void *object, size_t bytes);
 

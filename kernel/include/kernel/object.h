@@ -43,6 +43,7 @@ struct object {
 struct object_type_ops {
     void (*kill)(struct object *o); /* give back everything but the shell; wake who waits; called at most once */
     void (*free)(struct object *o); /* no reference is left: free the shell. kill ran before */
+    size_t shell_bytes;             /* in place of `free`, if that would only free the shell */
     void (*handle_added)(struct object *o, uint32_t rights);
     void (*handle_removed)(struct object *o, uint32_t rights);
     void (*last_handle)(struct object *o); /* the last handle has gone; references may remain */

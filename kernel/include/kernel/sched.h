@@ -72,11 +72,18 @@ struct thread {
     struct cpu_mask affinity;
     struct memory *granted; /* see mm/grant.c */
     struct list grant_node;
+    uint64_t missed_page; /* its address, for pager_await(); 0: none */
+    bool missed_store;
 };
 
 static inline struct thread *thread_current(void)
 {
     return cpu_this()->current;
+}
+
+static inline struct process *process_current(void)
+{
+    return thread_current()->process;
 }
 
 /* ---- processors (called by arch) ---- */

@@ -100,10 +100,8 @@ static void make_payload(const struct link *l, const struct seal_identity *them,
     wire_put_u32(&w, number);
     wire_put_u32(&w, renews.own);
     wire_put_u32(&w, renews.theirs);
-    wire_put_u64(&w, them->node_id[0]);
-    wire_put_u64(&w, them->node_id[1]);
-    wire_put_u64(&w, them->boot_id[0]);
-    wire_put_u64(&w, them->boot_id[1]);
+    wire_put_id(&w, them->node_id);
+    wire_put_id(&w, them->boot_id);
     wire_put_u64(&w, them->hello);
 }
 
@@ -119,9 +117,9 @@ static err_t read_payload(const struct link *l, const uint8_t payload[HANDSHAKE_
     uint64_t boot_id[2] = {wire_get_u64(&r), wire_get_u64(&r)};
     *hello = wire_get_u64(&r);
     err_t err = seal_identity_decode(payload, identity);
-    if (err || !id_equal(node_id, l->config.self.node_id))
+    if (err || !same_id(node_id, l->config.self.node_id))
         return err ? err : E_NOT_FOUND;
-    return id_equal(boot_id, l->config.self.boot_id) ? E_OK : E_GONE;
+    return same_id(boot_id, l->config.self.boot_id) ? E_OK : E_GONE;
 }
 
 /* ---- beginning one ---- */
@@ -207,20 +205,20 @@ void greet_check(struct peer *p, uint64_t now_ns)
 
 void greet_proven_attempt(struct peer *p, const struct seal_identity *identity)
 {
-    if (id_equal(p->attempts[BOOT_PROVEN].boot, identity->boot_id))
+    if (same_id(p->attempts[BOOT_PROVEN].boot, identity->boot_id))
         p->attempts[BOOT_PROVEN].highest = p->attempts[BOOT_PROVEN].proven = identity->attempt;
 }
 
 static enum boots boot_of(const struct peer *p, const uint64_t boot_id[2])
 {
-    return id_equal(p->attempts[BOOT_PROVEN].boot, boot_id) ? BOOT_PROVEN : BOOT_OTHER;
+    return same_id(p->attempts[BOOT_PROVEN].boot, boot_id) ? BOOT_PROVEN : BOOT_OTHER;
 }
 
 void greet_proven(struct link *l, struct peer *p, const uint64_t boot_id[2])
 {
     if (boot_of(p, boot_id) == BOOT_PROVEN)
         return;
-    bool known = id_equal(p->attempts[BOOT_OTHER].boot, boot_id);
+    bool known = same_id(p->attempts[BOOT_OTHER].boot, boot_id);
     memcpy(p->attempts[BOOT_PROVEN].boot, boot_id, sizeof(p->attempts[BOOT_PROVEN].boot));
     p->attempts[BOOT_PROVEN].highest = known ? p->attempts[BOOT_OTHER].highest : 0;
     p->attempts[BOOT_PROVEN].proven = 0;
@@ -256,7 +254,7 @@ static void note_seen(struct peer *p, uint64_t now_ns, struct link_address from)
 
 static bool is_shunned(const struct peer *p, uint64_t now_ns, const struct seal_identity *identity)
 {
-    return now_ns < p->shunned_until_ns && id_equal(p->shunned_boot, identity->boot_id);
+    return now_ns < p->shunned_until_ns && same_id(p->shunned_boot, identity->boot_id);
 }
 
 /* A hello can be an old one played again: it starts a handshake at most, and changes nothing of a session that stands.
@@ -267,7 +265,7 @@ static void take_good_hello(struct link *l, uint64_t now_ns, struct link_address
     struct peer *p = peer_acceptable(l, identity) ? peer_make(l, identity) : NULL;
     if (!p || is_shunned(p, now_ns, identity))
         return;
-    bool same_boot = id_equal(p->identity.boot_id, identity->boot_id);
+    bool same_boot = same_id(p->identity.boot_id, identity->boot_id);
     if (!p->session.own || same_boot)
         note_key(l, p, secret);
     if (p->session.own && same_boot)
@@ -318,7 +316,7 @@ void greet_take_hello(struct link *l, uint64_t now_ns, struct link_address from,
 static bool attempt_is_new(const struct peer *p, const struct seal_identity *identity)
 {
     enum boots boot = boot_of(p, identity->boot_id);
-    return !id_equal(p->attempts[boot].boot, identity->boot_id) || identity->attempt > p->attempts[boot].highest;
+    return !same_id(p->attempts[boot].boot, identity->boot_id) || identity->attempt > p->attempts[boot].highest;
 }
 
 static bool gives_way(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_identity *another)
@@ -347,7 +345,7 @@ struct first {
 /* Fresh keys for a session are for who began it: the same boot, of the same log. */
 static bool same_end(const struct peer *p, const struct seal_identity *identity, const uint8_t log_key[32])
 {
-    return id_equal(p->identity.boot_id, identity->boot_id) && !memcmp(p->log_key, log_key, sizeof(p->log_key));
+    return same_id(p->identity.boot_id, identity->boot_id) && !memcmp(p->log_key, log_key, sizeof(p->log_key));
 }
 
 /* It takes the place of the last one of that boot, or, of those that no session proved, of any. */
@@ -359,7 +357,7 @@ static void answer(struct link *l, struct peer *p, uint64_t now_ns, struct first
     struct pending *to = &p->pending[boot];
     bool renews = session_stands(p, f->renews) && same_end(p, &f->identity, f->h.peer);
     seal_wipe(to, sizeof(*to));
-    if (!id_equal(p->attempts[boot].boot, f->identity.boot_id))
+    if (!same_id(p->attempts[boot].boot, f->identity.boot_id))
         p->attempts[boot].proven = 0;
     memcpy(p->attempts[boot].boot, f->identity.boot_id, sizeof(p->attempts[boot].boot));
     p->attempts[boot].highest = f->identity.attempt;
@@ -549,7 +547,7 @@ void greet_take_second(struct link *l, uint64_t now_ns, struct link_address from
     }
     if (read_payload(l, payload, &a.identity, &a.theirs, &a.renews, &hello)) {
         l->statistics.rejected.damaged++;
-    } else if (id_equal(a.identity.node_id, p->identity.node_id) && peer_vetted(l, &a.identity, a.log_key) &&
+    } else if (same_id(a.identity.node_id, p->identity.node_id) && peer_vetted(l, &a.identity, a.log_key) &&
                gives_way(l, p, now_ns, &a.identity)) {
         p->address = from; /* the one that is known to be its own */
         use_answer(l, p, now_ns, &a);

@@ -96,7 +96,7 @@ void link_key_drop(struct link *l, uint64_t now_ns, uint64_t id)
 void link_identify(struct link *l, const struct seal_identity *self, const struct noise_pair *log_key)
 {
     bool another =
-        memcmp(l->config.log_key.public, log_key->public, 32) != 0 || !id_equal(l->config.self.node_id, self->node_id);
+        memcmp(l->config.log_key.public, log_key->public, 32) != 0 || !same_id(l->config.self.node_id, self->node_id);
     l->config.self = *self;
     l->config.log_key = *log_key;
     l->config.self.protocol = SEAL_PROTOCOL;

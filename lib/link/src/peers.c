@@ -3,7 +3,7 @@
 struct peer *peer_find(struct link *l, const uint64_t node_id[2])
 {
     for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (l->peers[i] && id_equal(l->peers[i]->identity.node_id, node_id))
+        if (l->peers[i] && same_id(l->peers[i]->identity.node_id, node_id))
             return l->peers[i];
     }
     return NULL;
@@ -89,13 +89,13 @@ bool peer_acceptable(struct link *l, const struct seal_identity *identity)
 {
     const struct seal_identity *self = &l->config.self;
     bool has_cluster = self->cluster_id[0] || self->cluster_id[1];
-    if (id_equal(identity->node_id, self->node_id)) {
-        if (!id_equal(identity->boot_id, self->boot_id))
+    if (same_id(identity->node_id, self->node_id)) {
+        if (!same_id(identity->boot_id, self->boot_id))
             turn_away(l, identity, LINK_SAME_NODE);
         return false;
     }
     if (has_cluster && (identity->cluster_id[0] || identity->cluster_id[1]) &&
-        !id_equal(identity->cluster_id, self->cluster_id)) {
+        !same_id(identity->cluster_id, self->cluster_id)) {
         turn_away(l, identity, LINK_OTHER_CLUSTER);
         return false;
     }

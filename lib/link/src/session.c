@@ -121,7 +121,7 @@ static bool silent_since_asked(const struct session *s)
 
 static bool is_another(const struct peer *p, const struct seal_identity *identity)
 {
-    return p->session.own && !id_equal(p->identity.boot_id, identity->boot_id);
+    return p->session.own && !same_id(p->identity.boot_id, identity->boot_id);
 }
 
 /* The machine restarted, or two have one id (a cloned machine, a placeholder for a UUID): only the one that is known
@@ -373,11 +373,6 @@ void session_check(struct link *l, struct peer *p, uint64_t now_ns)
     }
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t session_deadline(const struct link *l, const struct peer *p)
 {
     const struct session *s = &p->session;
@@ -387,12 +382,12 @@ uint64_t session_deadline(const struct link *l, const struct peer *p)
         return 0;
     uint64_t misses = silent_since_asked(s) ? 0 : s->heard_ns + between_keepalives(l) + l->config.keepalive_ns / 4;
     uint64_t probe = s->sent_ns + between_probes(l, s);
-    uint64_t quiet = earlier(s->heard_ns + l->config.silence_ns + l->stretch_ns, s->sent_ns + between_keepalives(l));
-    quiet = earlier(quiet, probe > misses ? probe : misses + 1);
-    quiet = earlier(quiet, end_of_keys(l, s));
+    uint64_t quiet = smaller(s->heard_ns + l->config.silence_ns + l->stretch_ns, s->sent_ns + between_keepalives(l));
+    quiet = smaller(quiet, probe > misses ? probe : misses + 1);
+    quiet = smaller(quiet, end_of_keys(l, s));
     if (s->before.own)
-        quiet = earlier(quiet, s->before.until_ns);
+        quiet = smaller(quiet, s->before.until_ns);
     if (receive_waits(s))
-        quiet = earlier(quiet, s->room_ns);
-    return earlier(earlier(quiet, s->ack_due_ns), send_deadline(s));
+        quiet = smaller(quiet, s->room_ns);
+    return smaller(smaller(quiet, s->ack_due_ns), send_deadline(s));
 }

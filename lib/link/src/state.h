@@ -1,6 +1,7 @@
 /* What a link is made of; for lib/link alone. */
 #pragma once
 
+#include <base/compare.h>
 #include <string.h>
 
 #include <base/assert.h>
@@ -234,11 +235,6 @@ static inline struct peer *peer_by_number(const struct link *l, uint32_t number)
 {
     return l->peers[number % LINK_PEERS_MAX];
 }
-static inline bool id_equal(const uint64_t a[2], const uint64_t b[2])
-{
-    return a[0] == b[0] && a[1] == b[1];
-}
-
 /* greet.c: hellos and handshakes */
 void greet_take_hello(struct link *l, uint64_t now_ns, struct link_address from, const struct seal_header *header,
                       const uint8_t *frame, size_t bytes);

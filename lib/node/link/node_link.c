@@ -69,8 +69,7 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u32(&w, node_trouble(n));
     wire_put_u64(&w, cluster_known ? n->cluster_id[0] : 0);
     wire_put_u64(&w, cluster_known ? n->cluster_id[1] : 0);
-    wire_put_u64(&w, n->log_id[0]);
-    wire_put_u64(&w, n->log_id[1]);
+    wire_put_id(&w, n->log_id);
     put_log_end(n, &w);
     wire_put_u32(&w, n->config.level);
     wire_put_u64(&w, n->space.snapshot_room);

@@ -1,5 +1,6 @@
 #include "members.h"
 
+#include <base/compare.h>
 #include <string.h>
 
 #include <node/text.h>
@@ -356,15 +357,10 @@ static const struct members_log *successor_log(const struct members_view *v, con
     return NULL;
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* When it may vote: proved for long enough, and the last change long enough ago. */
 static uint64_t due(const struct members_view *v, const struct members_log *log)
 {
-    return later(log->good_since_ns + v->hold_ns, v->changed_ns + v->rest_ns);
+    return larger(log->good_since_ns + v->hold_ns, v->changed_ns + v->rest_ns);
 }
 
 /* Decides on it, if its time has come and it is safe; else says what it waits for. */
@@ -393,7 +389,7 @@ static bool replace(const struct members_view *v, struct members_decision *d)
             put_node(&t, "waiting for ", now, " to catch up and get its vote back");
             return false;
         }
-        uint64_t at = later(due(v, now), old->silent_since_ns + v->hold_ns);
+        uint64_t at = larger(due(v, now), old->silent_since_ns + v->hold_ns);
         add(&c, RAFT_ADD_VOTER, now->id);
         add_removals(v, &c, now->id, true);
         put_node(&t, "", now, " gets its vote back");

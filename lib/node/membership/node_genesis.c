@@ -150,17 +150,11 @@ static bool conf_has_us(const struct node *n, const struct raft_conf *conf)
     return raft_conf_is_voter(conf, raft_id_of(n->config.node_id, n->log_id));
 }
 
-static void get_id(struct wire_reader *r, uint64_t id[2])
-{
-    id[0] = wire_get_u64(r);
-    id[1] = wire_get_u64(r);
-}
-
 void node_take_prepare(struct node *n, struct other *o, struct wire_reader *r)
 {
     uint64_t cluster_id[2];
     struct raft_conf conf;
-    get_id(r, cluster_id);
+    wire_get_id(r, cluster_id);
     size_t left = wire_left(r);
     const uint8_t *bytes = wire_take(r, left);
     if (!bytes || no_id(cluster_id) || raft_conf_decode(bytes, left, &conf) != E_OK || !raft_conf_valid(&conf) ||
@@ -181,7 +175,7 @@ void node_take_prepare(struct node *n, struct other *o, struct wire_reader *r)
 void node_take_prepared(struct node *n, struct other *o, struct wire_reader *r)
 {
     uint64_t cluster_id[2];
-    get_id(r, cluster_id);
+    wire_get_id(r, cluster_id);
     if (wire_done(r) && n->stage != STAGE_BLANK && same_id(cluster_id, n->cluster_id))
         o->prepared = true;
     n->genesis.genesis_due_ns = 0;
@@ -190,7 +184,7 @@ void node_take_prepared(struct node *n, struct other *o, struct wire_reader *r)
 void node_take_start(struct node *n, struct other *o, struct wire_reader *r)
 {
     uint64_t cluster_id[2];
-    get_id(r, cluster_id);
+    wire_get_id(r, cluster_id);
     if (wire_done(r) && n->genesis.prepared && !n->genesis.recording && n->stage == STAGE_PREPARED &&
         same_id(cluster_id, n->cluster_id))
         start(n);
@@ -253,8 +247,7 @@ static void ask_all(struct node *n)
 {
     uint8_t bytes[CONTROL_PREPARE_MAX];
     struct wire_writer w = wire_writer(bytes, sizeof(bytes));
-    wire_put_u64(&w, n->cluster_id[0]);
-    wire_put_u64(&w, n->cluster_id[1]);
+    wire_put_id(&w, n->cluster_id);
     size_t conf_bytes = raft_conf_encode(&n->conf, bytes + w.used);
     if (n->hello_changed)
         node_hello_all(n); /* it carries the level of the new cluster */

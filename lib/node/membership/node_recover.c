@@ -92,11 +92,6 @@ const char *node_refused_note(const struct node *n, const struct refused *r)
 
 /* ---- what is seen ---- */
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Who was never heard may come yet, as long as it was not listened for. */
 static uint64_t silence_of(const struct node *n, uint64_t raft_node)
 {
@@ -104,7 +99,7 @@ static uint64_t silence_of(const struct node *n, uint64_t raft_node)
     uint64_t heard_ns = n->links.network_ns;
     for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
         if (link_peer(n->link, i, &view) && view.identity.node_id[0] == raft_node)
-            heard_ns = later(heard_ns, view.heard_ns);
+            heard_ns = larger(heard_ns, view.heard_ns);
     }
     return n->now_ns - heard_ns;
 }
@@ -187,11 +182,11 @@ static void look(struct node *n)
     v->started = (n->raft_running || n->recovery.superseded) && n->stage == STAGE_STARTED;
     v->network = node_listens(n);
     v->newer = hears_later_epoch(n);
-    v->epoch_left = later(n->epoch, n->recovery.epoch_seen) < EPOCH_MAX;
+    v->epoch_left = larger(n->epoch, n->recovery.epoch_seen) < EPOCH_MAX;
     if (!v->started)
         return;
     v->epoch_left &=
-        (tables_next_fence(n->tables) >> 56) + later(n->epoch, n->recovery.epoch_seen) - n->epoch < EPOCH_MAX;
+        (tables_next_fence(n->tables) >> 56) + larger(n->epoch, n->recovery.epoch_seen) - n->epoch < EPOCH_MAX;
     raft_status(n->raft, &s);
     v->leader = n->raft_running && s.leader.log != 0;
     v->leads = n->raft_running && s.role == RAFT_LEADER;
@@ -346,7 +341,7 @@ static void draw_epoch(struct node *n)
     uint64_t lineage = n->cluster_id[1];
     memcpy(n->recovery.former_cluster_id, n->cluster_id, sizeof(n->cluster_id));
     n->recovery.former_epoch = n->epoch;
-    n->epoch = (uint32_t)later(n->epoch, n->recovery.epoch_seen) + 1;
+    n->epoch = (uint32_t)larger(n->epoch, n->recovery.epoch_seen) + 1;
     draw_anew(n, "recovered cluster ", n->cluster_id);
     n->cluster_id[1] = with_epoch(lineage, n->epoch);
 }

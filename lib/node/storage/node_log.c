@@ -18,14 +18,10 @@ static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX
     wire_put_u32(&w, node_version_word(n));
     wire_put_u32(&w, (uint32_t)n->stage);
     wire_put_u32(&w, node_number_known(n));
-    wire_put_u64(&w, cluster_id[0]);
-    wire_put_u64(&w, cluster_id[1]);
-    wire_put_u64(&w, n->config.node_id[0]);
-    wire_put_u64(&w, n->config.node_id[1]);
-    wire_put_u64(&w, n->machine_id[0]);
-    wire_put_u64(&w, n->machine_id[1]);
-    wire_put_u64(&w, n->log_id[0]);
-    wire_put_u64(&w, n->log_id[1]);
+    wire_put_id(&w, cluster_id);
+    wire_put_id(&w, n->config.node_id);
+    wire_put_id(&w, n->machine_id);
+    wire_put_id(&w, n->log_id);
     wire_put_u64(&w, h->term);
     wire_put_u64(&w, h->vote.node);
     wire_put_u64(&w, h->vote.log);
@@ -52,12 +48,6 @@ struct identity {
     struct raft_conf conf; /* count 0: none */
 };
 
-static void get_id(struct wire_reader *r, uint64_t id[2])
-{
-    id[0] = wire_get_u64(r);
-    id[1] = wire_get_u64(r);
-}
-
 static bool sensible(const struct identity *k)
 {
     const struct raft_hard_state *h = &k->hard_state;
@@ -80,10 +70,10 @@ static err_t decode_superblock(const struct node *n, const uint8_t *from, size_t
         return err;
     k->stage = wire_get_u32(&r);
     k->number = wire_get_u32(&r);
-    get_id(&r, k->cluster_id);
-    get_id(&r, k->node_id);
-    get_id(&r, k->machine_id);
-    get_id(&r, k->log_id);
+    wire_get_id(&r, k->cluster_id);
+    wire_get_id(&r, k->node_id);
+    wire_get_id(&r, k->machine_id);
+    wire_get_id(&r, k->log_id);
     k->hard_state.term = wire_get_u64(&r);
     k->hard_state.vote.node = wire_get_u64(&r);
     k->hard_state.vote.log = wire_get_u64(&r);

@@ -8,11 +8,6 @@
 
 _Static_assert(TABLES_LOG_ENDS_MAX >= 2 * RAFT_VOTERS_MAX, "of both halves of a joint configuration");
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Where it is, or what gives way to it: logs that were given up go no further. */
 static struct tables_log_end *seen_of(struct node *n, uint64_t log)
 {
@@ -33,8 +28,8 @@ static void note(struct node *n, const struct tables_log_end *end)
     struct tables_log_end *s = seen_of(n, end->log);
     if (s->log != end->log)
         *s = (struct tables_log_end){.log = end->log};
-    s->index = later(s->index, end->index);
-    s->term = later(s->term, end->term);
+    s->index = larger(s->index, end->index);
+    s->term = larger(s->term, end->term);
 }
 
 static bool in_our_cluster(const struct node *n, const struct other *o)
@@ -89,7 +84,7 @@ void node_seen_tell(struct node *n, struct tables_log_end ends[TABLES_LOG_ENDS_M
             continue;
         end.index = end.index < applied ? end.index : applied;
         if (raft_term_at(n->raft, end.index, &term))
-            end.term = later(end.term, term);
+            end.term = larger(end.term, term);
         ends[count++] = end;
     }
     renewal->renew.log_ends = (struct tables_text){ends, count * (uint32_t)sizeof(ends[0])};
@@ -105,8 +100,7 @@ void node_seen_check(struct node *n, const struct other *o)
     if (!in_our_cluster(n, o) || o->hello.trouble != TROUBLE_NONE || !o->hello.last_index ||
         s->log != o->hello.log_id[0] || (o->hello.last_index >= s->index && o->hello.last_term >= s->term))
         return;
-    wire_put_u64(&w, o->hello.log_id[0]);
-    wire_put_u64(&w, o->hello.log_id[1]);
+    wire_put_id(&w, o->hello.log_id);
     wire_put_u64(&w, s->index);
     wire_put_u64(&w, s->term);
     node_send_control(n, o, CONTROL_OLDER, bytes, w.used);

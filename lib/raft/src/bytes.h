@@ -1,13 +1,7 @@
 /* Little-endian numbers in byte buffers, and the four memory functions that any C compiler may call for by itself. */
 #pragma once
 
-#include <stddef.h>
-#include <stdint.h>
-
-void *memcpy(void *restrict to, const void *restrict from, size_t bytes);
-void *memmove(void *to, const void *from, size_t bytes);
-void *memset(void *to, int byte, size_t bytes);
-int memcmp(const void *a, const void *b, size_t bytes);
+#include <base/mem.h>
 
 static inline void put_le16(uint8_t *to, uint16_t value)
 {

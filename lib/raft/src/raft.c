@@ -1,5 +1,6 @@
 /* Life, time, and what happens to a message first. */
 #include "core.h"
+#include <base/compare.h>
 
 static bool config_usable(const struct raft_config *c)
 {
@@ -209,21 +210,16 @@ void raft_tick(struct raft *r, uint64_t now_ns)
     raft_reads_time(r);
 }
 
-static uint64_t sooner(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t raft_deadline(const struct raft *r)
 {
     if (r->fault != RAFT_FAULT_NONE)
         return UINT64_MAX;
     uint64_t due = r->election_from_ns + r->election_timeout_ns;
     if (r->role == RAFT_LEADER)
-        due = sooner(r->heartbeat_due_ns, raft_notice_due(r)); /* all else is looked at as often as that */
-    due = sooner(due, raft_prevote_due(r));
+        due = smaller(r->heartbeat_due_ns, raft_notice_due(r)); /* all else is looked at as often as that */
+    due = smaller(due, raft_prevote_due(r));
     if (r->read_count > 0)
-        due = sooner(due, r->now_ns + r->config.election_ns);
+        due = smaller(due, r->now_ns + r->config.election_ns);
     return due > r->now_ns ? due : r->now_ns + 1;
 }
 

@@ -59,27 +59,15 @@ err_t seal_second_read(struct noise *h, const uint8_t *message, size_t bytes, ui
     return err;
 }
 
-static void put_id(struct wire_writer *w, const uint64_t id[2])
-{
-    wire_put_u64(w, id[0]);
-    wire_put_u64(w, id[1]);
-}
-
-static void get_id(struct wire_reader *r, uint64_t id[2])
-{
-    id[0] = wire_get_u64(r);
-    id[1] = wire_get_u64(r);
-}
-
 void seal_identity_encode(const struct seal_identity *identity, uint8_t out[SEAL_IDENTITY_BYTES])
 {
     struct wire_writer w = wire_writer(out, SEAL_IDENTITY_BYTES);
     wire_put_u32(&w, identity->protocol);
     wire_put_u32(&w, identity->flags);
-    put_id(&w, identity->cluster_id);
-    put_id(&w, identity->node_id);
-    put_id(&w, identity->log_id);
-    put_id(&w, identity->boot_id);
+    wire_put_id(&w, identity->cluster_id);
+    wire_put_id(&w, identity->node_id);
+    wire_put_id(&w, identity->log_id);
+    wire_put_id(&w, identity->boot_id);
     wire_put_u64(&w, identity->attempt);
     wire_put_u64(&w, identity->hello);
     wire_put_bytes(&w, identity->name, sizeof(identity->name));
@@ -90,10 +78,10 @@ err_t seal_identity_decode(const uint8_t from[SEAL_IDENTITY_BYTES], struct seal_
     struct wire_reader r = wire_reader(from, SEAL_IDENTITY_BYTES);
     identity->protocol = wire_get_u32(&r);
     identity->flags = wire_get_u32(&r);
-    get_id(&r, identity->cluster_id);
-    get_id(&r, identity->node_id);
-    get_id(&r, identity->log_id);
-    get_id(&r, identity->boot_id);
+    wire_get_id(&r, identity->cluster_id);
+    wire_get_id(&r, identity->node_id);
+    wire_get_id(&r, identity->log_id);
+    wire_get_id(&r, identity->boot_id);
     identity->attempt = wire_get_u64(&r);
     identity->hello = wire_get_u64(&r);
     wire_get_bytes(&r, identity->name, sizeof(identity->name));

@@ -47,19 +47,6 @@ uint64_t tables_time_ns(const struct tables *t)
     return t->now_ns;
 }
 
-void tables_counts(const struct tables *t, struct tables_counts *counts)
-{
-    *counts = (struct tables_counts){.sessions = t->sessions.count,
-                                     .keys = t->keys.count,
-                                     .names = t->names.count,
-                                     .locks = t->locks.count,
-                                     .requests = t->requests.count,
-                                     .jobs = t->jobs.count,
-                                     .memory_bytes = t->arena.taken};
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        counts->nodes += tables_node(t, n) != NULL;
-}
-
 typedef void apply_function(struct tables *t, const struct tables_op *op, struct tables_result *result);
 
 struct rule {

@@ -156,8 +156,7 @@ size_t tables_encode(const struct tables_op *op, void *to, size_t room)
     wire_put_u8(&w, TABLES_ENTRY_VERSION);
     wire_put_u8(&w, (uint8_t)op->kind);
     wire_put_u16(&w, (uint16_t)op->node);
-    wire_put_u64(&w, op->boot[0]);
-    wire_put_u64(&w, op->boot[1]);
+    wire_put_id(&w, op->boot);
     wire_put_u64(&w, op->sequence);
     for (size_t i = 0; i < FIELDS; i++) {
         const void *at = (const char *)op + fields[i].offset;
@@ -187,8 +186,7 @@ err_t tables_decode(const void *from, size_t bytes, struct tables_op *op)
         r.failed = true;
     op->kind = wire_get_u8(&r);
     op->node = wire_get_u16(&r);
-    op->boot[0] = wire_get_u64(&r);
-    op->boot[1] = wire_get_u64(&r);
+    wire_get_id(&r, op->boot);
     op->sequence = wire_get_u64(&r);
     if (op->kind == 0 || op->kind >= TABLES_KINDS || op->node > NODES_MAX)
         return E_BAD_MESSAGE;

@@ -4,12 +4,6 @@
 #include "snapshot.h"
 #include "state.h"
 
-static void get_id(struct wire_reader *r, uint64_t id[2])
-{
-    id[0] = wire_get_u64(r);
-    id[1] = wire_get_u64(r);
-}
-
 static struct tables_text get_text(struct wire_reader *r, uint32_t least, uint32_t limit)
 {
     struct tables_text text = {.bytes = wire_get_u16(r)};
@@ -71,7 +65,7 @@ static err_t load_head(struct tables *t, struct wire_reader *r)
     uint64_t cluster_id[2];
     bool known = wire_get_u32(r) == SNAPSHOT_MAGIC;
     known = wire_get_u32(r) == TABLES_SNAPSHOT_VERSION && known;
-    get_id(r, cluster_id);
+    wire_get_id(r, cluster_id);
     uint32_t epoch = wire_get_u32(r);
     t->index = t->lines = wire_get_u64(r);
     t->term = wire_get_u64(r);
@@ -98,9 +92,9 @@ static err_t load_node(struct tables *t, struct wire_reader *r)
     node.live = wire_get_u32(r);
     node.wish = wire_get_u32(r);
     node.level = wire_get_u32(r);
-    get_id(r, node.node_id);
-    get_id(r, node.log_id);
-    get_id(r, node.boot_id);
+    wire_get_id(r, node.node_id);
+    wire_get_id(r, node.log_id);
+    wire_get_id(r, node.boot_id);
     node.log_index = wire_get_u64(r);
     node.log_term = wire_get_u64(r);
     node.renewed_ns = wire_get_u64(r);
@@ -108,8 +102,8 @@ static err_t load_node(struct tables *t, struct wire_reader *r)
     node.sequence_floor = wire_get_u64(r);
     for (size_t i = 0; i < TABLES_WINDOW / 64; i++)
         node.sequence_bits[i] = wire_get_u64(r);
-    get_id(r, node.log_key.low);
-    get_id(r, node.log_key.high);
+    wire_get_id(r, node.log_key.low);
+    wire_get_id(r, node.log_key.high);
     node.log_key.cluster_key = wire_get_u64(r);
     wire_get_bytes(r, node.name, sizeof(node.name));
     if (t->level >= LEVEL_NODE_NAMES && wire_left(r)) {
@@ -270,7 +264,7 @@ static err_t load_instance(struct tables *t, struct tables_loader *loader, struc
     i.node = wire_get_u32(r);
     i.cause = wire_get_u32(r);
     i.code = wire_get_u32(r);
-    get_id(r, i.boot);
+    wire_get_id(r, i.boot);
     i.process_id = wire_get_u64(r);
     i.fence = wire_get_u64(r);
     i.stop = wire_get_u64(r);

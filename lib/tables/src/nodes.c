@@ -1,11 +1,6 @@
 /* Nodes, their leases, and the sequences of their proposals. */
 #include "state.h"
 
-static bool same_id(const uint64_t a[2], const uint64_t b[2])
-{
-    return a[0] == b[0] && a[1] == b[1];
-}
-
 const struct tables_node *tables_node(const struct tables *t, uint32_t number)
 {
     if (number == 0 || number > NODES_MAX || !t->nodes[number - 1].number)

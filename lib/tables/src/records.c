@@ -4,12 +4,6 @@
 #include "snapshot.h"
 #include "state.h"
 
-static void put_id(struct wire_writer *w, const uint64_t id[2])
-{
-    wire_put_u64(w, id[0]);
-    wire_put_u64(w, id[1]);
-}
-
 static void put_text(struct wire_writer *w, const void *at, uint32_t bytes)
 {
     wire_put_u16(w, (uint16_t)bytes);
@@ -21,7 +15,7 @@ static void put_head(const void *row, struct wire_writer *w)
     const struct tables *t = row;
     wire_put_u32(w, SNAPSHOT_MAGIC);
     wire_put_u32(w, TABLES_SNAPSHOT_VERSION);
-    put_id(w, t->cluster_id);
+    wire_put_id(w, t->cluster_id);
     wire_put_u32(w, t->epoch);
     wire_put_u64(w, t->index);
     wire_put_u64(w, t->term);
@@ -46,9 +40,9 @@ static void put_node(const void *row, struct wire_writer *w)
     wire_put_u32(w, node->live);
     wire_put_u32(w, node->wish);
     wire_put_u32(w, node->level);
-    put_id(w, node->node_id);
-    put_id(w, node->log_id);
-    put_id(w, node->boot_id);
+    wire_put_id(w, node->node_id);
+    wire_put_id(w, node->log_id);
+    wire_put_id(w, node->boot_id);
     wire_put_u64(w, node->log_index);
     wire_put_u64(w, node->log_term);
     wire_put_u64(w, node->renewed_ns);
@@ -56,8 +50,8 @@ static void put_node(const void *row, struct wire_writer *w)
     wire_put_u64(w, node->sequence_floor);
     for (size_t i = 0; i < TABLES_WINDOW / 64; i++)
         wire_put_u64(w, node->sequence_bits[i]);
-    put_id(w, node->log_key.low);
-    put_id(w, node->log_key.high);
+    wire_put_id(w, node->log_key.low);
+    wire_put_id(w, node->log_key.high);
     wire_put_u64(w, node->log_key.cluster_key);
     wire_put_bytes(w, node->name, sizeof(node->name));
     if (!node->asked_name[0])
@@ -142,7 +136,7 @@ static void put_instance(const void *row, struct wire_writer *w)
     wire_put_u32(w, i->node);
     wire_put_u32(w, i->cause);
     wire_put_u32(w, i->code);
-    put_id(w, i->boot);
+    wire_put_id(w, i->boot);
     wire_put_u64(w, i->process_id);
     wire_put_u64(w, i->fence);
     wire_put_u64(w, i->stop);

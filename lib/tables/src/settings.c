@@ -5,11 +5,6 @@
 #define COUNTER_END      500000000000ull /* half of what TABLES_SEQUENCE_DIGITS can show */
 #define FENCES_PER_ENTRY (1ull << FENCE_INDEX_SHIFT)
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static bool lease_valid(uint64_t length_ns)
 {
     return length_ns >= TABLES_LEASE_MIN_NS && length_ns <= TABLES_DELAY_MAX_NS;
@@ -33,12 +28,12 @@ uint64_t tables_lease_ns(const struct tables *t)
 
 uint64_t tables_lease_end(const struct tables *t, const struct tables_node *node)
 {
-    return higher(node->renewed_ns + tables_lease_ns(t), t->settings.lease_grace_ns);
+    return larger(node->renewed_ns + tables_lease_ns(t), t->settings.lease_grace_ns);
 }
 
 uint64_t settings_longest_lease(const struct tables *t)
 {
-    return higher(tables_lease_ns(t), higher(t->settings.lease_grace_ns, t->now_ns) - t->now_ns);
+    return larger(tables_lease_ns(t), larger(t->settings.lease_grace_ns, t->now_ns) - t->now_ns);
 }
 
 /* A partitioned node does not learn of a shorter lease, so no lease ends before the previous length has passed. */
@@ -65,7 +60,7 @@ void settings_apply_counters(struct tables *t, const struct tables_op *op, struc
         return;
     }
     uint64_t next = locks_next_fence(t), wanted = (op->counters.fence / FENCES_PER_ENTRY + 1) * FENCES_PER_ENTRY;
-    t->settings.fence_offset += higher(wanted, next) - next;
-    t->next_sequence = higher(t->next_sequence, op->counters.sequence);
-    t->next_job = higher(t->next_job, op->counters.job);
+    t->settings.fence_offset += larger(wanted, next) - next;
+    t->next_sequence = larger(t->next_sequence, op->counters.sequence);
+    t->next_job = larger(t->next_job, op->counters.job);
 }

@@ -1,6 +1,7 @@
 /* What the tables are made of; for lib/tables alone. */
 #pragma once
 
+#include <base/compare.h>
 #include <string.h>
 
 #include <base/assert.h>

@@ -91,14 +91,6 @@ void kfree(void *object, size_t bytes)
 {
     free(object);
 }
-uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)
-{
-    return (uint64_t)calloc(pages, 4096) - PHYSMAP_BASE;
-}
-void page_free_contiguous(uint64_t phys, uint64_t pages)
-{
-    free((void *)(phys + PHYSMAP_BASE));
-}
 
 void klog(const char *format, ...) {}
 

@@ -202,3 +202,9 @@ void paging_copy_kernel_half(uint64_t *root) {}
 void reaper_start(void) {}
 void call_init(struct call *c, const struct call_owner *owner, void *context) {}
 void trace(uint32_t event, uint64_t a, uint64_t b) {}
+
+/* No Memory is a cache. */
+bool pager_await(void)
+{
+    return false;
+}

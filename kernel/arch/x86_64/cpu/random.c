@@ -1,11 +1,11 @@
 /* Entropy: the loader's or runner's seed and the processor's generator, mixed, feed one generator for the kernel. */
-#include <base/drbg.h>
 #include <base/mem.h>
 #include <base/sha256.h>
 #include <kernel/arch.h>
 #include <kernel/boot.h>
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
+#include <seal/random.h>
 
 #include "../cpu.h"
 #include "features.h"
@@ -14,7 +14,7 @@
 #define WORDS   8
 #define RETRIES 10
 
-static struct drbg generator;
+static struct seal_random generator;
 static bool ready;
 
 /* A processor whose generator is broken returns the same or nothing over and over. */
@@ -96,7 +96,7 @@ void random_init(void)
     sha256_add(&mix, &tsc, sizeof tsc);
     ready = info->has_seed || hardware || add_timing_jitter(&mix);
     sha256_end(&mix, key);
-    drbg_init(&generator, key);
+    seal_random_begin(&generator, key);
     memset(info->seed, 0, sizeof info->seed);
     memset(key, 0, sizeof key);
     if (!ready)
@@ -112,12 +112,12 @@ static void stir(void)
     struct sha256 mix;
     if (!features.rdrand || !hardware_words(words))
         return;
-    drbg_bytes(&generator, key, sizeof key);
+    seal_random_bytes(&generator, key, sizeof key);
     sha256_begin(&mix);
     sha256_add(&mix, key, sizeof key);
     sha256_add(&mix, words, sizeof words);
     sha256_end(&mix, key);
-    drbg_init(&generator, key);
+    seal_random_begin(&generator, key);
     memset(words, 0, sizeof words);
     memset(key, 0, sizeof key);
 }
@@ -127,6 +127,6 @@ bool arch_random(void *to, size_t bytes)
     if (!ready)
         return false;
     stir();
-    drbg_bytes(&generator, to, bytes);
+    seal_random_bytes(&generator, to, bytes);
     return true;
 }

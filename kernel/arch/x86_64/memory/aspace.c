@@ -19,15 +19,6 @@
 /* For sched_spend(). */
 enum { EFFORT_LOOK = 6, EFFORT_WALK = 60, EFFORT_VISIT = 200, EFFORT_HUGE = 3000 };
 
-static uint32_t index_at(uint64_t address, int level)
-{
-    return address >> (12 + 9 * level) & (TABLE_ENTRIES - 1);
-}
-static uint64_t *table(uint64_t entry)
-{
-    return phys_to_virt(entry & PTE_ADDRESS);
-}
-
 uint32_t arch_aspace_root_pages(void)
 {
     return protection.measures & PROTECT_ISOLATION ? 2 : 1;

@@ -33,15 +33,6 @@ uint64_t pte_bits(uint32_t f)
     return bits;
 }
 
-static uint64_t *table(uint64_t entry)
-{
-    return phys_to_virt(entry & PTE_ADDRESS);
-}
-static uint32_t index_at(uint64_t virt, int level)
-{
-    return virt >> (12 + 9 * level) & (TABLE_ENTRIES - 1);
-}
-
 /* The entry for `virt` at `level` (0 = 4 KiB pages), tables made on the way; NULL without memory. */
 static uint64_t *entry_under(uint64_t root, uint64_t virt, int level)
 {

@@ -18,6 +18,16 @@
 #define LARGE_BYTES    (2ull << 20)
 #define TABLE_ENTRIES  512
 
+static inline uint64_t *table(uint64_t entry)
+{
+    return phys_to_virt(entry & PTE_ADDRESS);
+}
+
+static inline uint32_t index_at(uint64_t address, int level)
+{
+    return address >> (12 + 9 * level) & (TABLE_ENTRIES - 1);
+}
+
 uint64_t pte_bits(uint32_t page_flags); /* of PAGE_* flags, without the address and PTE_USER */
 
 /* Builds the kernel's tables from the memory map and loads them. Needs the page allocator. */

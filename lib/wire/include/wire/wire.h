@@ -128,3 +128,15 @@ static inline void wire_get_bytes(struct wire_reader *r, void *to, size_t bytes)
     for (size_t i = 0; i < bytes; i++)
         ((uint8_t *)to)[i] = at ? at[i] : 0;
 }
+
+static inline void wire_get_id(struct wire_reader *r, uint64_t id[2])
+{
+    id[0] = wire_get_u64(r);
+    id[1] = wire_get_u64(r);
+}
+
+static inline void wire_put_id(struct wire_writer *w, const uint64_t id[2])
+{
+    wire_put_u64(w, id[0]);
+    wire_put_u64(w, id[1]);
+}

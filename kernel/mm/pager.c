@@ -1,0 +1,67 @@
+/* Faults that wait for a pager. Each lies on the stack of its thread, and refers to objects only by their serials. */
+#include <abi/pager.h>
+#include <kernel/capture.h>
+
+#define DYING_PATIENCE_S 2u /* for the words of the locks that it holds */
+
+struct waiting_fault {
+    struct list node;
+    struct page_fault request; /* it has an id once a pager has taken it */
+    uint64_t budget;
+    struct wait_queue thread;
+    bool has_failed;
+};
+
+static struct list faults = LIST_INIT(faults);
+static struct wait_queue pagers = {LIST_INIT(pagers.threads)};
+static uint64_t last_id;
+
+bool pager_await(void)
+{
+    struct thread *t = thread_current();
+    const uint64_t page = t->missed_page;
+    const struct region *r = page ? vm_region(t->process, page) : NULL;
+    t->missed_page = 0;
+    if (!r || !r->memory || r->memory->pager != r->memory->object.budget->object.serial)
+        return false;
+    struct waiting_fault f = {.request = {0, r->memory->object.serial, r->offset + (page - r->start), t->missed_store},
+                              .budget = r->memory->pager};
+    const uint64_t patience_s = t->pending & THREAD_DYING ? DYING_PATIENCE_S : PAGER_PATIENCE_S;
+    list_append(&faults, &f.node);
+    wait_queue_wake_all(&pagers);
+    wait_queue_init(&f.thread);
+    list_append(&f.thread.threads, &t->wait_node);
+    t->wait = WAIT_QUEUE;
+    t->call.fault = true; /* only the thread's end interrupts the wait */
+    const err_t err = sched_block(clock_from_node(t->process->object.budget, time_now_ns() + patience_s * 1000000000));
+    t->call.fault = false;
+    list_remove(&f.node);
+    return err != E_TIMED_OUT && !f.has_failed;
+}
+
+void pager_answer(uint64_t budget_serial, uint64_t id, bool has_failed)
+{
+    list_for_each(node, &faults)
+    {
+        struct waiting_fault *f = container_of(node, struct waiting_fault, node);
+        if (f->budget == budget_serial && (!id || f->request.id == id)) {
+            f->has_failed = has_failed;
+            wait_queue_wake_all(&f->thread);
+        }
+    }
+}
+
+err_t pager_next_fault(uint64_t budget_serial, uint64_t to)
+{
+    do {
+        list_for_each(node, &faults)
+        {
+            struct waiting_fault *f = container_of(node, struct waiting_fault, node);
+            if (f->budget == budget_serial && !f->request.id) {
+                f->request.id = ++last_id;
+                return copy_to_user(to, &f->request, sizeof f->request);
+            }
+        }
+    } while (wait_queue_block(&pagers, DEADLINE_NEVER) == E_OK);
+    return E_INTERRUPTED;
+}
