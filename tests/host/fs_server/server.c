@@ -2,6 +2,7 @@
 #include "machine.h"
 
 #include "shoal/channel.h"
+#include "shoal/pager.h"
 #include "sim.h"
 
 #include <idl/cluster.h>
@@ -92,6 +93,12 @@ void server_start(uint32_t node)
         pause_for(MILLISECOND);
 }
 
+err_t pager_start(handle_t budget)
+{
+    the_pager = mirror_fault;
+    return E_OK;
+}
+
 const struct fs_server admin_handlers;
 const struct snapshots_server snapshot_handlers;
 const struct transfer_server transfer_handlers;
@@ -105,7 +112,7 @@ void channel_choose_cipher(void) {}
 void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
 err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out) { return E_NOT_FOUND; }
-uint64_t mirrors_bytes_max(void) { return UINT64_MAX; }
+uint64_t mirrors_bytes_max(void) { return 1u << 30; }
 // clang-format on
 
 /* No account has a quota. */

@@ -69,31 +69,35 @@ static void test_the_mapping_follows_the_size(void)
 static void test_a_failed_commit_is_repeated(void)
 {
     create("0123");
-    memory_store(map(STORES), 1, "s");
+    const handle_t memory = map(STORES);
+    memory_store(memory, 1, "s");
     isolate(1, true);
     CHECK(file_sync(file, NEVER) != E_OK);
+    memory_reclaim(memory);
     isolate(1, false);
     pause_for(10 * SECOND);
     OK(file_sync(file, NEVER));
     check_text(PATH, "0s23");
 }
 
-static void test_a_failed_read_gives_no_mapping(void)
+static void test_a_failed_read_gives_no_page(void)
 {
-    handle_t memory;
+    handle_t snapshot;
     const struct slice contents = pattern(1, 200000);
     OK(write_file(on(2), "/file", 0, contents));
     file = open_file(PATH, OPEN_READ | OPEN_WRITE);
+    const handle_t memory = map(STORES);
     for (uint32_t node = 1; node <= 3; node++)
         world.nodes[node].disk.failing_reads = UINT32_MAX;
-    CHECK(file_memory(file, NEVER, STORES, 0, contents.bytes, &memory, NULL, NULL) != E_OK);
+    CHECK(file_memory(file, NEVER, 0, 0, contents.bytes, &snapshot, NULL, NULL) != E_OK);
+    CHECK(memory_touch(memory, 0, false) != E_OK && memory_touch(memory, 0, true) != E_OK);
     for (uint32_t node = 1; node <= 3; node++)
         world.nodes[node].disk.failing_reads = 0;
     pause_for(30 * SECOND);
-    CHECK(memcmp(memory_at(map(STORES)), contents.at, contents.bytes) == 0);
+    CHECK(memcmp(memory_at(memory), contents.at, contents.bytes) == 0);
 }
 
-static void test_without_memory_the_mapping_ends_early(void)
+static void test_without_memory_stores_are_committed_early(void)
 {
     handle_t other;
     create("0123");
@@ -101,12 +105,32 @@ static void test_without_memory_the_mapping_ends_early(void)
     memory_store(memory, 0, "s");
     free_pages = 0;
     write_text(file, PAGE_BYTES, "next page");
-    CHECK_EQUAL(memory_bytes(memory), PAGE_BYTES);
+    CHECK_STRING(memory_at(memory) + PAGE_BYTES, "next page");
+    memory_store(memory, PAGE_BYTES, "N"); /* takes the memory of the first store */
     EXPECT_ERROR(file_memory(file, NEVER, 0, 0, 2 * PAGE_BYTES, &other, NULL, NULL), E_NO_MEMORY);
     free_pages = 100;
     other = map(0);
     CHECK_STRING(memory_at(other), "s123");
-    CHECK_STRING(memory_at(other) + PAGE_BYTES, "next page");
+    CHECK_STRING(memory_at(other) + PAGE_BYTES, "Next page");
+}
+
+static void test_evicted_pages_return_with_all_changes(void)
+{
+    create("0123");
+    const handle_t memory = map(STORES);
+    const uint32_t free_before = free_pages;
+    memory_store(memory, 0, "s");
+    pause_for(10 * SECOND);
+    CHECK_EQUAL(free_pages, free_before);
+    memory_reclaim(memory);
+    write_text(file, 1, "w");
+    CHECK_STRING(memory_at(memory), "sw23");
+    OK(file_sync(file, NEVER));
+    OK(write_file(on(3), "/file", 0, (struct slice){"swN", 3}));
+    CHECK_STRING(memory_at(map(STORES)), "swN3");
+    free_pages = 1; /* for the twin alone */
+    EXPECT_ERROR(memory_touch(memory, 0, true), E_NO_MEMORY);
+    CHECK_EQUAL(free_pages, 1);
 }
 
 /* More than one commit takes. */
@@ -131,8 +155,9 @@ int main(void)
     TEST(test_stores_and_writes_meet);
     TEST(test_the_mapping_follows_the_size);
     TEST(test_a_failed_commit_is_repeated);
-    TEST(test_a_failed_read_gives_no_mapping);
-    TEST(test_without_memory_the_mapping_ends_early);
+    TEST(test_a_failed_read_gives_no_page);
+    TEST(test_without_memory_stores_are_committed_early);
+    TEST(test_evicted_pages_return_with_all_changes);
     TEST(test_an_abandoned_mapping_is_stored_and_freed);
     return any_failed;
 }

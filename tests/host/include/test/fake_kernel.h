@@ -56,7 +56,12 @@ err_t ipc_finish(struct ipc_call *call, struct message *answer_out, uint64_t dea
 
 extern uint32_t free_pages; /* for os_memory_rw */
 
-char *memory_at(handle_t memory); /* until it is resized */
+struct page_fault;
+extern err_t (*the_pager)(const struct page_fault *fault);
+
+err_t memory_touch(handle_t memory, uint64_t offset, bool stores); /* the pager's answer, if the page needs one */
+void memory_reclaim(handle_t memory);                              /* evicts the cached pages */
+char *memory_at(handle_t memory);                                  /* touches all pages; valid until it is resized */
 uint64_t memory_bytes(handle_t memory);
 /* As through a mapping: the pages become dirty. */
 void memory_store(handle_t memory, uint64_t offset, const char *text);

@@ -1,7 +1,7 @@
 /* Control operations. Their types and rights come from the tables of the ABI. */
 #include "kernel_objects.h"
 
-#include <abi/paging.h>
+#include <abi/pager.h>
 #include <os/log.h>
 
 static err_t check_operation(handle_t h, uint32_t op)
@@ -13,6 +13,7 @@ static err_t check_operation(handle_t h, uint32_t op)
 #define OP(name, type, number, right, text) {number, OBJECT_##type, right},
 #include <../capture_ops.def>
 #include <../ops.def>
+#include <../pager_ops.def>
     };
     for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
         if (operations[i].op == op)
@@ -47,6 +48,18 @@ struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_
         return (struct sys_result){E_OK, o->handles - 1};
     case OP_MEMORY_TAKE_DIRTY:
         return (struct sys_result){E_OK, memory_take_dirty(o, a, b)};
+    case OP_MEMORY_INFO:
+        return (struct sys_result){E_OK, memory_describe(o, (struct memory_info *)a, b)};
+    case OP_MEMORY_SUPPLY:
+        return (struct sys_result){memory_supply(o, a, (const char *)b, c, d), 0};
+    case OP_MEMORY_UNPIN:
+        return (struct sys_result){memory_unpin(o, a), 0};
+    case OP_MEMORY_EVICT:
+        memory_evict(o, a, b);
+        break;
+    case OP_MEMORY_MAKE_CACHE:
+        o->is_cache = true;
+        break;
     case OP_MEMORY_RESIZE:
         memory_resize(o, a);
         break;

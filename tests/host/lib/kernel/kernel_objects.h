@@ -1,6 +1,7 @@
 /* What the files of the fake kernel share. */
 #pragma once
 
+#include <abi/info.h>
 #include <test/check.h>
 #include <test/fake_kernel.h>
 
@@ -31,6 +32,7 @@ struct object {
     /* Memory */
     char *memory;
     uint8_t *pages; /* enum page_state */
+    bool is_cache;
     uint64_t bytes;
 };
 
@@ -78,4 +80,8 @@ err_t reply_lent(const struct object *reply, enum ipc_lend direction, uint64_t b
 void memory_begin(struct object *memory, uint64_t bytes);
 void memory_end(struct object *memory);
 void memory_resize(struct object *memory, uint64_t bytes);
+uint64_t memory_describe(const struct object *memory, struct memory_info *info_out, uint64_t offset);
+err_t memory_supply(struct object *memory, uint64_t offset, const char *from, uint64_t bytes, bool pins);
+err_t memory_unpin(struct object *memory, uint64_t offset);
+void memory_evict(struct object *memory, uint64_t offset, uint64_t end);
 uint64_t memory_take_dirty(struct object *memory, uint64_t offset, uint64_t most_bytes);

@@ -254,6 +254,8 @@ static void end_prefetch(struct fanout *get)
 
 void chunk_prefetch(struct fs *fs, uint64_t id)
 {
+    if (host_cache_has(fs, id))
+        return;
     struct fanout **slot = &fs->chunks.prefetched[fs->chunks.prefetches++ % PREFETCHED_CHUNKS];
     end_prefetch(*slot);
     *slot = allocate(sizeof **slot);
@@ -284,8 +286,11 @@ err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)
             return E_OK;
         }
     }
-    if (!take_prefetched(fs, id, chunk))
-        TRY(chunk_fetch(fs, id, chunk));
+    if (!(*chunk = host_cache_get(fs, id))) {
+        if (!take_prefetched(fs, id, chunk))
+            TRY(chunk_fetch(fs, id, chunk));
+        host_cache_put(fs, id, *chunk);
+    }
     cache_promote(fs, *chunk, CACHED_CHUNKS - 1);
     return E_OK;
 }

@@ -1,32 +1,37 @@
-/* file.memory: a mirror is a Memory that shows a range of a file. There is no pager, so the range is loaded at once.
+/* file.memory: a mirror is a Memory that shows a file.
  *
- *   - A snapshot serves private mappings and program text. It never changes: the file forgets it instead.
- *   - The shared mirror serves MAP_SHARED. Writes on this node go into it as well, and reads see its stores. What other
- *     nodes wrote arrives at the next file.memory, which msync sends.
+ *   - A snapshot serves private mappings and program text. Its range is loaded at once, because another node may delete
+ *     the chunks. It never changes: the file forgets it instead.
+ *   - The shared mirror serves MAP_SHARED. It is a cache of the whole file, and faults fill it. Writes on this node go
+ *     into its pages as well, and reads see its stores. What other nodes wrote arrives by the next file.memory, which
+ *     msync sends.
  *
- * Once it is mapped writable, the shared mirror has a twin: its contents without the uncommitted stores. Only bytes
- * that differ from the twin are committed, so stores do not undo what another node wrote to the same page. The twin
- * changes only after a commit succeeds, so a failed one is repeated by the next sync.
+ * A page of the shared mirror is pinned from before its first store until all its stores are committed. The twin has
+ * exactly the pinned pages, with their contents without the uncommitted stores. Only bytes that differ from the twin
+ * are committed, so stores do not undo what another node wrote to the same page. The twin changes only after a commit
+ * succeeds, so a failed one is repeated by the next sync.
  *
  * The caller holds file->mutex throughout, and whatever reads or commits the file blocks. */
 #include "accounts/quota.h"
 #include "journal/journal.h"
-#include "shoal/server.h"
+#include "shoal/pager.h"
 
-#include <abi/paging.h>
 #include <abi/sizes.h>
 
 #define READER_RIGHTS     (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 #define MAPPED_FILES_MAX  4096u
-#define BATCH_BYTES       (1u << 20) /* of stores in one commit */
+#define BATCH_BYTES       (1u << 20)   /* of stores in one commit */
+#define PINNED_BYTES_MAX  (256u << 20) /* of one file; faults wait while they are committed */
 #define WRITE_BACK_PERIOD (5 * SECOND)
 #define LINGER            (10 * SECOND) /* for which an unused snapshot awaits the next exec */
 
 struct mirror {
     handle_t memory; /* HANDLE_NONE: there is no such mirror */
     handle_t twin;
+    uint64_t serial;    /* of the shared mirror's Memory */
+    bool has_stores;    /* it was mapped writable */
     uint64_t low, high; /* the range that was asked for, in whole pages */
-    uint64_t bytes;     /* of the Memory: up to `high` or the end of the file */
+    uint64_t bytes;     /* of the Memory: up to the end of the file, or a snapshot's `high` */
     uint32_t seen;      /* unseen_changes() when it was last loaded */
 };
 
@@ -34,7 +39,7 @@ struct mirrors {
     struct mirrors *next;
     struct file *file; /* a reference */
     struct mirror snapshot, shared;
-    uint64_t used_at, written_back_at;
+    uint64_t used_at, cleaned_at;
     struct origin origin; /* of the latest caller that asked to store; no task's if several programs store */
     bool is_limited;      /* like the opener of that caller */
     struct array pending; /* uint64_t, from MEMORY_TAKE_DIRTY: runs that are not committed yet */
@@ -52,7 +57,8 @@ struct load_request {
 };
 
 static const uint8_t zeros[PAGE_BYTES];
-static handle_t budget;
+/* Snapshots and twins may not use the node's reserve. Shared mirrors may, so that a full node can still read them. */
+static handle_t budget, copies_budget;
 static struct mirrors *all;
 static uint32_t mapped_files;
 static bool tending;
@@ -69,11 +75,14 @@ static uint32_t unseen_changes(const struct file *file)
 
 /* ---- the Memory ---- */
 
-static err_t memory_new(handle_t *memory)
+static err_t make_budgets(void)
 {
+    const uint64_t most = mirrors_bytes_max();
     if (!budget)
-        TRY(os_create(os_budget(), OBJECT_BUDGET, mirrors_bytes_max(), 1, BUDGET_BY_USE | BUDGET_PROGRAMS, &budget));
-    return os_create(budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, memory);
+        TRY(os_create(os_budget(), OBJECT_BUDGET, most + most / 16, 1, BUDGET_BY_USE, &budget));
+    if (!copies_budget)
+        TRY(os_create(budget, OBJECT_BUDGET, most, 1, BUDGET_BY_USE | BUDGET_PROGRAMS, &copies_budget));
+    return E_OK;
 }
 
 static bool is_in_use(const struct mirror *m)
@@ -90,23 +99,39 @@ static void forget(struct mirror *m)
     *m = (struct mirror){0};
 }
 
+/* False if a page is missing. */
+static bool find(handle_t memory, uint64_t offset, void *to, size_t bytes)
+{
+    const err_t err = cache_read(memory, offset, to, bytes);
+    ASSERT(!err || err == E_NOT_FOUND);
+    return !err;
+}
+
+static bool has_page(handle_t memory, uint64_t offset)
+{
+    return find(memory, offset, &(uint8_t){0}, 1);
+}
+
 static void get(handle_t memory, uint64_t offset, void *to, size_t bytes)
 {
-    uint64_t done;
-    err_t err = os_memory_rw(memory, offset, to, bytes, IPC_LEND_IN, &done);
-    ASSERT(!err);
+    const bool is_pinned = find(memory, offset, to, bytes);
+    ASSERT(is_pinned);
 }
 
 static err_t put(handle_t memory, uint64_t offset, struct slice data)
 {
     uint64_t done;
-    return memory ? os_memory_rw(memory, offset, (void *)data.at, data.bytes, IPC_LEND_OUT, &done) : E_OK;
+    return os_memory_rw(memory, offset, (void *)data.at, data.bytes, IPC_LEND_OUT, &done);
 }
 
-static err_t show(const struct mirror *m, uint64_t offset, struct slice data)
+/* Skips missing pages, which a fault will read from the file. */
+static void show(const struct mirror *m, uint64_t offset, struct slice data)
 {
-    TRY(put(m->memory, offset, data));
-    return put(m->twin, offset, data);
+    for (struct slice part; data.bytes; offset += part.bytes, data = slice_from(data, part.bytes)) {
+        part = (struct slice){data.at, min64(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
+        if (put(m->memory, offset, part) == E_OK)
+            (void)put(m->twin, offset, part);
+    }
 }
 
 static err_t resize(struct mirror *m, uint64_t bytes)
@@ -114,47 +139,41 @@ static err_t resize(struct mirror *m, uint64_t bytes)
     uint64_t kept = min64(bytes, m->bytes);
     if (bytes == m->bytes)
         return E_OK;
-    if (m->twin && bytes > m->bytes) /* the twin is never the shorter one */
+    if (bytes > m->bytes) /* the twin is never the shorter one */
         TRY(os_control(m->twin, OP_MEMORY_RESIZE, bytes, 0, 0, 0).err);
     TRY(os_control(m->memory, OP_MEMORY_RESIZE, bytes, 0, 0, 0).err);
-    if (m->twin && bytes < m->bytes)
+    if (bytes < m->bytes)
         os_control(m->twin, OP_MEMORY_RESIZE, bytes, 0, 0, 0);
     m->bytes = bytes;
-    if (kept % PAGE_BYTES) /* this fails only for a hole */
-        (void)show(m, kept, (struct slice){zeros, PAGE_BYTES - kept % PAGE_BYTES});
+    if (kept % PAGE_BYTES)
+        show(m, kept, (struct slice){zeros, PAGE_BYTES - kept % PAGE_BYTES});
     return E_OK;
 }
 
-static err_t add_twin(struct mirror *m)
+/* The first pinned page from that page on; at least m->bytes if there is none. */
+static uint64_t next_pinned(const struct mirror *m, uint64_t offset)
 {
-    uint8_t page[PAGE_BYTES];
-    handle_t twin;
-    TRY(memory_new(&twin));
-    err_t err = os_control(twin, OP_MEMORY_RESIZE, m->bytes, 0, 0, 0).err;
-    for (uint64_t at = m->low; !err && at < m->bytes; at += PAGE_BYTES) {
-        get(m->memory, at, page, PAGE_BYTES);
-        err = memcmp(page, zeros, PAGE_BYTES) ? put(twin, at, SLICE_OF(page)) : E_OK;
-    }
-    if (err)
-        os_handle_close(twin);
-    else
-        m->twin = twin;
-    return err;
+    struct memory_info info;
+    return os_control(m->twin, OP_MEMORY_INFO, (uint64_t)&info, offset + 1, 0, 0).value;
+}
+
+static uint64_t pinned_bytes(const struct mirror *m)
+{
+    struct memory_info info = {0};
+    os_control(m->twin, OP_MEMORY_INFO, (uint64_t)&info, 0, 0, 0);
+    return info.resident_bytes;
 }
 
 /* ---- from the file to the mirror ---- */
 
-/* With `stored`, programs may be storing into the page, so only bytes that the file changed and they did not are
- * touched. */
-static err_t update_page(const struct mirror *m, uint64_t offset, struct slice data, bool stored)
+/* Programs may be storing into the page, so only bytes that the file changed and they did not are touched. */
+static err_t update_page(const struct mirror *m, uint64_t offset, struct slice data)
 {
     const uint8_t *now = data.at;
     uint8_t before[PAGE_BYTES], page[PAGE_BYTES];
-    get(m->twin ? m->twin : m->memory, offset, before, data.bytes);
+    get(m->twin, offset, before, data.bytes);
     if (memcmp(before, now, data.bytes) == 0)
         return E_OK;
-    if (!stored)
-        return show(m, offset, data);
     get(m->memory, offset, page, data.bytes);
     for (size_t first = 0, end; first < data.bytes; first = end + 1) {
         for (end = first; end < data.bytes && before[end] != now[end] && before[end] == page[end];)
@@ -171,40 +190,61 @@ static err_t try_read(struct file *file, void *context)
     return locks_lost(file) ? E_STALE_FENCE : blocks_read(file, r->offset, r->to, r->bytes);
 }
 
-static err_t load(struct file *file, const struct mirror *m, uint64_t offset, uint64_t end, uint64_t stored_end)
+static err_t read_range(struct file *file, uint64_t offset, void *to, size_t bytes)
 {
-    struct load_request r = {.offset = offset, .to = offset < end ? allocate(CHUNK_BYTES) : NULL};
+    TRY(file_retry(file, try_read, &(struct load_request){offset, to, bytes}));
+    blocks_read_ahead(file, offset, bytes);
+    return E_OK;
+}
+
+/* Pages of zeros stay holes. */
+static err_t load_snapshot(struct file *file, const struct mirror *m)
+{
+    uint8_t *block = allocate(CHUNK_BYTES);
     err_t err = E_OK;
-    for (; !err && r.offset < end; r.offset += r.bytes) {
-        r.bytes = min64(end - r.offset, CHUNK_BYTES - r.offset % CHUNK_BYTES);
-        if (!(err = file_retry(file, try_read, &r)))
-            blocks_read_ahead(file, r.offset, r.bytes);
-        for (size_t at = 0; !err && at < r.bytes; at += PAGE_BYTES)
-            err = update_page(m, r.offset + at, (struct slice){(uint8_t *)r.to + at, min64(r.bytes - at, PAGE_BYTES)},
-                              m->twin && r.offset + at < stored_end);
+    for (uint64_t offset = m->low, bytes; !err && offset < m->bytes; offset += bytes) {
+        bytes = min64(m->bytes - offset, CHUNK_BYTES - offset % CHUNK_BYTES);
+        err = read_range(file, offset, block, bytes);
+        for (size_t at = 0; !err && at < bytes; at += PAGE_BYTES) {
+            const struct slice page = {block + at, min64(bytes - at, PAGE_BYTES)};
+            err = memcmp(page.at, zeros, page.bytes) ? put(m->memory, offset + at, page) : E_OK;
+        }
     }
-    release(r.to);
+    release(block);
     return err;
 }
 
-/* Makes the mirror show the file as this node knows it, over a range that includes its present one. */
-static err_t cover(struct file *file, struct mirror *m, uint64_t low, uint64_t high)
+static err_t update_pages(struct file *file, const struct mirror *m)
+{
+    uint8_t page[PAGE_BYTES];
+    cache_evict(m->memory, 0, UINT64_MAX);
+    for (uint64_t at = 0; (at = next_pinned(m, at)) < m->bytes; at += PAGE_BYTES) {
+        const size_t bytes = min64(m->bytes - at, PAGE_BYTES);
+        TRY(read_range(file, at, page, bytes));
+        TRY(update_page(m, at, (struct slice){page, bytes}));
+    }
+    return E_OK;
+}
+
+static uint64_t mappable_bytes(const struct file *file)
+{
+    return min64(file_size(file, &file->inode), MEMORY_BYTES_BOUND);
+}
+
+/* Makes the shared mirror show the file as this node knows it. */
+static err_t catch_up(struct file *file, struct mirror *m)
 {
     if (file->appended.bytes) /* their place is not known before */
         file_commit(file);
-    uint32_t changes = unseen_changes(file);
-    uint64_t before = m->bytes, size = file_size(file, &file->inode), end = min64(size, high);
-    uint64_t kept_end = max64(m->low, page_floor(min64(before, end))); /* from m->low to here it was loaded before */
-    TRY(resize(m, end));
-    err_t err = load(file, m, low, min64(m->low, end), 0);
-    if (!err && (m->seen != changes || end > before))
-        err = load(file, m, m->seen != changes ? m->low : kept_end, end, before);
-    if (err) {
-        (void)resize(m, min64(before, end)); /* what was not loaded must not read as zero */
-        return err;
-    }
-    *m = (struct mirror){m->memory, m->twin, low, high, end, changes};
-    return E_OK;
+    const uint32_t changes = unseen_changes(file);
+    const uint64_t before = m->bytes;
+    TRY(resize(m, mappable_bytes(file)));
+    const err_t err = m->seen != changes || m->bytes > before ? update_pages(file, m) : E_OK;
+    if (err)
+        (void)resize(m, min64(before, m->bytes)); /* what was not loaded must not read as zero */
+    else
+        m->seen = changes;
+    return err;
 }
 
 static err_t refresh(struct file *file)
@@ -220,11 +260,9 @@ static void find_stores(const struct mirror *m, uint64_t offset, struct array *s
 {
     uint8_t page[PAGE_BYTES], twin[PAGE_BYTES];
     uint32_t first = 0, end = (uint32_t)min64(m->bytes - offset, PAGE_BYTES);
+    if (!find(m->twin, offset, twin, end)) /* a truncation has taken the page since */
+        return;
     get(m->memory, offset, page, end);
-    if (m->twin)
-        get(m->twin, offset, twin, end);
-    for (uint32_t i = 0; !m->twin && i < end; i++) /* every byte counts as stored */
-        twin[i] = (uint8_t)~page[i];
     while (first < end && page[first] == twin[first])
         first++;
     while (first < end && page[end - 1] == twin[end - 1])
@@ -275,7 +313,7 @@ static err_t commit_batch(struct mirrors *ms)
     if (!err)
         err = file_commit(ms->file);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)
-        (void)put(m->twin, offset, data); /* without it, the bytes are only committed once more */
+        err = put(m->twin, offset, data);
     if (!err)
         ms->pending.bytes = kept * sizeof *runs;
     array_free(&stores);
@@ -288,7 +326,7 @@ static err_t commit_pending(struct mirrors *ms)
         return E_OK;
     file_commit(ms->file); /* a failure of other writes must not pass for one of these */
     TRY(refresh(ms->file));
-    TRY(cover(ms->file, &ms->shared, ms->shared.low, ms->shared.high));
+    TRY(catch_up(ms->file, &ms->shared));
     while (ms->pending.bytes)
         TRY(commit_batch(ms));
     array_free(&ms->pending);
@@ -300,7 +338,6 @@ static err_t write_back(struct file *file)
 {
     struct mirrors *ms = file->mirrors;
     uint32_t failures = file->failures;
-    ms->written_back_at = host_now();
     err_t err = commit_pending(ms);
     for (uint64_t run = 0; !err && ms->shared.memory;) {
         run =
@@ -319,35 +356,47 @@ static err_t write_back(struct file *file)
     return err;
 }
 
-/* ---- what the open file tells ---- */
-
-/* Without memory for new data the mirror ends before it, so that a mapping faults instead of reading zeros. */
-static void end_at(struct file *file, uint64_t offset)
+/* Commits the stores, and unpins the pages that have got no new ones. */
+static err_t clean(struct mirrors *ms)
 {
-    struct mirror *m = &file->mirrors->shared;
-    m->high = min64(m->high, max64(m->low, m->bytes + (-m->bytes % PAGE_BYTES)));
-    (void)write_back(file);
-    m->high = max64(m->low, min64(m->high, page_floor(offset)));
-    (void)resize(m, min64(m->bytes, m->high));
+    const struct mirror *m = &ms->shared;
+    TRY(write_back(ms->file));
+    ASSERT(!ms->pending.bytes);
+    ms->cleaned_at = host_now();
+    for (uint64_t at = 0; (at = next_pinned(m, at)) < m->bytes; at += PAGE_BYTES)
+        if (cache_unpin(m->memory, at) == E_OK)
+            cache_unpin(m->twin, at);
+    cache_evict(m->twin, 0, UINT64_MAX);
+    return E_OK;
 }
 
+/* After a failure, the next attempt is the program's. */
+static void clean_if_due(struct mirrors *ms)
+{
+    if (!ms->pending.bytes && (host_now() > ms->cleaned_at + WRITE_BACK_PERIOD ||
+                               pinned_bytes(&ms->shared) >= min64(mirrors_bytes_max() / 16, PINNED_BYTES_MAX)))
+        (void)clean(ms);
+}
+
+/* ---- what the open file tells ---- */
+
+/* If the mirror cannot grow, a mapping faults beyond its end until catch_up() succeeds. */
 static void on_written(struct file *file, uint64_t offset, struct slice data)
 {
     struct mirror *m = &file->mirrors->shared;
-    uint64_t first = max64(offset, m->low), end = min64(offset + data.bytes, m->high);
     forget(&file->mirrors->snapshot);
-    if (m->memory &&
-        (resize(m, max64(m->bytes, end)) ||
-         (first < end && show(m, first, (struct slice){slice_from(data, first - offset).at, end - first}))))
-        end_at(file, first);
+    if (m->memory)
+        (void)resize(m, max64(m->bytes, min64(offset + data.bytes, MEMORY_BYTES_BOUND)));
+    if (offset < m->bytes)
+        show(m, offset, (struct slice){data.at, min64(data.bytes, m->bytes - offset)});
 }
 
 static void on_resized(struct file *file)
 {
     struct mirror *m = &file->mirrors->shared;
     forget(&file->mirrors->snapshot);
-    if (m->memory && resize(m, min64(file_size(file, &file->inode), m->high)))
-        end_at(file, m->high);
+    if (m->memory)
+        (void)resize(m, mappable_bytes(file));
 }
 
 /* What was read may be newer than the mirror, so only the stores are laid over it. */
@@ -355,11 +404,13 @@ static void on_read(struct file *file, uint64_t offset, uint8_t *to, size_t byte
 {
     const struct mirror *m = &file->mirrors->shared;
     uint8_t page[PAGE_BYTES], twin[PAGE_BYTES];
-    for (uint64_t at = max64(offset, m->low), end = min64(offset + bytes, m->bytes); m->twin && at < end;
-         at += PAGE_BYTES) {
-        size_t part = min64(end - at, PAGE_BYTES);
+    if (!m->memory || !pinned_bytes(m))
+        return;
+    for (uint64_t at = offset, end = min64(offset + bytes, m->bytes), part; at < end; at += part) {
+        part = min64(end - at, PAGE_BYTES - at % PAGE_BYTES);
+        if (!find(m->twin, at, twin, part))
+            continue;
         get(m->memory, at, page, part);
-        get(m->twin, at, twin, part);
         for (size_t i = memcmp(page, twin, part) ? 0 : part; i < part; i++)
             if (page[i] != twin[i])
                 to[at - offset + i] = page[i];
@@ -378,11 +429,11 @@ static const struct mirror_ops ops = {
 
 static void tend(struct mirrors *ms)
 {
-    bool abandoned = ms->shared.memory && !is_in_use(&ms->shared);
-    if (abandoned || (!ms->pending.bytes && host_now() > ms->written_back_at + WRITE_BACK_PERIOD))
-        if (write_back(ms->file) != E_OK && abandoned)
+    if (is_in_use(&ms->shared)) {
+        clean_if_due(ms);
+    } else if (ms->shared.memory) {
+        if (write_back(ms->file) != E_OK)
             host_log(&the_fs, "stores to a mapped file were lost: they could not be committed");
-    if (abandoned) {
         forget(&ms->shared);
         array_free(&ms->pending);
     }
@@ -433,11 +484,12 @@ static err_t attach(struct file *file)
 {
     if (file->mirrors)
         return E_OK;
+    TRY(make_budgets());
     tending = tending || task_start(tend_task, NULL) == E_OK;
     if (!tending || mapped_files == MAPPED_FILES_MAX)
         return E_NO_MEMORY;
     file->mirrors = allocate(sizeof *file->mirrors);
-    *file->mirrors = (struct mirrors){.next = all, .file = file, .written_back_at = host_now()};
+    *file->mirrors = (struct mirrors){.next = all, .file = file, .cleaned_at = host_now()};
     file->mirror_ops = &ops;
     file->refs++;
     all = file->mirrors;
@@ -445,16 +497,111 @@ static err_t attach(struct file *file)
     return E_OK;
 }
 
+/* ---- faults ---- */
+
+static err_t supply_block(struct file *file, const struct mirror *m, uint64_t offset)
+{
+    const uint64_t start = offset - offset % CHUNK_BYTES, bytes = min64(m->bytes - start, CHUNK_BYTES);
+    void *block = host_resize(NULL, bytes);
+    err_t err = read_range(file, start, block, bytes);
+    if (!err)
+        err = cache_supply(m->memory, start, (struct slice){block, bytes}, false);
+    release(block);
+    return err;
+}
+
+static err_t pin_page(struct file *file, const struct mirror *m, uint64_t offset)
+{
+    uint8_t page[PAGE_BYTES];
+    const struct slice data = {page, min64(m->bytes - offset, PAGE_BYTES)};
+    if (has_page(m->twin, offset))
+        return E_OK;
+    if (!find(m->memory, offset, page, data.bytes))
+        TRY(read_range(file, offset, page, data.bytes));
+    TRY(cache_supply(m->twin, offset, data, true));
+    const err_t err = cache_supply(m->memory, offset, data, true);
+    if (err) {
+        cache_unpin(m->twin, offset);
+        cache_evict(m->twin, offset, offset + PAGE_BYTES);
+    }
+    return err;
+}
+
+/* A store that continues a run gets the rest of its block at once. */
+static err_t pin(struct file *file, const struct mirror *m, uint64_t offset)
+{
+    TRY(pin_page(file, m, offset));
+    bool continues = offset && has_page(m->twin, offset - PAGE_BYTES);
+    for (uint64_t at = offset + PAGE_BYTES; continues && at % CHUNK_BYTES && at < m->bytes; at += PAGE_BYTES)
+        continues = pin_page(file, m, at) == E_OK;
+    return E_OK;
+}
+
+static err_t try_fault(struct mirrors *ms, const struct page_fault *fault)
+{
+    struct mirror *m = &ms->shared;
+    clean_if_due(ms); /* a stream of faults keeps tend_task away */
+    TRY(catch_up(ms->file, m));
+    if (fault->offset >= m->bytes)
+        return E_RANGE;
+    if (fault->stores)
+        return pin(ms->file, m, fault->offset);
+    return has_page(m->memory, fault->offset) ? E_OK : supply_block(ms->file, m, fault->offset);
+}
+
+static err_t serve_fault(struct file *file, const struct page_fault *fault)
+{
+    mutex_lock(&file->mutex);
+    struct mirrors *ms = file->mirrors;
+    const err_t err = ms && ms->shared.serial == fault->memory ? try_fault(ms, fault) : E_GONE;
+    if (err == E_NO_MEMORY) {
+        drop_unused_snapshots();
+        (void)clean(ms);
+    }
+    mutex_unlock(&file->mutex);
+    return err;
+}
+
+/* Without memory, it waits until other files have been cleaned too. */
+err_t mirror_fault(const struct page_fault *fault)
+{
+    const struct mirrors *ms = all;
+    while (ms && ms->shared.serial != fault->memory)
+        ms = ms->next;
+    if (!ms)
+        return E_GONE;
+    struct file *file = ms->file;
+    file->refs++;
+    err_t err = serve_fault(file, fault);
+    for (struct retry retry = retry_for(2 * WRITE_BACK_PERIOD); err == E_NO_MEMORY && retry_again(&retry);)
+        err = serve_fault(file, fault);
+    file_put(file);
+    return err;
+}
+
 /* ---- the request ---- */
 
-static err_t extend(struct file *file, struct mirror *m, uint64_t low, uint64_t high)
+static err_t make_snapshot(struct file *file, struct mirror *m, uint64_t low, uint64_t high)
 {
-    if (!m->memory) {
-        TRY(memory_new(&m->memory));
-        m->low = m->high = low;
-        TRY(os_control(m->memory, OP_MEMORY_RESIZE, 0, 0, 0, 0).err);
-    }
-    return cover(file, m, min64(low, m->low), max64(high, m->high));
+    if (file->appended.bytes)
+        file_commit(file);
+    *m = (struct mirror){
+        .low = low, .high = high, .bytes = min64(mappable_bytes(file), high), .seen = unseen_changes(file)};
+    TRY(os_create(copies_budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &m->memory));
+    TRY(os_control(m->memory, OP_MEMORY_RESIZE, m->bytes, 0, 0, 0).err);
+    return load_snapshot(file, m);
+}
+
+static err_t make_shared(struct mirror *m)
+{
+    struct handle_info info;
+    TRY(pager_start(budget));
+    TRY(cache_create(budget, PAGE_BYTES, &m->memory));
+    TRY(cache_create(copies_budget, PAGE_BYTES, &m->twin));
+    TRY(os_handle_info(m->memory, &info));
+    m->serial = info.serial;
+    m->bytes = PAGE_BYTES;
+    return E_OK;
 }
 
 static err_t prepare_snapshot(struct mirrors *ms, uint64_t low, uint64_t high)
@@ -465,7 +612,7 @@ static err_t prepare_snapshot(struct mirrors *ms, uint64_t low, uint64_t high)
         min64(high, file_size(ms->file, &ms->file->inode)) > m->high)
         forget(m);
     ms->used_at = host_now();
-    err_t err = m->memory ? E_OK : extend(ms->file, m, low, high);
+    err_t err = m->memory ? E_OK : make_snapshot(ms->file, m, low, high);
     if (err)
         forget(m);
     return err;
@@ -474,12 +621,16 @@ static err_t prepare_snapshot(struct mirrors *ms, uint64_t low, uint64_t high)
 static err_t prepare_shared(struct mirrors *ms, uint64_t low, uint64_t high, bool stores)
 {
     struct mirror *m = &ms->shared;
-    if (m->memory && !is_in_use(m) && (low < m->low || high > m->high) && write_back(ms->file) == E_OK)
-        forget(m); /* a window that moves through a large file */
-    if (m->memory)
-        TRY(refresh(ms->file));
-    TRY(extend(ms->file, m, low, high));
-    return stores && !m->twin ? add_twin(m) : E_OK;
+    const bool is_used = is_in_use(m);
+    const err_t err = m->memory ? refresh(ms->file) : make_shared(m);
+    if (!m->serial)
+        forget(m);
+    TRY(err);
+    TRY(catch_up(ms->file, m));
+    m->low = is_used ? min64(low, m->low) : low;
+    m->high = is_used ? max64(high, m->high) : high;
+    m->has_stores |= stores;
+    return E_OK;
 }
 
 static err_t prepare(struct file *file, const struct file_memory_in *in, bool stores)
@@ -500,7 +651,7 @@ static err_t admit_stores(struct mirrors *ms, struct origin origin, bool is_alon
     const struct writer before = ms->origin.writer;
     if (memcmp(&before, &origin.writer, sizeof before) != 0) {
         TRY(write_back(ms->file));
-        if (!is_alone && before.task != origin.writer.task && ms->shared.twin && is_in_use(&ms->shared)) {
+        if (!is_alone && before.task != origin.writer.task && ms->shared.has_stores && is_in_use(&ms->shared)) {
             const err_t err = journal_abandon_for(&the_fs, before, deed);
             TRY(err == E_STALE_FENCE ? E_OK : err);
             TRY(journal_abandon_for(&the_fs, origin.writer, deed));
@@ -552,11 +703,10 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
 void mirror_describe(const struct file *file, struct data_file *saved)
 {
     const struct mirror *m = file->mirrors ? &file->mirrors->shared : NULL;
-    struct handle_info info;
-    if (!m || !m->memory || os_handle_info(m->memory, &info) != E_OK)
+    if (!m || !m->memory)
         return;
-    saved->memory = info.serial;
+    saved->memory = m->serial;
     saved->mapped_low = m->low;
     saved->mapped_high = m->high;
-    saved->has_stores = m->twin != HANDLE_NONE;
+    saved->has_stores = m->has_stores;
 }

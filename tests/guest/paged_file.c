@@ -1,0 +1,163 @@
+/* paged_file ACTION FILE MIB [COMMAND]: uses a shared mapping of a file in which each page holds its own number.
+ *   store    fills the file through the mapping        scan     checks it through the mapping, in two processes
+ *   read     checks it with read()                     peek     checks one page through the mapping
+ *   crowd    scans it while most free memory is taken  calls    gives the kernel pages that are not loaded
+ *   orphan   expects SIGBUS for a missing page after COMMAND */
+#include <err.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define REQUIRE(condition) ((condition) ? (void)0 : err(1, "line %d: %s", __LINE__, #condition))
+#define MIB                (1u << 20)
+
+struct page {
+    uint64_t words[PAGE_BYTES / sizeof(uint64_t)];
+};
+
+static int file;
+static struct page *view;
+static size_t pages;
+
+/* No byte is zero, as in a hole. */
+static uint64_t word_of(size_t page)
+{
+    return page * 0x9e3779b97f4a7c15ull | 0x0101010101010101ull;
+}
+
+static void check(const struct page *page, size_t number)
+{
+    REQUIRE(page->words[0] == word_of(number) && page->words[511] == word_of(number));
+}
+
+static void await(pid_t child)
+{
+    int status;
+    REQUIRE(waitpid(child, &status, 0) == child && status == 0);
+}
+
+static void store(void)
+{
+    REQUIRE(ftruncate(file, (off_t)(pages * PAGE_BYTES)) == 0);
+    for (size_t i = 0; i < pages; i++)
+        for (size_t j = 0; j < sizeof view->words / sizeof *view->words; j++)
+            view[i].words[j] = word_of(i);
+    REQUIRE(msync(view, pages * PAGE_BYTES, MS_SYNC) == 0);
+}
+
+static void scan(void)
+{
+    const pid_t child = fork();
+    for (size_t i = 0; i < pages; i++)
+        check(&view[i], i);
+    if (!child)
+        _exit(0);
+    await(child);
+}
+
+static void read_all(void)
+{
+    static struct page block[16];
+    for (size_t i = 0; i < pages; i++) {
+        REQUIRE(i % 16 || read(file, block, sizeof block) == sizeof block);
+        check(&block[i % 16], i);
+    }
+}
+
+static void peek(void)
+{
+    check(&view[pages / 2], pages / 2);
+}
+
+static void crowd(void)
+{
+    const size_t bytes = (size_t)sysconf(_SC_AVPHYS_PAGES) * PAGE_BYTES - 24 * MIB;
+    volatile char *own = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    REQUIRE(bytes > 24 * MIB && own != MAP_FAILED);
+    for (size_t at = 0; at < bytes; at += PAGE_BYTES)
+        own[at] = 1;
+    scan();
+    for (size_t at = 0; at < bytes; at += PAGE_BYTES)
+        REQUIRE(own[at] == 1 && own[at + 1] == 0);
+}
+
+/* The stores to the rest of the file make the server unpin the lock's page. */
+static void abandon_lock(void)
+{
+    pthread_mutex_t *lock = (pthread_mutex_t *)view;
+    pthread_mutexattr_t attributes;
+    REQUIRE(!pthread_mutexattr_init(&attributes) && !pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST) &&
+            !pthread_mutexattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED) &&
+            !pthread_mutex_init(lock, &attributes));
+    const pid_t child = fork();
+    if (!child) {
+        REQUIRE(pthread_mutex_lock(lock) == 0);
+        for (size_t i = 1; i < pages; i++)
+            view[i].words[0] = word_of(i);
+        _exit(0);
+    }
+    await(child);
+    REQUIRE(pthread_mutex_trylock(lock) == EOWNERDEAD);
+}
+
+static void calls(void)
+{
+    REQUIRE(os_futex_wait((uint32_t *)&view[100], (uint32_t)word_of(100), DEADLINE_POLL) == E_TIMED_OUT);
+    struct handle_info *info = (struct handle_info *)&view[200];
+    REQUIRE(os_handle_info(os_process(), info) == E_OK && info->type == OBJECT_PROCESS);
+    REQUIRE(pread(file, &view[300], 2 * PAGE_BYTES, 0) == 2 * PAGE_BYTES);
+    check(&view[301], 1);
+    REQUIRE(pwrite(file, &view[400], 2 * PAGE_BYTES, 500 * PAGE_BYTES) == 2 * PAGE_BYTES);
+    check(&view[501], 401);
+    const int copy = open("/tmp/paged", O_RDWR | O_CREAT, 0600);
+    REQUIRE(write(copy, &view[600], MIB) == MIB && pread(copy, &view[1000], MIB, 0) == MIB && !unlink("/tmp/paged"));
+    for (size_t i = 0; i < MIB / PAGE_BYTES; i++)
+        check(&view[1000 + i], 600 + i);
+    abandon_lock();
+}
+
+static void report(int number)
+{
+    REQUIRE(write(STDOUT_FILENO, "SIGBUS\n", 7) == 7);
+    _exit(0);
+}
+
+static void orphan(const char *command)
+{
+    check(view, 0);
+    REQUIRE(system(command) == 0);
+    check(view, 0);
+    signal(SIGBUS, report);
+    peek();
+    errx(1, "the page was there");
+}
+
+int main(int count, char **arguments)
+{
+    static const struct {
+        const char *name;
+        void (*run)(void);
+    } actions[] = {{"store", store}, {"scan", scan},   {"read", read_all},
+                   {"peek", peek},   {"crowd", crowd}, {"calls", calls}};
+    REQUIRE(count >= 4 && (file = open(arguments[2], O_RDWR | O_CREAT, 0600)) >= 0);
+    pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;
+    view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    REQUIRE(view != MAP_FAILED);
+    if (strcmp(arguments[1], "orphan") == 0)
+        orphan(arguments[4]);
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+        if (strcmp(arguments[1], actions[i].name) == 0) {
+            actions[i].run();
+            return 0;
+        }
+    }
+    errx(2, "unknown action %s", arguments[1]);
+}

@@ -1,0 +1,63 @@
+"""Free memory as a cache of /data, and shared mappings that fill on demand."""
+import pytest
+
+from images import add_image, debian_image
+from limits import HANG_S
+
+
+def run(cluster, command):
+    result = cluster.exec(1, command, limit=2 * HANG_S)
+    assert result.status == 0, (command, result)
+
+
+def kib_read_by(cluster, command):
+    def total():
+        return sum(disk["stats"]["rd_bytes"] for disk in cluster.qmp(1, "query-blockstats")) >> 10
+
+    before = total()
+    run(cluster, command)
+    return total() - before
+
+
+def ready(node, mib):
+    cluster = node(mem=mib, smp="2", disk_size=2 << 30)
+    cluster.wait_shell(1, HANG_S)
+    cluster.wait_quorum((1,), HANG_S)
+    return cluster
+
+
+@pytest.fixture
+def small(node):
+    return ready(node, 128)
+
+
+def test_only_what_is_used_is_read_and_only_once(small):
+    run(small, "paged_file store /data/made 16")
+    run(small, "cp /data/made /data/f")
+    assert kib_read_by(small, "paged_file peek /data/f 16") < 1024
+    assert kib_read_by(small, "paged_file read /data/f 16") > 8192
+    assert kib_read_by(small, "paged_file read /data/f 16") < 1024
+
+
+def test_a_mapping_exceeds_memory_and_gives_way_to_programs(small):
+    run(small, "paged_file store /data/f 136")
+    run(small, "paged_file scan /data/f 136")
+    run(small, "paged_file crowd /data/f 48")
+
+
+def test_missing_pages_in_system_calls_and_without_a_server(small):
+    run(small, "paged_file store /data/made 8")
+    run(small, "sh -c 'cp /data/made /data/f && cp /data/made /data/g'")
+    run(small, "paged_file calls /data/f 8")
+    assert "SIGBUS" in small.exec(1, "paged_file orphan /data/g 8 'service stop fs'", limit=HANG_S).text
+
+
+def test_numpy_sums_a_file_larger_than_memory(node):
+    cluster = ready(node, 256)
+    add_image(cluster, "py", debian_image())
+    run(cluster, """image run py python3 -c '
+import numpy
+with open("/data/f", "wb") as file:
+    for n in range(600):
+        file.write(n.to_bytes(8, "little") * 2**17)
+assert numpy.memmap("/data/f", "int64", "r").sum() == sum(range(600)) * 2**17'""")
