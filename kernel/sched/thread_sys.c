@@ -1,5 +1,6 @@
 /* exit, yield, clock. */
 #include <abi/guest.h>
+#include <abi/hardware_clock.h>
 #include <kernel/capture.h>
 #include <kernel/process.h>
 #include <kernel/realtime.h>
@@ -43,6 +44,8 @@ err_t sys_clock(struct trap_frame *f)
         f->rdx = time_realtime_ns();
     else if (clock == CLOCK_ID_THREAD_NS)
         f->rdx = thread_current()->earlier_cpu_ns + sched_thread_ns(thread_current());
+    else if (clock == CLOCK_ID_HARDWARE_S)
+        f->rdx = arch_rtc_count();
     else
         return clock == CLOCK_ID_COURSE ? copy_course(f->rsi) : E_INVALID;
     return E_OK;

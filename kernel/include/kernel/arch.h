@@ -242,6 +242,7 @@ err_t copy_to_user(uint64_t to, const void *from, size_t bytes);
 
 /* ---- time ---- */
 uint64_t time_now_ns(void);          /* monotonic, the same on all CPUs to within a microsecond */
+uint64_t arch_rtc_count(void);       /* CLOCK_ID_HARDWARE_S */
 void arch_rtc_set(uint64_t seconds); /* since 1970; dates that the hardware cannot hold are ignored */
 struct clock_course;
 void time_course(struct clock_course *out);

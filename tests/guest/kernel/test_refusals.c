@@ -277,7 +277,7 @@ static const struct row rows[] = {
     {"memory_rw: into text", SYS_memory_rw, {H(MEMORY), V(0), V(0x400000), V(8), V(1)}, E_BAD_POINTER},
     {"memory_rw: sealed", SYS_memory_rw, {H(SEALED), V(0), P, V(8), V(2)}, E_NO_RIGHT},
     {"exit: what", SYS_exit, {V(2), V(0)}, E_INVALID},
-    {"clock: which", SYS_clock, {V(4)}, E_INVALID},
+    {"clock: which", SYS_clock, {V(5)}, E_INVALID},
     {"futex: operation", SYS_futex, {V(99), P, V(0)}, E_INVALID},
     {"futex: crooked", SYS_futex, {V(FUTEX_OP_WAIT), V(0x400001), V(0)}, E_INVALID},
     {"futex: unmapped", SYS_futex, {V(FUTEX_OP_WAIT), V(UNMAPPED), V(0)}, E_BAD_POINTER},

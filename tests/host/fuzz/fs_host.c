@@ -59,6 +59,7 @@ err_t host_disk_flush(struct fs *fs, uint32_t bay)
 }
 
 UNREACHED(host_calendar_time)
+UNREACHED(host_clocks)
 UNREACHED(host_disk_count)
 UNREACHED(host_disk_name)
 UNREACHED(host_format_level)

@@ -1,5 +1,5 @@
-/* Concurrent clients under power cuts, garbled writes, failing transfers, partitions, message loss and ring changes.
- * Each seed adds one kind of lasting fault, of which three replicas must survive any number. */
+/* Concurrent clients under power cuts, garbled writes, failing transfers, pauses, partitions, message loss and ring
+ * changes. Each seed adds one kind of lasting fault, of which three replicas must survive any number. */
 #include "linear.h"
 #include "sim.h"
 
@@ -74,7 +74,8 @@ static void use_register(struct fs *fs)
     uint64_t invoked = ++moment;
     struct number_record record = {{RECORD_VERSION, RECORD_COUNTER}, 0};
     struct value *value;
-    if (register_read(fs, FIRST_REGISTER + which, &value))
+    const uint64_t id = FIRST_REGISTER + which;
+    if (below(4) ? register_read_leased(fs, &id, 1, &value) : register_read(fs, id, &value))
         return;
     slice_get(value->payload, &record, sizeof record);
     record_read_result(which, invoked, record.number);
@@ -302,7 +303,7 @@ static void drain_task(struct fs *fs)
 static void inject_fault(void)
 {
     uint32_t node = 1 + (uint32_t)below(world.count);
-    uint64_t kind = below(18);
+    uint64_t kind = below(20);
     if (kind == 0) {
         for (node = 1; node <= world.count; node++)
             power_off(node);
@@ -318,6 +319,8 @@ static void inject_fault(void)
     } else if (kind == 13 && has_several_disks && on(1) && ordeal != NEARLY_FULL) {
         drained_node = node;
         host_spawn(on(1), drain_task);
+    } else if (kind >= 18) {
+        pause_node(node, below(8 * SECOND));
     } else if (kind <= 5) {
         world.nodes[node].drained ^= true;
     } else if (kind == 6) {

@@ -52,7 +52,8 @@ void host_send(struct fs *fs, struct envelope *envelope)
     uint32_t to = envelope->node;
     world.messages++;
     EXPECT(buffer_slice(envelope->body).bytes <= BODY_BYTES_MAX);
-    bool is_lost = world.lost_object && envelope->header.object == world.lost_object;
+    const uint64_t delay = world.delay_of ? world.delay_of(fs->node, envelope) : 0;
+    bool is_lost = delay == DEADLINE_NEVER || (world.lost_object && envelope->header.object == world.lost_object);
     if (is_lost || !reaches(fs->node, to) || below(100) < world.loss_percent) {
         envelope_free(envelope);
         if (!is_lost && below(20))
@@ -62,6 +63,7 @@ void host_send(struct fs *fs, struct envelope *envelope)
     uint64_t arrives_at = host_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
     if (world.keeps_order)
         arrives_at = host_now() + MILLISECOND / 2;
+    arrives_at += delay + max64(world.nodes[to].resumes_at, host_now()) - host_now();
     struct packet *packet = allocate(sizeof *packet), **link = &packets;
     while (*link && (*link)->arrives_at <= arrives_at)
         link = &(*link)->next;

@@ -27,6 +27,7 @@ static void open_during_renames(void)
     host_spawn(on(1), swap_names);
     for (uint32_t i = 0; i < 300; i++) {
         struct opener o;
+        pause_for(below(2 * MILLISECOND)); /* a leased lookup takes no time */
         err_t err = (opener_open)(on(1 + i % 2), &user, "f", OPEN_READ, 0, NO_FENCE, &o);
         refused += err == E_ACCESS;
         if (err)

@@ -75,6 +75,7 @@ struct node {
     bool unaware; /* it is not told when its grants end */
     bool doomed;
     uint64_t isolated_at;
+    uint64_t resumes_at, paused_time; /* see pause_node */
     const char *domain;
 };
 
@@ -93,6 +94,7 @@ struct world {
     struct array marks;
     uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
+    uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
     bool trace;
 };
 
@@ -105,6 +107,8 @@ void expect_error(err_t actual, err_t expected, const char *file, int line);
 /* tasks.c */
 void run_tasks(uint64_t seed, void (*first)(struct fs *));
 void end_tasks_of(const struct fs *fs);
+/* Its tasks and its monotonic clock stop, and messages to it wait. */
+void pause_node(uint32_t node, uint64_t duration);
 uint64_t below(uint64_t limit);
 
 /* machines.c */
@@ -229,6 +233,7 @@ void scenario_moved_disks(void);
 void scenario_largest_ring(void);
 void scenario_disk_faults(void);
 void scenario_deep_queue(void);
+void scenario_read_leases(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);

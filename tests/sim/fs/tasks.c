@@ -40,6 +40,17 @@ uint64_t host_calendar_time(void)
     return now + world.calendar_offset + 1700000000 * SECOND;
 }
 
+struct host_clocks host_clocks(struct fs *fs)
+{
+    return (struct host_clocks){now - world.nodes[fs->node].paused_time, (now + fs->node * SECOND / 7) / SECOND};
+}
+
+void pause_node(uint32_t node, uint64_t duration)
+{
+    world.nodes[node].resumes_at = max64(world.nodes[node].resumes_at, now) + duration;
+    world.nodes[node].paused_time += duration;
+}
+
 uint64_t host_random(void)
 {
     random_state++;
@@ -81,12 +92,23 @@ static __attribute__((noinline)) void switch_tasks(struct task *from, struct tas
 }
 #endif
 
+static struct sleeper *next_to_wake(void)
+{
+    for (;;) {
+        struct sleeper *all = sleepers.at, *end = all + sleepers.bytes / sizeof *all, *next = all;
+        for (struct sleeper *sleeper = all; sleeper < end; sleeper++)
+            next = sleeper->wake_at < next->wake_at ? sleeper : next;
+        const uint64_t resumes_at = next->task->fs ? world.nodes[next->task->fs->node].resumes_at : 0;
+        if (resumes_at <= max64(now, next->wake_at))
+            return next;
+        next->wake_at = resumes_at;
+    }
+}
+
 static void run_next_task(void)
 {
     struct task *waiter = current;
-    struct sleeper *all = sleepers.at, *last = all + sleepers.bytes / sizeof *all - 1, *next = all;
-    for (struct sleeper *sleeper = all; sleeper <= last; sleeper++)
-        next = sleeper->wake_at < next->wake_at ? sleeper : next;
+    struct sleeper *all = sleepers.at, *last = all + sleepers.bytes / sizeof *all - 1, *next = next_to_wake();
     now = max64(now, next->wake_at);
     EXPECT(now < TIME_LIMIT);
     current = next->task;

@@ -76,6 +76,29 @@ def test_files_are_the_same_on_every_node(cluster):
     assert [sorted(row.split()[2:]) for row in rows] == [["1", "2", "3"]] * 17
 
 
+def test_a_reader_sees_each_change_at_once(cluster):
+    run(cluster, 1, "mkdir /data/leased")
+    for change, expected in [("true", "missing"), ("echo one > f", "one"), ("echo two > f", "two"),
+                             ("echo three > g && mv g f", "three"), ("rm f", "missing")]:
+        run(cluster, 1, f"(cd /data/leased && {change})")
+        assert run(cluster, 3, "cat /data/leased/f 2>/dev/null || echo missing").strip() == expected
+
+
+def test_a_paused_reader_does_not_use_its_leases(cluster):
+    """No recall reaches node 3, and its monotonic clock does not show the pause."""
+    run(cluster, 1, "echo old > /data/paused")
+    assert run(cluster, 3, "cat /data/paused").strip() == "old"
+    cluster.pause(3)
+    for node in (1, 2):
+        cluster.cut(node, 3)
+    run(cluster, 1, "echo new > /data/paused")
+    cluster.resume(3)
+    assert "old" not in cluster.exec(3, "timeout 1 cat /data/paused", limit=HANG_S).text
+    cluster.heal()
+    assert run(ready(cluster), 3, "cat /data/paused").strip() == "new"
+    wait_healthy(cluster)
+
+
 @pytest.mark.gate
 def test_posix_semantics(cluster):
     run(cluster, 2, "test_posix /data named_pipes attributes hard_links symbolic_links path_errors directories working_directory "

@@ -1,6 +1,7 @@
 /* State of one file server. docs/internals/file-system.md describes the design. */
 #pragma once
 
+#include "quorum/read_leases.h"
 #include "quorum/ring.h"
 #include "quorum/rpc.h"
 #include "store/bays.h"
@@ -9,7 +10,6 @@
 
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
 #define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails */
-#define KEPT_BUCKETS        2039u
 #define CACHED_CHUNKS       24u
 #define PREFETCHED_CHUNKS   16u
 #define SUSPECT_SLOTS       256u
@@ -20,6 +20,12 @@ enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };
 struct mutex {
     bool held;
     struct event released;
+};
+
+/* A hash table of values, with clock eviction. */
+struct value_table {
+    struct value **buckets;
+    size_t bucket_count, count, bytes, hand;
 };
 
 struct fs {
@@ -57,12 +63,15 @@ struct fs {
 
     struct {
         uint64_t round;
-        struct value **recent, *kept[KEPT_BUCKETS];
-        size_t recent_count, kept_bytes;
-        uint32_t hand;
+        struct value **recent;
+        size_t recent_count;
+        struct value_table kept, leased;
         struct claim *claims;
         struct event unclaimed;
     } registers;
+
+    struct held_leases held;
+    struct granted_leases granted;
 
     struct {
         struct buffer *cache[CACHED_CHUNKS];          /* most recently used first */

@@ -28,6 +28,11 @@ struct grant {
     uint32_t handle;
 };
 
+struct host_clocks {
+    uint64_t monotonic;
+    uint64_t hardware_s; /* as CLOCK_ID_HARDWARE_S */
+};
+
 struct lock_name {
     char text[48];
 };
@@ -37,6 +42,7 @@ void *host_resize(void *memory, size_t bytes);
 uint64_t host_memory_bytes(void); /* that the server may use */
 uint64_t host_now(void);
 uint64_t host_calendar_time(void);
+struct host_clocks host_clocks(struct fs *fs);
 uint64_t host_random(void);
 void host_log(struct fs *fs, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

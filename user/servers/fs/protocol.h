@@ -28,6 +28,8 @@ enum rpc_op {
     RPC_REPORT = 4,  /* the caller's ring -> struct report, what `epoch` names as an enum report_trailer. It is for the
                       * named store, or else for the bay `object` */
     RPC_LOW_SPACE = 5, /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
+    RPC_RECALL = 6,    /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
+    RPC_RELEASE = 7,   /* not answered. `object`: the serial of a recall that was served */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
      * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */
@@ -41,6 +43,7 @@ enum rpc_op {
     RPC_PEEK = 23,           /* local; any ballot -> as RPC_READ, but also in doubt */
     RPC_ADOPT = 24,          /* local; ballot, value -> nothing; replaces a register that is in doubt */
     RPC_MARK = 25,           /* struct paxos_acceptor -> nothing, once the mark covers it; E_CONFLICT if it is behind */
+    RPC_READ_LEASED = 26,    /* struct leased_read -> as RPC_READ, with a serial as `object` if it is leased, or 0 */
     RPC_PUT = 32,            /* chunk -> nothing. With `err` E_AGAIN another request follows, and may share the flush */
     RPC_GET = 33,            /* nothing -> chunk */
     RPC_HAS = 34,
@@ -70,6 +73,11 @@ enum sweep_kind {
     SWEEP_SCRUB = 3,
     SWEEP_AUDIT = 4,  /* look for garbage, in the background */
     SWEEP_GIVE_UP = 5 /* stop waiting for lost registers; take the newest copies that are left */
+};
+
+struct PACKED leased_read {
+    struct paxos_ballot known;
+    uint64_t incarnation; /* of the reader */
 };
 
 struct PACKED compared {

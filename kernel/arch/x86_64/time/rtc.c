@@ -1,4 +1,4 @@
-/* The CMOS clock. It is read once at boot, and set when the real-time clock has been corrected. */
+/* The CMOS clock. It is read at boot and for CLOCK_ID_HARDWARE_S, and set when real time has been corrected. */
 #include "rtc.h"
 
 #include <kernel/arch.h>
@@ -7,8 +7,9 @@
 
 #include "../cpu.h"
 
-enum { SECONDS = 0, MINUTES = 2, HOURS = 4, DAY = 7, MONTH = 8, YEAR = 9, STATUS_A = 10, STATUS_B = 11 };
+enum { SECONDS = 0, MINUTES = 2, HOURS = 4, DAY = 7, MONTH = 8, YEAR = 9, STATUS_A = 10, STATUS_B, STATUS_C };
 #define UPDATING  0x80
+#define UPDATED   0x10 /* since STATUS_C was last read */
 #define HALTED    0x80
 #define BINARY    0x04
 #define HOURS_24  0x02
@@ -19,6 +20,8 @@ enum { SECONDS = 0, MINUTES = 2, HOURS = 4, DAY = 7, MONTH = 8, YEAR = 9, STATUS
 struct civil {
     uint32_t second, minute, hour, day, month, year;
 };
+
+static uint64_t last_seconds, settings; /* the first is 0 without a usable date */
 
 static uint8_t cmos(uint8_t reg)
 {
@@ -33,12 +36,6 @@ static struct civil read_raw(void)
     for (uint32_t i = 0; (cmos(STATUS_A) & UPDATING) && i < POLLS_MAX; i++)
         cpu_relax();
     return (struct civil){cmos(SECONDS), cmos(MINUTES), cmos(HOURS), cmos(DAY), cmos(MONTH), cmos(YEAR)};
-}
-
-static bool same(const struct civil *a, const struct civil *b)
-{
-    return a->second == b->second && a->minute == b->minute && a->hour == b->hour && a->day == b->day &&
-           a->month == b->month && a->year == b->year;
 }
 
 static uint32_t from_bcd(uint32_t v, uint8_t status)
@@ -72,20 +69,30 @@ static uint64_t days(const struct civil *c)
     return 365ull * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + c->day - 1 - 719468;
 }
 
-void rtc_init(void)
+static uint64_t read_seconds(void)
 {
     struct civil a = read_raw(), b = read_raw();
-    for (uint32_t i = 0; !same(&a, &b) && i < READS_MAX; i++) {
+    for (uint32_t i = 0; __builtin_memcmp(&a, &b, sizeof a) != 0 && i < READS_MAX; i++) {
         a = b;
         b = read_raw();
     }
     decode(&b, cmos(STATUS_B));
-    if (!plausible(&b)) {
+    return plausible(&b) ? ((days(&b) * 24 + b.hour) * 60 + b.minute) * 60 + b.second : 0;
+}
+
+void rtc_init(void)
+{
+    if ((last_seconds = read_seconds()))
+        (void)realtime_adjust((int64_t)(last_seconds * 1000000000 - time_now_ns()), 0);
+    else
         klog("rtc: no usable date; real time starts at 1970");
-        return;
-    }
-    uint64_t seconds = ((days(&b) * 24 + b.hour) * 60 + b.minute) * 60 + b.second;
-    (void)realtime_adjust((int64_t)(seconds * 1000000000 - time_now_ns()), 0);
+}
+
+uint64_t arch_rtc_count(void)
+{
+    if (last_seconds && cmos(STATUS_C) & UPDATED)
+        last_seconds = read_seconds();
+    return last_seconds ? settings << 33 | last_seconds : 0;
 }
 
 static void cmos_set(uint8_t reg, uint8_t value)
@@ -121,4 +128,6 @@ void arch_rtc_set(uint64_t seconds)
     cmos_set(MONTH, to_bcd(c.month, status));
     cmos_set(YEAR, to_bcd(c.year - 2000, status));
     cmos_set(STATUS_B, status);
+    last_seconds = last_seconds ? seconds : 0;
+    settings++;
 }

@@ -226,7 +226,7 @@ uint32_t directory_count_links(struct fs *fs, const struct inode *directory)
         if (is_known_split(fs, ids[i]))
             return 1;
     }
-    bool is_counted = register_read_many(fs, ids, SHARD_FANOUT, values) == E_OK;
+    bool is_counted = register_read_leased(fs, ids, SHARD_FANOUT, values) == E_OK;
     for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
         if (is_counted)
             is_counted = add_subdirectories(fs, values[i], &links);

@@ -29,7 +29,7 @@ static err_t validate_and_read(struct view *view, uint64_t extra, struct value *
     if (!count)
         return E_OK;
     struct value **values = allocate(count * sizeof(struct value *));
-    err_t err = register_read_many(view->fs, ids.at, count, values);
+    err_t err = register_read_leased(view->fs, ids.at, count, values);
     for (struct view_item *item = view->items; item && !err; item = item->next) {
         if (needs_validation(item)) {
             item->validated = value_same(item->inode.value, values[at++]);

@@ -1,8 +1,10 @@
-/* Chosen values and their two caches, which scale with memory: one for all registers, and one for directories. */
+/* Chosen values and their caches, which scale with memory: for directories, for other leased registers, and for the
+ * rest. A register is in one of them at most. */
 #include "quorum/register.h"
 
-#define KEPT_SHARE        8u           /* of the server's memory */
+#define KEPT_SHARE        8u           /* of the server's memory, for each table */
 #define RECENT_SLOT_BYTES (256u << 10) /* of the server's memory; few values are above a twentieth of that */
+#define BUCKETS_MIN       251u
 #define RECENT_MIN        251u
 #define RECENT_MAX        16384u
 
@@ -40,49 +42,79 @@ static struct value **recent_slot(struct fs *fs, uint64_t id)
     return &fs->registers.recent[id % fs->registers.recent_count];
 }
 
-static struct value **find_kept(struct fs *fs, uint64_t id)
+static void grow(struct value_table *table)
 {
-    struct value **link = &fs->registers.kept[id % KEPT_BUCKETS];
+    const size_t count = max64(2 * table->bucket_count + 1, BUCKETS_MIN);
+    struct value **buckets = allocate(count * sizeof(struct value *));
+    for (size_t i = 0; i < table->bucket_count; i++) {
+        for (struct value *value = table->buckets[i], *next; value; value = next) {
+            next = value->next_kept;
+            value->next_kept = buckets[value->id % count];
+            buckets[value->id % count] = value;
+        }
+    }
+    release(table->buckets);
+    table->buckets = buckets;
+    table->bucket_count = count;
+}
+
+static struct value **find_kept(struct value_table *table, uint64_t id)
+{
+    if (table->count >= table->bucket_count)
+        grow(table);
+    struct value **link = &table->buckets[id % table->bucket_count];
     while (*link && (*link)->id != id)
         link = &(*link)->next_kept;
     return link;
 }
 
-static void remove_kept(struct fs *fs, struct value **link)
+/* Returns the table's reference, or NULL. */
+static struct value *remove_kept(struct value_table *table, struct value **link)
 {
     struct value *value = *link;
-    *link = value->next_kept;
-    fs->registers.kept_bytes -= sizeof *value + value->encoded.bytes;
-    value_drop(value);
+    if (value) {
+        *link = value->next_kept;
+        table->count--;
+        table->bytes -= sizeof *value + value->encoded.bytes;
+    }
+    return value;
 }
 
-static void advance_hand(struct fs *fs)
+static struct value *take_kept(struct value_table *table, uint64_t id)
 {
-    for (struct value **link = &fs->registers.kept[fs->registers.hand++ % KEPT_BUCKETS]; *link;) {
+    return remove_kept(table, find_kept(table, id));
+}
+
+static void advance_hand(struct value_table *table)
+{
+    for (struct value **link = &table->buckets[table->hand++ % table->bucket_count]; *link;) {
         if ((*link)->used) {
             (*link)->used = false;
             link = &(*link)->next_kept;
         } else {
-            remove_kept(fs, link);
+            value_drop(remove_kept(table, link));
         }
     }
 }
 
-static void add_kept(struct fs *fs, struct value *value)
+static void add_kept(struct value_table *table, struct value *value)
 {
-    while (fs->registers.kept_bytes > host_memory_bytes() / KEPT_SHARE)
-        advance_hand(fs);
+    while (table->bytes > host_memory_bytes() / KEPT_SHARE)
+        advance_hand(table);
     value->used = true;
     value->next_kept = NULL;
-    *find_kept(fs, value->id) = value;
-    fs->registers.kept_bytes += sizeof *value + value->encoded.bytes;
+    *find_kept(table, value->id) = value;
+    table->count++;
+    table->bytes += sizeof *value + value->encoded.bytes;
 }
 
 struct value *register_cached(struct fs *fs, uint64_t id)
 {
     struct value *value = *recent_slot(fs, id);
     if (!value || value->id != id)
-        value = *find_kept(fs, id);
+        value = *find_kept(&fs->registers.kept, id);
+    if (!value)
+        value = *find_kept(&fs->registers.leased, id);
     if (!value)
         return NULL;
     value->used = true;
@@ -91,21 +123,41 @@ struct value *register_cached(struct fs *fs, uint64_t id)
 
 void register_cache(struct fs *fs, struct value *value)
 {
-    struct value **kept = find_kept(fs, value->id), **recent = recent_slot(fs, value->id);
-    if (*kept) {
-        remove_kept(fs, kept);
-        add_kept(fs, value_hold(value));
+    struct value *kept = take_kept(&fs->registers.kept, value->id), **recent = recent_slot(fs, value->id);
+    ASSERT(!value->lease.taken); /* a recall finds only cached values */
+    value_hold(value);
+    if (kept) {
+        add_kept(&fs->registers.kept, value);
+        value_drop(kept);
     } else {
-        value_drop(*recent);
-        *recent = value_hold(value);
+        struct value *leased = take_kept(&fs->registers.leased, value->id), *evicted = *recent;
+        *recent = value;
+        value_drop(leased);
+        value_drop(evicted);
     }
+}
+
+static struct value *take_recent(struct fs *fs, uint64_t id)
+{
+    struct value **recent = recent_slot(fs, id), *value = *recent;
+    if (!value || value->id != id)
+        return NULL;
+    *recent = NULL;
+    return value;
 }
 
 void register_keep(struct fs *fs, uint64_t id)
 {
-    struct value **recent = recent_slot(fs, id);
-    if (*recent && (*recent)->id == id) {
-        add_kept(fs, *recent);
-        *recent = NULL;
-    }
+    struct value *value = take_recent(fs, id);
+    if (!value)
+        value = take_kept(&fs->registers.leased, id);
+    if (value)
+        add_kept(&fs->registers.kept, value);
+}
+
+void register_keep_leased(struct fs *fs, uint64_t id)
+{
+    struct value *value = take_recent(fs, id);
+    if (value)
+        add_kept(&fs->registers.leased, value);
 }

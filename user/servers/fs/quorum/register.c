@@ -125,6 +125,7 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
     ASSERT(!own || !misses_cut(p));
     p->sent += own;
     p->fs->registers.round = max64(p->fs->registers.round, paxos_next(ballot).round);
+    leases_give_up(p->fs, p->id);
     begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
     return E_OK;
 }
@@ -460,10 +461,10 @@ static err_t settle(struct fs *fs, uint64_t id, uint64_t started, struct value *
     return p.err;
 }
 
-static void begin_read(struct fanout *f, struct fs *fs, uint64_t id, const struct value *known)
+static void begin_read(struct fanout *f, struct fs *fs, uint64_t id, const struct value *known, enum rpc_op op)
 {
-    struct paxos_ballot ballot = known ? known->ballot : (struct paxos_ballot){0};
-    fanout_begin(f, fs, RPC_READ, id, buffer_join(SLICE_OF(ballot), NO_BYTES));
+    const struct leased_read body = {known ? known->ballot : (struct paxos_ballot){0}, fs->incarnation};
+    fanout_begin(f, fs, op, id, buffer_join(op == RPC_READ ? SLICE_OF(body.known) : SLICE_OF(body), NO_BYTES));
     while (!paxos_is_quorum(f->placement.config, f->sent) && fanout_send_next(f))
         continue;
 }
@@ -500,24 +501,52 @@ static err_t finish_read(struct fanout *f, struct value *known, struct value **v
     return err == E_AGAIN ? settle(f->fs, f->header.object, f->started, value) : err;
 }
 
-err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struct value **values)
+static uint32_t replicas_with(const struct fanout *f, struct paxos_ballot ballot)
 {
-    struct fanout *reads = allocate(count * sizeof *reads);
+    const struct paxos_votes votes = count_votes(f);
+    uint32_t replicas = 0;
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        replicas |= (uint32_t)(paxos_compare(votes.accepted[i], ballot) == 0) << i;
+    return replicas & votes.voters;
+}
+
+static err_t read_many(struct fs *fs, const uint64_t *ids, size_t count, bool uses_leases, struct value **values)
+{
+    const struct lease_moment now = uses_leases ? leases_now(fs) : (struct lease_moment){0};
+    struct fanout *reads = NULL;
     for (size_t i = 0; i < count; i++) {
         values[i] = register_cached(fs, ids[i]);
-        begin_read(&reads[i], fs, ids[i], values[i]);
+        if (uses_leases && values[i] && leases_cover(fs, values[i], now))
+            continue;
+        if (!reads)
+            reads = allocate(count * sizeof *reads);
+        begin_read(&reads[i], fs, ids[i], values[i], uses_leases ? RPC_READ_LEASED : RPC_READ);
     }
     err_t err = E_OK;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; reads && i < count; i++) {
         struct value *known = values[i];
+        if (!reads[i].fs)
+            continue;
         values[i] = NULL;
         if (!err)
             err = finish_read(&reads[i], known, &values[i]);
+        if (uses_leases && values[i])
+            leases_take(&reads[i], replicas_with(&reads[i], values[i]->ballot), now, values[i]);
         value_drop(known);
         fanout_end(&reads[i]);
     }
     release(reads);
     return err;
+}
+
+err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struct value **values)
+{
+    return read_many(fs, ids, count, false, values);
+}
+
+err_t register_read_leased(struct fs *fs, const uint64_t *ids, size_t count, struct value **values)
+{
+    return read_many(fs, ids, count, leases_are_enabled(fs), values);
 }
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value)
@@ -527,7 +556,7 @@ err_t register_read(struct fs *fs, uint64_t id, struct value **value)
 
 static void begin_survey(struct fs *fs, uint64_t id, struct fanout *f)
 {
-    begin_read(f, fs, id, NULL);
+    begin_read(f, fs, id, NULL, RPC_READ);
     fanout_send(f, fanout_all(f));
 }
 

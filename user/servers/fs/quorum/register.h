@@ -12,6 +12,7 @@ struct value {
     bool born;     /* for files/birth.c: the inode whose birth this shard records is known to exist */
     bool used;     /* since the eviction hand last passed it */
     struct value *next_kept;
+    struct value_lease lease;
     uint64_t id;
     struct paxos_ballot ballot;
     struct paxos_history history;
@@ -55,12 +56,15 @@ struct value *register_cached(struct fs *fs, uint64_t id); /* possibly stale, or
 void register_cache(struct fs *fs, struct value *value);
 /* Moves a cached register to the larger cache, from which a run of other registers does not evict it. */
 void register_keep(struct fs *fs, uint64_t id);
+void register_keep_leased(struct fs *fs, uint64_t id); /* the same, until it changes */
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
 /* Also makes sure that no change from before the epoch takes effect later. */
 err_t register_read_final(struct fs *fs, uint64_t id, uint32_t epoch, struct value **value);
 /* Reads concurrently. The caller drops all values, also after an error. */
 err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struct value **values);
+/* The same through read leases, for registers that rarely change. It may not learn of a new epoch. */
+err_t register_read_leased(struct fs *fs, const uint64_t *ids, size_t count, struct value **values);
 /* E_CONFLICT: the register no longer holds `expected`, and the change will never take effect. `result` may be NULL. */
 err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, struct terms terms,
                     struct value **result);

@@ -75,7 +75,7 @@ err_t rpc_wait(struct call *call, uint64_t deadline)
     return call->err;
 }
 
-static void complete(struct fs *fs, uint64_t id, err_t err, struct buffer *reply)
+static void complete(struct fs *fs, uint64_t id, err_t err, const struct envelope *reply)
 {
     for (struct call **link = &fs->rpc.pending; *link; link = &(*link)->next) {
         struct call *call = *link;
@@ -83,7 +83,8 @@ static void complete(struct fs *fs, uint64_t id, err_t err, struct buffer *reply
             *link = call->next;
             call->pending = false;
             call->err = err;
-            call->reply = buffer_hold(reply);
+            call->reply = reply ? buffer_hold(reply->body) : NULL;
+            call->object = reply ? reply->header.object : 0;
             host_wake(call->answered);
             return;
         }
@@ -144,7 +145,7 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
         rpc_set_suspect(fs, reply->header.store, err == E_IO);
     }
     fs->rpc.missed_write |= err == E_IO || err == E_STALE_FENCE;
-    complete(fs, reply->header.call, err, reply->body);
+    complete(fs, reply->header.call, err, reply);
     envelope_free(reply);
 }
 
@@ -160,6 +161,10 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         sweep_serve(fs, &request->header);
     } else if (request->header.op == RPC_LOW_SPACE) {
         fs->accounts.is_warned = true;
+    } else if (request->header.op == RPC_RECALL) {
+        leases_serve_recall(fs, request);
+    } else if (request->header.op == RPC_RELEASE) {
+        grantor_serve_release(fs, request);
     }
     rpc_make_reply(request, err, reply);
     rpc_send(fs, request);
@@ -172,7 +177,7 @@ void rpc_receive(struct fs *fs, struct envelope *envelope)
     if (envelope->header.op == RPC_REPLY)
         receive_reply(fs, envelope);
     else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT ||
-             envelope->header.op == RPC_LOW_SPACE)
+             (envelope->header.op >= RPC_LOW_SPACE && envelope->header.op <= RPC_RELEASE))
         serve_node_request(fs, envelope);
     else
         replica_submit(fs, envelope);

@@ -32,6 +32,7 @@ struct call {
     bool pending;
     err_t err; /* E_TIMED_OUT while pending */
     struct buffer *reply;
+    uint64_t object; /* in the reply's header */
 };
 
 /* One request to the replicas of an object. Sets of replicas are bit masks. */

@@ -4,6 +4,7 @@
  *   - Allocation does not fail: without memory the server ends, and the supervisor restarts it. */
 #include "shoal/server.h"
 
+#include <abi/hardware_clock.h>
 #include <base/format.h>
 #include <os/log.h>
 #include <os/sync.h>
@@ -148,6 +149,11 @@ uint64_t mirrors_bytes_max(void)
 uint64_t host_now(void)
 {
     return os_clock(CLOCK_ID_MONOTONIC_NS);
+}
+
+struct host_clocks host_clocks(struct fs *fs)
+{
+    return (struct host_clocks){host_now(), os_syscall(SYS_clock, CLOCK_ID_HARDWARE_S, 0, 0, 0, 0, 0).value};
 }
 
 uint64_t host_calendar_time(void)

@@ -169,7 +169,7 @@ err_t acceptor_serve(struct store *s, const struct envelope *request, struct buf
 {
     struct paxos_ballot ballot;
     struct slice body = buffer_slice(request->body), returned = NO_BYTES;
-    enum rpc_op op = request->header.op;
+    enum rpc_op op = request->header.op == RPC_READ_LEASED ? RPC_READ : request->header.op;
     uint64_t id = request->header.object;
     if (op == RPC_SCAN_REGISTERS)
         return scan(s, id, body, reply);

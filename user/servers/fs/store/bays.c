@@ -31,7 +31,7 @@ void bay_add(struct fs *fs)
 {
     ASSERT(fs->bay_count < BAYS_MAX);
     struct bay *bay = &fs->bays[fs->bay_count];
-    *bay = (struct bay){.fs = fs, .index = fs->bay_count};
+    *bay = (struct bay){.fs = fs, .index = fs->bay_count, .added_at = host_now()};
     fs->bay_count++;
     if (bay->index)
         replica_start(bay);

@@ -8,12 +8,16 @@
 struct bay {
     struct fs *fs;
     uint32_t index;
+    uint64_t added_at;
 
     struct {
         bool started, has_tried; /* its task; to mount */
         struct queue inbox, background;
         uint32_t background_count;
-        struct queue unmarked; /* replies that wait for the mark */
+        struct queue unmarked;         /* replies that wait for the mark */
+        struct queue deferred;         /* requests that wait for read leases to end */
+        uint64_t deferred_until;       /* when they are examined again */
+        uint64_t unknown_leases_until; /* of those that the store granted under another server */
         struct event arrived, drained, committed, mark_wanted;
         struct store *store;     /* NULL until the task has started */
         uint64_t transfer_began; /* 0: none is in flight */

@@ -5,7 +5,8 @@
  * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
  * 3. A store that the ring has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only after
  *    every member has verified all of its objects on all their replicas.
- * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns. */
+ * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns.
+ * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it. */
 #include "store/replica.h"
 #include "accounts/reserve.h"
 #include "heal/heal.h"
@@ -22,6 +23,7 @@
 struct replica {
     struct store store;
     uint64_t mount_after;
+    uint64_t last_mounted; /* the id of a store */
     err_t mount_error;
     bool upgrades; /* that task was started */
 };
@@ -65,6 +67,14 @@ static bool needs_erasing(const struct store *s)
     return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !bays_missing(s->fs, &ring->current);
 }
 
+/* A disk that the first attempt mounts has been here since its bay was added. */
+static void await_unknown_leases(const struct store *s)
+{
+    struct bay *bay = s->bay;
+    if (s->state.volume || s->state.doubt_count)
+        bay->replica.unknown_leases_until = (bay->replica.has_tried ? host_now() : bay->added_at) + LEASE_GRANTED;
+}
+
 static void prepare_store(struct replica *r)
 {
     struct store *s = &r->store;
@@ -79,6 +89,10 @@ static void prepare_store(struct replica *r)
         err = store_erase(s);
     }
     bay->replica.awaits_erasing = needs_erasing(s);
+    if (s->format && s->id != r->last_mounted) {
+        r->last_mounted = s->id;
+        await_unknown_leases(s);
+    }
     bay->replica.has_tried = true;
     if (s->id != previous && fs->ring) {
         bay->sweep.swept_epoch = 0;
@@ -217,6 +231,43 @@ static void read_ahead(struct store *s, const struct queue *queue)
     }
 }
 
+/* Takes the request if it must wait. */
+static bool defer(struct bay *bay, struct envelope *request)
+{
+    const uint64_t until = grantor_make_way(bay, request);
+    if (!until)
+        return false;
+    if (bay->replica.deferred.bytes > 2 * inbox_bytes_max()) {
+        rpc_make_reply(request, E_IO, NULL);
+        rpc_send(bay->fs, request);
+        return true;
+    }
+    bay->replica.deferred_until = bay->replica.deferred.first ? min64(bay->replica.deferred_until, until) : until;
+    queue_push(&bay->replica.deferred, request);
+    return true;
+}
+
+static uint64_t deferred_due_at(const struct bay *bay)
+{
+    return bay->replica.deferred.first ? bay->replica.deferred_until : DEADLINE_NEVER;
+}
+
+/* They go first, so that no reader takes a new lease before them. */
+static void resume_deferred(struct bay *bay)
+{
+    if (!bay->replica.deferred.first || host_now() < bay->replica.deferred_until)
+        return;
+    struct queue waiting = bay->replica.deferred, ready = {0};
+    struct envelope *request;
+    bay->replica.deferred = (struct queue){0};
+    while ((request = queue_pop(&waiting)))
+        if (!defer(bay, request))
+            queue_push(&ready, request);
+    while ((request = queue_pop(&bay->replica.inbox)))
+        queue_push(&ready, request);
+    bay->replica.inbox = ready;
+}
+
 /* Returns how many it has served. */
 static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
 {
@@ -233,11 +284,15 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
             replica_submit(fs, envelope);
             continue;
         }
+        if (defer(bay, envelope))
+            continue;
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
         read_ahead(s, queue);
         s->source = envelope->header.op == RPC_PUT && queue->first ? envelope->body : NULL;
         err_t err = serve(s, envelope, &reply);
         s->source = NULL;
+        if (envelope->header.op == RPC_READ_LEASED)
+            envelope->header.object = err ? 0 : grantor_grant(bay, envelope);
         if (err == E_FULL)
             sweep_request_in(bay, SWEEP_AUDIT); /* it may find garbage */
         bool awaits_mark = (envelope->header.op == RPC_MARK || envelope->header.op == RPC_COMPARE) && !err;
@@ -277,13 +332,15 @@ static void replica_task(struct bay *bay)
     for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at = min64(commit_at, ledger_due_at(s));
-        while (!bay->replica.inbox.first && !bay->replica.background.first && host_now() < wake_at)
-            host_wait(&bay->replica.arrived, wake_at);
+        while (!bay->replica.inbox.first && !bay->replica.background.first &&
+               host_now() < min64(wake_at, deferred_due_at(bay)))
+            host_wait(&bay->replica.arrived, min64(wake_at, deferred_due_at(bay)));
         if (host_now() >= commit_at) {
             store_commit(s);
             commit_at = DEADLINE_NEVER;
         }
         prepare_store(&r);
+        resume_deferred(bay);
         const uint32_t turns = 1 + serve_batch(s, &bay->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
         if (bay->replica.background.first) {
             const uint32_t served = serve_batch(s, &bay->replica.background, turns);
@@ -294,6 +351,7 @@ static void replica_task(struct bay *bay)
         if (!s->failed)
             ledger_count_some(s);
         if (s->failed) {
+            grantor_recall_all(bay->fs); /* the disk may turn up on another node */
             store_close(s);
             r.mount_after = host_now() + REMOUNT_DELAY;
         }

@@ -34,7 +34,8 @@ static void add_activity(const struct store *s, struct report *report)
         report->row.activity = FS_REPAIR;
     if (bay->sweep.wants_scrub && !report->row.activity)
         report->row.activity = FS_SCRUB;
-    if (!s->state.doubt_count)
+    const bool awaits_leases = s->fs->ring && ring_changing(s->fs->ring) && grantor_has_older_leases(bay);
+    if (!s->state.doubt_count && !awaits_leases)
         report->swept_epoch = bay->sweep.swept_epoch;
     if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
         report->flags |= REPORT_IN_DOUBT;

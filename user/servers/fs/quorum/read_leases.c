@@ -1,0 +1,135 @@
+/* The holder of read leases. A lease is a store's promise that it would answer a read as it did before. So leases from
+ * a quorum that agreed are as good as a new read, and registers stay linearizable.
+ *
+ * 1. A store accepts no value for a leased register until each holder has released it, or the holder's term has ended.
+ * 2. All leases between two nodes share one term. Each grant renews it, also after it has ended. The holder counts the
+ *    term from its request, and the grantor from its answer.
+ * 3. The holder measures the term on the hardware clock too, since the monotonic one stops in a paused machine.
+ * 4. The grantor numbers its recalls to a holder, from a random start. Grants and recalls carry that serial. A holder
+ *    that sees an unexpected one has missed a recall or a restart, and drops all leases from that grantor.
+ * 5. A holder ignores a grant if a recall from that node has arrived since it asked.
+ * 6. A writer gives up its own lease, and those that it has asked for. They need no recall, unless it has asked for
+ *    another since it sent the accept.
+ * 7. Leases are not stored. A store that may have granted some under another server accepts nothing for one term.
+ * 8. A lease holds in one epoch. While the members change, a store counts as swept only once the leases of earlier
+ *    epochs have ended. So the quorum of every valid lease intersects every quorum that can choose a value. */
+#include "quorum/register.h"
+
+#define LEVEL_POLL (10 * SECOND)
+
+struct grantor {
+    uint64_t serial, volume;
+    uint32_t epoch;
+    uint64_t dropped, recalled;  /* when all its leases were; when its last recall came */
+    struct lease_moment renewed; /* the start of the term */
+};
+
+/* Valid until the next call. */
+static struct grantor *grantor_of(struct fs *fs, uint16_t node)
+{
+    array_grow(&fs->held.grantors, (node + 1ull) * sizeof(struct grantor));
+    return (struct grantor *)fs->held.grantors.at + node;
+}
+
+bool leases_are_enabled(struct fs *fs)
+{
+    if (fs->level < LEVEL_READ_LEASES && host_now() >= fs->held.level_due_at) {
+        fs->held.level_due_at = host_now() + LEVEL_POLL;
+        return fs_has_level(fs, LEVEL_READ_LEASES);
+    }
+    return fs->level >= LEVEL_READ_LEASES;
+}
+
+struct lease_moment leases_now(struct fs *fs)
+{
+    return (struct lease_moment){fs_token(fs), host_clocks(fs)};
+}
+
+static bool is_of_ring(const struct grantor *grantor, const struct ring *ring)
+{
+    return grantor->epoch == ring->epoch && grantor->volume == ring->volume;
+}
+
+static bool is_in_term(struct host_clocks start, struct host_clocks now)
+{
+    if (!now.hardware_s || now.hardware_s - start.hardware_s >= LEASE_HELD_S)
+        return false;
+    return now.monotonic - start.monotonic < LEASE_HELD_S * SECOND;
+}
+
+bool leases_cover(struct fs *fs, const struct value *value, struct lease_moment now)
+{
+    for (uint32_t i = 0; i < value->lease.count; i++) {
+        const struct grantor *grantor = grantor_of(fs, value->lease.grantors[i]);
+        if (value->lease.taken < grantor->dropped || !is_of_ring(grantor, fs->ring))
+            return false;
+        if (!is_in_term(grantor->renewed.clocks, now.clocks))
+            return false;
+    }
+    return value->lease.taken != 0;
+}
+
+static bool renew(struct fs *fs, struct grantor *grantor, uint64_t serial, struct lease_moment asked)
+{
+    if (!serial || asked.token < grantor->recalled)
+        return false;
+    if (serial != grantor->serial || !is_of_ring(grantor, fs->ring))
+        *grantor = (struct grantor){serial, fs->ring->volume, fs->ring->epoch, fs_token(fs), grantor->recalled, asked};
+    else if (asked.token > grantor->renewed.token)
+        grantor->renewed = asked;
+    return true;
+}
+
+/* An empty register gets no lease, because it is purged without a recall. */
+void leases_take(const struct fanout *read, uint32_t agreeing, struct lease_moment asked, struct value *value)
+{
+    struct fs *fs = read->fs;
+    struct value_lease lease = {0};
+    uint32_t granted = 0;
+    if (read->header.epoch != fs->ring->epoch || !value->stored.bytes)
+        return;
+    for (uint32_t i = 0; i < read->placement.count; i++) {
+        const uint16_t node = read->placement.replicas[i].node;
+        if (agreeing >> i & 1 && renew(fs, grantor_of(fs, node), read->calls[i].object, asked)) {
+            lease.grantors[lease.count++] = node;
+            granted |= 1u << i;
+        }
+    }
+    for (uint32_t i = 0; i < read->placement.count; i++) /* two replicas can be on one node */
+        if (read->calls[i].object != grantor_of(fs, read->placement.replicas[i].node)->serial)
+            granted &= ~(1u << i);
+    if (!paxos_is_quorum(read->placement.config, granted) ||
+        asked.token < fs->held.written[value->id % OWN_WRITE_SLOTS])
+        return;
+    lease.taken = fs_token(fs);
+    value->lease = lease;
+    register_keep_leased(fs, value->id);
+}
+
+static void drop_lease(struct fs *fs, uint64_t id)
+{
+    struct value *value = register_cached(fs, id);
+    if (value)
+        value->lease = (struct value_lease){0};
+    value_drop(value);
+}
+
+void leases_give_up(struct fs *fs, uint64_t id)
+{
+    fs->held.written[id % OWN_WRITE_SLOTS] = fs_token(fs);
+    drop_lease(fs, id);
+}
+
+void leases_serve_recall(struct fs *fs, const struct envelope *recall)
+{
+    uint64_t serial;
+    if (!slice_get(buffer_slice(recall->body), &serial, sizeof serial))
+        return;
+    struct grantor *grantor = grantor_of(fs, (uint16_t)recall->node);
+    grantor->recalled = fs_token(fs);
+    if (serial != grantor->serial + 1 || recall->header.object == EVERY_REGISTER)
+        grantor->dropped = grantor->recalled;
+    grantor->serial = serial;
+    drop_lease(fs, recall->header.object);
+    rpc_notify(fs, recall->node, (struct rpc_header){.op = RPC_RELEASE, .object = serial}, NULL);
+}
