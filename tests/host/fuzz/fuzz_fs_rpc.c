@@ -35,7 +35,7 @@ static uint64_t digest_of_registers(struct store *s)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
-    static struct fs fs = {.sweep.mends = true};
+    static struct fs fs = {.mender.mends = true};
     struct input in = {data, bytes};
     if (!fs.bay_count)
         bay_add(&fs);
@@ -52,6 +52,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     MUST(store_mount(&s) == E_OK && !s.state.doubt_count && digest_of_registers(&s) == digest);
     store_close(&s);
     array_free(&s.bad_chunks);
-    array_free(&fs.sweep.noted);
+    array_free(&fs.mender.noted);
     return 0;
 }
