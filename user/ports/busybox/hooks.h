@@ -28,3 +28,6 @@ char *shell_plain_text(char *text);
 /* redirect.c: commits what was written to the descriptor. If that fails, the command's final status is not 0. */
 void shell_end_redirection(int fd);
 int shell_final_status(int status);
+
+/* xattrs.c: returns 0, or -1 with errno. It may make the copy writable, so the caller sets the mode afterwards. */
+int shell_copy_xattrs(const char *source, const char *copy);
