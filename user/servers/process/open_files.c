@@ -10,13 +10,29 @@
 
 #define DESCRIPTORS_MAX (1u << HANDLE_INDEX_BITS)
 
+/* The first process of its login, task or `allow` command. */
+static const struct child *first_of_user(const struct child *c)
+{
+    while (c && c->tree && c->tree->user == c->user)
+        c = c->tree;
+    return c;
+}
+
+/* A descriptor has the rights of whoever opened it. Many people share the user role, and an admin may start a program
+ * in that role with its own terminal and files. */
+static bool caller_may_take(const struct request *r, const struct child *c)
+{
+    return caller_may_signal(r, c) && !r->remote &&
+           (caller_user(r) != OWNER_USER_ROLE || first_of_user(child_calling(r)) == first_of_user(c));
+}
+
 static err_t find_files(const struct request *r, uint32_t pid, const struct child **child_out, struct shown_files *out)
 {
     uint64_t magic;
     const struct child *c = *child_out = child_shown(r, pid);
     if (!c)
         return pid < PROCESS_SERIAL_FIRST ? E_NOT_SUPPORTED : E_NOT_FOUND;
-    if (!caller_may_signal(r, c) || r->remote)
+    if (!caller_may_take(r, c))
         return E_ACCESS;
     const bool shows = child_read(c, PROCESS_PARTS_VA, &magic, sizeof magic) && magic == PROCESS_PARTS_MAGIC &&
                        child_read(c, SHOWN_FILES_VA, out, sizeof *out) && out->descriptors;
