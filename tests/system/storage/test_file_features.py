@@ -19,7 +19,7 @@ PLACES = ["/shoal/tmp", HOME, "/var"]
 @pytest.fixture(scope="module")
 def cluster():
     with booted("test_file_features", 2, mem=256) as started:
-        add_image(started, "box", debian_image((*SHELL, "rsync")))
+        add_image(started, "box", debian_image((*SHELL, "inotify-tools", "lsof", "rsync")))
         yield started
 
 
@@ -91,3 +91,35 @@ def test_a_task_moves_with_attributes_and_unnamed_files(cluster, ann):
     shell(cluster, f"job move mover {3 - node}")
     assert ann("touch gate; job wait mover; job logs --all --stdout mover").stdout.decode().split()[-13:] == [
         "waiting", *["kept"] * 6, *["unnamed"] * 3, *["text"] * 3]
+
+
+def test_debians_tools_work_in_a_home_whose_folders_are_being_renamed(ann):
+    ok(ann.copy(TOP / "tests/system/programs/linux/renamed_home.sh", "renamed_home.sh"))
+    assert inside(ann, f"bash {HOME}/renamed_home.sh {HOME} 20") == "all done\n"
+
+
+def test_shoals_mv_and_cp_keep_attributes(ann):
+    assert ok(ann("""set -e; mkdir /tmp/marked; cd /tmp/marked; touch file; mkfifo pipe; ln -s nowhere link
+        file_features mark kept . file; chmod 444 file; cd; mv /tmp/marked .; cp -a marked /tmp; cp marked/file plain
+        file_features show /tmp/marked /tmp/marked/file plain; stat -c %a /tmp/marked/file""")) == "kept\nkept\n-\n444\n"
+
+
+def test_the_user_role_gets_no_descriptors_of_another_login(cluster):
+    as_user = "allow status read nodes -- image run box sh -c"
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", f"{as_user} 'echo $$; read line'"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as admin:
+        pid = int(admin.stdout.readline())
+        assert b"Permission denied" in cluster.ssh(1, f"{as_user} 'true < /proc/{pid}/fd/0'").stderr
+    assert ok(cluster.ssh(1, f"echo own | {as_user} 'cat /proc/$$/fd/0; true'")) == "own\n"
+
+
+@pytest.mark.parametrize("top", ["data", "var"])
+def test_a_changed_root_outlasts_a_stored_checkpoint_and_a_rename(cluster, top):
+    script = f"""cd /{top}; mkdir jail; mkfifo jail/gate
+        ldd /bin/sh | grep -o '/[^ ]*' | xargs cp --parents -t jail /bin/sh
+        chroot jail /bin/sh -c 'echo waiting; read line < /gate; cd ..; /bin/sh -c "echo /g*"' &
+        until [ -e /data/{top}.resumed ]; do sleep 0.2; done; mv jail renamed; echo > renamed/gate; wait $!"""
+    ok(cluster.ssh(1, f"run --job --name {top} --checkpoint 1h --image box sh -ec {shlex.quote(script)}"))
+    cluster.wait_until(lambda: shell(cluster, f"job logs {top}"), "the task waits", HANG_S)
+    shell(cluster, f"job suspend {top} && job resume {top} && touch /data/{top}.resumed")
+    assert shell(cluster, f"job wait {top} > /dev/null; job logs {top}").split() == ["waiting", "/gate"]
