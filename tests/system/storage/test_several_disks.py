@@ -49,6 +49,19 @@ def test_a_large_second_disk_adds_room_and_is_drained(start, tmp_path):
     run(cluster, 1, "fs check")
 
 
+def test_a_disk_joins_after_its_blank_check(start, tmp_path):
+    disks = attach(tmp_path, "checked", 4 << 40) + attach(tmp_path, "added", 64 << 20)
+    cluster = start(nodes=1, diskless=[1], conf=[(0, "disk = auto"), (0, "genesis = yes")],
+                    node_settings={"1": {"extra": disks}})
+    cluster.wait_quorum([1], HANG_S)
+    assert "blank check" in run(cluster, 1, "disk list")
+    run(cluster, 1, "disk init --yes added && echo kept >/data/file")
+    wait_stores(cluster, 1)
+    run(cluster, 1, "disk init --yes checked")
+    wait_stores(cluster, 2)
+    assert run(cluster, 1, "cat /data/file") == "kept\n"
+
+
 def test_a_disk_and_then_a_node_are_lost_under_writes(start, tmp_path):
     written, stop = [], threading.Event()
 

@@ -61,7 +61,7 @@ struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* NULL: it is not th
 
 const char *host_disk_name(struct fs *fs, uint32_t bay);
 /* These block. Transfers are whole 4 KiB blocks, 64 KiB at most. */
-err_t host_disk_count(struct fs *fs, uint32_t *count); /* looks for new ones; at most BAYS_MAX */
+err_t host_disk_count(struct fs *fs, uint32_t *count); /* at most BAYS_MAX. E_AGAIN: more will follow */
 err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory);
 err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes);
 err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes);

@@ -22,6 +22,7 @@ struct disk {
 
 static struct disk disks[BAYS_MAX];
 static uint32_t disk_count;
+static bool is_checking; /* a disk will get its data partition later */
 static uint8_t *memory;
 static uint64_t memory_bytes;
 
@@ -52,11 +53,14 @@ static err_t list_disks(handle_t server, bool is_seen[BAYS_MAX])
         TRY(UNLOCKED(disks_open(server, DISK_DEADLINE, DISK_ROLE_DATA, 0, &first, NULL)));
         os_handle_close(first);
     }
-    for (uint32_t index = 0, bytes;; index++) {
+    for (uint32_t index = 0, checking = 0, bytes;; index++) {
         struct disk_row row;
         const err_t err = UNLOCKED(disks_list(server, DISK_DEADLINE, index, &row, sizeof row, &bytes));
-        if (err)
+        if (err) {
+            is_checking = checking > 0;
             return err == E_NOT_FOUND ? E_OK : err;
+        }
+        checking += row.in_use && row.content == DISK_CHECKING;
         if (row.in_use && row.partition_bytes[DISK_ROLE_DATA])
             note_disk(index, &row, is_seen);
     }
@@ -69,12 +73,14 @@ err_t host_disk_count(struct fs *fs, uint32_t *count)
     const err_t err = memory ? E_OK : list_disks(server, (bool[BAYS_MAX]){0});
     os_handle_close(server);
     *count = disk_count;
+    if (!err && is_checking)
+        return E_AGAIN;
     return err == E_NOT_FOUND ? E_OK : err;
 }
 
 const char *host_disk_name(struct fs *fs, uint32_t bay)
 {
-    return disks[bay].name;
+    return bay < disk_count ? disks[bay].name : "no disk";
 }
 
 static err_t open_partition(handle_t server, uint32_t bay, uint64_t *bytes)

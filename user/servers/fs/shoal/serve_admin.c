@@ -63,7 +63,8 @@ static err_t on_scan(struct request *r, const struct fs_scan_in *in, struct fs_s
     const struct store *first = the_fs.bays[0].replica.store;
     if (!first)
         return E_OK;
-    return first->in_memory ? E_BUSY : bays_scan(&the_fs);
+    const err_t err = first->in_memory ? E_BUSY : bays_scan(&the_fs);
+    return err == E_AGAIN ? E_OK : err;
 }
 
 static err_t on_drain(struct request *r, const struct fs_drain_in *in, struct fs_drain_out *out)

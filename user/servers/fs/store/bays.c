@@ -74,15 +74,15 @@ uint64_t bay_memory_bytes(const struct bay *bay)
 
 err_t bays_scan(struct fs *fs)
 {
-    uint32_t count;
+    uint32_t count = 0;
     if (!fs_has_level(fs, LEVEL_SEVERAL_DISKS))
         return E_NOT_SUPPORTED;
-    TRY(host_disk_count(fs, &count));
+    const err_t err = host_disk_count(fs, &count);
     while (fs->bay_count < count) {
         bay_add(fs);
         fs->rpc.missed_write = true; /* so that the manager looks */
     }
-    return E_OK;
+    return err;
 }
 
 static void scan_task(struct fs *fs)
