@@ -37,14 +37,18 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
                       .st_dev = a->device,
                       .st_ino = a->inode,
                       .st_nlink = (nlink_t)a->links,
-                      .st_uid = ids_shown(a->user, geteuid()),
-                      .st_gid = ids_shown(a->group, getegid()),
+                      .st_uid = a->user,
+                      .st_gid = a->group,
                       .st_size = (off_t)a->bytes,
                       .st_blksize = a->device == FILE_DEVICE_DATA ? IPC_LENT_MAX : PAGE_BYTES,
                       .st_blocks = (blkcnt_t)((a->allocated_bytes + 511) / 512),
                       .st_atim = timespec_of(a->accessed_ns),
                       .st_mtim = timespec_of(a->modified_ns),
                       .st_ctim = timespec_of(a->changed_ns)};
+    if (ids_are_changed()) {
+        status->st_uid = ids_shown(a->user, geteuid());
+        status->st_gid = ids_shown(a->group, getegid());
+    }
     if (S_ISCHR(status->st_mode))
         status->st_rdev = makedev(DEVICE_MAJOR(device_of_inode(a->inode)), DEVICE_MINOR(device_of_inode(a->inode)));
     return 0;

@@ -114,10 +114,15 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
     return err;
 }
 
+static bool is_in_dev(const char *path)
+{
+    return path[0] == '/' && path[1] == 'd' && strncmp(path, "/dev/", 5) == 0;
+}
+
 int file_descriptor_named(const char *path)
 {
     static const char *const standard[] = {"stdin", "stdout", "stderr"};
-    if (!path || strncmp(path, "/dev/", 5) != 0)
+    if (!path || !is_in_dev(path))
         return -1;
     const char *name = path + 5;
     for (int fd = 0; fd < 3; fd++)
@@ -132,6 +137,8 @@ int file_descriptor_named(const char *path)
 
 bool tty_is_path(const char *path)
 {
+    if (!is_in_dev(path))
+        return false;
     return strcmp(path, "/dev/tty") == 0 || strcmp(path, "/dev/ptmx") == 0 || strncmp(path, "/dev/pts/", 9) == 0;
 }
 

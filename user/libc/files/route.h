@@ -6,7 +6,7 @@
 #include "libc.h"
 
 #define IS_UNDER(path, directory)                                                                                      \
-    (strncmp(path, directory, sizeof(directory) - 1) == 0 &&                                                           \
+    ((path)[0] && (path)[1] == (directory)[1] && strncmp(path, directory, sizeof(directory) - 1) == 0 &&               \
      ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
 
 /* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there. */

@@ -25,7 +25,7 @@ static uint32_t node_take(struct memfs *fs)
 
 static uint32_t hash_of(uint32_t dir, const char *name, size_t bytes)
 {
-    return crc32c(crc32c(0, &dir, sizeof dir), name, bytes);
+    return crc32c(dir * 0x9e3779b1u, name, bytes);
 }
 
 static void mark_modified(struct memfs_node *node, uint64_t now_ns)
