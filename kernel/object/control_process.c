@@ -20,7 +20,7 @@ err_t control_PROCESS_INFO(struct control *c)
     struct process_info info = {
         .serial = p->object.serial,
         .cause = p->cause,
-        .code = p->ended ? p->code : 0,
+        .code = p->ending && !p->ended ? 0 : p->code,
         .threads = p->live_threads,
         .handles = p->handles.used,
         .memory_bytes = resident_bytes,
@@ -56,11 +56,9 @@ err_t control_PROCESS_GRANT(struct control *c)
         err = handle_reserve(p, 1);
     if (err != E_OK)
         return err;
-    struct handle_ref r;
-    if (e->object->type == OBJECT_REPLY)
-        r = handle_take(c->self, (handle_t)c->a);
-    else
-        r = handle_ref_make(e->object, e->gate, e->rights & (uint32_t)c->b);
+    struct handle_ref r = e->object->type == OBJECT_REPLY
+                              ? handle_take(c->self, (handle_t)c->a)
+                              : handle_ref_make(e->object, e->gate, e->rights & (uint32_t)c->b);
     process_note_lock(p, r.object);
     c->value = handle_install(p, &r);
     return E_OK;
@@ -103,11 +101,10 @@ err_t control_PROCESS_FAULTS(struct control *c)
 
 err_t control_PROCESS_NAME(struct control *c)
 {
-    struct process *p = process_of(c);
     char name[PROCESS_NAME_MAX + 1] = {0};
     err_t err = process_name_decode(c->a, c->b, name);
     if (err == E_OK)
-        __builtin_memcpy(p->name, name, sizeof(p->name));
+        __builtin_memcpy(process_of(c)->name, name, sizeof name);
     return err;
 }
 
@@ -152,9 +149,7 @@ err_t control_PROCESS_REPLACE(struct control *c)
 {
     struct process_replace request;
     struct process *image;
-    if (process_of(c) != c->self)
-        return E_INVALID;
-    err_t err = copy_from_user(&request, c->a, sizeof(request));
+    err_t err = process_of(c) == c->self ? copy_from_user(&request, c->a, sizeof(request)) : E_INVALID;
     if (err == E_OK)
         err = handle_object(c->self, request.image, OBJECT_PROCESS, RIGHT_MANAGE, &image);
     return err == E_OK ? process_replace(image, &request) : err;

@@ -120,13 +120,11 @@ static void release_shell_extras(struct process *p)
 static void report_end(const struct process *p)
 {
     if (p->cause == EXIT_FAULT)
-        klog("process %llu '%s', label %llu: ended by fault %u at %llx, ip %llx", (unsigned long long)p->object.serial,
-             p->name, (unsigned long long)p->object.budget->label, p->code, (unsigned long long)p->fault_address,
-             (unsigned long long)p->fault_ip);
+        klog("process %lu '%s', label %lu: ended by fault %u at %lx, ip %lx", p->object.serial, p->name,
+             p->object.budget->label, p->code, p->fault_address, p->fault_ip);
     else if (p->cause == EXIT_MEMORY)
-        klog("process %llu '%s', label %llu: out of memory at %llx, ip %llx", (unsigned long long)p->object.serial,
-             p->name, (unsigned long long)p->object.budget->label, (unsigned long long)p->fault_address,
-             (unsigned long long)p->fault_ip);
+        klog("process %lu '%s', label %lu: out of memory at %lx, ip %lx", p->object.serial, p->name,
+             p->object.budget->label, p->fault_address, p->fault_ip);
     if (p->vital)
         panic("%s ended: cause %u code %u", p->name, p->cause, p->code);
 }

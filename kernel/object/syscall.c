@@ -1,4 +1,5 @@
 /* The way in: from number to function. */
+#include <abi/core.h>
 #include <abi/syscall.h>
 #include <kernel/fault_report.h>
 #include <kernel/memory.h>
@@ -70,18 +71,6 @@ void syscall_dispatch(struct trap_frame *f)
 
 /* ---- faults of user code ---- */
 
-static void fault_ends_process(struct trap_frame *f, uint32_t cause, uint32_t code, uint64_t address)
-{
-    struct process *p = thread_current()->process;
-    if (p->ending)
-        return;
-    p->fault_address = address;
-    p->fault_ip = f->rip;
-    if (cause == EXIT_FAULT)
-        fault_report(f, code, address);
-    process_kill(p, cause, code);
-}
-
 void trap_user_fault(struct trap_frame *f, enum fault_kind kind, uint64_t address, uint64_t error)
 {
     struct thread *t = thread_current();
@@ -91,6 +80,11 @@ void trap_user_fault(struct trap_frame *f, enum fault_kind kind, uint64_t addres
         return;
     if (!(error & FAULT_NO_MEMORY))
         ipc_fault(t, words, &resume);
-    if (!resume)
-        fault_ends_process(f, error & FAULT_NO_MEMORY ? EXIT_MEMORY : EXIT_FAULT, kind, address);
+    if (resume || t->process->ending || signal_is_crash(t->process->signals.stop_signal))
+        return;
+    t->process->fault_address = address;
+    t->process->fault_ip = f->rip;
+    if (!(error & FAULT_NO_MEMORY))
+        fault_report(f, kind, address);
+    signal_end(t, error & FAULT_NO_MEMORY ? EXIT_MEMORY : EXIT_FAULT, kind);
 }

@@ -1,4 +1,5 @@
 /* Signals: default actions, interrupting waits, and entering and leaving handlers. */
+#include <abi/core.h>
 #include <abi/signal_watch.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
@@ -35,24 +36,36 @@ static void tell_watches(struct process *p, uint64_t kind, uint64_t bits)
     }
 }
 
-static void set_stopped(struct process *p, uint32_t stop_signal)
+static void set_stopped(struct process *p, uint32_t number)
 {
-    if (!p->signals.stop_signal == !stop_signal)
+    if (signal_is_crash(p->signals.stop_signal) || (!p->signals.stop_signal == !number && !signal_is_crash(number)))
         return;
-    p->signals.stop_signal = stop_signal;
+    p->signals.stop_signal = number;
     p->signals.stop_changes++;
     process_update_frozen(p);
     tell_watches(p, WATCH_STOPS, UINT64_MAX);
 }
 
-static void act_by_default(struct process *p, uint32_t number)
+void signal_end(struct thread *t, uint32_t cause, uint32_t code)
 {
-    if (SIGNAL_BIT(number) & (p->signals.ignored | HARMLESS))
-        return;
-    if (SIGNAL_BIT(number) & STOPPING)
+    struct process *p = t->process;
+    const uint32_t number = cause == EXIT_FAULT ? signal_of_fault(code) : code;
+    if (cause == EXIT_MEMORY || !signal_is_crash(number) || !(p->signals.on_stack & STOP_AT_CRASH)) {
+        process_kill(p, cause, code);
+    } else if (!p->ending && !signal_is_crash(p->signals.stop_signal)) {
+        p->code = cause == EXIT_FAULT ? code : 0;
+        t->signals.mask |= MASK_OF_CRASH;
         set_stopped(p, number);
-    else
-        process_kill(p, EXIT_KILLED, number);
+    }
+}
+
+static void act_by_default(struct thread *t, uint32_t number)
+{
+    const uint64_t bit = SIGNAL_BIT(number) & ~(t->process->signals.ignored | HARMLESS);
+    if (bit & STOPPING)
+        set_stopped(t->process, number);
+    else if (bit)
+        signal_end(t, EXIT_KILLED, number);
 }
 
 /* ---- interrupting ---- */
@@ -78,8 +91,7 @@ static void try_interrupt(struct timer *timer)
     if (interruptible(t))
         sched_cancel(t, E_INTERRUPTED);
     sched_poke(t);
-    if (t->signals.retry_ns < RETRY_LAST_NS)
-        t->signals.retry_ns *= 2;
+    t->signals.retry_ns *= t->signals.retry_ns < RETRY_LAST_NS ? 2 : 1;
     timer_arm(timer, time_now_ns() + t->signals.retry_ns, try_interrupt);
 }
 
@@ -94,7 +106,7 @@ void signal_review(struct process *p)
             sched_cancel(t, E_OK);
         for (uint64_t set, detail;
              (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | p->signals.caught));) {
-            act_by_default(p, signal_dequeue(t, set, &detail));
+            act_by_default(t, signal_dequeue(t, set, &detail));
             if (p->ending)
                 return;
         }
@@ -209,7 +221,7 @@ void signal_deliver(struct thread *t)
         stack_good = enter_handler(t, number, 0, detail);
     }
     if (!stack_good)
-        process_kill(t->process, EXIT_KILLED, SIGNAL_SEGV);
+        signal_end(t, EXIT_KILLED, SIGNAL_SEGV);
 }
 
 static bool skip_probe(struct thread *t)

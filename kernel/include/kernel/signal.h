@@ -36,6 +36,7 @@ void signal_set_actions(struct process *p, uint64_t ignored, uint64_t caught);
 err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint64_t *detail_out);
 /* The current thread is about to return to user mode with THREAD_SIGNALLED. */
 void signal_deliver(struct thread *t);
+void signal_end(struct thread *t, uint32_t cause, uint32_t code); /* its process, or stops it; see abi/core.h */
 /* True if a handler takes the current thread's fault. */
 bool signal_fault(enum fault_kind kind, uint64_t address);
 

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core.h"
 #include "ids.h"
 #include "process.h"
 
@@ -46,6 +47,8 @@ void limits_start(void)
         return;
     memcpy(limits, from->limits, sizeof from->limits);
     umask(from->umask);
+    if (limit_of(RLIMIT_CORE))
+        core_limit_changed();
     const char *rest = (const char *)&from->descriptors[from->descriptor_count];
     if (rest + sizeof more > (const char *)os_startup() + os_startup()->bytes)
         return;
@@ -126,6 +129,8 @@ int setrlimit(int resource, const struct rlimit *limit)
     limits[resource] = *limit;
     if (resource == RLIMIT_CPU)
         limits_apply(os_process());
+    if (resource == RLIMIT_CORE)
+        core_limit_changed();
     return 0;
 }
 

@@ -1,4 +1,5 @@
 /* Waiting for children. The process server keeps the family relations. */
+#include <abi/core.h>
 #include <fcntl.h>
 #include <idl/process.h>
 #include <shoal/runtime.h>
@@ -14,13 +15,15 @@ _Static_assert(WNOHANG == WAIT_POLL && WSTOPPED == WAIT_STOPPED && WEXITED == WA
 
 static int status_of(uint32_t cause, uint32_t code)
 {
+    const int dumped = code & CODE_DUMPED ? WCOREDUMP(~0) : 0;
+    code &= ~CODE_DUMPED;
     switch (cause) {
     case EXIT_EXITED:
         return (int)(code & 0xff) << 8;
     case EXIT_KILLED:
-        return code && code < 127 ? (int)code : SIGKILL;
+        return code && code < 127 ? (int)code | dumped : SIGKILL;
     case EXIT_FAULT:
-        return (int)signal_of_fault(code);
+        return (int)signal_of_fault(code) | dumped;
     case CHANGE_STOPPED:
         return (int)code << 8 | 0x7f;
     case CHANGE_CONTINUED:
@@ -39,7 +42,7 @@ void child_describe(siginfo_t *info, uint32_t cause, uint32_t code)
         info->si_code = cause == EXIT_EXITED ? CLD_EXITED : CLD_STOPPED;
         info->si_status = (int)code;
     } else {
-        info->si_code = CLD_KILLED;
+        info->si_code = code & CODE_DUMPED ? CLD_DUMPED : CLD_KILLED;
         info->si_status = WTERMSIG(status_of(cause, code));
     }
 }
@@ -68,8 +71,8 @@ static int wait_for(pid_t which, int options, struct change *out)
     do {
         server = libc_process_server();
         blocking_begin();
-        err = process_collect(server, DEADLINE_NEVER, which, (uint32_t)options, &out->pid, &out->cause, &out->code,
-                              &out->usage, sizeof out->usage, NULL);
+        err = process_collect(server, DEADLINE_NEVER, which, (uint32_t)options | WAIT_TELL_DUMPED, &out->pid,
+                              &out->cause, &out->code, &out->usage, sizeof out->usage, NULL);
     } while (blocking_end(err) || (err == E_GONE && libc_process_server() != server));
     if (!err && !(options & WNOWAIT))
         add_usage(&out->usage);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "process/core.h"
 #include "process/process.h"
 
 _Static_assert(SIGCHLD == SIGNAL_CHLD && SIGWINCH == SIGNAL_WINCH && NSIG == SIGNAL_COUNT, "the kernel's numbers");
@@ -59,6 +60,12 @@ static struct sigaction exchange(int number, const struct sigaction *action)
     }
     libc_unlock();
     return before;
+}
+
+/* SIGKILL has no action, and its place in `on_stack` is STOP_AT_CRASH. */
+void signal_stop_at_crash(bool on)
+{
+    exchange(SIGKILL, &(struct sigaction){.sa_handler = SIG_DFL, .sa_flags = on ? SA_ONSTACK : 0});
 }
 
 static uint32_t child_options_of(const struct sigaction *action)
@@ -303,10 +310,18 @@ void signal_raise_pipe(void)
     raise(SIGPIPE);
 }
 
+/* Takes no lock, since the caller may hold it. */
+_Noreturn void shoal_signal_die(int number)
+{
+    os_control(os_process(), OP_PROCESS_ACTIONS, ~SIGNAL_BIT(number), 0, on_stack, 0);
+    signals_mask(SIGNAL_BIT(number), 0);
+    os_control(os_self()->handle, OP_THREAD_SIGNAL, (uint64_t)number, 0, 0, 0);
+    os_exit(1, 128 + (uint32_t)number);
+}
+
 _Noreturn void abort(void)
 {
     signals_mask(SIGNAL_BIT(SIGABRT), 0);
     raise(SIGABRT);
-    os_control(os_process(), OP_PROCESS_KILL, EXIT_KILLED, SIGABRT, 0, 0);
-    os_exit(1, 128 + SIGABRT);
+    shoal_signal_die(SIGABRT);
 }

@@ -5,6 +5,7 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/affinity.h>
+#include <shoal/core.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -32,6 +33,7 @@ void proc_publish(void)
     spans[PART_IDS] = (struct process_span){(uint64_t)shoal_inherited_user(), 2 * sizeof(struct shown_ids)};
     struct shown_files *files = (void *)((char *)parts + (SHOWN_FILES_VA - PROCESS_PARTS_VA));
     shoal_show_descriptors(files);
+    shoal_core_set_auxiliary((struct process_span){(uint64_t)layout.auxiliary, layout.auxiliary_bytes});
     files->mappings = (uint64_t)&mapped_files;
     __atomic_store_n(&parts->magic, PROCESS_PARTS_MAGIC, __ATOMIC_RELEASE);
 }

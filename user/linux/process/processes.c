@@ -191,7 +191,8 @@ static int status_to_linux(int status)
 {
     if (WIFCONTINUED(status) || WIFEXITED(status))
         return status;
-    return WIFSTOPPED(status) ? signal_to_linux(WSTOPSIG(status)) << 8 | 0x7f : signal_to_linux(WTERMSIG(status));
+    return WIFSTOPPED(status) ? signal_to_linux(WSTOPSIG(status)) << 8 | 0x7f
+                              : signal_to_linux(WTERMSIG(status)) | WCOREDUMP(status);
 }
 
 LINUX_CALL(wait4, pid_t pid, int *status, unsigned flags, struct rusage *usage)

@@ -3,6 +3,7 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <os/thread.h>
+#include <shoal/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -124,8 +125,7 @@ _Noreturn void signal_die(int number)
 {
     if (tracing)
         trace_note("killed by signal %d", signal_to_linux(number));
-    os_control(os_process(), OP_PROCESS_KILL, EXIT_KILLED, (uint64_t)number, 0, 0);
-    os_exit(1, 128 + (uint32_t)number);
+    shoal_signal_die(number);
 }
 
 /* ---- masks ---- */

@@ -314,6 +314,8 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     c->code = code;
     c->detail = detail;
     c->members++; /* keeps the entry while others are told */
+    if (c->core_partner)
+        crash_partner_ended(c);
     preparation_free(c);
     note_usage(c);
     if ((c->tree_flags & TREE_CONTAINED) && !c->terminating)
@@ -369,6 +371,11 @@ static void check(struct child *c)
         family_check_stop(c);
     else
         child_ended(c, info.cause, info.code, info.cause == EXIT_FAULT ? info.fault_address : 0);
+}
+
+void child_check_soon(const struct child *c)
+{
+    os_signal(server_state.notification, 1ull << child_index(c) % BIT_CHILDREN);
 }
 
 void children_check(uint64_t bits)

@@ -1,6 +1,7 @@
 /* Parents and children: fork, posix_spawn and waitpid. The parent builds the Process itself, on a Budget from here. */
 #include "process.h"
 
+#include <abi/core.h>
 #include <os/syscall.h>
 
 static bool is_process(handle_t handle, struct handle_info *info)
@@ -156,6 +157,8 @@ static err_t collect(struct child *parent, const struct process_wait_in *in, str
         if (!has_report(c, in->options))
             continue;
         *out = change_of(c);
+        if (c->dumped && c->state == CHILD_ENDED && (in->options & WAIT_TELL_DUMPED))
+            out->code |= CODE_DUMPED;
         *usage_out = c->state == CHILD_ENDED ? child_usage(c) : (struct ended_usage){0};
         if (!(in->options & WAIT_KEEP))
             mark_reported(c, parent);
@@ -229,8 +232,11 @@ static void tell_parent(struct child *c)
 void family_check_stop(struct child *c)
 {
     struct process_state state;
-    if (os_control(c->process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0).err ||
-        state.stop_changes == c->stop_changes)
+    if (os_control(c->process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0).err)
+        return;
+    if (signal_is_crash(state.stop_signal))
+        crash_noticed(c, state.stop_signal);
+    if (c->crash_signal || state.stop_changes == c->stop_changes)
         return;
     c->stop_changes = state.stop_changes;
     c->stop_signal = state.stop_signal;

@@ -3,6 +3,7 @@
 #include "process.h"
 
 #include <abi/terminal.h>
+#include <os/process_read.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -56,14 +57,7 @@ err_t serve_pids(struct request *r, const struct process_pids_in *in, struct pro
 
 bool child_read(const struct child *c, uint64_t address, void *to, uint64_t bytes)
 {
-    for (uint64_t done = 0; done < bytes;) {
-        const struct sys_result r =
-            os_control(c->process, OP_PROCESS_READ, address + done, (uint64_t)to + done, bytes - done, 0);
-        if (r.err)
-            return false;
-        done += r.value;
-    }
-    return true;
+    return os_process_read(c->process, address, to, bytes);
 }
 
 static bool find_part(const struct child *c, enum process_part part, struct process_span *span_out)

@@ -77,6 +77,10 @@ struct child {
     handle_t terminal;      /* of the session that it leads */
     handle_t stops;         /* of control.stops */
     char command[64];
+
+    struct child *core_partner; /* a crashed process and the writer of its core file point at each other */
+    uint8_t crash_signal;
+    bool dumped;
 };
 
 /* What `arguments` and `give` have told. */
@@ -167,10 +171,16 @@ void child_forget_if_unwanted(struct child *c);
 void child_owner_gone(struct child *c);
 /* Looks which of the children that share these bits have ended. */
 void children_check(uint64_t bits);
+/* For one that may have crashed before this server watched it. */
+void child_check_soon(const struct child *c);
 /* The label of its Budget below `jobs`. */
 uint64_t child_label(const struct child *c);
 /* The child of a placement, by its fence. */
 struct child *child_by_fence(uint64_t fence);
+
+/* crashes.c */
+void crash_noticed(struct child *c, uint32_t signal);
+void crash_partner_ended(struct child *ended);
 
 /* recover.c */
 /* Stores its relations in the kernel for the next process server. */
@@ -255,6 +265,7 @@ extern const struct watch_ops reference_watch_ops;
 
 /* reserve.c */
 PROCESS_HANDLER(reserve);
+bool table_is_rationed(void);
 /* False if the table is nearly full, and what is left is not for this caller. */
 bool caller_may_add_process(const struct request *r);
 

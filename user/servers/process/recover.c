@@ -56,6 +56,7 @@ static bool restore(struct child *c, handle_t process)
     c->stop_changes = state.stop_changes;
     c->stop_signal = state.stop_signal;
     child_running(c, process);
+    child_check_soon(c);
     return true;
 }
 

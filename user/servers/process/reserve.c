@@ -34,11 +34,16 @@ static bool is_in_small_tree(const struct child *c)
     return count < SMALL_TREE;
 }
 
+bool table_is_rationed(void)
+{
+    return server_state.capacity - server_state.count <= RATIONED_ENTRIES;
+}
+
 bool caller_may_add_process(const struct request *r)
 {
     const struct child *caller = child_calling(r);
     const uint32_t left = server_state.capacity - server_state.count;
-    if (left > RATIONED_ENTRIES)
+    if (!table_is_rationed())
         return true;
     const uint64_t share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0).value;
     if (left <= ADMIN_ENTRIES && (caller_user(r) != OWNER_ADMIN || share & (SHARE_IS_BATCH | SHARE_IS_REMOTE)))

@@ -73,7 +73,7 @@ static err_t save_member(const struct child *first, uint64_t index, struct captu
         c = child_from((struct child *)c + 1);
     if (!c)
         return E_NOT_FOUND;
-    if (c->state == CHILD_PREPARING || c->start_reply || c->terminating)
+    if (c->state == CHILD_PREPARING || c->start_reply || c->terminating || c->core_partner)
         return E_AGAIN;
     if (c->terminal || c->signals)
         return CAPTURE_REFUSE(out, "uses a terminal");
@@ -246,6 +246,7 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     if (in->what != SAVED_STARTED || !c || c->state != CHILD_CREATED || !in->related)
         return E_BAD_MESSAGE;
     child_running(c, request_take(r, in->related));
+    child_check_soon(c);
     return E_OK;
 }
 
