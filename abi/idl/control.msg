@@ -80,3 +80,7 @@ op terminate 20 "Send a signal to the process and all its descendants. From then
 op join 30 "Before `start`: it is to run within the limits of this task of its user, and to end with it"
   in  u64 process_id
   fail E_BUSY, E_NOT_FOUND, E_ACCESS, E_NOT_SUPPORTED
+
+op root 40 "STARTUP_ROOT of the process, or else of its oldest descendant that has one. For its starter on this node"
+  out handle root
+  fail E_NOT_FOUND, E_ACCESS

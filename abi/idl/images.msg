@@ -26,3 +26,8 @@ op name 10 "On a root: the path of the file that it stores at `stored` in the no
   in  string stored[63]
   out string path[1023]
   fail E_NO_ENTRY
+
+op mount_point 20 "On a root: set whether libc's mount table has another file system at this path"
+  in  bool is_set
+  in  string path[1023]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_INVALID

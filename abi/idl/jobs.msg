@@ -68,3 +68,17 @@ op layer 50 "From this node: the root that the steps of an allocation share in t
   in  handle fresh
   out handle root
   fail E_NOT_FOUND, E_NO_RIGHT
+
+op exec 60 "Start a command in a running task of this node. It ends with `control`, and with the task. `words` each end with a zero byte. With a `terminal`, the value of TERM, all three streams are the master of a new one; otherwise they are pipes. E_AGAIN: the task is starting or being saved. E_BUSY: it is suspended"
+  in  u64 job
+  in  u32 rank
+  in  u32 columns
+  in  u32 rows
+  in  string terminal[63]
+  in  bytes words[3800]
+  in  handle authority
+  out handle control
+  out handle input
+  out handle output
+  out handle errors
+  fail E_NOT_FOUND, E_NO_RIGHT, E_INVALID, E_AGAIN, E_BUSY, E_FULL, E_NO_MEMORY

@@ -459,10 +459,19 @@ bool periodic_is_ownerless(const struct sched *s, const struct sched_job *job);
 uint64_t periodic_due(const struct sched_job *job);
 void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES]);
 
+/* ports.c */
+uint32_t port_in_common(const struct sched_job *job, const struct sched_spec *spec); /* 0: none */
+typedef bool task_filter(const struct sched_task *task, const struct sched_spec *spec);
+/* The nodes on which a job other than `job` holds a port of `spec`. Tasks that `leaves` selects do not count. */
+uint64_t ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                     task_filter *leaves);
+/* Appends a holder that is in the demand's way, if there is one. */
+void ports_add_reason(const struct sched *s, const struct sched_demand *demand, char *to, uint32_t capacity);
+
 /* preempt.c */
 bool may_preempt(const struct sched_spec *spec, const struct sched_spec *other);
 /* Both return the nodes to keep from the jobs that come later in the queue. */
-uint64_t preempt_for(struct sched *s, const struct sched_demand *demand, uint32_t count);
+uint64_t preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *demand, uint32_t count);
 uint64_t hold_for(const struct sched *s, const struct sched_demand *demand);
 
 /* The priority with which a job competes with those of other owners: only an admin's can exceed the default. */

@@ -40,6 +40,12 @@ static void gate_reason(const struct sched *s, const struct sched_job *job, char
         base_format(to, capacity, "behind a job that waits for its owner's limits; see `job limits`");
 }
 
+static void obstacles_reason(const struct sched *s, const struct sched_demand *demand, char *to, uint32_t capacity)
+{
+    sched_obstacles(s->nodes, demand, to, capacity);
+    ports_add_reason(s, demand, to, capacity);
+}
+
 static void pending_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     struct sched_demand demand;
@@ -59,7 +65,7 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
     else if (job->waiting > job->ranks.gated_rows && sched_best(s->nodes, &demand))
         base_format(to, capacity, "%u in restart back-off", job->waiting - job->ranks.gated_rows);
     else
-        sched_obstacles(s->nodes, &demand, to, capacity);
+        obstacles_reason(s, &demand, to, capacity);
 }
 
 static void periodic_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)

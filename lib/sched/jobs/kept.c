@@ -145,6 +145,10 @@ static bool runs_alike(const struct sched_spec *a, const struct sched_spec *b)
 bool kept_admits(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
                  char refusal[JOB_TEXT_MAX + 1])
 {
+    if (!sched_same_items(&job->spec, spec, SCHED_PORT) && (job->allocated || job_saved_count(job))) {
+        REFUSE(refusal, "its ports cannot change while tasks hold them");
+        return false;
+    }
     if (s->level >= LEVEL_KEPT_SPECS || !job->spec.movable || runs_alike(&job->spec, spec))
         return true;
     if (job->allocated || job_saved_count(job))

@@ -14,7 +14,7 @@
 bool task_is_ready(const struct sched_task *task)
 {
     return task->row.state == TASK_RUNNING && !task->row.stop &&
-           (task->row.flags & TASK_HEALTHY || !sched_item_next(task_spec(task), SCHED_HEALTH, NULL));
+           (task->row.flags & TASK_HEALTHY || !sched_spec_health(task_spec(task)));
 }
 
 static bool is_settled(const struct sched *s, const struct sched_task *task)
@@ -305,7 +305,7 @@ static bool is_bound(const struct sched *s, const struct sched_task *task)
     for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
         enum sched_verdict verdict =
             node->node && node->node != task->row.node ? sched_fit(node, &demand) : SCHED_CONSTRAINT;
-        if (verdict == SCHED_FITS || verdict == SCHED_DOWN || verdict > SCHED_AVOIDED)
+        if (verdict == SCHED_FITS || verdict == SCHED_DOWN || (verdict > SCHED_AVOIDED && verdict != SCHED_PORT_TAKEN))
             return false;
     }
     return true;

@@ -179,6 +179,7 @@ void demand_init(const struct sched *s, const struct sched_spec *spec, const str
     const char *names = is_current ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
     *demand = (struct sched_demand){
         .spec = spec, .outside = names ? UINT64_MAX : 0, .is_unconstrained = is_current && !job->constrained};
+    demand->has_ports = is_current ? job->has_ports : sched_item_next(spec, SCHED_PORT, NULL) != NULL;
     while (names) {
         const struct job_partition_row *partition = partition_next(s, &names);
         demand->outside &= partition ? ~partition_nodes(s, partition) : 0;
@@ -199,6 +200,8 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
     }
     if (!job || s->avoiding)
         demand->avoided = nodes_to_avoid(s, spec, job);
+    if (demand->has_ports)
+        demand->port_taken = ports_taken(s, spec, job, NULL);
     if (job)
         demand->set_aside = nodes_set_aside(s, job, demand);
     for (uint32_t n = 1; n <= NODES_MAX; n++) {

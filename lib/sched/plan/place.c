@@ -51,6 +51,8 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_PER_NODE;
     if (demand->avoided & sched_node_bit(node->node))
         return SCHED_AVOIDED;
+    if (demand->has_ports && (demand->own[node->node - 1] || demand->port_taken & sched_node_bit(node->node)))
+        return SCHED_PORT_TAKEN;
     if (demand->held & sched_node_bit(node->node))
         return SCHED_HELD;
     if (node->memory_reserved + memory_on(node, spec) > node->memory_bytes)
@@ -78,6 +80,8 @@ uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *
     const struct sched_spec *spec = demand->spec;
     if (!node->node || sched_fit(node, demand) != SCHED_FITS)
         return 0;
+    if (demand->has_ports)
+        return 1;
     const uint32_t i = node->node - 1;
     uint64_t room = (node->memory_bytes - node->memory_reserved) / memory_on(node, spec);
     if (spec->millicores)
@@ -118,6 +122,7 @@ const char *sched_verdict_text(uint32_t verdict)
         [SCHED_MEMORY_IN_USE] = "memory in use by other tasks",
         [SCHED_CPU_IN_USE] = "CPUs busy with this job",
         [SCHED_OTHER_CPU] = "has other CPU features",
+        [SCHED_PORT_TAKEN] = "port in use",
     };
     return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
 }

@@ -93,8 +93,8 @@ static bool same_constraints(const struct sched_spec *a, const struct sched_spec
 /* True if `job` cannot fit because the job `blocked` does not. This keeps a long queue of similar jobs cheap. */
 static bool is_blocked_like(const struct sched *s, const struct sched_job *job, const struct sched_job *blocked)
 {
-    return blocked && !s->avoiding && !blocked->spec.per_node && !job->kept && !job->has_own_specs &&
-           !blocked->has_own_specs && same_reservation(&job->spec, &blocked->spec) &&
+    return blocked && !s->avoiding && !blocked->spec.per_node && !blocked->has_ports && !job->kept &&
+           !job->has_own_specs && !blocked->has_own_specs && same_reservation(&job->spec, &blocked->spec) &&
            (!blocked->behind || latest_end(&job->spec, 0) >= latest_end(&blocked->spec, 0)) &&
            (!blocked->partition || (job->partition && strcmp(job->partition, blocked->partition) == 0)) &&
            (!blocked->constrained || same_constraints(&blocked->spec, &job->spec));
@@ -130,7 +130,7 @@ static void make_capacity(struct sched *s, struct pass *pass, struct sched_share
         share->last_blocked = job;
     demand->memory_in_use = demand->cpu_in_use = 0; /* only reservations preempt */
     if (pass->shares.lowest_running < job->spec.priority)
-        held = preempt_for(s, demand, unplaced);
+        held = preempt_for(s, job, demand, unplaced);
     pass->held |= held;
     if (!held)
         backfill_reserve(s, job, demand);

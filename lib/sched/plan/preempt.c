@@ -22,7 +22,7 @@ static bool is_batch(const struct sched_task *task, const struct sched_spec *spe
 
 /* The node with the fewest tasks on which the job would fit without the tasks that `leaves` selects; 0: none. */
 static uint32_t node_without(const struct sched *s, const struct job_node_row *nodes, const struct sched_demand *demand,
-                             bool (*leaves)(const struct sched_task *, const struct sched_spec *))
+                             task_filter *leaves)
 {
     uint32_t best = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
@@ -78,7 +78,28 @@ static uint32_t room_without_victims(const struct sched *s, const struct job_nod
     return room;
 }
 
-uint64_t preempt_for(struct sched *s, const struct sched_demand *before, uint32_t count)
+static bool is_stopping(const struct sched_task *task, const struct sched_spec *spec)
+{
+    return task->row.stop != TASK_STOP_NONE;
+}
+
+static bool may_leave(const struct sched_task *task, const struct sched_spec *spec)
+{
+    return is_stopping(task, spec) || is_victim(task, spec);
+}
+
+static void evict_port_holders(struct sched *s, struct job_node_row *node, const struct sched_spec *spec)
+{
+    for (struct sched_task *task = s->on_node[node->node - 1], *next; task; task = next) {
+        next = task->next_on_node; /* a stop moves the task to the end of the list */
+        if (is_victim(task, spec) && port_in_common(task->job, spec)) {
+            sched_release(node, task_spec(task));
+            task_request_stop(s, task, TASK_STOP_PREEMPT);
+        }
+    }
+}
+
+uint64_t preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *before, uint32_t count)
 {
     struct sched_demand trial = *before, *demand = &trial;
     struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
@@ -87,13 +108,20 @@ uint64_t preempt_for(struct sched *s, const struct sched_demand *before, uint32_
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (task->row.stop)
                 sched_release(&future[i], task_spec(task));
+    uint64_t taken_soon = before->port_taken ? ports_taken(s, demand->spec, job, is_stopping) : 0;
+    const uint64_t taken_anyway = demand->port_taken = taken_soon ? ports_taken(s, demand->spec, job, may_leave) : 0;
     if (demand->spec->mpi && room_without_victims(s, future, demand) < count) /* a part is of no use to it */
         return 0;
     for (;;) {
+        demand->port_taken = taken_soon;
         count -= sched_fill(future, demand, count);
+        demand->port_taken = taken_anyway;
         uint32_t node = count ? node_without(s, future, demand, is_victim) : 0;
         if (!node)
             break;
+        if (taken_soon & sched_node_bit(node))
+            evict_port_holders(s, &future[node - 1], demand->spec);
+        taken_soon &= ~sched_node_bit(node);
         evict(s, &future[node - 1], demand);
     }
     for (uint32_t i = 0; i < NODES_MAX; i++)

@@ -161,7 +161,14 @@ uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand
 }
 
 /* ---- A service's task that has ended keeps its place: it restarts ahead of the queue, and until then nothing else
- * gets its reservation. A task that was told to stop has no place to keep. ---- */
+ * gets its reservation. A task that was told to stop has no place to keep, except that an update keeps its ports. ----
+ */
+
+static bool has_place(const struct sched_task *task)
+{
+    const bool keeps_ports = task->row.stop == TASK_STOP_UPDATE && task->job->has_ports;
+    return task->row.state == TASK_WAITING && task->row.node && (!task->row.stop || keeps_ports);
+}
 
 static void keep_place(struct sched *s, struct sched_task *task)
 {
@@ -190,8 +197,7 @@ void places_keep(struct sched *s)
 {
     for (uint32_t i = 0; i < s->queue_count; i++)
         for (struct sched_task *task = tasks_that_may_keep_places(s->queue[i]); task; task = task->next)
-            if (task->row.state == TASK_WAITING && task->row.node && !task->row.stop &&
-                !rank_awaits(s, task->job, task->row.rank))
+            if (has_place(task) && !rank_awaits(s, task->job, task->row.rank))
                 keep_place(s, task);
 }
 

@@ -1,5 +1,6 @@
 /* The options of a job, shared by flags and job files. */
 #include <base/format.h>
+#include <sched/container.h>
 #include <sched/dependency.h>
 #include <sched/indices.h>
 #include <string.h>
@@ -192,7 +193,54 @@ static bool set_health_wait(struct sched_draft *d, const char *value)
 
 static bool set_health(struct sched_draft *d, const char *value)
 {
-    return sched_draft_add(d, SCHED_HEALTH, value);
+    return sched_draft_add(d, SCHED_HEALTH, matches(value, SCHED_NONE) ? SCHED_NONE : value);
+}
+
+static bool set_health_interval(struct sched_draft *d, const char *value)
+{
+    return read_wait(value, &d->spec.health_interval_ms) && d->spec.health_interval_ms >= 100;
+}
+
+static bool set_health_timeout(struct sched_draft *d, const char *value)
+{
+    return read_wait(value, &d->spec.health_timeout_ms) && d->spec.health_timeout_ms >= 100;
+}
+
+static bool set_health_retries(struct sched_draft *d, const char *value)
+{
+    return read_integer(value, 1, 1000000, &d->spec.health_retries);
+}
+
+static bool set_stop_signal(struct sched_draft *d, const char *value)
+{
+    d->spec.stop_signal = sched_signal_number(value);
+    return d->spec.stop_signal != 0;
+}
+
+static bool add_port(struct sched_draft *d, const char *value)
+{
+    if (strchr(value, ':'))
+        return sched_draft_fail(
+            d, "invalid port '%.70s': ports are not mapped; name the one that the program listens on", value);
+    return matches(value, SCHED_NONE) ||
+           (sched_ports_read(value, &(struct sched_ports){0}) && sched_draft_add(d, SCHED_PORT, value));
+}
+
+static bool add_volume(struct sched_draft *d, const char *value)
+{
+    uint32_t count = 0;
+    if (matches(value, SCHED_NONE))
+        return d->drops_volumes = true;
+    const char *why = sched_volume_read(value, &(struct sched_volume){0});
+    SCHED_EACH_ITEM(other, &d->spec, SCHED_VOLUME)
+    {
+        if (sched_volumes_share_target(value, other))
+            why = "another volume has the same second path";
+        if (++count == SCHED_VOLUMES_MAX)
+            return sched_draft_fail(d, "a job has at most %u volumes", SCHED_VOLUMES_MAX);
+    }
+    return why ? sched_draft_fail(d, "invalid volume '%.70s': %s", value, why)
+               : sched_draft_add(d, SCHED_VOLUME, value);
 }
 
 static bool set_overlap(struct sched_draft *d, const char *value)
@@ -528,8 +576,14 @@ static const struct option {
     {"warn", set_warn, false, "SIGNAL@TIME, such as USR1@90s, and optionally :first or :children"},
     {"cron", set_cron, false, "minute, hour, day, month and weekday that occur, such as '30 2 * * mon-fri', or @daily"},
     {"grace", set_grace, false, "a time of at most a day, such as 500ms, 30s or 5m"},
-    {"health", set_health, false, "a command line that succeeds while the task is healthy"},
+    {"health", set_health, false, "a command line that succeeds while the task is healthy, or none"},
     {"health-wait", set_health_wait, false, "a time from a second to a day, such as 30s or 5m"},
+    {"health-interval", set_health_interval, false, "a time from 100ms to a day, such as 30s"},
+    {"health-timeout", set_health_timeout, false, "a time from 100ms to a day, such as 30s"},
+    {"health-retries", set_health_retries, false, "a number from 1 to 1000000"},
+    {"stop-signal", set_stop_signal, false, "the name of a signal, such as TERM or SIGINT"},
+    {"port", add_port, true, "a port from 1 to 65535 or a range, such as 6379, 53/udp or 8000-8009, or none"},
+    {"volume", add_volume, true, "/data/PATH:/inside, /data/PATH:/inside:ro or none"},
     {"overlap", set_overlap, false, "yes or no"},
     {"mpi", set_mpi, false, "yes or no"},
     {"movable", set_movable, false, "yes or no"},
@@ -592,11 +646,21 @@ static bool check_waiting(struct sched_draft *d)
     return true;
 }
 
+static bool check_container(struct sched_draft *d)
+{
+    const struct sched_spec *spec = &d->spec;
+    if ((spec->health_interval_ms || spec->health_timeout_ms || spec->health_retries) && !sched_spec_health(spec))
+        return sched_draft_fail(d, "health-interval, health-timeout and health-retries need health");
+    if (sched_item_next(spec, SCHED_VOLUME, NULL) && !sched_item_next(spec, SCHED_IMAGE, NULL))
+        return sched_draft_fail(d, "volume needs an image");
+    return true;
+}
+
 bool sched_draft_check(struct sched_draft *d)
 {
     const struct sched_spec *spec = &d->spec;
-    bool service = spec->restart == JOB_RESTART_ALWAYS, health = sched_item_next(spec, SCHED_HEALTH, NULL);
-    if (!check_shape(d) || !check_waiting(d))
+    bool service = spec->restart == JOB_RESTART_ALWAYS, health = sched_spec_health(spec);
+    if (!check_shape(d) || !check_waiting(d) || !check_container(d))
         return false;
     if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
         return sched_draft_fail(d, "retries needs restart on-failure or always");

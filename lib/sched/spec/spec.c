@@ -1,5 +1,6 @@
 /* The stored format of a specification. */
 #include <base/format.h>
+#include <sched/container.h>
 #include <sched/dependency.h>
 #include <sched/ranks.h>
 #include <wire/wire.h>
@@ -88,6 +89,10 @@ static bool item_is_valid(char tag, const char *text)
         return sched_dependency_read(tag, text, &dependency) && dependency.job;
     case SCHED_RANKS:
         return sched_ranks_setting(text) != JOB_RANK_SETTINGS;
+    case SCHED_VOLUME:
+        return !sched_volume_read(text, &(struct sched_volume){0});
+    case SCHED_PORT:
+        return sched_ports_read(text, &(struct sched_ports){0});
     default:
         return true;
     }
@@ -196,7 +201,9 @@ static uint32_t level_of_tag(char tag)
         return LEVEL_RECOVERY;
     case SCHED_RANKS:
     case SCHED_KNOWN:
-        return LEVEL_RANK_SETTINGS;
+    case SCHED_VOLUME:
+    case SCHED_PORT:
+        return LEVEL_KEPT_SPECS;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }
@@ -287,6 +294,12 @@ const char *sched_spec_directory(const struct sched_spec *spec)
 {
     const char *given = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL);
     return given ? given : sched_item_next(spec, SCHED_DIRECTORY, NULL);
+}
+
+const char *sched_spec_health(const struct sched_spec *spec)
+{
+    const char *line = sched_item_next(spec, SCHED_HEALTH, NULL);
+    return line && strcmp(line, SCHED_NONE) != 0 ? line : NULL;
 }
 
 const char *sched_restart_text(uint32_t restart)

@@ -159,6 +159,7 @@ static void adopt_current(struct sched_job *job)
     job->spec = job->current->spec;
     job->version = (uint16_t)job->spec.version;
     job->name = sched_item_next(&job->spec, SCHED_NAME, NULL);
+    job->has_ports = sched_item_next(&job->spec, SCHED_PORT, NULL);
     job->constrained = sched_item_next(&job->spec, SCHED_REQUIRE, NULL);
     job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
     job->follows_ranks = sched_item_next(&job->spec, SCHED_AFTER_RANK, NULL);

@@ -47,6 +47,12 @@ static const struct sample {
     {"grace", {"1s", "1m"}},
     {"health", {"true"}},
     {"health-wait", {"5s"}},
+    {"health-interval", {"1s"}},
+    {"health-timeout", {"1s"}},
+    {"health-retries", {"1"}},
+    {"stop-signal", {"INT"}},
+    {"port", {"80", "80", "81", "80-81"}},
+    {"volume", {"/data/a:/a"}},
     {"overlap", {"yes", "no"}},
     {"mpi", {"yes", "no"}},
     {"movable", {"yes", "no"}},
@@ -93,14 +99,16 @@ static const char *const kinds[] = {
     "count;restart=always;checkpoint",
     "restart=always;movable=yes",
     "count=3;mpi=yes;restart",
+    "count;restart=always;port",
+    "count;checkpoint;port;priority",
     "nodes",
     "cron",
     "count;priority=5;mem=90M",
 };
 
 /* Drawn more often than the rest. */
-static const char *const common_updates[] = {"priority", "timeout", "mem",   "cpu",
-                                             "command",  "node",    "begin", "max-fails"};
+static const char *const common_updates[] = {"priority", "timeout", "mem",       "cpu", "command",
+                                             "node",     "begin",   "max-fails", "port"};
 
 static struct sched_draft draft;
 

@@ -4,11 +4,13 @@
  *   2. No good checkpoint is dropped, and a task continues with the specification that it started with.
  *   3. Nothing starts before its dependency.
  *   4. A job succeeds only if all its tasks have, and the history gets every attempt of a small job.
+ *   5. No node has two tasks with the same port.
  *
  * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits.
  * queueing.c has the rules for the settings of single ranks, deadlines and partitions. */
 #include "job_model.h"
 
+#include <sched/container.h>
 #include <sched/dependency.h>
 
 #define RANK_FORMAT "job %" PRIu64 " rank %u"
@@ -252,6 +254,18 @@ void check_history(void)
     }
 }
 
+/* ---- 5. ports ---- */
+
+static void check_ports(void)
+{
+    for (uint32_t i = 0; i < NODES; i++)
+        for (const struct sched_task *a = s->on_node[i]; a; a = a->next_on_node)
+            for (const struct sched_task *b = a->next_on_node; b; b = b->next_on_node)
+                if (sched_common_port(&sched_version(a->job, a->row.version)->spec,
+                                      &sched_version(b->job, b->row.version)->spec))
+                    violated(RANK_FORMAT " shares a port with job %" PRIu64, a->row.job, a->row.rank, b->row.job);
+}
+
 void check_state(void)
 {
     for (uint32_t i = 0; i < s->job_count; i++) {
@@ -274,6 +288,7 @@ void check_state(void)
         check_result(job, model);
     }
     check_order();
+    check_ports();
 }
 
 void rules_reset(void)

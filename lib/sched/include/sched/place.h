@@ -28,6 +28,7 @@ enum sched_verdict {
     SCHED_MEMORY_IN_USE,
     SCHED_CPU_IN_USE,
     SCHED_OTHER_CPU, /* than a saved task needs */
+    SCHED_PORT_TAKEN,
     SCHED_VERDICTS
 };
 
@@ -42,6 +43,8 @@ struct sched_demand {
     uint64_t disliked;                  /* nodes to take only if no other has as few of its tasks */
     uint64_t memory_in_use, cpu_in_use; /* nodes that are full by measured use */
     uint64_t other_cpu;                 /* nodes that cannot restore the task */
+    bool has_ports;                     /* so a node takes only one of its tasks */
+    uint64_t port_taken;                /* nodes on which another job holds one of them */
     uint32_t own[NODES_MAX];            /* its tasks on each node */
     uint32_t extra_slots[NODES_MAX];    /* that it may use on each node, since other owners hold the regular ones */
     bool fills_gaps;                    /* jobs wait for capacity, so it leaves the large free spaces alone */

@@ -218,6 +218,7 @@ struct sched_job {
     uint64_t progress_ms;      /* when it last got capacity, or began to need it */
     uint64_t held;             /* nodes that the last plan kept from it */
     bool constrained;          /* by labels */
+    bool has_ports;            /* in `current` */
     bool follows_ranks;        /* it has SCHED_AFTER_RANK */
     uint64_t behind;           /* nodes that had a reservation when the last plan reached it */
     bool is_first;             /* the last plan has let it claim nodes */

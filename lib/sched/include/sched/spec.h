@@ -16,7 +16,8 @@
 
 /* Settings of single ranks, verdicts, lists of partitions, deadlines and nice values. */
 #define LEVEL_RANK_SETTINGS LEVEL_KEPT_SPECS
-#define SCHED_LEVEL_UNKNOWN UINT32_MAX /* the format level of an item that this release does not know */
+#define LEVEL_CONTAINERS    LEVEL_KEPT_SPECS /* volumes, ports, stop signals and the timing of health checks */
+#define SCHED_LEVEL_UNKNOWN UINT32_MAX       /* the format level of an item that this release does not know */
 
 /* The strings of a specification. Each is stored as its tag, its text and a zero byte. */
 enum sched_tag {
@@ -34,7 +35,7 @@ enum sched_tag {
     SCHED_IMAGE = 'i',     /* in a draft, a name; submitted, the SHA-256 in hex followed by the name */
     SCHED_LIST = 'l',      /* the lines of --each: in a draft, a path; submitted, the name of an input */
     SCHED_PATH = 'p',      /* an absolute path at which tasks see the input that has its last name */
-    SCHED_HEALTH = 'h',    /* a command line */
+    SCHED_HEALTH = 'h',    /* a command line, or SCHED_NONE */
     SCHED_CRON = 'c',
     /* From LEVEL_RECOVERY on: */
     SCHED_ENV_FILE = 'E', /* in a draft, a path; submitted, the name of an input with a zero byte after each variable */
@@ -61,6 +62,9 @@ enum {
     SCHED_KNOWN = 'K'   /* see <sched/dependency.h> */
 };
 
+/* From LEVEL_CONTAINERS on; see <sched/container.h>. */
+enum { SCHED_VOLUME = 'V', SCHED_PORT = 'L' };
+
 static inline bool sched_tag_is_dependency(char tag)
 {
     return tag == SCHED_AFTER || tag == SCHED_AFTER_ANY || tag == SCHED_AFTER_START || tag == SCHED_AFTER_FAILURE ||
@@ -70,12 +74,18 @@ static inline bool sched_tag_is_dependency(char tag)
 enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 
 #define SCHED_SCRATCH "scratch"
+#define SCHED_NONE    "none"
 /* The note that names the Slurm command that has submitted a job. Its tasks get SLURM_JOB_ID and the like. */
 #define SCHED_NOTE_SLURM "slurm"
 
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
+    NUMBER('S', stop_signal, LEVEL_CONTAINERS)                                                                         \
+    NUMBER('i', health_interval_ms, LEVEL_CONTAINERS)                                                                  \
+    NUMBER('T', health_timeout_ms, LEVEL_CONTAINERS)                                                                   \
+    NUMBER('F', health_retries, LEVEL_CONTAINERS)                                                                      \
+    NUMBER('I', from_image, LEVEL_CONTAINERS)                                                                          \
     NUMBER('e', after_either, LEVEL_RANK_SETTINGS)                                                                     \
     NUMBER('d', deadline_s, LEVEL_RANK_SETTINGS)                                                                       \
     NUMBER('D', missed_deadline_s, LEVEL_RANK_SETTINGS)                                                                \
@@ -142,6 +152,10 @@ struct sched_spec {
     uint32_t exclusive;                /* 1: a task has its node to itself */
     uint32_t append;                   /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
     uint32_t rerun_lost;               /* 1: a lost attempt is repeated even under the restart policy `never` */
+    uint32_t stop_signal;              /* 0: SIGTERM */
+    uint32_t health_interval_ms;       /* this and the next two: 0 is the default */
+    uint32_t health_timeout_ms, health_retries;
+    uint32_t from_image; /* a bit for each setting that the image has supplied; only clients read it */
     uint32_t items_bytes;
     const char *prefix, *items;
 };
@@ -177,6 +191,8 @@ void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capaci
 const char *sched_spec_note(const struct sched_spec *spec, const char *key);
 /* That of --directory, or else the submitter's in /data. NULL: it has neither. */
 const char *sched_spec_directory(const struct sched_spec *spec);
+/* The command line of its health check. NULL: it has none. */
+const char *sched_spec_health(const struct sched_spec *spec);
 const char *sched_restart_text(uint32_t restart);
 const char *sched_undo_text(uint32_t undo);
 /* The id that a word names, or 0 if it is not a number. */
@@ -201,6 +217,7 @@ struct sched_draft {
     struct sched_spec spec;
     uint64_t given; /* bit per option */
     uint32_t inherits_env;
+    bool drops_volumes; /* an update keeps none of the job's */
     const char *script; /* not NULL: the program's content. The first SCHED_ARG only names it */
     size_t script_bytes;
     char items[SCHED_ITEMS_MAX];
