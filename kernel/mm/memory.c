@@ -143,11 +143,11 @@ void leaf_free_if_empty(struct memory *m, uint64_t index)
     uint64_t *node = m->root, *link = NULL;
     for (uint32_t level = m->height; level > 0; level--, node = (uint64_t *)*link)
         link = &node[(index >> LEVEL_BITS * level) % MEMORY_LEAF_PAGES];
-    for (uint32_t i = 0; i < MEMORY_LEAF_PAGES; i++)
-        if (node[i])
+    for (size_t i = node_slots(m, 0, index); i > 0; i--)
+        if (node[i - 1])
             return;
     assert(link);
-    node_free(m, node, MEMORY_LEAF_PAGES);
+    node_free(m, node, node_slots(m, 0, index));
     *link = 0;
 }
 

@@ -55,8 +55,9 @@ err_t control_MEMORY_MAKE_CACHE(struct control *c)
     struct memory *m = memory_of(c);
     if (c->self->object.budget->flags & BUDGET_PROGRAMS) /* a checkpoint could not save it */
         return E_NO_RIGHT;
-    if (!(m->flags & MEMORY_FILE) || m->resident || m->pager)
+    if (!m->by_use || !(m->flags & MEMORY_SHARED) || m->resident || m->pager || m->sealed || m->writable_regions)
         return E_INVALID;
+    m->sealed = !(m->flags & MEMORY_FILE);
     m->pager = m->object.budget->object.serial;
     list_append(&caches, &m->cache_node);
     return E_OK;

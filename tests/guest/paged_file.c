@@ -2,7 +2,9 @@
  *   store    fills the file through the mapping        scan     checks it through the mapping, in two processes
  *   read     checks it with read()                     peek     checks one page through the mapping
  *   crowd    scans it while most free memory is taken  calls    gives the kernel pages that are not loaded
- *   orphan   expects SIGBUS for a missing page after COMMAND */
+ *   orphan   expects SIGBUS for a missing page after COMMAND
+ *   keep     scans it after COMMAND
+ * With PRIVATE in the environment, the mapping is private. */
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -145,14 +147,18 @@ int main(int count, char **arguments)
     static const struct {
         const char *name;
         void (*run)(void);
-    } actions[] = {{"store", store}, {"scan", scan},   {"read", read_all},
-                   {"peek", peek},   {"crowd", crowd}, {"calls", calls}};
-    REQUIRE(count >= 4 && (file = open(arguments[2], O_RDWR | O_CREAT, 0600)) >= 0);
+    } actions[] = {{"store", store}, {"scan", scan},   {"read", read_all}, {"peek", peek},
+                   {"crowd", crowd}, {"calls", calls}, {"keep", scan}};
+    const bool is_private = getenv("PRIVATE");
+    REQUIRE(count >= 4 && (file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600)) >= 0);
     pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;
-    view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, is_private ? MAP_PRIVATE | MAP_NORESERVE : MAP_SHARED,
+                file, 0);
     REQUIRE(view != MAP_FAILED);
     if (strcmp(arguments[1], "orphan") == 0)
         orphan(arguments[4]);
+    if (strcmp(arguments[1], "keep") == 0)
+        REQUIRE(system(arguments[4]) == 0);
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
         if (strcmp(arguments[1], actions[i].name) == 0) {
             actions[i].run();

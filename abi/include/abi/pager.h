@@ -1,4 +1,4 @@
-/* A cache is a MEMORY_FILE whose pages come from a server, its pager. The operations are in abi/pager_ops.def.
+/* A cache is a Memory whose pages come from a server, its pager. The operations are in abi/pager_ops.def.
  *
  *   - A page is missing, cached or pinned. memory_rw fails with E_NOT_FOUND at a missing one.
  *   - Nobody pays for a cached page. It counts as free memory, and the kernel may evict it at any time.

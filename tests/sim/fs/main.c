@@ -79,7 +79,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"largest ring", scenario_largest_ring},
                                            {"disk faults", scenario_disk_faults},
                                            {"deep queue", scenario_deep_queue},
-                                           {"read leases", scenario_read_leases}};
+                                           {"read leases", scenario_read_leases},
+                                           {"loans", scenario_loans}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -234,6 +234,7 @@ void scenario_largest_ring(void);
 void scenario_disk_faults(void);
 void scenario_deep_queue(void);
 void scenario_read_leases(void);
+void scenario_loans(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);

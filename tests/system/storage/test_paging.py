@@ -1,4 +1,4 @@
-"""Free memory as a cache of /data, and shared mappings that fill on demand."""
+"""Free memory as a cache of /data, and mappings that fill on demand."""
 import pytest
 
 from images import add_image, debian_image
@@ -43,6 +43,22 @@ def test_a_mapping_exceeds_memory_and_gives_way_to_programs(small):
     run(small, "paged_file store /data/f 136")
     run(small, "paged_file scan /data/f 136")
     run(small, "paged_file crowd /data/f 48")
+    run(small, "env PRIVATE=1 paged_file scan /data/f 136")
+
+
+def test_a_private_mapping_fills_on_demand_and_keeps_what_is_overwritten(small):
+    run(small, "paged_file store /data/made 8")
+    run(small, "cp /data/made /data/f")
+    assert kib_read_by(small, "env PRIVATE=1 paged_file peek /data/f 8") < 1024
+    run(small, "env PRIVATE=1 paged_file keep /data/f 8 'echo gone >/data/f && fs scrub'")
+
+
+def test_a_file_of_an_image_fills_on_demand_and_exceeds_memory(small, tmp_path):
+    with open(tmp_path / "f", "wb") as file:
+        for page in range(136 * 256):
+            file.write((page * 0x9e3779b97f4a7c15 % 2**64 | 0x0101010101010101).to_bytes(8, "little") * 512)
+    add_image(small, "large", tmp_path)
+    run(small, "image run large env PRIVATE=1 paged_file scan /f 136")
 
 
 def test_missing_pages_in_system_calls_and_without_a_server(small):

@@ -2,6 +2,7 @@
 #include <idl/file.h>
 #include <os/memory.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "mover.h"
 
@@ -32,8 +33,38 @@ const void *batch_read(handle_t object, struct page_batch *b, bool may_end)
     return buffer()->at;
 }
 
+static bool is_cache(handle_t memory)
+{
+    struct page_batch first = {.end = PAGE_BYTES, .pages = (uint64_t)buffer()->at};
+    return kernel(OP_CAPTURE_PAGES, memory, (uint64_t)&first, 0, 0).err == E_NOT_SUPPORTED;
+}
+
+/* Only a fault loads a missing page. The kernel makes it, so that a failure is an error and no signal. */
+static uint64_t cache_each_page(handle_t cache, uint64_t offset, uint64_t end, page_visitor *visit)
+{
+    const char *const what = "read a file that the task has mapped";
+    uint64_t total = 0;
+    for (uint64_t bytes, window; offset < end; offset += bytes) {
+        bytes = MIN(end - offset, PAGE_BATCH_PAGES * PAGE_BYTES);
+        must(os_vm_map(os_process(), cache, offset, bytes, 0, VM_READ, &window), what);
+        for (uint64_t at = 0; at < bytes; at += PAGE_BYTES) {
+            if (os_control(os_process(), OP_PROCESS_READ, window + at, (uint64_t)buffer()->at, PAGE_BYTES, 0).err)
+                must(E_IO, what);
+            if (page_is_zero(buffer()->at))
+                continue;
+            visit(offset + at, buffer()->at);
+            total++;
+        }
+        os_vm_unmap(os_process(), window, bytes);
+        let_task_run();
+    }
+    return total;
+}
+
 uint64_t memory_each_page(handle_t memory, uint64_t offset, uint64_t end, page_visitor *visit)
 {
+    if (is_cache(memory))
+        return cache_each_page(memory, offset, end, visit);
     struct page_batch b = {.next = offset, .end = end};
     uint64_t total = 0;
     for (const uint8_t *pages; (pages = batch_read(memory, &b, !capture.final)); total += b.count)

@@ -3,6 +3,7 @@
 #include <abi/paging.h>
 #include <abi/roles.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "mover.h"
 
@@ -215,9 +216,21 @@ static uint64_t save_memory(struct object *o)
     return capture.final && is_own ? pages_save_memory(o->copy, 0, o->info.memory.bytes, o->id) : 0;
 }
 
+/* A restore loads all that is mapped privately, also where the task's node has loaded it on demand. */
+static void check_mapped_size(void)
+{
+    uint64_t pages = 0;
+    for (const struct view *v = views; v < views + view_count; v++)
+        if (capture.objects[v->object].info.traits & TRAIT_SEALED)
+            pages += (v->end - v->offset) / PAGE_BYTES;
+    if (pages > (uint64_t)sysconf(_SC_PHYS_PAGES) / 4 * 3)
+        refuse("has private mappings of files that are larger than three quarters of the node's memory");
+}
+
 uint64_t objects_save(void)
 {
     uint64_t pages = 0;
+    check_mapped_size();
     EACH_OBJECT (o) {
         const uint32_t type = o->info.type;
         const bool can_end = type == OBJECT_PROCESS || type == OBJECT_THREAD;

@@ -261,7 +261,8 @@ static void send_fixed_page(uint64_t at, const void *bytes)
 void send_fixed(const struct object *o, uint64_t offset, uint64_t end)
 {
     static struct map views; /* by id and range: the bytes that were resident, plus 1 */
-    const uint64_t range = offset / PAGE_BYTES << 32 | end / PAGE_BYTES, state = o->info.memory.resident_bytes + 1;
+    const uint64_t range = offset / PAGE_BYTES << 32 | end / PAGE_BYTES;
+    const uint64_t state = o->info.traits & TRAIT_SEALED ? 1 : o->info.memory.resident_bytes + 1;
     if (map_get(&views, o->id, range) == state)
         return;
     map_set(&views, o->id, range, state);

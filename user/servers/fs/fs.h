@@ -82,6 +82,7 @@ struct fs {
 
     struct {
         struct file *open;
+        struct loan *loans;
         size_t buffered_bytes;
         struct event dirtied;
     } files;

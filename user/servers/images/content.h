@@ -1,4 +1,4 @@
-/* The images that are in use on this node, and their caches: unpacked blocks, and whole files in Memory. All roots of
+/* The images that are in use on this node, and their caches: unpacked blocks, and mapped files. All roots of
  * an image share them. Safe for threads; whatever reads /data blocks, and does so without the caches' lock. */
 #pragma once
 
@@ -6,25 +6,26 @@
 #include <images/store.h>
 #include <os/sync.h>
 
+#define WORKER_PRIORITY 18u
+
 struct content {
     image_hash hash;
     struct image_header *index;
     struct erofs fs;
-    uint64_t serial; /* unique since the server started */
+    uint64_t serial;       /* unique since the server started */
+    uint32_t mapped_files; /* grows only while it has users */
     /* Private to content.c. */
     struct content *next;
     uint32_t store;
     uint32_t users;
     uint64_t unused_since_ns;
-    struct os_mutex reading; /* guards `fd` and `packed` */
+    struct os_mutex reading; /* guards `fd` and the two buffers */
     int fd;
-    uint8_t *packed;
+    uint8_t *packed, *unpacked;
     struct os_mutex pinning; /* guards the next two */
     int pin;                 /* of image_pin, or -1 */
     uint64_t pinned_ns;      /* the last attempt to take or renew it */
-    struct os_mutex loading; /* one file at a time, so that none is loaded twice */
-    struct block **blocks;
-    struct loaded_file *files;
+    handle_t cache;          /* of the unpacked file system */
 };
 
 extern uint64_t content_node_bytes; /* the memory of the node */
@@ -36,5 +37,7 @@ err_t content_open(const char *hash, uint32_t user, struct content **content_out
 /* For an errno value of <images/store.h>. */
 err_t content_error(int error);
 void content_close(struct content *c);
-/* Blocks. A new handle to a sealed Memory that holds the file. */
+
+/* mapped.c. Blocks. A new handle to a sealed Memory that shows the file. */
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out);
+void mapped_drop_unused(uint64_t before_ns);

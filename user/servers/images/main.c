@@ -12,8 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WORKERS_MAX     64u
-#define WORKER_PRIORITY 18u
+#define WORKERS_MAX 64u
 
 static uint32_t workers = 1, busy_workers;
 

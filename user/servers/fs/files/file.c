@@ -12,11 +12,8 @@ struct file *file_find(struct fs *fs, uint64_t id)
 /* Takes over the inode's reference to its value. */
 static void replace_inode(struct file *file, const struct inode *inode)
 {
-    const struct inode *old = &file->inode;
-    if (old->fields.bytes != inode->fields.bytes || !slices_equal(old->roots, inode->roots) ||
-        !slices_equal(old->data, inode->data) || !slices_equal(old->patches, inode->patches))
-        file->overtaken++;
-    value_drop(old->value);
+    file->overtaken += !inode_has_contents_of(&file->inode, inode);
+    value_drop(file->inode.value);
     file->inode = *inode;
 }
 

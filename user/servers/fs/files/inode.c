@@ -161,3 +161,9 @@ struct file_attributes inode_attributes(const struct inode *inode)
                                     .modified_ns = f->modified_ns,
                                     .changed_ns = f->changed_ns};
 }
+
+bool inode_has_contents_of(const struct inode *inode, const struct inode *other)
+{
+    return inode->fields.bytes == other->fields.bytes && slices_equal(inode->roots, other->roots) &&
+           slices_equal(inode->data, other->data) && slices_equal(inode->patches, other->patches);
+}

@@ -116,5 +116,6 @@ const struct link *inode_find_link(const struct inode *inode, uint64_t link);
 struct tenure inode_tenure(const struct inode *inode);                  /* zeroed if it has none */
 const struct link *inode_first_visible_link(const struct inode *inode); /* NULL if it has none */
 uint32_t inode_visible_links(const struct inode *inode);
+bool inode_has_contents_of(const struct inode *inode, const struct inode *other);
 bool inode_is_removed(const struct inode *inode);
 struct file_attributes inode_attributes(const struct inode *inode);

@@ -2,6 +2,7 @@
  * nothing refers to may be part of a write in flight. The collector therefore first changes the register in which that
  * write would commit, and so never depends on timing. */
 #include "files/directory.h"
+#include "files/loans.h"
 #include "heal/heal.h"
 #include "snapshots/holders.h"
 #include "snapshots/transfer.h"
@@ -92,6 +93,7 @@ void owner_free(struct owner *owner)
 {
     value_drop(owner->value);
     owner->value = NULL;
+    owner->has_no_loans = false;
     holders_free(&owner->holders);
 }
 
@@ -126,6 +128,9 @@ static err_t judge_chunk(struct fs *fs, const struct chunk_header *chunk, struct
     }
     if (chunk->generation == inode.fields.generation)
         TRY(start_generation(fs, owner, &inode));
+    if (!owner->has_no_loans)
+        TRY(loans_recall_before(fs, owner->value));
+    owner->has_no_loans = true;
     *is_garbage = chunk->generation < inode.fields.generation;
     return E_OK;
 }

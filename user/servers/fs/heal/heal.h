@@ -29,7 +29,7 @@ struct superseded {
 void reaper_task(struct fs *fs);
 void reaper_add(struct fs *fs, struct garbage garbage);
 /* `written` is the inode after the commit. */
-void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk);
+void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_lent);
 void reaper_resume(struct fs *fs);   /* after a snapshot was removed */
 void reaper_flush(struct fs *fs);    /* waits, for a bounded time, until all that is queued is deleted */
 void reaper_throttle(struct fs *fs); /* the same, if the queue is long */
@@ -44,6 +44,7 @@ void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open);
 struct owner {
     struct value *value;
     struct array holders; /* see snapshots/holders.h */
+    bool has_no_loans;    /* of earlier states */
 };
 
 void owner_free(struct owner *owner);

@@ -1,10 +1,11 @@
 /* Deletes superseded chunks and unlinked inodes in batches, after the call that made them garbage has returned.
  *   - The queue is in memory and bounded. What it drops or a crash loses is found by collect.c.
  *   - An inode is deleted before its chunks, so no inode names a chunk that is gone.
- *   - A chunk stays if a version of its inode has it.
+ *   - A chunk stays if a version of its inode has it, and waits while a loan may have it.
  *   - An inode without links stays while a reachable node has it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
 #include "files/links.h"
+#include "files/loans.h"
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 #include "snapshots/holders.h"
@@ -21,6 +22,8 @@
 struct shared {
     uint64_t inode;
     uint32_t stamp; /* of the commit */
+    bool has_versions;
+    uint64_t lent_below; /* the version after the commit; 0: no loan has the chunk */
     struct superseded chunk;
 };
 
@@ -34,16 +37,28 @@ void reaper_add(struct fs *fs, struct garbage garbage)
     fs->reaper.queued++;
 }
 
-void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk)
+static struct garbage garbage_of(struct superseded chunk)
 {
-    const struct shared shared = {written->id, written->stamp, chunk};
-    if (!written->versions.bytes) {
-        reaper_add(fs, (struct garbage){GARBAGE_CHUNKS, chunk.id, chunk.is_shallow ? 0 : chunk.level});
-    } else if (fs->reaper.shared.bytes < QUEUE_ITEMS_MAX * sizeof shared) {
-        array_add(&fs->reaper.shared, SLICE_OF(shared));
-        fs->reaper.queued++;
-        host_wake(&fs->reaper.work);
-    }
+    return (struct garbage){GARBAGE_CHUNKS, chunk.id, chunk.is_shallow ? 0 : chunk.level};
+}
+
+static void add_shared(struct fs *fs, const struct shared *shared)
+{
+    if (fs->reaper.shared.bytes >= QUEUE_ITEMS_MAX * sizeof *shared)
+        return;
+    array_add(&fs->reaper.shared, SLICE_OF(*shared));
+    fs->reaper.queued++;
+    host_wake(&fs->reaper.work);
+}
+
+void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_lent)
+{
+    const struct shared shared = {written->id, written->stamp, written->versions.bytes > 0,
+                                  may_be_lent ? written->history.version : 0, chunk};
+    if (shared.has_versions || may_be_lent)
+        add_shared(fs, &shared);
+    else
+        reaper_add(fs, garbage_of(chunk));
 }
 
 void reaper_resume(struct fs *fs)
@@ -325,19 +340,65 @@ static void reap_shared(struct fs *fs, struct slice queue)
     holders_free(&holders);
 }
 
+static void find_lent_inodes(struct fs *fs, struct slice shared, struct array *lent)
+{
+    struct array recalls = {0};
+    struct loan_recall last = {0};
+    EACH (const struct shared, s, shared) {
+        if (!s->lent_below || (s->inode == last.inode && s->lent_below == last.below_version))
+            continue;
+        last = (struct loan_recall){s->inode, s->lent_below};
+        array_add(&recalls, SLICE_OF(last));
+        if (recalls.bytes == BATCH_ITEMS * sizeof last) {
+            loans_recall(fs, array_slice(&recalls), lent);
+            recalls.bytes = 0;
+        }
+    }
+    loans_recall(fs, array_slice(&recalls), lent);
+    array_free(&recalls);
+}
+
+/* Leaves in `shared` what only a snapshot may have. */
+static void sort_out_shared(struct fs *fs, struct array *shared, struct array *queue, struct array *still_lent)
+{
+    struct array lent = {0}, left = {0};
+    find_lent_inodes(fs, array_slice(shared), &lent);
+    EACH (const struct shared, s, *shared) {
+        const struct garbage garbage = garbage_of(s->chunk);
+        if (ids_contain(array_slice(&lent), s->inode)) {
+            array_add(still_lent, SLICE_OF(*s));
+            fs->reaper.finished++;
+        } else if (s->has_versions) {
+            array_add(&left, SLICE_OF(*s));
+        } else {
+            array_add(queue, SLICE_OF(garbage));
+        }
+    }
+    host_wake(&fs->reaper.progress);
+    array_free(&lent);
+    array_free(shared);
+    *shared = left;
+}
+
 void reaper_task(struct fs *fs)
 {
-    struct array still_open = {0};
+    struct array still_open = {0}, still_lent = {0};
     for (;;) {
         if (!fs->reaper.queue.bytes && !fs->reaper.shared.bytes)
-            host_wait(&fs->reaper.work, still_open.bytes ? host_now() + RECHECK_DELAY : DEADLINE_NEVER);
+            host_wait(&fs->reaper.work,
+                      still_open.bytes || still_lent.bytes ? host_now() + RECHECK_DELAY : DEADLINE_NEVER);
         EACH (const struct packed_id, inode, still_open) {
             reaper_add(fs, (struct garbage){GARBAGE_LINK, inode->id, 0});
         }
         array_free(&still_open);
+        EACH (const struct shared, s, still_lent) {
+            add_shared(fs, s);
+        }
+        array_free(&still_lent);
         struct array queue = fs->reaper.queue, shared = fs->reaper.shared;
         fs->reaper.queue = fs->reaper.shared = (struct array){0};
         pause_for(BATCH_DELAY);
+        sort_out_shared(fs, &shared, &queue, &still_lent);
         for (struct slice rest = array_slice(&queue); rest.bytes;) {
             struct slice batch = {rest.at, min64(rest.bytes, BATCH_ITEMS * sizeof(struct garbage))};
             reap_batch(fs, batch, &still_open);

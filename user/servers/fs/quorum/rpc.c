@@ -1,4 +1,5 @@
 /* Matches replies to calls and routes requests. A call to this node bypasses the network. */
+#include "files/loans.h"
 #include "files/uses.h"
 #include "heal/heal.h"
 #include "store/replica.h"
@@ -157,6 +158,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         err = E_NOT_SUPPORTED;
     } else if (request->header.op == RPC_IS_OPEN) {
         reply = uses_answer(fs, &request->header, buffer_slice(request->body));
+    } else if (request->header.op == RPC_RECALL_LOANS) {
+        reply = loans_answer(fs, buffer_slice(request->body));
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
     } else if (request->header.op == RPC_LOW_SPACE) {
@@ -177,7 +180,7 @@ void rpc_receive(struct fs *fs, struct envelope *envelope)
     if (envelope->header.op == RPC_REPLY)
         receive_reply(fs, envelope);
     else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT ||
-             (envelope->header.op >= RPC_LOW_SPACE && envelope->header.op <= RPC_RELEASE))
+             (envelope->header.op >= RPC_LOW_SPACE && envelope->header.op <= RPC_RECALL_LOANS))
         serve_node_request(fs, envelope);
     else
         replica_submit(fs, envelope);

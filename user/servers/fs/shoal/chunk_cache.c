@@ -26,10 +26,10 @@ void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk)
 {
     const struct slice whole = {chunk, sizeof *chunk + chunk->bytes};
     ASSERT(whole.bytes <= SLOT_BYTES);
-    if (!cache && cache_create(os_budget(), slot_count() * SLOT_BYTES, &cache) != E_OK)
+    if (!cache && os_cache_create(os_budget(), slot_count() * SLOT_BYTES, MEMORY_FILE, &cache) != E_OK)
         return;
     if (cache_supply(cache, slot_of(id), whole, false) != E_OK)
-        cache_evict(cache, slot_of(id), slot_of(id) + SLOT_BYTES);
+        os_cache_evict(cache, slot_of(id), slot_of(id) + SLOT_BYTES);
 }
 
 /* 0 if the slot does not begin with that chunk. */
@@ -40,7 +40,7 @@ static uint32_t length_of(uint64_t id)
         struct chunk_header header;
     } start;
     _Static_assert(sizeof start == sizeof(struct buffer) + sizeof start.header, "as struct buffer");
-    return cache && !cache_read(cache, slot_of(id), &start, sizeof start) && start.header.id == id ? start.bytes : 0;
+    return cache && !os_cache_read(cache, slot_of(id), &start, sizeof start) && start.header.id == id ? start.bytes : 0;
 }
 
 bool host_cache_has(struct fs *fs, uint64_t id)
@@ -52,7 +52,7 @@ struct buffer *host_cache_get(struct fs *fs, uint64_t id)
 {
     const uint32_t bytes = length_of(id);
     struct buffer *chunk = bytes ? buffer_new(bytes) : NULL;
-    if (chunk && cache_read(cache, slot_of(id) + sizeof *chunk, chunk->data, bytes) == E_OK)
+    if (chunk && os_cache_read(cache, slot_of(id) + sizeof *chunk, chunk->data, bytes) == E_OK)
         return chunk;
     buffer_drop(chunk);
     return NULL;

@@ -1,7 +1,7 @@
 /* file.memory: a mirror is a Memory that shows a file.
  *
- *   - A snapshot serves private mappings and program text. Its range is loaded at once, because another node may delete
- *     the chunks. It never changes: the file forgets it instead.
+ *   - A snapshot serves private mappings and program text, unless private_maps.c does. Its range is loaded at once,
+ *     because another node may delete the chunks. It never changes: the file forgets it instead.
  *   - The shared mirror serves MAP_SHARED. It is a cache of the whole file, and faults fill it. Writes on this node go
  *     into its pages as well, and reads see its stores. What other nodes wrote arrives by the next file.memory, which
  *     msync sends.
@@ -18,7 +18,6 @@
 
 #include <abi/sizes.h>
 
-#define READER_RIGHTS     (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 #define MAPPED_FILES_MAX  4096u
 #define BATCH_BYTES       (1u << 20)   /* of stores in one commit */
 #define PINNED_BYTES_MAX  (256u << 20) /* of one file; faults wait while they are committed */
@@ -102,7 +101,7 @@ static void forget(struct mirror *m)
 /* False if a page is missing. */
 static bool find(handle_t memory, uint64_t offset, void *to, size_t bytes)
 {
-    const err_t err = cache_read(memory, offset, to, bytes);
+    const err_t err = os_cache_read(memory, offset, to, bytes);
     ASSERT(!err || err == E_NOT_FOUND);
     return !err;
 }
@@ -217,7 +216,7 @@ static err_t load_snapshot(struct file *file, const struct mirror *m)
 static err_t update_pages(struct file *file, const struct mirror *m)
 {
     uint8_t page[PAGE_BYTES];
-    cache_evict(m->memory, 0, UINT64_MAX);
+    os_cache_evict(m->memory, 0, UINT64_MAX);
     for (uint64_t at = 0; (at = next_pinned(m, at)) < m->bytes; at += PAGE_BYTES) {
         const size_t bytes = min64(m->bytes - at, PAGE_BYTES);
         TRY(read_range(file, at, page, bytes));
@@ -364,9 +363,9 @@ static err_t clean(struct mirrors *ms)
     ASSERT(!ms->pending.bytes);
     ms->cleaned_at = host_now();
     for (uint64_t at = 0; (at = next_pinned(m, at)) < m->bytes; at += PAGE_BYTES)
-        if (cache_unpin(m->memory, at) == E_OK)
-            cache_unpin(m->twin, at);
-    cache_evict(m->twin, 0, UINT64_MAX);
+        if (os_cache_unpin(m->memory, at) == E_OK)
+            os_cache_unpin(m->twin, at);
+    os_cache_evict(m->twin, 0, UINT64_MAX);
     return E_OK;
 }
 
@@ -521,8 +520,8 @@ static err_t pin_page(struct file *file, const struct mirror *m, uint64_t offset
     TRY(cache_supply(m->twin, offset, data, true));
     const err_t err = cache_supply(m->memory, offset, data, true);
     if (err) {
-        cache_unpin(m->twin, offset);
-        cache_evict(m->twin, offset, offset + PAGE_BYTES);
+        os_cache_unpin(m->twin, offset);
+        os_cache_evict(m->twin, offset, offset + PAGE_BYTES);
     }
     return err;
 }
@@ -569,7 +568,7 @@ err_t mirror_fault(const struct page_fault *fault)
     while (ms && ms->shared.serial != fault->memory)
         ms = ms->next;
     if (!ms)
-        return E_GONE;
+        return private_map_fault(fault);
     struct file *file = ms->file;
     file->refs++;
     err_t err = serve_fault(file, fault);
@@ -596,8 +595,8 @@ static err_t make_shared(struct mirror *m)
 {
     struct handle_info info;
     TRY(pager_start(budget));
-    TRY(cache_create(budget, PAGE_BYTES, &m->memory));
-    TRY(cache_create(copies_budget, PAGE_BYTES, &m->twin));
+    TRY(os_cache_create(budget, PAGE_BYTES, MEMORY_FILE, &m->memory));
+    TRY(os_cache_create(copies_budget, PAGE_BYTES, MEMORY_FILE, &m->twin));
     TRY(os_handle_info(m->memory, &info));
     m->serial = info.serial;
     m->bytes = PAGE_BYTES;
@@ -607,7 +606,6 @@ static err_t make_shared(struct mirror *m)
 static err_t prepare_snapshot(struct mirrors *ms, uint64_t low, uint64_t high)
 {
     struct mirror *m = &ms->snapshot;
-    TRY(write_back(ms->file));
     if (m->seen != unseen_changes(ms->file) || low < m->low ||
         min64(high, file_size(ms->file, &ms->file->inode)) > m->high)
         forget(m);
@@ -633,15 +631,30 @@ static err_t prepare_shared(struct mirrors *ms, uint64_t low, uint64_t high, boo
     return E_OK;
 }
 
-static err_t prepare(struct file *file, const struct file_memory_in *in, bool stores)
+static err_t give(const struct mirror *m, uint64_t bytes, uint32_t rights, struct file_memory_out *out)
+{
+    *out = (struct file_memory_out){.memory_give = true, .bytes = bytes};
+    return os_handle_dup(m->memory, rights, &out->memory);
+}
+
+static err_t prepare(struct file *file, const struct file_memory_in *in, bool writable, struct file_memory_out *out)
 {
     uint64_t low = page_floor(in->first), size = file_size(file, &file->inode);
     if (low >= MEMORY_BYTES_BOUND || (in->length > MEMORY_BYTES_BOUND - in->first && size > MEMORY_BYTES_BOUND))
         return E_TOO_BIG;
     uint64_t high =
         min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_BOUND) + PAGE_BYTES - 1), MEMORY_BYTES_BOUND);
-    return in->flags & FILE_MAP_SHARED ? prepare_shared(file->mirrors, low, high, stores)
-                                       : prepare_snapshot(file->mirrors, low, high);
+    struct mirrors *ms = file->mirrors;
+    if (in->flags & FILE_MAP_SHARED) {
+        TRY(prepare_shared(ms, low, high, writable && (in->flags & FILE_MAP_STORES)));
+        return give(&ms->shared, file_size(file, &file->inode), READER_RIGHTS | (writable ? RIGHT_WRITE : 0), out);
+    }
+    TRY(write_back(file));
+    const err_t err = private_map(file, budget, low, high, out);
+    if (err != E_NOT_SUPPORTED)
+        return err;
+    TRY(prepare_snapshot(ms, low, high));
+    return give(&ms->snapshot, ms->snapshot.bytes, READER_RIGHTS, out);
 }
 
 /* Nothing tells which program has stored a byte, so no task that shares the stores can be undone. */
@@ -680,16 +693,10 @@ err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct
     if (!err && stores)
         file->mirrors->is_limited = o->is_limited;
     if (!err)
-        err = prepare(file, in, stores);
+        err = prepare(file, in, writable, out);
     if (err == E_NO_MEMORY) {
         drop_unused_snapshots();
-        err = file->mirrors ? prepare(file, in, stores) : err;
-    }
-    if (!err) {
-        const struct mirror *m = shared ? &file->mirrors->shared : &file->mirrors->snapshot;
-        *out =
-            (struct file_memory_out){.memory_give = true, .bytes = shared ? file_size(file, &file->inode) : m->bytes};
-        err = os_handle_dup(m->memory, READER_RIGHTS | (writable ? RIGHT_WRITE : 0), &out->memory);
+        err = file->mirrors ? prepare(file, in, writable, out) : err;
     }
     mutex_unlock(&file->mutex);
     return err;

@@ -10,8 +10,7 @@ static void pager_task(void *unused)
 {
     struct page_fault fault = {0};
     for (bool has_failed = false;;) {
-        const err_t err = UNLOCKED(
-            os_control(payer, (enum control_op)OP_BUDGET_NEXT_FAULT, (uint64_t)&fault, fault.id, has_failed, 0).err);
+        const err_t err = UNLOCKED(os_next_fault(payer, &fault, has_failed));
         ASSERT(!err);
         if (++busy_pagers == pagers && pagers < PAGERS_MAX && task_start(pager_task, NULL) == E_OK)
             pagers++;

@@ -3,6 +3,7 @@
  *
  * 1. A version is garbage once no snapshot has it. Its header tells, so freeing it writes nothing and needs no room.
  * 2. Its chunks go before it does, so that an interrupted release is repeated. */
+#include "files/loans.h"
 #include "heal/sweep.h"
 #include "snapshots/catalog.h"
 #include "snapshots/holders.h"
@@ -10,6 +11,15 @@
 
 #define RETRY_DELAY (10 * SECOND)
 #define SWEEP_DELAY (SECOND / 2) /* for the catch-up of the new epoch, which copies back a half-deleted chunk */
+
+static err_t recall_loans(struct fs *fs, uint64_t inode)
+{
+    struct value *now;
+    TRY(record_read(fs, inode, &now));
+    const err_t err = loans_recall_before(fs, now);
+    value_drop(now);
+    return err;
+}
 
 /* Deletes the chunks that only this version has; or adds the size of those that no later state has to `bytes`. */
 static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint64_t *bytes)
@@ -29,6 +39,8 @@ static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint
     if (!err)
         err = holders_add_around(fs, header->inode, bytes ? version.until : version.from,
                                  bytes ? LATER : EARLIER | LATER, &holders);
+    if (!err && !bytes && inode.fields.level)
+        err = recall_loans(fs, header->inode);
     if (!err)
         err = bytes ? holders_measure_rest(fs, &holders, &inode, bytes)
                     : holders_delete_rest(fs, &holders, subtrees_of(&inode));

@@ -1,0 +1,102 @@
+/* Loans: one case for each way in which chunks are deleted. */
+#include "files/loans.h"
+#include "sim.h"
+
+#define WRITER 1u
+#define HOLDER 2u
+#define BYTES  (3 * CHUNK_BYTES) /* of data at the file's start */
+
+static struct loan loan;
+static uint64_t lent_seed;
+
+static void overwrite(uint64_t seed, uint32_t flags)
+{
+    OK(write_file(on(WRITER), "file", flags, pattern(seed, BYTES)));
+}
+
+/* The holder opens the file before its last change. */
+static err_t begin_case(void)
+{
+    struct opener writer, holder;
+    overwrite(0, OPEN_TRUNCATE);
+    OK(opener_open(on(WRITER), "file", OPEN_WRITE, 0, NO_FENCE, &writer));
+    OK(opener_write(&writer, TREE_ROOTS * CHUNK_BYTES, pattern(0, CHUNK_BYTES), NO_ORIGIN));
+    OK(opener_close(&writer));
+    OK(opener_open(on(HOLDER), "file", OPEN_READ, 0, NO_FENCE, &holder));
+    overwrite(++lent_seed, 0);
+    mutex_lock(&holder.file->mutex);
+    const err_t err = loan_begin(holder.file, &loan);
+    mutex_unlock(&holder.file->mutex);
+    OK(opener_close(&holder));
+    pause_for(SECOND);
+    EXPECT(!loan_is_recalled(&loan));
+    return err;
+}
+
+static void end_case(bool is_recalled)
+{
+    static uint8_t found[BYTES];
+    pause_for(2 * PATIENCE);
+    EXPECT(loan_is_recalled(&loan) == is_recalled);
+    OK(loan_read(&loan, 0, found, BYTES));
+    EXPECT(slices_equal(SLICE_OF(found), pattern(lent_seed, BYTES)));
+    loan_free(&loan);
+}
+
+static uint64_t stored_chunks(void)
+{
+    struct fs_store_row sum;
+    status_of(on(WRITER), &sum);
+    return sum.chunks;
+}
+
+static void check_reaper(uint32_t flags)
+{
+    OK(begin_case());
+    overwrite(100, flags);
+    end_case(true);
+    const uint64_t before = stored_chunks();
+    pause_for(PATIENCE);
+    EXPECT(stored_chunks() < before);
+}
+
+static void check_collector(void)
+{
+    OK(begin_case());
+    overwrite(100, 0);
+    struct inode inode;
+    OK(inode_read(on(WRITER), loan.file->id, &inode));
+    inode.fields.generation++; /* as by a collection before the file was opened */
+    OK(inode_swap(on(WRITER), &inode, UNSEEN, NULL));
+    value_drop(inode.value);
+    sweep_serve(on(1), &(struct rpc_header){.object = FS_SCRUB});
+    sweep_serve(on(2), &(struct rpc_header){.object = FS_SCRUB});
+    sweep_serve(on(3), &(struct rpc_header){.object = FS_SCRUB});
+    end_case(true);
+}
+
+static void check_snapshot(void)
+{
+    OK(begin_case());
+    take_snapshot(on(WRITER), "before");
+    overwrite(100, 0);
+    remove_snapshots(on(WRITER));
+    end_case(true);
+}
+
+void scenario_loans(void)
+{
+    world.level = LEVEL_READ_LEASES - 1;
+    start_cluster(3, 24 << 20, false);
+    EXPECT(begin_case() == E_NOT_SUPPORTED);
+    world.level = LEVEL_READ_LEASES;
+    check_reaper(0);
+    check_reaper(OPEN_TRUNCATE);
+    check_collector();
+    check_snapshot();
+    pause_for(10 * PATIENCE); /* until its chunks are gone */
+    OK(begin_case());
+    OK(path_remove(on(WRITER), "file", false));
+    end_case(false);
+    expect_no_garbage(on(WRITER), 1);
+}
