@@ -15,3 +15,6 @@
 
 /* The environment variable that shows single files at other paths: "PATH\nFILE\n" for each, both canonical. */
 #define MOUNT_BINDS "SHOAL_BINDS"
+
+/* A layer's new directories have inode numbers from here on. Those of an image's files are lower. */
+#define LAYER_NEW_INODES (1ull << 62)

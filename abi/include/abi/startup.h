@@ -40,6 +40,8 @@ enum startup_handle {
 #define STARTUP_HAS_RECORD_LOCKS (1u << 30)
 /* In fd_mask. Without it, STARTUP_TOP is one of the extra handles. */
 #define STARTUP_HAS_TOP (1u << 29)
+/* In fd_mask. The process or an ancestor has dropped the user id 0, so libc checks file modes. */
+#define STARTUP_DROPPED_IDS (1u << 28)
 
 struct startup {
     uint64_t magic;

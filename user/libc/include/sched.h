@@ -3,6 +3,13 @@
 #include_next <sched.h>
 
 #if __GNU_VISIBLE
+#ifndef SCHED_IDLE
+#define SCHED_IDLE  5
+#define SCHED_BATCH 6
+#endif
+#undef SCHED_RESET_ON_FORK
+#define SCHED_RESET_ON_FORK 0x40000000
+
 #define CPU_SETSIZE 1024
 typedef struct {
     unsigned long __bits[CPU_SETSIZE / 64];

@@ -6,6 +6,9 @@
 #ifndef TIME_UTC
 #define TIME_UTC 1
 #endif
+#if __GNU_VISIBLE && !defined(CLOCK_TAI)
+#define CLOCK_TAI ((clockid_t)11)
+#endif
 struct tm;
 struct timespec;
 int timespec_get(struct timespec *now, int base);

@@ -27,3 +27,19 @@ int getresgid(gid_t *real, gid_t *effective, gid_t *saved);
 int setresuid(uid_t real, uid_t effective, uid_t saved);
 int setresgid(gid_t real, gid_t effective, gid_t saved);
 int getlogin_r(char *name, size_t room);
+
+#if __GNU_VISIBLE
+#ifndef SEEK_DATA
+#define SEEK_DATA 3
+#define SEEK_HOLE 4
+#endif
+#ifndef CLOSE_RANGE_CLOEXEC
+#define CLOSE_RANGE_CLOEXEC 4
+#endif
+int close_range(unsigned first, unsigned last, int flags);
+ssize_t copy_file_range(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags);
+int syncfs(int fd);
+#endif
+#if __BSD_VISIBLE
+int chroot(const char *path);
+#endif

@@ -64,12 +64,7 @@ LINUX_CALL(pwritev, int fd, const struct iovec *pieces, int count, off_t offset)
     return result(pwritev(fd, guest_pieces(pieces, count, false), count, offset));
 }
 
-enum {
-    RWF_HIPRI = 1,
-    RWF_DSYNC = 2,
-    RWF_SYNC = 4,
-    RWF_KNOWN = RWF_HIPRI | RWF_DSYNC | RWF_SYNC
-}; /* the first is a hint */
+enum { RWF_KNOWN = RWF_HIPRI | RWF_DSYNC | RWF_SYNC };
 
 LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
 {

@@ -1,6 +1,8 @@
 /* Linux's extensions for files that newlib's headers lack. */
 #pragma once
 
+#include <sys/types.h>
+
 /* For open: the descriptor only stands for the file, which with O_NOFOLLOW may be a symbolic link. */
 #define O_PATH 0x2000000
 
@@ -13,3 +15,4 @@
 #define RENAME_EXCHANGE  2 /* not in /data */
 
 int renameat2(int from_directory, const char *from, int to_directory, const char *to, unsigned flags);
+ssize_t sendfile(int to, int from, off_t *offset, size_t bytes);

@@ -17,6 +17,8 @@
 #define EPOLLOUT       0x004u
 #define EPOLLERR       0x008u
 #define EPOLLHUP       0x010u
+#define EPOLLRDNORM    0x040u
+#define EPOLLWRNORM    0x100u
 #define EPOLLRDHUP     0x2000u
 #define EPOLLEXCLUSIVE (1u << 28) /* all waiters wake nevertheless, as Linux permits */
 #define EPOLLONESHOT   (1u << 30)

@@ -35,6 +35,8 @@
 #define MCL_FUTURE  2
 #define MCL_ONFAULT 4
 
+#define MLOCK_ONFAULT 1
+
 #define MFD_CLOEXEC       1
 #define MFD_ALLOW_SEALING 2
 
@@ -48,11 +50,16 @@
 #define MADV_WILLNEED       3
 #define MADV_DONTNEED       4
 #define MADV_FREE           8
+#define MADV_DONTFORK       10
 #define MADV_DOFORK         11
 #define MADV_HUGEPAGE       14
 #define MADV_NOHUGEPAGE     15
 #define MADV_DONTDUMP       16
 #define MADV_DODUMP         17
+#define MADV_WIPEONFORK     18
+#define MADV_KEEPONFORK     19
+#define MADV_COLD           20
+#define MADV_PAGEOUT        21
 #define MADV_POPULATE_READ  22
 #define MADV_POPULATE_WRITE 23
 
@@ -70,6 +77,7 @@ int msync(void *at, size_t bytes, int flags);
 int madvise(void *at, size_t bytes, int advice);
 int posix_madvise(void *at, size_t bytes, int advice);
 int mlock(const void *at, size_t bytes);
+int mlock2(const void *at, size_t bytes, unsigned flags);
 int munlock(const void *at, size_t bytes);
 int mlockall(int flags);
 int munlockall(void);

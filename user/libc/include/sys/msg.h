@@ -5,9 +5,12 @@
 
 #define MSG_NOERROR 010000
 #define MSG_EXCEPT  020000
+#define MSG_COPY    040000
 
 #define MSG_STAT 11
 #define MSG_INFO 12
+
+#define MSG_STAT_ANY 13
 
 typedef unsigned long msgqnum_t, msglen_t;
 

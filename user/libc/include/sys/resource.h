@@ -44,6 +44,9 @@ struct rusage {
 
 int getrlimit(int resource, struct rlimit *limit);
 int setrlimit(int resource, const struct rlimit *limit);
+#if __GNU_VISIBLE
+int prlimit(pid_t pid, int resource, const struct rlimit *limit, struct rlimit *before);
+#endif
 int getrusage(int who, struct rusage *usage);
 int getpriority(int which, id_t who);
 int setpriority(int which, id_t who, int value);

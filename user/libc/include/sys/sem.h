@@ -16,6 +16,8 @@
 #define SEM_STAT 18
 #define SEM_INFO 19
 
+#define SEM_STAT_ANY 20
+
 struct semid_ds {
     struct ipc_perm sem_perm;
     time_t sem_otime, reserved1, sem_ctime, reserved2;

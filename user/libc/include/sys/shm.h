@@ -20,6 +20,9 @@
 #define SHM_STAT   13
 #define SHM_INFO   14
 
+#define SHM_STAT_ANY 15
+#define SHM_LOCKED   02000 /* in shm_perm.mode */
+
 typedef unsigned long shmatt_t;
 
 struct shmid_ds {

@@ -107,6 +107,9 @@ struct cmsghdr {
 #define MSG_EOR          0x100
 #define MSG_CMSG_CLOEXEC 0x200
 #define MSG_ERRQUEUE     0x400
+#define MSG_MORE         0x800
+#define MSG_CONFIRM      0x1000
+#define MSG_WAITFORONE   0x2000
 
 #define SHUT_RD   0
 #define SHUT_WR   1
@@ -141,4 +144,15 @@ struct ucred {
     uid_t uid;
     gid_t gid;
 };
+
+struct mmsghdr {
+    struct msghdr msg_hdr;
+    unsigned msg_len;
+};
+
+struct timespec;
+__BEGIN_DECLS
+int sendmmsg(int fd, struct mmsghdr *messages, unsigned count, int flags);
+int recvmmsg(int fd, struct mmsghdr *messages, unsigned count, int flags, struct timespec *timeout);
+__END_DECLS
 #endif
