@@ -23,3 +23,12 @@ def test_nodes_with_and_without_aes(start, tmp_path):
     assert cluster.exec(1, "seq 60000 >/data/0", HANG_S).status == 0
     for node in CPUS:
         assert cluster.exec(node, f"cp /data/{node - 1} /data/{node} && seq 60000 | cmp - /data/{node}", HANG_S).status == 0
+
+
+def test_chunks_that_were_encrypted_once_reach_both_replicas(start):
+    cluster = start(nodes=3, conf=[(0, "link_cipher = aes")],
+                    node_settings={str(node): {"extra": ["-cpu", "max"]} for node in (1, 2, 3)})
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    assert cluster.exec(1, "touch /data/f && seq 300000 >/data/f", HANG_S).status == 0
+    for node in (2, 3):
+        assert cluster.exec(node, "seq 300000 | cmp - /data/f", HANG_S).status == 0

@@ -13,6 +13,7 @@ from .wire import RECEIVER, SENDER, Stream, Wire
 MIB = 1 << 20
 FILE, FILE_MIB = "/data/large", 32
 TREE_FILES = 200
+FURTHER_MIB = 256
 PIPED_MIB = 16
 LONG_PATH_S = 0.2  # so long that the emulator's speed matters little
 EIGHT_LOSSES = range(400, 416, 2)
@@ -240,11 +241,17 @@ def restart(nodes: CountedCluster, node: int, blank_disk: bool = False) -> None:
 
 
 def repair(bench: Bench) -> list[Row]:
-    """repairing the large file onto a blank disk"""
+    """repairing the large file onto a blank disk, and then with a larger one, which cancels the cost of formatting"""
     assert bench.file_written
     restart(bench.data, 3, blank_disk=True)
     disk = bench.data.disk(3)
+    bench.data.run(1, f"size-file write /data/larger {FURTHER_MIB}")
+    await_health(bench.data)
+    restart(bench.data, 3, blank_disk=True)
+    larger = bench.data.disk(3)
+    assert larger["written"] > (FILE_MIB + FURTHER_MIB) * MIB, "the repair has not ended"
     return [Row("Flushes for a MiB repaired", disk["flushes"] / FILE_MIB, "at most", 0.25),
+            Row("Flushes for each further MiB", (larger["flushes"] - disk["flushes"]) / FURTHER_MIB, "at most", 0.25),
             Row("MiB read on the new disk for a MiB repaired", disk["read"] / MIB / FILE_MIB, "at most", 1.1)]
 
 

@@ -7,6 +7,7 @@
 void envelope_free(struct envelope *envelope)
 {
     buffer_drop(envelope->body);
+    buffer_drop(envelope->parcel);
     release(envelope);
 }
 

@@ -15,7 +15,8 @@ struct envelope {
     uint32_t node; /* the other side */
     bool is_read_ahead;
     struct rpc_header header;
-    struct buffer *body; /* may be NULL */
+    struct buffer *body;   /* may be NULL */
+    struct buffer *parcel; /* for the transport; may be NULL */
 };
 
 struct queue {

@@ -2,6 +2,8 @@
  * come records: a 32-bit length, and the RPC header and body under ChaCha20-Poly1305.
  *   - A side that prefers AES-256-GCM sends an offer as its first record. Release 0.4 drops that as a stray reply.
  *   - Once it has also received one, it uses AES and sets the top bit of the length. The tag covers the length.
+ *   - A large body for several peers is encrypted once, as a parcel, under a random AES key that has no other use. The
+ *     record has WITH_PARCEL in its length and the parcel's label as its body, and the parcel's text follows it.
  *   - Records are copied and encrypted without the tasks' lock, so each direction of a connection can use a core. */
 #include "shoal/channel.h"
 
@@ -17,8 +19,25 @@
 #define RECORD_OVERHEAD (sizeof(uint32_t) + sizeof(struct rpc_header) + SEAL_TAG_BYTES)
 #define BUFFER_BYTES    (CHUNK_BYTES + 4096u)
 #define UNDER_AES       (1u << 31)
-#define UNLOCKS_FROM    2048u /* bytes received; less is not worth a change of tasks */
-_Static_assert(BODY_BYTES_MAX + 2 * RECORD_OVERHEAD <= BUFFER_BYTES, "an offer and a record fit in a buffer");
+#define WITH_PARCEL     (1u << 30)
+#define PARCELS_FROM    16384u /* bytes of a body */
+#define UNLOCKS_FROM    2048u  /* bytes received; less is not worth a change of tasks */
+
+struct PACKED label {
+    uint8_t key[SEAL_KEY_BYTES], tag[SEAL_TAG_BYTES];
+    uint32_t bytes;
+};
+
+struct PACKED parcel {
+    uint32_t state; /* enum parcel_state */
+    struct label label;
+    uint8_t text[];
+};
+
+enum parcel_state { PARCEL_EMPTY, PARCEL_SEALING, PARCEL_SEALED };
+
+_Static_assert(BODY_BYTES_MAX + sizeof(struct label) + 2 * RECORD_OVERHEAD <= BUFFER_BYTES,
+               "an offer and a record fit in a buffer");
 
 struct PACKED greeting {
     struct PACKED {
@@ -139,15 +158,15 @@ static err_t shake_hands(struct channel *c, struct noise *noise, bool dialed)
     return dialed ? E_OK : send_greeting(c, noise, &greeting, 1);
 }
 
-static void add_record(struct direction *d, enum seal_cipher cipher, const struct rpc_header *header, struct slice body)
+static void add_record(struct direction *d, uint32_t marks, const struct rpc_header *header, struct slice body)
 {
-    const uint32_t length = (uint32_t)(sizeof *header + body.bytes),
-                   word = length | (cipher == SEAL_AES ? UNDER_AES : 0);
+    const uint32_t length = (uint32_t)(sizeof *header + body.bytes), word = length | marks;
     uint8_t *text = at(d, d->end + sizeof word);
     memcpy(at(d, d->end), &word, sizeof word);
     memcpy(text, header, sizeof *header);
     memcpy(text + sizeof *header, body.at, body.bytes);
-    seal_key_encrypt(&d->keys[cipher], d->counter++, &word, sizeof word, text, length);
+    seal_key_encrypt(&d->keys[marks & UNDER_AES ? SEAL_AES : SEAL_CHACHA], d->counter++, &word, sizeof word, text,
+                     length);
     d->end += RECORD_OVERHEAD + body.bytes;
 }
 
@@ -162,7 +181,7 @@ static void begin_records(struct channel *c, struct noise *noise, bool dialed)
     }
     seal_wipe(secrets, sizeof secrets);
     if (preferred == SEAL_AES)
-        add_record(&c->out, SEAL_CHACHA, &aes_offer, NO_BYTES);
+        add_record(&c->out, 0, &aes_offer, NO_BYTES);
 }
 
 err_t channel_greet(struct channel *c, bool dialed)
@@ -179,11 +198,94 @@ err_t channel_greet(struct channel *c, bool dialed)
     return err;
 }
 
+/* ---- parcels ---- */
+
+static struct parcel *parcel_of(const struct envelope *envelope)
+{
+    return (struct parcel *)envelope->parcel->data;
+}
+
+void channel_share_body(struct envelope *envelope, struct envelope *other)
+{
+    ASSERT(!envelope->parcel && envelope->body == other->body);
+    if (buffer_slice(other->body).bytes < PARCELS_FROM)
+        return;
+    if (!other->parcel) {
+        other->parcel = buffer_new(sizeof(struct parcel) + other->body->bytes + SEAL_TAG_BYTES);
+        parcel_of(other)->state = PARCEL_EMPTY;
+    }
+    envelope->parcel = buffer_hold(other->parcel);
+}
+
+/* Without the lock. */
+static err_t fill_parcel(struct parcel *p, struct slice body)
+{
+    struct seal_key key;
+    seal_key_set(&key, SEAL_AES, p->label.key);
+    memcpy(p->text, body.at, body.bytes);
+    seal_key_encrypt(&key, 0, "", 0, p->text, body.bytes);
+    memcpy(p->label.tag, p->text + body.bytes, SEAL_TAG_BYTES);
+    p->label.bytes = (uint32_t)body.bytes;
+    return E_OK;
+}
+
+/* The first sender does the work, and the others wait for it. */
+static void seal_parcel(const struct envelope *envelope)
+{
+    static struct event sealed;
+    struct parcel *p = parcel_of(envelope);
+    if (p->state == PARCEL_EMPTY) {
+        p->state = PARCEL_SEALING;
+        random_bytes(p->label.key, sizeof p->label.key);
+        UNLOCKED(fill_parcel(p, buffer_slice(envelope->body)));
+        p->state = PARCEL_SEALED;
+        host_wake(&sealed);
+    }
+    while (p->state != PARCEL_SEALED)
+        host_wait(&sealed, DEADLINE_NEVER);
+}
+
+/* Without the lock. `to` has room for the tag. */
+static err_t open_parcel(const struct label *label, const uint8_t *text, uint8_t *to)
+{
+    struct seal_key key;
+    seal_key_set(&key, SEAL_AES, label->key);
+    memcpy(to, text, label->bytes);
+    memcpy(to + label->bytes, label->tag, SEAL_TAG_BYTES);
+    return seal_key_decrypt(&key, 0, "", 0, to, label->bytes) ? E_OK : E_ACCESS;
+}
+
+/* Replaces the label with the body. */
+static err_t receive_parcel(struct channel *c, uint64_t deadline, struct envelope *envelope)
+{
+    struct label label;
+    uint8_t *text;
+    if (c->cipher != SEAL_AES || !slice_get(buffer_slice(envelope->body), &label, sizeof label) ||
+        label.bytes > BODY_BYTES_MAX)
+        return E_BAD_MESSAGE;
+    TRY(take(c, label.bytes, deadline, &text));
+    buffer_drop(envelope->body);
+    envelope->body = buffer_new(label.bytes + SEAL_TAG_BYTES);
+    envelope->body->bytes = label.bytes;
+    return UNLOCKED(open_parcel(&label, text, envelope->body->data));
+}
+
+/* ---- envelopes ---- */
+
 /* Without the lock. */
 static err_t send_records(struct channel *c, enum seal_cipher cipher, const struct queue *taken)
 {
-    for (const struct envelope *envelope = taken->first; envelope; envelope = envelope->next)
-        add_record(&c->out, cipher, &envelope->header, buffer_slice(envelope->body));
+    for (const struct envelope *envelope = taken->first; envelope; envelope = envelope->next) {
+        if (!envelope->parcel) {
+            add_record(&c->out, cipher == SEAL_AES ? UNDER_AES : 0, &envelope->header, buffer_slice(envelope->body));
+            continue;
+        }
+        const struct parcel *p = parcel_of(envelope);
+        ASSERT(cipher == SEAL_AES && p->state == PARCEL_SEALED);
+        add_record(&c->out, UNDER_AES | WITH_PARCEL, &envelope->header, SLICE_OF(p->label));
+        memcpy(at(&c->out, c->out.end), p->text, p->label.bytes);
+        c->out.end += p->label.bytes;
+    }
     return flush(c);
 }
 
@@ -192,10 +294,13 @@ err_t channel_send(struct channel *c, struct queue *queue)
     struct queue taken = {0};
     const enum seal_cipher cipher = c->cipher;
     for (size_t end = c->out.end; queue->first; queue_push(&taken, queue_pop(queue))) {
-        end += RECORD_OVERHEAD + buffer_slice(queue->first->body).bytes;
+        end += RECORD_OVERHEAD + sizeof(struct label) + buffer_slice(queue->first->body).bytes;
         if (end > BUFFER_BYTES)
             break;
     }
+    for (const struct envelope *envelope = taken.first; envelope; envelope = envelope->next)
+        if (envelope->parcel)
+            seal_parcel(envelope);
     const err_t err = taken.first ? UNLOCKED(send_records(c, cipher, &taken)) : E_TOO_LONG;
     while (taken.first)
         envelope_free(queue_pop(&taken));
@@ -206,7 +311,7 @@ err_t channel_send(struct channel *c, struct queue *queue)
 static err_t open_record(struct direction *d, uint32_t word, uint8_t *text, struct envelope *to)
 {
     const struct seal_key *key = &d->keys[word & UNDER_AES ? SEAL_AES : SEAL_CHACHA];
-    if (!seal_key_decrypt(key, d->counter++, &word, sizeof word, text, word & ~UNDER_AES))
+    if (!seal_key_decrypt(key, d->counter++, &word, sizeof word, text, word & ~(UNDER_AES | WITH_PARCEL)))
         return E_ACCESS;
     memcpy(&to->header, text, sizeof to->header);
     memcpy(to->body->data, text + sizeof to->header, to->body->bytes);
@@ -219,7 +324,7 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
     uint32_t word;
     TRY(take(c, sizeof word, deadline, &text));
     memcpy(&word, text, sizeof word);
-    const uint32_t length = word & ~UNDER_AES;
+    const uint32_t length = word & ~(UNDER_AES | WITH_PARCEL);
     if (length < sizeof(struct rpc_header) || length > sizeof(struct rpc_header) + BODY_BYTES_MAX)
         return E_BAD_MESSAGE;
     if (word & UNDER_AES && c->cipher != SEAL_AES) /* that key is not set */
@@ -227,8 +332,10 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
     TRY(take(c, length + SEAL_TAG_BYTES, deadline, &text));
     struct envelope *received = allocate(sizeof *received);
     *received = (struct envelope){.node = c->node, .body = buffer_new(length - sizeof received->header)};
-    const err_t err = length < UNLOCKS_FROM ? open_record(&c->in, word, text, received)
-                                            : UNLOCKED(open_record(&c->in, word, text, received));
+    err_t err = length < UNLOCKS_FROM ? open_record(&c->in, word, text, received)
+                                      : UNLOCKED(open_record(&c->in, word, text, received));
+    if (!err && word & WITH_PARCEL)
+        err = receive_parcel(c, deadline, received);
     if (err) {
         envelope_free(received);
         return err;

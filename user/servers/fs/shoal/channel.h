@@ -24,6 +24,8 @@ struct channel {
 
 void channel_choose_cipher(void); /* once, at start */
 err_t channel_greet(struct channel *c, bool dialed);
+/* For two envelopes with one body, which are queued for channels that use AES. Does not block. */
+void channel_share_body(struct envelope *envelope, struct envelope *other);
 /* Sends as many envelopes from the queue as fit in one write. */
 err_t channel_send(struct channel *c, struct queue *queue);
 err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **envelope);

@@ -157,6 +157,14 @@ static struct connection *connection_to(uint32_t node)
     return NULL;
 }
 
+/* A request for several replicas is queued for each before any is sent. */
+static void share_body(struct envelope *envelope)
+{
+    for (struct connection *c = connections; c && !envelope->parcel; c = c->next)
+        if (c->queue.first && c->queue.last->body == envelope->body && c->channel.cipher == SEAL_AES)
+            channel_share_body(envelope, c->queue.last);
+}
+
 void host_send(struct fs *fs, struct envelope *envelope)
 {
     struct connection *c = connection_to(envelope->node);
@@ -165,6 +173,8 @@ void host_send(struct fs *fs, struct envelope *envelope)
         envelope_free(envelope);
         return;
     }
+    if (c->channel.cipher == SEAL_AES)
+        share_body(envelope);
     queue_push(&c->queue, envelope);
     host_wake(&c->changed);
 }
