@@ -26,7 +26,7 @@ enum { PORTS_MAX = 32, HANDOFF_MS = 2000, RESET_MS = 1000, DETECT_US = 50000 };
 
 struct sata_disk {
     struct port *port;
-    uint32_t queue[BLOCK_SLOTS]; /* slots; the first is in flight */
+    uint32_t queue[BLOCK_SLOTS_MAX]; /* slots; the first is in flight */
     uint32_t first, count;
 };
 
@@ -35,7 +35,7 @@ static struct registers regs;
 static struct port ports[PORTS_MAX];
 static struct sata_disk disks[PORTS_MAX];
 static struct block_hardware units[PORTS_MAX];
-static struct ata_command commands[BLOCK_SLOTS];
+static struct ata_command commands[BLOCK_SLOTS_MAX];
 static uint32_t port_count, disk_count;
 
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
@@ -51,7 +51,7 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
         code = ATA_FLUSH;
     commands[slot] =
         (struct ata_command){code, (uint16_t)(bytes / unit->sector_bytes), bytes, block_lba(unit, sector), data};
-    disk->queue[(disk->first + disk->count++) % BLOCK_SLOTS] = slot;
+    disk->queue[(disk->first + disk->count++) % BLOCK_SLOTS_MAX] = slot;
     if (disk->count == 1)
         port_issue(disk->port, &commands[slot]);
     return E_OK;
@@ -64,12 +64,12 @@ static void complete(struct sata_disk *disk)
         driver_restart(self, "a SATA link failed");
     if (err == E_AGAIN || disk->count == 0)
         return;
-    uint32_t slot = disk->queue[disk->first++ % BLOCK_SLOTS];
+    uint32_t slot = disk->queue[disk->first++ % BLOCK_SLOTS_MAX];
     if (err != E_OK)
         os_log("%s: port %u: command 0x%x failed at sector %lu", self->name, disk->port->number, commands[slot].code,
                commands[slot].lba);
     if (--disk->count > 0)
-        port_issue(disk->port, &commands[disk->queue[disk->first % BLOCK_SLOTS]]);
+        port_issue(disk->port, &commands[disk->queue[disk->first % BLOCK_SLOTS_MAX]]);
     if (err != E_OK && commands[slot].code != ATA_FLUSH) /* a failed flush has dropped the sector that it names */
         block_retry(slot, BLOCK_TRANSIENT);
     else
@@ -97,8 +97,11 @@ static void set_text(char *to, const uint16_t *words, uint32_t count)
 
 static struct block_hardware *next_unit(void)
 {
-    units[disk_count] = (struct block_hardware){
-        .context = &disks[disk_count], .times_out = true, .submit = submit, .interrupt = interrupt};
+    units[disk_count] = (struct block_hardware){.context = &disks[disk_count],
+                                                .slots = BLOCK_SLOTS_MAX,
+                                                .times_out = true,
+                                                .submit = submit,
+                                                .interrupt = interrupt};
     return &units[disk_count];
 }
 

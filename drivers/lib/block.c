@@ -29,7 +29,7 @@ struct block_request {
 struct disk {
     const struct block_hardware *hardware;
     struct driver *driver;
-    uint32_t unit_count;
+    uint32_t unit_count, slot_count;
     struct range ranges[RANGES_MAX];
     bool lost;
     uint32_t timer_ms; /* what the timer was set to; 0: it is not running */
@@ -41,7 +41,7 @@ struct disk {
         uint32_t waited_ms; /* since the request began; too high by up to one tick */
         uint32_t retries;
         struct block_request request;
-    } slots[BLOCK_SLOTS];
+    } slots[BLOCK_SLOTS_MAX];
     struct block_request waiting[WAITING_PER_UNIT * BLOCK_UNITS_MAX]; /* the oldest first */
     uint32_t waiting_count;
 };
@@ -76,7 +76,7 @@ static void set_timer(uint32_t ms)
 
 static void check_timeouts(uint32_t elapsed_ms)
 {
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+    for (uint32_t n = 0; n < disk.slot_count; n++) {
         if (!disk.slots[n].busy || !disk.hardware->times_out)
             continue;
         disk.slots[n].waited_ms += elapsed_ms;
@@ -128,30 +128,28 @@ static err_t start_in_slot(uint32_t n, const struct block_request *request)
 /* A device flushes only what had ended before. So a flush begins when no earlier write is under way, whoever asked for
  * that: a client that came after another may be about to read what that one wrote.
  * One of several disks gets no more slots than stay free, so that a stalled one leaves some for the others. */
-static bool may_start(const struct block_request *request, uint32_t slots)
+static bool may_start(const struct block_request *request)
 {
     uint32_t own = 0, busy = 0;
-    for (uint32_t n = 0; n < slots; n++) {
+    for (uint32_t n = 0; n < disk.slot_count; n++) {
         const bool is_own = disk.slots[n].busy && disk.slots[n].request.unit == request->unit;
         if (is_own && request->kind == BLOCK_FLUSH && is_write(disk.slots[n].request.kind))
             return false;
         own += is_own;
         busy += disk.slots[n].busy;
     }
-    return busy + (disk.unit_count > 1 ? own : 0) < slots;
+    return busy + (disk.unit_count > 1 ? own : 0) < disk.slot_count;
 }
 
 /* Each disk's requests begin in their order. */
 static void start_waiting(void)
 {
-    const uint32_t slots =
-        disk.hardware->slots && disk.hardware->slots < BLOCK_SLOTS ? disk.hardware->slots : BLOCK_SLOTS;
     bool must_wait[BLOCK_UNITS_MAX] = {0};
     uint32_t kept = 0;
     for (uint32_t i = 0, n = 0; i < disk.waiting_count; i++) {
         const struct block_request *request = &disk.waiting[i];
         bool *waits = &must_wait[request->unit - disk.hardware];
-        *waits = *waits || !may_start(request, slots);
+        *waits = *waits || !may_start(request);
         if (*waits) {
             disk.waiting[kept++] = *request;
             continue;
@@ -279,7 +277,7 @@ static err_t flush_written(uint32_t n)
 
 static struct block_request *request_in_flight(uint32_t n)
 {
-    if (n >= BLOCK_SLOTS || !disk.slots[n].busy || disk.slots[n].paused)
+    if (n >= disk.slot_count || !disk.slots[n].busy || disk.slots[n].paused)
         driver_restart(disk.driver, "the device completed a request that was not in flight");
     return &disk.slots[n].request;
 }
@@ -347,7 +345,7 @@ void block_retry(uint32_t n, enum block_failure failure)
 void block_lost(void)
 {
     disk.lost = true;
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+    for (uint32_t n = 0; n < disk.slot_count; n++) {
         disk.slots[n].paused = false;
         if (disk.slots[n].busy)
             block_done(n, E_IO);
@@ -357,7 +355,7 @@ void block_lost(void)
 
 static void resume_paused(void)
 {
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+    for (uint32_t n = 0; n < disk.slot_count; n++) {
         if (!disk.slots[n].paused)
             continue;
         disk.slots[n].paused = false;
@@ -400,8 +398,11 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;
+    const uint32_t taken = units->slots ? units->slots : BLOCK_SLOTS;
+    const uint32_t wanted = count * BLOCK_SLOTS < BLOCK_SLOTS_MAX ? count * BLOCK_SLOTS : BLOCK_SLOTS_MAX;
+    disk.slot_count = taken < wanted ? taken : wanted;
     disk.ranges[0] = (struct range){.unit = units, .sectors = units->sectors, .is_open = true};
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+    for (uint32_t n = 0; n < disk.slot_count; n++) {
         err_t err = driver_dma(driver, BLOCK_SLOT_BYTES, &disk.slots[n].memory, &disk.slots[n].bus);
         if (err != E_OK)
             return err;

@@ -29,7 +29,7 @@ static const struct scsi_adapter *adapter;
 static struct block_hardware units[BLOCK_UNITS_MAX];
 static struct address addresses[BLOCK_UNITS_MAX];
 static uint32_t unit_count;
-static bool flushes[BLOCK_SLOTS];
+static bool flushes[BLOCK_SLOTS_MAX];
 
 /* The scan runs one command at a time, in slot 0. */
 static struct {

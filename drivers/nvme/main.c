@@ -51,7 +51,7 @@ static struct dma {
         _Alignas(PAGE) volatile struct completion completions[ENTRIES];
     } queues[2];
     uint8_t identity[PAGE];
-    uint64_t page_lists[BLOCK_SLOTS][SLOT_PAGES];
+    uint64_t page_lists[BLOCK_SLOTS_MAX][SLOT_PAGES];
 } * dma;
 static uint64_t dma_bus;
 
@@ -60,7 +60,7 @@ static struct registers regs;
 static uint32_t doorbell_stride;
 static uint32_t entries[2] = {ENTRIES, ENTRIES}; /* of each queue; a power of two */
 static uint32_t submitted[2], completed[2];      /* running counts */
-static bool is_flush[BLOCK_SLOTS];
+static bool is_flush[BLOCK_SLOTS_MAX];
 static struct block_hardware units[BLOCK_UNITS_MAX];
 static uint32_t namespace_ids[BLOCK_UNITS_MAX], unit_count;
 
@@ -135,7 +135,7 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
 static void fail(uint32_t slot, uint32_t status)
 {
     bool busy = (status & STATUS_CODE) == STATUS_NOT_READY || (status & STATUS_CODE) == STATUS_INTERRUPTED;
-    bool cache_lost = slot < BLOCK_SLOTS && is_flush[slot] && (status & STATUS_TYPE) == STATUS_MEDIA;
+    bool cache_lost = slot < BLOCK_SLOTS_MAX && is_flush[slot] && (status & STATUS_TYPE) == STATUS_MEDIA;
     bool final = (status & STATUS_DO_NOT_RETRY) || cache_lost;
     if (final || !busy)
         os_log("%s: a command failed with status 0x%x", self->name, status);

@@ -41,9 +41,9 @@ _Static_assert(sizeof(struct pvscsi_request) == 128 && sizeof(struct pvscsi_comp
 
 enum {
     REQUESTS = PAGE_BYTES / sizeof(struct pvscsi_request),
-    COMPLETIONS = PAGE_BYTES / sizeof(struct pvscsi_completion)
+    COMPLETIONS = PAGE_BYTES / sizeof(struct pvscsi_completion),
+    SLOTS = REQUESTS - 1 /* so the request ring never fills */
 };
-_Static_assert(BLOCK_SLOTS < REQUESTS, "the request ring never fills");
 
 static struct dma {
     struct pvscsi_request requests[REQUESTS];
@@ -51,7 +51,7 @@ static struct dma {
     struct {
         uint32_t produced, consumed, entries_log2;
     } request_counts, completion_counts;
-    _Alignas(PAGE_BYTES) uint8_t sense[BLOCK_SLOTS][SCSI_SENSE_BYTES];
+    _Alignas(PAGE_BYTES) uint8_t sense[SLOTS][SCSI_SENSE_BYTES];
 } * dma;
 static uint64_t dma_bus;
 
@@ -61,7 +61,7 @@ static uint32_t produced, consumed;
 static struct {
     bool in_flight;
     uint32_t bytes;
-} slots[BLOCK_SLOTS];
+} slots[SLOTS];
 
 #define BUS(member) (dma_bus + offsetof(struct dma, member))
 
@@ -116,7 +116,7 @@ static enum scsi_delivery delivery_of(uint16_t host_status)
 static void complete(const struct pvscsi_completion *done)
 {
     const uint64_t slot = done->context - 1;
-    if (slot >= BLOCK_SLOTS || !slots[slot].in_flight)
+    if (slot >= SLOTS || !slots[slot].in_flight)
         driver_restart(self, "the device corrupted its completion ring");
     slots[slot].in_flight = false;
     /* A successful command may report no length at all. */
@@ -178,7 +178,7 @@ const char driver_name[] = "pvscsi";
 
 err_t driver_main(struct driver *driver)
 {
-    static const struct scsi_adapter adapter = {.targets = TARGETS, .send = send, .collect = collect};
+    static const struct scsi_adapter adapter = {.slots = SLOTS, .targets = TARGETS, .send = send, .collect = collect};
     struct os_memory memory;
     self = driver;
     driver->acknowledge = acknowledge;

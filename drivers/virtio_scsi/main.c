@@ -3,7 +3,7 @@
 #include <driver/virtio.h>
 #include <string.h>
 
-enum { CONTROL = 0, EVENTS = 1, REQUESTS = 2, QUEUE_ENTRIES = 64, CONFIG_MAX_TARGET = 30, FLAT_ADDRESS = 0x40 };
+enum { CONTROL = 0, EVENTS = 1, REQUESTS = 2, QUEUE_ENTRIES = 256, CONFIG_MAX_TARGET = 30, FLAT_ADDRESS = 0x40 };
 enum { REQUEST_PIECES = 3 };
 enum { RESPONSE_OK = 0, RESPONSE_RESET = 4, RESPONSE_BUSY = 5, RESPONSE_PENDING = 0xff };
 
@@ -24,11 +24,10 @@ struct scsi_response {
 };
 
 static struct dma {
-    struct scsi_request requests[BLOCK_SLOTS];
-    struct scsi_response responses[BLOCK_SLOTS];
+    struct scsi_request requests[BLOCK_SLOTS_MAX];
+    struct scsi_response responses[BLOCK_SLOTS_MAX];
 } * dma;
 static uint64_t dma_bus;
-_Static_assert(sizeof *dma <= PAGE_BYTES, "one page");
 
 static struct virtio virtio;
 
@@ -86,7 +85,7 @@ err_t driver_main(struct driver *driver)
     static struct scsi_adapter adapter = {.send = send, .collect = collect};
     struct os_memory memory;
     uint16_t max_target;
-    err_t err = driver_dma(driver, PAGE_BYTES, &memory, &dma_bus);
+    err_t err = driver_dma(driver, sizeof *dma, &memory, &dma_bus);
     if (err == E_OK)
         err = virtio_open(&virtio, driver, 0, 0);
     for (uint32_t queue = CONTROL; queue <= REQUESTS && err == E_OK; queue++)

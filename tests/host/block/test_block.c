@@ -20,12 +20,12 @@ static struct {
     enum block_kind kind; /* 0: idle */
     uint64_t sector;
     uint32_t bytes;
-} slots[BLOCK_SLOTS];
+} slots[BLOCK_SLOTS_MAX];
 static uint32_t flushes, started;
 
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
 {
-    CHECK(slot < BLOCK_SLOTS && slots[slot].kind == 0);
+    CHECK(slot < BLOCK_SLOTS_MAX && slots[slot].kind == 0);
     slots[slot].kind = kind;
     slots[slot].sector = sector;
     slots[slot].bytes = bytes;
@@ -34,7 +34,7 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
     return E_OK;
 }
 
-static uint32_t ending; /* which slot ends with the next interrupt; BLOCK_SLOTS: the device is lost */
+static uint32_t ending; /* which slot ends with the next interrupt; BLOCK_SLOTS_MAX: the device is lost */
 static err_t ending_with;
 enum { TRANSIENT = E_COUNT, BUSY, IN_CACHE, WITH_CACHE }; /* further values of ending_with */
 
@@ -42,7 +42,7 @@ static void interrupt(void *context, uint64_t bits)
 {
     if (bits == DRIVER_TIMER_BIT)
         return;
-    if (ending == BLOCK_SLOTS) {
+    if (ending == BLOCK_SLOTS_MAX) {
         block_lost();
         return;
     }
@@ -70,7 +70,7 @@ static void end_slot(uint32_t slot, err_t err)
 static uint32_t under_way(enum block_kind kind)
 {
     uint32_t count = 0;
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++)
+    for (uint32_t n = 0; n < BLOCK_SLOTS_MAX; n++)
         count += slots[n].kind == kind;
     return count;
 }
@@ -78,9 +78,9 @@ static uint32_t under_way(enum block_kind kind)
 static uint32_t slot_of(enum block_kind kind, uint64_t sector)
 {
     uint32_t n = 0;
-    while (n < BLOCK_SLOTS && (slots[n].kind != kind || slots[n].sector != sector))
+    while (n < BLOCK_SLOTS_MAX && (slots[n].kind != kind || slots[n].sector != sector))
         n++;
-    CHECK(n < BLOCK_SLOTS);
+    CHECK(n < BLOCK_SLOTS_MAX);
     return n;
 }
 
@@ -427,6 +427,29 @@ static void test_a_write_that_lost_the_cache_fails_the_flushes_of_others(void)
     }
 }
 
+static void test_each_disk_of_a_controller_has_a_deep_queue(void)
+{
+    static struct driver driver;
+    static struct block_hardware units[4];
+    static struct request r;
+    for (uint32_t unit = 0; unit < 4; unit++)
+        units[unit] = hardware;
+    units[0].slots = 1000;
+    last_reply = 0;
+    CHECK_EQUAL(block_run_units(&driver, units, 4), E_OK);
+    for (uint32_t unit = 0; unit < 3; unit++) {
+        struct block_open_out opened;
+        CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.unit = unit, .sectors = 1000}, &opened), E_OK);
+        caller_badge = opened.range;
+        for (uint32_t i = 0; i < BLOCK_SLOTS; i++)
+            ask(BLOCK_OP_READ, 0, 512);
+    }
+    caller_badge = 0;
+    CHECK_EQUAL(under_way(BLOCK_READ), 3 * BLOCK_SLOTS);
+    while (under_way(BLOCK_READ))
+        end_slot(slot_of(BLOCK_READ, 0), E_OK);
+}
+
 /* The last test: nothing comes after that. */
 static void test_a_stalled_disk_does_not_hold_up_another(void)
 {
@@ -457,7 +480,7 @@ static void test_a_stalled_disk_does_not_hold_up_another(void)
 static void test_a_lost_device_fails_everything(void)
 {
     handle_t write = ask(BLOCK_OP_WRITE, 1, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0), read = ask(BLOCK_OP_READ, 2, 512);
-    end_slot(BLOCK_SLOTS, E_OK);
+    end_slot(BLOCK_SLOTS_MAX, E_OK);
     CHECK(answers[write] == E_IO && answers[flush] == E_IO && answers[read] == E_IO);
     CHECK_EQUAL(answers[ask(BLOCK_OP_WRITE, 1, 512)], E_IO);
 }
@@ -479,6 +502,7 @@ int main(void)
     RUN(test_a_flush_waits_for_a_retried_write);
     RUN(test_a_failed_flush_reaches_each_partition_with_cached_writes);
     RUN(test_a_write_that_lost_the_cache_fails_the_flushes_of_others);
+    RUN(test_each_disk_of_a_controller_has_a_deep_queue);
     RUN(test_a_stalled_disk_does_not_hold_up_another);
     RUN(test_a_lost_device_fails_everything);
     return 0;

@@ -5,7 +5,8 @@
 #include <driver/driver.h>
 
 #define BLOCK_SECTOR_BYTES 512u
-#define BLOCK_SLOTS        8u     /* requests in flight */
+#define BLOCK_SLOTS        8u     /* requests in flight, for each disk */
+#define BLOCK_SLOTS_MAX    64u    /* and for all disks of a controller */
 #define BLOCK_SLOT_BYTES   65536u /* data of one */
 #define BLOCK_UNITS_MAX    32u    /* disks of one controller */
 #define BLOCK_TIMEOUT_MS   60000u /* clients wait longer than this */
