@@ -57,3 +57,9 @@ op time 30 "The last answer of the NTP server: the time was `time_ns` when the m
   out u64 at_ns
   out u32 server
   fail E_AGAIN, E_NOT_FOUND
+
+op traffic 40 "What has passed between this server and the NIC since the server started"
+  out u64 received_frames
+  out u64 sent_frames
+  out u64 received_bytes
+  out u64 sent_bytes

@@ -30,3 +30,7 @@ op open 7 "The slave side of a pseudo-terminal"
 
 op drain 8 "Wait until the line has sent all output. A pseudo-terminal answers at once"
   fail E_FULL
+
+op packets 9 "Of a master: turn packet mode on or off. Each read then gives a status byte, or a zero byte and data, as with TIOCPKT"
+  in  bool on
+  fail E_NOT_SUPPORTED

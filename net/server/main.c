@@ -91,6 +91,12 @@ static err_t handle_interface(struct request *r, const struct net_interface_in *
     return REPLY_LATER;
 }
 
+static err_t handle_traffic(struct request *r, const struct net_traffic_in *in, struct net_traffic_out *out)
+{
+    *out = (struct net_traffic_out){net.received_frames, net.sent_frames, net.received_bytes, net.sent_bytes};
+    return E_OK;
+}
+
 static err_t handle_ping(struct request *r, const struct net_ping_in *in, struct net_ping_out *out)
 {
     return ping_request(r, in->ipv4, in->bytes, in->timeout_ms);
@@ -110,6 +116,7 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .interface = handle_interface,
                                                .ipv6_addresses = handle_ipv6_addresses,
                                                .resolve_ipv6 = handle_resolve_ipv6,
+                                               .traffic = handle_traffic,
                                                .search = search_handle,
                                                .time = ntp_handle_time};
 

@@ -20,6 +20,7 @@ struct node_net {
     bool card;     /* a driver is attached */
     bool offloads; /* it computes TCP checksums and cuts large frames */
     uint32_t vlan; /* 0: frames have no tag */
+    uint64_t received_frames, sent_frames, received_bytes, sent_bytes;
 };
 
 extern struct node_net net;

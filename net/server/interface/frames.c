@@ -69,6 +69,8 @@ err_t frame_put(struct ring_end *tx, const struct pbuf *p)
     const err_t err = ring_reserve(tx, at + p->tot_len - ADDRESS_BYTES);
     if (err != E_OK)
         return err;
+    net.sent_frames++;
+    net.sent_bytes += p->tot_len;
     memcpy(head.addresses, p->payload, ADDRESS_BYTES);
     ring_write(tx, 0, (uint8_t *)&head + omitted_bytes(), at);
     for (uint32_t skipped = ADDRESS_BYTES; p; p = p->next, skipped = 0) {
@@ -108,6 +110,8 @@ bool frame_take(struct ring_end *rx, uint32_t bytes)
     ring_drop(rx, bytes);
     if (!p)
         return !is_ours;
+    net.received_frames++;
+    net.received_bytes += p->tot_len;
     if (!(head.offloads.flags & NETDEV_TCP_SUM))
         net.netif.chksum_flags |= NETIF_CHECKSUM_CHECK_TCP;
     if (net.netif.input(p, &net.netif) != ERR_OK)

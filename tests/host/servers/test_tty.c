@@ -194,6 +194,24 @@ static void test_random_keys(void)
     }
 }
 
+static void test_packet_mode(void)
+{
+    uint8_t bytes[8];
+    memset(&t, 0, sizeof t);
+    tty_init(&t, true);
+    t.settings.input |= TTY_IXON;
+    tty_set_packets(&t, true);
+    CHECK(!tty_sendable(&t));
+    type("a\x13");
+    expect_sent((char[]){PACKET_PAUSED, 0});
+    CHECK(!tty_sendable(&t));
+    tty_change_queues(&t, TERMINAL_DROP_INPUT);
+    mode(TERMINAL_RAW);
+    expect_sent((char[]){PACKET_INPUT_DROPPED | PACKET_RESUMED | PACKET_NO_FLOW_KEYS, 0});
+    CHECK_EQUAL(tty_send(&t, bytes, sizeof bytes), 2);
+    CHECK(bytes[0] == 0 && bytes[1] == 'a');
+}
+
 int main(void)
 {
     RUN(test_lines);
@@ -206,6 +224,7 @@ int main(void)
     RUN(test_output);
     RUN(test_full_input_waits_for_a_reader);
     RUN(test_short_reads);
+    RUN(test_packet_mode);
     RUN(test_random_keys);
     return 0;
 }

@@ -140,6 +140,17 @@ static err_t handle_queues(struct request *r, const struct terminal_queues_in *i
     return E_OK;
 }
 
+static err_t handle_packets(struct request *r, const struct terminal_packets_in *in, struct terminal_packets_out *out)
+{
+    struct terminal *t = terminal_of(r);
+    if (!t || !(r->badge & BADGE_MASTER))
+        return t ? E_NOT_SUPPORTED : E_BAD_HANDLE;
+    os_mutex_lock(&t->line.lock);
+    tty_set_packets(&t->line.tty, in->on);
+    terminal_changed(t, 0);
+    return E_OK;
+}
+
 static err_t handle_resize(struct request *r, const struct terminal_resize_in *in, struct terminal_resize_out *out)
 {
     struct terminal *t = terminal_of(r);
@@ -230,6 +241,7 @@ const struct terminal_server session_handlers = {
     .resize = handle_resize,
     .foreground = handle_foreground,
     .queues = handle_queues,
+    .packets = handle_packets,
     .create = handle_create,
     .open = handle_open,
     .drain = terminal_handle_drain,

@@ -74,14 +74,46 @@ uint32_t tty_write(struct tty *t, const uint8_t *from, uint32_t count)
     return done;
 }
 
+static uint8_t flow_state(const struct tty *t)
+{
+    const struct terminal_settings *s = &t->settings;
+    const bool has_keys = (s->input & TTY_IXON) && s->keys[TTY_VSTOP] == defaults.keys[TTY_VSTOP] &&
+                          s->keys[TTY_VSTART] == defaults.keys[TTY_VSTART];
+    return (t->paused ? PACKET_PAUSED : PACKET_RESUMED) | (has_keys ? PACKET_FLOW_KEYS : PACKET_NO_FLOW_KEYS);
+}
+
+static uint8_t packet_status(const struct tty *t)
+{
+    return t->packets ? t->dropped | (flow_state(t) & ~t->told_state) : 0;
+}
+
+static void clear_status(struct tty *t)
+{
+    t->dropped = 0;
+    t->told_state = flow_state(t);
+}
+
+void tty_set_packets(struct tty *t, bool on)
+{
+    if (!t->packets)
+        clear_status(t);
+    t->packets = on;
+}
+
 bool tty_sendable(const struct tty *t)
 {
-    return !t->paused && t->output_tail != t->output_head;
+    return packet_status(t) || (!t->paused && t->output_tail != t->output_head);
 }
 
 uint32_t tty_send(struct tty *t, uint8_t *to, uint32_t count)
 {
     uint32_t done = 0;
+    if (t->packets && count && tty_sendable(t)) {
+        to[done++] = packet_status(t);
+        clear_status(t);
+        if (to[0])
+            return done;
+    }
     while (done < count && tty_sendable(t))
         to[done++] = t->output[t->output_tail++ % TTY_OUTPUT_BYTES];
     return done;
@@ -184,6 +216,8 @@ static void erase_word(struct tty *t)
 
 void tty_change_queues(struct tty *t, uint32_t actions)
 {
+    t->dropped |= (actions & TERMINAL_DROP_INPUT ? PACKET_INPUT_DROPPED : 0) |
+                  (actions & TERMINAL_DROP_OUTPUT ? PACKET_OUTPUT_DROPPED : 0);
     if (actions & TERMINAL_DROP_INPUT) {
         t->line_bytes = 0;
         t->input_tail = t->input_head;

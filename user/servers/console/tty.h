@@ -12,13 +12,25 @@
 
 enum tty_event { TTY_INTERRUPT = 1, TTY_QUIT = 2, TTY_SUSPEND = 4 };
 
+/* The status byte of packet mode. The last two tell whether ^S and ^Q control the flow. */
+enum {
+    PACKET_INPUT_DROPPED = 1,
+    PACKET_OUTPUT_DROPPED = 2,
+    PACKET_PAUSED = 4,
+    PACKET_RESUMED = 8,
+    PACKET_NO_FLOW_KEYS = 16,
+    PACKET_FLOW_KEYS = 32
+};
+
 struct tty {
     struct terminal_settings settings;
     uint32_t mode; /* TERMINAL_*: the settings as file.terminal_get reports them */
     bool pseudo;
-    bool job_control; /* it has a foreground group */
-    bool paused;      /* by the stop key */
-    bool literal;     /* the next key has no special meaning */
+    bool job_control;            /* it has a foreground group */
+    bool paused;                 /* by the stop key */
+    bool literal;                /* the next key has no special meaning */
+    bool packets;                /* tty_send gives a status byte, or a zero byte and output */
+    uint8_t dropped, told_state; /* PACKET_*: since the last status byte, and at that time */
     /* Finished input: bytes, and how they are cut into lines. A segment of length 0 is an end of file (^D). */
     uint32_t input_head, input_tail;
     uint8_t input[TTY_INPUT_BYTES];
@@ -50,6 +62,8 @@ uint32_t tty_send(struct tty *t, uint8_t *to, uint32_t count);
  * ahead (which can be ^C: *events_out). */
 void tty_set_mode(struct tty *t, uint32_t mode, uint32_t *events_out);
 void tty_configure(struct tty *t, const struct terminal_settings *settings, uint32_t *events_out);
+
+void tty_set_packets(struct tty *t, bool on);
 
 bool tty_accepts(const struct tty *t); /* tty_type would take a byte */
 bool tty_sendable(const struct tty *t);
