@@ -79,19 +79,27 @@ def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections:
     return not missed and not elections
 
 
-def compare_delays(mebibytes: int) -> bool:
-    """Medians of three alternating writes."""
+def write_with_delays(run: Callable[[int, str], str], set_delay: Callable[[int], object], mebibytes: int) -> list[Rates]:
+    """Without and with the delay: medians of three alternating writes."""
     rates: dict[int, list[float]] = {0: [], LINK_DELAY_MS: []}
+    run(2, f"mkdir /data/delay && sleep {SETTLE_S}")
+    for number, delay in enumerate(3 * list(rates)):
+        set_delay(delay)
+        rates[delay].append(mebibytes * 1e6 / int(run(2, f"fs_load write /data/delay/{number} {mebibytes} 1").split()[-1]))
+    return [{"write": statistics.median(values)} for values in rates.values()]
+
+
+def compare_delays(mebibytes: int, with_peer: bool) -> bool:
+    if with_peer:
+        with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
+            near, far = write_with_delays(
+                peer.run, lambda ms: peer.run(2, f"/bin/tc qdisc replace dev eth0 root netem delay {2 * ms}ms"), mebibytes)
+        print(f"MooseFS writes {far['write']:.1f} MiB/s with the link delay, and {near['write']:.1f} without")
     with running(PEER_MEMORY, direct=False) as cluster:
         term = fleet.wait_leadership(cluster)[1]
-        fleet.run(cluster, 2, f"mkdir /data/delay && sleep {SETTLE_S}", limit=HANG_S)
-        for number, delay in enumerate(3 * list(rates)):
-            for node in (1, 3):
-                cluster.delay(2, node, delay)
-            output = fleet.run(cluster, 2, f"fs_load write /data/delay/{number} {mebibytes} 1", limit=HANG_S)
-            rates[delay].append(mebibytes * 1e6 / int(output.split()[-1]))
+        near, far = write_with_delays(functools.partial(fleet.run, cluster, limit=HANG_S),
+                                      lambda ms: [cluster.delay(2, node, ms) for node in (1, 3)], mebibytes)
         elections = fleet.wait_leadership(cluster)[1] - term
-    near, far = ({"write": statistics.median(values)} for values in rates.values())
     return report(f"{LINK_DELAY_MS} ms of link delay, against none", far, near, {"write": DELAYED_RATIO}, elections)
 
 
@@ -103,7 +111,7 @@ def main() -> int:
                         help="the build folder of release 0.2")
     parser.add_argument("--before-snapshots", default=os.path.join(paths.build_folder(), "release-0.4", "build"),
                         help="the image folder of a build without snapshots")
-    parser.add_argument("--no-moosefs", action="store_true", help="in the part `small`")
+    parser.add_argument("--no-moosefs", action="store_true", help="in the parts `small` and `delay`")
     parser.add_argument("--divide", type=int, default=1, help="divide all sizes, for a trial run")
     parser.add_argument("--mebibytes", type=int, default=1024, help="of the scale run's file")
     parser.add_argument("--files", type=int, default=100000, help="in the scale run")
@@ -135,7 +143,7 @@ def main() -> int:
     if options.only in (None, "backup"):
         met &= backup.measure(functools.partial(running, 256), *size(64, 1600))
     if options.only in (None, "delay"):
-        met &= compare_delays(size(16, 0)[0])
+        met &= compare_delays(size(16, 0)[0], not options.no_moosefs)
     return 0 if met else 1
 
 

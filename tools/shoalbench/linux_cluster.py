@@ -17,7 +17,7 @@ END = "@@END "
 
 
 class Guest:
-    def __init__(self, node: int, image: tuple[Path, Path], folder: str, port: int, memory: object) -> None:
+    def __init__(self, node: int, image: tuple[Path, Path], folder: str, port: int, memory: object, extra: list[str]) -> None:
         disk = f"{folder}/disk{node}"
         subprocess.run(["/sbin/mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", disk, "512M"],
                        check=True, stdout=subprocess.DEVNULL)
@@ -33,7 +33,7 @@ class Guest:
                 "-netdev", f"socket,id=net,mcast={GROUP}:{port},localaddr=127.0.0.1",
                 "-device", f"virtio-net-pci,netdev=net,mac=52:54:00:77:00:0{node},romfile=",
                 "-drive", f"if=virtio,file={disk},format=raw,cache=writeback", "-kernel", image[0], "-initrd", image[1],
-                "-append", f"console=ttyS0 quiet tsc=reliable no_timer_check panic=-1 NODE={node}"],
+                "-append", f"console=ttyS0 quiet tsc=reliable no_timer_check panic=-1 NODE={node}", *extra],
                 stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()], preexec_fn=die_with_parent)
 
     def start(self, command: str) -> None:
@@ -87,13 +87,16 @@ class LinuxCluster:
 
 @contextlib.contextmanager
 def running(image: tuple[Path, Path], memory: object = MACHINE["mem"],
-            nodes: tuple[int, ...] = NODES) -> Iterator[LinuxCluster]:
+            nodes: tuple[int, ...] = NODES, extra: dict[int, list[str]] | None = None) -> Iterator[LinuxCluster]:
+    """`extra` has arguments for QEMU, by node."""
+    extra = extra or {}
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="shoal-linux", dir=DISKS))
         reserved = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
         reserved.bind(("127.0.0.1", 0))
         port = reserved.getsockname()[1]
-        guests = {node: stack.enter_context(contextlib.closing(Guest(node, image, folder, port, memory))) for node in nodes}
+        guests = {node: stack.enter_context(contextlib.closing(Guest(node, image, folder, port, memory, extra.get(node, []))))
+                  for node in nodes}
         for guest in guests.values():
             guest.finish()
         yield LinuxCluster(guests)

@@ -75,7 +75,7 @@ def pack(root: Path) -> Path:
 
 
 def program(tree: Path, name: str) -> Path:
-    places = ("usr/bin", "usr/sbin", "bin", "usr/lib/openssh")
+    places = ("usr/bin", "usr/sbin", "bin", "sbin", "usr/lib/openssh")
     return next(tree / place / name for place in places if (tree / place / name).exists())
 
 

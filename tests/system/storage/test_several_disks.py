@@ -96,3 +96,17 @@ def test_a_disk_and_then_a_node_are_lost_under_writes(start, tmp_path):
             stop.set()
         writer.result()
     run(cluster, 2, f"for i in $(seq 0 {written[-1]}); do seq $i $((i + 20000)) | cmp - /data/w$i || exit 1; done")
+
+
+def test_a_reboot_does_not_rewrite_a_large_disk(node):
+    def writes_after_work():
+        cluster.wait_shell(1, HANG_S)
+        work = "until touch /data/f; do sleep 1; done; for i in $(seq 150); do echo $i >/data/f$i; done"
+        assert cluster.exec(1, work, HANG_S).status == 0
+        return sum(disk["stats"]["wr_operations"] for disk in cluster.qmp(1, "query-blockstats"))
+
+    cluster = node(mem=1024, disk_size=1 << 40)
+    first = writes_after_work()
+    usual = writes_after_work() - first
+    cluster.restart(1)
+    assert writes_after_work() < 2 * usual

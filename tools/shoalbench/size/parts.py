@@ -3,7 +3,7 @@ import functools
 import json
 from collections.abc import Callable, Container
 
-from . import iperf3
+from . import iperf3, peer_files
 from .counter import Cost
 from .machines import LIMIT_S, CountedCluster, Machines
 from .report import Row, number, show_cost, show_costs
@@ -269,6 +269,13 @@ def random(bench: Bench) -> list[Row]:
     return []
 
 
+def moosefs(bench: Bench) -> list[Row]:
+    """write, read, repair and tree on MooseFS; no target"""
+    for name, value in peer_files.measure(bench.machines, FILE_MIB, TREE_FILES).items() if bench.with_linux else ():
+        print(f"  {name:56}{number(value):>12}")
+    return []
+
+
 # In the order in which they run: the last two would add to what the repair copies.
 PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, losses, window, iperf,
-                                          pipe, idle, write, read, scrub, repair, random, tree)}
+                                          pipe, idle, moosefs, write, read, scrub, repair, random, tree)}
