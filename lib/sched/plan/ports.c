@@ -34,7 +34,8 @@ static uint64_t taken_by(const struct sched_job *other, const struct sched_spec 
     return nodes;
 }
 
-uint64_t ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job, task_filter *leaves)
+uint64_t ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                     task_filter *leaves)
 {
     uint64_t nodes = 0;
     for (uint32_t i = 0; i < s->queue_count; i++)
@@ -53,7 +54,8 @@ void ports_add_reason(const struct sched *s, const struct sched_demand *demand, 
             const uint32_t port = port_in_common(task->job, demand->spec);
             if (!port)
                 continue;
-            base_format(to + used, capacity - used, "; job %llu holds port %u on node %u", (unsigned long long)task->job->id, port, i + 1);
+            base_format(to + used, capacity - used, "; job %llu holds port %u on node %u",
+                        (unsigned long long)task->job->id, port, i + 1);
             return;
         }
     }

@@ -34,8 +34,8 @@ static const char *read_path(const char **text, char path[SCHED_VOLUME_PATH_BYTE
 
 const char *sched_volume_check_target(const char *target)
 {
-    static const char *const taken[] = {MOUNT_DEVICES, MOUNT_SERVICES, MOUNT_OUTSIDE, MOUNT_JOBS, "/proc", "/sys",
-                                        MOUNT_DATA "/.jobs", MOUNT_DATA "/.images"};
+    static const char *const taken[] = {MOUNT_DEVICES, MOUNT_SERVICES, MOUNT_OUTSIDE,       MOUNT_JOBS,
+                                        "/proc",       "/sys",         MOUNT_DATA "/.jobs", MOUNT_DATA "/.images"};
     if (!target[0] || !target[1])
         return "a volume cannot replace the image's root";
     for (size_t i = 0; i < sizeof taken / sizeof *taken; i++)

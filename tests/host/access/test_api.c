@@ -36,6 +36,7 @@ static const struct example {
     {"GET /v1/jobs/web/why", "", 200, "web fit"},
     {"GET /v1/jobs/web/wait?wait_ms=250", "", 200, "web wait 250 refresh"},
     {"GET /v1/jobs/web/attempts?rank=1", "", 200, "web attempts 1"},
+    {"POST /v1/jobs/web/exec?rank=1", "{\"command\": [\"true\"]}", 200, "web"},
     {"POST /v1/jobs/web/retry", "", 200, "web retry"},
     {"POST /v1/jobs/web/stop", "", 200, "web stop"},
     {"POST /v1/jobs/web/stop?rank=0", "", 200, "web stop 0"},

@@ -52,7 +52,8 @@ static void test_a_service_keeps_its_port_through_restarts_and_updates(void)
     for (uint32_t version = 1; version <= 2; version++) {
         tell(sched_find(s, web)->tasks, (struct task_news){0});
         pass_time(3000);
-        sched_update(s, sched_find(s, web), spec_of(version == 1 ? SERVICE "port=80;node=1" : SERVICE "port=81;node=1"), world.refusal);
+        sched_update(s, sched_find(s, web), spec_of(version == 1 ? SERVICE "port=80;node=1" : SERVICE "port=81;node=1"),
+                     world.refusal);
         plan();
         CHECK_EQUAL(job(rival).running, 0);
         CHECK_EQUAL(obey_stops(), 1);
@@ -75,19 +76,27 @@ static void test_a_move_needs_the_port(void)
     sched_move(s, moving, 0, 2, false, world.refusal);
     CHECK(strcmp(world.refusal, "node 2 cannot take rank 0: port in use") == 0);
     sched_move(s, moving, 0, 3, false, world.refusal);
-    const struct direct_report report = {.node = 1, .fence = row.fence, .job = row.job, .allocation = row.allocation, .event = DIRECT_BEGIN};
+    const struct direct_report report = {
+        .node = 1, .fence = row.fence, .job = row.job, .allocation = row.allocation, .event = DIRECT_BEGIN};
     CHECK(sched_direct_step(s, &report, &answer) == E_OK && answer.arrival.node == 3);
     CHECK_EQUAL(job(submit("port=80")).running, 0);
 }
 
 static void test_syntax(void)
 {
-    static const char *const refused[][3] = {
-        {"port", "0", "from 1 to 65535"}, {"port", "65536", "from 1 to 65535"}, {"port", "9-8", "from 1 to 65535"},
-        {"port", "80/sctp", "from 1 to 65535"}, {"port", "8080:80", "not mapped"}, {"volume", "db:/data", "two absolute paths"},
-        {"volume", "/data/a", "two absolute paths"}, {"volume", "/database:/a", "must be in /data"},
-        {"volume", "/data/../tmp:/a", "'..'"}, {"volume", "/data/a:/", "root"}, {"volume", "/data/a://dev/shm", "its own files"},
-        {"volume", "/data/a:/a:z", "only :ro or :rw"}, {"volume", "/data/b:/taken/", "same second path"}};
+    static const char *const refused[][3] = {{"port", "0", "from 1 to 65535"},
+                                             {"port", "65536", "from 1 to 65535"},
+                                             {"port", "9-8", "from 1 to 65535"},
+                                             {"port", "80/sctp", "from 1 to 65535"},
+                                             {"port", "8080:80", "not mapped"},
+                                             {"volume", "db:/data", "two absolute paths"},
+                                             {"volume", "/data/a", "two absolute paths"},
+                                             {"volume", "/database:/a", "must be in /data"},
+                                             {"volume", "/data/../tmp:/a", "'..'"},
+                                             {"volume", "/data/a:/", "root"},
+                                             {"volume", "/data/a://dev/shm", "its own files"},
+                                             {"volume", "/data/a:/a:z", "only :ro or :rw"},
+                                             {"volume", "/data/b:/taken/", "same second path"}};
     struct sched_draft d;
     struct sched_volume v;
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {

@@ -11,6 +11,8 @@ def tar_of(files):
     with tarfile.open(fileobj=stream, mode="w") as archive:
         for name, data in files.items():
             member = tarfile.TarInfo(name)
+            if isinstance(data, str):
+                member.type, member.linkname, data = tarfile.SYMTYPE, data, b""
             member.size = len(data)
             archive.addfile(member, io.BytesIO(data))
     return stream.getvalue()

@@ -43,7 +43,7 @@ def finish_root(root):
 def debian_image(packages=PYTHON, extend=None, inputs=()):
     """The file of an image with these packages and what they depend on.
 
-    `extend` may add files to its root folder. `inputs` are the files of the tree that it reads.
+    `extend` may add files to its root folder, and return its Config. `inputs` are the files of the tree that it reads.
     """
     key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, sources.debian_mirrors()[0], sorted(packages))).encode())
     key.update(inspect.getsource(extend).encode() if extend else b"")
@@ -56,7 +56,7 @@ def debian_image(packages=PYTHON, extend=None, inputs=()):
             root, config = sources.unpack(f"{work}/root.tar", Path(work), insecure=False)
             finish_root(root)
             if extend:
-                extend(root)
+                config = extend(root) or config
             imagefile.write(root, config, image, keep_owners=False)
     return downloads.cached(f"{packages[-1]}-{key.hexdigest()[:16]}.img", "", build)
 

@@ -3,6 +3,7 @@
 
 #include <err.h>
 #include <errno.h>
+#include <images/settings.h>
 #include <images/start.h>
 #include <os/account.h>
 #include <stdio.h>
@@ -32,25 +33,49 @@ void sweep(void);
 int run_command(char **words);
 /* Blocks. Enters the image as `run` does, but keeps the caller's user and directory. Exits after a failure. */
 void enter_for_login(const char *name);
-bool is_under(const char *path, const char *directory);
+/* As `mkdir -p`. Returns 0, or the first errno value other than EEXIST. */
+int make_directories(char *path);
 
 /* login.c. `command` NULL: a login shell. Returns only after a failure. */
 int login_command(const char *name, char *command);
 
-/* volume.c. Both exit after a failure. */
+/* volume.c: the folder of an image that declares /data. Both exit after a failure. */
 #define VOLUME_VARIABLE "SHOAL_VOLUME"
 struct volume {
     const char *folder;      /* NULL: it is chosen by the names */
     const char *job, *image; /* `job` may be NULL */
+    const char *user;        /* the image's, or NULL */
     bool is_quiet;
 };
-/* Creates the folder and attaches it. False: it is all of /data. */
-bool volume_make(const struct volume *v);
+/* Creates the folder and attaches it. */
+void volume_make(const struct volume *v);
 /* From now on this process and those it starts see the folder at /data. */
 void volume_attach(const char *folder);
+/* Lets the image's user, which may be NULL, write to a new folder. */
+void volume_give(const char *folder, const char *user);
+
+/* binds.c: the volumes of --volume. All exit after a failure. */
+struct binds {
+    struct sched_volume *list; /* by target, but /data first */
+    uint32_t count;
+    bool is_file[SCHED_VOLUMES_MAX];
+};
+/* Returns NULL, or why it was not added. */
+const char *binds_add(struct binds *b, const char *text);
+void binds_inherit(struct binds *b); /* those of the caller */
+bool binds_replace_data(const struct binds *b);
+/* Creates the missing sources. The root must have no volume yet. */
+void binds_prepare(struct binds *b, const char *user, bool are_inherited);
+/* `has_data`: volume.c has attached a folder. */
+void binds_attach(const struct binds *b, bool has_data);
+/* In a root that another process sets up: blocks until that has attached them. */
+void binds_await(const struct binds *b);
+/* Sets the variables by which `on` and `run` pass all volumes on. False: /data is all of the cluster's. */
+bool binds_export(const struct binds *b);
 
 /* user.c. USER or USER:GROUP, each a name of the image or a number. */
 void become_user(const char *text);
+uint32_t user_id(const char *text);
 /* Adds the caller's account to the image's users and groups, unless they have its id. */
 void add_account(void);
 /* The home of the image's user, if it has one, replaces this. */

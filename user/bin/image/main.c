@@ -10,7 +10,8 @@ const char usage_text[] =
     "       image default [--all] [NAME | none | --unset]\n"
     "       image login NAME [COMMAND]\n"
     "       image import NAME [FILE]\n"
-    "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER] NAME [ARG...]\n";
+    "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER]\n"
+    "                 [--volume /data/PATH:/inside[:ro]] NAME [ARG...]\n";
 
 static int parse_and_list(char **words)
 {

@@ -11,7 +11,8 @@
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
-#include <shoal/mounts.h>
+#include <shoal/fd.h>
+#include <shoal/volumes.h>
 #include <sys/stat.h>
 
 #define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -25,12 +26,14 @@ struct options {
     const char *entry_point, *directory, *user;
     const char *job;   /* the name that the owner gave it */
     const char *check; /* it is the health check of a task that runs IMAGE_OF_DEFAULT or IMAGE_OF_WORDS */
-    bool is_login;     /* the image's directory does not apply */
-    bool inherit; /* the caller was in this image: its environment and directory stay, and a root that it passed on */
+    struct binds binds;
+    bool joins;    /* see IMAGE_JOINED_FD */
+    bool is_login; /* the image's directory does not apply */
+    bool inherit;  /* the caller was in this image: its environment and directory stay, and a root that it passed on */
 };
 
 static char config[IMAGE_CONFIG_BYTES_MAX + IMAGES_CONFIG_TEXT_MAX];
-static uint32_t config_bytes;
+static struct image_settings settings = {.text = config};
 
 /* ---- entering ---- */
 
@@ -74,77 +77,119 @@ static void share_layer(const char *hash, bool is_step, const char *directory)
     if (!job || cluster_jobs_server(cluster, DEADLINE_NEVER, PROCESS_ID_NODE(os_startup()->process_id), &server))
         return;
     if (jobs_layer(server, DEADLINE_NEVER, sched_job_id(job), is_step, hash, cluster, shoal_root(), &root) == E_OK) {
-        os_handle_close(shoal_root());
-        os_startup_set(STARTUP_ROOT, root);
+        shoal_root_join(root);
         (void)chdir(directory);
     }
     os_handle_close(server);
 }
 
-static void enter(const char *name, const struct options *o, const char *directory)
+/* False: the task has no root of this image. */
+static bool join_task(const char *hash)
+{
+    image_hash its;
+    handle_t root;
+    const handle_t given = shoal_fd_handle(IMAGE_JOINED_FD);
+    const bool joins = given && !images_identity(given, DEADLINE_NEVER, its) && strcmp(its, hash) == 0 &&
+                       !os_handle_dup(given, RIGHTS_ALL, &root);
+    close(IMAGE_JOINED_FD);
+    if (joins)
+        shoal_root_join(root);
+    return joins;
+}
+
+static char *next_item(enum image_item kind, const char *item)
+{
+    return image_setting(&settings, kind, item);
+}
+
+static const char *user_of(const struct options *o)
+{
+    return o->user ? o->user : next_item(IMAGE_USER, NULL);
+}
+
+/* Whether the image chooses the program. A health check sees what its task sees. */
+static bool runs_own_program(const struct options *o, bool has_words)
+{
+    if (o->check)
+        return image_chooses_program(&settings, strcmp(o->check, IMAGE_OF_DEFAULT) != 0);
+    return !o->inherit && !o->is_login && !o->entry_point && image_chooses_program(&settings, has_words);
+}
+
+/* NULL: no --env names one. */
+static const char *named_folder(const struct options *o)
+{
+    const char *folder = NULL;
+    for (char **variable = o->variables; variable < o->variables + o->variable_count; variable++)
+        if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) == 0)
+            folder = *variable + sizeof VOLUME_VARIABLE;
+    return folder;
+}
+
+/* A root that release 0.4 has made for such a task has no volume. */
+static bool names_all_data(const struct options *o)
+{
+    return named_folder(o) && strcmp(named_folder(o), MOUNT_DATA) == 0;
+}
+
+/* False: /data gets no folder, unless it has a --volume. */
+static bool attach_data_folder(const struct options *o, const char *name, bool is_declared)
+{
+    struct volume volume = {
+        .folder = named_folder(o), .job = o->job, .image = known_as(name), .user = user_of(o), .is_quiet = o->check};
+    const char *inherited = o->inherit ? getenv(VOLUME_VARIABLE) : NULL;
+    if (binds_replace_data(&o->binds))
+        return false;
+    if (inherited && sched_path_is_under(inherited, MOUNT_DATA)) {
+        volume_attach(inherited);
+        return true;
+    }
+    if (is_declared)
+        volume_make(&volume);
+    return is_declared;
+}
+
+/* A job's submitter has had the warnings. */
+static void attach_volumes(struct options *o, const char *name, bool is_own_program)
+{
+    struct binds *b = &o->binds;
+    const bool warns = is_own_program && !getenv("SHOAL_JOB");
+    if (o->inherit)
+        binds_inherit(b);
+    binds_prepare(b, user_of(o), o->inherit);
+    binds_attach(b, attach_data_folder(o, name, is_own_program && image_declares_data(&settings)));
+    for (const char *path = NULL; warns && (path = image_next_lost_volume(&settings, b->list, b->count, path));)
+        warnx(IMAGE_LOST_VOLUME_FORMAT, known_as(name), path, path);
+}
+
+/* True: the program gets another /data than the cluster's. */
+static bool enter(const char *name, struct options *o, const char *directory, bool has_words)
 {
     image_hash hash, current;
     strlcpy(hash, name, sizeof hash);
-    if (o->inherit && image_current(current) && strcmp(current, hash) == 0)
-        return;
+    if (o->inherit && !o->binds.count && image_current(current) && strcmp(current, hash) == 0)
+        return false;
     int error = image_is_hash(hash)
                     ? 0
                     : image_hold(os_account(), name, hash, &(handle_t){0}); /* the handle ends with `exec` */
     if (error)
         errx(STATUS_NO_IMAGE, "%s: %s", name, image_store_error(error));
-    err_t failure = shoal_root_enter(hash);
-    for (uint32_t length = !o->inherit; !failure && length; config_bytes += length)
-        failure = images_config(shoal_root(), DEADLINE_NEVER, config_bytes, config + config_bytes,
+    const bool has_joined = o->joins && join_task(hash), is_apart = o->inherit && o->binds.count;
+    err_t failure = has_joined ? E_OK : shoal_root_enter(hash);
+    for (uint32_t length = !o->inherit; !failure && length; settings.bytes += length)
+        failure = images_config(shoal_root(), DEADLINE_NEVER, settings.bytes, config + settings.bytes,
                                 IMAGES_CONFIG_TEXT_MAX, &length);
     if (failure)
         errx(STATUS_NO_IMAGE, "%s: %s", known_as(name), mount_error(failure));
-    add_account();
-    const char *volume = getenv(VOLUME_VARIABLE);
-    if (o->inherit && volume && is_under(volume, MOUNT_DATA) && strcmp(volume, MOUNT_DATA) != 0)
-        volume_attach(volume);
-    else
-        unsetenv(VOLUME_VARIABLE);
-    share_layer(hash, o->inherit, directory);
-}
-
-/* The text of the configuration's next item of a kind; `item` NULL: of the first. */
-static char *next_item(enum image_item kind, char *item)
-{
-    for (char *at = item ? item + strlen(item) + 1 : config; at < config + config_bytes; at += strlen(at) + 1)
-        if (*at == (char)kind)
-            return at + 1;
-    return NULL;
-}
-
-/* ---- the volume ---- */
-
-static bool declares_data(void)
-{
-    for (char *path = NULL; (path = next_item(IMAGE_VOLUME, path));)
-        if (strcmp(path, MOUNT_DATA) == 0)
-            return true;
-    return false;
-}
-
-/* Whether the image chooses the program. A health check sees what its task sees. */
-static bool runs_own_program(const struct options *o, char **arguments)
-{
-    const bool has_entry_point = next_item(IMAGE_ENTRY_POINT, NULL);
-    if (o->check)
-        return has_entry_point || strcmp(o->check, IMAGE_OF_DEFAULT) == 0;
-    return !o->inherit && !o->entry_point && (has_entry_point || (!arguments[0] && next_item(IMAGE_COMMAND, NULL)));
-}
-
-/* False: the program sees all of /data. */
-static bool apply_volume(const struct options *o, const char *name, char **arguments)
-{
-    struct volume volume = {.job = o->job, .image = known_as(name), .is_quiet = o->check};
-    if (!declares_data() || !runs_own_program(o, arguments))
-        return false;
-    for (char **variable = o->variables; variable < o->variables + o->variable_count; variable++)
-        if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) == 0)
-            volume.folder = *variable + sizeof VOLUME_VARIABLE;
-    return volume_make(&volume);
+    const bool is_own_program = runs_own_program(o, has_words);
+    if (!has_joined) {
+        add_account();
+        attach_volumes(o, name, is_own_program);
+    } else if (o->binds.count || (is_own_program && image_declares_data(&settings) && !names_all_data(o))) {
+        binds_await(&o->binds);
+    }
+    if (!o->joins && !is_apart)
+        share_layer(hash, o->inherit, directory);
+    return binds_export(&o->binds);
 }
 
 /* ---- the environment and the directory ---- */
@@ -181,22 +226,19 @@ static void apply_environment(const struct options *o)
     free(path);
 }
 
-bool is_under(const char *path, const char *directory)
+int make_directories(char *path)
 {
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '/' || !path[length]);
-}
-
-static void make_directories(char *path)
-{
+    int error = 0;
     for (char *slash = path; slash && *slash;) {
         slash = strchr(slash + 1, '/');
         if (slash)
             *slash = 0;
-        (void)mkdir(path, 0755);
+        if (mkdir(path, 0755) != 0 && errno != EEXIST && !error)
+            error = errno;
         if (slash)
             *slash = '/';
     }
+    return error;
 }
 
 /* Without a directory of the image's own, the program stays in the caller's. */
@@ -206,11 +248,11 @@ static void apply_directory(const struct options *o, const char *callers, bool h
     char *wanted = (char *)o->directory;
     if (!wanted && !o->is_login)
         wanted = next_item(IMAGE_DIRECTORY, NULL);
-    bool has_same_name = !callers[1] || (is_under(callers, MOUNT_DATA) && !has_volume) ||
-                         is_under(callers, MOUNT_JOBS) || is_under(callers, MOUNT_OUTSIDE);
+    bool has_same_name = !callers[1] || (sched_path_is_under(callers, MOUNT_DATA) && !has_volume) ||
+                         sched_path_is_under(callers, MOUNT_JOBS) || sched_path_is_under(callers, MOUNT_OUTSIDE);
     snprintf(path, sizeof path, "%s%s", has_same_name ? "" : MOUNT_OUTSIDE, callers);
     if (wanted && !o->directory && access(wanted, F_OK) != 0)
-        make_directories(wanted);
+        (void)make_directories(wanted);
     if (chdir(wanted ? wanted : path) != 0 && (wanted || has_same_name || chdir("/") != 0))
         err(STATUS_CANNOT_RUN, "%s", wanted ? wanted : path);
     set("PWD", shoal_directory_name(path));
@@ -230,7 +272,7 @@ static char **make_command(const struct options *o, char **arguments)
     size_t count = 0;
     while (arguments[count])
         count++;
-    char **command = calloc(config_bytes / 2 + count + 2, sizeof *command), **at = command;
+    char **command = calloc(settings.bytes / 2 + count + 2, sizeof *command), **at = command;
     if (!command)
         err(STATUS_CANNOT_RUN, "arguments");
     if (!o->entry_point)
@@ -251,7 +293,7 @@ static _Noreturn void become(char **command)
     if (strchr(command[0], '/') && access(command[0], F_OK) == 0)
         errx(STATUS_NO_PROGRAM, "%s: its interpreter is not in the image", command[0]);
     errx(STATUS_NO_PROGRAM, "%s: no such program in the image%s", command[0],
-         is_under(command[0], "/tmp") ? "; the /tmp outside is " MOUNT_OUTSIDE "/tmp" : "");
+         sched_path_is_under(command[0], "/tmp") ? "; the /tmp outside is " MOUNT_OUTSIDE "/tmp" : "");
 }
 
 /* ---- options ---- */
@@ -269,6 +311,12 @@ static bool read_variable(struct cli_parser *p, const struct cli_option *option,
     return true;
 }
 
+static bool read_volume(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    const char *why = binds_add(option->context, value);
+    return !why || cli_fail(p, "invalid volume '%.70s': %s", value, why);
+}
+
 /* Returns the image's name and the words after it. Exits after an error. */
 static char **read_options(struct options *o, char **words)
 {
@@ -280,6 +328,8 @@ static char **read_options(struct options *o, char **words)
         CLI_TEXT("check", 0, &o->check),
         CLI_TEXT("user", 0, &o->user),
         CLI_CALL("env", 0, CLI_VALUE, read_variable, o),
+        CLI_CALL("volume", 0, CLI_VALUE, read_volume, &o->binds),
+        CLI_FLAG("join", 0, &o->joins),
         CLI_END,
     };
     struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .min = 1, .max = CLI_ANY};
@@ -296,9 +346,8 @@ int run_command(char **words)
     shoal_directory_name(callers);
     const char *name = *words++;
     char **arguments = words + (*words && strcmp(*words, "--") == 0);
-    enter(name, &o, callers);
-    const bool has_volume = apply_volume(&o, name, arguments);
-    const char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
+    const bool has_volume = enter(name, &o, callers, arguments[0]);
+    const char *user = user_of(&o);
     if (!o.inherit)
         set_default_home(has_volume);
     if (user)
@@ -315,9 +364,9 @@ int run_command(char **words)
 void enter_for_login(const char *name)
 {
     char callers[PATH_BYTES];
-    const struct options o = {.is_login = true};
+    struct options o = {.is_login = true};
     shoal_directory_name(callers);
-    enter(name, &o, callers);
+    (void)enter(name, &o, callers, true);
     set_default_home(false);
     apply_environment(&o);
     apply_directory(&o, callers, false);

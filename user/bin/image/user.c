@@ -112,6 +112,14 @@ static void join_listed_groups(struct inherited_user *own, const char *user)
         fclose(file);
 }
 
+uint32_t user_id(const char *text)
+{
+    struct record account;
+    char user[LINE_BYTES];
+    snprintf(user, sizeof user, "%.*s", (int)strcspn(text, ":"), text);
+    return ids_of(find_record("/etc/passwd", user, &account) ? account.fields[ID] : user, "user").real;
+}
+
 void become_user(const char *text)
 {
     struct inherited_user *own = shoal_inherited_user();

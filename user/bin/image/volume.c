@@ -30,10 +30,22 @@ static _Noreturn void refuse(const char *folder, const char *why)
          folder, why);
 }
 
-static void make_folder(const char *path, mode_t mode)
+/* False: it exists. */
+static bool make_folder(const char *path, mode_t mode)
 {
-    if (mkdir(path, mode) != 0 && errno != EEXIST)
+    const bool is_new = mkdir(path, mode) == 0;
+    if (!is_new && errno != EEXIST)
         refuse(path, strerror(errno));
+    return is_new;
+}
+
+/* Other roles' files already appear to be that user's. An id of an account or of the user role would give the folder
+ * away. */
+void volume_give(const char *folder, const char *user)
+{
+    const uint32_t id = user && own_user() == OWNER_ADMIN ? user_id(user) : 0;
+    if (id && !user_is_account(id) && id != OWNER_USER_ROLE && chown(folder, id, (gid_t)-1) != 0)
+        warn("cannot give %s to %s", folder, user);
 }
 
 /* Anybody can take a name in /data. */
@@ -73,32 +85,28 @@ void volume_attach(const char *folder)
     const err_t failure = shoal_root_set_volume(folder);
     if (failure)
         refuse(folder, os_error_text(failure));
-    if (setenv(VOLUME_VARIABLE, folder, 1) != 0)
-        err(STATUS_CANNOT_RUN, VOLUME_VARIABLE);
 }
 
-bool volume_make(const struct volume *v)
+void volume_make(const struct volume *v)
 {
     char chosen[VOLUME_PATH_BYTES];
     struct stat status;
     if (!v->folder)
         choose_folder(v, chosen);
     const char *path = v->folder ? v->folder : chosen;
-    if (!is_under(path, MOUNT_DATA))
+    if (!sched_path_is_under(path, MOUNT_DATA))
         refuse(path, "it is not in " MOUNT_DATA);
-    make_folder(path, 0755);
+    if (make_folder(path, 0755))
+        volume_give(path, v->user);
     char *folder = realpath(path, NULL);
     if (!folder || stat(folder, &status) != 0)
         refuse(path, strerror(errno));
-    if (!S_ISDIR(status.st_mode) || !is_under(folder, MOUNT_DATA))
+    if (!S_ISDIR(status.st_mode) || !sched_path_is_under(folder, MOUNT_DATA))
         refuse(path, "it is not a directory in " MOUNT_DATA);
-    const bool is_own = strcmp(folder, MOUNT_DATA) != 0;
-    if (is_own)
-        volume_attach(folder);
-    if (is_own && !v->is_quiet)
+    volume_attach(folder);
+    if (strcmp(folder, MOUNT_DATA) != 0 && !v->is_quiet)
         warnx("%s declares " MOUNT_DATA " as a volume, and gets %s there; all of " MOUNT_DATA
               " is at " MOUNT_OUTSIDE MOUNT_DATA,
               v->image, folder);
     free(folder);
-    return is_own;
 }

@@ -140,3 +140,8 @@ uint64_t locality_of(const struct control_submission *s);
 
 /* Adds the image that `source` names, or else the submitter's own or default one, by its hash. */
 err_t image_add_to_job(struct control_submission *s, const struct sched_spec *source);
+/* Blocks. For a draft that has all its options. `kept`: the specification that an update has merged, or NULL. */
+err_t image_settings_apply(struct control_submission *s, const struct sched_spec *kept);
+
+/* jobs/queue.c: the error for a rank, or with CONTROL_ALL_RANKS a job, that has no running task. */
+err_t nothing_runs(struct control *c, const struct job_row *job, uint32_t rank);

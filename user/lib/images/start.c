@@ -12,17 +12,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN_WORDS_MAX 14u /* with the final NULL */
+#define OWN_WORDS_MAX 15u /* with the final NULL */
 #define HOLD_TRIES    5u
 
-static const char *next_variable(const struct sched_spec *spec, const char *variable)
+static const char *next_item(const struct sched_spec *spec, char tag, const char *item)
 {
-    return spec ? sched_item_next(spec, SCHED_ENV, variable) : NULL;
+    return spec ? sched_item_next(spec, tag, item) : NULL;
 }
 
 /* Options of `image run`; each may be NULL. */
 struct run_options {
     const char *directory, *job, *check;
+    bool joins;
 };
 
 static const char **add_option(const char **at, const char *name, const char *value)
@@ -41,7 +42,7 @@ static char **make_command(const char *hash, enum image_start start, const struc
     while (words[count])
         count++;
     size_t capacity = count + OWN_WORDS_MAX;
-    for (const char *variable = NULL; (variable = next_variable(spec, variable));)
+    for (const char *item = NULL; (item = next_item(spec, 0, item));)
         capacity += 2;
     const char **command = calloc(capacity, sizeof *command), **at = command;
     if (!command)
@@ -56,8 +57,12 @@ static char **make_command(const char *hash, enum image_start start, const struc
     *at++ = "run";
     if (start != IMAGE_FRESH)
         *at++ = start == IMAGE_INHERITED ? "--inherit" : "--entrypoint=";
-    for (const char *variable = NULL; (variable = next_variable(spec, variable));)
+    for (const char *variable = NULL; (variable = next_item(spec, SCHED_ENV, variable));)
         at = add_option(at, "--env", variable);
+    for (const char *volume = NULL; (volume = next_item(spec, SCHED_VOLUME, volume));)
+        at = add_option(at, "--volume", volume);
+    if (options.joins)
+        *at++ = "--join";
     at = add_option(at, "--directory", options.directory);
     at = add_option(at, "--job", options.job);
     at = add_option(at, "--check", options.check);
@@ -80,7 +85,8 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
     const bool is_named = item && item[IMAGE_HASH_CHARS];
     const bool has_words = sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
     struct run_options options = {.directory = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL,
-                                  .job = spec->named ? sched_item_next(spec, SCHED_NAME, NULL) : NULL};
+                                  .job = spec->named ? sched_item_next(spec, SCHED_NAME, NULL) : NULL,
+                                  .joins = is_check};
     struct sched_spec own = *spec;
     own.mpi = spec->mpi && !is_check;
     if (is_check && is_named)

@@ -4,7 +4,7 @@
 #include <os/startup.h>
 #include <string.h>
 
-#include "route.h"
+#include "volumes.h"
 
 static char *binds, *binds_end; /* pairs of strings */
 
@@ -70,5 +70,5 @@ bool mount_binds_mention(const char *path)
         for (const char *name = path; *(name += strspn(name, "/")); name += strcspn(name, "/"))
             if (has_name(bound, name, strcspn(name, "/")))
                 return true;
-    return false;
+    return volumes_mention(path);
 }

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "files.h"
+#include "volumes.h"
 
 /* Appends the names of `path` to what is in absolute; . and .. are worked on the text. */
 static bool append(char absolute[ABSOLUTE_BYTES], size_t *length, const char *path)
@@ -85,7 +86,7 @@ static err_t walk_name(struct walk *w, bool follow)
     *w->rest = separator;
     terminate(w->absolute, w->length);
     const bool is_last = !w->rest[strspn(w->rest, "/")];
-    w->is_bound |= mount_binds_target(w->absolute) != w->absolute;
+    w->is_bound |= mount_binds_target(w->absolute) != w->absolute || volumes_have_target(w->absolute);
     if (w->length <= before)
         return E_OK;
     err_t err = mount_call(w->absolute, path_send_attributes, &attributes);

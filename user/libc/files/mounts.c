@@ -5,7 +5,7 @@
  *     /data                      the fs service of the node that the process runs on; see below for an image
  *     /dev/shm                   that node's name space, because Memory cannot cross nodes
  *   in an image (STARTUP_ROOT):
- *     /data                      the root's volume, if it has one, but for the stores of jobs and images
+ *     a volume's target          its source in /data (volumes.c), but for the stores of jobs and images
  *     /dev, /svc                 that node's name space
  *     /tmp/.jobs, /shoal/PATH    the inherited name space, as /tmp/.jobs and /PATH
  *     anything else              the root
@@ -21,23 +21,17 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
-#include <shoal/mounts.h>
+#include <shoal/volumes.h>
 #include <string.h>
 
 #include "files.h"
+#include "volumes.h"
 
 /* How long a call waits for an fs service that is starting or restarting. */
 #define CONNECT_TRIES    100
 #define CONNECT_PAUSE_MS 50
 
-/* In a root, where no path of a program leads: a symbolic link to its volume. Unlike a variable, it outlasts `env -i`.
- */
-#define VOLUME_LINK MOUNT_OUTSIDE "/volume"
-
 static handle_t data_server, local_names;
-static handle_t volume_top;            /* under libc_lock */
-static char volume[VOLUME_PATH_BYTES]; /* empty: the root has none */
-static bool knows_volume;
 
 /* ---- routing ---- */
 
@@ -65,22 +59,7 @@ static bool is_in_store(const char *path)
     return IS_UNDER(path, MOUNT_DATA "/.jobs") || IS_UNDER(path, MOUNT_DATA "/.images");
 }
 
-static err_t learn_volume(void)
-{
-    char target[NAMES_READLINK_TARGET_MAX + 1];
-    if (__atomic_load_n(&knows_volume, __ATOMIC_ACQUIRE))
-        return E_OK;
-    err_t err;
-    while ((err = names_readlink(shoal_root(), DEADLINE_NEVER, VOLUME_LINK, target)) == E_INTERRUPTED)
-        continue;
-    if (err && err != E_NO_ENTRY)
-        return E_IO;
-    strlcpy(volume, err ? "" : target, sizeof volume); /* threads that race write the same */
-    __atomic_store_n(&knows_volume, true, __ATOMIC_RELEASE);
-    return E_OK;
-}
-
-/* Returns whether the path would be in a volume. */
+/* Returns whether the path could be in a volume. */
 static bool look_up(const char *absolute, struct start *s)
 {
     const bool in_image = shoal_root() != HANDLE_NONE;
@@ -102,73 +81,32 @@ static bool look_up(const char *absolute, struct start *s)
     } else if (in_image && !IS_UNDER(path, MOUNT_JOBS)) {
         s->mount = ROOT;
     }
-    return false;
+    return s->mount == ROOT;
 }
 
-/* Another thread may drop the handle, so the caller gets a copy. */
-static err_t copy_top(handle_t fresh, handle_t *directory_out)
-{
-    libc_lock();
-    if (!volume_top)
-        volume_top = fresh;
-    else if (fresh)
-        os_handle_close(fresh);
-    const err_t err =
-        volume_top ? os_handle_dup(volume_top, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, directory_out)
-                   : E_GONE;
-    libc_unlock();
-    return err;
-}
-
-static err_t open_volume(enum mount mount, handle_t *directory_out)
-{
-    struct opening o = {.flags = OPEN_NAME_ONLY | OPEN_DIRECTORY};
-    *directory_out = HANDLE_NONE;
-    if (mount != DATA || !shoal_root())
-        return E_OK;
-    err_t err = learn_volume();
-    if (err || !volume[0] || copy_top(HANDLE_NONE, directory_out) == E_OK)
-        return err;
-    err = mount_send(&(struct start){.mount = DATA, .path = volume}, path_send_open, &o);
-    return err ? err : copy_top(o.handle, directory_out);
-}
-
-err_t mount_top(enum mount mount, handle_t *directory_out)
+err_t mount_top(const struct start *s, handle_t *directory_out)
 {
     struct start top = {.mount = UNKNOWN_MOUNT};
     const err_t err = chroot_is_set ? chroot_top(&top) : E_OK;
     *directory_out = top.directory;
-    if (err || top.mount == mount)
+    if (err || top.mount == s->mount)
         return err;
     if (top.directory)
         os_handle_close(top.directory);
-    return open_volume(mount, directory_out);
-}
-
-void mount_forget_top(void)
-{
-    libc_lock();
-    if (volume_top)
-        os_handle_close(volume_top);
-    volume_top = HANDLE_NONE;
-    libc_unlock();
+    *directory_out = HANDLE_NONE;
+    return s->mount == DATA ? volumes_top(s->directory, directory_out) : E_OK;
 }
 
 err_t mount_find(const char *absolute, struct start *start_out)
 {
     start_out->name = absolute;
     start_out->directory = HANDLE_NONE;
-    const err_t err = look_up(absolute, start_out) ? open_volume(DATA, &start_out->directory) : E_OK;
-    if (start_out->directory) {
-        const char *below = start_out->path + strlen(MOUNT_DATA);
-        start_out->path = below[0] && below[1] ? below + 1 : ".";
-    }
-    return err;
+    return look_up(absolute, start_out) ? volumes_route(start_out) : E_OK;
 }
 
 bool mount_is_confined(enum mount mount)
 {
-    return chroot_is_set || mount_binds_exist() || (mount == DATA && shoal_root() && (learn_volume() || volume[0]));
+    return chroot_is_set || mount_binds_exist() || (mount == DATA && volumes_exist());
 }
 
 const char *mount_inherited_path(const char *absolute)
@@ -190,29 +128,20 @@ static err_t move_outside(char path[PATH_MAX_BYTES])
     return E_OK;
 }
 
-static err_t move_to_volume(char path[PATH_MAX_BYTES])
-{
-    const err_t err = learn_volume();
-    const size_t length = strlen(volume);
-    if (err || !length)
-        return err;
-    if (strncmp(path, volume, length) != 0 || (path[length] && path[length] != '/'))
-        return move_outside(path);
-    memmove(path + strlen(MOUNT_DATA), path + length, strlen(path + length) + 1);
-    return E_OK;
-}
-
-static err_t move_into_image(bool is_of_image, char path[PATH_MAX_BYTES])
+/* For a file that is not the image's. */
+static err_t move_into_image(handle_t directory, char path[PATH_MAX_BYTES])
 {
     struct start s;
-    if (look_up(path, &s))
-        return move_to_volume(path);
-    return s.mount != ROOT || is_of_image ? E_OK : move_outside(path);
+    if (!look_up(path, &s))
+        return E_OK;
+    const err_t err = s.mount == DATA ? volumes_name(directory, path) : E_UNREACHABLE;
+    return err == E_UNREACHABLE ? move_outside(path) : err;
 }
 
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
 {
-    return shoal_root() ? move_into_image(info_of(directory).serial == info_of(shoal_root()).serial, path) : E_OK;
+    const bool is_foreign = shoal_root() && info_of(directory).serial != info_of(shoal_root()).serial;
+    return is_foreign ? move_into_image(directory, path) : E_OK;
 }
 
 void shoal_name_as_seen(struct shown_name *name)
@@ -221,8 +150,8 @@ void shoal_name_as_seen(struct shown_name *name)
     if (shoal_root() && IS_UNDER(name->path, LAYERS_DIRECTORY) &&
         !images_name(shoal_root(), DEADLINE_NEVER, name->path, in_layer))
         strcpy(name->path, in_layer);
-    else if (shoal_root())
-        (void)move_into_image(name->device == FILE_DEVICE_IMAGE, name->path);
+    else if (shoal_root() && name->device != FILE_DEVICE_IMAGE)
+        (void)move_into_image(HANDLE_NONE, name->path);
     if (chroot_is_set)
         (void)chroot_shorten(DEADLINE_NEVER, name->path);
 }
@@ -281,34 +210,32 @@ err_t shoal_root_enter(const char *hash)
         return err == E_NO_ENTRY ? E_NO_DEVICE : err;
     err = images_mount(service, DEADLINE_NEVER, hash, mount_local_names(), &root);
     os_handle_close(service);
-    if (err)
-        return err;
+    if (!err)
+        shoal_root_join(root);
+    return err;
+}
+
+void shoal_root_join(handle_t root)
+{
     os_handle_close(shoal_root());
     os_startup_set(STARTUP_ROOT, root);
     chroot_replace(HANDLE_NONE);
-    knows_volume = false;
-    mount_forget_top();
-    cwd_forget();
-    return E_OK;
-}
-
-err_t shoal_root_set_volume(const char *folder)
-{
-    if (!shoal_root() || !mount_is_data(folder))
-        return E_INVALID;
-    if (strlen(folder) >= sizeof volume)
-        return E_TOO_LONG;
-    knows_volume = false;
-    mount_forget_top();
-    cwd_forget();
-    return names_symlink(shoal_root(), DEADLINE_NEVER, folder, VOLUME_LINK);
+    volumes_forget();
 }
 
 /* ---- requests ---- */
 
+static bool is_volume(const struct start *s)
+{
+    return s->directory && s->name && !chroot_is_set && volumes_have_target(s->name);
+}
+
 /* An open directory has ended with its server, so only an absolute path waits for the next one. */
 static err_t send_to_data(const struct start *s, path_request *request, void *context)
 {
+    if ((request == path_send_remove && is_volume(s)) ||
+        (request == path_send_rename && (is_volume(s) || is_volume(s + 1))))
+        return E_BUSY;
     for (int tries = 0; tries < CONNECT_TRIES; tries++) {
         uint32_t never_woken = 0;
         handle_t server = connect_data_server();

@@ -168,7 +168,7 @@ static err_t send_advance(const struct route *r, bool is_long, struct advance *a
         memcpy(mempcpy(a->head, s.path, (size_t)(slash - s.path)), "/.", sizeof "/.");
         s.path = a->head;
     }
-    err_t err = mount_top(s.mount, &a->top);
+    err_t err = mount_top(&s, &a->top);
     if (!err)
         err = mount_send(&s, request_advance, a);
     if (a->top)

@@ -65,8 +65,9 @@ err_t mount_send(const struct start *s, path_request *request, void *context);
 err_t mount_call(const char *absolute, path_request *request, void *context);
 /* Whether the process has mounts in that file system that its server does not know. */
 bool mount_is_confined(enum mount mount);
-/* The directory that the process has as that file system's root, which the caller closes, or HANDLE_NONE. */
-err_t mount_top(enum mount mount, handle_t *directory_out);
+/* The directory that the process has as the root of the start's file system, which the caller closes, or HANDLE_NONE.
+ */
+err_t mount_top(const struct start *s, handle_t *directory_out);
 void mount_forget_top(void);
 /* What the inherited name space, and so the boot bundle, calls a path. NULL: it belongs to another server. */
 const char *mount_inherited_path(const char *absolute);

@@ -1,4 +1,4 @@
-/* What every root has, whatever its image holds. */
+/* What every root has, whatever its image holds, and its mount points. */
 #include "server.h"
 
 #include <abi/mounts.h>
@@ -34,6 +34,18 @@ static err_t add_mount_point(struct layer *l, struct entry *parent, const char *
     if (!err)
         e->mount_point = e->changed = true;
     return err;
+}
+
+err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out)
+{
+    const struct vfs v = layer_vfs(layer_of(r));
+    struct vfs_place p;
+    const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path}, &p);
+    if (err || p.ending != VFS_ENDS_IN_NAME)
+        return err ? err : E_INVALID;
+    entry_of(&p.node)->mount_point = in->is_set;
+    entry_of(&p.node)->changed = true;
+    return E_OK;
 }
 
 static err_t add_text(struct layer *l, struct entry *directory, const char *name, const char *text)

@@ -1,6 +1,7 @@
 /* The tree of a layer's entries. */
 #include "layer.h"
 
+#include <abi/mounts.h>
 #include <base/crc32c.h>
 #include <os/log.h>
 #include <os/syscall.h>
@@ -13,7 +14,6 @@
 #define ALL_ENTRIES_SHARE 16u /* and those of all layers 1/16, so that the server stays within its limit */
 #define ENTRIES_MIN       (2 * LOOKED_UP_MAX)
 #define ADDED_POSITIONS   (1ull << 40) /* of a listing: the image's names come first, then the added ones by sequence */
-#define NEW_INODES        (1ull << 62) /* of new directories; those of an image are its serial << 32 | its own number */
 
 static uint64_t all_entries, created; /* atomic */
 
@@ -166,17 +166,17 @@ const char *entry_path(const struct layer *l, const struct entry *e, char buffer
 
 /* ---- listing ---- */
 
-/* Mount points below the top level may not exist on their server. */
+/* MOUNT_JOBS may not exist on its server. */
 static bool is_listed(const struct layer *l, const struct entry *e)
 {
-    return !e->removed && (!e->mount_point || e->parent == l->root);
+    return !e->removed && (!e->mount_point || e->parent == l->root || strcmp(e->name, ".jobs") != 0);
 }
 
 static err_t describe(const struct layer *l, const struct entry *e, struct erofs_entry *out)
 {
     struct file_attributes attributes;
     out->kind = e->attributes.kind;
-    out->inode = entry_attributes(l, e, &attributes) == E_OK ? attributes.inode : NEW_INODES;
+    out->inode = entry_attributes(l, e, &attributes) == E_OK ? attributes.inode : LAYER_NEW_INODES;
     strcpy(out->name, e->name);
     return E_OK;
 }
@@ -253,11 +253,12 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
     struct entry *e = *entry_out = has_capacity(l) ? entry_new(name) : NULL;
     if (!e)
         return E_FULL;
-    e->attributes = (struct file_attributes){.kind = kind,
-                                             .mode = mode & 07777,
-                                             .links = kind == FILE_DIRECTORY ? 2 : 1,
-                                             .device = FILE_DEVICE_IMAGE,
-                                             .inode = NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED)};
+    e->attributes =
+        (struct file_attributes){.kind = kind,
+                                 .mode = mode & 07777,
+                                 .links = kind == FILE_DIRECTORY ? 2 : 1,
+                                 .device = FILE_DEVICE_IMAGE,
+                                 .inode = LAYER_NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED)};
     mark_modified(e);
     e->attributes.accessed_ns = e->attributes.modified_ns;
     place(l, e, directory);
@@ -376,8 +377,8 @@ err_t entry_restore(struct layer *l, struct entry *directory, const char *name, 
     if (!e)
         return E_FULL;
     attach(l, e, directory);
-    e->attributes.inode = NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED);
-    return inode && inode < NEW_INODES ? read_inode(l, (uint32_t)inode, e) : E_OK;
+    e->attributes.inode = LAYER_NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED);
+    return inode && inode < LAYER_NEW_INODES ? read_inode(l, (uint32_t)inode, e) : E_OK;
 }
 
 /* ---- the layer ---- */

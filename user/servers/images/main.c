@@ -79,6 +79,7 @@ static const struct images_server image_handlers = {.mount = serve_mount,
                                                     .identity = serve_identity,
                                                     .config = serve_config,
                                                     .locate = serve_locate,
+                                                    .mount_point = serve_mount_point,
                                                     .name = serve_stored_name,
                                                     .make_store = serve_make_store};
 

@@ -60,12 +60,13 @@ static inline struct entry *entry_of(const struct vfs_node *node)
     return (struct entry *)(uintptr_t)node->id;
 }
 
-/* paths.c, files.c */
+/* paths.c, files.c, furnish.c */
 err_t serve_stored_name(struct request *r, const struct images_name_in *in, struct images_name_out *out);
 extern const struct names_server path_handlers;
 extern const struct inotify_server inotify_handlers;
 extern const struct special_server special_handlers;
 extern const struct file_server file_handlers;
+err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out);
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
 
 /* xattrs.c */

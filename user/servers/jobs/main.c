@@ -1,5 +1,6 @@
 /* The job server's first thread: it serves abi/idl/jobs.msg and the output streams of this node's tasks. */
 #include <jobs/sink.h>
+#include <os/capture.h>
 
 #include "server.h"
 
@@ -112,6 +113,11 @@ static err_t handle_layer(struct request *r, const struct jobs_layer_in *in, str
     return err;
 }
 
+static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struct jobs_exec_out *out)
+{
+    return reply_may_reach(r->reply, REACH_WORK, 0) ? runner_exec(classes_of(in->authority), in, out) : E_INTERRUPTED;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -137,6 +143,7 @@ int main(void)
                                                 .evacuate = handle_evacuate,
                                                 .signal = handle_signal,
                                                 .layer = handle_layer,
+                                                .exec = handle_exec,
                                                 .receive = handle_receive};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),

@@ -109,6 +109,7 @@ err_t arrival_offer(const struct task_row *row, handle_t *stream_out, handle_t *
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out);
 err_t runner_layer(uint32_t classes, struct request *r, const struct jobs_layer_in *in, handle_t *root_out);
+err_t runner_exec(uint32_t classes, const struct jobs_exec_in *in, struct jobs_exec_out *out);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */
 err_t output_read_runs(uint32_t classes, const struct jobs_runs_in *in, struct jobs_runs_out *out);
@@ -118,5 +119,6 @@ err_t output_save(struct request *r, const struct capture_save_in *in, struct ca
 
 /* scheduler/ */
 void scheduler_thread(void);
+bool has_permissions_of(handle_t authority, const struct sched_spec *spec); /* for any thread */
 /* For the first thread. E_AGAIN: the state is not loaded yet, or inputs are being swept. */
 err_t scheduler_accept(uint32_t classes, bool uploads, handle_t *connection_out);

@@ -282,6 +282,38 @@ static err_t handle_usage(struct request *r, const struct control_usage_in *in, 
     return E_OK;
 }
 
+static bool copy_root(const struct child *c, handle_t *root_out)
+{
+    struct startup startup;
+    if (c->state != CHILD_RUNNING || !child_read(c, STARTUP_VA, &startup, sizeof startup) ||
+        !startup.handles[STARTUP_ROOT])
+        return false;
+    const struct sys_result r =
+        os_control(c->process, OP_PROCESS_GRANT, startup.handles[STARTUP_ROOT], RIGHTS_ALL, 1, 0);
+    if (r.err)
+        return false;
+    os_handle_close(*root_out);
+    *root_out = (handle_t)r.value;
+    return true;
+}
+
+static err_t handle_root(struct request *r, const struct control_root_in *in, struct control_root_out *out)
+{
+    const struct child *first = child_of(r), *oldest = NULL;
+    if (!first || r->remote || (r->badge & BADGE_FOUND && badge_user(r->badge) != OWNER_ADMIN))
+        return first ? E_ACCESS : E_GONE;
+    out->root_give = true;
+    if (copy_root(first, &out->root))
+        return E_OK;
+    for_each_child(c)
+    {
+        if (child_is_within(c, first) && c->user == first->user && (!oldest || c->serial < oldest->serial) &&
+            copy_root(c, &out->root))
+            oldest = c;
+    }
+    return oldest ? E_OK : E_NOT_FOUND;
+}
+
 static err_t handle_stops(struct request *r, const struct control_stops_in *in, struct control_stops_out *out)
 {
     struct child *c = child_of(r);
@@ -303,6 +335,7 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .detach = handle_detach,
                                                 .tree = handle_tree,
                                                 .join = handle_join,
+                                                .root = handle_root,
                                                 .signal = handle_signal,
                                                 .terminate = handle_terminate,
                                                 .signal_tree = handle_signal_tree,

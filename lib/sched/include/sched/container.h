@@ -4,10 +4,22 @@
 #include <sched/spec.h>
 
 #define SCHED_HEALTH_INTERVAL_MS 2000u
-#define SCHED_HEALTH_TIMEOUT_MS 5000u
-#define SCHED_HEALTH_RETRIES 3u
+#define SCHED_HEALTH_TIMEOUT_MS  5000u
+#define SCHED_HEALTH_RETRIES     3u
 
-#define SCHED_VOLUMES_MAX 64u
+struct sched_health {
+    uint32_t interval_ms, timeout_ms, retries, wait_ms;
+};
+
+static inline struct sched_health sched_health_of(const struct sched_spec *spec)
+{
+    return (struct sched_health){spec->health_interval_ms ? spec->health_interval_ms : SCHED_HEALTH_INTERVAL_MS,
+                                 spec->health_timeout_ms ? spec->health_timeout_ms : SCHED_HEALTH_TIMEOUT_MS,
+                                 spec->health_retries ? spec->health_retries : SCHED_HEALTH_RETRIES,
+                                 spec->health_wait_ms ? spec->health_wait_ms : SCHED_HEALTH_WAIT_MS};
+}
+
+#define SCHED_VOLUMES_MAX       64u
 #define SCHED_VOLUME_PATH_BYTES 256u
 
 /* SOURCE:TARGET[:ro|:rw]. The paths have no empty name, no "." and no "..". */

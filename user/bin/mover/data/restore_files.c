@@ -2,13 +2,14 @@
  *
  * On the volume where they were saved, and after the restore of its whole backup, they are known by inode. In any
  * other copy they are known by path, and must be as they were. */
+#include <abi/binds.h>
 #include <abi/directory.h>
 #include <abi/roles.h>
 #include <string.h>
 
 #include "data.h"
 
-#define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY | OPEN_NAME_ONLY)
+#define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY | OPEN_NAME_ONLY | OPEN_BIND_BITS)
 #define SECOND_NS    1000000000u
 
 static _Noreturn void give_up_on(const struct data_file *saved, const char *why)

@@ -41,7 +41,7 @@ static const struct subcommand {
 
 static int job_usage(void)
 {
-    char names[384] = "submit|plan|update";
+    char names[384] = "submit|plan|update|exec";
     for (size_t i = 0; i < sizeof subcommands / sizeof subcommands[0]; i++) {
         strlcat(names, "|", sizeof names);
         strlcat(names, subcommands[i].name, sizeof names);
@@ -144,6 +144,8 @@ int job_run(int argc, char **argv)
         return submit_or_plan(argv + 2, argv[1][0] == 'p');
     if (strcmp(argv[1], "update") == 0)
         return job_update(argv + 2);
+    if (strcmp(argv[1], "exec") == 0)
+        return job_exec(argv + 2);
     for (size_t i = 0; i < sizeof subcommands / sizeof subcommands[0]; i++)
         if (strcmp(argv[1], subcommands[i].name) == 0)
             return run_subcommand(&subcommands[i], argv + 2);

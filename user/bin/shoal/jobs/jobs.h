@@ -57,6 +57,9 @@ struct job_flags {
 int job_update(char **words);
 int job_restart(const struct job_flags *flags, char **words);
 
+/* exec.c. Likewise. */
+int job_exec(char **words);
+
 /* show.c */
 int job_attempts(const struct job_flags *flags, char **words);
 int job_list(const struct job_flags *flags, char **words);
@@ -122,6 +125,9 @@ void allocation_enter(uint32_t node);
 err_t allocation_acquire(struct sched_draft *draft, const char *program, void (*waits)(uint64_t job));
 
 /* ---- foreground programs ---- */
+
+/* run.c. A single word with a blank is a command line, unless it is the path of a file. */
+char **as_command(char **words);
 
 /* group.c: programs that run at the same time, with their output merged by whole lines. */
 err_t group_start(uint32_t node, const char *label, char **words);

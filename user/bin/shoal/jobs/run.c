@@ -57,8 +57,7 @@ static bool apply_flags(const struct run_flags *flags)
     return true;
 }
 
-/* A single word with a blank is a command line, unless it is the path of a file. */
-static char **as_command(char **words)
+char **as_command(char **words)
 {
     static char *line[] = {"sh", "-c", NULL, NULL};
     line[2] = words[0];
@@ -105,6 +104,8 @@ static char **choose_image(const struct sched_spec *spec, char **words)
         return fail("%s", control()->error), NULL;
     if (name ? !is_none : image_current(image))
         strlcat(image, name ? name : "", sizeof image);
+    if (!image[0] && sched_item_next(spec, SCHED_VOLUME, NULL))
+        return fail("--volume needs --image"), NULL;
     start_options.command = image_command(image[0] ? image : NULL, name ? IMAGE_FRESH : IMAGE_INHERITED, spec, words);
     if (!start_options.command)
         return fail("out of memory"), NULL;

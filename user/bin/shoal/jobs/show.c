@@ -231,6 +231,13 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
                sched_signal_target_text(spec->warn_target));
     print_if_set("grace", spec->grace_ms ? duration_text(spec->grace_ms * 1000000ull) : NULL);
     print_if_set("health", sched_item_next(spec, SCHED_HEALTH, NULL));
+    print_if_set("health-interval",
+                 spec->health_interval_ms ? duration_text(spec->health_interval_ms * 1000000ull) : NULL);
+    print_if_set("health-timeout",
+                 spec->health_timeout_ms ? duration_text(spec->health_timeout_ms * 1000000ull) : NULL);
+    if (spec->health_retries)
+        printf("health-retries %u\n", spec->health_retries);
+    print_if_set("stop-signal", spec->stop_signal ? sched_signal_name(spec->stop_signal) : NULL);
     print_if_set("overlap", spec->overlap == SCHED_OVERLAP_NO ? "no" : NULL);
     print_if_set("movable", spec->movable ? "yes" : NULL);
     print_if_set("checkpoint", spec->checkpoint_ms ? duration_text(spec->checkpoint_ms * 1000000ull) : NULL);

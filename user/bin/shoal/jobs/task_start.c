@@ -14,6 +14,7 @@
 #include <sched/indices.h>
 #include <shoal/mounts.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -31,7 +32,7 @@ struct start {
     char **variables; /* that override those of the file */
     size_t variable_count;
     uint64_t caller;
-    bool appends, awaits_nodes, is_slurm, is_step, holds;
+    bool appends, awaits_nodes, is_slurm, is_step, holds, leads_session;
 };
 
 static uint64_t number_in(const char *name)
@@ -209,6 +210,13 @@ static int become(const struct start *s, char **words)
     return error == ENOENT ? STATUS_NO_PROGRAM : STATUS_NOT_STARTED;
 }
 
+/* For `job exec`. It may lead one already, and its input may be no terminal. */
+static void lead_session(void)
+{
+    (void)setsid();
+    (void)ioctl(STDIN_FILENO, TIOCSCTTY, 0);
+}
+
 static bool read_variable(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     struct start *s = option->context;
@@ -232,6 +240,7 @@ int task_start_run(int argc, char **argv)
         CLI_FLAG("await-nodes", 0, &s.awaits_nodes),
         CLI_FLAG("slurm", 0, &s.is_slurm),
         CLI_FLAG("step", 0, &s.is_step),
+        CLI_FLAG("session", 0, &s.leads_session),
         CLI_FLAG("hold", 0, &s.holds),
         CLI_NUMBER("caller", 0, &s.caller, 1, UINT64_MAX),
         CLI_END,
@@ -240,6 +249,8 @@ int task_start_run(int argc, char **argv)
         return usage();
     if (s.holds)
         return hold(s.caller);
+    if (s.leads_session)
+        lead_session();
     if (s.env_file && !load_variables(&s))
         return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
     inherited_apply_umask();

@@ -5,6 +5,7 @@
 #include <control/overdue.h>
 #include <control/queue.h>
 #include <images/start.h>
+#include <sched/container.h>
 #include <sched/ranks.h>
 
 struct writer {
@@ -205,7 +206,12 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_string(j, "directory", sched_spec_directory(spec));
     json_string(j, "each", sched_item_next(spec, SCHED_LIST, NULL));
     json_string(j, "cron", sched_item_next(spec, SCHED_CRON, NULL));
-    json_string(j, "health", sched_item_next(spec, SCHED_HEALTH, NULL));
+    json_string(j, "health", sched_spec_health(spec));
+    json_uint(j, "health_interval_ms", sched_health_of(spec).interval_ms);
+    json_uint(j, "health_timeout_ms", sched_health_of(spec).timeout_ms);
+    json_uint(j, "health_retries", sched_health_of(spec).retries);
+    json_uint(j, "health_wait_ms", sched_health_of(spec).wait_ms);
+    json_string(j, "stop_signal", spec->stop_signal ? sched_signal_name(spec->stop_signal) : "TERM");
     json_bool(j, "movable", spec->movable);
     json_uint(j, "checkpoint_ms", spec->checkpoint_ms);
     json_string(j, "undo", sched_undo_text(spec->undo));

@@ -24,6 +24,8 @@ const struct control_spec_list control_spec_lists[] = {{"file", SCHED_FILE, SCHE
                                                        {"avoid", SCHED_AVOID, 0},
                                                        {"env", SCHED_ENV, 0},
                                                        {"note", SCHED_NOTE, 0},
+                                                       {"volume", SCHED_VOLUME, 0},
+                                                       {"port", SCHED_PORT, 0},
                                                        {0}};
 
 uint32_t control_job_pending(const struct job_row *job)

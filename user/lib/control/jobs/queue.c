@@ -83,7 +83,7 @@ static void add_node(const struct task_row *task, void *context)
         search->nodes |= sched_node_bit(task->node);
 }
 
-static err_t nothing_runs(struct control *c, const struct job_row *job, uint32_t rank)
+err_t nothing_runs(struct control *c, const struct job_row *job, uint32_t rank)
 {
     if (control_job_is_finished(job))
         return scheduler_refusal(c, job->name, "the job has finished");

@@ -188,7 +188,8 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         err = E_INVALID;
     if (!err)
         err = add_options(s, &source->spec);
-    if (err || (kept && !update_merge(&s->draft, source, kept)) || !sched_draft_check(&s->draft))
+    if (err || (kept && !update_merge(&s->draft, source, kept)) || (err = image_settings_apply(s, kept)) ||
+        !sched_draft_check(&s->draft))
         return err ? err : E_INVALID;
     if (!inputs_add_paths(s))
         return E_INVALID;

@@ -2,6 +2,7 @@
 #include "../private.h"
 
 #include <control/queue.h>
+#include <sched/container.h>
 #include <sched/ranks.h>
 
 /* The options that single ranks can have. */
@@ -25,6 +26,8 @@ static bool replaces(const char *item, const char *old)
         return strcmp(item + SCHED_HASH_CHARS, old + SCHED_HASH_CHARS) == 0;
     case SCHED_PATH:
         return strcmp(item + SCHED_HASH_CHARS, strrchr(old, '/') + 1) == 0;
+    case SCHED_VOLUME:
+        return sched_volumes_share_target(item, old);
     case SCHED_ENV:
     case SCHED_NOTE:
         return strncmp(item, old, strcspn(old, "=") + 1) == 0;
@@ -33,8 +36,8 @@ static bool replaces(const char *item, const char *old)
     }
 }
 
-/* Inputs, variables and notes are replaced one by one, the command and the dependencies as a whole, and any other list
- * if one of its kind is given. */
+/* Inputs, variables, volumes and notes are replaced one by one, the command and the dependencies as a whole, and any
+ * other list if one of its kind is given. */
 static bool is_replaced(const struct sched_spec *given, const char *old)
 {
     char tag = sched_item_tag(old);
@@ -87,6 +90,8 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
                                  ? !sched_spec_has_dependency(&changes->spec)
                                  : !is_replaced(&given, item);
         if (tag == SCHED_RANKS && gives(changes, sched_ranks_setting(item)))
+            continue;
+        if ((tag == SCHED_VOLUME && changes->drops_volumes) || (tag == SCHED_PORT && sched_draft_has(changes, "port")))
             continue;
         if (is_kept && !sched_draft_add(d, tag, item))
             return false;

@@ -1,5 +1,5 @@
-/* /v1/commands and the rolling upgrade: runs a command on this node with the token's role, and streams its output as
- * JSON lines. As over SSH, the command ends when its client hangs up. */
+/* /v1/commands, `job exec` and the rolling upgrade: runs a command on this node with the token's role, and streams its
+ * output as JSON lines. As over SSH, the command ends when its client hangs up. */
 #include "access.h"
 #include "connection.h"
 #include "http.h"
@@ -8,6 +8,7 @@
 #include <cJSON.h>
 #include <cli/lines.h>
 #include <control/cluster.h>
+#include <control/jobs.h>
 #include <fcntl.h>
 #include <idl/control.h>
 #include <os/syscall.h>
@@ -16,7 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { WORDS_MAX = 256, CHECK_MS = 500, STREAMS = 2, STATUS_UNKNOWN = 255 };
+enum { WORDS_MAX = 256, EXEC_WORDS = 5, CHECK_MS = 500, STREAMS = 2, STATUS_UNKNOWN = 255 };
 
 struct stream {
     const char *name;
@@ -36,7 +37,7 @@ static err_t start(struct command *c, const struct identity *who, uint32_t peer,
     actor_text(who->name, peer, actor + sizeof ACTOR_VARIABLE);
     char home[sizeof "HOME=" ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
     snprintf(home, sizeof home, who->account ? "HOME=" ACCOUNT_HOMES "/%s" : "HOME=" ROLES_HOME, who->name);
-    char *arguments[WORDS_MAX + 8] = {
+    char *arguments[EXEC_WORDS + WORDS_MAX + 8] = {
         "/bin/env", home, actor, "sh", "-c", words[1] ? "cd; exec \"$@\"" : "cd; eval \"shift; $1\"", "sh"};
     for (size_t i = 0; words[i]; i++)
         arguments[7 + i] = words[i];
@@ -129,6 +130,25 @@ void api_command(struct exchange *x)
     char *words[WORDS_MAX + 1] = {0};
     cJSON *body = body_json(x);
     if (body && read_words(x, body, words))
+        run(x, words);
+    cJSON_Delete(body);
+}
+
+void api_job_exec(struct exchange *x)
+{
+    char id[24], option[24], *words[EXEC_WORDS + WORDS_MAX + 1] = {"job", "exec", id}, **next = words + 3;
+    uint64_t rank = CONTROL_ALL_RANKS;
+    struct job_summary job;
+    if (!query_number(x, "rank", 0, JOB_TASKS_MAX - 1, &rank) ||
+        !controlled(x, control_job_summary(&x->control, x->name, &job)))
+        return;
+    snprintf(id, sizeof id, "%llu", (unsigned long long)job.row.id);
+    snprintf(option, sizeof option, "--rank=%u", (uint32_t)rank);
+    if (rank != CONTROL_ALL_RANKS)
+        *next++ = option;
+    *next++ = "--";
+    cJSON *body = body_json(x);
+    if (body && read_words(x, body, next))
         run(x, words);
     cJSON_Delete(body);
 }

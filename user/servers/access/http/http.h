@@ -114,7 +114,7 @@ handler api_keys, api_key_get, api_key_put, api_key_delete, api_watch;
 handler api_locks, api_lock_acquire, api_lease_renew, api_lease_release;
 handler api_images, api_jobs, api_job_show, api_job_why, api_job_logs, api_job_wait, api_job_stop, api_job_scale;
 handler api_job_move, api_job_suspend, api_job_resume;
-handler api_job_hold, api_job_release, api_job_requeue, api_job_signal;
+handler api_job_hold, api_job_release, api_job_requeue, api_job_signal, api_job_exec;
 handler api_partitions, api_partition_set, api_partition_remove, api_limits, api_limits_set, api_usage;
 handler api_job_attempts, api_job_retry, api_job_remove, api_job_update, api_job_restart;
 handler api_job_submit, api_job_plan, api_capacity, api_node_labels;

@@ -76,6 +76,7 @@ static const struct route {
     {"POST", "/v1/jobs/*/release", "", QUORUM, api_job_release},
     {"POST", "/v1/jobs/*/requeue", "rank", QUORUM, api_job_requeue},
     {"POST", "/v1/jobs/*/signal", "signal rank to", QUORUM, api_job_signal},
+    {"POST", "/v1/jobs/*/exec", "rank", QUORUM, api_job_exec},
     {"POST", "/v1/jobs/*/scale", "count", QUORUM, api_job_scale},
     {"POST", "/v1/jobs/*/move", "node rank force", QUORUM, api_job_move},
     {"POST", "/v1/jobs/*/suspend", "force", QUORUM, api_job_suspend},

@@ -289,6 +289,11 @@ components:
         each: {type: string, nullable: true}
         cron: {type: string, nullable: true}
         health: {type: string, nullable: true}
+        health_interval_ms: {type: integer}
+        health_timeout_ms: {type: integer}
+        health_retries: {type: integer}
+        health_wait_ms: {type: integer}
+        stop_signal: {type: string, example: TERM}
         overlap: {type: boolean}
         title: {type: string, nullable: true}
         indices: {type: string, nullable: true}
@@ -333,6 +338,8 @@ components:
         after_rank: *texts
         require: *texts
         avoid: *texts
+        volume: *texts
+        port: *texts
         env: *texts
         warnings: {type: array, items: {type: string}, description: Only in the response to a submission}
         tasks: {type: array, description: Running and failed tasks; all of a small job, items: {$ref: "#/components/schemas/Task"}}
@@ -543,7 +550,7 @@ paths:
   /v1/commands:
     post:
       summary: Run a command on this node with the token's role, in its home directory and with no input
-      requestBody:
+      requestBody: &command_body
         required: true
         content:
           application/json:
@@ -782,6 +789,12 @@ paths:
         - *rank
         - {name: to, in: query, description: The processes of a task, schema: {type: string, enum: [all, first, children]}}
       responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/exec:
+    post:
+      summary: Run a command in a running task, with no input. The status is 125 if the task cannot be entered
+      parameters: [*job, *rank]
+      requestBody: *command_body
+      responses: {"200": *output, default: *error}
   /v1/jobs/{job}/scale:
     post:
       summary: Change the number of tasks

@@ -3,6 +3,7 @@
 #include "files/directory.h"
 #include "files/paths.h"
 #include "files/xattrs.h"
+#include "shoal/binds.h"
 #include "shoal/name_space.h"
 
 #define OPEN_FILES_MIN    4096u
@@ -74,6 +75,7 @@ err_t badge_create(struct opener *opener, handle_t *handle)
     *badge = (struct badge){.inode = opener->file->id, .refs = 1, .opener = *opener};
     *link = badge;
     badge_count++;
+    binds_are_used |= (opener->flags & OPEN_BIND_BITS) != 0;
     return E_OK;
 }
 
@@ -213,6 +215,8 @@ static err_t on_allocate(struct request *r, const struct file_allocate_in *in, s
 static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
 {
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, opener_of(r)->user, request_scratch(r));
+    if (vfs_xattr_changes(in->action) && opener_of(r)->flags & OPEN_BIND_READ_ONLY)
+        return E_READ_ONLY;
     TRY(opener_xattr(opener_of(r), &call, request_origin(r).writer));
     if (vfs_xattr_changes(in->action))
         events_report_use(opener_of(r)->file, IN_ATTRIB);
@@ -277,6 +281,8 @@ static err_t on_name(struct request *r, const struct file_name_in *in, struct fi
 
 static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
+    if (opener_of(r)->flags & OPEN_BIND_READ_ONLY)
+        return E_READ_ONLY;
     return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), request_origin(r).writer);
 }
 

@@ -3,6 +3,7 @@
 #include "files/paths.h"
 #include "files/xattrs.h"
 #include "heal/heal.h"
+#include "shoal/binds.h"
 #include "shoal/name_space.h"
 
 #define BYTES_PER_FILE 512u /* roughly what an empty file takes in the index */
@@ -59,7 +60,7 @@ static err_t on_open(struct request *r, const struct directory_open_at_in *in, s
     struct caller caller;
     struct opener opener;
     TRY(writer_of(r, in->directory, &path, in->follow, &caller));
-    TRY(opener_open(&the_fs, &caller, path, in->flags, in->mode, request_fence(r), &opener));
+    TRY(bind_open(r, in->directory, &caller, path, in->flags, in->mode, &opener));
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
@@ -79,7 +80,7 @@ static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, 
     if (file->inode.fields.header.type != FILE_REGULAR)
         return E_NOT_SUPPORTED;
     const struct caller caller = {.user = badge_user(r->badge), .start = file->id, .writer = request_writer(r)};
-    TRY(opener_open(&the_fs, &caller, "", in->flags, 0, request_fence(r), &opener));
+    TRY(bind_open(r, in->opened, &caller, "", in->flags, 0, &opener));
     out->kind = FILE_REGULAR;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
@@ -141,6 +142,7 @@ static err_t on_make(struct request *r, const struct directory_make_at_in *in, s
     const char *path = in->path;
     struct caller caller;
     TRY(vfs_check_make(in));
+    TRY(bind_check_change(r, in->directory, path, false, E_EXISTS, E_READ_ONLY));
     TRY(writer_of(r, in->directory, &path, false, &caller));
     if (in->kind == FILE_PIPE || in->kind == FILE_SOCKET)
         return special_make(&caller, path, in);
@@ -153,6 +155,7 @@ static err_t on_remove(struct request *r, const struct directory_remove_at_in *i
     const char *path = in->path;
     struct caller caller;
     TRY(writer_of(r, in->directory, &path, false, &caller));
+    TRY(bind_check_change(r, in->directory, in->path, false, E_READ_ONLY, E_READ_ONLY));
     return path_remove(&the_fs, &caller, path, in->is_directory);
 }
 
@@ -163,6 +166,8 @@ static err_t on_rename(struct request *r, const struct directory_rename_at_in *i
     struct caller caller;
     if (in->flags & ~(uint32_t)RENAME_FLAG_NO_REPLACE)
         return E_INVALID;
+    TRY(bind_check_change(r, in->from_directory, from, false, E_READ_ONLY, E_READ_ONLY));
+    TRY(bind_check_change(r, in->to_directory, to, false, E_READ_ONLY, E_READ_ONLY));
     TRY(writer_of(r, in->from_directory, &from, false, &caller));
     TRY(locate(r, in->to_directory, &to, &caller.to_start, &caller.to_is_confined));
     caller.keeps_target = in->flags != 0;
@@ -173,6 +178,8 @@ static err_t on_link(struct request *r, const struct directory_link_at_in *in, s
 {
     const char *from = in->from, *to = in->to;
     struct caller caller;
+    TRY(bind_check_change(r, in->to_directory, to, false, E_EXISTS, E_READ_ONLY));
+    TRY(bind_check_change(r, in->from_directory, from, in->follow, E_CROSS_DEVICE, E_NO_ENTRY));
     TRY(writer_of(r, in->from_directory, &from, in->follow, &caller));
     TRY(locate(r, in->to_directory, &to, &caller.to_start, &caller.to_is_confined));
     return path_link(&the_fs, &caller, from, to);
@@ -184,6 +191,9 @@ static err_t on_link_file(struct request *r, const struct directory_link_file_in
     const char *to = in->path;
     const uint64_t badge = vfs_badge_of(r, in->file);
     struct caller caller = {.user = badge_user(r->badge), .writer = request_writer(r)};
+    TRY(bind_check_change(r, in->directory, to, false, E_EXISTS, E_READ_ONLY));
+    if (bind_of(r, in->file, "") & OPEN_BIND_READ_ONLY)
+        return E_CROSS_DEVICE;
     TRY(locate(r, in->directory, &to, &caller.to_start, &caller.to_is_confined));
     if (badge_hold(badge) != E_OK)
         return path_link_inode(&the_fs, &caller, 0, 0, to);
@@ -208,6 +218,7 @@ static err_t on_change(struct request *r, const struct directory_change_at_in *i
     const char *path = in->path;
     struct caller caller;
     TRY(writer_of(r, in->directory, &path, false, &caller));
+    TRY(bind_check_change(r, in->directory, in->path, !(in->which & CHANGE_LINK), E_READ_ONLY, E_NO_ENTRY));
     return path_change(&the_fs, &caller, path, in->which, &VFS_VALUES_OF(in));
 }
 
@@ -250,6 +261,6 @@ const struct directory_server directory_handlers = {.open_at = on_open,
                                                     .xattr_at = on_xattr,
                                                     .change_at = on_change,
                                                     .readlink_at = on_readlink,
-                                                    .advance = vfs_serve_advance};
+                                                    .advance = bind_serve_advance};
 
 const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = on_space};

@@ -85,7 +85,7 @@ char **task_command(const struct task *task, bool is_check, const char *director
     const struct sched_spec *spec = &task->job->spec;
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL), *caller = sched_item_next(spec, SCHED_CALLER, NULL);
     char **inner, **command;
-    if (task_only_holds(task))
+    if (task_only_holds(task) && !is_check)
         return holder_command(task->row.rank ? NULL : caller);
     if (!needs_start(spec, is_check))
         return image_task_command(spec, is_check, directory, words);
@@ -95,6 +95,22 @@ char **task_command(const struct task *task, bool is_check, const char *director
     } else {
         inner = image_task_command(spec, is_check, directory, words);
         command = behind_start(TASK_START_PROGRAM, spec, is_check, inner);
+    }
+    free(inner);
+    return command;
+}
+
+char **exec_command_of(const struct task *task, const char *directory, char *const *words)
+{
+    static const char *const head[] = {TASK_START_PROGRAM, "--session", "--"};
+    char **inner = task_command(task, true, directory, words);
+    size_t count = 1;
+    while (inner && inner[count - 1])
+        count++;
+    char **command = inner ? malloc(sizeof head + count * sizeof *inner) : NULL;
+    if (command) {
+        memcpy(command, head, sizeof head);
+        memcpy(command + sizeof head / sizeof *head, inner, count * sizeof *inner);
     }
     free(inner);
     return command;

@@ -1,13 +1,12 @@
 /* Health checks. A task is out of its name's rotation while its last check has failed. It is stopped if it never
- * becomes healthy, or fails FAILURES_MAX checks in a row. */
+ * becomes healthy, or fails its number of checks in a row. */
 #include <idl/control.h>
+#include <sched/container.h>
 
 #include "runner.h"
 
-#define FIRST_INTERVAL_MS 250u /* grows to INTERVAL_MS */
-#define INTERVAL_MS       2000u
-#define CHECK_MS          5000u
-#define FAILURES_MAX      3u
+#define FIRST_INTERVAL_MS 250u /* until a check has passed; it grows to SCHED_HEALTH_INTERVAL_MS */
+#define STOP_POLL_MS      500u
 #define EXPLAIN_MS        10000u /* a task that has not become healthy by then logs why, once */
 
 enum result { PASSED, FAILED, NOT_RUN /* the node could not start the check, which says nothing about the task */ };
@@ -24,9 +23,11 @@ static bool has_ended(struct spawned *process, uint32_t ms, struct spawn_end *en
 static void note_failure(const struct task *task, const struct spawn_end *end)
 {
     char text[96];
+    const uint32_t ms = sched_health_of(&task->job->spec).timeout_ms;
     os_spawn_end_text(end, text, sizeof text);
     if (end->cause == EXIT_RUNNING)
-        output_note(task, "the health check did not end within %u s", CHECK_MS / 1000);
+        output_note(task, "the health check did not end within %u %s", ms % 1000 ? ms : ms / 1000,
+                    ms % 1000 ? "ms" : "s");
     else if (end->cause == EXIT_EXITED)
         output_note(task, "the health check failed with status %u", end->code);
     else
@@ -36,7 +37,20 @@ static void note_failure(const struct task *task, const struct spawn_end *end)
 /* What goes into the task's log. */
 enum detail { NOTHING, FAILURE, FAILURE_AND_OUTPUT };
 
-/* Blocks until the check has ended, or for CHECK_MS after its start. */
+/* Blocks. False: it still runs at its time limit, or when the task is to stop. */
+static bool await_check(const struct task *task, struct spawned *process, struct spawn_end *end_out)
+{
+    for (uint32_t left = sched_health_of(&task->job->spec).timeout_ms, ms; left; left -= ms) {
+        ms = (uint32_t)earlier(left, STOP_POLL_MS);
+        if (has_ended(process, ms, end_out))
+            return true;
+        if (__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
+            break;
+    }
+    return false;
+}
+
+/* Blocks. */
 static enum result check(const struct task *task, const char *item, enum detail detail)
 {
     struct spawned process;
@@ -46,7 +60,7 @@ static enum result check(const struct task *task, const char *item, enum detail 
         output_note(task, "cannot start the health check: %s", os_error_text(err));
     if (err)
         return NOT_RUN;
-    bool ended = has_ended(&process, CHECK_MS, &end);
+    bool ended = await_check(task, &process, &end);
     os_handle_close(process.control);
     if (ended && end.cause == EXIT_EXITED && end.code == 0)
         return PASSED;
@@ -73,15 +87,15 @@ static void publish(struct task *task, bool healthy, bool gives_up)
 
 void health_watch(struct task *task, const char *item)
 {
-    const struct sched_spec *spec = &task->job->spec;
-    uint64_t healthy_by = os_deadline_ms(spec->health_wait_ms ? spec->health_wait_ms : SCHED_HEALTH_WAIT_MS);
+    const struct sched_health health = sched_health_of(&task->job->spec);
+    uint64_t healthy_by = os_deadline_ms(health.wait_ms);
     uint64_t explain_at = os_deadline_ms(EXPLAIN_MS);
     uint32_t failures = 0, interval_ms = FIRST_INTERVAL_MS;
     struct spawn_end end;
     for (bool has_passed = false, gives_up = false; !gives_up;) {
         if (has_ended(&task->process, interval_ms, &end) || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
             return;
-        bool decides = has_passed ? failures == FAILURES_MAX - 1 : now_ns() >= healthy_by;
+        bool decides = has_passed ? failures == health.retries - 1 : now_ns() >= healthy_by;
         bool explains = has_passed ? failures > 0 : now_ns() >= explain_at;
         explain_at = explains ? DEADLINE_NEVER : explain_at;
         enum detail logged = NOTHING;
@@ -89,11 +103,16 @@ void health_watch(struct task *task, const char *item)
             logged = FAILURE_AND_OUTPUT;
         else if (has_passed)
             logged = FAILURE;
+        os_mutex_lock(&task->checking);
         enum result result = check(task, item, logged);
+        os_mutex_unlock(&task->checking);
+        if (__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
+            return;
         has_passed |= result == PASSED;
         failures = result == PASSED ? 0 : failures + (result == FAILED);
-        gives_up = has_passed ? failures >= FAILURES_MAX : decides;
+        gives_up = has_passed ? failures >= health.retries : decides;
         publish(task, has_passed && !failures, gives_up);
-        interval_ms = has_passed ? INTERVAL_MS : (uint32_t)earlier(interval_ms + FIRST_INTERVAL_MS, INTERVAL_MS);
+        interval_ms = has_passed ? health.interval_ms
+                                 : (uint32_t)earlier(interval_ms + FIRST_INTERVAL_MS, SCHED_HEALTH_INTERVAL_MS);
     }
 }

@@ -8,6 +8,7 @@
 #include <signal.h>
 
 #include "direct.h"
+#include "exec.h"
 #include "restarts.h"
 
 #define AGAIN_MS     1000u /* after a failure; it doubles */
@@ -23,17 +24,32 @@ static bool must_leave(const struct task *task)
     return !task->keeping.gave_up && (task->row.stop == TASK_STOP_PREEMPT || runner.leaving);
 }
 
+/* A task cannot be saved while a health check or a command of `job exec` shares its layer. */
+static void begin_saving(struct task *task, bool leaves)
+{
+    task->keeping.is_saving = true;
+    if (leaves)
+        execs_end(task);
+    os_mutex_lock(&task->checking);
+    os_mutex_lock(&turns[leaves]);
+}
+
+static void end_saving(struct task *task, bool leaves)
+{
+    os_mutex_unlock(&turns[leaves]);
+    os_mutex_unlock(&task->checking);
+    task->keeping.is_saving = false;
+}
+
 /* Returns the checkpoint's number, or 0. It is durable with the output that precedes it. */
 static uint64_t save(struct task *task, bool stays_frozen, bool force, char reason[MOVE_REASON_MAX + 1])
 {
     struct checkpoint_header header;
     char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', stays_frozen ? 's' : '-', force ? 'f' : '-', 0};
     const uint64_t number = checkpoint_number(task->row.allocation, ++task->keeping.saves);
-    task->keeping.is_saving = true;
-    os_mutex_lock(&turns[stays_frozen]);
+    begin_saving(task, stays_frozen);
     int status = mover_run(task, "save", number, task->keeping.base, options, reason);
-    os_mutex_unlock(&turns[stays_frozen]);
-    task->keeping.is_saving = false;
+    end_saving(task, stays_frozen);
     const char *restarted = restarts_since_start(task);
     if (restarted) { /* it may have acted on errors, even if it has no dead handle left */
         snprintf(reason, MOVE_REASON_MAX + 1, "the %s server of its node has restarted", restarted);
@@ -51,11 +67,9 @@ static uint64_t save(struct task *task, bool stays_frozen, bool force, char reas
 static enum direct_outcome send(struct task *task, bool force, char reason[MOVE_REASON_MAX + 1])
 {
     const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', 's', force ? 'f' : '-', 0};
-    task->keeping.is_saving = true;
-    os_mutex_lock(&turns[true]);
+    begin_saving(task, true);
     const enum direct_outcome outcome = direct_send(task, options, reason);
-    os_mutex_unlock(&turns[true]);
-    task->keeping.is_saving = false;
+    end_saving(task, true);
     return outcome;
 }
 
@@ -108,7 +122,7 @@ static void leave(struct task *task, bool has_to)
     struct move_row row;
     if (!move_step(task, MOVE_QUERY, 0, "", &row) || (!row.wish && !has_to))
         return;
-    const bool is_pointless = row.wish == WISH_BALANCE && !task->busy && !has_to;
+    const bool is_pointless = row.wish == WISH_BALANCE && (!task->busy || execs_exist(task)) && !has_to;
     const enum direct_outcome direct = is_pointless || has_to ? DIRECT_FAILED : send(task, row.force, reason);
     if (direct == DIRECT_LEFT) {
         conclude(task, true, false);

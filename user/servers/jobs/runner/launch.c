@@ -1,11 +1,14 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
 #include <abi/mounts.h>
 #include <base/format.h>
+#include <idl/control.h>
+#include <images/start.h>
 #include <jobs/sink.h>
 #include <os/account.h>
 #include <sched/indices.h>
 #include <unistd.h>
 
+#include "exec.h"
 #include "steps.h"
 
 #define START_MS      120000u
@@ -63,7 +66,7 @@ static char **make_check_arguments(struct words *w, const struct local_job *job)
     char **vector = w->next;
     add(w, "sh");
     add(w, "-c");
-    add(w, "%s", sched_item_next(&job->spec, SCHED_HEALTH, NULL));
+    add(w, "%s", sched_spec_health(&job->spec));
     *w->next++ = NULL;
     return vector;
 }
@@ -102,7 +105,8 @@ static void add_account(struct words *w, const struct sched_spec *spec)
         add(w, "USER=%s", name);
 }
 
-static char **make_environment(struct words *w, const struct task *task, const char *item, const char *notice)
+static char **make_environment(struct words *w, const struct task *task, const char *item, const char *notice,
+                               const char *terminal)
 {
     const struct sched_spec *spec = &task->job->spec;
     char **vector = w->next;
@@ -126,6 +130,8 @@ static char **make_environment(struct words *w, const struct task *task, const c
         add(w, "SHOAL_FILES=%s", task->scratch);
     if (notice)
         add(w, "SHOAL_NOTICE=%s", notice);
+    if (terminal && !sets_variable(spec, "TERM="))
+        add(w, "TERM=%s", terminal);
     add_binds(w, task);
     SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
     {
@@ -140,26 +146,46 @@ static char **make_environment(struct words *w, const struct task *task, const c
 
 enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE };
 
+static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
+{
+    s->handles[STARTUP_CLUSTER] = task->job->cluster;
+    s->handles[STARTUP_EXTRA] = runner.registration;
+    err_t err = os_spawn_role(s, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
+    if (!err)
+        err = os_spawn(s, process_out);
+    os_handle_close(s->handles[STARTUP_NAMES]);
+    os_handle_close(s->service);
+    return err;
+}
+
+/* Returns a handle that the caller closes, or HANDLE_NONE if the task is in no image. */
+static handle_t pass_root(struct spawn *s, const struct task *task)
+{
+    handle_t root;
+    if (!sched_item_next(&task->job->spec, SCHED_IMAGE, NULL) ||
+        control_root(task->process.control, s->deadline, &root))
+        return HANDLE_NONE;
+    os_spawn_fd(s, IMAGE_JOINED_FD, root);
+    return root;
+}
+
 static err_t spawn_with_handles(struct spawn *s, const struct task *task, enum purpose purpose,
                                 struct spawned *process_out)
 {
     handle_t output = HANDLE_NONE, errors = HANDLE_NONE;
+    const handle_t root = purpose == FOR_CHECK || purpose == FOR_LOGGED_CHECK ? pass_root(s, task) : HANDLE_NONE;
     uint64_t error_badge = purpose == FOR_CHECK ? BADGE_DISCARDS : task->badge + LOG_STDERR;
-    s->handles[STARTUP_CLUSTER] = task->job->cluster;
-    err_t err = os_spawn_role(s, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
-    if (!err)
-        err = sink_open(job_server.endpoint, purpose == FOR_TASK ? task->badge + LOG_STDOUT : error_badge, &output);
+    err_t err = sink_open(job_server.endpoint, purpose == FOR_TASK ? task->badge + LOG_STDOUT : error_badge, &output);
     if (!err)
         err = sink_open(job_server.endpoint, error_badge, &errors);
     for (uint32_t fd = 0; fd < 3; fd++)
         os_spawn_fd(s, fd, fd == STDERR_FILENO ? errors : output);
-    s->handles[STARTUP_EXTRA] = runner.registration;
     if (!err)
-        err = os_spawn(s, process_out);
+        err = spawn_in_role(s, task, process_out);
     os_handle_close(output);
     os_handle_close(errors);
-    os_handle_close(s->handles[STARTUP_NAMES]);
-    os_handle_close(s->service);
+    if (root)
+        os_handle_close(root);
     return err;
 }
 
@@ -182,7 +208,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .memory_bytes = is_task ? job->spec.memory_bytes : 0,
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
-    s.environment = make_environment(&words, task, item, notice);
+    s.environment = make_environment(&words, task, item, notice, NULL);
     char **command = task_command(task, is_check, s.directory, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
@@ -208,4 +234,43 @@ err_t health_check_launch(const struct task *task, const char *item, bool logged
 err_t notice_launch(const struct task *task, const char *item, const char *cause, struct spawned *process_out)
 {
     return launch(task, item, FOR_NOTICE, cause, process_out);
+}
+
+static err_t spawn_within(struct spawn *s, const struct task *task, struct spawned *process_out)
+{
+    const handle_t root = pass_root(s, task);
+    if (!root && sched_item_next(&task->job->spec, SCHED_IMAGE, NULL) && !task_only_holds(task))
+        return E_AGAIN;
+    err_t err = spawn_in_role(s, task, process_out);
+    os_handle_close(root);
+    if (err || !s->held)
+        return err;
+    if ((err = control_join(process_out->control, s->deadline, task->process.process_id)) ||
+        (err = control_start(process_out->control, s->deadline)))
+        os_handle_close(process_out->control);
+    return err;
+}
+
+err_t exec_launch(const struct task *task, const struct exec *exec, struct spawned *process_out)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    struct words words;
+    if (!words_init(&words, spec, task->item))
+        return E_NO_MEMORY;
+    char **command = exec_command_of(task, task_directory(task), exec->words);
+    struct spawn s = {.path = TASK_START_PROGRAM,
+                      .arguments = command,
+                      .environment = make_environment(&words, task, task->item, NULL, exec->terminal),
+                      .directory = task_directory(task),
+                      .contained = true,
+                      .held = !spec->movable,
+                      .cpu_millis = spec->movable ? spec->millicores : 0,
+                      .memory_bytes = spec->movable ? spec->memory_bytes : 0,
+                      .deadline = os_deadline_ms(START_MS)};
+    for (uint32_t fd = 0; fd < 3; fd++)
+        os_spawn_fd(&s, fd, exec->streams[fd]);
+    const err_t err = command ? spawn_within(&s, task, process_out) : E_NO_MEMORY;
+    free(command);
+    free(words.vectors);
+    return err;
 }

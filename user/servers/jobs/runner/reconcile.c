@@ -235,17 +235,24 @@ static uint64_t synchronize(void)
     return answer.more ? 0 : DEADLINE_NEVER;
 }
 
+/* To its other processes, a program's own stop signal may mean something else, so only the first gets it. They end with
+ * that one. The first process of an MPI rank is not its program. */
 static void terminate(struct task *task)
 {
+    const struct sched_spec *spec = &task->job->spec;
+    const uint32_t number = spec->stop_signal && !task_only_holds(task) ? spec->stop_signal : SIGTERM;
+    const handle_t control = task->process.control;
     uint32_t running;
     task->kill_at = os_deadline_ms(task_grace_ms(task));
-    if (control_terminate(task->process.control, DEADLINE_NEVER, SIGTERM, &running) !=
-        E_OK) /* its process server was restarted */
-        (void)control_signal(task->process.control, DEADLINE_NEVER, SIGTERM);
+    const err_t err = number == SIGTERM || spec->mpi
+                          ? control_terminate(control, DEADLINE_NEVER, number, &running)
+                          : control_signal_tree(control, DEADLINE_NEVER, number, true, false);
+    if (err) /* its process server was restarted */
+        (void)control_signal(control, DEADLINE_NEVER, number);
 }
 
-/* Enforces a running task's stop request, time limit and health: SIGTERM at `terminate_at`, and SIGKILL from `kill_at`
- * on. A keeper saves its task instead, for a preemption. Returns the next deadline. */
+/* Enforces a running task's stop request, time limit and health: its stop signal at `terminate_at`, and SIGKILL from
+ * `kill_at` on. A keeper saves its task instead, for a preemption. Returns the next deadline. */
 static uint64_t supervise(struct task *task, uint64_t now)
 {
     ASSERT_LOCKED();

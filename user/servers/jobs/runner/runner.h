@@ -123,6 +123,9 @@ struct task {
     uint64_t stored_steps; /* records of its step log */
     handle_t layer;        /* see layer.c */
     char layer_image[SCHED_HASH_CHARS + 1];
+    const char *item;           /* its line of --each, in PHASE_RUNNING */
+    struct running_exec *execs; /* see exec.c */
+    struct os_mutex checking;   /* held by a health check, which shares its layer, and while it is saved */
     struct spawn_end end;
     struct output output;
     struct keeping keeping;
@@ -180,6 +183,7 @@ static inline bool task_only_holds(const struct task *task)
 
 /* command.c. The caller frees the vector, which points into `words` and the specification. NULL: out of memory. */
 char **task_command(const struct task *task, bool is_check, const char *directory, char *const *words);
+char **exec_command_of(const struct task *task, const char *directory, char *const *words);
 
 /* launch.c: all block. A movable task is only prepared. */
 err_t task_launch(struct task *task, const char *item);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "direct.h"
+#include "exec.h"
 #include "restarts.h"
 #include "steps.h"
 
@@ -76,12 +77,13 @@ static struct spawn_end execute(struct task *task, const char *item)
         err = scratch_make(task) ? E_FULL : task_launch(task, item);
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
+    task->item = item;
     task->running_at = now_ns();
     task->ran_before_ms = task->keeping.ran_ms;
     if (spec->movable)
         keeper_start(task);
     enter_phase(task, PHASE_RUNNING);
-    if (sched_item_next(&task->job->spec, SCHED_HEALTH, NULL))
+    if (sched_spec_health(spec))
         health_watch(task, item);
     steps_watch(task);
     while ((err = measure_until_end(task, &end)) == E_FULL)
@@ -130,6 +132,8 @@ static void run(struct task *task)
         execute_watched(task, item);
     witness_remove(task);
     enter_phase(task, PHASE_STORING);
+    if (task->job->spec.movable)
+        execs_end(task);
     task->usage.ended_ms = unix_ms();
     os_handle_close(task->process.control);
     os_handle_close(task->layer);

@@ -250,7 +250,7 @@ static err_t handle_retry(struct request *r, const struct scheduler_retry_in *in
 }
 
 /* The new code runs with the job's permissions, so the caller must have them all. */
-static bool has_permissions_of(handle_t authority, const struct sched_spec *spec)
+bool has_permissions_of(handle_t authority, const struct sched_spec *spec)
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
     uint32_t classes, needed = spec->classes & CLUSTER_MAY_ALL & ~(uint32_t)CLUSTER_MAY_SERVE;

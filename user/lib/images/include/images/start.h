@@ -13,6 +13,9 @@
 #define IMAGE_OF_DEFAULT "default"
 #define IMAGE_OF_WORDS   "words"
 
+/* With `image run --join`, this descriptor may be the root of a running task. */
+#define IMAGE_JOINED_FD 3
+
 enum image_start {
     IMAGE_FRESH,          /* the image's environment, directory and entry point apply */
     IMAGE_NO_ENTRY_POINT, /* the first two apply */
@@ -24,7 +27,7 @@ enum image_start {
  * into the arguments. NULL: out of memory. */
 char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words);
 
-/* The same for a task of a submitted job, or for its health check, that starts in `directory`. */
+/* The same for a task of a submitted job, or for its health check or `job exec`, that starts in `directory`. */
 char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words);
 
 /* Blocks. As image_resolve, and the image then stays in the store until the handle is closed, even if its name is

@@ -1,0 +1,250 @@
+"""Volumes, ports, `job exec`, and an image's stop signal and health check."""
+import json
+import os
+import select
+import shlex
+import signal
+import subprocess
+import termios
+
+import pytest
+from access_clients import Api, Visitor, ok
+from archives import Layout, tar_of
+from clusters import booted
+from images import SHELL, add_image, debian_image
+from limits import HANG_S
+from shoalimages.imagefile import Config, HealthCheck
+
+SECOND_NS = 10**9
+# Says which signal it gets. Its child says so too.
+TRAPS = """serve() { for s in INT TERM USR1; do trap "echo $1 got $s; exit" $s; done; touch /tmp/$1; while :; do sleep 0.2; done; }
+serve child & until [ -e /tmp/child ]; do sleep 0.1; done; serve first"""
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    layer = tar_of({"etc/app.conf": b"default\n", "run/lock": b"", "var/run": "/run", "var/lib/db/hidden": b""})
+    check = {"Test": ["CMD", "test", "-e", "/tmp/first"], "Interval": SECOND_NS, "Retries": 2}
+    images = {"box": {"Env": ["COLOUR=red"], "WorkingDir": "/var", "Cmd": ["sleep", "9999"]},
+              "app": {"Cmd": ["sh", "-c", TRAPS], "StopSignal": "SIGINT", "Healthcheck": check, "Volumes": {"/var/lib/db": {}}}}
+    with booted("test_containers", 2, conf=[(0, "lease_ms = 30000")]) as running:
+        for name, settings in images.items():
+            layout = Layout(tmp_path_factory.mktemp(name) / "layout")
+            add_image(running, name, layout.finish(layout.image([layer], settings)))
+        yield running
+
+
+def account(cluster, folder, name):
+    visitor = Visitor(cluster, folder)
+    ok(cluster.ssh(1, f"access add-key {name} --role account", visitor.public))
+    return visitor
+
+
+@pytest.fixture(scope="module")
+def alice(cluster, tmp_path_factory):
+    return account(cluster, tmp_path_factory.mktemp("alice"), "alice")
+
+
+def sh(cluster, command, status=0):
+    done = cluster.ssh(1, f"exec 2>&1; {command}", limit=HANG_S)
+    assert done.returncode == status, done.stdout.decode()
+    return done.stdout.decode().strip()
+
+
+def inside(cluster, volumes, script):
+    return sh(cluster, f"on 2 --image box {' '.join(f'--volume {v}' for v in volumes.split())} sh -ec {shlex.quote(script)}")
+
+
+def shown(cluster, job):
+    return json.loads(sh(cluster, f"job show --json {job}"))
+
+
+def await_healthy(cluster, job, attempt=1):
+    cluster.wait_until(lambda: any(t["healthy"] and t["attempt"] >= attempt and t["state"] == "running" for t in shown(cluster, job)["tasks"]),
+                       f"{job} to be healthy", HANG_S)
+
+
+# ---- volumes ----
+
+def test_a_volume_is_reached_by_every_kind_of_path(cluster):
+    assert inside(cluster, "/data/v/db:/var/lib/db /data/v/db:/twice /data/v/run:/var/run/app", """
+        ls /var/lib /var/lib/db/; mkdir /var/lib/db/sub; echo one >/var/lib/db/sub/f; cat /data/v/db/sub/f
+        cd /var; cat lib/db/sub/f; cd -P lib/db/sub; pwd -P; ls ../..; cd -P /twice/sub; pwd -P; cat ../../etc/app.conf
+        cd -P /data/v/db; pwd -P; ls ..; ln -s /etc/app.conf /twice/out; cat /twice/out; find /var -name f
+        echo two >/run/app/f; cat /var/run/app/f; realpath /var/run/app/f
+        cd /twice; on 1 cat sub/f; env -i /shoal/bin/cat /run/app/f""").split() == """
+        /var/lib: db /var/lib/db/: one one /var/lib/db/sub db /twice/sub default /data/v/db db run default /var/lib/db/sub/f
+        two /run/app/f one two""".split()
+
+
+def test_single_files_nested_volumes_and_those_below_data(cluster):
+    sh(cluster, "mkdir -p /data/n/inner; echo mine >/data/n/my.conf; echo deep >/data/n/inner/f")
+    volumes = "/data/n/my.conf:/etc/app.conf /data/n/inner:/app/conf:ro /data/n/outer:/app /data/n/mongo:/data/db /data/n/tmp:/tmp"
+    assert inside(cluster, volumes, """
+        cd /etc; cat app.conf; rm -f app.conf 2>/dev/null || echo busy; cd /app; cat conf/f; cd -P conf; ls ..
+        ls /data; cd /data; touch db/new /tmp/new; ls db/..; cd /shoal/data/n; echo */new""").split() == (
+        "mine busy deep conf db db mongo/new tmp/new".split())
+
+
+def test_nothing_changes_through_a_read_only_volume(cluster):
+    sh(cluster, "mkdir -p /data/r/sub; cd /data/r; echo kept >sub/f; ln -s sub in; ln -s /tmp out")
+    before = sh(cluster, "ls -lR /data/r")
+    changes = ["echo >f", "echo >>/ro/in/f", "touch new", "touch f", "mkdir d", "rm -f f", "mv f g", "chmod 0 f", "chown 7 .", "ln -s f l",
+               "mkfifo p", "echo >../in/../new", "ln /rw/sub/f twin", "on 1 touch /ro/new"]
+    script = "cd /ro/in; mkdir -p /ro/sub; touch /ro/out/fine; " + "".join(f"({change}) || :; " for change in changes)
+    *refusals, linked, content = inside(cluster, "/data/r:/ro:ro /data/r:/rw", script + "ln f /rw/twin || cat f").splitlines()
+    assert len(refusals) == len(changes) and all("Read-only file system" in line for line in refusals), refusals
+    assert "ross-device" in linked and content == "kept" and sh(cluster, "ls -lR /data/r") == before
+
+
+def test_a_volume_gives_an_account_no_rights(cluster, alice):
+    sh(cluster, "mkdir -p /data/closed/sub /data/open; chmod 700 /data/closed")
+    for volume, command in (("closed", "ls /v"), ("closed/sub", "true"), ("open", "touch /v/f"), ("open/new", "true")):
+        assert b"Permission denied" in alice(f"run --image box --volume /data/{volume}:/v {command}").stderr
+    assert ok(alice("run --image box --volume $HOME/a/b:/v touch /v/f; stat -c %u a/b/f")) == "40000\n"
+
+
+def test_bad_volumes_are_named(cluster):
+    assert "/data/absent: No such file" in sh(cluster, "run --image box --volume /data/absent:/v:ro true", 126)
+    assert "the image has a file" in sh(cluster, "run --image box --volume /data:/etc/app.conf true", 126)
+    assert "a link leads out" in sh(cluster, "ln -s /etc /data/away; run --image box --volume /data/away:/v true", 126)
+    assert "needs an image" in sh(cluster, "run --job --volume /data/a:/a true", 2)
+    assert "needs --image" in sh(cluster, "run --volume /data/a:/a true", 125)
+
+
+def test_volumes_and_commands_follow_a_move(cluster):
+    script = "cd /ro; touch /tmp/up; until [ -e /rw/go ]; do sleep 0.2; done; touch f; pwd -P; cat /tmp/left; exec sleep 9999"
+    sh(cluster, "mkdir /data/m; run --job --name mover --restart always --movable --image box --volume /data/m:/ro:ro --volume /data/m:/rw "
+                f"--health 'test -e /tmp/up' sh -c '{script}'")
+    await_healthy(cluster, "mover")
+    other = 3 - shown(cluster, "mover")["tasks"][0]["node"]
+    assert "killed" in sh(cluster, f"job exec mover 'echo note >/tmp/left; echo; sleep 9999' | (read line; job move mover {other})")
+    assert sh(cluster, "job exec mover 'touch /rw/go; echo $SHOAL_NODE'") == str(other)
+    cluster.wait_until(lambda: "note" in sh(cluster, "job logs mover"), "the task to go on", HANG_S)
+    assert "f: Read-only file system\n/ro\nnote" in sh(cluster, "job logs mover; job stop mover")
+
+
+# ---- the image's settings ----
+
+@pytest.mark.parametrize("option, lines", [("", ["first got INT"]), ("--stop-signal usr1", ["first got USR1"]),
+                                           ("--stop-signal TERM", ["child got TERM", "first got TERM"])])
+def test_stop_signal(cluster, option, lines):
+    warned = sh(cluster, f"run --job --name db --grace 1h {option} --image app")
+    assert "app declares /var/lib/db as a volume, and its files will not persist" in warned
+    sh(cluster, "job exec db 'until [ -e /tmp/first ]; do sleep 0.1; done' && job stop db")
+    assert sorted(sh(cluster, "job logs --stdout db").splitlines()) == lines
+
+
+def test_an_update_takes_the_images_settings_anew_and_keeps_those_given(cluster):
+    def settings(change):
+        sh(cluster, f"job update web {change}")
+        job = shown(cluster, "web")
+        return [job[key] for key in ("stop_signal", "health", "health_interval_ms", "health_retries", "volume", "port")]
+
+    api = Api(cluster)
+    body = {"name": "web", "image": "box", "restart": "always", "volume": ["/data/w:/var/lib"], "port": 80}
+    assert not api("POST", "/v1/jobs", body, 201)["warnings"] and not api("GET", "/v1/jobs/web")["overlap"]
+    assert settings("--image app --health-retries 9") == ["INT", "test -e /tmp/first", 1000, 9, ["/data/w:/var/lib"], ["80"]]
+    assert settings("--health none --volume /data/x:/x --port 81") == ["INT", None, 2000, 3, ["/data/x:/x", "/data/w:/var/lib"], ["81"]]
+    assert settings("--volume none --port none") == ["INT", None, 2000, 3, [], []]
+    assert settings("--image box")[0] == "TERM"
+    sh(cluster, "job stop web")
+
+
+def test_a_task_says_which_port_it_waits_for(cluster):
+    sh(cluster, r"printf 'name = both\ncount = 2\nport = 53/udp\ncommand = sleep 9999' | job submit -")
+    assert "holds port 53 on node 1" in sh(cluster, "run --job --name third --port 53/udp true; job why third")
+    sh(cluster, "job stop both && job wait third")
+
+
+# ---- job exec ----
+
+def test_a_command_runs_as_its_task_does(cluster, alice, tmp_path):
+    ok(alice("run --job --name hers -n 2 --mem 32M --image box --env A=b --volume $HOME/v:/v"))
+    ok(alice("job exec hers --rank 1 'echo layer >/tmp/f; touch /v/f'"))
+    job = json.loads(ok(alice("job show --json hers")))["id"]
+    script = "cat /tmp/f; ls /v; echo $A $COLOUR $SHOAL_RANK $PWD $OUTSIDE; touch /v/g; stat -c %u /v/g; exit 7"
+    assert sh(cluster, f"OUTSIDE=1 job exec --rank 1 {job} '{script}'", 7).split() == "layer f b red 1 /var 40000".split()
+    data = os.urandom(300_000)
+    for rank in (0, 1):
+        done = cluster.ssh(1, f"job exec {job} --rank {rank} 'cat; echo apart >&2'", data, HANG_S)
+        assert (done.stdout, done.stderr) == (data, b"apart\n")
+    assert sh(cluster, f"job exec {job} yes | head -1") == "y"
+    assert "no such program" in sh(cluster, f"job exec {job} absent", 127)
+    assert "rank 2 is not running" in sh(cluster, f"job exec {job} --rank 2 true", 125)
+    assert b"only its owner" in account(cluster, tmp_path, "bob")(f"job exec {job} true").stderr
+    assert "only its owner" in sh(cluster, f"allow read jobs -- job exec {job} true", 125)
+    lines = Api(cluster)("POST", f"/v1/jobs/{job}/exec?rank=1", {"command": ["cat", "/tmp/f"]}).splitlines()
+    assert list(map(json.loads, lines)) == [{"stream": "stdout", "text": "layer\n"}, {"status": 0}]
+    assert "killed" in sh(cluster, f"job exec {job} 'echo; exec sleep 9999' | (read line; job stop {job})")
+    assert "has finished" in sh(cluster, f"job exec {job} true", 125)
+
+
+def test_a_command_gets_a_terminal_and_ends_with_its_caller(cluster):
+    def converse(typed, expected):
+        os.write(master, typed)
+        seen = b""
+        while expected not in seen:
+            assert select.select([master], [], [], HANG_S)[0], seen
+            seen += os.read(master, 1)
+
+    sh(cluster, "run --job --name plain --node 2 sleep 9999")
+    master, slave = os.openpty()
+    termios.tcsetwinsize(master, (31, 101))
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1"], stdin=slave, stdout=slave) as client:
+        try:
+            converse(b"", b"node1$ ")
+            converse(b"job exec plain sh -c 'stty size; trap \"stty size\" WINCH; echo $SHOAL_JOB_NAME.; while :; do sleep 0.1; done'\r",
+                     b"31 101\r\nplain.")
+            termios.tcsetwinsize(master, (40, 120))
+            client.send_signal(signal.SIGWINCH)
+            converse(b"", b"40 120")
+            converse(b"\x03", b"node1$ ")
+            converse(b"echo $?; job exec plain 'tty; exec yes'\r", b"130\r\n/dev/pts/")
+        finally:
+            client.kill()
+            os.close(master)
+            os.close(slave)
+    cluster.wait_until(lambda: "yes" not in sh(cluster, "ps"), "the command to end", HANG_S)
+    assert shown(cluster, "plain")["state"] == "running"
+
+
+# ---- all of it together ----
+
+def as_official_redis(root):
+    for name, line in (("passwd", "redis:x:999:999::/home/redis:/bin/sh\n"), ("group", "redis:x:999:\n")):
+        with (root / f"usr/share/base-passwd/{name}.master").open("a") as file:
+            file.write(line)
+    script = root / "usr/bin/entry-point"
+    script.write_text("""#!/bin/sh -e
+        case $1 in -*) set -- redis-server "$@" ;; esac
+        if [ "$1 $(id -u)" = "redis-server 0" ]; then
+            find . ! -user redis -exec chown redis {} +
+            exec setpriv --reuid redis --regid redis --clear-groups "$0" "$@"
+        fi
+        umask 077
+        exec "$@"
+        """)
+    script.chmod(0o755)
+    return Config(entry_point=["entry-point"], command=["redis-server"], directory="/data", volumes=["/data"],
+                  health_check=HealthCheck("redis-cli ping | grep PONG", 1000, 30000, 2, 120000))
+
+
+def test_redis_as_a_service():
+    image = debian_image((*SHELL, "util-linux", "redis-server"), as_official_redis)
+    with booted("test_containers_redis", 1, mem=512, conf=[(0, "lease_ms = 15000")]) as cluster:
+        add_image(cluster, "redis", image)
+        assert "warning" not in sh(cluster, "run --job --name redis --restart always --image redis --port 6379 --volume /data/redis:/data "
+                                            "-- --appendonly yes --appendfsync always")
+        await_healthy(cluster, "redis")
+        assert sh(cluster, "job exec redis redis-cli set first 1; job exec redis stat -c %U . appendonlydir").split() == ["OK", "redis", "redis"]
+        assert sh(cluster, "job exec redis redis-cli config set requirepass secret") == "OK"
+        await_healthy(cluster, "redis", 2)
+        assert "health" in sh(cluster, "job attempts redis")
+        assert sh(cluster, "seq 100 | sed 's/.*/set key& &/' | job exec redis redis-cli").split() == ["OK"] * 100
+        cluster.kill(1)
+        cluster.restart(1)
+        cluster.wait_quorum([1], HANG_S)
+        cluster.wait_until(lambda: cluster.ssh(1, "job show redis").returncode == 0, "the scheduler", HANG_S)
+        await_healthy(cluster, "redis", 3)
+        assert sh(cluster, "job exec redis 'redis-cli dbsize; redis-cli mget first key100'").split() == ["101", "1", "100"]

@@ -1,0 +1,161 @@
+/* What a job takes from its image: the stop signal and, for a service, the health check. They become options of the
+ * job, so the scheduler needs no image. `from_image` marks them, and an update takes them anew. */
+#include "../private.h"
+
+#include <abi/roles.h>
+#include <images/settings.h>
+#include <images/start.h>
+#include <signal.h>
+
+#define WAIT_MAX_MS 86400000u
+#define WAIT_MIN_MS 100u
+
+/* The bits of `from_image`. */
+enum setting { STOP_SIGNAL, INTERVAL, TIMEOUT, RETRIES, WAIT, HEALTH, SETTINGS };
+
+static const char *const keys[SETTINGS] = {"stop-signal",    "health-interval", "health-timeout",
+                                           "health-retries", "health-wait",     "health"};
+
+static uint32_t *number_of(struct sched_spec *spec, enum setting setting)
+{
+    uint32_t *const numbers[HEALTH] = {&spec->stop_signal, &spec->health_interval_ms, &spec->health_timeout_ms,
+                                       &spec->health_retries, &spec->health_wait_ms};
+    return numbers[setting];
+}
+
+static void drop_earlier(struct sched_draft *d)
+{
+    for (enum setting setting = 0; setting < SETTINGS; setting++) {
+        if (!(d->spec.from_image >> setting & 1) || sched_draft_has(d, keys[setting]))
+            continue;
+        if (setting == HEALTH)
+            sched_draft_remove_all(d, SCHED_HEALTH);
+        else
+            *number_of(&d->spec, setting) = 0;
+    }
+    d->spec.from_image = 0;
+}
+
+/* An update that ends the health check also ends its timing. */
+static void drop_unused(struct sched_draft *d, bool is_old_level)
+{
+    if (sched_spec_health(&d->spec))
+        return;
+    for (enum setting setting = INTERVAL; setting < HEALTH; setting++)
+        if (!sched_draft_has(d, keys[setting]))
+            *number_of(&d->spec, setting) = 0;
+    if (is_old_level) /* a node of release 0.4 would run SCHED_NONE */
+        sched_draft_remove_all(d, SCHED_HEALTH);
+}
+
+static void supply(struct sched_spec *spec, enum setting setting, uint64_t value, uint32_t least)
+{
+    if (*number_of(spec, setting))
+        return;
+    value = value > least ? value : least;
+    *number_of(spec, setting) = (uint32_t)(value < WAIT_MAX_MS ? value : WAIT_MAX_MS);
+    spec->from_image |= 1u << setting;
+}
+
+static uint64_t number_in(const struct image_settings *image, enum image_item kind)
+{
+    const char *text = image_setting(image, kind, NULL);
+    return text ? sched_job_id(text) : 0;
+}
+
+static bool supply_health(struct sched_draft *d, const struct image_settings *image, const char *line)
+{
+    struct sched_spec *spec = &d->spec;
+    supply(spec, INTERVAL, number_in(image, IMAGE_CHECK_INTERVAL), WAIT_MIN_MS);
+    supply(spec, TIMEOUT, number_in(image, IMAGE_CHECK_TIMEOUT), WAIT_MIN_MS);
+    supply(spec, RETRIES, number_in(image, IMAGE_CHECK_FAILURES), 1);
+    supply(spec, WAIT, number_in(image, IMAGE_CHECK_START) + (uint64_t)spec->health_retries * spec->health_interval_ms,
+           SCHED_HEALTH_WAIT_MS);
+    spec->from_image |= 1u << HEALTH;
+    return sched_draft_add(d, SCHED_HEALTH, line) ||
+           sched_draft_fail(d,
+                            "the image's health check is too long for a job; give --health COMMAND or --health none");
+}
+
+static bool is_at_old_level(const struct control_submission *s)
+{
+    return s->level && s->level < LEVEL_CONTAINERS;
+}
+
+static bool supply_all(struct control_submission *s, const struct image_settings *image)
+{
+    struct sched_spec *spec = &s->draft.spec;
+    const char *name = image_setting(image, IMAGE_STOP_SIGNAL, NULL);
+    const uint32_t signal = name ? sched_signal_number(name) : 0;
+    const bool has_signal = signal && signal != SIGTERM;
+    const bool takes_check =
+        spec->restart == JOB_RESTART_ALWAYS && !spec->allocation && !sched_item_next(spec, SCHED_HEALTH, NULL);
+    const char *check = takes_check ? image_setting(image, IMAGE_CHECK, NULL) : NULL;
+    if ((has_signal || check) && is_at_old_level(s)) {
+        control_warn(s->control,
+                     "warning: the image's stop signal and health check apply only after `upgrade finalize`");
+        return true;
+    }
+    if (has_signal)
+        supply(spec, STOP_SIGNAL, signal, 0);
+    return !check || supply_health(&s->draft, image, check);
+}
+
+/* By default, a task and its replacement do not write to one volume at the same time. */
+static bool review_volumes(struct control_submission *s, const struct image_settings *image, const char *name)
+{
+    struct sched_draft *d = &s->draft;
+    struct sched_volume *given = NULL;
+    uint32_t count = 0;
+    bool writes = image_declares_data(image);
+    SCHED_EACH_ITEM(item, &d->spec, SCHED_VOLUME)
+    {
+        if (!given && !(given = calloc(SCHED_VOLUMES_MAX, sizeof *given)))
+            return sched_draft_fail(d, "out of memory");
+        if (count == SCHED_VOLUMES_MAX) {
+            free(given);
+            return sched_draft_fail(d, "a job has at most %u volumes", SCHED_VOLUMES_MAX);
+        }
+        (void)sched_volume_read(item, &given[count]);
+        writes |= !given[count++].is_read_only;
+    }
+    const bool is_changed = sched_draft_has(d, "volume") || !s->updated_job;
+    if (writes && is_changed && d->spec.restart == JOB_RESTART_ALWAYS && !sched_draft_has(d, "overlap"))
+        d->spec.overlap = SCHED_OVERLAP_NO;
+    for (const char *path = NULL; (path = image_next_lost_volume(image, given, count, path));)
+        control_warn(s->control, IMAGE_LOST_VOLUME_FORMAT, name, path, path);
+    free(given);
+    return true;
+}
+
+/* The settings describe the image's own program, so a job that runs another one gets none. */
+static err_t read_image(struct control_submission *s, const struct sched_spec *kept, struct image_settings *image,
+                        const char *name)
+{
+    const struct sched_spec *spec = &s->draft.spec;
+    const bool keeps_image = kept && !sched_draft_has(&s->draft, "image");
+    image_hash hash;
+    if (!name[0] || !image_spec_hash(spec, hash))
+        return E_OK;
+    const int error =
+        image_settings_read(keeps_image ? cluster_account(kept->classes) : callers_account(s->control), hash, image);
+    if (error)
+        return control_fail(s->control, E_IO, "%s: %s", name, image_store_error(error));
+    if (!image_chooses_program(image,
+                               sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL)))
+        image->bytes = 0;
+    return E_OK;
+}
+
+err_t image_settings_apply(struct control_submission *s, const struct sched_spec *kept)
+{
+    struct image_settings image = {0};
+    drop_earlier(&s->draft);
+    const char *item = sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL), *name = item ? item + IMAGE_HASH_CHARS : "";
+    err_t err = read_image(s, kept, &image, name);
+    if (!err && (!supply_all(s, &image) || !review_volumes(s, &image, name)))
+        err = E_INVALID;
+    free(image.text);
+    drop_unused(&s->draft, is_at_old_level(s));
+    return err;
+}

@@ -1,0 +1,25 @@
+/* Reading an image's configuration (images/file.h). */
+#pragma once
+
+#include <images/store.h>
+#include <sched/container.h>
+
+struct image_settings {
+    char *text; /* a zero byte follows it */
+    uint32_t bytes;
+};
+
+/* The warning about a result of image_next_lost_volume(). It takes the image's name, and the path twice. */
+#define IMAGE_LOST_VOLUME_FORMAT                                                                                       \
+    "warning: %s declares %s as a volume, and its files will not persist; add --volume /data/PATH:%s"
+
+/* Blocks. Returns 0 or an errno value. The caller frees the text. */
+int image_settings_read(uint32_t user, const char *hash, struct image_settings *settings_out);
+/* The text of the next item of a kind; `item` NULL: of the first. */
+char *image_setting(const struct image_settings *settings, enum image_item kind, const char *item);
+bool image_declares_data(const struct image_settings *settings);
+/* Whether its entry point or its default command runs. */
+bool image_chooses_program(const struct image_settings *settings, bool has_words);
+/* The next declared volume after `path` whose files end with the layer, if the image chooses the program. */
+const char *image_next_lost_volume(const struct image_settings *settings, const struct sched_volume *given,
+                                   uint32_t count, const char *path);

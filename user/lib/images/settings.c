@@ -1,0 +1,80 @@
+#include <images/settings.h>
+
+#include <abi/mounts.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static int read_exactly(int fd, void *to, size_t bytes)
+{
+    for (size_t done = 0; done < bytes;) {
+        const ssize_t count = read(fd, (char *)to + done, bytes - done);
+        if (count <= 0)
+            return count ? errno : EBADMSG;
+        done += (size_t)count;
+    }
+    return 0;
+}
+
+static int read_from(int fd, struct image_settings *settings)
+{
+    struct image_header header;
+    const int error = read_exactly(fd, &header, sizeof header);
+    if (error || header.config_bytes > IMAGE_CONFIG_BYTES_MAX)
+        return error ? error : EBADMSG;
+    *settings = (struct image_settings){calloc(1, header.config_bytes + 1), header.config_bytes};
+    return settings->text ? read_exactly(fd, settings->text, settings->bytes) : ENOMEM;
+}
+
+int image_settings_read(uint32_t user, const char *hash, struct image_settings *settings_out)
+{
+    uint32_t store;
+    *settings_out = (struct image_settings){0};
+    int error = image_locate(user, hash, &store);
+    const int fd = error ? -1 : image_open(store, hash);
+    if (fd < 0)
+        return error ? error : errno;
+    error = read_from(fd, settings_out);
+    close(fd);
+    return error;
+}
+
+char *image_setting(const struct image_settings *settings, enum image_item kind, const char *item)
+{
+    char *text = settings->text;
+    for (size_t at = item ? (size_t)(item - text) + strlen(item) + 1 : 0; at < settings->bytes;
+         at += strlen(text + at) + 1)
+        if (text[at] == (char)kind)
+            return text + at + 1;
+    return NULL;
+}
+
+bool image_declares_data(const struct image_settings *settings)
+{
+    for (const char *path = NULL; (path = image_setting(settings, IMAGE_VOLUME, path));)
+        if (strcmp(path, MOUNT_DATA) == 0)
+            return true;
+    return false;
+}
+
+bool image_chooses_program(const struct image_settings *settings, bool has_words)
+{
+    return image_setting(settings, IMAGE_ENTRY_POINT, NULL) ||
+           (!has_words && image_setting(settings, IMAGE_COMMAND, NULL));
+}
+
+const char *image_next_lost_volume(const struct image_settings *settings, const struct sched_volume *given,
+                                   uint32_t count, const char *path)
+{
+    while ((path = image_setting(settings, IMAGE_VOLUME, path))) {
+        bool is_given = false, hides_data = false;
+        for (uint32_t i = 0; i < count; i++) {
+            is_given |= sched_path_is_under(path, given[i].target);
+            hides_data |= sched_path_is_under(given[i].target, MOUNT_DATA) && !image_declares_data(settings);
+        }
+        if (!is_given && (hides_data || !sched_path_is_under(path, MOUNT_DATA)))
+            return path;
+    }
+    return NULL;
+}

@@ -1,0 +1,18 @@
+/* The part of the mount table that differs between roots. All functions may block. */
+#pragma once
+
+#include "route.h"
+
+/* Changes the start of an absolute path that lies in a volume. */
+err_t volumes_route(struct start *s);
+/* The top of the volume that an open directory of /data was reached through, or HANDLE_NONE. The caller closes it. */
+err_t volumes_top(handle_t directory, handle_t *top_out);
+/* Turns a path of the cluster's /data into this process's. `directory` is open at it, or HANDLE_NONE. E_UNREACHABLE:
+ * no volume has it. */
+err_t volumes_name(handle_t directory, char path[PATH_MAX_BYTES]);
+bool volumes_exist(void); /* true in doubt */
+bool volumes_have_target(const char *absolute);
+/* The path may lead to a volume inside another one, which no server knows. */
+bool volumes_mention(const char *path);
+/* For another root. No other thread may be using a path. */
+void volumes_forget(void);
