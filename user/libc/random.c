@@ -33,7 +33,7 @@ int getentropy(void *to, size_t bytes)
 
 ssize_t getrandom(void *to, size_t bytes, unsigned flags)
 {
-    if (flags & ~(GRND_NONBLOCK | GRND_RANDOM))
+    if ((flags & ~(GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE)) || ((flags & GRND_RANDOM) && (flags & GRND_INSECURE)))
         return libc_fail(EINVAL);
     for (size_t done = 0; done < bytes; done += ENTROPY_BYTES_MAX)
         if (getentropy((char *)to + done, bytes - done < ENTROPY_BYTES_MAX ? bytes - done : ENTROPY_BYTES_MAX))

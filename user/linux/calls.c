@@ -133,4 +133,14 @@ _Noreturn void calls_serve(void)
         return -(error);                                                                                               \
     }
 OPTIONAL(rseq, ENOSYS)
-OPTIONAL(clone3, ENOSYS)
+OPTIONAL(pkey_alloc, ENOSPC)
+OPTIONAL(pkey_free, EINVAL)
+/* These take a capability that no process has. */
+OPTIONAL(sethostname, EPERM)
+OPTIONAL(setdomainname, EPERM)
+OPTIONAL(syslog, EPERM)
+OPTIONAL(vhangup, EPERM)
+OPTIONAL(acct, EPERM)
+OPTIONAL(swapon, EPERM)
+OPTIONAL(swapoff, EPERM)
+OPTIONAL(reboot, EPERM)

@@ -24,13 +24,27 @@ guest_run:
     .size guest_run, . - guest_run
 
 /* bool probe_read(const void *), bool probe_write(void *). After a fault the kernel continues at probe_failed. */
-    .globl probe_read, probe_write, probe_failed
+    .globl probe_read, probe_write, probe_copy, probe_failed
 probe_read:
     movb (%rdi), %al
     movl $1, %eax
     ret
 probe_write:
     lock orb $0, (%rdi)
+    movl $1, %eax
+    ret
+/* Copies blocks of 64 bytes from the end down. The last one may overlap. */
+probe_copy:
+    subq $64, %rdx
+1:  .irp n, 0, 1, 2, 3
+    movups 16 * \n(%rsi, %rdx), %xmm0
+    movups %xmm0, 16 * \n(%rdi, %rdx)
+    .endr
+    subq $64, %rdx
+    jns 1b
+    cmpq $-64, %rdx
+    movl $0, %edx
+    jne 1b
     movl $1, %eax
     ret
 probe_failed:

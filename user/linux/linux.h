@@ -87,6 +87,7 @@ struct alternate_stack {
 /* A thread of the guest. */
 struct task {
     _Alignas(16) uint8_t xmm[256];
+    struct ipc_buffer *ipc;
     struct guest_state *guest; /* in the IPC buffer */
     jmp_buf call_failed;
     long call_number;
@@ -143,6 +144,10 @@ void task_apply(const struct clone_request *request);
 
 bool can_read(const void *at, size_t bytes);
 bool can_write(void *at, size_t bytes);
+/* Copies at least 64 bytes. False: it met a fault. */
+bool probe_copy(void *to, const void *from, size_t bytes);
+/* Reads a structure that grows with Linux's versions. False: it sets a field beyond the `known` bytes. */
+bool read_extensible(void *to, size_t known, const void *from, size_t bytes);
 /* These return their argument, or end the call with EFAULT. */
 void *readable(const void *at, size_t bytes);
 void *writable(void *at, size_t bytes);
@@ -235,6 +240,7 @@ struct linux_siginfo {
 _Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
 
 void signals_begin(void);
+void signals_clear_handlers(void); /* in a process with one thread */
 /* For a signal without a handler. If it was caught only for `trace`, prints it and leaves the next one to the kernel.
  */
 void signal_trace_fatal(int number, const struct linux_action *action, const struct linux_siginfo *info);

@@ -87,6 +87,17 @@ void *writable(void *at, size_t bytes)
     return at;
 }
 
+bool read_extensible(void *to, size_t known, const void *from, size_t bytes)
+{
+    if (bytes > PAGE_BYTES)
+        return false;
+    memcpy(to, readable(from, bytes), bytes < known ? bytes : known);
+    for (size_t i = known; i < bytes; i++)
+        if (((const char *)from)[i])
+            return false;
+    return true;
+}
+
 bool is_guest_string(const char *at)
 {
     while (probe_read(at)) {

@@ -1,5 +1,6 @@
 /* Clocks, sleeping and timers. */
 #include <os/syscall.h>
+#include <shoal/process_state.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/time.h>
@@ -9,6 +10,8 @@
 
 #define LINUX_TIMER_ABSTIME 1
 
+enum { LINUX_CLOCK_REALTIME = 0, LINUX_CLOCK_MONOTONIC = 1, LINUX_CLOCK_THREAD = 3 };
+
 /* A negative id names the CPU clock of a process or thread: its inverted id from bit 3 on, and bit 2 for a thread. */
 enum { CPU_CLOCK_OF_THREAD = 4, CPU_CLOCK_SHIFT = 3 };
 
@@ -17,17 +20,43 @@ static bool is_cpu_clock_of(int clock, pid_t id)
     return ((uint32_t)clock ^ ~(uint32_t)id << CPU_CLOCK_SHIFT) >> CPU_CLOCK_SHIFT == 0;
 }
 
+static clockid_t other_thread_clock(int clock)
+{
+    handle_t thread = HANDLE_NONE;
+    runtime_lock();
+    for (const struct task *t = tasks; t && !thread; t = t->next)
+        thread = is_cpu_clock_of(clock, t->id) ? t->thread : HANDLE_NONE;
+    runtime_unlock();
+    if (!thread)
+        call_fail(EINVAL);
+    return shoal_cpu_clock(CLOCK_THREAD_CPUTIME_ID, thread);
+}
+
+/* The id lacks the top bits of the pid, so the pid nearest to the caller's is meant. */
+static clockid_t other_process_clock(int clock)
+{
+    const int distance = (int)(~(uint32_t)clock - ((uint32_t)getpid() << CPU_CLOCK_SHIFT)) >> CPU_CLOCK_SHIFT;
+    clockid_t native;
+    if (clock_getcpuclockid(getpid() + distance, &native))
+        call_fail(EINVAL);
+    return native;
+}
+
 clockid_t clock_from_linux(int clock)
 {
-    static const clockid_t clocks[] = {CLOCK_REALTIME,          CLOCK_MONOTONIC,     CLOCK_PROCESS_CPUTIME_ID,
-                                       CLOCK_THREAD_CPUTIME_ID, CLOCK_MONOTONIC_RAW, CLOCK_REALTIME,
-                                       CLOCK_MONOTONIC_COARSE,  CLOCK_BOOTTIME};
+    enum { UNUSED = 10 };
+    static const clockid_t clocks[] = {CLOCK_REALTIME,          CLOCK_MONOTONIC,         CLOCK_PROCESS_CPUTIME_ID,
+                                       CLOCK_THREAD_CPUTIME_ID, CLOCK_MONOTONIC_RAW,     CLOCK_REALTIME_COARSE,
+                                       CLOCK_MONOTONIC_COARSE,  CLOCK_BOOTTIME,          CLOCK_REALTIME_ALARM,
+                                       CLOCK_BOOTTIME_ALARM,    [UNUSED + 1] = CLOCK_TAI};
     const bool of_thread = clock & CPU_CLOCK_OF_THREAD;
-    if ((unsigned)clock < COUNT_OF(clocks))
+    if ((unsigned)clock < COUNT_OF(clocks) && clock != UNUSED)
         return clocks[clock];
-    if ((clock & 3) != 3 && (is_cpu_clock_of(clock, 0) || is_cpu_clock_of(clock, of_thread ? task.id : getpid())))
+    if ((clock & 3) == 3)
+        call_fail(EINVAL);
+    if (is_cpu_clock_of(clock, 0) || is_cpu_clock_of(clock, of_thread ? task.id : getpid()))
         return of_thread ? CLOCK_THREAD_CPUTIME_ID : CLOCK_PROCESS_CPUTIME_ID;
-    call_fail(EINVAL);
+    return of_thread ? other_thread_clock(clock) : other_process_clock(clock);
 }
 
 const struct timespec *guest_timespec(const struct timespec *time)
@@ -37,24 +66,8 @@ const struct timespec *guest_timespec(const struct timespec *time)
     return time;
 }
 
-static bool read_thread_clock(int clock, struct timespec *now)
-{
-    struct thread_info info;
-    err_t err = E_NOT_FOUND;
-    runtime_lock();
-    for (const struct task *t = tasks; t && err; t = t->next)
-        if (is_cpu_clock_of(clock, t->id))
-            err = os_control(t->thread, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err;
-    runtime_unlock();
-    if (!err)
-        *now = (struct timespec){(time_t)(info.cpu_ns / NS_PER_S), (long)(info.cpu_ns % NS_PER_S)};
-    return !err;
-}
-
 LINUX_CALL(clock_gettime, int clock, struct timespec *now)
 {
-    if (clock < 0 && (clock & CPU_CLOCK_OF_THREAD) && read_thread_clock(clock, OUT(now)))
-        return 0;
     const int outcome = clock_gettime(clock_from_linux(clock), OUT(now));
     vdso_refresh();
     return result(outcome);
@@ -62,10 +75,7 @@ LINUX_CALL(clock_gettime, int clock, struct timespec *now)
 
 LINUX_CALL(clock_getres, int clock, struct timespec *resolution)
 {
-    struct timespec used;
-    const bool other_thread = clock < 0 && (clock & CPU_CLOCK_OF_THREAD) && read_thread_clock(clock, &used);
-    return result(
-        clock_getres(other_thread ? CLOCK_THREAD_CPUTIME_ID : clock_from_linux(clock), OUT_OPTIONAL(resolution)));
+    return result(clock_getres(clock_from_linux(clock), OUT_OPTIONAL(resolution)));
 }
 
 LINUX_CALL(clock_settime, int clock, const struct timespec *now)
@@ -76,6 +86,47 @@ LINUX_CALL(clock_settime, int clock, const struct timespec *now)
 LINUX_CALL(gettimeofday, struct timeval *now, struct timezone *zone)
 {
     return result(gettimeofday(OUT_OPTIONAL(now), OUT_OPTIONAL(zone)));
+}
+
+LINUX_CALL(settimeofday, const struct timeval *now, const struct timezone *zone)
+{
+    if (zone && (IN(zone)->tz_minuteswest || zone->tz_dsttime))
+        return unsupported(EINVAL, "time zone", (unsigned)zone->tz_minuteswest);
+    return result(settimeofday(IN_OPTIONAL(now), NULL));
+}
+
+struct linux_timex {
+    unsigned modes;
+    long offset, frequency, error_max_us, error_us;
+    int status;
+    long constant, precision_us, tolerance;
+    struct timeval now;
+    long tick_us, rest[14];
+};
+_Static_assert(sizeof(struct linux_timex) == 208, "struct timex");
+
+/* The cluster steers the clock. This shows a clock that no program steers, and lets none do so. */
+LINUX_CALL(clock_adjtime, int clock, struct linux_timex *state)
+{
+    enum { READ_ADJTIME = 0xa001, STATUS_UNSYNCHRONIZED = 0x40, TIME_ERROR = 5, ERROR_UNKNOWN_US = 16000000 };
+    const unsigned modes = OUT(state)->modes;
+    if (clock_from_linux(clock) != CLOCK_REALTIME)
+        return -EOPNOTSUPP;
+    if (modes && modes != READ_ADJTIME)
+        return unsupported(EPERM, "modes", modes);
+    *state = (struct linux_timex){.modes = modes,
+                                  .error_max_us = ERROR_UNKNOWN_US,
+                                  .error_us = ERROR_UNKNOWN_US,
+                                  .status = STATUS_UNSYNCHRONIZED,
+                                  .precision_us = 1,
+                                  .tick_us = 1000000 / TICKS_PER_S};
+    gettimeofday(&state->now, NULL);
+    return TIME_ERROR;
+}
+
+LINUX_CALL(adjtimex, struct linux_timex *state)
+{
+    return linux_clock_adjtime(LINUX_CLOCK_REALTIME, state);
 }
 
 LINUX_CALL(time, time_t *now)
@@ -108,13 +159,18 @@ LINUX_CALL(times, struct linux_times *used)
 LINUX_CALL(clock_nanosleep, int clock, int flags, const struct timespec *time, struct timespec *left)
 {
     const int absolute = flags & LINUX_TIMER_ABSTIME ? TIMER_ABSTIME : 0;
-    return never_restarted(
-        -clock_nanosleep(clock_from_linux(clock), absolute, IN(time), absolute ? NULL : OUT_OPTIONAL(left)));
+    struct timespec rest;
+    if (clock == LINUX_CLOCK_THREAD)
+        return -EOPNOTSUPP;
+    const int error = clock_nanosleep(clock_from_linux(clock), absolute, IN(time), &rest);
+    if (error == EINTR && left && !absolute)
+        *OUT(left) = rest;
+    return never_restarted(-error);
 }
 
 LINUX_CALL(nanosleep, const struct timespec *time, struct timespec *left)
 {
-    return never_restarted(result(nanosleep(IN(time), OUT_OPTIONAL(left))));
+    return linux_clock_nanosleep(LINUX_CLOCK_MONOTONIC, 0, time, left);
 }
 
 /* ---- timers ---- */

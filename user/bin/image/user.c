@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <os/account.h>
 #include <pwd.h>
+#include <shoal/process_state.h>
 #include <shoal/runtime.h>
 #include <sys/stat.h>
 
@@ -78,13 +79,13 @@ void add_account(void)
     add_record("/etc/group", id, line);
 }
 
-static struct inherited_ids ids_of(const char *number, const char *kind)
+static uint32_t id_of(const char *number, const char *kind)
 {
     char *end;
     unsigned long id = strtoul(number, &end, 10);
     if (*end || end == number || id >= UINT32_MAX)
         errx(STATUS_CANNOT_RUN, "%s: no such %s in the image", number, kind);
-    return (struct inherited_ids){(uint32_t)id, (uint32_t)id, (uint32_t)id};
+    return (uint32_t)id;
 }
 
 static bool lists_member(char *members, const char *user)
@@ -95,21 +96,17 @@ static bool lists_member(char *members, const char *user)
     return false;
 }
 
-static void join_listed_groups(struct inherited_user *own, const char *user)
+static int list_groups(const char *user, gid_t groups[SHOAL_GROUPS_MAX])
 {
-    const uint32_t most = sizeof own->groups / sizeof *own->groups;
+    int count = 0;
     struct record group;
     FILE *file = fopen("/etc/group", "r");
-    while (read_record(file, &group)) {
-        if (!lists_member(group.fields[MEMBERS], user))
-            continue;
-        if (own->group_count < most)
-            own->groups[own->group_count++] = ids_of(group.fields[ID], "group").real;
-        else
-            warnx("%s does not get the group %s: a process has at most %u", user, group.fields[NAME], most);
-    }
+    while (count < SHOAL_GROUPS_MAX && read_record(file, &group))
+        if (lists_member(group.fields[MEMBERS], user))
+            groups[count++] = id_of(group.fields[ID], "group");
     if (file)
         fclose(file);
+    return count;
 }
 
 uint32_t user_id(const char *text)
@@ -117,25 +114,26 @@ uint32_t user_id(const char *text)
     struct record account;
     char user[LINE_BYTES];
     snprintf(user, sizeof user, "%.*s", (int)strcspn(text, ":"), text);
-    return ids_of(find_record("/etc/passwd", user, &account) ? account.fields[ID] : user, "user").real;
+    return id_of(find_record("/etc/passwd", user, &account) ? account.fields[ID] : user, "user");
 }
 
 void become_user(const char *text)
 {
-    struct inherited_user *own = shoal_inherited_user();
+    static gid_t groups[SHOAL_GROUPS_MAX];
     struct record account, group;
     char copy[LINE_BYTES], *group_name = copy;
     strlcpy(copy, text, sizeof copy);
     const char *user = strsep(&group_name, ":");
     const bool is_known = find_record("/etc/passwd", user, &account);
-    own->user = ids_of(is_known ? account.fields[ID] : user, "user");
+    const uid_t user_id = id_of(is_known ? account.fields[ID] : user, "user");
+    gid_t group_id;
     if (group_name)
-        own->group = ids_of(find_record("/etc/group", group_name, &group) ? group.fields[ID] : group_name, "group");
+        group_id = id_of(find_record("/etc/group", group_name, &group) ? group.fields[ID] : group_name, "group");
     else
-        own->group = ids_of(is_known ? account.fields[GROUP] : "0", "group");
-    own->group_count = 0;
-    if (is_known && !group_name)
-        join_listed_groups(own, account.fields[NAME]);
+        group_id = id_of(is_known ? account.fields[GROUP] : "0", "group");
+    const int count = is_known && !group_name ? list_groups(account.fields[NAME], groups) : 0;
+    if (shoal_assume_ids(user_id, group_id, count, groups) != 0)
+        err(STATUS_CANNOT_RUN, "%s", text);
     if (is_known && account.fields[HOME][0] && setenv("HOME", account.fields[HOME], 1) != 0)
         err(STATUS_CANNOT_RUN, "HOME");
 }

@@ -1,4 +1,5 @@
 /* eventfd and timerfd: counters in the names server of this node. */
+#define _GNU_SOURCE
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
@@ -38,7 +39,7 @@ int eventfd_write(int fd, eventfd_t value)
 
 int timerfd_create(clockid_t clock, int flags)
 {
-    if (clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC)
+    if (clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC && clock != CLOCK_BOOTTIME)
         return libc_fail(EINVAL);
     return counter_open(clock == CLOCK_REALTIME ? COUNTER_REALTIME_TIMER : COUNTER_TIMER, 0, flags);
 }

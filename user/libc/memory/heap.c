@@ -35,14 +35,18 @@ static bool within_limit(int resource, uint64_t bytes)
     return limit == RLIM_INFINITY || (bytes <= limit && counted_bytes(resource == RLIMIT_DATA) <= limit - bytes);
 }
 
+bool data_may_grow(uint64_t bytes)
+{
+    return within_limit(RLIMIT_DATA, bytes);
+}
+
 /* Pages are charged when they are touched. Only a request that could never be met fails here. */
 bool memory_may_grow(uint64_t bytes, bool needs_pages)
 {
     struct budget_info budget = {.limit_bytes = UINT64_MAX};
     if (needs_pages && bytes > STEP_BYTES)
         os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
-    return bytes <= budget.limit_bytes && within_limit(RLIMIT_AS, bytes) &&
-           (!needs_pages || within_limit(RLIMIT_DATA, bytes));
+    return bytes <= budget.limit_bytes && within_limit(RLIMIT_AS, bytes) && (!needs_pages || data_may_grow(bytes));
 }
 
 static err_t heap_grow(uint64_t least)

@@ -4,15 +4,16 @@
 #include <unistd.h>
 
 #include "memory/mapping.h"
+#include "memory/page_marks.h"
 
 #define KNOWN_FLAGS                                                                                                    \
     (MAP_TYPE | MAP_FIXED | MAP_ANONYMOUS | MAP_32BIT | MAP_DENYWRITE | MAP_EXECUTABLE | MAP_LOCKED | MAP_NORESERVE |  \
      MAP_POPULATE | MAP_NONBLOCK | MAP_STACK | MAP_FIXED_NOREPLACE)
-#define KNOWN_PROTECTION (PROT_READ | PROT_WRITE | PROT_EXEC)
+#define PROT_SEM         8 /* atomic operations work on every page */
+#define KNOWN_PROTECTION (PROT_READ | PROT_WRITE | PROT_EXEC | PROT_SEM)
 #define LOW_FIRST        (1ull << 30) /* where MAP_32BIT goes */
+#define USER_END         (1ull << 47)
 #define LOW_END          (2ull << 30)
-
-static bool lock_future; /* mlockall */
 
 static void *map_failed(int error)
 {
@@ -22,11 +23,11 @@ static void *map_failed(int error)
 
 static uint32_t access_of(int protection)
 {
-    uint32_t access = (protection ? VM_READ : 0) | (protection & PROT_WRITE ? VM_WRITE : 0);
+    uint32_t access = (protection & ~PROT_SEM ? VM_READ : 0) | (protection & PROT_WRITE ? VM_WRITE : 0);
     return protection & PROT_EXEC ? access | VM_EXEC | VM_WRITE_EXEC : access;
 }
 
-static int on_pages(const void *at, size_t bytes, enum pages_action action)
+int pages_apply(const void *at, size_t bytes, unsigned action)
 {
     if ((uint64_t)at % PAGE_BYTES)
         return libc_fail(EINVAL);
@@ -58,6 +59,7 @@ err_t mapping_place(struct mapping *m, handle_t memory, uint64_t offset, uint64_
     if (err)
         return err == E_EXISTS ? err : E_NO_MEMORY;
     m->at = at;
+    marks_unmapped(at, bytes);
     if (attachments_replace)
         attachments_replace(at, bytes, 0);
     return E_OK;
@@ -65,7 +67,10 @@ err_t mapping_place(struct mapping *m, handle_t memory, uint64_t offset, uint64_
 
 void mapping_populate(const struct mapping *m)
 {
-    if ((m->flags & (MAP_POPULATE | MAP_LOCKED)) || lock_future)
+    const bool locks = (m->flags & MAP_LOCKED) || future_locks;
+    if (locks)
+        (void)marks_set(MARK_LOCKED, m->at, m->bytes, true);
+    if ((m->flags & MAP_POPULATE) || (locks && !(future_locks & MCL_ONFAULT)))
         (void)os_pages_commit((void *)m->at, m->bytes);
 }
 
@@ -93,6 +98,12 @@ static int map(struct mapping *m, int fd)
         (m->flags & MAP_SHARED ? m->flags & MAP_ANONYMOUS : m->protection & PROT_WRITE) && !(m->flags & MAP_NORESERVE);
     if (m->bytes == 0 || !memory_may_grow(m->bytes, needs_pages))
         return libc_fail(ENOMEM);
+    if ((m->flags & (MAP_NORESERVE | MAP_SHARED)) == MAP_NORESERVE && (m->protection & PROT_WRITE) &&
+        !data_may_grow(m->bytes))
+        return libc_fail(ENOMEM);
+    const int error = (m->flags & MAP_LOCKED) || future_locks ? lock_error(m->bytes, EAGAIN) : 0;
+    if (error)
+        return libc_fail(error);
     if (m->flags & MAP_ANONYMOUS)
         return map_zeros(m);
     if (map_file(m, fd) == 0)
@@ -124,10 +135,13 @@ void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offs
         return map_failed(ENOMEM);
     if (flags & ~KNOWN_FLAGS)
         return map_failed(type == MAP_SHARED_VALIDATE ? EOPNOTSUPP : EINVAL);
-    if (!bytes || offset < 0 || m.offset % PAGE_BYTES || (fixed && m.at != (uint64_t)at) ||
-        (protection & ~KNOWN_PROTECTION) || !type || type > MAP_SHARED_VALIDATE ||
-        (type == MAP_SHARED_VALIDATE && (flags & MAP_ANONYMOUS)))
+    if (!bytes)
+        return map_failed((flags & MAP_ANONYMOUS) || fcntl(fd, F_GETFD) >= 0 ? EINVAL : EBADF);
+    if (m.offset % PAGE_BYTES || (fixed && m.at != (uint64_t)at) || (protection & ~KNOWN_PROTECTION) || !type ||
+        type > MAP_SHARED_VALIDATE || (type == MAP_SHARED_VALIDATE && (flags & MAP_ANONYMOUS)))
         return map_failed(EINVAL);
+    if (offset < 0 && !(flags & MAP_ANONYMOUS))
+        return map_failed(EOVERFLOW);
     if ((flags & MAP_32BIT) && !fixed ? map_low(&m, fd) : map(&m, fd))
         return MAP_FAILED;
     mapping_populate(&m);
@@ -136,8 +150,9 @@ void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offs
 
 int munmap(void *at, size_t bytes)
 {
-    if ((uint64_t)at % PAGE_BYTES || pages_up(bytes) == 0)
+    if ((uint64_t)at % PAGE_BYTES || pages_up(bytes) == 0 || bytes > USER_END || (uint64_t)at > USER_END - bytes)
         return libc_fail(EINVAL);
+    marks_unmapped((uint64_t)at, pages_up(bytes)); /* before another thread can map the range */
     err_t not_written = E_OK;
     bool leaves = views_leave((uint64_t)at, pages_up(bytes), &not_written);
     err_t err = os_vm_unmap(os_process(), (uint64_t)at, pages_up(bytes));
@@ -153,6 +168,8 @@ static void *remap(uint64_t at, uint64_t bytes, uint64_t new_bytes, uint64_t to)
     int64_t added = (int64_t)(new_bytes - bytes);
     if (!region_next(at, at + 1, &r) || r.end - at < bytes)
         return map_failed(EFAULT);
+    if (added && marked_bytes(MARK_LOCKED, at, bytes) && lock_error((uint64_t)added, EAGAIN))
+        return map_failed(EAGAIN);
     uint64_t offset = r.offset + (at - r.start) + bytes;
     bool private = r.flags & VM_PRIVATE; /* of a file, it has only the part that was first asked for */
     if (added && ((private && r.memory) || !memory_may_grow((uint64_t)added, private && (r.flags & VM_WRITE)) ||
@@ -170,6 +187,7 @@ static void *remap(uint64_t at, uint64_t bytes, uint64_t new_bytes, uint64_t to)
         return map_failed(moved.err == E_INVALID ? EINVAL : ENOMEM);
     if (attachments_replace)
         attachments_replace(moved.value, new_bytes, at);
+    marks_remapped(at, bytes, moved.value, new_bytes);
     return (void *)moved.value;
 }
 
@@ -203,7 +221,7 @@ int mprotect(void *at, size_t bytes, int protection)
 {
     if (protection & ~KNOWN_PROTECTION)
         return libc_fail(EINVAL);
-    if (on_pages(at, bytes, PAGES_CHECK) || !bytes)
+    if (pages_apply(at, bytes, PAGES_CHECK) || !bytes)
         return bytes || (uint64_t)at % PAGE_BYTES ? -1 : 0;
     err_t err = protection & PROT_WRITE ? views_allow_stores((uint64_t)at, pages_up(bytes)) : E_OK;
     if (!err)
@@ -215,79 +233,18 @@ int msync(void *at, size_t bytes, int flags)
 {
     if ((flags & ~(MS_ASYNC | MS_SYNC | MS_INVALIDATE)) || ((flags & MS_ASYNC) && (flags & MS_SYNC)))
         return libc_fail(EINVAL);
-    return on_pages(at, bytes, PAGES_CHECK) ? -1 : libc_result(views_sync((uint64_t)at, pages_up(bytes)));
-}
-
-int posix_madvise(void *at, size_t bytes, int advice)
-{
-    if (advice < MADV_NORMAL || advice > MADV_DONTNEED)
-        return EINVAL;
-    return on_pages(at, bytes, PAGES_CHECK) ? errno : 0;
-}
-
-int madvise(void *at, size_t bytes, int advice)
-{
-    switch (advice) {
-    case MADV_DONTNEED:
-    case MADV_FREE:
-        return on_pages(at, bytes, PAGES_CHECK) ? -1 : on_pages(at, bytes, PAGES_DISCARD);
-    case MADV_POPULATE_READ:
-    case MADV_POPULATE_WRITE:
-        return on_pages(at, bytes, PAGES_COMMIT);
-    case MADV_HUGEPAGE:
-        return on_pages(at, bytes, PAGES_HUGE);
-    case MADV_NOHUGEPAGE:
-        return on_pages(at, bytes, PAGES_SMALL);
-    case MADV_NORMAL:
-    case MADV_RANDOM:
-    case MADV_SEQUENTIAL:
-    case MADV_WILLNEED:
-    case MADV_DOFORK:   /* it is always so */
-    case MADV_DONTDUMP: /* there are no core files */
-    case MADV_DODUMP:
-        return on_pages(at, bytes, PAGES_CHECK);
-    default:
-        return libc_fail(EINVAL);
-    }
+    if (pages_apply(at, bytes, PAGES_CHECK))
+        return -1;
+    if ((flags & MS_INVALIDATE) && marked_bytes(MARK_LOCKED, (uint64_t)at, bytes))
+        return libc_fail(EBUSY);
+    return libc_result(views_sync((uint64_t)at, pages_up(bytes)));
 }
 
 /* Nothing is ever paged out, so no mapped page has to be read from a disk. */
 int mincore(void *at, size_t bytes, unsigned char *resident)
 {
-    if (on_pages(at, bytes, PAGES_CHECK))
+    if (pages_apply(at, bytes, PAGES_CHECK))
         return -1;
     memset(resident, 1, pages_up(bytes) / PAGE_BYTES);
-    return 0;
-}
-
-/* For the same reason, resident is locked. */
-int mlock(const void *at, size_t bytes)
-{
-    size_t skew = (uint64_t)at % PAGE_BYTES;
-    return on_pages((const char *)at - skew, bytes + skew, PAGES_COMMIT);
-}
-
-int munlock(const void *at, size_t bytes)
-{
-    size_t skew = (uint64_t)at % PAGE_BYTES;
-    return on_pages((const char *)at - skew, bytes + skew, PAGES_CHECK);
-}
-
-int mlockall(int flags)
-{
-    if (!(flags & (MCL_CURRENT | MCL_FUTURE)) || (flags & ~(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT)))
-        return libc_fail(EINVAL);
-    lock_future = (flags & (MCL_FUTURE | MCL_ONFAULT)) == MCL_FUTURE;
-    if ((flags & (MCL_CURRENT | MCL_ONFAULT)) != MCL_CURRENT)
-        return 0;
-    for (struct region_info r = {0}; region_next(r.end, UINT64_MAX, &r);)
-        if (!r.memory && mlock((void *)r.start, r.end - r.start))
-            return -1;
-    return 0;
-}
-
-int munlockall(void)
-{
-    lock_future = false;
     return 0;
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "memory/mapping.h"
+#include "process/ids.h"
 
 #define MAGIC             0x716d2d6c616f6873ull /* "shoal-mq" */
 #define PREFIX            ".mq."
@@ -109,6 +110,14 @@ static long count_messages(const struct visit *v)
 
 /* ---- opening ---- */
 
+static int queue_path(const char *name, char path[NAMED_PATH_BYTES])
+{
+    name += strspn(name, "/");
+    if (!*name || strchr(name, '/'))
+        return libc_fail(*name ? EACCES : ENOENT);
+    return named_path(PREFIX, name, path);
+}
+
 static int create(const char *path, va_list arguments)
 {
     static const struct mq_attr usual = {.mq_maxmsg = 10, .mq_msgsize = 8192};
@@ -140,7 +149,7 @@ mqd_t mq_open(const char *name, int flags, ...)
     va_list arguments;
     if ((flags & O_ACCMODE) == O_ACCMODE)
         return libc_fail(EINVAL);
-    if (named_path(PREFIX, name, path))
+    if (queue_path(name, path))
         return -1;
     va_start(arguments, flags);
     int error = 0;
@@ -158,7 +167,9 @@ int mq_close(mqd_t fd)
 int mq_unlink(const char *name)
 {
     char path[NAMED_PATH_BYTES];
-    return named_path(PREFIX, name, path) ? -1 : unlink(path);
+    if (queue_path(name, path) || unlink(path))
+        return errno == EPERM ? libc_fail(EACCES) : -1;
+    return 0;
 }
 
 int mq_setattr(mqd_t fd, const struct mq_attr *attributes, struct mq_attr *before)
@@ -226,9 +237,12 @@ int mq_notify(mqd_t fd, const struct sigevent *event)
 static void notify(const struct visit *v)
 {
     struct queue *q = v->queue;
-    if (has_request(v))
+    if (has_request(v)) {
+        ids_exempt(true);
         (void)shoal_signal_send(q->notified, q->signal,
                                 signal_queued_detail(q->notified, SIGNAL_OWN_MESSAGE, q->value));
+        ids_exempt(false);
+    }
     q->notified = 0;
 }
 

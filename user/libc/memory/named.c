@@ -45,11 +45,11 @@ int shm_unlink(const char *name)
 int memfd_create(const char *name, unsigned flags)
 {
     char path[] = "/dev/shm/.memfd-XXXXXX";
-    if (flags & ~(unsigned)(MFD_CLOEXEC | MFD_ALLOW_SEALING))
+    if ((flags & ~(unsigned)(MFD_CLOEXEC | MFD_ALLOW_SEALING)) || (name && strlen(name) > NAME_MAX - strlen("memfd:")))
         return libc_fail(EINVAL);
     int fd = mkostemp(path, flags & MFD_CLOEXEC ? O_CLOEXEC : 0);
-    if (fd >= 0)
-        unlink(path);
+    if (fd >= 0 && !unlink(path))
+        (void)fchmod(fd, 0777);
     return fd;
 }
 

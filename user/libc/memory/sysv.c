@@ -29,20 +29,10 @@ struct ipc_perm sysv_permissions(key_t key, int flags)
         .key = key, .uid = geteuid(), .gid = getegid(), .cuid = geteuid(), .cgid = getegid(), .mode = flags & 0777};
 }
 
-/* The server knows only the account, so ids that the process has chosen apply here. */
-static bool own_ids_deny(const char *path, int wanted)
-{
-    struct file_attributes file;
-    return ids_are_changed() && !mount_call(path, path_send_attributes, &file) &&
-           ids_deny(ids_shown(file.user, geteuid()), file.mode, wanted);
-}
-
 int sysv_open(const char *path, bool writes, void *start_out, uint32_t bytes, handle_t *file_out)
 {
     struct opening o = {.flags = OPEN_READ | OPEN_NO_WAIT | (writes ? OPEN_WRITE : 0)};
     uint32_t count = 0;
-    if (own_ids_deny(path, writes ? R_OK | W_OK : R_OK))
-        return libc_fail(EACCES);
     if (libc_result(mount_call(path, path_send_open, &o)))
         return -1;
     if (o.kind != FILE_REGULAR || (bytes && file_read(o.handle, DEADLINE_NEVER, 0, bytes, start_out, bytes, &count)) ||
@@ -153,11 +143,12 @@ static int create(const char *family, const struct sysv_contents *c)
     return id;
 }
 
-int sysv_get(const char *family, int flags, const struct sysv_contents *contents)
+int sysv_get(const char *family, int flags, const struct sysv_contents *contents, bool *is_new_out)
 {
     const key_t key = contents->start->key;
     for (;;) {
         int id = key == IPC_PRIVATE ? libc_fail(ENOENT) : id_of_key(family, key);
+        *is_new_out = id < 0;
         if ((id >= 0 || errno == EACCES) && (flags & IPC_CREAT) && (flags & IPC_EXCL))
             return libc_fail(EEXIST);
         if (id >= 0 || errno != ENOENT || (key != IPC_PRIVATE && !(flags & IPC_CREAT)))
@@ -250,18 +241,17 @@ unsigned sysv_access_of(int flags)
     return (unsigned)(flags >> 6 | flags >> 3 | flags) & (SYSV_READ | SYSV_WRITE);
 }
 
-/* The file's mode keeps accounts apart. This applies the object's mode to the ids that a process has chosen. */
-static int check_access(const struct ipc_perm *p, unsigned access)
+int sysv_check_access(const struct ipc_perm *p, unsigned access)
 {
     const bool owns = geteuid() == p->uid || geteuid() == p->cuid;
     unsigned granted = p->mode;
-    if (geteuid() == 0)
+    if (shoal_capable(CAP_IPC_OWNER))
         return 0;
     if (access == SYSV_OWN)
         return owns ? 0 : EPERM;
     if (owns)
         granted >>= 6;
-    else if (getegid() == p->gid || getegid() == p->cgid)
+    else if (ids_in_group(p->gid) || ids_in_group(p->cgid))
         granted >>= 3;
     return access & ~granted ? EACCES : 0;
 }
@@ -287,7 +277,7 @@ int sysv_enter(const char *family, int id, unsigned access, size_t least_bytes, 
     struct sysv_object *o = v->object;
     signals_hold();
     shared_lock(&o->lock);
-    error = o->removed ? EINVAL : check_access(&o->permissions, access);
+    error = o->removed ? EINVAL : sysv_check_access(&o->permissions, access);
     if (error)
         sysv_leave(v);
     return error;
@@ -341,16 +331,25 @@ int sysv_run(int (*call)(void *context), void *context)
     return error;
 }
 
+int sysv_set_permissions(struct ipc_perm *p, const struct ipc_perm *wanted, handle_t file, mode_t file_mode)
+{
+    if (wanted->uid == (uid_t)-1 || wanted->gid == (gid_t)-1)
+        return EINVAL;
+    if (file_change(file, DEADLINE_NEVER, CHANGE_MODE, file_mode, 0, 0, 0, 0))
+        return EPERM;
+    p->uid = wanted->uid;
+    p->gid = wanted->gid;
+    p->mode = (p->mode & ~0777u) | (wanted->mode & 0777);
+    return 0;
+}
+
 int sysv_set(const struct sysv_visit *v, const struct ipc_perm *wanted)
 {
     struct sysv_object *o = v->object;
-    if (file_change(v->file, DEADLINE_NEVER, CHANGE_MODE, sysv_file_mode(wanted->mode), 0, 0, 0, 0))
-        return EPERM;
-    o->permissions.uid = wanted->uid;
-    o->permissions.gid = wanted->gid;
-    o->permissions.mode = wanted->mode & 0777;
-    o->changed_s = time(NULL);
-    return 0;
+    const int error = sysv_set_permissions(&o->permissions, wanted, v->file, sysv_file_mode(wanted->mode));
+    if (!error)
+        o->changed_s = time(NULL);
+    return error;
 }
 
 int sysv_destroy(const char *family, int id, const struct sysv_visit *v)

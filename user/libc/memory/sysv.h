@@ -35,7 +35,7 @@ struct sysv_contents {
     bool is_sparse;
 };
 /* The id of the object that has the key in `contents`, or of a new one. */
-int sysv_get(const char *family, int flags, const struct sysv_contents *contents);
+int sysv_get(const char *family, int flags, const struct sysv_contents *contents, bool *is_new_out);
 int sysv_remove(const char *family, int id, key_t key);
 /* Calls `visit` for each object, in the order of their indexes, and returns their count. */
 int sysv_survey(const char *family, void (*visit)(int id, const struct stat *status, void *context), void *context);
@@ -57,7 +57,12 @@ struct sysv_visit {
     uint64_t bytes;
 };
 
-enum sysv_access { SYSV_OWN = 01000, SYSV_READ = 4, SYSV_WRITE = 2 };
+enum sysv_access { SYSV_OWN = 01000, SYSV_READ = 4, SYSV_WRITE = 2, SYSV_EXECUTE = 1 };
+
+/* The file's mode keeps accounts apart. This applies the object's mode to the ids that a process has chosen. */
+int sysv_check_access(const struct ipc_perm *p, unsigned access);
+/* IPC_SET, for permissions in memory and the object's file. */
+int sysv_set_permissions(struct ipc_perm *p, const struct ipc_perm *wanted, handle_t file, mode_t file_mode);
 
 /* Reading needs the lock, so only those who may write can open the file. */
 mode_t sysv_file_mode(mode_t mode);

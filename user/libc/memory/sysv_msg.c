@@ -188,12 +188,14 @@ int msgget(key_t key, int flags)
     struct sysv_visit v;
     start.object = (struct sysv_object){.permissions = sysv_permissions(key, flags), .changed_s = time(NULL)};
     memcpy(start.bytes + offsetof(struct queue, capacity), &(uint32_t){QUEUE_BYTES_MAX}, sizeof(uint32_t));
+    bool is_new;
     const int id = sysv_get(FAMILY, flags,
                             &(struct sysv_contents){&start.object.permissions, sizeof start,
                                                     sizeof(struct queue) + sizeof(struct line),
-                                                    sysv_file_mode(flags & 0777), false});
-    if (id < 0)
-        return -1;
+                                                    sysv_file_mode(flags & 0777), false},
+                            &is_new);
+    if (id < 0 || is_new)
+        return id;
     const int error = sysv_enter(FAMILY, id, sysv_access_of(flags), sizeof(struct queue), &v);
     if (!error)
         sysv_leave(&v);
@@ -247,17 +249,29 @@ static bool find_message(const struct sysv_visit *v, const struct transfer *t, c
     return any;
 }
 
+/* For MSG_COPY. */
+static bool find_by_position(const struct sysv_visit *v, long position, struct cursor *found)
+{
+    const struct claims claims = serve_receivers(v, false);
+    for (*found = first_message(v->object); position >= 0 && next_message(found);)
+        if (!is_claimed(&claims, found) && position-- == 0)
+            return true;
+    return false;
+}
+
 static int try_receive(const struct sysv_visit *v, struct transfer *t, struct receiver *own)
 {
     struct queue *q = v->object;
     struct cursor c;
-    if (!find_message(v, t, own, &c))
+    if (t->flags & MSG_COPY ? !find_by_position(v, t->type, &c) : !find_message(v, t, own, &c))
         return EAGAIN;
     if (c.header.bytes > t->bytes && !(t->flags & MSG_NOERROR))
         return E2BIG;
     t->bytes = MIN(t->bytes, c.header.bytes);
     memcpy(t->message, &(long){c.header.type}, sizeof(long));
     memcpy(t->message + sizeof(long), c.area + c.at + sizeof c.header, t->bytes);
+    if (t->flags & MSG_COPY)
+        return 0;
     const bool to_second = c.area == q->areas[0];
     memcpy(q->areas[to_second], c.area, c.at);
     memcpy(q->areas[to_second] + c.at, c.area + c.next, c.end - c.next);
@@ -338,10 +352,9 @@ int msgsnd(int id, const void *message, size_t bytes, int flags)
 
 ssize_t msgrcv(int id, void *message, size_t capacity, long type, int flags)
 {
-    enum { COPY = 040000 }; /* Linux has it only for its own checkpoints */
     struct transfer t = {id, flags, SYSV_READ, message, capacity, type};
-    if ((ssize_t)capacity < 0 || (flags & COPY))
-        return libc_fail(flags & COPY ? ENOSYS : EINVAL);
+    if ((ssize_t)capacity < 0 || ((flags & MSG_COPY) && (flags & (MSG_EXCEPT | IPC_NOWAIT)) != IPC_NOWAIT))
+        return libc_fail(EINVAL);
     const int error = sysv_run(transfer, &t);
     if (error)
         return libc_fail(error == EAGAIN ? ENOMSG : error);
@@ -355,7 +368,7 @@ static int control(const struct sysv_visit *v, int id, int command, struct msqid
     struct queue *q = v->object;
     if (command == IPC_RMID)
         return sysv_destroy(FAMILY, id, v);
-    if (command == IPC_STAT || command == MSG_STAT) {
+    if (command == IPC_STAT) {
         const struct claims claims = serve_receivers(v, false);
         *buffer = describe(q, &claims);
         return 0;
@@ -395,15 +408,16 @@ int msgctl(int id, int command, struct msqid_ds *buffer)
     struct sysv_visit v;
     if (command == IPC_INFO || command == MSG_INFO)
         return id < 0 ? libc_fail(EINVAL) : describe_all((struct msginfo *)buffer);
-    if (command == MSG_STAT)
+    const bool by_index = command == MSG_STAT || command == MSG_STAT_ANY;
+    const unsigned access = command == IPC_RMID || command == IPC_SET ? SYSV_OWN : SYSV_READ;
+    if (by_index)
         id = sysv_id_at(FAMILY, id);
-    int error = sysv_enter(FAMILY, id, command == IPC_RMID || command == IPC_SET ? SYSV_OWN : SYSV_READ,
-                           sizeof(struct queue), &v);
+    int error = sysv_enter(FAMILY, id, command == MSG_STAT_ANY ? 0 : access, sizeof(struct queue), &v);
     if (error)
         return libc_fail(error);
-    error = control(&v, id, command, buffer);
+    error = control(&v, id, by_index ? IPC_STAT : command, buffer);
     sysv_leave(&v);
     if (error)
         return libc_fail(error);
-    return command == MSG_STAT ? id : 0;
+    return by_index ? id : 0;
 }

@@ -336,11 +336,12 @@ int semget(key_t key, int count, int flags)
     if (count < 0 || count > SEMAPHORES_MAX)
         return libc_fail(EINVAL);
     const uint64_t bytes = count ? sizeof(struct set) + (size_t)count * sizeof(struct semaphore) : 0;
-    const int id =
-        sysv_get(FAMILY, flags,
-                 &(struct sysv_contents){&start.permissions, sizeof start, bytes, sysv_file_mode(flags & 0777), false});
-    if (id < 0)
-        return -1;
+    bool is_new;
+    const int id = sysv_get(
+        FAMILY, flags,
+        &(struct sysv_contents){&start.permissions, sizeof start, bytes, sysv_file_mode(flags & 0777), false}, &is_new);
+    if (id < 0 || is_new)
+        return id;
     const int error = sysv_enter(FAMILY, id, sysv_access_of(flags), sizeof(struct set), &v);
     if (error)
         return libc_fail(error);
@@ -559,11 +560,12 @@ static int control(const struct sysv_visit *v, int id, int number, int command, 
         return -sysv_set(v, &argument.status->sem_perm);
     case IPC_STAT:
     case SEM_STAT:
+    case SEM_STAT_ANY:
         *argument.status = (struct semid_ds){.sem_perm = s->object.permissions,
                                              .sem_otime = s->operated_s,
                                              .sem_ctime = s->object.changed_s,
                                              .sem_nsems = count};
-        return command == SEM_STAT ? id : 0;
+        return command == IPC_STAT ? 0 : id;
     case GETALL:
         for (uint32_t i = 0; i < count; i++)
             argument.values[i] = (unsigned short)s->semaphores[i].value;
@@ -602,7 +604,19 @@ static unsigned access_for(int command)
 {
     if (command == IPC_RMID || command == IPC_SET)
         return SYSV_OWN;
+    if (command == SEM_STAT_ANY)
+        return 0;
     return command == SETVAL || command == SETALL ? SYSV_WRITE : SYSV_READ;
+}
+
+int shoal_semaphore_count(int id)
+{
+    struct sysv_visit v;
+    const int error = sysv_enter(FAMILY, id, 0, sizeof(struct set), &v);
+    if (error)
+        return libc_fail(error);
+    sysv_leave(&v);
+    return (int)count_of(v.bytes);
 }
 
 int semctl(int id, int number, int command, ...)
@@ -614,7 +628,7 @@ int semctl(int id, int number, int command, ...)
     va_end(rest);
     if (command == IPC_INFO || command == SEM_INFO)
         return id < 0 ? libc_fail(EINVAL) : describe_all(command, argument.limits);
-    if (command == SEM_STAT)
+    if (command == SEM_STAT || command == SEM_STAT_ANY)
         id = sysv_id_at(FAMILY, id);
     const int error = sysv_enter(FAMILY, id, access_for(command), sizeof(struct set), &v);
     if (error)

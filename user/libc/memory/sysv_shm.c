@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "memory/page_marks.h"
 #include "memory/sysv.h"
 
 #define FAMILY ""
@@ -17,6 +18,7 @@
 static struct attachment {
     struct attachment *next;
     uint64_t at;
+    int id;
 } * attachments;
 
 void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from)
@@ -43,14 +45,16 @@ void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from)
     }
 }
 
-static bool is_attachment(uint64_t at)
+/* -1: none is attached there. */
+static int segment_at(uint64_t at)
 {
     libc_lock();
     const struct attachment *a = attachments;
     while (a && a->at != at)
         a = a->next;
+    const int id = a ? a->id : -1;
     libc_unlock();
-    return a != NULL;
+    return id;
 }
 
 static int finish(handle_t file, int result)
@@ -59,12 +63,33 @@ static int finish(handle_t file, int result)
     return result;
 }
 
-static int open_segment(int id, bool writes, struct shmid_ds *header, handle_t *file_out)
+static mode_t file_mode_of(mode_t mode)
+{
+    return 0600 | (mode & 0177);
+}
+
+static int open_segment(int id, unsigned access, struct shmid_ds *header, handle_t *file_out)
 {
     char path[SYSV_PATH_BYTES];
-    if (sysv_open(sysv_path(path, FAMILY, "id", id), writes, header, sizeof *header, file_out))
+    if (sysv_open(sysv_path(path, FAMILY, "id", id), access & SYSV_WRITE, header, sizeof *header, file_out)) {
+        if (errno == EACCES && (access & SYSV_OWN))
+            return libc_fail(EPERM);
         return errno == ENOENT ? libc_fail(EINVAL) : -1;
-    return 0;
+    }
+    const int error = sysv_check_access(&header->shm_perm, access & SYSV_OWN ? SYSV_OWN : access);
+    return error ? finish(*file_out, libc_fail(error)) : 0;
+}
+
+/* Another account that may only read the segment leaves no record. */
+static void record_use(int id, size_t time_offset)
+{
+    char path[SYSV_PATH_BYTES];
+    handle_t file;
+    if (sysv_open(sysv_path(path, FAMILY, "id", id), true, NULL, 0, &file))
+        return;
+    sysv_write(file, time_offset, &(time_t){time(NULL)}, sizeof(time_t));
+    sysv_write(file, offsetof(struct shmid_ds, shm_lpid), &(int){getpid()}, sizeof(int));
+    os_handle_close(file);
 }
 
 int shmget(key_t key, size_t bytes, int flags)
@@ -74,12 +99,15 @@ int shmget(key_t key, size_t bytes, int flags)
     const uint64_t file_bytes = bytes && bytes <= MEMORY_BYTES_BOUND - PAGE_BYTES ? PAGE_BYTES + pages_up(bytes) : 0;
     if (flags & SHM_HUGETLB)
         return libc_fail(ENOMEM);
-    const int id = sysv_get(FAMILY, flags,
-                            &(struct sysv_contents){&header.shm_perm, sizeof header, file_bytes, flags & 0777, true});
-    if (id < 0 || key == IPC_PRIVATE)
+    bool is_new;
+    const int id = sysv_get(
+        FAMILY, flags,
+        &(struct sysv_contents){&header.shm_perm, sizeof header, file_bytes, file_mode_of((mode_t)flags), true},
+        &is_new);
+    if (id < 0 || is_new)
         return id;
     handle_t file;
-    if (open_segment(id, false, &header, &file))
+    if (open_segment(id, sysv_access_of(flags), &header, &file))
         return -1;
     return finish(file, bytes > header.shm_segsz ? libc_fail(EINVAL) : id);
 }
@@ -102,17 +130,16 @@ static int attach(int id, struct mapping *m)
 {
     struct shmid_ds header;
     handle_t file;
-    const bool writes = m->protection & PROT_WRITE;
+    const unsigned access =
+        SYSV_READ | (m->protection & PROT_WRITE ? SYSV_WRITE : 0) | (m->protection & PROT_EXEC ? SYSV_EXECUTE : 0);
     if (m->at % PAGE_BYTES || (!m->at && (m->flags & (MAP_FIXED | MAP_FIXED_NOREPLACE))))
         return libc_fail(EINVAL);
-    if (open_segment(id, writes, &header, &file))
+    if (open_segment(id, access, &header, &file))
         return -1;
     m->bytes = pages_up(header.shm_segsz);
     const err_t err = map_segment(file, m);
-    if (!err && writes) {
-        sysv_write(file, offsetof(struct shmid_ds, shm_atime), &(time_t){time(NULL)}, sizeof(time_t));
-        sysv_write(file, offsetof(struct shmid_ds, shm_lpid), &(int){getpid()}, sizeof(int));
-    }
+    if (!err)
+        record_use(id, offsetof(struct shmid_ds, shm_atime));
     return finish(file, libc_result(err));
 }
 
@@ -136,7 +163,7 @@ void *shmat(int id, const void *wanted, int flags)
     }
     mapping_populate(&m);
     libc_lock();
-    *a = (struct attachment){attachments, m.at};
+    *a = (struct attachment){attachments, m.at, id};
     attachments = a;
     libc_unlock();
     return (void *)m.at;
@@ -147,13 +174,15 @@ int shmdt(const void *address)
 {
     uint64_t at = (uint64_t)address, end = at;
     struct region_info first, r;
-    if (!is_attachment(at) || !region_next(at, at + 1, &first) || first.start != at ||
+    const int id = segment_at(at);
+    if (id < 0 || !region_next(at, at + 1, &first) || first.start != at ||
         first.offset != MOUNT_MEMORY_OFFSET + PAGE_BYTES || (first.flags & VM_PRIVATE) ||
         !(first.memory_flags & MEMORY_FILE))
         return libc_fail(EINVAL);
     while (region_next(end, end + 1, &r) && r.memory == first.memory && r.offset == first.offset + (end - at))
         end = r.end;
     attachments_replace(at, end - at, 0);
+    record_use(id, offsetof(struct shmid_ds, shm_dtime));
     return munmap((void *)at, end - at);
 }
 
@@ -174,13 +203,18 @@ static int count_attachments(handle_t file, shmatt_t *count_out)
 
 static int change(handle_t file, struct shmid_ds *header, const struct ipc_perm *wanted)
 {
-    header->shm_perm.uid = wanted->uid;
-    header->shm_perm.gid = wanted->gid;
-    header->shm_perm.mode = wanted->mode & 0777;
+    const int error = sysv_set_permissions(&header->shm_perm, wanted, file, file_mode_of(wanted->mode));
     header->shm_ctime = time(NULL);
-    if (libc_result(file_change(file, DEADLINE_NEVER, CHANGE_MODE, header->shm_perm.mode, 0, 0, 0, 0)))
-        return -1;
-    return sysv_write(file, 0, header, sizeof *header);
+    return error ? libc_fail(error) : sysv_write(file, 0, header, sizeof *header);
+}
+
+/* Nothing is ever paged out, so only the mode changes. */
+static int change_lock(handle_t file, struct shmid_ds *header, bool locks)
+{
+    struct ipc_perm *p = &header->shm_perm;
+    const int error = locks ? lock_error(header->shm_segsz, ENOMEM) : 0;
+    p->mode = (p->mode & 0777) | (locks ? SHM_LOCKED : 0);
+    return error ? libc_fail(error) : sysv_write(file, 0, p, sizeof *p);
 }
 
 static void add_segment(int id, const struct stat *status, void *context)
@@ -206,23 +240,34 @@ static int describe_all(int command, void *to)
     return MAX(sum.used_ids - 1, 0);
 }
 
+static unsigned access_for(int command)
+{
+    if (command == IPC_SET || command == SHM_LOCK || command == SHM_UNLOCK)
+        return SYSV_OWN | SYSV_WRITE;
+    if (command == IPC_RMID)
+        return SYSV_OWN;
+    return command == SHM_STAT_ANY ? 0 : SYSV_READ;
+}
+
 static int control(int id, int command, struct shmid_ds *buffer)
 {
     struct shmid_ds header;
     handle_t file;
-    if (open_segment(id, command == IPC_SET, &header, &file))
+    if (open_segment(id, access_for(command), &header, &file))
         return -1;
     switch (command) {
     case IPC_STAT:
+    case SHM_STAT:
+    case SHM_STAT_ANY:
         *buffer = header;
         return finish(file, count_attachments(file, &buffer->shm_nattch));
     case IPC_SET:
         return finish(file, change(file, &header, &buffer->shm_perm));
     case IPC_RMID: /* the memory stays until the last attachment has gone */
         return finish(file, sysv_remove(FAMILY, id, header.shm_perm.key));
-    case SHM_LOCK: /* nothing is ever paged out */
+    case SHM_LOCK:
     case SHM_UNLOCK:
-        return finish(file, 0);
+        return finish(file, change_lock(file, &header, command == SHM_LOCK));
     default:
         return finish(file, libc_fail(EINVAL));
     }
@@ -232,8 +277,8 @@ int shmctl(int id, int command, struct shmid_ds *buffer)
 {
     if (command == IPC_INFO || command == SHM_INFO)
         return id < 0 ? libc_fail(EINVAL) : describe_all(command, buffer);
-    if (command != SHM_STAT)
+    if (command != SHM_STAT && command != SHM_STAT_ANY)
         return control(id, command, buffer);
     id = sysv_id_at(FAMILY, id);
-    return id < 0 || control(id, IPC_STAT, buffer) ? -1 : id;
+    return id < 0 || control(id, command, buffer) ? -1 : id;
 }

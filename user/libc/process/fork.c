@@ -4,6 +4,7 @@
 #include <idl/process.h>
 #include <malloc.h>
 #include <pthread.h>
+#include <shoal/process_state.h>
 #include <shoal/runtime.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -53,7 +54,7 @@ static __attribute__((noinline)) struct sys_result clone_onto(handle_t budget, c
     return r;
 }
 
-static void become_child(const struct new_child *child)
+static void become_child(const struct new_child *child, bool borrows)
 {
     os_handle_close(child->budget);
     os_handle_close(os_startup_handle(STARTUP_CONTROL));
@@ -72,6 +73,10 @@ static void become_child(const struct new_child *child)
         pthreads_forked();
     if (signalfds_forked)
         signalfds_forked();
+    if (marks_forked)
+        marks_forked(borrows);
+    if (shoal_inherited_more()->policy & POLICY_RESET_ON_FORK)
+        shoal_inherited_more()->policy -= POLICY_RESET_ON_FORK;
 }
 
 static err_t start_child(const struct new_child *child, handle_t process, handle_t thread)
@@ -101,7 +106,7 @@ static pid_t fork_held(const struct clone_loan *loan)
     __malloc_unlock(_REENT);
     library_state_unlock();
     if (!r.err && !r.value) {
-        become_child(&child);
+        become_child(&child, loan != NULL);
         return 0;
     }
     err_t err = r.err ? r.err : start_child(&child, (handle_t)r.value, (handle_t)(r.value >> 32));

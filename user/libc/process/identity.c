@@ -6,6 +6,7 @@
 #include <shoal/runtime.h>
 #include <unistd.h>
 
+#include "ids.h"
 #include "process.h"
 
 #define REMOTE_MS 10000u
@@ -74,6 +75,10 @@ static int process_result(err_t err)
 
 static int identity_of(pid_t pid, struct process_identity_out *out)
 {
+    if (pid == 1) { /* the supervisor */
+        *out = (struct process_identity_out){.group = 1, .session = 1};
+        return 0;
+    }
     return process_result(process_identity(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, &out->parent,
                                            &out->group, &out->session, NULL));
 }
@@ -125,7 +130,7 @@ static bool is_child_after_exec(pid_t pid)
 
 int setpgid(pid_t pid, pid_t group)
 {
-    if (group < 0)
+    if (group < 0 || (!group && pid < 0))
         return libc_fail(EINVAL);
     if (is_child_after_exec(pid))
         return libc_fail(EACCES);
@@ -161,6 +166,9 @@ static err_t send_signal(pid_t which, uint32_t number, uint64_t detail)
 {
     if (which == getpid())
         return number ? os_control(os_process(), OP_PROCESS_SIGNAL, number, detail, 0, 0).err : E_OK;
+    if (which == INT32_MIN)
+        return E_NOT_FOUND;
+    ids_publish();
     err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, number, detail);
     return err == E_NODE_BOUND ? send_to_node(which, number, detail) : err;
 }

@@ -1,9 +1,9 @@
 /* User and group ids. A process starts with those of its account, or as root. It can change them by Linux's rules, and
  * they then own the files that it creates. They are nominal: what a process may do is decided by its role. */
 #define _GNU_SOURCE
+#include <abi/paging.h>
 #include <abi/roles.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/runtime.h>
@@ -13,17 +13,24 @@
 #include "ids.h"
 #include "process.h"
 
-#define UNCHANGED  UINT32_MAX
-#define GROUPS_MAX (sizeof own.groups / sizeof *own.groups)
+#define UNCHANGED UINT32_MAX
 
 static struct inherited_user own;
 static uint32_t account, role; /* the role's user id is also its group id */
+static uint32_t file_user, file_group;
+static struct chosen_ids *published;
 
-static struct inherited_user *user(void)
+static const struct inherited_rights *rights_after(const struct inherited *from)
 {
-    static bool known;
-    if (__atomic_load_n(&known, __ATOMIC_ACQUIRE))
-        return &own;
+    static const struct inherited_rights usual;
+    if (!from)
+        return &usual;
+    const char *at = (const char *)&from->descriptors[from->descriptor_count] + sizeof(struct inherited_more);
+    return at + sizeof usual <= (const char *)os_startup() + os_startup()->bytes ? (const void *)at : &usual;
+}
+
+static __attribute__((noinline)) void load(void)
+{
     const struct inherited *from = os_inherited();
     struct handle_info control = {0};
     (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &control);
@@ -34,7 +41,23 @@ static struct inherited_user *user(void)
         own = from->user;
     else
         own = (struct inherited_user){given, given, .trace_fd = from ? from->user.trace_fd : -1};
-    __atomic_store_n(&known, true, __ATOMIC_RELEASE);
+    file_user = own.user.effective;
+    file_group = own.group.effective;
+    const struct inherited_rights *rights = rights_after(from);
+    capabilities_start(rights, &own.user);
+    if (rights->group_count)
+        groups_start((const gid_t *)(rights + 1), rights->group_count);
+    else
+        groups_start(own.groups, own.group_count);
+}
+
+static struct inherited_user *user(void)
+{
+    static bool known;
+    if (!__atomic_load_n(&known, __ATOMIC_ACQUIRE)) {
+        load();
+        __atomic_store_n(&known, true, __ATOMIC_RELEASE);
+    }
     return &own;
 }
 
@@ -64,11 +87,71 @@ void ids_save(struct inherited_user *to)
         to->user.real = UNCHANGED;
 }
 
+void *ids_save_rights(struct inherited_rights *to, int group_capacity)
+{
+    gid_t *groups = (gid_t *)(to + 1);
+    const int count = group_capacity ? getgroups(group_capacity, groups) : 0;
+    capabilities_save(to);
+    to->group_count = count < 0 ? 0 : (uint32_t)count;
+    return groups + to->group_count;
+}
+
+/* ---- other processes ---- */
+
+/* An account keeps its power over its processes, whatever ids they have in their images. */
+static bool is_restricted(void)
+{
+    return !shoal_capable(CAP_KILL) && !(account && are_given(&own.user));
+}
+
+static void publish(void)
+{
+    uint64_t at;
+    if (!published && !os_vm_map(os_process(), HANDLE_NONE, 0, PAGE_BYTES, CHOSEN_IDS_VA,
+                                 VM_READ | VM_WRITE | VM_PRIVATE | VM_FIXED, &at))
+        published = (struct chosen_ids *)at;
+    if (!published)
+        return;
+    published->user = (struct shown_ids){own.user.real, own.user.effective, own.user.saved};
+    published->group = (struct shown_ids){own.group.real, own.group.effective, own.group.saved};
+    published->is_restricted = is_restricted();
+}
+
+void ids_publish(void)
+{
+    if (!published && !is_restricted())
+        return;
+    libc_lock();
+    publish();
+    libc_unlock();
+}
+
+void ids_exempt(bool begins)
+{
+    ids_publish();
+    libc_lock();
+    if (published && (begins || published->exemptions))
+        published->exemptions += begins ? 1 : -1u;
+    libc_unlock();
+}
+
 /* ---- files ---- */
+
+uid_t ids_file_user(void)
+{
+    (void)user();
+    return file_user;
+}
+
+gid_t ids_file_group(void)
+{
+    (void)user();
+    return file_group;
+}
 
 bool ids_are_changed(void)
 {
-    return user()->user.effective != account || own.group.effective != account;
+    return ids_file_user() != account || file_group != account;
 }
 
 uint32_t ids_shown(uint32_t stored, uint32_t effective)
@@ -84,7 +167,7 @@ uint32_t ids_stored(uint32_t shown, uint32_t effective)
 int ids_give_file(int directory, const char *path, int outcome)
 {
     if (outcome >= 0 && ids_are_changed())
-        (void)fchownat(directory, path, own.user.effective, own.group.effective, AT_SYMLINK_NOFOLLOW);
+        (void)fchownat(directory, path, file_user, file_group, AT_SYMLINK_NOFOLLOW);
     return outcome;
 }
 
@@ -139,16 +222,6 @@ int getresgid(gid_t *real, gid_t *effective, gid_t *saved)
     return 0;
 }
 
-int getgroups(int capacity, gid_t groups[])
-{
-    const uint32_t count = user()->group_count;
-    if (capacity < 0 || (capacity && (uint32_t)capacity < count))
-        return libc_fail(EINVAL);
-    for (uint32_t i = 0; capacity && i < count; i++)
-        groups[i] = own.groups[i];
-    return (int)count;
-}
-
 /* No program runs with another user's id. */
 int issetugid(void)
 {
@@ -157,72 +230,82 @@ int issetugid(void)
 
 /* ---- changing ---- */
 
-static bool keeps_group_rights;
-
-void shoal_keep_group_rights(bool on)
+static bool is_among(uint32_t id, const struct inherited_ids *ids)
 {
-    keeps_group_rights = on && (keeps_group_rights || geteuid() == 0);
+    return id == UNCHANGED || id == ids->real || id == ids->effective || id == ids->saved;
 }
 
 static bool may_take_any(const struct inherited_ids *ids)
 {
-    return geteuid() == 0 || (keeps_group_rights && ids == &own.group);
+    return shoal_capable(ids == &own.user ? CAP_SETUID : CAP_SETGID);
 }
 
-bool shoal_may_set_groups(void)
-{
-    return may_take_any(&own.group);
-}
-
-static bool may_take(const struct inherited_ids *ids, uint32_t id)
-{
-    return id == UNCHANGED || may_take_any(ids) || id == ids->real || id == ids->effective || id == ids->saved;
-}
-
-/* The C library of a Linux program repeats each change on all of its threads, which here share one set of ids. A
+/* Ends a change that began with libc_lock. `is_usual`: the call's own rule allows it without a capability.
+ *
+ * The C library of a Linux program repeats each change on all of its threads, which here share one set of ids. A
  * repetition changes nothing and is allowed. */
+static int finish_change(struct inherited_ids *ids, struct inherited_ids to, bool is_usual)
+{
+    const bool allowed = may_take_any(ids) ||
+                         (is_usual && is_among(to.real, ids) && is_among(to.effective, ids) && is_among(to.saved, ids));
+    const struct inherited_ids from = *ids;
+    if (allowed) {
+        *ids = (struct inherited_ids){to.real == UNCHANGED ? from.real : to.real,
+                                      to.effective == UNCHANGED ? from.effective : to.effective,
+                                      to.saved == UNCHANGED ? from.saved : to.saved};
+        *(ids == &own.user ? &file_user : &file_group) = ids->effective;
+    }
+    if (memcmp(&from, ids, sizeof from) != 0) {
+        if (ids == &own.user)
+            capabilities_follow_user(&from, ids);
+        publish();
+    }
+    libc_unlock();
+    return allowed ? 0 : libc_fail(EPERM);
+}
+
 static int set_all(struct inherited_ids *ids, uint32_t real, uint32_t effective, uint32_t saved)
 {
-    if (!may_take(ids, real) || !may_take(ids, effective) || !may_take(ids, saved))
-        return libc_fail(EPERM);
-    *ids = (struct inherited_ids){real == UNCHANGED ? ids->real : real,
-                                  effective == UNCHANGED ? ids->effective : effective,
-                                  saved == UNCHANGED ? ids->saved : saved};
-    return 0;
+    libc_lock();
+    return finish_change(ids, (struct inherited_ids){real, effective, saved}, true);
 }
 
-static int set_one(struct inherited_ids *ids, uint32_t id, bool all)
+static int set_one(struct inherited_ids *ids, uint32_t id)
 {
     if (id == UNCHANGED)
         return libc_fail(EINVAL);
-    return set_all(ids, all ? id : UNCHANGED, id, all ? id : UNCHANGED);
+    libc_lock();
+    const uint32_t others = may_take_any(ids) ? id : UNCHANGED;
+    return finish_change(ids, (struct inherited_ids){others, id, others}, id == ids->real || id == ids->saved);
 }
 
 static int set_two(struct inherited_ids *ids, uint32_t real, uint32_t effective)
 {
+    libc_lock();
     const bool saves = real != UNCHANGED || (effective != UNCHANGED && effective != ids->real);
     const uint32_t new_effective = effective == UNCHANGED ? ids->effective : effective;
-    return set_all(ids, real, effective, saves ? new_effective : UNCHANGED);
+    return finish_change(ids, (struct inherited_ids){real, effective, saves ? new_effective : UNCHANGED},
+                         real == UNCHANGED || real == ids->real || real == ids->effective);
 }
 
 int setuid(uid_t id)
 {
-    return set_one(&user()->user, id, geteuid() == 0);
+    return set_one(&user()->user, id);
 }
 
 int setgid(gid_t id)
 {
-    return set_one(&user()->group, id, geteuid() == 0);
+    return set_one(&user()->group, id);
 }
 
 int seteuid(uid_t id)
 {
-    return set_one(&user()->user, id, false);
+    return id == UNCHANGED ? libc_fail(EINVAL) : set_all(&user()->user, UNCHANGED, id, UNCHANGED);
 }
 
 int setegid(gid_t id)
 {
-    return set_one(&user()->group, id, false);
+    return id == UNCHANGED ? libc_fail(EINVAL) : set_all(&user()->group, UNCHANGED, id, UNCHANGED);
 }
 
 int setreuid(uid_t real, uid_t effective)
@@ -245,20 +328,39 @@ int setresgid(gid_t real, gid_t effective, gid_t saved)
     return set_all(&user()->group, real, effective, saved);
 }
 
-/* A process that is not root can keep no groups, or its own. */
-int setgroups(int count, const gid_t *groups)
+int shoal_assume_ids(uid_t user_id, gid_t group_id, int group_count, const gid_t *groups)
 {
-    if (!may_take_any(&own.group) &&
-        (count > 1 || (count == 1 ? groups[0] != getgid() : own.group_count || ids_are_changed())))
-        return libc_fail(EPERM);
-    if (count < 0 || (size_t)count > GROUPS_MAX)
-        return libc_fail(EINVAL);
-    for (own.group_count = 0; own.group_count < (uint32_t)count; own.group_count++)
-        own.groups[own.group_count] = groups[own.group_count];
+    if (groups_replace(group_count, groups))
+        return -1;
+    libc_lock();
+    own.user = (struct inherited_ids){user_id, user_id, user_id};
+    own.group = (struct inherited_ids){group_id, group_id, group_id};
+    file_user = user_id;
+    file_group = group_id;
+    capabilities_start(shoal_inherited_rights(), &own.user);
+    publish();
+    libc_unlock();
     return 0;
 }
 
-int initgroups(const char *name, gid_t group)
+static int set_file_id(const struct inherited_ids *ids, uint32_t *place, uint32_t id)
 {
-    return setgroups(1, &group);
+    libc_lock();
+    const uint32_t before = *place;
+    if (id != UNCHANGED && (is_among(id, ids) || may_take_any(ids)))
+        *place = id;
+    if (place == &file_user)
+        capabilities_follow_file_user(before, file_user);
+    libc_unlock();
+    return (int)before;
+}
+
+int setfsuid(uid_t id)
+{
+    return set_file_id(&user()->user, &file_user, id);
+}
+
+int setfsgid(gid_t id)
+{
+    return set_file_id(&user()->group, &file_group, id);
 }

@@ -2,10 +2,20 @@
 #pragma once
 
 #include <abi/posix.h>
-#include <sys/types.h>
+#include <shoal/process_state.h>
 
 void ids_save(struct inherited_user *to);
-uint32_t ids_owner(void); /* the user id of the process's role or account */
+/* Writes at most that many groups after the structure. Returns their end. */
+void *ids_save_rights(struct inherited_rights *to, int group_capacity);
+/* Before a call that acts on another process: shows the ids to the process server. */
+void ids_publish(void);
+/* Around a signal that Linux's kernel would send, and that ids therefore do not restrict. */
+void ids_exempt(bool begins);
+/* The ids that apply to files: the effective ones, unless setfsuid or setfsgid has changed them. */
+uid_t ids_file_user(void);
+gid_t ids_file_group(void);
+bool ids_in_group(gid_t group); /* takes libc_lock */
+uint32_t ids_owner(void);       /* the user id of the process's role or account */
 /* The effective ids are not those that the servers give to new files. */
 bool ids_are_changed(void);
 /* Without the admin role, a process's files belong to its role whatever ids it has chosen. It sees that owner and group
@@ -18,3 +28,14 @@ int ids_give_file(int directory, const char *path, int outcome);
 bool ids_deny(uid_t owner, mode_t mode, int wanted);
 /* False if ids that the process has chosen may not make these the owners of a file. */
 bool ids_may_give(uid_t owner, gid_t group);
+
+/* ---- for ids.c and prctl.c ---- */
+
+void groups_start(const gid_t *inherited, uint32_t count);
+int groups_replace(int count, const gid_t *wanted); /* setgroups for anybody */
+void capabilities_start(const struct inherited_rights *from, const struct inherited_ids *user);
+void capabilities_save(struct inherited_rights *to);
+/* These three need libc_lock. */
+void capabilities_follow_user(const struct inherited_ids *from, const struct inherited_ids *to);
+void capabilities_follow_file_user(uid_t from, uid_t to);
+long capabilities_control(int option, uint64_t argument, uint64_t third, uint64_t rest); /* as shoal_prctl */

@@ -1,4 +1,5 @@
 /* Resource limits, usage and the nice value. */
+#define _GNU_SOURCE
 #include <idl/process.h>
 #include <shoal/runtime.h>
 #include <string.h>
@@ -134,6 +135,35 @@ int setrlimit(int resource, const struct rlimit *limit)
     return 0;
 }
 
+int shoal_process_limits(pid_t pid, struct rlimit *to)
+{
+    uint32_t bytes = 0;
+    const err_t err =
+        process_part(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, PART_LIMITS, 0, to, sizeof limits, &bytes);
+    if (err == E_NOT_FOUND)
+        return ESRCH;
+    return err || bytes != sizeof limits ? EACCES : 0;
+}
+
+/* Each process keeps its own limits, so another one can at most read them. */
+__attribute__((weak)) int prlimit(pid_t pid, int resource, const struct rlimit *limit, struct rlimit *before)
+{
+    struct rlimit old, all[RLIM_NLIMITS];
+    if (getrlimit(resource, &old))
+        return -1;
+    if (pid && pid != getpid()) {
+        const int error = shoal_process_limits(pid, all);
+        if (error || limit || kill(pid, 0))
+            return libc_fail(error == ESRCH ? ESRCH : EPERM);
+        old = all[resource];
+    }
+    if (limit && setrlimit(resource, limit))
+        return -1;
+    if (before)
+        *before = old;
+    return 0;
+}
+
 static struct timeval timeval_of(uint64_t ns)
 {
     return (struct timeval){(time_t)(ns / NS_PER_S), (suseconds_t)(ns % NS_PER_S / 1000)};
@@ -169,7 +199,7 @@ int getrusage(int who, struct rusage *usage)
 static uint32_t own_id(int which)
 {
     if (which == PRIO_USER)
-        return ids_owner();
+        return getuid() ? getuid() : ids_owner();
     return (uint32_t)(which == PRIO_PGRP ? getpgrp() : getpid());
 }
 
@@ -184,6 +214,7 @@ static int exchange_nice(int which, id_t who, bool set, uint32_t value)
             return libc_fail(EACCES);
         return set ? libc_result(os_control(os_process(), OP_PROCESS_NICE, value, 0, 0, 0).err) : (int)lowest;
     }
+    ids_publish();
     const err_t err = process_nice(libc_process_server(), DEADLINE_NEVER, (uint32_t)which, who ? who : own_id(which),
                                    set, value, &lowest);
     if (err)

@@ -32,6 +32,10 @@ static inline bool timespec_valid(const struct timespec *time)
 
 /* --- time.c --- */
 uint64_t deadline_after(const struct timespec *span);
+/* The clock that a sleep or a timer on `clock` uses. Returns 0 or an errno value. */
+int clock_for_waiting(clockid_t *clock);
+/* How long to wait before a CPU clock is read again. 0: it is another kind of clock. */
+uint64_t cpu_clock_pause(clockid_t clock, uint64_t left_ns);
 
 /* --- blocking.c --- */
 void signals_run_due(void);
@@ -102,6 +106,7 @@ void limits_apply(handle_t process);
 #define HEAP_BYTES 0x0000040000000000ull
 /* May that much more be mapped? `needs_pages`: it is meant to be written, so the process will pay for it. */
 bool memory_may_grow(uint64_t bytes, bool needs_pages);
+bool data_may_grow(uint64_t bytes); /* only RLIMIT_DATA */
 
 /* --- program.c: what exec and posix_spawn share --- */
 struct descriptor {
@@ -172,6 +177,7 @@ int terminal_result(err_t err);
 /* --- linked only if the program uses them --- */
 err_t shared_maps_flush(void) __attribute__((weak));
 void poll_thread_ended(void) __attribute__((weak));
+void marks_forked(bool borrows) __attribute__((weak));
 void timers_forked(void) __attribute__((weak));
 union sigval timer_value(timer_t id) __attribute__((weak));
 void signalfds_forked(void) __attribute__((weak));

@@ -283,8 +283,10 @@ static err_t pass_descriptor(struct program *p, uint32_t fd, const struct open_f
 err_t program_finish(struct program *p, const struct descriptors *d, handle_t process)
 {
     err_t err = E_OK;
-    p->inherited = malloc(sizeof *p->inherited + (size_t)d->count * sizeof p->inherited->descriptors[0] +
-                          sizeof(struct inherited_more));
+    const int groups = getgroups(0, NULL);
+    p->inherited =
+        malloc(sizeof *p->inherited + (size_t)d->count * sizeof p->inherited->descriptors[0] +
+               sizeof(struct inherited_more) + sizeof(struct inherited_rights) + (size_t)groups * sizeof(gid_t));
     if (!p->inherited)
         return E_NO_MEMORY;
     limits_save(p->inherited);
@@ -296,7 +298,7 @@ err_t program_finish(struct program *p, const struct descriptors *d, handle_t pr
     p->load.inherited = p->inherited;
     struct inherited_more *more = (void *)&p->inherited->descriptors[p->inherited->descriptor_count];
     limits_save_more(more);
-    p->load.inherited_bytes = (uint32_t)((char *)(more + 1) - (char *)p->inherited);
+    p->load.inherited_bytes = (uint32_t)((char *)ids_save_rights((void *)(more + 1), groups) - (char *)p->inherited);
     return err ? err : os_load_startup(&p->load, &p->loaded);
 }
 

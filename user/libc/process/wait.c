@@ -6,6 +6,7 @@
 #include <sys/pidfd.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "process.h"
 
@@ -84,6 +85,8 @@ pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
     struct change child;
     if (options & ~(WNOHANG | WUNTRACED | WCONTINUED))
         return libc_fail(EINVAL);
+    if (pid == INT32_MIN)
+        return libc_fail(ESRCH);
     if (wait_for(pid, options | WEXITED, &child))
         return -1;
     if (child.pid && status)
@@ -112,15 +115,18 @@ int shoal_waitid(int type, id_t id, siginfo_t *info, int options, struct rusage 
 {
     const int changes = WEXITED | WSTOPPED | WCONTINUED;
     struct change child;
-    if ((unsigned)type > P_PGID || (type == P_PID && (pid_t)id <= 0) || !(options & changes) ||
-        (options & ~(changes | WNOHANG | WNOWAIT)))
+    if ((unsigned)type > P_PGID || (type == P_PID && (pid_t)id <= 0) || (type == P_PGID && (pid_t)id < 0) ||
+        !(options & changes) || (options & ~(changes | WNOHANG | WNOWAIT)))
         return libc_fail(EINVAL);
+    if (type == P_PGID && id == 1) /* the supervisor's, and its selector would mean any child */
+        return libc_fail(ECHILD);
     pid_t selector = -1;
     if (type != P_ALL)
         selector = type == P_PID ? (pid_t)id : -(pid_t)id;
     if (wait_for(selector, options, &child))
         return -1;
-    *info = (siginfo_t){.si_signo = child.pid ? SIGCHLD : 0, .si_pid = (pid_t)child.pid};
+    *info = (siginfo_t){
+        .si_signo = child.pid ? SIGCHLD : 0, .si_pid = (pid_t)child.pid, .si_uid = child.pid ? getuid() : 0};
     if (child.pid)
         child_describe(info, child.cause, child.code);
     if (usage)
@@ -130,6 +136,9 @@ int shoal_waitid(int type, id_t id, siginfo_t *info, int options, struct rusage 
 
 int waitid(idtype_t type, id_t id, siginfo_t *info, int options)
 {
+    siginfo_t unused;
+    if (!info)
+        info = &unused;
     if (type != P_PIDFD)
         return shoal_waitid(type, id, info, options, NULL);
     return shoal_wait_pidfd((int)id, info, options, NULL);
@@ -137,7 +146,7 @@ int waitid(idtype_t type, id_t id, siginfo_t *info, int options)
 
 int shoal_wait_pidfd(int fd, siginfo_t *info, int options, struct rusage *usage)
 {
-    const pid_t pid = pidfd_getpid(fd);
+    const pid_t pid = fd < 0 ? libc_fail(EINVAL) : pidfd_getpid(fd);
     if (pid < 0)
         return errno == ESRCH ? libc_fail(ECHILD) : -1;
     const int no_wait = fcntl(fd, F_GETFL) & O_NONBLOCK ? WNOHANG : 0;

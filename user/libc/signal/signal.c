@@ -14,6 +14,8 @@
 _Static_assert(SIGCHLD == SIGNAL_CHLD && SIGWINCH == SIGNAL_WINCH && NSIG == SIGNAL_COUNT, "the kernel's numbers");
 _Static_assert(sizeof(mcontext_t) == sizeof(struct thread_registers), "the kernel's registers");
 
+#define KNOWN_FLAGS (SA_NOCLDSTOP | SA_NOCLDWAIT | SA_SIGINFO | SA_RESETHAND | SA_ONSTACK | SA_RESTART | SA_NODEFER)
+
 /* Shared with the assembly files. */
 bool signal_has_xsave;
 void signal_entry(void);
@@ -53,6 +55,8 @@ static struct sigaction exchange(int number, const struct sigaction *action)
     struct sigaction before = actions[number];
     if (action) {
         actions[number] = *action;
+        actions[number].sa_flags &= KNOWN_FLAGS;
+        actions[number].sa_mask &= ~(SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGSTOP));
         set_bit(&ignored, number, action->sa_handler == SIG_IGN);
         set_bit(&caught, number, action->sa_handler != SIG_IGN && action->sa_handler != SIG_DFL);
         set_bit(&on_stack, number, action->sa_flags & SA_ONSTACK);
@@ -129,14 +133,14 @@ int sigaltstack(const stack_t *stack, stack_t *before)
                    : control->stack_bytes ? 0
                                           : SS_DISABLE,
                    control->stack_bytes};
-    if (stack && (active || (stack->ss_flags & ~SS_DISABLE)))
+    if (stack && (active || (unsigned)stack->ss_flags > SS_DISABLE))
         return libc_fail(active ? EPERM : EINVAL);
-    if (stack && !stack->ss_flags && stack->ss_size < MINSIGSTKSZ)
+    if (stack && stack->ss_flags != SS_DISABLE && stack->ss_size < MINSIGSTKSZ)
         return libc_fail(ENOMEM);
     if (stack) {
         control->stack_bytes = 0;
-        control->stack_low = (uint64_t)stack->ss_sp;
-        control->stack_bytes = stack->ss_flags ? 0 : stack->ss_size;
+        control->stack_low = stack->ss_flags == SS_DISABLE ? 0 : (uint64_t)stack->ss_sp;
+        control->stack_bytes = stack->ss_flags == SS_DISABLE ? 0 : stack->ss_size;
     }
     if (before)
         *before = old;
@@ -170,11 +174,11 @@ void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail)
 
 static void describe_fault(siginfo_t *info, const struct signal_frame *frame)
 {
-    bool access = frame->number == SIGSEGV;
+    bool access = frame->number == SIGSEGV || frame->fault == FAULT_BUS;
     bool mapped =
         access &&
         !os_control(os_process(), OP_PROCESS_PAGES, frame->detail & ~(PAGE_BYTES - 1), PAGE_BYTES, PAGES_CHECK, 0).err;
-    /* The one code of each other fault signal has the value of SEGV_MAPERR. */
+    /* BUS_ADRERR has the value of SEGV_ACCERR. The one code of each other fault signal has the value of SEGV_MAPERR. */
     *info = (siginfo_t){.si_signo = (int)frame->number,
                         .si_code = mapped ? SEGV_ACCERR : SEGV_MAPERR,
                         .si_addr = (void *)(access ? frame->detail : frame->registers.rip)};
@@ -220,7 +224,8 @@ void signal_dispatch(struct signal_frame *frame)
     if (action.sa_handler == SIG_DFL || action.sa_handler == SIG_IGN)
         return;
     if (action.sa_flags & SA_RESETHAND)
-        exchange(number, &(struct sigaction){.sa_handler = SIG_DFL});
+        exchange(number,
+                 &(struct sigaction){.sa_handler = SIG_DFL, .sa_mask = action.sa_mask, .sa_flags = action.sa_flags});
     signals_mask(UINT64_MAX, frame->mask | (action.sa_mask & USER_SIGNALS) |
                                  (action.sa_flags & SA_NODEFER ? 0 : SIGNAL_BIT(number)));
     earlier |= handlers_run; /* of handlers that the new mask let in */

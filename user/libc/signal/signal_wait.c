@@ -125,15 +125,17 @@ int setitimer(int which, const struct itimerval *restrict value, struct itimerva
     if (before)
         getitimer(which, before);
     uint64_t deadline = first.tv_sec || first.tv_nsec ? deadline_after(&first) : 0;
-    return libc_result(
-        os_control(os_process(), OP_PROCESS_ALARM, deadline, deadline_of(CLOCK_MONOTONIC, &interval), 0, 0).err);
+    return libc_result(os_control(os_process(), OP_PROCESS_ALARM, deadline,
+                                  deadline ? deadline_of(CLOCK_MONOTONIC, &interval) : 0, 0, 0)
+                           .err);
 }
 
 unsigned alarm(unsigned seconds)
 {
     struct itimerval value = {.it_value.tv_sec = seconds}, before = {0};
     setitimer(ITIMER_REAL, &value, &before);
-    return (unsigned)before.it_value.tv_sec + (before.it_value.tv_usec != 0);
+    const struct timeval left = before.it_value;
+    return (unsigned)left.tv_sec + (left.tv_usec >= (left.tv_sec ? 500000 : 1));
 }
 
 useconds_t ualarm(useconds_t first, useconds_t interval)

@@ -124,6 +124,8 @@ static int change(struct open_file *file, uint64_t set, bool is_new)
 int shoal_signalfd(int fd, uint64_t set, int flags)
 {
     const bool is_new = fd == -1;
+    if (flags & ~(SFD_NONBLOCK | SFD_CLOEXEC))
+        return libc_fail(EINVAL);
     struct open_file *file = is_new && (fd = counter_open(COUNTER_EVENTS, 0, flags)) < 0 ? NULL : file_of(fd);
     if (!file)
         return -1;

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "process/ids.h"
 #include "process/process.h"
 #include "thread/pthread_block.h"
 
@@ -34,7 +35,7 @@ int __sched_cpucount(size_t bytes, const cpu_set_t *set)
 static int mask_to_set(const struct cpu_mask *mask, size_t bytes, void *set)
 {
     struct cpu_mask present = {0};
-    if (bytes < sizeof(uint64_t))
+    if (bytes < sizeof(uint64_t) || bytes % sizeof(uint64_t))
         return EINVAL;
     for (uint32_t cpu = shoal_cpu_count(); cpu-- > 0;)
         if (cpu_mask_has(mask, cpu))
@@ -90,12 +91,13 @@ int pthread_setaffinity_np(pthread_t thread, size_t bytes, const cpu_set_t *set)
 static int access_other(pid_t pid, struct cpu_mask *mask, bool writes)
 {
     const struct cpu_mask wanted = *mask;
+    ids_publish();
     const err_t err = process_affinity(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, 0, &wanted,
                                        writes ? sizeof wanted : 0, mask, sizeof *mask, NULL);
     if (err == E_INVALID)
         return EINVAL;
-    if (err && sched_getscheduler(pid) < 0)
-        return errno;
+    if (err && getpgid(pid) < 0)
+        return ESRCH;
     return err && writes ? EPERM : 0;
 }
 

@@ -1,5 +1,6 @@
 /* Threads as owners of locks in shared memory. abi/held_locks.h has the format. */
 #include <abi/held_locks.h>
+#include <shoal/process_calls.h>
 #include <shoal/runtime.h>
 #include <unistd.h>
 
@@ -20,6 +21,11 @@ uint32_t shoal_thread_id(void)
         return held->owner = (uint32_t)getpid();
     os_control(os_self()->handle, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0);
     return held->owner = THREAD_ID_FIRST + info.serial % THREAD_IDS;
+}
+
+pid_t gettid(void)
+{
+    return (pid_t)shoal_thread_id();
 }
 
 void shoal_release_held_locks(void)

@@ -31,7 +31,7 @@ static int set_time(const struct timespec *now)
 {
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     handle_t server;
-    if ((ids_are_changed() && geteuid() != 0) || !cluster ||
+    if (((ids_are_changed() || geteuid() == 0) && !shoal_capable(CAP_SYS_TIME)) || !cluster ||
         cluster_node_service(cluster, os_deadline_ms(ANSWER_MS), 0, NODE_OFFER, &server))
         return EPERM;
     const err_t err = node_set_time(server, os_deadline_ms(ANSWER_MS),

@@ -4,7 +4,9 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/process_state.h>
 #include <shoal/runtime.h>
+#include <sys/param.h>
 #include <sys/time.h>
 #include <sys/times.h>
 #include <time.h>
@@ -12,16 +14,24 @@
 
 #include "process/process.h"
 
+#define CPU_CHECK_NS  1000000ull /* a CPU clock is read at most this often */
+#define CPU_SPEED_MAX 8          /* how much faster than time a process's CPU clock is assumed to run */
+
 static uint64_t process_ns(void)
 {
     struct process_info info;
     return os_control(os_process(), OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK ? info.cpu_ns : 0;
 }
 
-/* A clock of pthread_getcpuclockid has the thread's handle in its upper half. */
-static int other_thread_time(clockid_t clock, struct timespec *now)
+/* For a clock of shoal_cpu_clock. */
+static __attribute__((noinline)) int other_cpu_time(clockid_t clock, struct timespec *now)
 {
     struct thread_info info;
+    struct process_details process;
+    if ((uint32_t)clock == CLOCK_PROCESS_CPUTIME_ID && !shoal_process_details((pid_t)(clock >> 32), &process)) {
+        *now = timespec_of_ns(process.usage.cpu_ns);
+        return 0;
+    }
     if ((uint32_t)clock != CLOCK_THREAD_CPUTIME_ID ||
         os_control((handle_t)(clock >> 32), OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err)
         return libc_fail(EINVAL);
@@ -34,12 +44,15 @@ int clock_gettime(clockid_t clock, struct timespec *now)
     switch (clock) {
     case CLOCK_REALTIME:
     case CLOCK_REALTIME_COARSE:
+    case CLOCK_REALTIME_ALARM:
+    case CLOCK_TAI: /* as on Linux until a time daemon sets the offset */
         *now = timespec_of_ns(os_clock(CLOCK_ID_REALTIME_NS));
         return 0;
     case CLOCK_MONOTONIC:
     case CLOCK_MONOTONIC_RAW:
     case CLOCK_MONOTONIC_COARSE:
     case CLOCK_BOOTTIME:
+    case CLOCK_BOOTTIME_ALARM:
         *now = timespec_of_ns(os_clock(CLOCK_ID_MONOTONIC_NS));
         return 0;
     case CLOCK_PROCESS_CPUTIME_ID:
@@ -49,15 +62,16 @@ int clock_gettime(clockid_t clock, struct timespec *now)
         *now = timespec_of_ns(os_clock(CLOCK_ID_THREAD_NS));
         return 0;
     default:
-        return other_thread_time(clock, now);
+        return other_cpu_time(clock, now);
     }
 }
 
 int clock_getcpuclockid(pid_t pid, clockid_t *clock)
 {
-    if (pid && pid != getpid())
-        return pid < 0 || getpgid(pid) < 0 ? ESRCH : EPERM;
-    *clock = CLOCK_PROCESS_CPUTIME_ID;
+    const clockid_t found = shoal_cpu_clock(CLOCK_PROCESS_CPUTIME_ID, pid == getpid() ? 0 : (uint32_t)pid);
+    if (clock_getres(found, NULL))
+        return ESRCH;
+    *clock = found;
     return 0;
 }
 
@@ -83,6 +97,8 @@ int gettimeofday(struct timeval *restrict now, void *restrict zone)
 
 int settimeofday(const struct timeval *now, const struct timezone *zone)
 {
+    if (now && (now->tv_usec < 0 || now->tv_usec >= 1000000))
+        return libc_fail(EINVAL);
     return now ? clock_settime(CLOCK_REALTIME, &(struct timespec){now->tv_sec, now->tv_usec * 1000}) : 0;
 }
 
@@ -126,16 +142,57 @@ static int sleep_until(uint64_t deadline)
     return err == E_INTERRUPTED ? EINTR : 0;
 }
 
+int clock_for_waiting(clockid_t *clock)
+{
+    if (*clock == CLOCK_TAI)
+        *clock = CLOCK_REALTIME;
+    if (*clock == CLOCK_REALTIME || *clock == CLOCK_MONOTONIC)
+        return 0;
+    if (*clock == CLOCK_REALTIME_ALARM || *clock == CLOCK_BOOTTIME_ALARM) /* nobody has CAP_WAKE_ALARM */
+        return EPERM;
+    return clock_getres(*clock, NULL) ? EINVAL : 0;
+}
+
+uint64_t cpu_clock_pause(clockid_t clock, uint64_t left_ns)
+{
+    if ((uint32_t)clock == CLOCK_PROCESS_CPUTIME_ID)
+        return MAX(left_ns / CPU_SPEED_MAX, CPU_CHECK_NS);
+    if ((uint32_t)clock == CLOCK_THREAD_CPUTIME_ID)
+        return MAX(left_ns, CPU_CHECK_NS);
+    return 0;
+}
+
+static int sleep_on_cpu_clock(clockid_t clock, bool absolute, const struct timespec *wanted, struct timespec *left)
+{
+    uint64_t end = MIN(deadline_of(clock, wanted), INT64_MAX);
+    struct timespec time;
+    for (bool counts_from_now = !absolute; !clock_gettime(clock, &time); counts_from_now = false) {
+        const uint64_t now = deadline_of(clock, &time);
+        end += counts_from_now ? now : 0;
+        if (now >= end)
+            return 0;
+        if (sleep_until(os_clock(CLOCK_ID_MONOTONIC_NS) + cpu_clock_pause(clock, end - now))) {
+            if (left && !absolute)
+                *left = timespec_of_ns(end - now);
+            return EINTR;
+        }
+    }
+    return EINVAL;
+}
+
 int clock_nanosleep(clockid_t clock, int flags, const struct timespec *wanted, struct timespec *left)
 {
     if (wanted->tv_nsec < 0 || wanted->tv_nsec >= (long)NS_PER_S || wanted->tv_sec < 0)
         return EINVAL;
+    int error = clock == CLOCK_THREAD_CPUTIME_ID ? EINVAL : clock_for_waiting(&clock);
+    if (error)
+        return error;
     if (clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC && clock != CLOCK_BOOTTIME)
-        return clock == CLOCK_THREAD_CPUTIME_ID || clock_getres(clock, NULL) ? EINVAL : ENOTSUP;
+        return cpu_clock_pause(clock, 0) ? sleep_on_cpu_clock(clock, flags & TIMER_ABSTIME, wanted, left) : ENOTSUP;
     if (flags & TIMER_ABSTIME)
         return sleep_until(deadline_of(clock, wanted));
     uint64_t deadline = deadline_after(wanted);
-    int error = sleep_until(deadline);
+    error = sleep_until(deadline);
     if (error && left) {
         uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
         *left = timespec_of_ns(deadline > now ? deadline - now : 0);

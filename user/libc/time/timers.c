@@ -10,8 +10,6 @@
 #include "process/process.h"
 
 #define TIMERS_MAX      4096u
-#define CPU_CHECK_NS    1000000ull    /* a CPU clock is read at most this often */
-#define CPU_SPEED_MAX   8             /* how much faster than time a process's CPU clock is assumed to run */
 #define STEP_CHECK_NS   1000000000ull /* a step of the real-time clock is noticed within this time */
 #define RETRY_NS        10000000ull   /* while the process's queue of signals is full */
 #define INTERVAL_MIN_NS 50000ull      /* between two signals of one timer */
@@ -115,8 +113,9 @@ static uint64_t run(struct timer *t)
 
 static uint64_t pause_for(const struct timer *t, uint64_t left)
 {
-    if (t->clock == CLOCK_PROCESS_CPUTIME_ID || t->clock == CLOCK_THREAD_CPUTIME_ID)
-        return MAX(t->clock == CLOCK_PROCESS_CPUTIME_ID ? left / CPU_SPEED_MAX : left, CPU_CHECK_NS);
+    const uint64_t pause = cpu_clock_pause(t->clock, left);
+    if (pause)
+        return pause;
     return MAX(t->clock == CLOCK_REALTIME ? MIN(left, STEP_CHECK_NS) : left, INTERVAL_MIN_NS);
 }
 
@@ -154,7 +153,10 @@ int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t t
     int number = 0;
     if (signals)
         number = event ? event->sigev_signo : SIGALRM;
-    if (clock_getres(clock, NULL) || (signals && (number <= 0 || number >= SIGNAL_COUNT)))
+    const int error = clock_for_waiting(&clock);
+    if (error)
+        return libc_fail(error);
+    if (signals && (number <= 0 || number >= SIGNAL_COUNT))
         return libc_fail(EINVAL);
     if (!signals && event->sigev_notify != SIGEV_NONE)
         return libc_fail(EINVAL);

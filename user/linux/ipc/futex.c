@@ -3,12 +3,14 @@
 #include <abi/held_locks.h>
 #include <os/syscall.h>
 #include <os/thread.h>
+#include <unistd.h>
 
 #include "../linux.h"
 
 enum {
     WAIT = 0,
     WAKE = 1,
+    REMOVED_FD = 2,
     REQUEUE = 3,
     CMP_REQUEUE = 4,
     WAKE_OP = 5,
@@ -40,9 +42,11 @@ static long wake(const uint32_t *word, uint32_t count)
     return os_futex_wake(word, (int)count > 0 ? count : 1);
 }
 
-static long requeue(const uint32_t *word, uint32_t to_wake, uint32_t to_move)
+static long requeue(const uint32_t *word, uint32_t to_wake, uint32_t to_move, bool is_unchanged)
 {
-    return (int)to_wake < 0 || (int)to_move < 0 ? -EINVAL : (long)os_futex_wake(word, to_wake + to_move);
+    if ((int)to_wake < 0 || (int)to_move < 0)
+        return -EINVAL;
+    return is_unchanged ? (long)os_futex_wake(word, to_wake + to_move) : -EAGAIN;
 }
 
 static long wake_and_change(const uint32_t *word, uint32_t count, uint32_t *other, uint32_t other_count, uint32_t code)
@@ -98,13 +102,28 @@ static long unlock_owned(uint32_t *word)
     return 0;
 }
 
+/* A private word is known by its address alone, and need not be mapped. */
+static void check_word(const uint32_t *word, unsigned operation)
+{
+    if ((uint64_t)word % sizeof *word)
+        call_fail(EINVAL);
+    if (!(operation & PRIVATE))
+        IN(word);
+}
+
 LINUX_CALL(futex, uint32_t *word, unsigned operation, int value, const struct timespec *timeout, uint32_t *other,
            unsigned third)
 {
     const unsigned command = operation & ~(PRIVATE | REALTIME);
     const uint32_t first = (uint32_t)value, second = (uint32_t)(uint64_t)timeout;
-    if ((uint64_t)word % sizeof *word || ((command == WAIT_BITSET || command == WAKE_BITSET) && !third))
+    if ((operation & REALTIME) && command != WAIT_BITSET && command != LOCK_PI2)
+        return -ENOSYS;
+    if ((command == WAIT_BITSET || command == WAKE_BITSET) && !third)
         return -EINVAL;
+    if (command <= LOCK_PI2 && command != REMOVED_FD)
+        check_word(word, operation);
+    if (command >= REQUEUE && command <= WAKE_OP)
+        check_word(other, operation);
     switch (command) {
     case WAIT:
         return wait(word, first, timeout ? shoal_deadline_after(guest_timespec(timeout)) : DEADLINE_NEVER);
@@ -115,9 +134,8 @@ LINUX_CALL(futex, uint32_t *word, unsigned operation, int value, const struct ti
     case WAKE_BITSET:
         return wake(word, third == UINT32_MAX ? first : INT32_MAX);
     case REQUEUE:
-        return requeue(word, first, second);
     case CMP_REQUEUE:
-        return *IN(word) == third ? requeue(word, first, second) : -EAGAIN;
+        return requeue(word, first, second, command == REQUEUE || *IN(word) == third);
     case WAKE_OP:
         return wake_and_change(word, first, other, second, third);
     case LOCK_PI:
@@ -144,9 +162,13 @@ LINUX_CALL(set_robust_list, struct held_list *head, size_t bytes)
 
 LINUX_CALL(get_robust_list, pid_t thread, struct held_list **head, size_t *bytes)
 {
-    if (thread && thread != task.id)
-        return -EPERM;
-    *OUT(head) = (struct held_list *)held_locks_of(os_ipc_buffer())->list;
+    runtime_lock();
+    const struct task *own = task_find(thread);
+    const uint64_t list = own ? held_locks_of(own->ipc)->list : 0;
+    runtime_unlock();
+    if (!own)
+        return getpgid(thread) < 0 ? -ESRCH : -EPERM;
+    *OUT(head) = (struct held_list *)list;
     *OUT(bytes) = sizeof **head;
     return 0;
 }

@@ -1,6 +1,5 @@
 /* POSIX message queues. struct mq_attr is the same on both sides, but for its flag. */
 #include <mqueue.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "../files/files.h"
@@ -10,8 +9,8 @@
 /* The guest's C library has removed the first slash. */
 static const char *queue_name(const char *name)
 {
-    if (!*guest_string(name) || strchr(name, '/'))
-        call_fail(*name ? EACCES : ENOENT);
+    if (*guest_string(name) == '/')
+        call_fail(EACCES);
     return name;
 }
 

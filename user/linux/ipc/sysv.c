@@ -28,17 +28,17 @@ LINUX_CALL(semop, int id, struct sembuf *operations, unsigned count)
 
 LINUX_CALL(semctl, int id, int number, int command, void *argument)
 {
-    struct semid_ds status = {0};
-    if ((command == GETALL || command == SETALL) && semctl(id, 0, IPC_STAT, &status))
+    const int count = command == GETALL || command == SETALL ? shoal_semaphore_count(id) : 0;
+    if (count < 0)
         return -errno;
     if (command == GETALL)
-        writable(argument, status.sem_nsems * sizeof(short));
+        writable(argument, (size_t)count * sizeof(short));
     else if (command == SETALL)
-        readable(argument, status.sem_nsems * sizeof(short));
+        readable(argument, (size_t)count * sizeof(short));
     else if (command == IPC_SET)
-        readable(argument, sizeof status);
-    else if (command == IPC_STAT || command == SEM_STAT)
-        writable(argument, sizeof status);
+        readable(argument, sizeof(struct semid_ds));
+    else if (command == IPC_STAT || command == SEM_STAT || command == SEM_STAT_ANY)
+        writable(argument, sizeof(struct semid_ds));
     else if (command == IPC_INFO || command == SEM_INFO)
         writable(argument, sizeof(struct seminfo));
     return result(semctl(id, number, command, argument));
@@ -67,7 +67,7 @@ LINUX_CALL(msgctl, int id, int command, struct msqid_ds *status)
 {
     if (command == IPC_INFO || command == MSG_INFO)
         writable(status, sizeof(struct msginfo));
-    if (command == IPC_STAT || command == MSG_STAT)
+    if (command == IPC_STAT || command == MSG_STAT || command == MSG_STAT_ANY)
         OUT(status);
     return result(msgctl(id, command, command == IPC_SET ? IN(status) : status));
 }

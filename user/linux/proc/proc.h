@@ -50,7 +50,6 @@ int proc_mount_id(uint32_t device);
 int proc_next_process(int least); /* 0 begins a new list */
 int proc_next_thread(pid_t pid, int least);
 size_t proc_count_processes(void);
-int process_limits(pid_t pid, struct rlimit limits[RLIM_NLIMITS]); /* returns 0 or an errno value */
 int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text);
 process_writer write_arguments, write_auxiliary, write_environment, write_limits, write_name, write_pages,
     write_program, write_stat, write_status;

@@ -6,6 +6,7 @@
 #include <os/syscall.h>
 #include <shoal/affinity.h>
 #include <shoal/core.h>
+#include <shoal/process_state.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -196,8 +197,9 @@ int write_stat(FILE *to, const struct proc_subject *s)
             l->start, l->end, l->first_stack_pointer);
     fprintf(to, " %lu 0 %lu %lu 0 0 0 17 %u 0 %d 0 0 0 0 0 0 %lu %lu %lu %lu 0\n",
             signal_set_to_linux(d.pending) & INT32_MAX, signal_set_to_linux(d.ignored) & INT32_MAX,
-            signal_set_to_linux(d.caught) & INT32_MAX, d.usage.cpu, s->pid == getpid() ? task.policy : 0,
-            (uint64_t)l->arguments, (uint64_t)l->environment, (uint64_t)l->environment, (uint64_t)l->strings_end);
+            signal_set_to_linux(d.caught) & INT32_MAX, d.usage.cpu,
+            s->pid == getpid() ? task.policy & ~POLICY_RESET_ON_FORK : 0, (uint64_t)l->arguments,
+            (uint64_t)l->environment, (uint64_t)l->environment, (uint64_t)l->strings_end);
     return 0;
 }
 
@@ -228,6 +230,15 @@ static void write_affinity(FILE *to, const struct proc_subject *s)
     write_ranges(to, &mask, shoal_cpu_count());
 }
 
+static void write_groups(FILE *to)
+{
+    const int capacity = getgroups(0, NULL);
+    gid_t *groups = capacity ? malloc((size_t)capacity * sizeof *groups) : NULL;
+    for (int i = 0, count = groups ? getgroups(capacity, groups) : 0; i < count; i++)
+        fprintf(to, "%u ", groups[i]);
+    free(groups);
+}
+
 int write_status(FILE *to, const struct proc_subject *s)
 {
     const bool own = s->pid == getpid();
@@ -241,16 +252,21 @@ int write_status(FILE *to, const struct proc_subject *s)
     write_ids(to, "Uid", &d.user);
     write_ids(to, "Gid", &d.user_group);
     fputs("Groups:\t", to);
-    for (uint32_t i = 0; own && i < shoal_inherited_user()->group_count; i++)
-        fprintf(to, "%u ", shoal_inherited_user()->groups[i]);
-    fprintf(to, "\nVmSize:\t%8lu kB\nVmHWM:\t%8lu kB\nVmRSS:\t%8lu kB\nVmSwap:\t       0 kB\nThreads:\t%u\n",
-            d.usage.mapped_bytes / 1024, d.usage.peak_bytes / 1024, d.usage.resident_bytes / 1024, d.usage.threads);
+    if (own)
+        write_groups(to);
+    fprintf(
+        to,
+        "\nVmSize:\t%8lu kB\nVmLck:\t%8lu kB\nVmHWM:\t%8lu kB\nVmRSS:\t%8lu kB\nVmSwap:\t       0 kB\nThreads:\t%u\n",
+        d.usage.mapped_bytes / 1024, own ? shoal_locked_bytes() / 1024 : 0, d.usage.peak_bytes / 1024,
+        d.usage.resident_bytes / 1024, d.usage.threads);
     fprintf(to, "SigPnd:\t%016x\nShdPnd:\t%016lx\nSigBlk:\t%016lx\nSigIgn:\t%016lx\nSigCgt:\t%016lx\n", 0,
             signal_set_to_linux(d.pending), signal_set_to_linux(own ? task.mask : 0),
             signal_set_to_linux(own ? signals_with_action(true) : d.ignored),
             signal_set_to_linux(own ? signals_with_action(false) : d.caught));
-    fprintf(to, "CapInh:\t%016x\nCapPrm:\t%016x\nCapEff:\t%016x\nCapBnd:\t%016x\nNoNewPrivs:\t1\nSeccomp:\t0\n", 0, 0,
-            0, 0);
+    const struct capabilities c = own ? shoal_capabilities() : shoal_usual_capabilities(&d.user);
+    fprintf(to, "CapInh:\t%016lx\nCapPrm:\t%016lx\nCapEff:\t%016lx\nCapBnd:\t%016lx\nCapAmb:\t%016lx\n", c.inheritable,
+            c.permitted, c.effective, c.bounding, c.ambient);
+    fprintf(to, "NoNewPrivs:\t%u\nSeccomp:\t0\n", own ? shoal_inherited_rights()->no_new_privileges : 0);
     write_affinity(to, s);
     return 0;
 }
@@ -310,16 +326,6 @@ int write_program(FILE *to, const struct proc_subject *s)
     return 0;
 }
 
-int process_limits(pid_t pid, struct rlimit limits[RLIM_NLIMITS])
-{
-    uint32_t bytes = 0;
-    const err_t err = process_part(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, PART_LIMITS, 0, limits,
-                                   RLIM_NLIMITS * sizeof *limits, &bytes);
-    if (err == E_NOT_FOUND)
-        return ESRCH;
-    return err || bytes != RLIM_NLIMITS * sizeof *limits ? EACCES : 0;
-}
-
 static void write_limit(FILE *to, rlim_t value)
 {
     if (value == RLIM_INFINITY)
@@ -331,7 +337,7 @@ static void write_limit(FILE *to, rlim_t value)
 int write_limits(FILE *to, const struct proc_subject *s)
 {
     struct rlimit limits[RLIM_NLIMITS];
-    const int error = process_limits(s->pid, limits);
+    const int error = shoal_process_limits(s->pid, limits);
     if (error)
         return error;
     fprintf(to, "%-25s %-20s %-20s %-10s\n", "Limit", "Soft Limit", "Hard Limit", "Units");

@@ -1,11 +1,9 @@
-/* User and group ids. */
+/* User and group ids, and capabilities. */
 #include <grp.h>
-#include <string.h>
+#include <shoal/process_state.h>
 #include <unistd.h>
 
 #include "../linux.h"
-
-#define GROUPS_MAX 65536 /* of Linux */
 
 LINUX_CALL(getuid, void)
 {
@@ -67,45 +65,51 @@ LINUX_CALL(setresgid, gid_t real, gid_t effective, gid_t saved)
     return result(setresgid(real, effective, saved));
 }
 
+LINUX_CALL(setfsuid, uid_t id)
+{
+    return (uid_t)setfsuid(id);
+}
+
+LINUX_CALL(setfsgid, gid_t id)
+{
+    return (gid_t)setfsgid(id);
+}
+
 LINUX_CALL(getgroups, int capacity, gid_t *groups)
 {
-    const size_t count = capacity > 0 ? (size_t)getgroups(0, NULL) : 0;
-    return result(getgroups(capacity, writable(groups, count * sizeof *groups)));
+    const int count = getgroups(0, NULL);
+    if (capacity < count)
+        return capacity ? -EINVAL : count;
+    return result(getgroups(count, writable(groups, (size_t)count * sizeof *groups)));
 }
 
 LINUX_CALL(setgroups, int count, const gid_t *groups)
 {
-    if (!shoal_may_set_groups() || count < 0 || count > GROUPS_MAX)
-        return shoal_may_set_groups() ? -EINVAL : -EPERM;
-    return setgroups(count, readable(groups, (size_t)count * sizeof *groups))
-               ? unsupported(EINVAL, "count", (unsigned)count)
-               : 0;
-}
-
-/* No process has a capability. */
-enum { VERSION_1 = 0x19980330, VERSION_2 = 0x20071026, VERSION_3 = 0x20080522, SET_BYTES = 12 };
-
-LINUX_CALL(capset, uint32_t *header, const void *sets)
-{
-    static const uint8_t none[2 * SET_BYTES];
-    const uint32_t version = *OUT(header);
-    const size_t bytes = version == VERSION_1 ? SET_BYTES : 2 * SET_BYTES;
-    if (version != VERSION_1 && version != VERSION_2 && version != VERSION_3) {
-        *header = VERSION_3;
+    if (!shoal_capable(CAP_SETGID))
+        return -EPERM;
+    if ((unsigned)count > SHOAL_GROUPS_MAX)
         return -EINVAL;
-    }
-    return memcmp(readable(sets, bytes), none, bytes) ? -EPERM : 0;
+    return result(setgroups(count, readable(groups, (size_t)count * sizeof *groups)));
 }
 
-LINUX_CALL(capget, uint32_t *header, void *sets)
+/* A header with an unknown version is written. */
+static size_t set_bytes(struct __user_cap_header_struct *header)
 {
-    const uint32_t version = *OUT(header);
-    const size_t bytes = version == VERSION_1 ? SET_BYTES : 2 * SET_BYTES;
-    if (version != VERSION_1 && version != VERSION_2 && version != VERSION_3) {
-        *header = VERSION_3;
-        return sets ? -EINVAL : 0;
-    }
-    if (sets)
-        memset(writable(sets, bytes), 0, bytes);
+    if (IN(header)->version == _LINUX_CAPABILITY_VERSION_1)
+        return sizeof(struct __user_cap_data_struct);
+    if (header->version == _LINUX_CAPABILITY_VERSION_2 || header->version == _LINUX_CAPABILITY_VERSION_3)
+        return 2 * sizeof(struct __user_cap_data_struct);
+    OUT(header);
     return 0;
+}
+
+LINUX_CALL(capset, void *header, const void *sets)
+{
+    return result(capset(header, readable(sets, set_bytes(header))));
+}
+
+LINUX_CALL(capget, void *header, void *sets)
+{
+    const size_t bytes = set_bytes(header);
+    return result(capget(header, sets ? writable(sets, bytes) : NULL));
 }

@@ -1,6 +1,6 @@
 /* Memory mappings, the program break and System V shared memory. The C library's flags have Linux's values. */
+#include <os/memory.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/shm.h>
 #include <unistd.h>
 
@@ -36,7 +36,7 @@ LINUX_CALL(brk, uint64_t address)
     runtime_lock();
     const uint64_t top = page_up(program_break.now);
     if (address >= program_break.start && break_reaches(address) &&
-        (page_up(address) >= top || madvise((void *)page_up(address), top - page_up(address), MADV_DONTNEED) == 0))
+        (page_up(address) >= top || os_pages_discard((void *)page_up(address), top - page_up(address)) == E_OK))
         program_break.now = address;
     address = program_break.now;
     runtime_unlock();
@@ -63,6 +63,12 @@ LINUX_CALL(mprotect, void *at, size_t bytes, unsigned protection)
     return pointers_remapped(result(mprotect(at, bytes, (int)protection)));
 }
 
+/* There are no protection keys. */
+LINUX_CALL(pkey_mprotect, void *at, size_t bytes, unsigned protection, int key)
+{
+    return key == -1 ? linux_mprotect(at, bytes, protection) : -EINVAL;
+}
+
 LINUX_CALL(msync, void *at, size_t bytes, int flags)
 {
     return result(msync(at, bytes, flags));
@@ -70,25 +76,18 @@ LINUX_CALL(msync, void *at, size_t bytes, int flags)
 
 LINUX_CALL(madvise, void *at, size_t bytes, int advice)
 {
-    return result(madvise(at, bytes, advice));
-}
-
-/* No page is ever swapped out, so locked pages are not counted, and the limit applies to each call. */
-static long check_lock_limit(size_t bytes)
-{
-    struct rlimit limit;
-    getrlimit(RLIMIT_MEMLOCK, &limit);
-    if (geteuid() == 0)
-        return 0;
-    if (!limit.rlim_cur)
-        return -EPERM;
-    return bytes > limit.rlim_cur ? -ENOMEM : 0;
+    const long error = result(madvise(at, bytes, advice));
+    return error == -EINVAL && madvise(NULL, 0, advice) ? unsupported(EINVAL, "advice", (unsigned)advice) : error;
 }
 
 LINUX_CALL(mlock, const void *at, size_t bytes)
 {
-    const long error = check_lock_limit(bytes);
-    return error ? error : result(mlock(at, bytes));
+    return result(mlock(at, bytes));
+}
+
+LINUX_CALL(mlock2, const void *at, size_t bytes, unsigned flags)
+{
+    return result(mlock2(at, bytes, flags));
 }
 
 LINUX_CALL(munlock, const void *at, size_t bytes)
@@ -98,8 +97,7 @@ LINUX_CALL(munlock, const void *at, size_t bytes)
 
 LINUX_CALL(mlockall, int flags)
 {
-    const long error = check_lock_limit(0);
-    return error ? error : result(mlockall(flags));
+    return result(mlockall(flags));
 }
 
 LINUX_CALL(munlockall, void)
@@ -117,7 +115,8 @@ LINUX_CALL(mremap, void *at, size_t bytes, size_t new_bytes, int flags, void *to
 
 LINUX_CALL(mincore, void *at, size_t bytes, unsigned char *resident)
 {
-    return result(mincore(at, bytes, writable(resident, page_up(bytes) / PAGE_BYTES)));
+    const int error = posix_madvise(at, bytes, POSIX_MADV_NORMAL); /* checks the range */
+    return error ? -error : result(mincore(at, bytes, writable(resident, page_up(bytes) / PAGE_BYTES)));
 }
 
 LINUX_CALL(memfd_create, const char *name, unsigned flags)
@@ -144,7 +143,7 @@ LINUX_CALL(shmctl, int id, int command, struct shmid_ds *status)
 {
     if (command == IPC_INFO || command == SHM_INFO)
         writable(status, command == IPC_INFO ? sizeof(struct shminfo) : sizeof(struct shm_info));
-    if (command == IPC_STAT || command == SHM_STAT)
+    if (command == IPC_STAT || command == SHM_STAT || command == SHM_STAT_ANY)
         OUT(status);
     return result(shmctl(id, command, command == IPC_SET ? IN(status) : status));
 }

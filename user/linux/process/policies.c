@@ -1,13 +1,11 @@
 /* Scheduling policies and I/O priorities. Real-time ones fail with EPERM, as for an unprivileged user of Linux. Other
  * processes show the defaults, and cannot be changed. SCHED_BATCH and I/O priorities are hints that are only kept. */
 #include <sched.h>
-#include <string.h>
+#include <shoal/process_state.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "../linux.h"
-
-enum { OTHER = 0, FIFO = 1, ROUND_ROBIN = 2, BATCH = 3, IDLE = 5, DEADLINE = 6 };
 
 LINUX_CALL(sched_getscheduler, pid_t thread)
 {
@@ -15,16 +13,14 @@ LINUX_CALL(sched_getscheduler, pid_t thread)
         return -EINVAL;
     runtime_lock();
     const struct task *own = task_find(thread);
-    const int policy = own ? own->policy : OTHER;
+    const int policy = own ? own->policy : POLICY_OTHER;
     runtime_unlock();
     return own || getpgid(thread) >= 0 ? policy : -ESRCH;
 }
 
 LINUX_CALL(sched_get_priority_max, int policy)
 {
-    if (policy == FIFO || policy == ROUND_ROBIN)
-        return 99;
-    return policy == OTHER || policy == BATCH || policy == IDLE || policy == DEADLINE ? 0 : -EINVAL;
+    return shoal_policy_priorities(policy);
 }
 
 LINUX_CALL(sched_get_priority_min, int policy)
@@ -33,18 +29,14 @@ LINUX_CALL(sched_get_priority_min, int policy)
     return most > 0 ? 1 : most;
 }
 
-/* SCHED_IDLE is the highest nice value, which belongs to the whole process and cannot be lowered again. */
 static long set_policy(pid_t thread, int policy, long priority)
 {
-    const long most = linux_sched_get_priority_max(policy), now = linux_sched_getscheduler(thread);
+    const long now = linux_sched_getscheduler(thread);
     if (now < 0)
         return now;
-    if (most < 0 || priority > most || priority < linux_sched_get_priority_min(policy))
-        return -EINVAL;
-    if (policy == now)
-        return 0;
-    if (most > 0 || policy == DEADLINE || now == IDLE || (policy == IDLE && tasks->next))
-        return unsupported(EPERM, "policy", (unsigned)policy);
+    const int error = shoal_policy_change((int)now, policy, priority, !tasks->next && !process_of_thread(thread));
+    if (error || policy == now)
+        return error == EPERM ? unsupported(EPERM, "policy", (unsigned)policy) : -error;
     runtime_lock();
     struct task *own = task_find(thread);
     if (own)
@@ -52,23 +44,19 @@ static long set_policy(pid_t thread, int policy, long priority)
     if (own && own->id == getpid())
         shoal_inherited_more()->policy = (uint32_t)policy;
     runtime_unlock();
-    if (!own)
-        return unsupported(EPERM, "another process", 0);
-    return policy == IDLE ? result(setpriority(PRIO_PROCESS, 0, PRIO_MAX)) : 0;
+    return own ? 0 : unsupported(EPERM, "another process", 0);
 }
 
-/* SCHED_RESET_ON_FORK resets only real-time policies and negative nice values, and nobody has those. */
 LINUX_CALL(sched_setscheduler, pid_t thread, int policy, const int *priority)
 {
-    enum { RESET_ON_FORK = 0x40000000 };
-    if (!priority || policy == DEADLINE)
+    if (!priority || policy == POLICY_DEADLINE)
         return -EINVAL;
-    return set_policy(thread, policy & ~RESET_ON_FORK, *IN(priority));
+    return set_policy(thread, policy, *IN(priority));
 }
 
 LINUX_CALL(sched_setparam, pid_t thread, const int *priority)
 {
-    const long policy = linux_sched_getscheduler(thread);
+    const long policy = priority ? linux_sched_getscheduler(thread) : -EINVAL;
     return policy < 0 ? policy : linux_sched_setscheduler(thread, (int)policy, priority);
 }
 
@@ -94,6 +82,7 @@ struct attributes {
     uint32_t priority;
     uint64_t runtime_ns, deadline_ns, period_ns;
 };
+enum { FLAG_RESET_ON_FORK = 1 };
 
 id_t process_of_thread(pid_t thread)
 {
@@ -110,22 +99,30 @@ LINUX_CALL(sched_getattr, pid_t thread, struct attributes *out, unsigned bytes, 
     const long policy = linux_sched_getscheduler(thread);
     if (policy < 0)
         return policy;
-    *OUT(out) = (struct attributes){
-        .bytes = sizeof *out, .policy = (uint32_t)policy, .nice = getpriority(PRIO_PROCESS, process_of_thread(thread))};
+    *OUT(out) = (struct attributes){.bytes = sizeof *out,
+                                    .policy = (uint32_t)(policy & ~POLICY_RESET_ON_FORK),
+                                    .flags = policy & POLICY_RESET_ON_FORK ? FLAG_RESET_ON_FORK : 0,
+                                    .nice = getpriority(PRIO_PROCESS, process_of_thread(thread))};
     return 0;
 }
 
-LINUX_CALL(sched_setattr, pid_t thread, const struct attributes *in, unsigned flags)
+LINUX_CALL(sched_setattr, pid_t thread, struct attributes *given, unsigned flags)
 {
-    enum { RESET_ON_FORK = 1 };
-    if (!in || flags || thread < 0)
+    struct attributes in;
+    if (!given || flags || thread < 0)
         return -EINVAL;
-    if (IN(in)->bytes && in->bytes < sizeof *in)
+    const size_t bytes = *IN(&given->bytes) ? given->bytes : sizeof in;
+    if (bytes < sizeof in || !read_extensible(&in, sizeof in, given, bytes)) {
+        *OUT(&given->bytes) = sizeof in;
         return -E2BIG;
-    if (in->flags & ~(uint64_t)RESET_ON_FORK)
-        return unsupported(EINVAL, "flags", in->flags);
-    const long error = set_policy(thread, (int)in->policy, in->priority);
-    if (error || in->policy == IDLE || !setpriority(PRIO_PROCESS, process_of_thread(thread), in->nice))
+    }
+    if (in.flags & ~(uint64_t)FLAG_RESET_ON_FORK)
+        return unsupported(EINVAL, "flags", in.flags);
+    const bool has_nice = in.policy == POLICY_OTHER || in.policy == POLICY_BATCH;
+    if (has_nice && in.nice < getpriority(PRIO_PROCESS, process_of_thread(thread)))
+        return -EPERM;
+    const long error = set_policy(thread, (int)in.policy | (in.flags ? POLICY_RESET_ON_FORK : 0), in.priority);
+    if (error || !has_nice || !setpriority(PRIO_PROCESS, process_of_thread(thread), in.nice))
         return error;
     return errno == EACCES ? -EPERM : -errno;
 }

@@ -1,4 +1,4 @@
-/* Creating, replacing, ending and awaiting processes; process groups and sessions. */
+/* Replacing, ending and awaiting processes; process groups and sessions. */
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
@@ -8,79 +8,6 @@
 #include <unistd.h>
 
 #include "../proc/proc.h"
-
-#define THREAD_FLAGS (CLONE_VM | CLONE_FS | CLONE_FILES | CLONE_SIGHAND | CLONE_THREAD)
-#define COMMON_FLAGS                                                                                                   \
-    (CLONE_EXIT_SIGNAL | CLONE_SYSVSEM | CLONE_SETTLS | CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_DETACHED |  \
-     CLONE_UNTRACED | CLONE_CHILD_SETTID)
-#define LINUX_SIGCHLD 17
-
-/* ---- creating ---- */
-
-static pid_t fork_locked(void)
-{
-    runtime_lock();
-    const pid_t pid = fork();
-    runtime_unlock();
-    if (pid == 0)
-        vfork_forget();
-    return pid;
-}
-
-static long create_process(const struct clone_request *request)
-{
-    const struct guest_state state = *task.guest; /* fork does not copy the IPC buffer */
-    const pid_t pid = request->flags & CLONE_VFORK ? fork_and_wait(request->flags & CLONE_VM) : fork_locked();
-    if (pid > 0 && (request->flags & CLONE_PARENT_SETTID))
-        *request->parent_id = pid;
-    if (pid != 0)
-        return result(pid);
-    *task.guest = state;
-    task_forked();
-    sigio_forked();
-    task_apply(request);
-    return 0;
-}
-
-/* It first tries whether a descriptor is free, so that no child is left behind for lack of one. */
-static long create_with_pidfd(const struct clone_request *request)
-{
-    if (request->flags & (CLONE_PARENT_SETTID | CLONE_DETACHED))
-        return -EINVAL;
-    int *fd = OUT(request->parent_id);
-    const int trial = pidfd_open(getpid(), 0);
-    if (trial < 0)
-        return -errno;
-    close(trial);
-    const long pid = create_process(request);
-    if (pid > 0)
-        *fd = pidfd_open((pid_t)pid, 0);
-    return pid;
-}
-
-LINUX_CALL(clone, uint64_t flags, uint64_t stack, pid_t *parent_id, pid_t *child_id, uint64_t tls)
-{
-    const struct clone_request request = {flags, stack, tls, parent_id, child_id};
-    const uint64_t kind = (uint32_t)flags & ~(uint64_t)COMMON_FLAGS;
-    if (flags & CLONE_PARENT_SETTID)
-        OUT(parent_id);
-    if (kind == THREAD_FLAGS)
-        return task_create(&request);
-    const uint64_t way = kind & ~(uint64_t)CLONE_PIDFD;
-    if ((way == 0 || (way & ~(uint64_t)CLONE_VM) == CLONE_VFORK) && (flags & CLONE_EXIT_SIGNAL) == LINUX_SIGCHLD)
-        return flags & CLONE_PIDFD ? create_with_pidfd(&request) : create_process(&request);
-    return unsupported(EINVAL, "flags", flags);
-}
-
-LINUX_CALL(fork, void)
-{
-    return create_process(&(struct clone_request){0});
-}
-
-LINUX_CALL(vfork, void)
-{
-    return create_process(&(struct clone_request){.flags = CLONE_VM | CLONE_VFORK});
-}
 
 /* ---- exec and exit ---- */
 
@@ -184,7 +111,13 @@ static int wait_options(unsigned flags)
     static const struct flag_pair pairs[] = {
         {1, WNOHANG},         {2, WUNTRACED},       {4, WEXITED},   {8, WCONTINUED},
         {0x1000000, WNOWAIT}, {OWN_THREAD_ONLY, 0}, {ALL_KINDS, 0}, {0}};
-    return flags_from_linux(pairs, flags);
+    const unsigned only_clones = 0x80000000; /* children that end with another signal than SIGCHLD */
+    const int options = flags_from_linux(pairs, flags & ~only_clones);
+    if ((flags & (only_clones | ALL_KINDS)) == only_clones)
+        call_fail(ECHILD);
+    if ((flags & OWN_THREAD_ONLY) && tasks->next)
+        unsupported(0, "ignored flag", OWN_THREAD_ONLY);
+    return options;
 }
 
 static int status_to_linux(int status)
@@ -257,7 +190,7 @@ LINUX_CALL(getpgrp, void)
 
 LINUX_CALL(getpgid, pid_t pid)
 {
-    return result(getpgid(pid));
+    return result(getpgid((pid_t)process_of_thread(pid)));
 }
 
 LINUX_CALL(setpgid, pid_t pid, pid_t group)
@@ -267,7 +200,7 @@ LINUX_CALL(setpgid, pid_t pid, pid_t group)
 
 LINUX_CALL(getsid, pid_t pid)
 {
-    return result(getsid(pid));
+    return result(getsid((pid_t)process_of_thread(pid)));
 }
 
 LINUX_CALL(setsid, void)

@@ -4,6 +4,7 @@
 #include <os/sync.h>
 #include <os/syscall.h>
 #include <os/thread.h>
+#include <shoal/process_state.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -38,6 +39,7 @@ static void begin(const char *name)
 {
     signal_control_of(os_ipc_buffer())->held = 1;
     pointers_begin_thread();
+    task.ipc = os_ipc_buffer();
     task.guest = guest_state_of(os_ipc_buffer());
     task.id = (pid_t)shoal_thread_id();
     task.thread = os_self()->handle;
@@ -61,6 +63,7 @@ void task_forked(void)
     task.next = NULL;
     task.id = (pid_t)shoal_thread_id();
     task.clear_id = NULL;
+    task.policy &= ~POLICY_RESET_ON_FORK;
 }
 
 void task_apply(const struct clone_request *request)
@@ -92,7 +95,7 @@ static void thread_main(void *argument)
     if (os_control(creator->thread, OP_THREAD_CPUS, (uint64_t)&affinity, false, 0, 0).err == E_OK)
         os_control(os_self()->handle, OP_THREAD_CPUS, (uint64_t)&affinity, true, 0, 0);
     begin(creator->name);
-    task.policy = creator->policy;
+    task.policy = creator->policy & ~POLICY_RESET_ON_FORK;
     task.guest->registers = creator->guest->registers;
     memcpy(task.xmm, creator->xmm, sizeof task.xmm);
     __asm__ volatile("ldmxcsr %0; fldcw %1" : : "m"(birth->mxcsr), "m"(birth->x87_control));
@@ -152,7 +155,7 @@ LINUX_CALL(set_tid_address, uint32_t *address)
 
 LINUX_CALL(arch_prctl, unsigned operation, uint64_t address)
 {
-    enum { SET_FS = 0x1002, GET_FS = 0x1003, CET_STATUS = 0x3001 };
+    enum { SET_FS = 0x1002, GET_FS = 0x1003, GET_GS = 0x1004, GET_CPUID = 0x1011, CET_STATUS = 0x3001 };
     switch (operation) {
     case SET_FS:
         if (address >= USER_END)
@@ -162,6 +165,11 @@ LINUX_CALL(arch_prctl, unsigned operation, uint64_t address)
     case GET_FS:
         *OUT((uint64_t *)address) = task.guest->registers.fs_base;
         return 0;
+    case GET_GS:
+        *OUT((uint64_t *)address) = 0;
+        return 0;
+    case GET_CPUID: /* the instruction is enabled */
+        return 1;
     case CET_STATUS: /* asked by every program of some distributions */
         return -EINVAL;
     default:

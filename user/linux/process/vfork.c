@@ -38,7 +38,7 @@ void vfork_forget(void)
 void vfork_child_exits(void)
 {
     uint32_t written;
-    if (to_parent && can_read(window, window_bytes))
+    if (to_parent && window_bytes && can_read(window, window_bytes))
         (void)file_write(to_parent, DEADLINE_NEVER, FILE_OFFSET_OWN, window, window_bytes, &written);
 }
 
@@ -77,7 +77,7 @@ pid_t fork_and_wait(bool lends)
         vfork_forget();
         to_parent = writer;
         window = stack;
-        window_bytes = bytes;
+        window_bytes = lends ? bytes : 0;
     } else {
         os_handle_close(writer);
     }

@@ -56,10 +56,9 @@ static uint32_t vector_bytes(void)
     return b;
 }
 
-/* Saves the guest's registers, and leaves it the ones that a handler starts with. */
 static void vectors_save(struct vectors *to)
 {
-    static const uint32_t mxcsr = MXCSR_DEFAULT, end = XSAVE_END_MAGIC;
+    static const uint32_t end = XSAVE_END_MAGIC;
     if (xsave_components) {
         memset(&to->magic, 0, offsetof(struct vectors, extended) - offsetof(struct vectors, magic));
         __asm__ volatile("xsave64 (%0)" : : "r"(to), "a"(xsave_components), "d"(0) : "memory");
@@ -73,19 +72,17 @@ static void vectors_save(struct vectors *to)
     }
     to->magic = xsave_components ? XSAVE_MAGIC : 0;
     memcpy(to->xmm, task.xmm, sizeof task.xmm);
-    __asm__ volatile("fninit; ldmxcsr %0" : : "m"(mxcsr));
 }
 
 /* The guest may have changed the area, and the processor faults on reserved bits. */
 static bool vectors_load(const struct vectors *from)
 {
     _Alignas(64) struct vectors copy;
-    if (!can_read(from, LEGACY_BYTES))
+    if (!probe_copy(&copy, from, LEGACY_BYTES))
         return false;
-    const uint32_t bytes = from->magic == XSAVE_MAGIC ? vector_bytes() : LEGACY_BYTES;
-    if (!can_read(from, bytes))
+    const uint32_t bytes = copy.magic == XSAVE_MAGIC ? vector_bytes() : LEGACY_BYTES;
+    if (bytes > LEGACY_BYTES && !probe_copy(&copy.present, &from->present, bytes - LEGACY_BYTES))
         return false;
-    memcpy(&copy, from, bytes);
     copy.mxcsr &= 0xffff;
     if (bytes > LEGACY_BYTES) {
         copy.present &= xsave_components;
@@ -179,10 +176,9 @@ static void context_save(struct context *to, const struct thread_registers *from
                            .vectors = vectors,
                            .mask = mask};
     FOR_EACH_REGISTER(COPY)
-    vectors_save(vectors);
 }
 
-/* False: the stack has no room for the frame. */
+/* False: the stack has no room for the frame. Another thread can protect the stack at any time. */
 static bool enter_handler(int number, const struct linux_action *action, const struct linux_siginfo *info)
 {
     struct thread_registers *r = &task.guest->registers;
@@ -192,14 +188,20 @@ static bool enter_handler(int number, const struct linux_action *action, const s
     const uint64_t top = switches ? alternate->low + alternate->bytes : r->rsp - RED_ZONE_BYTES;
     const uint64_t vectors = (top - vector_bytes() - sizeof(uint32_t)) & ~63ull;
     const uint64_t at = ((vectors - sizeof(struct frame)) & ~15ull) - sizeof(uint64_t); /* as after a call */
-    struct frame *frame = (struct frame *)at;
-    if (((nested || switches) && at <= alternate->low) || !can_write(frame, top - at))
+    static const uint32_t mxcsr = MXCSR_DEFAULT;
+    _Alignas(64) uint8_t saved[sizeof(struct vectors) + sizeof(uint32_t)];
+    struct frame *frame = (struct frame *)at, draft;
+    draft.return_address = action->restorer;
+    draft.info = *info;
+    context_save(&draft.context, r, (struct vectors *)vectors);
+    vectors_save((struct vectors *)saved);
+    if (((nested || switches) && at <= alternate->low) ||
+        !probe_copy((void *)vectors, saved, vector_bytes() + sizeof(uint32_t)) ||
+        !probe_copy(frame, &draft, sizeof draft))
         return false;
     if (tracing)
         trace_note("signal %d, code %d", info->number, info->code);
-    frame->return_address = action->restorer;
-    frame->info = *info;
-    context_save(&frame->context, r, (struct vectors *)vectors);
+    __asm__ volatile("fninit; ldmxcsr %0" : : "m"(mxcsr));
     if (alternate->flags & SS_AUTODISARM)
         task.alternate_stack = (struct alternate_stack){0};
     r->rip = action->handler;
@@ -259,9 +261,21 @@ void signals_deliver(int interrupted)
     task.mask_is_temporary = false;
 }
 
+/* The first exception that has occurred and is not masked. */
+static int float_code(bool of_x87)
+{
+    enum { DIVIDE = 3, OVERFLOW, UNDERFLOW, INEXACT, INVALID, EXCEPTIONS = 0x3f, MXCSR_MASK_SHIFT = 7 };
+    static const uint8_t codes[] = {INVALID, UNDERFLOW, DIVIDE, OVERFLOW, UNDERFLOW, INEXACT};
+    uint16_t status, control;
+    uint32_t mxcsr;
+    __asm__ volatile("fnstsw %0; fnstcw %1; stmxcsr %2" : "=m"(status), "=m"(control), "=m"(mxcsr));
+    const uint32_t raised = (of_x87 ? status & ~(uint32_t)control : mxcsr & ~(mxcsr >> MXCSR_MASK_SHIFT)) & EXCEPTIONS;
+    return raised ? codes[__builtin_ctz(raised)] : INVALID;
+}
+
 static struct linux_siginfo describe_fault(int number, const struct guest_state *g)
 {
-    enum { FIRST_CODE = 1, SECOND_CODE = 2, FPE_INVALID = 7, KERNEL = 0x80, VECTOR_DIVIDE = 0, VECTOR_PAGE = 14 };
+    enum { FIRST_CODE = 1, SECOND_CODE = 2, KERNEL = 0x80, VECTOR_DIVIDE = 0, VECTOR_PAGE = 14, VECTOR_X87 = 16 };
     struct linux_siginfo info = {.number = signal_to_linux(number), .code = KERNEL};
     if (g->fault_vector == VECTOR_PAGE) { /* SEGV_MAPERR; SEGV_ACCERR or BUS_ADRERR */
         const bool mapped =
@@ -272,7 +286,7 @@ static struct linux_siginfo describe_fault(int number, const struct guest_state 
         info.code = SECOND_CODE;
         info.address = g->registers.rip;
     } else if (number == SIGFPE) { /* FPE_INTDIV */
-        info.code = g->fault_vector == VECTOR_DIVIDE ? FIRST_CODE : FPE_INVALID;
+        info.code = g->fault_vector == VECTOR_DIVIDE ? FIRST_CODE : float_code(g->fault_vector == VECTOR_X87);
         info.address = g->registers.rip;
     } else if (number == SIGBUS) { /* BUS_ADRALN */
         info.code = FIRST_CODE;
@@ -295,8 +309,8 @@ void signals_deliver_fault(void)
 LINUX_CALL(rt_sigreturn, void)
 {
     struct thread_registers *to = &task.guest->registers;
-    const struct context *from = (const struct context *)to->rsp; /* the handler has popped the return address */
-    if (!can_read(from, sizeof *from) || (from->vectors && !vectors_load(from->vectors)))
+    struct context context, *from = &context; /* the handler has popped the return address */
+    if (!probe_copy(from, (void *)to->rsp, sizeof *from) || (from->vectors && !vectors_load(from->vectors)))
         signal_die(SIGSEGV);
     FOR_EACH_REGISTER(COPY)
     (void)set_alternate_stack(from->stack, to->rsp);

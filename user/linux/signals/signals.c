@@ -5,6 +5,7 @@
 #include <os/thread.h>
 #include <shoal/core.h>
 #include <signal.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "../linux.h"
@@ -13,6 +14,10 @@
 #define NOT_FATAL                                                                                                      \
     (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) | SIGNAL_BIT(SIGCONT) |                           \
      SIGNAL_BIT(SIGNAL_CANCEL) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
+
+#define KNOWN_FLAGS                                                                                                    \
+    (LINUX_SA_NOCLDSTOP | LINUX_SA_NOCLDWAIT | LINUX_SA_SIGINFO | LINUX_SA_RESTORER | LINUX_SA_ONSTACK |               \
+     LINUX_SA_RESTART | LINUX_SA_NODEFER | LINUX_SA_RESETHAND)
 
 enum { LINUX_SIG_DFL = 0, LINUX_SIG_IGN = 1 };
 enum { LINUX_SIG_BLOCK = 0, LINUX_SIG_UNBLOCK = 1, LINUX_SIG_SETMASK = 2 };
@@ -86,6 +91,13 @@ void signals_begin(void)
             set_action(number, &actions[number]);
 }
 
+void signals_clear_handlers(void)
+{
+    for (int number = 1; number < SIGNAL_COUNT; number++)
+        if (actions[number].handler > LINUX_SIG_IGN)
+            set_action(number, &(struct linux_action){0});
+}
+
 void signal_trace_fatal(int number, const struct linux_action *action, const struct linux_siginfo *info)
 {
     if (!is_caught_for_trace(number, action))
@@ -111,6 +123,7 @@ LINUX_CALL(rt_sigaction, int signal, const struct linux_action *action, struct l
         return -EINVAL;
     struct linux_action wanted = action ? *IN(action) : (struct linux_action){0};
     wanted.mask &= ~signal_set_to_linux(UNBLOCKABLE);
+    wanted.flags &= KNOWN_FLAGS; /* a program finds out by reading them back */
     before = OUT_OPTIONAL(before);
     runtime_lock();
     if (before)
@@ -169,9 +182,10 @@ LINUX_CALL(rt_sigprocmask, int how, const uint64_t *change, uint64_t *before, si
 
 LINUX_CALL(rt_sigpending, uint64_t *set, size_t set_bytes)
 {
-    if (set_bytes != sizeof *set)
+    const uint64_t pending = signal_set_to_linux(shoal_signals_pending());
+    if (set_bytes > sizeof *set)
         return -EINVAL;
-    *OUT(set) = signal_set_to_linux(shoal_signals_pending());
+    memcpy(writable(set, set_bytes), &pending, set_bytes);
     return 0;
 }
 
@@ -220,7 +234,7 @@ static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
     if (process <= 0 || id <= 0 || (number && !is_signal(number)))
         return -EINVAL;
     if (process != getpid()) /* only the first thread of another process has an id that leads to it */
-        return process == id ? result(shoal_signal_send(id, number, SIGNAL_DETAIL(getpid(), 0))) : -ESRCH;
+        return process == id ? result(shoal_signal_send(id, number, detail)) : -ESRCH;
     runtime_lock();
     const struct task *target = task_find(id);
     long outcome = 0;
@@ -234,6 +248,8 @@ static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
 
 static long send_to_processes(pid_t which, int signal, uint64_t detail)
 {
+    if (which > 0 && which != getpid() && !process_of_thread(which))
+        which = getpid();
     return result(shoal_signal_send(which, signal_from_linux(signal), detail));
 }
 
@@ -244,7 +260,8 @@ LINUX_CALL(kill, pid_t pid, int signal)
 
 LINUX_CALL(tgkill, pid_t pid, pid_t thread, int signal)
 {
-    return send_to_thread(pid, thread, signal, signal_own_detail(-LINUX_SI_TKILL, 0));
+    return send_to_thread(pid, thread, signal,
+                          pid == getpid() ? signal_own_detail(-LINUX_SI_TKILL, 0) : SIGNAL_DETAIL(getpid(), 0));
 }
 
 LINUX_CALL(tkill, pid_t thread, int signal)

@@ -1,5 +1,5 @@
 /* Process groups, sessions, controlling terminals and sending signals. */
-#include "process.h"
+#include "nominal_ids.h"
 
 #include <os/syscall.h>
 
@@ -44,6 +44,12 @@ bool caller_may_signal(const struct request *r, const struct child *c)
     return caller_may_disturb(r, c) && (!child_is_service(c) || (sender && same_session(sender, c)));
 }
 
+static bool may_send(const struct request *r, const struct child *c, uint32_t number)
+{
+    return caller_may_signal(r, c) &&
+           (ids_allow_signal(r, c) || (number == SIGNAL_CONT && same_session(child_calling(r), c)));
+}
+
 static err_t absent(uint32_t pid)
 {
     return PID_NODE(pid) && PID_NODE(pid) != own_node() ? E_NODE_BOUND : E_NOT_FOUND;
@@ -56,7 +62,7 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
         err_t err = absent((uint32_t)in->which);
         return err == E_NOT_FOUND && PID_SERIAL(in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
     }
-    if (!caller_may_signal(r, c))
+    if (!may_send(r, c, in->number))
         return E_ACCESS;
     /* sigqueue reports a full queue, and kill does not. */
     return deliver(c, in->number, in->detail) == E_AGAIN && in->detail & SIGNAL_QUEUED ? E_AGAIN : E_OK;
@@ -70,16 +76,21 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
         return E_INVALID;
     if (in->which > 0)
         return signal_one(r, in);
-    uint32_t group = in->which ? (uint32_t)-in->which : sender->group, sent = 0;
+    uint32_t group = in->which ? (uint32_t)-in->which : sender->group;
+    err_t outcome = absent(group);
     for_each_child(c)
     {
         bool meant = in->which == -1 ? c != sender && !child_is_service(c) : child_is_in_group(c, group, sender);
-        if (!meant || !child_is_wanted(c) || !caller_may_signal(r, c))
+        if (!meant || !child_is_wanted(c))
             continue;
-        child_signal(c, in->number, in->detail);
-        sent++;
+        if (may_send(r, c, in->number)) {
+            child_signal(c, in->number, in->detail);
+            outcome = E_OK;
+        } else if (outcome == E_NOT_FOUND && in->which != -1) {
+            outcome = E_ACCESS;
+        }
     }
-    return sent ? E_OK : absent(group);
+    return outcome;
 }
 
 /* A tree ends with its root, and a session with a leader that is a service or has a terminal. setsid and nohup

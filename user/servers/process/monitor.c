@@ -1,6 +1,6 @@
 /* What monitors learn of this node's processes (abi/monitor.h). Everybody sees what process.list shows, and figures.
  * Only a caller that may signal a process sees its arguments and other parts. */
-#include "process.h"
+#include "nominal_ids.h"
 
 #include <abi/terminal.h>
 #include <os/process_read.h>
@@ -60,7 +60,7 @@ bool child_read(const struct child *c, uint64_t address, void *to, uint64_t byte
     return os_process_read(c->process, address, to, bytes);
 }
 
-static bool find_part(const struct child *c, enum process_part part, struct process_span *span_out)
+bool child_find_part(const struct child *c, enum process_part part, struct process_span *span_out)
 {
     struct process_parts parts;
     struct startup startup;
@@ -85,7 +85,7 @@ err_t serve_part(struct request *r, const struct process_part_in *in, struct pro
         return in->pid < PROCESS_SERIAL_FIRST ? E_NOT_SUPPORTED : E_NOT_FOUND;
     if (!caller_may_signal(r, c))
         return E_ACCESS;
-    if (!find_part(c, in->part, &span))
+    if (!child_find_part(c, in->part, &span))
         return E_NOT_SUPPORTED;
     const uint64_t left = in->offset < span.bytes && in->offset < STARTUP_ARGUMENTS_MAX ? span.bytes - in->offset : 0;
     const uint32_t bytes = left < sizeof data ? (uint32_t)left : sizeof data;
@@ -99,14 +99,12 @@ err_t serve_part(struct request *r, const struct process_part_in *in, struct pro
 /* A process chooses its ids, so others see them only if it has the admin role. */
 static void describe_ids(const struct request *r, const struct child *c, struct process_details *d)
 {
-    struct process_span span;
-    struct shown_ids ids[2];
+    struct chosen_ids ids;
     d->owner = c->user;
     d->user = d->user_group = (struct shown_ids){c->user, c->user, c->user};
-    if ((c->user == OWNER_ADMIN || c->user == caller_user(r)) && find_part(c, PART_IDS, &span) &&
-        child_read(c, span.address, ids, sizeof ids)) {
-        d->user = ids[0];
-        d->user_group = ids[1];
+    if ((c->user == OWNER_ADMIN || c->user == caller_user(r)) && child_ids(c, &ids)) {
+        d->user = ids.user;
+        d->user_group = ids.group;
     }
 }
 

@@ -1,5 +1,5 @@
 /* getpriority and setpriority. The kernel keeps the value, which can only rise. */
-#include "process.h"
+#include "nominal_ids.h"
 
 #include <os/syscall.h>
 
@@ -9,12 +9,12 @@ static bool is_selected(const struct request *r, const struct child *c, const st
 {
     if (in->kind == BY_PID)
         return child_pid_for(c, child_calling(r)) == in->who;
-    return in->kind == BY_GROUP ? child_is_in_group(c, in->who, child_calling(r)) : c->user == in->who;
+    return in->kind == BY_GROUP ? child_is_in_group(c, in->who, child_calling(r)) : child_real_user(c) == in->who;
 }
 
 static err_t raise_nice(const struct request *r, const struct child *c, uint32_t from, uint32_t to)
 {
-    if (!caller_may_signal(r, c))
+    if (!caller_may_signal(r, c) || !ids_allow_scheduling(r, c))
         return E_NOT_PERMITTED;
     return to < from ? E_ACCESS : os_control(c->process, OP_PROCESS_NICE, to, 0, 0, 0).err;
 }

@@ -1,5 +1,5 @@
 /* The machine's topology, and the CPU affinity of other processes. */
-#include "process.h"
+#include "nominal_ids.h"
 
 #include <abi/topology.h>
 #include <os/startup.h>
@@ -17,7 +17,7 @@ static err_t set_affinity(const struct request *r, const struct child *c, const 
 {
     if (in->wanted_length != sizeof(struct cpu_mask))
         return E_INVALID;
-    if (!caller_may_signal(r, c))
+    if (!caller_may_signal(r, c) || !ids_allow_scheduling(r, c))
         return E_NOT_PERMITTED;
     const err_t err = os_control(c->process, OP_PROCESS_CPUS, in->thread, (uint64_t)in->wanted, true, 0).err;
     return err == E_RANGE ? E_INVALID : err;

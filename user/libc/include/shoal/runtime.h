@@ -66,9 +66,6 @@ int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t t
 /* What this process inherited, and passes on to the programs that it starts. */
 struct inherited_user *shoal_inherited_user(void);
 struct inherited_more *shoal_inherited_more(void);
-/* A process that is root can then change its groups also after it has dropped its user id, until exec. */
-void shoal_keep_group_rights(bool on);
-bool shoal_may_set_groups(void);
 /* Where the library keeps these, for PROCESS_PARTS_VA. */
 struct process_span shoal_limits_span(void);
 struct process_span shoal_directory_span(void);
@@ -80,6 +77,8 @@ struct rusage;
 int shoal_waitid(int type, id_t id, siginfo_t *info, int options, struct rusage *usage);
 int shoal_wait_pidfd(int fd, siginfo_t *info, int options, struct rusage *usage);
 handle_t shoal_process_server(void);
+/* Of a System V set, whatever its mode. */
+int shoal_semaphore_count(int id);
 /* Reads and checks the headers of an open Linux program. */
 int shoal_linux_program(int fd, struct elf_linux *out);
 

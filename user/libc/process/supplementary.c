@@ -1,0 +1,91 @@
+/* Supplementary groups. */
+#include <grp.h>
+#include <shoal/runtime.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "ids.h"
+#include "process.h"
+
+/* Under libc_lock. */
+static const gid_t *groups;
+static uint32_t group_count;
+static gid_t *allocated;
+
+void groups_start(const gid_t *inherited, uint32_t count)
+{
+    groups = inherited;
+    group_count = count;
+}
+
+bool ids_in_group(gid_t group)
+{
+    bool is_member = group == ids_file_group();
+    libc_lock();
+    for (uint32_t i = 0; !is_member && i < group_count; i++)
+        is_member = groups[i] == group;
+    libc_unlock();
+    return is_member;
+}
+
+int getgroups(int capacity, gid_t to[])
+{
+    if (!shoal_inherited_user()->group_count)
+        return capacity < 0 ? libc_fail(EINVAL) : 0;
+    libc_lock();
+    const int count = (int)group_count;
+    if (capacity >= count)
+        memcpy(to, groups, group_count * sizeof *to);
+    libc_unlock();
+    return capacity && capacity < count ? libc_fail(EINVAL) : count;
+}
+
+static int compare(const void *a, const void *b)
+{
+    return (*(const gid_t *)a > *(const gid_t *)b) - (*(const gid_t *)a < *(const gid_t *)b);
+}
+
+/* An account can keep no groups, or its own. */
+static bool may_set(int count, const gid_t *wanted)
+{
+    if (shoal_capable(CAP_SETGID))
+        return true;
+    return !ids_are_changed() && (count == 1 ? wanted[0] == getgid() : !count && !group_count);
+}
+
+int groups_replace(int count, const gid_t *wanted)
+{
+    struct inherited_user *own = shoal_inherited_user();
+    if (count < 0 || count > SHOAL_GROUPS_MAX)
+        return libc_fail(EINVAL);
+    for (int i = 0; i < count; i++)
+        if (wanted[i] == (gid_t)-1)
+            return libc_fail(EINVAL);
+    const size_t bytes = (size_t)count * sizeof *wanted;
+    gid_t *sorted = libc_malloc(bytes + sizeof *wanted);
+    if (!sorted)
+        return libc_fail(ENOMEM);
+    if (count)
+        qsort(memcpy(sorted, wanted, bytes), (size_t)count, sizeof *sorted, compare);
+    libc_lock();
+    gid_t *before = allocated;
+    groups = allocated = sorted;
+    group_count = (uint32_t)count;
+    own->group_count = MIN(group_count, sizeof own->groups / sizeof *own->groups);
+    memcpy(own->groups, sorted, own->group_count * sizeof *sorted);
+    libc_unlock();
+    libc_free(before);
+    return 0;
+}
+
+int setgroups(int count, const gid_t *wanted)
+{
+    return may_set(count, wanted) ? groups_replace(count, wanted) : libc_fail(EPERM);
+}
+
+int initgroups(const char *name, gid_t group)
+{
+    return setgroups(1, &group);
+}

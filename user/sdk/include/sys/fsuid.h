@@ -1,0 +1,4 @@
+/* setfsuid and setfsgid. */
+#pragma once
+
+#include <shoal/process_calls.h>

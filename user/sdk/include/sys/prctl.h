@@ -1,0 +1,4 @@
+/* prctl. */
+#pragma once
+
+#include <shoal/process_calls.h>

@@ -1,0 +1,4 @@
+/* sysinfo. */
+#pragma once
+
+#include <shoal/process_calls.h>
