@@ -44,6 +44,8 @@ struct open_file {
     struct epoll *epoll;                 /* if it is an epoll instance */
     struct pipe_end pipe, socket_output; /* `pipe` also has a socket's input */
     struct viewer viewer;
+    uint32_t protocol;               /* of a socket, plus 1; 0: not asked yet */
+    struct partial_datagram *unsent; /* what MSG_MORE has held back */
 };
 
 void fd_start(void);
@@ -52,7 +54,9 @@ int fd_end(void);
 bool fd_available(void);
 /* A held reference, to be given back with file_release; NULL with errno EBADF. */
 struct open_file *file_of(int fd);
-/* The same, but a read-ahead goes on. */
+/* The same, but O_PATH gives EBADF too. */
+struct open_file *file_for_io(int fd);
+/* As file_of, but a read-ahead goes on. */
 struct open_file *file_for_reading(int fd);
 void file_release(struct open_file *file);
 /* A descriptor for a new open file, at least `lowest`; takes the handle over, also on failure (-1 and errno). */

@@ -1,9 +1,11 @@
 /* The loop of every thread: run the guest, then handle its system call, signal or fault. */
 #include <os/syscall.h>
 #include <os/thread.h>
+#include <shoal/runtime_files.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "linux.h"
 
@@ -57,9 +59,18 @@ long unsupported(int error, const char *what, unsigned long value)
     return -error;
 }
 
+/* Linux looks at a call's descriptor before its other arguments. Some calls take -1 for none. */
+static bool has_bad_descriptor(void)
+{
+    static const char first[] = "int fd,";
+    const struct call *call = call_of(task.call_number);
+    const int fd = (int)task.guest->registers.rdi;
+    return call && strncmp(call->parameters, first, sizeof first - 1) == 0 && fd >= 0 && !shoal_fd_allows(fd, F_OK);
+}
+
 _Noreturn void call_fail(int error)
 {
-    longjmp(task.call_failed, error);
+    longjmp(task.call_failed, has_bad_descriptor() ? EBADF : error);
 }
 
 void call_restart(void)

@@ -46,6 +46,7 @@ def image_of(cluster, packages):
     ("bash etcd.sh", (*SHELL, "etcd-client", "etcd-server")),
     ("bash nginx.sh", (*SHELL, "nginx")),
     ("bash postgresql.sh", (*SHELL, "postgresql")),
+    ("bash dropped_ids.sh", (*SHELL, "postgresql")),
     ("node server.js", (*SHELL, "nodejs")),
     ("java Work.java", (*SHELL, "default-jdk-headless")),
 ], ids=lambda value: value.split()[1] if isinstance(value, str) else "image")

@@ -1,11 +1,14 @@
 /* Reading and setting file attributes, and the capacity of file systems. */
+#define _GNU_SOURCE
 #include <abi/devices.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/syscall.h>
+#include <shoal/runtime_files.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
@@ -13,8 +16,7 @@
 #include <unistd.h>
 #include <utime.h>
 
-#include "files.h"
-#include "process/ids.h"
+#include "permissions.h"
 
 #define NS_PER_S 1000000000
 
@@ -46,8 +48,8 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
                       .st_mtim = timespec_of(a->modified_ns),
                       .st_ctim = timespec_of(a->changed_ns)};
     if (ids_are_changed()) {
-        status->st_uid = ids_shown(a->user, geteuid());
-        status->st_gid = ids_shown(a->group, getegid());
+        status->st_uid = ids_shown(a->user, ids_file_user());
+        status->st_gid = ids_shown(a->group, ids_file_group());
     }
     if (S_ISCHR(status->st_mode))
         status->st_rdev = makedev(DEVICE_MAJOR(device_of_inode(a->inode)), DEVICE_MINOR(device_of_inode(a->inode)));
@@ -55,34 +57,61 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
 }
 
 /* Opening /dev/ptmx would create a terminal, and /dev/tty exists even for a process that has none. */
-static int terminal_status(const char *path, struct stat *status)
+static int terminal_attributes(const char *path, struct file_attributes *a)
 {
     const uint64_t inode = DEVICE_INODES + (strcmp(path, "/dev/ptmx") == 0 ? DEVICE_PTY_MASTER : DEVICE_CONTROLLING);
+    *a = (struct file_attributes){.kind = FILE_TERMINAL, .mode = 0666, .links = 1, .inode = inode};
     if (strncmp(path, "/dev/pts/", 9) != 0)
-        return fill_status(status,
-                           &(struct file_attributes){.kind = FILE_TERMINAL, .mode = 0666, .links = 1, .inode = inode});
+        return 0;
     int fd = tty_open(path, O_RDWR | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
         return -1;
-    int result = fstat(fd, status);
+    const err_t err = attributes_get(PATH_OF_FD(fd), a);
     close(fd);
-    return result;
+    return libc_result(err);
+}
+
+#define PATH_FLAGS (AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH)
+
+static struct path_at path_with(int directory, const char *path, int flags)
+{
+    if (flags & AT_EMPTY_PATH && path && !*path)
+        return directory == AT_FDCWD ? (struct path_at){AT_FDCWD, ".", FINAL_TARGET} : PATH_OF_FD(directory);
+    return (struct path_at){directory, path, flags & AT_SYMLINK_NOFOLLOW ? FINAL_LINK : FINAL_TARGET};
+}
+
+err_t attributes_get(struct path_at path, struct file_attributes *attributes_out)
+{
+    if (path.text != path_of_fd)
+        return path_call_unchecked(path, path_send_attributes, attributes_out);
+    struct open_file *file = file_of(path.directory);
+    if (!file)
+        return E_BAD_HANDLE;
+    const err_t err = handle_attributes(file->handle, DEADLINE_NEVER, attributes_out);
+    file_release(file);
+    return err;
+}
+
+int attributes_at(int directory, const char *path, int flags, struct file_attributes *attributes_out)
+{
+    const int named = file_descriptor_named(path);
+    if (flags & ~PATH_FLAGS)
+        return libc_fail(EINVAL);
+    if (named >= 0) {
+        const err_t err = attributes_get(PATH_OF_FD(named), attributes_out);
+        return libc_result(err == E_BAD_HANDLE ? E_NO_ENTRY : err);
+    }
+    if (path && tty_is_path(path))
+        return terminal_attributes(path, attributes_out);
+    if (path && !*path)
+        return libc_result(attributes_get(path_with(directory, path, flags), attributes_out));
+    return libc_result(path_attributes(directory, path, !(flags & AT_SYMLINK_NOFOLLOW), attributes_out));
 }
 
 int fstatat(int directory, const char *restrict path, struct stat *restrict status, int flags)
 {
     struct file_attributes attributes;
-    int named = file_descriptor_named(path);
-    if (flags & ~AT_SYMLINK_NOFOLLOW)
-        return libc_fail(EINVAL);
-    if (named >= 0) {
-        if (fstat(named, status) == 0)
-            return 0;
-        return libc_fail(errno == EBADF ? ENOENT : errno);
-    }
-    if (path && tty_is_path(path))
-        return terminal_status(path, status);
-    return libc_result(path_attributes(directory, path, !flags, &attributes)) ? -1 : fill_status(status, &attributes);
+    return attributes_at(directory, path, flags, &attributes) ? -1 : fill_status(status, &attributes);
 }
 
 int stat(const char *restrict path, struct stat *restrict status)
@@ -129,51 +158,36 @@ int fstat(int fd, struct stat *status)
     return 0;
 }
 
-/* The only user is root, whom permission bits stop only from executing a file. */
-int faccessat(int directory, const char *path, int wanted, int flags)
-{
-    struct stat status;
-    if (wanted & ~(R_OK | W_OK | X_OK))
-        return libc_fail(EINVAL);
-    if (fstatat(directory, path, &status, flags & ~AT_EACCESS))
-        return -1;
-    if ((wanted & X_OK && !S_ISDIR(status.st_mode) && !(status.st_mode & 0111)) ||
-        (wanted & W_OK && status.st_dev == FILE_DEVICE_PROC && !(status.st_mode & S_IWUSR)) ||
-        ids_deny(status.st_uid, status.st_mode, wanted))
-        return libc_fail(EACCES);
-    return wanted & W_OK && status.st_dev == FILE_DEVICE_BUNDLE ? libc_fail(EROFS) : 0;
-}
-
-int access(const char *path, int wanted)
-{
-    return faccessat(AT_FDCWD, path, wanted, 0);
-}
-
 /* ---- modes, owners and times ---- */
 
-static int change_path(int directory, const char *path, int flags, struct file_change_in change)
+err_t attributes_set(struct path_at path, struct file_change_in c)
 {
-    if (flags & ~AT_SYMLINK_NOFOLLOW)
-        return libc_fail(EINVAL);
-    change.which |= flags ? CHANGE_LINK : 0;
-    return libc_result(
-        path_call((struct path_at){directory, path, flags ? FINAL_LINK : FINAL_TARGET}, path_send_change, &change));
-}
-
-static int change_file(int fd, struct file_change_in c)
-{
-    struct open_file *file = file_of(fd);
+    c.which |= path.final == FINAL_TARGET ? 0 : CHANGE_LINK;
+    if (path.text != path_of_fd)
+        return path_call_unchecked(path, path_send_change, &c);
+    struct open_file *file = file_of(path.directory);
     if (!file)
-        return -1;
+        return E_BAD_HANDLE;
     err_t err =
         file_change(file->handle, DEADLINE_NEVER, c.which, c.mode, c.user, c.group, c.accessed_ns, c.modified_ns);
     file_release(file);
-    return libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
+    return err == E_BAD_SYSCALL ? E_INVALID : err;
+}
+
+static int change_path(int directory, const char *path, int flags, bool is_touch, struct file_change_in change)
+{
+    const struct path_at at = path_with(directory, path, flags);
+    err_t err = flags & ~PATH_FLAGS ? E_INVALID : permissions_change(at, is_touch, &change);
+    if (!err)
+        err = attributes_set(at, change);
+    search_forget();
+    return libc_result(err);
 }
 
 int fchmodat(int directory, const char *path, mode_t mode, int flags)
 {
-    return change_path(directory, path, flags, (struct file_change_in){.which = CHANGE_MODE, .mode = mode & 07777});
+    return change_path(directory, path, flags, false,
+                       (struct file_change_in){.which = CHANGE_MODE, .mode = mode & 07777});
 }
 
 int chmod(const char *path, mode_t mode)
@@ -183,19 +197,25 @@ int chmod(const char *path, mode_t mode)
 
 int fchmod(int fd, mode_t mode)
 {
-    return change_file(fd, (struct file_change_in){.which = CHANGE_MODE, .mode = mode & 07777});
+    return shoal_fd_allows(fd, F_OK) ? fchmodat(fd, "", mode, AT_EMPTY_PATH) : libc_fail(EBADF);
 }
 
 static struct file_change_in new_owner(uid_t user, gid_t group)
 {
     uint32_t which = (user == (uid_t)-1 ? 0 : CHANGE_USER) | (group == (gid_t)-1 ? 0 : CHANGE_GROUP);
     return (struct file_change_in){
-        .which = which, .user = ids_stored(user, geteuid()), .group = ids_stored(group, getegid())};
+        .which = which, .user = ids_stored(user, ids_file_user()), .group = ids_stored(group, ids_file_group())};
 }
 
 int fchownat(int directory, const char *path, uid_t user, gid_t group, int flags)
 {
-    return ids_may_give(user, group) ? change_path(directory, path, flags, new_owner(user, group)) : libc_fail(EPERM);
+    struct file_change_in change = new_owner(user, group);
+    struct file_attributes file;
+    /* Even a call that changes no owner clears the set-id bits. */
+    if (!change.which && !attributes_get(path_with(directory, path, flags), &file) && file.kind != FILE_DIRECTORY &&
+        file.mode & (S_ISUID | S_ISGID))
+        change = (struct file_change_in){.which = CHANGE_GROUP, .group = file.group};
+    return change_path(directory, path, flags, false, change);
 }
 
 int chown(const char *path, uid_t user, gid_t group)
@@ -210,17 +230,17 @@ int lchown(const char *path, uid_t user, gid_t group)
 
 int fchown(int fd, uid_t user, gid_t group)
 {
-    return ids_may_give(user, group) ? change_file(fd, new_owner(user, group)) : libc_fail(EPERM);
+    return shoal_fd_allows(fd, F_OK) ? fchownat(fd, "", user, group, AT_EMPTY_PATH) : libc_fail(EBADF);
 }
 
-/* False if the time is invalid or outside the years 1678 to 2262. */
+/* False if the time is invalid. One outside the years 1678 to 2262 becomes the nearest that can be stored. */
 static bool store_time(const struct timespec *time, uint64_t *ns)
 {
     if (time->tv_nsec == UTIME_NOW || time->tv_nsec == UTIME_OMIT)
         return true;
-    *ns = (uint64_t)time->tv_sec * NS_PER_S + (uint64_t)time->tv_nsec;
-    return time->tv_nsec >= 0 && time->tv_nsec < NS_PER_S && time->tv_sec < INT64_MAX / NS_PER_S &&
-           time->tv_sec > INT64_MIN / NS_PER_S;
+    const int64_t most = INT64_MAX / NS_PER_S - 1;
+    *ns = (uint64_t)MAX(MIN(time->tv_sec, most), -most) * NS_PER_S + (uint64_t)time->tv_nsec;
+    return time->tv_nsec >= 0 && time->tv_nsec < NS_PER_S;
 }
 
 static bool new_times(const struct timespec *times, struct file_change_in *change)
@@ -238,13 +258,15 @@ static bool new_times(const struct timespec *times, struct file_change_in *chang
 int utimensat(int directory, const char *path, const struct timespec times[2], int flags)
 {
     struct file_change_in change;
-    return new_times(times, &change) ? change_path(directory, path, flags, change) : libc_fail(EINVAL);
+    const bool is_touch = !times || (times[0].tv_nsec == UTIME_NOW && times[1].tv_nsec == UTIME_NOW);
+    if (!new_times(times, &change))
+        return libc_fail(EINVAL);
+    return change.which ? change_path(directory, path, flags, is_touch, change) : 0;
 }
 
 int futimens(int fd, const struct timespec times[2])
 {
-    struct file_change_in change;
-    return new_times(times, &change) ? change_file(fd, change) : libc_fail(EINVAL);
+    return shoal_fd_allows(fd, F_OK) ? utimensat(fd, "", times, AT_EMPTY_PATH) : libc_fail(EBADF);
 }
 
 static const struct timespec *from_microseconds(const struct timeval *times, struct timespec converted[2])

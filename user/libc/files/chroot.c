@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "permissions.h"
 
 bool chroot_is_set; /* changes under libc_lock, as does the handle */
 
@@ -125,7 +125,9 @@ int shoal_change_root(const char *path)
     err_t err = path_call((struct path_at){AT_FDCWD, path, FINAL_TARGET}, path_send_open, &top);
     if (err)
         return libc_result(err);
-    err = geteuid() ? E_NOT_PERMITTED : outer_path(top.handle, DEADLINE_NEVER, name);
+    err = permissions_check((struct path_at){AT_FDCWD, path, FINAL_TARGET}, X_OK);
+    if (!err)
+        err = !shoal_capable(CAP_SYS_CHROOT) ? E_NOT_PERMITTED : outer_path(top.handle, DEADLINE_NEVER, name);
     if (!err && name[1])
         err = mount_check(top.handle);
     if (!err)

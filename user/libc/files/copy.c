@@ -1,25 +1,41 @@
-/* Moving data between two descriptors through a buffer: what Linux's sendfile, copy_file_range and splice do. Input
+/* Moving data between two descriptors through a buffer: sendfile, copy_file_range, splice and its kin. Input
  * that cannot be written is not consumed, wherever its source allows that. */
+#define _GNU_SOURCE
 #include <fcntl.h>
 #include <idl/file.h>
+#include <limits.h>
 #include <os/memory.h>
 #include <poll.h>
 #include <shoal/fd.h>
-#include <shoal/runtime.h>
+#include <shoal/files.h>
+#include <shoal/runtime_files.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "files.h"
 
-static bool allows(int fd, int access)
+#define COPY_BYTES_MAX 0x7ffff000u /* of one call, as on Linux */
+#define SPLICE_FLAGS   (SPLICE_F_MOVE | SPLICE_F_NONBLOCK | SPLICE_F_MORE | SPLICE_F_GIFT) /* all but one are hints */
+
+struct place {
+    int fd;
+    off_t *offset; /* is advanced; NULL: the file's own position */
+};
+
+static bool can_move(int from, int to)
 {
-    const int flags = fcntl(fd, F_GETFL);
-    return flags >= 0 && ((flags & O_ACCMODE) == access || (flags & O_ACCMODE) == O_RDWR);
+    return shoal_fd_allows(from, R_OK) && shoal_fd_allows(to, W_OK);
 }
 
-static ssize_t put(struct shoal_file_place to, const char *from, size_t bytes)
+static off_t position_of(struct place place)
+{
+    return place.offset ? *place.offset : lseek(place.fd, 0, SEEK_CUR);
+}
+
+static ssize_t put(struct place to, const char *from, size_t bytes)
 {
     const ssize_t written = to.offset ? pwrite(to.fd, from, bytes, *to.offset) : write(to.fd, from, bytes);
     if (to.offset && written > 0)
@@ -27,11 +43,9 @@ static ssize_t put(struct shoal_file_place to, const char *from, size_t bytes)
     return written;
 }
 
-ssize_t shoal_copy(struct shoal_file_place from, struct shoal_file_place to, size_t bytes)
+static ssize_t copy(struct place from, struct place to, size_t bytes)
 {
-    if (!allows(from.fd, O_RDONLY) || !allows(to.fd, O_WRONLY))
-        return libc_fail(EBADF);
-    const off_t start = from.offset ? *from.offset : lseek(from.fd, 0, SEEK_CUR);
+    const off_t start = position_of(from);
     if (start < 0)
         return from.offset || errno == ESPIPE ? libc_fail(EINVAL) : -1;
     const size_t capacity = MIN(bytes, IPC_LENT_MAX);
@@ -56,28 +70,62 @@ ssize_t shoal_copy(struct shoal_file_place from, struct shoal_file_place to, siz
     return (ssize_t)done;
 }
 
-/* ---- splice and tee ---- */
-
-int shoal_pipe_capacity(int fd, uint32_t wanted)
+/* A counter or a directory has no bytes to move, and a read of the first would wait. */
+static bool has_bytes(int fd)
 {
-    enum { USUAL_BYTES = 65536 }; /* of a server that cannot tell */
-    uint32_t capacity = USUAL_BYTES;
-    if (shoal_fd_kind(fd) != FILE_PIPE)
-        return libc_fail(EBADF);
-    const err_t err = file_capacity(shoal_fd_handle(fd), DEADLINE_NEVER, wanted, &capacity);
-    if (err == E_BAD_SYSCALL || err == E_NOT_SUPPORTED)
-        return wanted > USUAL_BYTES ? libc_fail(EPERM) : USUAL_BYTES;
-    if (err)
-        return libc_result(err == E_FULL ? E_NO_MEMORY : err);
-    return (int)capacity;
+    return shoal_fd_kind(fd) != FILE_COUNTER && shoal_fd_kind(fd) != FILE_DIRECTORY;
 }
+
+static bool is_same_file(const struct stat *a, const struct stat *b)
+{
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+ssize_t sendfile(int to, int from, off_t *offset, size_t bytes)
+{
+    if (!can_move(from, to))
+        return libc_fail(EBADF);
+    const uint32_t source = shoal_fd_kind(from), target = shoal_fd_kind(to);
+    if (offset && (source == FILE_PIPE || source == FILE_SOCKET))
+        return libc_fail(ESPIPE);
+    if ((ssize_t)bytes < 0 || source == FILE_DIRECTORY || source == FILE_COUNTER || target == FILE_COUNTER ||
+        (target == FILE_REGULAR && fcntl(to, F_GETFL) & O_APPEND))
+        return libc_fail(EINVAL);
+    return copy((struct place){from, offset}, (struct place){to, NULL}, MIN(bytes, COPY_BYTES_MAX));
+}
+
+ssize_t copy_file_range(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
+{
+    enum { BYTES_MAX = 16 << 20 }; /* a Linux program's signal handlers wait for the call */
+    const struct place in = {from, from_offset}, out = {to, to_offset};
+    struct stat source, target;
+    if (!shoal_fd_allows(from, F_OK) || !shoal_fd_allows(to, F_OK) || fstat(from, &source) || fstat(to, &target))
+        return -1;
+    if (flags || !S_ISREG(source.st_mode) || !S_ISREG(target.st_mode))
+        return libc_fail(S_ISDIR(source.st_mode) || S_ISDIR(target.st_mode) ? EISDIR : EINVAL);
+    if (!can_move(from, to) || fcntl(to, F_GETFL) & O_APPEND)
+        return libc_fail(EBADF);
+    const uint64_t in_at = (uint64_t)position_of(in), out_at = (uint64_t)position_of(out);
+    if (bytes > UINT64_MAX - MAX(in_at, out_at))
+        return libc_fail(EOVERFLOW);
+    if (out_at == INT64_MAX)
+        return libc_fail(EFBIG);
+    if (is_same_file(&source, &target)) {
+        bytes = MIN(bytes, MAX((uint64_t)source.st_size, in_at) - in_at);
+        if (in_at < out_at + bytes && out_at < in_at + bytes)
+            return libc_fail(EINVAL);
+    }
+    return copy(in, out, MIN(bytes, BYTES_MAX));
+}
+
+/* ---- splice and tee ---- */
 
 /* A pipe's size is what it holds. More than fits could wait for a reader that is the caller itself. */
 static size_t pipe_space(int fd)
 {
     struct stat status = {0};
     (void)fstat(fd, &status);
-    const off_t space = shoal_pipe_capacity(fd, 0) - status.st_size;
+    const off_t space = fcntl(fd, F_GETPIPE_SZ) - status.st_size;
     return (size_t)MAX(space, 1);
 }
 
@@ -91,7 +139,7 @@ static int await_pipe(int fd, short event, bool may_wait)
 }
 
 /* Blocks. For input that cannot be given back, when another writer has taken the space that the pipe had. */
-static size_t finish_writing(struct shoal_file_place to, const char *from, size_t bytes)
+static size_t finish_writing(struct place to, const char *from, size_t bytes)
 {
     size_t done = 0;
     while (done < bytes) {
@@ -106,7 +154,7 @@ static size_t finish_writing(struct shoal_file_place to, const char *from, size_
     return done;
 }
 
-static ssize_t move_stream(int from, bool from_pipe, struct shoal_file_place to, size_t bytes)
+static ssize_t move_stream(int from, bool from_pipe, struct place to, size_t bytes)
 {
     struct os_memory buffer;
     if (os_memory_create(bytes, 0, &buffer))
@@ -121,24 +169,17 @@ static ssize_t move_stream(int from, bool from_pipe, struct shoal_file_place to,
     return done || written >= 0 ? (ssize_t)done : libc_fail(error);
 }
 
-/* A counter or a directory has no bytes to move, and a read of the first would wait. */
-static bool has_bytes(int fd)
+ssize_t splice(int from_fd, off_t *from_offset, int to_fd, off_t *to_offset, size_t bytes, unsigned flags)
 {
-    return shoal_fd_kind(fd) != FILE_COUNTER && shoal_fd_kind(fd) != FILE_DIRECTORY;
-}
-
-static bool is_same_file(const struct stat *a, const struct stat *b)
-{
-    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
-}
-
-ssize_t shoal_splice(struct shoal_file_place from, struct shoal_file_place to, size_t bytes, bool may_wait)
-{
+    const struct place from = {from_fd, from_offset}, to = {to_fd, to_offset};
+    const bool may_wait = !(flags & SPLICE_F_NONBLOCK);
     struct stat source, target;
+    if (flags & ~SPLICE_FLAGS)
+        return libc_fail(EINVAL);
     if (fstat(from.fd, &source) || fstat(to.fd, &target))
         return -1;
     const bool from_pipe = S_ISFIFO(source.st_mode), to_pipe = S_ISFIFO(target.st_mode);
-    if (!allows(from.fd, O_RDONLY) || !allows(to.fd, O_WRONLY))
+    if (!can_move(from.fd, to.fd))
         return libc_fail(EBADF);
     if ((from_pipe && from.offset) || (to_pipe && to.offset))
         return libc_fail(ESPIPE);
@@ -153,18 +194,20 @@ ssize_t shoal_splice(struct shoal_file_place from, struct shoal_file_place to, s
     const size_t space = to_pipe ? pipe_space(to.fd) : IPC_LENT_MAX;
     bytes = MIN(bytes, space);
     if (S_ISREG(source.st_mode))
-        return shoal_copy(from, to, bytes);
+        return copy(from, to, bytes);
     return move_stream(from.fd, from_pipe, to, MIN(bytes, IPC_LENT_MAX));
 }
 
-ssize_t shoal_tee(int from, int to, size_t bytes, bool may_wait)
+ssize_t tee(int from, int to, size_t bytes, unsigned flags)
 {
+    const bool may_wait = !(flags & SPLICE_F_NONBLOCK);
     struct stat source, target;
     struct os_memory buffer;
     uint32_t count = 0;
-    if (!allows(from, O_RDONLY) || !allows(to, O_WRONLY) || fstat(from, &source) || fstat(to, &target))
+    if (!can_move(from, to) || fstat(from, &source) || fstat(to, &target))
         return libc_fail(EBADF);
-    if (!S_ISFIFO(source.st_mode) || !S_ISFIFO(target.st_mode) || is_same_file(&source, &target))
+    if (flags & ~SPLICE_FLAGS || !S_ISFIFO(source.st_mode) || !S_ISFIFO(target.st_mode) ||
+        is_same_file(&source, &target))
         return libc_fail(EINVAL);
     if (!bytes)
         return 0;
@@ -179,4 +222,26 @@ ssize_t shoal_tee(int from, int to, size_t bytes, bool may_wait)
     const int error = errno;
     os_memory_destroy(&buffer);
     return written < 0 ? libc_fail(error) : written;
+}
+
+ssize_t vmsplice(int fd, const struct iovec *pieces, size_t count, unsigned flags)
+{
+    const bool writes = shoal_fd_allows(fd, W_OK);
+    size_t whole = 0;
+    if (flags & ~SPLICE_FLAGS || count > IOV_MAX)
+        return libc_fail(EINVAL);
+    if (!shoal_fd_allows(fd, F_OK) || shoal_fd_kind(fd) != FILE_PIPE)
+        return libc_fail(EBADF);
+    for (; count && !pieces->iov_len; count--)
+        pieces++;
+    if (!count)
+        return 0;
+    if (await_pipe(fd, writes ? POLLOUT : POLLIN, !(flags & SPLICE_F_NONBLOCK)))
+        return -1;
+    if (!writes)
+        return readv(fd, pieces, (int)count);
+    size_t space = pipe_space(fd);
+    while (whole < count && pieces[whole].iov_len <= space)
+        space -= pieces[whole++].iov_len;
+    return whole ? writev(fd, pieces, (int)whole) : write(fd, pieces->iov_base, space);
 }

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "permissions.h"
 
 #define GETCWD_MS 2000u /* a shell's prompt must come even if /data is unavailable */
 
@@ -69,6 +69,7 @@ static void replace(const uint32_t *seen, const char *absolute, handle_t directo
             strcpy(name, absolute);
         tried_to_open = tried;
         changes++;
+        search_forget();
     }
     libc_unlock();
     if (directory)
@@ -132,7 +133,7 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
         libc_unlock();
         if (!directory && !tried && deadline == DEADLINE_NEVER) {
             const struct path_at path = {AT_FDCWD, absolute, FINAL_TARGET};
-            err_t err = is_fixed(absolute) ? E_OK : path_call(path, path_enter_directory, &directory);
+            err_t err = is_fixed(absolute) ? E_OK : path_call_unchecked(path, path_enter_directory, &directory);
             replace(&seen, NULL, err ? HANDLE_NONE : directory, true);
             return err == E_IO || err == E_NO_DEVICE ? err : E_OK;
         }
@@ -176,6 +177,9 @@ static int enter(int from, const char *text)
     const struct path_at path = {from, text, FINAL_TARGET};
     char absolute[PATH_MAX_BYTES];
     handle_t directory = HANDLE_NONE;
+    struct file_attributes file;
+    if (permissions_check(path, X_OK))
+        return libc_fail(!path_attributes(from, text, true, &file) && file.kind != FILE_DIRECTORY ? ENOTDIR : EACCES);
     err_t err = path_call(path, path_enter_directory, &directory);
     if (directory)
         err = directory_path(directory, DEADLINE_NEVER, absolute);

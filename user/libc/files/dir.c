@@ -24,7 +24,7 @@ struct libc_dir {
 
 DIR *fdopendir(int fd)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return NULL;
     uint32_t kind = file_kind(file);
@@ -112,6 +112,11 @@ struct dirent *readdir(DIR *dir)
         dir->entry = (struct dirent){.d_type = DT_DIR, .d_namlen = (unsigned char)++dir->count};
         memset(dir->entry.d_name, '.', dir->entry.d_namlen);
         const int failed = dir->count == 1 ? fstat(dir->fd, &status) : fstatat(dir->fd, "..", &status, 0);
+        if (dir->count == 1 && !failed && !status.st_nlink && (refill(dir) || !dir->length)) { /* it was removed */
+            dir->count = 0;
+            errno = shoal_proc_mount ? ENOENT : error; /* as getdents, or as readdir */
+            return NULL;
+        }
         dir->entry.d_ino = failed || !status.st_ino ? UNKNOWN_INODE : status.st_ino;
         errno = error;
         return &dir->entry;

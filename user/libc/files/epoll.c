@@ -64,8 +64,12 @@ struct waiting {
 
 static const struct {
     uint32_t epoll, watch;
-} event_names[] = {{EPOLLIN, POLL_READABLE},      {EPOLLOUT, POLL_WRITABLE},      {EPOLLHUP, POLL_HANGUP},
-                   {EPOLLERR, SOCKET_POLL_ERROR}, {EPOLLRDHUP, POLL_INPUT_ENDED}, {EPOLLET, WATCH_EDGE},
+} event_names[] = {{EPOLLIN | EPOLLRDNORM, POLL_READABLE},
+                   {EPOLLOUT | EPOLLWRNORM, POLL_WRITABLE},
+                   {EPOLLHUP, POLL_HANGUP},
+                   {EPOLLERR, SOCKET_POLL_ERROR},
+                   {EPOLLRDHUP, POLL_INPUT_ENDED},
+                   {EPOLLET, WATCH_EDGE},
                    {EPOLLONESHOT, WATCH_ONCE}};
 
 static uint32_t translate(uint32_t events, bool to_watch)
@@ -256,7 +260,7 @@ static err_t check_change(const struct open_file *instance, int operation, const
 {
     if (!instance->epoll || file == instance || operation < EPOLL_CTL_ADD || operation > EPOLL_CTL_MOD)
         return E_INVALID;
-    if ((events & EPOLLEXCLUSIVE) && (operation == EPOLL_CTL_MOD || file->epoll))
+    if ((events & EPOLLEXCLUSIVE) && (operation == EPOLL_CTL_MOD || file->epoll || events & EPOLLONESHOT))
         return E_INVALID;
     return file->epoll && operation == EPOLL_CTL_ADD && would_loop(instance->epoll, file->epoll, 1) ? E_SYMLINK : E_OK;
 }
@@ -266,7 +270,7 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
     _Static_assert(EPOLL_CTL_ADD == WATCH_ADD && EPOLL_CTL_DEL == WATCH_REMOVE && EPOLL_CTL_MOD == WATCH_CHANGE, "");
     if (operation != EPOLL_CTL_DEL && !event)
         return libc_fail(EFAULT);
-    struct open_file *instance = file_of(epoll), *file = instance ? file_of(fd) : NULL;
+    struct open_file *instance = file_for_io(epoll), *file = instance ? file_for_io(fd) : NULL;
     err_t err = E_BAD_HANDLE;
     if (file)
         err = check_change(instance, operation, file, operation == EPOLL_CTL_DEL ? 0 : event->events);
@@ -345,13 +349,22 @@ static int report_lost(struct epoll *e, uint32_t set, struct epoll_event *events
     return count;
 }
 
+/* Each of two events has two names. A subscription that another process has made gets the usual one. */
+static uint32_t events_of(const struct epoll *e, const struct watch_event *found)
+{
+    const uint32_t asked = found->key < e->interest_count ? e->interests[found->key].events : 0;
+    const uint32_t optional =
+        EPOLLRDNORM | EPOLLWRNORM | (asked & EPOLLRDNORM ? EPOLLIN : 0) | (asked & EPOLLWRNORM ? EPOLLOUT : 0);
+    return translate(found->events, false) & (asked | ~optional);
+}
+
 static int report(struct epoll *e, const struct watch_event *found, uint32_t found_count, struct epoll_event *events)
 {
     int count = 0;
     enter(e);
     for (const struct watch_event *f = found; f < found + found_count; f++)
         if (f->key != OWN_KEY && !drop_closed_terminal(e, f->key))
-            events[count++] = (struct epoll_event){translate(f->events, false), {.u64 = f->data}};
+            events[count++] = (struct epoll_event){events_of(e, f), {.u64 = f->data}};
     leave(e);
     return count;
 }
@@ -448,7 +461,7 @@ static int await_events(struct waiting *w, const struct timespec *timeout, const
 
 int epoll_pwait2(int epoll, struct epoll_event *events, int most, const struct timespec *timeout, const sigset_t *mask)
 {
-    struct open_file *file = most > 0 ? file_of(epoll) : NULL;
+    struct open_file *file = most > 0 ? file_for_io(epoll) : NULL;
     if (!file)
         return most > 0 ? -1 : libc_fail(EINVAL);
     int count =

@@ -6,7 +6,7 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/files.h>
-#include <shoal/runtime.h>
+#include <shoal/runtime_files.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -97,6 +97,8 @@ void file_release(struct open_file *file)
         pipe_end_detach(&file->pipe);
         pipe_end_detach(&file->socket_output);
         viewer_end(&file->viewer);
+        if (file->unsent)
+            libc_free(file->unsent);
         os_handle_close(file->handle);
         if (file->kind == FILE_SOCKET || !file->kind)
             viewers_note_close();
@@ -122,6 +124,35 @@ struct open_file *file_of(int fd)
     if (file && (file->ahead || file->read_in_a_row))
         read_ahead_end(file);
     return file;
+}
+
+struct open_file *file_for_io(int fd)
+{
+    struct open_file *file = file_of(fd);
+    if (!file || !(file->flags & O_PATH))
+        return file;
+    file_release(file);
+    errno = EBADF;
+    return NULL;
+}
+
+bool shoal_fd_allows(int fd, int wanted)
+{
+    struct open_file *file = file_for_io(fd);
+    if (!file)
+        return false;
+    const int access = file->flags & O_ACCMODE;
+    file_release(file);
+    return wanted == F_OK || access != (wanted == R_OK ? O_WRONLY : O_RDONLY);
+}
+
+void shoal_fd_keep_name_only(int fd)
+{
+    libc_lock();
+    struct open_file *file = table[fd].file;
+    if (file && file->refs == 1) /* opening /dev/fd/N may have duplicated a descriptor */
+        file->flags = O_PATH | O_EXEC;
+    libc_unlock();
 }
 
 /* Puts `file` (one reference of the caller's) at the lowest free place. */
@@ -283,7 +314,9 @@ int dup3(int from, int to, int flags)
 
 static int control(struct open_file *file, int fd, int command, long argument)
 {
-    const int settable = O_APPEND | O_NONBLOCK | O_DIRECT;
+    const int settable = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;
+    if (file->flags & O_PATH && command != F_GETFD && command != F_SETFD && command != F_GETFL)
+        return libc_fail(EBADF);
     switch (command) {
     case F_GETFD:
         return fd_closes_on_exec(fd) ? FD_CLOEXEC : 0;
@@ -301,6 +334,10 @@ static int control(struct open_file *file, int fd, int command, long argument)
             return -1;
         file->flags = (file->flags & ~settable) | ((int)argument & settable);
         return 0;
+    case F_GETPIPE_SZ:
+        return file_pipe_capacity(file, 0);
+    case F_SETPIPE_SZ:
+        return file_pipe_capacity(file, (uint32_t)argument ? (uint32_t)argument : 1);
     default:
         errno = EINVAL;
         return -1;

@@ -5,6 +5,7 @@
 #include <os/startup.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
+#include <shoal/runtime_files.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +45,7 @@ err_t file_modified(struct open_file *file)
 
 int fsync(int fd)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
     err_t err = commit(file);
@@ -134,7 +135,7 @@ err_t file_closing(struct open_file *file)
     if (file->ahead)
         read_ahead_end(file);
     err_t err = commit_if_modified(file);
-    if (files_may_have_record_locks() && file_kind(file) == FILE_REGULAR)
+    if (files_may_have_record_locks() && !(file->flags & O_PATH) && file_kind(file) == FILE_REGULAR)
         (void)file_lock(file->handle, DEADLINE_NEVER, FILE_UNLOCKED, false, (uint64_t)getpid(), 0, UINT64_MAX);
     return file->lost_input ? E_IO : err;
 }
@@ -153,16 +154,18 @@ int files_exiting(int status)
 
 int ftruncate(int fd, off_t length)
 {
-    if (length > 0 && (uint64_t)length > limit_of(RLIMIT_FSIZE)) {
+    struct stat status;
+    if (length < 0)
+        return libc_fail(EINVAL);
+    if ((uint64_t)length > limit_of(RLIMIT_FSIZE) && !fstat(fd, &status) && length > status.st_size) {
         raise(SIGXFSZ);
         return libc_fail(EFBIG);
     }
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
-    err_t err = length < 0 || file_kind(file) != FILE_REGULAR
-                    ? E_INVALID
-                    : file_truncate(file->handle, DEADLINE_NEVER, (uint64_t)length);
+    err_t err =
+        file_kind(file) != FILE_REGULAR ? E_INVALID : file_truncate(file->handle, DEADLINE_NEVER, (uint64_t)length);
     if (!err)
         err = file_modified(file);
     file_release(file);
@@ -171,19 +174,18 @@ int ftruncate(int fd, off_t length)
 
 int truncate(const char *path, off_t length)
 {
-    int fd = open(path, O_WRONLY | O_NONBLOCK);
+    int fd = length < 0 ? libc_fail(EINVAL) : open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
-        return -1;
+        return errno == ENXIO ? libc_fail(EINVAL) : -1;
     int result = ftruncate(fd, length);
     return close(fd) ? -1 : result;
 }
 
 int posix_fadvise(int fd, off_t offset, off_t length, int advice)
 {
-    struct stat status;
-    if (fstat(fd, &status))
-        return errno;
-    if (S_ISFIFO(status.st_mode))
+    if (!shoal_fd_allows(fd, F_OK))
+        return EBADF;
+    if (shoal_fd_kind(fd) == FILE_PIPE)
         return ESPIPE;
     return length < 0 || advice < POSIX_FADV_NORMAL || advice > POSIX_FADV_NOREUSE ? EINVAL : 0;
 }
@@ -204,6 +206,22 @@ int file_set_direct(struct open_file *file, bool direct)
     return libc_result(err == E_INVALID ? E_OK : err);
 }
 
+int file_pipe_capacity(struct open_file *file, uint32_t wanted)
+{
+    enum { USUAL_BYTES = 65536 }; /* of a server that cannot tell */
+    uint32_t capacity = USUAL_BYTES;
+    if (file_kind(file) != FILE_PIPE)
+        return libc_fail(EBADF);
+    if (wanted > 1u << 31)
+        return libc_fail(EINVAL);
+    const err_t err = file_capacity(file->handle, DEADLINE_NEVER, wanted, &capacity);
+    if (err == E_BAD_SYSCALL || err == E_NOT_SUPPORTED)
+        return wanted > USUAL_BYTES ? libc_fail(EPERM) : USUAL_BYTES;
+    if (err)
+        return libc_result(err == E_FULL ? E_NO_MEMORY : err);
+    return (int)capacity;
+}
+
 /* ---- locks ---- */
 
 static int lock_result(err_t err)
@@ -220,7 +238,7 @@ static uint32_t type_to_send(const struct file_lock_in *lock)
 
 static err_t send_lock(int fd, const struct file_lock_in *lock)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return E_BAD_HANDLE;
     int useless = lock->type == FILE_LOCK_SHARED ? O_WRONLY : O_RDONLY;
@@ -300,6 +318,8 @@ static int range_of(int fd, const struct flock *lock, struct file_lock_in *out)
 int file_record_lock(int fd, int command, struct flock *lock)
 {
     const bool is_open_files = command >= F_OFD_GETLK;
+    if (!shoal_fd_allows(fd, F_OK))
+        return libc_fail(EBADF);
     if (is_open_files && lock->l_pid)
         return libc_fail(EINVAL);
     if (is_open_files)

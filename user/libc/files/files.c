@@ -4,6 +4,7 @@
 #include <abi/mounts.h>
 #include <fcntl.h>
 #include <idl/directory.h>
+#include <idl/file.h>
 #include <idl/names.h>
 #include <idl/special.h>
 #include <limits.h>
@@ -20,9 +21,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "files.h"
 #include "files/direct_read.h"
-#include "process/ids.h"
+#include "permissions.h"
 
 static mode_t creation_mask = 022;
 
@@ -144,8 +144,9 @@ bool tty_is_path(const char *path)
 
 static int adopt(const struct opening *o, uint32_t device, int flags)
 {
-    int fd = fd_open(o->handle, o->kind,
-                     flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC | O_PATH | O_DIRECT), 0);
+    int fd =
+        fd_open(o->handle, o->kind,
+                flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC | O_PATH | O_DIRECT | O_NOATIME), 0);
     struct open_file *file = fd < 0 ? NULL : file_of(fd);
     if (!file)
         return -1;
@@ -204,15 +205,15 @@ static bool is_out_of_open_files(uint32_t device)
     return err == E_FULL;
 }
 
-static int open_named(int directory, const char *path, int flags, mode_t mode)
+static int open_named(struct path_at path, int flags, mode_t mode)
 {
     struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)},
                              .close_on_exec = flags & O_CLOEXEC};
-    bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
-    const err_t err =
-        path_call((struct path_at){directory, path, follow ? FINAL_TARGET : FINAL_LINK}, path_open_file, &o);
+    const err_t err = path_call_unchecked(path, path_open_file, &o);
+    if (err == E_SYMLINK && flags & O_DIRECTORY && !attributes_get(path, &(struct file_attributes){0}))
+        return libc_fail(ENOTDIR); /* a link, with O_NOFOLLOW */
     if (err)
         return err == E_FULL && (!creates(flags) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
                                                                                     : libc_result(err);
@@ -222,24 +223,24 @@ static int open_named(int directory, const char *path, int flags, mode_t mode)
 }
 
 /* The servers know only the account, so ids that the process has chosen apply here. */
-static int open_with_own_ids(int directory, const char *path, int flags, mode_t mode)
+static int open_with_own_ids(struct path_at path, int flags, mode_t mode)
 {
-    static const int needed[] = {R_OK, W_OK, R_OK | W_OK};
+    struct creation creation = {.mode = mode};
     struct file_attributes file;
-    const bool exists = !is_unnamed(flags) && path_attributes(directory, path, true, &file) == E_OK;
-    const int wanted = needed[flags & O_ACCMODE] | (flags & O_TRUNC ? W_OK : 0);
-    if (exists && !(flags & O_CREAT && flags & O_EXCL) && ids_deny(ids_shown(file.user, geteuid()), file.mode, wanted))
-        return libc_fail(EACCES);
+    if (libc_result(permissions_open(path, flags, &creation, &file)))
+        return -1;
     /* With O_CREAT, a server would take this user's file in a shared directory for one that a third party has planted.
      */
     const bool is_own =
-        exists && file.kind == FILE_REGULAR && file.user == ids_stored(geteuid(), geteuid()) && !(flags & O_EXCL);
-    int fd = is_own ? open_named(directory, path, flags & ~O_CREAT, mode) : -1;
+        file.kind == FILE_REGULAR && file.user == ids_stored(ids_file_user(), ids_file_user()) && !(flags & O_EXCL);
+    int fd = is_own ? open_named(path, flags & ~O_CREAT, mode) : -1;
     if (is_own && (fd >= 0 || errno != ENOENT))
         return fd;
-    fd = open_named(directory, path, flags, mode);
-    if (fd >= 0 && (!exists || is_own) && creates(flags))
-        (void)fchown(fd, geteuid(), getegid());
+    fd = open_named(path, flags, creation.mode);
+    if (fd >= 0 && (!file.kind || is_own) && creates(flags))
+        permissions_give(PATH_OF_FD(fd), &creation);
+    else if (fd >= 0 && flags & O_ACCMODE)
+        permissions_written(fd, &file);
     return fd;
 }
 
@@ -256,7 +257,9 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
     if (file_descriptor_named(path) >= 0 || tty_is_path(path))
         return open_special(path, flags);
     const mode_t mode = creates(flags) ? va_arg(arguments, mode_t) : 0;
-    return (ids_are_changed() && !(flags & O_PATH) ? open_with_own_ids : open_named)(directory, path, flags, mode);
+    const bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
+    const struct path_at at = {directory, path, follow ? FINAL_TARGET : FINAL_LINK};
+    return ids_are_changed() ? open_with_own_ids(at, flags, mode) : open_named(at, flags, mode);
 }
 
 int openat(int directory, const char *path, int flags, ...)
@@ -308,11 +311,20 @@ int pipe(int ends[2])
 
 /* ---- creating ---- */
 
+err_t file_make(int directory, const char *path, struct making name)
+{
+    const struct path_at at = {directory, path, FINAL_NAME};
+    struct creation creation = {.mode = name.mode};
+    err_t err = permissions_create(at, &creation);
+    name.mode = creation.mode;
+    if (!err && !(err = path_call_unchecked(at, path_send_make, &name)))
+        permissions_give(at, &creation);
+    return err;
+}
+
 static int create_name(int directory, const char *path, uint32_t kind, uint32_t mode, const char *target)
 {
-    struct making m = {.kind = kind, .mode = mode, .target = target};
-    const err_t err = path_call((struct path_at){directory, path, FINAL_NAME}, path_send_make, &m);
-    return ids_give_file(directory, path, libc_result(err));
+    return libc_result(file_make(directory, path, (struct making){.kind = kind, .mode = mode, .target = target}));
 }
 
 int mkdirat(int directory, const char *path, mode_t mode)
@@ -329,8 +341,10 @@ int mknodat(int directory, const char *path, mode_t mode, dev_t device)
 {
     if (S_ISFIFO(mode) || S_ISSOCK(mode))
         return create_name(directory, path, S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode), "");
+    if (S_ISCHR(mode) || S_ISBLK(mode))
+        return libc_fail(faccessat(directory, path, F_OK, AT_SYMLINK_NOFOLLOW) ? EPERM : EEXIST);
     if (mode & S_IFMT && !S_ISREG(mode))
-        return libc_fail(EPERM);
+        return libc_fail(S_ISDIR(mode) ? EPERM : EINVAL);
     int fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL, mode);
     return fd < 0 ? -1 : close(fd);
 }
@@ -360,11 +374,26 @@ int symlink(const char *target, const char *path)
     return symlinkat(target, AT_FDCWD, path);
 }
 
+/* No message reads an open link, so this goes by its present name. */
+__attribute__((noinline)) static err_t read_open_link(int fd, char target[PATH_MAX_BYTES])
+{
+    struct shown_name name;
+    const uint32_t kind = shoal_fd_kind(fd);
+    if (kind != FILE_SYMLINK)
+        return kind || fd == AT_FDCWD ? E_NO_ENTRY : E_BAD_HANDLE;
+    if (file_name(shoal_fd_handle(fd), DEADLINE_NEVER, &name.device, &name.inode, name.path) || !name.path[0])
+        return E_NO_ENTRY;
+    shoal_name_as_seen(&name);
+    return path_call_unchecked((struct path_at){AT_FDCWD, name.path, FINAL_LINK}, path_send_readlink, target);
+}
+
 ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, size_t room)
 {
     char target[PATH_MAX_BYTES];
-    if (libc_result(room ? path_call((struct path_at){directory, path, FINAL_LINK}, path_send_readlink, target)
-                         : E_INVALID))
+    const struct path_at at = {directory, path, FINAL_LINK};
+    if (!room)
+        return libc_fail(EINVAL);
+    if (libc_result(path && !*path ? read_open_link(directory, target) : path_call(at, path_send_readlink, target)))
         return -1;
     size_t length = strnlen(target, room);
     memcpy(to, target, length);
@@ -382,7 +411,9 @@ int unlinkat(int directory, const char *path, int flags)
 {
     if (flags && flags != AT_REMOVEDIR)
         return libc_fail(EINVAL);
-    return libc_result(path_call((struct path_at){directory, path, FINAL_NAME}, path_send_remove, &(bool){flags != 0}));
+    const struct path_at at = {directory, path, FINAL_NAME};
+    const err_t err = permissions_remove(at);
+    return libc_result(err ? err : path_call_unchecked(at, path_send_remove, &(bool){flags != 0}));
 }
 
 int unlink(const char *path)
@@ -408,7 +439,8 @@ int renameat2(int from_directory, const char *from, int to_directory, const char
     if (flags > RENAME_EXCHANGE)
         return libc_fail(EINVAL);
     const struct path_at source = {from_directory, from, FINAL_NAME}, target = {to_directory, to, FINAL_NAME};
-    return libc_result(path_call_pair(source, target, path_send_rename, &flags));
+    const err_t err = permissions_rename(source, target, flags);
+    return libc_result(err ? err : path_call_pair(source, target, path_send_rename, &flags));
 }
 
 int renameat(int from_directory, const char *from, int to_directory, const char *to)
@@ -441,13 +473,17 @@ int linkat(int from_directory, const char *from, int to_directory, const char *t
 {
     if (flags & ~(AT_SYMLINK_FOLLOW | AT_EMPTY_PATH))
         return libc_fail(EINVAL);
+    const struct path_at target = {to_directory, to, FINAL_NAME};
+    if (libc_result(permissions_create(target, &(struct creation){0})))
+        return -1;
     if (flags & AT_EMPTY_PATH && from && !*from)
         return link_descriptor(from_directory, to_directory, to);
     flags &= AT_SYMLINK_FOLLOW;
     if (flags && file_descriptor_named(from) >= 0)
         return link_descriptor(file_descriptor_named(from), to_directory, to);
     const struct path_at source = {from_directory, from, flags ? FINAL_TARGET : FINAL_LINK};
-    return libc_result(path_call_pair(source, (struct path_at){to_directory, to, FINAL_NAME}, path_send_link, NULL));
+    const err_t err = permissions_check(source, F_OK);
+    return libc_result(err ? err : path_call_pair(source, target, path_send_link, NULL));
 }
 
 int link(const char *from, const char *to)

@@ -37,6 +37,8 @@ err_t cwd_keep_open(void);
 void cwd_root_changed(void);
 
 /* --- attributes.c --- */
+/* As fstatat. */
+int attributes_at(int directory, const char *path, int flags, struct file_attributes *attributes_out);
 err_t handle_attributes(handle_t file, uint64_t deadline, struct file_attributes *attributes_out);
 
 /* --- chroot.c --- */
@@ -48,6 +50,8 @@ err_t path_attributes(int directory, const char *path, bool follow, struct file_
 
 /* --- files.c --- */
 mode_t file_creation_mode(mode_t requested);
+/* Creates anything but a regular file. */
+err_t file_make(int directory, const char *path, struct making name);
 /* The descriptor that /dev/stdin, /dev/stdout, /dev/stderr or /dev/fd/N names, or -1. */
 int file_descriptor_named(const char *path);
 /* /dev/tty, /dev/ptmx and /dev/pts/N are not in the name space. */
@@ -59,6 +63,8 @@ int tty_open(const char *absolute, int flags);
 int file_record_lock(int fd, int command, struct flock *lock);
 /* Whether this process has ever asked for one, also before an exec. */
 bool files_may_have_record_locks(void);
+/* What a pipe can hold. Unless `wanted` is 0, that is first set to at least so much. */
+int file_pipe_capacity(struct open_file *file, uint32_t wanted);
 /* Tells the server about a change of O_APPEND. */
 int file_set_append(struct open_file *file, bool append);
 /* The same for O_DIRECT, which only regular files take. */

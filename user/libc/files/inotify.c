@@ -6,8 +6,9 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <sys/inotify.h>
+#include <unistd.h>
 
-#include "files.h"
+#include "permissions.h"
 
 #define KNOWN_BITS                                                                                                     \
     (IN_ALL_EVENTS | IN_UNMOUNT | IN_Q_OVERFLOW | IN_IGNORED | IN_ISDIR | IN_ONLYDIR | IN_DONT_FOLLOW |                \
@@ -61,12 +62,14 @@ int inotify_add_watch(int fd, const char *path, uint32_t mask)
 {
     if (!mask || mask & ~KNOWN_BITS || (mask & IN_MASK_ADD && mask & IN_MASK_CREATE))
         return libc_fail(EINVAL);
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
     struct watching w = {.queue = file->handle, .mask = mask};
     const struct path_at at = {AT_FDCWD, path, mask & IN_DONT_FOLLOW ? FINAL_LINK : FINAL_TARGET};
-    const err_t err = file_kind(file) == FILE_COUNTER ? path_call(at, request_watch, &w) : E_INVALID;
+    err_t err = file_kind(file) == FILE_COUNTER ? permissions_check(at, R_OK) : E_INVALID;
+    if (!err)
+        err = path_call(at, request_watch, &w);
     file_release(file);
     if (err)
         return libc_result(err == E_NOT_SUPPORTED ? E_FULL : err);
@@ -75,7 +78,7 @@ int inotify_add_watch(int fd, const char *path, uint32_t mask)
 
 int inotify_rm_watch(int fd, int watch)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
     const err_t err =

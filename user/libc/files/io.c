@@ -1,10 +1,13 @@
 /* read and write. Short ones go inline; longer ones through one Memory that the process keeps for that. */
+#define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <limits.h>
 #include <os/memory.h>
 #include <os/pipe_ring.h>
+#include <shoal/files.h>
+#include <shoal/runtime_files.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -197,7 +200,7 @@ static err_t read_once(int fd, uint64_t offset, void *to, size_t bytes, size_t *
     if (!file)
         return E_BAD_HANDLE;
     shield_regular(file);
-    err_t err = (file->flags & O_ACCMODE) == O_WRONLY ? E_ACCESS : E_OK;
+    err_t err = (file->flags & O_ACCMODE) == O_WRONLY || file->flags & O_PATH ? E_ACCESS : E_OK;
     if (!err && bytes && file->kind == FILE_TERMINAL)
         err = terminal_before_read(file, fd);
     if (!err && offset == FILE_OFFSET_OWN)
@@ -292,40 +295,58 @@ static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
     return done ? (ssize_t)done : io_result(err);
 }
 
+/* These kinds refuse even a transfer of no bytes, which reaches no server. */
+__attribute__((noinline)) static int check_empty(int fd, int wanted)
+{
+    const uint32_t kind = shoal_fd_allows(fd, wanted) ? shoal_fd_kind(fd) : 0;
+    if (kind == FILE_DIRECTORY)
+        return libc_fail(EISDIR);
+    return kind == FILE_COUNTER ? libc_fail(EINVAL) : 0;
+}
+
 ssize_t read(int fd, void *to, size_t bytes)
 {
-    return read_at(fd, FILE_OFFSET_OWN, to, bytes);
+    return !bytes && check_empty(fd, R_OK) ? -1 : read_at(fd, FILE_OFFSET_OWN, to, bytes);
 }
 
 ssize_t write(int fd, const void *from, size_t bytes)
 {
-    return write_at(fd, FILE_OFFSET_OWN, from, bytes);
+    return !bytes && check_empty(fd, W_OK) ? -1 : write_at(fd, FILE_OFFSET_OWN, from, bytes);
 }
 
-static int check_position(int fd, off_t offset)
+/* Returns the file's flags. */
+static int check_position(int fd, off_t offset, size_t bytes)
 {
-    struct open_file *file = file_of(fd);
+    if (offset < 0 || bytes > (size_t)(INT64_MAX - offset))
+        return libc_fail(EINVAL);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
-    uint32_t kind = file_kind(file);
+    const uint32_t kind = file_kind(file);
+    const int flags = file->flags;
     file_release(file);
-    if (kind == FILE_PIPE || kind == FILE_SOCKET || kind == FILE_TERMINAL)
-        return libc_fail(ESPIPE);
-    return offset < 0 ? libc_fail(EINVAL) : 0;
+    return kind == FILE_PIPE || kind == FILE_SOCKET || kind == FILE_TERMINAL || kind == FILE_COUNTER ? libc_fail(ESPIPE)
+                                                                                                     : flags;
 }
 
 ssize_t pread(int fd, void *to, size_t bytes, off_t offset)
 {
-    if (check_position(fd, offset))
+    if (check_position(fd, offset, bytes) < 0)
         return -1;
     return read_at(fd, (uint64_t)offset, to, bytes);
 }
 
+/* With O_APPEND, POSIX writes at the offset, and Linux at the end. Each kind of program gets what it expects. */
 ssize_t pwrite(int fd, const void *from, size_t bytes, off_t offset)
 {
-    if (check_position(fd, offset))
+    const int flags = check_position(fd, offset, bytes);
+    if (flags < 0)
         return -1;
-    return write_at(fd, (uint64_t)offset, from, bytes);
+    const off_t position = flags & O_APPEND && shoal_proc_mount ? lseek(fd, 0, SEEK_CUR) : -1;
+    const ssize_t written = write_at(fd, position < 0 ? (uint64_t)offset : FILE_OFFSET_OWN, from, bytes);
+    if (position >= 0 && written > 0)
+        lseek(fd, position, SEEK_SET);
+    return written;
 }
 
 /* One buffer for all pieces, so that they travel in a single read or write. */
@@ -373,7 +394,8 @@ static ssize_t write_pieces(int fd, uint64_t offset, const struct iovec *pieces,
         return -1;
     for (size_t at = 0; at < joined.length; at += pieces++->iov_len)
         memcpy(joined.bytes + at, pieces->iov_base, pieces->iov_len);
-    ssize_t put = write_at(fd, offset, joined.bytes, joined.length);
+    ssize_t put = offset == FILE_OFFSET_OWN ? write_at(fd, offset, joined.bytes, joined.length)
+                                            : pwrite(fd, joined.bytes, joined.length, (off_t)offset);
     joined_free(&joined);
     return put;
 }
@@ -389,18 +411,33 @@ ssize_t writev(int fd, const struct iovec *pieces, int count)
 
 ssize_t preadv(int fd, const struct iovec *pieces, int count, off_t offset)
 {
-    return check_position(fd, offset) ? -1 : read_pieces(fd, (uint64_t)offset, pieces, count);
+    return check_position(fd, offset, 0) < 0 ? -1 : read_pieces(fd, (uint64_t)offset, pieces, count);
 }
 
 ssize_t pwritev(int fd, const struct iovec *pieces, int count, off_t offset)
 {
-    return check_position(fd, offset) ? -1 : write_pieces(fd, (uint64_t)offset, pieces, count);
+    return offset < 0 ? libc_fail(EINVAL) : write_pieces(fd, (uint64_t)offset, pieces, count);
+}
+
+/* No server reports holes, so all of a file is data. */
+__attribute__((noinline)) static off_t seek_data_or_hole(int fd, off_t offset, int whence)
+{
+    struct stat status;
+    if (!shoal_fd_allows(fd, F_OK) || fstat(fd, &status))
+        return -1;
+    if (whence != SEEK_DATA && whence != SEEK_HOLE)
+        return libc_fail(EINVAL);
+    if (S_ISREG(status.st_mode) && (offset < 0 || offset >= status.st_size))
+        return libc_fail(ENXIO);
+    return lseek(fd, whence == SEEK_HOLE ? status.st_size : offset, SEEK_SET);
 }
 
 off_t lseek(int fd, off_t offset, int whence)
 {
     uint64_t position = 0;
-    struct open_file *file = file_of(fd);
+    if ((unsigned)whence > SEEK_END)
+        return seek_data_or_hole(fd, offset, whence);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
     err_t err = file->lost_input ? E_IO : file_seek(file->handle, DEADLINE_NEVER, offset, (uint32_t)whence, &position);

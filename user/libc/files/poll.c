@@ -61,7 +61,7 @@ static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
     p->revents = 0;
     if (p->fd < 0)
         return;
-    struct open_file *file = file_of(p->fd);
+    struct open_file *file = file_for_io(p->fd);
     if (!file) {
         p->revents = POLLNVAL;
         return;
@@ -208,7 +208,8 @@ static nfds_t gather(struct pollfd *fds, int count, fd_set *const sets[SETS])
         for (int i = 0; i < SETS; i++)
             if (sets[i] && FD_ISSET(fd, sets[i]))
                 fds[fd].events |= asked[i];
-        if (fds[fd].events & ~POLLPRI) { /* no file has exceptional conditions */
+        /* No file has exceptional conditions, so that set can only give EBADF. */
+        if (fds[fd].events & ~POLLPRI || (fds[fd].events && fcntl(fd, F_GETFD) < 0)) {
             fds[fd].fd = fd;
             used = (nfds_t)fd + 1;
         }

@@ -83,7 +83,7 @@ static bool allows(int open_for, uint32_t wanted)
     const int access = open_for & O_ACCMODE;
     if (wanted & OPEN_NAME_ONLY)
         return true;
-    return !(open_for & O_PATH) && !(wanted & OPEN_READ && access == O_WRONLY) &&
+    return (open_for & (O_PATH | O_EXEC)) != O_PATH && !(wanted & OPEN_READ && access == O_WRONLY) &&
            !(wanted & OPEN_WRITE && access == O_RDONLY);
 }
 
@@ -105,7 +105,10 @@ err_t linked_file_open(const struct linked_file *file, struct opening *o, uint32
         if (err != E_SYMLINK && err != E_BAD_SYSCALL && err != E_ACCESS)
             return err;
         o->handle = HANDLE_NONE;
-        return is_own && allows(file->flags, o->flags) ? E_OK : E_ACCESS;
+        if (!is_own || !allows(file->flags, o->flags))
+            return E_ACCESS;
+        o->kind = a.kind;
+        return file->flags & O_PATH ? os_handle_dup(file->handle, RIGHTS_ALL, &o->handle) : E_OK;
     }
     if (a.kind != FILE_PIPE && a.kind != FILE_TERMINAL && a.kind != FILE_ENDPOINT)
         return is_own ? E_OK : E_NO_DEVICE;

@@ -16,9 +16,9 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#include "files.h"
+#include "permissions.h"
 
-enum { LONG_PATH_BYTES = 4096, SERVERS_LINKS = 8, HOPS_MAX = LONG_PATH_BYTES };
+enum { SERVERS_LINKS = 8, HOPS_MAX = LONG_PATH_BYTES };
 
 struct route {
     struct start start;
@@ -332,7 +332,7 @@ static err_t call(struct route *r, path_request *request, void *context)
     }
 }
 
-err_t path_call(struct path_at path, path_request *request, void *context)
+err_t path_call_unchecked(struct path_at path, path_request *request, void *context)
 {
     struct route r;
     err_t err = begin(&r, path);
@@ -340,6 +340,12 @@ err_t path_call(struct path_at path, path_request *request, void *context)
         err = call(&r, request, context);
     drop_directory(&r);
     return err;
+}
+
+err_t path_call(struct path_at path, path_request *request, void *context)
+{
+    return ids_are_dropped && search_directories(path) == E_ACCESS ? E_ACCESS
+                                                                   : path_call_unchecked(path, request, context);
 }
 
 static err_t call_pair(struct route r[2], path_request *request, void *context)

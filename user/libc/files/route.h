@@ -5,6 +5,8 @@
 
 #include "libc.h"
 
+#define LONG_PATH_BYTES 4096
+
 #define IS_UNDER(path, directory)                                                                                      \
     ((path)[0] && (path)[1] == (directory)[1] && strncmp(path, directory, sizeof(directory) - 1) == 0 &&               \
      ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
@@ -46,8 +48,14 @@ struct path_at {
     enum final_link final;
 };
 
+/* The descriptor itself, for functions that say so. */
+extern const char path_of_fd[];
+#define PATH_OF_FD(fd) ((struct path_at){fd, path_of_fd, FINAL_TARGET})
+
 /* ---- route.c ---- */
 err_t path_call(struct path_at path, path_request *request, void *context);
+/* These two leave the checks of permissions.h to the caller. */
+err_t path_call_unchecked(struct path_at path, path_request *request, void *context);
 /* E_CROSS_DEVICE: the paths end at different servers. */
 err_t path_call_pair(struct path_at from, struct path_at to, path_request *request, void *context);
 /* The canonical path without symbolic links, for a program to see. Its last name need not exist. */

@@ -6,6 +6,7 @@
 #include <idl/process.h>
 #include <idl/terminal.h>
 #include <shoal/fd.h>
+#include <shoal/runtime_files.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -27,7 +28,7 @@ int isatty(int fd)
 int tcgetattr(int fd, struct termios *settings)
 {
     struct terminal_state state;
-    if (terminal_result(terminal_query(shoal_fd_handle(fd), &state)))
+    if (!shoal_fd_allows(fd, F_OK) || terminal_result(terminal_query(shoal_fd_handle(fd), &state)))
         return -1;
     memcpy(settings, &state.settings, sizeof *settings);
     return 0;
@@ -196,7 +197,7 @@ int ioctl(int fd, unsigned long request, ...)
     va_start(arguments, request);
     void *argument = va_arg(arguments, void *);
     va_end(arguments);
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
     int result = control(fd, file, request, argument);

@@ -6,10 +6,12 @@
 #include <idl/directory.h>
 #include <idl/file.h>
 #include <os/syscall.h>
+#include <shoal/runtime_files.h>
 #include <string.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
-#include "files.h"
+#include "permissions.h"
 
 #define LINUX_VALUE_MAX 65536u
 
@@ -64,11 +66,14 @@ static err_t send_to_path(handle_t server, const struct start *s, void *context)
 static int call(struct target t, struct exchange *x)
 {
     int fd = t.final == FINAL_NAME ? t.fd : file_descriptor_named(t.path);
+    const struct path_at at = t.final == FINAL_NAME ? PATH_OF_FD(fd) : (struct path_at){AT_FDCWD, t.path, t.final};
+    if (t.final == FINAL_NAME && !shoal_fd_allows(fd, F_OK))
+        return libc_fail(EBADF);
+    if (x->action != XATTR_ACTION_LIST && permissions_check(at, x->action == XATTR_ACTION_GET ? R_OK : W_OK))
+        return libc_fail(EACCES);
     if (t.path && tty_is_path(t.path))
         return libc_fail(ENOTSUP);
-    err_t err = t.final == FINAL_NAME || fd >= 0
-                    ? send_to_descriptor(fd, x)
-                    : path_call((struct path_at){AT_FDCWD, t.path, t.final}, send_to_path, x);
+    err_t err = t.final == FINAL_NAME || fd >= 0 ? send_to_descriptor(fd, x) : path_call(at, send_to_path, x);
     if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET && (fd = shoal_path_descriptor(AT_FDCWD, t.path)) >= 0)
         err = send_to_descriptor(fd, x);
     if (err == E_NOT_FOUND)

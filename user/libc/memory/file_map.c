@@ -96,7 +96,7 @@ static int map_shared(struct mapping *m, int fd, struct open_file *file, struct 
 int map_file(struct mapping *m, int fd)
 {
     struct contents contents = {0};
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
     int result;

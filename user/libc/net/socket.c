@@ -1,5 +1,6 @@
 /* Creating, naming and connecting sockets. All of a socket's state is in the network server, so an inherited
  * descriptor needs only its handle. */
+#include <base/format.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/net.h>
@@ -7,6 +8,7 @@
 #include <netinet/in.h>
 #include <os/syscall.h>
 #include <shoal/network.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "socket_private.h"
@@ -45,7 +47,7 @@ int socket_errno(err_t err)
 
 struct open_file *socket_of(int fd)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_io(fd);
     if (file && file_kind(file) != FILE_SOCKET) {
         socket_finish(file, ENOTSOCK);
         return NULL;
@@ -76,9 +78,10 @@ static int create(int domain, int type, int protocol, handle_t *first_out, handl
     handle_t net;
     if (domain != AF_UNIX && domain != AF_INET && domain != AF_INET6)
         return EAFNOSUPPORT;
-    if (type < SOCK_STREAM || type > SOCK_SEQPACKET)
+    if (type < SOCK_STREAM || type > SOCK_SEQPACKET || protocol < 0)
         return EINVAL;
-    if (protocol && (domain == AF_UNIX || protocol != (type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP)))
+    const int usual = type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP;
+    if (type == SOCK_RAW || (protocol && protocol != (domain == AF_UNIX ? PF_UNIX : usual)))
         return EPROTONOSUPPORT;
     if (second_out && domain != AF_UNIX)
         return EOPNOTSUPP;
@@ -121,6 +124,25 @@ int socketpair(int domain, int type, int protocol, int fds[2])
     return 0;
 }
 
+uint32_t socket_setting(const struct open_file *file, enum socket_setting which)
+{
+    uint32_t value;
+    return socket_get(file->handle, DEADLINE_NEVER, which, &value) ? 0 : value;
+}
+
+/* Gives a Unix socket an abstract name that no other has. */
+static err_t bind_unused_name(handle_t socket)
+{
+    enum { TRIES = 100, DIGITS = 5 };
+    struct socket_address name = {.family = SOCKET_UNIX, .length = 1 + DIGITS};
+    err_t err = E_ADDR_IN_USE;
+    for (int tries = 0; tries < TRIES && err == E_ADDR_IN_USE; tries++) {
+        base_format(name.name + 1, DIGITS + 1, "%05x", arc4random() >> (32 - 4 * DIGITS));
+        err = socket_bind_to(socket, DEADLINE_NEVER, &name, sizeof name);
+    }
+    return err;
+}
+
 int bind(int fd, const struct sockaddr *address, socklen_t length)
 {
     struct socket_address local;
@@ -128,6 +150,8 @@ int bind(int fd, const struct sockaddr *address, socklen_t length)
     if (!file)
         return -1;
     int error = socket_address_import(address, length, &local);
+    if (!error && local.family == SOCKET_UNIX && !local.length)
+        return socket_finish(file, socket_errno(bind_unused_name(file->handle)));
     if (!error)
         error = socket_create_path(file, &local);
     if (!error)
@@ -162,6 +186,8 @@ int connect(int fd, const struct sockaddr *address, socklen_t length)
         err = socket_connect_to(file->handle, DEADLINE_NEVER, flags, &to, sizeof to);
         flags |= SOCKET_RESUME;
     } while (blocking_end(err));
+    if (err == E_NOT_SUPPORTED && socket_setting(file, SOCKET_IS_LISTENING))
+        err = to.family == SOCKET_UNIX ? E_INVALID : E_SOCKET_CONNECTED;
     return socket_finish(file, socket_errno(err));
 }
 
@@ -175,6 +201,8 @@ int accept4(int fd, struct sockaddr *restrict address, socklen_t *restrict lengt
     struct open_file *file = socket_of(fd);
     if (!file)
         return -1;
+    if (!fd_available()) /* the connection stays in the queue */
+        return socket_finish(file, EMFILE);
     do {
         blocking_begin();
         err = socket_accept_from(file->handle, DEADLINE_NEVER, socket_wait_flags(file), &connection, &peer, sizeof peer,
@@ -205,6 +233,8 @@ static int name_of(int fd, struct sockaddr *address, socklen_t *length, bool pee
         return -1;
     err_t err =
         length ? socket_address_of(file->handle, DEADLINE_NEVER, peer, &name, sizeof name, NULL) : E_BAD_POINTER;
+    if (err == E_OK && (int)*length < 0)
+        err = E_INVALID;
     if (err == E_OK)
         socket_address_export(&name, address, length);
     return socket_finish(file, socket_errno(err));

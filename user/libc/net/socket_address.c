@@ -6,8 +6,9 @@
 #include <os/syscall.h>
 #include <string.h>
 #include <sys/un.h>
+#include <unistd.h>
 
-#include "files/files.h"
+#include "files/permissions.h"
 #include "socket_private.h"
 
 #define HEADER_BYTES offsetof(struct sockaddr_un, sun_path)
@@ -79,23 +80,22 @@ void socket_address_export(const struct socket_address *address, struct sockaddr
     *length = made.any.sa_len;
 }
 
-static err_t call_path(const struct socket_address *address, enum final_link final, path_request *request,
-                       void *context)
+static const char *path_of(const struct socket_address *address, char path[SOCKET_NAME_BYTES + 1])
 {
-    char path[SOCKET_NAME_BYTES + 1] = "";
-    memcpy(path, address->name, address->length);
-    return path_call((struct path_at){AT_FDCWD, path, final}, request, context);
+    path[address->length] = 0;
+    return memcpy(path, address->name, address->length);
 }
 
 int socket_create_path(struct open_file *file, const struct socket_address *address)
 {
     struct making name = {.kind = FILE_SOCKET, .mode = file_creation_mode(0777), .target = ""};
+    char path[SOCKET_NAME_BYTES + 1];
     if (!has_path(address))
         return 0;
     err_t err = socket_reference(file->handle, DEADLINE_NEVER, &name.endpoint);
     if (err != E_OK)
-        return socket_errno(err);
-    err = call_path(address, FINAL_NAME, path_send_make, &name);
+        return socket_setting(file, SOCKET_FAMILY) > SOCKET_UNIX ? EAFNOSUPPORT : socket_errno(err);
+    err = file_make(AT_FDCWD, path_of(address, path), name);
     os_handle_close(name.endpoint);
     if (err == E_OK)
         return 0;
@@ -110,7 +110,11 @@ int socket_destination(const struct sockaddr *address, socklen_t length, struct 
     int error = socket_address_import(address, length, address_out);
     if (error || !has_path(address_out))
         return error;
-    err_t err = call_path(address_out, FINAL_TARGET, path_send_open, &reference);
+    char text[SOCKET_NAME_BYTES + 1];
+    const struct path_at path = {AT_FDCWD, path_of(address_out, text), FINAL_TARGET};
+    err_t err = permissions_check(path, W_OK);
+    if (!err)
+        err = path_call_unchecked(path, path_send_open, &reference);
     if (err != E_OK)
         return err == E_NO_DEVICE || err == E_GONE || err == E_NODE_BOUND ? ECONNREFUSED : libc_errno(err);
     err = socket_token(reference.handle, DEADLINE_NEVER, &address_out->token);

@@ -2,6 +2,7 @@
 #include <abi/socket_view.h>
 #include <errno.h>
 #include <idl/socket.h>
+#include <netinet/in.h>
 #include <os/memory.h>
 #include <string.h>
 #include <sys/param.h>
@@ -9,8 +10,9 @@
 #include "socket_private.h"
 
 enum { PIECES_MAX = 1024, SPARE_BUFFERS = 4 };
-#define SEND_FLAGS    (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_EOR)
-#define RECEIVE_FLAGS (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_PEEK | MSG_WAITALL | MSG_TRUNC | MSG_CMSG_CLOEXEC)
+/* MSG_CONFIRM is a hint, and so is MSG_MORE except for UDP. A send that may wait always waits for all. */
+#define SEND_FLAGS    (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_EOR | MSG_MORE | MSG_CONFIRM | MSG_WAITALL)
+#define RECEIVE_FLAGS (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_PEEK | MSG_WAITALL | MSG_TRUNC | MSG_CMSG_CLOEXEC | MSG_MORE)
 
 /* One sendmsg or recvmsg in progress. */
 struct transfer {
@@ -137,6 +139,54 @@ static err_t send_by_message(struct transfer *t, uint32_t *sent_out)
     return err;
 }
 
+/* The first piece decides the destination. */
+struct partial_datagram {
+    struct socket_address to;
+    size_t bytes;
+    char data[65507];
+};
+
+static bool is_udp(struct open_file *file)
+{
+    if (!file->protocol)
+        file->protocol = socket_setting(file, SOCKET_PROTOCOL) + 1;
+    return file->protocol == IPPROTO_UDP + 1;
+}
+
+/* Frees it. UDP never waits. */
+static err_t send_datagram(struct open_file *file, struct partial_datagram *d)
+{
+    const struct msghdr message = {.msg_iov = &(struct iovec){d->data, d->bytes}, .msg_iovlen = 1};
+    struct transfer whole = {.file = file, .message = &message, .total = d->bytes, .address = d->to};
+    const err_t err = send_by_message(&whole, &(uint32_t){0});
+    libc_free(d);
+    return err;
+}
+
+/* The thread takes the datagram out of the file meanwhile. If another begins one then, that is sent as it is. */
+__attribute__((noinline)) static err_t add_to_datagram(struct transfer *t, bool has_more)
+{
+    struct partial_datagram *d = __atomic_exchange_n(&t->file->unsent, NULL, __ATOMIC_ACQ_REL);
+    if (!d) {
+        if (!t->address.family &&
+            socket_address_of(t->file->handle, DEADLINE_NEVER, true, &t->address, sizeof t->address, NULL))
+            return E_SOCKET_NO_DESTINATION;
+        if (!(d = libc_malloc(sizeof *d)))
+            return E_NO_MEMORY;
+        d->to = t->address;
+        d->bytes = 0;
+    }
+    if (t->total > sizeof d->data - d->bytes) {
+        libc_free(d);
+        return E_TOO_LONG;
+    }
+    copy_pieces(t, d->data + d->bytes, t->total, GATHER);
+    d->bytes += t->total;
+    if (has_more)
+        d = __atomic_exchange_n(&t->file->unsent, d, __ATOMIC_ACQ_REL);
+    return d ? send_datagram(t->file, d) : E_OK;
+}
+
 static ssize_t send_message(struct open_file *file, const struct msghdr *message, int flags)
 {
     struct transfer t = {.file = file, .message = message};
@@ -145,6 +195,10 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
         error = socket_destination(message->msg_name, message->msg_namelen, &t.address);
     if (!error && message->msg_controllen)
         error = socket_details_import(file, message, &t.address);
+    if (!error && (file->unsent || (flags & MSG_MORE && is_udp(file)))) {
+        error = socket_errno(add_to_datagram(&t, flags & MSG_MORE));
+        return result_of(error ? 0 : t.total, error);
+    }
     while (!error) {
         uint32_t sent = 0;
         error = t.done == 0 ? socket_pack(file, message, &t.parcel) : 0;

@@ -91,12 +91,14 @@ static int option_errno(err_t err)
 
 static int set(const struct open_file *file, const struct socket_option *option, const void *from, socklen_t length)
 {
-    union option_value value;
-    if (length < size_of(option->format))
+    union option_value value = {0};
+    const bool is_byte = option->level == IPPROTO_IP && length < sizeof(int);
+    const socklen_t bytes = is_byte ? 1 : size_of(option->format);
+    if (length < bytes)
         return EINVAL;
     if (!from)
         return EFAULT;
-    memcpy(&value, from, size_of(option->format));
+    memcpy(&value, from, bytes);
     uint32_t number = (uint32_t)value.number;
     if (option->format == NUMBER && option->setting == SOCKET_HOPS && value.number == -1) /* the default */
         number = IPDEFTTL;
@@ -118,6 +120,8 @@ static int get(const struct open_file *file, const struct socket_option *option,
     uint32_t number = option->setting;
     if (!to || !length)
         return EFAULT;
+    if ((int)*length < 0)
+        return EINVAL;
     err_t err = option->format == CONSTANT ? E_OK : socket_get(file->handle, DEADLINE_NEVER, option->setting, &number);
     if (err != E_OK)
         return option_errno(err);

@@ -11,6 +11,7 @@ struct open_file *socket_of(int fd);
 int socket_errno(err_t err);
 /* Releases the socket. Returns 0 if `error` is 0; otherwise sets errno and returns -1. */
 int socket_finish(struct open_file *file, int error);
+uint32_t socket_setting(const struct open_file *file, enum socket_setting which); /* 0 after an error */
 uint32_t socket_wait_flags(const struct open_file *file);
 
 /* These three return 0 or an errno value. */

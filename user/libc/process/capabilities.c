@@ -3,6 +3,7 @@
 #include <shoal/runtime.h>
 #include <unistd.h>
 
+#include "files/permissions.h"
 #include "ids.h"
 #include "process.h"
 
@@ -66,6 +67,7 @@ static bool includes_root(const struct inherited_ids *ids)
 
 void capabilities_follow_user(const struct inherited_ids *from, const struct inherited_ids *to)
 {
+    ids_are_dropped |= !from->effective;
     if (kept.secure_bits & SECBIT_NO_SETUID_FIXUP)
         return;
     if (includes_root(from) && !includes_root(to)) {
@@ -79,6 +81,7 @@ void capabilities_follow_user(const struct inherited_ids *from, const struct inh
 
 void capabilities_follow_file_user(uid_t from, uid_t to)
 {
+    ids_are_dropped |= !from && to;
     if (!(kept.secure_bits & SECBIT_NO_SETUID_FIXUP) && !from != !to)
         effective = to ? effective & ~FOR_FILES : effective | (permitted & FOR_FILES);
 }

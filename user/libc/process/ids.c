@@ -171,19 +171,6 @@ int ids_give_file(int directory, const char *path, int outcome)
     return outcome;
 }
 
-bool ids_deny(uid_t owner, mode_t mode, int wanted)
-{
-    return user()->user.effective && owner == own.user.effective && ((mode_t)wanted << 6 & ~mode);
-}
-
-bool ids_may_give(uid_t owner, gid_t group)
-{
-    bool is_member = group == UNCHANGED || group == user()->group.effective;
-    for (uint32_t i = 0; i < own.group_count; i++)
-        is_member |= own.groups[i] == group;
-    return !ids_are_changed() || !geteuid() || (is_member && (owner == UNCHANGED || owner == geteuid()));
-}
-
 /* ---- reading ---- */
 
 uid_t getuid(void)

@@ -24,10 +24,6 @@ uint32_t ids_shown(uint32_t stored, uint32_t effective);
 uint32_t ids_stored(uint32_t shown, uint32_t effective);
 /* After a call that creates a name, with its result: makes the effective ids the owners. Returns `outcome`. */
 int ids_give_file(int directory, const char *path, int outcome);
-/* Whether a file is the effective user's, who is not root, and its mode refuses them R_OK, W_OK or X_OK. */
-bool ids_deny(uid_t owner, mode_t mode, int wanted);
-/* False if ids that the process has chosen may not make these the owners of a file. */
-bool ids_may_give(uid_t owner, gid_t group);
 
 /* ---- for ids.c and prctl.c ---- */
 

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "files/permissions.h"
 #include "ids.h"
 #include "process.h"
 
@@ -106,6 +107,8 @@ static err_t find_image(struct load *load, const char *path, bool check_mode)
         return err;
     if (file.kind != FILE_REGULAR || (check_mode && !(file.mode & 0111)))
         return file.kind == FILE_DIRECTORY ? E_IS_DIRECTORY : E_ACCESS;
+    if (check_mode && permissions_check(program, X_OK))
+        return E_ACCESS;
     if (file.device == FILE_DEVICE_BUNDLE && !path_resolve(program, absolute) && !find_in_bundle(load, absolute))
         return E_OK;
     return path_call(program, request_image, load);
@@ -309,7 +312,8 @@ void program_pass_handles(struct program *p)
         p->load.handles[slots[i]] = os_startup_handle(slots[i]);
     for (uint32_t slot = STARTUP_EXTRA; slot < STARTUP_HANDLES; slot++)
         p->load.handles[slot] = os_startup_handle(slot);
-    p->load.fd_mask |= STARTUP_DIRECTORY_IS_CURRENT | (chroot_is_set ? STARTUP_HAS_TOP : 0);
+    p->load.fd_mask |= STARTUP_DIRECTORY_IS_CURRENT | (chroot_is_set ? STARTUP_HAS_TOP : 0) |
+                       (ids_are_dropped ? STARTUP_DROPPED_IDS : 0);
 }
 
 void program_free(struct program *p)

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "files.h"
@@ -104,20 +103,16 @@ LINUX_CALL(close, int fd)
 
 LINUX_CALL(close_range, unsigned first, unsigned last, unsigned flags)
 {
-    enum { ON_EXEC = 4 };
-    if (first > last || (flags & ~ON_EXEC))
-        return first > last ? -EINVAL : unsupported(EINVAL, "flags", flags);
-    for (unsigned fd = first; fd <= last && fd < (unsigned)shoal_fd_end(); fd++) {
-        if (trace_owns((int)fd))
-            continue;
-        if (flags) {
-            (void)fcntl((int)fd, F_SETFD, (long)FD_CLOEXEC);
-        } else {
-            note_remove((int)fd);
-            shoal_fd_discard((int)fd);
-        }
-    }
-    return 0;
+    enum { UNSHARE = 2 };
+    runtime_lock();
+    const bool is_alone = !tasks->next; /* only threads share descriptors */
+    runtime_unlock();
+    if (flags & UNSHARE && !is_alone)
+        return unsupported(EINVAL, "flags", flags);
+    flags &= ~UNSHARE;
+    for (unsigned fd = first; !flags && fd <= last && fd < (unsigned)shoal_fd_end(); fd++)
+        note_remove((int)fd);
+    return result(close_range(first, last, (int)flags));
 }
 
 LINUX_CALL(dup, int fd)
@@ -158,7 +153,7 @@ static long lock_records(int fd, int command, struct linux_flock *lock)
     static const short types[] = {F_RDLCK, F_WRLCK, F_UNLCK};
     const bool tests = command == F_GETLK || command == F_OFD_GETLK;
     if ((uint16_t)(tests ? OUT(lock) : IN(lock))->type >= COUNT_OF(types))
-        return -EINVAL;
+        call_fail(EINVAL);
     struct flock native = {.l_type = types[lock->type],
                            .l_whence = lock->whence,
                            .l_start = lock->start,
@@ -172,7 +167,7 @@ static long lock_records(int fd, int command, struct linux_flock *lock)
     return 0;
 }
 
-enum { LINUX_O_APPEND = 0x400, LINUX_O_ASYNC = 0x2000, LINUX_O_DIRECT = 0x4000, LINUX_O_LARGEFILE = 0x8000 };
+enum { LINUX_O_ASYNC = 0x2000, LINUX_O_LARGEFILE = 0x8000 };
 
 static long get_status_flags(int fd)
 {
@@ -189,46 +184,76 @@ static long get_status_flags(int fd)
 
 static long set_status_flags(int fd, uint64_t flags)
 {
-    const long native = (flags & LINUX_O_APPEND ? O_APPEND : 0) | (flags & LINUX_O_NONBLOCK ? O_NONBLOCK : 0) |
-                        (flags & LINUX_O_DIRECT ? O_DIRECT : 0);
+    const long native = open_flags_from_linux((unsigned)flags);
     return fcntl(fd, F_SETFL, native) ? -errno : sigio_enable(fd, flags & LINUX_O_ASYNC);
+}
+
+struct linux_owner {
+    enum { OWNER_THREAD, OWNER_PROCESS, OWNER_GROUP } type;
+    pid_t id;
+};
+
+static long set_owner(int fd, const struct linux_owner *owner)
+{
+    if (owner->type != OWNER_PROCESS && owner->type != OWNER_GROUP)
+        return unsupported(EINVAL, "type of owner", owner->type);
+    if (owner->id < 0)
+        return -ESRCH;
+    return sigio_set_owner(fd, owner->type == OWNER_GROUP ? -owner->id : owner->id);
+}
+
+/* No descriptor has a lease, or a signal other than SIGIO. */
+static long control_notices(int fd, int command, uint64_t argument)
+{
+    enum { SETOWN = 8, GETOWN = 9, GETSIG = 11, SETOWN_EX = 15, GETOWN_EX = 16, GETLEASE = 1025, NO_LEASE = 2 };
+    const struct note *note = note_of(fd);
+    const pid_t owner = note ? note->input_owner : 0;
+    switch (command) {
+    case SETOWN:
+        return sigio_set_owner(fd, (pid_t)argument);
+    case GETOWN:
+        return owner;
+    case SETOWN_EX:
+        return set_owner(fd, IN((struct linux_owner *)argument));
+    case GETOWN_EX:
+        *OUT((struct linux_owner *)argument) =
+            (struct linux_owner){owner < 0 ? OWNER_GROUP : OWNER_PROCESS, abs(owner)};
+        return 0;
+    case GETSIG:
+        return 0;
+    case GETLEASE:
+        return NO_LEASE;
+    default:
+        return unsupported(EINVAL, "command", (unsigned)command);
+    }
 }
 
 LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
 {
-    enum { GETLK = 5, SETLK = 6, SETLKW = 7, SETOWN = 8, GETOWN = 9, DUPFD_CLOEXEC = 1030 };
-    enum { SETPIPE_SZ = 1031, GETPIPE_SZ = 1032 };
+    enum { GETLK = 5, SETLK = 6, SETLKW = 7, DUPFD_CLOEXEC = 1030 };
     switch (command) {
     case F_DUPFD:
     case DUPFD_CLOEXEC:
         return duplicated(fd, fcntl(fd, command == F_DUPFD ? F_DUPFD : F_DUPFD_CLOEXEC, argument));
     case F_GETFD:
     case F_SETFD:
+    case F_GETPIPE_SZ:
+    case F_SETPIPE_SZ:
         return trace_owns(fd) ? -EBADF : result(fcntl(fd, command, argument));
     case F_GETFL:
         return get_status_flags(fd);
     case F_SETFL:
         return set_status_flags(fd, argument);
-    case SETOWN:
-        return sigio_set_owner(fd, (pid_t)argument);
-    case GETOWN:
-        if (note_of(fd))
-            return note_of(fd)->input_owner;
-        return fcntl(fd, F_GETFD) < 0 ? -EBADF : 0;
     case GETLK:
     case SETLK:
     case SETLKW:
         return lock_records(fd, F_GETLK + command - GETLK, (struct linux_flock *)argument);
-    case SETPIPE_SZ:
-        return (uint32_t)argument > 1u << 31 ? -EINVAL : result(shoal_pipe_capacity(fd, MAX((uint32_t)argument, 1)));
-    case GETPIPE_SZ:
-        return result(shoal_pipe_capacity(fd, 0));
     case F_OFD_GETLK:
     case F_OFD_SETLK:
     case F_OFD_SETLKW:
         return lock_records(fd, command, (struct linux_flock *)argument);
     default:
-        return fcntl(fd, F_GETFD) < 0 ? -EBADF : unsupported(EINVAL, "command", (unsigned)command);
+        return shoal_fd_allows(fd, F_OK) ? control_notices(fd, command, argument) : -EBADF;
     }
 }
 

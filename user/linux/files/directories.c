@@ -65,6 +65,20 @@ LINUX_CALL(getdents64, int fd, void *to, int capacity)
     return entry ? -EINVAL : -errno;
 }
 
+/* Its records have the same length, with the type in the last byte instead of before the name. */
+LINUX_CALL(getdents, int fd, void *to, int capacity)
+{
+    const long bytes = linux_getdents64(fd, to, capacity);
+    for (long at = 0; at < bytes;) {
+        struct linux_dirent *record = (struct linux_dirent *)((char *)to + at);
+        const uint8_t type = record->type;
+        memmove((char *)record + offsetof(struct linux_dirent, type), record->name, strlen(record->name) + 1);
+        at += record->bytes;
+        ((uint8_t *)to)[at - 1] = type;
+    }
+    return bytes;
+}
+
 long directory_seek(struct note *note, off_t offset, int whence)
 {
     if (whence == SEEK_CUR && offset == 0)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <dirent.h>
+#include <shoal/runtime_files.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/uio.h>

@@ -1,6 +1,7 @@
 /* Reading, writing, seeking and syncing. */
 #include <abi/file.h>
 #include <fcntl.h>
+#include <shoal/files.h>
 #include <sys/param.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -16,14 +17,47 @@ static size_t limited(size_t bytes)
     return MIN(bytes, TRANSFER_BYTES_MAX);
 }
 
+static void require(int fd, int wanted)
+{
+    const struct note *note = note_of(fd);
+    if (!shoal_fd_allows(fd, wanted) && !(note && note->proc_access))
+        call_fail(EBADF);
+}
+
+/* A read of a regular file needs only as much of its buffer as it fills. `offset` -1: the file's position. */
+__attribute__((noinline)) static size_t bytes_to_end(int fd, void *to, size_t bytes, off_t offset)
+{
+    struct stat status;
+    require(fd, R_OK);
+    if (fstat(fd, &status) || !S_ISREG(status.st_mode))
+        call_fail(shoal_fd_kind(fd) == FILE_DIRECTORY ? EISDIR : EFAULT);
+    const off_t left = status.st_size - (offset < 0 ? lseek(fd, 0, SEEK_CUR) : offset);
+    bytes = MIN(bytes, (size_t)MAX(left, 0));
+    writable(to, bytes);
+    return bytes;
+}
+
+static size_t to_read(int fd, void *to, size_t bytes, off_t offset)
+{
+    return can_write(to, limited(bytes)) ? limited(bytes) : bytes_to_end(fd, to, bytes, offset);
+}
+
+static size_t to_write(int fd, const void *from, size_t bytes)
+{
+    if (can_read(from, limited(bytes)))
+        return limited(bytes);
+    require(fd, W_OK);
+    call_fail(EFAULT);
+}
+
 LINUX_CALL(read, int fd, void *to, size_t bytes)
 {
-    return signalfd_translate(fd, to, result(read(fd, writable(to, limited(bytes)), limited(bytes))));
+    return signalfd_translate(fd, to, result(read(fd, to, to_read(fd, to, bytes, -1))));
 }
 
 LINUX_CALL(write, int fd, const void *from, size_t bytes)
 {
-    const long written = result(write(fd, readable(from, limited(bytes)), limited(bytes)));
+    const long written = result(write(fd, from, to_write(fd, from, bytes)));
     return written == -EBADF ? proc_write(fd, &(struct iovec){(void *)from, limited(bytes)}, 1) : written;
 }
 
@@ -31,17 +65,19 @@ LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
 {
     const struct note *note = offset ? NULL : note_of(fd);
     const long error = note && note->kind == NOTE_PROC_FILE ? proc_refresh(fd, note) : 0;
-    return error ? error : result(pread(fd, writable(to, limited(bytes)), limited(bytes), offset));
+    return error ? error : result(pread(fd, to, to_read(fd, to, bytes, offset), offset));
 }
 
 LINUX_CALL(pwrite64, int fd, const void *from, size_t bytes, off_t offset)
 {
-    const long written = result(pwrite(fd, readable(from, limited(bytes)), limited(bytes), offset));
+    const long written = result(pwrite(fd, from, to_write(fd, from, bytes), offset));
     return written == -EBADF ? proc_write(fd, &(struct iovec){(void *)from, limited(bytes)}, 1) : written;
 }
 
 LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
 {
+    if (!can_read(pieces, sizeof *pieces))
+        require(fd, R_OK);
     guest_pieces(pieces, count, true);
     if (count && shoal_is_signalfd(fd))
         return linux_read(fd, pieces->iov_base, pieces->iov_len);
@@ -50,6 +86,8 @@ LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
 
 LINUX_CALL(writev, int fd, const struct iovec *pieces, int count)
 {
+    if (!can_read(pieces, sizeof *pieces))
+        require(fd, W_OK);
     const long written = result(writev(fd, guest_pieces(pieces, count, false), count));
     return written == -EBADF ? proc_write(fd, pieces, count) : written;
 }
@@ -64,93 +102,57 @@ LINUX_CALL(pwritev, int fd, const struct iovec *pieces, int count, off_t offset)
     return result(pwritev(fd, guest_pieces(pieces, count, false), count, offset));
 }
 
-enum { RWF_KNOWN = RWF_HIPRI | RWF_DSYNC | RWF_SYNC };
-
-LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
+static long flags_result(ssize_t moved, int flags)
 {
-    if (flags & ~RWF_KNOWN)
-        return unsupported(EOPNOTSUPP, "flags", flags);
-    return offset == -1 ? linux_readv(fd, pieces, count) : linux_preadv(fd, pieces, count, offset);
+    return moved < 0 && errno == EOPNOTSUPP ? unsupported(EOPNOTSUPP, "flags", (unsigned)flags) : result(moved);
 }
 
-LINUX_CALL(pwritev2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
+LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, int flags)
 {
-    if (flags & ~RWF_KNOWN)
-        return unsupported(EOPNOTSUPP, "flags", flags);
-    const long written = offset == -1 ? linux_writev(fd, pieces, count) : linux_pwritev(fd, pieces, count, offset);
-    return written > 0 && (flags & (RWF_DSYNC | RWF_SYNC)) && fsync(fd) && errno != EINVAL ? -errno : written;
+    if (offset == -1 && !flags)
+        return linux_readv(fd, pieces, count);
+    return flags_result(preadv2(fd, guest_pieces(pieces, count, true), count, offset, flags), flags);
 }
 
-static struct shoal_file_place file_place(int fd, off_t *offset)
+LINUX_CALL(pwritev2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, int flags)
 {
-    return (struct shoal_file_place){fd, OUT_OPTIONAL(offset)};
+    const long written = flags_result(pwritev2(fd, guest_pieces(pieces, count, false), count, offset, flags), flags);
+    return written == -EBADF ? proc_write(fd, pieces, count) : written;
 }
 
 LINUX_CALL(sendfile, int to, int from, off_t *offset, size_t bytes)
 {
-    const int flags = fcntl(to, F_GETFL);
-    if (flags >= 0 && (flags & O_APPEND) && shoal_fd_kind(to) == FILE_REGULAR && shoal_fd_kind(from))
-        return -EINVAL;
-    return result(shoal_copy(file_place(from, offset), file_place(to, NULL), limited(bytes)));
-}
-
-static bool splice_may_wait(unsigned flags)
-{
-    enum { NO_WAIT = 2, KNOWN = 0xf }; /* the others are hints */
-    if (flags & ~KNOWN)
-        call_fail(EINVAL);
-    return !(flags & NO_WAIT);
+    return result(sendfile(to, from, OUT_OPTIONAL(offset), bytes));
 }
 
 LINUX_CALL(splice, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
 {
-    return result(
-        shoal_splice(file_place(from, from_offset), file_place(to, to_offset), bytes, splice_may_wait(flags)));
+    return result(splice(from, OUT_OPTIONAL(from_offset), to, OUT_OPTIONAL(to_offset), bytes, flags));
 }
 
 LINUX_CALL(tee, int from, int to, size_t bytes, unsigned flags)
 {
-    return result(shoal_tee(from, to, bytes, splice_may_wait(flags)));
+    return result(tee(from, to, bytes, flags));
 }
 
-/* Within one file the ranges could overlap. Programs fall back after EXDEV. */
+LINUX_CALL(vmsplice, int fd, const struct iovec *pieces, size_t count, unsigned flags)
+{
+    return result(vmsplice(fd, guest_pieces(pieces, (long)count, !shoal_fd_allows(fd, W_OK)), count, flags));
+}
+
 LINUX_CALL(copy_file_range, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
 {
-    enum { BYTES_MAX = 16 << 20 }; /* signal handlers wait for the call */
-    struct stat source, target;
-    if (fstat(from, &source) || fstat(to, &target) || (fcntl(to, F_GETFL) & O_APPEND))
-        return -EBADF;
-    if (flags || !S_ISREG(source.st_mode) || !S_ISREG(target.st_mode))
-        return S_ISDIR(source.st_mode) || S_ISDIR(target.st_mode) ? -EISDIR : -EINVAL;
-    if (source.st_dev == target.st_dev && source.st_ino == target.st_ino)
-        return -EXDEV;
-    return result(shoal_copy(file_place(from, from_offset), file_place(to, to_offset), MIN(bytes, BYTES_MAX)));
-}
-
-/* No server reports holes, so all of a file is data. */
-static long seek_data_or_hole(int fd, off_t offset, bool hole)
-{
-    struct stat status;
-    if (fstat(fd, &status))
-        return -errno;
-    if (S_ISREG(status.st_mode) && (offset < 0 || offset >= status.st_size))
-        return -ENXIO;
-    return result(lseek(fd, hole ? status.st_size : offset, SEEK_SET));
+    return result(copy_file_range(from, OUT_OPTIONAL(from_offset), to, OUT_OPTIONAL(to_offset), bytes, flags));
 }
 
 LINUX_CALL(lseek, int fd, off_t offset, int whence)
 {
-    enum { DATA = 3, HOLE = 4 };
     struct note *note = note_of(fd);
     if (note && (note->kind == NOTE_DIRECTORY || note->kind == NOTE_PROC_DIRECTORY))
         return directory_seek(note, offset, whence);
     const long error =
         note && note->kind == NOTE_PROC_FILE && !offset && whence == SEEK_SET ? proc_refresh(fd, note) : 0;
-    if (error)
-        return error;
-    if (whence == DATA || whence == HOLE)
-        return seek_data_or_hole(fd, offset, whence == HOLE);
-    return whence < 0 || whence > HOLE ? -EINVAL : result(lseek(fd, offset, whence));
+    return error ? error : result(lseek(fd, offset, whence));
 }
 
 LINUX_CALL(ftruncate, int fd, off_t bytes)
@@ -170,8 +172,7 @@ LINUX_CALL(fadvise64, int fd, off_t offset, off_t bytes, int advice)
 
 LINUX_CALL(readahead, int fd, off_t offset, size_t bytes)
 {
-    const int error = posix_fadvise(fd, offset, (off_t)bytes, POSIX_FADV_WILLNEED);
-    return error == ESPIPE ? -EINVAL : -error;
+    return result(readahead(fd, offset, bytes));
 }
 
 LINUX_CALL(fsync, int fd)
@@ -184,14 +185,9 @@ LINUX_CALL(fdatasync, int fd)
     return result(fdatasync(fd));
 }
 
-/* Starting the write-back promises nothing, so only waiting for it has to sync. */
 LINUX_CALL(sync_file_range, int fd, off_t offset, off_t bytes, unsigned flags)
 {
-    enum { WAIT_BEFORE = 1, WRITE = 2, WAIT_AFTER = 4 };
-    if (offset < 0 || bytes < 0 || (flags & ~(WAIT_BEFORE | WRITE | WAIT_AFTER)))
-        return -EINVAL;
-    return flags & (WAIT_BEFORE | WAIT_AFTER) ? result(fdatasync(fd))
-                                              : -posix_fadvise(fd, offset, bytes, POSIX_FADV_NORMAL);
+    return result(sync_file_range(fd, offset, bytes, flags));
 }
 
 LINUX_CALL(sync, void)
@@ -202,5 +198,5 @@ LINUX_CALL(sync, void)
 
 LINUX_CALL(syncfs, int fd)
 {
-    return fcntl(fd, F_GETFD) < 0 ? -errno : linux_sync();
+    return result(syncfs(fd));
 }

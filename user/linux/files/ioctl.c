@@ -12,6 +12,9 @@
 enum {
     TCGETS = 0x5401,
     TCSETS = 0x5402, /* and the next two: when the output has drained, and after a flush */
+    TCGETA = 0x5405,
+    TCSETA = 0x5406, /* likewise */
+    TIOCGETD = 0x5424,
     TCSBRK = 0x5409,
     TCXONC = 0x540a,
     TCFLSH = 0x540b,
@@ -21,7 +24,8 @@ enum {
     FICLONE = 0x40049409,
     TIOCSPTLCK = 0x40045431
 };
-#define TIOCGPTN 0x80045430u
+#define TIOCGPTN   0x80045430u
+#define TIOCGPTLCK 0x80045439u
 
 struct linux_termios {
     uint32_t input, output, control, local;
@@ -56,13 +60,39 @@ static long set_settings(int fd, int when, const struct linux_termios *in)
     return result(tcsetattr(fd, when, &s));
 }
 
+/* System V's struct termio has the lower half of each field. */
+struct short_settings {
+    uint16_t input, output, control, local;
+    uint8_t discipline, keys[8];
+};
+
+static long exchange_short_settings(int fd, unsigned request, struct short_settings *given)
+{
+    struct linux_termios s = {0};
+    const long error = get_settings(fd, &s);
+    if (error)
+        return error;
+    if (request == TCGETA) {
+        *OUT(given) = (struct short_settings){
+            (uint16_t)s.input, (uint16_t)s.output, (uint16_t)s.control, (uint16_t)s.local, 0, {0}};
+        memcpy(given->keys, s.keys, sizeof given->keys);
+        return 0;
+    }
+    s.input = (s.input & ~0xffffu) | IN(given)->input;
+    s.output = (s.output & ~0xffffu) | given->output;
+    s.control = (s.control & ~0xffffu) | given->control;
+    s.local = (s.local & ~0xffffu) | given->local;
+    memcpy(s.keys, given->keys, sizeof given->keys);
+    return set_settings(fd, (int)request - TCSETA, &s);
+}
+
 static long other_end(int fd, unsigned request, void *argument)
 {
     char name[TTY_NAME_MAX];
     if (ptsname_r(fd, name, sizeof name))
         return -errno;
     if (request == TIOCGPTPEER)
-        return result(open(name, O_RDWR | O_NOCTTY | ((uint64_t)argument & LINUX_O_CLOEXEC ? O_CLOEXEC : 0)));
+        return result(open(name, open_flags_from_linux((unsigned)(uint64_t)argument), 0));
     *OUT((unsigned *)argument) = (unsigned)strtoul(strrchr(name, '/') + 1, NULL, 10);
     return 0;
 }
@@ -77,6 +107,14 @@ LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
     case TCSETS + TCSADRAIN:
     case TCSETS + TCSAFLUSH:
         return set_settings(fd, (int)request - TCSETS, IN((struct linux_termios *)argument));
+    case TCGETA:
+    case TCSETA + TCSANOW:
+    case TCSETA + TCSADRAIN:
+    case TCSETA + TCSAFLUSH:
+        return exchange_short_settings(fd, request, argument);
+    case TIOCGETD: /* there is one line discipline, and no terminal is locked */
+    case TIOCGPTLCK:
+        return isatty(fd) ? (*OUT(number) = 0) : -errno;
     case TCSBRK:
     case TCSBRKP:
         return result(tcdrain(fd));
@@ -110,7 +148,7 @@ LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
     case FICLONE: /* cp tries it first */
         return -EOPNOTSUPP;
     default:
-        if (fcntl(fd, F_GETFD) < 0)
+        if (!shoal_fd_allows(fd, F_OK))
             return -EBADF;
         return is_interface_request(request) ? interface_request(request, argument)
                                              : unsupported(ENOTTY, "request", request);

@@ -20,6 +20,7 @@ static const struct flag_pair open_flags[] = {{1, O_WRONLY},
                                               {0x101000, O_SYNC},
                                               {0x10000, O_DIRECTORY},
                                               {0x20000, O_NOFOLLOW},
+                                              {0x40000, O_NOATIME},
                                               {LINUX_O_CLOEXEC, O_CLOEXEC},
                                               {LINUX_O_PATH, O_PATH},
                                               {LINUX_O_DIRECT, O_DIRECT},
@@ -53,7 +54,7 @@ struct place place_at(int directory, const char *path, unsigned flags)
         if (place.directory == -1)
             call_fail(EBADF);
         place.fd = place.directory == AT_FDCWD ? -1 : directory;
-        place.path = ".";
+        place.path = place.fd < 0 ? "." : "";
     }
     if (*path == '/' && path[1] == 'e' && !(flags & LINUX_AT_SYMLINK_NOFOLLOW) && strcmp(path, "/etc/mtab") == 0)
         place.path = "/proc/mounts"; /* a link that container engines add to every image */
@@ -68,19 +69,29 @@ static struct place name_at(int directory, const char *path)
 
 /* ---- opening ---- */
 
-/* O_PATH opens for reading where it can, because programs open such a descriptor again through /proc/self/fd. */
+/* O_PATH opens for reading where that has no effect, because programs execute such a descriptor, or open it again
+ * through /proc/self/fd. */
+__attribute__((noinline)) static long open_name_only(struct place place, int flags)
+{
+    struct stat status;
+    if (fstatat(place.directory, place.path, &status, 0) || !S_ISFIFO(status.st_mode)) {
+        const long fd = result(openat(place.directory, place.path, flags | O_NONBLOCK | O_NOCTTY));
+        if (fd >= 0)
+            shoal_fd_keep_name_only((int)fd);
+        if (fd != -ELOOP && fd != -EACCES && fd != -ENXIO)
+            return fd;
+    }
+    return result(openat(place.directory, place.path, flags | O_PATH));
+}
+
 LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
 {
-    int native = open_flags_from_linux(flags);
-    if (flags & LINUX_O_PATH)
-        native = (native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) | O_NONBLOCK;
+    const int native = open_flags_from_linux(flags);
     const struct place place = place_at(directory, path, native & O_NOFOLLOW ? LINUX_AT_SYMLINK_NOFOLLOW : 0);
+    if (native & O_PATH)
+        return open_name_only(place, native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     const long fd = result(openat(place.directory, place.path, native, mode));
-    if (fd == -EAGAIN && strcmp(path, "/dev/ptmx") == 0)
-        return -ENOSPC;
-    if (flags & LINUX_O_PATH && (fd == -ELOOP || fd == -EACCES || fd == -ENXIO))
-        return result(openat(place.directory, place.path, native | O_PATH));
-    return fd;
+    return fd == -EAGAIN && strcmp(path, "/dev/ptmx") == 0 ? -ENOSPC : fd;
 }
 
 LINUX_CALL(open, const char *path, unsigned flags, mode_t mode)
@@ -95,7 +106,7 @@ LINUX_CALL(creat, const char *path, mode_t mode)
 
 LINUX_CALL(truncate, const char *path, off_t bytes)
 {
-    return result(truncate(guest_string(path), bytes));
+    return bytes < 0 ? -EINVAL : result(truncate(guest_string(path), bytes));
 }
 
 /* ---- creating and removing names ---- */

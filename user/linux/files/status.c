@@ -37,10 +37,10 @@ struct linux_statfs {
         fragment_bytes, flags, reserved[4];
 };
 
-static int follow_flag(unsigned flags)
+static int path_flags(unsigned flags)
 {
     static const struct flag_pair pairs[] = {
-        {LINUX_AT_SYMLINK_NOFOLLOW, AT_SYMLINK_NOFOLLOW}, {LINUX_AT_EMPTY_PATH | LINUX_AT_NO_AUTOMOUNT, 0}, {0}};
+        {LINUX_AT_SYMLINK_NOFOLLOW, AT_SYMLINK_NOFOLLOW}, {LINUX_AT_EMPTY_PATH, AT_EMPTY_PATH}, {0}};
     return flags_from_linux(pairs, flags);
 }
 
@@ -55,7 +55,7 @@ static long status_of_descriptor(int fd, struct stat *status)
 static long status_at(int directory, const char *path, unsigned flags, struct stat *status)
 {
     const struct place place = place_at(directory, path, flags);
-    const int native = follow_flag(flags);
+    const int native = path_flags(flags & ~LINUX_AT_NO_AUTOMOUNT);
     return place.fd >= 0 ? status_of_descriptor(place.fd, status)
                          : result(fstatat(place.directory, place.path, status, native));
 }
@@ -100,6 +100,8 @@ LINUX_CALL(statx, int directory, const char *path, unsigned flags, unsigned mask
 {
     enum { SYNC_TYPE = 0x6000, BASIC_FIELDS = 0x7ff };
     struct stat s;
+    if ((flags & SYNC_TYPE) == SYNC_TYPE || mask > INT32_MAX)
+        return -EINVAL;
     const long error = status_at(directory, path, flags & ~SYNC_TYPE, &s);
     if (!error)
         *OUT(out) = (struct linux_statx){.mask = BASIC_FIELDS,
@@ -125,14 +127,8 @@ LINUX_CALL(statx, int directory, const char *path, unsigned flags, unsigned mask
 LINUX_CALL(faccessat2, int directory, const char *path, mode_t mode, unsigned flags)
 {
     const struct place place = place_at(directory, path, flags);
-    const int native = follow_flag(flags & ~LINUX_AT_EACCESS);
-    struct stat status;
-    if (place.fd < 0)
-        return result(faccessat(place.directory, place.path, (int)mode, native));
-    const long error = status_of_descriptor(place.fd, &status);
-    if (error)
-        return error;
-    return (mode << 6 & ~status.st_mode & S_IRWXU) ? -EACCES : 0;
+    const int native = path_flags(flags & ~LINUX_AT_EACCESS) | (flags & LINUX_AT_EACCESS ? AT_EACCESS : 0);
+    return result(faccessat(place.directory, place.path, (int)mode, native));
 }
 
 LINUX_CALL(faccessat, int directory, const char *path, mode_t mode)
@@ -155,7 +151,7 @@ LINUX_CALL(fchmod, int fd, mode_t mode)
 LINUX_CALL(fchmodat, int directory, const char *path, mode_t mode)
 {
     const struct place place = place_at(directory, path, 0);
-    return result(place.fd >= 0 ? fchmod(place.fd, mode) : fchmodat(place.directory, place.path, mode, 0));
+    return result(fchmodat(place.directory, place.path, mode, 0));
 }
 
 LINUX_CALL(chmod, const char *path, mode_t mode)
@@ -171,9 +167,8 @@ LINUX_CALL(fchown, int fd, uid_t owner, gid_t group)
 LINUX_CALL(fchownat, int directory, const char *path, uid_t owner, gid_t group, unsigned flags)
 {
     const struct place place = place_at(directory, path, flags);
-    const int native = follow_flag(flags);
-    return result(place.fd >= 0 ? fchown(place.fd, owner, group)
-                                : fchownat(place.directory, place.path, owner, group, native));
+    const int native = path_flags(flags);
+    return result(fchownat(place.directory, place.path, owner, group, native));
 }
 
 LINUX_CALL(chown, const char *path, uid_t owner, gid_t group)
@@ -201,11 +196,13 @@ static struct timespec file_time(struct timespec time)
 /* Without a path, `directory` is the file. */
 static long set_times(int directory, const char *path, const struct timespec *times, unsigned flags)
 {
+    if (!path && flags)
+        return -EINVAL;
     if (!path)
         return directory == LINUX_AT_FDCWD ? -EFAULT : result(futimens(directory, times));
     const struct place place = place_at(directory, path, flags);
-    const int native = follow_flag(flags);
-    return result(place.fd >= 0 ? futimens(place.fd, times) : utimensat(place.directory, place.path, times, native));
+    const int native = path_flags(flags);
+    return result(utimensat(place.directory, place.path, times, native));
 }
 
 LINUX_CALL(utimensat, int directory, const char *path, const struct timespec *times, unsigned flags)

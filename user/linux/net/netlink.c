@@ -50,8 +50,9 @@ long netlink_open(int type, int protocol)
     const int fd = socket(AF_UNIX, SOCK_DGRAM | (type & (SOCK_NONBLOCK | SOCK_CLOEXEC)), 0);
     if (fd < 0)
         return -errno;
-    if (!bind_unused_name(fd) && !getsockname(fd, (struct sockaddr *)&name, &length) &&
-        !connect(fd, (struct sockaddr *)&name, length) && note_add(fd, (struct note){.kind = NOTE_NETLINK}))
+    if (!bind(fd, &(struct sockaddr){.sa_family = AF_UNIX}, offsetof(struct sockaddr_un, sun_path)) &&
+        !getsockname(fd, (struct sockaddr *)&name, &length) && !connect(fd, (struct sockaddr *)&name, length) &&
+        note_add(fd, (struct note){.kind = NOTE_NETLINK}))
         return fd;
     const int error = errno;
     close(fd);

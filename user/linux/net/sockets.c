@@ -1,6 +1,5 @@
 /* Sockets. Families, types and the addresses behind their first two bytes are the same on both sides. */
 #include <netinet/in.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -69,26 +68,12 @@ LINUX_CALL(socketpair, int family, int type, int protocol, int *ends)
     return result(socketpair(family, socket_type(type), protocol, writable(ends, 2 * sizeof *ends)));
 }
 
-long bind_unused_name(int fd)
-{
-    enum { TRIES = 100, DIGITS = 5 };
-    struct sockaddr_un name = {.sun_family = AF_UNIX};
-    int outcome = -1;
-    for (int tries = 0; tries < TRIES && outcome && (tries == 0 || errno == EADDRINUSE); tries++) {
-        snprintf(name.sun_path + 1, DIGITS + 1, "%05x", arc4random() >> (32 - 4 * DIGITS));
-        outcome = bind(fd, (struct sockaddr *)&name, offsetof(struct sockaddr_un, sun_path) + 1 + DIGITS);
-    }
-    return result(outcome);
-}
-
 LINUX_CALL(bind, int fd, const void *address, int bytes)
 {
     struct sockaddr_storage native;
     const socklen_t length = address_from_linux(address, bytes, &native);
     if (is_netlink(fd))
         return netlink_bind(address, length);
-    if (native.ss_family == AF_UNIX && length == offsetof(struct sockaddr_un, sun_path))
-        return bind_unused_name(fd);
     return result(bind(fd, (struct sockaddr *)&native, length));
 }
 
@@ -185,8 +170,25 @@ static void translate_option(int *level, int *name)
     *name = (int)option->native;
 }
 
-static long option_result(int outcome, int level, int name)
+static int setting_of(int fd, int name)
 {
+    int value = -1;
+    (void)getsockopt(fd, SOL_SOCKET, name, &value, &(socklen_t){sizeof value});
+    return value;
+}
+
+/* Linux has another error for a level that the socket lacks. */
+static bool lacks_level(int fd, int level, bool reads)
+{
+    const int family = level == LINUX_SOL_SOCKET || is_netlink(fd) ? AF_UNSPEC : setting_of(fd, SO_DOMAIN);
+    return family == AF_UNIX ||
+           (reads && family == AF_INET && level != IPPROTO_IP && level != setting_of(fd, SO_PROTOCOL));
+}
+
+static long option_result(int outcome, int fd, int level, int name, bool reads)
+{
+    if (outcome && errno == ENOPROTOOPT && lacks_level(fd, level, reads))
+        return -EOPNOTSUPP;
     return outcome && errno == ENOPROTOOPT
                ? unsupported(ENOPROTOOPT, "level << 16 | option", (unsigned)(level << 16 | name))
                : result(outcome);
@@ -200,22 +202,22 @@ LINUX_CALL(setsockopt, int fd, int level, int option, const void *value, int byt
     if (is_extra_tcp_option(level, option))
         return extra_tcp_option_set(fd, option, value, bytes);
     translate_option(&native_level, &native);
-    return option_result(setsockopt(fd, native_level, native, readable(value, (size_t)bytes), (socklen_t)bytes), level,
-                         option);
+    return option_result(setsockopt(fd, native_level, native, readable(value, (size_t)bytes), (socklen_t)bytes), fd,
+                         level, option, false);
 }
 
 LINUX_CALL(getsockopt, int fd, int level, int option, void *value, int *bytes)
 {
     int native_level = level, native = option, *number = value;
     if (*OUT(bytes) < 0)
-        return -EINVAL;
+        call_fail(EINVAL);
     if (is_extra_tcp_option(level, option))
         return extra_tcp_option_get(fd, option, value, bytes);
     translate_option(&native_level, &native);
     const int outcome = getsockopt(fd, native_level, native, writable(value, (size_t)*bytes), (socklen_t *)bytes);
     if (!outcome && level == LINUX_SOL_SOCKET && option == LINUX_SO_ERROR && *bytes == sizeof *number && *number)
         *number = linux_errno(*number);
-    return option_result(outcome, level, option);
+    return option_result(outcome, fd, level, option, true);
 }
 
 /* ---- messages ---- */
@@ -237,18 +239,19 @@ struct linux_control {
 };
 _Static_assert(sizeof(struct linux_control) == CMSG_LEN(0), "struct cmsghdr");
 
-enum { LINUX_MSG_DONTWAIT = 0x40, LINUX_MSG_MORE = 0x8000, LINUX_MSG_WAITFORONE = 0x10000 };
 static const struct flag_pair message_flags[] = {{1, MSG_OOB},
                                                  {2, MSG_PEEK},
                                                  {4, MSG_DONTROUTE},
                                                  {8, MSG_CTRUNC},
                                                  {0x20, MSG_TRUNC},
-                                                 {LINUX_MSG_DONTWAIT, MSG_DONTWAIT},
+                                                 {0x40, MSG_DONTWAIT},
                                                  {0x80, MSG_EOR},
                                                  {0x100, MSG_WAITALL},
                                                  {0x2000, MSG_ERRQUEUE},
                                                  {0x4000, MSG_NOSIGNAL},
-                                                 {LINUX_MSG_MORE, 0},
+                                                 {0x8000, MSG_MORE},
+                                                 {0x800, MSG_CONFIRM},
+                                                 {0x10000, MSG_WAITFORONE},
                                                  {0x40000000, MSG_CMSG_CLOEXEC},
                                                  {0}};
 
@@ -280,7 +283,26 @@ static struct msghdr message_from_linux(const struct linux_message *message, boo
                            .msg_iovlen = (int)message->piece_count};
 }
 
-static long send_message(int fd, const struct linux_message *message, unsigned flags)
+/* For a socket without a peer, Linux's errors are not those of POSIX. */
+static long send_error(int fd, int error, int flags)
+{
+    if (error == EDESTADDRREQ && setting_of(fd, SO_DOMAIN) == AF_UNIX)
+        return -ENOTCONN;
+    if (error != ENOTCONN || setting_of(fd, SO_PROTOCOL) != IPPROTO_TCP)
+        return -error;
+    if (!(flags & MSG_NOSIGNAL))
+        (void)shoal_signal_thread(task.thread, SIGPIPE, 0);
+    return -EPIPE;
+}
+
+static long receive_error(int fd, int error, int flags)
+{
+    const bool lacks_urgent_data = error == EOPNOTSUPP && flags & MSG_OOB;
+    const bool lacks_peer = error == ENOTCONN && setting_of(fd, SO_DOMAIN) == AF_UNIX;
+    return (lacks_urgent_data || lacks_peer) && setting_of(fd, SO_TYPE) == SOCK_STREAM ? -EINVAL : -error;
+}
+
+static long send_message(int fd, const struct linux_message *message, int flags)
 {
     _Alignas(8) uint8_t control[CONTROL_BYTES];
     struct sockaddr_storage to;
@@ -293,7 +315,8 @@ static long send_message(int fd, const struct linux_message *message, unsigned f
     }
     native.msg_control = control;
     native.msg_controllen = control_from_linux(message, control);
-    return result(sendmsg(fd, &native, flags_from_linux(message_flags, flags)));
+    const ssize_t sent = sendmsg(fd, &native, flags);
+    return sent < 0 ? send_error(fd, errno, flags) : sent;
 }
 
 /* Returns the distance to the next one. Only an error, with its sender's address, has data that differs. */
@@ -311,7 +334,7 @@ static size_t control_to_linux(void *control)
     return CMSG_ALIGN(c.cmsg_len);
 }
 
-static long receive_message(int fd, struct linux_message *message, unsigned flags)
+static long receive_message(int fd, struct linux_message *message, int flags)
 {
     struct sockaddr_storage from = {0};
     struct msghdr native = message_from_linux(message, true);
@@ -321,9 +344,9 @@ static long receive_message(int fd, struct linux_message *message, unsigned flag
     native.msg_namelen = sizeof from;
     native.msg_control = writable(message->control, capacity);
     native.msg_controllen = (socklen_t)capacity;
-    const ssize_t received = recvmsg(fd, &native, flags_from_linux(message_flags, flags));
+    const ssize_t received = recvmsg(fd, &native, flags);
     if (received < 0)
-        return -errno;
+        return receive_error(fd, errno, flags);
     if (message->name && is_netlink(fd))
         native.msg_namelen = netlink_address(&from, false);
     else if (from.ss_family == AF_UNIX && native.msg_namelen == offsetof(struct sockaddr_un, sun_path))
@@ -338,25 +361,26 @@ static long receive_message(int fd, struct linux_message *message, unsigned flag
 
 LINUX_CALL(sendmsg, int fd, const struct linux_message *message, unsigned flags)
 {
-    return send_message(fd, IN(message), flags);
+    return send_message(fd, IN(message), flags_from_linux(message_flags, flags));
 }
 
 LINUX_CALL(recvmsg, int fd, struct linux_message *message, unsigned flags)
 {
-    return receive_message(fd, OUT(message), flags);
+    return receive_message(fd, OUT(message), flags_from_linux(message_flags, flags));
 }
 
 LINUX_CALL(sendto, int fd, const void *from, size_t bytes, unsigned flags, void *address, int address_bytes)
 {
     struct iovec piece = {(void *)from, bytes};
-    return send_message(fd, &(struct linux_message){address, address_bytes, &piece, 1, NULL, 0, 0}, flags);
+    return send_message(fd, &(struct linux_message){address, address_bytes, &piece, 1, NULL, 0, 0},
+                        flags_from_linux(message_flags, flags));
 }
 
 LINUX_CALL(recvfrom, int fd, void *to, size_t bytes, unsigned flags, void *address, int *address_bytes)
 {
     struct iovec piece = {to, bytes};
     struct linux_message message = {address, address ? *OUT(address_bytes) : 0, &piece, 1, NULL, 0, 0};
-    const long received = receive_message(fd, &message, flags);
+    const long received = receive_message(fd, &message, flags_from_linux(message_flags, flags));
     if (received >= 0 && address)
         *address_bytes = message.name_bytes;
     return received;
@@ -367,29 +391,43 @@ struct counted_message {
     unsigned bytes;
 };
 
-LINUX_CALL(sendmmsg, int fd, struct counted_message *messages, int count, unsigned flags)
+/* A bad pointer ends only this message, so that the call can count those before it. */
+static int move_counted(int fd, struct counted_message *counted, int flags, bool sends)
 {
-    for (int i = 0; i < count; i++) {
-        const long sent = send_message(fd, &OUT(&messages[i])->message, flags);
-        if (sent < 0)
-            return i ? i : sent;
-        messages[i].bytes = (unsigned)sent;
+    jmp_buf outer;
+    memcpy(outer, task.call_failed, sizeof outer);
+    long bytes = -setjmp(task.call_failed);
+    if (!bytes) {
+        struct linux_message *message = &OUT(counted)->message;
+        bytes = sends ? send_message(fd, message, flags) : receive_message(fd, message, flags);
     }
-    return count;
+    memcpy(task.call_failed, outer, sizeof outer);
+    if (bytes < 0) {
+        errno = (int)-bytes;
+        return -1;
+    }
+    counted->bytes = (unsigned)bytes;
+    return 0;
 }
 
-LINUX_CALL(recvmmsg, int fd, struct counted_message *messages, int count, unsigned flags,
-           const struct timespec *timeout)
+static int send_counted(int fd, void *messages, unsigned index, int flags)
 {
-    if (timeout)
-        return unsupported(EINVAL, "timeout", 0);
-    for (int i = 0; i < count; i++) {
-        const unsigned waiting = i && (flags & LINUX_MSG_WAITFORONE) ? LINUX_MSG_DONTWAIT : 0;
-        const long received =
-            receive_message(fd, &OUT(&messages[i])->message, (flags & ~LINUX_MSG_WAITFORONE) | waiting);
-        if (received < 0)
-            return i ? i : received;
-        messages[i].bytes = (unsigned)received;
-    }
-    return count;
+    return move_counted(fd, (struct counted_message *)messages + index, flags, true);
+}
+
+static int receive_counted(int fd, void *messages, unsigned index, int flags)
+{
+    return move_counted(fd, (struct counted_message *)messages + index, flags, false);
+}
+
+LINUX_CALL(sendmmsg, int fd, struct counted_message *messages, unsigned count, unsigned flags)
+{
+    const struct shoal_messages batch = {messages, count, send_counted};
+    return result(shoal_move_messages(fd, batch, flags_from_linux(message_flags, flags), NULL));
+}
+
+LINUX_CALL(recvmmsg, int fd, struct counted_message *messages, unsigned count, unsigned flags, struct timespec *timeout)
+{
+    const struct shoal_messages batch = {messages, count, receive_counted};
+    return result(shoal_move_messages(fd, batch, flags_from_linux(message_flags, flags), OUT_OPTIONAL(timeout)));
 }

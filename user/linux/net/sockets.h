@@ -8,9 +8,6 @@
 
 #define LINUX_AF_NETLINK 16
 
-/* Gives a Unix socket an abstract name that no other has. */
-long bind_unused_name(int fd);
-
 bool is_extra_tcp_option(int level, int name);
 long extra_tcp_option_get(int fd, int name, void *value, int *bytes);
 long extra_tcp_option_set(int fd, int name, const void *value, int bytes);

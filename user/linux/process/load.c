@@ -107,7 +107,7 @@ static bool reserve(const struct elf_linux *elf, uint64_t hint, uint64_t *bias_o
 static struct loaded_file load_file(const char *path, uint64_t hint, struct elf_linux *elf)
 {
     uint64_t bias;
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int fd = open(path, O_RDONLY | O_EXEC | O_CLOEXEC);
     if (fd < 0 || shoal_linux_program(fd, elf))
         refuse(path, "read the program");
     if (!reserve(elf, hint, &bias))

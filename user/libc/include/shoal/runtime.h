@@ -19,19 +19,6 @@ uint32_t shoal_fd_kind(int fd); /* enum file_kind; 0: it is not open */
 /* The absolute path of `path` in `directory`, with links resolved. `absolute` has PATH_MAX bytes. */
 int shoal_path_at(int directory, const char *path, char *absolute);
 
-/* What a pipe can hold. Unless `wanted` is 0, that is first set to at least so much. */
-int shoal_pipe_capacity(int fd, uint32_t wanted);
-
-struct shoal_file_place {
-    int fd;
-    off_t *offset; /* is advanced; NULL: the file's own position */
-};
-/* These block, and return how much they wrote; an error only if that is nothing. The first reads a file that has a
- * position. For the second, one side must be a pipe, and `may_wait` applies to pipes. */
-ssize_t shoal_copy(struct shoal_file_place from, struct shoal_file_place to, size_t bytes);
-ssize_t shoal_splice(struct shoal_file_place from, struct shoal_file_place to, size_t bytes, bool may_wait);
-ssize_t shoal_tee(int from, int to, size_t bytes, bool may_wait);
-
 uint64_t shoal_deadline_at(clockid_t clock, const struct timespec *time);
 uint64_t shoal_deadline_after(const struct timespec *span);
 /* os_futex_wait that a caught signal ends with E_INTERRUPTED. */

@@ -232,3 +232,12 @@ GROUP(queues)
     P(mq_receive(q, text, 8, &priority));
     P(priority);
 }
+
+GROUP(root_queue_modes)
+{
+    char name[40];
+    sprintf(name, "/shoal-probe-%d", getpid());
+    OK(mq_open(name, O_RDWR | O_CREAT | O_EXCL, 0600, NULL));
+    IN_CHILD { become(ALICE); OK(mq_open(name, O_RDONLY)); P(mq_unlink(name)); }
+    P(mq_unlink(name));
+}
