@@ -104,6 +104,19 @@ def test_a_volume_gives_an_account_no_rights(cluster, alice):
     assert ok(alice("run --image box --volume $HOME/a/b:/v touch /v/f; stat -c %u a/b/f")) == "40000\n"
 
 
+def test_a_script_in_a_volume_is_not_taken_for_the_submitters(cluster):
+    sh(cluster, "mkdir /data/s; echo echo wrong >/data/go.sh; echo echo right >/data/s/go.sh")
+    assert sh(cluster, "run --job --wait --name go --image box --volume /data/s:/data sh /data/go.sh >/dev/null; job logs go") == "right"
+
+
+def test_volumes_outlast_a_restart_of_the_file_server(cluster):
+    script = "cd /b; : >/a/f; echo; until [ -e /shoal/tmp/again ]; do sleep 0.1; done; echo /a/* *; touch g 2>&1"
+    restart = "read ready; service stop fs >/dev/null; until ls /data >/dev/null 2>&1; do :; done; : >/tmp/again; cat"
+    command = f"image run --volume /data/again:/a --volume /data/again:/b:ro box sh -c '{script}' | ({restart})"
+    listed, refusal = cluster.exec(1, command, HANG_S).text.splitlines()
+    assert listed == "/a/f f" and "Read-only file system" in refusal
+
+
 def test_bad_volumes_are_named(cluster):
     assert "/data/absent: No such file" in sh(cluster, "run --image box --volume /data/absent:/v:ro true", 126)
     assert "the image has a file" in sh(cluster, "run --image box --volume /data:/etc/app.conf true", 126)

@@ -82,8 +82,9 @@ struct control_submission {
     uint32_t level;           /* the cluster's format level; 0: unknown */
     uint64_t updated_job;     /* 0: it is a new job */
     uint32_t updated_version;
-    handle_t image_hold; /* keeps the image until the job does */
-    char list_path[48];  /* a temporary file with the lines of --each */
+    const struct sched_spec *with_volumes[2]; /* while it is made: the given options, and those that stay; or NULL */
+    handle_t image_hold;                      /* keeps the image until the job does */
+    char list_path[48];                       /* a temporary file with the lines of --each */
     uint32_t input_count;
     struct input {
         char *path;

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <jobs/store.h>
 #include <os/startup.h>
+#include <sched/container.h>
 #include <shoal/mounts.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -37,15 +38,23 @@ static char *absolute_path(const char *base, const char *path)
     return NULL;
 }
 
-static bool is_under(const char *path, const char *directory)
+/* A task then has another file at this path than the submitter has. */
+static bool is_in_volume(const struct control_submission *s, const char *word)
 {
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '/' || !path[length]);
+    struct sched_volume v;
+    for (size_t i = 0; i < 2 && s->with_volumes[i]; i++) {
+        SCHED_EACH_ITEM(item, s->with_volumes[i], SCHED_VOLUME)
+        {
+            if (!sched_volume_read(item, &v) && sched_path_is_under(word, v.target))
+                return true;
+        }
+    }
+    return false;
 }
 
 bool path_is_shared(const char *path)
 {
-    return is_under(path, STORE_MOUNT);
+    return sched_path_is_under(path, STORE_MOUNT);
 }
 
 /* For a job with inputs. */
@@ -61,7 +70,8 @@ static bool starts_in_base(const struct control_submission *s)
 
 static bool is_in_image(const char *path)
 {
-    return is_under(path, "/bin") || is_under(path, "/share") || is_under(path, "/example");
+    return sched_path_is_under(path, "/bin") || sched_path_is_under(path, "/share") ||
+           sched_path_is_under(path, "/example");
 }
 
 static const char *base_name(const char *path)
@@ -145,9 +155,9 @@ static bool add_input(struct control_submission *s, const char *word, bool is_co
 static bool is_local_file(const struct control_submission *s, const char *word)
 {
     struct stat status;
-    char *path = word[0] && word[0] != '-' ? absolute_path(s->base, word) : NULL;
-    bool local = path && (is_under(path, "/tmp") || is_under(path, MOUNT_OUTSIDE "/tmp")) && stat(path, &status) == 0 &&
-                 S_ISREG(status.st_mode);
+    char *path = word[0] && word[0] != '-' && !is_in_volume(s, word) ? absolute_path(s->base, word) : NULL;
+    bool local = path && (sched_path_is_under(path, "/tmp") || sched_path_is_under(path, MOUNT_OUTSIDE "/tmp")) &&
+                 stat(path, &status) == 0 && S_ISREG(status.st_mode);
     free(path);
     return local;
 }
@@ -165,7 +175,7 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
-        if (text[0] == '/' ? is_under(text, "/tmp") : !s->directory && !follows_cd)
+        if (text[0] == '/' ? sched_path_is_under(text, "/tmp") && !is_in_volume(s, text) : !s->directory && !follows_cd)
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
                          text);
@@ -246,7 +256,7 @@ static bool may_be_in_container(const struct control_submission *s, const char *
     char *path = absolute_path(s->base, word);
     bool is_outside = path && (path_is_shared(path) || is_local_file(s, word));
     free(path);
-    return !is_outside;
+    return !is_outside || is_in_volume(s, word);
 }
 
 /* The script in `python3 [-FLAG...] SCRIPT` and the like, if only this node has it. */

@@ -173,6 +173,8 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
     spec->items_bytes = 0;
     spec->token = new_token(s);
     s->draft.given = source->given;
+    s->with_volumes[0] = &source->spec;
+    s->with_volumes[1] = source->drops_volumes ? NULL : kept;
     s->level = control_format_level(s->control);
     const bool keeps_command = kept && sched_item_next(kept, 0, sched_item_next(kept, 0, NULL)); /* more than a name */
     const bool keeps_image = keeps_command && !sched_draft_has(source, "image");
