@@ -17,7 +17,8 @@ from shoalimages.imagefile import Config, HealthCheck
 
 SECOND_NS = 10**9
 # Says which signal it gets. Its child says so too.
-TRAPS = """serve() { for s in INT TERM USR1; do trap "echo $1 got $s; exit" $s; done; touch /tmp/$1; while :; do sleep 0.2; done; }
+TRAPS = """serve() { for s in INT TERM USR1; do trap "echo $1 got $s; exit" $s; done
+touch /tmp/$1; while :; do sleep 0.2; done; }
 serve child & until [ -e /tmp/child ]; do sleep 0.1; done; serve first"""
 
 
@@ -60,8 +61,10 @@ def shown(cluster, job):
 
 
 def await_healthy(cluster, job, attempt=1):
-    cluster.wait_until(lambda: any(t["healthy"] and t["attempt"] >= attempt and t["state"] == "running" for t in shown(cluster, job)["tasks"]),
-                       f"{job} to be healthy", HANG_S)
+    def is_ready(task):
+        return task["healthy"] and task["attempt"] >= attempt and task["state"] == "running"
+
+    cluster.wait_until(lambda: any(map(is_ready, shown(cluster, job)["tasks"])), f"{job} to be healthy", HANG_S)
 
 
 # ---- volumes ----
@@ -79,18 +82,18 @@ def test_a_volume_is_reached_by_every_kind_of_path(cluster):
 
 def test_single_files_nested_volumes_and_those_below_data(cluster):
     sh(cluster, "mkdir -p /data/n/inner; echo mine >/data/n/my.conf; echo deep >/data/n/inner/f")
-    volumes = "/data/n/my.conf:/etc/app.conf /data/n/inner:/app/conf:ro /data/n/outer:/app /data/n/mongo:/data/db /data/n/tmp:/tmp"
+    volumes = "/data/n/my.conf:/etc/app.conf /data/n/inner:/app/conf:ro /data/n/outer:/app /data/n/mongo:/data/db /data/n/t:/tmp"
     assert inside(cluster, volumes, """
         cd /etc; cat app.conf; rm -f app.conf 2>/dev/null || echo busy; cd /app; cat conf/f; cd -P conf; ls ..
         ls /data; cd /data; touch db/new /tmp/new; ls db/..; cd /shoal/data/n; echo */new""").split() == (
-        "mine busy deep conf db db mongo/new tmp/new".split())
+        "mine busy deep conf db db mongo/new t/new".split())
 
 
 def test_nothing_changes_through_a_read_only_volume(cluster):
     sh(cluster, "mkdir -p /data/r/sub; cd /data/r; echo kept >sub/f; ln -s sub in; ln -s /tmp out")
     before = sh(cluster, "ls -lR /data/r")
-    changes = ["echo >f", "echo >>/ro/in/f", "touch new", "touch f", "mkdir d", "rm -f f", "mv f g", "chmod 0 f", "chown 7 .", "ln -s f l",
-               "mkfifo p", "echo >../in/../new", "ln /rw/sub/f twin", "on 1 touch /ro/new"]
+    changes = ["echo >f", "echo >>/ro/in/f", "touch new", "touch f", "mkdir d", "rm -f f", "mv f g", "chmod 0 f", "chown 7 .",
+               "ln -s f l", "mkfifo p", "echo >../in/../new", "ln /rw/sub/f twin", "on 1 touch /ro/new"]
     script = "cd /ro/in; mkdir -p /ro/sub; touch /ro/out/fine; " + "".join(f"({change}) || :; " for change in changes)
     *refusals, linked, content = inside(cluster, "/data/r:/ro:ro /data/r:/rw", script + "ln f /rw/twin || cat f").splitlines()
     assert len(refusals) == len(changes) and all("Read-only file system" in line for line in refusals), refusals
@@ -106,7 +109,8 @@ def test_a_volume_gives_an_account_no_rights(cluster, alice):
 
 def test_a_script_in_a_volume_is_not_taken_for_the_submitters(cluster):
     sh(cluster, "mkdir /data/s; echo echo wrong >/data/go.sh; echo echo right >/data/s/go.sh")
-    assert sh(cluster, "run --job --wait --name go --image box --volume /data/s:/data sh /data/go.sh >/dev/null; job logs go") == "right"
+    sh(cluster, "run --job --wait --name go --image box --volume /data/s:/data sh /data/go.sh")
+    assert sh(cluster, "job logs go") == "right"
 
 
 def test_volumes_outlast_a_restart_of_the_file_server(cluster):
@@ -127,11 +131,11 @@ def test_bad_volumes_are_named(cluster):
 
 def test_volumes_and_commands_follow_a_move(cluster):
     script = "cd /ro; touch /tmp/up; until [ -e /rw/go ]; do sleep 0.2; done; touch f; pwd -P; cat /tmp/left; exec sleep 9999"
-    sh(cluster, "mkdir /data/m; run --job --name mover --restart always --movable --image box --volume /data/m:/ro:ro --volume /data/m:/rw "
-                f"--health 'test -e /tmp/up' sh -c '{script}'")
+    sh(cluster, "mkdir /data/m; run --job --name mover --restart always --movable --image box --volume /data/m:/ro:ro "
+                f"--volume /data/m:/rw --health 'test -e /tmp/up' sh -c '{script}'")
     await_healthy(cluster, "mover")
     other = 3 - shown(cluster, "mover")["tasks"][0]["node"]
-    assert "killed" in sh(cluster, f"job exec mover 'echo note >/tmp/left; echo; sleep 9999' | (read line; job move mover {other})")
+    assert "killed" in sh(cluster, f"job exec mover 'echo note >/tmp/left; echo; sleep 9999' | (read _; job move mover {other})")
     assert sh(cluster, "job exec mover 'touch /rw/go; echo $SHOAL_NODE'") == str(other)
     cluster.wait_until(lambda: "note" in sh(cluster, "job logs mover"), "the task to go on", HANG_S)
     assert "f: Read-only file system\n/ro\nnote" in sh(cluster, "job logs mover; job stop mover")
@@ -158,7 +162,8 @@ def test_an_update_takes_the_images_settings_anew_and_keeps_those_given(cluster)
     body = {"name": "web", "image": "box", "restart": "always", "volume": ["/data/w:/var/lib"], "port": 80}
     assert not api("POST", "/v1/jobs", body, 201)["warnings"] and not api("GET", "/v1/jobs/web")["overlap"]
     assert settings("--image app --health-retries 9") == ["INT", "test -e /tmp/first", 1000, 9, ["/data/w:/var/lib"], ["80"]]
-    assert settings("--health none --volume /data/x:/x --port 81") == ["INT", None, 2000, 3, ["/data/x:/x", "/data/w:/var/lib"], ["81"]]
+    assert settings("--health none --volume /data/x:/x --port 81") == [
+        "INT", None, 2000, 3, ["/data/x:/x", "/data/w:/var/lib"], ["81"]]
     assert settings("--volume none --port none") == ["INT", None, 2000, 3, [], []]
     assert settings("--image box")[0] == "TERM"
     sh(cluster, "job stop web")
@@ -207,8 +212,8 @@ def test_a_command_gets_a_terminal_and_ends_with_its_caller(cluster):
     with subprocess.Popen([*cluster.openssh("ssh", 1), "node1"], stdin=slave, stdout=slave) as client:
         try:
             converse(b"", b"node1$ ")
-            converse(b"job exec plain sh -c 'stty size; trap \"stty size\" WINCH; echo $SHOAL_JOB_NAME.; while :; do sleep 0.1; done'\r",
-                     b"31 101\r\nplain.")
+            converse(b"job exec plain sh -c 'stty size; trap \"stty size\" WINCH; echo $SHOAL_JOB_NAME.; "
+                     b"while :; do sleep 0.1; done'\r", b"31 101\r\nplain.")
             termios.tcsetwinsize(master, (40, 120))
             client.send_signal(signal.SIGWINCH)
             converse(b"", b"40 120")
@@ -247,10 +252,11 @@ def test_redis_as_a_service():
     image = debian_image((*SHELL, "util-linux", "redis-server"), as_official_redis)
     with booted("test_containers_redis", 1, mem=512, conf=[(0, "lease_ms = 15000")]) as cluster:
         add_image(cluster, "redis", image)
-        assert "warning" not in sh(cluster, "run --job --name redis --restart always --image redis --port 6379 --volume /data/redis:/data "
-                                            "-- --appendonly yes --appendfsync always")
+        assert "warning" not in sh(cluster, "run --job --name redis --restart always --image redis --port 6379 "
+                                            "--volume /data/redis:/data -- --appendonly yes --appendfsync always")
         await_healthy(cluster, "redis")
-        assert sh(cluster, "job exec redis redis-cli set first 1; job exec redis stat -c %U . appendonlydir").split() == ["OK", "redis", "redis"]
+        assert sh(cluster, "job exec redis redis-cli set first 1") == "OK"
+        assert sh(cluster, "job exec redis stat -c %U . appendonlydir").split() == ["redis", "redis"]
         assert sh(cluster, "job exec redis redis-cli config set requirepass secret") == "OK"
         await_healthy(cluster, "redis", 2)
         assert "health" in sh(cluster, "job attempts redis")

@@ -38,7 +38,7 @@ const char *binds_add(struct binds *b, const char *text)
         return "another volume has the same second path";
     struct sched_volume *list = realloc(b->list, (b->count + 1) * sizeof v);
     if (!list)
-        err(STATUS_CANNOT_RUN, "volumes");
+        return "out of memory";
     memmove(list + at + 1, list + at, (b->count++ - at) * sizeof v);
     list[at] = v;
     b->list = list;

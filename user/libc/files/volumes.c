@@ -151,6 +151,8 @@ static err_t copy_top(struct volume *v, handle_t fresh, handle_t *top_out)
     const err_t err =
         v->top ? os_handle_dup(v->top, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, top_out) : E_GONE;
     libc_unlock();
+    if (err == E_GONE && v->top) /* the server has restarted */
+        mount_forget_top();
     return err;
 }
 
