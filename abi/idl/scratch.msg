@@ -1,0 +1,40 @@
+service scratch 0x5a00 level 2 "Files of the name space that spill to the node's disks. It needs the admin role; the structures are in abi/scratch.h. The level lets the server of /data call the name space"
+
+op area 1 "Files that are created below the directory may spill. Together they may have `limit_bytes`, and `reserved_bytes` is their task's memory. 0: there is no such number"
+  in  u64 limit_bytes
+  in  u64 reserved_bytes
+  in  bool is_layer
+  in  string path[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_EXISTS, E_FULL
+
+op spilled 2 "For the mover: how much of the file with this saved_node.id is outside memory"
+  in  u64 id
+  out u64 bytes
+
+op next 3 "For the server of /data: wait for a struct scratch_order. `server` names this run of it; a new one gets the unfinished orders again"
+  in   u64 server
+  lend out data
+  out  bytes order[64]
+  fail E_FULL
+
+op done 4 "The result of an order, with its place if it was a write, and the number of slots that can still be taken"
+  in   u32 error
+  in   u64 free_slots
+  in   bytes order[64]
+  lend in data
+
+op held 5 "The slots of a store that the name space has, each a u32. `next` is 0 after the last"
+  in  u64 store
+  in  u32 position
+  out u32 next
+  out bytes slots[4000]
+
+op waits 6 "For the mover: whether a request of this task waits for a disk. It may then be carried out at any time"
+  in  u64 task
+  out bool is_waiting
+
+op fault 7 "For the name space's own pager threads: serve a struct page_fault"
+  in  u64 memory
+  in  u64 offset
+  in  bool stores
+  fail E_IO, E_FULL
