@@ -2,6 +2,7 @@
 #include "machine.h"
 
 #include "shoal/channel.h"
+#include "shoal/name_space.h"
 #include "shoal/pager.h"
 #include "sim.h"
 
@@ -111,6 +112,7 @@ err_t tasks_relock(err_t result) { return result; }
 void channel_choose_cipher(void) {}
 void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
+err_t spilling_add_task(void) { return E_OK; }
 err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out) { return E_NOT_FOUND; }
 uint64_t mirrors_bytes_max(void) { return 1u << 30; }
 // clang-format on

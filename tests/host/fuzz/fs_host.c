@@ -82,6 +82,8 @@ UNREACHED(host_wait)
 /* There is no free memory for a cache, so reads reach the replicas. */
 void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk) {}
 
+void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots) {}
+
 bool host_cache_has(struct fs *fs, uint64_t id)
 {
     return false;

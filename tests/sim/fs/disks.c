@@ -1,6 +1,8 @@
 /* Simulated disks and their faults. */
 #include "sim.h"
 
+#include <abi/scratch.h>
+
 #include <sys/mman.h>
 
 #define SECTOR 512u
@@ -178,5 +180,13 @@ void damage_block(uint32_t node, uint64_t block, enum sector_fault fault)
         memset(disk->medium + bad.offset, 0x55, BLOCK_BYTES);
     } else {
         array_add(&disk->bad_blocks, SLICE_OF(bad));
+    }
+}
+
+void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
+{
+    EACH (const struct scratch_place, place, world.scratch_places) {
+        if (place->store == store)
+            array_add(slots, SLICE_OF(place->slot));
     }
 }

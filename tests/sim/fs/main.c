@@ -80,7 +80,10 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"disk faults", scenario_disk_faults},
                                            {"deep queue", scenario_deep_queue},
                                            {"read leases", scenario_read_leases},
-                                           {"loans", scenario_loans}};
+                                           {"loans", scenario_loans},
+                                           {"scratch", scenario_scratch},
+                                           {"scratch and repair", scenario_scratch_and_repair},
+                                           {"scratch disks", scenario_scratch_disks}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -26,10 +26,10 @@ $(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 	@xz -dc $< >$@
 FS_KEPT_SEEDS := 567 2258 2741 3254 3713 4413 4713
 SIM_TESTS += $(FS_KEPT_SEEDS:%=$(FS_SIM),--seed,%) $(foreach seed,36 92,$(FS_SIM),--scenario,backup,--seed,$(seed))
-SIM_TESTS += $(FS_SIM),--seeds,60 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
+SIM_TESTS += $(FS_SIM),--seeds,63 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
 SIM_TESTS += $(FS_SANITIZED),--seeds,4
-LONG_TESTS_simulators += $(FS_SIM),--seed,61,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
+LONG_TESTS_simulators += $(FS_SIM),--seed,64,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
 .PHONY: sim-fs sim-fs-sanitized mutants-fs
 sim-fs: $(FS_SIM)

@@ -92,8 +92,9 @@ struct world {
     struct buffer *ring;
     uint64_t ring_revision;
     struct array marks;
-    uint32_t level;      /* the cluster's format level */
-    const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
+    struct array scratch_places; /* that the nodes' name spaces hold */
+    uint32_t level;              /* the cluster's format level */
+    const char *fixture;         /* a partition to check, or "-" to write a new one to standard output */
     uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
     bool trace;
 };
@@ -242,3 +243,6 @@ void scenario_small_writes(void);
 void scenario_late_erasing(void);
 void scenario_erased_spare(void);
 void scenario_silent_sectors(void);
+void scenario_scratch(void);
+void scenario_scratch_and_repair(void);
+void scenario_scratch_disks(void);

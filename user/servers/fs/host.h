@@ -66,6 +66,8 @@ err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memo
 err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes);
 err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes);
 err_t host_disk_flush(struct fs *fs, uint32_t bay);
+/* Adds the store's slots that scratch files have, each a uint32_t; see store/scratch.h. */
+void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots);
 
 /* The cluster's Raft service; these block. */
 err_t host_nodes(struct fs *fs, struct array *node_states);

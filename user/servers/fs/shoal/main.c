@@ -153,6 +153,8 @@ static void join_task(void *unused)
     cluster_await_membership();
     if (task_start(transport_listen, NULL) != E_OK)
         os_panic("fs: cannot start the listener");
+    if (spilling_add_task() != E_OK)
+        os_panic("fs: cannot start the task for scratch files");
     watched_resume(true);
     while (!the_fs.ring && ring_refresh(&the_fs) != E_NOT_FOUND)
         pause_for(2 * SECOND);

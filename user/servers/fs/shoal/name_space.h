@@ -1,4 +1,5 @@
-/* What the file server does together with the node's name space: change events, named pipes and sockets. */
+/* What the file server does together with the node's name space: change events, named pipes, sockets and scratch files.
+ */
 #pragma once
 
 #include "files/observer.h"
@@ -24,6 +25,10 @@ extern const struct special_server special_handlers;
 /* Both block. The second closes the opener. */
 err_t special_make(const struct caller *caller, const char *path, const struct directory_make_at_in *in);
 err_t special_redirect(struct opener *o, struct directory_open_at_out *out);
+
+/* ---- spilling.c ---- */
+
+err_t spilling_add_task(void);
 
 /* ---- events.c: changes that this node makes ---- */
 

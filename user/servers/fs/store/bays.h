@@ -27,6 +27,13 @@ struct bay {
     } replica;
 
     struct {
+        struct scratch_transfer *first;
+        struct array returned; /* slots */
+        bool returns_all;
+        uint32_t turn; /* of the first bay: selects the one for a new block */
+    } scratch;
+
+    struct {
         enum fs_activity wanted;
         bool wants_full, wants_scrub, gives_up;
         uint64_t audit_at, audited_at;

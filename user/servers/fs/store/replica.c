@@ -10,7 +10,7 @@
 #include "store/replica.h"
 #include "accounts/reserve.h"
 #include "heal/heal.h"
-#include "store/store.h"
+#include "store/scratch.h"
 
 #define BATCH_REQUESTS      64u
 #define LINGER_TIME         (SECOND / 10) /* for which a batch waits for a request that was announced */
@@ -332,7 +332,7 @@ static void replica_task(struct bay *bay)
     for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at = min64(commit_at, ledger_due_at(s));
-        while (!bay->replica.inbox.first && !bay->replica.background.first &&
+        while (!bay->replica.inbox.first && !bay->replica.background.first && !scratch_is_due(bay) &&
                host_now() < min64(wake_at, deferred_due_at(bay)))
             host_wait(&bay->replica.arrived, min64(wake_at, deferred_due_at(bay)));
         if (host_now() >= commit_at) {
@@ -340,6 +340,8 @@ static void replica_task(struct bay *bay)
             commit_at = DEADLINE_NEVER;
         }
         prepare_store(&r);
+        if (scratch_is_due(bay))
+            scratch_serve(s);
         resume_deferred(bay);
         const uint32_t turns = 1 + serve_batch(s, &bay->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
         if (bay->replica.background.first) {
@@ -369,7 +371,7 @@ void replica_start(struct bay *bay)
     bay->replica.started = true;
 }
 
-static bool is_stalled(const struct bay *bay)
+bool replica_is_stalled(const struct bay *bay)
 {
     return bay->replica.transfer_began && host_now() - bay->replica.transfer_began > RPC_PATIENCE;
 }
@@ -377,7 +379,7 @@ static bool is_stalled(const struct bay *bay)
 void replica_submit(struct fs *fs, struct envelope *request)
 {
     struct bay *bay = bay_for_request(fs, &request->header);
-    if (request->header.op == RPC_REPORT && fs->bay_count > 1 && is_stalled(bay)) {
+    if (request->header.op == RPC_REPORT && fs->bay_count > 1 && replica_is_stalled(bay)) {
         rpc_make_reply(request, E_OK, report_stall(bay->replica.store, request->header.epoch));
         rpc_send(fs, request);
         return;

@@ -10,6 +10,7 @@ static inline size_t inbox_bytes_max(void)
 }
 
 void replica_start(struct bay *bay);
+bool replica_is_stalled(const struct bay *bay);
 /* Takes the request. The disk is not touched before the first one. */
 void replica_submit(struct fs *fs, struct envelope *request);
 /* Blocks. A request to a store of this node. `reply` may be NULL; it gets NULL after an error. */

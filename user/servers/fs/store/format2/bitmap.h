@@ -24,6 +24,11 @@ struct page_summary {
     uint16_t reserved;
 };
 
+static inline bool page_lacks_run(const struct page_summary *page)
+{
+    return page->lacks_run || page->used + TRANSFER_BLOCKS > BITS_PER_PAGE;
+}
+
 #define PAGES_PER_SECTION (BLOCK_BYTES / sizeof(struct page_summary))
 
 struct bitmap_page {

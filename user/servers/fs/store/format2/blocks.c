@@ -1,5 +1,5 @@
 /* Allocates blocks. A body takes one run if there is one, and otherwise any free blocks, so no space is unusable. */
-#include "store/format2/bitmap.h"
+#include "store/format2/slots.h"
 
 #define WRITE_ATTEMPTS  8u
 #define MOVE_ATTEMPTS   32u
@@ -74,6 +74,14 @@ void blocks_release(struct format2 *v2, struct run run)
     v2->retires_blocks |= is_unreadable(v2, run);
 }
 
+void cursors_include(struct format2 *v2, struct run run)
+{
+    v2->cursors[LOWEST_BLOCK] = min64(v2->cursors[LOWEST_BLOCK], run.first);
+    v2->cursors[LOWEST_RUN] = min64(v2->cursors[LOWEST_RUN], run.first - run.first % TRANSFER_BLOCKS);
+    v2->cursors[HIGHEST_END] = max64(v2->cursors[HIGHEST_END], run.first + run.count);
+    v2->lent.lacks_slots = false;
+}
+
 void blocks_free_released(struct format2 *v2)
 {
     EACH (const struct run, run, v2->released) {
@@ -81,9 +89,7 @@ void blocks_free_released(struct format2 *v2)
             continue;
         for (uint64_t i = 0; i < run->count; i++)
             set_in_use(v2, run->first + i, false);
-        v2->cursors[LOWEST_BLOCK] = min64(v2->cursors[LOWEST_BLOCK], run->first);
-        v2->cursors[LOWEST_RUN] = min64(v2->cursors[LOWEST_RUN], run->first - run->first % TRANSFER_BLOCKS);
-        v2->cursors[HIGHEST_END] = max64(v2->cursors[HIGHEST_END], run->first + run->count);
+        cursors_include(v2, *run);
     }
     array_free(&v2->released);
     v2->released_blocks = 0;
@@ -100,37 +106,50 @@ uint64_t blocks_find_run(struct format2 *v2, uint64_t count)
     return 0;
 }
 
-static uint64_t next_free_run(struct format2 *v2)
+static bool is_avoided(const struct format2 *v2, uint64_t block)
+{
+    return !v2->lent.are_needed && slot_is_lent(v2, block / TRANSFER_BLOCKS);
+}
+
+bool run_is_free(struct format2 *v2, uint64_t first)
 {
     _Static_assert(TRANSFER_BLOCKS == 16, "a run is two bytes of the bitmap");
+    const uint8_t *bytes = byte_of(v2, first);
+    return !bytes[0] && !bytes[1];
+}
+
+static uint64_t next_free_run(struct format2 *v2)
+{
     for (uint64_t *at = &v2->cursors[LOWEST_RUN]; *at + TRANSFER_BLOCKS <= v2->blocks && !v2->store->failed;) {
         const struct page_summary *page = &v2->bitmap->summary[*at / BITS_PER_PAGE];
-        if (page->lacks_run || page->used + TRANSFER_BLOCKS > BITS_PER_PAGE) {
+        if (page_lacks_run(page)) {
             *at += BITS_PER_PAGE - *at % BITS_PER_PAGE;
             continue;
         }
-        const uint8_t *bytes = byte_of(v2, *at);
-        if (!bytes[0] && !bytes[1])
+        if (!is_avoided(v2, *at) && run_is_free(v2, *at))
             return *at;
         *at += TRANSFER_BLOCKS;
-        if (*at % BITS_PER_PAGE == 0)
+        if (*at % BITS_PER_PAGE == 0 && !(v2->lent.pages && v2->lent.pages[*at / BITS_PER_PAGE - 1]))
             summary_to_change(v2, *at - 1)->lacks_run = true;
     }
     return 0;
 }
 
-/* The length of an aligned run of used blocks around this one. 0: it is free, or the store has failed. */
+/* The length of an aligned run of used or lent blocks around this one. 0: it is free, or the store has failed. */
 static uint64_t used_around(struct format2 *v2, uint64_t block)
 {
     if (v2->store->failed)
         return 0;
     if (v2->bitmap->summary[block / BITS_PER_PAGE].used == BITS_PER_PAGE)
         return BITS_PER_PAGE;
+    if (is_avoided(v2, block))
+        return TRANSFER_BLOCKS;
     return *byte_of(v2, block) == 0xff ? 8 : block_is_used(v2, block);
 }
 
 static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum placing placing)
 {
+    slots_before_allocation(v2);
     struct extent extent = {wanted > TRANSFER_BLOCKS / 2 ? next_free_run(v2) : 0, 0};
     uint64_t *low = &v2->cursors[LOWEST_BLOCK], *end = &v2->cursors[HIGHEST_END];
     ASSERT(v2->free_blocks);
@@ -143,7 +162,8 @@ static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum p
             *low += used - *low % used;
         extent.first = *low;
     }
-    for (uint64_t at = extent.first; extent.count < wanted && at < v2->blocks && !block_is_used(v2, at);
+    for (uint64_t at = extent.first;
+         extent.count < wanted && at < v2->blocks && !block_is_used(v2, at) && !is_avoided(v2, at);
          at++, extent.count++)
         set_in_use(v2, at, true);
     return extent;

@@ -2,7 +2,7 @@
  *
  * A checkpoint writes new pages and flushes. It then writes the first superblock, flushes, and writes the others. Until
  * all are durable, neither the log nor a released block is reused, so any superblock alone leads to every commit. */
-#include "store/format2/format2.h"
+#include "store/format2/slots.h"
 
 #define LOG_SHARE       256u        /* of the disk, for each copy */
 #define SMALL_DISK      (16u << 20) /* below which the least log is half as long */
@@ -32,6 +32,7 @@ err_t format2_open(struct store *s, const struct superblock2 *super)
     v2->blocks = blocks;
     v2->store = s;
     bitmap_open(v2);
+    slots_open(v2);
     v2->cache_pages =
         min64(max64(bay_memory_bytes(s->bay) / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
     v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
@@ -63,6 +64,7 @@ void format2_close(struct store *s)
     array_free(&v2->flaws);
     array_free(&v2->lost);
     release(v2->cache);
+    slots_take_back_all(v2);
     bitmap_close(v2);
     release(v2);
     s->v2 = NULL;

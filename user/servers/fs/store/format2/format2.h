@@ -107,6 +107,14 @@ struct flaw {
  * third on. */
 enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
 
+/* See slots.h. */
+struct lent_slots {
+    uint8_t **pages; /* for each page of the bitmap, NULL or a bit for each slot */
+    uint64_t blocks, next_rank;
+    bool are_needed;  /* the allocator takes lent blocks */
+    bool lacks_slots; /* the last search has failed, and nothing was freed since */
+};
+
 struct format2 {
     struct store *store;
     struct superblock2 super; /* as the next checkpoint will write it */
@@ -115,6 +123,7 @@ struct format2 {
     struct bitmap *bitmap;
     uint64_t free_blocks; /* without the released ones */
     uint64_t cursors[CURSORS];
+    struct lent_slots lent;
     struct array released; /* struct run */
     uint64_t released_blocks;
     struct array unreadable; /* struct run: never reused */
@@ -163,10 +172,12 @@ void bitmap_close(struct format2 *v2);
 bool bitmap_load(struct store *s);
 void bitmap_save(struct store *s);
 
-/* blocks.c; all but blocks_release block. */
+/* blocks.c; all but blocks_release and cursors_include block. */
 enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
 void bitmap_reset(struct format2 *v2);
 bool block_is_used(struct format2 *v2, uint64_t block);
+bool run_is_free(struct format2 *v2, uint64_t first); /* an aligned one of TRANSFER_BLOCKS */
+void cursors_include(struct format2 *v2, struct run run);
 void blocks_claim(struct format2 *v2, struct run run);
 void blocks_release(struct format2 *v2, struct run run);
 void blocks_free_released(struct format2 *v2); /* no superblock may need them when the next block is allocated */

@@ -114,6 +114,9 @@ static uint64_t kept_free(const struct format2 *v2, enum room room)
 static err_t admit(struct store *s, uint64_t body_blocks, uint64_t must_stay_free)
 {
     struct format2 *v2 = s->v2;
+    if (v2->lent.blocks && v2->released_blocks > FLOOR_BLOCKS &&
+        v2->free_blocks < v2->lent.blocks + v2->promised_blocks + body_blocks)
+        checkpoint(s); /* released blocks go before lent ones */
     for (bool exact = !v2->promised_blocks && !v2->released_blocks;; exact = true) {
         if (changes_have_room(v2, body_blocks) && v2->free_blocks >= v2->promised_blocks + body_blocks + must_stay_free)
             return E_OK;

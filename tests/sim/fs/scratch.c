@@ -1,0 +1,188 @@
+/* Scratch blocks in the stores' free space. Node 1 borrows; a power cycle that keeps its places stands for a restart of
+ * the server. */
+#include "store/scratch.h"
+#include "sim.h"
+
+#define MIB        (1ull << 20)
+#define FILE_BYTES 200000u
+
+static uint64_t files, version;
+
+static struct scratch_place *place_of(size_t block)
+{
+    return (struct scratch_place *)world.scratch_places.at + block;
+}
+
+static size_t block_count(void)
+{
+    return world.scratch_places.bytes / sizeof(struct scratch_place);
+}
+
+static struct slice data_of(size_t block)
+{
+    return pattern(version << 32 | block, block % 5 ? SCRATCH_SLOT_BYTES : 3 * BLOCK_BYTES);
+}
+
+/* Returns how many it got. */
+static size_t borrow(size_t most)
+{
+    for (size_t count = 0; count < most; count++) {
+        struct scratch_place place = {0};
+        if (scratch_store(on(1), &place, data_of(block_count())) != E_OK)
+            return count;
+        array_add(&world.scratch_places, SLICE_OF(place));
+    }
+    return most;
+}
+
+/* Returns how many it could not. */
+static size_t rewrite_all(void)
+{
+    size_t failed = 0;
+    version++;
+    for (size_t block = 0; block < block_count(); block++)
+        failed += scratch_store(on(1), place_of(block), data_of(block)) != E_OK;
+    return failed;
+}
+
+static void return_all(void)
+{
+    for (size_t block = 0; block < block_count(); block++)
+        scratch_release(on(1), *place_of(block));
+    array_free(&world.scratch_places);
+    pause_for(SECOND);
+}
+
+static size_t count_lost(void)
+{
+    static uint8_t data[SCRATCH_SLOT_BYTES];
+    size_t lost = 0;
+    for (size_t block = 0; block < block_count(); block++) {
+        const uint64_t began = host_now();
+        const err_t err = scratch_load(on(1), *place_of(block), data);
+        EXPECT(err == E_IO || slices_equal((struct slice){data, place_of(block)->bytes}, data_of(block)));
+        EXPECT(host_now() < began + PATIENCE + SECOND);
+        lost += err != E_OK;
+    }
+    return lost;
+}
+
+static struct name name_of(uint64_t file)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "file%lu", file);
+    return name;
+}
+
+static err_t write_more(uint64_t count)
+{
+    for (; count > 0; count--, files++)
+        TRY(write_file(on(1), name_of(files).text, 0, pattern(files, FILE_BYTES)));
+    return E_OK;
+}
+
+static void restart(void)
+{
+    OK(host_disk_flush(on(1), 0));
+    power_off(1);
+    power_on(1);
+}
+
+static uint64_t free_bytes(void)
+{
+    struct store *s = on(1)->bays->replica.store;
+    return s->format->usage(s).free_bytes;
+}
+
+void scenario_scratch(void)
+{
+    start_cluster(1, 32 * MIB, false);
+    OK(write_more(1));
+    await_health(on(1));
+    const uint64_t flushes = disk_in(1, 0)->flushes, most = borrow(SIZE_MAX);
+    EXPECT(most * SCRATCH_SLOT_BYTES > 24 * MIB && disk_in(1, 0)->flushes < flushes + 8);
+    EXPECT(!rewrite_all());
+    OK(write_more(5));
+    restart();
+    OK(write_more(5));
+    EXPECT(!borrow(1) && !count_lost());
+
+    array_free(&world.scratch_places); /* a reboot */
+    restart();
+    EXPECT(borrow(SIZE_MAX) > most - 48);
+    array_free(&world.scratch_places); /* a restart of the borrower */
+    scratch_release_all(on(1));
+    pause_for(SECOND);
+    EXPECT(borrow(SIZE_MAX) > most - 48);
+    return_all();
+
+    EXPECT(borrow(64) == 64);
+    while (free_bytes() > 5 * MIB)
+        OK(write_more(1));
+    for (uint32_t i = 0; i < 30; i++, reaper_flush(on(1)))
+        OK(write_file(on(1), name_of(i).text, OPEN_TRUNCATE, pattern(i, FILE_BYTES)));
+    EXPECT(!count_lost());
+    EXPECT_ERROR(write_more(100), E_FULL);
+    EXPECT(free_bytes() < MIB && count_lost() > 32 && rewrite_all() > 32);
+    restart();
+    for (uint64_t file = 0; file < files; file++)
+        expect_file(on(1), name_of(file).text, pattern(file, FILE_BYTES));
+}
+
+static void await_stores(uint32_t count)
+{
+    for (uint32_t seconds = 0; on(1)->ring->current.count != count; seconds++, pause_for(SECOND))
+        EXPECT(seconds < 3600);
+    await_health(on(1));
+}
+
+static void start_with_two_disks(void)
+{
+    start_cluster(3, 16 * MIB, false);
+    for (uint32_t node = 1; node <= 3; node++)
+        add_disk(node, 16 * MIB);
+    OK(write_more(1));
+    await_stores(6);
+}
+
+static size_t count_in(uint32_t bay)
+{
+    size_t count = 0;
+    for (size_t block = 0; block < block_count(); block++)
+        count += place_of(block)->store == on(1)->bays[bay].replica.store->id;
+    return count;
+}
+
+void scenario_scratch_and_repair(void)
+{
+    start_with_two_disks();
+    OK(write_more(35));
+    EXPECT(borrow(SIZE_MAX) > 100 && count_in(0) > 40 && count_in(1) > 40);
+    disk_in(1, 1)->broken = true;
+    EXPECT(count_lost() == count_in(1));
+    await_stores(5);
+    EXPECT(count_lost() == count_in(1));
+}
+
+void scenario_scratch_disks(void)
+{
+    start_with_two_disks();
+    EXPECT(borrow(8) == 8 && count_in(0) == 4);
+    OK(host_disk_flush(on(1), 0));
+    damage_block(1, (uint64_t)place_of(0)->slot * TRANSFER_BLOCKS, SECTOR_FLIPPED);
+    EXPECT(count_lost() == 1 && !rewrite_all() && !count_lost());
+
+    OK(departure_drain_disk(on(1), 1, "disk1", false));
+    await_stores(5);
+    EXPECT(borrow(8) == 8 && count_in(1) == 4 && !count_lost());
+    EXPECT(!rewrite_all() && !count_in(1));
+    OK(departure_drain_disk(on(1), 1, "disk1", true));
+    await_stores(6);
+
+    EXPECT(borrow(4) == 4 && count_in(1) == 2);
+    disk_in(1, 1)->stalled = true;
+    EXPECT(borrow(4) == 4 && count_lost() == 2);
+    disk_in(1, 1)->stalled = false;
+    pause_for(5 * MINUTE);
+    EXPECT(!count_lost());
+}

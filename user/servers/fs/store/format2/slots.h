@@ -1,0 +1,27 @@
+/* Lends free space to scratch files. A slot is an aligned run of TRANSFER_BLOCKS.
+ *
+ * 1. A lent slot stays free in the bitmap, and nothing on the disk records it. A reboot returns all slots.
+ * 2. Each mount asks the borrower for its slots, before it allocates a block.
+ * 3. The allocator avoids lent slots until no other block is certain to be free. Then it takes them, so lending never
+ *    makes a change of the store fail. A slot is lent only once until it is returned, even then.
+ * 4. The borrower writes to a slot only while all its blocks are free.
+ *
+ * Only the store's task calls these. */
+#pragma once
+
+#include "store/format2/bitmap.h"
+
+#define SLOTS_PER_PAGE (BITS_PER_PAGE / TRANSFER_BLOCKS)
+
+static inline bool slot_is_lent(const struct format2 *v2, uint64_t slot)
+{
+    const uint8_t *bits = v2->lent.blocks ? v2->lent.pages[slot / SLOTS_PER_PAGE] : NULL;
+    return bits && bits[slot % SLOTS_PER_PAGE / 8] >> slot % 8 & 1;
+}
+
+void slots_open(struct format2 *v2); /* blocks */
+void slots_take_back_all(struct format2 *v2);
+uint32_t slot_lend(struct format2 *v2); /* blocks; 0: no slot is free */
+void slot_take_back(struct format2 *v2, uint64_t slot);
+bool slot_is_writable(struct format2 *v2, uint64_t slot); /* blocks */
+void slots_before_allocation(struct format2 *v2);

@@ -1,0 +1,216 @@
+#include "store/scratch.h"
+#include "store/format2/slots.h"
+#include "store/replica.h"
+
+#define KEPT_SHARE       10u /* of a store */
+#define BATCH_TRANSFERS  8u
+#define REMOUNT_PATIENCE (5 * SECOND)
+
+_Static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is one transfer");
+
+struct scratch_transfer {
+    struct scratch_transfer *next;
+    struct scratch_place place;
+    bool writes, is_done;
+    bool is_abandoned; /* the store's task frees it */
+    err_t err;
+    struct event done;
+    uint8_t data[];
+};
+
+/* ---- space ---- */
+
+/* What the store receives when one node is lost. If the other nodes have all objects, then when one disk here is. */
+static uint64_t repair_bytes(const struct fs *fs, uint64_t used_bytes)
+{
+    uint32_t here = 0;
+    if (!fs->ring)
+        return used_bytes;
+    const struct members *members = &fs->ring->current;
+    for (uint32_t i = 0; i < members->count; i++)
+        here += members->at[i].node == fs->node;
+    if (!here)
+        return 0;
+    const uint32_t nodes = members_hosts(members), heirs = (nodes > members_replicas(members) ? nodes : here) - 1;
+    return heirs ? used_bytes / heirs : 0;
+}
+
+static bool takes_writes(const struct store *s)
+{
+    if (!s || !s->v2 || !s->states || s->format->version == 1 || s->failed || s->in_memory)
+        return false;
+    const bool is_foreign = s->state.volume && s->fs->ring && s->state.volume != s->fs->ring->volume;
+    return !is_foreign && !s->is_drained && !replica_is_stalled(s->bay);
+}
+
+static uint64_t free_slots(struct store *s)
+{
+    if (!takes_writes(s) || s->v2->lent.lacks_slots)
+        return 0;
+    const struct usage usage = s->format->usage(s);
+    const uint64_t kept = usage.total_bytes / KEPT_SHARE + repair_bytes(s->fs, usage.total_bytes - usage.free_bytes);
+    const uint64_t returned = s->bay->scratch.returned.bytes / sizeof(uint32_t);
+    const uint64_t lendable = (usage.free_bytes - min64(usage.free_bytes, kept)) / SCRATCH_SLOT_BYTES + returned;
+    return lendable - min64(lendable, s->v2->lent.blocks / TRANSFER_BLOCKS);
+}
+
+uint64_t scratch_free_slots(struct fs *fs)
+{
+    uint64_t sum = 0;
+    EACH_BAY (bay, fs) {
+        sum += free_slots(bay->replica.store);
+    }
+    return sum;
+}
+
+void scratch_release(struct fs *fs, struct scratch_place place)
+{
+    struct bay *bay = bay_of_store(fs, place.store);
+    if (!bay)
+        return;
+    array_add(&bay->scratch.returned, SLICE_OF(place.slot));
+    host_wake(&bay->replica.arrived);
+}
+
+void scratch_release_all(struct fs *fs)
+{
+    EACH_BAY (bay, fs) {
+        bay->scratch.returns_all = true;
+        host_wake(&bay->replica.arrived);
+    }
+}
+
+/* ---- in the store's task ---- */
+
+static void take_back(struct store *s)
+{
+    EACH (const uint32_t, slot, s->bay->scratch.returned) {
+        if (s->v2)
+            slot_take_back(s->v2, *slot);
+    }
+    if (s->v2 && s->bay->scratch.returns_all)
+        slots_take_back_all(s->v2);
+    array_free(&s->bay->scratch.returned);
+    s->bay->scratch.returns_all = false;
+}
+
+/* A new slot with a bad sector stays lent, to nobody. */
+static err_t write_slot(struct store *s, struct scratch_transfer *t)
+{
+    const bool is_new = !t->place.store;
+    if (!takes_writes(s) || (!is_new && (t->place.store != s->id || !slot_is_writable(s->v2, t->place.slot))))
+        return E_IO;
+    if (is_new && s->v2->released_blocks > s->v2->blocks / KEPT_SHARE / 2)
+        checkpoint(s); /* they count as free, but cannot be lent yet */
+    if (is_new && (!free_slots(s) || !(t->place.slot = slot_lend(s->v2))))
+        return E_FULL;
+    t->place.store = s->id;
+    TRY(medium_write(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, (struct slice){t->data, t->place.bytes}));
+    if (is_new && t->is_abandoned)
+        slot_take_back(s->v2, t->place.slot);
+    return E_OK;
+}
+
+static err_t read_slot(struct store *s, struct scratch_transfer *t)
+{
+    if (!s->v2 || s->id != t->place.store || t->place.slot >= s->bytes / SCRATCH_SLOT_BYTES)
+        return E_IO;
+    return medium_read(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, t->data, t->place.bytes / BLOCK_BYTES);
+}
+
+void scratch_serve(struct store *s)
+{
+    take_back(s);
+    for (uint32_t i = 0; i < BATCH_TRANSFERS && s->bay->scratch.first; i++) {
+        struct scratch_transfer *t = s->bay->scratch.first;
+        if (!t->is_abandoned)
+            t->err = (t->writes ? write_slot : read_slot)(s, t);
+        s->bay->scratch.first = t->next;
+        t->is_done = true;
+        if (t->is_abandoned)
+            release(t);
+        else
+            host_wake(&t->done);
+        take_back(s);
+    }
+}
+
+/* ---- in the borrower's tasks ---- */
+
+/* Reads, or else writes and updates the place. */
+static err_t transfer(struct bay *bay, struct scratch_place *place, void *to, const void *from)
+{
+    const uint64_t began = bay && bay->replica.transfer_began ? bay->replica.transfer_began : host_now();
+    if (!bay || host_now() >= began + PATIENCE)
+        return E_IO;
+    struct scratch_transfer *t = host_resize(NULL, sizeof *t + place->bytes), **link = &bay->scratch.first;
+    *t = (struct scratch_transfer){.place = *place, .writes = !to};
+    if (!to)
+        memcpy(t->data, from, place->bytes);
+    while (*link)
+        link = &(*link)->next;
+    *link = t;
+    host_wake(&bay->replica.arrived);
+    while (!t->is_done && host_now() < began + PATIENCE)
+        host_wait(&t->done, began + PATIENCE);
+    t->is_abandoned = !t->is_done;
+    if (t->is_abandoned)
+        return E_IO;
+    const err_t err = t->err;
+    if (!err && to)
+        memcpy(to, t->data, place->bytes);
+    if (!err)
+        *place = t->place;
+    release(t);
+    return err;
+}
+
+err_t scratch_await_disks(struct fs *fs)
+{
+    struct retry retry = retry_for(PATIENCE);
+    replica_start(fs->bays);
+    EACH_BAY (bay, fs) {
+        while (!bay->replica.has_tried && !replica_is_stalled(bay) && retry_again(&retry)) {
+        }
+    }
+    return fs->bays->replica.store && fs->bays->replica.store->in_memory ? E_NO_DEVICE : E_OK;
+}
+
+/* The disks take turns. */
+static err_t write_anywhere(struct fs *fs, struct scratch_place *place, const void *from)
+{
+    const uint32_t first = fs->bays->scratch.turn++;
+    err_t result = E_FULL;
+    place->store = 0;
+    for (uint32_t i = 0; i < fs->bay_count && result; i++) {
+        struct bay *bay = &fs->bays[(first + i) % fs->bay_count];
+        const err_t err = free_slots(bay->replica.store) ? transfer(bay, place, NULL, from) : E_FULL;
+        if (err != E_FULL)
+            result = err ? E_IO : E_OK;
+    }
+    return result;
+}
+
+err_t scratch_store(struct fs *fs, struct scratch_place *place, struct slice data)
+{
+    ASSERT(data.bytes && data.bytes <= SCRATCH_SLOT_BYTES && data.bytes % BLOCK_BYTES == 0);
+    struct scratch_place fresh = {place->store, checksum(data, 0), place->slot, (uint32_t)data.bytes};
+    TRY(scratch_await_disks(fs));
+    struct bay *bay = bay_of_store(fs, place->store);
+    if (!bay || !takes_writes(bay->replica.store) || transfer(bay, &fresh, NULL, data.at) != E_OK) {
+        TRY(write_anywhere(fs, &fresh, data.at));
+        scratch_release(fs, *place);
+    }
+    *place = fresh;
+    return E_OK;
+}
+
+err_t scratch_load(struct fs *fs, struct scratch_place place, void *to)
+{
+    ASSERT(place.bytes && place.bytes <= SCRATCH_SLOT_BYTES && place.bytes % BLOCK_BYTES == 0);
+    err_t err = E_IO;
+    (void)scratch_await_disks(fs);
+    for (struct retry retry = retry_for(REMOUNT_PATIENCE); err == E_IO && retry_again(&retry);)
+        err = transfer(bay_of_store(fs, place.store), &place, to, NULL);
+    return err || checksum((struct slice){to, place.bytes}, 0) != place.checksum ? E_IO : E_OK;
+}
