@@ -76,12 +76,26 @@ static bool set_count(struct sched_draft *d, const char *value)
     return read_integer(value, 1, JOB_TASKS_MAX, &d->spec.count);
 }
 
-static bool set_memory(struct sched_draft *d, const char *value)
+static bool read_size(const char *value, uint64_t *bytes)
 {
     static const struct unit units[] = {{"", 1},           {"k", 1024},        {"kb", 1024},     {"kib", 1024},
                                         {"m", MIB},        {"mb", MIB},        {"mib", MIB},     {"g", MIB << 10},
                                         {"gb", MIB << 10}, {"gib", MIB << 10}, {"t", MIB << 20}, {0}};
-    return read_quantity(value, units, &d->spec.memory_bytes) && d->spec.memory_bytes >= MIB;
+    return read_quantity(value, units, bytes) && *bytes >= MIB;
+}
+
+static bool set_memory(struct sched_draft *d, const char *value)
+{
+    return read_size(value, &d->spec.memory_bytes);
+}
+
+static bool set_scratch(struct sched_draft *d, const char *value)
+{
+    uint64_t bytes;
+    if (!read_size(value, &bytes) || bytes > (uint64_t)MIB << 29)
+        return false;
+    d->spec.scratch_mib = (uint32_t)((bytes + MIB - 1) / MIB);
+    return true;
 }
 
 static bool set_cpu(struct sched_draft *d, const char *value)
@@ -581,6 +595,7 @@ static const struct option {
     {"health-interval", set_health_interval, false, "a time from 100ms to a day, such as 30s"},
     {"health-timeout", set_health_timeout, false, "a time from 100ms to a day, such as 30s"},
     {"health-retries", set_health_retries, false, "a number from 1 to 1000000"},
+    {"scratch", set_scratch, false, "a size from 1M to 512T, such as 500M or 20G"},
     {"stop-signal", set_stop_signal, false, "the name of a signal, such as TERM or SIGINT"},
     {"port", add_port, true, "a port from 1 to 65535 or a range, such as 6379, 53/udp or 8000-8009, or none"},
     {"volume", add_volume, true, "/data/PATH:/inside, /data/PATH:/inside:ro or none"},

@@ -50,6 +50,7 @@ static const struct sample {
     {"health-interval", {"1s"}},
     {"health-timeout", {"1s"}},
     {"health-retries", {"1"}},
+    {"scratch", {"1G"}},
     {"stop-signal", {"INT"}},
     {"port", {"80", "80", "81", "80-81"}},
     {"volume", {"/data/a:/a"}},

@@ -9,6 +9,7 @@
 #include <idl/images.h>
 #include <idl/names.h>
 #include <idl/special.h>
+#include <os/memory.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -91,12 +92,14 @@ static char *path_of_id(uint64_t id, char path[SAVED_PATH_BYTES])
 
 static err_t write_to_file(handle_t file, uint64_t at, const void *bytes, uint32_t pages)
 {
-    err_t err = E_OK;
+    static struct os_memory lent;
+    err_t err = lent.at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, &lent);
     uint32_t written = 0;
     const uint64_t end = file_bytes < at + pages * PAGE_BYTES ? file_bytes : at + pages * PAGE_BYTES;
     for (uint64_t done = at; !err && done < end; done += written) {
-        err = file_write(file, DEADLINE_NEVER, done, (const uint8_t *)bytes + (done - at),
-                         (uint32_t)(end - done < PAGE_BYTES / 2 ? end - done : PAGE_BYTES / 2), &written);
+        const uint64_t count = end - done < IPC_LENT_MAX ? end - done : IPC_LENT_MAX;
+        memcpy(lent.at, (const uint8_t *)bytes + (done - at), count);
+        err = file_write_bulk(file, DEADLINE_NEVER, done, lent.handle, 0, count, &written);
         if (!err && !written)
             err = E_IO;
     }

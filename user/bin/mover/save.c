@@ -16,6 +16,7 @@
  *   - A task that is to leave stays frozen from then on. In particular it gets no slice, whose stop would end by
  * itself.
  *   - Only a direct move throttles the task. */
+#include <abi/roles.h>
 #include <errno.h>
 #include <idl/capture.h>
 #include <idl/control.h>
@@ -23,6 +24,7 @@
 #include <idl/file.h>
 #include <idl/names.h>
 #include <idl/process.h>
+#include <idl/scratch.h>
 #include <idl/socket.h>
 #include <idl/special.h>
 #include <setjmp.h>
@@ -202,6 +204,14 @@ static bool find_processes(void)
     return known && children == members;
 }
 
+static bool waits_for_disk(void)
+{
+    bool is_waiting;
+    must(scratch_waits(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, mover.task, &is_waiting),
+         "read the task's state");
+    return is_waiting;
+}
+
 /* These servers have one thread, and have done nothing for such a call while it waits. */
 static bool is_repeatable(enum server_kind server, uint32_t op)
 {
@@ -213,8 +223,8 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
         return moves_bytes || op == SOCKET_OP_ACCEPT || op == SOCKET_OP_ACCEPT_FROM || op == SOCKET_OP_RECEIVE_FROM ||
                (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK);
     if (server == TO_NAMES)
-        return moves_bytes || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT || op == SPECIAL_OP_OPEN ||
-               op == FILE_OP_LOCK;
+        return (moves_bytes && !waits_for_disk()) || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT ||
+               op == SPECIAL_OP_OPEN || op == FILE_OP_LOCK;
     return server == TO_OUTPUT && moves_bytes;
 }
 

@@ -3,8 +3,10 @@
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <idl/file.h>
+#include <idl/scratch.h>
 #include <os/watch.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "connections.h"
 
@@ -143,9 +145,21 @@ static void save_xattrs(const struct saved_node *node, handle_t file)
         image_add(RECORD_XATTRS, ID_NODE + node->id, set, bytes);
 }
 
+/* The new node holds a direct move's files in memory until the restore. */
+static void check_spilled(const struct saved_node *node, uint64_t *total)
+{
+    enum { MEMORY_SHARE = 8 };
+    uint64_t bytes;
+    must(scratch_spilled(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, node->id, &bytes),
+         "read a file of the task");
+    if (bytes && (*total += bytes) / PAGE_BYTES > (uint64_t)sysconf(_SC_PHYS_PAGES) / MEMORY_SHARE)
+        fail(MOVER_FAILED, "its scratch files are too large to pass through memory");
+}
+
 void nodes_save(bool with_records, bool with_contents)
 {
     static struct map saved;
+    uint64_t spilled_bytes = 0;
     map_clear(&saved);
     for (struct answer a = {0}; server_save(server_for(TO_NAMES, OWNER_ADMIN), SAVED_NODE, mover.task, a.next, &a);) {
         const struct saved_node *node = (const void *)a.record;
@@ -154,6 +168,8 @@ void nodes_save(bool with_records, bool with_contents)
         uint32_t length;
         if (!is_readable(&node->attributes))
             refuse("has a file of another user, %.80s, that its owner may not read", node->path);
+        if (mover.stream && !capture.final && !map_get(&saved, id, 0))
+            check_spilled(node, &spilled_bytes);
         if (with_records)
             image_add(RECORD_NODE, id, node, offsetof(struct saved_node, path) + strlen(node->path) + 1);
         if (with_records && node->memory)

@@ -366,8 +366,10 @@ static err_t serve_readlink(struct request *r, const struct directory_readlink_a
 /* What can be written is what the name space has left. */
 static err_t serve_space(struct request *r, const struct names_space_in *in, struct names_space_out *out)
 {
-    return names_space(layer_of(r)->names, DEADLINE_NEVER, "/tmp", &out->total_bytes, &out->free_bytes,
-                       &out->total_files, &out->free_files, &out->read_only);
+    char path[STORED_PATH_BYTES];
+    stored_directory(layer_of(r), path);
+    return names_space(layer_of(r)->names, DEADLINE_NEVER, path, &out->total_bytes, &out->free_bytes, &out->total_files,
+                       &out->free_files, &out->read_only);
 }
 
 const struct directory_server directory_handlers = {.open_at = serve_open,

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
+#include <idl/scratch.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -89,6 +90,8 @@ err_t stored_begin(struct layer *l)
     } while ((err = names_mkdir(admin, DEADLINE_NEVER, 0700, path)) == E_EXISTS);
     if (err)
         l->number = 0;
+    else
+        err = scratch_area(admin, DEADLINE_NEVER, 0, 0, true, path);
     return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, l->user, 0, 0, 0, path);
 }
 

@@ -1,5 +1,6 @@
 /* file.allocate. Each function takes one step, and sets *next to the offset at which the caller continues. */
 #include "memory_events.h"
+#include "spill/spill.h"
 
 #include <os/syscall.h>
 #include <vfs/allocate.h>
@@ -16,7 +17,9 @@ static err_t check_space(const struct request *r, uint32_t n, const struct vfs_a
     const struct file_attributes file = attributes_of_node(n);
     const uint64_t need = vfs_allocation_need(a, &file);
     tasks_before_write(r, n, need);
-    return need / PAGE_BYTES > memfs_pages_left(&names.fs, n) ? E_FULL : E_OK;
+    struct names_space_out space = {.free_bytes = (uint64_t)memfs_pages_left(&names.fs, n) * PAGE_BYTES};
+    const err_t err = names.fs.nodes[n].area ? spill_space(&names.fs.nodes[n], &space) : E_OK;
+    return !err && need / PAGE_BYTES > space.free_bytes / PAGE_BYTES ? E_FULL : err;
 }
 
 static err_t fill_pool(struct memfs_node *node, uint64_t first, uint64_t end)
@@ -32,11 +35,15 @@ static err_t fill_pool(struct memfs_node *node, uint64_t first, uint64_t end)
     return E_OK;
 }
 
-static err_t fill(struct memfs_node *node, uint64_t offset, uint64_t end, uint64_t *next)
+static err_t fill(const struct request *r, struct memfs_node *node, uint64_t offset, uint64_t end, uint64_t *next)
 {
     const uint64_t first = offset - offset % PAGE_BYTES, old_bytes = node->bytes;
-    *next = end = smaller(end, first + VFS_ALLOCATE_STEP);
-    err_t err = end > old_bytes ? memfs_truncate(&names.fs, node->content, end, node->modified_ns) : E_OK;
+    *next = smaller(end, first + VFS_ALLOCATE_STEP);
+    err_t err = node->area ? spill_fill(r, node, offset, next) : E_NOT_FOUND;
+    if (err != E_NOT_FOUND)
+        return err;
+    end = *next;
+    err = end > old_bytes ? memfs_truncate(&names.fs, node->content, end, node->modified_ns) : E_OK;
     if (!err)
         err = node->memory ? mapping_fill(node, first, (uint32_t)(end - first)) : fill_pool(node, first, end);
     if (err && node->bytes > old_bytes)
@@ -64,6 +71,13 @@ static err_t punch(struct memfs_node *node, uint64_t offset, uint64_t end, uint6
     return E_OK;
 }
 
+static err_t punch_spilled(struct memfs_node *node, uint64_t offset, uint64_t end, uint64_t *next)
+{
+    *next = smaller(end, offset - offset % VFS_ALLOCATE_STEP + VFS_ALLOCATE_STEP);
+    const err_t err = spill_punch(node, offset, *next);
+    return err ? err : punch(node, offset, *next, &end);
+}
+
 err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struct file_allocate_out *out)
 {
     const struct open_file *file = open_of_badge(r->badge);
@@ -76,11 +90,15 @@ err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struc
     err_t err = vfs_check_allocation(&a, MEMFS_FILE_MAX);
     out->done = in->bytes;
     if (err || a.action == ALLOCATE_CHECK)
-        return err ? err : check_space(r, file->index, &a);
+        return err ? err : park_if_waiting(r, check_space(r, file->index, &a));
     attributes_before_write(file->index, file->user);
     node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
-    if (a.offset < end)
-        err = (a.action == ALLOCATE_PUNCH ? punch : fill)(node, a.offset, end, &next);
+    if (a.offset < end && a.action == ALLOCATE_PUNCH)
+        err = (node->blocks ? punch_spilled : punch)(node, a.offset, end, &next);
+    else if (a.offset < end)
+        err = fill(r, node, a.offset, end, &next);
+    if (err == E_AGAIN)
+        return park(r);
     events_of_file(file, IN_MODIFY);
     out->done = next - a.offset;
     return err;

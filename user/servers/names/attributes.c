@@ -70,7 +70,8 @@ struct file_attributes attributes_of_node(uint32_t n)
                                     .inode = inode_of(node),
                                     .bytes = node->bytes,
                                     .allocated_bytes =
-                                        node->memory ? mapping_resident_bytes(node) : stored_pages * PAGE_BYTES,
+                                        (node->memory ? mapping_resident_bytes(node) : stored_pages * PAGE_BYTES) +
+                                        (uint64_t)node->spilled_pages * PAGE_BYTES,
                                     .accessed_ns = node->accessed_ns,
                                     .modified_ns = node->modified_ns,
                                     .changed_ns = node->changed_ns};

@@ -27,7 +27,7 @@ static void disarm(struct counter *c)
     c->link = NULL;
 }
 
-static void alarm_by(uint64_t deadline_ns)
+void counters_alarm_by(uint64_t deadline_ns)
 {
     if (deadline_ns >= alarm_ns)
         return;
@@ -56,7 +56,7 @@ static void changed(struct open_file *file, uint32_t fresh)
         if (armed)
             armed->counter.link = &c->next;
         armed = file;
-        alarm_by(c->deadline_ns);
+        counters_alarm_by(c->deadline_ns);
     }
     watch_changed(&c->watchers, fresh);
 }
@@ -74,7 +74,7 @@ void counters_alarm(void)
             earliest = c->deadline_ns;
     }
     alarm_ns = DEADLINE_NEVER;
-    alarm_by(earliest);
+    counters_alarm_by(earliest);
 }
 
 err_t counters_make(struct request *r, const struct names_counter_in *in, struct names_counter_out *out)

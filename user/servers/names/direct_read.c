@@ -11,7 +11,7 @@ static err_t serve_begin(struct request *r, const struct direct_read_begin_in *i
     if (!file || file->kind != OPEN_MEMORY || !(file->flags & OPEN_READ) || r->remote)
         return E_NOT_SUPPORTED;
     struct memfs_node *node = &names.fs.nodes[file->index];
-    if (!node->memory)
+    if (!node->memory || node->blocks)
         return E_NOT_SUPPORTED;
     const bool own = in->offset == FILE_OFFSET_OWN;
     out->position = own ? file->position : in->offset;

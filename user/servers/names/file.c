@@ -1,5 +1,6 @@
 /* Open files: the file service. */
 #include "memory_events.h"
+#include "spill/spill.h"
 
 #include <base/format.h>
 #include <os/startup.h>
@@ -16,6 +17,11 @@ static uint64_t now_ns(void)
 static bool is_pipe(const struct open_file *file)
 {
     return file->kind == OPEN_PIPE;
+}
+
+static bool has_blocks(const struct open_file *file)
+{
+    return file->kind == OPEN_MEMORY && names.fs.nodes[file->index].blocks;
 }
 
 static bool is_directory(const struct open_file *file)
@@ -56,6 +62,8 @@ static err_t read_at(const struct open_file *file, uint64_t offset, void *to, ui
         return E_IS_DIRECTORY;
     if (file->kind == OPEN_DEVICE)
         return read_device(names.fs.nodes[file->index].tag, to, count, done_out);
+    if (has_blocks(file))
+        return spill_read(&names.fs.nodes[file->index], offset, to, count, done_out);
     if (file->kind == OPEN_MEMORY) {
         *done_out = memfs_read(&names.fs, file->index, offset, to, count);
     } else if (file->kind == OPEN_PART) {
@@ -92,7 +100,8 @@ static err_t file_handle_read(struct request *r, const struct file_read_in *in, 
         return E_BAD_SYSCALL;
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
     out->data = names_bulk;
-    return read_moving(file, in->offset, names_bulk, count, &out->data_length);
+    err = read_moving(file, in->offset, names_bulk, count, &out->data_length);
+    return has_blocks(file) ? park_if_waiting(r, err) : err;
 }
 
 /* Runs of pages go straight from the pool to the caller. Each costs a system call, so a scattered rest is gathered. */
@@ -102,7 +111,7 @@ static err_t read_lent(const struct open_file *file, uint64_t offset, handle_t r
     enum { RUNS_MAX = 3 };
     uint32_t done = 0, rest = 0;
     err_t err = E_OK;
-    for (int i = 0; file->kind == OPEN_MEMORY && !err && done < count && i < RUNS_MAX; i++) {
+    for (int i = 0; file->kind == OPEN_MEMORY && !has_blocks(file) && !err && done < count && i < RUNS_MAX; i++) {
         uint32_t run = count - done;
         const void *from = memfs_peek(&names.fs, file->index, offset + done, &run);
         err = lent_write(reply, done, from, run);
@@ -131,7 +140,7 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
         file->position += out->count;
     if (out->count)
         events_of_file(file, IN_ACCESS);
-    return err;
+    return has_blocks(file) ? park_if_waiting(r, err) : err;
 }
 
 static err_t file_handle_peek(struct request *r, const struct file_peek_in *in, struct file_peek_out *out)
@@ -162,8 +171,20 @@ static err_t file_handle_unread(struct request *r, const struct file_unread_in *
 
 /* ---- writing ---- */
 
-static err_t write_moving(const struct request *r, struct open_file *file, uint64_t offset, const void *from,
-                          uint32_t count, uint32_t *written_out)
+err_t file_write_in_memory(const struct request *r, struct memfs_node *node, uint64_t offset, const void *from,
+                           uint32_t count, uint32_t *written_out)
+{
+    const uint32_t pages_before = node->page_count;
+    tasks_before_write(r, node->content, count);
+    err_t err = memfs_write(&names.fs, node->content, offset, from, count, now_ns(), written_out);
+    mapping_note_growth(node, pages_before);
+    if (err != E_TOO_BIG && *written_out < count && mapping_demote(node))
+        err = memfs_write(&names.fs, node->content, offset, from, count, now_ns(), written_out);
+    return err;
+}
+
+static err_t write_moving(struct request *r, struct open_file *file, uint64_t offset, const void *from, uint32_t count,
+                          uint32_t *written_out)
 {
     if (file->kind == OPEN_DEVICE) {
         *written_out = count;
@@ -174,21 +195,16 @@ static err_t write_moving(const struct request *r, struct open_file *file, uint6
     bool own = offset == FILE_OFFSET_OWN;
     if (own && file->flags & OPEN_APPEND)
         file->position = names.fs.nodes[file->index].bytes;
-    tasks_before_write(r, file->index, count);
     if (count)
         attributes_before_write(file->index, file->user);
     struct memfs_node *node = &names.fs.nodes[file->index];
-    const uint32_t pages_before = node->page_count;
     offset = own ? file->position : offset;
-    err_t err = memfs_write(&names.fs, file->index, offset, from, count, now_ns(), written_out);
-    mapping_note_growth(node, pages_before);
-    if (err != E_TOO_BIG && *written_out < count && mapping_demote(node))
-        err = memfs_write(&names.fs, file->index, offset, from, count, now_ns(), written_out);
+    const err_t err = (node->area ? spill_write : file_write_in_memory)(r, node, offset, from, count, written_out);
     if (!err && own)
         file->position += *written_out;
     if (!err && *written_out)
         events_of_file(file, IN_MODIFY);
-    return err;
+    return park_if_waiting(r, err);
 }
 
 static err_t file_handle_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)

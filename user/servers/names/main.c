@@ -1,6 +1,7 @@
 /* The names server: files of the boot bundle, /tmp in memory, endpoints under paths, pipes. */
 #include "memory_events.h"
 #include "proxies.h"
+#include "spill/spill.h"
 
 #include <os/log.h>
 #include <os/memory.h>
@@ -17,12 +18,16 @@ static void on_notified(struct server *s, uint64_t bits)
         pipes_drop_cancelled();
         locks_advance();
     }
-    if (bits & BIT_TIMERS)
+    if (bits & BIT_TIMERS) {
         counters_alarm();
+        parked_alarm();
+        windows_review();
+    }
 }
 
 static void on_closed(struct server *s, uint64_t badge)
 {
+    parked_forget(badge);
     open_closed(badge);
 }
 
@@ -57,7 +62,8 @@ _Noreturn void os_main(const struct startup *startup)
         {NAMES_SERVICE, tree_dispatch, &paths[0]},     FILE_SERVED_BY(&file_handlers),
         DIRECT_READ_SERVED_BY(&direct_read_handlers),  {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
-        {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers)};
+        {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
+        {SCRATCH_SERVICE, spill_dispatch, NULL}};
     make_bundle();
     memory_init();
     devices_init();

@@ -5,7 +5,7 @@
  *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
  *     the file continues in a copy before it changes or is shared. A clone is such a user, and has no pages in its
  *     quota until it has a copy of its own. */
-#include "names.h"
+#include "spill/spill.h"
 
 #include <abi/mounts.h>
 #include <abi/paging.h>
@@ -65,7 +65,7 @@ void mapping_charge(struct memfs_node *node)
     quota_charge(&names.fs, node->content, node->memory_pages);
 }
 
-static void recall_grants(struct memfs_node *node)
+void mapping_recall_grants(struct memfs_node *node)
 {
     if (node->granted)
         os_control(node->memory, OP_MEMORY_RECALL, 0, 0, 0, 0);
@@ -74,7 +74,7 @@ static void recall_grants(struct memfs_node *node)
 
 static void close_memory(struct memfs_node *node)
 {
-    recall_grants(node);
+    mapping_recall_grants(node);
     os_handle_close(node->memory);
     node->memory = HANDLE_NONE;
     promoted_count -= node->promoted;
@@ -259,7 +259,7 @@ static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const voi
     if (grows && resize(node->memory, offset + count))
         return 0;
     if (offset < node->bytes)
-        recall_grants(node);
+        mapping_recall_grants(node);
     uint32_t done = put(node->memory, offset, from, count);
     if (grows && done < count)
         resize(node->memory, memory_bytes(node, done && offset + done > node->bytes ? offset + done : node->bytes));
@@ -275,7 +275,7 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
         close_memory(node);
         return E_OK;
     }
-    recall_grants(node);
+    mapping_recall_grants(node);
     if (leave_private_users(node, kept) || resize(node->memory, node->widened ? kept : bytes) ||
         (node->widened && resize(node->memory, memory_bytes(node, bytes))))
         return E_FULL;
@@ -284,8 +284,11 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
     return E_OK;
 }
 
-const struct memfs_memory_ops mapping_ops = {
-    .read = read_memory, .write = write_memory, .truncate = truncate_memory, .close = close_memory};
+const struct memfs_memory_ops mapping_ops = {.read = read_memory,
+                                             .write = write_memory,
+                                             .truncate = truncate_memory,
+                                             .close = close_memory,
+                                             .truncate_spilled = spill_truncate};
 
 void mapping_note_stores(struct memfs_node *node)
 {
@@ -303,11 +306,28 @@ uint64_t mapping_resident_bytes(const struct memfs_node *node)
     return info.resident_bytes;
 }
 
+err_t mapping_extend(struct memfs_node *node, uint64_t bytes)
+{
+    if (node->memory && pages_of(bytes) > pages_of(node->bytes) && resize(node->memory, bytes))
+        return E_FULL;
+    node->bytes = bytes;
+    return E_OK;
+}
+
+err_t mapping_give_memory(struct memfs_node *node)
+{
+    if (node->memory)
+        return E_OK;
+    return make_room() ? move_to_new_memory(node, node->bytes) : E_FULL;
+}
+
 static err_t memory_of_node(struct memfs_node *node, bool shared)
 {
     err_t err = E_OK;
+    if (is_spilled(node))
+        return E_BUSY;
     if (!node->memory)
-        err = make_room() ? move_to_new_memory(node, node->bytes) : E_FULL;
+        err = mapping_give_memory(node);
     else if (shared)
         err = leave_private_users(node, node->bytes);
     else if (node->shared && mapping_is_in_use(node))
@@ -362,9 +382,12 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     struct memfs_node *node = &names.fs.nodes[file->index];
     bool shared = in->flags & FILE_MAP_SHARED;
     bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
-    err_t err = memory_of_node(node, shared);
+    err_t err = node->area ? spill_before_mapping(r, node, shared) : E_OK;
+    if (!err && !node->window)
+        err = memory_of_node(node, shared);
     out->offset = MOUNT_MEMORY_OFFSET;
     out->bytes = node->bytes;
     const uint32_t rights = READER_RIGHTS | (stores ? RIGHT_WRITE : 0);
-    return err ? err : os_handle_dup(node->memory, rights, &out->memory);
+    return err ? park_if_waiting(r, err)
+               : os_handle_dup(node->window ? node->window : node->memory, rights, &out->memory);
 }

@@ -76,6 +76,9 @@ static void node_free_if_unused(struct memfs *fs, uint32_t n)
     if (node->memory)
         fs->memory_ops->close(node);
     memfs_free_pages(fs, n);
+    if (node->blocks)
+        fs->memory_ops->truncate_spilled(node, 0);
+    area_release(node->area);
     if (node->xattrs)
         memfs_release(fs, node->xattrs);
     if (fs->freed)
@@ -141,6 +144,7 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
     node->mode = (uint16_t)(mode & 07777);
     node->links = 1;
     node->quota = (struct quota){.payer = fs->nodes[dir].quota.payer, .serial = fs->nodes[dir].quota.serial};
+    node->area = area_hold(fs->nodes[dir].area);
     node->accessed_ns = now_ns;
     mark_modified(node, now_ns);
     node_link(fs, n, dir, name);
@@ -161,6 +165,7 @@ err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uin
     node->holds = 1;
     node->parent = beside;
     node->quota = (struct quota){.payer = fs->nodes[beside].quota.payer, .serial = fs->nodes[beside].quota.serial};
+    node->area = area_hold(fs->nodes[beside].area);
     node->accessed_ns = node->modified_ns = node->changed_ns = now_ns;
     node->inode = ++fs->sequence;
     node->name[0] = 0;
@@ -429,6 +434,8 @@ err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_
     if (bytes > MEMFS_FILE_MAX)
         return E_TOO_BIG;
     err_t err = node->memory ? fs->memory_ops->truncate(node, bytes) : E_OK;
+    if (!err && (node->blocks || node->window))
+        err = fs->memory_ops->truncate_spilled(node, bytes);
     if (err)
         return err;
     if (bytes <= node->bytes) { /* a write that found no room may have left tables beyond the end */

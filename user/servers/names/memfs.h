@@ -3,6 +3,7 @@
  * and pages come from the caller. */
 #pragma once
 
+#include "area.h"
 #include "pages.h"
 #include "quota.h"
 
@@ -59,6 +60,10 @@ struct memfs_node {
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
     uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
+    struct area *area;              /* or NULL. spill/spill.h has the rules for the next four */
+    uint32_t blocks, spilled_pages; /* the first; of all */
+    uint32_t covered;               /* the index below which it has moved to blocks for a window */
+    handle_t window;
     struct hash_link by_name;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
@@ -71,6 +76,7 @@ struct memfs_memory_ops {
                       uint32_t count); /* returns how much */
     err_t (*truncate)(struct memfs_node *node, uint64_t bytes);
     void (*close)(struct memfs_node *node);
+    err_t (*truncate_spilled)(struct memfs_node *node, uint64_t bytes); /* for one with blocks or a window */
 };
 
 struct memfs {

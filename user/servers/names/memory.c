@@ -1,5 +1,5 @@
 /* Memory for files and pipes: up to half of the machine's, taken when it is written and returned when it is freed. */
-#include "names.h"
+#include "spill/spill.h"
 
 #include <abi/paging.h>
 #include <abi/sizes.h>
@@ -80,6 +80,7 @@ void memory_init(void)
     memfs_init(&names.fs, &names.pages, nodes, node_limit);
     names.fs.reserve = names.pages.limit / 16;
     names.fs.memory_ops = &mapping_ops;
+    spill_init(system.usable_bytes);
 }
 
 uint32_t memory_gap_pages(void)

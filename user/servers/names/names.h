@@ -122,6 +122,8 @@ extern const struct names_server tree_handlers;
 /* For a struct service of the first two, which is the argument. */
 err_t tree_dispatch(const void *service, struct request *r);
 extern const struct file_server file_handlers;
+err_t file_write_in_memory(const struct request *r, struct memfs_node *node, uint64_t offset, const void *from,
+                           uint32_t count, uint32_t *written_out);
 extern const struct direct_read_server direct_read_handlers;
 
 /* The node of an absolute path in memory, for a request of the job server or the mover. `in_bundle` is the error for a
@@ -143,6 +145,7 @@ err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directo
 err_t devices_bind(struct request *r, const struct names_bind_in *in, struct names_bind_out *out);
 
 /* tasks.c */
+err_t tasks_find_directory(const char *text, uint32_t *dir_out);
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out);
 err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out);
 err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out);
@@ -189,6 +192,9 @@ uint32_t memory_gap_pages(void);
 /* mapping.c */
 extern const struct memfs_memory_ops mapping_ops;
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+err_t mapping_give_memory(struct memfs_node *node);            /* unless it has one */
+err_t mapping_extend(struct memfs_node *node, uint64_t bytes); /* by a hole; its Memory is not in use */
+void mapping_recall_grants(struct memfs_node *node);
 /* After a write: promotes a file whose page_count has just become large. */
 void mapping_note_growth(struct memfs_node *node, uint32_t pages_before);
 /* After a short write: moves the file back to the pool if it can grow only there. */
@@ -280,7 +286,8 @@ err_t counters_read(struct open_file *file, uint32_t bytes, struct file_read_out
 err_t counters_write(struct open_file *file, const struct file_write_in *in, struct file_write_out *out);
 err_t counters_timer(struct request *r, const struct file_timer_in *in, struct file_timer_out *out);
 uint32_t counters_ready(const struct open_file *file);
-void counters_alarm(void); /* at BIT_TIMERS */
+void counters_alarm(void);                    /* at BIT_TIMERS */
+void counters_alarm_by(uint64_t deadline_ns); /* sets that bit no later, once */
 void counters_closed(struct open_file *file);
 
 /* Room for one bulk transfer, for whoever is at work. */

@@ -65,6 +65,8 @@ void quota_charge(struct memfs *fs, uint32_t node, uint32_t pages)
         payer->paid_pages = payer->paid_pages - own->pages + pages;
     else
         fs->quotas.unpaid_pages = fs->quotas.unpaid_pages - own->pages + pages;
+    if (fs->nodes[node].area)
+        area_account(fs->nodes[node].area)->memory_pages += (uint64_t)pages - own->pages;
     own->pages = pages;
 }
 

@@ -74,6 +74,8 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
                                 .memory = content->shared ? info_of(content->memory).serial : 0,
                                 .reference =
                                     content->kind == FILE_SOCKET ? info_of(content->tag).badge & ~REFERENCE_BITS : 0};
+    if (content->window)
+        saved.memory = info_of(content->window).serial;
     if (content->kind == FILE_REGULAR)
         saved.reference = content->origin;
     if (!copy_path(n, saved.path) && (names.fs.nodes[n].linked || content->kind != FILE_REGULAR))

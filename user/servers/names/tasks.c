@@ -6,7 +6,7 @@
 #define LEAST_BYTES      (4u << 20) /* /tmp still works on a node that is fully reserved */
 #define COPIED_BYTES_MAX 16384u     /* a clone of a smaller file is a plain copy, which needs no handle */
 
-static err_t find_directory(const char *text, uint32_t *dir_out)
+err_t tasks_find_directory(const char *text, uint32_t *dir_out)
 {
     err_t err = tree_find_node(text, E_READ_ONLY, dir_out);
     return err || names.fs.nodes[*dir_out].kind == FILE_DIRECTORY ? err : E_NOT_DIRECTORY;
@@ -15,7 +15,7 @@ static err_t find_directory(const char *text, uint32_t *dir_out)
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out)
 {
     uint32_t dir;
-    err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : find_directory(in->path, &dir);
+    err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : tasks_find_directory(in->path, &dir);
     if (err)
         return err;
     names.fs.quotas.node_pages = in->node_bytes / PAGE_BYTES;
@@ -28,10 +28,13 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
 err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out)
 {
     uint32_t dir;
-    err_t err = find_directory(in->path, &dir);
-    if (!err)
-        names.fs.nodes[dir].quota.share = in->share;
-    return err;
+    err_t err = tasks_find_directory(in->path, &dir);
+    if (err)
+        return err;
+    names.fs.nodes[dir].quota.share = in->share;
+    if (names.fs.nodes[dir].area)
+        names.fs.nodes[dir].area->share = in->share;
+    return E_OK;
 }
 
 void tasks_before_write(const struct request *r, uint32_t node, uint64_t count)
@@ -48,7 +51,7 @@ err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct nam
 {
     uint32_t dir;
     uint64_t pages = 0;
-    err_t err = find_directory(in->path, &dir);
+    err_t err = tasks_find_directory(in->path, &dir);
     if (err)
         return err;
     for (uint32_t n = dir; n != MEMFS_NONE; n = memfs_next_below(&names.fs, dir, n)) {
@@ -79,7 +82,8 @@ err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct nam
         return err;
     from = memfs_content(&names.fs, from);
     struct memfs_node *source = &names.fs.nodes[from];
-    err = source->kind == FILE_REGULAR ? tree_create(in->to, FILE_REGULAR, source->mode, &to) : E_INVALID;
+    err = source->kind == FILE_REGULAR && !source->blocks ? tree_create(in->to, FILE_REGULAR, source->mode, &to)
+                                                          : E_INVALID;
     if (err)
         return err;
     struct memfs_node *copy = &names.fs.nodes[to];

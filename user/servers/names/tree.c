@@ -1,6 +1,7 @@
 /* Requests for paths. /tmp, /dev, /svc and /usr are nodes in memory, everything else is the boot bundle. No other
  * request runs between the library's checks and the change. */
 #include "memory_events.h"
+#include "spill/spill.h"
 
 #include <os/log.h>
 #include <os/service.h>
@@ -312,6 +313,8 @@ static err_t tree_space(struct request *r, const struct names_space_in *in, stru
                                         .free_bytes = memory_free_bytes(memfs_content(&names.fs, (uint32_t)p.node.id)),
                                         .total_files = names.fs.node_limit,
                                         .free_files = names.fs.node_limit - names.fs.node_count};
+    if (node_is_in_memory(p.node.id) && names.fs.nodes[p.node.id].area)
+        return park_if_waiting(r, spill_space(&names.fs.nodes[p.node.id], out));
     return E_OK;
 }
 

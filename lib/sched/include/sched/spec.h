@@ -81,6 +81,7 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
+    NUMBER('z', scratch_mib, LEVEL_KEPT_SPECS)                                                                         \
     NUMBER('S', stop_signal, LEVEL_CONTAINERS)                                                                         \
     NUMBER('i', health_interval_ms, LEVEL_CONTAINERS)                                                                  \
     NUMBER('T', health_timeout_ms, LEVEL_CONTAINERS)                                                                   \
@@ -152,6 +153,7 @@ struct sched_spec {
     uint32_t exclusive;                /* 1: a task has its node to itself */
     uint32_t append;                   /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
     uint32_t rerun_lost;               /* 1: a lost attempt is repeated even under the restart policy `never` */
+    uint32_t scratch_mib;              /* the limit of a task's scratch directory and layer; 0: the node's default */
     uint32_t stop_signal;              /* 0: SIGTERM */
     uint32_t health_interval_ms;       /* this and the next two: 0 is the default */
     uint32_t health_timeout_ms, health_retries;

@@ -1,6 +1,7 @@
 /* A task's own files: its scratch directory, and its line of --each. */
 #include <errno.h>
 #include <idl/names.h>
+#include <idl/scratch.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -95,6 +96,9 @@ int scratch_make(struct task *task)
     if (mkdir(task->scratch, 0750) != 0 &&
         (errno != ENOENT || (mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || mkdir(task->scratch, 0750) != 0))
         return errno;
+    if (scratch_area(node_names(), DEADLINE_NEVER, (uint64_t)task->job->spec.scratch_mib << 20,
+                     task->job->spec.memory_bytes, false, task->scratch))
+        return EIO;
     int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
     if (!error && owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0)
         error = errno;

@@ -15,7 +15,7 @@ void task_reserve(const struct task *task)
         err = process_reserve(service, DEADLINE_NEVER, task->process.process_id, spec->memory_bytes, spec->millicores,
                               &share);
     os_handle_close(service);
-    if (!err && spec->memory_bytes)
+    if (!err && (spec->memory_bytes || spec->scratch_mib))
         err = names_sponsor(node_names(), DEADLINE_NEVER, share, task->scratch);
     if (err && err != E_NOT_FOUND) /* it may have ended already */
         os_log("jobs: a task runs without its reservation: %s", os_error_text(err));

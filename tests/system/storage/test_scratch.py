@@ -1,0 +1,98 @@
+"""Scratch directories and layers that spill to their node's disks."""
+import itertools
+import shlex
+import shutil
+
+import pytest
+
+import clusters
+import job_cluster
+from images import add_image, debian_image
+from limits import HANG_S
+from movable import await_moves, finish, move_on, row, start, waiting
+from shoalcluster import paths
+
+NUMBERS = itertools.count()
+FILL = "dd if=/dev/zero bs=64k"
+
+
+def script(text):
+    return f"--directory scratch sh -ec {shlex.quote(text)}"
+
+
+def task(sh, text, flags=""):
+    name = f"task{next(NUMBERS)}"
+    return sh(f"run --job --wait --name {name} {flags} {script(text)} > /dev/null 2>&1 && job logs {name} || ! job logs {name}")
+
+
+def free_mib(sh):
+    return int(task(sh, "df -m . | tail -1").split()[-3])
+
+
+@pytest.fixture(scope="module")
+def sh():
+    with clusters.booted("test_scratch", 1, mem=128, disk_size=1 << 30) as cluster:
+        yield job_cluster.Shell(cluster)
+
+
+def test_a_file_exceeds_memory_and_its_space_returns(sh):
+    before = free_mib(sh)
+    assert "intact" in task(sh, "file_model f 128 1000", "--mem 16M")
+    sh.until(lambda: free_mib(sh) >= before - 2, "the space is free again")
+
+
+def test_small_files_and_programs_return_to_memory_when_mapped(sh):
+    text = task(sh, f"{FILL} of=fill count=400; cp /bin/file_model .; ./file_model f 2 300; "
+                    "for n in $(seq 300); do echo $n > s$n; done; cat s* | sort -n > all; seq 300 | cmp - all", "--mem 24M")
+    assert "intact" in text
+
+
+def test_the_limit_covers_the_scratch_directory_and_the_layer(sh, tmp_path):
+    (tmp_path / "bin").mkdir()
+    shutil.copy(f"{paths.build_folder()}/root/bin/busybox", tmp_path / "bin")
+    for name in "sh", "dd", "stat", "rm":
+        (tmp_path / "bin" / name).symlink_to("busybox")
+    add_image(sh.cluster, "box", tmp_path)
+    text = task(sh, f"{FILL} of=f count=320; ! {FILL} of=/tmp/g; rm f; {FILL} of=/h count=300; stat -c size=%s /tmp/g",
+                "--image box --scratch 50M")
+    assert "No space left" in text and 29 << 20 < int(text.split("size=")[1].split()[0]) <= 30 << 20
+    assert "a size from 1M" in sh("run --job --scratch 5 true", status=2)
+
+
+def test_files_outlast_a_restart_of_the_file_server(sh):
+    start(sh, "kept", script("file_model a 64 0 /tmp/stop & file_model b 64 0 /tmp/stop; wait $!"), "--mem 16M")
+    sh("service restart fs")
+    sh.until(lambda: not sh.cluster.exec(1, f"{FILL} of=/data/f count=64", HANG_S).status, "/data is back")
+    assert "intact" in task(sh, "file_model f 16 0", "--mem 8M")
+    sh("touch /tmp/stop")
+    assert finish(sh, "kept").count("intact") == 2
+
+
+def test_full_scratch_space_leaves_room_for_data():
+    with clusters.booted("test_scratch_full", 1, mem=128, disk_size=64 << 20) as cluster:
+        sh = job_cluster.Shell(cluster)
+        start(sh, "full", script(f"! {FILL} of=f 2> /dev/null; echo ready; {waiting('full')}; cmp -n $(stat -c %s f) f /dev/zero"), "")
+        sh(f"{FILL} of=/data/f count=32")
+        assert finish(sh, "full") == "ready\n"
+
+
+def test_files_move_and_are_saved_with_their_task():
+    with job_cluster.booted("test_scratch_moves", mem=128, disk_size=512 << 20) as sh:
+        for name, mib, checkpoints in ("small", 10, 0), ("large", 24, 1):
+            start(sh, name, f"--directory scratch file_model f {mib} 50 /data/{name}.stop", "--movable --mem 8M")
+            move_on(sh, name)
+            await_moves(sh, name, 1)
+            assert row(sh, name)["checkpoints"] == checkpoints
+            assert finish(sh, name) == "ready\nintact\n"
+
+
+def test_gnu_sort_sorts_more_than_memory():
+    lines = 600 * 32
+    line = "b'%08d' % n + b'x' * 32759 + b'\\n'"
+    make = f"import sys; sys.stdout.buffer.writelines({line} for i in range({lines}) for n in [i * 7919 % {lines}])"
+    check = f"import sys; print('sorted:', sum(line == {line} for n, line in enumerate(open(0, 'rb', 1 << 18))))"
+    text = f"python3 -c {shlex.quote(make)} > /input; sort /input | python3 -c {shlex.quote(check)}"
+    with clusters.booted("test_scratch_sort", 1, mem=256, disk_size=8 << 30) as cluster:
+        add_image(cluster, "py", debian_image())
+        result = cluster.exec(1, f"run --image py sh -ec {shlex.quote(text)}", 4 * HANG_S)
+        assert result.status == 0 and f"sorted: {lines}" in result.text, result

@@ -1,0 +1,33 @@
+/* An area is the files that were created below a scratch directory or in an image's layer, wherever they move later.
+ * They may spill to disk. A layer's area joins that of the first task that writes to it. Pure. */
+#pragma once
+
+#include <abi/types.h>
+
+struct area {
+    uint32_t refs; /* nodes, and areas that have joined it; 0: free */
+    bool is_layer;
+    struct area *joined;                  /* which then has the numbers */
+    uint64_t share;                       /* of its task, or 0 */
+    uint64_t limit_pages, reserved_pages; /* as in scratch.area */
+    uint64_t memory_pages, spilled_pages, blocks;
+};
+
+static inline struct area *area_account(struct area *area)
+{
+    return area->joined ? area->joined : area;
+}
+
+/* These accept NULL. */
+static inline struct area *area_hold(struct area *area)
+{
+    if (area)
+        area->refs++;
+    return area;
+}
+
+static inline void area_release(struct area *area)
+{
+    if (area && !--area->refs && area->joined)
+        area->joined->refs--;
+}

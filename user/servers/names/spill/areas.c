@@ -1,0 +1,106 @@
+/* Makes areas, and decides how much memory and disk space each may have. */
+#include "blocks.h"
+
+#include <os/memory.h>
+
+#define MEMORY_SHARE 4u /* files spill beyond this part of their task's memory, or of the node's for files */
+#define DISK_SHARE   2u /* an area without a limit may have this part of the disks' space for blocks */
+
+static struct area *areas; /* each has a node, or has been joined by one that has */
+static uint32_t area_end;
+
+void spill_init(uint64_t ram_bytes)
+{
+    if (os_pages(2 * sizeof *areas * names.fs.node_limit, (void **)&areas))
+        os_panic("names: no memory for a table");
+    blocks_init(ram_bytes);
+}
+
+static err_t serve_area(struct request *r, const struct scratch_area_in *in, struct scratch_area_out *out)
+{
+    uint32_t dir, free = 0;
+    const err_t err = tasks_find_directory(in->path, &dir);
+    if (err || names.fs.nodes[dir].area)
+        return err ? err : E_EXISTS;
+    while (areas[free].refs)
+        free++;
+    area_end += free == area_end;
+    areas[free] = (struct area){.is_layer = in->is_layer,
+                                .limit_pages = pages_for(least(in->limit_bytes, INT64_MAX)),
+                                .reserved_pages = in->reserved_bytes / PAGE_BYTES};
+    names.fs.nodes[dir].area = area_hold(&areas[free]);
+    return E_OK;
+}
+
+void area_note_writer(const struct request *r, const struct memfs_node *node)
+{
+    struct area *layer = node->area;
+    if (!layer->is_layer || layer->joined)
+        return;
+    const struct sys_result share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0);
+    for (struct area *task = areas; !share.err && !layer->joined && task < areas + area_end; task++) {
+        if (!task->refs || !task->share || task->share != share.value)
+            continue;
+        task->memory_pages += layer->memory_pages;
+        task->spilled_pages += layer->spilled_pages;
+        task->blocks += layer->blocks;
+        layer->joined = area_hold(task);
+    }
+}
+
+uint64_t area_pages_left(const struct memfs_node *node)
+{
+    const struct area *area = area_account(node->area);
+    return area->limit_pages ? excess(area->limit_pages, area->memory_pages + area->spilled_pages) : UINT64_MAX;
+}
+
+err_t area_blocks_left(const struct memfs_node *node, uint64_t *count_out)
+{
+    const struct area *area = area_account(node->area);
+    const err_t err = orders_free_blocks(count_out);
+    if (!area->limit_pages)
+        *count_out = least(*count_out, excess((*count_out + blocks.used) / DISK_SHARE, area->blocks));
+    return err;
+}
+
+bool area_wants_disk(const struct memfs_node *node)
+{
+    const struct area *area = area_account(node->area);
+    if (area->reserved_pages)
+        return area->memory_pages >= least(area->reserved_pages, names.pages.limit) / MEMORY_SHARE;
+    return (uint64_t)names.pages.used + names.fs.memory_pages >= names.pages.limit / MEMORY_SHARE;
+}
+
+err_t spill_space(const struct memfs_node *node, struct names_space_out *space)
+{
+    const struct area *area = area_account(node->area);
+    uint64_t left;
+    const err_t err = area_blocks_left(node, &left);
+    space->total_bytes += (left + area->blocks) * BLOCK_BYTES;
+    space->free_bytes += left * BLOCK_BYTES;
+    if (area->limit_pages) {
+        space->total_bytes = least(space->total_bytes, area->limit_pages * PAGE_BYTES);
+        space->free_bytes = least(space->free_bytes, area_pages_left(node) * PAGE_BYTES);
+    }
+    return err;
+}
+
+static err_t serve_spilled(struct request *r, const struct scratch_spilled_in *in, struct scratch_spilled_out *out)
+{
+    out->bytes = in->id < names.fs.next_new ? (uint64_t)names.fs.nodes[in->id].spilled_pages * PAGE_BYTES : 0;
+    return E_OK;
+}
+
+static const struct scratch_server scratch_handlers = {.area = serve_area,
+                                                       .spilled = serve_spilled,
+                                                       .next = orders_next,
+                                                       .done = orders_done,
+                                                       .held = orders_held,
+                                                       .waits = parked_waits,
+                                                       .fault = windows_fault};
+
+err_t spill_dispatch(const void *handlers, struct request *r)
+{
+    const struct service inner = SCRATCH_SERVED_BY(&scratch_handlers);
+    return r->badge || r->remote ? E_ACCESS : tree_dispatch(&inner, r);
+}

@@ -1,0 +1,303 @@
+#include "blocks.h"
+
+#include <abi/mounts.h>
+#include <abi/sizes.h>
+#include <os/memory.h>
+#include <os/startup.h>
+
+#define SPILLED_PER_RAM 16u /* the table then takes 1.5 % of memory */
+#define DIRTY_SHARE     128u
+#define DIRTY_BYTES_MIN (512u << 10)
+#define DIRTY_BYTES_MAX (1u << 30)
+
+struct blocks blocks;
+static uint8_t buffer[BLOCK_BYTES];
+
+void blocks_init(uint64_t ram_bytes)
+{
+    blocks.limit = (uint32_t)(least(ram_bytes * SPILLED_PER_RAM, MEMORY_BYTES_BOUND) / BLOCK_BYTES) - 1;
+    blocks.dirty_max = (uint32_t)(least(DIRTY_BYTES_MIN + ram_bytes / DIRTY_SHARE, DIRTY_BYTES_MAX) / BLOCK_BYTES);
+    blocks.by_offset.bucket_count = blocks.limit / 3 | 1;
+    blocks.end = blocks.used = 1;
+}
+
+static bool make_tables(void)
+{
+    struct hash_table *t = &blocks.by_offset;
+    return (blocks.at || !os_pages(blocks.limit * sizeof *blocks.at, (void **)&blocks.at)) &&
+           (t->buckets || !os_pages(t->bucket_count * sizeof(struct hash_link *), (void **)&t->buckets)) &&
+           (blocks.cache || !os_cache_create(os_budget(), blocks.limit * BLOCK_BYTES, MEMORY_FILE, &blocks.cache));
+}
+
+static uint64_t key_of(const struct memfs_node *node, uint64_t offset)
+{
+    return (uint64_t)node->content << 32 | offset / BLOCK_BYTES;
+}
+
+static struct memfs_node *node_of(const struct block *b)
+{
+    OS_ASSERT(!b->is_dropped);
+    return &names.fs.nodes[b->link.hash >> 32];
+}
+
+struct block *block_find(const struct memfs_node *node, uint64_t offset)
+{
+    return node->blocks ? HASH_ITEM(hash_find(&blocks.by_offset, key_of(node, offset)), struct block, link) : NULL;
+}
+
+static void set_bytes(struct block *b, uint64_t bytes)
+{
+    struct memfs_node *node = node_of(b);
+    const uint64_t growth = pages_for(bytes) - pages_for(b->bytes);
+    node->spilled_pages += (uint32_t)growth;
+    area_account(node->area)->spilled_pages += growth;
+    b->bytes = (uint32_t)bytes;
+}
+
+/* ---- its pages ---- */
+
+struct cached {
+    handle_t cache;
+    uint64_t at;
+};
+
+static struct cached cached_in(const struct block *b, handle_t window)
+{
+    if (window)
+        return (struct cached){window, MOUNT_MEMORY_OFFSET + block_offset(b)};
+    return (struct cached){blocks.cache, block_number(b) * BLOCK_BYTES};
+}
+
+static struct cached cached_of(const struct block *b)
+{
+    return cached_in(b, node_of(b)->window);
+}
+
+/* False: mappings have stored to some pages, which stay pinned. */
+static bool unpin(struct cached c)
+{
+    for (uint64_t at = c.at; at < c.at + BLOCK_BYTES; at += PAGE_BYTES)
+        if (os_cache_unpin(c.cache, at) == E_BUSY)
+            return false;
+    return true;
+}
+
+/* The kernel searches on beyond the block, and so may clean the pages of another. */
+static void take_stores(const struct block *b)
+{
+    const struct cached c = cached_of(b);
+    for (uint64_t at = c.at, end = c.at + BLOCK_BYTES; c.cache != blocks.cache && at < end;) {
+        const uint64_t run = os_control(c.cache, OP_MEMORY_TAKE_DIRTY, at, end - at, 0, 0).value;
+        if (!run)
+            return;
+        at = DIRTY_OFFSET(run) + DIRTY_BYTES(run);
+        for (uint64_t page = DIRTY_OFFSET(run); page < at; page += PAGE_BYTES) {
+            struct block *stored = block_find(node_of(b), page - MOUNT_MEMORY_OFFSET);
+            if (stored)
+                stored->has_changed = true;
+        }
+    }
+}
+
+static void evict(const struct block *b, bool is_pinned)
+{
+    const struct cached c = cached_of(b);
+    while (is_pinned && !unpin(c))
+        take_stores(b);
+    os_cache_evict(c.cache, c.at, c.at + BLOCK_BYTES);
+}
+
+static err_t pin_buffer(const struct block *b)
+{
+    const struct cached c = cached_of(b);
+    if (os_cache_supply(c.cache, c.at, buffer, BLOCK_BYTES, true) == E_OK)
+        return E_OK;
+    evict(b, true);
+    return E_FULL;
+}
+
+static void note_dirty(struct block *b)
+{
+    if (node_of(b)->window)
+        set_bytes(b, BLOCK_BYTES);
+    b->is_dirty = true;
+    blocks.dirty++;
+    orders_add(b);
+    orders_send();
+}
+
+/* ---- for files ---- */
+
+err_t block_create(struct memfs_node *node, uint64_t offset)
+{
+    uint64_t left;
+    err_t err = area_blocks_left(node, &left);
+    if (err || (err = left && make_tables() ? orders_admit_dirty() : E_FULL))
+        return err == E_AGAIN ? err : E_FULL;
+    struct block *b = &blocks.at[blocks.first_free ? blocks.first_free : blocks.end++];
+    blocks.first_free = b->next_queued;
+    blocks.used++;
+    blocks.unplaced++;
+    *b = (struct block){.link.hash = key_of(node, offset), .next = node->blocks};
+    const uint32_t bytes = memfs_read(&names.fs, node->content, block_start(offset), buffer, BLOCK_BYTES);
+    memset(buffer + bytes, 0, BLOCK_BYTES - bytes);
+    if (pin_buffer(b) != E_OK) {
+        block_free(b);
+        return E_FULL;
+    }
+    mapping_recall_grants(node);
+    hash_insert(&blocks.by_offset, &b->link, b->link.hash);
+    node->blocks = blocks.at[b->next].previous = block_number(b);
+    area_account(node->area)->blocks++;
+    set_bytes(b, bytes);
+    note_dirty(b);
+    return E_OK;
+}
+
+err_t block_read(struct block *b, uint64_t offset, void *to, uint64_t count)
+{
+    const struct cached c = cached_of(b);
+    if (b->has_failed)
+        return E_IO;
+    const err_t err = os_cache_read(c.cache, c.at + offset % BLOCK_BYTES, to, count);
+    if (err != E_NOT_FOUND)
+        return err ? E_IO : E_OK;
+    OS_ASSERT(!b->is_dirty && b->place.store);
+    if (!b->is_loading) {
+        b->is_loading = true;
+        orders_add(b);
+        orders_send();
+    }
+    return E_AGAIN;
+}
+
+void block_prefetch(struct block *b)
+{
+    uint8_t byte;
+    if (b && !b->is_dirty && !b->is_loading)
+        (void)block_read(b, 0, &byte, 1);
+}
+
+err_t block_make_dirty(struct block *b)
+{
+    if (b->is_dirty)
+        return E_OK;
+    err_t err = b->is_loading ? E_AGAIN : orders_admit_dirty();
+    if (!err && !(err = block_read(b, 0, buffer, BLOCK_BYTES)) && !(err = pin_buffer(b)))
+        note_dirty(b);
+    return err;
+}
+
+void block_write(struct block *b, uint64_t offset, const void *from, uint64_t count)
+{
+    const struct cached c = cached_of(b);
+    uint64_t done;
+    OS_ASSERT(b->is_dirty && offset % BLOCK_BYTES + count <= BLOCK_BYTES);
+    const err_t err = os_memory_rw(c.cache, c.at + offset % BLOCK_BYTES, from ? (void *)from : memset(buffer, 0, count),
+                                   count, IPC_LEND_OUT, &done);
+    OS_ASSERT(!err && done == count);
+    b->has_changed = true;
+}
+
+void block_extend(struct block *b, uint64_t end)
+{
+    OS_ASSERT(b->is_dirty && end - block_offset(b) <= BLOCK_BYTES);
+    if (end - block_offset(b) > b->bytes)
+        set_bytes(b, end - block_offset(b));
+    b->has_changed = true;
+}
+
+void block_cut(struct block *b, uint64_t end)
+{
+    const uint64_t bytes = end - block_offset(b);
+    if (bytes >= b->bytes)
+        return;
+    if (b->is_dirty)
+        block_write(b, end, NULL, b->bytes - bytes);
+    else
+        evict(b, false);
+    if (!b->is_dirty || !node_of(b)->window)
+        set_bytes(b, bytes);
+}
+
+void block_drop(struct block *b)
+{
+    struct memfs_node *node = node_of(b);
+    evict(b, b->is_dirty);
+    set_bytes(b, 0);
+    area_account(node->area)->blocks--;
+    hash_remove(&blocks.by_offset, &b->link);
+    *(b->previous ? &blocks.at[b->previous].next : &node->blocks) = b->next;
+    blocks.at[b->next].previous = b->previous;
+    b->is_dropped = true;
+    if (!b->is_dirty && !b->is_loading)
+        orders_add(b);
+}
+
+/* ---- for windows ---- */
+
+/* Neither cache is mapped. Only the common one outlasts the file's use of it. */
+err_t blocks_change_cache(struct memfs_node *node, handle_t window)
+{
+    err_t err = E_OK;
+    for (uint32_t n = node->blocks; n && !err; n = blocks.at[n].next) {
+        struct block *b = &blocks.at[n];
+        const struct cached to = cached_in(b, window);
+        if (b->is_dirty && !(err = block_read(b, 0, buffer, BLOCK_BYTES))) {
+            block_extend(b, block_offset(b) + BLOCK_BYTES);
+            err = os_cache_supply(to.cache, to.at, buffer, BLOCK_BYTES, true);
+        }
+    }
+    if (!err)
+        node->window = window;
+    for (uint32_t n = node->blocks; n && node->window; n = blocks.at[n].next) {
+        const struct cached common = cached_in(&blocks.at[n], HANDLE_NONE);
+        if (blocks.at[n].is_dirty)
+            (void)unpin(common);
+        os_cache_evict(common.cache, common.at, common.at + BLOCK_BYTES);
+    }
+    return err;
+}
+
+err_t block_show_hole(const struct memfs_node *node, uint64_t offset)
+{
+    memset(buffer, 0, BLOCK_BYTES);
+    return os_cache_supply(node->window, MOUNT_MEMORY_OFFSET + block_start(offset), buffer, BLOCK_BYTES, false);
+}
+
+/* ---- for orders ---- */
+
+void block_copy_out(struct block *b, void *data)
+{
+    take_stores(b);
+    b->has_changed = false;
+    const err_t err = block_read(b, 0, data, BLOCK_BYTES);
+    OS_ASSERT(!err);
+}
+
+err_t block_loaded(struct block *b, uint8_t *data)
+{
+    const struct cached c = cached_of(b);
+    OS_ASSERT(b->bytes <= b->place.bytes);
+    memset(data + b->bytes, 0, BLOCK_BYTES - b->bytes);
+    return os_cache_supply(c.cache, c.at, data, BLOCK_BYTES, false);
+}
+
+/* Pages that were unpinned before a store was noticed are pinned again, from what the disk got. */
+bool block_written(struct block *b, handle_t lent)
+{
+    if (b->has_changed || unpin(cached_of(b)))
+        return !b->has_changed;
+    b->has_failed = lent_read(lent, 0, buffer, BLOCK_BYTES) || pin_buffer(b);
+    if (b->has_failed)
+        evict(b, true);
+    return b->has_failed;
+}
+
+void block_free(struct block *b)
+{
+    blocks.unplaced -= !b->place.store;
+    blocks.used--;
+    *b = (struct block){.next_queued = blocks.first_free};
+    blocks.first_free = block_number(b);
+}

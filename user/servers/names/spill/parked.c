@@ -1,0 +1,111 @@
+/* Requests that wait for a disk. They are served again, in the order of arrival, whenever an order ends. */
+#include "blocks.h"
+
+#include <os/capture.h>
+#include <os/memory.h>
+#include <os/service.h>
+
+#define SILENCE_MS 60000u /* of the server of /data, after which they fail */
+
+struct parked {
+    struct parked *next;
+    struct request request;
+};
+
+static struct parked *table, *unused, *first, **last = &first;
+static uint32_t table_end;
+static bool is_retrying;
+static uint64_t give_up_at;
+
+static struct parked *take(void)
+{
+    const uint32_t limit = names.memories_max / 2; /* each keeps a handle */
+    struct parked *p = unused;
+    if (p)
+        unused = p->next;
+    else if (table_end < limit && (table || os_pages(limit * sizeof *table, (void **)&table) == E_OK))
+        p = &table[table_end++];
+    return p;
+}
+
+err_t park(struct request *r)
+{
+    if (is_retrying)
+        return REPLY_LATER;
+    struct parked *p = take();
+    if (!p)
+        return E_NO_MEMORY;
+    OS_ASSERT(!TAG_HANDLES(r->in.tag));
+    memcpy(&p->request, r, offsetof(struct request, bytes) + TAG_BYTES(r->in.tag));
+    p->request.reply = request_keep(r);
+    p->request.in.bytes = p->request.bytes;
+    p->next = NULL;
+    if (!first)
+        counters_alarm_by(give_up_at = os_deadline_ms(SILENCE_MS));
+    *last = p;
+    last = &p->next;
+    return REPLY_LATER;
+}
+
+static void answer(struct parked **link, err_t err)
+{
+    struct parked *p = *link;
+    (void)reply_send(p->request.reply, err, &p->request.answer);
+    for (uint32_t i = 0; i < p->request.given_count; i++)
+        os_handle_close(p->request.given[i]);
+    if (!(*link = p->next))
+        last = link;
+    p->next = unused;
+    unused = p;
+}
+
+static err_t serve_again(struct request *r)
+{
+    const struct service *service = r->server->services;
+    while (service->number != (TAG_OP(r->in.tag) & 0xff00))
+        service++;
+    return reply_wanted(r->reply) ? service->dispatch(service->handlers, r) : E_INTERRUPTED;
+}
+
+void parked_retry(void)
+{
+    const struct request *current = names.request;
+    if (!first)
+        return;
+    give_up_at = os_deadline_ms(SILENCE_MS);
+    is_retrying = true;
+    for (struct parked **link = &first; *link;) {
+        const err_t err = serve_again(&(*link)->request);
+        if (err == REPLY_LATER)
+            link = &(*link)->next;
+        else
+            answer(link, err);
+    }
+    is_retrying = false;
+    ration_serves(names.request = current);
+}
+
+void parked_forget(uint64_t badge)
+{
+    for (struct parked **link = &first; *link;) {
+        if ((*link)->request.badge == badge)
+            answer(link, E_BAD_HANDLE);
+        else
+            link = &(*link)->next;
+    }
+}
+
+void parked_alarm(void)
+{
+    while (first && os_deadline_ms(0) >= give_up_at)
+        answer(&first, E_IO);
+    if (first)
+        counters_alarm_by(give_up_at);
+}
+
+err_t parked_waits(struct request *r, const struct scratch_waits_in *in, struct scratch_waits_out *out)
+{
+    for (const struct parked *p = first; p && !out->is_waiting; p = p->next)
+        out->is_waiting = request_mark(&p->request).task == in->task;
+    return E_OK;
+}
