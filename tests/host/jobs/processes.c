@@ -12,6 +12,7 @@
 #include <idl/names.h>
 #include <idl/process.h>
 #include <idl/quotas.h>
+#include <idl/scratch.h>
 #include <images/store.h>
 #include <os/account.h>
 #include <os/spawn.h>
@@ -296,6 +297,7 @@ err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { retur
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
 err_t quotas_enforce(CALL) { return E_OK; }
+err_t scratch_area(CALL, uint64_t limit_bytes, uint64_t reserved_bytes, bool is_layer, const char *path) { return E_OK; }
 err_t names_sponsor(CALL, uint64_t share, const char *path) { return E_OK; }
 err_t names_usage(CALL, const char *path, uint64_t *bytes_out) { *bytes_out = 0; return E_OK; }
 err_t process_reserve(CALL, uint64_t id, uint64_t bytes, uint32_t millis, uint64_t *share_out) { return E_OK; }

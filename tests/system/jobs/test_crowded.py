@@ -64,9 +64,9 @@ def test_files_count_in_a_tasks_memory(cluster):
         return shell(cluster, f"run --job --wait --name files --mem 8M '{command}'; job logs files; job why files")
 
     write = "dd if=/dev/zero of=$SHOAL_SCRATCH/file bs=64k"
-    assert re.search("No space left|count in --mem", outcome(f"{write} count=160"))
-    assert "1 succeeded" in outcome(f"{write} count=80")
-    assert "count in --mem" in outcome(f"{write} count=80; hog memory 4 999")
+    assert re.search("No space left|count in --mem", outcome(write))
+    assert "1 succeeded" in outcome(f"{write} count=160")
+    assert "count in --mem" in outcome(f"{write} count=80; hog memory 6 999")
 
 
 def test_files_leave_reserved_memory_alone(cluster):

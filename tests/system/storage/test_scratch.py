@@ -53,15 +53,17 @@ def test_the_limit_covers_the_scratch_directory_and_the_layer(sh, tmp_path):
     for name in "sh", "dd", "stat", "rm":
         (tmp_path / "bin" / name).symlink_to("busybox")
     add_image(sh.cluster, "box", tmp_path)
-    text = task(sh, f"{FILL} of=f count=320; ! {FILL} of=/tmp/g; rm f; {FILL} of=/h count=300; stat -c size=%s /tmp/g",
+    text = task(sh, f"{FILL} of=f count=320; ! {FILL} of=/tmp/g count=999; rm f; {FILL} of=/h count=300; stat -c size=%s /tmp/g",
                 "--image box --scratch 50M")
     assert "No space left" in text and 29 << 20 < int(text.split("size=")[1].split()[0]) <= 30 << 20
+    sh("run --job --name held --hold --scratch 1.5G true; job update held --mem 8M")
+    assert sh.json("job show held")["scratch_bytes"] == 1536 << 20
     assert "a size from 1M" in sh("run --job --scratch 5 true", status=2)
 
 
 def test_files_outlast_a_restart_of_the_file_server(sh):
     start(sh, "kept", script("file_model a 64 0 /tmp/stop & file_model b 64 0 /tmp/stop; wait $!"), "--mem 16M")
-    sh("service restart fs")
+    sh("service stop fs")
     sh.until(lambda: not sh.cluster.exec(1, f"{FILL} of=/data/f count=64", HANG_S).status, "/data is back")
     assert "intact" in task(sh, "file_model f 16 0", "--mem 8M")
     sh("touch /tmp/stop")
@@ -74,6 +76,12 @@ def test_full_scratch_space_leaves_room_for_data():
         start(sh, "full", script(f"! {FILL} of=f 2> /dev/null; echo ready; {waiting('full')}; cmp -n $(stat -c %s f) f /dev/zero"), "")
         sh(f"{FILL} of=/data/f count=32")
         assert finish(sh, "full") == "ready\n"
+
+
+def test_a_node_without_a_disk_keeps_files_in_memory():
+    with clusters.booted("test_scratch_diskless", 2, mem=128, diskless=[2]) as cluster:
+        text = task(job_cluster.Shell(cluster), f"file_model m 20 100; ! {FILL} of=f; stat -c size=%s f", "--node 2")
+        assert "No space left" in text and 32 << 20 < int(text.split("size=")[1].split()[0]) < 64 << 20
 
 
 def test_files_move_and_are_saved_with_their_task():

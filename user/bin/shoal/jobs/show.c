@@ -275,6 +275,8 @@ static err_t show_text(const struct job_summary *summary, const struct sched_spe
         printf("mem        %lluM\n", (unsigned long long)(spec->memory_bytes >> 20));
     else if (spec->memory_bytes)
         printf("mem        %s\n", size_text(spec->memory_bytes));
+    if (spec->scratch_mib)
+        printf("scratch    %uM\n", spec->scratch_mib);
     if (spec->millicores)
         printf("cpu        %u.%02u\n", spec->millicores / 1000, spec->millicores % 1000 / 10);
     if (spec->timeout_ms)

@@ -173,7 +173,7 @@ static const struct cli_option unavailable[] = {
     REFUSED("contiguous", 0, CLI_NO_VALUE, "name the nodes with --nodelist"),
     REFUSED("no-kill", 'k', CLI_OPTIONAL_VALUE, "an allocation ends when it loses a node"),
     REFUSED("reservation", 0, CLI_VALUE, "Shoal has no advance reservations"),
-    REFUSED("tmp", 0, CLI_VALUE, "/tmp is in memory; add its size to --mem"),
+    REFUSED("tmp", 0, CLI_VALUE, "/tmp is in memory; add its size to --mem, or use $SHOAL_SCRATCH"),
     REFUSED("uid", 0, CLI_VALUE, "a job runs as its submitter"),
     REFUSED("gid", 0, CLI_VALUE, "a job runs as its submitter"),
     CLI_MORE(without_effect),

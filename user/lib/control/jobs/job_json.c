@@ -211,6 +211,7 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "health_timeout_ms", sched_health_of(spec).timeout_ms);
     json_uint(j, "health_retries", sched_health_of(spec).retries);
     json_uint(j, "health_wait_ms", sched_health_of(spec).wait_ms);
+    json_uint(j, "scratch_bytes", (uint64_t)spec->scratch_mib << 20);
     json_string(j, "stop_signal", spec->stop_signal ? sched_signal_name(spec->stop_signal) : "TERM");
     json_bool(j, "movable", spec->movable);
     json_uint(j, "checkpoint_ms", spec->checkpoint_ms);

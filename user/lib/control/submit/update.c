@@ -58,6 +58,7 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
     const struct sched_spec given = d->spec;
 #define KEEP_UNLESS_GIVEN(key, member) d->spec.member = sched_draft_has(changes, key) ? given.member : old->member
     KEEP_UNLESS_GIVEN("mem", memory_bytes);
+    KEEP_UNLESS_GIVEN("scratch", scratch_mib);
     KEEP_UNLESS_GIVEN("cpu", millicores);
     KEEP_UNLESS_GIVEN("timeout", timeout_ms);
     KEEP_UNLESS_GIVEN("restart", restart);

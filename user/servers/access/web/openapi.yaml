@@ -209,6 +209,7 @@ components:
         image: {type: string}
         count: {type: integer}
         mem: {type: string, example: 16M}
+        scratch: {type: string, example: 20G}
         cpu: {type: number}
         restart: {type: string, enum: [never, on-failure, always]}
         timeout: {type: string, example: 10m}
@@ -293,6 +294,7 @@ components:
         health_timeout_ms: {type: integer}
         health_retries: {type: integer}
         health_wait_ms: {type: integer}
+        scratch_bytes: {type: integer}
         stop_signal: {type: string, example: TERM}
         overlap: {type: boolean}
         title: {type: string, nullable: true}

@@ -215,7 +215,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
     err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;
     free(command);
     free(words.vectors);
-    if (!err && !s.held && (s.memory_bytes || s.cpu_millis))
+    if (!err && !s.held && is_task)
         task_reserve(task);
     return err;
 }

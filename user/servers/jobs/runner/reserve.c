@@ -10,6 +10,8 @@ void task_reserve(const struct task *task)
     const struct sched_spec *spec = &task->job->spec;
     handle_t service = HANDLE_NONE;
     uint64_t share = 0;
+    if (!spec->memory_bytes && !spec->millicores && !spec->scratch_mib)
+        return;
     err_t err = os_spawn_service(os_deadline_ms(CONNECT_MS), &service);
     if (!err)
         err = process_reserve(service, DEADLINE_NEVER, task->process.process_id, spec->memory_bytes, spec->millicores,

@@ -180,7 +180,7 @@ static err_t prepare(struct task *task, const char *item)
     err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
     if (!err)
         err = set_mark(task, task->job->spec.checkpoint_ms ? first_journal(task) : 0);
-    if (!err && (task->job->spec.memory_bytes || task->job->spec.millicores))
+    if (!err)
         task_reserve(task);
     return err;
 }
