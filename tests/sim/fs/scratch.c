@@ -116,8 +116,8 @@ void scenario_scratch(void)
     EXPECT(borrow(SIZE_MAX) > most - 48);
     return_all();
 
-    EXPECT(borrow(64) == 64);
-    while (free_bytes() > 5 * MIB)
+    EXPECT(borrow(256) == 256);
+    while (free_bytes() > 16 * MIB + MIB / 2)
         OK(write_more(1));
     for (uint32_t i = 0; i < 30; i++, reaper_flush(on(1)))
         OK(write_file(on(1), name_of(i).text, OPEN_TRUNCATE, pattern(i, FILE_BYTES)));

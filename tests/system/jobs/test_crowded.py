@@ -61,12 +61,12 @@ def test_a_call_does_not_fail_because_the_node_is_exhausted(cluster, call):
 
 def test_files_count_in_a_tasks_memory(cluster):
     def outcome(command):
-        return shell(cluster, f"run --job --wait --name files --mem 8M '{command}'; job logs files; job why files")
+        return shell(cluster, f"run --job --wait --name files --mem 32M '{command}'; job logs files; job why files")
 
     write = "dd if=/dev/zero of=$SHOAL_SCRATCH/file bs=64k"
     assert re.search("No space left|count in --mem", outcome(write))
-    assert "1 succeeded" in outcome(f"{write} count=160")
-    assert "count in --mem" in outcome(f"{write} count=80; hog memory 6 999")
+    assert "1 succeeded" in outcome(f"{write} count=640")
+    assert "count in --mem" in outcome(f"{write} count=80; hog memory 29 999")
 
 
 def test_files_leave_reserved_memory_alone(cluster):

@@ -2,17 +2,21 @@
 #include "blocks.h"
 
 #include <os/memory.h>
+#include <os/startup.h>
 
-#define MEMORY_SHARE 4u /* files spill beyond this part of their task's memory, or of the node's for files */
-#define DISK_SHARE   2u /* an area without a limit may have this part of the disks' space for blocks */
+#define MEMORY_SHARE  8u  /* files spill beyond this part of their task's or node's memory, or if less of it is free */
+#define RECHECK_PAGES 64u /* by which files grow between two looks at the free memory */
+#define DISK_SHARE    2u  /* an area without a limit may have this part of the disks' space for blocks */
 
 static struct area *areas; /* each has a node, or has been joined by one that has */
 static uint32_t area_end;
+static uint64_t ram_pages;
 
 void spill_init(uint64_t ram_bytes)
 {
     if (os_pages(2 * sizeof *areas * names.fs.node_limit, (void **)&areas))
         os_panic("names: no memory for a table");
+    ram_pages = ram_bytes / PAGE_BYTES;
     blocks_init(ram_bytes);
 }
 
@@ -63,12 +67,27 @@ err_t area_blocks_left(const struct memfs_node *node, uint64_t *count_out)
     return err;
 }
 
+static bool memory_is_low(uint64_t file_pages)
+{
+    static uint64_t ample_at = UINT64_MAX;
+    struct system_info system;
+    if (file_pages / RECHECK_PAGES == ample_at)
+        return false;
+    if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err ||
+        system.free_bytes / PAGE_BYTES < ram_pages / MEMORY_SHARE)
+        return true;
+    ample_at = file_pages / RECHECK_PAGES;
+    return false;
+}
+
 bool area_wants_disk(const struct memfs_node *node)
 {
     const struct area *area = area_account(node->area);
-    if (area->reserved_pages)
-        return area->memory_pages >= least(area->reserved_pages, names.pages.limit) / MEMORY_SHARE;
-    return (uint64_t)names.pages.used + names.fs.memory_pages >= names.pages.limit / MEMORY_SHARE;
+    const uint64_t file_pages = (uint64_t)names.pages.used + names.fs.memory_pages;
+    if (area->reserved_pages ? area->memory_pages >= area->reserved_pages / MEMORY_SHARE
+                             : file_pages >= ram_pages / MEMORY_SHARE)
+        return true;
+    return memory_is_low(file_pages);
 }
 
 err_t spill_space(const struct memfs_node *node, struct names_space_out *space)
