@@ -5,6 +5,13 @@
 
 #include "process/process.h"
 
+/* Programs such as sort take all that they see. They cannot have the kernel's reserve, and their files need a cache. */
+static uint64_t available_bytes(const struct system_info *s)
+{
+    const uint64_t reserve = MIN(MAX(s->usable_bytes / 32, 8u << 20), s->usable_bytes / 8);
+    return s->free_bytes - MIN(s->free_bytes, reserve + MIN(s->usable_bytes / 16, 64u << 20));
+}
+
 struct system_info shoal_machine(void)
 {
     union {
@@ -16,6 +23,7 @@ struct system_info shoal_machine(void)
     (void)process_machine(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, NULL, &system, sizeof system, NULL,
                           cluster, sizeof cluster, NULL);
     os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
+    system.info.free_bytes = available_bytes(&system.info);
     if (budget.limit_bytes < system.info.usable_bytes) {
         const uint64_t left = budget.limit_bytes - (budget.used_bytes < budget.limit_bytes ? budget.used_bytes : 0);
         system.info.usable_bytes = budget.limit_bytes;

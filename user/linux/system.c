@@ -76,8 +76,9 @@ LINUX_CALL(prlimit64, pid_t pid, int resource, const struct rlimit *limit, struc
 {
     if ((unsigned)resource >= RLIM_NLIMITS)
         return -EINVAL;
-    return result(prlimit(pid ? (pid_t)process_of_thread(pid) : 0, linux_limits[resource].native, IN_OPTIONAL(limit),
-                          OUT_OPTIONAL(before)));
+    const pid_t other = pid ? (pid_t)process_of_thread(pid) : 0;
+    const long error = result(prlimit(other, linux_limits[resource].native, IN_OPTIONAL(limit), OUT_OPTIONAL(before)));
+    return error == -EPERM && other && limit ? unsupported(EPERM, "another process", 0) : error;
 }
 
 LINUX_CALL(getrlimit, int resource, struct rlimit *limit)

@@ -8,6 +8,8 @@
 
 #define BREAK_STEP_BYTES (1ull << 20)
 #define USER_ADDRESSES   (1ull << 47)
+#define MAP_GROWSDOWN    0x100
+#define MREMAP_DONTUNMAP 4
 
 static struct {
     uint64_t start, now, mapped_end;
@@ -46,6 +48,8 @@ LINUX_CALL(brk, uint64_t address)
 LINUX_CALL(mmap, void *at, size_t bytes, unsigned protection, int flags, int fd, off_t offset)
 {
     const long start = result((long)mmap(at, bytes, (int)protection, flags, fd, offset));
+    if (start < 0 && (flags & (MAP_GROWSDOWN | MAP_HUGETLB)))
+        return unsupported((int)-start, "flags", (unsigned)flags & (MAP_GROWSDOWN | MAP_HUGETLB));
     if (start >= 0 && (flags & (MAP_ANONYMOUS | MAP_FIXED)) != MAP_ANONYMOUS)
         mapped_files_set((uint64_t)start, bytes, flags & MAP_ANONYMOUS ? -1 : fd, (uint64_t)offset);
     return pointers_remapped(start);
@@ -107,6 +111,8 @@ LINUX_CALL(munlockall, void)
 
 LINUX_CALL(mremap, void *at, size_t bytes, size_t new_bytes, int flags, void *to)
 {
+    if (flags & MREMAP_DONTUNMAP)
+        return unsupported(EINVAL, "flags", MREMAP_DONTUNMAP);
     const long start = result((long)mremap(at, bytes, new_bytes, flags, to));
     if (start >= 0)
         mapped_files_move((uint64_t)at, bytes, (uint64_t)start, new_bytes);

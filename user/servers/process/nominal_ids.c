@@ -1,7 +1,11 @@
 /* Reads the ids of processes from their memory. They only ever restrict, so a false value gains a process nothing. */
 #include "nominal_ids.h"
 
-#define IDS_BYTES offsetof(struct chosen_ids, is_restricted)
+#include <abi/paging.h>
+#include <os/syscall.h>
+
+#define PROGRAM_END (2ull << 30)
+#define IDS_BYTES   offsetof(struct chosen_ids, is_restricted)
 
 static uint32_t given_id(const struct child *c)
 {
@@ -45,26 +49,49 @@ uint32_t child_real_user(const struct child *c)
     return child_ids(c, &ids) && ids.user.real != given_id(c) ? ids.user.real : c->user;
 }
 
-/* The ids of a process that is ending cannot be read, and need no protection. */
-static bool is_restricted(const struct request *r, const struct child *c, struct chosen_ids *own,
-                          struct chosen_ids *other)
+/* exec and exit unmap from the lowest address up. Before that, pages that the child of a vfork has only borrowed begin
+ * to read as zero, and its parts are among them. */
+static bool has_its_memory(const struct child *c)
+{
+    struct region_info lowest;
+    uint64_t magic;
+    return (!child_read(c, PROCESS_PARTS_VA, &magic, sizeof magic) || magic) &&
+           !os_control(c->process, OP_PROCESS_REGION, 0, (uint64_t)&lowest, 0, 0).err && lowest.start < PROGRAM_END &&
+           child_read(c, STARTUP_VA, &(char){0}, 1);
+}
+
+/* A process whose ids cannot be read is not protected. */
+static bool ids_match(const struct shown_ids *own, const struct child *c, bool for_signal)
+{
+    struct chosen_ids ids;
+    const struct shown_ids *other = &ids.user;
+    (void)child_ids(c, &ids);
+    if (!has_its_memory(c))
+        return true;
+    if (!for_signal)
+        return own->effective == other->real || own->effective == other->effective;
+    return own->real == other->real || own->real == other->saved || own->effective == other->real ||
+           own->effective == other->saved;
+}
+
+static bool ids_allow(const struct request *r, const struct child *c, bool for_signal)
 {
     const struct child *caller = child_calling(r);
-    return caller && child_read(caller, CHOSEN_IDS_VA, own, sizeof *own) && own->is_restricted && !own->exemptions &&
-           (child_ids(c, other) || child_read(c, STARTUP_VA, &(char){0}, 1));
+    struct chosen_ids own;
+    if (!caller || !child_read(caller, CHOSEN_IDS_VA, &own, sizeof own) || !own.is_restricted || own.exemptions)
+        return true;
+    for (int attempt = 0; attempt < 2; attempt++) /* exec may replace the memory between the reads of one */
+        if (ids_match(&own.user, c, for_signal))
+            return true;
+    return false;
 }
 
 bool ids_allow_signal(const struct request *r, const struct child *c)
 {
-    struct chosen_ids own, other;
-    return !is_restricted(r, c, &own, &other) || own.user.real == other.user.real ||
-           own.user.real == other.user.saved || own.user.effective == other.user.real ||
-           own.user.effective == other.user.saved;
+    return ids_allow(r, c, true);
 }
 
 bool ids_allow_scheduling(const struct request *r, const struct child *c)
 {
-    struct chosen_ids own, other;
-    return !is_restricted(r, c, &own, &other) || own.user.effective == other.user.real ||
-           own.user.effective == other.user.effective;
+    return ids_allow(r, c, false);
 }

@@ -22,6 +22,7 @@ read -r kib faults < used
 
 tini -s -- true
 [ "$(setpriv --reuid=nobody --regid=nogroup --clear-groups id -un)" = nobody ]
+setpriv --reuid=nobody --regid=nogroup --clear-groups --nnp --inh-caps=-all --bounding-set=-all grep -q 'CapBnd:.0*$' /proc/self/status
 [ "$(taskset -c 0 nproc)" = 1 ]
 ionice -c3 chrt --batch 0 prlimit --memlock=65536 sh -c 'ionice; ulimit -l; exec chrt -p $$' | tr '\n' ' ' | grep '^idle 64 .*SCHED_BATCH'
 [ "$(/bin/echo $(seq -f /data/results/sample-%06g.csv 10000) | wc -w)" = 10000 ]

@@ -1,4 +1,5 @@
 /* User and group ids, capabilities, and what a process loses with them. */
+#include <spawn.h>
 #include <sys/fsuid.h>
 
 #include "process_probes.h"
@@ -237,4 +238,17 @@ GROUP(root_other_users)
     P(after_exec("may signal parent"));
     OK(getpriority(PRIO_USER, ALICE));
     P(getpriority(PRIO_USER, CAROL + 9));
+}
+
+/* A new program has its ids before it has run. */
+GROUP(root_new_programs)
+{
+    int sent = 0;
+    become(ALICE);
+    for (int i = 0; i < 150; i++) {
+        pid_t child;
+        if (!posix_spawn(&child, probe_program, NULL, NULL, (char *[]){"probe", "--exit", "0", NULL}, environ))
+            sent += kill(child, SIGWINCH) == 0 && outcome(child) == 0;
+    }
+    P(sent);
 }

@@ -238,6 +238,11 @@ GROUP(root_queue_modes)
     char name[40];
     sprintf(name, "/shoal-probe-%d", getpid());
     OK(mq_open(name, O_RDWR | O_CREAT | O_EXCL, 0600, NULL));
-    IN_CHILD { become(ALICE); OK(mq_open(name, O_RDONLY)); P(mq_unlink(name)); }
+    IN_CHILD
+    {
+        become(ALICE);
+        OK(mq_open(name, O_RDONLY));
+        P(mq_unlink(name));
+    }
     P(mq_unlink(name));
 }
