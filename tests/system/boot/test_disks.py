@@ -72,6 +72,8 @@ def test_selection_by_serial_among_the_disks_of_several_controllers(node, tmp_pa
     used = {name: name == "sata3" for name in devices}
     assert {name: row["in_use"] and row["data_bytes"] > 0 for name, row in listed(cluster).items()} == used
     assert {name: not gpt.is_empty(tmp_path / name) for name in devices} == used
+    until(cluster, 1, "disk init --yes --data-only lun5", "does not select")
+    assert "shoal-data" in (table := partitions(tmp_path / "lun5")) and "shoal-log" not in table
 
 
 def test_a_whole_disk_log_stays_as_it_is(node, tmp_path):

@@ -146,7 +146,7 @@ static int refuse(const struct disk_row *row, err_t err)
     return fail("cannot initialise %s: %s", name_of(row).bytes, reasons[err] ? reasons[err] : os_error_text(err));
 }
 
-static int initialise(const char *word, bool confirmed)
+static int initialise(const char *word, bool confirmed, bool data_only)
 {
     const struct disk_row *row = find(word);
     if (!row)
@@ -158,7 +158,7 @@ static int initialise(const char *word, bool confirmed)
         return fail("nothing was erased; confirm at a terminal, or add --yes");
     if (!confirmed && !confirm(row))
         return fail("nothing was erased: the answer was not %s", name_of(row).bytes);
-    err_t err = disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
+    err_t err = data_only ? E_EXISTS : disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
     const bool adds = err == E_EXISTS && control_storage_takes_disks();
     if (adds)
         err = disks_add(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
@@ -168,7 +168,7 @@ static int initialise(const char *word, bool confirmed)
         return refuse(row, err);
     struct disk_row *shown = &rows[row - rows];
     bool selected = shown->in_use;
-    const bool is_added = adds && control_storage_scan() == E_OK;
+    const bool is_added = adds && selected && control_storage_scan() == E_OK;
     shown->in_use = was_in_use || is_added; /* until the reboot */
     print_table(shown, 1);
     if (!selected)
@@ -180,7 +180,7 @@ static int initialise(const char *word, bool confirmed)
     return 0;
 }
 
-int disk_run(const char *name, bool yes, bool json)
+int disk_run(const char *name, bool yes, bool data_only, bool json)
 {
     err_t err = os_lookup("disks", DEADLINE_NEVER, &server);
     if (err == E_OK)
@@ -189,5 +189,5 @@ int disk_run(const char *name, bool yes, bool json)
         return fail("cannot list the disks: %s", os_error_text(err));
     if (!name)
         return json ? print_json() : print_table(rows, row_count);
-    return initialise(name, yes);
+    return initialise(name, yes, data_only);
 }

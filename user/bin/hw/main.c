@@ -41,17 +41,18 @@ static int hw_command(char **argv)
 
 static int disk_command(int argc, char **argv)
 {
-    bool json = false, yes = false;
-    const struct cli_option disk_options[] = {CLI_FLAG("json", 0, &json), CLI_FLAG("yes", 0, &yes), CLI_END};
+    bool json = false, yes = false, data_only = false;
+    const struct cli_option disk_options[] = {CLI_FLAG("json", 0, &json), CLI_FLAG("yes", 0, &yes),
+                                              CLI_FLAG("data-only", 0, &data_only), CLI_END};
     struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .max = 2}; /* a serial number can be any text */
     if (!cli_parse(&p, disk_options, argv + 1))
         return cli_usage(&p, usage_text());
     const char *verb = p.count ? p.operands[0] : "list";
-    if (strcmp(verb, "list") == 0 && p.count < 2 && !yes)
-        return disk_run(NULL, false, json);
+    if (strcmp(verb, "list") == 0 && p.count < 2 && !yes && !data_only)
+        return disk_run(NULL, false, false, json);
     if (strcmp(verb, "init") != 0 || p.count != 2 || json)
         return cli_usage(&p, usage_text());
-    const int status = disk_run(p.operands[1], yes, false);
+    const int status = disk_run(p.operands[1], yes, data_only, false);
     if (status == 0)
         control_event_report_command(CONTROL_THIS_NODE, argc, argv);
     return status;

@@ -199,7 +199,7 @@ static err_t initialise(struct disk *disk, bool adds)
     bool has_log = is_selected(disk) && with_partition(DISK_ROLE_LOG, 0);
     if (has_log && !adds && (with_partition(DISK_ROLE_DATA, 0) || with_content(DISK_CHECKING)))
         return E_EXISTS; /* a second data partition could be mistaken for the first */
-    return volume_erase(&disk->volume, !has_log);
+    return volume_erase(&disk->volume, !has_log && !adds);
 }
 
 static err_t initialise_named(uint32_t index, const char *serial, bool adds)
