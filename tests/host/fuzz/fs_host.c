@@ -23,6 +23,11 @@ uint64_t host_now(void)
     return SECOND;
 }
 
+uint64_t host_checksum(struct slice bytes)
+{
+    return checksum(bytes, 0);
+}
+
 uint64_t host_random(void)
 {
     static uint64_t calls;

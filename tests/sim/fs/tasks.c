@@ -51,6 +51,12 @@ void pause_node(uint32_t node, uint64_t duration)
     world.nodes[node].paused_time += duration;
 }
 
+uint64_t host_checksum(struct slice bytes)
+{
+    pause_for(MILLISECOND / 100);
+    return checksum(bytes, 0);
+}
+
 uint64_t host_random(void)
 {
     random_state++;

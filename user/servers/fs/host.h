@@ -44,6 +44,7 @@ uint64_t host_now(void);
 uint64_t host_calendar_time(void);
 struct host_clocks host_clocks(struct fs *fs);
 uint64_t host_random(void);
+uint64_t host_checksum(struct slice bytes); /* blocks: checksum() with seed 0, while other tasks use other cores */
 void host_log(struct fs *fs, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 void host_spawn(struct fs *fs, void (*task)(struct fs *));

@@ -26,7 +26,8 @@ static uint64_t id_of(const struct buffer *chunk)
 
 static uint64_t checksum_of(const struct buffer *chunk)
 {
-    return checksum(slice_from(buffer_slice(chunk), sizeof(uint64_t)), 0);
+    const struct slice summed = slice_from(buffer_slice(chunk), sizeof(uint64_t));
+    return summed.bytes < CHUNK_BYTES ? checksum(summed, 0) : host_checksum(summed);
 }
 
 struct buffer *chunk_make(struct chunk_header header, struct slice data)
@@ -180,9 +181,8 @@ err_t uploads_wait(struct fs *fs, struct uploads *uploads)
 
 static struct buffer *good_reply(struct fanout *get)
 {
-    for (uint32_t i = 0; i < get->placement.count; i++) {
-        if (!(fanout_with(get, E_OK) >> i & 1))
-            continue;
+    while (fanout_with(get, E_OK)) { /* more can arrive during a check */
+        const int i = __builtin_ctz(fanout_with(get, E_OK));
         if (chunk_is_valid(get->calls[i].reply, get->header.object))
             return buffer_hold(get->calls[i].reply);
         get->calls[i].err = E_CORRUPT;

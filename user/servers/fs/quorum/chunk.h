@@ -19,6 +19,7 @@ struct uploads {
     bool is_impatient; /* on a full disk it does not wait for the reaper */
 };
 
+/* Both block if the chunk is full. */
 struct buffer *chunk_make(struct chunk_header header, struct slice data);
 bool chunk_is_valid(const struct buffer *chunk, uint64_t id);
 struct slice chunk_data(const struct buffer *chunk); /* empty for NULL */

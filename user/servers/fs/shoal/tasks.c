@@ -168,6 +168,14 @@ void random_bytes(void *to, size_t bytes)
     ASSERT(!err || !the_fs.node);
 }
 
+uint64_t host_checksum(struct slice bytes)
+{
+    tasks_unlock();
+    const uint64_t sum = checksum(bytes, 0);
+    tasks_relock(E_OK);
+    return sum;
+}
+
 uint64_t host_random(void)
 {
     uint64_t value = host_now();
