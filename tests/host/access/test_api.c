@@ -87,8 +87,9 @@ static int send_example(const struct example *e, unsigned failing_step, bool las
 static void check_failures(const struct example *e, bool lasting)
 {
     static char right[sizeof response.body];
+    /* Random ids, the time, and how a command's output is split into lines of JSON. */
     const bool varies =
-        e->status == 201 || strstr(e->line, "/locks/") || strstr(e->line, "/status"); /* random ids, time */
+        e->status == 201 || strstr(e->line, "/locks/") || strstr(e->line, "/status") || strstr(e->line, "/exec");
     send_example(e, 0, false);
     strcpy(right, response.body);
     for (unsigned step = 1; step == 1 || request_met_fault; step++) {

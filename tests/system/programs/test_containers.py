@@ -257,6 +257,8 @@ def test_redis_as_a_service():
         await_healthy(cluster, "redis")
         assert sh(cluster, "job exec redis redis-cli set first 1") == "OK"
         assert sh(cluster, "job exec redis stat -c %U . appendonlydir").split() == ["redis", "redis"]
+        writable = "setpriv --reuid redis find /ro /rw -maxdepth 0 -writable"
+        assert sh(cluster, f"image run --entrypoint= --volume /data/redis:/ro:ro --volume /data/w:/rw redis {writable}") == "/rw"
         assert sh(cluster, "job exec redis redis-cli config set requirepass secret") == "OK"
         await_healthy(cluster, "redis", 2)
         assert "health" in sh(cluster, "job attempts redis")

@@ -13,6 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "volumes.h"
+
 bool ids_are_dropped;
 static __thread bool uses_real_ids; /* during access() */
 
@@ -59,12 +61,13 @@ static bool may_have_lost_owner(const struct file_attributes *file)
     return !file->user && file->device == FILE_DEVICE_IMAGE && file->inode < LAYER_NEW_INODES;
 }
 
-/* A volume does not get the owner that /data has in the image. */
+/* A volume does not get the owner that its target has in the image. */
 static bool is_volume(const struct file_attributes *file)
 {
     struct file_attributes top;
     return shoal_root() && file->device == FILE_DEVICE_DATA && file->kind == FILE_DIRECTORY &&
-           !mount_call(MOUNT_DATA, path_send_attributes, &top) && top.inode == file->inode;
+           (volumes_have_source(file->inode) ||
+            (!mount_call(MOUNT_DATA, path_send_attributes, &top) && top.inode == file->inode));
 }
 
 /* Whether it is another user's, and that counts here. */
@@ -286,6 +289,8 @@ static int check_access(int directory, const char *path, int wanted, int flags)
     if ((wanted & X_OK && file.kind != FILE_DIRECTORY && !(file.mode & 0111)) ||
         (wanted & W_OK && file.device == FILE_DEVICE_PROC && !(file.mode & S_IWUSR)) || !may_access(at, &file, wanted))
         return libc_fail(EACCES);
+    if (wanted & W_OK && file.device == FILE_DEVICE_DATA && volumes_forbid_changes(at))
+        return libc_fail(EROFS);
     return wanted & W_OK && file.device == FILE_DEVICE_BUNDLE ? libc_fail(EROFS) : 0;
 }
 

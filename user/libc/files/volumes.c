@@ -259,6 +259,29 @@ bool volumes_have_target(const char *absolute)
     return false;
 }
 
+bool volumes_have_source(uint64_t inode)
+{
+    struct file_attributes top;
+    for (const struct volume *v = learn() ? NULL : volumes; v && v->number; v = v->next)
+        if (!mount_call(v->target, path_send_attributes, &top) && top.inode == inode)
+            return true;
+    return false;
+}
+
+bool volumes_forbid_changes(struct path_at in_data)
+{
+    struct opening o = {.flags = OPEN_NAME_ONLY};
+    const struct volume *v = learn() ? NULL : volumes;
+    uint32_t flags = 0;
+    while (v && !(v->flags & VOLUME_READ_ONLY))
+        v = v->next;
+    if (!v || path_call_unchecked(in_data, path_send_open, &o))
+        return false;
+    (void)file_flags(o.handle, DEADLINE_NEVER, 0, 0, &flags);
+    os_handle_close(o.handle);
+    return flags & OPEN_BIND_READ_ONLY;
+}
+
 bool volumes_mention(const char *path)
 {
     for (const struct volume *v = learn() ? NULL : volumes; v; v = v->next)
