@@ -133,12 +133,13 @@ __attribute__((noinline)) err_t permissions_create(struct path_at path, struct c
 void permissions_give(struct path_at path, const struct creation *creation)
 {
     struct file_attributes file;
-    if (!ids_are_changed() || ids_owner() != OWNER_ADMIN || attributes_get(path, &file) || file.user)
+    if (!ids_are_changed() || attributes_get(path, &file) || file.user)
         return;
     struct file_change_in change = {.which = CHANGE_USER | CHANGE_GROUP | (file.kind == FILE_SYMLINK ? 0 : CHANGE_MODE),
                                     .mode = file.mode & ~creation->mark,
-                                    .user = user(),
-                                    .group = creation->keeps_group || file.group ? file.group : group()};
+                                    .user = ids_stored(user(), user()),
+                                    .group = creation->keeps_group || file.group ? file.group
+                                                                                 : ids_stored(group(), group())};
     if (file.kind != FILE_DIRECTORY && !is_capable(CAP_FSETID) && !is_member(change.group))
         change.mode &= ~(uint32_t)S_ISGID;
     (void)attributes_set(path, change);
