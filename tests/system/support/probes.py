@@ -47,7 +47,8 @@ class Probes:
         expected = {key: result for key, result in self.expected.items()
                     if chosen(key[0]) and (kind == "linux" or not (key[0].startswith("linux_") or key[1].startswith("linux: ")))}
         groups = " ".join(sorted({key[0] for key in expected}))
-        command = f"{prefix} /bin/{kind}-probes {place}/{kind}-probes {SECONDS} {groups} </dev/null | cat >/tmp/probed; cat /tmp/probed"
+        command = f"{prefix} /bin/{kind}-probes {place}/{kind}-probes {SECONDS} {groups} </dev/null"
+        command += " | cat >/tmp/probed; cat /tmp/probed"
         found = parse(self.cluster.exec(1, command, HANG_S).text) if groups else {}
         wrong = [f"{key[0]}: {key[1]} #{key[2]}: {found[key][0]}, expected {result}"
                  for key, result in expected.items() if key in found and found[key][0] != result]
