@@ -6,6 +6,7 @@ system_entries = $(addprefix pytest:,$(call system_files,$(1)))
 # Each folder of tests/system is a subject. These are split off, so that each takes at most 15 minutes on two cores.
 LONG_TESTS_backup      += $(call system_entries,whole_backup)
 LONG_TESTS_checkpoints += $(call system_entries,checkpoints undo)
+LONG_TESTS_debian      += $(call system_entries,debian)
 LONG_TESTS_dpdk        += $(call system_entries,dpdk)
 LONG_TESTS_faults      += $(call system_entries,faults hostile wire)
 LONG_TESTS_hardware    += $(call system_entries,platform disks drivers machines hw_test)
@@ -53,6 +54,7 @@ TESTS_BY_PATH := \
   user/servers/images/%,user/lib/images/%,user/bin/image/%,tools/shoalimages/%=host,images \
   user/bin/mpi-rank/%=units,mpi \
   user/servers/node/%=units,operations \
+  tests/system/programs/linux/debian.sh=debian \
   user/linux/%,tests/system/programs/linux/%=units,linux \
   user/core/%,user/libc/%,user/sdk/%,user/shell/%,user/servers/process/%,tests/system/programs/%=units,guest,programs \
   user/ports/%=guest,ports \

@@ -72,6 +72,13 @@ def test_gdb_shows_every_thread_and_the_memory(cluster, root, folder, program, w
     assert (root / "core").stat().st_size < 4 << 20
 
 
+@pytest.mark.parametrize("program", ["crash-sdk", "crash-static"])
+def test_a_program_keeps_its_secrets_out(cluster, root, folder, program):
+    assert sh(cluster, f"cd {folder}; {ON}; {program} private; ls; {program} fault") == "signal 11\nsignal 11, dumped\n"
+    text = debug(cluster, root, folder, program, "p secret[0]", "p secret[4096]", "p secret[8192]")
+    assert text.count("Cannot access memory") == 2 and "$1 = 115 's'" in text, text
+
+
 def test_no_file_by_default_or_for_another_signal(cluster, folder):
     assert sh(cluster, f"cd {folder}; crash-sdk fault; {ON}; crash-sdk terminate; ulimit -c 0; crash-static abort; ls") == (
         "signal 11\nsignal 15\nsignal 6\n")

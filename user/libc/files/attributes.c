@@ -6,6 +6,7 @@
 #include <idl/names.h>
 #include <limits.h>
 #include <os/syscall.h>
+#include <shoal/files.h>
 #include <shoal/runtime_files.h>
 #include <string.h>
 #include <sys/param.h>
@@ -63,7 +64,7 @@ static int terminal_attributes(const char *path, struct file_attributes *a)
     *a = (struct file_attributes){.kind = FILE_TERMINAL, .mode = 0666, .links = 1, .inode = inode};
     if (strncmp(path, "/dev/pts/", 9) != 0)
         return 0;
-    int fd = tty_open(path, O_RDWR | O_NOCTTY | O_CLOEXEC);
+    int fd = tty_open(path, O_PATH | O_CLOEXEC);
     if (fd < 0)
         return -1;
     const err_t err = attributes_get(PATH_OF_FD(fd), a);
@@ -174,8 +175,20 @@ err_t attributes_set(struct path_at path, struct file_change_in c)
     return err == E_BAD_SYSCALL ? E_INVALID : err;
 }
 
+static int change_terminal(const char *path, struct file_change_in change)
+{
+    const int fd = tty_open(path, O_PATH | O_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    const err_t err = attributes_set(PATH_OF_FD(fd), change);
+    close(fd);
+    return libc_result(err);
+}
+
 static int change_path(int directory, const char *path, int flags, bool is_touch, struct file_change_in change)
 {
+    if (path && tty_is_path(path) && !(flags & ~PATH_FLAGS))
+        return change_terminal(path, change);
     const struct path_at at = path_with(directory, path, flags);
     err_t err = flags & ~PATH_FLAGS ? E_INVALID : permissions_change(at, is_touch, &change);
     if (!err)

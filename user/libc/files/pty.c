@@ -1,5 +1,6 @@
 /* Opening and naming terminals: /dev/tty, /dev/ptmx and /dev/pts/N. */
 #include <abi/terminal.h>
+#include <abi/terminal_name.h>
 #include <base/format.h>
 #include <fcntl.h>
 #include <idl/process.h>
@@ -7,6 +8,7 @@
 #include <limits.h>
 #include <pty.h>
 #include <shoal/fd.h>
+#include <shoal/files.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,8 +37,10 @@ static err_t open_slave(handle_t terminals, const char *digits, int flags, handl
         return E_NO_ENTRY;
     for (; *digits; digits++)
         index = index * 10 + (uint32_t)(*digits - '0');
-    err_t err = terminal_open(terminals, DEADLINE_NEVER, TERMINAL_FIRST_PTY + index, out);
-    if (!err && !(flags & O_NOCTTY) && process_terminal(libc_process_server(), DEADLINE_NEVER, NULL) == E_NOT_FOUND)
+    err_t err = terminal_open(terminals, DEADLINE_NEVER,
+                              (TERMINAL_FIRST_PTY + index) | (flags & O_PATH ? TERMINAL_NAME_ONLY : 0), out);
+    if (!err && !(flags & (O_NOCTTY | O_PATH)) &&
+        process_terminal(libc_process_server(), DEADLINE_NEVER, NULL) == E_NOT_FOUND)
         (void)terminal_acquire(*out);
     return err;
 }

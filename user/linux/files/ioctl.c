@@ -1,6 +1,8 @@
 /* ioctl. The terminal flags and most requests have Linux's values already. */
 #include <fcntl.h>
+#include <idl/terminal.h>
 #include <limits.h>
+#include <shoal/fd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -18,6 +20,7 @@ enum {
     TCSBRK = 0x5409,
     TCXONC = 0x540a,
     TCFLSH = 0x540b,
+    TIOCPKT = 0x5420,
     TCSBRKP = 0x5425,
     FIOASYNC = 0x5452,
     TIOCGPTPEER = 0x5441,
@@ -127,6 +130,10 @@ LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
         return other_end(fd, request, argument);
     case TIOCSPTLCK:
         return *IN(number) ? unsupported(EINVAL, "request", request) : result(unlockpt(fd));
+    case TIOCPKT:
+        if (!isatty(fd))
+            return -errno;
+        return terminal_packets(shoal_fd_handle(fd), DEADLINE_NEVER, *IN(number) != 0) ? -ENOTTY : 0;
     case TIOCGWINSZ:
         return result(ioctl(fd, request, OUT((struct winsize *)argument)));
     case TIOCSWINSZ:

@@ -205,6 +205,9 @@ LINUX_CALL(readlinkat, int directory, const char *path, char *to, int capacity)
     if (capacity <= 0)
         return -EINVAL;
     long length = result(readlinkat(place.directory, place.path, target, sizeof target));
+    if (length == -ENOENT && strncmp(place.path, "/dev/", strlen("/dev/")) == 0 &&
+        lstat(place.path, &(struct stat){0}) == 0)
+        return -EINVAL; /* a terminal, which is in no name space */
     length = length < capacity ? length : capacity;
     if (length > 0)
         memcpy(writable(to, (size_t)length), target, (size_t)length);

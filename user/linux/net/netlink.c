@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "../proc/traffic.h"
 #include "sockets.h"
 
 #define ANSWER_BYTES 2048u /* two interfaces with five addresses each take less than half */
@@ -108,7 +109,7 @@ static void add_attribute(struct answer *a, uint16_t type, const void *value, si
 
 static void add_link(struct answer *a, const struct ifaddrs *i)
 {
-    enum { ETHERNET = 1, LOOPBACK = 772, HARDWARE_ADDRESS = 1, NAME = 3, MTU = 4 };
+    enum { ETHERNET = 1, LOOPBACK = 772, HARDWARE_ADDRESS = 1, NAME = 3, MTU = 4, STATISTICS = 23 };
     const struct if_data *data = i->ifa_data;
     const struct {
         uint16_t family, type;
@@ -119,6 +120,8 @@ static void add_link(struct answer *a, const struct ifaddrs *i)
     add_attribute(a, NAME, i->ifa_name, strlen(i->ifa_name) + 1);
     add_attribute(a, MTU, &data->ifi_mtu, sizeof data->ifi_mtu);
     add_attribute(a, HARDWARE_ADDRESS, data->ifi_address, sizeof data->ifi_address);
+    const struct traffic traffic = i->ifa_flags & IFF_LOOPBACK ? (struct traffic){0} : traffic_now();
+    add_attribute(a, STATISTICS, &traffic, sizeof traffic);
 }
 
 static const uint8_t *bytes_of(const struct sockaddr *address)

@@ -13,6 +13,7 @@
 
 #include "processor.h"
 #include "topology.h"
+#include "traffic.h"
 
 static void write_own_pid(FILE *to, int unused)
 {
@@ -71,7 +72,9 @@ static void write_cpu_times(FILE *to, int unused)
         write_ticks(to, &cpus[cpu]);
     }
     free(cpus);
-    fprintf(to, "intr %lu\nctxt %lu\nbtime %llu\nprocesses %lu\nprocs_running %u\nprocs_blocked 0\nsoftirq 0\n",
+    fprintf(to,
+            "intr %lu\nctxt %lu\nbtime %llu\nprocesses %lu\nprocs_running %u\nprocs_blocked 0\n"
+            "softirq 0 0 0 0 0 0 0 0 0 0 0\n",
             a.interrupts, a.switches, (os_clock(CLOCK_ID_REALTIME_NS) - a.uptime_ns) / NS_PER_S, a.started, a.runnable);
 }
 
@@ -226,6 +229,7 @@ const struct proc_file proc_files[] = {
     {"/proc/loadavg", .write = write_load},
     {"/proc/meminfo", .write = write_memory},
     {"/proc/mounts", .write = write_mounts},
+    {"/proc/net/dev", .write = write_traffic},
     {"/proc/net/route", .write = write_routes},
     {"/proc/net/tcp", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_IPV4, SOCKET_STREAM)},
     {"/proc/net/tcp6", .of_part = write_sockets, .part = SOCKET_TABLE(SOCKET_IPV6, SOCKET_STREAM)},
@@ -236,6 +240,7 @@ const struct proc_file proc_files[] = {
     {"/proc/stat", .write = write_cpu_times},
     {"/proc/swaps", .text = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"},
     {"/proc/sys/kernel/cap_last_cap", .text = "40\n"},
+    {"/proc/sys/kernel/core_pattern", .text = "core.%p\n"},
     {"/proc/sys/kernel/hostname", .write = write_host_name},
     {"/proc/sys/kernel/osrelease", .text = LINUX_RELEASE "\n"},
     {"/proc/sys/kernel/ostype", .text = "Linux\n"},
@@ -294,6 +299,10 @@ const struct proc_file proc_files[] = {
     {SYS_NODE "online", LIST(ALL_NODES)},
     {SYS_NODE "possible", LIST(ALL_NODES)},
     {"/sys/devices/virtual/net/eth0/ifindex", .text = "2\n"},
+    {"/sys/devices/virtual/net/eth0/statistics/rx_bytes", .of_part = write_traffic_counter, .part = RECEIVED_BYTES},
+    {"/sys/devices/virtual/net/eth0/statistics/rx_packets", .of_part = write_traffic_counter, .part = RECEIVED_FRAMES},
+    {"/sys/devices/virtual/net/eth0/statistics/tx_bytes", .of_part = write_traffic_counter, .part = SENT_BYTES},
+    {"/sys/devices/virtual/net/eth0/statistics/tx_packets", .of_part = write_traffic_counter, .part = SENT_FRAMES},
     {"/sys/devices/virtual/net/lo/ifindex", .text = "1\n"},
     {"/sys/fs/cgroup/cgroup.controllers", .text = "cpu\n"},
     {"/sys/fs/cgroup/cpu.max", .write = write_cpu_quota},

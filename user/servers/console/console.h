@@ -10,14 +10,15 @@
 #include <os/sync.h>
 #include <os/watch.h>
 
-#define LINES         3u
-#define SCREEN_LINE   2u
-#define TERMINALS_MAX (TERMINAL_FIRST_PTY + 256u)
-#define BADGE_MASTER  (1ull << 32)
-#define FILE_RIGHTS   (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
-#define WAITERS_MAX   1024u /* a terminal */
-#define BIT_LINE(n)   (1ull << (n))
-#define BIT_LOG       (1ull << 8)
+#define LINES           3u
+#define SCREEN_LINE     2u
+#define TERMINALS_MAX   (TERMINAL_FIRST_PTY + 256u)
+#define BADGE_MASTER    (1ull << 32)
+#define BADGE_NAME_ONLY (1ull << 33)
+#define FILE_RIGHTS     (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
+#define WAITERS_MAX     1024u /* a terminal */
+#define BIT_LINE(n)     (1ull << (n))
+#define BIT_LOG         (1ull << 8)
 
 struct line {
     uint32_t number; /* 0: COM1 */
@@ -49,9 +50,11 @@ struct terminal {
     uint32_t session, foreground;
     handle_t foreground_signals, leader_signals;
     uint32_t slaves; /* open ones, of a pseudo-terminal */
+    uint32_t names;  /* handles of TERMINAL_NAME_ONLY */
     bool slaves_closed, master_closed;
-    uint32_t waiters_end; /* none is in use from there on */
-    uint32_t user;        /* who, besides an admin, may open this pseudo-terminal */
+    uint32_t waiters_end;                   /* none is in use from there on */
+    uint32_t user;                          /* who, besides an admin, may open this pseudo-terminal */
+    uint32_t mode, shown_user, shown_group; /* as chmod and chown set them; only `user` decides on access */
     struct waiter waiters[WAITERS_MAX];
     struct watch_source watchers;
     uint8_t data[WAITERS_MAX][FILE_WRITE_DATA_MAX]; /* of each WAITER_WRITE */

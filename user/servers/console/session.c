@@ -3,6 +3,7 @@
 
 #include <abi/roles.h>
 #include <abi/signal.h>
+#include <abi/terminal_name.h>
 #include <base/format.h>
 #include <os/memory.h>
 #include <os/ration.h>
@@ -25,6 +26,7 @@ err_t terminal_make(uint32_t number)
     t->line.number = number;
     t->columns = COLUMNS;
     t->rows = ROWS;
+    t->mode = 0666;
     tty_init(&t->line.tty, number >= TERMINAL_FIRST_PTY);
     console.terminals[number] = t;
     return E_OK;
@@ -73,11 +75,13 @@ void terminal_closed(uint64_t badge)
         send(t->leader_signals, SIGNAL_BIT(SIGNAL_HUP) | SIGNAL_BIT(SIGNAL_CONT));
         if (t->foreground != t->session)
             send(t->foreground_signals, SIGNAL_BIT(SIGNAL_HUP));
+    } else if (badge & BADGE_NAME_ONLY) {
+        t->names--;
     } else {
         t->slaves_closed = --t->slaves == 0;
     }
     terminal_advance(t);
-    if (t->master_closed && !t->slaves)
+    if (t->master_closed && !t->slaves && !t->names)
         destroy(t);
 }
 
@@ -220,16 +224,21 @@ static err_t handle_create(struct request *r, const struct terminal_create_in *i
 
 static err_t handle_open(struct request *r, const struct terminal_open_in *in, struct terminal_open_out *out)
 {
-    struct terminal *t =
-        in->number >= TERMINAL_FIRST_PTY && in->number < TERMINALS_MAX ? console.terminals[in->number] : NULL;
+    const uint32_t number = in->number & ~TERMINAL_NAME_ONLY;
+    const uint64_t name_only = in->number & TERMINAL_NAME_ONLY ? BADGE_NAME_ONLY : 0;
+    struct terminal *t = number >= TERMINAL_FIRST_PTY && number < TERMINALS_MAX ? console.terminals[number] : NULL;
     if (!t || t->master_closed)
         return E_NO_ENTRY;
     if (caller_user(r) != OWNER_ADMIN && caller_user(r) != t->user)
         return E_ACCESS;
-    err_t err = os_handle_mint(console.endpoint, in->number + 1, FILE_RIGHTS, &out->slave);
+    err_t err = os_handle_mint(console.endpoint, (number + 1) | name_only, FILE_RIGHTS, &out->slave);
     if (err)
         return err;
     out->slave_give = true;
+    if (name_only) {
+        t->names++;
+        return E_OK;
+    }
     t->slaves++;
     t->slaves_closed = false;
     return E_OK;

@@ -241,8 +241,40 @@ err_t terminal_handle_drain(struct request *r, const struct terminal_drain_in *i
 static err_t handle_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
 {
     const uint32_t device = r->badge & BADGE_MASTER ? DEVICE_PTY_MASTER : device_of_terminal((uint32_t)r->badge - 1);
-    *out = (struct file_stat_out){.kind = FILE_TERMINAL, .mode = 0666, .inode = DEVICE_INODES + device};
-    return terminal_of(r) ? E_OK : E_BAD_HANDLE;
+    const struct terminal *t = terminal_of(r);
+    if (!t)
+        return E_BAD_HANDLE;
+    *out = (struct file_stat_out){.kind = FILE_TERMINAL, .mode = t->mode, .inode = DEVICE_INODES + device};
+    return E_OK;
+}
+
+static err_t handle_attributes(struct request *r, const struct file_attributes_in *in, struct file_attributes_out *out)
+{
+    static struct file_attributes a;
+    struct file_stat_out basic;
+    const err_t err = handle_stat(r, NULL, &basic);
+    if (err)
+        return err;
+    const struct terminal *t = terminal_of(r);
+    a = (struct file_attributes){.kind = basic.kind,
+                                 .mode = basic.mode,
+                                 .links = 1,
+                                 .user = t->shown_user,
+                                 .group = t->shown_group,
+                                 .inode = basic.inode};
+    *out = (struct file_attributes_out){.attributes = &a, .attributes_length = sizeof a};
+    return E_OK;
+}
+
+static err_t handle_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
+{
+    struct terminal *t = terminal_of(r);
+    if (!t || in->which & (CHANGE_ACCESSED | CHANGE_MODIFIED))
+        return t ? E_INVALID : E_BAD_HANDLE;
+    t->mode = in->which & CHANGE_MODE ? in->mode & 07777 : t->mode;
+    t->shown_user = in->which & CHANGE_USER ? in->user : t->shown_user;
+    t->shown_group = in->which & CHANGE_GROUP ? in->group : t->shown_group;
+    return E_OK;
 }
 
 static err_t handle_seek(struct request *r, const struct file_seek_in *in, struct file_seek_out *out)
@@ -316,6 +348,8 @@ const struct file_server terminal_handlers = {.read = handle_read,
                                               .read_bulk = handle_read_bulk,
                                               .write_bulk = handle_write_bulk,
                                               .stat = handle_stat,
+                                              .attributes = handle_attributes,
+                                              .change = handle_change,
                                               .seek = handle_seek,
                                               .truncate = handle_truncate,
                                               .readdir = handle_readdir,

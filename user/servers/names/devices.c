@@ -101,6 +101,7 @@ void devices_init(void)
     for (uint32_t i = 0; i < sizeof devices / sizeof *devices; i++)
         names.fs.nodes[add_node(names.devices, devices[i], FILE_ENDPOINT, 0666, 0)].tag = TAG_NULL_DEVICE + i;
     names.shared_memory = add_node(names.devices, "shm", FILE_DIRECTORY, 01777, 0);
+    add_node(names.devices, "pts", FILE_DIRECTORY, 0755, VFS_CLOSED); /* the C library resolves its entries */
     add_node(MEMFS_ROOT, "data", FILE_DIRECTORY, 0555, VFS_CLOSED | VFS_MOUNT_POINT);
     const uint32_t usr = add_node(MEMFS_ROOT, "usr", FILE_DIRECTORY, 0555, VFS_CLOSED);
     (void)tree_store_target(add_node(usr, "bin", FILE_SYMLINK, 0777, 0), "/bin");

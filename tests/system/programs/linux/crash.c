@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -88,6 +89,8 @@ static void child(void)
     secret = memset(map(3 * 4096, MAP_PRIVATE), 's', 3 * 4096);
     madvise(secret, 3 * 4096, MADV_DONTDUMP);
     madvise(secret + 4096, 4096, MADV_DODUMP);
+    if (is("private"))
+        prctl(PR_SET_DUMPABLE, 0ul, 0ul, 0ul, 0ul);
     if (is("large"))
         memset(sparse, 1, 16 * MIB);
     pthread_attr_init(&small);
