@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <os/syscall.h>
 #include <shoal/files.h>
+#include <shoal/mounts.h>
 #include <shoal/runtime_files.h>
 #include <string.h>
 #include <sys/param.h>
@@ -328,7 +329,7 @@ static int describe_device(dev_t device, struct statvfs *out)
     struct names_space_out s;
     const char *root = "/tmp";
     if (device == FILE_DEVICE_DATA)
-        root = "/data";
+        root = shoal_root() ? "/shoal/data" : "/data"; /* a volume may hide the latter */
     else if (device == FILE_DEVICE_BUNDLE || device == FILE_DEVICE_IMAGE)
         root = "/";
     if (libc_result(mount_call(root, request_space, &s)))
