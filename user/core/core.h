@@ -27,7 +27,7 @@ extern struct crashed {
     size_t thread_count;
 } crashed;
 
-static inline struct sys_result capture(enum capture_op op, handle_t subject, uint64_t b, const void *c, uint64_t d)
+static inline struct sys_result capture(enum capture_op op, handle_t subject, uint64_t b, void *c, uint64_t d)
 {
     return os_capture(os_startup_handle(STARTUP_SYSTEM), op, subject, b, (uint64_t)c, d);
 }

@@ -68,7 +68,7 @@ static void write_range(const struct captured_region *r, handle_t memory, struct
 static void write_region(uint64_t address)
 {
     const struct core_settings *s = &crashed.settings;
-    struct captured_region r;
+    struct captured_region r = {0};
     const struct sys_result found = capture(OP_CAPTURE_REGION, crashed.process, address, &r, true);
     require(found.err);
     const handle_t memory = (handle_t)found.value;

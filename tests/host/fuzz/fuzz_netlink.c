@@ -101,3 +101,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     MUST(answers == is_whole);
     return 0;
 }
+
+struct traffic traffic_now(void)
+{
+    return (struct traffic){0};
+}

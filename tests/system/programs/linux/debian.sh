@@ -39,7 +39,8 @@ try_redis() {
 }
 
 try_mariadb() {
-    export MYSQL_UNIX_PORT=/tmp/socket USER=$(id -un)
+    USER=$(id -un)
+    export MYSQL_UNIX_PORT=/tmp/socket USER
     mariadb-install-db --datadir="$HOME/db"
     mariadbd --datadir="$HOME/db" --user="$USER" &
     await test -S /tmp/socket
