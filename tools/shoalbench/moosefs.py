@@ -14,7 +14,8 @@ PROGRAMS = ["mfsmaster", "mfschunkserver", "mfsmount", "mfssetgoal", "mfsfileinf
 
 def build(files: Sequence[Path] = ()) -> tuple[Path, Path]:
     """Returns the kernel and the initramfs, with `files` in /bin."""
-    tree = linux_image.unpack("moosefs", PACKAGES + linux_image.dependencies(r"lib(?:fuse|mfs|bpf|elf|mnl|xtables)\S+", *PACKAGES))
+    libraries = linux_image.dependencies(r"lib(?:fuse|mfs|bpf|elf|mnl|xtables)\S+", *PACKAGES)
+    tree = linux_image.unpack("moosefs", PACKAGES + libraries)
     root = linux_image.new_root("moosefs", Path(paths.TOP, "tests/bench/moosefs/init").read_text(),
                                 [*linux_image.MODULES, "fuse", "sch_netem"])
     linux_image.add_programs(tree, root, PROGRAMS)

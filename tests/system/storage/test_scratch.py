@@ -73,7 +73,8 @@ def test_files_outlast_a_restart_of_the_file_server(sh):
 def test_full_scratch_space_leaves_room_for_data():
     with clusters.booted("test_scratch_full", 1, mem=128, disk_size=64 << 20) as cluster:
         sh = job_cluster.Shell(cluster)
-        start(sh, "full", script(f"! {FILL} of=f 2> /dev/null; echo ready; {waiting('full')}; cmp -n $(stat -c %s f) f /dev/zero"), "")
+        start(sh, "full",
+              script(f"! {FILL} of=f 2> /dev/null; echo ready; {waiting('full')}; cmp -n $(stat -c %s f) f /dev/zero"), "")
         sh(f"{FILL} of=/data/f count=32")
         assert finish(sh, "full") == "ready\n"
 

@@ -388,6 +388,7 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     out->offset = MOUNT_MEMORY_OFFSET;
     out->bytes = node->bytes;
     const uint32_t rights = READER_RIGHTS | (stores ? RIGHT_WRITE : 0);
-    return err ? park_if_waiting(r, err)
-               : os_handle_dup(node->window ? node->window : node->memory, rights, &out->memory);
+    if (err)
+        return park_if_waiting(r, err);
+    return os_handle_dup(node->window ? node->window : node->memory, rights, &out->memory);
 }
