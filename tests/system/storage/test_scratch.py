@@ -47,6 +47,11 @@ def test_small_files_and_programs_return_to_memory_when_mapped(sh):
     assert "intact" in text
 
 
+def test_files_leave_memory_when_their_mappings_have_ended(sh):
+    task(sh, "for n in $(seq 12); do paged_file store f$n 2; cp f$n g$n; done; "
+             "for f in f* g*; do env PRIVATE=1 paged_file scan $f 2; done", "--mem 16M")
+
+
 def test_the_limit_covers_the_scratch_directory_and_the_layer(sh, tmp_path):
     (tmp_path / "bin").mkdir()
     shutil.copy(f"{paths.build_folder()}/root/bin/busybox", tmp_path / "bin")

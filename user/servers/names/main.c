@@ -22,6 +22,7 @@ static void on_notified(struct server *s, uint64_t bits)
         counters_alarm();
         parked_alarm();
         windows_review();
+        mapped_review();
     }
 }
 

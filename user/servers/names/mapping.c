@@ -382,9 +382,11 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     struct memfs_node *node = &names.fs.nodes[file->index];
     bool shared = in->flags & FILE_MAP_SHARED;
     bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
-    err_t err = node->area ? spill_before_mapping(r, node, shared) : E_OK;
+    err_t err = node->area ? spill_before_mapping(r, node, shared, in->length) : E_OK;
     if (!err && !node->window)
         err = memory_of_node(node, shared);
+    if (node->area && node->memory && err != E_AGAIN)
+        mapped_note(node);
     out->offset = MOUNT_MEMORY_OFFSET;
     out->bytes = node->bytes;
     const uint32_t rights = READER_RIGHTS | (stores ? RIGHT_WRITE : 0);

@@ -60,9 +60,10 @@ struct memfs_node {
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
     uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
-    struct area *area;              /* or NULL. spill/spill.h has the rules for the next four */
+    struct area *area;              /* or NULL. spill/spill.h has the rules for the next five */
     uint32_t blocks, spilled_pages; /* the first; of all */
-    uint32_t covered;               /* the index below which it has moved to blocks for a window */
+    uint32_t covered;               /* the index below which it has moved to blocks */
+    uint32_t mapped_entry;          /* see spill/mapped.c */
     handle_t window;
     struct hash_link by_name;
     uint8_t name_bytes;

@@ -80,14 +80,26 @@ static bool memory_is_low(uint64_t file_pages)
     return false;
 }
 
-bool area_wants_disk(const struct memfs_node *node)
+static uint64_t pages_of_files(void)
+{
+    return (uint64_t)names.pages.used + names.fs.memory_pages;
+}
+
+static bool has_shares(const struct memfs_node *node, uint32_t shares)
 {
     const struct area *area = area_account(node->area);
-    const uint64_t file_pages = (uint64_t)names.pages.used + names.fs.memory_pages;
-    if (area->reserved_pages ? area->memory_pages >= area->reserved_pages / MEMORY_SHARE
-                             : file_pages >= ram_pages / MEMORY_SHARE)
-        return true;
-    return memory_is_low(file_pages);
+    return area->reserved_pages ? area->memory_pages >= shares * area->reserved_pages / MEMORY_SHARE
+                                : pages_of_files() >= shares * ram_pages / MEMORY_SHARE;
+}
+
+bool area_wants_disk(const struct memfs_node *node)
+{
+    return has_shares(node, 1) || memory_is_low(pages_of_files());
+}
+
+bool area_is_crowded(const struct memfs_node *node)
+{
+    return has_shares(node, 2);
 }
 
 err_t spill_space(const struct memfs_node *node, struct names_space_out *space)

@@ -17,6 +17,7 @@
 
 #define BLOCK_BYTES ((uint64_t)SCRATCH_SLOT_BYTES)
 #define BLOCK_PAGES (BLOCK_BYTES / PAGE_BYTES)
+#define REVIEW_MS   1000u /* between two searches for mappings that have ended */
 
 /* Blocks refer to each other by number; 0 is none. */
 struct block {
@@ -108,6 +109,7 @@ void area_note_writer(const struct request *r, const struct memfs_node *node);
 uint64_t area_pages_left(const struct memfs_node *node);
 err_t area_blocks_left(const struct memfs_node *node, uint64_t *count_out);
 bool area_wants_disk(const struct memfs_node *node);
+bool area_is_crowded(const struct memfs_node *node); /* it has twice the memory at which files spill */
 
 /* ---- contents.c ---- */
 
@@ -116,9 +118,15 @@ void spill_drop_from(struct memfs_node *node, uint64_t offset);
 
 /* ---- windows.c ---- */
 
+err_t spill_cover(struct memfs_node *node); /* afterwards blocks hide all that it has in memory */
 err_t window_resize(handle_t window, uint64_t file_bytes);
 err_t window_grow(handle_t window, uint64_t file_bytes); /* never shrinks it */
 err_t windows_fault(struct request *r, const struct scratch_fault_in *in, struct scratch_fault_out *out);
+
+/* ---- mapped.c ---- */
+
+err_t mapped_make_way(struct memfs_node *wanted);
+void mapped_continue(void); /* when an order has ended */
 
 /* ---- parked.c ---- */
 

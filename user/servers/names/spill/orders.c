@@ -231,6 +231,7 @@ err_t orders_done(struct request *r, const struct scratch_done_in *in, struct sc
         disks.rejections = 0;
         parked_retry();
     }
+    mapped_continue();
     return E_OK;
 }
 

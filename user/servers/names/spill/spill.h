@@ -1,6 +1,6 @@
 /* Files of an area (area.h) that outgrow their share of memory continue in *blocks* on the node's disks.
  *
- * 1. A block hides what the file has in memory at its offsets. What is in memory stays there.
+ * 1. A block hides what the file has in memory at its offsets. What is in memory stays there, unless it was mapped.
  * 2. If the disks have no space, a file grows in memory like any other.
  * 3. A file whose Memory is in use has no blocks. A mapping brings them back, or else gets a window (windows.c).
  * 4. This server never waits for a disk. A function that would have to returns E_AGAIN before it changes any contents.
@@ -35,9 +35,14 @@ err_t spill_truncate(struct memfs_node *node, uint64_t bytes);             /* th
 
 /* ---- windows.c ---- */
 
-/* Afterwards the file has a window, or is wholly in memory. */
-err_t spill_before_mapping(const struct request *r, struct memfs_node *node, bool shared);
+/* Afterwards the file has a window, or is wholly in memory. E_BUSY: the caller must copy the `bytes` that it wants. */
+err_t spill_before_mapping(const struct request *r, struct memfs_node *node, bool shared, uint64_t bytes);
 void windows_review(void); /* at BIT_TIMERS */
+
+/* ---- mapped.c ---- */
+
+void mapped_note(struct memfs_node *node);
+void mapped_review(void); /* at BIT_TIMERS */
 
 /* ---- parked.c ---- */
 

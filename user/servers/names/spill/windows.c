@@ -13,7 +13,6 @@
 #define WINDOWS_MAX       1024u
 #define PAGERS            8u
 #define PAGER_STACK_BYTES 16384u
-#define REVIEW_MS         1000u
 #define FETCHED_BLOCKS    8u
 
 static struct window {
@@ -85,6 +84,12 @@ static err_t cover_with_blocks(struct memfs_node *node)
     return E_OK;
 }
 
+err_t spill_cover(struct memfs_node *node)
+{
+    const err_t err = cover_with_blocks(node);
+    return err ? err : cover_with_blocks(node); /* the first pass may have waited while others wrote */
+}
+
 static err_t open_window(struct memfs_node *node)
 {
     struct os_thread *thread;
@@ -92,8 +97,8 @@ static err_t open_window(struct memfs_node *node)
     handle_t window;
     while (pagers < PAGERS && !os_thread_create(pager_thread, NULL, PAGER_STACK_BYTES, PRIORITY_NORMAL, &thread))
         pagers++;
-    err_t err = pagers && window_count < WINDOWS_MAX ? cover_with_blocks(node) : E_FULL;
-    if (err || (err = cover_with_blocks(node))) /* the first pass may have waited while others wrote */
+    err_t err = pagers && window_count < WINDOWS_MAX ? spill_cover(node) : E_FULL;
+    if (err)
         return err;
     spill_drop_from(node, node->bytes);
     if (os_cache_create(os_budget(), PAGE_BYTES, MEMORY_FILE, &window))
@@ -144,6 +149,7 @@ static err_t fetch_all(const struct request *r, struct memfs_node *node)
 {
     tasks_before_write(r, node->content, (uint64_t)node->spilled_pages * PAGE_BYTES);
     err_t err = node->spilled_pages > memfs_pages_left(&names.fs, node->content) ? E_FULL : mapping_give_memory(node);
+    node->covered = 0;
     while (!err && node->blocks)
         err = fetch_block(node, &blocks.at[node->blocks]);
     orders_send();
@@ -160,12 +166,16 @@ static bool needs_window(const struct memfs_node *node)
            !(node->memory && mapping_is_in_use(node));
 }
 
-err_t spill_before_mapping(const struct request *r, struct memfs_node *node, bool shared)
+err_t spill_before_mapping(const struct request *r, struct memfs_node *node, bool shared, uint64_t bytes)
 {
     uint64_t blocks_left = 0;
     area_note_writer(r, node);
     if (node->window)
         return shared ? E_OK : E_BUSY;
+    if (mapped_make_way(node) == E_AGAIN)
+        return E_AGAIN;
+    if (!shared && pages_for(bytes) < node->spilled_pages / 2 && needs_window(node))
+        return E_BUSY;
     if (shared && needs_window(node)) {
         err_t err = area_blocks_left(node, &blocks_left);
         if (err || ((blocks_left || node->blocks) && (err = open_window(node)) != E_FULL))
