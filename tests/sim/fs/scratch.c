@@ -1,6 +1,7 @@
 /* Scratch blocks in the stores' free space. Node 1 borrows; a power cycle that keeps its places stands for a restart of
  * the server. */
 #include "store/scratch.h"
+#include "accounts/reserve.h"
 #include "sim.h"
 
 #define MIB        (1ull << 20)
@@ -117,6 +118,9 @@ void scenario_scratch(void)
     return_all();
 
     EXPECT(borrow(256) == 256);
+    while (reserve_check(on(1)) == E_OK) /* as an account */
+        OK(write_more(1));
+    EXPECT(!count_lost() && free_bytes() < 18 * MIB);
     while (free_bytes() > 16 * MIB + MIB / 2)
         OK(write_more(1));
     for (uint32_t i = 0; i < 30; i++, reaper_flush(on(1)))

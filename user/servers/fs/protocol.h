@@ -30,7 +30,7 @@ enum rpc_op {
     RPC_LOW_SPACE = 5,    /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
     RPC_RECALL = 6,       /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,      /* not answered. `object`: the serial of a recall that was served */
-    RPC_RECALL_LOANS = 8, /* struct loan_recall ... -> the inodes that are still lent; see files/loans.h */
+    RPC_RECALL_LOANS = 8, /* struct loan_recall ... -> those whose states are lent; see files/loans.h */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
      * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */
@@ -140,7 +140,8 @@ enum report_flags {
     REPORT_IN_DOUBT = 16,  /* it does not vote on some registers */
     REPORT_RELEASING = 32, /* it is freeing the space of removed snapshots */
     REPORT_LEADING = 64,   /* its repair has yet to copy chunks that it leads */
-    REPORT_DRAINED = 128
+    REPORT_DRAINED = 128,
+    REPORT_LOW_SPACE = 256 /* beside scratch files, it has only its reserve left */
 };
 
 struct report {

@@ -1,10 +1,12 @@
 /* 1. A store that has only its reserve left warns each server that writes to it. It still takes the write.
  * 2. A server that was warned asks the stores before each write of an account, until all have room again.
+ * 3. What is lent to scratch files counts as used, so that no account overwrites those of another.
  *
  * So the reserve costs no message while there is room, and a refusal loses no earlier write. Accounts take as much of
  * it as they had buffered or in flight when the warning came. */
 #include "accounts/reserve.h"
 #include "heal/sweep.h"
+#include "store/scratch.h"
 
 #define RESERVE_SHARE 20u
 
@@ -13,13 +15,18 @@ uint64_t reserve_deduct(uint64_t free_bytes, uint64_t total_bytes)
     return free_bytes - min64(free_bytes, total_bytes / RESERVE_SHARE);
 }
 
+bool reserve_is_reached(struct store *s)
+{
+    const struct usage usage = s->format->usage(s);
+    return reserve_deduct(usage.free_bytes, usage.total_bytes) <= scratch_lent_bytes(s);
+}
+
 void reserve_warn(struct store *s, const struct envelope *request)
 {
     const enum rpc_op op = request->header.op;
     if (op != RPC_PUT && op != RPC_ACCEPT && op != RPC_ACCEPT_GROWTH)
         return;
-    const struct usage usage = s->format->usage(s);
-    if (!reserve_deduct(usage.free_bytes, usage.total_bytes))
+    if (reserve_is_reached(s))
         rpc_notify(s->fs, request->node, (struct rpc_header){.op = RPC_LOW_SPACE}, NULL);
 }
 
@@ -32,7 +39,7 @@ static uint32_t find_low_store(struct fs *fs)
     EACH (const struct surveyed, other, survey) {
         const struct fs_store_row *row = &other->report.row;
         if (row->total_bytes && ring_has_store(fs->ring, other->report.store) &&
-            !reserve_deduct(row->free_bytes, row->total_bytes))
+            (other->report.flags & REPORT_LOW_SPACE || !reserve_deduct(row->free_bytes, row->total_bytes)))
             node = row->node;
     }
     array_free(&survey);

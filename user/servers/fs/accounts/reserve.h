@@ -5,6 +5,7 @@
 
 /* What is free for accounts and the user role. */
 uint64_t reserve_deduct(uint64_t free_bytes, uint64_t total_bytes);
+bool reserve_is_reached(struct store *s); /* a mounted one */
 /* For the replica task, before it answers the request. */
 void reserve_warn(struct store *s, const struct envelope *request);
 /* Before one of them adds data or a name. Blocks. E_FULL: a store has only its reserve left. */

@@ -1,4 +1,5 @@
 /* What a store tells a survey about itself. */
+#include "accounts/reserve.h"
 #include "store/replica.h"
 #include "store/store.h"
 
@@ -54,6 +55,7 @@ struct buffer *report_make(struct store *s, bool is_corrupt, enum report_trailer
     struct report report = identify(s);
     add_activity(s, &report);
     report.flags |= (s->format ? REPORT_MOUNTED : 0) | (is_corrupt ? REPORT_CORRUPT : 0);
+    report.flags |= s->format && reserve_is_reached(s) ? REPORT_LOW_SPACE : 0;
     report.row.total_bytes = usage.total_bytes;
     report.row.free_bytes = usage.free_bytes;
     report.row.registers = usage.registers;

@@ -63,6 +63,11 @@ uint64_t scratch_free_slots(struct fs *fs)
     return sum;
 }
 
+uint64_t scratch_lent_bytes(const struct store *s)
+{
+    return s->v2 ? s->v2->lent.blocks * BLOCK_BYTES : 0;
+}
+
 void scratch_release(struct fs *fs, struct scratch_place place)
 {
     struct bay *bay = bay_of_store(fs, place.store);

@@ -18,6 +18,7 @@ err_t scratch_load(struct fs *fs, struct scratch_place place, void *to);
 void scratch_serve(struct store *s); /* for its task */
 
 uint64_t scratch_free_slots(struct fs *fs);
+uint64_t scratch_lent_bytes(const struct store *s);
 void scratch_release(struct fs *fs, struct scratch_place place);
 void scratch_release_all(struct fs *fs);
 
