@@ -84,6 +84,40 @@ static void check_snapshot(void)
     end_case(true);
 }
 
+static err_t save_block(void *copy, uint64_t offset)
+{
+    return loan_read(&loan, offset, (uint8_t *)copy + offset, CHUNK_BYTES);
+}
+
+static void write_at(uint64_t offset, size_t bytes)
+{
+    struct opener writer;
+    OK(opener_open(on(WRITER), "file", OPEN_WRITE, 0, NO_FENCE, &writer));
+    OK(opener_write(&writer, offset, pattern(100, bytes), NO_ORIGIN));
+    OK(opener_close(&writer));
+}
+
+/* The first block is replaced again and again, the second gets a patch, and the third stays. */
+static void check_yield(void)
+{
+    static uint8_t copy[BYTES];
+    OK(begin_case());
+    const uint64_t before = stored_chunks();
+    write_at(CHUNK_BYTES + 5, 10);
+    write_at(0, CHUNK_BYTES);
+    for (uint32_t i = 0; i < 30; i++) {
+        OK(loan_yield(&loan, &(struct loan_holder){0, BYTES, false, save_block, copy}));
+        EXPECT(!loan_is_recalled(&loan));
+        write_at(0, CHUNK_BYTES);
+        pause_for(SECOND);
+    }
+    EXPECT(stored_chunks() < before + 30);
+    OK(save_block(copy, 2 * CHUNK_BYTES));
+    EXPECT(slices_equal(SLICE_OF(copy), pattern(lent_seed, BYTES)));
+    EXPECT_ERROR(save_block(copy, 0), E_GONE);
+    loan_free(&loan);
+}
+
 void scenario_loans(void)
 {
     world.level = LEVEL_READ_LEASES - 1;
@@ -92,6 +126,7 @@ void scenario_loans(void)
     world.level = LEVEL_READ_LEASES;
     check_reaper(0);
     check_reaper(OPEN_TRUNCATE);
+    check_yield();
     check_collector();
     check_snapshot();
     pause_for(10 * PATIENCE); /* until its chunks are gone */

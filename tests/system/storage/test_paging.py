@@ -43,7 +43,8 @@ def test_a_mapping_exceeds_memory_and_gives_way_to_programs(small):
     run(small, "paged_file store /data/f 136")
     run(small, "paged_file scan /data/f 136")
     run(small, "paged_file crowd /data/f 48")
-    run(small, "env PRIVATE=1 paged_file scan /data/f 136")
+    change = "dd if=/dev/zero of=/data/f bs=64k count=4 seek=2100 conv=notrunc && fs scrub"
+    run(small, f"env PRIVATE=1 paged_file keep /data/f 136 '{change}'")
 
 
 def test_a_private_mapping_fills_on_demand_and_keeps_what_is_overwritten(small):

@@ -1,4 +1,5 @@
 #include "files/loans.h"
+#include "files/patch.h"
 
 #define LEVEL_LOANS LEVEL_READ_LEASES
 
@@ -29,10 +30,18 @@ err_t loan_begin(struct file *file, struct loan *loan)
     return err;
 }
 
+static bool is_detached(const struct loan *loan, uint64_t block)
+{
+    return block / 8 < loan->detached.bytes && ((const uint8_t *)loan->detached.at)[block / 8] >> block % 8 & 1;
+}
+
+/* The loan may move to another state during the read. */
 err_t loan_read(struct loan *loan, uint64_t offset, void *to, size_t bytes)
 {
-    ASSERT(offset + bytes <= loan->state.inode.fields.bytes);
     TRY(blocks_read(&loan->state, offset, to, bytes));
+    for (uint64_t block = offset / CHUNK_BYTES; block * CHUNK_BYTES < offset + bytes; block++)
+        if (is_detached(loan, block))
+            return E_GONE;
     blocks_read_ahead(&loan->state, offset, bytes);
     return E_OK;
 }
@@ -40,6 +49,77 @@ err_t loan_read(struct loan *loan, uint64_t offset, void *to, size_t bytes)
 bool loan_is_recalled(const struct loan *loan)
 {
     return loan->file && loan->state.inode.value->history.version < loan->recalled_below;
+}
+
+static err_t detach(struct loan *loan, const struct loan_holder *holder, uint64_t block)
+{
+    if (block * CHUNK_BYTES < holder->low || block * CHUNK_BYTES >= holder->high || is_detached(loan, block))
+        return E_OK;
+    TRY(holder->save(holder->context, block * CHUNK_BYTES));
+    ((uint8_t *)loan->detached.at)[block / 8] |= (uint8_t)(1u << block % 8);
+    return E_OK;
+}
+
+static err_t detach_patched(struct loan *loan, const struct loan_holder *holder, struct slice patches)
+{
+    struct slice data;
+    for (uint64_t offset; patches_next(&patches, &offset, &data);)
+        TRY(detach(loan, holder, offset / CHUNK_BYTES));
+    return E_OK;
+}
+
+/* Below one chunk of the manifest. */
+static err_t detach_replaced(struct loan *loan, const struct loan_holder *holder, const struct inode *newer,
+                             uint32_t level, uint64_t index)
+{
+    uint64_t old_id, new_id;
+    TRY(tree_find(loan->state.fs, &loan->state.inode, level, index, &old_id));
+    TRY(tree_find(loan->state.fs, newer, level, index, &new_id));
+    if (old_id == new_id)
+        return E_OK;
+    if (!level)
+        return detach(loan, holder, index);
+    for (uint64_t i = 0; i < TREE_FANOUT; i++)
+        TRY(detach_replaced(loan, holder, newer, level - 1, index * TREE_FANOUT + i));
+    return E_OK;
+}
+
+static err_t detach_changed(struct loan *loan, const struct loan_holder *holder, const struct inode *newer)
+{
+    const uint64_t span = (uint64_t)TREE_FANOUT * CHUNK_BYTES;
+    for (uint64_t index = holder->low / span; index * span < holder->high; index++)
+        TRY(detach_replaced(loan, holder, newer, 1, index));
+    TRY(detach_patched(loan, holder, loan->state.inode.patches));
+    TRY(detach_patched(loan, holder, newer->patches));
+    return slices_equal(loan->state.inode.data, newer->data) ? E_OK : detach(loan, holder, 0);
+}
+
+static err_t move_to_newest(struct loan *loan, const struct loan_holder *holder)
+{
+    struct loan newer;
+    mutex_lock(&loan->file->mutex);
+    err_t err = loan_begin(loan->file, &newer);
+    mutex_unlock(&loan->file->mutex);
+    TRY(err);
+    if (!(err = detach_changed(loan, holder, &newer.state.inode))) {
+        const struct inode older = loan->state.inode;
+        loan->state.inode = newer.state.inode;
+        newer.state.inode = older;
+    }
+    loan_free(&newer);
+    return err;
+}
+
+err_t loan_yield(struct loan *loan, const struct loan_holder *holder)
+{
+    array_grow(&loan->detached, holder->high / CHUNK_BYTES / 8 + 1);
+    const err_t err = holder->saves_all ? E_NOT_SUPPORTED : move_to_newest(loan, holder);
+    if (err != E_NOT_SUPPORTED)
+        return err;
+    for (uint64_t at = holder->low; at < holder->high; at += CHUNK_BYTES)
+        TRY(detach(loan, holder, at / CHUNK_BYTES));
+    loan_end(loan);
+    return E_OK;
 }
 
 void loan_end(struct loan *loan)
@@ -58,6 +138,7 @@ void loan_free(struct loan *loan)
 {
     loan_end(loan);
     value_drop(loan->state.inode.value);
+    array_free(&loan->detached);
 }
 
 void loans_recall(struct fs *fs, struct slice recalls, struct array *lent)
@@ -70,12 +151,19 @@ void loans_recall(struct fs *fs, struct slice recalls, struct array *lent)
     EACH (const struct call, call, calls) {
         array_add(lent, buffer_slice(call->reply));
     }
-    EACH (const struct loan_recall, recall, recalls) {
-        if (!is_complete)
-            array_add(lent, SLICE_OF(recall->inode));
-    }
+    if (!is_complete)
+        array_add(lent, recalls);
     rpc_broadcast_end(fs, &calls);
     buffer_drop(body);
+}
+
+bool loans_keep(struct slice lent, struct loan_recall recall)
+{
+    EACH (const struct loan_recall, kept, lent) {
+        if (kept->inode == recall.inode && kept->below_version <= recall.below_version)
+            return true;
+    }
+    return false;
 }
 
 err_t loans_recall_before(struct fs *fs, const struct value *now)
@@ -100,7 +188,7 @@ struct buffer *loans_answer(struct fs *fs, struct slice recalls)
             is_lent |= loan->state.inode.value->history.version < recall->below_version;
         }
         if (is_lent)
-            array_add(&lent, SLICE_OF(recall->inode));
+            array_add(&lent, SLICE_OF(*recall));
     }
     struct buffer *reply = buffer_join(array_slice(&lent), NO_BYTES);
     array_free(&lent);

@@ -358,6 +358,11 @@ static void find_lent_inodes(struct fs *fs, struct slice shared, struct array *l
     array_free(&recalls);
 }
 
+static bool is_lent(const struct shared *s, const struct array *lent)
+{
+    return loans_keep(array_slice(lent), (struct loan_recall){s->inode, s->lent_below});
+}
+
 /* Leaves in `shared` what only a snapshot may have. */
 static void sort_out_shared(struct fs *fs, struct array *shared, struct array *queue, struct array *still_lent)
 {
@@ -365,7 +370,7 @@ static void sort_out_shared(struct fs *fs, struct array *shared, struct array *q
     find_lent_inodes(fs, array_slice(shared), &lent);
     EACH (const struct shared, s, *shared) {
         const struct garbage garbage = garbage_of(s->chunk);
-        if (ids_contain(array_slice(&lent), s->inode)) {
+        if (is_lent(s, &lent)) {
             array_add(still_lent, SLICE_OF(*s));
             fs->reaper.finished++;
         } else if (s->has_versions) {

@@ -1,6 +1,6 @@
 /* Large private mappings. Each is a sealed cache that faults fill from a loan (files/loans.h). When the loan is
- * recalled, the whole range is loaded and pinned. If that does not fit, the parts that were overwritten can no longer
- * be read. */
+ * recalled, the whole range is loaded and pinned. If that does not fit, only the changed blocks are. One that does
+ * not fit either can no longer be read. */
 #include "files/loans.h"
 #include "shoal/pager.h"
 
@@ -15,7 +15,7 @@ struct private_map {
     handle_t memory;
     uint64_t serial, low, high; /* `low` begins a block; `high` is at most the file's size */
     uint32_t readers;           /* tasks that use it */
-    bool is_loading;
+    bool is_loading, has_lost;
 };
 
 static struct private_map *all;
@@ -49,16 +49,27 @@ static bool has_room_for(uint64_t bytes)
            bytes + node.usable_bytes / SPARE_SHARE <= node.free_bytes;
 }
 
+static err_t save_block(void *map, uint64_t start)
+{
+    struct private_map *m = map;
+    if (!is_mapped(m))
+        return E_GONE;
+    const err_t err = has_room_for(CHUNK_BYTES) ? supply_block(m, start, true) : E_NO_MEMORY;
+    if (err != E_NO_MEMORY)
+        return err;
+    if (!m->has_lost)
+        host_log(&the_fs, "a mapped file has changed, and its old contents do not fit into memory");
+    m->has_lost = true;
+    return E_OK;
+}
+
 /* Without a quorum it keeps the loan, and is started again. */
 static void load_task(void *map)
 {
     struct private_map *m = map;
-    err_t err = E_OK;
-    for (uint64_t at = m->low; !err && at < m->high && is_mapped(m); at += CHUNK_BYTES)
-        err = has_room_for(m->high - at) ? supply_block(m, at, true) : E_NO_MEMORY;
-    if (err == E_NO_MEMORY)
-        host_log(&the_fs, "a mapped file has changed, and its old contents do not fit into memory");
-    if (err != E_IO)
+    const struct loan_holder holder = {m->low, m->high, has_room_for(m->high - m->low), save_block, m};
+    const err_t err = loan_yield(&m->loan, &holder);
+    if (err && err != E_IO)
         loan_end(&m->loan);
     m->is_loading = false;
 }
@@ -127,7 +138,7 @@ static err_t create(struct file *file, uint64_t low, uint64_t high, struct priva
 static bool shows(const struct private_map *m, const struct file *file, uint64_t low, uint64_t high)
 {
     return m->loan.file == file && !file->commit_at && inode_has_contents_of(&m->loan.state.inode, &file->inode) &&
-           !loan_is_recalled(&m->loan) && m->low <= low && high <= m->high;
+           !loan_is_recalled(&m->loan) && !m->loan.detached.bytes && m->low <= low && high <= m->high;
 }
 
 err_t private_map(struct file *file, handle_t budget, uint64_t low, uint64_t high, struct file_memory_out *out)
@@ -155,5 +166,6 @@ err_t private_map_fault(const struct page_fault *fault)
     m->readers++;
     const err_t err = supply_block(m, fault->offset - fault->offset % CHUNK_BYTES, false);
     m->readers--;
-    return err;
+    const bool was_saved = err && os_cache_read(m->memory, fault->offset, &(uint8_t){0}, 1) == E_OK;
+    return was_saved ? E_OK : err;
 }
