@@ -28,7 +28,8 @@ static void unlist(uint32_t i)
 
 void mapped_note(struct memfs_node *node)
 {
-    if (node->mapped_entry || count == names.memories_max || (!listed && os_pages(names.memories_max * sizeof *listed, (void **)&listed)))
+    if (node->mapped_entry || count == names.memories_max ||
+        (!listed && os_pages(names.memories_max * sizeof *listed, (void **)&listed)))
         return;
     listed[count++] = node->content;
     node->mapped_entry = count;
