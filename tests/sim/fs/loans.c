@@ -103,8 +103,8 @@ static void check_yield(void)
     static uint8_t copy[BYTES];
     OK(begin_case());
     const uint64_t before = stored_chunks();
-    write_at(CHUNK_BYTES + 5, 10);
     write_at(0, CHUNK_BYTES);
+    write_at(CHUNK_BYTES + 5, 10);
     for (uint32_t i = 0; i < 30; i++) {
         OK(loan_yield(&loan, &(struct loan_holder){0, BYTES, false, save_block, copy}));
         EXPECT(!loan_is_recalled(&loan));
