@@ -310,6 +310,15 @@ static err_t serve_remove(struct request *r, const struct directory_remove_at_in
     return events_remove(layer_of(r), entry_of(&p.node));
 }
 
+/* A volume stays at its path, so files that are written at the new path would end with the layer. */
+static bool holds_volume(const struct entry *e)
+{
+    for (uint32_t depth = 0; (e = next_entry(e, &depth)) && (int32_t)depth > 0;)
+        if (e->mount_point && strcmp(e->name, ".jobs") != 0)
+            return true;
+    return false;
+}
+
 static err_t serve_rename(struct request *r, const struct directory_rename_at_in *in,
                           struct directory_rename_at_out *out)
 {
@@ -321,6 +330,8 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
     if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) ||
         (err = vfs_rename(&v, &from, &to, in->flags, &pair)) || pair.is_same)
         return err;
+    if (holds_volume(entry_of(&pair.from.node)) || (pair.to.exists && holds_volume(entry_of(&pair.to.node))))
+        return E_BUSY;
     return events_rename(l, &pair, in->flags & RENAME_FLAG_EXCHANGE);
 }
 
