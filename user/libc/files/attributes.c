@@ -19,6 +19,7 @@
 #include <utime.h>
 
 #include "permissions.h"
+#include "volumes.h"
 
 #define NS_PER_S 1000000000
 
@@ -318,22 +319,23 @@ int utime(const char *path, const struct utimbuf *times)
 
 static err_t request_space(handle_t server, const struct start *start, void *context)
 {
-    const char *absolute = start->directory ? start->name : start->path; /* a volume has the space of /data */
     struct names_space_out *s = context;
-    return names_space(server, DEADLINE_NEVER, absolute, &s->total_bytes, &s->free_bytes, &s->total_files,
+    return names_space(server, DEADLINE_NEVER, start->path, &s->total_bytes, &s->free_bytes, &s->total_files,
                        &s->free_files, &s->read_only);
 }
 
-static int describe_device(dev_t device, struct statvfs *out)
+/* A volume may cover /tmp or /data, so the mount table is not asked. */
+static int describe_device(dev_t device, struct path_at path, struct statvfs *out)
 {
     struct names_space_out s;
-    const char *root = "/tmp";
+    struct start root = {.mount = shoal_root() ? ROOT : INHERITED_NAMES, .path = "/tmp"};
     if (device == FILE_DEVICE_DATA)
-        root = shoal_root() ? "/shoal/data" : "/data"; /* a volume may hide the latter */
+        root = (struct start){.mount = DATA, .path = "/data"};
     else if (device == FILE_DEVICE_BUNDLE || device == FILE_DEVICE_IMAGE)
-        root = "/";
-    if (libc_result(mount_call(root, request_space, &s)))
+        root.path = "/";
+    if (libc_result(mount_send(&root, request_space, &s)))
         return -1;
+    s.read_only |= device == FILE_DEVICE_DATA && volumes_forbid_changes(path);
     *out = (struct statvfs){.f_bsize = PAGE_BYTES,
                             .f_frsize = PAGE_BYTES,
                             .f_blocks = s.total_bytes / PAGE_BYTES,
@@ -351,11 +353,12 @@ static int describe_device(dev_t device, struct statvfs *out)
 int statvfs(const char *restrict path, struct statvfs *restrict out)
 {
     struct stat status;
-    return stat(path, &status) ? -1 : describe_device(status.st_dev, out);
+    return stat(path, &status) ? -1
+                               : describe_device(status.st_dev, (struct path_at){AT_FDCWD, path, FINAL_TARGET}, out);
 }
 
 int fstatvfs(int fd, struct statvfs *out)
 {
     struct stat status;
-    return fstat(fd, &status) ? -1 : describe_device(status.st_dev, out);
+    return fstat(fd, &status) ? -1 : describe_device(status.st_dev, PATH_OF_FD(fd), out);
 }

@@ -13,6 +13,7 @@
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/syscall.h>
+#include <shoal/fd.h>
 #include <shoal/volumes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -125,6 +126,16 @@ err_t shoal_root_volume(uint32_t number, char source_out[VOLUME_PATH_BYTES])
     if (!err)
         strcpy(source_out, v.source);
     return err;
+}
+
+bool shoal_volume_at(uint32_t number, struct shown_volume *out)
+{
+    const struct volume *v = learn() ? NULL : volumes;
+    while (v && v->number != number)
+        v = v->next;
+    if (v)
+        *out = (struct shown_volume){v->source, v->target, v->flags};
+    return v;
 }
 
 /* ---- their open sources ---- */
@@ -275,9 +286,9 @@ bool volumes_forbid_changes(struct path_at in_data)
     uint32_t flags = 0;
     while (v && !(v->flags & VOLUME_READ_ONLY))
         v = v->next;
-    if (!v || path_call_unchecked(in_data, path_send_open, &o))
+    if (!v || (*in_data.text && path_call_unchecked(in_data, path_send_open, &o)))
         return false;
-    (void)file_flags(o.handle, DEADLINE_NEVER, 0, 0, &flags);
+    (void)file_flags(*in_data.text ? o.handle : shoal_fd_handle(in_data.directory), DEADLINE_NEVER, 0, 0, &flags);
     os_handle_close(o.handle);
     return flags & OPEN_BIND_READ_ONLY;
 }

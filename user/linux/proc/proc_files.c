@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mounts.h"
 #include "processor.h"
 #include "topology.h"
 #include "traffic.h"
@@ -149,41 +150,6 @@ static void write_cpu_quota(FILE *to, int unused)
         fprintf(to, "%lu 100000\n", millis * 100);
     else
         fputs("max 100000\n", to);
-}
-
-static const struct mount {
-    const char *source, *path, *type, *mode;
-    int parent; /* counted from 1 */
-    uint32_t device;
-} mounts[] = {{"root", "/", "shoal", "rw", 1, FILE_DEVICE_IMAGE},
-              {"data", "/data", "shoal", "rw", 1, FILE_DEVICE_DATA},
-              {"tmpfs", "/dev/shm", "tmpfs", "rw", 1, FILE_DEVICE_MEMORY},
-              {"proc", "/proc", "proc", "rw", 1, FILE_DEVICE_PROC},
-              {"sysfs", "/sys", "sysfs", "ro", 1, FILE_DEVICE_PROC},
-              {"cgroup2", "/sys/fs/cgroup", "cgroup2", "ro", 5, FILE_DEVICE_PROC}};
-
-int proc_mount_id(uint32_t device)
-{
-    for (int id = 1; id <= (int)COUNT_OF(mounts); id++)
-        if (mounts[id - 1].device == device)
-            return id;
-    return 1;
-}
-
-static void write_mounts(FILE *to, int unused)
-{
-    for (const struct mount *m = mounts; m < mounts + COUNT_OF(mounts); m++)
-        fprintf(to, "%s %s %s %s 0 0\n", m->source, m->path, m->type, m->mode);
-}
-
-static void write_mount_tree(FILE *to, int unused)
-{
-    for (int id = 1; id <= (int)COUNT_OF(mounts); id++) {
-        const struct mount *m = &mounts[id - 1];
-        const uint32_t device = id == 1 && !shoal_root() ? FILE_DEVICE_BUNDLE : m->device;
-        fprintf(to, "%d %d %u:%u / %s %s - %s %s %s\n", id, m->parent, device >> 8, device & 0xff, m->path, m->mode,
-                m->type, m->source, m->mode);
-    }
 }
 
 #define CONTROLLERS                                                                                                    \

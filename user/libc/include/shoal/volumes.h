@@ -15,5 +15,13 @@ enum volume_flags {
 err_t shoal_root_add_volume(uint32_t number, const char *source, const char *target, uint32_t flags);
 /* E_NO_ENTRY: it has not been added. */
 err_t shoal_root_volume(uint32_t number, char source_out[VOLUME_PATH_BYTES]);
+
+struct shown_volume {
+    const char *source, *target;
+    uint32_t flags;
+};
+
+/* For any thread. False: this process has no such volume. */
+bool shoal_volume_at(uint32_t number, struct shown_volume *out);
 /* As shoal_root_enter, for a root that exists. Takes the handle over. */
 void shoal_root_join(handle_t root);
