@@ -116,6 +116,7 @@ static int create(void)
     if (fd < 0)
         fail(strerror(errno));
     is_created = true;
+    (void)fchown(fd, geteuid(), getegid()); /* without the admin role it stays the role's, as all its files do */
     return fd;
 }
 
