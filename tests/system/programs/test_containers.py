@@ -28,6 +28,7 @@ def cluster(tmp_path_factory):
     check = {"Test": ["CMD", "test", "-e", "/tmp/first"], "Interval": SECOND_NS, "Retries": 2}
     images = {"box": {"Env": ["COLOUR=red"], "WorkingDir": "/var", "Cmd": ["sleep", "9999"]},
               "app": {"Cmd": ["sh", "-c", TRAPS], "StopSignal": "SIGINT", "Healthcheck": check, "Volumes": {"/var/lib/db": {}}}}
+    images["tool"] = {"Entrypoint": ["sleep"], "Cmd": ["9999"], "Healthcheck": check}
     with booted("test_containers", 2, conf=[(0, "lease_ms = 30000")]) as running:
         for name, settings in images.items():
             layout = Layout(tmp_path_factory.mktemp(name) / "layout")
@@ -121,6 +122,10 @@ def test_volumes_outlast_a_restart_of_the_file_server(cluster):
     assert listed == "/a/f f" and "Read-only file system" in refusal
 
 
+def test_a_folder_above_a_volume_keeps_its_name(cluster):
+    assert "busy" in inside(cluster, "/data/v/db:/var/lib/db", "mv /etc /etc2; mv /run /run2; ! mv /var /moved")
+
+
 def test_bad_volumes_are_named(cluster):
     assert "/data/absent: No such file" in sh(cluster, "run --image box --volume /data/absent:/v:ro true", 126)
     assert "the image has a file" in sh(cluster, "run --image box --volume /data:/etc/app.conf true", 126)
@@ -169,6 +174,17 @@ def test_an_update_takes_the_images_settings_anew_and_keeps_those_given(cluster)
     sh(cluster, "job stop web")
 
 
+def test_an_images_check_that_never_passes_spares_only_a_job_with_arguments(cluster):
+    for name, words in (("worker", "8888"), ("default", ""), ("strict", "--health-wait 1s 8888")):
+        sh(cluster, f"run --job --name {name} --restart always --image tool {words}")
+    cluster.wait_until(lambda: "health" in sh(cluster, "job attempts strict"), "a restart", HANG_S)
+    sh(cluster, "job stop strict")
+    cluster.wait_until(lambda: "health" in sh(cluster, "sleep 2; job attempts default"), "a restart", 60 + HANG_S)
+    await_healthy(cluster, "worker")
+    assert shown(cluster, "worker")["tasks"][0]["attempt"] == 1
+    assert "is ignored until it does" in sh(cluster, "job logs worker; job stop worker default")
+
+
 def test_a_task_says_which_port_it_waits_for(cluster):
     sh(cluster, r"printf 'name = both\ncount = 2\nport = 53/udp\ncommand = sleep 9999' | job submit -")
     assert "holds port 53 on node 1" in sh(cluster, "run --job --name third --port 53/udp true; job why third")
@@ -196,6 +212,21 @@ def test_a_command_runs_as_its_task_does(cluster, alice, tmp_path):
     assert list(map(json.loads, lines)) == [{"stream": "stdout", "text": "layer\n"}, {"status": 0}]
     assert "killed" in sh(cluster, f"job exec {job} 'echo; exec sleep 9999' | (read line; job stop {job})")
     assert "has finished" in sh(cluster, f"job exec {job} true", 125)
+
+
+def test_checkpoints_go_on_beside_a_command(cluster):
+    sh(cluster, "run --job --name saved --checkpoint 2s --image box")
+    script = """echo kept >/tmp/f; last=; for _ in 1 2 3; do
+        while now=$(job show --json saved | grep -o '"checkpoints"[^,]*'); [ "$now" = "$last" ]; do sleep 0.5; done
+        last=$now; done"""
+    sh(cluster, f"job exec saved {shlex.quote(script)} && job stop saved")
+
+
+def test_input_that_cannot_be_read_is_an_error(cluster):
+    sh(cluster, "run --job --name reader sleep 9999")
+    assert "input is incomplete: Is a directory" in sh(cluster, "job exec reader cat </data", 125)
+    assert sh(cluster, "job exec reader 'cat; echo empty' <&-") == "empty"
+    sh(cluster, "job stop reader")
 
 
 def test_a_command_gets_a_terminal_and_ends_with_its_caller(cluster):
@@ -259,6 +290,13 @@ def test_redis_as_a_service():
         assert sh(cluster, "job exec redis stat -c %U . appendonlydir").split() == ["redis", "redis"]
         writable = "setpriv --reuid redis find /ro /rw -maxdepth 0 -writable"
         assert sh(cluster, f"image run --entrypoint= --volume /data/redis:/ro:ro --volume /data/w:/rw redis {writable}") == "/rw"
+        script = ("grep ^data /proc/mounts; mountpoint /tmp; stat -f /dev/shm >/dev/null; "
+                  "stat -fc %b /data/a* /tmp /shoal/data | uniq | wc -l")
+        volumes = "--volume '/data/redis:/data/a b:ro' --volume /data/w:/tmp"
+        assert sh(cluster, f"image run --entrypoint= {volumes} redis sh -c '{script}'").splitlines() == [
+            r"data /data/a\040b shoal ro 0 0", "data /tmp shoal rw 0 0", "/tmp is a mountpoint", "1"]
+        crash = r"""ulimit -c unlimited; setpriv --reuid redis sh -c "kill -SEGV \$\$"; stat -c %U core.*"""
+        assert sh(cluster, f"job exec redis '{crash}'").endswith("(core dumped)\nredis")
         assert sh(cluster, "job exec redis redis-cli config set requirepass secret") == "OK"
         await_healthy(cluster, "redis", 2)
         assert "health" in sh(cluster, "job attempts redis")

@@ -120,6 +120,7 @@ int main(int argc, char **argv)
     mover.journaled = strchr(argv[7], 'j');
     mover.stays_frozen = strchr(argv[7], 's');
     mover.force = strchr(argv[7], 'f');
+    mover.has_frozen_execs = strchr(argv[7], 'x');
     mover.is_exact = strchr(argv[7], 'e');
     mover.has_reached_outside = strchr(argv[7], 'w');
     mover.has_level_6 = strchr(argv[7], '6');

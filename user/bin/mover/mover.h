@@ -25,6 +25,7 @@ struct mover {
     bool has_reached_outside; /* since the checkpoint: it has served a client, changed a key or started work */
     const char *scratch;
     bool journaled, stays_frozen, force, is_exact;
+    bool has_frozen_execs;  /* commands of `job exec`, which share its layer */
     bool has_level_6;       /* every node knows the records of that format level */
     bool has_files;         /* of a new checkpoint, which a failure removes */
     bool has_given_journal; /* to the task, so that one stays */

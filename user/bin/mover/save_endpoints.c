@@ -118,7 +118,8 @@ static void save_if_root(const struct object *o)
     char path[64];
     if (server_save(o->copy, SAVED_FILE, mover.task, 0, &a))
         return;
-    require_own(o, "shares its image's files with a process outside the task");
+    if (!mover.has_frozen_execs)
+        require_own(o, "shares its image's files with a process outside the task");
     (void)server_save(o->copy, SAVED_LAYER, 0, 0, &a);
     IMAGE_ADD(RECORD_LAYER, o->id, layer);
     map_set(&layers, layer->number, 0, true);

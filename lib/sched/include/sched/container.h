@@ -7,6 +7,8 @@
 #define SCHED_HEALTH_TIMEOUT_MS  5000u
 #define SCHED_HEALTH_RETRIES     3u
 
+#define SCHED_WAIT_FROM_IMAGE (1u << 4) /* in `from_image` */
+
 struct sched_health {
     uint32_t interval_ms, timeout_ms, retries, wait_ms;
 };

@@ -157,7 +157,7 @@ struct sched_spec {
     uint32_t stop_signal;              /* 0: SIGTERM */
     uint32_t health_interval_ms;       /* this and the next two: 0 is the default */
     uint32_t health_timeout_ms, health_retries;
-    uint32_t from_image; /* a bit for each setting that the image has supplied; only clients read it */
+    uint32_t from_image; /* a bit for each setting that the image has supplied */
     uint32_t items_bytes;
     const char *prefix, *items;
 };

@@ -2,6 +2,8 @@
  * or the files of an admin who looks into it. */
 #include <control/exec.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <shoal/fd.h>
 #include <signal.h>
@@ -15,8 +17,9 @@
 #define STACK_BYTES (128u << 10)
 
 static struct relay {
-    int own, far; /* descriptors */
-    int error;    /* of a write */
+    int own, far;   /* descriptors */
+    int error;      /* of a write */
+    int read_error; /* atomic */
     pthread_t thread;
 } relays[3];
 
@@ -27,13 +30,21 @@ static void *copy(void *argument)
     char buffer[COPY_BYTES];
     struct relay *r = argument;
     const bool is_input = r->own == STDIN_FILENO;
-    for (ssize_t count; !r->error && (count = read(is_input ? r->own : r->far, buffer, sizeof buffer));) {
-        if (count < 0 && errno != EINTR)
+    const int from = is_input ? r->own : r->far, to = is_input ? r->far : r->own;
+    const bool is_terminal = isatty(from); /* which ends with an error */
+    for (ssize_t count; !r->error && (count = read(from, buffer, sizeof buffer));) {
+        if (count < 0 && errno == EAGAIN) {
+            (void)poll(&(struct pollfd){.fd = from, .events = POLLIN}, 1, -1);
+        } else if (count < 0 && errno != EINTR) {
+            __atomic_store_n(&r->read_error, is_terminal || errno == EBADF ? 0 : errno, __ATOMIC_RELEASE);
             break;
+        }
         for (ssize_t done = 0; done < count && !r->error;) {
-            const ssize_t written = write(is_input ? r->far : r->own, buffer + done, (size_t)(count - done));
+            const ssize_t written = write(to, buffer + done, (size_t)(count - done));
             if (written >= 0)
                 done += written;
+            else if (errno == EAGAIN)
+                (void)poll(&(struct pollfd){.fd = to, .events = POLLOUT}, 1, -1);
             else if (errno != EINTR)
                 r->error = errno;
         }
@@ -126,6 +137,11 @@ static int attend(const struct control_exec *e)
     const int error = relays[STDOUT_FILENO].error;
     if (error)
         return error == EPIPE ? 128 + SIGPIPE : fail("standard output: %s", strerror(error));
+    for (int fd = 0; fd < count && !err; fd++) {
+        const int lost = __atomic_load_n(&relays[fd].read_error, __ATOMIC_ACQUIRE);
+        if (lost)
+            return fail("the command's %s is incomplete: %s", fd ? "output" : "input", strerror(lost)), STATUS_NO_NODE;
+    }
     return tell_end(node_text(e->node), e->words[0], err, &end);
 }
 
@@ -138,6 +154,9 @@ int job_exec(char **words)
         return usage_of("job exec JOB [--rank RANK] PROGRAM [ARG...]");
     struct control_exec e = {.words = as_command(parsed.operands), .rank = (uint32_t)rank};
     struct job_summary job;
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0) /* or one of the command's streams would get this number */
+            (void)open("/dev/null", O_RDONLY);
     ask_for_terminal(&e);
     err_t err = control_job_summary(control(), name, &job);
     if (err || (err = control_job_exec(control(), &job.row, &e)))

@@ -3,11 +3,12 @@
  *   - A command starts as a health check does, with the task's role, variables and layer.
  *   - It joins the task as a step does, so it is within the task's limits and ends with it.
  *   - Nothing can join a movable task. Its commands get limits of the same size, and the runner ends them before the
- * task leaves or ends.
+ * task leaves or ends. They are frozen while a checkpoint reads the layer that they share.
  *   - The lock is held throughout, so the task stays in PHASE_RUNNING. Only local servers are called. */
 #include "exec.h"
 
 #include <abi/terminal.h>
+#include <idl/control.h>
 #include <idl/names.h>
 #include <idl/process.h>
 #include <idl/terminal.h>
@@ -58,6 +59,24 @@ void execs_end(struct task *task)
     os_mutex_lock(&runner.lock);
     (void)review(task, true);
     os_mutex_unlock(&runner.lock);
+}
+
+bool execs_freeze(struct task *task, bool frozen)
+{
+    handle_t service = HANDLE_NONE;
+    os_mutex_lock(&runner.lock);
+    bool succeeded = task->execs && !os_spawn_service(os_deadline_ms(CALL_MS), &service);
+    for (const struct running_exec *e = task->execs; e; e = e->next) {
+        handle_t found = HANDLE_NONE;
+        err_t err = process_find(service, os_deadline_ms(CALL_MS), e->process_id, &found);
+        if (!err)
+            err = control_freeze(found, os_deadline_ms(CALL_MS), frozen);
+        succeeded &= !err || err == E_NOT_FOUND || err == E_GONE;
+        os_handle_close(found);
+    }
+    os_mutex_unlock(&runner.lock);
+    os_handle_close(service);
+    return succeeded;
 }
 
 static err_t launch_beside(struct task *task, const struct exec *exec, struct spawned *process_out)

@@ -12,6 +12,7 @@ struct exec {
 /* launch.c. E_AGAIN: the task has not entered its image yet. */
 err_t exec_launch(const struct task *task, const struct exec *exec, struct spawned *process_out);
 
-/* exec.c: for the commands in a movable task. Both take the lock. */
+/* exec.c: for the commands in a movable task. All take the lock. */
 bool execs_exist(struct task *task);
+bool execs_freeze(struct task *task, bool frozen); /* false: there are none, or it failed for one */
 void execs_end(struct task *task);

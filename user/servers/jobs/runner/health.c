@@ -85,6 +85,19 @@ static void publish(struct task *task, bool healthy, bool gives_up)
         os_signal(job_server.runner_events, RUNNER_TASKS);
 }
 
+/* For a check that has not passed in time. With the job's own arguments, an image may run another program than its
+ * check tests, or use another port. Release 0.4 ran such services without the check, and they must keep running. */
+static bool waive(const struct task *task)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    if (!(spec->from_image & SCHED_WAIT_FROM_IMAGE))
+        return false;
+    const bool has_arguments = sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
+    output_note(task, "the image's health check has never passed%s; set --health COMMAND or --health none",
+                has_arguments ? ", and is ignored until it does" : "");
+    return has_arguments;
+}
+
 void health_watch(struct task *task, const char *item)
 {
     const struct sched_health health = sched_health_of(&task->job->spec);
@@ -92,7 +105,7 @@ void health_watch(struct task *task, const char *item)
     uint64_t explain_at = os_deadline_ms(EXPLAIN_MS);
     uint32_t failures = 0, interval_ms = FIRST_INTERVAL_MS;
     struct spawn_end end;
-    for (bool has_passed = false, gives_up = false; !gives_up;) {
+    for (bool has_passed = false, is_waived = false, gives_up = false; !gives_up;) {
         if (has_ended(&task->process, interval_ms, &end) || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
             return;
         bool decides = has_passed ? failures == health.retries - 1 : now_ns() >= healthy_by;
@@ -111,8 +124,13 @@ void health_watch(struct task *task, const char *item)
         has_passed |= result == PASSED;
         failures = result == PASSED ? 0 : failures + (result == FAILED);
         gives_up = has_passed ? failures >= health.retries : decides;
-        publish(task, has_passed && !failures, gives_up);
-        interval_ms = has_passed ? health.interval_ms
-                                 : (uint32_t)earlier(interval_ms + FIRST_INTERVAL_MS, SCHED_HEALTH_INTERVAL_MS);
+        if (gives_up && !has_passed && (is_waived = waive(task))) {
+            gives_up = false;
+            healthy_by = DEADLINE_NEVER;
+        }
+        publish(task, has_passed ? !failures : is_waived, gives_up);
+        interval_ms = has_passed || is_waived
+                          ? health.interval_ms
+                          : (uint32_t)earlier(interval_ms + FIRST_INTERVAL_MS, SCHED_HEALTH_INTERVAL_MS);
     }
 }

@@ -24,7 +24,7 @@ static bool must_leave(const struct task *task)
     return !task->keeping.gave_up && (task->row.stop == TASK_STOP_PREEMPT || runner.leaving);
 }
 
-/* A task cannot be saved while a health check or a command of `job exec` shares its layer. */
+/* A task cannot be saved while a health check or a command of `job exec` can change its layer. */
 static void begin_saving(struct task *task, bool leaves)
 {
     task->keeping.is_saving = true;
@@ -45,10 +45,14 @@ static void end_saving(struct task *task, bool leaves)
 static uint64_t save(struct task *task, bool stays_frozen, bool force, char reason[MOVE_REASON_MAX + 1])
 {
     struct checkpoint_header header;
-    char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', stays_frozen ? 's' : '-', force ? 'f' : '-', 0};
     const uint64_t number = checkpoint_number(task->row.allocation, ++task->keeping.saves);
     begin_saving(task, stays_frozen);
+    const bool has_execs = sched_item_next(&task->job->spec, SCHED_IMAGE, NULL) && execs_exist(task);
+    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', stays_frozen ? 's' : '-', force ? 'f' : '-',
+                            has_execs && execs_freeze(task, true) ? 'x' : '-', 0};
     int status = mover_run(task, "save", number, task->keeping.base, options, reason);
+    if (has_execs)
+        (void)execs_freeze(task, false);
     end_saving(task, stays_frozen);
     const char *restarted = restarts_since_start(task);
     if (restarted) { /* it may have acted on errors, even if it has no dead handle left */
