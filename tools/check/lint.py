@@ -14,8 +14,8 @@ EXEMPT = frozenset(Path(__file__).with_name("lint_exempt.txt").read_text().split
 LINE_LENGTH = 130
 MODULE_FOLDERS = "tools:tools/build:tools/check"
 PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|fshort-wchar|m(sse|ssse|aes|pclmul|avx))")
-HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
-              "-Iuser/bin/bench", "-Ibuild/gen"]
+HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-idirafter", "user/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
+              "-Iuser/bin/bench", "-Ibuild/gen", "-Itests/system/programs/probes"]
 SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
