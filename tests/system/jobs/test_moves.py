@@ -66,7 +66,7 @@ def test_a_task_that_outruns_its_copy_is_throttled(sh):
         return sh("log", node).count("mover: throttling")
 
     before = {node: throttled(node) for node in NODES}
-    first = start(sh, "fast", "'cd $SHOAL_SCRATCH; shuffler 8 /data/fast.stop fast'")
+    first = start(sh, "fast", "shuffler 8 /data/fast.stop fast", "--movable --directory scratch")
     second = move_on(sh, "fast")
     assert throttled(first) > before[first] and row(sh, "fast")["checkpoints"] == 0
     sh(f"job move --no-wait fast {first}; "
@@ -196,12 +196,12 @@ def test_only_movable_jobs_move(sh):
 def test_a_crowded_node_gives_a_task_to_an_idle_one(sh):
     sh("nodes drain --keep-data 1; nodes drain --keep-data 3")
     work = "i=0; while [ $i -lt 5000 ]; do i=$((i+1)); done"
-    sh(f"run --job --name busy --movable -n 2 'until [ -e /data/busy.stop ]; do {work}; done'")
-    assert sh.running("busy", 2) == [2, 2]
+    sh(f"run --job --name crowd --movable -n 2 'until [ -e /data/crowd.stop ]; do {work}; done'")
+    assert sh.running("crowd", 2) == [2, 2]
     sh("nodes undrain 1; nodes undrain 3")
-    sh.until(lambda: len(set(sh.running("busy", 2))) == 2, "they run on two nodes")
-    assert sum(row["moves"] for row in sh.json("job show busy")["moves"]) == 1
-    finish(sh, "busy")
+    sh.until(lambda: len(set(sh.running("crowd", 2))) == 2, "they run on two nodes")
+    assert sum(row["moves"] for row in sh.json("job show crowd")["moves"]) == 1
+    finish(sh, "crowd")
 
 
 def test_force_resets_a_connection(sh):

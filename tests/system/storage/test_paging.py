@@ -58,8 +58,15 @@ def test_a_file_of_an_image_fills_on_demand_and_exceeds_memory(small, tmp_path):
     with open(tmp_path / "f", "wb") as file:
         for page in range(136 * 256):
             file.write((page * 0x9e3779b97f4a7c15 % 2**64 | 0x0101010101010101).to_bytes(8, "little") * 512)
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/sh").symlink_to("/shoal/bin/sh")
     add_image(small, "large", tmp_path)
-    run(small, "image run large env PRIVATE=1 paged_file scan /f 136")
+    run(small, "image run large env PRIVATE=1 paged_file keep /f 136 true")
+    scan = "image run large env PRIVATE=1 paged_file keep /f 136 'echo; read line; echo' <&3 >&4 2>/dev/null &"
+    without_server = f"exec 3<>/tmp/in 4<>/tmp/out; {scan} read line <&4; service stop fs; echo >&3; read line <&4"
+    run(small, f"mkfifo /tmp/in /tmp/out; {without_server}; service start fs; wait $!")
+    assert small.exec(1, f"{without_server}; timeout 2 sh -c \"while kill -0 $!; do sleep 1; done\"; kill -9 $!; wait $!",
+                      limit=HANG_S).status == 137
 
 
 def test_missing_pages_in_system_calls_and_without_a_server(small):

@@ -47,6 +47,12 @@ def test_small_files_and_programs_return_to_memory_when_mapped(sh):
     assert "intact" in text
 
 
+def test_a_spilled_file_that_a_task_leaves_in_tmp_is_whole(sh):
+    sh(f"run --job --wait --movable --mem 16M sh -c '{FILL} of=left count=320 && echo end >> left'")
+    task(sh, "file_model f 24 10", "--mem 16M")
+    assert sh("cmp -n 20971520 /tmp/left /dev/zero && tail -c 4 /tmp/left && rm /tmp/left") == "end\n"
+
+
 def test_files_leave_memory_when_their_mappings_have_ended(sh):
     task(sh, "for n in $(seq 12); do paged_file store f$n 2; cp f$n g$n; done; "
              "for f in f* g*; do env PRIVATE=1 paged_file scan $f 2; done", "--mem 16M")

@@ -110,3 +110,20 @@ def test_a_reboot_does_not_rewrite_a_large_disk(node):
     usual = writes_after_work() - first
     cluster.restart(1)
     assert writes_after_work() < 2 * usual
+
+
+def test_twelve_disks_of_one_controller_hold_data_and_scratch(start, tmp_path):
+    names = [f"lun{number}" for number in range(12)]
+    extra = ["-device", "virtio-scsi-pci"]
+    for name in names:
+        extra += [word.replace("virtio-blk-pci", "scsi-hd") for word in attach(tmp_path, name, 256 << 20)]
+    cluster = start(nodes=1, mem=1024, smp="2", node_settings={"1": {"extra": extra}})
+    cluster.wait_quorum([1], HANG_S)
+    run(cluster, 1, "touch /data/f")
+    for name in names:
+        run(cluster, 1, f"disk init --yes {name}")
+    wait_stores(cluster, 13)
+    run(cluster, 1, "run --job --name spill --mem 16M --directory scratch file_model f 48 1000")
+    run(cluster, 1, "paged_file store /data/f 48 && fs drain 1 lun3 && job wait spill")
+    wait_stores(cluster, 12)
+    run(cluster, 1, "fs scrub && paged_file read /data/f 48")
