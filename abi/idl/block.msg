@@ -38,3 +38,10 @@ op open 7 "An endpoint confined to a range of one disk. It cannot describe or op
   in  u64 sectors
   out handle range
   fail E_NOT_FOUND, E_RANGE, E_ACCESS, E_FULL
+
+op transfer 8 "As read or write, for up to 1 MiB at the start of a Memory. After a time-out the driver may still use that Memory"
+  in  u64 sector
+  in  u32 bytes
+  in  u32 writes
+  in  handle memory
+  fail E_IO, E_RANGE, E_READ_ONLY

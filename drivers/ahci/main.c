@@ -20,6 +20,7 @@ enum { GHC_RESET = 1, GHC_INTERRUPTS = 2, CAP2_HANDOFF = 1, BOHC_FIRMWARE = 1, B
 enum { ID_SERIAL = 10, ID_MODEL = 27, ID_COMMANDS = 83, ID_BLOCKS = 100, ID_SECTOR_FLAGS = 106, ID_SECTOR_WORDS = 117 };
 enum { COMMANDS_LBA48 = 1 << 10, SECTOR_FLAGS_MASK = 0xd000, SECTOR_FLAGS_LONG = 0x5000 };
 enum { PORTS_MAX = 32, HANDOFF_MS = 2000, RESET_MS = 1000, DETECT_US = 50000 };
+enum { TRANSFER_BYTES = 512 << 10 }; /* some SSDs fail with more than 1,024 sectors */
 
 #define GHC_AHCI   (1u << 31)
 #define CAP_64_BIT (1u << 31)
@@ -99,6 +100,7 @@ static struct block_hardware *next_unit(void)
 {
     units[disk_count] = (struct block_hardware){.context = &disks[disk_count],
                                                 .slots = BLOCK_SLOTS_MAX,
+                                                .transfer_bytes = TRANSFER_BYTES,
                                                 .times_out = true,
                                                 .submit = submit,
                                                 .interrupt = interrupt};

@@ -1,10 +1,12 @@
 /* The block kind. */
+#include "block_buffers.h"
+
 #include <abi/hardware.h>
 #include <driver/block.h>
 #include <idl/block.h>
 #include <os/syscall.h>
 
-enum { WAITING_MIN = 64, WAITING_PER_UNIT = 12, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TICK_MS = 5000 };
+enum { WAITING_PER_UNIT = 64, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TICK_MS = 5000 };
 
 /* The sectors that an endpoint may reach. Its badge is the index; range 0 is all of the first disk. */
 struct range {
@@ -17,10 +19,11 @@ struct range {
 
 struct block_request {
     handle_t reply;
+    handle_t memory;      /* of a transfer; the others lend theirs with the reply */
     uint32_t op;          /* BLOCK_OP_..., as the client called it */
     enum block_kind kind; /* what the hardware is to do now */
     uint64_t sector;
-    uint32_t bytes;
+    uint32_t bytes, done; /* one that exceeds its buffer, or what the disk takes, is done in parts */
     const struct block_hardware *unit;
     struct range *range;
     uint64_t covers; /* of a flush: range->written when it began */
@@ -34,8 +37,7 @@ struct disk {
     bool lost;
     uint32_t timer_ms; /* what the timer was set to; 0: it is not running */
     struct {
-        struct os_memory memory;
-        uint64_t bus;
+        struct block_buffer *buffer;
         bool busy;
         bool paused;        /* busy, but not at the hardware: it waits for another attempt */
         uint32_t waited_ms; /* since the request began; too high by up to one tick */
@@ -50,12 +52,16 @@ static struct disk disk;
 
 static void answer(const struct block_request *request, err_t err)
 {
+    if (request->op == BLOCK_OP_TRANSFER)
+        os_handle_close(request->memory);
     if (request->op == BLOCK_OP_READ)
         block_read_reply(request->reply, err, NULL);
     else if (request->op == BLOCK_OP_WRITE)
         block_write_reply(request->reply, err, NULL);
     else if (request->op == BLOCK_OP_COMMIT)
         block_commit_reply(request->reply, err, NULL);
+    else if (request->op == BLOCK_OP_TRANSFER)
+        block_transfer_reply(request->reply, err, NULL);
     else
         block_flush_reply(request->reply, err, NULL);
 }
@@ -101,25 +107,52 @@ static const struct range *range_of(const struct request *r)
     return &disk.ranges[r->badge];
 }
 
-static err_t submit(uint32_t n, const struct block_request *request)
+static uint32_t bytes_at_once(const struct block_request *request)
 {
+    const uint64_t most = request->unit->transfer_bytes / BLOCK_SLOT_BYTES * BLOCK_SLOT_BYTES;
+    const uint64_t limit = most ? most : BLOCK_SLOT_BYTES, left = request->bytes - request->done;
+    return (uint32_t)(left < limit ? left : limit);
+}
+
+static uint32_t part_bytes(uint32_t n)
+{
+    const uint64_t wanted = bytes_at_once(&disk.slots[n].request), room = disk.slots[n].buffer->memory.bytes;
+    return (uint32_t)(wanted < room ? wanted : room);
+}
+
+static err_t copy_part(uint32_t n)
+{
+    const struct block_request *request = &disk.slots[n].request;
+    const handle_t client = request->op == BLOCK_OP_TRANSFER ? request->memory : request->reply;
+    if (request->kind == BLOCK_READ)
+        return lent_write(client, request->done, disk.slots[n].buffer->memory.at, part_bytes(n));
+    return lent_read(client, request->done, disk.slots[n].buffer->memory.at, part_bytes(n));
+}
+
+static err_t submit(uint32_t n)
+{
+    const struct block_request *request = &disk.slots[n].request;
     const struct block_hardware *unit = request->unit;
-    return unit->submit(unit->context, n, request->kind, request->sector, disk.slots[n].bus, request->bytes);
+    return unit->submit(unit->context, n, request->kind, request->sector + request->done / BLOCK_SECTOR_BYTES,
+                        disk.slots[n].buffer->bus, part_bytes(n));
+}
+
+static err_t start_part(uint32_t n)
+{
+    if (disk.lost)
+        return E_IO;
+    const err_t err = is_write(disk.slots[n].request.kind) ? copy_part(n) : E_OK;
+    return err == E_OK ? submit(n) : err;
 }
 
 static err_t start_in_slot(uint32_t n, const struct block_request *request)
 {
-    err_t err = E_OK;
-    if (disk.lost)
-        return E_IO;
-    if (is_write(request->kind))
-        err = lent_read(request->reply, 0, disk.slots[n].memory.at, request->bytes);
-    if (err == E_OK)
-        err = submit(n, request);
-    disk.slots[n].busy = err == E_OK;
     disk.slots[n].request = *request;
     disk.slots[n].request.covers = request->range->written;
     disk.slots[n].waited_ms = disk.slots[n].retries = 0;
+    disk.slots[n].buffer = block_buffer_take(n, bytes_at_once(request));
+    const err_t err = start_part(n);
+    disk.slots[n].busy = disk.slots[n].buffer->is_taken = err == E_OK;
     if (disk.hardware->times_out)
         set_timer(TICK_MS);
     return err;
@@ -163,11 +196,13 @@ static void start_waiting(void)
     disk.waiting_count = kept;
 }
 
-static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_t sector, uint64_t bytes)
+static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_t sector, uint64_t bytes,
+                   handle_t memory)
 {
+    const uint64_t most = op == BLOCK_OP_TRANSFER ? BLOCK_TRANSFER_BYTES : BLOCK_SLOT_BYTES;
     const struct range *range = range_of(r);
     uint64_t sectors = bytes / BLOCK_SECTOR_BYTES;
-    if (bytes % BLOCK_SECTOR_BYTES != 0 || bytes > BLOCK_SLOT_BYTES || (kind != BLOCK_FLUSH && bytes == 0))
+    if (bytes % BLOCK_SECTOR_BYTES != 0 || bytes > most || (kind != BLOCK_FLUSH && bytes == 0))
         return E_INVALID;
     if (sector > range->sectors || sectors > range->sectors - sector)
         return E_RANGE;
@@ -177,11 +212,17 @@ static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_
         return E_READ_ONLY;
     if (disk.lost)
         return E_IO;
-    if (disk.waiting_count >= WAITING_MIN && disk.waiting_count >= WAITING_PER_UNIT * disk.unit_count)
+    if (disk.waiting_count >= WAITING_PER_UNIT * disk.unit_count)
         return E_FULL;
-    disk.waiting[disk.waiting_count++] = (struct block_request){
-        request_keep(r),        op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit,
-        &disk.ranges[r->badge], 0};
+    disk.waiting[disk.waiting_count++] =
+        (struct block_request){.reply = request_keep(r),
+                               .memory = memory ? request_take(r, memory) : HANDLE_NONE,
+                               .op = op,
+                               .kind = kind,
+                               .sector = bytes ? range->first + sector : 0,
+                               .bytes = (uint32_t)bytes,
+                               .unit = range->unit,
+                               .range = &disk.ranges[r->badge]};
     start_waiting();
     return REPLY_LATER;
 }
@@ -245,23 +286,28 @@ static void range_closed(void *context, uint64_t badge)
 
 static err_t handle_read(struct request *r, const struct block_read_in *in, struct block_read_out *out)
 {
-    return enter(r, BLOCK_OP_READ, BLOCK_READ, in->sector, in->data_length);
+    return enter(r, BLOCK_OP_READ, BLOCK_READ, in->sector, in->data_length, HANDLE_NONE);
 }
 
 static err_t handle_write(struct request *r, const struct block_write_in *in, struct block_write_out *out)
 {
-    return enter(r, BLOCK_OP_WRITE, BLOCK_WRITE, in->sector, in->data_length);
+    return enter(r, BLOCK_OP_WRITE, BLOCK_WRITE, in->sector, in->data_length, HANDLE_NONE);
 }
 
 static err_t handle_flush(struct request *r, const struct block_flush_in *in, struct block_flush_out *out)
 {
-    return enter(r, BLOCK_OP_FLUSH, BLOCK_FLUSH, 0, 0);
+    return enter(r, BLOCK_OP_FLUSH, BLOCK_FLUSH, 0, 0, HANDLE_NONE);
 }
 
 static err_t handle_commit(struct request *r, const struct block_commit_in *in, struct block_commit_out *out)
 {
     return enter(r, BLOCK_OP_COMMIT, range_of(r)->unit->commits ? BLOCK_COMMIT : BLOCK_WRITE, in->sector,
-                 in->data_length);
+                 in->data_length, HANDLE_NONE);
+}
+
+static err_t handle_transfer(struct request *r, const struct block_transfer_in *in, struct block_transfer_out *out)
+{
+    return enter(r, BLOCK_OP_TRANSFER, in->writes ? BLOCK_WRITE : BLOCK_READ, in->sector, in->bytes, in->memory);
 }
 
 /* The second half of a commit that the hardware has no request for, in the slot of the first: a flush promises only
@@ -270,9 +316,9 @@ static err_t flush_written(uint32_t n)
 {
     struct block_request *request = &disk.slots[n].request;
     request->kind = BLOCK_FLUSH;
-    request->sector = request->bytes = 0;
+    request->sector = request->bytes = request->done = 0;
     request->covers = request->range->written;
-    return disk.lost ? E_IO : submit(n, request);
+    return disk.lost ? E_IO : submit(n);
 }
 
 static struct block_request *request_in_flight(uint32_t n)
@@ -305,8 +351,14 @@ void block_done(uint32_t n, err_t err)
 {
     struct block_request *request = request_in_flight(n);
     if (err == E_OK && request->kind == BLOCK_READ)
-        err = lent_write(request->reply, 0, disk.slots[n].memory.at, request->bytes);
+        err = copy_part(n);
     request->range->written += err == E_OK && request->kind == BLOCK_WRITE;
+    request->done += part_bytes(n);
+    if (err == E_OK && request->done < request->bytes) {
+        err = start_part(n);
+        if (err == E_OK)
+            return;
+    }
     if (err == E_OK && request->op == BLOCK_OP_COMMIT && request->kind == BLOCK_WRITE) {
         err = flush_written(n);
         if (err == E_OK)
@@ -314,7 +366,7 @@ void block_done(uint32_t n, err_t err)
     }
     if (request->kind == BLOCK_FLUSH)
         err = share_flush_error(request, err);
-    disk.slots[n].busy = false;
+    disk.slots[n].busy = disk.slots[n].buffer->is_taken = false;
     answer(request, err);
 }
 
@@ -359,7 +411,7 @@ static void resume_paused(void)
         if (!disk.slots[n].paused)
             continue;
         disk.slots[n].paused = false;
-        if (submit(n, &disk.slots[n].request) != E_OK)
+        if (submit(n) != E_OK)
             block_done(n, E_IO);
     }
 }
@@ -391,21 +443,16 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .flush = handle_flush,
                                                  .commit = handle_commit,
                                                  .describe = handle_describe,
-                                                 .open = handle_open};
+                                                 .open = handle_open,
+                                                 .transfer = handle_transfer};
     static const struct service service = BLOCK_SERVED_BY(&handlers);
     if (count == 0)
         driver_unused(DRIVER_NO_DISK);
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;
-    const uint32_t taken = units->slots ? units->slots : BLOCK_SLOTS;
-    const uint32_t wanted = count * BLOCK_SLOTS < BLOCK_SLOTS_MAX ? count * BLOCK_SLOTS : BLOCK_SLOTS_MAX;
-    disk.slot_count = taken < wanted ? taken : wanted;
+    disk.slot_count = units->slots ? units->slots : BLOCK_SLOTS;
     disk.ranges[0] = (struct range){.unit = units, .sectors = units->sectors, .is_open = true};
-    for (uint32_t n = 0; n < disk.slot_count; n++) {
-        err_t err = driver_dma(driver, BLOCK_SLOT_BYTES, &disk.slots[n].memory, &disk.slots[n].bus);
-        if (err != E_OK)
-            return err;
-    }
-    return driver_run(driver, &service, notified, range_closed, NULL);
+    const err_t err = block_buffers_make(driver, count, &disk.slot_count);
+    return err == E_OK ? driver_run(driver, &service, notified, range_closed, NULL) : err;
 }

@@ -18,6 +18,10 @@ static err_t open_device(struct driver *driver)
     const char *instance = (const char *)os_startup() + os_startup()->argv_offset;
     *driver = (struct driver){.name = instance, .device = os_startup_handle(STARTUP_EXTRA)};
     err_t err = os_control(driver->device, OP_DEVICE_INFO, (uint64_t)&driver->info, 0, 0, 0).err;
+    struct budget_info budget = {0};
+    if (err == E_OK)
+        err = os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0).err;
+    driver->memory_limit = budget.limit_bytes;
     if (err == E_OK)
         err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &driver->notification);
     if (err == E_OK)

@@ -14,6 +14,7 @@ enum {
     REPORT_LUNS = 0xa0
 };
 enum { READ_CAPACITY = 0x10, PAGE_SERIAL = 0x80, ALL_MODE_PAGES = 0x3f, WRITE_PROTECTED = 0x80, TYPE_DISK = 0 };
+enum { PAGE_LIMITS = 0xb0, LIMITS_TRANSFER = 8 };
 enum { STATUS_CHECK_CONDITION = 2, STATUS_BUSY = 8, STATUS_TASK_SET_FULL = 0x28 };
 enum { SENSE_DEFERRED = 0x71, SENSE_DESCRIPTOR = 0x72 };
 enum { KEY_RECOVERED = 1, KEY_NOT_READY = 2, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
@@ -188,6 +189,17 @@ static bool ask_size(const struct address *address, uint64_t *blocks_out, uint64
     return true;
 }
 
+/* 0 if the disk does not tell. Blocks. */
+static uint64_t ask_transfer_bytes(const struct address *address, uint64_t block_bytes)
+{
+    static const uint8_t limits[SCSI_CDB_BYTES] = {INQUIRY, 1, PAGE_LIMITS, [4] = 16};
+    const uint8_t *answer = scan.answer.at;
+    if (!ask(address, limits) || answer[1] != PAGE_LIMITS)
+        return 0;
+    const uint64_t bytes = big_endian(answer + LIMITS_TRANSFER, 4) * block_bytes;
+    return bytes && bytes < adapter->transfer_bytes ? bytes : adapter->transfer_bytes;
+}
+
 static void add_unit(struct address address)
 {
     static const uint8_t inquiry[SCSI_CDB_BYTES] = {INQUIRY, [4] = 36};
@@ -212,6 +224,8 @@ static void add_unit(struct address address)
     /* A disk that does not tell its size may hold the log, so it is listed, with no sectors. */
     if (!ask_size(&address, &blocks, &block_bytes) || block_set_size(unit, blocks, block_bytes))
         addresses[unit_count++] = address;
+    if (unit->sectors)
+        unit->transfer_bytes = ask_transfer_bytes(&address, unit->sector_bytes);
 }
 
 static void scan_target(uint8_t target)

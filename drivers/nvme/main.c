@@ -51,7 +51,7 @@ static struct dma {
         _Alignas(PAGE) volatile struct completion completions[ENTRIES];
     } queues[2];
     uint8_t identity[PAGE];
-    uint64_t page_lists[BLOCK_SLOTS_MAX][SLOT_PAGES];
+    uint64_t page_lists[BLOCK_SLOTS_MAX][BLOCK_TRANSFER_BYTES / PAGE]; /* none crosses a page */
 } * dma;
 static uint64_t dma_bus;
 
@@ -108,7 +108,7 @@ static uint64_t further_pages(uint32_t slot, uint64_t data, uint32_t bytes)
 {
     if (bytes <= 2 * PAGE)
         return bytes > PAGE ? data + PAGE : 0;
-    for (uint64_t page = 1; page < SLOT_PAGES; page++)
+    for (uint64_t page = 1; page * PAGE < bytes; page++)
         dma->page_lists[slot][page - 1] = data + page * PAGE;
     return BUS(page_lists[slot]);
 }
@@ -243,6 +243,7 @@ static err_t find_namespaces(void)
     uint32_t max_transfer = dma->identity[CONTROLLER_MAX_TRANSFER];
     if (max_transfer != 0 && max_transfer < __builtin_ctz(SLOT_PAGES))
         driver_unused("the controller cannot transfer 64 KiB at once");
+    controller.transfer_bytes = max_transfer && max_transfer < 32 ? (uint64_t)PAGE << max_transfer : UINT64_MAX;
     block_set_text(controller.serial, dma->identity + CONTROLLER_SERIAL, 20);
     block_set_text(controller.identity, dma->identity + CONTROLLER_MODEL, 40);
     controller.commits = !(dma->identity[CONTROLLER_CACHE] & 1); /* without a volatile cache every write is durable */

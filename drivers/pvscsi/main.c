@@ -178,7 +178,8 @@ const char driver_name[] = "pvscsi";
 
 err_t driver_main(struct driver *driver)
 {
-    static const struct scsi_adapter adapter = {.slots = SLOTS, .targets = TARGETS, .send = send, .collect = collect};
+    static const struct scsi_adapter adapter = {
+        .slots = SLOTS, .transfer_bytes = BLOCK_TRANSFER_BYTES, .targets = TARGETS, .send = send, .collect = collect};
     struct os_memory memory;
     self = driver;
     driver->acknowledge = acknowledge;

@@ -3,15 +3,16 @@
 #include <driver/virtio.h>
 #include <os/log.h>
 
+#define F_SIZE_MAX     (1ull << 1)
 #define F_READ_ONLY    (1ull << 5)
 #define F_BLOCK_SIZE   (1ull << 6)
 #define F_FLUSH        (1ull << 9)
 #define F_CONFIG_CACHE (1ull << 11)
 
-enum { QUEUE = 0, QUEUE_ENTRIES = 64, REQUEST_PIECES = 3, VECTOR = 0 };
+enum { QUEUE = 0, QUEUE_ENTRIES = 128, REQUEST_PIECES = 3, VECTOR = 0 };
 enum { TYPE_READ = 0, TYPE_WRITE = 1, TYPE_FLUSH = 4, TYPE_GET_ID = 8, ID_BYTES = 20 };
 enum { STATUS_OK = 0, STATUS_PENDING = 0xff };
-enum { CONFIG_CAPACITY = 0, CONFIG_BLOCK_SIZE = 20, CONFIG_CACHE = 32 };
+enum { CONFIG_CAPACITY = 0, CONFIG_SIZE_MAX = 8, CONFIG_BLOCK_SIZE = 20, CONFIG_CACHE = 32 };
 
 /* Beside the data of a slot: what the device reads before it and writes after it. */
 struct slot_frame {
@@ -32,9 +33,9 @@ static uint64_t frames_bus;
  * commit. The host makes such a write durable by flushing the whole disk, so its failure counts as that of a flush. */
 static struct {
     bool off;
-    bool commits[BLOCK_SLOTS];
-    bool exposed[BLOCK_SLOTS]; /* the commit was in flight when the cache was found on */
-    bool met_off[BLOCK_SLOTS]; /* the cache was off at some time since the request began */
+    bool commits[BLOCK_SLOTS_DEEP];
+    bool exposed[BLOCK_SLOTS_DEEP]; /* the commit was in flight when the cache was found on */
+    bool met_off[BLOCK_SLOTS_DEEP]; /* the cache was off at some time since the request began */
     uint32_t under_way;
 } cache;
 
@@ -137,7 +138,7 @@ static void interrupt(void *context, uint64_t bits)
 static bool identify(struct block_hardware *hardware)
 {
     uint64_t sectors;
-    uint32_t block_bytes = BLOCK_SECTOR_BYTES;
+    uint32_t block_bytes = BLOCK_SECTOR_BYTES, piece_bytes = UINT32_MAX;
     struct virtqueue_piece pieces[] = {{frames_bus, 16, false},
                                        {frames_bus + sizeof *frames, ID_BYTES, true},
                                        {frames_bus + offsetof(struct slot_frame, status), 1, true}};
@@ -147,6 +148,9 @@ static bool identify(struct block_hardware *hardware)
     virtio_config(&virtio, CONFIG_CAPACITY, &sectors, sizeof sectors);
     if (virtio.features & F_BLOCK_SIZE)
         virtio_config(&virtio, CONFIG_BLOCK_SIZE, &block_bytes, sizeof block_bytes);
+    if (virtio.features & F_SIZE_MAX)
+        virtio_config(&virtio, CONFIG_SIZE_MAX, &piece_bytes, sizeof piece_bytes);
+    hardware->transfer_bytes = piece_bytes;
     return block_bytes && block_set_size(hardware, sectors * BLOCK_SECTOR_BYTES / block_bytes, block_bytes);
 }
 
@@ -158,7 +162,7 @@ err_t driver_main(struct driver *driver)
     static struct block_hardware hardware = {.submit = submit, .interrupt = interrupt, .identity = "virtio"};
     err_t err = driver_dma(driver, 4096, &frames_memory, &frames_bus);
     if (err == E_OK)
-        err = virtio_open(&virtio, driver, F_READ_ONLY | F_BLOCK_SIZE | F_FLUSH | F_CONFIG_CACHE, F_FLUSH);
+        err = virtio_open(&virtio, driver, F_SIZE_MAX | F_READ_ONLY | F_BLOCK_SIZE | F_FLUSH | F_CONFIG_CACHE, F_FLUSH);
     if (err == E_OK)
         err = virtio_queue(&virtio, QUEUE, QUEUE_ENTRIES, VECTOR);
     if (err == E_OK)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 enum { CONTROL = 0, EVENTS = 1, REQUESTS = 2, QUEUE_ENTRIES = 256, CONFIG_MAX_TARGET = 30, FLAT_ADDRESS = 0x40 };
-enum { REQUEST_PIECES = 3 };
+enum { REQUEST_PIECES = 3, CONFIG_MAX_SECTORS = 8 };
 enum { RESPONSE_OK = 0, RESPONSE_RESET = 4, RESPONSE_BUSY = 5, RESPONSE_PENDING = 0xff };
 
 struct address {
@@ -85,6 +85,7 @@ err_t driver_main(struct driver *driver)
     static struct scsi_adapter adapter = {.send = send, .collect = collect};
     struct os_memory memory;
     uint16_t max_target;
+    uint32_t max_sectors;
     err_t err = driver_dma(driver, sizeof *dma, &memory, &dma_bus);
     if (err == E_OK)
         err = virtio_open(&virtio, driver, 0, 0);
@@ -96,6 +97,8 @@ err_t driver_main(struct driver *driver)
         return err;
     dma = memory.at;
     virtio_config(&virtio, CONFIG_MAX_TARGET, &max_target, sizeof max_target);
+    virtio_config(&virtio, CONFIG_MAX_SECTORS, &max_sectors, sizeof max_sectors);
+    adapter.transfer_bytes = (uint64_t)max_sectors * BLOCK_SECTOR_BYTES;
     adapter.targets = max_target + 1u;
     adapter.slots = virtio.queues[REQUESTS].free_count / REQUEST_PIECES;
     return adapter.slots ? scsi_run(driver, &adapter) : E_NOT_SUPPORTED;

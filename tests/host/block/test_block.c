@@ -2,6 +2,7 @@
  * it: the clients' calls, their lent memory, the loop of the driver and the hardware. */
 #include <driver/block.h>
 #include <idl/block.h>
+#include <os/syscall.h>
 #include <setjmp.h>
 #include <test/check.h>
 
@@ -11,7 +12,7 @@ static const struct block_server *handlers;
 static void (*notify)(void *context, uint64_t bits);
 static int answers[REQUESTS]; /* by Reply handle */
 static handle_t last_reply;
-static uint8_t lent[BLOCK_SLOT_BYTES];
+static uint8_t lent[BLOCK_TRANSFER_BYTES];
 static uint64_t copied_in, copied_out;
 
 /* ---- the hardware ---- */
@@ -20,6 +21,7 @@ static struct {
     enum block_kind kind; /* 0: idle */
     uint64_t sector;
     uint32_t bytes;
+    uint8_t *data;
 } slots[BLOCK_SLOTS_MAX];
 static uint32_t flushes, started;
 
@@ -29,6 +31,7 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
     slots[slot].kind = kind;
     slots[slot].sector = sector;
     slots[slot].bytes = bytes;
+    slots[slot].data = (uint8_t *)data;
     flushes += kind == BLOCK_FLUSH;
     started++;
     return E_OK;
@@ -88,12 +91,12 @@ static uint32_t slot_of(enum block_kind kind, uint64_t sector)
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    static uint8_t memory[BLOCK_SLOTS][BLOCK_SLOT_BYTES];
-    static uint32_t taken;
-    CHECK(bytes == BLOCK_SLOT_BYTES);
-    taken %= BLOCK_SLOTS;
-    *memory_out = (struct os_memory){.at = memory[taken++]};
-    *bus_out = taken * 0x100000u;
+    static uint8_t memory[32u << 20];
+    static uint64_t taken;
+    CHECK(taken + bytes <= sizeof memory);
+    *memory_out = (struct os_memory){.at = memory + taken, .bytes = bytes};
+    *bus_out = (uint64_t)memory_out->at;
+    taken += bytes;
     return E_OK;
 }
 
@@ -144,16 +147,30 @@ handle_t request_keep(struct request *r)
     return r->reply;
 }
 
+static uint32_t kept_handles;
+
+handle_t request_take(struct request *r, handle_t handle)
+{
+    kept_handles++;
+    return handle;
+}
+
+err_t os_handle_close(handle_t handle)
+{
+    CHECK(kept_handles-- > 0);
+    return E_OK;
+}
+
 err_t lent_read(handle_t reply, uint64_t offset, void *to, uint64_t bytes)
 {
-    memcpy(to, lent, bytes);
+    memcpy(to, lent + offset, bytes);
     copied_in += bytes;
     return E_OK;
 }
 
 err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t bytes)
 {
-    memcpy(lent, from, bytes);
+    memcpy(lent + offset, from, bytes);
     copied_out += bytes;
     return E_OK;
 }
@@ -185,7 +202,14 @@ err_t block_commit_reply(handle_t reply, err_t err, const struct block_commit_ou
     return answered(reply, err);
 }
 
+err_t block_transfer_reply(handle_t reply, err_t err, const struct block_transfer_out *out)
+{
+    return answered(reply, err);
+}
+
 /* ---- clients ---- */
+
+enum { LARGE_READ = 1, LARGE_WRITE }; /* further values of `op` */
 
 /* Calls the driver; the Reply's number, whose answer comes to answers[]. */
 static handle_t ask(uint32_t op, uint64_t sector, uint64_t bytes)
@@ -204,6 +228,12 @@ static handle_t ask(uint32_t op, uint64_t sector, uint64_t bytes)
         err = handlers->commit(&r, &(struct block_commit_in){.sector = sector, .data_length = bytes}, NULL);
     else if (op == BLOCK_OP_FLUSH)
         err = handlers->flush(&r, &(struct block_flush_in){0}, NULL);
+    else
+        err = handlers->transfer(
+            &r,
+            &(struct block_transfer_in){
+                .sector = sector, .bytes = (uint32_t)bytes, .writes = op == LARGE_WRITE, .memory = 1},
+            NULL);
     if (err != REPLY_LATER)
         answers[last_reply] = (int)err;
     return last_reply;
@@ -450,7 +480,84 @@ static void test_each_disk_of_a_controller_has_a_deep_queue(void)
         end_slot(slot_of(BLOCK_READ, 0), E_OK);
 }
 
-/* The last test: nothing comes after that. */
+static void start_large_disk(uint64_t memory_limit, uint64_t transfer_bytes)
+{
+    static struct driver driver;
+    static struct block_hardware unit;
+    driver.memory_limit = memory_limit;
+    unit = hardware;
+    unit.sectors = 1 << 20;
+    unit.slots = 1000;
+    unit.transfer_bytes = transfer_bytes;
+    last_reply = 0;
+    CHECK_EQUAL(block_run(&driver, &unit), E_OK);
+}
+
+/* Ends the parts of one transfer from sector 0 on. Returns their number. */
+static uint32_t run_parts(enum block_kind kind, uint8_t *medium)
+{
+    uint32_t parts = 0;
+    for (uint64_t at = 0; under_way(kind); parts++) {
+        const uint32_t n = slot_of(kind, at / 512);
+        CHECK_EQUAL(under_way(BLOCK_FLUSH), 0);
+        if (kind == BLOCK_WRITE)
+            memcpy(medium + at, slots[n].data, slots[n].bytes);
+        else
+            memcpy(slots[n].data, medium + at, slots[n].bytes);
+        at += slots[n].bytes;
+        end_slot(n, E_OK);
+    }
+    return parts;
+}
+
+static void test_a_transfer_is_cut_to_the_buffer_and_the_disk(void)
+{
+    static const struct {
+        uint64_t memory_limit, transfer_bytes, parts;
+    } cases[] = {{32 << 20, UINT64_MAX, 1}, {32 << 20, 300000, 4}, {32 << 20, 0, 16}, {8 << 20, UINT64_MAX, 16}};
+    static uint8_t medium[BLOCK_TRANSFER_BYTES - 512];
+    for (uint32_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        start_large_disk(cases[i].memory_limit, cases[i].transfer_bytes);
+        for (uint32_t at = 0; at < sizeof lent; at++)
+            lent[at] = (uint8_t)(at % 251 + i);
+        const handle_t write = ask(LARGE_WRITE, 0, sizeof medium), flush = ask(BLOCK_OP_FLUSH, 0, 0);
+        CHECK_EQUAL(run_parts(BLOCK_WRITE, medium), cases[i].parts);
+        end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+        CHECK(answers[write] == E_OK && answers[flush] == E_OK && memcmp(lent, medium, sizeof medium) == 0);
+        memset(lent, 0, sizeof lent);
+        const handle_t read = ask(LARGE_READ, 0, sizeof medium);
+        CHECK_EQUAL(run_parts(BLOCK_READ, medium), cases[i].parts);
+        CHECK(answers[read] == E_OK && memcmp(lent, medium, sizeof medium) == 0 && lent[sizeof medium] == 0);
+    }
+    CHECK_EQUAL(answers[ask(LARGE_READ, 0, BLOCK_TRANSFER_BYTES + 512)], E_INVALID);
+    CHECK_EQUAL(answers[ask(LARGE_WRITE, (1 << 20) - 1, 1024)], E_RANGE);
+    CHECK_EQUAL(kept_handles, 0);
+}
+
+static void test_a_transfer_does_not_wait_for_a_large_buffer(void)
+{
+    start_large_disk(32 << 20, UINT64_MAX);
+    ask(LARGE_READ, 5000, BLOCK_TRANSFER_BYTES);
+    const handle_t second = ask(LARGE_WRITE, 0, BLOCK_TRANSFER_BYTES);
+    end_slot(slot_of(BLOCK_WRITE, 0), E_OK);
+    end_slot(slot_of(BLOCK_WRITE, 128), TRANSIENT);
+    notify(NULL, DRIVER_TIMER_BIT);
+    end_slot(slot_of(BLOCK_WRITE, 128), E_IO);
+    CHECK(answers[second] == E_IO && under_way(BLOCK_WRITE) == 0);
+    end_slot(slot_of(BLOCK_READ, 5000), E_OK);
+    CHECK_EQUAL(kept_handles, 0);
+}
+
+static void test_the_queue_grows_with_memory(void)
+{
+    start_large_disk(50ull << 30, UINT64_MAX);
+    for (uint32_t i = 0; i < 40; i++)
+        ask(BLOCK_OP_READ, 0, 512);
+    CHECK_EQUAL(under_way(BLOCK_READ), 32);
+    while (under_way(BLOCK_READ))
+        end_slot(slot_of(BLOCK_READ, 0), E_OK);
+}
+
 static void test_a_stalled_disk_does_not_hold_up_another(void)
 {
     static struct driver driver;
@@ -477,6 +584,7 @@ static void test_a_stalled_disk_does_not_hold_up_another(void)
     CHECK_EQUAL(answers[stalled], E_OK);
 }
 
+/* The last test: nothing comes after that. */
 static void test_a_lost_device_fails_everything(void)
 {
     handle_t write = ask(BLOCK_OP_WRITE, 1, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0), read = ask(BLOCK_OP_READ, 2, 512);
@@ -503,6 +611,9 @@ int main(void)
     RUN(test_a_failed_flush_reaches_each_partition_with_cached_writes);
     RUN(test_a_write_that_lost_the_cache_fails_the_flushes_of_others);
     RUN(test_each_disk_of_a_controller_has_a_deep_queue);
+    RUN(test_a_transfer_is_cut_to_the_buffer_and_the_disk);
+    RUN(test_a_transfer_does_not_wait_for_a_large_buffer);
+    RUN(test_the_queue_grows_with_memory);
     RUN(test_a_stalled_disk_does_not_hold_up_another);
     RUN(test_a_lost_device_fails_everything);
     return 0;

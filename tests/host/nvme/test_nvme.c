@@ -81,7 +81,7 @@ err_t registers_map(struct driver *driver, uint32_t bar, struct registers *regis
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    static _Alignas(4096) uint8_t memory[1 << 16];
+    static _Alignas(4096) uint8_t memory[160 << 10];
     CHECK(bytes <= sizeof memory);
     memory_out->at = memory;
     *bus_out = (uint64_t)memory;

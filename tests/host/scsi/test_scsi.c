@@ -32,8 +32,11 @@ static err_t send(uint32_t slot, const struct scsi_command *command)
 static void collect(void)
 {
     static const uint8_t last_block_and_size[] = {0, 0, 0, 99, 0, 0, 2, 0};
+    static const uint8_t limits[12] = {0, 0xb0, [10] = 2};
     if (sent.cdb[0] == READ_CAPACITY_10)
         memcpy((void *)sent.data, last_block_and_size, sizeof last_block_and_size);
+    if (sent.cdb[0] == INQUIRY && sent.cdb[2] == limits[1])
+        memcpy((void *)sent.data, limits, sizeof limits);
     if (sent.target != 0)
         scsi_done(0, &(struct scsi_result){.delivery = SCSI_UNDELIVERED});
     else if (sent.cdb[0] == INQUIRY || sent.cdb[0] == READ_CAPACITY_10)
@@ -92,6 +95,7 @@ static enum outcome run(enum block_kind kind, uint8_t format, uint8_t key)
 static void test_a_disk_without_the_newer_commands_is_found(void)
 {
     CHECK(unit->sectors == 100 && unit->sector_bytes == 512 && unit->slots == ADAPTER_SLOTS);
+    CHECK_EQUAL(unit->transfer_bytes, 256 << 10);
 }
 
 static void test_current_errors(void)
@@ -111,7 +115,8 @@ static void test_a_deferred_error_means_lost_writes(void)
 int main(void)
 {
     static struct driver driver;
-    static const struct scsi_adapter adapter = {.targets = 2, .slots = ADAPTER_SLOTS, .send = send, .collect = collect};
+    static const struct scsi_adapter adapter = {
+        .targets = 2, .slots = ADAPTER_SLOTS, .transfer_bytes = 1 << 20, .send = send, .collect = collect};
     CHECK_EQUAL(scsi_run(&driver, &adapter), E_OK);
     RUN(test_a_disk_without_the_newer_commands_is_found);
     RUN(test_current_errors);

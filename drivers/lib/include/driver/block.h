@@ -4,15 +4,17 @@
 
 #include <driver/driver.h>
 
-#define BLOCK_SECTOR_BYTES 512u
-#define BLOCK_SLOTS        8u     /* requests in flight, for each disk */
-#define BLOCK_SLOTS_MAX    64u    /* and for all disks of a controller */
-#define BLOCK_SLOT_BYTES   65536u /* data of one */
-#define BLOCK_UNITS_MAX    32u    /* disks of one controller */
-#define BLOCK_TIMEOUT_MS   60000u /* clients wait longer than this */
-#define BLOCK_RETRIES      5u
-#define BLOCK_PAUSE_MS     100u /* before a request is submitted again */
-#define BLOCK_TEXT_BYTES   41u
+#define BLOCK_SECTOR_BYTES   512u
+#define BLOCK_SLOTS          8u         /* requests in flight, for each disk */
+#define BLOCK_SLOTS_DEEP     32u        /* the same on a node with enough memory */
+#define BLOCK_SLOTS_MAX      64u        /* and for all disks of a controller */
+#define BLOCK_SLOT_BYTES     65536u     /* data of one, which every disk takes */
+#define BLOCK_TRANSFER_BYTES (1u << 20) /* the most */
+#define BLOCK_UNITS_MAX      32u        /* disks of one controller */
+#define BLOCK_TIMEOUT_MS     60000u     /* clients wait longer than this */
+#define BLOCK_RETRIES        5u
+#define BLOCK_PAUSE_MS       100u /* before a request is submitted again */
+#define BLOCK_TEXT_BYTES     41u
 
 enum block_kind {
     BLOCK_READ = 1,
@@ -23,14 +25,15 @@ enum block_kind {
 
 struct block_hardware {
     void *context;
-    uint64_t sectors;      /* of BLOCK_SECTOR_BYTES, like every sector number here */
-    uint32_t sector_bytes; /* the disk's logical sector size; 0 means 512 */
-    uint32_t slots;        /* requests that the controller takes at once; 0 means BLOCK_SLOTS */
-    bool times_out;        /* a request that takes BLOCK_TIMEOUT_MS restarts the driver */
+    uint64_t sectors;        /* of BLOCK_SECTOR_BYTES, like every sector number here */
+    uint32_t sector_bytes;   /* the disk's logical sector size; 0 means 512 */
+    uint32_t slots;          /* requests that the controller takes at once; 0 means BLOCK_SLOTS */
+    uint64_t transfer_bytes; /* that the disk takes at once; 0 means BLOCK_SLOT_BYTES */
+    bool times_out;          /* a request that takes BLOCK_TIMEOUT_MS restarts the driver */
     bool read_only;
     bool commits; /* BLOCK_COMMIT may be submitted; otherwise a write and a flush are */
     char identity[BLOCK_TEXT_BYTES], serial[BLOCK_TEXT_BYTES]; /* identity: the model */
-    /* Starts request `slot`: its data lies, or goes, at bus address `data` of the slot. Its end is told with
+    /* Starts request `slot`: its data lies, or goes, at bus address `data`. Its end is told with
      * block_done. An error: it was not started. */
     err_t (*submit)(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes);
     /* Interrupts `bits` came: call block_done for what ended. */

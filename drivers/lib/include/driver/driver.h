@@ -24,6 +24,7 @@ struct driver {
     handle_t endpoint;
     handle_t irqs[DRIVER_IRQS_MAX];
     uint32_t irq_count;
+    uint64_t memory_limit;                /* of its Budget, in bytes */
     const struct service *second_service; /* optional; served on the same endpoint */
     bool dma_below_4g;                    /* set by the driver of a device with 32-bit addresses */
     /* Optional. Called first on an interrupt, so that a level-triggered pin is low before it is unmasked. Returns

@@ -31,8 +31,9 @@ struct scsi_result {
 };
 
 struct scsi_adapter {
-    uint32_t targets; /* numbered from 0; at most 256 are scanned */
-    uint32_t slots;   /* as in struct block_hardware */
+    uint32_t targets;        /* numbered from 0; at most 256 are scanned */
+    uint32_t slots;          /* as in struct block_hardware */
+    uint64_t transfer_bytes; /* the same */
     /* Starts the command of a slot below BLOCK_SLOTS_MAX. */
     err_t (*send)(uint32_t slot, const struct scsi_command *command);
     /* Calls scsi_done for each command that has ended. */
