@@ -46,15 +46,10 @@ err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memo
     return E_OK;
 }
 
-err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
+err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+                         bool writes)
 {
-    memcpy(to, disk + offset, bytes);
-    return E_OK;
-}
-
-err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
-{
-    memcpy(disk + offset, from, bytes);
+    slices_copy(pieces, count, disk + offset, writes);
     return E_OK;
 }
 

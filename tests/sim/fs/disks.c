@@ -42,14 +42,17 @@ err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memo
 
 static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bool writes)
 {
-    EXPECT(offset % BLOCK_BYTES == 0 && bytes % BLOCK_BYTES == 0 && bytes <= CHUNK_BYTES &&
+    EXPECT(offset % BLOCK_BYTES == 0 && bytes % BLOCK_BYTES == 0 && bytes <= DISK_TRANSFER_BYTES &&
            offset + bytes <= disk->bytes);
     world.transfers++;
+    disk->transfers++;
+    disk->most_bytes_in_flight = max64(disk->most_bytes_in_flight, disk->bytes_in_flight += bytes);
     disk->most_in_flight = (uint32_t)max64(disk->most_in_flight, ++disk->in_flight);
     pause_for(disk->transfer_time + below(MILLISECOND / 4));
-    if (disk->has_stragglers && bytes == CHUNK_BYTES && !below(4))
+    if (disk->has_stragglers && bytes >= CHUNK_BYTES && !below(4))
         pause_for(below(300 * MILLISECOND));
     disk->in_flight--;
+    disk->bytes_in_flight -= bytes;
     while (disk->stalled)
         pause_for(SECOND);
     if (disk->broken || (disk->error_percent && below(100) < disk->error_percent))
@@ -69,20 +72,18 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     return E_OK;
 }
 
-err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
-{
-    TRY(check_transfer(disk_in(fs->node, bay), offset, bytes, false));
-    disk_in(fs->node, bay)->read_bytes += bytes;
-    memcpy(to, disk_in(fs->node, bay)->cache + offset, bytes);
-    return E_OK;
-}
-
-err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
+err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+                         bool writes)
 {
     struct disk *disk = disk_in(fs->node, bay);
-    TRY(check_transfer(disk, offset, bytes, true));
-    memcpy(disk->cache + offset, from, bytes);
-    if (bytes == CHUNK_BYTES && disk->garbled_chunks) {
+    const size_t bytes = slices_bytes(pieces, count);
+    TRY(check_transfer(disk, offset, bytes, writes));
+    slices_copy(pieces, count, disk->cache + offset, writes);
+    if (!writes) {
+        disk->read_bytes += bytes;
+        return E_OK;
+    }
+    if (pieces[0].bytes == CHUNK_BYTES && disk->garbled_chunks) {
         disk->garbled_chunks--;
         disk->cache[offset] ^= 1;
     }
@@ -122,6 +123,7 @@ void disk_lose_power(struct disk *disk)
     static const uint64_t kept_percents[] = {0, 50, 97, 100}, garbled_percents[] = {0, 3, 30};
     settle(disk, kept_percents[below(4)], garbled_percents[below(3)]);
     disk->flushes_until_cut = disk->in_flight = 0;
+    disk->bytes_in_flight = 0;
 }
 
 void blank_disk(uint32_t node)

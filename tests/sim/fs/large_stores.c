@@ -15,7 +15,7 @@ static struct store *store_of(uint32_t node)
 static struct disk *count_anew(uint32_t node)
 {
     struct disk *disk = &world.nodes[node].disk;
-    disk->flushes = disk->read_bytes = disk->written_bytes = 0;
+    disk->flushes = disk->transfers = disk->read_bytes = disk->written_bytes = 0;
     return disk;
 }
 
@@ -139,7 +139,6 @@ void scenario_deep_queue(void)
     world.server_bytes = 512 * MIB;
     start_cluster(1, 64 * MIB, false);
     OK(write_file(on(1), "first", 0, pattern(1, 8 * MIB)));
-    EXPECT(disk->most_in_flight == 8);
     disk->has_stragglers = true;
     for (uint64_t file = 0; file < 8; file++) {
         struct uploads uploads = {0};
@@ -158,7 +157,7 @@ void scenario_deep_queue(void)
     disk->most_in_flight = 0;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
-    EXPECT(disk->most_in_flight >= 7);
+    EXPECT(disk->most_in_flight >= 3);
     for (uint64_t block = store_of(1)->v2->cursors[LOWEST_RUN], count = 0; count < 4; block += 5ull * TRANSFER_BLOCKS)
         if (!block_is_used(store_of(1)->v2, block) && ++count)
             damage_block(1, block, SECTOR_DEAD);
@@ -166,6 +165,54 @@ void scenario_deep_queue(void)
     reboot(1);
     expect_file(on(1), "first", pattern(1, 8 * MIB));
     expect_file(on(1), "second", pattern(2, 4 * MIB));
+}
+
+/* Copies for a repair are answered before they are written, so only the lanes hold their sender back. */
+static void expect_few_bytes_before_a_flush(struct disk *disk)
+{
+    const struct sweep s = sweep_begin(on(1)->bays);
+    struct rpc_header put = {.op = RPC_PUT, .err = IN_BACKGROUND, .epoch = s.epoch, .store = s.store};
+    disk->transfer_time = 100 * MILLISECOND;
+    for (uint32_t i = 0; i < 160; i++) {
+        OK(fs_reserve_ids(on(1)));
+        put.object = fs_take_ids(on(1), 1);
+        struct buffer *chunk =
+            chunk_make((struct chunk_header){.id = put.object, .inode = ROOT_INODE}, pattern(i, CHUNK_BYTES));
+        OK(replica_call(on(1), put, buffer_slice(chunk), NULL));
+        buffer_drop(chunk);
+    }
+    EXPECT(disk->most_bytes_in_flight >= 3 * MIB && disk->most_bytes_in_flight <= 5 * MIB);
+}
+
+static void read_in_order(const char *path, struct slice expected)
+{
+    static uint8_t data[CHUNK_BYTES];
+    struct opener o;
+    OK(opener_open(on(1), path, OPEN_READ, 0, NO_FENCE, &o));
+    for (uint32_t at = 0, count; at < expected.bytes; at += count) {
+        OK(opener_read(&o, at, data, sizeof data, &count));
+        EXPECT(count && memcmp(data, slice_from(expected, at).at, count) == 0);
+    }
+    opener_close(&o);
+}
+
+void scenario_large_transfers(void)
+{
+    enum { FILE_MIB = 24 };
+    world.server_bytes = 512 * MIB;
+    start_cluster(1, 256 * MIB, false);
+    OK(make_directory(on(1), "first"));
+    struct disk *disk = count_anew(1);
+    OK(write_file(on(1), "file", 0, pattern(1, FILE_MIB * MIB)));
+    host_log(on(1), "%lu transfers wrote the file", disk->transfers);
+    EXPECT(disk->transfers < 5ull * FILE_MIB);
+    reboot(1);
+    await_health(on(1));
+    count_anew(1);
+    read_in_order("file", pattern(1, FILE_MIB * MIB));
+    host_log(on(1), "%lu transfers read it", disk->transfers);
+    EXPECT(disk->transfers < 3ull * FILE_MIB);
+    expect_few_bytes_before_a_flush(disk);
 }
 
 /* ---- repair ---- */
@@ -270,7 +317,7 @@ void scenario_long_scrub(void)
     EXPECT(mib_read_after_days_off(4) < FILE_MIB / 4);
     struct disk *disk = count_anew(3);
     disk->transfer_time = 50 * MILLISECOND;
-    store_of(3)->avoids_lanes = true;
+    store_of(3)->avoids_lanes_until = DEADLINE_NEVER;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     while (disk->read_bytes < FILE_MIB * MIB * 2 / 3)
         pause_for(SECOND);

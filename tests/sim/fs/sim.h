@@ -64,7 +64,8 @@ struct disk {
     uint32_t flushes_until_cut; /* not 0: the power fails during that flush */
     uint32_t in_flight, most_in_flight;
     uint64_t transfer_time; /* added to each */
-    uint64_t written_bytes, read_bytes, flushes;
+    uint64_t written_bytes, read_bytes, flushes, transfers;
+    uint64_t bytes_in_flight, most_bytes_in_flight;
 };
 
 struct node {
@@ -234,6 +235,7 @@ void scenario_moved_disks(void);
 void scenario_largest_ring(void);
 void scenario_disk_faults(void);
 void scenario_deep_queue(void);
+void scenario_large_transfers(void);
 void scenario_read_leases(void);
 void scenario_loans(void);
 void scenario_last_copy(void);

@@ -39,6 +39,24 @@ bool slice_get(struct slice from, void *to, size_t bytes)
     return true;
 }
 
+size_t slices_bytes(const struct slice *pieces, size_t count)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += pieces[i].bytes;
+    return bytes;
+}
+
+void slices_copy(const struct slice *pieces, size_t count, uint8_t *whole, bool to_whole)
+{
+    for (size_t i = 0; i < count; whole += pieces[i++].bytes) {
+        if (to_whole)
+            memcpy(whole, pieces[i].at, pieces[i].bytes);
+        else
+            memcpy((void *)pieces[i].at, whole, pieces[i].bytes);
+    }
+}
+
 struct buffer *buffer_new(size_t bytes)
 {
     struct buffer *buffer = host_resize(NULL, sizeof *buffer + bytes);

@@ -56,6 +56,9 @@ struct slice slice_from(struct slice whole, size_t offset);
 bool slices_equal(struct slice a, struct slice b);
 /* Copies the slice's first bytes. False if it is too short. */
 bool slice_get(struct slice from, void *to, size_t bytes);
+size_t slices_bytes(const struct slice *pieces, size_t count);
+/* Copies the pieces, one after the other, to `whole` or from it. */
+void slices_copy(const struct slice *pieces, size_t count, uint8_t *whole, bool to_whole);
 
 struct buffer *buffer_new(size_t bytes);
 struct buffer *buffer_join(struct slice head, struct slice tail);

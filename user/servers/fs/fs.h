@@ -11,7 +11,6 @@
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
 #define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails */
 #define CACHED_CHUNKS       24u
-#define PREFETCHED_CHUNKS   16u
 #define SUSPECT_SLOTS       256u
 
 /* Registers with fixed ids. */
@@ -74,9 +73,9 @@ struct fs {
     struct granted_leases granted;
 
     struct {
-        struct buffer *cache[CACHED_CHUNKS];          /* most recently used first */
-        uint32_t uploading, extra_uploads;            /* in flight; that may be, beyond the least */
-        struct fanout *prefetched[PREFETCHED_CHUNKS]; /* a ring */
+        struct buffer *cache[CACHED_CHUNKS]; /* most recently used first */
+        uint32_t uploading, extra_uploads;   /* in flight; that may be, beyond the least */
+        struct array prefetched;             /* struct fanout *, the oldest first */
         uint32_t prefetches;
     } chunks;
 

@@ -9,6 +9,8 @@
 #define MILLISECOND 1000000ull
 #define SECOND      (1000 * MILLISECOND)
 
+#define DISK_TRANSFER_BYTES (1u << 20)
+
 struct fs;
 struct envelope;
 
@@ -61,14 +63,25 @@ bool host_cache_has(struct fs *fs, uint64_t id);
 struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* NULL: it is not there */
 
 const char *host_disk_name(struct fs *fs, uint32_t bay);
-/* These block. Transfers are whole 4 KiB blocks, 64 KiB at most. */
+/* These block. Transfers are whole 4 KiB blocks, DISK_TRANSFER_BYTES at most. */
 err_t host_disk_count(struct fs *fs, uint32_t *count); /* at most BAYS_MAX. E_AGAIN: more will follow */
 err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory);
-err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes);
-err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes);
+/* The pieces follow each other on the disk. A read fills them. */
+err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+                         bool writes);
 err_t host_disk_flush(struct fs *fs, uint32_t bay);
 /* Adds the store's slots that scratch files have, each a uint32_t; see store/scratch.h. */
 void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots);
+
+static inline err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
+{
+    return host_disk_transfer(fs, bay, offset, &(struct slice){to, bytes}, 1, false);
+}
+
+static inline err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
+{
+    return host_disk_transfer(fs, bay, offset, &(struct slice){from, bytes}, 1, true);
+}
 
 /* The cluster's Raft service; these block. */
 err_t host_nodes(struct fs *fs, struct array *node_states);

@@ -3,7 +3,8 @@
 #include "files/patch.h"
 #include "heal/heal.h"
 
-#define READ_AHEAD 8u /* blocks */
+#define READ_AHEAD_MIN  8u /* blocks */
+#define READ_AHEAD_TIME (HEDGE_DELAY / 2)
 
 /* Searches from the end, where sequential writes are. */
 static struct block *find(const struct file *file, uint64_t index, size_t *position)
@@ -168,20 +169,32 @@ err_t inode_read_bytes(struct fs *fs, const struct inode *inode, uint64_t offset
     return blocks_read(&(struct file){.fs = fs, .inode = *inode}, offset, to, bytes);
 }
 
-/* Asks for several blocks at a time, so that the requests share a message. */
+/* Other replies queue behind these blocks. So there are more only while the reader takes half of them in good time. */
+static void adapt_read_ahead(struct file *file)
+{
+    const uint64_t now = host_now();
+    const uint64_t wanted = now - file->ahead_at < READ_AHEAD_TIME ? 2 * file->ahead : file->ahead / 2;
+    file->ahead = max64(min64(wanted, uploads_max() / 2), READ_AHEAD_MIN);
+    file->ahead_at = now;
+}
+
+/* Asks for several blocks at a time, so that the requests share a message and a transfer from the disk. */
 void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes)
 {
     bool sequential = offset && offset == file->read_end && offset + bytes > CHUNK_BYTES / 2;
     file->read_end = offset + bytes;
     uint64_t next = (file->read_end + CHUNK_BYTES - 1) / CHUNK_BYTES, id;
     file->prefetched_end = sequential ? max64(file->prefetched_end, next) : 0;
-    if (!sequential || file->prefetched_end > next + READ_AHEAD / 2)
+    if (!sequential)
+        file->ahead = 0;
+    if (!sequential || file->prefetched_end > next + file->ahead / 2)
         return;
-    for (; file->prefetched_end < next + READ_AHEAD; file->prefetched_end++) {
+    adapt_read_ahead(file);
+    for (; file->prefetched_end < next + file->ahead; file->prefetched_end++) {
         if (tree_find(file->fs, &file->inode, 0, file->prefetched_end, &id) != E_OK)
             return;
-        if (id)
-            chunk_prefetch(file->fs, chunk_id(id));
+        if (id && !chunk_prefetch(file->fs, chunk_id(id)))
+            return;
     }
 }
 

@@ -46,6 +46,7 @@ struct file {
     struct inode inode;
     uint64_t refreshed_at;
     uint64_t read_end, prefetched_end; /* the offset after the last read; the block after the last prefetched */
+    uint64_t ahead, ahead_at;          /* how many blocks were last wanted ahead, and when */
 
     uint64_t commit_at;    /* 0: nothing to commit */
     uint64_t written_ns;   /* the calendar time of the last uncommitted write */

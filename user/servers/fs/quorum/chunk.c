@@ -11,6 +11,7 @@
 #define UPLOADS_MAX        64u
 #define BYTES_PER_UPLOAD   (8u << 20) /* of the server's memory */
 #define UPLOAD_TIME        (HEDGE_DELAY / 2)
+#define PREFETCH_KEPT      SECOND /* at least, so that many readers do not displace each other's */
 #define STRAGGLER_PATIENCE (2 * SECOND)
 
 struct upload {
@@ -245,36 +246,62 @@ err_t chunk_fetch_garbage(struct fs *fs, uint64_t id, struct buffer **chunk)
     return fetch(fs, id, false, chunk);
 }
 
+static size_t prefetched_count(const struct fs *fs)
+{
+    return fs->chunks.prefetched.bytes / sizeof(struct fanout *);
+}
+
+/* Its index, or else the count. */
+static size_t find_prefetch(const struct fs *fs, uint64_t id)
+{
+    struct fanout *const *all = fs->chunks.prefetched.at;
+    size_t index = 0;
+    while (index < prefetched_count(fs) && all[index]->header.object != id)
+        index++;
+    return index;
+}
+
+static struct fanout *remove_prefetch(struct fs *fs, size_t index)
+{
+    struct fanout **all = fs->chunks.prefetched.at, *get = all[index];
+    fs->chunks.prefetched.bytes -= sizeof(struct fanout *);
+    memmove(all + index, all + index + 1, (prefetched_count(fs) - index) * sizeof(struct fanout *));
+    return get;
+}
+
 static void end_prefetch(struct fanout *get)
 {
-    if (get)
-        fanout_end(get);
+    fanout_end(get);
     release(get);
 }
 
-void chunk_prefetch(struct fs *fs, uint64_t id)
+/* All of them may come from one peer, whose queue of replies takes twice as many. */
+bool chunk_prefetch(struct fs *fs, uint64_t id)
 {
-    if (host_cache_has(fs, id))
-        return;
-    struct fanout **slot = &fs->chunks.prefetched[fs->chunks.prefetches++ % PREFETCHED_CHUNKS];
-    end_prefetch(*slot);
-    *slot = allocate(sizeof **slot);
-    fanout_begin(*slot, fs, RPC_GET, id, NULL);
-    fanout_send_next(*slot);
+    if (host_cache_has(fs, id) || find_prefetch(fs, id) < prefetched_count(fs))
+        return true;
+    if (prefetched_count(fs) >= 2ull * uploads_max()) {
+        if (host_now() - (*(struct fanout **)fs->chunks.prefetched.at)->started < PREFETCH_KEPT)
+            return false;
+        end_prefetch(remove_prefetch(fs, 0));
+    }
+    struct fanout *get = allocate(sizeof *get);
+    array_add(&fs->chunks.prefetched, (struct slice){&get, sizeof(struct fanout *)});
+    fs->chunks.prefetches++;
+    fanout_begin(get, fs, RPC_GET, id, NULL);
+    fanout_send_next(get);
+    return true;
 }
 
 static bool take_prefetched(struct fs *fs, uint64_t id, struct buffer **chunk)
 {
-    for (uint32_t i = 0; i < PREFETCHED_CHUNKS; i++) {
-        struct fanout *get = fs->chunks.prefetched[i];
-        if (get && get->header.object == id) {
-            fs->chunks.prefetched[i] = NULL;
-            err_t err = try_fetch(get, true, chunk);
-            end_prefetch(get);
-            return err == E_OK;
-        }
-    }
-    return false;
+    const size_t index = find_prefetch(fs, id);
+    if (index == prefetched_count(fs))
+        return false;
+    struct fanout *get = remove_prefetch(fs, index);
+    const err_t err = try_fetch(get, true, chunk);
+    end_prefetch(get);
+    return err == E_OK;
 }
 
 err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)

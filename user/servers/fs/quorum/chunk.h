@@ -41,6 +41,6 @@ err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk); /* the same
 err_t chunk_fetch_garbage(struct fs *fs, uint64_t id, struct buffer **chunk);
 /* The base of a reference with CHUNK_DELTA; 0 for any other. */
 err_t chunk_base(struct fs *fs, uint64_t reference, uint64_t *base);
-void chunk_prefetch(struct fs *fs, uint64_t id); /* for a later chunk_read; does not block */
+bool chunk_prefetch(struct fs *fs, uint64_t id); /* for a later chunk_read; does not block. False: too many wait */
 /* Also deletes the bases of references with CHUNK_DELTA. Best effort: garbage collection finds what this misses. */
 void chunks_delete(struct fs *fs, struct slice ids);

@@ -17,7 +17,7 @@ struct disk {
     char name[FS_DISK_NAME_BYTES];
     uint32_t index; /* in the list, when it was last seen */
     handle_t partition;
-    struct array idle; /* struct os_memory, for transfers */
+    struct array idle[2]; /* struct os_memory, for transfers: those that can be lent, and larger ones */
 };
 
 static struct disk disks[BAYS_MAX];
@@ -120,50 +120,46 @@ err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memo
     return err;
 }
 
-/* Without the lock. */
-static err_t transfer_through(handle_t partition, struct os_memory lent, uint64_t offset, void *to, struct slice from)
+/* Without the lock. Lending is cheaper than passing a handle. */
+static err_t transfer_through(handle_t partition, struct os_memory through, uint64_t sector, const struct slice *pieces,
+                              size_t count, bool writes)
 {
-    if (!to) {
-        memcpy(lent.at, from.at, from.bytes);
-        return block_write(partition, DISK_DEADLINE, offset / SECTOR, lent.handle, 0, from.bytes);
-    }
-    TRY(block_read(partition, DISK_DEADLINE, offset / SECTOR, lent.handle, 0, from.bytes));
-    memcpy(to, lent.at, from.bytes);
+    const uint32_t bytes = (uint32_t)slices_bytes(pieces, count);
+    if (writes)
+        slices_copy(pieces, count, through.at, true);
+    if (bytes > IPC_LENT_MAX)
+        TRY(block_transfer(partition, DISK_DEADLINE, sector, bytes, writes, through.handle));
+    else
+        TRY((writes ? block_write : block_read)(partition, DISK_DEADLINE, sector, through.handle, 0, bytes));
+    if (!writes)
+        slices_copy(pieces, count, through.at, false);
     return E_OK;
 }
 
-static err_t transfer(struct disk *d, uint64_t offset, void *to, const void *from, size_t bytes)
+err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+                         bool writes)
 {
-    struct os_memory lent;
-    if (d->idle.bytes) {
-        d->idle.bytes -= sizeof lent;
-        lent = ((const struct os_memory *)d->idle.at)[d->idle.bytes / sizeof lent];
+    const size_t bytes = slices_bytes(pieces, count);
+    if (bytes > DISK_TRANSFER_BYTES || (memory && (bytes > memory_bytes || offset > memory_bytes - bytes)))
+        return E_RANGE;
+    if (memory) {
+        slices_copy(pieces, count, memory + offset, writes);
+        return E_OK;
+    }
+    struct array *idle = &disks[bay].idle[bytes > IPC_LENT_MAX];
+    struct os_memory through;
+    if (idle->bytes) {
+        idle->bytes -= sizeof through;
+        through = ((const struct os_memory *)idle->at)[idle->bytes / sizeof through];
     } else {
-        TRY(os_memory_create(IPC_LENT_MAX, 0, &lent));
+        TRY(os_memory_create(bytes > IPC_LENT_MAX ? DISK_TRANSFER_BYTES : IPC_LENT_MAX, 0, &through));
     }
-    const err_t err = UNLOCKED(transfer_through(d->partition, lent, offset, to, (struct slice){from, bytes}));
-    array_add(&d->idle, SLICE_OF(lent));
+    const err_t err = UNLOCKED(transfer_through(disks[bay].partition, through, offset / SECTOR, pieces, count, writes));
+    if (err) /* the driver may still use it */
+        os_memory_destroy(&through);
+    else
+        array_add(idle, SLICE_OF(through));
     return err;
-}
-
-err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
-{
-    if (bytes > IPC_LENT_MAX || (memory && offset > memory_bytes - bytes))
-        return E_RANGE;
-    if (!memory)
-        return transfer(&disks[bay], offset, to, NULL, bytes);
-    memcpy(to, memory + offset, bytes);
-    return E_OK;
-}
-
-err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
-{
-    if (bytes > IPC_LENT_MAX || (memory && offset > memory_bytes - bytes))
-        return E_RANGE;
-    if (!memory)
-        return transfer(&disks[bay], offset, NULL, from, bytes);
-    memcpy(memory + offset, from, bytes);
-    return E_OK;
 }
 
 err_t host_disk_flush(struct fs *fs, uint32_t bay)

@@ -12,13 +12,12 @@
 #include "heal/heal.h"
 #include "store/scratch.h"
 
-#define BATCH_REQUESTS      64u
-#define LINGER_TIME         (SECOND / 10) /* for which a batch waits for a request that was announced */
-#define BACKGROUND_MAX      32u           /* requests that wait */
-#define FOREGROUND_TURNS    4u            /* for each of the background */
-#define READ_AHEAD_REQUESTS 16u
-#define REMOUNT_DELAY       SECOND
-#define REMOVAL_DELAY       (SECOND / 2)
+#define BATCH_REQUESTS   64u
+#define LINGER_TIME      (SECOND / 10) /* for which a batch waits for a request that was announced */
+#define BACKGROUND_MAX   32u           /* requests that wait */
+#define FOREGROUND_TURNS 4u            /* for each of the background */
+#define REMOUNT_DELAY    SECOND
+#define REMOVAL_DELAY    (SECOND / 2)
 
 struct replica {
     struct store store;
@@ -219,18 +218,6 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     }
 }
 
-static void read_ahead(struct store *s, const struct queue *queue)
-{
-    struct envelope *next = queue->first;
-    for (uint32_t i = 0; next && i < READ_AHEAD_REQUESTS; i++, next = next->next) {
-        const bool reads = next->header.op == RPC_GET || next->header.op == RPC_VERIFY;
-        if (reads && !next->is_read_ahead && next->header.store == s->id && lanes_have_room(s)) {
-            next->is_read_ahead = true;
-            s->format->read_ahead(s, next->header.object);
-        }
-    }
-}
-
 /* Takes the request if it must wait. */
 static bool defer(struct bay *bay, struct envelope *request)
 {
@@ -277,8 +264,10 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     struct envelope *envelope;
     uint64_t deadline = host_now() + LINGER_TIME;
     uint32_t count = 0;
-    for (; count < most && !s->failed && (envelope = queue_pop(queue)); count++) {
+    for (; count < most && !s->failed && queue->first; count++) {
         struct buffer *reply = NULL;
+        lanes_read_ahead(s, queue->first);
+        envelope = queue_pop(queue);
         host_wake(&bay->replica.drained);
         if (envelope->header.store != s->id && bay_for_request(fs, &envelope->header) != bay) {
             replica_submit(fs, envelope);
@@ -287,8 +276,8 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
         if (defer(bay, envelope))
             continue;
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
-        read_ahead(s, queue);
-        s->source = envelope->header.op == RPC_PUT && queue->first ? envelope->body : NULL;
+        const bool expects_more = queue->first || lingers || envelope->header.err == IN_BACKGROUND;
+        s->source = envelope->header.op == RPC_PUT && expects_more ? envelope->body : NULL;
         err_t err = serve(s, envelope, &reply);
         s->source = NULL;
         if (envelope->header.op == RPC_READ_LEASED)
@@ -349,7 +338,7 @@ static void replica_task(struct bay *bay)
             bay->replica.background_count -= served;
         }
         if (!bay->replica.inbox.first && !bay->replica.background.first)
-            lanes_settle(s, 0, UINT64_MAX, NULL); /* drops what was read in vain */
+            lanes_drop_reads(s);
         if (!s->failed)
             ledger_count_some(s);
         if (s->failed) {

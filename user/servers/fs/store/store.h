@@ -127,7 +127,7 @@ struct store {
     size_t state_count;
     struct lanes *lanes;   /* may be NULL */
     struct buffer *source; /* what is written from here may take a lane; or NULL */
-    bool avoids_lanes;
+    uint64_t avoids_lanes_until;
     struct ledger *ledger;    /* may be NULL */
     struct array unconfirmed; /* ids of chunks that were answered before their commit */
     struct array bad_chunks;  /* ids of copies that were found bad, so that repair does not count them */
@@ -151,13 +151,14 @@ err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks);
 err_t medium_write(struct store *s, uint64_t block, struct slice bytes);
 err_t medium_flush(struct store *s);
 
-/* lanes.c; the first two block. */
-/* Frees the lanes that have any of the blocks. True if one had read exactly those; `to`, unless NULL, then has them. */
+/* lanes.c; all but the last block. */
+/* Takes these blocks out of the lanes. True if one had read exactly those; `to`, unless NULL, then has them. */
 bool lanes_settle(struct store *s, uint64_t block, uint64_t count, void *to);
 void lanes_finish_writes(struct store *s);
 bool lanes_write(struct store *s, uint64_t block, uint64_t count, const void *from); /* false: the caller must */
-bool lanes_have_room(struct store *s);
-void lanes_read(struct store *s, uint64_t block, uint64_t count);
+void lanes_drop_reads(struct store *s);
+void lanes_read_ahead(struct store *s, struct envelope *first);   /* for the requests of a queue */
+void lanes_read(struct store *s, uint64_t block, uint64_t count); /* for the format's read_ahead */
 
 /* store.c; these block. Mounting formats a blank partition. */
 err_t store_mount(struct store *s);
