@@ -38,3 +38,8 @@ op fault 7 "For the name space's own pager threads: serve a struct page_fault"
   in  u64 offset
   in  bool stores
   fail E_IO, E_FULL
+
+op capacity 8 "For the job server: the space that areas with a limit have or can get. `in_memory`: the node has no disk. E_AGAIN while the disks are measured"
+  out u64 bytes
+  out bool in_memory
+  fail E_AGAIN

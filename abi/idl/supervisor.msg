@@ -46,3 +46,24 @@ op device 17 "The index-th device as struct device_info, and its driver's name (
   out string driver[31]
   out string progress[120]
   fail E_NOT_FOUND
+
+op lasting_budget 18 "A Budget that outlives the caller's restarts, with the same limit as its own. These four need `lasting` in the manifest"
+  out handle budget
+  fail E_ACCESS
+
+op keep 19 "Hold two Memories for the caller's successors, in place of those with that key"
+  in  u64 key
+  in  handle memory
+  in  handle notes
+  fail E_ACCESS, E_FULL
+
+op kept 20 "The first of the caller's pairs from `position` on"
+  in  u32 position
+  out u32 next
+  out handle memory
+  out handle notes
+  fail E_ACCESS, E_NOT_FOUND
+
+op forget 21 "Close the pair with that key"
+  in  u64 key
+  fail E_ACCESS, E_NOT_FOUND

@@ -44,7 +44,7 @@ void pager_answer(uint64_t budget_serial, uint64_t id, bool has_failed)
     list_for_each(node, &faults)
     {
         struct waiting_fault *f = container_of(node, struct waiting_fault, node);
-        if (f->budget == budget_serial && (!id || f->request.id == id)) {
+        if (f->budget == budget_serial && (id == ALL_FAULTS || f->request.id == id)) {
             f->has_failed = has_failed;
             wait_queue_wake_all(&f->thread);
         }

@@ -283,7 +283,7 @@ static bool outlives_budget(struct object *o)
 static void budget_empty(struct budget *b)
 {
     budget_exhausted = budget_refused = NULL;
-    pager_answer(b->object.serial, 0, true);
+    pager_answer(b->object.serial, UINT64_MAX /* all */, true);
     tree_end(b);
     if (!(b->flags & BUDGET_BY_USE))
         budget_uncharge(b->parent, b->limit);

@@ -17,6 +17,7 @@ enum {
 
 #define PAGER_PATIENCE_S 300u
 #define SUPPLY_BYTES_MAX (128u << 10)
+#define ALL_FAULTS       UINT64_MAX /* as the id in an answer: also those that another pager has taken */
 
 struct page_fault {
     uint64_t id;

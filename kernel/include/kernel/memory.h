@@ -118,7 +118,7 @@ uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end); /* re
 bool cache_misses(const struct memory *m, uint64_t index, bool stores);    /* the access needs the pager */
 /* After a failed access to user memory: waits for the page, if a pager can supply it. True: try again. */
 bool pager_await(void);
-void pager_answer(uint64_t budget_serial, uint64_t id, bool has_failed); /* id 0: all */
+void pager_answer(uint64_t budget_serial, uint64_t id, bool has_failed); /* or ALL_FAULTS */
 err_t pager_next_fault(uint64_t budget_serial, uint64_t to);
 
 /* ---- address spaces. What can take long breathes, so the caller holds a reference to the process. ---- */

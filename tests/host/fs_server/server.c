@@ -94,9 +94,9 @@ void server_start(uint32_t node)
         pause_for(MILLISECOND);
 }
 
-err_t pager_start(handle_t budget)
+err_t pager_start(struct pager *pager, handle_t budget)
 {
-    the_pager = mirror_fault;
+    the_pager = pager->serve;
     return E_OK;
 }
 
@@ -114,6 +114,8 @@ void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
 err_t spilling_add_task(void) { return E_OK; }
 err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out) { return E_NOT_FOUND; }
+void private_maps_resume(void) {}
+err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out) { return E_NOT_SUPPORTED; }
 uint64_t mirrors_bytes_max(void) { return 1u << 30; }
 // clang-format on
 

@@ -84,6 +84,50 @@ static void check_snapshot(void)
     end_case(true);
 }
 
+static uint64_t silence_holder(uint32_t from, const struct envelope *envelope)
+{
+    return from == HOLDER ? DEADLINE_NEVER : 0;
+}
+
+/* The holder's node stays up, but its server is silent and has no loan. */
+static void restart_around(void (*change)(void), uint64_t duration)
+{
+    struct array saved = {0};
+    loan_save(&loan, &saved);
+    loan_free(&loan);
+    world.delay_of = silence_holder;
+    if (change)
+        change();
+    pause_for(duration);
+    loan_resume(on(HOLDER), array_slice(&saved), &loan);
+    world.delay_of = NULL;
+    array_free(&saved);
+}
+
+static void replace_data(void)
+{
+    overwrite(100, 0);
+}
+
+static void remove_file(void)
+{
+    OK(path_remove(on(WRITER), "file", false));
+}
+
+static void check_restarts(void)
+{
+    OK(begin_case());
+    restart_around(replace_data, RESTART_PATIENCE / 2);
+    end_case(true);
+    OK(begin_case());
+    restart_around(remove_file, RESTART_PATIENCE / 2);
+    end_case(false);
+    OK(begin_case());
+    restart_around(remove_file, 2 * RESTART_PATIENCE);
+    EXPECT_ERROR(inode_read(on(WRITER), loan.file->id, &(struct inode){0}), E_GONE);
+    loan_free(&loan);
+}
+
 static err_t save_block(void *copy, uint64_t offset)
 {
     return loan_read(&loan, offset, (uint8_t *)copy + offset, CHUNK_BYTES);
@@ -112,6 +156,7 @@ static void check_yield(void)
         pause_for(SECOND);
     }
     EXPECT(stored_chunks() < before + 30);
+    restart_around(NULL, 0);
     OK(save_block(copy, 2 * CHUNK_BYTES));
     EXPECT(slices_equal(SLICE_OF(copy), pattern(lent_seed, BYTES)));
     EXPECT_ERROR(save_block(copy, 0), E_GONE);
@@ -131,7 +176,8 @@ void scenario_loans(void)
     check_snapshot();
     pause_for(10 * PATIENCE); /* until its chunks are gone */
     OK(begin_case());
-    OK(path_remove(on(WRITER), "file", false));
+    remove_file();
     end_case(false);
+    check_restarts();
     expect_no_garbage(on(WRITER), 1);
 }

@@ -43,7 +43,7 @@ def test_a_mapping_exceeds_memory_and_gives_way_to_programs(small):
     run(small, "paged_file store /data/f 136")
     run(small, "paged_file scan /data/f 136")
     run(small, "paged_file crowd /data/f 48")
-    change = "dd if=/dev/zero of=/data/f bs=64k count=4 seek=2100 conv=notrunc && fs scrub"
+    change = "dd if=/dev/zero of=/data/f bs=64k count=4 seek=2100 conv=notrunc && fs scrub && service stop fs"
     run(small, f"env PRIVATE=1 paged_file keep /data/f 136 '{change}'")
 
 
@@ -52,6 +52,22 @@ def test_a_private_mapping_fills_on_demand_and_keeps_what_is_overwritten(small):
     run(small, "cp /data/made /data/f")
     assert kib_read_by(small, "env PRIVATE=1 paged_file peek /data/f 8") < 1024
     run(small, "env PRIVATE=1 paged_file keep /data/f 8 'echo gone >/data/f && fs scrub'")
+
+
+def test_a_private_mapping_outlasts_restarts_of_the_file_server(small):
+    restart = "service stop fs; until ls /data; do sleep 0.1; done"
+    run(small, "paged_file store /data/made 16")
+    for command in ("service stop fs", f"rm /data/f; {restart}; fs scrub",
+                    f"{restart}; echo gone >/data/f && fs scrub && {restart}"):
+        run(small, f"cp /data/made /data/f && env PRIVATE=1 paged_file keep /data/f 16 '{command}'")
+
+
+def test_a_fault_that_the_file_server_has_taken_goes_to_its_successor(small):
+    run(small, "paged_file store /data/made 8 && cp /data/made /data/f")
+    for disk in small.qmp(1, "query-block"):  # the scan then waits for a page nearly all the time
+        small.qmp(1, "block_set_io_throttle", id=disk["qdev"], bps=0, bps_rd=2 << 20, bps_wr=0,
+                  iops=0, iops_rd=0, iops_wr=0)
+    run(small, "env PRIVATE=1 paged_file keep /data/f 8 '(sleep 1; service stop fs) &'")
 
 
 def test_a_file_of_an_image_fills_on_demand_and_exceeds_memory(small, tmp_path):

@@ -82,6 +82,7 @@ struct fs {
     struct {
         struct file *open;
         struct loan *loans;
+        uint64_t awaited_until[SUSPECT_SLOTS]; /* by node, for loans_broadcast; 0: it has answered */
         size_t buffered_bytes;
         struct event dirtied;
     } files;

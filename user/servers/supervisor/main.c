@@ -24,7 +24,7 @@ const char *configuration_get(const char *key)
 
 /* ---- the supervisor service ---- */
 
-static struct instance *caller_of(const struct request *r)
+struct instance *caller_of(const struct request *r)
 {
     return r->badge >= 1 && r->badge <= supervisor.instance_count ? &supervisor.instances[r->badge - 1] : NULL;
 }
@@ -185,7 +185,11 @@ const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .find = handle_find,
                                                       .find_for = handle_find_for,
                                                       .driver = handle_driver,
-                                                      .device = handle_device};
+                                                      .device = handle_device,
+                                                      .lasting_budget = lasting_budget,
+                                                      .keep = lasting_keep,
+                                                      .kept = lasting_kept,
+                                                      .forget = lasting_forget};
 
 /* ---- the loop ---- */
 

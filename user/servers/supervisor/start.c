@@ -165,7 +165,7 @@ static err_t load_program(uint32_t index, struct loaded *loaded_out, const char 
     return err;
 }
 
-static uint64_t memory_limit(const struct manifest *m)
+uint64_t memory_limit(const struct manifest *m)
 {
     struct budget_info root = {0};
     if (!m->memory_percent)

@@ -38,6 +38,7 @@ struct instance {
     uint32_t device; /* its number at SYSTEM_DEVICE, or NO_DEVICE */
     enum instance_state state;
     handle_t budget, process;
+    handle_t lasting_budget; /* HANDLE_NONE until it asks */
     uint64_t started_ns, restart_ns, backoff_ms;
     uint32_t restarts;
     char last_end[80];
@@ -72,6 +73,15 @@ extern const struct supervisor_server supervisor_handlers;
 /* Value of a key of the node's configuration; NULL: not given. */
 const char *configuration_get(const char *key);
 
+struct instance *caller_of(const struct request *r); /* or NULL */
+
+/* lasting.c */
+err_t lasting_budget(struct request *r, const struct supervisor_lasting_budget_in *in,
+                     struct supervisor_lasting_budget_out *out);
+err_t lasting_keep(struct request *r, const struct supervisor_keep_in *in, struct supervisor_keep_out *out);
+err_t lasting_kept(struct request *r, const struct supervisor_kept_in *in, struct supervisor_kept_out *out);
+err_t lasting_forget(struct request *r, const struct supervisor_forget_in *in, struct supervisor_forget_out *out);
+
 /* setup.c */
 void setup_kernel_policy(void);
 void setup_warn_about_configuration(void);
@@ -90,6 +100,7 @@ bool driver_is_peer(const struct manifest *m, const char *name);
 /* start.c: starts the instance if what it needs is there; else it stays INSTANCE_WAITING. */
 void instance_try_start(uint32_t index);
 void instances_try_start(void);
+uint64_t memory_limit(const struct manifest *m);
 /* Its process has ended. */
 void instance_ended(uint32_t index);
 /* Starts again what has backed off for long enough, and sets the timer for the rest. */

@@ -141,13 +141,74 @@ void loan_free(struct loan *loan)
     array_free(&loan->detached);
 }
 
+/* The inode's payload follows, and then the bits of the detached blocks. */
+struct saved_loan {
+    uint64_t inode, version, payload_bytes;
+    uint32_t snapshot, has_ended;
+};
+
+void loan_save(const struct loan *loan, struct array *saved)
+{
+    const struct value *v = loan->state.inode.value;
+    const struct saved_loan head = {v->id, v->history.version, v->payload.bytes, v->snapshot, !loan->file};
+    array_add(saved, SLICE_OF(head));
+    array_add(saved, v->payload);
+    array_add(saved, array_slice(&loan->detached));
+}
+
+/* It has version 0, so an open file replaces it with any value that was read. */
+static struct inode saved_inode(const struct saved_loan *head, struct slice rest)
+{
+    struct inode inode;
+    struct value *value = value_of_bytes((struct slice){rest.at, head->payload_bytes});
+    value->id = head->inode;
+    value->snapshot = head->snapshot;
+    const err_t err = inode_decode(value, &inode);
+    ASSERT(!err);
+    return inode;
+}
+
+void loan_resume(struct fs *fs, struct slice saved, struct loan *loan)
+{
+    struct saved_loan head;
+    const struct slice rest = slice_from(saved, sizeof head);
+    const bool has_head = slice_get(saved, &head, sizeof head);
+    ASSERT(has_head && head.payload_bytes <= rest.bytes);
+    *loan = (struct loan){.state = {.fs = fs, .inode = saved_inode(&head, rest)}};
+    loan->state.inode.value->history.version = head.version;
+    array_add(&loan->detached, slice_from(rest, head.payload_bytes));
+    if (head.has_ended)
+        return;
+    const struct inode stale = saved_inode(&head, rest);
+    loan->file = file_acquire(fs, &stale);
+    value_drop(stale.value);
+    loan->next = fs->files.loans;
+    fs->files.loans = loan;
+}
+
+err_t loans_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
+{
+    uint64_t awaited_until[SUSPECT_SLOTS] = {0};
+    bool is_awaited = false;
+    TRY(rpc_broadcast(fs, header, body, calls));
+    EACH (const struct call, call, *calls) {
+        const uint32_t slot = call->node % SUSPECT_SLOTS;
+        const uint64_t known = fs->files.awaited_until[slot];
+        if (call->err)
+            awaited_until[slot] = known ? known : host_now() + RESTART_PATIENCE;
+        is_awaited |= host_now() < awaited_until[slot];
+    }
+    memcpy(fs->files.awaited_until, awaited_until, sizeof awaited_until);
+    return is_awaited && fs_has_level(fs, LEVEL_LOANS) ? E_AGAIN : E_OK;
+}
+
 void loans_recall(struct fs *fs, struct slice recalls, struct array *lent)
 {
     if (!recalls.bytes || !fs_has_level(fs, LEVEL_LOANS))
         return;
     struct array calls = {0};
     struct buffer *body = buffer_join(recalls, NO_BYTES);
-    bool is_complete = rpc_broadcast(fs, (struct rpc_header){.op = RPC_RECALL_LOANS}, body, &calls) == E_OK;
+    bool is_complete = loans_broadcast(fs, (struct rpc_header){.op = RPC_RECALL_LOANS}, body, &calls) == E_OK;
     EACH (const struct call, call, calls) {
         array_add(lent, buffer_slice(call->reply));
     }

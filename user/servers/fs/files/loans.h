@@ -6,10 +6,13 @@
  * recalls the loans of older states on all reachable nodes. The chunks stay until those have ended.
  *   - The holder of a recalled loan saves all blocks and ends it, or saves the changed ones and moves it to the
  *     newest state. A block that it was told to save is *detached*, and is never read again.
+ *   - A restarted server resumes its loans before it answers anybody. The others wait RESTART_PATIENCE for that.
  *   - Chunks never change, so a read without a loan gives the same bytes or fails. */
 #pragma once
 
 #include "files/file.h"
+
+#define RESTART_PATIENCE (60 * SECOND)
 
 struct loan {
     struct loan *next;
@@ -39,6 +42,12 @@ bool loan_is_recalled(const struct loan *loan);
 err_t loan_yield(struct loan *loan, const struct loan_holder *holder);
 void loan_end(struct loan *loan);
 void loan_free(struct loan *loan);
+/* For a successor on this node, in the same boot. Neither blocks. */
+void loan_save(const struct loan *loan, struct array *saved);
+void loan_resume(struct fs *fs, struct slice saved, struct loan *loan);
+
+/* As rpc_broadcast, before something is deleted that a loan may keep. E_AGAIN: a server may be restarting. */
+err_t loans_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls);
 
 /* Adds the recalls whose chunks must stay to `lent`. Blocks. */
 void loans_recall(struct fs *fs, struct slice recalls, struct array *lent);

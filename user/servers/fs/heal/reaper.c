@@ -160,7 +160,7 @@ void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open)
 {
     struct array calls = {0};
     struct buffer *body = buffer_join(inodes, NO_BYTES);
-    if (inodes.bytes && rpc_broadcast(fs, (struct rpc_header){.op = RPC_IS_OPEN}, body, &calls) != E_OK)
+    if (inodes.bytes && loans_broadcast(fs, (struct rpc_header){.op = RPC_IS_OPEN}, body, &calls) != E_OK)
         array_add(open, inodes);
     EACH (const struct call, call, calls) {
         array_add(open, buffer_slice(call->reply));

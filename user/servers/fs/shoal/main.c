@@ -1,6 +1,7 @@
 /* Starts the file server and its pool of workers, which grows while all of them are busy. */
 #include "shoal/channel.h"
 #include "shoal/name_space.h"
+#include "shoal/pager.h"
 
 #include <malloc.h>
 #include <os/capture.h>
@@ -165,6 +166,7 @@ int main(void)
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* chunk buffers come and go constantly */
     channel_choose_cipher();
     tasks_lock();
+    private_maps_resume();
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &fs_endpoint) || os_publish("fs", fs_endpoint) ||
         os_publish_for_users("fs", fs_endpoint) || task_start(join_task, NULL))
         os_panic("fs: cannot start");

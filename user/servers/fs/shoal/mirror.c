@@ -27,11 +27,11 @@
 struct mirror {
     handle_t memory; /* HANDLE_NONE: there is no such mirror */
     handle_t twin;
-    uint64_t serial;    /* of the shared mirror's Memory */
-    bool has_stores;    /* it was mapped writable */
-    uint64_t low, high; /* the range that was asked for, in whole pages */
-    uint64_t bytes;     /* of the Memory: up to the end of the file, or a snapshot's `high` */
-    uint32_t seen;      /* unseen_changes() when it was last loaded */
+    struct hash_link link; /* of the shared mirror; its hash is the serial of the Memory */
+    bool has_stores;       /* it was mapped writable */
+    uint64_t low, high;    /* the range that was asked for, in whole pages */
+    uint64_t bytes;        /* of the Memory: up to the end of the file, or a snapshot's `high` */
+    uint32_t seen;         /* unseen_changes() when it was last loaded */
 };
 
 struct mirrors {
@@ -59,6 +59,7 @@ static const uint8_t zeros[PAGE_BYTES];
 /* Snapshots and twins may not use the node's reserve. Shared mirrors may, so that a full node can still read them. */
 static handle_t budget, copies_budget;
 static struct mirrors *all;
+static struct hash_table by_serial;
 static uint32_t mapped_files;
 static bool tending;
 
@@ -91,6 +92,8 @@ static bool is_in_use(const struct mirror *m)
 
 static void forget(struct mirror *m)
 {
+    if (m->link.hash)
+        hash_remove(&by_serial, &m->link);
     if (m->memory)
         os_handle_close(m->memory);
     if (m->twin)
@@ -552,7 +555,7 @@ static err_t serve_fault(struct file *file, const struct page_fault *fault)
 {
     mutex_lock(&file->mutex);
     struct mirrors *ms = file->mirrors;
-    const err_t err = ms && ms->shared.serial == fault->memory ? try_fault(ms, fault) : E_GONE;
+    const err_t err = ms && ms->shared.link.hash == fault->memory ? try_fault(ms, fault) : E_GONE;
     if (err == E_NO_MEMORY) {
         drop_unused_snapshots();
         (void)clean(ms);
@@ -562,13 +565,11 @@ static err_t serve_fault(struct file *file, const struct page_fault *fault)
 }
 
 /* Without memory, it waits until other files have been cleaned too. */
-err_t mirror_fault(const struct page_fault *fault)
+static err_t mirror_fault(const struct page_fault *fault)
 {
-    const struct mirrors *ms = all;
-    while (ms && ms->shared.serial != fault->memory)
-        ms = ms->next;
+    const struct mirrors *ms = HASH_ITEM(hash_find(&by_serial, fault->memory), struct mirrors, shared.link);
     if (!ms)
-        return private_map_fault(fault);
+        return E_GONE;
     struct file *file = ms->file;
     file->refs++;
     err_t err = serve_fault(file, fault);
@@ -593,12 +594,13 @@ static err_t make_snapshot(struct file *file, struct mirror *m, uint64_t low, ui
 
 static err_t make_shared(struct mirror *m)
 {
+    static struct pager pager = {.serve = mirror_fault};
     struct handle_info info;
-    TRY(pager_start(budget));
+    TRY(pager_start(&pager, budget));
     TRY(os_cache_create(budget, PAGE_BYTES, MEMORY_FILE, &m->memory));
     TRY(os_cache_create(copies_budget, PAGE_BYTES, MEMORY_FILE, &m->twin));
     TRY(os_handle_info(m->memory, &info));
-    m->serial = info.serial;
+    hash_add(&by_serial, &m->link, info.serial);
     m->bytes = PAGE_BYTES;
     return E_OK;
 }
@@ -621,7 +623,7 @@ static err_t prepare_shared(struct mirrors *ms, uint64_t low, uint64_t high, boo
     struct mirror *m = &ms->shared;
     const bool is_used = is_in_use(m);
     const err_t err = m->memory ? refresh(ms->file) : make_shared(m);
-    if (!m->serial)
+    if (!m->link.hash)
         forget(m);
     TRY(err);
     TRY(catch_up(ms->file, m));
@@ -650,7 +652,7 @@ static err_t prepare(struct file *file, const struct file_memory_in *in, bool wr
         return give(&ms->shared, file_size(file, &file->inode), READER_RIGHTS | (writable ? RIGHT_WRITE : 0), out);
     }
     TRY(write_back(file));
-    const err_t err = private_map(file, budget, low, high, out);
+    const err_t err = private_map(file, low, high, out);
     if (err != E_NOT_SUPPORTED)
         return err;
     TRY(prepare_snapshot(ms, low, high));
@@ -712,7 +714,7 @@ void mirror_describe(const struct file *file, struct data_file *saved)
     const struct mirror *m = file->mirrors ? &file->mirrors->shared : NULL;
     if (!m || !m->memory)
         return;
-    saved->memory = m->serial;
+    saved->memory = m->link.hash;
     saved->mapped_low = m->low;
     saved->mapped_high = m->high;
     saved->has_stores = m->has_stores;

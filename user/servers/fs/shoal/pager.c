@@ -3,28 +3,27 @@
 
 #define PAGERS_MAX 32u
 
-static handle_t payer;
-static uint32_t pagers, busy_pagers;
-
-static void pager_task(void *unused)
+/* The first makes the kernel repeat the faults that an earlier server has left unanswered. */
+static void pager_task(void *pager)
 {
-    struct page_fault fault = {0};
+    struct pager *p = pager;
+    struct page_fault fault = {.id = p->tasks == 1 ? ALL_FAULTS : 0};
     for (bool has_failed = false;;) {
-        const err_t err = UNLOCKED(os_next_fault(payer, &fault, has_failed));
+        const err_t err = UNLOCKED(os_next_fault(p->budget, &fault, has_failed));
         ASSERT(!err);
-        if (++busy_pagers == pagers && pagers < PAGERS_MAX && task_start(pager_task, NULL) == E_OK)
-            pagers++;
-        has_failed = mirror_fault(&fault) != E_OK;
-        busy_pagers--;
+        if (++p->busy_tasks == p->tasks && p->tasks < PAGERS_MAX && task_start(pager_task, p) == E_OK)
+            p->tasks++;
+        has_failed = p->serve(&fault) != E_OK;
+        p->busy_tasks--;
     }
 }
 
-err_t pager_start(handle_t budget)
+err_t pager_start(struct pager *pager, handle_t budget)
 {
-    if (pagers)
+    if (pager->tasks)
         return E_OK;
-    payer = budget;
-    TRY(task_start(pager_task, NULL));
-    pagers = 1;
+    pager->budget = budget;
+    TRY(task_start(pager_task, pager));
+    pager->tasks = 1;
     return E_OK;
 }

@@ -12,10 +12,16 @@ static inline err_t cache_supply(handle_t cache, uint64_t offset, struct slice d
     return os_cache_supply(cache, offset, data.at, data.bytes, pins);
 }
 
-/* From now on, mirror_fault gets the faults in that Budget's caches. Further calls do nothing. */
-err_t pager_start(handle_t budget);
-err_t mirror_fault(const struct page_fault *fault); /* blocks */
+struct pager {
+    err_t (*serve)(const struct page_fault *fault); /* blocks */
+    handle_t budget;
+    uint32_t tasks, busy_tasks;
+};
 
-/* private_maps.c. Both block. The caller of the first holds file->mutex; E_NOT_SUPPORTED: load that range at once. */
-err_t private_map(struct file *file, handle_t budget, uint64_t low, uint64_t high, struct file_memory_out *out);
-err_t private_map_fault(const struct page_fault *fault);
+/* From now on, it serves the faults in that Budget's caches. Further calls do nothing. */
+err_t pager_start(struct pager *pager, handle_t budget);
+
+/* private_maps.c */
+void private_maps_resume(void); /* before the server answers anybody */
+/* Blocks. The caller holds file->mutex. E_NOT_SUPPORTED: load that range at once. */
+err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out);

@@ -26,14 +26,6 @@ struct hash_table watched_inodes;
 static uint64_t name_bytes;
 static bool has_task;
 
-static void insert(struct hash_table *t, struct hash_link *link, uint64_t hash)
-{
-    const size_t larger = 2 * t->bucket_count + 7;
-    if (t->count >= t->bucket_count)
-        release(hash_resize(t, allocate(larger * sizeof(struct hash_link *)), larger));
-    hash_insert(t, link, hash);
-}
-
 static struct watched *next_watched(const struct watched *w)
 {
     return HASH_ITEM(hash_after(&watched_inodes, w ? &w->link : NULL), struct watched, link);
@@ -93,7 +85,7 @@ static struct name *name_in(struct watched *w, struct slice text)
     struct name *n = allocate(sizeof *n + text.bytes + 1);
     memcpy(n->text, text.at, text.bytes);
     name_bytes += sizeof *n + text.bytes;
-    insert(&w->names, &n->link, hash);
+    hash_add(&w->names, &n->link, hash);
     return n;
 }
 
@@ -249,7 +241,7 @@ static struct watched *enter(uint64_t inode)
     struct watched *w = watched_find(inode);
     if (!w) {
         w = allocate(sizeof *w);
-        insert(&watched_inodes, &w->link, inode);
+        hash_add(&watched_inodes, &w->link, inode);
     }
     the_fs.observer = &observer;
     return w;
