@@ -78,3 +78,26 @@ void scenario_power_cuts(void)
     EXPECT(on(1)->ring->epoch == 1); /* it was never in doubt */
     expect_no_garbage(on(1), 0);
 }
+
+/* The disk is blank each time, and the power fails during each flush of its formatting. */
+void scenario_cut_formatting(void)
+{
+    enum { FLUSHES = 5, TRIES = 60 };
+    start_cluster(1, 8 << 20, false);
+    power_off(1);
+    for (uint32_t round = 0; round < FLUSHES * TRIES; round++) {
+        blank_disk(1);
+        world.nodes[1].disk.flushes_until_cut = 1 + round % FLUSHES;
+        power_on(1);
+        replica_start(on(1)->bays);
+        pause_for(SECOND);
+        if (on(1))
+            power_off(1);
+        power_on(1);
+        replica_start(on(1)->bays);
+        pause_for(SECOND);
+        const struct store *store = on(1)->bays[0].replica.store;
+        EXPECT(store->format && !store->state.doubt_count);
+        power_off(1);
+    }
+}

@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 #define NOT_CORRECT    129 /* as tools/check/mutants.py expects */
-#define CYCLE          100u
+#define CYCLE          150u
+#define DIRECTED_MAX   75u /* the first seeds of a cycle; rules.mk runs more than these */
 #define SNAPSHOT_SEEDS 20u /* of each cycle */
 #define BACKUP_SEEDS   5u
 
@@ -33,7 +34,7 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"departure", scenario_departure},
                                            {"crowded departure", scenario_crowded_departure},
                                            {"names", scenario_names},
-                                           {"bad sectors", scenario_bad_sectors},
+                                           {"bad-sectors", scenario_bad_sectors},
                                            {"read errors", scenario_read_errors},
                                            {"forgetting", scenario_forgetting},
                                            {"lost pages", scenario_lost_pages},
@@ -80,11 +81,13 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"disk faults", scenario_disk_faults},
                                            {"deep queue", scenario_deep_queue},
                                            {"large transfers", scenario_large_transfers},
+                                           {"cut formatting", scenario_cut_formatting},
                                            {"read leases", scenario_read_leases},
                                            {"loans", scenario_loans},
                                            {"scratch", scenario_scratch},
                                            {"scratch and repair", scenario_scratch_and_repair},
                                            {"scratch disks", scenario_scratch_disks}};
+_Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

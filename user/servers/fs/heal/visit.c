@@ -9,13 +9,12 @@
 #define WORKERS_MIN      3u
 #define WORKERS_MAX      31u
 #define BYTES_PER_WORKER (16u << 20) /* of the bay's memory */
-#define SHARED_FROM      8u          /* registers in a batch */
 
 /* The tasks that help the sweep's own. */
 struct crew {
     struct sweep *sweep;
     struct slice left; /* struct listed */
-    uint32_t busy;
+    uint32_t workers, busy;
     struct event work, done;
 };
 
@@ -127,12 +126,11 @@ static void worker_task(struct bay *bay)
 static void share_registers(struct sweep *s, struct slice listed)
 {
     struct crew *crew = s->bay->sweep.crew;
-    if (!crew) {
+    const uint64_t most = min64(max64(bay_memory_bytes(s->bay) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX);
+    if (!crew)
         crew = s->bay->sweep.crew = allocate(sizeof *crew);
-        for (uint64_t i = min64(max64(bay_memory_bytes(s->bay) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX); i > 0;
-             i--)
-            bay_spawn(s->bay, worker_task);
-    }
+    for (; crew->workers < min64(most, listed.bytes / sizeof(struct listed) - 1); crew->workers++)
+        bay_spawn(s->bay, worker_task);
     crew->sweep = s;
     crew->left = listed;
     host_wake(&crew->work);
@@ -145,7 +143,7 @@ void visit(struct sweep *s, enum table table, struct slice listed)
 {
     if (table == TABLE_CHUNKS)
         copies_repair(s, listed);
-    else if (s->is_audit || listed.bytes < SHARED_FROM * sizeof(struct listed))
+    else if (s->is_audit || listed.bytes <= sizeof(struct listed))
         visit_registers(s, &listed);
     else
         share_registers(s, listed);

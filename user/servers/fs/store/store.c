@@ -37,7 +37,7 @@ static err_t create(struct store *s)
     if (!s->in_memory && s->bytes < DISK_BYTES_MIN)
         return E_RANGE;
     TRY(write_durably(s, SUPERBLOCKS, SLICE_OF(formatting)));
-    TRY(write_durably(s, 0, SLICE_OF(zeros)));
+    TRY(medium_write(s, 0, SLICE_OF(zeros)) ? E_IO : E_OK);
     s->id = host_random() | 1;
     s->state = (struct store_state){0};
     s->durable_stamp = 0;

@@ -80,8 +80,9 @@ void changes_merge(struct store *s)
     drop_changes(s->v2);
 }
 
-/* A superblock that cannot be written does not stop the store. If the others are then lost, the mark shows it. */
-void checkpoint(struct store *s)
+/* A superblock that cannot be written does not stop the store. If the others are then lost, the mark shows it.
+ * No mount uses a half-formatted partition (store.c), so formatting needs only the last flush. */
+static void write_checkpoint(struct store *s, bool is_formatting)
 {
     struct format2 *v2 = s->v2;
     uint32_t written = 0;
@@ -89,7 +90,8 @@ void checkpoint(struct store *s)
     blocks_free_released(v2);
     v2->super.checkpoint++;
     bitmap_save(s);
-    medium_flush(s);
+    if (!is_formatting)
+        medium_flush(s);
     v2->super.salt = host_random();
     v2->super.state = s->state;
     superblock_seal(s, &v2->super.common, v2->super.common.version, sizeof v2->super);
@@ -97,10 +99,16 @@ void checkpoint(struct store *s)
         if (copy && v2->super.third_superblock)
             written += medium_write(s, v2->super.third_superblock, SLICE_OF(v2->super)) == E_OK;
         written += medium_write(s, copy, SLICE_OF(v2->super)) == E_OK;
-        medium_flush(s);
+        if (!is_formatting || copy == SUPERBLOCKS - 1)
+            medium_flush(s);
     }
     s->failed |= !written;
     v2->log_used = v2->log_groups = 0;
+}
+
+void checkpoint(struct store *s)
+{
+    write_checkpoint(s, false);
 }
 
 /* Storing a record again, or removing one that is not there, replaces all pages on its path. A lost page is thereby
@@ -147,7 +155,7 @@ err_t format2_create(struct store *s)
     TRY(format2_open(s, &super));
     s->format = &format2;
     bitmap_reset(s->v2);
-    checkpoint(s);
+    write_checkpoint(s, true);
     return s->failed ? E_IO : E_OK;
 }
 
