@@ -2,6 +2,8 @@
 #include "accounts/quota.h"
 #include "sim.h"
 
+#include <unistd.h>
+
 #define ALICE  OWNER_ACCOUNT_FIRST
 #define BOB    (OWNER_ACCOUNT_FIRST + 1)
 #define AS(id) (&(const struct caller){.user = (id)})
@@ -239,6 +241,22 @@ static uint64_t cost_of_writes(const char *directory)
     return world.messages + world.transfers + world.flushes - before;
 }
 
+/* A larger index costs more transfers, so both measures start from the same world. */
+static uint64_t cost_in_a_copy(const char *directory)
+{
+    int ends[2];
+    uint64_t cost = 0;
+    EXPECT(pipe(ends) == 0);
+    if (fork() == 0) {
+        cost = cost_of_writes(directory);
+        _exit(write(ends[1], &cost, sizeof cost) != sizeof cost);
+    }
+    close(ends[1]);
+    EXPECT(read(ends[0], &cost, sizeof cost) == sizeof cost);
+    close(ends[0]);
+    return cost;
+}
+
 void scenario_quota_cost(void)
 {
     world.keeps_order = true;
@@ -246,10 +264,10 @@ void scenario_quota_cost(void)
     start_cluster(3, 64 * MIB, false);
     OK(volume_open(on(1)));
     await_health(on(1));
-    const uint64_t without = cost_of_writes("a/");
+    const uint64_t without = cost_in_a_copy("a/");
     alices_limits[QUOTA_BYTES] = 50 * MIB;
     await_health(on(1));
-    const uint64_t with = cost_of_writes("b/");
+    const uint64_t with = cost_of_writes("a/");
     host_log(on(1), "writes cost %lu with a quota, and %lu without", with, without);
     EXPECT(100 * with <= 102 * without);
 }

@@ -179,6 +179,8 @@ static void expect_few_bytes_before_a_flush(struct disk *disk)
         struct buffer *chunk =
             chunk_make((struct chunk_header){.id = put.object, .inode = ROOT_INODE}, pattern(i, CHUNK_BYTES));
         OK(replica_call(on(1), put, buffer_slice(chunk), NULL));
+        if (!i) /* its write is still being gathered */
+            OK(sweep_ask(&s, RPC_VERIFY, put.object, NO_BYTES, NULL));
         buffer_drop(chunk);
     }
     EXPECT(disk->most_bytes_in_flight >= 3 * MIB && disk->most_bytes_in_flight <= 5 * MIB);

@@ -24,12 +24,14 @@ $(FS_SIM): | $(FS_FIXTURES)
 $(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 	@mkdir -p $(@D)
 	@xz -dc $< >$@
-FS_KEPT_SEEDS := 567 2258 2741 3254 3713 4413 4713
-SIM_TESTS += $(FS_KEPT_SEEDS:%=$(FS_SIM),--seed,%) $(foreach seed,36 92,$(FS_SIM),--scenario,backup,--seed,$(seed))
-SIM_TESTS += $(FS_SIM),--seeds,63 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
+# A kept seed names its scenario, since a new scenario changes what a bare seed selects.
+fs_kept_seeds = $(foreach seed,$(2),$(FS_SIM),--scenario,$(1),--seed,$(seed))
+SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seeds,bad-sectors,3713 4413 4713) \
+  $(call fs_kept_seeds,backup,36 92)
+SIM_TESTS += $(FS_SIM),--seeds,85 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
 SIM_TESTS += $(FS_SANITIZED),--seeds,4
-LONG_TESTS_simulators += $(FS_SIM),--seed,64,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
+LONG_TESTS_simulators += $(FS_SIM),--seed,86,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
 .PHONY: sim-fs sim-fs-sanitized mutants-fs
 sim-fs: $(FS_SIM)
@@ -39,4 +41,4 @@ sim-fs-sanitized: $(FS_SANITIZED)
 mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
 	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
-	  --copy user/lib/vfs --copy user/lib/layout --patches tests/sim/fs/mutants --seeds 200
+	  --copy user/lib/vfs --copy user/lib/layout --patches tests/sim/fs/mutants --seeds 300
