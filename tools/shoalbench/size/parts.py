@@ -245,7 +245,7 @@ def repair(bench: Bench) -> list[Row]:
     assert bench.file_written
     restart(bench.data, 3, blank_disk=True)
     disk = bench.data.disk(3)
-    bench.data.run(1, f"size-file write /data/larger {FURTHER_MIB}")
+    bench.data.cost(1, f"size-file write /data/larger {FURTHER_MIB}")
     await_health(bench.data)
     restart(bench.data, 3, blank_disk=True)
     larger = bench.data.disk(3)
