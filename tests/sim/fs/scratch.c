@@ -120,14 +120,17 @@ void scenario_scratch(void)
     EXPECT(borrow(256) == 256);
     while (reserve_check(on(1)) == E_OK) /* as an account */
         OK(write_more(1));
-    EXPECT(!count_lost() && free_bytes() < 18 * MIB);
+    EXPECT(!count_lost() && free_bytes() > 17 * MIB && free_bytes() < 18 * MIB);
     while (free_bytes() > 16 * MIB + MIB / 2)
         OK(write_more(1));
     for (uint32_t i = 0; i < 30; i++, reaper_flush(on(1)))
         OK(write_file(on(1), name_of(i).text, OPEN_TRUNCATE, pattern(i, FILE_BYTES)));
     EXPECT(!count_lost());
     EXPECT_ERROR(write_more(100), E_FULL);
-    EXPECT(free_bytes() < MIB && count_lost() > 32 && rewrite_all() > 32);
+    for (uint32_t i = 0; write_file(on(1), name_of(1000 + i).text, 0, pattern(i, 2500)) != E_FULL; i++)
+        EXPECT(i < 1000);
+    EXPECT(status_of(on(1), &(struct fs_store_row){0}).free_bytes < MIB / 2);
+    EXPECT(!count_lost() && !rewrite_all());
     restart();
     for (uint64_t file = 0; file < files; file++)
         expect_file(on(1), name_of(file).text, pattern(file, FILE_BYTES));
@@ -166,6 +169,20 @@ void scenario_scratch_and_repair(void)
     EXPECT(count_lost() == count_in(1));
     await_stores(5);
     EXPECT(count_lost() == count_in(1));
+}
+
+/* /data grows after the slots were lent, so the repair needs them. */
+void scenario_scratch_yields(void)
+{
+    start_with_two_disks();
+    EXPECT(borrow(240) == 240);
+    OK(write_more(50));
+    EXPECT(!count_lost());
+    disk_in(1, 1)->broken = true;
+    await_stores(5);
+    EXPECT(count_lost() > count_in(1) && rewrite_all());
+    for (uint64_t file = 0; file < files; file++)
+        expect_file(on(1), name_of(file).text, pattern(file, FILE_BYTES));
 }
 
 void scenario_scratch_disks(void)

@@ -248,4 +248,5 @@ void scenario_erased_spare(void);
 void scenario_silent_sectors(void);
 void scenario_scratch(void);
 void scenario_scratch_and_repair(void);
+void scenario_scratch_yields(void);
 void scenario_scratch_disks(void);

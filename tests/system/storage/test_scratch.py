@@ -87,6 +87,8 @@ def test_full_scratch_space_leaves_room_for_data():
         start(sh, "full",
               script(f"! {FILL} of=f 2> /dev/null; echo ready; {waiting('full')}; cmp -n $(stat -c %s f) f /dev/zero"), "")
         sh(f"{FILL} of=/data/f count=32")
+        assert int(sh("df /data").splitlines()[1].split()[3]) < 8192
+        assert "No space left" in sh(f"! {FILL} of=/data/f 2>&1 && rm /data/f")
         assert finish(sh, "full") == "ready\n"
 
 

@@ -15,6 +15,8 @@
 /* As the `err` of RPC_PUT or RPC_VERIFY: it yields to other requests, and gets E_AGAIN if too many such wait. The chunk
  * is durable only after an answer to another request about it. Release 0.4 ignores this. */
 #define IN_BACKGROUND E_BUSY
+/* As the `err` of RPC_PUT: it is no repair, so it leaves scratch files alone. So does one with E_AGAIN. */
+#define AS_GROWTH E_FULL
 
 /* Each line: request body -> reply body. */
 enum rpc_op {
@@ -128,7 +130,7 @@ struct PACKED chunk_header {
     uint64_t index; /* among the file's chunks of this level */
 };
 
-enum report_trailer { TRAILER_RING = 0 /* that is on its disk */, TRAILER_DISK = 1 /* its name */ };
+enum report_trailer { TRAILER_RING = 0 /* that is on its disk */, TRAILER_DISK = 1 /* name, 0, lent bytes */ };
 
 #define REPORT_MORE_BAYS_SHIFT 16 /* from this bit on, the flags count the node's other bays */
 
@@ -141,7 +143,8 @@ enum report_flags {
     REPORT_RELEASING = 32, /* it is freeing the space of removed snapshots */
     REPORT_LEADING = 64,   /* its repair has yet to copy chunks that it leads */
     REPORT_DRAINED = 128,
-    REPORT_LOW_SPACE = 256 /* beside scratch files, it has only its reserve left */
+    REPORT_LOW_SPACE = 256, /* beside scratch files, it has only its reserve left */
+    REPORT_LENDS = 512      /* to scratch files; TRAILER_DISK tells how much */
 };
 
 struct report {

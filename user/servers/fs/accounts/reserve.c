@@ -1,6 +1,6 @@
 /* 1. A store that has only its reserve left warns each server that writes to it. It still takes the write.
  * 2. A server that was warned asks the stores before each write of an account, until all have room again.
- * 3. What is lent to scratch files counts as used, so that no account overwrites those of another.
+ * 3. What is lent to scratch files counts as used, so the reserve lies beside it.
  *
  * So the reserve costs no message while there is room, and a refusal loses no earlier write. Accounts take as much of
  * it as they had buffered or in flight when the warning came. */

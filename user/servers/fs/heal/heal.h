@@ -73,6 +73,7 @@ struct surveyed {
     bool has_siblings;    /* the node has more rows */
     bool is_replacement;  /* a member that its node does not report is lost */
     char disk[FS_DISK_NAME_BYTES];
+    uint64_t lent_bytes; /* to scratch files. The report counts them as free, which they are for a repair */
 };
 
 /* Fills `survey` with a struct surveyed for each node, or each of its bays. `newest_ring`, unless NULL, gets the newest

@@ -116,6 +116,9 @@ err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_
         return E_OK;
     }
     err = survey_take(fs, &survey, NULL);
+    EACH (struct surveyed, row, survey) {
+        row->report.row.free_bytes -= min64(row->report.row.free_bytes, row->lent_bytes);
+    }
     list_stores(fs->ring, &survey, disk_rows);
     *status = summarize(fs->ring, disk_rows);
     EACH (const struct surveyed, row, survey) { /* a node without a store may know of a repair that is due */

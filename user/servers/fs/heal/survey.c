@@ -27,7 +27,9 @@ static void take_report(struct fs *fs, const struct call *call, enum report_trai
         return;
     row->report.row.domain[sizeof row->report.row.domain - 1] = 0;
     if (kind == TRAILER_DISK) {
-        memcpy(row->disk, trailer.at, min64(trailer.bytes, sizeof row->disk - 1));
+        const size_t name_bytes = strnlen(trailer.at, trailer.bytes);
+        memcpy(row->disk, trailer.at, row->has_siblings ? min64(name_bytes, sizeof row->disk - 1) : 0);
+        (void)slice_get(slice_from(trailer, name_bytes + 1), &row->lent_bytes, sizeof row->lent_bytes);
         return;
     }
     ring_learn(fs, trailer, false);
@@ -86,7 +88,7 @@ err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring
         row.has_siblings = count > 1;
         for (uint32_t bay = 0; bay < count; bay++, row.report = (struct report){0}) {
             const struct question q = {.row = survey->bytes / sizeof row, .bay = bay};
-            if (row.has_siblings)
+            if (row.has_siblings || row.report.flags & REPORT_LENDS)
                 array_add(&questions, SLICE_OF(q));
             array_add(survey, SLICE_OF(row));
         }

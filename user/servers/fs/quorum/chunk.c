@@ -78,7 +78,7 @@ static void cache_promote(struct fs *fs, struct buffer *chunk, uint32_t slot)
 static void start_put(struct fanout *put, struct fs *fs, struct buffer *chunk, bool lingers)
 {
     fanout_begin(put, fs, RPC_PUT, id_of(chunk), chunk);
-    put->header.err = lingers ? E_AGAIN : E_OK;
+    put->header.err = lingers ? E_AGAIN : AS_GROWTH;
     fanout_send(put, fanout_all(put));
 }
 

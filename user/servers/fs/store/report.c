@@ -1,7 +1,7 @@
 /* What a store tells a survey about itself. */
 #include "accounts/reserve.h"
 #include "store/replica.h"
-#include "store/store.h"
+#include "store/scratch.h"
 
 static struct report identify(const struct store *s)
 {
@@ -17,7 +17,11 @@ static struct report identify(const struct store *s)
 static struct buffer *with_disk_name(const struct store *s, struct report report)
 {
     const char *name = host_disk_name(s->fs, s->bay->index);
-    return buffer_join(SLICE_OF(report), (struct slice){name, strlen(name)});
+    const uint64_t lent_bytes = scratch_lent_bytes(s);
+    struct buffer *trailer = buffer_join((struct slice){name, strlen(name) + 1}, SLICE_OF(lent_bytes));
+    struct buffer *reply = buffer_join(SLICE_OF(report), buffer_slice(trailer));
+    buffer_drop(trailer);
+    return reply;
 }
 
 struct buffer *report_stall(const struct store *s, enum report_trailer trailer)
@@ -56,6 +60,7 @@ struct buffer *report_make(struct store *s, bool is_corrupt, enum report_trailer
     add_activity(s, &report);
     report.flags |= (s->format ? REPORT_MOUNTED : 0) | (is_corrupt ? REPORT_CORRUPT : 0);
     report.flags |= s->format && reserve_is_reached(s) ? REPORT_LOW_SPACE : 0;
+    report.flags |= scratch_lent_bytes(s) ? REPORT_LENDS : 0;
     report.row.total_bytes = usage.total_bytes;
     report.row.free_bytes = usage.free_bytes;
     report.row.registers = usage.registers;

@@ -72,7 +72,11 @@ struct usage {
     uint64_t total_bytes, free_bytes, registers, chunks;
 };
 
-enum room { ROOM_ORDINARY, ROOM_RESERVE /* may use the space that is kept for deleting */ };
+enum room {
+    ROOM_ORDINARY,
+    ROOM_REPAIR, /* may use what is lent to scratch files */
+    ROOM_RESERVE /* and the space that is kept for deleting */
+};
 
 struct store;
 

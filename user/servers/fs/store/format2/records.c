@@ -107,7 +107,8 @@ bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
 
 static uint64_t kept_free(const struct format2 *v2, enum room room)
 {
-    return FLOOR_BLOCKS + (room == ROOM_RESERVE ? 0 : RESERVE_BLOCKS + v2->blocks / 256);
+    const uint64_t lent = room == ROOM_ORDINARY ? v2->lent.blocks : 0;
+    return FLOOR_BLOCKS + lent + (room == ROOM_RESERVE ? 0 : RESERVE_BLOCKS + v2->blocks / 256);
 }
 
 /* Near the limit only a checkpoint tells how much is free. */
@@ -224,7 +225,7 @@ static uint64_t record_count(const struct format2 *v2, enum table table)
 static struct usage usage(struct store *s)
 {
     const struct format2 *v2 = s->v2;
-    uint64_t kept = kept_free(v2, ROOM_ORDINARY), unused = v2->free_blocks + v2->released_blocks;
+    uint64_t kept = kept_free(v2, ROOM_REPAIR), unused = v2->free_blocks + v2->released_blocks;
     uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
                      bitmap_blocks(v2) - kept;
     int64_t free_bytes = ((int64_t)unused - (int64_t)kept) * BLOCK_BYTES - v2->growth_bytes;

@@ -2,8 +2,9 @@
  *
  * 1. A lent slot stays free in the bitmap, and nothing on the disk records it. A reboot returns all slots.
  * 2. Each mount asks the borrower for its slots, before it allocates a block.
- * 3. The allocator avoids lent slots until no other block is certain to be free. Then it takes them, so lending never
- *    makes a change of the store fail. A slot is lent only once until it is returned, even then.
+ * 3. A change with ROOM_ORDINARY must leave the lent blocks free. For others the allocator takes lent slots once no
+ * other block is certain to be free, so lending never makes a repair fail. Even then, a slot is lent once until it
+ * returns.
  * 4. The borrower writes to a slot only while all its blocks are free.
  *
  * Only the store's task calls these. */
