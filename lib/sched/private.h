@@ -258,7 +258,8 @@ static inline bool job_is_ready(const struct sched *s, const struct sched_job *j
 
 static inline bool same_reservation(const struct sched_spec *a, const struct sched_spec *b)
 {
-    return a->memory_bytes == b->memory_bytes && a->millicores == b->millicores && a->exclusive == b->exclusive;
+    return a->memory_bytes == b->memory_bytes && a->millicores == b->millicores && a->exclusive == b->exclusive &&
+           a->scratch_mib == b->scratch_mib;
 }
 
 /* For two specifications of one job: whether one demand serves both. */
@@ -276,7 +277,7 @@ static inline uint32_t job_width(const struct sched_job *job)
 /* timeline.c: the nodes as they will be if every task runs up to its time limit. */
 #define NEVER_MS UINT64_MAX
 struct timeline {
-    struct job_node_row *nodes;
+    struct sched_node *nodes;
     uint64_t now_ms;
     struct ending *endings; /* a heap */
     uint32_t count, capacity;
@@ -285,7 +286,7 @@ struct timeline {
 uint64_t latest_end(const struct sched_spec *spec, uint64_t start_ms);
 uint64_t task_latest_end(const struct sched *s, const struct sched_task *task);
 /* `nodes` gets a copy of the nodes. `spare`: the calls of timeline_start() to allow. False: out of memory. */
-bool timeline_begin(struct sched *s, struct timeline *t, struct job_node_row *nodes, uint32_t spare);
+bool timeline_begin(struct sched *s, struct timeline *t, struct sched_node *nodes, uint32_t spare);
 void timeline_end(struct sched *s, struct timeline *t);
 /* Advances until `count` tasks fit. False: they do not after the last known end. */
 bool timeline_await(struct timeline *t, const struct sched_demand *demand, uint32_t count);

@@ -205,7 +205,7 @@ void sched_summarize(const struct sched *s, const struct sched_job *job, struct 
 uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
                        struct job_fit_row rows[NODES_MAX])
 {
-    struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
+    struct sched_node *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
     struct sched_demand demand;
     uint32_t count = 0;
     struct sched_draft full;

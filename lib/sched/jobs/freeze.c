@@ -9,7 +9,7 @@
 
 static void set_flags(struct sched *s, struct sched_task *task, uint32_t flags)
 {
-    struct job_node_row *node = &s->nodes[task->row.node - 1];
+    struct sched_node *node = &s->nodes[task->row.node - 1];
     ASSERT(task->own && task_is_allocated(task));
     if (flags && !(task->row.flags & TASK_FROZEN))
         task->ran_ms += s->now_ms - task->placed_ms;
@@ -32,7 +32,7 @@ static bool has_cpus(const struct sched *s, const struct sched_task *task)
     for (const struct sched_task *other = s->on_node[task->row.node - 1]; other; other = other->next_on_node)
         if (is_resumed(other) && other != task && !(other->job == task->job && task->job->spec.mpi))
             millicores += task_spec(other)->millicores;
-    const struct job_node_row *node = &s->nodes[task->row.node - 1];
+    const struct sched_node *node = &s->nodes[task->row.node - 1];
     return node->millicores_reserved <= node->millicores + millicores;
 }
 

@@ -26,6 +26,7 @@ static struct sched_spec as_planned(const struct sched_spec *of_job, const struc
     spec.memory_bytes = of_task->memory_bytes;
     spec.millicores = of_task->millicores;
     spec.exclusive = of_task->exclusive;
+    spec.scratch_mib = of_task->scratch_mib;
     spec.grace_ms = of_task->grace_ms;
     spec.checkpoint_ms = of_task->checkpoint_ms;
     return spec;

@@ -302,10 +302,11 @@ static bool is_bound(const struct sched *s, const struct sched_task *task)
 {
     struct sched_demand demand;
     demand_of(s, &task->job->spec, task->job, &demand);
-    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
+    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
         enum sched_verdict verdict =
             node->node && node->node != task->row.node ? sched_fit(node, &demand) : SCHED_CONSTRAINT;
-        if (verdict == SCHED_FITS || verdict == SCHED_DOWN || (verdict > SCHED_AVOIDED && verdict != SCHED_PORT_TAKEN))
+        if (verdict == SCHED_FITS || verdict == SCHED_DOWN ||
+            (verdict > SCHED_AVOIDED && verdict != SCHED_PORT_TAKEN && verdict != SCHED_SMALL_SCRATCH))
             return false;
     }
     return true;

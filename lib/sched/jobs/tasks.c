@@ -143,7 +143,7 @@ static uint64_t backoff_ms(const struct sched_task *task)
 /* A task that had its node to itself and took most of it would not fit anywhere else either. */
 static bool was_crowded_out(const struct sched *s, const struct sched_task *task)
 {
-    const struct job_node_row *node = &s->nodes[task->row.node - 1];
+    const struct sched_node *node = &s->nodes[task->row.node - 1];
     bool too_large = !task->row.beside && node->tasks == 1 && task->usage.peak_bytes > node->memory_bytes / 2;
     return ran_out_of_node_memory(&task->row) && !too_large && task->evictions < EVICTIONS_MAX;
 }

@@ -48,7 +48,7 @@ static uint32_t target_of(const struct sched_task *task)
 static bool still_holds(const struct sched *s, const struct sched_task *task)
 {
     const struct sched_arrival *arrival = &task->move->arrival;
-    const struct job_node_row *node = &s->nodes[arrival->node - 1];
+    const struct sched_node *node = &s->nodes[arrival->node - 1];
     const uint32_t target = target_of(task);
     return is_to_move(task) && (!target || target == arrival->node) && node->up && !node->drained &&
            arrival->fence == s->fences[arrival->node - 1] && task->row.fence == s->fences[task->row.node - 1];

@@ -34,8 +34,7 @@ void backfill_note(struct sched *s, const struct sched_task *task)
 }
 
 /* Of the nodes on which the job gains by the end of the tasks without a limit, the one with the fewest tasks. */
-static uint32_t node_to_drain(const struct sched *s, const struct job_node_row *later,
-                              const struct sched_demand *demand)
+static uint32_t node_to_drain(const struct sched *s, const struct sched_node *later, const struct sched_demand *demand)
 {
     uint32_t best = 0;
     for (uint32_t n = 1; n <= NODES_MAX; n++)
@@ -45,7 +44,7 @@ static uint32_t node_to_drain(const struct sched *s, const struct job_node_row *
     return best;
 }
 
-static uint64_t drain_nodes(const struct sched *s, struct job_node_row *later, const struct sched_demand *demand,
+static uint64_t drain_nodes(const struct sched *s, struct sched_node *later, const struct sched_demand *demand,
                             uint32_t count)
 {
     uint64_t drained = 0;
@@ -57,7 +56,7 @@ static uint64_t drain_nodes(const struct sched *s, struct job_node_row *later, c
 }
 
 /* It first takes what is yet to be freed, so that as much as possible of what is free now stays available. */
-static uint64_t take_capacity(const struct sched *s, struct job_node_row *later, struct sched_demand *demand,
+static uint64_t take_capacity(const struct sched *s, struct sched_node *later, struct sched_demand *demand,
                               uint32_t count)
 {
     uint32_t free_now[NODES_MAX];
@@ -77,7 +76,7 @@ static uint64_t take_capacity(const struct sched *s, struct job_node_row *later,
     return taken;
 }
 
-static void keep(struct sched *s, struct sched_job *job, const struct job_node_row *later, uint64_t nodes,
+static void keep(struct sched *s, struct sched_job *job, const struct sched_node *later, uint64_t nodes,
                  uint64_t until_ms)
 {
     struct sched_reservations *r = &s->reservations;

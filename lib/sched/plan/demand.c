@@ -86,7 +86,7 @@ static uint16_t busy_minutes(const struct sched *s, const struct sched_spec *spe
 static void mark_use(const struct sched *s, const struct sched_job *job, struct sched_demand *demand, uint32_t node)
 {
     const struct sched_load *load = &s->loads[node - 1];
-    const struct job_node_row *row = &s->nodes[node - 1];
+    const struct sched_node *row = &s->nodes[node - 1];
     uint64_t capacity = load->memory_bytes ? load->memory_bytes : row->memory_bytes;
     if (demand->fills_gaps)
         demand->busy_minutes[node - 1] = busy_minutes(s, demand->spec, load);
@@ -126,11 +126,11 @@ static uint32_t extra_slots(const struct sched *s, const struct sched_spec *spec
 
 bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, uint64_t nodes)
 {
-    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
+    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
         if (!node->node || (nodes | demand->set_aside) & sched_node_bit(node->node))
             continue;
         enum sched_verdict verdict = sched_fit(node, demand);
-        if (verdict == SCHED_FITS || verdict > SCHED_DRAINED)
+        if (verdict == SCHED_FITS || (verdict > SCHED_DRAINED && verdict != SCHED_SMALL_SCRATCH))
             return true;
     }
     return false;

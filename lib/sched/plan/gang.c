@@ -30,9 +30,10 @@ bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refu
 {
     uint32_t fit = 0;
     for (uint32_t i = 0; i < NODES_MAX && spec->count <= GANG_MAX; i++) {
-        struct job_node_row node = s->nodes[i];
+        struct sched_node node = s->nodes[i];
         struct sched_demand demand = {.spec = spec, .has_ports = sched_item_next(spec, SCHED_PORT, NULL)};
         node.up = true;
+        node.scratch = (struct sched_scratch){.mib = UINT32_MAX}; /* the job waits for that */
         node.memory_reserved = node.drained = node.millicores_reserved = node.slots_used = 0;
         for (; node.node && fit < spec->count && sched_fit(&node, &demand) == SCHED_FITS; demand.own[i]++, fit++)
             sched_reserve(&node, spec);

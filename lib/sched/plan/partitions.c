@@ -19,8 +19,8 @@ const struct job_partition_row *partition_next(const struct sched *s, const char
 uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition)
 {
     uint64_t nodes = 0;
-    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++)
-        if (node->node && (!partition->require[0] || sched_labels_match(node, partition->require)))
+    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++)
+        if (node->node && (!partition->require[0] || sched_labels_match(&node->row, partition->require)))
             nodes |= sched_node_bit(node->node);
     return nodes;
 }

@@ -9,27 +9,34 @@ static uint64_t memory_of(const struct sched_spec *spec)
 }
 
 /* Every task reserves some memory, so one that reserves all of it is alone on its node. */
-static uint64_t memory_on(const struct job_node_row *node, const struct sched_spec *spec)
+static uint64_t memory_on(const struct sched_node *node, const struct sched_spec *spec)
 {
     return spec->exclusive ? node->memory_bytes : memory_of(spec);
 }
 
-static uint32_t millicores_on(const struct job_node_row *node, const struct sched_spec *spec)
+static uint32_t millicores_on(const struct sched_node *node, const struct sched_spec *spec)
 {
     return spec->exclusive ? node->millicores : spec->millicores;
 }
 
-static const char *unmet_constraint(const struct job_node_row *node, const struct sched_spec *spec)
+/* Without a disk, a task's files count in its memory. */
+static uint64_t scratch_mib_on(const struct sched_node *node, const struct sched_spec *spec)
+{
+    const bool exceeds_memory = spec->memory_bytes && spec->memory_bytes >> 20 < spec->scratch_mib;
+    return node->scratch.in_memory && exceeds_memory ? 0 : node->scratch.mib;
+}
+
+static const char *unmet_constraint(const struct sched_node *node, const struct sched_spec *spec)
 {
     SCHED_EACH_ITEM(constraint, spec, SCHED_REQUIRE)
     {
-        if (!sched_labels_match(node, constraint))
+        if (!sched_labels_match(&node->row, constraint))
             return constraint;
     }
     return NULL;
 }
 
-enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched_demand *demand)
+enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_demand *demand)
 {
     const struct sched_spec *spec = demand->spec;
     if ((!demand->is_unconstrained && unmet_constraint(node, spec)) ||
@@ -47,6 +54,8 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_OTHER_CPU;
     if (node->drained)
         return SCHED_DRAINED;
+    if (spec->scratch_mib && spec->scratch_mib > scratch_mib_on(node, spec))
+        return SCHED_SMALL_SCRATCH;
     if (spec->per_node && demand->own[node->node - 1] >= spec->per_node)
         return SCHED_PER_NODE;
     if (demand->avoided & sched_node_bit(node->node))
@@ -61,6 +70,8 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_NO_CPU;
     if (!spec->millicores && node->slots_used >= node->slots + demand->extra_slots[node->node - 1])
         return SCHED_NO_SLOT;
+    if (spec->scratch_mib && node->scratch_reserved_mib + spec->scratch_mib > node->scratch.mib)
+        return SCHED_NO_SCRATCH;
     if (demand->limited & sched_node_bit(node->node) && demand->own[node->node - 1] >= demand->most[node->node - 1])
         return SCHED_HELD;
     if (demand->set_aside & sched_node_bit(node->node))
@@ -75,7 +86,7 @@ static uint64_t lower(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *demand)
+uint32_t sched_room(const struct sched_node *node, const struct sched_demand *demand)
 {
     const struct sched_spec *spec = demand->spec;
     if (!node->node || sched_fit(node, demand) != SCHED_FITS)
@@ -88,6 +99,8 @@ uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *
         room = lower(room, (node->millicores - node->millicores_reserved) / spec->millicores);
     else
         room = lower(room, node->slots + demand->extra_slots[i] - node->slots_used);
+    if (spec->scratch_mib)
+        room = lower(room, (node->scratch.mib - node->scratch_reserved_mib) / spec->scratch_mib);
     if (spec->per_node)
         room = lower(room, spec->per_node - demand->own[i]);
     if (demand->limited & sched_node_bit(node->node))
@@ -95,7 +108,7 @@ uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *
     return (uint32_t)room;
 }
 
-uint32_t sched_total_room(const struct job_node_row *nodes, const struct sched_demand *demand)
+uint32_t sched_total_room(const struct sched_node *nodes, const struct sched_demand *demand)
 {
     uint32_t room = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++)
@@ -123,12 +136,14 @@ const char *sched_verdict_text(uint32_t verdict)
         [SCHED_CPU_IN_USE] = "CPUs busy with this job",
         [SCHED_OTHER_CPU] = "has other CPU features",
         [SCHED_PORT_TAKEN] = "port in use",
+        [SCHED_SMALL_SCRATCH] = "too little scratch space",
+        [SCHED_NO_SCRATCH] = "scratch space reserved by other tasks",
     };
     return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
 }
 
 /* The node that stays in use for longest anyway, and then the one with the least free CPU. */
-static uint32_t gap_score(const struct job_node_row *node, const struct sched_demand *demand)
+static uint32_t gap_score(const struct sched_node *node, const struct sched_demand *demand)
 {
     const uint64_t free_tenths = (node->millicores - node->millicores_reserved) / 100;
     return (uint32_t)(UINT16_MAX - demand->busy_minutes[node->node - 1]) << 16 |
@@ -138,7 +153,7 @@ static uint32_t gap_score(const struct job_node_row *node, const struct sched_de
 /* Lower is better. Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per
  * CPU. To fill gaps, gap_score() replaces the last, and an MPI job skips the first. Pack: not disliked, then local
  * input, then most tasks per CPU. */
-static uint64_t score(const struct job_node_row *node, const struct sched_demand *demand)
+static uint64_t score(const struct sched_node *node, const struct sched_demand *demand)
 {
     const bool spreads = !demand->fills_gaps || !demand->spec->mpi;
     uint64_t own = spreads ? demand->own[node->node - 1] * 1000000ull / node->millicores : 0;
@@ -150,10 +165,10 @@ static uint64_t score(const struct job_node_row *node, const struct sched_demand
     return demand->spec->pack ? preference | (UINT32_MAX - load) : own << 34 | preference | rest;
 }
 
-uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand)
+uint64_t sched_best(const struct sched_node *nodes, const struct sched_demand *demand)
 {
     uint64_t best = 0, best_score = UINT64_MAX;
-    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++) {
+    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++) {
         if (!node->node || sched_fit(node, demand) != SCHED_FITS)
             continue;
         uint64_t own_score = score(node, demand);
@@ -165,15 +180,16 @@ uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand 
     return best;
 }
 
-void sched_reserve(struct job_node_row *node, const struct sched_spec *spec)
+void sched_reserve(struct sched_node *node, const struct sched_spec *spec)
 {
     node->tasks++;
     node->memory_reserved += memory_on(node, spec);
     node->millicores_reserved += millicores_on(node, spec);
     node->slots_used += !spec->millicores;
+    node->scratch_reserved_mib += spec->scratch_mib;
 }
 
-void sched_release(struct job_node_row *node, const struct sched_spec *spec)
+void sched_release(struct sched_node *node, const struct sched_spec *spec)
 {
     ASSERT(node->tasks && (spec->exclusive || node->memory_reserved >= memory_of(spec)));
     node->tasks--;
@@ -184,9 +200,11 @@ void sched_release(struct job_node_row *node, const struct sched_spec *spec)
         node->millicores_reserved -= millicores_on(node, spec);
     }
     node->slots_used -= !spec->millicores;
+    ASSERT(node->scratch_reserved_mib >= spec->scratch_mib);
+    node->scratch_reserved_mib -= spec->scratch_mib;
 }
 
-uint32_t sched_fill(struct job_node_row *nodes, struct sched_demand *demand, uint32_t count)
+uint32_t sched_fill(struct sched_node *nodes, struct sched_demand *demand, uint32_t count)
 {
     uint32_t placed = 0;
     for (uint64_t best; placed < count && (best = sched_best(nodes, demand)); placed++) {
@@ -196,13 +214,13 @@ uint32_t sched_fill(struct job_node_row *nodes, struct sched_demand *demand, uin
     return placed;
 }
 
-bool sched_never_fits(const struct job_node_row *nodes, const struct sched_spec *spec, char why[JOB_TEXT_MAX + 1])
+bool sched_never_fits(const struct sched_node *nodes, const struct sched_spec *spec, char why[JOB_TEXT_MAX + 1])
 {
     const struct sched_demand demand = {.spec = spec};
     const char *constraint = "";
     uint64_t memory = 0;
     uint32_t millicores = 0;
-    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++) {
+    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++) {
         if (!node->node)
             continue;
         enum sched_verdict verdict = sched_fit(node, &demand);
@@ -226,10 +244,19 @@ bool sched_never_fits(const struct job_node_row *nodes, const struct sched_spec 
     return true;
 }
 
-void sched_obstacles(const struct job_node_row *nodes, const struct sched_demand *demand, char *to, uint32_t capacity)
+static uint64_t most_scratch_mib(const struct sched_node *nodes, const struct sched_demand *demand)
+{
+    uint64_t most = 0;
+    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++)
+        if (node->node && sched_fit(node, demand) == SCHED_SMALL_SCRATCH && scratch_mib_on(node, demand->spec) > most)
+            most = scratch_mib_on(node, demand->spec);
+    return most;
+}
+
+void sched_obstacles(const struct sched_node *nodes, const struct sched_demand *demand, char *to, uint32_t capacity)
 {
     uint32_t counts[SCHED_VERDICTS] = {0}, used = 0;
-    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++)
+    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++)
         if (node->node)
             counts[sched_fit(node, demand)]++;
     base_format(to, capacity, "queued behind other jobs");
@@ -237,4 +264,7 @@ void sched_obstacles(const struct job_node_row *nodes, const struct sched_demand
         if (counts[v])
             used += (uint32_t)base_format(to + used, capacity - used, "%s%s (%u node%s)", used ? ", " : "",
                                           sched_verdict_text(v), counts[v], counts[v] == 1 ? "" : "s");
+    if (counts[SCHED_SMALL_SCRATCH] && used && used < capacity)
+        base_format(to + used, capacity - used, "; --scratch %uM exceeds the %lluM available",
+                    demand->spec->scratch_mib, (unsigned long long)most_scratch_mib(nodes, demand));
 }

@@ -44,7 +44,7 @@ static uint64_t left_of(uint64_t size, uint64_t reserved, uint64_t reserved_late
     return size > taken ? size - taken : 0;
 }
 
-static void supply_add(struct supply *supply, const struct job_node_row *node, const struct job_node_row *later)
+static void supply_add(struct supply *supply, const struct sched_node *node, const struct sched_node *later)
 {
     const uint64_t millicores = left_of(node->millicores, node->millicores_reserved, later->millicores_reserved);
     const uint64_t bytes = left_of(node->memory_bytes, node->memory_reserved, later->memory_reserved);
@@ -61,7 +61,7 @@ static void measure_supply(const struct sched *s, struct pass *pass)
     pass->has_supply = true;
     pass->has_unclaimed_node = false;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const struct job_node_row *node = &s->nodes[i];
+        const struct sched_node *node = &s->nodes[i];
         const uint64_t bit = sched_node_bit(i + 1);
         if (!node->up || node->drained)
             continue;

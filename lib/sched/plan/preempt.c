@@ -21,14 +21,14 @@ static bool is_batch(const struct sched_task *task, const struct sched_spec *spe
 }
 
 /* The node with the fewest tasks on which the job would fit without the tasks that `leaves` selects; 0: none. */
-static uint32_t node_without(const struct sched *s, const struct job_node_row *nodes, const struct sched_demand *demand,
+static uint32_t node_without(const struct sched *s, const struct sched_node *nodes, const struct sched_demand *demand,
                              task_filter *leaves)
 {
     uint32_t best = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         if (!nodes[i].node || (best && nodes[i].tasks >= nodes[best - 1].tasks))
             continue;
-        struct job_node_row node = nodes[i];
+        struct sched_node node = nodes[i];
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (leaves(task, demand->spec))
                 sched_release(&node, task_spec(task));
@@ -46,11 +46,13 @@ uint64_t hold_for(const struct sched *s, const struct sched_demand *demand)
 
 static bool frees(const struct sched_task *task, enum sched_verdict shortage)
 {
+    if (shortage == SCHED_NO_SCRATCH)
+        return task_spec(task)->scratch_mib != 0;
     return shortage == SCHED_NO_MEMORY || (shortage == SCHED_NO_CPU) == (task_spec(task)->millicores != 0);
 }
 
 /* Stops tasks until one of the job's fits: the lowest priority first, and among those the newest. */
-static void evict(struct sched *s, struct job_node_row *node, const struct sched_demand *demand)
+static void evict(struct sched *s, struct sched_node *node, const struct sched_demand *demand)
 {
     for (enum sched_verdict shortage; (shortage = sched_fit(node, demand)) != SCHED_FITS;) {
         struct sched_task *victim = NULL;
@@ -64,12 +66,12 @@ static void evict(struct sched *s, struct job_node_row *node, const struct sched
     }
 }
 
-static uint32_t room_without_victims(const struct sched *s, const struct job_node_row *nodes,
+static uint32_t room_without_victims(const struct sched *s, const struct sched_node *nodes,
                                      const struct sched_demand *demand)
 {
     uint32_t room = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        struct job_node_row node = nodes[i];
+        struct sched_node node = nodes[i];
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (is_victim(task, demand->spec))
                 sched_release(&node, task_spec(task));
@@ -88,7 +90,7 @@ static bool may_leave(const struct sched_task *task, const struct sched_spec *sp
     return is_stopping(task, spec) || is_victim(task, spec);
 }
 
-static void evict_port_holders(struct sched *s, struct job_node_row *node, const struct sched_spec *spec)
+static void evict_port_holders(struct sched *s, struct sched_node *node, const struct sched_spec *spec)
 {
     for (struct sched_task *task = s->on_node[node->node - 1], *next; task; task = next) {
         next = task->next_on_node; /* a stop moves the task to the end of the list */
@@ -102,7 +104,7 @@ static void evict_port_holders(struct sched *s, struct job_node_row *node, const
 uint64_t preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *before, uint32_t count)
 {
     struct sched_demand trial = *before, *demand = &trial;
-    struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
+    struct sched_node *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
     uint64_t held = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)

@@ -93,7 +93,7 @@ void shares_begin(struct sched *s, struct shares *shares)
 {
     *shares = (struct shares){.memory_bytes = 1024, .millicores = 1, .slots = 1}; /* never 0 */
     shares->lowest_running = INT32_MAX;
-    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
+    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
         shares->memory_bytes += node->up ? node->memory_bytes : 0;
         shares->millicores += node->up ? node->millicores : 0;
         shares->slots += node->up ? node->slots : 0;

@@ -173,7 +173,7 @@ static bool has_place(const struct sched_task *task)
 static void keep_place(struct sched *s, struct sched_task *task)
 {
     struct sched_job *job = task->job;
-    struct job_node_row *last = &s->nodes[task->row.node - 1];
+    struct sched_node *last = &s->nodes[task->row.node - 1];
     struct sched_demand demand;
     demand_of(s, &job->spec, job, &demand);
     demand.held = demand.limited = 0;

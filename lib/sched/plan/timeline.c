@@ -55,7 +55,7 @@ static struct ending pop(struct timeline *t)
 }
 
 /* The endings are allocated only if there are any, since most passes on a cluster without time limits come here. */
-bool timeline_begin(struct sched *s, struct timeline *t, struct job_node_row *nodes, uint32_t spare)
+bool timeline_begin(struct sched *s, struct timeline *t, struct sched_node *nodes, uint32_t spare)
 {
     *t = (struct timeline){.nodes = memcpy(nodes, s->nodes, sizeof s->nodes), .now_ms = s->now_ms, .capacity = spare};
     for (uint32_t i = 0; i < NODES_MAX; i++)

@@ -21,10 +21,10 @@ static bool load_head(struct sched *s, const void *value, uint32_t bytes)
     return true;
 }
 
-static bool load_node(struct job_node_row *node, const void *value, uint32_t bytes)
+static bool load_node(struct sched_node *node, const void *value, uint32_t bytes)
 {
     struct wire_reader r = wire_reader(value, bytes);
-    struct job_node_row read = *node, *row = &read;
+    struct sched_node read = *node, *row = &read;
     uint32_t version = wire_get_u8(&r);
     NODE_FIELDS(GET)
     wire_get_bytes(&r, row->labels, wire_left(&r) <= JOB_LABELS_MAX ? wire_left(&r) : 0);

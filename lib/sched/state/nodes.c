@@ -5,7 +5,7 @@
 
 void sched_register(struct sched *s, uint32_t node, uint64_t fence, uint64_t memory_bytes, uint32_t cpus)
 {
-    struct job_node_row *row = &s->nodes[node - 1];
+    struct sched_node *row = &s->nodes[node - 1];
     s->fences[node - 1] = fence;
     row->up = row->up && fence;
     if (!fence || (row->memory_bytes == memory_bytes && row->millicores == cpus * 1000))

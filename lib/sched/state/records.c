@@ -206,7 +206,7 @@ void promote_successor(struct sched *s, struct sched_task *replaced)
 
 void store_node(struct sched *s, uint32_t node)
 {
-    const struct job_node_row *row = &s->nodes[node - 1];
+    const struct sched_node *row = &s->nodes[node - 1];
     uint8_t value[NODE_BYTES];
     struct wire_writer w = begin_value(value, sizeof value);
     NODE_FIELDS(PUT)

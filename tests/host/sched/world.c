@@ -58,11 +58,12 @@ void overwrite(const char *name, const char *value)
 bool plan(void)
 {
     for (uint32_t n = 1; n <= NODES; n++) {
-        struct job_node_row *node = &s->nodes[n - 1];
+        struct sched_node *node = &s->nodes[n - 1];
         node->node = n;
         node->up = true;
         node->drained = world.drained[n];
         memcpy(node->name, (char[]){'n', (char)('0' + n), 0}, 3);
+        node->scratch = world.scratch[n].mib ? world.scratch[n] : (struct sched_scratch){.mib = 3000};
         sched_register(s, n, world.fences[n], 96 << 20, 1);
     }
     if (sched_plan(s) == E_OK)

@@ -12,6 +12,7 @@
 struct world {
     uint64_t fences[NODES + 1]; /* 0: down */
     bool drained[NODES + 1];
+    struct sched_scratch scratch[NODES + 1]; /* 0: 3000 MiB on disk */
     uint32_t keys, commits, schedulers;
     uint32_t damaged, skipped; /* records that a test overwrote, and that the last load skipped */
     uint32_t fail_at;          /* the commit with this number reports an error */

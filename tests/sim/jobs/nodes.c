@@ -101,7 +101,7 @@ static void check_tasks(const struct node *node)
 {
     uint64_t memory_bytes = 0, millicores = 0;
     for (const struct task *task = node->tasks; task < node->tasks + node->count; task++) {
-        const struct job_node_row *size = &s->nodes[task->row.node - 1];
+        const struct sched_node *size = &s->nodes[task->row.node - 1];
         memory_bytes += task->program.memory_bytes;
         millicores += task->row.flags & TASK_FROZEN ? 0 : task->program.millicores;
         if (memory_bytes > size->memory_bytes || millicores > size->millicores)

@@ -72,6 +72,15 @@ def test_the_limit_covers_the_scratch_directory_and_the_layer(sh, tmp_path):
     assert "a size from 1M" in sh("run --job --scratch 5 true", status=2)
 
 
+def test_a_task_waits_for_its_scratch_space(sh):
+    start(sh, "first", script(f"{FILL} of=f count=400 2> /dev/null; echo ready; {waiting('first')}"), "--scratch 500M")
+    sh("run --job --name huge --scratch 2G true; run --job --name second --scratch 500M true")
+    assert "--scratch 2048M exceeds the" in sh("job why huge")
+    assert "scratch space reserved by other tasks" in sh("job why second")
+    finish(sh, "first")
+    sh("job wait second && job stop huge")
+
+
 def test_files_outlast_a_restart_of_the_file_server(sh):
     start(sh, "kept", script("file_model a 64 0 /tmp/stop & file_model b 64 0 /tmp/stop; wait $!"), "--mem 16M")
     sh("service stop fs")
@@ -94,7 +103,9 @@ def test_full_scratch_space_leaves_room_for_data():
 
 def test_a_node_without_a_disk_keeps_files_in_memory():
     with clusters.booted("test_scratch_diskless", 2, mem=128, diskless=[2]) as cluster:
-        text = task(job_cluster.Shell(cluster), f"file_model m 20 100; ! {FILL} of=f; stat -c size=%s f", "--node 2")
+        sh = job_cluster.Shell(cluster)
+        task(sh, "true", "--node 2 --scratch 8M")
+        text = task(sh, f"file_model m 20 100; ! {FILL} of=f; stat -c size=%s f", "--node 2")
         assert "No space left" in text and 32 << 20 < int(text.split("size=")[1].split()[0]) < 64 << 20
 
 

@@ -36,6 +36,7 @@ struct registration {
     uint64_t memory_bytes;
     uint64_t leaving; /* 1: it shuts down, and starts no more tasks */
     uint64_t cpu_features;
+    struct sched_scratch scratch;
 };
 
 struct job_server {

@@ -29,8 +29,34 @@ enum sched_verdict {
     SCHED_CPU_IN_USE,
     SCHED_OTHER_CPU, /* than a saved task needs */
     SCHED_PORT_TAKEN,
+    SCHED_SMALL_SCRATCH, /* temporary, but the end of no task helps */
+    SCHED_NO_SCRATCH,    /* capacity */
     SCHED_VERDICTS
 };
+
+/* What a node offers to the tasks that have a scratch limit. It changes with the free space of its disks. */
+struct sched_scratch {
+    uint32_t mib;
+    uint32_t in_memory; /* 1: it has no disk */
+};
+
+/* A node as placement sees it. Clients get its `row`. */
+struct sched_node {
+    union {
+        struct job_node_row row;
+        struct {
+            uint64_t memory_bytes, memory_reserved;
+            uint32_t node, up, drained, tasks;
+            uint32_t millicores, millicores_reserved, slots, slots_used;
+            char name[32];
+            char labels[JOB_LABELS_MAX + 1];
+        };
+    };
+    struct sched_scratch scratch;
+    uint64_t scratch_reserved_mib;
+};
+_Static_assert(__builtin_offsetof(struct sched_node, labels) == __builtin_offsetof(struct job_node_row, labels),
+               "the same fields");
 
 /* A job as placement sees it. Masks have bit n-1 for node n. */
 struct sched_demand {
@@ -58,23 +84,23 @@ static inline uint64_t sched_node_bit(uint32_t node)
     return 1ull << (node - 1);
 }
 
-enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched_demand *demand);
+enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_demand *demand);
 const char *sched_verdict_text(uint32_t verdict);
 /* How many more tasks fit on a node, and on all nodes. */
-uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *demand);
-uint32_t sched_total_room(const struct job_node_row *nodes, const struct sched_demand *demand);
+uint32_t sched_room(const struct sched_node *node, const struct sched_demand *demand);
+uint32_t sched_total_room(const struct sched_node *nodes, const struct sched_demand *demand);
 /* The mask of the nodes that are equally best for the next task; 0: it fits nowhere. */
-uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand);
+uint64_t sched_best(const struct sched_node *nodes, const struct sched_demand *demand);
 
-void sched_reserve(struct job_node_row *node, const struct sched_spec *spec);
-void sched_release(struct job_node_row *node, const struct sched_spec *spec);
+void sched_reserve(struct sched_node *node, const struct sched_spec *spec);
+void sched_release(struct sched_node *node, const struct sched_spec *spec);
 /* Reserves capacity for up to `count` tasks and returns how many fit. */
-uint32_t sched_fill(struct job_node_row *nodes, struct sched_demand *demand, uint32_t count);
+uint32_t sched_fill(struct sched_node *nodes, struct sched_demand *demand, uint32_t count);
 
 /* True, with the reason, if no node could run a task even when it is up and empty. */
-bool sched_never_fits(const struct job_node_row *nodes, const struct sched_spec *spec, char why_out[JOB_TEXT_MAX + 1]);
+bool sched_never_fits(const struct sched_node *nodes, const struct sched_spec *spec, char why_out[JOB_TEXT_MAX + 1]);
 /* The obstacles with their node counts: "not enough free memory (2 nodes), drained (1 node)". */
-void sched_obstacles(const struct job_node_row *nodes, const struct sched_demand *demand, char *to, uint32_t capacity);
+void sched_obstacles(const struct sched_node *nodes, const struct sched_demand *demand, char *to, uint32_t capacity);
 
 /* Labels are KEY=VALUE pairs, each followed by a space. */
 bool sched_labels_match(const struct job_node_row *node, const char *constraint);

@@ -151,12 +151,12 @@ struct sched_owner {
 
 /* What is kept for the first jobs that wait; see backfill.c. */
 struct sched_reservations {
-    uint64_t claimed;                     /* nodes on which one of these jobs could run */
-    uint64_t nodes;                       /* on which they will start */
-    uint64_t whole;                       /* those of them on which they wait for tasks without a time limit */
-    uint64_t until_ms[NODES_MAX];         /* a task that ends by then delays no job on this node */
-    uint64_t last_ms;                     /* the highest of those */
-    struct job_node_row later[NODES_MAX]; /* each node at its time, with the job's tasks */
+    uint64_t claimed;                   /* nodes on which one of these jobs could run */
+    uint64_t nodes;                     /* on which they will start */
+    uint64_t whole;                     /* those of them on which they wait for tasks without a time limit */
+    uint64_t until_ms[NODES_MAX];       /* a task that ends by then delays no job on this node */
+    uint64_t last_ms;                   /* the highest of those */
+    struct sched_node later[NODES_MAX]; /* each node at its time, with the job's tasks */
 };
 
 /* An owner's part of a planning pass. */
@@ -309,12 +309,12 @@ struct sched {
     uint64_t charged_ms, decayed_ms;                         /* up to when their use is accounted for; 0: never */
     struct job_partition_row partitions[JOB_PARTITIONS_MAX]; /* one without a name is unused */
     struct sched_reservations reservations;
-    struct job_node_row lasting[NODES_MAX]; /* the nodes with only their services */
+    struct sched_node lasting[NODES_MAX]; /* the nodes with only their services */
     struct sched_ages ages;
     uint32_t attempt_count;
     struct sched_attempt attempts[SCHED_ATTEMPTS_MAX];
-    struct job_node_row nodes[NODES_MAX];
-    struct job_node_row scratch[NODES_MAX];
+    struct sched_node nodes[NODES_MAX];
+    struct sched_node scratch[NODES_MAX];
     struct sched_load loads[NODES_MAX];
     uint64_t fences[NODES_MAX]; /* of each node's registration; 0: none */
     struct sched_task *on_node[NODES_MAX];

@@ -19,7 +19,7 @@
 struct placement {
     struct sched_spec spec;
     struct sched_demand demand;
-    struct job_node_row nodes[NODES_MAX];
+    struct sched_node nodes[NODES_MAX];
     bool alone, quorum; /* alone: in no cluster; nodes[0] stands for this machine */
     int status;
 };
@@ -241,6 +241,15 @@ static bool needs_labels(const struct sched_spec *spec)
     return false;
 }
 
+static err_t read_labels(struct sched_node nodes[NODES_MAX])
+{
+    struct job_node_row rows[NODES_MAX];
+    const err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, rows);
+    for (uint32_t i = 0; !err && i < NODES_MAX; i++)
+        nodes[i].row = rows[i];
+    return err;
+}
+
 static void survey(struct placement *p)
 {
     struct cluster_node members[NODES_MAX];
@@ -252,8 +261,8 @@ static void survey(struct placement *p)
         members[0] = (struct cluster_node){.node = 1, .state = 1, .cpus = FOREGROUND_SLOTS};
     }
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        struct job_node_row *node = &p->nodes[i];
-        nodes_describe(&members[i], node);
+        struct sched_node *node = &p->nodes[i];
+        nodes_describe(&members[i], &node->row);
         node->memory_bytes = members[i].free_bytes ? members[i].free_bytes : INT64_MAX; /* no load report yet */
         node->millicores = (members[i].cpus ? members[i].cpus : 1) * 1000;
         node->slots = FOREGROUND_SLOTS;
@@ -379,7 +388,7 @@ static int run_mpi(struct placement *p, bool label, char **words)
 static int run_foreground(const struct run_flags *flags, char **words)
 {
     struct placement p = {.spec = flags->draft.spec, .demand.spec = &p.spec};
-    err_t err = needs_labels(&p.spec) ? control_job_nodes(control(), JOB_INTENT_QUERY, p.nodes) : E_OK;
+    err_t err = needs_labels(&p.spec) ? read_labels(p.nodes) : E_OK;
     if (err && err != E_NOT_FOUND)
         return report(err);
     if (!p.spec.memory_bytes)

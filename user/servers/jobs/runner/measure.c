@@ -1,11 +1,14 @@
 /* What the tasks use. The scheduler admits tasks without reservations by it, so it is told of every large change. */
 #include <idl/control.h>
+#include <idl/scratch.h>
 #include <signal.h>
 
 #include "runner.h"
 
 #define INTERVAL_MS        1000u
 #define SPARE_BYTES        (8ull << 20) /* of the free memory are left to the node's servers and logins */
+#define SCRATCH_MS         5000u
+#define SCRATCH_SLACK      32u /* this part is not offered, so that a small change needs no commit */
 #define BUSY_PERCENT       90u
 #define BUSY_TASKS_PER_CPU 2u
 #define BUSY_TASK_NS       10000000u /* of CPU time in an interval */
@@ -110,4 +113,18 @@ uint64_t measure_tasks(struct node_load *load, bool *changed_out)
     measured_at = now;
     idle_ns = system.idle_ns;
     return now + INTERVAL_MS * 1000000ull;
+}
+
+uint64_t measure_scratch(struct sched_scratch *offer)
+{
+    static uint64_t due;
+    uint64_t bytes = 0;
+    bool in_memory;
+    if (now_ns() < due)
+        return due;
+    const err_t err = scratch_capacity(node_names(), DEADLINE_NEVER, &bytes, &in_memory);
+    const uint32_t mib = (uint32_t)(bytes >> 20), slack = mib / SCRATCH_SLACK;
+    if (!err && (mib < offer->mib || mib - offer->mib > 2 * slack || in_memory != offer->in_memory))
+        *offer = (struct sched_scratch){mib - slack, in_memory};
+    return due = os_deadline_ms(err ? RETRY_MS : SCRATCH_MS);
 }

@@ -315,13 +315,29 @@ static void register_node(void)
     struct system_info system = {0};
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
     uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
-    registered = (struct registration){REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0,
-                                       checkpoint_cpu_features()};
+    registered = (struct registration){
+        REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0, checkpoint_cpu_features(), {0}};
     runner.node_bytes = registered.memory_bytes - earlier(GROWTH_BYTES, registered.memory_bytes);
     snprintf(registration_name, sizeof registration_name, REGISTRATION_FORMAT, job_server.node);
     runner.registration = election_win(registration_name, &registered, sizeof registered, &runner.fence);
     if (!thread_start(lease_thread))
         server_restart("out of memory");
+}
+
+static err_t update_registration(void)
+{
+    return cluster_elected_set(job_server.cluster, os_deadline_ms(LEAVING_MS), runner.fence, registration_name,
+                               &registered, sizeof registered);
+}
+
+/* Blocks. Returns when to call it again. */
+static uint64_t offer_scratch(void)
+{
+    const struct sched_scratch before = registered.scratch;
+    const uint64_t due = measure_scratch(&registered.scratch);
+    if (memcmp(&before, &registered.scratch, sizeof before) != 0 && update_registration() != E_OK)
+        registered.scratch = before;
+    return due;
 }
 
 /* Blocks. Tells the scheduler whether the node takes tasks, since one that is placed here before a reboot would be lost
@@ -331,9 +347,7 @@ static uint64_t announce(bool takes_tasks)
     if (registered.leaving == !takes_tasks)
         return DEADLINE_NEVER;
     registered.leaving = !takes_tasks;
-    const err_t err = cluster_elected_set(job_server.cluster, os_deadline_ms(LEAVING_MS), runner.fence,
-                                          registration_name, &registered, sizeof registered);
-    if (!err || !takes_tasks)
+    if (update_registration() == E_OK || !takes_tasks)
         return DEADLINE_NEVER;
     registered.leaving = true;
     return os_deadline_ms(RETRY_MS);
@@ -349,7 +363,7 @@ void runner_thread(void)
     for (uint64_t sync_at = 0;;) {
         bool load_changed;
         const bool takes_tasks = node_takes_tasks();
-        const uint64_t announce_at = announce(takes_tasks);
+        const uint64_t announce_at = earlier(announce(takes_tasks), takes_tasks ? offer_scratch() : DEADLINE_NEVER);
         if (takes_tasks && has_put_off) {
             has_put_off = false;
             position = sync_at = 0;

@@ -269,6 +269,8 @@ struct node_load {
 uint64_t measure_tasks(struct node_load *load, bool *changed_out);
 /* Blocks until the task's first process ends, and notes what the task has used. */
 err_t measure_until_end(struct task *task, struct spawn_end *end_out);
+/* Updates the offer if it is far from the truth. Returns when to call it again. */
+uint64_t measure_scratch(struct sched_scratch *offer);
 void measure_again(struct task *task); /* after other processes have outlived that one */
 
 /* output.c: the caller holds the lock. */

@@ -333,7 +333,7 @@ static err_t handle_nodes(struct request *r, const struct scheduler_nodes_in *in
     tables_read_members();
     for (uint32_t i = in->after; i < NODES_MAX && count < ROWS_OF(struct job_node_row); i++)
         if (sched->nodes[i].node)
-            rows.nodes[count++] = sched->nodes[i];
+            rows.nodes[count++] = sched->nodes[i].row;
     ANSWER_ROWS(out, rows.nodes, count);
     return E_OK;
 }

@@ -115,7 +115,7 @@ void tables_read_members(void)
     while (nodes_read(members))
         pause_ms(RETRY_MS);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        nodes_describe(&members[i], &sched->nodes[i]);
+        nodes_describe(&members[i], &sched->nodes[i].row);
         sched->nodes[i].up &= sched->fences[i] != 0 && !leaving[i];
     }
 }
@@ -137,6 +137,7 @@ static void read_registration(uint32_t node)
         pause_ms(RETRY_MS);
     leaving[node - 1] = value.registration.leaving;
     sched->cpu_features[node - 1] = value.registration.cpu_features;
+    sched->nodes[node - 1].scratch = value.registration.scratch;
     sched_register(sched, node, fence, value.registration.memory_bytes, value.registration.cpus);
 }
 

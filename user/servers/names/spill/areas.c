@@ -122,13 +122,27 @@ static err_t serve_spilled(struct request *r, const struct scratch_spilled_in *i
     return E_OK;
 }
 
+static err_t serve_capacity(struct request *r, const struct scratch_capacity_in *in, struct scratch_capacity_out *out)
+{
+    uint64_t free_blocks;
+    if (orders_find_disks() == E_AGAIN || orders_free_blocks(&free_blocks) == E_AGAIN)
+        return E_AGAIN;
+    out->in_memory = orders_find_disks() == E_NO_DEVICE;
+    out->bytes = out->in_memory ? memory_free_bytes(MEMFS_ROOT) : free_blocks * BLOCK_BYTES;
+    for (const struct area *area = areas; area < areas + area_end; area++)
+        if (area->refs && !area->joined && area->limit_pages)
+            out->bytes += (out->in_memory ? area->memory_pages : area->spilled_pages) * PAGE_BYTES;
+    return E_OK;
+}
+
 static const struct scratch_server scratch_handlers = {.area = serve_area,
                                                        .spilled = serve_spilled,
                                                        .next = orders_next,
                                                        .done = orders_done,
                                                        .held = orders_held,
                                                        .waits = parked_waits,
-                                                       .fault = windows_fault};
+                                                       .fault = windows_fault,
+                                                       .capacity = serve_capacity};
 
 err_t spill_dispatch(const void *handlers, struct request *r)
 {

@@ -98,6 +98,7 @@ void orders_add(struct block *b); /* it has become dirty, loading or dropped */
 void orders_send(void);
 /* How many more blocks the disks can take. */
 err_t orders_free_blocks(uint64_t *count_out);
+err_t orders_find_disks(void); /* E_NO_DEVICE; E_AGAIN: no server has called yet */
 err_t orders_admit_dirty(void);
 err_t orders_next(struct request *r, const struct scratch_next_in *in, struct scratch_next_out *out);
 err_t orders_done(struct request *r, const struct scratch_done_in *in, struct scratch_done_out *out);

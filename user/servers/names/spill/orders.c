@@ -148,6 +148,13 @@ err_t orders_free_blocks(uint64_t *count_out)
     return server && !disks.are_absent ? measure_if_stale() : E_OK;
 }
 
+err_t orders_find_disks(void)
+{
+    if (!server)
+        return E_AGAIN;
+    return disks.are_absent ? E_NO_DEVICE : E_OK;
+}
+
 err_t orders_admit_dirty(void)
 {
     if (blocks.dirty < blocks.dirty_max)
