@@ -3,7 +3,7 @@
  *   read     checks it with read()                     peek     checks one page through the mapping
  *   crowd    scans it while most free memory is taken  calls    gives the kernel pages that are not loaded
  *   orphan   expects SIGBUS for a missing page after COMMAND
- *   keep     scans it after COMMAND
+ *   keep     scans it after COMMAND, which any action runs once the file is mapped
  * With PRIVATE in the environment, the mapping is private. */
 #include <err.h>
 #include <errno.h>
@@ -157,7 +157,7 @@ int main(int count, char **arguments)
     REQUIRE(view != MAP_FAILED);
     if (strcmp(arguments[1], "orphan") == 0)
         orphan(arguments[4]);
-    if (strcmp(arguments[1], "keep") == 0)
+    if (count > 4)
         REQUIRE(system(arguments[4]) == 0);
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
         if (strcmp(arguments[1], actions[i].name) == 0) {

@@ -58,6 +58,20 @@ def test_files_leave_memory_when_their_mappings_have_ended(sh):
              "for f in f* g*; do env PRIVATE=1 paged_file scan $f 2; done", "--mem 16M")
 
 
+def test_a_file_that_is_mapped_while_empty_exceeds_memory(sh):
+    task(sh, "paged_file store f 48; paged_file read f 48", "--mem 16M")
+
+
+def test_a_private_mapping_exceeds_memory_and_keeps_its_contents(sh):
+    before = free_mib(sh)
+    keep = "env PRIVATE=1 paged_file keep"
+    change = f"{FILL} of=f count=64 seek=200 conv=notrunc && ! {keep} f 24 true && truncate -s 9999999 f && rm f && {FILL} of=g count=200"
+    task(sh, f"paged_file store made 24; cp made f; {keep} made 24 'rm made'; {keep} f 24 '{keep} f 24 true && {change}'", "--mem 16M")
+    task(sh, f"paged_file store f 24; {keep} f 24 '{FILL} of=g count=32 && ! {FILL} of=f count=384 conv=notrunc'", "--mem 16M --scratch 32M")
+    task(sh, f"cp /bin/paged_file .; {FILL} count=384 >> paged_file; ./paged_file store f 1", "--mem 16M")
+    sh.until(lambda: free_mib(sh) >= before - 2, "the space is free again")
+
+
 def test_the_limit_covers_the_scratch_directory_and_the_layer(sh, tmp_path):
     (tmp_path / "bin").mkdir()
     shutil.copy(f"{paths.build_folder()}/root/bin/busybox", tmp_path / "bin")
@@ -117,6 +131,12 @@ def test_files_move_and_are_saved_with_their_task():
             await_moves(sh, name, 1)
             assert row(sh, name)["checkpoints"] == checkpoints
             assert finish(sh, name) == "ready\nintact\n"
+        mapped = "env PRIVATE=1 paged_file keep f 12 'unset PRIVATE; paged_file store g 24 \"$WAIT\"'"
+        start(sh, "mapped", script(f"export WAIT={shlex.quote('echo ready; ' + waiting('mapped'))}; paged_file store f 12; {mapped}"),
+              "--movable --mem 20M")
+        move_on(sh, "mapped")
+        await_moves(sh, "mapped", 1)
+        assert finish(sh, "mapped") == "ready\n"
 
 
 def test_gnu_sort_sorts_more_than_memory():

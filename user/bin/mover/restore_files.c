@@ -1,5 +1,6 @@
 /* Restores a task's layers, its files in /tmp and /dev/shm, and its open files. Every file is created and opened with
  * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed. */
+#include <abi/mounts.h>
 #include <abi/directory.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
@@ -267,6 +268,16 @@ void nodes_restore(void)
         restore_node(i);
 }
 
+/* How far the mappings reach into the file, which decides whether it may grow on disk. */
+static uint64_t mapped_end(uint64_t serial)
+{
+    uint64_t end = MOUNT_MEMORY_OFFSET;
+    IMAGE_EACH (const struct captured_region, r, RECORD_REGION, ANY_OWNER)
+        if (r->memory.serial == serial && r->offset + (r->end - r->start) > end)
+            end = r->offset + (r->end - r->start);
+    return end - MOUNT_MEMORY_OFFSET;
+}
+
 handle_t node_memory(uint64_t serial)
 {
     char path[SAVED_PATH_BYTES] = "a mapped file";
@@ -276,7 +287,7 @@ handle_t node_memory(uint64_t serial)
             must_for(names_open(names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, path_of(nodes[i], path), &file,
                                 NULL, NULL),
                      path);
-    must_for(file_memory(file, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 0, &memory, NULL, NULL), path);
+    must_for(file_memory(file, DEADLINE_NEVER, FILE_MAP_SHARED, 0, mapped_end(serial), &memory, NULL, NULL), path);
     os_handle_close(file);
     return memory;
 }

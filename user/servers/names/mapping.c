@@ -382,8 +382,9 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     struct memfs_node *node = &names.fs.nodes[file->index];
     bool shared = in->flags & FILE_MAP_SHARED;
     bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
-    err_t err = node->area ? spill_before_mapping(r, node, shared, in->length) : E_OK;
-    if (!err && !node->window)
+    handle_t window = HANDLE_NONE;
+    err_t err = node->area ? spill_before_mapping(r, node, in, &window) : E_OK;
+    if (!err && !window)
         err = memory_of_node(node, shared);
     if (node->area && node->memory && err != E_AGAIN)
         mapped_note(node);
@@ -392,5 +393,5 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     const uint32_t rights = READER_RIGHTS | (stores ? RIGHT_WRITE : 0);
     if (err)
         return park_if_waiting(r, err);
-    return os_handle_dup(node->window ? node->window : node->memory, rights, &out->memory);
+    return os_handle_dup(window ? window : node->memory, rights, &out->memory);
 }

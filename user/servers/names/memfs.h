@@ -60,10 +60,11 @@ struct memfs_node {
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
     uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
-    struct area *area;              /* or NULL. spill/spill.h has the rules for the next five */
+    struct area *area;              /* or NULL. spill/spill.h has the rules for the next six */
     uint32_t blocks, spilled_pages; /* the first; of all */
     uint32_t covered;               /* the index below which it has moved to blocks */
     uint32_t mapped_entry;          /* see spill/mapped.c */
+    uint32_t clone;                 /* a node that has the same contents, for private mappings; or 0 */
     handle_t window;
     struct hash_link by_name;
     uint8_t name_bytes;

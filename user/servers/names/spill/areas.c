@@ -63,7 +63,7 @@ err_t area_blocks_left(const struct memfs_node *node, uint64_t *count_out)
     const struct area *area = area_account(node->area);
     const err_t err = orders_free_blocks(count_out);
     if (!area->limit_pages)
-        *count_out = least(*count_out, excess((*count_out + blocks.used) / DISK_SHARE, area->blocks));
+        *count_out = least(*count_out, excess((*count_out + blocks.used - blocks.borrowed) / DISK_SHARE, area->blocks));
     return err;
 }
 

@@ -50,8 +50,66 @@ static void set_bytes(struct block *b, uint64_t bytes)
     struct memfs_node *node = node_of(b);
     const uint64_t growth = pages_for(bytes) - pages_for(b->bytes);
     node->spilled_pages += (uint32_t)growth;
-    area_account(node->area)->spilled_pages += growth;
+    area_account(node->area)->spilled_pages += b->is_borrowed ? 0 : growth;
     b->bytes = (uint32_t)bytes;
+}
+
+static struct block *take_block(const struct memfs_node *node, uint64_t offset)
+{
+    OS_ASSERT(blocks.used < blocks.limit);
+    struct block *b = &blocks.at[blocks.first_free ? blocks.first_free : blocks.end++];
+    blocks.first_free = b->next_queued;
+    blocks.used++;
+    blocks.unplaced++;
+    *b = (struct block){.link.hash = key_of(node, offset), .next = node->blocks};
+    return b;
+}
+
+static void add_to_file(struct block *b, uint64_t bytes)
+{
+    struct memfs_node *node = node_of(b);
+    hash_insert(&blocks.by_offset, &b->link, b->link.hash);
+    node->blocks = blocks.at[b->next].previous = block_number(b);
+    area_account(node->area)->blocks += !b->is_borrowed;
+    set_bytes(b, bytes);
+}
+
+/* ---- shared places ---- */
+
+static void share_place(struct block *b, struct block *copy)
+{
+    OS_ASSERT(!b->is_dirty && b->place.store && !copy->place.store);
+    copy->place = b->place;
+    copy->has_failed = b->has_failed;
+    copy->is_borrowed = true;
+    copy->next_sharer = b->next_sharer ? b->next_sharer : block_number(b);
+    b->next_sharer = block_number(copy);
+    blocks.unplaced--;
+    blocks.borrowed++;
+}
+
+static void count_in_area(struct block *b)
+{
+    struct area *area = area_account(node_of(b)->area);
+    OS_ASSERT(b->is_borrowed);
+    b->is_borrowed = false;
+    blocks.borrowed--;
+    area->blocks++;
+    area->spilled_pages += pages_for(b->bytes);
+}
+
+static void leave_shared_place(struct block *b)
+{
+    if (!b->next_sharer)
+        return;
+    struct block *before = b;
+    while (before->next_sharer != block_number(b))
+        before = &blocks.at[before->next_sharer];
+    before->next_sharer = b->next_sharer == block_number(before) ? 0 : b->next_sharer;
+    count_in_area(b->is_borrowed ? b : before);
+    b->next_sharer = 0;
+    b->place.store = 0;
+    blocks.unplaced++;
 }
 
 /* ---- its pages ---- */
@@ -128,17 +186,22 @@ static void note_dirty(struct block *b)
 
 /* ---- for files ---- */
 
-err_t block_create(struct memfs_node *node, uint64_t offset)
+/* Before a block becomes dirty that has no place of its own. */
+static err_t admit_unplaced(const struct memfs_node *node)
 {
     uint64_t left;
     err_t err = area_blocks_left(node, &left);
-    if (err || (err = left && make_tables() ? orders_admit_dirty() : E_FULL))
-        return err == E_AGAIN ? err : E_FULL;
-    struct block *b = &blocks.at[blocks.first_free ? blocks.first_free : blocks.end++];
-    blocks.first_free = b->next_queued;
-    blocks.used++;
-    blocks.unplaced++;
-    *b = (struct block){.link.hash = key_of(node, offset), .next = node->blocks};
+    if (!err)
+        err = left && make_tables() ? orders_admit_dirty() : E_FULL;
+    return !err || err == E_AGAIN ? err : E_FULL;
+}
+
+err_t block_create(struct memfs_node *node, uint64_t offset)
+{
+    const err_t err = admit_unplaced(node);
+    if (err)
+        return err;
+    struct block *b = take_block(node, offset);
     const uint32_t bytes = memfs_read(&names.fs, node->content, block_start(offset), buffer, BLOCK_BYTES);
     memset(buffer + bytes, 0, BLOCK_BYTES - bytes);
     if (pin_buffer(b) != E_OK) {
@@ -146,10 +209,7 @@ err_t block_create(struct memfs_node *node, uint64_t offset)
         return E_FULL;
     }
     mapping_recall_grants(node);
-    hash_insert(&blocks.by_offset, &b->link, b->link.hash);
-    node->blocks = blocks.at[b->next].previous = block_number(b);
-    area_account(node->area)->blocks++;
-    set_bytes(b, bytes);
+    add_to_file(b, bytes);
     note_dirty(b);
     return E_OK;
 }
@@ -183,9 +243,13 @@ err_t block_make_dirty(struct block *b)
     if (b->is_dirty)
         return E_OK;
     err_t err = b->is_loading ? E_AGAIN : orders_admit_dirty();
-    if (!err && !(err = block_read(b, 0, buffer, BLOCK_BYTES)) && !(err = pin_buffer(b)))
-        note_dirty(b);
-    return err;
+    if (!err && b->next_sharer)
+        err = area_pages_left(node_of(b)) ? admit_unplaced(node_of(b)) : E_FULL;
+    if (err || (err = block_read(b, 0, buffer, BLOCK_BYTES)) || (err = pin_buffer(b)))
+        return err;
+    leave_shared_place(b);
+    note_dirty(b);
+    return E_OK;
 }
 
 void block_write(struct block *b, uint64_t offset, const void *from, uint64_t count)
@@ -224,6 +288,7 @@ void block_drop(struct block *b)
 {
     struct memfs_node *node = node_of(b);
     evict(b, b->is_dirty);
+    leave_shared_place(b);
     set_bytes(b, 0);
     area_account(node->area)->blocks--;
     hash_remove(&blocks.by_offset, &b->link);
@@ -257,6 +322,26 @@ err_t blocks_change_cache(struct memfs_node *node, handle_t window)
         os_cache_evict(common.cache, common.at, common.at + BLOCK_BYTES);
     }
     return err;
+}
+
+/* Dirty blocks are copied, so up to twice as many as permitted are dirty afterwards. */
+err_t blocks_clone(const struct memfs_node *node, struct memfs_node *clone)
+{
+    for (uint32_t n = node->blocks; n; n = blocks.at[n].next) {
+        if (blocks.used == blocks.limit)
+            return E_FULL;
+        struct block *b = &blocks.at[n], *copy = take_block(clone, block_offset(b));
+        if (!b->is_dirty) {
+            share_place(b, copy);
+        } else if (block_read(b, 0, buffer, BLOCK_BYTES) || pin_buffer(copy)) {
+            block_free(copy);
+            return E_FULL;
+        }
+        add_to_file(copy, b->bytes);
+        if (b->is_dirty)
+            note_dirty(copy);
+    }
+    return E_OK;
 }
 
 err_t block_show_hole(const struct memfs_node *node, uint64_t offset)

@@ -5,6 +5,8 @@
  * 2. Any page of a clean block may be missing. Those that are cached are current.
  * 3. A block is zero from `bytes` on, whatever the disk has there. A dirty one in a window has all its bytes.
  * 4. A block is in one queue or in flight while it is dirty or loading. If it is dropped then, it is freed afterwards.
+ * 5. Clean blocks of a file and its clones share their place. They form a ring, and all but one are *borrowed*: they do
+ *    not count in their area. A block leaves its ring and its place before it changes or is dropped.
  */
 #pragma once
 
@@ -24,17 +26,17 @@ struct block {
     struct hash_link link; /* its hash is the node << 32 | its index in the file */
     struct scratch_place place;
     uint32_t previous, next; /* of its file */
-    uint32_t next_queued;
+    uint32_t next_queued, next_sharer;
     uint32_t bytes : 24;
     bool is_dirty : 1, is_loading : 1, is_in_flight : 1, is_dropped : 1;
     bool has_changed : 1; /* since it was sent to a disk */
-    bool has_failed : 1;
+    bool has_failed : 1, is_borrowed : 1;
 };
 
 struct blocks {
     struct block *at;
     uint32_t limit, end, first_free;
-    uint32_t used, unplaced, dirty, dirty_max;
+    uint32_t used, borrowed, unplaced, dirty, dirty_max;
     struct hash_table by_offset;
     handle_t cache;
 };
@@ -83,8 +85,9 @@ err_t block_make_dirty(struct block *b);
 void block_write(struct block *b, uint64_t offset, const void *from, uint64_t count); /* a dirty one; NULL: zeros */
 void block_extend(struct block *b, uint64_t end);                                     /* a dirty one */
 void block_cut(struct block *b, uint64_t end);
-void block_drop(struct block *b);                                    /* orders_send must follow */
-err_t blocks_change_cache(struct memfs_node *node, handle_t window); /* HANDLE_NONE: the common one */
+void block_drop(struct block *b);                                            /* orders_send must follow */
+err_t blocks_change_cache(struct memfs_node *node, handle_t window);         /* HANDLE_NONE: the common one */
+err_t blocks_clone(const struct memfs_node *node, struct memfs_node *clone); /* which has a window. E_FULL */
 err_t block_show_hole(const struct memfs_node *node, uint64_t offset);
 /* For orders.c. `data` has BLOCK_BYTES. */
 void block_copy_out(struct block *b, void *data);

@@ -54,6 +54,7 @@ static uint64_t end_after_holes(const struct memfs_node *node, uint64_t offset, 
 /* Afterwards each piece of the range has a dirty block, or belongs in memory. */
 static err_t prepare(struct memfs_node *node, uint64_t offset, uint64_t end, bool wants_disk)
 {
+    node->clone = 0;
     if (!is_spilled(node) && (node->widened || (node->memory && mapping_is_in_use(node))))
         return E_OK;
     err_t err = end > node->bytes && node->window ? window_grow(node->window, end) : E_OK;
@@ -132,6 +133,7 @@ err_t spill_fill(const struct request *r, struct memfs_node *node, uint64_t offs
 
 err_t spill_punch(struct memfs_node *node, uint64_t offset, uint64_t end)
 {
+    node->clone = 0;
     for (uint64_t at = offset; at < end; at = piece_end(at, end)) {
         struct block *b = block_find(node, at);
         const err_t err = b && piece_end(at, end) - at < BLOCK_BYTES ? block_make_dirty(b) : E_OK;
@@ -162,6 +164,7 @@ void spill_drop_from(struct memfs_node *node, uint64_t offset)
 err_t spill_truncate(struct memfs_node *node, uint64_t bytes)
 {
     const uint64_t kept = least(bytes, node->bytes);
+    node->clone = 0;
     if (bytes <= node->bytes)
         spill_drop_from(node, bytes);
     struct block *last = block_find(node, kept);

@@ -35,8 +35,10 @@ err_t spill_truncate(struct memfs_node *node, uint64_t bytes);             /* th
 
 /* ---- windows.c ---- */
 
-/* Afterwards the file has a window, or is wholly in memory. E_BUSY: the caller must copy the `bytes` that it wants. */
-err_t spill_before_mapping(const struct request *r, struct memfs_node *node, bool shared, uint64_t bytes);
+/* Gives the window for a mapping, or none if the file is now wholly in memory. E_BUSY: the caller must copy its range.
+ */
+err_t spill_before_mapping(const struct request *r, struct memfs_node *node, const struct file_memory_in *in,
+                           handle_t *window_out);
 void windows_review(void); /* at BIT_TIMERS */
 
 /* ---- mapped.c ---- */

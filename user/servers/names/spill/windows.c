@@ -1,5 +1,8 @@
-/* Mappings of files that may spill. A file that fits returns to memory. For shared mappings, a larger one moves wholly
- * to blocks, and gets a cache of its own, its *window*.
+/* Mappings of files that may spill. A file that fits returns to memory. A larger one moves wholly to blocks.
+ *
+ * For shared mappings it gets a cache of its own, its *window*. A small file does too, if a mapping reaches far beyond
+ * its end. Private mappings get the sealed window of a *clone*: a file without a name that shares the places on disk.
+ * They have the same clone until the file changes.
  *
  * A window holds its file, because a mapping needs the blocks after the last name and descriptor have gone. Nothing
  * reports the end of a mapping, so a timer looks for windows without users. */
@@ -18,6 +21,7 @@
 static struct window {
     uint64_t serial;
     struct memfs_node *node;
+    struct memfs_node *origin; /* of a clone, or NULL. It may be another file by now */
 } windows[WINDOWS_MAX];
 static uint32_t window_count, pagers;
 
@@ -65,10 +69,14 @@ err_t window_grow(handle_t window, uint64_t file_bytes)
     return info.bytes < MOUNT_MEMORY_OFFSET + file_bytes ? window_resize(window, file_bytes) : E_OK;
 }
 
+static uint64_t window_bytes(uint64_t file_bytes)
+{
+    return MOUNT_MEMORY_OFFSET + block_start(file_bytes + BLOCK_BYTES - 1);
+}
+
 err_t window_resize(handle_t window, uint64_t file_bytes)
 {
-    const uint64_t bytes = MOUNT_MEMORY_OFFSET + block_start(file_bytes + BLOCK_BYTES - 1);
-    return os_control(window, OP_MEMORY_RESIZE, bytes, 0, 0, 0).err ? E_FULL : E_OK;
+    return os_control(window, OP_MEMORY_RESIZE, window_bytes(file_bytes), 0, 0, 0).err ? E_FULL : E_OK;
 }
 
 static err_t cover_with_blocks(struct memfs_node *node)
@@ -90,43 +98,94 @@ err_t spill_cover(struct memfs_node *node)
     return err ? err : cover_with_blocks(node); /* the first pass may have waited while others wrote */
 }
 
-static err_t open_window(struct memfs_node *node)
+static err_t prepare_window(struct memfs_node *node)
 {
     struct os_thread *thread;
-    struct handle_info info;
-    handle_t window;
     while (pagers < PAGERS && !os_thread_create(pager_thread, NULL, PAGER_STACK_BYTES, PRIORITY_NORMAL, &thread))
         pagers++;
-    err_t err = pagers && window_count < WINDOWS_MAX ? spill_cover(node) : E_FULL;
-    if (err)
+    const err_t err = pagers && window_count < WINDOWS_MAX ? spill_cover(node) : E_FULL;
+    if (err || node->window)
         return err;
     spill_drop_from(node, node->bytes);
-    if (os_cache_create(os_budget(), PAGE_BYTES, MEMORY_FILE, &window))
-        return E_FULL;
-    if (os_handle_info(window, &info) || window_resize(window, node->bytes) || blocks_change_cache(node, window)) {
-        os_handle_close(window);
-        return E_FULL;
-    }
     if (node->memory)
         mapping_ops.close(node);
     memfs_free_pages(&names.fs, node->content);
-    memfs_hold(&names.fs, node->content);
-    windows[window_count++] = (struct window){info.serial, node};
+    return E_OK;
+}
+
+/* It takes over a hold on the node. */
+static void list_window(struct memfs_node *node, struct memfs_node *origin)
+{
+    struct handle_info info;
+    const err_t err = os_handle_info(node->window, &info);
+    OS_ASSERT(!err && window_count < WINDOWS_MAX);
+    windows[window_count++] = (struct window){info.serial, node, origin};
     counters_alarm_by(os_deadline_ms(REVIEW_MS));
+}
+
+static void close_window(struct window *w)
+{
+    struct memfs_node *node = w->node;
+    const handle_t window = node->window;
+    if (w->origin)
+        spill_drop_from(node, 0);
+    if (w->origin && w->origin->clone == node->content)
+        w->origin->clone = 0;
+    if (blocks_change_cache(node, HANDLE_NONE))
+        return;
+    os_handle_close(window);
+    *w = windows[--window_count];
+    memfs_release(&names.fs, node->content);
+}
+
+static err_t open_window(struct memfs_node *node)
+{
+    handle_t window;
+    uint64_t blocks_left;
+    err_t err = area_blocks_left(node, &blocks_left);
+    if (err || (err = blocks_left || node->blocks ? prepare_window(node) : E_FULL))
+        return err;
+    if (os_cache_create(os_budget(), PAGE_BYTES, MEMORY_FILE, &window))
+        return E_FULL;
+    if (window_resize(window, node->bytes) || blocks_change_cache(node, window)) {
+        os_handle_close(window);
+        return E_FULL;
+    }
+    node->clone = 0;
+    memfs_hold(&names.fs, node->content);
+    list_window(node, NULL);
+    return E_OK;
+}
+
+/* Its copies of dirty blocks may take the area beyond its limit, once. */
+static err_t open_clone(struct memfs_node *node, handle_t *window_out)
+{
+    const struct area *area = area_account(node->area);
+    uint32_t n;
+    err_t err = area->limit_pages && area->spilled_pages > area->limit_pages ? E_FULL : prepare_window(node);
+    if (err || (err = orders_admit_dirty()) || (err = memfs_create_unnamed(&names.fs, node->content, 0, 0, &n)))
+        return err;
+    struct memfs_node *clone = &names.fs.nodes[n];
+    if (os_cache_create(os_budget(), window_bytes(node->bytes), 0, &clone->window)) {
+        memfs_release(&names.fs, n);
+        return E_FULL;
+    }
+    clone->bytes = node->bytes;
+    list_window(clone, node);
+    if ((err = blocks_clone(node, clone))) {
+        close_window(&windows[window_count - 1]);
+        return err;
+    }
+    node->clone = node->window || !node->blocks ? 0 : n; /* otherwise nothing reports a change */
+    *window_out = clone->window;
     return E_OK;
 }
 
 void windows_review(void)
 {
-    for (uint32_t i = window_count; i-- > 0;) {
-        struct memfs_node *node = windows[i].node;
-        const handle_t window = node->window;
-        if (os_control(window, OP_MEMORY_USERS, 0, 0, 0, 0).value || blocks_change_cache(node, HANDLE_NONE))
-            continue;
-        os_handle_close(window);
-        windows[i] = windows[--window_count];
-        memfs_release(&names.fs, node->content);
-    }
+    for (uint32_t i = window_count; i-- > 0;)
+        if (!os_control(windows[i].node->window, OP_MEMORY_USERS, 0, 0, 0, 0).value)
+            close_window(&windows[i]);
     if (window_count)
         counters_alarm_by(os_deadline_ms(REVIEW_MS));
 }
@@ -149,37 +208,56 @@ static err_t fetch_all(const struct request *r, struct memfs_node *node)
 {
     tasks_before_write(r, node->content, (uint64_t)node->spilled_pages * PAGE_BYTES);
     err_t err = node->spilled_pages > memfs_pages_left(&names.fs, node->content) ? E_FULL : mapping_give_memory(node);
-    node->covered = 0;
+    node->covered = node->clone = 0;
     while (!err && node->blocks)
         err = fetch_block(node, &blocks.at[node->blocks]);
     orders_send();
     return err;
 }
 
-static bool needs_window(const struct memfs_node *node)
+static bool needs_window(const struct memfs_node *node, uint64_t bytes)
 {
     const struct area *area = area_account(node->area);
     uint64_t left = memfs_pages_left(&names.fs, node->content);
     if (area->reserved_pages)
         left = least(left, excess(area->reserved_pages, area->memory_pages));
-    return excess(pages_for(node->bytes), node->quota.pages) > left / 2 && !node->widened &&
+    return excess(pages_for(bytes), node->quota.pages) > left / 2 && !node->widened &&
            !(node->memory && mapping_is_in_use(node));
 }
 
-err_t spill_before_mapping(const struct request *r, struct memfs_node *node, bool shared, uint64_t bytes)
+/* E_FULL from these two: the file gets no window. */
+static err_t window_for_shared(struct memfs_node *node, uint64_t end, handle_t *window_out)
 {
-    uint64_t blocks_left = 0;
-    area_note_writer(r, node);
-    if (node->window)
-        return shared ? E_OK : E_BUSY;
-    if (mapped_make_way(node) == E_AGAIN)
-        return E_AGAIN;
-    if (!shared && pages_for(bytes) < node->spilled_pages / 2 && needs_window(node))
-        return E_BUSY;
-    if (shared && needs_window(node)) {
-        err_t err = area_blocks_left(node, &blocks_left);
-        if (err || ((blocks_left || node->blocks) && (err = open_window(node)) != E_FULL))
-            return err;
+    err_t err = E_OK;
+    if (!node->window)
+        err = needs_window(node, end > node->bytes ? end : node->bytes) ? open_window(node) : E_FULL;
+    *window_out = node->window;
+    return err;
+}
+
+static err_t window_for_private(struct memfs_node *node, uint64_t length, handle_t *window_out)
+{
+    if (node->clone && names.fs.nodes[node->clone].bytes == node->bytes) {
+        *window_out = names.fs.nodes[node->clone].window;
+        return E_OK;
     }
+    const bool is_large =
+        is_spilled(node) && needs_window(node, node->window ? least(length, node->bytes) : node->bytes);
+    const err_t err = is_large ? open_clone(node, window_out) : E_FULL;
+    const bool prefers_copy = node->window || (is_large && pages_for(length) < node->spilled_pages / 2);
+    return err == E_FULL && prefers_copy ? E_BUSY : err;
+}
+
+err_t spill_before_mapping(const struct request *r, struct memfs_node *node, const struct file_memory_in *in,
+                           handle_t *window_out)
+{
+    const uint64_t length = least(in->length, MEMFS_FILE_MAX), end = least(in->first, MEMFS_FILE_MAX) + length;
+    area_note_writer(r, node);
+    if (!node->window && mapped_make_way(node) == E_AGAIN)
+        return E_AGAIN;
+    const err_t err = in->flags & FILE_MAP_SHARED ? window_for_shared(node, end, window_out)
+                                                  : window_for_private(node, length, window_out);
+    if (err != E_FULL)
+        return err;
     return node->blocks ? fetch_all(r, node) : E_OK;
 }
