@@ -185,6 +185,36 @@ void scenario_scratch_yields(void)
         expect_file(on(1), name_of(file).text, pattern(file, FILE_BYTES));
 }
 
+static size_t next_block, finished;
+
+static void rewrite_one(struct fs *fs)
+{
+    const size_t block = next_block++;
+    struct buffer *data = buffer_join(data_of(block), NO_BYTES);
+    OK(scratch_store(fs, place_of(block), buffer_slice(data)));
+    buffer_drop(data);
+    finished++;
+}
+
+static void load_one(struct fs *fs)
+{
+    void *data = allocate(SCRATCH_SLOT_BYTES);
+    OK(scratch_load(fs, *place_of(next_block++), data));
+    release(data);
+    finished++;
+}
+
+/* Returns the most bytes that were in flight on the first disk. */
+static uint64_t for_all_at_once(void (*task)(struct fs *))
+{
+    disk_in(1, 0)->most_bytes_in_flight = next_block = finished = 0;
+    for (size_t block = 0; block < block_count(); block++)
+        host_spawn(on(1), task);
+    while (finished < block_count())
+        pause_for(MILLISECOND);
+    return disk_in(1, 0)->most_bytes_in_flight;
+}
+
 void scenario_scratch_disks(void)
 {
     start_with_two_disks();
@@ -205,5 +235,14 @@ void scenario_scratch_disks(void)
     EXPECT(borrow(4) == 4 && count_lost() == 2);
     disk_in(1, 1)->stalled = false;
     pause_for(5 * MINUTE);
+    EXPECT(!count_lost());
+
+    EXPECT(borrow(16) == 16);
+    version++;
+    EXPECT(for_all_at_once(rewrite_one) >= 3 * SCRATCH_SLOT_BYTES &&
+           for_all_at_once(load_one) >= 3 * SCRATCH_SLOT_BYTES);
+    version++;
+    disk_in(1, 1)->broken = true;
+    for_all_at_once(rewrite_one);
     EXPECT(!count_lost());
 }

@@ -261,6 +261,14 @@ void lanes_read(struct store *s, uint64_t block, uint64_t count)
     s->lanes->lacked_room |= !lane;
 }
 
+void lanes_start_read(struct store *s, uint64_t block, uint64_t count)
+{
+    if (!are_usable(s))
+        return;
+    lanes_read(s, block, count);
+    start_gathered(s->lanes, false);
+}
+
 static bool is_read(const struct store *s, const struct envelope *request)
 {
     return (request->header.op == RPC_GET || request->header.op == RPC_VERIFY) && request->header.store == s->id;

@@ -3,7 +3,6 @@
 #include "store/replica.h"
 
 #define KEPT_SHARE       10u /* of a store */
-#define BATCH_TRANSFERS  8u
 #define REMOUNT_PATIENCE (5 * SECOND)
 
 _Static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is one transfer");
@@ -11,12 +10,18 @@ _Static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is o
 struct scratch_transfer {
     struct scratch_transfer *next;
     struct scratch_place place;
-    bool writes, is_done;
+    bool writes, has_new_slot, is_done;
     bool is_abandoned; /* the store's task frees it */
     err_t err;
     struct event done;
-    uint8_t data[];
+    struct buffer *buffer;
 };
+
+static void free_transfer(struct scratch_transfer *t)
+{
+    buffer_drop(t->buffer);
+    release(t);
+}
 
 /* ---- space ---- */
 
@@ -110,34 +115,61 @@ static err_t write_slot(struct store *s, struct scratch_transfer *t)
     if (is_new && (!free_slots(s) || !(t->place.slot = slot_lend(s->v2))))
         return E_FULL;
     t->place.store = s->id;
-    TRY(medium_write(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, (struct slice){t->data, t->place.bytes}));
-    if (is_new && t->is_abandoned)
-        slot_take_back(s->v2, t->place.slot);
-    return E_OK;
+    t->has_new_slot = is_new;
+    s->source = s->bay->scratch.first->next ? t->buffer : NULL;
+    const err_t err = medium_write(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, buffer_slice(t->buffer));
+    s->source = NULL;
+    return err;
+}
+
+static bool has_place(const struct store *s, struct scratch_place place)
+{
+    return s->v2 && s->id == place.store && place.slot < s->bytes / SCRATCH_SLOT_BYTES;
 }
 
 static err_t read_slot(struct store *s, struct scratch_transfer *t)
 {
-    if (!s->v2 || s->id != t->place.store || t->place.slot >= s->bytes / SCRATCH_SLOT_BYTES)
+    if (!has_place(s, t->place))
         return E_IO;
-    return medium_read(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, t->data, t->place.bytes / BLOCK_BYTES);
+    return medium_read(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, t->buffer->data, t->place.bytes / BLOCK_BYTES);
+}
+
+static void read_ahead(struct store *s, const struct scratch_transfer *t)
+{
+    for (uint32_t i = 1; t && i < SCRATCH_IN_FLIGHT; i++, t = t->next)
+        if (!t->writes && !t->is_abandoned && has_place(s, t->place))
+            lanes_start_read(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, t->place.bytes / BLOCK_BYTES);
+}
+
+static void finish_first(struct store *s)
+{
+    struct scratch_transfer *t = s->bay->scratch.first;
+    ASSERT(t);
+    s->bay->scratch.first = t->next;
+    t->is_done = true;
+    if (t->writes && s->failed)
+        t->err = E_IO;
+    if (t->is_abandoned && t->has_new_slot && !t->err)
+        slot_take_back(s->v2, t->place.slot);
+    if (t->is_abandoned)
+        free_transfer(t);
+    else
+        host_wake(&t->done);
 }
 
 void scratch_serve(struct store *s)
 {
+    uint32_t count = 0;
     take_back(s);
-    for (uint32_t i = 0; i < BATCH_TRANSFERS && s->bay->scratch.first; i++) {
-        struct scratch_transfer *t = s->bay->scratch.first;
+    for (struct scratch_transfer *t = s->bay->scratch.first; t && count < SCRATCH_IN_FLIGHT; t = t->next, count++) {
+        read_ahead(s, t->next);
         if (!t->is_abandoned)
             t->err = (t->writes ? write_slot : read_slot)(s, t);
-        s->bay->scratch.first = t->next;
-        t->is_done = true;
-        if (t->is_abandoned)
-            release(t);
-        else
-            host_wake(&t->done);
         take_back(s);
     }
+    lanes_finish_writes(s);
+    while (count--)
+        finish_first(s);
 }
 
 /* ---- in the borrower's tasks ---- */
@@ -148,10 +180,10 @@ static err_t transfer(struct bay *bay, struct scratch_place *place, void *to, co
     const uint64_t began = bay && bay->replica.transfer_began ? bay->replica.transfer_began : host_now();
     if (!bay || host_now() >= began + PATIENCE)
         return E_IO;
-    struct scratch_transfer *t = host_resize(NULL, sizeof *t + place->bytes), **link = &bay->scratch.first;
-    *t = (struct scratch_transfer){.place = *place, .writes = !to};
+    struct scratch_transfer *t = allocate(sizeof *t), **link = &bay->scratch.first;
+    *t = (struct scratch_transfer){.place = *place, .writes = !to, .buffer = buffer_new(place->bytes)};
     if (!to)
-        memcpy(t->data, from, place->bytes);
+        memcpy(t->buffer->data, from, place->bytes);
     while (*link)
         link = &(*link)->next;
     *link = t;
@@ -163,10 +195,10 @@ static err_t transfer(struct bay *bay, struct scratch_place *place, void *to, co
         return E_IO;
     const err_t err = t->err;
     if (!err && to)
-        memcpy(to, t->data, place->bytes);
+        memcpy(to, t->buffer->data, place->bytes);
     if (!err)
         *place = t->place;
-    release(t);
+    free_transfer(t);
     return err;
 }
 

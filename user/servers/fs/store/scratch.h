@@ -3,12 +3,14 @@
  * 1. A store lends nothing of what a repair may need, nor of its last tenth.
  * 2. A block comes back as it was written, or with E_IO. Its checksum is in its place, which only the borrower has.
  * 3. A disk that is drained, stalled or not mounted gets no writes. They go to another one.
- * 4. The store's task does the transfers. Nobody waits longer than PATIENCE for it. */
+ * 4. The store's task does the transfers, in its lanes. Nobody waits longer than PATIENCE for it. */
 #pragma once
 
 #include "store/store.h"
 
 #include <abi/scratch.h>
+
+#define SCRATCH_IN_FLIGHT 8u /* transfers, for each disk */
 
 /* These block. */
 err_t scratch_await_disks(struct fs *fs); /* E_NO_DEVICE: the node has none */

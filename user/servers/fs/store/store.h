@@ -160,6 +160,7 @@ err_t medium_flush(struct store *s);
 bool lanes_settle(struct store *s, uint64_t block, uint64_t count, void *to);
 void lanes_finish_writes(struct store *s);
 bool lanes_write(struct store *s, uint64_t block, uint64_t count, const void *from); /* false: the caller must */
+void lanes_start_read(struct store *s, uint64_t block, uint64_t count);              /* if a lane is free */
 void lanes_drop_reads(struct store *s);
 void lanes_read_ahead(struct store *s, struct envelope *first);   /* for the requests of a queue */
 void lanes_read(struct store *s, uint64_t block, uint64_t count); /* for the format's read_ahead */
