@@ -1,6 +1,7 @@
 /* The mapped files of images. Each is a sealed cache that all roots share, and that faults fill.
  *
- * `lock` guards the list and the counts, and is never held while /data is read. A listed file holds its image. */
+ * `lock` guards the tables and the counts, and is never held while /data is read. A listed file holds its image. */
+#include <base/hash_table.h>
 #include <os/log.h>
 #include <os/pager.h>
 #include <os/service.h>
@@ -17,16 +18,16 @@
 #define MAPPER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 
 struct mapped_file {
-    struct mapped_file *next;
+    struct hash_link by_serial, by_inode;
     struct content *content;
     struct erofs_data data;
-    uint64_t inode, serial, used_ns;
+    uint64_t used_ns;
     handle_t memory;
     uint32_t readers; /* threads that fill it */
 };
 
 static struct os_mutex lock;
-static struct mapped_file *files;
+static struct hash_table by_serial, by_inode;
 static handle_t budget;
 static uint32_t pagers, busy_pagers;
 
@@ -74,9 +75,7 @@ static err_t add_pager(void)
 static err_t serve_fault(const struct page_fault *fault)
 {
     os_mutex_lock(&lock);
-    struct mapped_file *file = files;
-    while (file && file->serial != fault->memory)
-        file = file->next;
+    struct mapped_file *file = HASH_ITEM(hash_find(&by_serial, fault->memory), struct mapped_file, by_serial);
     if (!file) {
         os_mutex_unlock(&lock);
         return E_GONE;
@@ -108,25 +107,37 @@ static err_t start_pager(void)
     return err || pagers ? err : add_pager();
 }
 
+/* False: it has no buckets. Without memory for more, the chains get longer. */
+static bool grow(struct hash_table *t)
+{
+    const size_t count = 2 * t->bucket_count + 7;
+    struct hash_link **larger = t->count < t->bucket_count ? NULL : calloc(count, sizeof(struct hash_link *));
+    if (larger)
+        free(hash_resize(t, larger, count));
+    return t->bucket_count;
+}
+
 /* With the lock. NULL without memory. */
 static struct mapped_file *find_or_add(struct content *c, uint64_t inode, const struct erofs_data *data)
 {
     struct handle_info info = {0};
     handle_t memory;
-    struct mapped_file *file = files;
-    while (file && (file->inode != inode || file->content != c))
-        file = file->next;
-    if (file)
-        return file;
+    struct mapped_file *file;
+    for (struct hash_link *at = hash_find(&by_inode, inode); at; at = hash_find_next(at))
+        if ((file = HASH_ITEM(at, struct mapped_file, by_inode))->content == c)
+            return file;
     file = malloc(sizeof *file);
-    if (!file || start_pager() || os_cache_create(budget, data->bytes, 0, &memory)) {
+    if (!file || !grow(&by_serial) || !grow(&by_inode) || start_pager() ||
+        os_cache_create(budget, data->bytes, 0, &memory)) {
         free(file);
         return NULL;
     }
     os_handle_info(memory, &info);
-    *file = (struct mapped_file){files, c, *data, inode, info.serial, .memory = memory};
+    *file = (struct mapped_file){.content = c, .data = *data, .memory = memory};
+    hash_insert(&by_serial, &file->by_serial, info.serial);
+    hash_insert(&by_inode, &file->by_inode, inode);
     __atomic_add_fetch(&c->mapped_files, 1, __ATOMIC_RELAXED);
-    return files = file;
+    return file;
 }
 
 /* The start is read here, so that a program in a damaged image gives an error instead of SIGBUS. */
@@ -152,14 +163,15 @@ err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data 
 void mapped_drop_unused(uint64_t before_ns)
 {
     os_mutex_lock(&lock);
-    for (struct mapped_file **link = &files, *file; (file = *link);) {
+    for (struct hash_link *at = hash_after(&by_serial, NULL); at;) {
+        struct mapped_file *file = HASH_ITEM(at, struct mapped_file, by_serial);
+        at = hash_after(&by_serial, at);
         if (file->used_ns < before_ns && os_control(file->memory, OP_MEMORY_USERS, 0, 0, 0, 0).value)
             file->used_ns = os_clock(CLOCK_ID_MONOTONIC_NS);
-        if (file->readers || file->used_ns >= before_ns) {
-            link = &file->next;
+        if (file->readers || file->used_ns >= before_ns)
             continue;
-        }
-        *link = file->next;
+        hash_remove(&by_serial, &file->by_serial);
+        hash_remove(&by_inode, &file->by_inode);
         __atomic_sub_fetch(&file->content->mapped_files, 1, __ATOMIC_RELAXED);
         os_handle_close(file->memory);
         free(file);
