@@ -134,6 +134,11 @@ def test_bad_volumes_are_named(cluster):
     assert "needs --image" in sh(cluster, "run --volume /data/a:/a true", 125)
 
 
+def test_a_malformed_volume_link_is_an_error(cluster):
+    for text in "file\n/v\n2", "\n/v\n2", "/data/a\nv\n4", "/data/a\n/v\n":
+        sh(cluster, f"image run box bad_volume '{text}'")
+
+
 def test_volumes_and_commands_follow_a_move(cluster):
     script = "cd /ro; touch /tmp/up; until [ -e /rw/go ]; do sleep 0.2; done; touch f; pwd -P; cat /tmp/left; exec sleep 9999"
     sh(cluster, "mkdir /data/m; run --job --name mover --restart always --movable --image box --volume /data/m:/ro:ro "

@@ -1,7 +1,7 @@
 /* Restores a task's layers, its files in /tmp and /dev/shm, and its open files. Every file is created and opened with
  * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed. */
-#include <abi/mounts.h>
 #include <abi/directory.h>
+#include <abi/mounts.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <errno.h>

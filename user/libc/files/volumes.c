@@ -12,6 +12,7 @@
 #include <base/format.h>
 #include <idl/file.h>
 #include <idl/names.h>
+#include <os/log.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <shoal/volumes.h>
@@ -38,10 +39,23 @@ static bool are_known;
 
 static const char *link_of(uint32_t number, char link[LINK_BYTES])
 {
+    OS_ASSERT(number <= NUMBER_MAX);
     if (!number)
         return LINK;
     base_format(link, LINK_BYTES, LINK "%u", number);
     return link;
+}
+
+static bool is_valid(const char *source, const char *target, uint32_t flags)
+{
+    return (source[0] == '/' || (!source[0] && !(flags & VOLUME_FILE))) && target[0] == '/' &&
+           !(flags & ~(uint32_t)(VOLUME_READ_ONLY | VOLUME_FILE | VOLUME_NESTED));
+}
+
+static char *last_slash(const char *absolute)
+{
+    OS_ASSERT(absolute[0] == '/');
+    return strrchr(absolute, '/');
 }
 
 static err_t read_volume(uint32_t number, struct volume *v)
@@ -56,7 +70,7 @@ static err_t read_volume(uint32_t number, struct volume *v)
     strlcpy(v->source, strsep(&rest, "\n"), sizeof v->source);
     strlcpy(v->target, rest ? strsep(&rest, "\n") : MOUNT_DATA, sizeof v->target);
     v->flags = rest ? (uint32_t)(*rest - '0') : 0;
-    return E_OK;
+    return is_valid(v->source, v->target, v->flags) ? E_OK : E_IO;
 }
 
 static void free_list(struct volume *v)
@@ -104,7 +118,8 @@ void volumes_forget(void)
 err_t shoal_root_add_volume(uint32_t number, const char *source, const char *target, uint32_t flags)
 {
     char link[LINK_BYTES], text[NAMES_READLINK_TARGET_MAX + 1];
-    if (!shoal_root() || number > NUMBER_MAX || strchr(source, '\n') || strchr(target, '\n'))
+    if (!shoal_root() || number > NUMBER_MAX || strchr(source, '\n') || strchr(target, '\n') ||
+        !is_valid(source, target, flags))
         return E_INVALID;
     if (strlen(source) >= VOLUME_PATH_BYTES || strlen(target) >= VOLUME_PATH_BYTES)
         return E_TOO_LONG;
@@ -122,7 +137,7 @@ err_t shoal_root_set_volume(const char *folder)
 err_t shoal_root_volume(uint32_t number, char source_out[VOLUME_PATH_BYTES])
 {
     struct volume v;
-    const err_t err = read_volume(number, &v);
+    const err_t err = number > NUMBER_MAX ? E_NO_ENTRY : read_volume(number, &v);
     if (!err)
         strcpy(source_out, v.source);
     return err;
@@ -177,7 +192,7 @@ static err_t open_top(struct volume *v, handle_t *top_out)
         return E_OK;
     strcpy(path, v->source);
     if (v->flags & VOLUME_FILE)
-        *strrchr(path, '/') = 0;
+        *last_slash(path) = 0;
     o.flags |= v->flags & VOLUME_READ_ONLY ? OPEN_BIND_READ_ONLY : 0;
     const err_t err = mount_send(&(struct start){.mount = DATA, .path = path}, path_send_open, &o);
     return err ? err : copy_top(v, o.handle, top_out);
@@ -188,6 +203,7 @@ static err_t volume_of(handle_t directory, struct volume **volume_out)
 {
     uint32_t flags = 0;
     err_t err = E_OK;
+    OS_ASSERT(volumes);
     while (directory && volumes->next && (err = file_flags(directory, DEADLINE_NEVER, 0, 0, &flags)) == E_INTERRUPTED)
         continue;
     if (err == E_GONE) /* the server has restarted */
@@ -233,7 +249,7 @@ err_t volumes_route(struct start *s)
     if ((err = open_top(v, &s->directory)) || !s->directory)
         return err;
     if (v->flags & VOLUME_FILE)
-        rest = strrchr(v->source, '/');
+        rest = last_slash(v->source);
     s->path = rest[0] && rest[1] ? rest + 1 : ".";
     return E_OK;
 }
@@ -296,7 +312,7 @@ bool volumes_forbid_changes(struct path_at in_data)
 bool volumes_mention(const char *path)
 {
     for (const struct volume *v = learn() ? NULL : volumes; v; v = v->next)
-        if (v->flags & VOLUME_NESTED && strstr(path, strrchr(v->target, '/') + 1))
+        if (v->flags & VOLUME_NESTED && strstr(path, last_slash(v->target) + 1))
             return true;
     return false;
 }

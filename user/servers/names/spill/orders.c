@@ -31,6 +31,7 @@ static struct {
 
 static void push(struct block_queue *q, struct block *b)
 {
+    OS_ASSERT(!b->is_in_flight && q->count < blocks.used);
     b->next_queued = 0;
     *(q->count++ ? &blocks.at[q->last].next_queued : &q->first) = block_number(b);
     q->last = block_number(b);
@@ -39,6 +40,7 @@ static void push(struct block_queue *q, struct block *b)
 static struct block *pop(struct block_queue *q)
 {
     struct block *b = &blocks.at[q->first];
+    OS_ASSERT(q->count && q->first);
     q->first = b->next_queued;
     q->count--;
     return b;
@@ -46,6 +48,7 @@ static struct block *pop(struct block_queue *q)
 
 static void make_clean(struct block *b)
 {
+    OS_ASSERT(blocks.dirty >= b->is_dirty);
     blocks.dirty -= b->is_dirty;
     b->is_dirty = b->is_loading = false;
 }
@@ -74,6 +77,7 @@ static bool is_rejecting(void)
 
 static err_t send(struct scratch_order order, uint64_t bytes)
 {
+    OS_ASSERT(caller_count && bytes <= sizeof data);
     const handle_t caller = callers[--caller_count];
     const struct scratch_next_out out = {.order = (const void *)&order, .order_length = sizeof order};
     const err_t err = lent_write(caller, 0, data, bytes), lost = scratch_next_reply(caller, err, &out);
@@ -82,6 +86,7 @@ static err_t send(struct scratch_order order, uint64_t bytes)
 
 static void send_block(struct block *b)
 {
+    OS_ASSERT(b->is_dirty != b->is_loading && !b->is_dropped && !(b->is_dirty && b->next_sharer));
     struct scratch_order order = {b->is_dirty ? SCRATCH_WRITE : SCRATCH_READ, block_number(b), b->place};
     if (b->is_dirty) {
         block_copy_out(b, data);
@@ -98,6 +103,7 @@ static void send_releases(void)
     uint32_t count = 0;
     while (releases.count && count < sizeof data / sizeof *places) {
         struct block *b = pop(&releases);
+        OS_ASSERT(b->is_dropped && !b->next_sharer);
         places[count++] = b->place;
         block_free(b);
     }
@@ -190,8 +196,17 @@ err_t orders_next(struct request *r, const struct scratch_next_in *in, struct sc
     return REPLY_LATER;
 }
 
+/* A block that has changed is written again, and may have grown. */
+static bool can_hold(struct scratch_place place, const struct block *b)
+{
+    return place.store && place.bytes && place.bytes <= BLOCK_BYTES && place.bytes % PAGE_BYTES == 0 &&
+           (b->has_changed || place.bytes >= b->bytes);
+}
+
 static void finish_write(struct block *b, err_t err, struct scratch_place place, handle_t lent)
 {
+    if (!err && !can_hold(place, b))
+        err = E_IO;
     disks.rejections = err ? disks.rejections + 1 : 0;
     disks.error = err == E_FULL ? E_FULL : E_IO;
     if (!err) {
@@ -207,6 +222,7 @@ static void finish_write(struct block *b, err_t err, struct scratch_place place,
 /* Only the requests that wait now get the error. A later one tries the disk again. */
 static void finish_read(struct block *b, err_t err, handle_t lent)
 {
+    OS_ASSERT(b->is_loading && b->place.bytes <= sizeof data);
     b->has_failed = !b->is_dropped && (err || lent_read(lent, 0, data, b->place.bytes) || block_loaded(b, data));
     make_clean(b);
     orders_add(b);
@@ -222,6 +238,8 @@ err_t orders_done(struct request *r, const struct scratch_done_in *in, struct sc
     memcpy(&order, in->order, sizeof order);
     const bool is_transfer = order.action == SCRATCH_READ || order.action == SCRATCH_WRITE;
     if (is_transfer && (!order.number || order.number >= blocks.end || !blocks.at[order.number].is_in_flight))
+        return E_BAD_MESSAGE;
+    if (is_transfer && blocks.at[order.number].is_dirty != (order.action == SCRATCH_WRITE))
         return E_BAD_MESSAGE;
     if (!is_transfer && order.action != SCRATCH_MEASURE)
         return E_OK;
