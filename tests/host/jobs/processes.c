@@ -297,6 +297,13 @@ err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { retur
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
 err_t quotas_enforce(CALL) { return E_OK; }
+err_t scratch_capacity(handle_t service, uint64_t deadline, uint64_t *bytes_out, bool *in_memory_out)
+{
+    *bytes_out = 1u << 30;
+    *in_memory_out = false;
+    return E_OK;
+}
+
 err_t scratch_area(CALL, uint64_t limit_bytes, uint64_t reserved_bytes, bool is_layer, const char *path) { return E_OK; }
 err_t names_sponsor(CALL, uint64_t share, const char *path) { return E_OK; }
 err_t names_usage(CALL, const char *path, uint64_t *bytes_out) { *bytes_out = 0; return E_OK; }

@@ -2,6 +2,7 @@
  * the server. */
 #include "store/scratch.h"
 #include "accounts/reserve.h"
+#include "quorum/chunk.h"
 #include "sim.h"
 
 #define MIB        (1ull << 20)
@@ -95,6 +96,18 @@ static uint64_t free_bytes(void)
     return s->format->usage(s).free_bytes;
 }
 
+/* As a repair does it. The blocks are free again only after a checkpoint. */
+static void copy_and_delete_chunk(void)
+{
+    const uint64_t id = fs_take_ids(on(1), 1);
+    struct fanout put;
+    fanout_begin(&put, on(1), RPC_PUT, id, chunk_make((struct chunk_header){.id = id}, pattern(id, CHUNK_BYTES)));
+    fanout_send(&put, fanout_all(&put));
+    OK(fanout_wait_quorum(&put));
+    fanout_end(&put);
+    chunks_delete(on(1), SLICE_OF(id));
+}
+
 void scenario_scratch(void)
 {
     start_cluster(1, 32 * MIB, false);
@@ -130,6 +143,8 @@ void scenario_scratch(void)
     for (uint32_t i = 0; write_file(on(1), name_of(1000 + i).text, 0, pattern(i, 2500)) != E_FULL; i++)
         EXPECT(i < 1000);
     EXPECT(status_of(on(1), &(struct fs_store_row){0}).free_bytes < MIB / 2);
+    for (uint32_t i = 0; i < 100; i++)
+        copy_and_delete_chunk();
     EXPECT(!count_lost() && !rewrite_all());
     restart();
     for (uint64_t file = 0; file < files; file++)
@@ -180,7 +195,8 @@ void scenario_scratch_yields(void)
     EXPECT(!count_lost());
     disk_in(1, 1)->broken = true;
     await_stores(5);
-    EXPECT(count_lost() > count_in(1) && rewrite_all());
+    const size_t lost = count_lost();
+    EXPECT(lost > count_in(1) && rewrite_all() >= lost);
     for (uint64_t file = 0; file < files; file++)
         expect_file(on(1), name_of(file).text, pattern(file, FILE_BYTES));
 }

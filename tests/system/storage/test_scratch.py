@@ -65,9 +65,12 @@ def test_a_file_that_is_mapped_while_empty_exceeds_memory(sh):
 def test_a_private_mapping_exceeds_memory_and_keeps_its_contents(sh):
     before = free_mib(sh)
     keep = "env PRIVATE=1 paged_file keep"
-    change = f"{FILL} of=f count=64 seek=200 conv=notrunc && ! {keep} f 24 true && truncate -s 9999999 f && rm f && {FILL} of=g count=200"
-    task(sh, f"paged_file store made 24; cp made f; {keep} made 24 'rm made'; {keep} f 24 '{keep} f 24 true && {change}'", "--mem 16M")
-    task(sh, f"paged_file store f 24; {keep} f 24 '{FILL} of=g count=32 && ! {FILL} of=f count=384 conv=notrunc'", "--mem 16M --scratch 32M")
+    change = (f"{FILL} of=f count=64 seek=200 conv=notrunc && ! {keep} f 24 true && "
+              f"truncate -s 9999999 f && rm f && {FILL} of=g count=200")
+    task(sh, f"paged_file store made 24; cp made f; {keep} made 24 'rm made'; {keep} f 24 '{keep} f 24 true && {change}'",
+         "--mem 16M")
+    task(sh, f"paged_file store f 24; {keep} f 24 '{FILL} of=g count=32 && ! {FILL} of=f count=384 conv=notrunc'",
+         "--mem 16M --scratch 32M")
     task(sh, f"cp /bin/paged_file .; {FILL} count=384 >> paged_file; ./paged_file store f 1", "--mem 16M")
     sh.until(lambda: free_mib(sh) >= before - 2, "the space is free again")
 
@@ -132,8 +135,8 @@ def test_files_move_and_are_saved_with_their_task():
             assert row(sh, name)["checkpoints"] == checkpoints
             assert finish(sh, name) == "ready\nintact\n"
         mapped = "env PRIVATE=1 paged_file keep f 12 'unset PRIVATE; paged_file store g 24 \"$WAIT\"'"
-        start(sh, "mapped", script(f"export WAIT={shlex.quote('echo ready; ' + waiting('mapped'))}; paged_file store f 12; {mapped}"),
-              "--movable --mem 20M")
+        wait = shlex.quote(f"echo ready; {waiting('mapped')}")
+        start(sh, "mapped", script(f"export WAIT={wait}; paged_file store f 12; {mapped}"), "--movable --mem 20M")
         move_on(sh, "mapped")
         await_moves(sh, "mapped", 1)
         assert finish(sh, "mapped") == "ready\n"

@@ -228,9 +228,10 @@ static bool needs_window(const struct memfs_node *node, uint64_t bytes)
 /* E_FULL from these two: the file gets no window. */
 static err_t window_for_shared(struct memfs_node *node, uint64_t end, handle_t *window_out)
 {
+    const uint64_t reach = end > node->bytes ? end : node->bytes;
     err_t err = E_OK;
     if (!node->window)
-        err = needs_window(node, end > node->bytes ? end : node->bytes) ? open_window(node) : E_FULL;
+        err = needs_window(node, reach) ? open_window(node) : E_FULL;
     *window_out = node->window;
     return err;
 }
