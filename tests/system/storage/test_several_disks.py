@@ -62,6 +62,27 @@ def test_a_disk_joins_after_its_blank_check(start, tmp_path):
     assert run(cluster, 1, "cat /data/file") == "kept\n"
 
 
+def test_a_second_disk_with_the_same_serial_number_is_refused(start, tmp_path):
+    twin = [word.replace("serial=twin", "serial=shoal-log") for word in attach(tmp_path, "twin", 64 << 20)]
+    cluster = start(nodes=1, node_settings={"1": {"extra": twin}})
+    cluster.wait_quorum([1], HANG_S)
+    assert "has the serial number of disk0" in cluster.exec(1, "disk init --yes disk1", limit=HANG_S).text
+    assert "no partitions" in run(cluster, 1, "disk list")
+
+
+def test_other_disks_are_opened_beside_a_stalled_one(start, tmp_path):
+    def throttle(rate):
+        cluster.qmp(1, "block_set_io_throttle", device="stalled", bps=rate, bps_rd=0, bps_wr=0, iops=0, iops_rd=0, iops_wr=0)
+
+    cluster = start(nodes=1, node_settings={"1": {"extra": attach(tmp_path, "stalled", 64 << 20)}})
+    cluster.wait_quorum([1], HANG_S)
+    throttle(1)
+    assert "unreadable" in run(cluster, 1, "service stop virtio_blk1 && disk list")
+    run(cluster, 1, "service stop virtio_blk0 && until put key value && touch /data/file; do sleep 1; done")
+    throttle(0)
+    cluster.wait_until(lambda: "unreadable" not in run(cluster, 1, "disk list"), "the disk is probed again", HANG_S, pause_s=2)
+
+
 def test_a_disk_and_then_a_node_are_lost_under_writes(start, tmp_path):
     written, stop = [], threading.Event()
 

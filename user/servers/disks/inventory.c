@@ -10,6 +10,7 @@
 #include <string.h>
 
 enum { BLOCK_SECTOR = 512, UNITS_MAX = 32, DRIVER_WAIT_MS = 60000 /* disks may have to spin up */ };
+enum { PROBE_MS = 10000, DOUBLINGS_MAX = 6 };
 
 struct inventory inventory;
 
@@ -53,18 +54,49 @@ err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *bl
     return E_GONE;
 }
 
+static void probe(struct disk *disk)
+{
+    struct volume *v = &disk->volume;
+    const uint64_t deadline = v->medium.read_deadline = os_deadline_ms(PROBE_MS);
+    volume_probe(v);
+    v->medium.read_deadline = 0;
+    if (os_clock(CLOCK_ID_MONOTONIC_NS) < deadline) {
+        disk->stalls = 0;
+        return;
+    }
+    os_log("disks: disk%u does not answer", (unsigned)(disk - inventory.disks));
+    *v = (struct volume){.medium = v->medium, .content = DISK_UNREADABLE};
+    disk->stalls += disk->stalls < DOUBLINGS_MAX;
+}
+
+/* From the end of a refresh, so that several stalled disks do not use up each other's pause. */
+static void postpone_probes(void)
+{
+    for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+        if (d->stalls && !d->probe_after)
+            d->probe_after = os_deadline_ms((uint64_t)PROBE_MS << d->stalls);
+}
+
+void inventory_await(struct disk *disk)
+{
+    disk->probe_after = disk->stalls = 0;
+    volume_probe(&disk->volume);
+}
+
 static err_t record(const struct disk *found)
 {
     struct disk *disk = entry_for(found);
     if (!disk)
         return E_FULL;
-    if (!is_current(&disk->volume)) {
+    const uint32_t stalls = strcmp(disk->serial, found->serial) == 0 ? disk->stalls : 0;
+    if (stalls ? os_clock(CLOCK_ID_MONOTONIC_NS) >= disk->probe_after : !is_current(&disk->volume)) {
         struct medium *m = &disk->volume.medium;
         if (m->block)
             os_handle_close(m->block);
         *disk = *found;
+        disk->stalls = stalls;
         if (open_range(disk, (struct extent){0, m->bytes}, &m->block) == E_OK)
-            volume_probe(&disk->volume);
+            probe(disk);
     }
     disk->present = true;
     return E_OK;
@@ -107,4 +139,5 @@ void inventory_refresh(void)
             inventory.incomplete = true;
         }
     }
+    postpone_probes();
 }

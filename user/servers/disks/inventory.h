@@ -9,6 +9,8 @@ struct disk {
     struct volume volume;
     uint32_t unit, read_only;
     bool present;
+    uint32_t stalls; /* probes in a row that got no answer */
+    uint64_t probe_after;
     char driver[32], serial[48], model[48];
 };
 
@@ -19,8 +21,12 @@ struct inventory {
 };
 extern struct inventory inventory;
 
-/* Waits for the drivers, and probes each disk that is new, was unreadable, or has a restarted driver. */
+/* Waits for the drivers, and probes each disk that is new, was unreadable, or has a restarted driver. A stalled disk
+ * counts as unreadable. It is probed ever more rarely, since that delays the others and may reset their controller. */
 void inventory_refresh(void);
+
+/* Probes a stalled disk now, for as long as that takes. */
+void inventory_await(struct disk *disk);
 
 /* A block endpoint confined to a part of the disk. */
 err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *block_out);

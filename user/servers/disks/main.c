@@ -111,6 +111,9 @@ static void check_after(uint32_t ms)
 static void prepare_disks(void)
 {
     inventory_refresh();
+    for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+        if (is_selected(d) && d->stalls && !with_partition(DISK_ROLE_LOG, 0))
+            inventory_await(d);
     for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count && needs_log(); d++)
         if (is_selected(d) && d->volume.content == DISK_UNPARTITIONED && d->volume.medium.bytes >= VOLUME_BYTES_MIN)
             claim(d);

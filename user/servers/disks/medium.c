@@ -21,7 +21,10 @@ static const struct os_memory *buffer(void)
 
 err_t medium_read(const struct medium *m, uint64_t offset, void *to, uint32_t bytes)
 {
-    err_t err = block_read(m->block, os_deadline_ms(TIMEOUT_MS), offset / BLOCK_SECTOR, buffer()->handle, 0, bytes);
+    const uint64_t deadline = m->read_deadline ? m->read_deadline : os_deadline_ms(TIMEOUT_MS);
+    if (os_clock(CLOCK_ID_MONOTONIC_NS) >= deadline)
+        return E_TIMED_OUT;
+    err_t err = block_read(m->block, deadline, offset / BLOCK_SECTOR, buffer()->handle, 0, bytes);
     if (err == E_OK)
         memcpy(to, buffer()->at, bytes);
     return err;

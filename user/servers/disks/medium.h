@@ -10,7 +10,8 @@
 struct medium {
     handle_t block;
     uint64_t bytes;
-    uint32_t sector_bytes; /* a power of two from 512 to SECTOR_MAX */
+    uint32_t sector_bytes;  /* a power of two from 512 to SECTOR_MAX */
+    uint64_t read_deadline; /* for all reads together; 0: each has its own */
 };
 
 /* Offsets and lengths are in bytes and are multiples of the sector size. Lengths are at most MEDIUM_IO_MAX. */

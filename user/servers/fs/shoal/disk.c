@@ -22,7 +22,7 @@ struct disk {
 
 static struct disk disks[BAYS_MAX];
 static uint32_t disk_count;
-static bool is_checking; /* a disk will get its data partition later */
+static bool is_checking; /* a disk may show a data partition later */
 static uint8_t *memory;
 static uint64_t memory_bytes;
 
@@ -60,7 +60,7 @@ static err_t list_disks(handle_t server, bool is_seen[BAYS_MAX])
             is_checking = checking > 0;
             return err == E_NOT_FOUND ? E_OK : err;
         }
-        checking += row.in_use && row.content == DISK_CHECKING;
+        checking += (row.in_use && row.content == DISK_CHECKING) || (row.bytes && row.content == DISK_UNREADABLE);
         if (row.in_use && row.partition_bytes[DISK_ROLE_DATA])
             note_disk(index, &row, is_seen);
     }
