@@ -57,3 +57,7 @@ op drain 12 "Move the data of one of a node's several disks to the other stores,
   in  string disk[47]
   in  handle authority
   fail E_NOT_FOUND, E_FULL, E_BUSY, E_IO, E_NO_RIGHT
+
+op scrubbing 13 "Whether a store that is up has yet to finish a scrub. `status` does not tell that while the store shows a repair"
+  out bool is_scrubbing
+  fail E_IO

@@ -1,5 +1,6 @@
 /* What a store of many terabytes needs: a bitmap that stays on the disk, repair in batches, and a scrub that goes on.
  */
+#include "heal/sweep.h"
 #include "sim.h"
 #include "store/format2/bitmap.h"
 
@@ -309,6 +310,21 @@ static uint64_t mib_read_after_days_off(uint64_t days)
     return disk->read_bytes / MIB;
 }
 
+static void expect_scrub_to_show_until_its_end(uint64_t bytes)
+{
+    struct disk *disk = count_anew(3);
+    disk->transfer_time = 50 * MILLISECOND;
+    store_of(3)->avoids_lanes_until = DEADLINE_NEVER;
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    pause_for(SECOND);
+    power_off(2);
+    for (bool is_scrubbing = true; is_scrubbing; pause_for(SECOND / 2))
+        OK(audit_find_scrub(on(1), &is_scrubbing));
+    EXPECT(disk->read_bytes >= bytes);
+    power_on(2);
+    await_health(on(1));
+}
+
 /* The disk is so slow that a scrub takes about 40 s. */
 void scenario_long_scrub(void)
 {
@@ -331,4 +347,5 @@ void scenario_long_scrub(void)
     const uint64_t before = disk->read_bytes / MIB, rest = mib_read_after_days_off(0);
     EXPECT(before < FILE_MIB && before + rest >= FILE_MIB && rest < FILE_MIB / 2);
     expect_background_to_yield();
+    expect_scrub_to_show_until_its_end(FILE_MIB * MIB);
 }

@@ -119,6 +119,17 @@ def test_a_disk_and_then_a_node_are_lost_under_writes(start, tmp_path):
     run(cluster, 2, f"for i in $(seq 0 {written[-1]}); do seq $i $((i + 20000)) | cmp - /data/w$i || exit 1; done")
 
 
+def test_a_scrub_fails_if_it_loses_a_store(joined):
+    run(joined, 1, "fs_load write /data/file 4")
+    wait_stores(joined, 3)
+    joined.disk("slow", 3, ms=200)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        scrub = pool.submit(joined.exec, 1, "fs scrub", limit=HANG_S)
+        joined.wait_until(lambda: "scrub" in run(joined, 2, "fs status"), "the scrub has begun", HANG_S)
+        joined.kill(3)
+    assert scrub.result().status == 1 and "not fully scrubbed: 1" in scrub.result().text
+
+
 def test_a_reboot_does_not_rewrite_a_large_disk(node):
     def writes_after_work():
         cluster.wait_shell(1, HANG_S)

@@ -99,17 +99,18 @@ int status_command(bool json)
     return 0;
 }
 
-/* Sums the rows of the stores that are up; the activity is FS_SCRUB while any of them scrubs. */
-static struct fs_store_row scrub_totals(void)
+/* Sums the rows of the stores that are up, and counts the members that are not. */
+static struct fs_store_row scrub_totals(uint32_t *absent)
 {
     const struct control_storage *report = fetch_status();
     struct fs_store_row sum = {0};
+    *absent = 0;
     if (report->status.health == FS_UNAVAILABLE)
         errx(1, "%s", control_storage_error_text(E_IO));
     for (const struct fs_store_row *row = report->stores; row < report->stores + report->status.store_count; row++) {
+        *absent += row->state >= FS_STORE_DOWN && row->state < FS_STORE_SPARE;
         if (row->state >= FS_STORE_DOWN)
             continue;
-        sum.activity |= row->activity & FS_SCRUB;
         sum.visited += row->visited;
         sum.registers += row->registers;
         sum.chunks += row->chunks;
@@ -119,20 +120,37 @@ static struct fs_store_row scrub_totals(void)
     return sum;
 }
 
+static bool is_scrubbing(void)
+{
+    bool answer;
+    const err_t err = fs_scrubbing(file_server(), DEADLINE_NEVER, &answer);
+    if (err)
+        errx(1, "%s", control_storage_error_text(err));
+    return answer;
+}
+
 int scrub_command(bool wait)
 {
-    struct fs_store_row before = scrub_totals(), now;
+    uint32_t absent_before, absent;
+    struct fs_store_row before = scrub_totals(&absent_before), now;
     err_t err = fs_scrub(file_server(), DEADLINE_NEVER);
     if (err)
         errx(1, "%s", control_storage_error_text(err));
     if (!wait)
         return 0;
-    for (unsigned polls = 1; (now = scrub_totals()).activity; polls++) {
+    for (unsigned polls = 1;; polls++) {
+        const bool has_ended = !is_scrubbing();
+        if (has_ended || polls % 10 == 0)
+            now = scrub_totals(&absent);
+        if (has_ended && !is_scrubbing()) /* a store may just have returned */
+            break;
         if (polls % 10 == 0)
             fprintf(stderr, "%lu of %lu copies\n", now.visited, now.registers + now.chunks);
         usleep(500000);
     }
     uint64_t repaired = now.repaired > before.repaired ? now.repaired - before.repaired : 0;
     printf("scrubbed %lu copies: %lu repaired, %lu damaged\n", now.registers + now.chunks, repaired, now.damaged);
-    return now.damaged > 0;
+    if (absent)
+        warnx("stores that are down and not fully scrubbed: %u; see `fs status`", absent);
+    return now.damaged > 0 || absent > absent_before;
 }

@@ -144,7 +144,8 @@ enum report_flags {
     REPORT_LEADING = 64,   /* its repair has yet to copy chunks that it leads */
     REPORT_DRAINED = 128,
     REPORT_LOW_SPACE = 256, /* beside scratch files, it has only its reserve left */
-    REPORT_LENDS = 512      /* to scratch files; TRAILER_DISK tells how much */
+    REPORT_LENDS = 512,     /* to scratch files; TRAILER_DISK tells how much */
+    REPORT_SCRUBBING = 1024 /* also while that waits for a repair */
 };
 
 struct report {

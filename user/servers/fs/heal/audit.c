@@ -89,6 +89,7 @@ static void take_step(struct audit *a)
 struct audit audit_plan(struct bay *bay)
 {
     bay->sweep.audit_at = host_now() + AUDIT_INTERVAL;
+    bay->sweep.may_be_scrubbing = true;
     return (struct audit){.bay = bay, .scrub_at = host_now() + SCRUB_INTERVAL};
 }
 
@@ -104,10 +105,25 @@ uint64_t audit_run(struct audit *a)
         start(a, true);
     else if (!a->is_running && host_now() >= bay->sweep.audit_at)
         start(a, false);
+    bay->sweep.may_be_scrubbing = a->scrubs;
     if (!a->is_running)
         return bay->sweep.audit_at;
     if (host_now() < a->resumes_at)
         return a->resumes_at;
     take_step(a);
     return 0;
+}
+
+err_t audit_find_scrub(struct fs *fs, bool *is_scrubbing)
+{
+    struct array survey = {0};
+    const err_t err = survey_take(fs, &survey, NULL);
+    *is_scrubbing = false;
+    EACH (const struct surveyed, row, survey) {
+        const struct report *report = &row->report;
+        if (report->flags & REPORT_MOUNTED && !(report->flags & REPORT_CORRUPT))
+            *is_scrubbing |= report->flags & REPORT_SCRUBBING || report->row.activity == FS_SCRUB; /* an older server */
+    }
+    array_free(&survey);
+    return err;
 }

@@ -80,6 +80,7 @@ struct audit audit_plan(struct bay *bay);
 void audit_take_notes(struct audit *a, const struct pass_notes *notes);
 void audit_give_notes(const struct audit *a, struct pass_notes *notes);
 uint64_t audit_run(struct audit *a); /* blocks for a batch, if one is due. Returns when to call it again */
+err_t audit_find_scrub(struct fs *fs, bool *is_scrubbing); /* blocks; as fs.scrubbing */
 
 err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind); /* sweep.c; blocks */
 

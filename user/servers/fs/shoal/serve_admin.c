@@ -1,7 +1,7 @@
 /* fs.msg. */
 #include "files/file.h"
 #include "files/paths.h"
-#include "heal/heal.h"
+#include "heal/sweep.h"
 #include "quorum/lease.h"
 #include "shoal/server.h"
 #include "store/store.h"
@@ -92,6 +92,11 @@ static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs
     return sweep_everywhere(&the_fs, FS_SCRUB);
 }
 
+static err_t on_scrubbing(struct request *r, const struct fs_scrubbing_in *in, struct fs_scrubbing_out *out)
+{
+    return audit_find_scrub(&the_fs, &out->is_scrubbing);
+}
+
 static err_t on_abandon(struct request *r, const struct fs_abandon_in *in, struct fs_abandon_out *out)
 {
     TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
@@ -127,5 +132,6 @@ const struct fs_server admin_handlers = {.holders = on_holders,
                                          .where = on_where,
                                          .sync = on_sync,
                                          .scrub = on_scrub,
+                                         .scrubbing = on_scrubbing,
                                          .abandon = on_abandon,
                                          .fence = on_fence};

@@ -36,6 +36,7 @@ struct bay {
     struct {
         enum fs_activity wanted;
         bool wants_full, wants_scrub, gives_up;
+        bool may_be_scrubbing; /* also after a restart, until the store's notes are read */
         uint64_t audit_at, audited_at;
         uint32_t swept_epoch;
         uint32_t fenced_doubts; /* the store's `doubts_raised` when recall last began an epoch */

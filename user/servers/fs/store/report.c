@@ -50,6 +50,8 @@ static void add_activity(const struct store *s, struct report *report)
         report->flags |= REPORT_RELEASING;
     if (bay->sweep.is_leading)
         report->flags |= REPORT_LEADING;
+    if (bay->sweep.wants_scrub || bay->sweep.may_be_scrubbing)
+        report->flags |= REPORT_SCRUBBING;
 }
 
 struct buffer *report_make(struct store *s, bool is_corrupt, enum report_trailer trailer)
