@@ -70,6 +70,15 @@ def test_a_second_disk_with_the_same_serial_number_is_refused(start, tmp_path):
     assert "no partitions" in run(cluster, 1, "disk list")
 
 
+def test_a_disk_joins_only_if_it_can_hold_a_store(start, tmp_path):
+    cluster = start(nodes=1, node_settings={"1": {"extra": attach(tmp_path, "tiny", 9 << 20) + attach(tmp_path, "least", 10 << 20)}})
+    cluster.wait_quorum([1], HANG_S)
+    refused = cluster.exec(1, "touch /data/file && disk init --yes tiny", limit=HANG_S)
+    assert refused.status == 1 and "10 MiB" in refused.text
+    run(cluster, 1, "disk init --yes least")
+    wait_stores(cluster, 2)
+
+
 def test_other_disks_are_opened_beside_a_stalled_one(start, tmp_path):
     def throttle(rate):
         cluster.qmp(1, "block_set_io_throttle", device="stalled", bps=rate, bps_rd=0, bps_wr=0, iops=0, iops_rd=0, iops_wr=0)

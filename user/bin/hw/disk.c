@@ -141,7 +141,7 @@ static int refuse(const struct disk_row *row, err_t err)
                                                  [E_EXISTS] =
                                                      "this node already has a log and a data partition; a second needs "
                                                      "a cluster at format level 6 (see `upgrade status`)",
-                                                 [E_RANGE] = "it is smaller than 6 MiB",
+                                                 [E_RANGE] = "it is smaller than 6 MiB, or 10 MiB for a further disk",
                                                  [E_READ_ONLY] = "it is read-only"};
     return fail("cannot initialise %s: %s", name_of(row).bytes, reasons[err] ? reasons[err] : os_error_text(err));
 }

@@ -199,7 +199,7 @@ err_t volume_check_more(struct volume *v)
 err_t volume_erase(struct volume *v, bool with_log)
 {
     const struct medium *m = &v->medium;
-    if (m->bytes < VOLUME_BYTES_MIN)
+    if (m->bytes < (with_log ? VOLUME_BYTES_MIN : DATA_DISK_BYTES_MIN))
         return E_RANGE;
     lay_out(v, with_log, true);
     err_t err = write_mark(m);

@@ -4,7 +4,8 @@
 
 #include "gpt.h"
 
-#define VOLUME_BYTES_MIN (6 * MIB)
+#define VOLUME_BYTES_MIN    (6 * MIB)
+#define DATA_DISK_BYTES_MIN (10 * MIB) /* the smallest store, and a MiB at each end */
 
 struct volume {
     struct medium medium;
