@@ -3,6 +3,7 @@
 #include "heal/sweep.h"
 #include "sim.h"
 #include "store/format2/bitmap.h"
+#include "store/replica.h"
 
 #define MIB   (1ull << 20)
 #define DAY   (24 * 60 * MINUTE)
@@ -274,6 +275,29 @@ void scenario_cut_repair(void)
     power_on(2);
     await_health(on(1));
     EXPECT(chunks_on(3) == chunks_on(1));
+}
+
+/* Repair retries ever more rarely while a node is away. After a new event, it must not wait for hours. */
+void scenario_long_absence(void)
+{
+    fill_cluster(1);
+    struct fs_store_row *progress = &on(1)->bays[0].sweep.progress;
+    power_off(3);
+    OK(write_file(on(1), "missed", 0, pattern(2, MIB)));
+    pause_for(60 * MINUTE);
+    sweep_request(on(1), SWEEP_CATCH_UP);
+    pause_for(30 * SECOND);
+    EXPECT(progress->incomplete);
+    progress->incomplete = 0;
+    pause_for(2 * MINUTE);
+    EXPECT(progress->incomplete);
+    sweep_request(on(1), SWEEP_AUDIT);
+    while (!progress->visited)
+        pause_for(MILLISECOND);
+    struct buffer *report = report_make(store_of(1), false, TRAILER_DISK);
+    const struct fs_store_row shown = ((const struct report *)report->data)->row;
+    EXPECT(shown.activity == FS_REPAIR && shown.visited == 0); /* the audit's progress is not the repair's */
+    buffer_drop(report);
 }
 
 /* A store with a full queue of background requests serves a program's next. */

@@ -241,6 +241,7 @@ void scenario_loans(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);
+void scenario_long_absence(void);
 void scenario_cut_formatting(void);
 void scenario_small_writes(void);
 void scenario_late_erasing(void);

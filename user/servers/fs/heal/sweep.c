@@ -10,6 +10,7 @@
 
 #define AUDIT_REST       MINUTE
 #define FOLLOW_INTERVAL  (4 * SECOND)
+#define URGENT_RETRY_MAX (20 * SWEEP_RETRY_DELAY)
 #define SAVE_INTERVAL    (5 * SECOND)
 #define COMPARISON_BATCH 256u
 
@@ -162,6 +163,8 @@ static void repair(struct schedule *plan)
 {
     struct bay *bay = plan->bay;
     struct sweep s = sweep_begin(bay);
+    if (bay->sweep.wanted) /* what made the delay grow may be over */
+        plan->retry_delay = min64(plan->retry_delay, URGENT_RETRY_MAX);
     bay->sweep.wanted = FS_IDLE;
     bay->sweep.progress.activity = FS_REPAIR;
     bay->sweep.progress.visited = bay->sweep.progress.seconds_left = 0;
@@ -179,7 +182,7 @@ static void repair(struct schedule *plan)
         bay->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
     bool clean = !err && !s.incomplete;
     plan->repair_at = clean ? DEADLINE_NEVER : host_now() + plan->retry_delay;
-    uint64_t longest = err || s.failed ? 20 * SWEEP_RETRY_DELAY : AUDIT_INTERVAL;
+    uint64_t longest = err || s.failed ? URGENT_RETRY_MAX : AUDIT_INTERVAL;
     plan->retry_delay = clean || bay->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
 }
 

@@ -39,6 +39,8 @@ static void add_activity(const struct store *s, struct report *report)
         report->row.activity = FS_REPAIR;
     if (bay->sweep.wants_scrub && !report->row.activity)
         report->row.activity = FS_SCRUB;
+    if (report->row.activity && !bay->sweep.progress.activity) /* it has not begun; the figure is an earlier pass's */
+        report->row.visited = 0;
     const bool awaits_leases = s->fs->ring && ring_changing(s->fs->ring) && grantor_has_older_leases(bay);
     if (!s->state.doubt_count && !awaits_leases)
         report->swept_epoch = bay->sweep.swept_epoch;
