@@ -32,7 +32,7 @@ $(TESTING)/shoal.img: tools/build/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BU
 	@mkdir -p $(@D)
 	@ln -sf ../kernel.elf ../BOOTX64.EFI ../shoal.conf $(@D)
 	@$(PYTHON) tools/build/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root \
-	  $(if $(filter 1,$(DPDK)),--exclude 'sym/test/*' --exclude 'sym/bin/dpdk_*')
+	  $(if $(filter 1,$(DPDK)),$(foreach pattern,$(subst %,*,$(TEST_ONLY)) bin/dpdk_*,--exclude 'sym/$(pattern)'))
 	@tools/build/link_cache.sh store $(BUILD)/lto
 build: $(TESTING)/shoal.img $(TESTING)/disk.img
 
