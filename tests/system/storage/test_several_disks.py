@@ -71,7 +71,8 @@ def test_a_second_disk_with_the_same_serial_number_is_refused(start, tmp_path):
 
 
 def test_a_disk_joins_only_if_it_can_hold_a_store(start, tmp_path):
-    cluster = start(nodes=1, node_settings={"1": {"extra": attach(tmp_path, "tiny", 9 << 20) + attach(tmp_path, "least", 10 << 20)}})
+    disks = attach(tmp_path, "tiny", 9 << 20) + attach(tmp_path, "least", 10 << 20)
+    cluster = start(nodes=1, node_settings={"1": {"extra": disks}})
     cluster.wait_quorum([1], HANG_S)
     refused = cluster.exec(1, "touch /data/file && disk init --yes tiny", limit=HANG_S)
     assert refused.status == 1 and "10 MiB" in refused.text
