@@ -21,22 +21,9 @@ uint64_t checksum(struct slice bytes, uint64_t seed)
     return XXH64(bytes.at, bytes.bytes, seed);
 }
 
-struct slice slice_from(struct slice whole, size_t offset)
-{
-    return offset < whole.bytes ? (struct slice){(const uint8_t *)whole.at + offset, whole.bytes - offset} : NO_BYTES;
-}
-
 bool slices_equal(struct slice a, struct slice b)
 {
     return a.bytes == b.bytes && (!a.bytes || memcmp(a.at, b.at, a.bytes) == 0);
-}
-
-bool slice_get(struct slice from, void *to, size_t bytes)
-{
-    if (from.bytes < bytes)
-        return false;
-    memcpy(to, from.at, bytes);
-    return true;
 }
 
 size_t slices_bytes(const struct slice *pieces, size_t count)

@@ -49,13 +49,24 @@ static inline uint64_t max64(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static inline struct slice slice_from(struct slice whole, size_t offset)
+{
+    return offset < whole.bytes ? (struct slice){(const uint8_t *)whole.at + offset, whole.bytes - offset} : NO_BYTES;
+}
+
+/* Copies the slice's first bytes. False if it is too short. */
+static inline bool slice_get(struct slice from, void *to, size_t bytes)
+{
+    if (from.bytes < bytes)
+        return false;
+    memcpy(to, from.at, bytes);
+    return true;
+}
+
 void *allocate(size_t bytes); /* zeroed */
 void release(void *memory);
 uint64_t checksum(struct slice bytes, uint64_t seed);
-struct slice slice_from(struct slice whole, size_t offset);
 bool slices_equal(struct slice a, struct slice b);
-/* Copies the slice's first bytes. False if it is too short. */
-bool slice_get(struct slice from, void *to, size_t bytes);
 size_t slices_bytes(const struct slice *pieces, size_t count);
 /* Copies the pieces, one after the other, to `whole` or from it. */
 void slices_copy(const struct slice *pieces, size_t count, uint8_t *whole, bool to_whole);
