@@ -42,7 +42,9 @@ def test_lost_output_fails_a_linux_program(full, tmp_path):
 
 
 def test_a_job_that_loses_its_output_fails(full):
-    assert full.exec(1, f"run --job --wait sh -c '{LINES} > /data/out/f'", limit=HANG_S).status != 0
+    """It prints nothing, since a task waits until its log fits."""
+    result = full.exec(1, f"run --job --wait sh -c 'exec 2> /dev/null; {LINES} > /data/out/f'", limit=HANG_S)
+    assert result.status != 0 and "exit status 1" in result.text, result
 
 
 @pytest.mark.parametrize("command", [f"{LINES} > /data/out/f && mv /data/out/f /data/kept", "sed -i s/1/2/ /data/kept"])
