@@ -1,13 +1,24 @@
 /* ledger INPUT PREFIX: appends INPUT to PREFIX.copy in three parts, through descriptors that stay open. It waits for
  * the file PREFIX.2 before the second part and for PREFIX.3 before the third, and creates PREFIX.made with the second.
- * Its first and last line have the time of its start, which shows whether it has continued or started again. */
+ * Its first and last line have the time of its start, which shows whether it has continued or started again.
+ * It also holds a struct belongings throughout, so that its checkpoints have those kinds of records. */
 #include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
 #define PART_BYTES 5000
+
+struct belongings {
+    int file;         /* in /tmp, with an extended attribute */
+    int queue, watch; /* of inotify, on that file */
+    int pipe;         /* PREFIX.pipe */
+};
 
 static const char *path_of(const char *prefix, const char *suffix)
 {
@@ -41,12 +52,50 @@ static void create(const char *path)
     assert(written == 5 && closed == 0);
 }
 
+/* Fails the second time, unless an undo has removed the attribute. */
+static void mark(int fd)
+{
+    const int set = fsetxattr(fd, "user.mark", "kept", 4, XATTR_CREATE);
+    assert(set == 0);
+}
+
+static struct belongings acquire(const char *prefix)
+{
+    const char *path = path_of("/tmp/ledger", strrchr(prefix, '/') + 1);
+    struct belongings held = {.file = open(path, O_RDWR | O_CREAT, 0644), .queue = inotify_init()};
+    mark(held.file);
+    held.watch = inotify_add_watch(held.queue, path, IN_MODIFY);
+    const int made = mkfifo(path_of(prefix, "pipe"), 0644);
+    held.pipe = open(path_of(prefix, "pipe"), O_RDWR);
+    assert(held.watch >= 0 && made == 0 && held.pipe >= 0);
+    return held;
+}
+
+static void verify(const struct belongings *held)
+{
+    char value[4];
+    ssize_t bytes = fgetxattr(held->file, "user.mark", value, sizeof value);
+    assert(bytes == 4 && memcmp(value, "kept", 4) == 0);
+
+    struct inotify_event event;
+    bytes = write(held->file, "x", 1);
+    assert(bytes == 1);
+    bytes = read(held->queue, &event, sizeof event);
+    assert(bytes == sizeof event && event.wd == held->watch && event.mask == IN_MODIFY);
+
+    bytes = write(held->pipe, "x", 1);
+    assert(bytes == 1);
+    bytes = read(held->pipe, value, sizeof value);
+    assert(bytes == 1 && value[0] == 'x');
+}
+
 int main(int argc, char **argv)
 {
     assert(argc == 3);
     const long long began = time(NULL);
     const int input = open(argv[1], O_RDONLY);
     const int output = open(path_of(argv[2], "copy"), O_WRONLY | O_CREAT | O_APPEND, 0644);
+    const struct belongings held = acquire(argv[2]);
     setvbuf(stdout, NULL, _IOLBF, 0);
     copy_part(input, output);
     printf("began at %lld\n", began);
@@ -54,9 +103,11 @@ int main(int argc, char **argv)
     await_file(path_of(argv[2], "2"));
     copy_part(input, output);
     create(path_of(argv[2], "made"));
+    mark(output);
     puts("second part");
 
     await_file(path_of(argv[2], "3"));
+    verify(&held);
     copy_part(input, output);
     printf("began at %lld\n", began);
     return 0;

@@ -1,13 +1,16 @@
 #!/usr/bin/python3
 """Records everything that a release stores, with that release's own image and tools. Usage: record_release.py RELEASE TREE
 
-TREE is a copy of the release, 0.4 or later, after `make sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
+TREE is a copy of the release, 0.5 or later, after `make build sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
     cluster/       the runner's folder of three nodes, after a power cut with jobs running, queued and suspended
+    disks/         the further disks of those nodes
     tables.bak     a backup of its tables
+    full.tar       a backup with --all, from before CHANGES and the saved tasks; incremental.tar adds those
+    shapes.tar.gz  /data/shapes, as the release's `tar` packed it
     pxe/           the state of a PXE server that has approved four machines
-    user_key       the SSH key of a user; account_key is that of the account alice
+    user_key       the SSH key of a user; account_key is that of the account alice, and quota_key that of bob
     answers.json   what the release printed for each of QUESTIONS, its events, usage and saved tasks, and the secrets
-                   and identities that it created
+                   and identities that it created; also its descriptions of the files in snapshots and backups
 All keys in it protect nothing."""
 import json
 import os
@@ -15,6 +18,7 @@ import pathlib
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from typing import Any
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -27,6 +31,30 @@ FILES = ["mkdir -p /data/tree/many /data/tree/empty", "cd /data/tree", "echo sma
          "ln small hard", "ln -s small soft", "echo moved > 'old name'", "mv 'old name' 'many/grüße ok'",
          "for i in $(seq 150); do echo $i > many/file-with-a-long-name-$i; done", "rm many/*-7?",
          "seq 2400 > whole", "seq 30000 > patched", "echo patch | dd of=patched bs=6 seek=1000 conv=notrunc"]
+# Each is (node, bytes). A store of 4 GiB or more has its own format.
+DISKS = {"small": (2, 64 << 20), "large": (3, 5 << 30)}
+ATTRIBUTES = "/data/attributes"  # attributes.c, built with the release's SDK
+LONG = "n" * 200
+IN_SHAPES = ("set -e; mkdir -p /data/shapes; cd /data/shapes; "
+             "poke() { echo $3 | dd of=$1 bs=1 seek=$2 conv=notrunc 2>/dev/null; }; ")
+# What a plain tar header cannot hold: long names and targets, large ids and sizes, and more than four extents.
+SHAPES = f"""mkdir -p {LONG} a/b gone; echo long > {LONG}/{LONG}; ln {LONG}/{LONG} {LONG}/{LONG}2; ln -s {LONG}/{LONG} soft
+seq 30000 > large; ln large a/hard; seq 20000 > shrunk; : > empty; echo odd > 'a/ä b'; echo gone > gone/file; mkfifo pipe
+for i in $(seq 6); do poke holes $((i * 131072)) $i; done; truncate -s 1000000 holes; poke /data/huge {1 << 40} end
+chown 1234:3000000 shrunk; chmod 2750 a; touch -d '2001-02-03 04:05:06' empty
+for file in a large empty; do {ATTRIBUTES} $file user.colour blue; done
+{ATTRIBUTES} holes user.{LONG} "$(seq -s , 700)"; {ATTRIBUTES} holes user.empty ''
+put changed 1; put removed 1"""
+CHANGES = f"""mv a/b b; rm -r gone; poke large 70000 new; poke holes 0 filled; truncate -s 70000 shrunk; chmod 600 empty
+poke b/{LONG} 200000 sparse; ln b/{LONG} short; {ATTRIBUTES} large user.colour red; {ATTRIBUTES} short user.new yes
+put changed 2; del removed"""
+# These describe the folder `shapes` in the working directory. `tar` keeps only what CONTENTS shows.
+CONTENTS = ("find shapes -type f -exec md5sum {} + | sort && "
+            "find shapes ! -type d -exec stat -c '%N %f %h %s' {} + | sort")
+DETAILS = ("find shapes -exec stat -c '%n %f %u %g %Y' {} + | sort && "
+           f"for file in a large empty holes short; do [ ! -e shapes/$file ] || {ATTRIBUTES} shapes/$file; done | sort && "
+           "dd if=huge bs=1M skip=1048576 2>/dev/null")
+BACKED_UP = [f"cd /data && {CONTENTS} && {DETAILS}", "get --prefix '' | sha256sum", "fs snapshot schedule"]
 JOBS = ["echo 'echo rank $SHOAL_RANK; cat $1' > /tmp/task.sh", "echo carried > /tmp/input",
         "run --job --wait --name done -n 2 --file /tmp/input sh /tmp/task.sh /tmp/input",
         "! run --job --wait --name failed sh -c 'echo why >&2; exit 3'",
@@ -34,11 +62,14 @@ JOBS = ["echo 'echo rank $SHOAL_RANK; cat $1' > /tmp/task.sh", "echo carried > /
         "run --job --name gate --restart on-failure barrier gate 2",
         "run --job --name queued --after gate --file /tmp/input sh /tmp/task.sh /tmp/input"]
 POLICY = ["job partition pair require=node!=1 time=1h max-time=2h accounts=alice", "job limit alice jobs=20 shares=3",
-          "job limit default running=30"]
+          "job limit default running=30", "fs quota --default --files 5000", "fs quota bob --bytes 256K",
+          "fs snapshot schedule --hourly 0 --daily 3"]
+CONTAINER = ("run --job --name container --hold --image tiny --volume /data/tree:/tree:ro --port 8080 --scratch 2M --nice 5 "
+             "--stop-signal INT /bin/ledger")
 # The account submits it. It is queued until late-linux has succeeded.
 BATCH = """#!/bin/sh
 #SBATCH --job-name=batch --partition=pair --ntasks=2 --output=%x.out
-echo $SLURM_JOB_NAME $SLURM_JOB_PARTITION $GREETING $1
+[ $# = 1501 ] && echo $SLURM_JOB_NAME $SLURM_JOB_PARTITION $GREETING $1
 srun printenv SLURM_PROCID | sort
 """
 # Of ledger.c. An early task continues before `upgrade finalize`, and a late one after it. A lost one runs at the power cut.
@@ -46,14 +77,15 @@ srun printenv SLURM_PROCID | sort
 TASKS = {"early-sdk": ("sdk", True), "early-linux": ("linux", False), "early-lost": ("sdk", False),
          "late-sdk": ("sdk", False), "late-linux": ("linux", True), "late-lost": ("linux", True)}
 PROGRAMS = {"sdk": "/data/ledgers/ledger", "linux": "--image tiny /bin/ledger"}
-QUESTIONS = ["get --prefix '' | sha256sum", "find /data/tree -type f | sort | tr '\\n' '\\0' | xargs -0 sha256sum",
+QUESTIONS = [*BACKED_UP, "find /data/tree -type f | sort | tr '\\n' '\\0' | xargs -0 sha256sum",
              "find /data/tree ! -type d | sort | tr '\\n' '\\0' | xargs -0 stat -c '%N %a %u %h %s %Y'",
              "find /data/tree -type d | sort", "stat -c '%a %u' /data/mine", "job logs done", "job logs failed",
              "access list --json", "access certificate", "job show done --json", "job show failed --json",
              "job show queued --json", "job attempts failed --json", "job logs --stderr failed", "job list --name private --json",
              "job logs private", "stat -c '%a %u' /data/home/alice /data/home/alice/mine", "image list --json",
              "image run tiny /shoal/bin/cat /etc/motd", "on third echo renamed", "job partitions --json",
-             "squeue -h -n batch -o '%i %j %u %P %T %l'"]
+             "squeue -h -n batch -o '%i %j %u %P %T %l'", "job show container --json",
+             "ls /data/.snapshots | grep -v daily", f"cd /data/.snapshots/full && {CONTENTS} && {DETAILS}"]
 
 
 def say(cluster, command, node=1):
@@ -82,6 +114,59 @@ def add_programs(cluster, out, tree):
     subprocess.run([tree / "tools/cluster", "--dir", cluster.folder, "image", "add", "tiny", root], check=True)
     say(cluster, "mkdir -m 777 /data/ledgers && seq 10000 12499 > /data/ledgers/input")
     cluster.copy_in(1, out / "ledger", PROGRAMS["sdk"])
+    subprocess.run([*compilers[out / "ledger"], "-Os", "-s", HERE / "attributes.c", "-o", out / "attributes"], check=True)
+    cluster.copy_in(1, out / "attributes", ATTRIBUTES)
+
+
+def output_of(cluster: Any, command: str) -> bytes:
+    done = cluster.ssh(1, command)
+    assert done.returncode == 0, (command, done.stderr)
+    return bytes(done.stdout)
+
+
+def create_disks(out: pathlib.Path) -> dict[str, Any]:
+    """Returns the nodes' settings that attach them."""
+    (out / "disks").mkdir()
+    for name, (_, size) in DISKS.items():
+        with open(out / "disks" / name, "wb") as image:
+            image.truncate(size)
+    return {str(node): {"extra": ["-drive", f"if=none,id={name},format=raw,file={out / 'disks' / name}",
+                                  "-device", f"virtio-blk-pci,drive={name},serial={name}"]}
+            for name, (node, _) in DISKS.items()}
+
+
+def await_stores(cluster: Any) -> None:
+    def healthy() -> bool:
+        status = json.loads(say(cluster, "fs status --json"))
+        states = [store["state"] for store in status["stores"]]
+        return status["health"] == "healthy" and states == ["up"] * (len(NODES) + len(DISKS))
+
+    cluster.wait_until(healthy, "/data is healthy on all disks")
+
+
+def record_full_backup(cluster: Any, out: pathlib.Path) -> dict[str, Any]:
+    """Returns what the release printed about the files in each archive. They change afterwards."""
+    output_of(cluster, IN_SHAPES + SHAPES)
+    (out / "full.tar").write_bytes(output_of(cluster, "backup --all --keep full"))
+    (out / "shapes.tar.gz").write_bytes(output_of(cluster, "tar -C /data -cz shapes"))
+    questions = {"full.tar": BACKED_UP, "shapes.tar.gz": [f"cd /data && {CONTENTS}"]}
+    printed = {name: {question: say(cluster, question) for question in asked} for name, asked in questions.items()}
+    output_of(cluster, IN_SHAPES + CHANGES)
+    return printed
+
+
+def record_steps(cluster: Any, as_account: Callable[[str], object]) -> str:
+    """Returns the question that lists them."""
+    as_account("""sbatch --wait -J steps -n 2 --wrap 'srun -J good true; ! srun -J bad -n 1 sh -c "exit 3"'""")
+    job = json.loads(say(cluster, "job show steps --json"))["id"]
+    question = f"sacct -anP -j {job} -o JobID,JobName,State,ExitCode,NTasks,Start,End"
+    cluster.wait_until(lambda: "|bad|FAILED|3:0|" in say(cluster, question), "both steps have ended")
+    return question
+
+
+def record_quota(cluster: Any) -> Any:
+    counted = cluster.wait_until(lambda: (result := cluster.exec(1, "fs usage --json")).status == 0 and result, "the count")
+    return next(row for row in json.loads(counted.text) if row["account"] == "bob")
 
 
 def record_task(cluster, name, submit):
@@ -126,36 +211,49 @@ def record_usage(cluster: Any) -> Any:
 def record_cluster(out, tree):
     from shoalcluster.client import Cluster
 
-    cluster = Cluster.up(folder=str(out / "cluster"), attached=True, accel="tcg", cpu=CPU, disk_size=64 << 20)
+    cluster = Cluster.up(folder=str(out / "cluster"), attached=True, accel="tcg", cpu=CPU, disk_size=64 << 20,
+                         node_settings=create_disks(out))
     for node in NODES:
         cluster.wait_shell(node)
     cluster.wait_quorum(NODES)
     for command in [*KEYS, " && ".join(FILES), *JOBS, "nodes rename 3 third"]:
         say(cluster, command)
+    for name, (node, _) in DISKS.items():
+        say(cluster, f"disk init --yes {name}", node)
     add_key(cluster, out, "user_key", "builder")("echo user > /data/mine")
     as_account = add_key(cluster, out, "account_key", "alice --role account")
     as_account("echo account > mine && run --job --wait --name private echo for alice")
+    add_key(cluster, out, "quota_key", "bob --role account")("seq 30000 > counted")
     for command in POLICY:
         say(cluster, command)
     token = say(cluster, "access add-token deploy --role admin").split()[-1]
     add_programs(cluster, out, tree)
+    say(cluster, CONTAINER)
+    steps = record_steps(cluster, as_account)
+    await_stores(cluster)
+    archives = record_full_backup(cluster, out)
     tasks = record_tasks(cluster, as_account)
+    say(cluster, "job update late-sdk --env CHANGED=yes")  # its saved task keeps the earlier specification
     awaited = json.loads(say(cluster, "job show late-linux --json"))["id"]
-    as_account(f"printf %s '{BATCH}' > batch.sh && GREETING=hello sbatch -d afterok:{awaited} batch.sh argument && rm batch.sh")
+    as_account(f"printf %s '{BATCH}' > batch.sh && "
+               f"GREETING=hello sbatch -d afterok:{awaited} batch.sh argument $(seq 1500) && rm batch.sh")
     cluster.wait_until(lambda: [task["state"] for task in json.loads(say(cluster, "job show service --json"))["tasks"]]
                        == ["running"] * 2, "the service runs")
-    cluster.wait_until(lambda: json.loads(say(cluster, "fs status --json"))["health"] == "healthy", "/data is healthy")
-    answers = {"printed": {question: say(cluster, question) for question in QUESTIONS}, "token": token,
+    await_stores(cluster)
+    answers = {"printed": {question: say(cluster, question) for question in [*QUESTIONS, steps]}, "token": token,
+               "archives": archives, "quota": record_quota(cluster), "disks": {name: node for name, (node, _) in DISKS.items()},
                "host_key": " ".join((out / "known_hosts").read_text().split()[1:3]), "cpu": CPU, "tasks": tasks,
                "events": json.loads(say(cluster, "events --json")), "usage": record_usage(cluster)}
     jobs = json.loads(say(cluster, "job list --state active --json"))
     assert all(job["state"] == ("running" if job["name"].endswith("lost") else "pending") for job in jobs if job["name"] in TASKS)
+    (out / "incremental.tar").write_bytes(output_of(cluster, "backup --all --since full"))
+    archives["incremental.tar"] = {question: say(cluster, question) for question in [*BACKED_UP, steps]}
     (out / "tables.bak").write_bytes(cluster.ssh(1, "backup").stdout)  # node 1 now has a snapshot, and the others have none
     for node in NODES:
         cluster.kill(node)
     cluster.down(keep=True)
     settings = out / "cluster/settings.json"
-    settings.write_text(json.dumps(dict(json.loads(settings.read_text()), build="")))
+    settings.write_text(json.dumps(dict(json.loads(settings.read_text()), build="", node_settings={})))
     return answers
 
 
@@ -180,7 +278,8 @@ def main(release, tree):
     with tempfile.TemporaryDirectory(prefix="shoal-f") as name:
         out = pathlib.Path(name)
         (out / "answers.json").write_text(json.dumps(record_pxe(out, tree / "build") | record_cluster(out, tree), indent=1))
-        kept = ["answers.json", "tables.bak", "user_key", "account_key", "pxe",
+        kept = ["answers.json", "tables.bak", "user_key", "account_key", "quota_key", "pxe",
+                "full.tar", "incremental.tar", "shapes.tar.gz", "disks",
                 *(f"cluster/node{node}/disk.img" for node in NODES),
                 *(f"cluster/{file}" for file in ("settings.json", "state.json", "key"))]
         # Without their holes, the disks are close enough for xz to store the replicas once.

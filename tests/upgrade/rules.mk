@@ -1,9 +1,10 @@
 # make test-upgrade: builds each release from Git, and upgrades a cluster of it (test_release.py).
-RELEASES := 0.1 0.2 0.3 0.4
+RELEASES := 0.1 0.2 0.3 0.4 0.5
 RELEASE_COMMIT_0.1 := 51179c4
 RELEASE_COMMIT_0.2 := aaf531ed
 RELEASE_COMMIT_0.3 := 0e1898dd
 RELEASE_COMMIT_0.4 := b16e23b2
+RELEASE_COMMIT_0.5 := 3d27df02
 
 $(BUILD)/release-%.stamp: | setup-test
 	@git cat-file -e $(RELEASE_COMMIT_$*) || \

@@ -15,7 +15,9 @@ from shoalpxe.registry import Registry
 from shoalpxe.state import State
 
 NODES = (1, 2, 3)
-LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5}
+LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6}
+BELOW_LEVEL_6 = [release for release, level in LEVELS.items() if level < 6]
+FROM_LEVEL_6 = [release for release, level in LEVELS.items() if level >= 6]
 
 
 @pytest.fixture(scope="module", params=LEVELS)
@@ -41,6 +43,16 @@ def clocks(answers):
     """Settings that put every node's clock one day after the recording, so that its jobs never grow too old to be kept."""
     day_after = time.gmtime(json.loads(answers["printed"]["job show done --json"])["finished"] + 24 * 3600)
     return {str(node): {"extra": ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S", day_after)]} for node in NODES}
+
+
+@pytest.fixture
+def machines(recorded, answers, clocks):
+    """The clocks, and the further disks that the nodes had."""
+    settings = {node: {"extra": list(own["extra"])} for node, own in clocks.items()}
+    for name, node in answers.get("disks", {}).items():
+        settings[str(node)]["extra"] += ["-drive", f"if=none,id={name},format=raw,cache=unsafe,file={recorded / 'disks' / name}",
+                                         "-device", f"virtio-blk-pci,drive={name},serial={name}"]
+    return settings
 
 
 def released_part(now, then):
@@ -128,6 +140,28 @@ def check_batch_job_runs(cluster, answers):
     assert job["state"] == "succeeded" and {task["node"] for task in job["tasks"]} in ({2}, {3}, {2, 3})
 
 
+def check_quota(cluster, recorded, answers):
+    if "quota" not in answers:  # before release 0.5
+        return
+    then = answers["quota"]
+    counted = cluster.wait_until(lambda: (result := cluster.exec(1, "fs usage --json", HANG_S)).status == 0 and result,
+                                 "the stores have counted", HANG_S)
+    assert then in [released_part(row, then) for row in json.loads(counted.text)]
+    assert b"quota" in run(*ssh_with(recorded / "quota_key", cluster, answers), "cp counted copy").stderr.lower()
+
+
+def check_further_disks(cluster, answers):
+    """The other replicas would hide a store that does not open."""
+    def serving():
+        stores = json.loads(shell(cluster, "fs status --json"))["stores"]
+        return {(store["disk"], store["node"]) for store in stores if store["state"] == "up"}
+
+    if "disks" not in answers:  # before release 0.5
+        return
+    cluster.wait_until(lambda: serving() >= set(answers["disks"].items()), "each disk's store is up", HANG_S)
+    shell(cluster, "fs check /data/shapes")
+
+
 def wait_ready(cluster, nodes=NODES):
     for node in nodes:
         cluster.wait_shell(node, HANG_S)
@@ -147,8 +181,9 @@ def level(cluster):
     return json.loads(shell(cluster, "upgrade status --json"))["level"]
 
 
-def test_named_pipes_and_saved_watches_wait_for_their_level(recorded, answers, clocks, logs):
-    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks,
+@pytest.mark.parametrize("release", BELOW_LEVEL_6, indirect=True)
+def test_named_pipes_and_saved_watches_wait_for_their_level(recorded, answers, machines, logs):
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
                          cpu=answers.get("cpu", "max"))
     try:
         wait_ready(cluster)
@@ -162,12 +197,13 @@ def test_named_pipes_and_saved_watches_wait_for_their_level(recorded, answers, c
 
 
 @pytest.mark.parametrize("cuts_power", [pytest.param(False, marks=pytest.mark.gate, id="running"), pytest.param(True, id="cut")])
-def test_the_disks_open(release, recorded, answers, clocks, logs, cuts_power):
-    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks,
+def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
                          cpu=answers.get("cpu", "max"))
     try:
         wait_ready(cluster)
         assert level(cluster) == LEVELS[release]
+        check_further_disks(cluster, answers)
         attempt = wait_service(cluster, 1)
         check_limits_and_usage(cluster, answers)
         check_answers(cluster, 2, answers["printed"])
@@ -189,6 +225,7 @@ def test_the_disks_open(release, recorded, answers, clocks, logs, cuts_power):
         check_account_and_events(cluster, recorded, answers)
         check_tasks_continue(cluster, answers, "late")
         check_batch_job_runs(cluster, answers)
+        check_quota(cluster, recorded, answers)
         shell(cluster, "seq 5000 | cmp - /data/new")
         assert shell(cluster, "barrier gate 2; job wait queued > /dev/null; job logs queued") == "rank 0\ncarried\n"
     finally:
@@ -208,6 +245,23 @@ def test_the_backup_restores(recorded, answers, clocks, node):
     jobs = {job["name"]: job["state"] for job in json.loads(shell(cluster, "job list --json"))}
     assert (jobs["done"], jobs["failed"], jobs["queued"]) == ("succeeded", "failed", "pending")
     check_credentials(cluster, recorded, answers)
+    if "archives" in answers:  # from release 0.5 on
+        ok(cluster.ssh(1, "tar -C /data -xz", (recorded / "shapes.tar.gz").read_bytes()))
+        check_answers(cluster, 1, answers["archives"]["shapes.tar.gz"])
+
+
+@pytest.mark.parametrize("release", FROM_LEVEL_6, indirect=True)
+@pytest.mark.parametrize("chain", [pytest.param(["full.tar"], id="full"),
+                                   pytest.param(["full.tar", "incremental.tar"], marks=pytest.mark.gate, id="incremental")])
+def test_the_whole_backup_restores(recorded, answers, clocks, node, chain):
+    cluster = node(node_settings={"1": clocks["1"]}, cpu=answers["cpu"])
+    wait_ready(cluster, (1,))
+    ok(cluster.ssh(1, "restore -", b"".join((recorded / name).read_bytes() for name in chain)))
+    wait_service(cluster, 1)
+    check_answers(cluster, 1, answers["archives"][chain[-1]])
+    check_quota(cluster, recorded, answers)
+    if "incremental.tar" in chain:
+        check_tasks_continue(cluster, answers, "early")
 
 
 @pytest.mark.gate

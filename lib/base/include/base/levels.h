@@ -30,7 +30,7 @@
 /* Release 0.4. */
 #define LEVEL_RECOVERY 5u /* journals 2, checkpoints 2, and the job options and scheduler fields that go with them */
 
-/* Release 0.5, not yet released. */
+/* Release 0.5. */
 #define LEVEL_KEPT_SPECS      6u /* the specifications that started tasks keep after an update */
 #define LEVEL_KEPT_ATTEMPTS   6u /* ended attempts on their way into the history */
 #define LEVEL_LONG_ARGUMENTS  6u /* a script's arguments among its stored variables */
@@ -42,3 +42,5 @@
 #define LEVEL_QUOTAS          6u
 #define LEVEL_SPECIAL_FILES   6u /* named pipes and sockets in /data */
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */
+
+/* New formats start at level 7. The first one raises TABLES_LEVEL_NOW. */
