@@ -9,6 +9,7 @@ import pytest
 import changed
 import check
 import conditionals
+import kernel_size
 import tidy
 
 TOP = pathlib.Path(check.TOOLS).parents[1]
@@ -50,9 +51,9 @@ def test_tree_in_order_passes(tree, part):
     assert run(tree, part) == (0, f"check {part}: ok\n")
 
 
-@pytest.mark.parametrize("size, lines, excess", [(800_000, 53_000, None), (800_001, 9, "bytes by 1;"), (9, 53_001, "lines by 1;")])
+@pytest.mark.parametrize("size, lines, excess", [(800_000, 45_294, None), (800_001, 9, "bytes by 1;"), (9, 45_295, "code by 1;")])
 def test_kernel_size(tmp_path, size, lines, excess):
-    files = {"kernel/a.c": "\n" * (lines - 2), "lib/b.c": "\n", "lib/both.h": "\n", "lib/unused.c": "\n",
+    files = {"kernel/a.c": "a;\n\n" * (lines - 2), "lib/b.c": "b;\n", "lib/both.h": "c;\n", "lib/unused.c": "d;\n",
              "build/kernel/objects.list": "build/a.o\nbuild/b.o\n", "build/b.d": "build/b.o: lib/b.c lib/both.h\n",
              "build/a.d": "build/a.o: kernel/a.c \\\n  kernel/../lib/both.h\nkernel/../lib/both.h:\n"}
     for name, text in files.items():
@@ -61,6 +62,14 @@ def test_kernel_size(tmp_path, size, lines, excess):
     subprocess.run(["clang", "-c", "-x", "assembler", "-o", tmp_path / "build/kernel.elf", "-"], input=f".skip {size}\n", text=True, check=True)
     status, output = run(tmp_path, "size")
     assert status == bool(excess) and (excess or "check size: ok") in output
+
+
+@pytest.mark.parametrize("source, lines", [
+    ("/* one\n * two */\n\n// three\n", 0), ("a; /* one\n two */ b;\n", 2), ('a = "/*";\nb = "*/";\n', 2),
+    ("ASSERT(f(a) &&\n       b == ')');\nc;\n", 1), ('_Static_assert(1, "(");\n', 0), ("if (a)\n    assert(b);\n", 1),
+    ("assert(a); b;\n", 1), ("#include <base/assert.h>\nf(a);\n", 2), ("#define A \\\n    1\n", 2)])
+def test_only_code_counts_for_the_kernel(source, lines):
+    assert kernel_size.code_lines(source) == lines
 
 
 def plant(tree, text):
