@@ -121,7 +121,7 @@ op clone 34 "For the job server: copy a file with its mode and owner. The two sh
   in  string to[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID, E_EXISTS, E_READ_ONLY, E_FULL
 
-op view 35 "For the job server: a working directory that combines a task's scratch directory, `path`, with /tmp. user/servers/names/views.c has the rules"
+op view 35 "For the job server: a working directory that combines a task's scratch directory, `path`, with /tmp. user/servers/names/paths/views.c has the rules"
   in  u64 job
   in  bool movable
   in  string path[2039]

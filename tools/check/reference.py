@@ -89,7 +89,7 @@ def slurm_options(top: Path) -> str:
     command = r"\b(sbatch|salloc|srun|squeue|sacct|sacctmgr|scancel|sinfo|scontrol)(?![a-z])"
     row = rf'\b({"|".join(effects)})\((?:"([\w-]+)"|NULL),\s*([^,]+)(?:,\s*CLI_\w+)?(?:,\s*(?:{STRING}|(\w+)))?\)'
     groups: dict[tuple[str, str], list[str]] = {}
-    for source in (top / "user/bin/shoal/slurm").glob("*.c"):
+    for source in (top / "user/bin/shoal/slurm").rglob("*.c"):
         text = source.read_text()
         texts = dict(re.findall(rf"^#define (\w+)\s+{STRING}", text, re.M))
         users = ", ".join(re.findall(command, source.stem) or re.findall(command, text.split(".")[0]))

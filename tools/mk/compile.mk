@@ -9,7 +9,8 @@ export CCACHE_DEPEND := 1
 # No dependency file shows that a new header hides another. So the key lists the headers in folders that replace third-party
 # ones, and those that share their name with another of ours.
 LIBC_HEADERS := $(sort $(shell find user/libc/include user/libc/newlib -name '*.h' ! -path '*/shoal/*'))
-HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(shell find abi boot drivers kernel lib net tests tools user -name '*.h' | awk -F/ \
+HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(shell find abi boot drivers kernel lib net tests tools user -name '*.h' \
+  ! -path 'drivers/linux/*' | awk -F/ \
   '/\/(fake|ports?|dpdk|freestanding|plain)\// { print } $$NF in seen { print $$0, seen[$$NF] } { seen[$$NF] = $$0 }'))
 export CCACHE_NAMESPACE := $(firstword $(shell cksum <<<'$(HIDING_HEADERS)'))
 

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "files/pipe_end.h"
+#include "files/io/pipe_end.h"
 #include "net/viewer.h"
 
 #define FDS_MAX        65536 /* as many as a process can have handles */

@@ -6,7 +6,7 @@ LIBC := $(USER)/libc
 MUSL_TREE := $(LIBC)/musl
 MUSL_INCLUDE := -isystem $(MUSL_TREE)/include
 
-LIBC_SOURCES := $(wildcard user/libc/*.[cS] user/libc/*/*.[cS])
+LIBC_SOURCES := $(wildcard user/libc/*.[cS] user/libc/*/*.[cS] user/libc/files/*/*.c)
 $(eval $(call USER_ARCHIVE,libshoal.a,$(LIBC_SOURCES),\
   -iquote user/libc $(USER_INCLUDE_C) $(MUSL_INCLUDE) $(USER_INCLUDE_OS),$(IDL_STAMP) $(NEWLIB_STAMP) $(MUSL_TREE).stamp))
 $(call user_objs,$(wildcard user/libc/stdio/*.c)): $(MUSL_TREE).stamp

@@ -1,4 +1,4 @@
-/* The paths that libc's mount table knows (user/libc/files/mounts.c). */
+/* The paths that libc's mount table knows (user/libc/files/paths/mounts.c). */
 #pragma once
 
 #define MOUNT_DATA "/data"

@@ -1,5 +1,5 @@
 /* Files in memory, against a plain model; every page comes back. */
-#include <names/memfs.h>
+#include <names/memory/memfs.h>
 #include <test/check.h>
 
 #define POOL_PAGES 64

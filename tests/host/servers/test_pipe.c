@@ -1,5 +1,5 @@
 /* A pipe's ring of pages: bytes in order, never more than its size, no page kept. */
-#include <names/pipe.h>
+#include <names/pipes/pipe.h>
 #include <test/check.h>
 
 static struct pages pool;

@@ -1,6 +1,6 @@
 /* The path walk and its rules, over the names server's nodes. Seeded calls must give the errors that Linux gives. */
 #define _GNU_SOURCE
-#include <names/nodes.h>
+#include <names/paths/nodes.h>
 
 #include <abi/roles.h>
 #include <errno.h>

@@ -12,7 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "files/readiness.h"
+#include "files/readiness/readiness.h"
 
 static _Alignas(sizeof(struct shown_descriptor)) struct descriptor table[FDS_MAX];
 static int end;        /* no descriptor from here on was ever open */

@@ -21,8 +21,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "files/direct_read.h"
-#include "permissions.h"
+#include "files/io/direct_read.h"
+#include "files/paths/permissions.h"
 
 static mode_t creation_mask = 022;
 

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "route.h"
+#include "files/paths/route.h"
 
 struct flock;
 

@@ -8,7 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "files/permissions.h"
+#include "files/paths/permissions.h"
 #include "socket_private.h"
 
 #define HEADER_BYTES offsetof(struct sockaddr_un, sun_path)

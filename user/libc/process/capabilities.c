@@ -3,7 +3,7 @@
 #include <shoal/runtime.h>
 #include <unistd.h>
 
-#include "files/permissions.h"
+#include "files/paths/permissions.h"
 #include "ids.h"
 #include "process.h"
 

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "files/permissions.h"
+#include "files/paths/permissions.h"
 #include "ids.h"
 #include "process.h"
 

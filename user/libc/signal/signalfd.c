@@ -11,7 +11,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "files/readiness.h"
+#include "files/readiness/readiness.h"
 
 _Static_assert(sizeof(struct signalfd_siginfo) == 128, "as on Linux");
 

@@ -1,6 +1,6 @@
 /* The names server: files of the boot bundle, /tmp in memory, endpoints under paths, pipes. */
-#include "memory_events.h"
-#include "proxies.h"
+#include "events/memory_events.h"
+#include "paths/proxies.h"
 #include "spill/spill.h"
 
 #include <os/log.h>

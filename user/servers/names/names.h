@@ -1,9 +1,9 @@
 /* The names server: everything it holds. One thread; a handler that has to wait keeps its Reply in a waiter. */
 #pragma once
 
-#include "nodes.h"
-#include "pipe.h"
-#include "rings.h"
+#include "paths/nodes.h"
+#include "pipes/pipe.h"
+#include "pipes/rings.h"
 #include "table.h"
 #include <bundle/tree.h>
 

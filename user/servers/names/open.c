@@ -1,5 +1,5 @@
 /* The table of open files. */
-#include "memory_events.h"
+#include "events/memory_events.h"
 
 #include <os/syscall.h>
 #include <string.h>

@@ -19,8 +19,8 @@
 #include <unistd.h>
 
 #include "../slurm/slurm.h"
-#include "../slurm/waiting.h"
 #include "inherited.h"
+#include "slurm/submit/waiting.h"
 
 #define STATUS_NOT_STARTED 126
 #define SIGNAL_NO_STREAM   53 /* with which Slurm reports that it could not open a job's files */

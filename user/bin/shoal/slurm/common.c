@@ -1,6 +1,6 @@
 /* Errors, text, users and nodes, for all of Slurm's commands. */
 #define _GNU_SOURCE
-#include "submit.h"
+#include "slurm/submit/submit.h"
 
 #include <abi/roles.h>
 #include <errno.h>

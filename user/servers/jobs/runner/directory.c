@@ -1,8 +1,9 @@
 /* A task's working directory, and what becomes of the files that it leaves there.
  *
  * Release 0.2 ran a job without inputs in /tmp, and its scripts look for their files there. Release 0.3 gave the tasks
- * of an array a directory each. So a task that may have others beside it gets a view (user/servers/names/views.c),
- * and its own files go to /tmp when it ends. Only a file that the task has meant to overwrite replaces another.
+ * of an array a directory each. So a task that may have others beside it gets a view
+ * (user/servers/names/paths/views.c), and its own files go to /tmp when it ends. Only a file that the task has meant to
+ * overwrite replaces another.
  *
  * The job server has the admin role. It reaches the task's files with the task's role, in a server that follows no
  * links. */

@@ -1,0 +1,88 @@
+/* inotify: a queue in the names server of this node. A watch is added through the server of its path. */
+#include <base/levels.h>
+#include <fcntl.h>
+#include <idl/cluster.h>
+#include <idl/inotify.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <sys/inotify.h>
+#include <unistd.h>
+
+#include "files/paths/permissions.h"
+
+#define KNOWN_BITS                                                                                                     \
+    (IN_ALL_EVENTS | IN_UNMOUNT | IN_Q_OVERFLOW | IN_IGNORED | IN_ISDIR | IN_ONLYDIR | IN_DONT_FOLLOW |                \
+     IN_EXCL_UNLINK | IN_MASK_CREATE | IN_MASK_ADD | IN_ONESHOT)
+
+struct watching {
+    handle_t queue;
+    uint32_t mask, watch;
+};
+
+static bool checkpoints_lack_queues(void)
+{
+    uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
+    uint32_t level;
+    return !cluster_versions(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &level, rows, sizeof rows, NULL) &&
+           level < LEVEL_SPECIAL_FILES;
+}
+
+/* During an upgrade, a movable task goes without inotify as before, so that it stays movable. */
+int inotify_init1(int flags)
+{
+    handle_t queue;
+    bool is_movable;
+    if (flags & ~(IN_NONBLOCK | IN_CLOEXEC))
+        return libc_fail(EINVAL);
+    const err_t err = inotify_create(mount_local_names(), DEADLINE_NEVER, &is_movable, &queue);
+    if (err)
+        return err == E_FULL ? libc_fail(ENFILE) : libc_result(err);
+    if (is_movable && checkpoints_lack_queues()) {
+        os_handle_close(queue);
+        return libc_fail(ENOSYS);
+    }
+    return fd_open(queue, FILE_COUNTER, O_RDONLY | flags, 0);
+}
+
+int inotify_init(void)
+{
+    return inotify_init1(0);
+}
+
+static err_t request_watch(handle_t server, const struct start *s, void *context)
+{
+    struct watching *w = context;
+    const err_t err = inotify_watch_at(server, DEADLINE_NEVER, w->mask, 0, s->follow, s->path, start_handle(server, s),
+                                       w->queue, &w->watch);
+    return err == E_BAD_SYSCALL ? E_NOT_SUPPORTED : err;
+}
+
+/* The files of another node's name space cannot be watched. ENOSPC is what makes programs poll instead. */
+int inotify_add_watch(int fd, const char *path, uint32_t mask)
+{
+    if (!mask || mask & ~KNOWN_BITS || (mask & IN_MASK_ADD && mask & IN_MASK_CREATE))
+        return libc_fail(EINVAL);
+    struct open_file *file = file_for_io(fd);
+    if (!file)
+        return -1;
+    struct watching w = {.queue = file->handle, .mask = mask};
+    const struct path_at at = {AT_FDCWD, path, mask & IN_DONT_FOLLOW ? FINAL_LINK : FINAL_TARGET};
+    err_t err = file_kind(file) == FILE_COUNTER ? permissions_check(at, R_OK) : E_INVALID;
+    if (!err)
+        err = path_call(at, request_watch, &w);
+    file_release(file);
+    if (err)
+        return libc_result(err == E_NOT_SUPPORTED ? E_FULL : err);
+    return (int)w.watch;
+}
+
+int inotify_rm_watch(int fd, int watch)
+{
+    struct open_file *file = file_for_io(fd);
+    if (!file)
+        return -1;
+    const err_t err =
+        file_kind(file) == FILE_COUNTER ? inotify_remove(file->handle, DEADLINE_NEVER, (uint32_t)watch) : E_INVALID;
+    file_release(file);
+    return libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
+}

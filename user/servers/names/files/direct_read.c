@@ -1,0 +1,31 @@
+/* Reads of a file that has a Memory. The server decides which bytes a read gets, and the reader copies them in its own
+ * time. Before bytes below the file's end change, or the file leaves its Memory, mapping.c recalls the grants. */
+#include "events/memory_events.h"
+
+#include <abi/mounts.h>
+#include <os/syscall.h>
+
+static err_t serve_begin(struct request *r, const struct direct_read_begin_in *in, struct direct_read_begin_out *out)
+{
+    struct open_file *file = open_of_badge(r->badge);
+    if (!file || file->kind != OPEN_MEMORY || !(file->flags & OPEN_READ) || r->remote)
+        return E_NOT_SUPPORTED;
+    struct memfs_node *node = &names.fs.nodes[file->index];
+    if (!node->memory || node->blocks)
+        return E_NOT_SUPPORTED;
+    const bool own = in->offset == FILE_OFFSET_OWN;
+    out->position = own ? file->position : in->offset;
+    out->at = MOUNT_MEMORY_OFFSET + out->position;
+    const uint64_t left = out->position < node->bytes ? node->bytes - out->position : 0;
+    out->count = in->most < left ? in->most : (uint32_t)left;
+    if (out->count && os_control(r->reply, OP_REPLY_GRANT, node->memory, 0, 0, 0).err)
+        return E_NOT_SUPPORTED;
+    node->granted = true;
+    if (out->count)
+        events_of_file(file, IN_ACCESS);
+    if (own)
+        file->position += out->count;
+    return E_OK;
+}
+
+const struct direct_read_server direct_read_handlers = {.begin = serve_begin};

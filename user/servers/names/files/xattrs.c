@@ -1,0 +1,63 @@
+/* Extended attributes. A file's set is the contents of a node without a name, for which the file's payer pays. */
+#include "events/memory_events.h"
+
+#include <os/syscall.h>
+#include <vfs/xattr.h>
+
+_Static_assert(XATTR_SET_MAX <= PAGE_BYTES, "a set is written whole or not at all");
+
+static err_t store(const struct request *r, struct memfs_node *node, const void *set, uint32_t bytes)
+{
+    const uint64_t now_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    uint32_t written;
+    err_t err = node->xattrs ? E_OK : memfs_create_unnamed(&names.fs, node->content, 0, now_ns, &node->xattrs);
+    if (err)
+        return err;
+    tasks_before_write(r, node->xattrs, bytes);
+    if (!(err = memfs_write(&names.fs, node->xattrs, 0, set, bytes, now_ns, &written))) {
+        memfs_truncate(&names.fs, node->xattrs, bytes, now_ns);
+        node->changed_ns = now_ns;
+    }
+    if (!names.fs.nodes[node->xattrs].bytes) {
+        memfs_release(&names.fs, node->xattrs);
+        node->xattrs = 0;
+    }
+    return err;
+}
+
+static err_t apply(const struct request *r, const struct vfs_node *file, struct vfs_xattr_call *call)
+{
+    if (!node_is_in_memory(file->id))
+        return vfs_xattr(call, file, NULL, 0);
+    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, (uint32_t)file->id)];
+    uint32_t bytes = node->xattrs ? XATTR_SET_MAX : 0;
+    const void *set = bytes ? memfs_peek(&names.fs, node->xattrs, 0, &bytes) : NULL;
+    const err_t err = vfs_xattr(call, file, set, bytes);
+    return err || !vfs_xattr_changes(call->action) ? err : store(r, node, call->result, call->result_bytes);
+}
+
+err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    const struct file_attributes a = attributes_of_file(file);
+    const struct vfs_node node = {
+        file->kind == OPEN_MEMORY ? file->index : NODE_BUNDLE, a.kind, a.mode, a.user, a.group,
+        a.device == FILE_DEVICE_BUNDLE ? VFS_READ_ONLY : 0};
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, file->user, names_bulk);
+    const err_t err = apply(r, &node, &call);
+    if (!err && vfs_xattr_changes(in->action) && file->name && events_are_wanted())
+        events_report_use(file->index, file->name, IN_ATTRIB);
+    *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
+    return err;
+}
+
+err_t xattrs_read(const struct vfs_node *file, const struct directory_xattr_at_in *in,
+                  struct directory_xattr_at_out *out)
+{
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, names.user, names_bulk);
+    const err_t err = vfs_xattr_changes(in->action) ? E_INVALID : apply(names.request, file, &call);
+    *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
+    return err;
+}

@@ -1,0 +1,176 @@
+/* Counters: what eventfd and timerfd are. They live here so that fork and exec share them. No call on one ever waits:
+ * the C library polls after E_AGAIN. A timer is on the armed list only while its count is zero, and later expirations
+ * are added when it is read, so a short interval costs nothing. */
+#include "events/memory_events.h"
+
+#include <os/capture.h>
+#include <os/syscall.h>
+#include <string.h>
+
+#define COUNT_MAX (UINT64_MAX - 1)
+
+static struct open_file *armed;
+static uint64_t alarm_ns = DEADLINE_NEVER;
+
+static uint64_t add_up_to_never(uint64_t a, uint64_t b)
+{
+    return a < DEADLINE_NEVER - b ? a + b : DEADLINE_NEVER;
+}
+
+static void disarm(struct counter *c)
+{
+    if (!c->link)
+        return;
+    *c->link = c->next;
+    if (c->next)
+        c->next->counter.link = c->link;
+    c->link = NULL;
+}
+
+void counters_alarm_by(uint64_t deadline_ns)
+{
+    if (deadline_ns >= alarm_ns)
+        return;
+    alarm_ns = deadline_ns;
+    os_control(names.notification, OP_NOTIFICATION_TIMER, alarm_ns, BIT_TIMERS, 0, 0);
+}
+
+/* Adds the expirations up to now. */
+static void advance(struct counter *c, uint64_t now)
+{
+    if (c->deadline_ns == DEADLINE_NEVER || c->deadline_ns > now)
+        return;
+    uint64_t missed = c->interval_ns ? (now - c->deadline_ns) / c->interval_ns : 0;
+    c->count += missed + 1;
+    c->deadline_ns =
+        c->interval_ns ? add_up_to_never(c->deadline_ns + missed * c->interval_ns, c->interval_ns) : DEADLINE_NEVER;
+}
+
+static void changed(struct open_file *file, uint32_t fresh)
+{
+    struct counter *c = &file->counter;
+    disarm(c);
+    if (!c->count && c->deadline_ns != DEADLINE_NEVER) {
+        c->next = armed;
+        c->link = &armed;
+        if (armed)
+            armed->counter.link = &c->next;
+        armed = file;
+        counters_alarm_by(c->deadline_ns);
+    }
+    watch_changed(&c->watchers, fresh);
+}
+
+void counters_alarm(void)
+{
+    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), earliest = DEADLINE_NEVER;
+    for (struct open_file *file = armed, *next; file; file = next) {
+        struct counter *c = &file->counter;
+        next = c->next;
+        advance(c, now);
+        if (c->count)
+            changed(file, POLL_READABLE);
+        else if (c->deadline_ns < earliest)
+            earliest = c->deadline_ns;
+    }
+    alarm_ns = DEADLINE_NEVER;
+    counters_alarm_by(earliest);
+}
+
+err_t counters_make(struct request *r, const struct names_counter_in *in, struct names_counter_out *out)
+{
+    struct open_file *file;
+    if (in->type < COUNTER_EVENTS || in->type > COUNTER_REALTIME_TIMER)
+        return E_INVALID;
+    err_t err = open_make(OPEN_COUNTER, 0, OPEN_READ | OPEN_WRITE, &out->file, &file);
+    if (err)
+        return err;
+    file->counter = (struct counter){.type = in->type, .count = in->count, .deadline_ns = DEADLINE_NEVER};
+    out->file_give = true;
+    return E_OK;
+}
+
+static bool is_timer(const struct counter *c)
+{
+    return c->type == COUNTER_TIMER || c->type == COUNTER_REALTIME_TIMER;
+}
+
+err_t counters_read(struct open_file *file, uint32_t bytes, struct file_read_out *out)
+{
+    static uint64_t taken;
+    struct counter *c = &file->counter;
+    if (c->type == COUNTER_INOTIFY)
+        return queues_read(file, bytes, out);
+    if (bytes < sizeof taken)
+        return E_INVALID;
+    if (is_timer(c))
+        advance(c, os_clock(CLOCK_ID_MONOTONIC_NS));
+    if (!c->count)
+        return E_AGAIN;
+    taken = c->type == COUNTER_SEMAPHORE ? 1 : c->count;
+    c->count -= taken;
+    changed(file, POLL_WRITABLE);
+    *out = (struct file_read_out){.data = (const void *)&taken, .data_length = sizeof taken};
+    return E_OK;
+}
+
+err_t counters_write(struct open_file *file, const struct file_write_in *in, struct file_write_out *out)
+{
+    struct counter *c = &file->counter;
+    uint64_t added;
+    if (is_timer(c) || in->data_length != sizeof added)
+        return E_INVALID;
+    memcpy(&added, in->data, sizeof added);
+    if (added > COUNT_MAX - c->count)
+        return added > COUNT_MAX ? E_INVALID : E_AGAIN;
+    c->count += added;
+    changed(file, POLL_READABLE);
+    out->written = sizeof added;
+    return E_OK;
+}
+
+err_t counters_timer(struct request *r, const struct file_timer_in *in, struct file_timer_out *out)
+{
+    struct open_file *file = open_of_badge(r->badge);
+    if (!file || file->kind != OPEN_COUNTER || !is_timer(&file->counter) || in->action > TIMER_SET_AT)
+        return E_INVALID;
+    struct counter *c = &file->counter;
+    uint64_t calendar = os_clock(CLOCK_ID_REALTIME_NS), now = os_clock(CLOCK_ID_MONOTONIC_NS), count = c->count;
+    advance(c, now);
+    out->left_ns = c->deadline_ns == DEADLINE_NEVER ? 0 : c->deadline_ns - now;
+    out->was_interval_ns = c->interval_ns;
+    if (in->action != TIMER_GET) {
+        uint64_t base = calendar;
+        if (in->action == TIMER_SET_AFTER)
+            base = 0;
+        else if (c->type == COUNTER_TIMER)
+            base = now + (uint64_t)request_mark(r).clock_offset_ns;
+        uint64_t late = in->time_ns < base ? base - in->time_ns : 0;
+        if (!in->time_ns)
+            c->deadline_ns = DEADLINE_NEVER;
+        else if (late)
+            c->deadline_ns = late < now ? now - late : 0;
+        else
+            c->deadline_ns = add_up_to_never(now, in->time_ns - base);
+        c->interval_ns = in->interval_ns;
+        c->count = count = 0;
+        advance(c, now);
+    }
+    changed(file, c->count && !count ? POLL_READABLE : 0);
+    return E_OK;
+}
+
+uint32_t counters_ready(const struct open_file *file)
+{
+    const struct counter *c = &file->counter;
+    if (c->type == COUNTER_INOTIFY)
+        return vfs_queue_bytes(queue_of(file)) ? POLL_READABLE : 0;
+    return (c->count ? POLL_READABLE : 0u) | (!is_timer(c) && c->count < COUNT_MAX ? POLL_WRITABLE : 0u);
+}
+
+void counters_closed(struct open_file *file)
+{
+    if (queue_of(file))
+        vfs_queue_close(events, queue_of(file));
+    disarm(&file->counter);
+}

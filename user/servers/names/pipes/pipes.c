@@ -1,0 +1,435 @@
+/* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
+#include "events/memory_events.h"
+
+#include <os/pipe_ring.h>
+#include <os/syscall.h>
+#include <string.h>
+
+#define PIPES_RATIONED 256u /* and as many waiters */
+
+/* What pipes may hold beyond PIPE_BYTES each is at most this fraction of the pool. */
+#define EXTRA_SHARE 16u
+static uint64_t extra_pages;
+
+static uint32_t extra_pages_of(uint32_t capacity)
+{
+    return capacity > PIPE_BYTES ? capacity / PAGE_BYTES - PIPE_PAGES : 0;
+}
+
+struct pipe_state *pipe_of(const struct open_file *file)
+{
+    rings_recall(&names.pipes[file->index]);
+    return &names.pipes[file->index];
+}
+
+static bool pipe_is_used(uint32_t index)
+{
+    return names.pipes[index].readers || names.pipes[index].writers;
+}
+
+static bool waiter_is_used(uint32_t index)
+{
+    return names.waiters[index].op != WAITER_NONE;
+}
+
+void pipes_init(uint32_t pipes, uint32_t waiters)
+{
+    names.pipes = table_init(&names.pipe_table, sizeof *names.pipes, pipes, PIPES_RATIONED, pipe_is_used);
+    names.waiters = table_init(&names.waiter_table, sizeof *names.waiters, waiters, PIPES_RATIONED, waiter_is_used);
+}
+
+static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
+{
+    err_t err = open_make(OPEN_PIPE, pipe, flags, end_out, NULL);
+    if (err)
+        return err;
+    names.pipes[pipe].readers += (flags & OPEN_READ) != 0;
+    names.pipes[pipe].writers += (flags & OPEN_WRITE) != 0;
+    names.pipes[pipe].had_writer |= (flags & OPEN_WRITE) != 0;
+    return E_OK;
+}
+
+/* A new pipe with its first end. */
+static err_t open_new(uint32_t flags, uint32_t *pipe_out, handle_t *end_out)
+{
+    if (!table_take(&names.pipe_table, pipe_out))
+        return E_FULL;
+    names.pipes[*pipe_out] = (struct pipe_state){.node = MEMFS_NONE};
+    err_t err = open_end(*pipe_out, flags, end_out);
+    if (err)
+        table_give(&names.pipe_table, *pipe_out);
+    return err;
+}
+
+err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
+{
+    uint32_t pipe;
+    err_t err = open_new(OPEN_READ, &pipe, read_end_out);
+    if (err)
+        return err;
+    err = open_end(pipe, OPEN_WRITE, write_end_out);
+    if (err) /* the read end's closing frees the pipe */
+        os_handle_close(*read_end_out);
+    return err;
+}
+
+/* ---- waiters ---- */
+
+/* The longest waiting reader or writer of a pipe. */
+static struct waiter *waiter_first(uint32_t pipe, bool reader)
+{
+    struct waiter *w = names.pipes[pipe].first_waiter;
+    while (w && (w->op == WAITER_OPEN || waiter_reads(w) != reader))
+        w = w->next;
+    return w;
+}
+
+static void waiter_free(struct waiter *w)
+{
+    if (w->page != PAGE_REF_NONE)
+        pages_give(&names.pages, w->page);
+    if (w->file)
+        os_handle_close(w->file);
+    w->op = WAITER_NONE;
+    struct pipe_state *p = &names.pipes[w->pipe];
+    *(w->previous ? &w->previous->next : &p->first_waiter) = w->next;
+    *(w->next ? &w->next->previous : &p->last_waiter) = w->previous;
+    table_give(&names.waiter_table, (uint32_t)(w - names.waiters));
+}
+
+static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct request *r)
+{
+    struct pipe_state *p = &names.pipes[pipe];
+    uint32_t i;
+    if (!table_take(&names.waiter_table, &i))
+        return NULL;
+    struct waiter *w = &names.waiters[i];
+    *w = (struct waiter){.op = (uint8_t)op, .pipe = pipe, .reply = request_keep(r), .previous = p->last_waiter};
+    *(w->previous ? &w->previous->next : &p->first_waiter) = w;
+    p->last_waiter = w;
+    return w;
+}
+
+static uint32_t take_page(void)
+{
+    const uint32_t page = pages_take(&names.pages);
+    return page == PAGE_REF_NONE && rings_recall_all() ? pages_take(&names.pages) : page;
+}
+
+static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint32_t count, const void *data,
+                        struct request *r)
+{
+    uint32_t page = PAGE_REF_NONE;
+    if (offset == FILE_OFFSET_NO_WAIT)
+        return E_AGAIN;
+    if (data && (page = take_page()) == PAGE_REF_NONE)
+        return E_FULL;
+    struct waiter *w = waiter_make(op, pipe, r);
+    if (!w) {
+        if (data)
+            pages_give(&names.pages, page);
+        return E_FULL;
+    }
+    if (data)
+        memcpy(pages_at(&names.pages, page), data, count);
+    w->count = count;
+    w->page = page;
+    w->ticket = ticket_of(offset);
+    return REPLY_LATER;
+}
+
+void pipes_drop_cancelled(void)
+{
+    for (uint32_t i = 0; i < names.waiter_table.end; i++) {
+        struct waiter *w = &names.waiters[i];
+        if (w->op == WAITER_NONE || reply_wanted(w->reply))
+            continue;
+        os_handle_close(w->reply);
+        waiter_free(w);
+    }
+}
+
+/* ---- moving bytes ---- */
+
+static bool can_read(const struct pipe_state *p)
+{
+    return pipe_filled(&p->pipe) > 0 || !p->writers;
+}
+
+static bool can_write(const struct pipe_state *p, uint32_t count)
+{
+    uint32_t needed = count <= PIPE_ATOMIC_BYTES ? count : 1;
+    return pipe_room(&p->pipe) >= needed || !p->readers;
+}
+
+static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, uint32_t *written_out)
+{
+    if (!p->readers)
+        return E_PIPE;
+    *written_out = pipe_put(&p->pipe, &names.pages, from, count);
+    if (*written_out < count && pipe_room(&p->pipe) > 0 && rings_recall_all())
+        *written_out += pipe_put(&p->pipe, &names.pages, (const uint8_t *)from + *written_out, count - *written_out);
+    p->written |= *written_out > 0;
+    return *written_out == 0 && count > 0 ? E_FULL : E_OK; /* there was room: the page pool is used up */
+}
+
+static err_t put_lent(struct pipe_state *p, handle_t reply, uint32_t count, uint32_t *written_out)
+{
+    uint32_t room = pipe_room(&p->pipe);
+    count = count < room ? count : room;
+    err_t err = p->readers ? lent_read(reply, 0, names_bulk, count) : E_PIPE;
+    return err ? err : put_bytes(p, names_bulk, count, written_out);
+}
+
+static err_t take_lent(struct pipe_state *p, handle_t reply, uint32_t count, uint32_t *count_out)
+{
+    *count_out = pipe_take(&p->pipe, &names.pages, names_bulk, count);
+    return lent_write(reply, 0, names_bulk, *count_out);
+}
+
+static void answer_reader(struct pipe_state *p, struct waiter *w)
+{
+    if (w->op == WAITER_READ) {
+        struct file_read_out out = {.data = names_bulk};
+        out.data_length = pipe_take(&p->pipe, &names.pages, names_bulk, w->count);
+        file_read_reply(w->reply, E_OK, &out);
+    } else {
+        struct file_read_bulk_out out;
+        err_t err = take_lent(p, w->reply, w->count, &out.count);
+        file_read_bulk_reply(w->reply, err, &out);
+    }
+}
+
+static void answer_writer(struct pipe_state *p, struct waiter *w)
+{
+    if (w->op == WAITER_WRITE) {
+        struct file_write_out out = {0};
+        err_t err = put_bytes(p, pages_at(&names.pages, w->page), w->count, &out.written);
+        file_write_reply(w->reply, err, &out);
+    } else {
+        struct file_write_bulk_out out = {0};
+        err_t err = put_lent(p, w->reply, w->count, &out.written);
+        file_write_bulk_reply(w->reply, err, &out);
+    }
+    rings_note_late_write(p, w->ticket);
+}
+
+/* Answers the first waiter of one side if its turn has come. Bytes are not spent on one that has given up. */
+static bool advance_side(uint32_t pipe, bool reader)
+{
+    struct pipe_state *p = &names.pipes[pipe];
+    struct waiter *w = waiter_first(pipe, reader);
+    if (!w || !(reader ? can_read(p) : can_write(p, w->count)))
+        return false;
+    if (!reply_wanted(w->reply))
+        os_handle_close(w->reply);
+    else if (reader)
+        answer_reader(p, w);
+    else
+        answer_writer(p, w);
+    waiter_free(w);
+    return true;
+}
+
+static void advance(uint32_t pipe)
+{
+    while (advance_side(pipe, true) || advance_side(pipe, false)) {
+    }
+    watch_changed(&names.pipes[pipe].watchers, names.pipes[pipe].written ? POLL_READABLE : 0);
+    if (names.pipes[pipe].written)
+        events_of_node(names.pipes[pipe].node, IN_MODIFY);
+    names.pipes[pipe].written = false;
+}
+
+/* ---- the operations ---- */
+
+/* E_OK: the server is to do this read or write. */
+static err_t admit(struct pipe_state *p, bool writes, uint64_t offset)
+{
+    if (offset < FILE_OFFSET_NO_WAIT && !ticket_of(offset))
+        return E_INVALID;
+    if (!rings_divert(p, writes, ticket_of(offset)))
+        return E_OK;
+    while (p->first_waiter) {
+        reply_send(p->first_waiter->reply, E_BUSY, NULL);
+        waiter_free(p->first_waiter);
+    }
+    return E_BUSY;
+}
+
+err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out)
+{
+    struct pipe_state *p = &names.pipes[file->index];
+    uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
+    const err_t refusal = admit(p, false, in->offset);
+    if (refusal)
+        return refusal;
+    if (!can_read(p) || waiter_first(file->index, true))
+        return waiter_add(WAITER_READ, file->index, in->offset, count, NULL, r);
+    static uint8_t data[FILE_READ_DATA_MAX]; /* not names_bulk: advance uses that */
+    out->data = data;
+    out->data_length = pipe_take(&p->pipe, &names.pages, data, count);
+    advance(file->index);
+    return E_OK;
+}
+
+err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out)
+{
+    struct pipe_state *p = &names.pipes[file->index];
+    const err_t refusal = admit(p, false, offset);
+    if (refusal)
+        return refusal;
+    if (!can_read(p) || waiter_first(file->index, true))
+        return waiter_add(WAITER_READ_BULK, file->index, offset, (uint32_t)length, NULL, r);
+    err_t err = take_lent(p, r->reply, (uint32_t)length, count_out);
+    advance(file->index);
+    return err;
+}
+
+err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
+{
+    err_t err = count ? lent_read(r->reply, 0, names_bulk, count) : E_OK;
+    if (!err)
+        err = pipe_untake(&pipe_of(file)->pipe, &names.pages, names_bulk, count);
+    advance(file->index);
+    return err;
+}
+
+err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out)
+{
+    const struct pipe *p = &pipe_of(file)->pipe;
+    const uint32_t count = length < pipe_filled(p) ? (uint32_t)length : pipe_filled(p);
+    err_t err = E_OK;
+    for (uint32_t done = 0, part; !err && done < count; done += part) {
+        const void *from = pipe_peek(p, &names.pages, done, &part);
+        part = part < count - done ? part : count - done;
+        err = lent_write(r->reply, done, from, part);
+    }
+    *count_out = count;
+    return err;
+}
+
+err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_out)
+{
+    struct pipe *p = &pipe_of(file)->pipe;
+    uint32_t capacity = PAGE_BYTES;
+    *capacity_out = pipe_capacity(p);
+    if (!bytes || bytes > PIPE_PAGES_MAX * PAGE_BYTES)
+        return bytes ? E_NOT_PERMITTED : E_OK;
+    while (capacity < bytes)
+        capacity *= 2;
+    const uint64_t others = extra_pages - extra_pages_of(pipe_capacity(p));
+    if (capacity > pipe_capacity(p) && others + extra_pages_of(capacity) > names.pages.limit / EXTRA_SHARE)
+        return E_NOT_PERMITTED;
+    const err_t err = pipe_resize(p, &names.pages, capacity);
+    if (err)
+        return err;
+    extra_pages = others + extra_pages_of(capacity);
+    *capacity_out = capacity;
+    advance(file->index);
+    return E_OK;
+}
+
+err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
+{
+    struct pipe_state *p = &names.pipes[file->index];
+    const err_t refusal = admit(p, true, in->offset);
+    if (refusal)
+        return refusal;
+    if (!can_write(p, in->data_length) || waiter_first(file->index, false))
+        return waiter_add(WAITER_WRITE, file->index, in->offset, in->data_length, in->data, r);
+    err_t err = put_bytes(p, in->data, in->data_length, &out->written);
+    advance(file->index);
+    return err;
+}
+
+err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
+                       uint32_t *written_out)
+{
+    struct pipe_state *p = &names.pipes[file->index];
+    const err_t refusal = admit(p, true, offset);
+    if (refusal)
+        return refusal;
+    if (!can_write(p, (uint32_t)length) || waiter_first(file->index, false))
+        return waiter_add(WAITER_WRITE_BULK, file->index, offset, (uint32_t)length, NULL, r);
+    err_t err = put_lent(p, r->reply, (uint32_t)length, written_out);
+    advance(file->index);
+    return err;
+}
+
+/* poll waits for the first writer of a named pipe. A read without waiting does not, and asks for POLL_HANGUP. */
+uint32_t pipes_ready(const struct open_file *file, uint32_t events)
+{
+    const struct pipe_state *p = pipe_of(file);
+    uint32_t ready = 0;
+    if (file->flags & OPEN_READ && (p->had_writer || events & POLL_HANGUP))
+        ready |= (can_read(p) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
+    if (file->flags & OPEN_WRITE)
+        ready |= (can_write(p, PIPE_ATOMIC_BYTES) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
+    return ready & (events | POLL_HANGUP);
+}
+
+void pipes_end_closed(struct open_file *file)
+{
+    struct pipe_state *p = pipe_of(file);
+    p->readers -= (file->flags & OPEN_READ) != 0;
+    p->writers -= (file->flags & OPEN_WRITE) != 0;
+    advance(file->index);
+    if (p->readers || p->writers)
+        return;
+    extra_pages -= extra_pages_of(pipe_capacity(&p->pipe));
+    pipe_clear(&p->pipe, &names.pages);
+    table_give(&names.pipe_table, file->index);
+    if (p->node != MEMFS_NONE) {
+        names.fs.nodes[p->node].tag = 0;
+        memfs_release(&names.fs, p->node);
+    }
+}
+
+/* ---- named pipes ---- */
+
+static void answer_openers(uint32_t pipe)
+{
+    for (struct waiter *w = names.pipes[pipe].first_waiter, *next; w; w = next) {
+        next = w->next;
+        if (w->op != WAITER_OPEN)
+            continue;
+        names_open_reply(w->reply, E_OK, &(struct names_open_out){.file = w->file, .kind = FILE_PIPE});
+        waiter_free(w);
+    }
+}
+
+static err_t await_other_end(uint32_t pipe, handle_t end, struct request *r)
+{
+    struct waiter *w = waiter_make(WAITER_OPEN, pipe, r);
+    if (!w) {
+        os_handle_close(end);
+        return E_FULL;
+    }
+    w->file = end;
+    return REPLY_LATER;
+}
+
+err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_at_out *out)
+{
+    uint32_t *tag = &names.fs.nodes[node].tag, pipe = *tag - 1;
+    handle_t end;
+    if (!(flags & (OPEN_READ | OPEN_WRITE)))
+        return E_INVALID;
+    if (flags & OPEN_NO_WAIT && !(flags & OPEN_READ) && !(*tag && names.pipes[pipe].readers))
+        return E_NO_DEVICE;
+    err_t err = *tag ? open_end(pipe, flags, &end) : open_new(flags, &pipe, &end);
+    if (err)
+        return err;
+    struct pipe_state *p = &names.pipes[pipe];
+    if (!*tag)
+        memfs_hold(&names.fs, node);
+    *tag = pipe + 1;
+    p->node = node;
+    if (p->readers && p->writers)
+        answer_openers(pipe);
+    else if (!(flags & OPEN_NO_WAIT))
+        return await_other_end(pipe, end, r);
+    *out = (struct directory_open_at_out){.file = end, .file_give = true, .kind = FILE_PIPE};
+    return E_OK;
+}

@@ -1,0 +1,281 @@
+/* Describes a movable task's files and open files for a checkpoint. They are restored with ordinary requests, under the
+ * owner's rights; this adds only what those cannot set.
+ *
+ * users.c decides which files are a task's. A task that has written to any other file cannot be saved. */
+#include "events/memory_events.h"
+#include "paths/proxies.h"
+
+#include <abi/saved.h>
+#include <os/capture.h>
+#include <os/ration.h>
+#include <os/startup.h>
+#include <string.h>
+
+#include "files/ranges.h"
+
+#define PORTABLE_INODE (1ull << 61) /* with 61 random bits, so that the file can keep its number on every node */
+
+void saved_note_creation(uint32_t n)
+{
+    struct memfs_node *node = &names.fs.nodes[n];
+    uint64_t random;
+    (void)users_note(n, USE_CREATES);
+    if (!node->users.task)
+        return;
+    if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)&random, sizeof random, 0, 0).err ==
+        E_OK)
+        node->inode = PORTABLE_INODE | random % PORTABLE_INODE;
+}
+
+/* Also if only another of its names is the task's. */
+static bool content_belongs_to(uint32_t content, uint64_t task)
+{
+    if (users_is_tasks(content, task))
+        return true;
+    for (uint32_t n = 0; n < names.fs.next_new; n++)
+        if (names.fs.nodes[n].kind && memfs_content(&names.fs, n) == content && users_is_tasks(n, task))
+            return true;
+    return false;
+}
+
+/* False: it has none, or one that is too long. */
+static bool copy_path(uint32_t n, char to[SAVED_PATH_BYTES])
+{
+    const char *path = names.fs.nodes[n].linked ? memfs_path(&names.fs, n, (char *)names_bulk) : NULL;
+    if (path && strlen(path) < SAVED_PATH_BYTES)
+        strcpy(to, path);
+    return to[0];
+}
+
+static struct handle_info info_of(handle_t handle)
+{
+    struct handle_info info = {0};
+    (void)os_handle_info(handle, &info);
+    return info;
+}
+
+/* ---- saving ---- */
+
+static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *out)
+{
+    static struct saved_node saved;
+    for (; index < names.fs.next_new && !users_is_tasks((uint32_t)index, task); index++) {
+        const struct memfs_node *other = &names.fs.nodes[index];
+        if (other->kind && other->users.writer == task && other->links && !content_belongs_to((uint32_t)index, task))
+            return CAPTURE_REFUSE(out, "has written to a file in /tmp or /dev/shm that it has not created");
+    }
+    if (index >= names.fs.next_new)
+        return E_NOT_FOUND;
+    const uint32_t n = (uint32_t)index, id = memfs_content(&names.fs, n);
+    const struct memfs_node *content = &names.fs.nodes[id];
+    saved = (struct saved_node){.attributes = attributes_of_node(n),
+                                .id = id,
+                                .sequence = names.fs.nodes[n].sequence,
+                                .memory = content->shared ? info_of(content->memory).serial : 0,
+                                .reference =
+                                    content->kind == FILE_SOCKET ? info_of(content->tag).badge & ~REFERENCE_BITS : 0};
+    if (content->window)
+        saved.memory = info_of(content->window).serial;
+    if (content->kind == FILE_REGULAR)
+        saved.reference = content->origin;
+    if (!copy_path(n, saved.path) && (names.fs.nodes[n].linked || content->kind != FILE_REGULAR))
+        return CAPTURE_REFUSE(out, "has a directory or named pipe in /tmp that was removed, or too long a path there");
+    if (content->kind == FILE_ENDPOINT || content->widened)
+        return CAPTURE_REFUSE(out, "has bound an endpoint to a path, or shares memory as release 0.2 does");
+    if (users_others_write(n, task))
+        return CAPTURE_REFUSE(out, "has a file in /tmp or /dev/shm that another program has open for writing");
+    CAPTURE_RECORD(out, &saved);
+    out->next = index + 1;
+    out->related_give = true;
+    if (content->kind != FILE_REGULAR && content->kind != FILE_SYMLINK && !content->xattrs)
+        return E_OK;
+    return open_make(OPEN_MEMORY, id, OPEN_READ, &out->related, NULL);
+}
+
+/* A file without a name is the task's, since no other can reach it. */
+static void describe_memory_file(struct open_file *file, uint64_t task, struct saved_file *saved)
+{
+    struct memfs_node *node = &names.fs.nodes[file->index];
+    if (!node->links && !node->users.task && !node->is_proxy)
+        node->users.task = task;
+    if (!node->links && node->users.task == task) /* the image server may have opened it for the task */
+        file->opener = 0;
+    const bool has_path = copy_path(file->index, saved->path);
+    if (node->is_proxy || content_belongs_to(file->index, task))
+        saved->kind = SAVED_AS_NODE;
+    else if (has_path && node->kind != FILE_REGULAR)
+        saved->kind = SAVED_AS_PATH;
+}
+
+static void describe_pipe(const struct open_file *file, uint64_t task, struct saved_file *saved)
+{
+    const struct pipe_state *p = pipe_of(file);
+    saved->kind = p->node == MEMFS_NONE || names.fs.nodes[p->node].is_proxy || content_belongs_to(p->node, task)
+                      ? SAVED_AS_PIPE
+                      : 0;
+    saved->node = p->node == MEMFS_NONE ? 0 : p->node;
+    saved->pipe = file->index + 1;
+    saved->had_writer = p->had_writer;
+    saved->count = pipe_filled(&p->pipe);
+    saved->capacity = p->pipe.capacity;
+    for (uint32_t i = 0; i < names.file_table.end && saved->ends < p->readers + p->writers; i++)
+        saved->ends += names.files[i].kind == OPEN_PIPE && names.files[i].index == file->index;
+    if (saved->node)
+        (void)copy_path(p->node, saved->path);
+}
+
+/* The kind stays 0 for a file that is the node's. */
+static err_t save_file(struct open_file *file, uint64_t task, struct capture_save_out *out)
+{
+    static struct saved_file saved;
+    saved =
+        (struct saved_file){.flags = file->flags, .user = file->user, .node = file->index, .position = file->position};
+    if (file->kind == OPEN_MEMORY || file->kind == OPEN_DEVICE) {
+        describe_memory_file(file, task, &saved);
+    } else if (file->kind == OPEN_PIPE) {
+        describe_pipe(file, task, &saved);
+    } else if (file->kind == OPEN_PART) {
+        saved.kind = SAVED_AS_COPY;
+    } else if (file->kind == OPEN_BUNDLE_LIST) {
+        saved.kind = SAVED_AS_PATH;
+        strcpy(saved.path, file->path);
+    } else if (file->kind == OPEN_COUNTER) {
+        saved.kind = SAVED_AS_COUNTER;
+        saved.counter_type = file->counter.type;
+        saved.count = queue_of(file) ? queue_of(file)->last_number : file->counter.count;
+        saved.deadline_ns = file->counter.deadline_ns;
+        saved.interval_ns = file->counter.interval_ns;
+    } else {
+        return CAPTURE_REFUSE(out, "has an open file of a kind that cannot be saved");
+    }
+    CAPTURE_RECORD(out, &saved);
+    return E_OK;
+}
+
+static err_t save_bytes(const struct pipe *pipe, uint64_t offset, struct capture_save_out *out)
+{
+    if (offset >= pipe_filled(pipe))
+        return E_NOT_FOUND;
+    out->record = pipe_peek(pipe, &names.pages, (uint32_t)offset, &out->record_length);
+    out->record_length = out->record_length < CAPTURE_SAVE_RECORD_MAX ? out->record_length : CAPTURE_SAVE_RECORD_MAX;
+    out->next = offset + out->record_length;
+    return E_OK;
+}
+
+static err_t save_lock(uint64_t badge, uint64_t index, struct capture_save_out *out)
+{
+    static struct saved_lock saved;
+    const struct range_lock *held = locks_of_file((uint32_t)badge, &index);
+    if (!held)
+        return E_NOT_FOUND;
+    saved = (struct saved_lock){held->lock.owner, held->lock.first, held->lock.last, held->lock.type};
+    CAPTURE_RECORD(out, &saved);
+    out->next = index;
+    return E_OK;
+}
+
+static bool admit(struct request *r, handle_t authority)
+{
+    ration_serves(r);
+    names.user = 0;
+    return capture_is_permitted(authority);
+}
+
+static err_t serve_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
+{
+    struct open_file *file = open_of_badge(r->badge);
+    if (!admit(r, in->authority))
+        return E_NO_RIGHT;
+    if (in->what == SAVED_NODE && in->subject)
+        return save_node(in->subject, in->index, out);
+    if (in->what == SAVED_FILE && file && in->subject)
+        return save_file(file, in->subject, out);
+    if ((in->what == SAVED_QUEUE || in->what == SAVED_QUEUE_WATCH) && queue_of(file))
+        return queues_save(queue_of(file), in, out);
+    if (in->what == SAVED_PROXY)
+        return proxies_save(file, in->subject, out);
+    if (in->what == SAVED_BYTES && file && file->kind == OPEN_PIPE)
+        return save_bytes(&pipe_of(file)->pipe, in->index, out);
+    return in->what == SAVED_LOCK && file ? save_lock(r->badge, in->index, out) : E_BAD_MESSAGE;
+}
+
+/* ---- loading ---- */
+
+/* With its old place in its directory, a listing that was in progress continues where it was. The
+ * file must be the user's, whose other processes could have put another at its path. */
+static err_t load_node(const struct request *r, uint64_t task, const struct saved_node *saved)
+{
+    const uint32_t user = badge_user(r->badge);
+    uint32_t n;
+    err_t err =
+        memchr(saved->path, 0, sizeof saved->path) ? tree_find_node(saved->path, E_NO_ENTRY, &n) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    struct memfs_node *node = &names.fs.nodes[n], *content = &names.fs.nodes[memfs_content(&names.fs, n)];
+    if (user && content->user != user)
+        return E_ACCESS;
+    users_restore(r, content->content, task);
+    content->user = saved->attributes.user;
+    content->group = saved->attributes.group;
+    if (content->kind == FILE_REGULAR && saved->reference <= ORIGIN_APPENDED)
+        content->origin = (uint8_t)saved->reference;
+    if (saved->attributes.inode & PORTABLE_INODE)
+        content->inode = saved->attributes.inode;
+    if (node->next == MEMFS_NONE &&
+        (node->previous == MEMFS_NONE || names.fs.nodes[node->previous].sequence < saved->sequence))
+        node->sequence = saved->sequence;
+    names.fs.sequence = names.fs.sequence > node->sequence ? names.fs.sequence : node->sequence + 1;
+    return E_OK;
+}
+
+static err_t load_directory(uint64_t task, const char *path)
+{
+    uint32_t n;
+    const err_t err = tree_find_node(path, E_NO_ENTRY, &n);
+    if (err)
+        return err;
+    names.fs.nodes[n].users.task = task;
+    names.fs.nodes[n].users.with_all = true;
+    return E_OK;
+}
+
+static err_t check_leftover(const char *path, uint64_t *share_out)
+{
+    uint32_t n;
+    const err_t err = tree_find_node(path, E_NO_ENTRY, &n);
+    return err || users_is_left_over(n, share_out) ? err : E_BUSY;
+}
+
+static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
+{
+    struct open_file *file = open_of_badge(r->badge);
+    if (!admit(r, in->authority))
+        return E_NO_RIGHT;
+    if (in->what == SAVED_END && in->record_length == sizeof(struct saved_end)) {
+        out->number = users_task_ended(in->record);
+        return E_OK;
+    }
+    if (!in->subject)
+        return E_NO_RIGHT;
+    if (queue_of(file))
+        return queues_load(queue_of(file), in);
+    if (in->what == SAVED_LEFTOVER && memchr(in->record, 0, in->record_length))
+        return check_leftover(in->record, &out->number);
+    if (in->what == SAVED_NODE && in->record_length == sizeof(struct saved_node))
+        return load_node(r, in->subject, in->record);
+    if (in->what == SAVED_DIRECTORY && memchr(in->record, 0, in->record_length))
+        return load_directory(in->subject, in->record);
+    if (in->what == SAVED_REMOVAL)
+        users_remove_files(in->subject);
+    else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
+             file->kind == OPEN_COUNTER)
+        file->counter.count = ((const struct saved_file *)in->record)->count;
+    else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
+             file->kind == OPEN_MEMORY)
+        file->flags |= ((const struct saved_file *)in->record)->flags & (OPEN_UNNAMED | OPEN_EXCLUSIVE);
+    else
+        return E_BAD_MESSAGE;
+    return E_OK;
+}
+
+const struct capture_server capture_handlers = {.save = serve_save, .load = serve_load};
