@@ -10,26 +10,37 @@ shift
 BUILD=build
 PERIOD_S=2
 
+# Copies make's output by whole lines and keeps the progress line below them, so that the terminal has one writer.
 # The line moves only after a moment: a build of nothing says nothing.
 show() {
-    local made
-    while sleep "$PERIOD_S"; do
-        made=$(find "$BUILD" -newer "$1" -name '*.o' -not -path '*/build-*' 2>/dev/null | wc -l) # files vanish meanwhile
-        printf '\r\033[Kbuild: %d files compiled, %d s\r' "$made" "$SECONDS"
+    local made piece line='' progress='' due=$((SECONDS + PERIOD_S))
+    # An interrupted make reports each unfinished file before it deletes it, so its output must stay open.
+    trap '' HUP INT TERM
+    set +e
+    while :; do
+        if IFS= read -r -t "$PERIOD_S" piece; then
+            printf '\r\033[K%s\n' "$line$piece"
+            line=
+        elif [ $? -gt 128 ]; then # the time is up
+            line+=$piece
+        else
+            break
+        fi
+        if [ "$SECONDS" -ge "$due" ]; then
+            made=$(find "$BUILD" -newer "$1" -name '*.o' -not -path '*/build-*' 2>/dev/null | wc -l) # files vanish meanwhile
+            progress="build: $made files compiled, $SECONDS s"
+            due=$((SECONDS + PERIOD_S))
+        fi
+        printf '\r\033[K%s' "$progress"
     done
+    printf '\r\033[K%s' "$line$piece"
 }
 
 jobs=-j$(nproc)
 [[ " ${MAKEFLAGS-} " != *" -j"* ]] || jobs= # the caller has said how many
+set -- "$make" --no-print-directory -s ${jobs:+"$jobs"} "$@"
+[ -t 1 ] || exec "$@"
 begin=$(mktemp)
-shower=
 trap 'rm -f "$begin"' EXIT
-[ ! -t 1 ] || { show "$begin" & shower=$!; }
-status=0
-"$make" --no-print-directory -s $jobs "$@" || status=$?
-if [ -n "$shower" ]; then
-    kill "$shower" 2>/dev/null || true
-    wait "$shower" 2>/dev/null || true
-    printf '\r\033[K'
-fi
-exit "$status"
+if [ -t 2 ]; then "$@" 2>&1; else "$@"; fi | show "$begin"
+exit "${PIPESTATUS[0]}"
