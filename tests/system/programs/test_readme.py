@@ -15,12 +15,14 @@ from sdk_build import TOP
 
 
 def show(terminal, screen, prompt):
+    seen = b""
     while select.select([terminal], [], []):
         try:
             screen.write(data := os.read(terminal, 4096))
         except OSError:
             break
-        if b"node1" in data and b"$ " in data:
+        seen += data
+        if re.search(rb"node1.*\$ ", seen):
             prompt.set()
     prompt.set()
 
