@@ -47,7 +47,7 @@ static const char *header_fault(const struct bundle_header *h, uint64_t bytes)
     if (h->total_bytes > bytes)
         return "it is cut off: shorter than its header says";
     uint64_t table_bytes = (uint64_t)h->part_count * sizeof(struct bundle_part);
-    if (h->part_count > BUNDLE_PARTS_MAX || h->table_offset % 8 != 0 || h->table_offset > h->total_bytes ||
+    if (h->part_count > BUNDLE_TABLE_MAX || h->table_offset % 8 != 0 || h->table_offset > h->total_bytes ||
         table_bytes > h->total_bytes - h->table_offset)
         return "its part table lies outside of it";
     if (!hash_is((const char *)h + h->table_offset, table_bytes, h->table_sha256))
@@ -65,7 +65,7 @@ static bool is_checked(const struct bundle_part *parts, uint32_t n)
     return false;
 }
 
-static const char *part_fault(const struct bundle_header *h, uint32_t n, bool is_quick)
+static const char *part_fault(const struct bundle_header *h, uint32_t n, uint64_t highest_offset, bool is_quick)
 {
     const struct bundle_part *parts = bundle_part_at(h, 0), *p = &parts[n];
     if (p->name[0] == 0 || p->name[BUNDLE_NAME_MAX - 1] != 0)
@@ -73,7 +73,9 @@ static const char *part_fault(const struct bundle_header *h, uint32_t n, bool is
     if (p->offset % PAGE_BYTES != 0 || p->offset > h->total_bytes || p->bytes > h->total_bytes - p->offset)
         return "lies outside of the bundle";
     const uint8_t *data = (const uint8_t *)h + p->offset;
-    if (is_checked(parts, n) || (is_quick && p->checksum && p->checksum == checksum(data, p->bytes)))
+    if (p->offset <= highest_offset && is_checked(parts, n))
+        return NULL;
+    if (is_quick && p->checksum && p->checksum == checksum(data, p->bytes))
         return NULL;
     if (!hash_is(data, p->bytes, p->sha256))
         return "is damaged (SHA-256 differs)";
@@ -88,8 +90,11 @@ static err_t check(const void *image, uint64_t bytes, bool is_quick, char *what_
         base_format(what_out, what_room, "%s", fault);
         return E_CORRUPT;
     }
+    uint64_t highest_offset = 0; /* a part beyond all earlier ones shares its bytes with none of them */
     for (uint32_t i = 0; i < h->part_count; i++) {
-        fault = part_fault(h, i, is_quick);
+        fault = part_fault(h, i, highest_offset, is_quick);
+        if (bundle_part_at(h, i)->offset > highest_offset)
+            highest_offset = bundle_part_at(h, i)->offset;
         if (!fault)
             continue;
         base_format(what_out, what_room, "part %u '%.*s' %s", i, (int)BUNDLE_NAME_MAX - 1,

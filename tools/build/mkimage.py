@@ -19,7 +19,7 @@ import sys
 
 MAGIC = b"SHOALIMG"
 VERSION = 1
-PARTS_MAX = 512
+PARTS_MAX = 1 << 24
 NAME_MAX = 64
 PAGE = 4096
 CHECKSUM_PRIME = 2**64 - 0x4f1bbd49
@@ -67,6 +67,15 @@ def check_name(name):
         raise BundleError(f"part name '{name}' is not a plain relative path")
 
 
+def check_directories(parts: list[Part]) -> None:
+    files = {part.name for part in parts if part.kind == KIND_FILE}
+    for name in sorted(files):
+        directory = name
+        while directory := os.path.dirname(directory):
+            if directory in files:
+                raise BundleError(f"'{directory}' is both a file and a directory that holds '{name}'")
+
+
 def header_bytes(count, total, table_offset, table_hash):
     blank = HEADER.pack(MAGIC, VERSION, count, total, table_offset, table_hash, bytes(32))
     return HEADER.pack(MAGIC, VERSION, count, total, table_offset, table_hash, hashlib.sha256(blank).digest())
@@ -82,6 +91,7 @@ def build(parts):
         if part.name in seen:
             raise BundleError(f"two parts are named '{part.name}'")
         seen.add(part.name)
+    check_directories(parts)
     position = round_up(HEADER.size + PART.size * len(parts), PAGE)
     offsets = {}  # parts with the same bytes (one program under several names) lie in the image once
     for part in parts:
@@ -181,7 +191,7 @@ def named(text, kind):
 
 def is_excluded(name: str, patterns: list[str]) -> bool:
     """A program's symbol table is excluded with the program."""
-    return any(fnmatch.fnmatchcase(each, pattern) for each in (name, name.removeprefix("sym/")) for pattern in patterns)
+    return any(fnmatch.fnmatchcase(name.removeprefix("sym/"), pattern) for pattern in patterns)
 
 
 def make(options):

@@ -26,13 +26,11 @@ $(IMAGE): tools/build/mkimage.py $(KERNEL_PLAIN) $$(PRODUCT_FILES) $(BUILD)/root
 	  $(foreach file,$(ADD),--file bin/$(notdir $(file))=$(file))
 	@tools/build/link_cache.sh store $(BUILD)/lto
 
-# build/testing has the same boot files as build/, with the test programs in its bundle. With DPDK's drivers, some
-# symbol tables do not fit into a bundle's 512 parts.
+# build/testing has the same boot files as build/, with the test programs in its bundle.
 $(TESTING)/shoal.img: tools/build/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BUILD)/root.list
 	@mkdir -p $(@D)
 	@ln -sf ../kernel.elf ../BOOTX64.EFI ../shoal.conf $(@D)
-	@$(PYTHON) tools/build/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root \
-	  $(if $(filter 1,$(DPDK)),$(foreach pattern,$(subst %,*,$(TEST_ONLY)) bin/dpdk_*,--exclude 'sym/$(pattern)'))
+	@$(PYTHON) tools/build/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root
 	@tools/build/link_cache.sh store $(BUILD)/lto
 build: $(TESTING)/shoal.img $(TESTING)/disk.img
 

@@ -60,7 +60,7 @@ def boot_shoal(work: Path, image: Path, files: list[Path], command: str) -> list
     (work / "start").write_text(SHOAL_SCRIPT.format(command=command))
     added = [f"--file=bin/root.img={image}", *(f"--file=bin/{path.name}={path}" for path in (work / "start", *files))]
     subprocess.run([sys.executable, Path(paths.TOP, "tools/build/mkimage.py"), "-o", work / "shoal.img", "--root", build / "root",
-                    "--kernel", build / "kernel/plain.elf", "--exclude", "test/*", *added], check=True)
+                    "--kernel", build / "kernel/plain.elf", *added], check=True)
     machine = uuid.uuid4()
     return ["-kernel", build / "kernel.elf", "-initrd", work / "shoal.img", "-uuid", str(machine),
             "-fw_cfg", f"name=opt/shoal/key,string={secrets.token_hex(16)}",

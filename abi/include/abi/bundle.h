@@ -7,7 +7,8 @@
 
 #define BUNDLE_MAGIC     "SHOALIMG"
 #define BUNDLE_VERSION   1u
-#define BUNDLE_PARTS_MAX 512u
+#define BUNDLE_TABLE_MAX 0x1000000u /* parts: an index and the length of a name fit into 32 bits together */
+#define BUNDLE_PARTS_MAX 512u       /* what loaders up to release 0.5 accept; the default image stays within it */
 #define BUNDLE_NAME_MAX  64u
 
 #define BUNDLE_PRIME_GAP 0x4f1bbd49ull /* the checksum's prime is 2^64 minus this */

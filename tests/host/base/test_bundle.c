@@ -85,7 +85,7 @@ static void test_lies(void)
     make();
     CHECK_EQUAL(check(BYTES - 1), E_CORRUPT);
     CHECK_EQUAL(check(100), E_CORRUPT);
-    h->part_count = BUNDLE_PARTS_MAX + 1;
+    h->part_count = BYTES / sizeof *parts;
     memset(h->header_sha256, 0, 32);
     hash(h, sizeof *h, h->header_sha256);
     CHECK_EQUAL(check(BYTES), E_CORRUPT);

@@ -20,7 +20,7 @@ static void mend(uint8_t *image, size_t bytes)
         return;
     memcpy(&header, image, sizeof(header));
     uint64_t table = (uint64_t)header.part_count * sizeof(struct bundle_part);
-    if (header.part_count <= BUNDLE_PARTS_MAX && header.table_offset <= bytes && table <= bytes - header.table_offset)
+    if (header.part_count <= BUNDLE_TABLE_MAX && header.table_offset <= bytes && table <= bytes - header.table_offset)
         hash(image + header.table_offset, table, header.table_sha256);
     memset(header.header_sha256, 0, sizeof(header.header_sha256));
     hash(&header, sizeof(header), header.header_sha256);

@@ -71,7 +71,7 @@ static void test_damage(void)
     memset(image.parts[1].name, 'x', BUNDLE_NAME_MAX);
     CHECK_EQUAL(bundle_tree_init(&fs, &image, sizeof image), E_CORRUPT);
     set_up();
-    image.header.part_count = BUNDLE_PARTS_MAX + 1;
+    image.header.part_count++;
     CHECK_EQUAL(bundle_tree_init(&fs, &image, sizeof image), E_CORRUPT);
     set_up();
     image.header.table_offset = UINT64_MAX - 8;
@@ -79,9 +79,35 @@ static void test_damage(void)
     CHECK_EQUAL(bundle_tree_init(&fs, &image, 10), E_CORRUPT);
 }
 
+static void test_many_parts(void)
+{
+    enum { COUNT = (1 << 16) + 1 };
+    static struct {
+        struct bundle_header header;
+        struct bundle_part parts[COUNT];
+    } large;
+    memcpy(large.header.magic, BUNDLE_MAGIC, 8);
+    large.header.part_count = COUNT;
+    large.header.table_offset = sizeof large.header;
+    for (uint32_t i = 0; i < COUNT; i++) {
+        snprintf(large.parts[i].name, BUNDLE_NAME_MAX, "%s/%u", i < COUNT - 1 ? "aa" : "b", i);
+        large.parts[i].kind = BUNDLE_FILE;
+    }
+    CHECK_EQUAL(bundle_tree_init(&fs, &large, sizeof large), E_OK);
+    expect_list("/", "aa/ b/ ");
+    CHECK(bundle_tree_find(&fs, "/b/65536") == &large.parts[COUNT - 1]);
+    CHECK(bundle_tree_inode(&fs, "/aa") != bundle_tree_inode(&fs, "/b"));
+    struct bundle_tree_entry entry;
+    uint32_t listed = 0;
+    for (uint64_t position = 0; bundle_tree_entry(&fs, "/aa", &position, &entry);)
+        listed++;
+    CHECK_EQUAL(listed, COUNT - 1);
+}
+
 int main(void)
 {
     RUN(test_tree);
     RUN(test_damage);
+    RUN(test_many_parts);
     return 0;
 }

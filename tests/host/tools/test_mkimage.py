@@ -85,7 +85,19 @@ def test_same_name_twice_is_refused():
         mkimage.build([mkimage.Part("a", 2, 0o444, b""), mkimage.Part("a", 2, 0o444, b"")])
 
 
-def test_too_many_parts_are_refused():
+def test_a_file_cannot_be_a_directory_too():
+    with pytest.raises(mkimage.BundleError, match="'a' is both a file and a directory"):
+        mkimage.build([mkimage.Part("a/b/c", 2, 0o444, b""), mkimage.Part("a", 2, 0o444, b"")])
+
+
+def test_thousands_of_parts_fit():
+    files = {f"p{i}": b"%d" % i for i in range(2000)}
+    image = mkimage.build([mkimage.Part(name, 2, 0o444, data) for name, data in files.items()])
+    assert {part.name: part.data for part in mkimage.parse(image)} == files
+
+
+def test_too_many_parts_are_refused(monkeypatch):
+    monkeypatch.setattr(mkimage, "PARTS_MAX", 512)
     with pytest.raises(mkimage.BundleError, match="at most 512"):
         mkimage.build([mkimage.Part(f"p{i}", 2, 0o444, b"") for i in range(513)])
 

@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 import machine
+import mkimage
 from shoalcluster import qemu
 from limits import HANG_S
 
@@ -23,6 +24,14 @@ def test_kernel_draws_on_the_screen(node, logs):
     cluster = node(boot="uefi", node_settings=SCREEN, conf=[(0, "console = both"), (0, "bogus = 1")])
     all_words(cluster, KERNEL_RUNS, "the boot stops", "what to do")
     cluster.wait_until(lambda: machine.lit_pixels(cluster, 1, logs / "screen.ppm") > 1000, "text on the screen", HANG_S)
+
+
+def test_a_bundle_with_thousands_of_parts_boots(node, logs):
+    added = [mkimage.Part(f"many/{n}", mkimage.KIND_FILE, 0o444, b"%d\n" % n) for n in range(3000)]
+    bundle = mkimage.build(added + machine.bundle_parts())
+    cluster = node(boot="pxe", build=machine.build_with(logs / "build", bundle=bundle))
+    cluster.wait_shell(1, HANG_S)
+    assert cluster.exec(1, "ls /many | wc -l; cat /many/0 /many/2999", limit=HANG_S).text.split() == ["3000", "0", "2999"]
 
 
 # ---- the loader's own stops ----

@@ -52,3 +52,8 @@ def test_users_boot_no_test_program():
     assert "example/lock" in names
     assert not [name for name in names if name.startswith(("test/", "sym/test/", "bin/test_", "bin/fence_", "bin/hostile"))]
     assert "bin/load" not in names
+
+
+@pytest.mark.gate
+def test_released_loaders_accept_the_number_of_parts_in_the_default_image():
+    assert len(mkimage.parse(mkimage.read_file(f"{paths.build_folder()}/shoal.img"))) <= 512

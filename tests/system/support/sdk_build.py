@@ -16,7 +16,6 @@ def image_with(folder, programs):
     """What machines boot from: this build's, and the programs. `make image ADD=...` does the same in place."""
     files = [word for program in programs for word in ("--file", f"bin/{program.name}={program}")]
     subprocess.run([sys.executable, TOP / "tools" / "build" / "mkimage.py", "-o", folder / "shoal.img", "--kernel",
-                    BUILD / "kernel" / "plain.elf", "--root", BUILD / "root", "--exclude", "test/*", *files],
-                   check=True, timeout=120)
+                    BUILD / "kernel" / "plain.elf", "--root", BUILD / "root", *files], check=True, timeout=120)
     os.symlink(BUILD / "kernel.elf", folder / "kernel.elf")
     return str(folder)

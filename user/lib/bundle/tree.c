@@ -8,7 +8,7 @@ err_t bundle_tree_init(struct bundle_tree *fs, const void *base, uint64_t bytes)
     if (bytes < sizeof *header || memcmp(header->magic, BUNDLE_MAGIC, sizeof header->magic) != 0)
         return E_CORRUPT;
     uint64_t table_bytes = (uint64_t)header->part_count * sizeof(struct bundle_part);
-    if (header->part_count > BUNDLE_PARTS_MAX || header->table_offset > bytes ||
+    if (header->part_count > BUNDLE_TABLE_MAX || header->table_offset > bytes ||
         table_bytes > bytes - header->table_offset)
         return E_CORRUPT;
     *fs = (struct bundle_tree){base, bytes, (const void *)((const uint8_t *)base + header->table_offset),
@@ -69,7 +69,7 @@ uint64_t bundle_tree_inode(const struct bundle_tree *fs, const char *path)
             return (1ull << 32) + i;
     for (uint32_t i = 0; i < fs->count; i++) /* a directory: by the first part in it, and its depth */
         if (name_inside(&fs->parts[i], path))
-            return (2ull << 32) + ((uint64_t)length << 16) + i;
+            return (2ull << 32) + length * BUNDLE_TABLE_MAX + i;
     return 2ull << 32;
 }
 
@@ -81,9 +81,10 @@ static size_t first_part(const char *name)
     return n;
 }
 
+/* The parts of a directory are usually adjacent, so this searches backwards. */
 static bool seen_before(const struct bundle_tree *fs, const char *path, uint32_t index, const char *name, size_t bytes)
 {
-    for (uint32_t i = 0; i < index; i++) {
+    for (uint32_t i = index; i-- > 0;) {
         const char *other = name_inside(&fs->parts[i], path);
         if (other && first_part(other) == bytes && memcmp(other, name, bytes) == 0)
             return true;
@@ -98,7 +99,7 @@ bool bundle_tree_entry(const struct bundle_tree *fs, const char *path, uint64_t 
         uint32_t i = (uint32_t)*position;
         const char *name = name_inside(&fs->parts[i], path);
         size_t bytes = name ? first_part(name) : 0;
-        if (bytes == 0 || seen_before(fs, path, i, name, bytes))
+        if (bytes == 0 || (name[bytes] == '/' && seen_before(fs, path, i, name, bytes)))
             continue;
         memcpy(out->name, name, bytes);
         out->name[bytes] = 0;
