@@ -15,6 +15,9 @@ $(BUILD)/release-%.stamp: | setup-test
 	@tools/build/build.sh $(MAKE) -C $(basename $@) image build/sdk.stamp
 	@touch $@
 
+$(BUILD)/release-%/build/BOOTX64.EFI: $(BUILD)/release-%.stamp
+	@tools/build/build.sh $(MAKE) -C $(basename $<) build/BOOTX64.EFI
+
 .PHONY: test-upgrade
-test-upgrade: setup-test build $(RELEASES:%=$(BUILD)/release-%.stamp)
+test-upgrade: setup-test build $(RELEASES:%=$(BUILD)/release-%.stamp) $(RELEASES:%=$(BUILD)/release-%/build/BOOTX64.EFI)
 	@$(TESTRUN) run --limit 3600 upgrade $(RELEASES:%=pytest:tests/upgrade,-k,%)

@@ -47,7 +47,7 @@ def images(version, tmp_path):
         program = release / "root/bin" / name
         files += ["--file", f"old/{name}={program if program.exists() else release / 'root/bin/busybox'}"]
     subprocess.run([sys.executable, TOP / "tools/build/mkimage.py", "-o", tmp_path / "shoal.img", "--kernel",
-                    build / "kernel/plain.elf", "--root", build / "root", "--exclude", "test/*", *files], check=True)
+                    build / "kernel/plain.elf", "--root", build / "root", *files], check=True)
     (tmp_path / "kernel.elf").symlink_to(build / "kernel.elf")
     return {"old": release, "new": tmp_path}
 
