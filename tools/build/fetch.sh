@@ -33,6 +33,7 @@ least_version() {
     mbedtls) echo 3.6 ;;
     libssh) echo 0.11 ;;
     lwip) echo 2.2 ;;
+    linux) echo 6.12 ;;
     *) echo 0 ;;
     esac
 }
@@ -136,11 +137,20 @@ download() {
     return 1
 }
 
+# Removes the large parts of Linux that no disk or NIC driver needs. Its build system reads their Kconfig files and Makefiles.
+prune_linux() (
+    cd "$1" && rm -rf .pc &&
+        find arch/!(x86) Documentation sound tools/!(include) fs/!(ramfs|kernfs|sysfs|proc|iomap|notify)/ drivers/net/wireless \
+            drivers/{accel,clk,crypto,gpu,hwmon,iio,infiniband,input,media,pinctrl,staging,usb,video} \
+            ! -type d ! -name 'Kconfig*' ! -name 'Makefile*' ! -name Kbuild -delete
+)
+
 unpack_source() {
     local package=$1 work=$third/$name
     (cd "$work" && download "$package") || return 1
     is_recent "$work" || { echo "$(<"$work/version") is too old: Shoal needs $package $(least_version) or later"; return 1; }
     rm -f "$work/$package"_*
+    [ "$name" != linux ] || prune_linux "$work/src"
 }
 
 unpack_binaries() {
