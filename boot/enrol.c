@@ -13,6 +13,9 @@
 #define CPUID_RDRAND (1u << 30)
 #define RDRAND_TRIES 100
 
+_Static_assert(sizeof "http://255.255.255.255:65535/enrol/" + 2 * sizeof(struct enrol_inventory) <= URL_MAX,
+               "the longest message fits a URL");
+
 static bool rdrand(UINT64 words[4])
 {
     UINT32 a = 1, b, c = 0, d, count = 0;
@@ -35,15 +38,15 @@ static bool draw_secret(const struct boot_info *info, UINT8 secret[32])
 }
 
 /* The reply's length; 0 if none came. The request is a UDP datagram, or part of a URL where HTTP is all there is. */
-static UINTN exchange(struct source *source, const char *server, const struct enrol_request *request,
+static UINTN exchange(struct source *source, const char *server, const void *request, UINTN request_bytes,
                       struct enrol_reply *reply)
 {
     char url[URL_MAX];
     struct blob body;
     if (!source->ipxe && !source->http)
-        return pxe_exchange(source, server, request, sizeof *request, reply, sizeof *reply);
+        return pxe_exchange(source, server, request, request_bytes, reply, sizeof *reply);
     UINTN used = (UINTN)base_format(url, sizeof url, "http://%s/enrol/", server);
-    for (UINTN i = 0; i < sizeof *request; i++)
+    for (UINTN i = 0; i < request_bytes; i++)
         used += (UINTN)base_format(url + used, sizeof url - used, "%02x", ((const UINT8 *)request)[i]);
     if (EFI_ERROR(source->ipxe ? ipxe_get(source, url, &body) : http_get(source, url, &body)))
         return 0;
@@ -51,6 +54,32 @@ static UINTN exchange(struct source *source, const char *server, const struct en
     CopyMem(reply, body.base, bytes);
     pages_free(body.base, body.bytes + 1);
     return bytes;
+}
+
+/* If the inventory is lost, the server asks again. */
+static void send_inventory(struct source *source, const char *server, const struct enrol_request *request)
+{
+    struct enrol_inventory inventory = {.magic = {'S', 'H', 'I', '1'}};
+    struct enrol_reply ignored;
+    say("Shoal: listing the NICs and disks for the PXE server");
+    if (!inventory_take(source, &inventory))
+        return;
+    seal_sha256(request, sizeof *request, "", 0, inventory.request_sha256);
+    UINTN bytes = offsetof(struct enrol_inventory, devices) + inventory.count * sizeof inventory.devices[0];
+    exchange(source, server, &inventory, bytes, &ignored);
+}
+
+/* The server is told too, because the kernel soon clears the screen. */
+static void report_no_entropy(struct source *source, const char *server)
+{
+    struct enrol_no_entropy notice = {.magic = {'S', 'H', 'N', '1'}};
+    struct enrol_reply ignored;
+    say("Shoal: enrolment needs RDRAND or the firmware's random generator");
+    say("  a virtual machine: choose the CPU type `host`, or add a VirtIO RNG device");
+    say("  any other machine: use a key stick or `key enter`");
+    if (source->mac)
+        CopyMem(notice.mac, (void *)source->mac, sizeof notice.mac);
+    exchange(source, server, &notice, sizeof notice, &ignored);
 }
 
 static void show_code(const struct enrol_request *request)
@@ -88,9 +117,11 @@ static bool await_verdict(struct source *source, const char *server, const struc
     bool shown = false;
     UINTN silent = 0;
     do {
-        bool answered = enrol_open(e, reply, exchange(source, server, &e->request, reply));
+        bool answered = enrol_open(e, reply, exchange(source, server, &e->request, sizeof e->request, reply));
         if (answered && reply->verdict != ENROL_WAIT)
             return true;
+        if (answered && CompareMem(reply->settings, ENROL_SEND_INVENTORY, sizeof ENROL_SEND_INVENTORY) == 0)
+            send_inventory(source, server, &e->request);
         if (answered && !shown)
             show_code(&e->request);
         shown = shown || answered;
@@ -123,7 +154,7 @@ void enrol(struct source *source, struct blob *config, struct boot_info *info)
         !saved_hex(server_key, strlen(server_key), e.server_key, sizeof e.server_key))
         return;
     if (!draw_secret(info, e.secret)) {
-        say("Shoal: enrolment needs RDRAND or the firmware's random generator; use a key stick or `key enter`");
+        report_no_entropy(source, server);
         return;
     }
     if (source->mac)

@@ -10,6 +10,7 @@ void enrol_prepare(struct enrolment *e, const uint8_t *cluster_key)
     struct enrol_request *r = &e->request;
     memcpy(r->magic, "SHE1", sizeof r->magic);
     r->has_key = cluster_key != NULL;
+    r->offers_inventory = 1;
     seal_x25519_public(e->secret, r->public_key);
     if (cluster_key)
         seal_hkdf(proof_salt, sizeof proof_salt - 1, cluster_key, SEAL_KEY_BYTES, r,

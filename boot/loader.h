@@ -11,7 +11,7 @@
 #define PAGE   4096ull
 
 #define FILE_BYTES_MAX (1ull << 30)
-#define URL_MAX        256
+#define URL_MAX        1280
 
 struct blob {
     uint8_t *base; /* pages below 4 GiB, of type EfiLoaderData */
@@ -109,6 +109,12 @@ bool pins_are_set(void);
 
 /* Does nothing unless the machine booted from the network and the configuration names a server. */
 void enrol(struct source *source, struct blob *config, struct boot_info *info);
+
+/* ---- inventory.c ---- */
+
+struct enrol_inventory;
+/* Adds the devices to an empty inventory. False: the list is incomplete. */
+bool inventory_take(const struct source *source, struct enrol_inventory *inventory);
 
 /* ---- key.c ---- */
 

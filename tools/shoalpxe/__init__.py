@@ -1,4 +1,8 @@
 """The network boot server behind tools/pxe."""
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+DEFAULT_BUILD = TOP / "build"
 
 
 class PxeError(Exception):

@@ -6,15 +6,13 @@ import sys
 import tempfile
 from pathlib import Path
 
-from . import PxeError, admin_keys, config, console, dnsmasq, network, remote, server, state, unit
+from . import DEFAULT_BUILD, TOP, PxeError, admin_keys, config, console, dnsmasq, network, remote, server, state, unit
 from .console import say
 from .files import BootFiles
 from .signing import Signer
 
 DEFAULT_PORT = 7480
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-TOP = Path(__file__).resolve().parents[2]
-DEFAULT_BUILD = TOP / "build"
 
 
 def boot_files(options: argparse.Namespace, folder: Path) -> BootFiles:
@@ -22,13 +20,6 @@ def boot_files(options: argparse.Namespace, folder: Path) -> BootFiles:
         raise PxeError("signing needs both --sign-key and --sign-cert")
     signer = Signer(options.sign_key, options.sign_cert) if options.sign_key else None
     return BootFiles(folder, options.build, options.config, signer)
-
-
-def read_settings(options: argparse.Namespace) -> config.Settings:
-    settings = config.read(options.build, options.config)
-    if "cluster" not in settings:
-        print(f"warning: {options.config} has no `cluster = NAME`, so each machine will run alone", file=sys.stderr)
-    return settings
 
 
 def wants_proxy(options: argparse.Namespace) -> bool:
@@ -51,7 +42,7 @@ def keys_of_admins(options: argparse.Namespace, settings: config.Settings, folde
 
 def run_serve(options: argparse.Namespace) -> None:
     own = network.address_of(options.interface)
-    settings = read_settings(options)
+    settings = config.read_for_cluster(options.build, options.config)
     if not 1 <= options.port <= 65535:
         raise PxeError(f"--port {options.port}: expected 1 to 65535")
     folder = state_folder(options, settings)
@@ -75,7 +66,7 @@ def run_serve(options: argparse.Namespace) -> None:
 
 def run_unit(options: argparse.Namespace) -> None:
     """Every path is absolute, since the service runs as root and in another directory."""
-    settings = read_settings(options)
+    settings = config.read_for_cluster(options.build, options.config)
     folder = state_folder(options, settings)
     print(keys_of_admins(options, settings, folder)[1], file=sys.stderr)
     paths = {"--state": folder, "--build": options.build, "--config": options.config, "--sign-key": options.sign_key,
@@ -100,10 +91,6 @@ def run_sign(options: argparse.Namespace) -> None:
     print(f"{options.output} has the signed loader, and the only bundle and configuration that it accepts")
 
 
-def run_check(options: argparse.Namespace) -> None:
-    print(config.render(read_settings(options)), end="")
-
-
 def parser() -> argparse.ArgumentParser:
     top = argparse.ArgumentParser(prog="shoal-pxe" if Path(sys.argv[0]).name == "shoal-pxe" else "tools/pxe",
                                   description=__doc__)
@@ -123,13 +110,12 @@ def parser() -> argparse.ArgumentParser:
     serve.add_argument("--print", action="store_true", help="print the dnsmasq command and exit")
     sign = commands.add_parser("sign", help="write boot files for Secure Boot to a folder")
     sign.add_argument("output", type=Path)
-    check = commands.add_parser("check", help="check a configuration and print its settings")
-    check.add_argument("config", type=Path)
+    commands.add_parser("check", help="check a configuration, or a machine by the output of `lspci -nn`")  # see check.py
     for command in (serve, service, sign):
         command.add_argument("--config", type=Path, help="default: shoal.conf in the build folder")
         command.add_argument("--sign-key", type=Path, required=command is sign, help="Secure Boot db key, PEM")
         command.add_argument("--sign-cert", type=Path, required=command is sign, help="its certificate, PEM")
-    for command, run in ((serve, run_serve), (service, run_unit), (sign, run_sign), (check, run_check)):
+    for command, run in ((serve, run_serve), (service, run_unit), (sign, run_sign)):
         command.add_argument("--build", type=Path, default=DEFAULT_BUILD, help="folder of the loader and the bundle")
         command.set_defaults(run=run)
     for name, (arguments, text) in console.COMMANDS.items():

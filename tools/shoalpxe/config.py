@@ -30,8 +30,15 @@ def _settings(output: str) -> Settings:
     return {key: value for key, _, value in (line.partition(" = ") for line in output.split("\n") if line)}
 
 
-def read(build: Path, path: Path) -> Settings:
-    return _settings(_check(build, str(path)))
+def read(build: Path, path: Path, stdin: bytes = b"") -> Settings:
+    return _settings(_check(build, str(path), data=stdin))
+
+
+def read_for_cluster(build: Path, path: Path, stdin: bytes = b"") -> Settings:
+    settings = read(build, path, stdin)
+    if "cluster" not in settings:
+        print(f"warning: {path} has no `cluster = NAME`, so each machine will run alone", file=sys.stderr)
+    return settings
 
 
 def normalize(build: Path, settings: Settings) -> tuple[Settings, list[str]]:

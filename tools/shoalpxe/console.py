@@ -52,6 +52,8 @@ def obey(registry: Registry, command: str, words: list[str]) -> None:
     tickets = " ".join(words).lower().replace(",", " ").split()
     if command == "approve" and len(words) == 3 and words[1].lower() == "as" and words[0].lower() != "all":
         registry.replace(registry.find(words[2]), choose(registry, words[:1])[0])
+    elif command == "approve" and tickets == ["all"]:
+        registry.approve_by_fitness(choose(registry, tickets))
     elif command == "approve" and tickets:
         registry.approve(choose(registry, tickets))
     elif command == "reject" and tickets:

@@ -11,6 +11,7 @@ from . import PxeError, files, protocol
 from .registry import Registry
 
 REPORT = re.compile(rb"SHR1 ([!-~]{1,31}) ([01]) ([ -~]{1,300})")  # from user/servers/announce
+NO_ENTROPY = re.compile(rb"SHN1(.{6})", re.S)  # from boot/enrol.c
 IDLE_S = 30
 
 
@@ -26,7 +27,15 @@ class Endpoints:
             if report := REPORT.fullmatch(data):
                 self.registry.report(report[1].decode(), report[2] == b"1", f"{report[3].decode()} ({address})")
                 return report[2]
+            if notice := NO_ENTROPY.fullmatch(data):
+                self.say(f"{notice[1].hex(':')} ({address}): cannot enrol without RDRAND or the firmware's random generator. "
+                         "Give a virtual machine the CPU type `host` or a VirtIO RNG device. "
+                         "On any other machine, use a key stick or `key enter`.")
+                return protocol.ACKNOWLEDGEMENT
             try:
+                if data.startswith(protocol.INVENTORY_MAGIC):
+                    self.registry.take_inventory(*protocol.read_inventory(data))
+                    return protocol.ACKNOWLEDGEMENT
                 request = protocol.Request(data)
                 return protocol.encrypt_reply(request, self.registry.answer(request, address), self.registry.state.identity)
             except ValueError:

@@ -4,6 +4,7 @@ import struct
 from pathlib import Path
 
 from . import PxeError, config
+from .drivers import Driver, of_image
 from .signing import Signer
 from .state import write_atomically
 
@@ -35,6 +36,7 @@ class BootFiles:
     settings: config.Settings = dataclasses.field(default_factory=dict)  # the operator's, as last served
     stamps: list[int] = dataclasses.field(default_factory=list)
     admin_keys: list[str] = dataclasses.field(default_factory=list)      # beside those of `ssh_key`
+    drivers: list[Driver] = dataclasses.field(default_factory=list)      # of the image, as last served
 
     def refresh(self) -> bool:
         """Returns whether anything changed. Invalid input raises once, and the last good files stay."""
@@ -46,6 +48,7 @@ class BootFiles:
         settings = config.read(self.build, self.config_path)
         files = {LOADER: read_loader(self.build / LOADER), BUNDLE: config.read_image(self.build, self.build / BUNDLE),
                  BIOS_NOTICE: (self.build / BIOS_NOTICE).read_bytes()}
+        drivers = of_image(files[BUNDLE])
         keys = ", ".join(filter(None, [settings.get("ssh_key"), *self.admin_keys]))
         text = config.render(settings | self.added | ({"ssh_key": keys} if keys else {}))
         files[CONFIG] = text.encode(errors="surrogateescape")
@@ -53,5 +56,5 @@ class BootFiles:
             files[LOADER] = self.signer.sign(files[LOADER], files[BUNDLE], files[CONFIG])
         for name, data in files.items():
             write_atomically(self.folder / name, data, 0o644)
-        self.settings = settings
+        self.settings, self.drivers = settings, drivers
         return True

@@ -11,8 +11,17 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
+from .devices import Device, Use
+
 MAGIC = b"SHE1"
 REQUEST = struct.Struct("4s?x6s16s32s16s")
+OFFERS_INVENTORY_AT = 5  # the byte that REQUEST skips
+SEND_INVENTORY = "inventory"
+INVENTORY_MAGIC = b"SHI1"
+INVENTORY = struct.Struct("<4s32sI")
+DEVICE = struct.Struct("<HH3sB")
+DEVICES_MAX = 64
+ACKNOWLEDGEMENT = b"1"
 PROOF_BYTES = 16
 SETTINGS_MAX = 1024
 BOARD_DEFAULT_UUID = uuid.UUID("03000200-0400-0500-0006-000700080009")
@@ -41,9 +50,11 @@ class Request:
         _, has_key, mac, system, public_key, _ = REQUEST.unpack(data)
         self.data = data
         self.has_key: bool = has_key
+        self.offers_inventory = bool(data[OFFERS_INVENTORY_AT])
         self.mac: str = mac.hex(":")
         self.public_key = X25519PublicKey.from_public_bytes(public_key)
-        self.code = hashlib.sha256(data).digest()[:8].hex("-", 2)
+        self.sha256 = hashlib.sha256(data).digest()
+        self.code = self.sha256[:8].hex("-", 2)
         # The kernel identifies a machine by the same rule.
         placeholder = len(set(system)) == 1 or system == BOARD_DEFAULT_UUID.bytes
         self.machine_id = self.mac if placeholder else str(uuid.UUID(bytes=system))
@@ -51,6 +62,17 @@ class Request:
     def proves(self, cluster_key: bytes) -> bool:
         proof = HKDF(hashes.SHA256(), PROOF_BYTES, b"shoal enrol proof 1", self.data[:-PROOF_BYTES]).derive(cluster_key)
         return self.has_key and hmac.compare_digest(proof, self.data[-PROOF_BYTES:])
+
+
+def read_inventory(data: bytes) -> tuple[bytes, list[Device]]:
+    """The SHA-256 of the machine's request, and its devices. Raises ValueError for a malformed message."""
+    if len(data) < INVENTORY.size:
+        raise ValueError("truncated inventory")
+    _, request_sha256, count = INVENTORY.unpack_from(data)
+    if count > DEVICES_MAX or len(data) != INVENTORY.size + count * DEVICE.size:
+        raise ValueError("wrong number of devices")
+    return request_sha256, [Device(f"{vendor:04x}:{device:04x}", code.hex(), Use(use))
+                            for vendor, device, code, use in DEVICE.iter_unpack(data[INVENTORY.size:])]
 
 
 def public_bytes(key: X25519PrivateKey) -> bytes:

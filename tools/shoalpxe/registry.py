@@ -2,14 +2,18 @@
 import dataclasses
 import itertools
 import time
-from typing import Callable
+from typing import Callable, Sequence
 
 from . import PxeError, config
-from .protocol import SETTINGS_MAX, Answer, Request, Verdict
+from .devices import Device
+from .drivers import Driver
+from .fitness import Assessment, Fitness, assess
+from .protocol import SEND_INVENTORY, SETTINGS_MAX, Answer, Request, Verdict
 from .state import State
 
 FIRST_VOTERS = 3
 APPLICANTS_MAX = 1024
+INVENTORY_TRIES = 5   # after this many, a machine is listed without its devices
 GONE_S = 60.0         # a machine that stopped asking this long ago is forgotten
 FOREIGN_WAIT_S = 60.0  # a machine with another key waits this long, then boots with that key
 SHARED_KEYS = ("cluster", "voters", "genesis", "enrol", "enrol_key", "key_store")  # not for one machine
@@ -19,13 +23,15 @@ OWN_SETTINGS_MAX = SETTINGS_MAX - 200  # the rest is for the server's lines
 @dataclasses.dataclass
 class Applicant:
     """One boot of one machine. An approval is valid for this request only."""
-    ticket: int
+    ticket: int  # 0 until the operator has been told of the machine
     request: Request
     address: str
     foreign: bool
     arrived: float
     heard: float
     verdict: Verdict = Verdict.WAIT
+    devices: list[Device] | None = None
+    inventory_tries: int = 0
 
     def __str__(self) -> str:
         return f"#{self.ticket} {self.request.mac} ({self.address}), code {self.request.code}"
@@ -40,6 +46,7 @@ class Registry:
         self.macs: dict[str, str] = {}  # by machine id
         self.tickets = itertools.count(1)
         self.address_doubt: Callable[[str], str] = lambda address: ""  # why a fixed address may not work
+        self.drivers: Callable[[], list[Driver]] = list  # those of the served image
 
     def answer(self, request: Request, address: str) -> Answer:
         self._forget_silent()
@@ -49,6 +56,11 @@ class Registry:
                 return Answer(Verdict.BOOT if request.has_key else Verdict.WAIT)
             applicant = self.applicants[request.data] = self._arrive(request, address)
         applicant.heard = self.clock()
+        if applicant.verdict == Verdict.WAIT and not applicant.ticket:
+            if request.offers_inventory and applicant.inventory_tries < INVENTORY_TRIES:
+                applicant.inventory_tries += 1
+                return Answer(Verdict.WAIT, SEND_INVENTORY)
+            self._announce(applicant)
         if applicant.verdict == Verdict.WAIT and applicant.foreign and self.clock() - applicant.arrived > FOREIGN_WAIT_S:
             applicant.verdict = Verdict.BOOT
             self.say(f"{applicant}: boots with its own key")
@@ -56,25 +68,49 @@ class Registry:
             return Answer(applicant.verdict, self._settings_for(request), self.state.cluster_key)
         return Answer(applicant.verdict, self._settings_for(request) if applicant.verdict == Verdict.BOOT else "")
 
+    def take_inventory(self, request_sha256: bytes, devices: list[Device]) -> None:
+        """An inventory cannot change what the operator has already been told."""
+        for applicant in self.applicants.values():
+            if applicant.request.sha256 == request_sha256 and applicant.verdict == Verdict.WAIT and not applicant.ticket:
+                applicant.devices, applicant.heard = devices, self.clock()
+                self._announce(applicant)
+
     def waiting(self) -> list[Applicant]:
         self._forget_silent()
-        return [applicant for applicant in self.applicants.values() if applicant.verdict == Verdict.WAIT]
+        listed = [applicant for applicant in self.applicants.values() if applicant.verdict == Verdict.WAIT and applicant.ticket]
+        return sorted(listed, key=lambda applicant: applicant.ticket)
 
-    def approve(self, chosen: list[Applicant]) -> None:
-        """The machines of the first approval become the first voters."""
+    def approve_by_fitness(self, chosen: list[Applicant]) -> None:
+        """The cluster forms only when all first voters work, so a doubtful machine becomes one only if no machine is fit."""
+        if self.state.formed or "voters" in self.settings():
+            self.approve(chosen)
+            return
+        fitness = {applicant.ticket: self._assess(applicant).fitness for applicant in chosen}
+        required = min(Fitness.DOUBTFUL, *fitness.values())
+        learners = [applicant for applicant in chosen if fitness[applicant.ticket] > required]
+        if learners == chosen and not self._has_voters():
+            raise PxeError("nothing was approved, because no waiting machine can be a voter; `list` says why. Set `disk = none` "
+                           "for a cluster without disks, or use `approve NUMBER...` to override the verdict.")
+        self.approve(chosen, learners)
+
+    def approve(self, chosen: list[Applicant], learners: Sequence[Applicant] = ()) -> None:
+        """The machines of the first approval become the first voters, except for those that are also in `learners`."""
         machines = [applicant.request.machine_id for applicant in chosen]
         for machine in machines:
             twins = [f"#{applicant.ticket}" for applicant in chosen if applicant.request.machine_id == machine]
             if len(twins) > 1:
                 raise PxeError(f"{' and '.join(twins)} have the same identity {machine}. If the machine restarted, reject "
                                "the older request; otherwise give each machine its own system UUID.")
+        candidates = [applicant.request.machine_id for applicant in chosen if applicant not in learners]
         if not self._has_voters():
-            self.state.voters = machines[:FIRST_VOTERS]
-        self._register(machines)
+            self.state.voters = candidates[:FIRST_VOTERS]
+        self._register(candidates)
+        self._register([applicant.request.machine_id for applicant in learners], lowest=len(self.state.voters) + 1)
         for applicant in chosen:
             applicant.verdict = Verdict.BOOT_WITH_KEY
             self.macs[applicant.request.machine_id] = applicant.request.mac
             self._note(self._name(applicant.request.machine_id), f"approved, {applicant.request.mac}")
+            self._warn_of_role(applicant)
 
     def replace(self, machine: str, applicant: Applicant) -> None:
         """Approves a machine as the successor of another, whose name, settings and place among the voters it takes."""
@@ -146,37 +182,69 @@ class Registry:
         names = {machine: self._name(machine) for machine in self.state.numbers}
         rows = [(machine, f"{name:8} {self.macs.get(machine, machine)}  {self.progress.get(name, 'no boot seen in this run')}")
                 for machine, name in names.items()]
-        rows += [(applicant.request.machine_id, f"{applicant}: waiting for approval") for applicant in self.waiting()]
-        return [row + (f"  [{own}]" if (own := self._own_text(machine)) else "") for machine, row in rows]
+        lines = [row + self._own_suffix(machine) for machine, row in rows]
+        for applicant in self.waiting():
+            lines.append(f"{applicant}: waiting for approval{self._own_suffix(applicant.request.machine_id)}")
+            lines += self._hardware_lines(applicant)
+        return lines
 
     def _arrive(self, request: Request, address: str) -> Applicant:
         ours = request.proves(self.state.cluster_key)
         applicant = Applicant(0, request, address, request.has_key and not ours, self.clock(), self.clock())
         if ours and self._has_voters():
             self._register([request.machine_id])
-        known = request.machine_id in self.state.numbers
-        if ours and known:
+        if ours and request.machine_id in self.state.numbers:
             self.macs[request.machine_id] = request.mac
             applicant.verdict = Verdict.BOOT
             self._note(self._name(request.machine_id), f"booting, {request.mac} ({address})")
-            return applicant
-        applicant.ticket = next(self.tickets)
+        return applicant
+
+    def _announce(self, applicant: Applicant) -> None:
+        request = applicant.request
+        known = request.machine_id in self.state.numbers
+        applicant.ticket, applicant.arrived = next(self.tickets), self.clock()
         if applicant.foreign:
             whose = f"is {self._name(request.machine_id)} and holds an earlier" if known else "holds another"
             self.say(f"{applicant}: {whose} key; `approve {applicant.ticket}` within {FOREIGN_WAIT_S:.0f} s replaces it")
         else:
             claim = f" (claims to be {self._name(request.machine_id)}, but has no key)" if known else ""
             self.say(f"{applicant}: waiting for approval{claim}")
-        return applicant
+        for line in self._hardware_lines(applicant):
+            self.say(line)
 
-    def _register(self, machines: list[str]) -> None:
+    def _assess(self, applicant: Applicant) -> Assessment:
+        """Not cached, since the image and the settings may change. A machine without an inventory counts as fit."""
+        if applicant.devices is None:
+            return Assessment()
+        settings = self.settings() | self.state.settings.get(applicant.request.machine_id, {})
+        return assess(applicant.devices, self.drivers(), settings)
+
+    def _hardware_lines(self, applicant: Applicant) -> list[str]:
+        """A machine whose hardware is all supported gets none."""
+        if applicant.devices is None and applicant.request.offers_inventory:
+            return [f"  machine {applicant.ticket} did not report its devices, so its drivers were not checked"]
+        result = self._assess(applicant)
+        if result.fitness == Fitness.FIT and not result.warnings:
+            return []
+        return [f"  {line}" for line in (*result.warnings, f"machine {applicant.ticket} {result}")]
+
+    def _warn_of_role(self, applicant: Applicant) -> None:
+        machine, result = applicant.request.machine_id, self._assess(applicant)
+        if result.fitness == Fitness.FIT or self.state.formed or not self.state.voters:
+            return
+        if machine in self.state.voters:
+            self.say(f"warning: the cluster will not form without {self._name(machine)}, which {result}")
+        else:
+            self.say(f"{self._name(machine)} is not a first voter; it {result}")
+
+    def _register(self, machines: list[str], lowest: int = 1) -> None:
         """A new machine gets the lowest free number, and with it a forgotten first voter's place."""
         state = self.state
         for machine in machines:
             if machine in state.numbers:
                 continue
             names = set(map(self._name, state.numbers))
-            number = next(n for n in itertools.count(1) if n not in state.numbers.values() and f"node{n}" not in names)
+            number = next(n for n in itertools.count(lowest) if n not in state.numbers.values() and f"node{n}" not in names)
             state.numbers[machine] = number
             if machine not in state.voters and number <= len(state.voters) and state.voters[number - 1] not in state.numbers:
                 state.voters[number - 1] = machine
@@ -194,6 +262,9 @@ class Registry:
 
     def _own_text(self, machine: str) -> str:
         return " ".join(f"{key}={value}" for key, value in self.state.settings.get(machine, {}).items())
+
+    def _own_suffix(self, machine: str) -> str:
+        return f"  [{own}]" if (own := self._own_text(machine)) else ""
 
     def _settings_for(self, request: Request) -> str:
         if request.machine_id not in self.state.numbers:

@@ -29,6 +29,7 @@ def open_registry(service: dnsmasq.Service, files: BootFiles, folder: Path, by_h
     say(f"the cluster key and the list of machines are in {folder}; back it up and keep it private")
     registry = Registry(state, lambda: files.settings, say)
     registry.address_doubt = service.address_doubt
+    registry.drivers = lambda: files.drivers
     return registry
 
 

@@ -10,21 +10,45 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from shoalcluster import paths
 from shoalpxe import PxeError, console, dnsmasq, network, protocol, remote
+from shoalpxe.devices import Use
+from shoalpxe.drivers import Driver
+from shoalpxe.endpoints import Endpoints
 from shoalpxe.protocol import Verdict
 from shoalpxe.registry import Registry
 from shoalpxe.state import State
+
+NIC, SPARE_NIC = (0x8086, 0x1521, b"\2\0\0", Use.USED), (0x8086, 0x1521, b"\2\0\0", Use.UNKNOWN)
+SATA, EMPTY_SATA = (0x8086, 0xa182, b"\1\6\1", Use.USED), (0x8086, 0xa182, b"\1\6\1", Use.EMPTY)
+ODD_NIC, ODD_RAID = (0x1234, 1, b"\2\0\0", Use.USED), (0x1234, 2, b"\1\4\0", Use.USED)
+FIT, DOUBTFUL, UNFIT = (NIC, SATA), (ODD_NIC, SPARE_NIC, SATA), (NIC, EMPTY_SATA, ODD_RAID)
+
+
+def inventory(request, devices):
+    head = protocol.INVENTORY.pack(protocol.INVENTORY_MAGIC, request.sha256, len(devices))
+    return head + b"".join(protocol.DEVICE.pack(*device) for device in devices)
 
 
 class Server:
     def __init__(self, folder):
         self.said, self.now = [], 0
         self.registry = Registry(State(folder, pathlib.Path(paths.build_folder())), dict, self.said.append, lambda: self.now)
+        self.drivers = [Driver("igb", frozenset(["8086:1521"]), ()), Driver("ahci", frozenset(), ("010601",))]
+        self.registry.drivers = lambda: self.drivers
+
+    def send(self, data):
+        return Endpoints(None, self.registry, self.said.append).message(data, "192.0.2.1")
+
+    def boot_with(self, machine, devices):
+        request = self.boot(machine, offers=True)
+        assert self.send(inventory(request, devices))
+        return request
 
     def ask(self, request):
         return self.registry.answer(request, "192.0.2.1")
 
-    def boot(self, machine, has_key=False, key=None):
+    def boot(self, machine, has_key=False, key=None, offers=False):
         fields = protocol.REQUEST.pack(protocol.MAGIC, has_key, bytes([machine] * 6), b"", os.urandom(32), b"")[:-16]
+        fields = fields[:5] + bytes([offers]) + fields[6:]
         proof = HKDF(hashes.SHA256(), 16, b"shoal enrol proof 1", fields).derive(key or self.registry.state.cluster_key)
         request = protocol.Request(fields + proof)
         self.ask(request)
@@ -166,6 +190,58 @@ def test_a_forgotten_number_is_used_again(server):
     server.boot(9)
     server.type("approve all")
     assert settings_of(server, 9)["node"] == "node2" and "failure_domain" not in settings_of(server, 9)
+
+
+def test_missing_drivers_are_named_before_approval(server):
+    server.boot_with(1, FIT)
+    server.boot_with(2, UNFIT)
+    assert server.said[2:] == ["  RAID controller 1234:0002: no driver",
+                               "  machine 2 cannot be a voter: no disk is on a controller that has a driver"]
+    assert server.registry.table() == server.said
+
+
+@pytest.mark.parametrize("machines, command, voters", [
+    ([UNFIT, FIT, DOUBTFUL, FIT, FIT, FIT], "all", [2, 4, 5]), ([DOUBTFUL, FIT, (ODD_NIC, SATA)], "all", [2]),
+    ([(), DOUBTFUL, (NIC, EMPTY_SATA)], "ALL", [2]), ([(*FIT, ODD_RAID), FIT], "all", [1, 2]), ([FIT, UNFIT], "2 1", [2, 1])])
+def test_the_choice_of_first_voters(server, machines, command, voters):
+    requests = [server.boot_with(number, devices) for number, devices in enumerate(machines, 1)]
+    server.type(f"approve {command}")
+    assert {server.ask(request).verdict for request in requests} == {Verdict.BOOT_WITH_KEY}
+    assert [n for n, request in enumerate(requests, 1) if "genesis" in server.ask(request).settings] == sorted(voters)
+    assert [settings_of(server, voter)["node"] for voter in voters] == ["node1", "node2", "node3"][:len(voters)]
+
+
+@pytest.mark.parametrize("remedy", [lambda server: server.type("set 1 disk=none"),
+                                    lambda server: server.drivers.append(Driver("raid", frozenset(["1234:0002"]), ()))])
+def test_nothing_is_approved_until_a_machine_can_vote(server, remedy):
+    request = server.boot_with(1, UNFIT)
+    assert "nothing was approved" in server.type("approve all")
+    assert server.ask(request) == protocol.Answer(Verdict.WAIT)
+    remedy(server)
+    server.type("approve all")
+    assert "genesis" in server.ask(request).settings
+
+
+def test_an_unfit_machine_does_not_replace_a_forgotten_first_voter(server):
+    formed(server)
+    server.type("forget node2")
+    server.boot_with(8, UNFIT)
+    assert "node4 is not a first voter" in server.type("approve all")
+    server.boot_with(9, UNFIT)
+    assert "will not form without node2" in server.type("approve 5")
+
+
+def test_a_machine_is_listed_when_its_inventory_arrives_or_is_given_up(server, tmp_path):
+    request = server.boot_with(1, UNFIT)
+    server = Server(tmp_path)
+    assert server.ask(request).settings == protocol.SEND_INVENTORY
+    whole = inventory(request, UNFIT)
+    assert not any(server.send(bad) for bad in (whole[:10], whole[:-8], whole[:-1] + b"\7"))
+    assert "no new machine" in server.type("approve all")
+    assert [bool(server.ask(request).settings) for _ in range(5)] == [True] * 4 + [False]
+    assert "did not report its devices" in server.said[-1]
+    assert "node1: approved" in server.type("approve all")
+    assert server.ask(server.boot(1, has_key=True, offers=True)).verdict == Verdict.BOOT
 
 
 def test_commands_reach_a_server_without_a_terminal(server, tmp_path):

@@ -31,6 +31,7 @@ def enrol(server, machines):
         code = machine.expect(r"code is ([0-9a-f-]{19})")[1]
         server.expect(f"code {code}: waiting for approval")
     server.type("approve all", "the cluster has formed")
+    assert "did not report" not in server.text and "be a voter" not in server.text
 
 
 def test_three_servers_form_a_cluster_and_return_after_a_power_loss(rack):
@@ -102,6 +103,30 @@ def test_a_used_disk_is_reported_at_the_server(rack):
     server.type("approve all", "node1: has no log disk: disk0 holds other data .* `disk init`")
     machine.type("disk init --yes disk0 && reboot", "Run `reboot`")
     server.expect("node1: joined as node 1, durable")
+
+
+def test_a_machine_without_a_usable_disk_is_no_first_voter(rack):
+    """Both machines also have the chipset's empty SATA controller, which has a driver."""
+    server = rack.serve("--dhcp", "server")
+    rack.power_on(1, FIRMWARE_NIC, extra=["-device", "am53c974", "-device", "ne2k_pci,romfile="])
+    server.expect("machine 1 cannot be a voter: no disk is on a controller that has a driver")
+    assert "SCSI controller 1022:2020: no driver" in server.text and "NIC 10ec:8029: no driver" in server.text
+    server.type("approve all", "nothing was approved")
+    rack.power_on(2, "e1000", "nvme", extra=["-device", "am53c974", "-device", "ne2k_pci,romfile="])
+    server.expect("machine 2 can be a voter\n")
+    server.type("approve all", "node2 is not a first voter")
+    server.expect("node1: joined as node 1, durable")
+    server.expect("node2: joined as node 2, without a log disk")
+
+
+def test_a_machine_without_rdrand_is_told_a_remedy_that_works(rack):
+    server, old_cpu = rack.serve("--dhcp", "server"), ["-cpu", "max,-rdrand,-rdseed"]
+    machine = rack.power_on(1, "e1000", extra=old_cpu)
+    machine.expect("add a VirtIO RNG device")
+    server.expect("52:54:00:53:48:01 .*cannot enrol without RDRAND.*CPU type `host`")
+    machine.cut_power()
+    rack.power_on(1, "e1000", extra=[*old_cpu, "-device", "virtio-rng-pci"])
+    server.expect("waiting for approval")
 
 
 def test_a_rotated_key_reaches_the_firmware_by_approval(rack):

@@ -1,0 +1,30 @@
+"""A machine's NICs and disk controllers, as its loader or lspci reports them."""
+import dataclasses
+import enum
+
+STORAGE, NETWORK = "01", "02"
+KINDS = {STORAGE: "disk controller", "0100": "SCSI controller", "0101": "IDE controller", "0104": "RAID controller",
+         "0106": "SATA controller", "0107": "SAS controller", "0108": "NVMe controller", NETWORK: "NIC"}
+
+
+class Use(enum.IntEnum):
+    """enum enrol_use of boot/enrol_wire.h."""
+    UNKNOWN = 0
+    USED = 1   # a controller with a disk, or the NIC that booted
+    EMPTY = 2  # a controller on which the firmware found no disk
+
+
+@dataclasses.dataclass(frozen=True)
+class Device:
+    pci_id: str     # 8086:10d3
+    pci_class: str  # 010802, or 0108 if the programming interface is unknown
+    use: Use = Use.UNKNOWN
+    name: str = ""
+    linux_driver: str = ""
+
+    @property
+    def base_class(self) -> str:
+        return self.pci_class[:2]
+
+    def __str__(self) -> str:
+        return f"{KINDS.get(self.pci_class[:4], KINDS[self.base_class])} {self.pci_id}"

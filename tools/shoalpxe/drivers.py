@@ -1,0 +1,81 @@
+"""Which driver a PCI device gets. The rules are those of user/servers/supervisor/plan.c."""
+import dataclasses
+import functools
+import re
+import sys
+
+from . import TOP, PxeError
+from .config import Settings
+from .devices import Device
+
+sys.path.append(str(TOP / "tools/build"))
+import mkimage  # noqa: E402
+
+FIRST_LISTS = ("etc/drivers.conf", "etc/supervisor.conf")  # the drivers of other lists get the devices that these leave
+MANUAL = TOP / "docs/operations/hardware.md"
+DPDK_SOURCES = TOP / "drivers/dpdk/sources.mk"
+
+
+@dataclasses.dataclass(frozen=True)
+class Driver:
+    name: str
+    ids: frozenset[str]
+    classes: tuple[str, ...]
+    condition: tuple[str, ...] = ()  # `if` or `unless`, a key and a value
+    may_lack_firmware: bool = False
+
+    def matches(self, device: Device) -> bool:
+        return device.pci_id in self.ids or any(code.startswith(device.pci_class) for code in self.classes)
+
+    def starts_with(self, settings: Settings) -> bool:
+        if not self.condition:
+            return True
+        keyword, key, value = self.condition
+        return (key in settings and value in ("any", settings[key])) == (keyword == "if")
+
+
+def find(drivers: list[Driver], device: Device, settings: Settings) -> Driver | None:
+    return next((driver for driver in drivers if driver.matches(device) and driver.starts_with(settings)), None)
+
+
+def _lines(text: bytes) -> list[list[str]]:
+    return [line.partition("#")[0].split() for line in text.decode(errors="replace").splitlines()]
+
+
+def _of_manifest(name: str, manifest: bytes, has_firmware: bool) -> Driver | None:
+    lines = _lines(manifest)
+    if ["class", "block"] not in lines and ["class", "netdev"] not in lines:
+        return None
+    ids = frozenset(pci_id for line in lines if line[:-1] == ["device", "pci"] for pci_id in line[-1].split(","))
+    classes = tuple(line[-1] for line in lines if line[:-1] == ["device", "pci-class"])
+    condition = next((tuple(line) for line in reversed(lines) if line[:-2] in (["if"], ["unless"])), ())
+    return Driver(name, ids, classes, condition, ["bundle"] in lines and not has_firmware)
+
+
+def of_image(image: bytes) -> list[Driver]:
+    """The disk and NIC drivers that a checked image starts, in the order in which they choose devices."""
+    _, _, _, total_bytes, *_ = mkimage.HEADER.unpack_from(image)
+    try:
+        files = {part.name: part.data for part in mkimage.parse(image[:total_bytes])}
+    except mkimage.BundleError as error:
+        raise PxeError(f"shoal.img: {error}") from error
+    lists = dict.fromkeys([*FIRST_LISTS, *sorted(name for name in files if re.fullmatch(r"etc/[^/]+\.conf", name))])
+    started = [line[-1] for name in lists for line in _lines(files.get(name, b"")) if line[:-1] == ["start"]]
+    has_firmware = any(name.startswith("lib/firmware/") for name in files)
+    return [driver for name in started if (driver := _of_manifest(name, files.get(f"svc/{name}", b""), has_firmware))]
+
+
+@functools.cache
+def of_clone() -> list[Driver]:
+    """The drivers that `make pxe-serve` would build, from the table that the manual generates. Empty in a release."""
+    if not DPDK_SOURCES.exists():
+        return []
+    alternatives = re.findall(r"^DPDK_ALTERNATIVES := (.*)", DPDK_SOURCES.read_text(), re.M)[0].split()
+    table = MANUAL.read_text(encoding="utf-8").split("<!-- make hardware-table:")[1]
+    drivers = []
+    for name, cell in re.findall(r"^\| `(\S+)` \| (.*) \|$", table, re.M):
+        ids = frozenset(f"{vendor}:{device}" for vendor, devices in re.findall(r"\*\*(\w{4}):\*\*([^;]*)", cell)
+                        for device in devices.split())
+        condition = ("if", "nic_driver", "dpdk") if name in (f"dpdk_{each}" for each in alternatives) else ()
+        drivers.append(Driver(name, ids, tuple(re.findall(r"class (\w{6})", cell)), condition))
+    return sorted(drivers, key=lambda driver: (not driver.name.startswith("dpdk_"), driver.name.startswith("linux_")))
