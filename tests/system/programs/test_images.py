@@ -245,8 +245,8 @@ def test_a_user_gets_the_groups_that_list_it(cluster, tmp_path):
         #include <unistd.h>
         int main(void) { gid_t groups[8] = {0}; return getgroups(8, groups) + groups[0]; }""")
     add_image(cluster, "members", tmp_path)
-    assert sh(cluster, "for user in app 999 app:app; do image run --user $user members /groups; echo $?; done; "
-                       "image remove members 2>/dev/null").split() == ["102", "102", "0"]
+    assert sh(cluster, "for user in app 999 app: app:app; do image run --user $user members /groups; echo $?; done; "
+                       "image remove members 2>/dev/null").split() == ["102", "102", "102", "0"]
 
 
 def test_an_account_is_a_user_of_the_image(cluster, alice, tmp_path):
@@ -463,6 +463,16 @@ def check_layered(cluster, *source):
 
 def test_an_oci_layout_brings_its_environment_entry_point_and_directory(cluster, layout):
     check_layered(cluster, layout)
+
+
+def test_start_settings_mean_what_they_do_in_docker(cluster, tmp_path):
+    made = Layout(tmp_path / "layout")
+    users = tar_of({"etc/passwd": b"root:x:0:0::/root:\n999:x:5:5::/five:\napp:x:999:997::/app:\n"})
+    add_image(cluster, "cleared", made.finish(made.image([users], {
+        "Entrypoint": [""], "Cmd": ["sh", "-c", "echo $(id -u):$(id -g):$HOME"], "User": ":998"})))
+    assert sh(cluster, "on 2 --image cleared; for user in '' app: 999; do image run --user \"$user\" cleared; done; "
+                       "image run cleared echo word; image remove cleared 2>/dev/null").split() == [
+                           "0:998:/root", "0:998:/root", "999:997:/app", "999:997:/app", "word"]
 
 
 def test_an_image_with_a_volume_at_data_gets_a_folder_of_its_own(cluster, alice, work):

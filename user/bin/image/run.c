@@ -104,7 +104,7 @@ static char *next_item(enum image_item kind, const char *item)
 
 static const char *user_of(const struct options *o)
 {
-    return o->user ? o->user : next_item(IMAGE_USER, NULL);
+    return o->user && o->user[0] ? o->user : next_item(IMAGE_USER, NULL);
 }
 
 /* Whether the image chooses the program. A health check sees what its task sees. */
@@ -275,9 +275,9 @@ static char **make_command(const struct options *o, char **arguments)
     char **command = calloc(settings.bytes / 2 + count + 2, sizeof *command), **at = command;
     if (!command)
         err(STATUS_CANNOT_RUN, "arguments");
-    if (!o->entry_point)
+    if (!o->entry_point && image_has_entry_point(&settings))
         at = append_items(at, IMAGE_ENTRY_POINT);
-    else if (o->entry_point[0])
+    else if (o->entry_point && o->entry_point[0])
         *at++ = (char *)o->entry_point;
     if (!count && !o->entry_point)
         append_items(at, IMAGE_COMMAND);

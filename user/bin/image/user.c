@@ -28,13 +28,14 @@ static bool read_record(FILE *file, struct record *r)
     return is_read;
 }
 
-/* `key` is a name or an id. */
+/* `key` is a name or an id. As in Docker, a number is always an id. */
 static bool find_record(const char *path, const char *key, struct record *r)
 {
     FILE *file = fopen(path, "r");
+    const size_t field = key[strspn(key, "0123456789")] ? NAME : ID;
     bool found = false;
     while (!found && read_record(file, r))
-        found = strcmp(r->fields[NAME], key) == 0 || strcmp(r->fields[ID], key) == 0;
+        found = strcmp(r->fields[field], key) == 0;
     if (file)
         fclose(file);
     return found;
@@ -109,11 +110,19 @@ static int list_groups(const char *user, gid_t groups[SHOAL_GROUPS_MAX])
     return count;
 }
 
+/* Splits [USER][:[GROUP]], and returns the group or NULL. An empty user is root. */
+static const char *split_user(const char *text, char user_out[LINE_BYTES])
+{
+    const size_t length = strcspn(text, ":");
+    snprintf(user_out, LINE_BYTES, "%.*s%s", (int)length, text, length ? "" : "0");
+    return text[length] && text[length + 1] ? text + length + 1 : NULL;
+}
+
 uint32_t user_id(const char *text)
 {
     struct record account;
     char user[LINE_BYTES];
-    snprintf(user, sizeof user, "%.*s", (int)strcspn(text, ":"), text);
+    (void)split_user(text, user);
     return id_of(find_record("/etc/passwd", user, &account) ? account.fields[ID] : user, "user");
 }
 
@@ -121,9 +130,8 @@ void become_user(const char *text)
 {
     static gid_t groups[SHOAL_GROUPS_MAX];
     struct record account, group;
-    char copy[LINE_BYTES], *group_name = copy;
-    strlcpy(copy, text, sizeof copy);
-    const char *user = strsep(&group_name, ":");
+    char user[LINE_BYTES];
+    const char *group_name = split_user(text, user);
     const bool is_known = find_record("/etc/passwd", user, &account);
     const uid_t user_id = id_of(is_known ? account.fields[ID] : user, "user");
     gid_t group_id;

@@ -58,10 +58,15 @@ bool image_declares_data(const struct image_settings *settings)
     return false;
 }
 
+bool image_has_entry_point(const struct image_settings *settings)
+{
+    const char *first = image_setting(settings, IMAGE_ENTRY_POINT, NULL);
+    return first && (first[0] || image_setting(settings, IMAGE_ENTRY_POINT, first));
+}
+
 bool image_chooses_program(const struct image_settings *settings, bool has_words)
 {
-    return image_setting(settings, IMAGE_ENTRY_POINT, NULL) ||
-           (!has_words && image_setting(settings, IMAGE_COMMAND, NULL));
+    return image_has_entry_point(settings) || (!has_words && image_setting(settings, IMAGE_COMMAND, NULL));
 }
 
 const char *image_next_lost_volume(const struct image_settings *settings, const struct sched_volume *given,

@@ -18,6 +18,8 @@ int image_settings_read(uint32_t user, const char *hash, struct image_settings *
 /* The text of the next item of a kind; `item` NULL: of the first. */
 char *image_setting(const struct image_settings *settings, enum image_item kind, const char *item);
 bool image_declares_data(const struct image_settings *settings);
+/* As in Docker, ENTRYPOINT [""] means that there is none. */
+bool image_has_entry_point(const struct image_settings *settings);
 /* Whether its entry point or its default command runs. */
 bool image_chooses_program(const struct image_settings *settings, bool has_words);
 /* The next declared volume after `path` whose files end with the layer, if the image chooses the program. */
