@@ -9,11 +9,13 @@ import subprocess
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from shoalcluster.paths import ClusterError
 from shoalcluster.remote import RemoteAccess
 
 from . import imagefile, programs, sources
+from .arguments import ActionParser
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:-]{0,62}")  # as image_name_is_valid in user/lib/images/store.c
 LOGIN_IMAGE = "debian"
@@ -125,39 +127,42 @@ def run(options: argparse.Namespace, cluster_of: ClusterOf) -> int:
         return run_remotely(ssh_command(options, cluster_of), options.action, *words)
     except OSError as error:
         raise ClusterError(f"image {options.action}: {error}") from error
+    except RecursionError as error:
+        raise ClusterError(f"image {options.action}: the source's folders are nested too deeply") from error
 
 
-def add_source_options(command: argparse.ArgumentParser) -> None:
+def add_source_options(command: ActionParser) -> None:
     command.add_argument("source", nargs="?", metavar="SOURCE",
                          help="a root folder or tarball, an OCI layout, a `docker save` archive, docker://HOST/NAME:TAG, "
                               "or a file of `image build`; - reads an archive from standard input")
-    command.add_argument("--debian", metavar="PACKAGE,...", help="instead of SOURCE: a Debian system with these packages")
-    command.add_argument("--env", action="append", default=[], metavar="NAME=VALUE", help="set a variable in the image")
-    command.add_argument("--entrypoint", type=shlex.split, metavar="COMMAND", help="replace the entry point; '' removes it")
-    command.add_argument("--directory", metavar="PATH", help="replace the working directory")
-    command.add_argument("--insecure", action="store_true", help="accept a registry without valid TLS")
+    command.add_option("--debian", metavar="PACKAGE,...", help="instead of SOURCE: a Debian system with these packages")
+    command.add_option("--env", action="append", default=[], metavar="NAME=VALUE", help="set a variable in the image")
+    command.add_option("--entrypoint", type=shlex.split, metavar="COMMAND", help="replace the entry point; '' removes it")
+    command.add_option("--directory", metavar="PATH", help="replace the working directory")
+    command.add_option("--insecure", action="store_true", help="accept a registry without valid TLS")
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
+    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION", parser_class=ActionParser)
+    shared: dict[str, Any] = {"parent": parser, "leading": []}
 
-    def action(name: str, text: str) -> argparse.ArgumentParser:
-        command = actions.add_parser(name, help=text, description=text)
+    def action(name: str, text: str) -> ActionParser:
+        command = actions.add_parser(name, help=text, description=text, **shared)
         if name != "build":
-            command.add_argument("--ssh", type=shlex.split, metavar="'[OPTION...] HOST'",
-                                 help="use a node of a real cluster, with these arguments of ssh")
-            for shared in ("--name", "--dir"):
-                command.add_argument(shared, default=argparse.SUPPRESS, help=argparse.SUPPRESS)
+            command.add_option("--ssh", type=shlex.split, metavar="'[OPTION...] HOST'",
+                               help="use a node of a real cluster, with these arguments of ssh")
+            command.add_argument("--dir", default=argparse.SUPPRESS, help=argparse.SUPPRESS)  # in `build`, short for --directory
+        command.add_argument("--name", default=argparse.SUPPRESS, help=argparse.SUPPRESS)
         return command
 
     adding = action("add", "build an image and store it in the cluster")
     adding.add_argument("image", metavar="NAME")
     add_source_options(adding)
     setting_up = action("setup", "build a Debian image with common tools, and make it the default for logins and jobs")
-    setting_up.add_argument("--packages", default="", metavar="PACKAGE,...", help="also install these")
+    setting_up.add_option("--packages", default="", metavar="PACKAGE,...", help="also install these")
     setting_up.set_defaults(image=LOGIN_IMAGE, source=None, env=[], entrypoint=None, directory=None, insecure=False)
     building = action("build", "build an image into a file, for a later `image add`")
     building.add_argument("file", type=Path, metavar="FILE")
     add_source_options(building)
-    action("list", "list the cluster's images").add_argument("--json", action="store_true", help="print JSON")
+    action("list", "list the cluster's images").add_option("--json", action="store_true", help="print JSON")
     action("remove", "remove images from the cluster").add_argument("images", nargs="+", metavar="NAME")

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 
 from shoalcluster.paths import TOP, ClusterError
 
-PACKAGE_SETS = {"mkfs.erofs": "images", "skopeo": "images-oci", "umoci": "images-oci", "mmdebstrap": "images-debian"}
+PACKAGE_SETS = {"mkfs.erofs": "images", "skopeo": "images-oci", "umoci": "images-oci", "zstd": "images-oci",
+                "mmdebstrap": "images-debian"}
 ERROR_LINES = 8
 SCRATCH = os.environ.get("TMPDIR") or "/var/tmp"  # /tmp is often in memory, and too small for a root
 
@@ -43,11 +44,15 @@ def require(program: str) -> None:
         raise ClusterError(f"{program} is not installed")
 
 
+def run_quietly(command: Sequence[str], environment: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+    require(command[0])
+    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False,
+                          env={**os.environ, **(environment or {})})
+
+
 def output_of(command: Sequence[str], failure: str, environment: dict[str, str] | None = None) -> str:
     """Runs a program quietly. If it fails, the error is `failure` and the program's last words."""
-    require(command[0])
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False,
-                          env={**os.environ, **(environment or {})})
+    done = run_quietly(command, environment)
     if done.returncode:
         raise ClusterError(f"{failure}: " + "\n".join((done.stderr or done.stdout).strip().splitlines()[-ERROR_LINES:]))
     return done.stdout

@@ -1,18 +1,18 @@
 """Reads the configuration of an OCI image."""
-import json
 import os
 import shlex
-from typing import Any
 
 from shoalcluster.paths import ClusterError
 
 from . import programs
+from .documents import Document, checked, field, items, lookup
 from .imagefile import Config, HealthCheck
 
 PLATFORM = "linux/amd64"
 # By Linux's numbers, from 1 on.
 SIGNALS = ("HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU "
            "XFSZ VTALRM PROF WINCH IO PWR SYS").split()
+SIGNAL_ALIASES = {"IOT": "ABRT", "CLD": "CHLD", "POLL": "IO", **{str(number): name for number, name in enumerate(SIGNALS, 1)}}
 ONLY_ON_LINUX = ("STKFLT", "PWR")
 NS_PER_MS = 1_000_000
 DOCKERS_WAIT_MS, DOCKERS_RETRIES = 30_000, 3
@@ -22,13 +22,20 @@ def refuse_architecture(found: str) -> ClusterError:
     return ClusterError(f"the image is for {found}; Shoal runs {PLATFORM}")
 
 
-def platform_of(description: dict[str, Any]) -> str:
+def platform_of(description: Document) -> str:
     """Of an image's configuration, or of the `platform` of a descriptor."""
-    return f"{description.get('os') or 'linux'}/{description.get('architecture') or 'amd64'}"
+    system, architecture = (field(description, key, str).lower() for key in ("os", "architecture"))
+    return f"{system or 'linux'}/{'amd64' if architecture in ('', 'x86_64', 'x86-64') else architecture}"
+
+
+def check_platform(image: Document) -> None:
+    if platform_of(image) != PLATFORM:
+        raise refuse_architecture(platform_of(image))
 
 
 def stop_signal_of(text: str) -> str:
-    name = SIGNALS[int(text) - 1] if text.isdecimal() and 0 < int(text) <= len(SIGNALS) else text.upper().removeprefix("SIG")
+    name = text.lstrip("0").upper().removeprefix("SIG")
+    name = SIGNAL_ALIASES.get(name, name)
     if name in SIGNALS and name not in ONLY_ON_LINUX:
         return name
     if text:
@@ -36,24 +43,34 @@ def stop_signal_of(text: str) -> str:
     return ""
 
 
-def health_check_of(check: dict[str, Any]) -> HealthCheck | None:
-    kind, *words = check.get("Test") or ["NONE"]
+def words_of(settings: Document, key: str) -> list[str]:
+    """Docker takes a string as a command of one word."""
+    return [field(settings, key, str)] if isinstance(lookup(settings, key), str) else items(settings, key, str)
+
+
+def health_check_of(check: Document, shell: list[str]) -> HealthCheck | None:
+    kind, *words = items(check, "Test", str) or ["NONE"]
     if kind not in ("CMD", "CMD-SHELL") or not words:
         return None
 
     def ms(key: str, default: int) -> int:
-        return max((check.get(key) or 0) // NS_PER_MS, 0) or default
+        return max(field(check, key, int) // NS_PER_MS, 0) or default
 
-    return HealthCheck(shlex.join(words) if kind == "CMD" else " ".join(words), ms("Interval", DOCKERS_WAIT_MS),
-                       ms("Timeout", DOCKERS_WAIT_MS), max(check.get("Retries") or 0, 0) or DOCKERS_RETRIES, ms("StartPeriod", 0))
+    if kind == "CMD":
+        command = shlex.join(words)
+    elif shell or words[1:]:
+        command = shlex.join([*(shell or ["sh", "-c"]), *words])
+    else:
+        command = words[0]  # the job server passes it to `sh -c`
+    return HealthCheck(command, ms("Interval", DOCKERS_WAIT_MS), ms("Timeout", DOCKERS_WAIT_MS),
+                       max(field(check, "Retries", int), 0) or DOCKERS_RETRIES, ms("StartPeriod", 0))
 
 
-def config_of(description: str) -> Config:
-    image = json.loads(description)
-    if platform_of(image) != PLATFORM:
-        raise refuse_architecture(platform_of(image))
-    settings = image.get("config") or {}
-    return Config(settings.get("Env") or [], settings.get("Entrypoint") or [], settings.get("Cmd") or [],
-                  settings.get("WorkingDir") or "", settings.get("User") or "",
-                  sorted({os.path.normpath("/" + path.lstrip("/")) for path in settings.get("Volumes") or {}}),
-                  stop_signal_of(str(settings.get("StopSignal") or "")), health_check_of(settings.get("Healthcheck") or {}))
+def config_of(image: Document) -> Config:
+    check_platform(image)
+    settings = field(image, "config", dict)
+    volumes = {os.path.normpath("/" + checked(path, str, "a volume").lstrip("/")) for path in field(settings, "Volumes", dict)}
+    return Config(items(settings, "Env", str), words_of(settings, "Entrypoint"), words_of(settings, "Cmd"),
+                  field(settings, "WorkingDir", str), field(settings, "User", str), sorted(volumes),
+                  stop_signal_of(str(lookup(settings, "StopSignal") or "")),
+                  health_check_of(field(settings, "Healthcheck", dict), words_of(settings, "Shell")))

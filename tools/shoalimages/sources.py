@@ -10,16 +10,21 @@ from typing import Any
 
 from shoalcluster.paths import ClusterError
 
-from . import programs
+from . import layers, programs, pull
 from .imagefile import MACHINE_X86_64, Config
 from .settings import PLATFORM, config_of, platform_of, refuse_architecture
 
-TRANSPORTS = ("docker://", "oci:", "oci-archive:", "docker-archive:")  # as skopeo names them
+# As skopeo names them.
+TRANSPORTS = (pull.REGISTRY, "oci:", "oci-archive:", "docker-archive:", "dir:", "docker-daemon:", "containers-storage:", "sif:")
+# HOST/NAME with a tag or a digest. A shorter reference could be a mistyped file name, which must not reach a registry.
+FULL_REFERENCE = re.compile(r"(localhost|\w[\w-]*[.:][\w.:-]+)/[a-z0-9._/-]+[:@][\w.:@-]+")
+SKIPPED_DEVICE = ": Cannot mknod: Operation not permitted"
 PROGRAM_FOLDERS = ("bin", "usr/bin", "sbin", "usr/sbin", "usr/local/bin", ".")
 MACHINES = {3: "i386", 8: "mips", 21: "ppc64", 22: "s390x", 40: "arm", 183: "arm64", 243: "riscv", 258: "loong64"}
 TAR_BLOCK_BYTES = 512
 INDEX_DEPTH_MAX = 4
-UNREADABLE = (OSError, ValueError, TypeError, AttributeError, KeyError)  # of a JSON file that is missing or has another shape
+# Of a JSON file that is missing or has another shape.
+UNREADABLE = (OSError, ValueError, TypeError, AttributeError, KeyError, RecursionError)
 UNWANTED_PATHS = ["/usr/share/man/*", "/usr/share/info/*", "/usr/share/locale/*", "/usr/share/doc/*"]
 
 
@@ -74,27 +79,28 @@ def unpack_tarball(archive: Path, name: str, root: Path) -> None:
         raise ClusterError(f"{name} is damaged: it ends too early")
     programs.say("unpacking")
     root.mkdir(mode=0o755)
-    programs.output_of(["tar", "--extract", "--preserve-permissions", "--numeric-owner", "--anchored", "--exclude=./dev/*",
-                        "--exclude=dev/*", "--file", str(archive.resolve()), "--directory", str(root)],
-                       f"{name} is damaged, or is neither a tarball nor an image")
+    done = programs.run_quietly(["tar", "--extract", "--preserve-permissions", "--numeric-owner", "--warning=none", "--anchored",
+                                 "--exclude=./dev/*", "--exclude=dev/*", "--file", str(archive.resolve()),
+                                 "--directory", str(root)], {"LC_ALL": "C"})
+    # Only root can create devices, and an image needs none.
+    errors = [line for line in done.stderr.splitlines() if not line.endswith((SKIPPED_DEVICE, "due to previous errors"))
+              and not line.startswith("tar: Removing leading")]
+    if done.returncode and (errors or done.returncode < 0 or SKIPPED_DEVICE not in done.stderr):
+        is_full = re.search("No space left|quota exceeded|Wrote only", done.stderr)
+        cause = f"does not fit in {programs.SCRATCH}" if is_full else "is damaged, or is neither a tarball nor an image"
+        raise ClusterError(f"{name} {cause}: " + "\n".join(errors[-programs.ERROR_LINES:]))
     make_readable(root)
 
 
 def unpack_reference(reference: str, name: str, root: Path, insecure: bool) -> Config:
     """Fetches an image that skopeo can read, and applies its layers."""
-    layout = root.with_name("layout")
+    fetched = root.with_name("fetched")
     programs.require("umoci")
-    skopeo = ["skopeo", "--override-os", "linux", "--override-arch", "amd64", "--tmpdir", str(root.parent)]
-    # The copy has an OCI configuration, which has no health check.
-    config = config_of(programs.output_of([*skopeo, "inspect", "--config", "--raw", *(["--tls-verify=false"] if insecure else []),
-                                           reference], f"cannot read {name}"))
-    programs.run_visibly([*skopeo, "copy", "--remove-signatures", "--dest-compress-format=gzip", "--dest-compress-level=1",
-                          *(["--src-tls-verify=false"] if insecure else []), reference, f"oci:{layout}:image"],
-                         f"cannot read {name}")
+    image = pull.fetch(reference, name, fetched, insecure)
+    config = config_of(image.configuration)
     programs.say("unpacking")
-    programs.output_of(["umoci", "raw", "unpack", *([] if is_root() else ["--rootless"]), "--image", f"{layout}:image",
-                        str(root)], f"cannot unpack {name}")
-    shutil.rmtree(layout)
+    layers.apply(image.layers, name, root, rootless=not is_root())
+    shutil.rmtree(fetched)
     make_readable(root)
     return config
 
@@ -113,7 +119,7 @@ def saved_platform(folder: Path, image: dict[str, Any]) -> str:
 def saved_images(folder: Path) -> list[dict[str, Any]]:
     """The images of an unpacked `docker save` archive. Any other folder has none."""
     try:
-        return [{"tags": image.get("RepoTags") or [], "number": number, "platform": saved_platform(folder, image)}
+        return [{"tags": [*map(str, image.get("RepoTags") or [])], "number": number, "platform": saved_platform(folder, image)}
                 for number, image in enumerate(read_json(folder / "manifest.json")) if "Layers" in image]
     except UNREADABLE:
         return []
@@ -150,8 +156,34 @@ def layout_reference(folder: Path, copy: Path, chosen: dict[str, Any] | None) ->
     return f"oci:{copy}"
 
 
-def reference_of(folder: Path, source: str, work: Path) -> str | None:
-    """skopeo's name for a folder that holds layers; None for a root. skopeo splits names at a colon, so it gets one in `work`."""
+def is_skopeo_folder(folder: Path) -> bool:
+    """Whether `skopeo copy` wrote it for a `dir:` destination."""
+    if not (folder / "version").is_file():
+        return False
+    with (folder / "version").open("rb") as version:
+        return version.readline(80).startswith(b"Directory Transport Version")
+
+
+def holds_layers(folder: Path) -> bool:
+    """Whether a folder is a stored image, even an incomplete one, and so no root."""
+    digest = "[0-9a-f]" * 64
+    patterns = ("oci-layout", f"{digest}/layer.tar", f"{digest}.tar", f"blobs/sha256/{digest}", digest)
+    has_blobs = any(any(folder.glob(pattern)) for pattern in patterns)
+    has_index = any((folder / name).is_file() for name in ("oci-layout", "index.json", "manifest.json", "repositories"))
+    return (has_blobs and has_index) or is_skopeo_folder(folder) or bool(saved_images(folder))
+
+
+def folder_of_layers(folder: Path) -> Path | None:
+    """None for a root. `tar -cf app.tar app` puts a stored image into one folder."""
+    entries = list(folder.iterdir())
+    wrapped = entries if len(entries) == 1 and entries[0].is_dir() and not entries[0].is_symlink() else []
+    return next((path for path in (folder, *wrapped) if holds_layers(path)), None)
+
+
+def reference_of(folder: Path, source: str, work: Path) -> str:
+    """skopeo's name for a folder that holds layers. skopeo splits names at a colon, so it gets one in `work`."""
+    if is_skopeo_folder(folder):
+        return f"dir:{folder}"
     saved, copy = saved_images(folder), work / "layers"
     images = [image for image in saved if image["platform"] == PLATFORM]
     if len(images) > 1:
@@ -165,7 +197,10 @@ def reference_of(folder: Path, source: str, work: Path) -> str | None:
     chosen = only_amd64_manifest(folder) if is_layout else None
     if saved and not chosen:
         raise refuse_architecture(", ".join(sorted({image["platform"] for image in saved})))
-    return layout_reference(folder, copy, chosen) if is_layout else None
+    if not is_layout:
+        raise ClusterError(f"{source} holds an image's layers, but it is incomplete: `docker save` writes a valid manifest.json, "
+                           "an OCI layout has the file oci-layout, and skopeo's dir: has the file version")
+    return layout_reference(folder, copy, chosen)
 
 
 def without_wrapper(root: Path) -> Path:
@@ -192,21 +227,25 @@ def unpack_file(source: str, folder: Path) -> None:
 def unpack(source: str, work: Path, insecure: bool) -> tuple[Path, Config]:
     """A root folder is used where it is; anything else is unpacked below `work`."""
     folder, root = Path(source), work / "root"
-    if source.startswith(TRANSPORTS):
-        return root, unpack_reference(source, source, root, insecure)
-    if source != "-" and not folder.exists():
+    if source != "-" and not os.path.exists(source):
+        if source.startswith(TRANSPORTS):
+            return root, unpack_reference(source, source, root, insecure)
+        if FULL_REFERENCE.fullmatch(source) and not os.path.exists(folder.parts[0]):
+            return root, unpack_reference(pull.REGISTRY + source, source, root, insecure)
         raise ClusterError(f"{source}: no such file or directory; an image in a registry is written docker://HOST/NAME:TAG")
     is_archive = source == "-" or not folder.is_dir()
     if is_archive:
         folder = work / "archive"
         unpack_file(source, folder)
-    reference = reference_of(folder, source, work)
-    if not reference:
+    stored = folder_of_layers(folder)
+    if not stored:
         return without_wrapper(folder) if is_archive else folder, Config()
-    if is_archive and not reference.startswith("oci:"):
+    reference = reference_of(stored, source, work)
+    is_repacked = reference.startswith("docker-archive:")
+    if is_archive and is_repacked:
         shutil.rmtree(folder)
     config = unpack_reference(reference, source, root, insecure)
-    if not reference.startswith("oci:"):
+    if is_repacked:
         (work / "layers").unlink()
     shutil.rmtree(work / "archive", ignore_errors=True)
     return root, config

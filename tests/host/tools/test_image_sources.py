@@ -4,10 +4,12 @@ import hashlib
 import json
 import os
 import subprocess
+import tarfile
 
 import pytest
 from archives import Layout, tar_of
-from shoalcluster.paths import ClusterError
+from shoalcluster.cli import build_parser
+from shoalcluster.paths import TOP, ClusterError
 from shoalimages import imagefile, settings, sources
 
 
@@ -95,6 +97,40 @@ def test_the_root_of_a_tarball(unpack, packed, files):
 def test_a_bad_archive_is_refused_with_its_cause(unpack, data, cause):
     with pytest.raises(ClusterError, match=cause):
         unpack(data)
+
+
+@pytest.mark.parametrize("form", ["{}/copy", "dir:{}/copy", "{}/copy.tar", "{}/layout.tar"])
+def test_skopeos_folder_and_images_in_a_wrapper_folder(unpack, tmp_path, form):
+    layout = Layout(tmp_path / "layout")
+    layout.finish(layout.image([tar_of({"app": b""})], {"Cmd": ["app"]}))
+    subprocess.run("skopeo copy oci:layout dir:copy && tar -cf copy.tar copy && tar -cf layout.tar layout", shell=True,
+                   cwd=tmp_path, check=True)
+    assert unpack(form.format(tmp_path)) == (["app"], ["app"])
+
+
+@pytest.mark.parametrize("names", [("manifest.json", "{}"), ("repositories", "{}/layer.tar"), ("index.json", "blobs/sha256/{}")])
+def test_an_incomplete_image_is_no_root(unpack, names):
+    with pytest.raises(ClusterError, match="layers, but it is incomplete"):
+        unpack(tar_of({name.format("a" * 64): b"[" for name in names}))
+
+
+def test_a_tarball_with_devices_needs_no_privilege(tmp_path):
+    device = tarfile.TarInfo("root/dev/null")
+    device.type, device.devmajor, device.devminor = tarfile.CHRTYPE, 1, 3
+    (tmp_path / "root.tar").write_bytes(device.tobuf() + tar_of({"root/bin/sh": b""}))
+    unprivileged = ["setpriv", "--bounding-set=-mknod", "--inh-caps=-mknod"] * sources.is_root()
+    subprocess.run([*unprivileged, f"{TOP}/tools/cluster", "image", "build", "out", "root.tar"], cwd=tmp_path, check=True)
+    assert imagefile.is_image_file(tmp_path / "out")
+
+
+@pytest.mark.parametrize(("words", "options"), [
+    ("add app root.tar", "--env A=b --insecure --env C=d --ssh host --name other"), ("build out -", "--name x --directory /srv"),
+    ("remove a b", "--ssh host"), ("list", "--json")])
+def test_options_stand_anywhere(words, options):
+    parser, operands = build_parser(), words.split()
+    *others, last = (parser.parse_args(["image", *operands[:at], *options.split(), *operands[at:]])
+                     for at in range(len(operands) + 1))
+    assert others == [last] * len(operands)
 
 
 def test_a_name_that_mkfs_refuses_is_shown(tmp_path, monkeypatch):
