@@ -145,6 +145,24 @@ static void test_arrays(void)
     }
 }
 
+#define CHECK_SCRIPT(saved, expected)                                                                                  \
+    CHECK(slurm_script_text(saved, sizeof(saved) - 1, text) == sizeof(expected) - 1 &&                                 \
+          memcmp(text, expected, sizeof(expected)) == 0)
+
+static void test_script_text(void)
+{
+    CHECK_SCRIPT("", "");
+    CHECK_SCRIPT("\ufeff#!sh\r\n\r\nx \\\r\ny\r", "#!sh\n\nx \\\ny");
+    CHECK_SCRIPT("#!sh\nx\r\ny\r\r\n", "#!sh\nx\ny\n");
+    CHECK_SCRIPT("#!sh\r\rx\r", "#!sh\n\nx\n");
+    CHECK_SCRIPT("#!sh\r\necho '\r\033[K\xe9'\r\n", "#!sh\necho '\r\033[K\xe9'\n");
+    CHECK_SCRIPT("\xff\xfe#\0!\0\xe9\0\r\0\n\0", "#!\u00e9\n");
+    CHECK_SCRIPT("\0#\0!\0\r\0\n", "#!\n");
+    CHECK_SCRIPT("#!sh\nexit\n\r\n\0\r\n\r", "#!sh\nexit\n\r\n\0\r\n\r");
+    CHECK_SCRIPT("#!sh\nexit\n\x1f\x8b\r\n", "#!sh\nexit\n\x1f\x8b\r\n");
+    CHECK_SCRIPT("#\0!\0\0\0x\0", "#\0!\0\0\0x\0");
+}
+
 static const char *directives(const char *script)
 {
     uint32_t line;
@@ -235,6 +253,7 @@ int main(void)
     test_dates();
     test_host_lists();
     test_arrays();
+    test_script_text();
     test_directives();
     test_mistakes();
     test_export_lists();

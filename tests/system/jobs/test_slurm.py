@@ -1,6 +1,8 @@
 """Slurm's commands, and the features of jobs under them. Expected outputs are those of Slurm 22.05.8, with other ids."""
 import re
 import shlex
+import shutil
+import subprocess
 from datetime import datetime
 
 import pytest
@@ -196,9 +198,7 @@ def test_a_refused_request_submits_nothing(sh):
     before = sh("job list --last 1")
     for command, status, message in [
         ("echo true | sbatch", 1, "sbatch: error: This does not look like a batch script.  The first\n"),
-        ("printf '#!/bin/sh\\r\\ntrue\\r\\n' | sbatch", 1, "Batch script contains DOS line breaks"),
-        (r"printf '\357\273\277#!/bin/sh\ntrue\n' | sbatch", 1, "has a byte-order mark"),
-        (r"printf '\377\376#\0!\0/\0' | sbatch", 1, "is in UTF-16"),
+        (r"printf '#!/bin/sh\r\nexit\r\n\0' | sbatch", 1, "contains binary data, so its DOS line breaks"),
         ("SLURM_EXIT_ERROR=42 sbatch -F absent --wrap true", 42, "Unable to open file absent"),
         ("echo '#!/bin/sh' | sbatch /dev/stdin $(printf '%01000d ' $(seq 95))", 1, "arguments exceed 90 KiB"),
         ("sbatch -p nope --wrap true", 1, "Batch job submission failed: Invalid partition name specified"),
@@ -215,6 +215,24 @@ def test_a_refused_request_submits_nothing(sh):
     ]:
         assert message in sh(command, status=status)
     assert sh("job list --last 1") == before and sh("ls /tmp | grep input-; true") == ""
+
+
+def test_a_script_from_windows_is_converted_and_a_payload_is_not(sh, shared, tmp_path):
+    """The image has the host's dash, which takes a CR as part of a word."""
+    for path in ("/bin/dash", *re.findall(r"/\S+", subprocess.check_output(["ldd", "/bin/dash"], text=True))):
+        (tmp_path / path[1:]).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(path, tmp_path / path[1:])
+    (tmp_path / "bin/sh").symlink_to("dash")
+    add_image(shared.cluster, "dash", tmp_path)
+
+    def output(script):
+        return ok(shared.cluster.ssh(1, "cd /data/w; rm -f out; cat >saved.sh; sbatch -QW saved.sh && cat out", script))
+
+    for image in ("none", "dash"):
+        head = f"#!/bin/sh\n#SBATCH --output=out\n#SHOAL --image {image}\n"
+        windows = f"{head}if true; then\necho ran \\\né\nfi\n".replace("\n", "\r\n")
+        assert [output(windows.encode(encoding)) for encoding in ("utf-8", "utf-8-sig", "utf-16")] == ["ran é\n"] * 3
+        assert output(f"{head}cmp $0 saved.sh && echo same\nexit\n".encode() + b"\r\n" + bytes(range(256)) + b"\r\n") == "same\n"
 
 
 def test_directives_names_and_arguments_stay_text(sh):

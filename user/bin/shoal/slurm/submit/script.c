@@ -16,23 +16,22 @@ static void check_text(const struct script *script)
 {
     if (!script->bytes)
         slurm_die("Batch script is empty!");
-    if (saved_utf8_mark(script->text, script->bytes))
-        slurm_die("Batch script has a byte-order mark before its #! line; save it as UTF-8 without one");
-    if (saved_is_utf16(script->text, script->bytes))
-        slurm_die("Batch script is in UTF-16; save it as UTF-8");
-    if (script->bytes < 2 || memcmp(script->text, "#!", 2) != 0) {
+    if (strncmp(script->text + saved_utf8_mark(script->text, script->bytes), "#!", 2) != 0) {
         slurm_error("This does not look like a batch script.  The first");
         slurm_error("line must start with #! followed by the path to an interpreter.");
         slurm_die("For instance: #!/bin/sh");
     }
-    if (memchr(script->text, 0, script->bytes))
-        slurm_die("The Slurm controller does not allow scripts that contain a NULL character '\\0'.");
-    for (size_t i = 1; i < script->bytes; i++) {
-        if (script->text[i] == '\n' && script->text[i - 1] == '\r') {
-            slurm_error("Batch script contains DOS line breaks (\\r\\n)");
-            slurm_die("instead of expected UNIX line breaks (\\n).");
-        }
-    }
+    if (script->text[0] != '#' || strstr(script->text, "\r\n") == script->text + strcspn(script->text, "\r\n"))
+        slurm_die("Batch script contains binary data, so its DOS line breaks or byte-order mark cannot be converted; "
+                  "save its text with UNIX line breaks and without the mark");
+}
+
+static void convert_text(struct script *script)
+{
+    char *text = resize(NULL, 2 * script->bytes + 1);
+    script->bytes = slurm_script_text(script->text, script->bytes, text);
+    free(script->text);
+    script->text = resize(text, script->bytes + 1);
 }
 
 struct script script_load(char **operands, const char *wrapped_command)
@@ -50,6 +49,7 @@ struct script script_load(char **operands, const char *wrapped_command)
         script.text = slurm_read_file(stdin, "the script", &script.bytes);
     else
         script.text = slurm_read_file(fopen(script.path, "r"), script.path, &script.bytes);
+    convert_text(&script);
     check_text(&script);
     return script;
 }

@@ -50,6 +50,12 @@ bool slurm_read_array(const char *text, FILE *indices_out, uint32_t *limit_out);
  * item, which are removed, or around its value, which stay. */
 char *slurm_export_next(char **rest);
 
+/* ---- script_text.c ---- */
+
+/* Writes a script with LF line ends and no byte order mark, and UTF-16 as UTF-8. A script with binary data is copied
+ * unchanged. Returns the length, and adds a zero byte. `out` needs 2 * `bytes` + 1 bytes. */
+size_t slurm_script_text(const char *saved, size_t bytes, char *out);
+
 /* ---- directives.c ---- */
 
 /* The words of the lines that start with `mark`, such as #SBATCH, up to the script's first command. The vector ends
