@@ -473,10 +473,20 @@ static bool store(struct config *c, const struct key *k, struct piece value, str
     return true;
 }
 
+/* The offset of the quote that closes a quoted value, or 0. */
+static size_t closing_quote(struct piece s)
+{
+    const struct piece value = trim(s);
+    for (size_t i = 1; i < value.n && one_of(value.p[0], "\"'"); i++)
+        if (value.p[i] == value.p[0])
+            return (size_t)(value.p - s.p) + i;
+    return 0;
+}
+
 /* Without a trailing comment and enclosing quotes. */
 static struct piece bare_value(struct piece s)
 {
-    for (size_t i = 1; i < s.n; i++)
+    for (size_t i = closing_quote(s) + 1; i < s.n; i++)
         if (s.p[i] == '#' && blank(s.p[i - 1]))
             s.n = i;
     s = trim(s);
@@ -496,22 +506,13 @@ static bool next_line(struct piece *rest, struct piece *line)
     return true;
 }
 
-/* The bytes of a no-break space at `at`: U+00A0 or U+202F, as text copied from a web page has them. 0: there is none.
- */
-static size_t no_break_space(struct piece s, size_t at)
-{
-    if (s.n - at >= 2 && memcmp(s.p + at, "\xc2\xa0", 2) == 0)
-        return 2;
-    return s.n - at >= 3 && memcmp(s.p + at, "\xe2\x80\xaf", 3) == 0 ? 3 : 0;
-}
-
 /* Copies a line to the free part of the pool, with spaces for no-break spaces. A command stays as it is. */
 static struct piece with_plain_spaces(struct config *c, struct piece line)
 {
     struct piece plain = {c->pool + c->used, 0};
     bool is_command = false, literal = false;
     for (size_t i = 0; i < line.n; i++) {
-        const size_t space = literal ? 0 : no_break_space(line, i);
+        const size_t space = literal ? 0 : saved_no_break_space(line.p + i, line.n - i);
         literal |= is_command && !space && !blank(line.p[i]);
         is_command |= line.p[i] == '=' && equal(trim(plain), "run");
         c->pool[c->used + plain.n++] = space ? ' ' : line.p[i];

@@ -1,4 +1,5 @@
 /* Job files (`key = value` lines with `#` comments), and command lines. */
+#include <base/saved_text.h>
 #include <sched/spec.h>
 #include <string.h>
 
@@ -52,24 +53,41 @@ bool sched_draft_command(struct sched_draft *d, const char *line)
     return true;
 }
 
+/* The length of the blank or no-break space at `at`, or 0. */
+static size_t space_at(const char *at, const char *end)
+{
+    return is_blank(*at) ? 1 : saved_no_break_space(at, (size_t)(end - at));
+}
+
 static char *trim(char *text)
 {
-    text += strspn(text, BLANKS);
-    for (size_t length = strlen(text); length && is_blank(text[length - 1]); length--)
-        text[length - 1] = 0;
+    const char *end = text + strlen(text);
+    while (space_at(text, end))
+        text += space_at(text, end);
+    char *kept = text;
+    for (char *at = text; at < end;) {
+        if (space_at(at, end))
+            at += space_at(at, end);
+        else
+            kept = ++at;
+    }
+    *kept = 0;
     return text;
 }
 
 static void cut_comment(char *line)
 {
+    const char *end = line + strlen(line), *word = line;
     char quote = 0;
     for (char *at = line; *at; at++) {
         if (*at == '\\' && quote != '\'' && at[1]) {
             at++;
-        } else if (!is_quote_edge(*at, &quote) && !quote && *at == '#' && (at == line || is_blank(at[-1]))) {
+        } else if (!is_quote_edge(*at, &quote) && !quote && *at == '#' && at == word) {
             *at = 0;
             return;
         }
+        if (space_at(at, end))
+            word = at + space_at(at, end);
     }
 }
 
@@ -83,18 +101,45 @@ static char *unquote(char *value)
     return value + 1;
 }
 
+/* False: the text has no no-break space. */
+static bool make_spaces_plain(char *text)
+{
+    const char *end = text + strlen(text);
+    for (const char *at = text; at < end;) {
+        const size_t space = saved_no_break_space(at, (size_t)(end - at));
+        *text++ = (char)(space ? ' ' : *at);
+        at += space ? space : 1;
+    }
+    *text = 0;
+    return text != end;
+}
+
+/* A no-break space stays where it is valid, as in a command or a path. In any other value it is a space. */
+static bool read_option(struct sched_draft *d, const char *key, char *value)
+{
+    const struct sched_draft before = *d;
+    if (sched_draft_option(d, key, value))
+        return true;
+    if (!make_spaces_plain(value))
+        return false;
+    *d = before;
+    return sched_draft_option(d, key, value);
+}
+
 static bool read_line(struct sched_draft *d, char *line)
 {
+    line += saved_utf8_mark(line, strlen(line)); /* on any line, since files get concatenated */
     cut_comment(line);
     line = trim(line);
     char *equals = strchr(line, '=');
     if (!equals)
         return !line[0] || sched_draft_fail(d, "expected KEY = VALUE, found '%.60s'", line);
     *equals = 0;
-    for (const char *at = line; *at; at++)
+    const char *key = trim(line);
+    for (const char *at = key; *at; at++)
         if ((uint8_t)*at > '~')
             return sched_draft_fail(d, "the key has a non-ASCII character (byte 0x%02x)", (uint8_t)*at);
-    return sched_draft_option(d, trim(line), unquote(trim(equals + 1)));
+    return read_option(d, key, unquote(trim(equals + 1)));
 }
 
 bool sched_draft_file(struct sched_draft *d, char *text, uint32_t bytes, uint32_t *line_out)
@@ -103,8 +148,6 @@ bool sched_draft_file(struct sched_draft *d, char *text, uint32_t bytes, uint32_
     text[bytes] = 0;
     if (strlen(text) != bytes)
         return sched_draft_fail(d, "the file has zero bytes, so it is UTF-16 or binary; save it as UTF-8");
-    if (strncmp(text, "\xef\xbb\xbf", 3) == 0)
-        text += 3;
     while (*text) {
         char *end = text + strcspn(text, "\r\n");
         char *next = end + (end[0] != 0) + (end[0] == '\r' && end[1] == '\n');

@@ -32,9 +32,14 @@ static void test_files_as_people_save_them(void)
     static const char *const files[] = {
         "name = a\ncount = 3\nmem = 1.5G\ncpu = 0.25\ntimeout = 2m\ncommand = echo 'x # y'\n",
         "\xef\xbb\xbfname=a\r\ncount=3\r\nmem=1536 MiB\r\ncpu=250m\r\ntimeout=120\r\ncommand=echo \"x # y\"",
+        ("\u00a0name\u00a0=\u00a0'a'\u202f\n\u00a0\n\ufeffcount =\u202f3\u00a0# why\nmem = 1536\u00a0MiB\n"
+         "\ufeff# more\ncpu=.25\ntimeout=2m\ncommand =\u00a0echo 'x # y'\u00a0"),
         "# it's\r\r\tNAME = \"a\" \rCount=3 # why\rmem=1.5g\rcpu=.25\rtimeout=120s\rcommand=\"echo 'x # y'\"\r"};
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++)
         CHECK_STRING(parse(files[i]), "a x3 1536M 250m 120000ms echo 'x # y'");
+    parse("env =\u00a0A=b\u00a0c\ncommand = 'x\u00a0y'");
+    CHECK_STRING(sched_item_next(&d.spec, SCHED_ENV, NULL), "A=b\u00a0c");
+    CHECK_STRING(sched_item_next(&d.spec, SCHED_ARG, NULL), "x\u00a0y");
     CHECK_STRING(parse("command = echo $SHOAL_RANK | wc"), "- x1 0M 0m 0ms sh -c 'echo $SHOAL_RANK | wc'");
 }
 

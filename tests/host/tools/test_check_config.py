@@ -113,6 +113,10 @@ def test_ntp_and_syslog_can_be_off(check):
     assert check("ntp = Off\nsyslog = OFF\n").stdout == "ntp = off\nsyslog = off\n"
 
 
+def test_a_quoted_value_has_no_comment(check):
+    assert check(f'ssh_key = "{SSH_KEY} #2" # mine\n').stdout == f"ssh_key = {SSH_KEY} #2\n"
+
+
 def test_no_break_spaces_are_spaces_except_in_a_command(check):
     done = check("disk\u00a0=\u00a0auto\u00a0# c\nntp =\u202fA.example,\u00a010.0.0.1\naddress = 10.0.0.0/31\n"
                  "labels = Gpu=A100, ssd=1\nrun =\u00a0echo a\u00a0b\n")

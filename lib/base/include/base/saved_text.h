@@ -17,6 +17,14 @@ static inline size_t saved_utf16_mark(const char *text, size_t bytes)
                                                                                                                     : 0;
 }
 
+/* Length of the no-break space at the start of the text, or 0. Text copied from a web page has U+00A0 or U+202F. */
+static inline size_t saved_no_break_space(const char *text, size_t bytes)
+{
+    if (bytes >= 2 && __builtin_memcmp(text, "\xc2\xa0", 2) == 0)
+        return 2;
+    return bytes >= 3 && __builtin_memcmp(text, "\xe2\x80\xaf", 3) == 0 ? 3 : 0;
+}
+
 /* True for UTF-16 of either byte order, with or without a mark. */
 static inline bool saved_is_utf16(const char *text, size_t bytes)
 {
