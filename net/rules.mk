@@ -12,7 +12,7 @@ LWIP_FLAGS := $(WHOLE) -Ilib/base/include -isystem net/port/include -isystem $(L
 LWIP_HEADERS := $(LWIP).stamp lib/base/include/base/checksum.h $(wildcard net/port/include/*.h net/port/include/*/*.h)
 LWIP_FLAGS_timeouts := -DLWIP_IPV6_MLD=0
 LWIP_FLAGS_tcp := -Wno-tautological-constant-out-of-range-compare
-LWIP_REDIRECTS_dhcp := -Ddns_setserver=resolve_dhcp_server
+LWIP_REDIRECTS_dhcp := -Ddns_setserver=resolve_dhcp_server -Dudp_recv=options_dhcp_listen -Dnetif_set_addr=options_dhcp_bind
 LWIP_REDIRECTS_sntp := -Dpbuf_get_at=ntp_header_byte -Dudp_sendto=ntp_send
 LWIP_OBJS := $(LWIP_SOURCES:$(LWIP)/%.c=$(USER)/lwip/%.o)
 

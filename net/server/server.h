@@ -59,6 +59,16 @@ bool address_ready(void);
 const char *address_state(void);
 void address_tell(void); /* the supervisor, if it is news */
 
+/* ---- dhcp_options.c: lwIP's dhcp.c is compiled to call these in place of udp_recv and netif_set_addr ---- */
+void options_dhcp_listen(struct udp_pcb *pcb, udp_recv_fn receiver, void *context);
+void options_dhcp_bind(struct netif *netif, const ip4_addr_t *address, const ip4_addr_t *netmask,
+                       const ip4_addr_t *router);
+
+/* ---- routes.c ---- */
+void routes_from_dhcp(const uint8_t *data, size_t bytes);      /* replaces all routes */
+const ip4_addr_t *routes_default(const ip4_addr_t *otherwise); /* the router of the route to 0.0.0.0/0 */
+lwip_err_t routes_output(struct netif *netif, struct pbuf *packet, const ip4_addr_t *to);
+
 /* ---- conflict.c ---- */
 void conflict_watch(void);                                      /* the address or the carrier changed */
 lwip_err_t conflict_input(struct pbuf *p, struct netif *netif); /* inspects a frame and passes it to lwIP */

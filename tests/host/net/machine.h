@@ -66,6 +66,7 @@ extern struct nic {
     uint64_t waited_ns;    /* for that one */
     uint32_t datagrams;    /* UDP datagrams sent, of which `last` is the latest */
     struct datagram last;
+    uint32_t arp_target; /* of the latest request for another host */
 } nic;
 
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */

@@ -262,8 +262,10 @@ static void take_frame(uint8_t *frame, uint32_t bytes)
     if (type == TYPE_ARP && get_big_endian(packet + ARP_OPERATION, 2) == ARP_REQUEST) {
         const uint32_t target = get_big_endian(packet + ARP_TARGET + MAC_BYTES, 4);
         const uint32_t sender = get_big_endian(packet + ARP_SENDER + MAC_BYTES, 4);
-        if (sender && sender != target) /* the others are about the server's own address */
+        if (sender && sender != target) { /* the others are about the server's own address */
+            nic.arp_target = target;
             nic_receive_arp_reply(target);
+        }
     }
     if (type != TYPE_IPV4)
         return;

@@ -6,6 +6,10 @@ enum { DHCP_OPTIONS = 240, DHCP_DISCOVER = 1, DHCP_OFFER, DHCP_REQUEST, DHCP_DEC
 
 static const char *more_options = "";
 static size_t more_options_bytes;
+static struct {
+    char sname[64], file[128];
+} fields;
+#define OFFER(options) (more_options = (options), more_options_bytes = sizeof(options) - 1)
 
 static uint32_t own_address(void)
 {
@@ -26,6 +30,7 @@ static void answer_dhcp(uint8_t type, uint16_t mtu)
     enum {
         BOOT_REPLY = 2,
         YOUR_ADDRESS = 16,
+        SNAME = 44,
         MASK = 1,
         DNS = 6,
         MTU = 26,
@@ -39,8 +44,9 @@ static void answer_dhcp(uint8_t type, uint16_t mtu)
         uint32_t value;
     } options[] = {{TYPE, 1, type},      {SERVER, 4, OTHER_IPV4}, {MASK, 4, 0xffffff00},
                    {DNS, 4, OTHER_IPV4}, {LEASE, 4, 3600},        {MTU, 2, mtu}};
-    uint8_t message[DHCP_OPTIONS + 160], *at = message + DHCP_OPTIONS;
+    uint8_t message[DHCP_OPTIONS + 1000], *at = message + DHCP_OPTIONS;
     memcpy(message, nic.last.data, DHCP_OPTIONS);
+    memcpy(message + SNAME, &fields, sizeof fields);
     message[0] = BOOT_REPLY;
     put_big_endian(message + YOUR_ADDRESS, OWN_IPV4, 4);
     for (size_t i = 0; i < sizeof options / sizeof *options; at += options[i++].bytes) {
@@ -102,6 +108,91 @@ static void test_configured_search_domains_replace_those_of_a_lease(void)
 {
     START("address=dhcp", "dns_search=a.test, b.test");
     CHECK_SEARCH("\17\10lab.test", "a.test b.test");
+}
+
+static void test_split_options_are_joined(void)
+{
+    uint32_t bytes;
+    uint8_t dns[NET_INTERFACE_DNS_MAX];
+    START("address=dhcp");
+    CHECK_SEARCH("\167\6\3lab\4t\17\1x\0\167\10est\0\1b\300\4", "lab.test b.test");
+    strcpy(fields.file, "\17\3b.t\377");
+    strcpy(fields.sname, "\17\3est\377");
+    CHECK_SEARCH("\17\2la\64\1\3", "lab.test");
+    CHECK_SEARCH("\17\2la", "la");
+    OFFER("\6\1\12\1\4\377\377\377\0\6\3\0\0\3"); /* a second DNS server in two parts, and the mask again */
+    lease(1500);
+    OK(net_interface(server, WAIT, NULL, NULL, dns, sizeof dns, &bytes));
+    CHECK(bytes == 8 && memcmp(dns, (uint8_t[]){10, 0, 0, 2, 10, 0, 0, 3}, 8) == 0);
+}
+
+/* 0: there is no route. ARP caches its answers, so each hop shows only once. */
+static uint32_t next_hop(uint32_t to)
+{
+    nic.arp_target = 0;
+    const err_t err = net_ping(server, WAIT, to, 8, 10, NULL);
+    CHECK_EQUAL(err, nic.arp_target ? E_TIMED_OUT : E_UNREACHABLE);
+    return nic.arp_target;
+}
+
+static void test_the_longest_classless_route_wins(void)
+{
+    uint32_t gateway;
+    START("address=dhcp");
+    check_dhcp_sent(DHCP_DISCOVER);
+    CHECK(memcmp(nic.last.data + DHCP_OPTIONS + 7, (uint8_t[]){55, 9, 1, 121, 3, 28, 6, 42, 26, 15, 119}, 11) == 0);
+    OFFER("\3\4\12\0\0\3\171\51"
+          "\0\12\0\0\4"             /* the default route */
+          "\10\12\12\0\0\5"         /* 10.0.0.0/8 */
+          "\14\12\37\12\0\0\6"      /* 10.16.0.0/12, with host bits */
+          "\40\12\0\0\143\12\0\0\7" /* one host of the subnet */
+          "\20\12\2\0\0\0\0"        /* 10.2.0.0/16 is on the link */
+          "\20\12\3\12\2\0\1");     /* 10.3.0.0/16, through a router there */
+    lease(1500);
+    OK(net_status(server, WAIT, NULL, NULL, &gateway, NULL, NULL));
+    CHECK_EQUAL(gateway, 0x0a000004);
+    CHECK_EQUAL(next_hop(0xc0000201), 0x0a000004);
+    CHECK_EQUAL(next_hop(0x0a200001), 0x0a000005);
+    CHECK_EQUAL(next_hop(0x0a100001), 0x0a000006);
+    CHECK_EQUAL(next_hop(0x0a000063), 0x0a000007);
+    CHECK_EQUAL(next_hop(0x0a000064), 0x0a000064);
+    CHECK_EQUAL(next_hop(0x0a020009), 0x0a020009);
+    CHECK_EQUAL(next_hop(0x0a030009), 0x0a020001);
+    CHECK(has_logged("route to 10.16.0.0/12 via 10.0.0.6"));
+}
+
+static void test_a_renewal_replaces_a_long_list_of_routes(void)
+{
+    enum { ROUTES = 60, ROUTE_BYTES = 7, FIRST = 255, REST = ROUTES * ROUTE_BYTES - FIRST };
+    static uint8_t options[2 + FIRST + 2 + REST] = {121, FIRST, [2 + FIRST] = 121, REST};
+    uint8_t list[FIRST + REST];
+    for (size_t i = 0; i < ROUTES; i++)
+        memcpy(list + i * ROUTE_BYTES, (uint8_t[]){16, 10, 100 + i, 10, 0, 0, 100 + i}, ROUTE_BYTES);
+    memcpy(options + 2, list, FIRST);
+    memcpy(options + 2 + FIRST + 2, list + FIRST, REST);
+    more_options = (const char *)options;
+    more_options_bytes = sizeof options;
+    START("address=dhcp");
+    lease(1500);
+    for (uint32_t n = 100; n < 100 + ROUTES; n++)
+        CHECK_EQUAL(next_hop(0x0a000001 | n << 16), 0x0a000000 | n);
+    for (const uint32_t before = nic.datagrams; nic.datagrams == before;)
+        machine_run(1000);
+    OFFER("\171\7\20\12\144\12\0\0\5");
+    answer_dhcp(DHCP_ACK, 1500);
+    machine_run(0);
+    CHECK_EQUAL(next_hop(0x0a640001), 0x0a000005);
+    CHECK_EQUAL(next_hop(0x0a650001), 0);
+}
+
+static void test_a_malformed_route_leaves_the_router_and_earlier_routes(void)
+{
+    START("address=dhcp");
+    OFFER("\3\4\12\0\0\3\171\11\10\12\12\0\0\5\30\300\0");
+    lease(1500);
+    CHECK(has_logged("DHCP's route 2 is malformed"));
+    CHECK_EQUAL(next_hop(0x0a200001), 0x0a000005);
+    CHECK_EQUAL(next_hop(0xc0000201), 0x0a000003);
 }
 
 static void test_a_contested_lease_is_declined(void)
@@ -248,6 +339,10 @@ int main(void)
     RUN_APART(test_a_lease_brings_mtu_and_dns_and_outlives_the_driver);
     RUN_APART(test_search_domains_come_with_a_lease);
     RUN_APART(test_configured_search_domains_replace_those_of_a_lease);
+    RUN_APART(test_split_options_are_joined);
+    RUN_APART(test_the_longest_classless_route_wins);
+    RUN_APART(test_a_renewal_replaces_a_long_list_of_routes);
+    RUN_APART(test_a_malformed_route_leaves_the_router_and_earlier_routes);
     RUN_APART(test_a_contested_lease_is_declined);
     RUN_APART(test_dns_tells_a_missing_name_from_a_silent_server);
     RUN_APART(test_ntp_believes_only_a_synchronized_server);
