@@ -4,7 +4,7 @@
 #include <abi/ids.h>
 #include <test/check.h>
 
-enum { FLAGS = 2, RESULT = 3, ANSWERS = 7, ADDITIONAL = 11, NAME = 13, TYPE = 18, QUESTION_END = 21 };
+enum { FLAGS = 2, RESULT = 3, ANSWERS = 7, ADDITIONAL = 11, QUESTION_END = 21 };
 enum { TRUNCATED = 2, RECORD_BYTES = 16, OPT_BYTES = 11, WHOLE_BYTES = QUESTION_END + NODES_MAX * RECORD_BYTES };
 
 /* The answer for a job on every node. With an `offer`, the query has an OPT record. */
@@ -57,26 +57,10 @@ static void test_a_later_version_is_refused(void)
     CHECK_EQUAL(m.bytes[QUESTION_END + 5] << 4 | (m.bytes[RESULT] & 15), DNS_BAD_VERSION);
 }
 
-static bool is_accepted_with(size_t at, uint8_t byte)
-{
-    const struct dns_message query = answer(0, 0);
-    struct dns_message m = query;
-    enum dns_result result;
-    m.bytes[at] = byte;
-    return dns_accept_answer(m.bytes, m.length, 0x0707, &query, &result);
-}
-
-static void test_an_answer_must_match_its_query(void)
-{
-    CHECK(is_accepted_with(NAME, 'W'));
-    CHECK(!is_accepted_with(0, 8) && !is_accepted_with(NAME, 'x') && !is_accepted_with(TYPE, DNS_PTR));
-}
-
 int main(void)
 {
     RUN(test_an_answer_is_whole_or_marked);
     RUN(test_a_cut_answer_is_marked_whatever_the_client_offers);
     RUN(test_a_later_version_is_refused);
-    RUN(test_an_answer_must_match_its_query);
     return 0;
 }

@@ -6,13 +6,8 @@
 static void pass_on(const struct dns_message *query, const uint8_t *data, size_t bytes)
 {
     uint8_t answer[DNS_UDP_BYTES + 1];
-    uint16_t id;
-    enum dns_result result;
     for (size_t i = 0; i < sizeof answer; i++)
         answer[i] = data[i % bytes];
-    answer[2] |= 0x80;
-    memcpy(&id, data, sizeof id);
-    MUST(dns_accept_answer(answer, sizeof answer, id, query, &result));
     MUST(dns_fit_datagram(answer, sizeof answer, query) <= query->udp_bytes);
 }
 

@@ -1,7 +1,8 @@
 /* A Linux program for the tests of name lookups in images.
  *
  *   names serve             a DNS server on every address, over UDP and TCP; it ignores names that begin with "silent",
- *                           sends other datagrams first for "stray", and has 400 addresses for "many"
+ *                           sends other datagrams first for "stray", has 400 addresses for "many", and takes 6 s
+ *                           for "slow"
  *   names ask TYPE NAME     prints the result code and the number of answers; `ask-tcp` uses TCP
  *   names find NAME         prints the addresses that getaddrinfo finds, or its error
  *   names reverse ADDRESS   prints its host name
@@ -87,6 +88,8 @@ static int serve(void)
             (void)sendto(udp, m, length, 0, (void *)&peer, bytes);
             m[0] ^= 1;
         }
+        if (memcmp(m + HEAD_BYTES + 1, "slow", 4) == 0)
+            sleep(6);
         if (length)
             (void)sendto(udp, m, length, 0, (void *)&peer, bytes);
     }

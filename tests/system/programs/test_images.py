@@ -175,6 +175,7 @@ def test_names_of_the_cluster_and_of_the_network(cluster, tmp_path):
         assert names("ask 1 missing.example") == names("ask 1 missing.shoal.internal") == "code 3, 0 answers"
         assert names("reverse 10.0.0.2") == "node2"
         assert names("crowd web") == "10.0.0.1"
+        assert names("ask 1 slow.test") == "code 0, 3 answers"
         assert names("options") == "10.0.0.0/24"
     finally:
         sh(cluster, "job stop web; image remove names")

@@ -9,9 +9,11 @@
 #include <errno.h>
 #include <os/log.h>
 #include <os/thread.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #define STACK_BYTES     (64u << 10)
@@ -86,6 +88,30 @@ static bool end_work(struct port *port)
     return stays;
 }
 
+static bool dns_set_timeout(int fd, uint32_t ms)
+{
+    const struct timeval time = {ms / 1000, ms % 1000 * 1000L};
+    return setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &time, sizeof time) == 0 &&
+           setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &time, sizeof time) == 0;
+}
+
+/* A message over TCP has its length in front. Receiving returns that length, or 0. */
+static bool dns_stream_send(int fd, const uint8_t *bytes, size_t length)
+{
+    struct iovec pieces[] = {{&(uint16_t){htons((uint16_t)length)}, sizeof(uint16_t)}, {(void *)bytes, length}};
+    const struct msghdr message = {.msg_iov = pieces, .msg_iovlen = 2};
+    return sendmsg(fd, &message, MSG_NOSIGNAL) == (ssize_t)(sizeof(uint16_t) + length);
+}
+
+static size_t dns_stream_receive(int fd, uint8_t *to, size_t capacity)
+{
+    uint16_t length;
+    if (recv(fd, &length, sizeof length, MSG_WAITALL) != sizeof length)
+        return 0;
+    length = ntohs(length);
+    return length && length <= capacity && recv(fd, to, length, MSG_WAITALL) == length ? length : 0;
+}
+
 /* These two return false if the listener is broken, and otherwise have called begin_work. */
 static bool serve_datagram(struct port *port, int fd)
 {
@@ -123,7 +149,7 @@ static void dns_thread(void *context)
     for (int fd = current_listener(port, -1);;) {
         const bool has_served = port->type == SOCK_DGRAM ? serve_datagram(port, fd) : serve_connection(port, fd);
         if (has_served && !end_work(port))
-            return;
+            shoal_thread_exit(); /* releases what poll() keeps for the thread */
         if (!has_served)
             sleep(1);
         fd = current_listener(port, has_served ? -1 : fd);

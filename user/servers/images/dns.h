@@ -3,7 +3,11 @@
 
 #include "dns_message.h"
 
-#define DNS_PORT 53
+#include <netinet/in.h>
+
+#define DNS_PORT        53
+#define DNS_SERVERS_MAX 3u
+#define DNS_ROUND_MS    4750u /* musl waits for 5 s, and glibc for twice that; the result must reach them before */
 /* For each protocol. Fewer may wait for the network, so threads remain for the cluster's names. */
 #define DNS_THREADS_MAX  160u
 #define DNS_FORWARDS_MAX 128u
@@ -18,10 +22,13 @@ struct dns_exchange {
 /* dns_answer.c. Blocks. Replaces the query by its answer. False: it deserves none. */
 bool dns_answer(struct dns_exchange *x);
 
-/* dns_forward.c. Blocks. Asks the network's servers in turn. False: there is no answer, and *result_out is what to
- * report. */
-bool dns_forward(struct dns_exchange *x, enum dns_result *result_out);
-/* A message over TCP, with its length in front. Receiving returns that length, or 0. */
-bool dns_stream_send(int fd, const uint8_t *bytes, size_t length);
-size_t dns_stream_receive(int fd, uint8_t *to, size_t capacity);
-bool dns_set_timeout(int fd, uint32_t ms);
+struct dns_upstream {
+    struct sockaddr_in servers[DNS_SERVERS_MAX];
+    uint32_t count;
+    uint32_t round_ms;
+    bool (*has_other_answer)(const struct dns_exchange *x); /* if so, there is no second round */
+};
+
+/* dns_forward.c. Blocks. Replaces the query by a server's answer, cut to x->capacity. False: there is no answer, and
+ * *result_out is what to report. */
+bool dns_forward(struct dns_exchange *x, const struct dns_upstream *upstream, enum dns_result *result_out);

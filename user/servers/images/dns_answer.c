@@ -8,11 +8,14 @@
  * The network's answers pass through whole. Any answer that is too long for a datagram is marked as truncated, and the
  * client asks again over TCP. */
 #include "dns.h"
+#include "server.h"
 
 #include <arpa/inet.h>
+#include <idl/net.h>
 #include <os/hosts.h>
 #include <os/job.h>
 #include <os/service.h>
+#include <shoal/network.h>
 #include <string.h>
 #include <strings.h>
 
@@ -50,6 +53,30 @@ static enum dns_result find_job(struct dns_message *m)
     return err ? DNS_NO_SUCH_NAME : DNS_FOUND;
 }
 
+static bool is_job(const struct dns_exchange *x)
+{
+    struct dns_message copy = x->own;
+    return find_job(&copy) == DNS_FOUND;
+}
+
+static bool ask_network(struct dns_exchange *x, enum dns_result *result_out)
+{
+    struct dns_upstream upstream = {.round_ms = DNS_ROUND_MS, .has_other_answer = is_job};
+    uint32_t servers[DNS_SERVERS_MAX], bytes = 0;
+    _Static_assert(sizeof servers == NET_INTERFACE_DNS_MAX, "every server fits");
+    handle_t net;
+    if (shoal_network(&net) == E_OK) {
+        if (net_interface(net, DEADLINE_NEVER, NULL, NULL, servers, sizeof servers, &bytes) != E_OK)
+            bytes = 0;
+        os_handle_close(net);
+    }
+    for (uint32_t i = 0; i < bytes / sizeof *servers; i++)
+        if (servers[i] != inet_addr(DNS_ADDRESS)) /* this server would ask itself for ever */
+            upstream.servers[upstream.count++] =
+                (struct sockaddr_in){.sin_port = htons(DNS_PORT), .sin_addr.s_addr = servers[i]};
+    return dns_forward(x, &upstream, result_out);
+}
+
 /* False: x->bytes holds the network's answer. */
 static bool answers_itself(struct dns_exchange *x, enum dns_result *result_out)
 {
@@ -64,7 +91,7 @@ static bool answers_itself(struct dns_exchange *x, enum dns_result *result_out)
         *result_out = job = find_job(&x->own);
     if (is_ours || job == DNS_FOUND)
         return true;
-    const bool has_answer = dns_forward(x, &network);
+    const bool has_answer = ask_network(x, &network);
     if (network == DNS_FOUND)
         return false;
     if (!is_short && find_job(&x->own) == DNS_FOUND)

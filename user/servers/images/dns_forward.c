@@ -1,134 +1,167 @@
-/* Passes a query to the network's DNS servers, over the protocol on which it came. */
+/* Passes a query to the network's DNS servers with c-ares, over the protocol on which it came.
+ *
+ * In the first round the servers are asked at even intervals, beginning with the one that answered last. If all that
+ * were asked have failed, the next is asked at once. Each may answer until the end of the second round, and the first
+ * answer that reports no failure wins. Nothing is sent twice, because the client repeats its query.
+ *
+ * Each attempt has a channel of its own. A shared one would drop a server's answer once it has asked the next server,
+ * and would shorten its timeout to 250 ms after a few fast answers. */
 #include "dns.h"
-#include "server.h"
 
+#include <ares.h>
 #include <arpa/inet.h>
-#include <idl/net.h>
-#include <os/service.h>
-#include <os/syscall.h>
-#include <shoal/network.h>
-#include <stdlib.h>
+#include <poll.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/time.h>
-#include <unistd.h>
+#include <sys/param.h>
+#include <time.h>
 
-#define SERVERS_MAX   (NET_INTERFACE_DNS_MAX / sizeof(uint32_t))
-#define TOTAL_WAIT_MS 4500u /* shared by the servers; clients wait for 5 s */
+enum { ROUNDS = 2 };
+
+struct forward {
+    struct dns_exchange *x;
+    const struct dns_upstream *upstream;
+    ares_dns_record_t *query;
+    struct attempt {
+        struct forward *forward;
+        ares_channel_t *channel;
+        struct pollfd socket;
+        uint32_t server;
+        bool is_tcp, was_unreadable;
+    } attempts[DNS_SERVERS_MAX];
+    uint32_t asked, waiting;
+    bool has_answer;
+    enum dns_result result;
+};
 
 static uint32_t in_flight;
 static uint32_t preferred; /* the server that answered last */
 
-bool dns_set_timeout(int fd, uint32_t ms)
+static int64_t now_ms(void)
 {
-    const struct timeval time = {ms / 1000, ms % 1000 * 1000L};
-    return setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &time, sizeof time) == 0 &&
-           setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &time, sizeof time) == 0;
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-bool dns_stream_send(int fd, const uint8_t *bytes, size_t length)
+static bool is_settled(const struct forward *f)
 {
-    struct iovec pieces[] = {{&(uint16_t){htons((uint16_t)length)}, sizeof(uint16_t)}, {(void *)bytes, length}};
-    const struct msghdr message = {.msg_iov = pieces, .msg_iovlen = 2};
-    return sendmsg(fd, &message, MSG_NOSIGNAL) == (ssize_t)(sizeof(uint16_t) + length);
+    return f->result != DNS_FAILED && f->result != DNS_REFUSED && f->result != DNS_NOT_IMPLEMENTED;
 }
 
-size_t dns_stream_receive(int fd, uint8_t *to, size_t capacity)
+/* The answer has the id and the cookie (RFC 7873) that c-ares chose. The client would reject both. */
+static bool write_answer(struct dns_exchange *x, const ares_dns_record_t *received)
 {
-    uint16_t length;
-    if (recv(fd, &length, sizeof length, MSG_WAITALL) != sizeof length)
-        return 0;
-    length = ntohs(length);
-    return length && length <= capacity && recv(fd, to, length, MSG_WAITALL) == length ? length : 0;
-}
-
-static bool set_deadline(int fd, uint64_t deadline)
-{
-    const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
-    return now < deadline && dns_set_timeout(fd, (uint32_t)((deadline - now) / 1000000) + 1);
-}
-
-/* Returns the length of the answer, or 0. The query has a random id, since a client's may be easy to guess. Messages
- * that do not answer it are ignored (RFC 5452, 9.1). */
-static size_t exchange(int fd, uint64_t deadline, const struct dns_exchange *x, uint8_t *query,
-                       enum dns_result *result_out)
-{
-    const uint16_t id = (uint16_t)arc4random();
-    memcpy(query, &id, sizeof id);
-    if (x->is_tcp ? !dns_stream_send(fd, query, x->length) : send(fd, query, x->length, 0) < 0)
-        return 0;
-    while (set_deadline(fd, deadline)) {
-        const ssize_t length =
-            x->is_tcp ? (ssize_t)dns_stream_receive(fd, x->bytes, x->capacity) : recv(fd, x->bytes, x->capacity, 0);
-        if (length < 0 || (x->is_tcp && !length))
-            return 0;
-        if (dns_accept_answer(x->bytes, (size_t)length, id, &x->own, result_out))
-            return (size_t)length;
+    ares_dns_record_t *answer = ares_dns_record_duplicate(received);
+    uint8_t *bytes = NULL;
+    size_t length;
+    for (size_t i = 0; i < ares_dns_record_rr_cnt(answer, ARES_SECTION_ADDITIONAL); i++) {
+        ares_dns_rr_t *record = ares_dns_record_rr_get(answer, ARES_SECTION_ADDITIONAL, i);
+        if (ares_dns_rr_get_type(record) == ARES_REC_TYPE_OPT)
+            ares_dns_rr_del_opt_byid(record, ARES_RR_OPT_OPTIONS, ARES_OPT_PARAM_COOKIE);
     }
-    return 0;
+    const bool is_written = answer && ares_dns_write(answer, &bytes, &length) == ARES_SUCCESS && length <= UINT16_MAX;
+    if (is_written) {
+        x->length = MIN(length, x->capacity);
+        memcpy(x->bytes + sizeof(uint16_t), bytes + sizeof(uint16_t), x->length - sizeof(uint16_t));
+    }
+    ares_free_string(bytes);
+    ares_dns_record_destroy(answer);
+    return is_written;
 }
 
-static size_t ask(uint32_t server, uint32_t wait_ms, const struct dns_exchange *x, uint8_t *query,
-                  enum dns_result *result_out)
+static void on_end(void *context, ares_status_t status, size_t timeouts, const ares_dns_record_t *answer)
 {
-    const struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(DNS_PORT), .sin_addr.s_addr = server};
-    const uint64_t deadline = os_deadline_ms(wait_ms);
-    size_t length = 0;
-    const int fd = socket(AF_INET, x->is_tcp ? SOCK_STREAM : SOCK_DGRAM, 0);
-    if (fd < 0)
-        return 0;
-    if (set_deadline(fd, deadline) && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
-        length = exchange(fd, deadline, x, query, result_out);
-    close(fd);
-    return length;
+    struct attempt *a = context;
+    struct forward *f = a->forward;
+    f->waiting--;
+    a->was_unreadable = status == ARES_EBADRESP;
+    if (!answer || is_settled(f) || !write_answer(f->x, answer))
+        return;
+    f->has_answer = true;
+    f->result = (enum dns_result)ares_dns_record_get_rcode(answer);
+    if (is_settled(f))
+        __atomic_store_n(&preferred, a->server, __ATOMIC_RELAXED);
 }
 
-/* Without this server itself, which would ask itself for ever. */
-static uint32_t read_servers(uint32_t servers_out[SERVERS_MAX])
+static void on_socket(void *context, ares_socket_t fd, int reads, int writes)
 {
-    handle_t net;
-    uint32_t bytes = 0, count = 0;
-    if (shoal_network(&net) != E_OK)
-        return 0;
-    if (net_interface(net, DEADLINE_NEVER, NULL, NULL, servers_out, NET_INTERFACE_DNS_MAX, &bytes) != E_OK)
-        bytes = 0;
-    os_handle_close(net);
-    for (uint32_t i = 0; i < bytes / sizeof *servers_out; i++)
-        if (servers_out[i] != inet_addr(DNS_ADDRESS))
-            servers_out[count++] = servers_out[i];
-    return count;
+    struct pollfd *socket = context;
+    if (reads || writes)
+        *socket = (struct pollfd){.fd = fd, .events = writes ? POLLIN | POLLOUT : POLLIN};
+    else if (socket->fd == fd)
+        socket->fd = -1;
 }
 
-static bool ask_in_turn(struct dns_exchange *x, const uint32_t *servers, uint32_t count, enum dns_result *result_out)
+static void ask(struct forward *f, struct attempt *a, uint32_t server, bool is_tcp)
 {
+    enum {
+        GIVEN = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_MAXTIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SERVERS |
+                ARES_OPT_UDP_PORT | ARES_OPT_TCP_PORT | ARES_OPT_SOCK_STATE_CB | ARES_OPT_QUERY_CACHE
+    };
+    struct sockaddr_in address = f->upstream->servers[server];
+    const struct ares_options options = {.flags =
+                                             ARES_FLAG_IGNTC | ARES_FLAG_NOCHECKRESP | (is_tcp ? ARES_FLAG_USEVC : 0),
+                                         .timeout = ROUNDS * (int)f->upstream->round_ms,
+                                         .maxtimeout = ROUNDS * (int)f->upstream->round_ms,
+                                         .tries = 1,
+                                         .servers = &address.sin_addr,
+                                         .nservers = 1,
+                                         .udp_port = ntohs(address.sin_port),
+                                         .tcp_port = ntohs(address.sin_port),
+                                         .sock_state_cb = on_socket,
+                                         .sock_state_cb_data = &a->socket,
+                                         .qcache_max_ttl = 0};
+    ares_destroy(a->channel);
+    *a = (struct attempt){.forward = f, .socket.fd = -1, .server = server, .is_tcp = is_tcp};
+    if (ares_init_options(&a->channel, &options, GIVEN) != ARES_SUCCESS)
+        return;
+    f->waiting++;
+    ares_send_dnsrec(a->channel, f->query, on_end, a, NULL);
+}
+
+/* Returns when the query is settled, when no server is left to wait for, or at the deadline. */
+static void await_answer(struct forward *f, int64_t deadline_ms)
+{
+    for (int64_t left; f->waiting && !is_settled(f) && (left = deadline_ms - now_ms()) > 0;) {
+        struct pollfd sockets[DNS_SERVERS_MAX] = {0};
+        for (uint32_t i = 0; i < f->asked; i++)
+            sockets[i] = f->attempts[i].socket;
+        if (poll(sockets, f->asked, (int)left) < 0)
+            return;
+        for (uint32_t i = 0; i < f->asked; i++) {
+            struct attempt *a = &f->attempts[i];
+            ares_process_fd(a->channel, sockets[i].revents & ~POLLOUT ? sockets[i].fd : ARES_SOCKET_BAD,
+                            sockets[i].revents & POLLOUT ? sockets[i].fd : ARES_SOCKET_BAD);
+            if (a->was_unreadable && !a->is_tcp) /* some servers cut a datagram in the middle of a record */
+                ask(f, a, a->server, true);
+        }
+    }
+}
+
+static void ask_in_turn(struct forward *f)
+{
+    const struct dns_upstream *u = f->upstream;
     const uint32_t first = __atomic_load_n(&preferred, __ATOMIC_RELAXED);
-    uint8_t *query = malloc(x->length);
-    size_t length = 0;
-    if (!query)
-        return false;
-    memcpy(query, x->bytes, x->length);
-    for (uint32_t i = 0; i < count && !length; i++) {
-        enum dns_result result;
-        length = ask(servers[(first + i) % count], TOTAL_WAIT_MS / count, x, query, &result);
-        if (length && (result == DNS_FAILED || result == DNS_REFUSED) && i + 1 < count)
-            length = 0;
-        if (!length)
-            continue;
-        __atomic_store_n(&preferred, (first + i) % count, __ATOMIC_RELAXED);
-        *result_out = result;
-        x->length = length;
+    const int64_t start_ms = now_ms();
+    while (f->asked < u->count && !is_settled(f)) {
+        ask(f, &f->attempts[f->asked], (first + f->asked) % u->count, f->x->is_tcp);
+        f->asked++;
+        await_answer(f, start_ms + u->round_ms * f->asked / u->count);
     }
-    free(query);
-    return length > 0;
+    if (f->waiting && !is_settled(f) && !u->has_other_answer(f->x))
+        await_answer(f, start_ms + (int64_t)ROUNDS * u->round_ms);
+    for (uint32_t i = 0; i < f->asked; i++)
+        ares_destroy(f->attempts[i].channel);
 }
 
-bool dns_forward(struct dns_exchange *x, enum dns_result *result_out)
+bool dns_forward(struct dns_exchange *x, const struct dns_upstream *upstream, enum dns_result *result_out)
 {
-    uint32_t servers[SERVERS_MAX];
-    const uint32_t count = read_servers(servers);
-    *result_out = count ? DNS_FAILED : DNS_NO_SUCH_NAME;
-    const bool has_turn = __atomic_add_fetch(&in_flight, 1, __ATOMIC_RELAXED) <= DNS_FORWARDS_MAX;
-    const bool is_answered = count && has_turn && ask_in_turn(x, servers, count, result_out);
+    struct forward f = {.x = x, .upstream = upstream, .result = upstream->count ? DNS_FAILED : DNS_NO_SUCH_NAME};
+    if (__atomic_add_fetch(&in_flight, 1, __ATOMIC_RELAXED) <= DNS_FORWARDS_MAX &&
+        ares_dns_parse(x->bytes, x->length, 0, &f.query) == ARES_SUCCESS)
+        ask_in_turn(&f);
     __atomic_sub_fetch(&in_flight, 1, __ATOMIC_RELAXED);
-    return is_answered;
+    ares_dns_record_destroy(f.query);
+    *result_out = f.result;
+    return f.has_answer;
 }

@@ -162,27 +162,6 @@ bool dns_reversed_address(const struct dns_message *m, uint32_t *ipv4_out)
     return ascii_same_in_any_case(at, "in-addr.arpa");
 }
 
-/* A server may leave the question out of an error or a truncated answer, and may change the name's letter case. */
-static bool has_question(const uint8_t *answer, size_t bytes, const struct dns_message *query)
-{
-    const uint32_t count = read_u16(answer + QUESTION_COUNT), name_end = query->question_end - 5;
-    if (!count)
-        return (answer[RESULT] & RESULT_CODE) || (answer[FLAGS] & IS_TRUNCATED);
-    return count == 1 && bytes >= query->question_end && memcmp(answer + name_end, query->bytes + name_end, 5) == 0 &&
-           ascii_same_in_any_case((const char *)answer + HEADER_BYTES, (const char *)query->bytes + HEADER_BYTES);
-}
-
-bool dns_accept_answer(uint8_t *answer, size_t bytes, uint16_t sent_id, const struct dns_message *query,
-                       enum dns_result *result_out)
-{
-    if (bytes < HEADER_BYTES || !(answer[FLAGS] & IS_ANSWER) || memcmp(answer, &sent_id, sizeof sent_id) != 0 ||
-        !has_question(answer, bytes, query))
-        return false;
-    memcpy(answer, query->bytes, sizeof sent_id);
-    *result_out = answer[RESULT] & RESULT_CODE;
-    return true;
-}
-
 /* Appends an OPT record if the query had one. Returns the new length. */
 static size_t add_opt(uint8_t *answer, size_t bytes, const struct dns_message *query, enum dns_result result)
 {

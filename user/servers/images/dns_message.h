@@ -43,7 +43,3 @@ void dns_end_answer(struct dns_message *m, enum dns_result result);
 /* Returns the length of an answer as a datagram. If it is too long for the client, it keeps the answer records that fit
  * and is marked as truncated. */
 size_t dns_fit_datagram(uint8_t *answer, size_t bytes, const struct dns_message *query);
-
-/* Whether a server's message answers this query. If so, it gets the query's id, and *result_out is set. */
-bool dns_accept_answer(uint8_t *answer, size_t bytes, uint16_t sent_id, const struct dns_message *query,
-                       enum dns_result *result_out);

@@ -1,3 +1,13 @@
 # The image server.
-$(eval $(call C_PROGRAM,bin/imaged,$(wildcard user/servers/images/*.c) $(VFS_SOURCES),$(IMAGES_INCLUDE) $(VFS_INCLUDE),$(USER)/libimages.a $(USER)/libinflate.a))
+CARES := user/servers/images/c-ares
+CARES_INCLUDE := -isystem $(THIRD)/c-ares/src/include
+# Debian 12's c-ares has no interface for DNS records, so it always comes from Debian 13.
+$(THIRD)/c-ares/src.stamp:
+	@tools/build/fetch.sh c-ares trixie && touch $@
+$(eval $(call THIRD_PARTY_ARCHIVES,c-ares,$(CARES)/archive.sh,c-ares,,libcares.a,-Os))
+
+IMAGED_SOURCES := $(wildcard user/servers/images/*.c $(CARES)/*.c)
+$(eval $(call C_PROGRAM,bin/imaged,$(IMAGED_SOURCES) $(VFS_SOURCES),$(IMAGES_INCLUDE) $(VFS_INCLUDE) $(CARES_INCLUDE),\
+  $(USER)/libimages.a $(USER)/libinflate.a $(ARCHIVES)/c-ares/libcares.a))
+$(IMAGED_SOURCES:%.c=$(USER)/programs/bin/imaged.dir/%.o): | $(THIRD)/c-ares/src.stamp
 $(call manifests,user/servers/images)
