@@ -1,11 +1,13 @@
 /* An SFTP session, from libssh's decoder to the host's file system. The input is what the client sends after its
  * version. Every path is confined to a scratch folder before the server sees it. */
 #define input channel_input /* fuzz.h has a struct of that name too */
-#include "ssh/sftp_packets.h"
+#include "ssh/sftp_server.h"
 #undef input
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <signal.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <test/unreached.h>
 #include <unistd.h>
@@ -37,6 +39,8 @@ int ssh_channel_is_eof(ssh_channel channel) { return !client.left; }
 void ssh_log_hexdump(const char *title, const unsigned char *data, size_t bytes);
 void ssh_log_hexdump(const char *title, const unsigned char *data, size_t bytes) {}
 ssh_session ssh_channel_get_session(ssh_channel channel) { static char room[1 << 16]; return (ssh_session)room; }
+bool server_owner_name(uint32_t id, char name_out[OWNER_NAME_BYTES]) { return !id && strlcpy(name_out, "root", OWNER_NAME_BYTES); }
+bool server_home_of(const char *name, char *home_out, size_t capacity) { return name[0] == 'r' && getcwd(home_out, capacity); }
 // clang-format on
 
 /* Neither absolute nor upwards; that holds for the targets of links too. */
@@ -54,11 +58,19 @@ sftp_client_message __wrap_sftp_get_client_message(sftp_session session);
 sftp_client_message __wrap_sftp_get_client_message(sftp_session session)
 {
     sftp_client_message request = __real_sftp_get_client_message(session);
-    if (request) {
+    if (request)
         confine(request->filename);
-        confine((char *)sftp_client_message_get_data(request));
-    }
     return request;
+}
+
+/* A request's second path, and the paths of extensions. */
+char *__real_ssh_string_to_char(ssh_string text);
+char *__wrap_ssh_string_to_char(ssh_string text);
+char *__wrap_ssh_string_to_char(ssh_string text)
+{
+    char *path = __real_ssh_string_to_char(text);
+    confine(path);
+    return path;
 }
 // NOLINTEND(bugprone-reserved-identifier)
 
@@ -88,6 +100,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     char scratch[] = "/tmp/shoal-fuzz-XXXXXX";
     const int home = open(".", O_RDONLY), unused = lowest_free_descriptor();
     MUST(home >= 0 && mkdtemp(scratch) && chdir(scratch) == 0);
+    const struct rlimit file_bytes = {16 << 20, 16 << 20}; /* a copy of a huge hole would fill the disk */
+    MUST(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && setrlimit(RLIMIT_FSIZE, &file_bytes) == 0);
     greeting = (struct input){version, sizeof version};
     client = (struct input){data, bytes};
     replies = 0;

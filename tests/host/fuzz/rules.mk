@@ -52,7 +52,7 @@ $(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--gc-sections
 # The targets of remote access link its parsers and their libraries, without cryptography and the cluster.
 FUZZ_HTTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_http user/lib/cli/json user/lib/cli/lines \
   $(addprefix $(ACCESS)/http/,request response routes exchange))
-FUZZ_SFTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_sftp $(addprefix $(ACCESS)/ssh/,sftp sftp_packets))
+FUZZ_SFTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_sftp $(addprefix $(ACCESS)/ssh/,sftp sftp_attributes sftp_extensions sftp_handles))
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) \
   $(ACCESS_INCLUDE) $(CONTROL_INCLUDE) -Iuser/libos/include
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): | $(ACCESS_NEEDS)
@@ -64,7 +64,7 @@ $(FUZZ)/fuzz_http: $(FUZZ_HTTP_OBJECTS) $(patsubst %,$(FUZZ)/third/%.o,cjson/src
 $(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--gc-sections \
   $(patsubst %,-Wl$(comma)--defsym=%=fuzz_handler,$(shell sed -n '/^handler /{s/^handler//; s/[,;]//g; p}' $(ACCESS)/http/http.h))
 $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/src/%.o,buffer error log sftp sftp_common sftpserver string)
-$(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message
+$(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message,--wrap=ssh_string_to_char
 $(FUZZ)/fuzz_submit: $(FUZZ)/third/cjson/src/cJSON.o
 # These link or include single files of programs, and supply what those call.
 FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log merge netlink passwd pmi scsi strptime submit zone)

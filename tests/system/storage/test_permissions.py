@@ -4,6 +4,7 @@ import pytest
 from access_clients import ok, run, runner, shell
 from clusters import booted
 from limits import HANG_S
+from sftp_client import session
 
 pytestmark = pytest.mark.gate
 USER = "allow status read nodes -- on 2"
@@ -78,8 +79,9 @@ def test_only_the_admin_role_creates_the_image_store(cluster):
 def test_sftp_changes_owners_and_shows_space(cluster, tmp_path):
     (tmp_path / "config").write_text(ok(runner(cluster, "ssh-config")))
     shell(cluster, "touch /data/owned; mkdir -p /data/tree/a /data/tree/b")
-    batch = b"chown 1234 /data/owned\nchgrp 99 /data/owned\nls -l /data\ndf /data\n"
+    batch = b"chown 1234 /data/owned\nchgrp 99 /data/owned\ndf /data\n"
     listing = ok(run("sftp", "-F", "config", "-b", "-", "node1", stdin=batch, cwd=tmp_path))
     assert shell(cluster, "stat -c %u:%g /data/owned") == "1234:99\n"
-    assert [line.split()[1] for line in listing.splitlines() if line.endswith(" tree")] == ["4"]
+    with session(*cluster.openssh("ssh", 1), "-s", "node1", "sftp") as ask:  # OpenSSH's client prints no link counts
+        assert ask.listing("/data")["tree"].split()[1] == "4"
     assert listing.splitlines()[-1].split()[0] == shell(cluster, "df /data").splitlines()[-1].split()[1]

@@ -14,7 +14,7 @@ tools/build/compile_many.py $CC -Os $options -- cJSON.c http_parser.c ccopy.c \
     ssh/{connector,crypto_common,curve25519,dh,dh_key,ecdh,ecdh_mbedcrypto,error,getrandom_mbedcrypto,gzip,init,kdf,kex}.c \
     ssh/{knownhosts,libmbedcrypto,log,match,mbedcrypto_missing,md_mbedcrypto,messages,options,packet,packet_cb,packet_crypt}.c \
     ssh/{pki,pki_container_openssh,pki_ed25519,pki_ed25519_common,pki_mbedcrypto,poll,server,session,sftp,sftp_common}.c \
-    ssh/{sftpserver,socket,string,threads,threads/mbedtls,threads/noop,token,wrapper}.c \
+    ssh/{socket,string,threads,threads/mbedtls,threads/noop,token,wrapper}.c \
     ssh/external/{bcrypt_pbkdf,blowfish,ed25519,ge25519,sc25519}.c \
     tls/{aes,aesni,asn1parse,asn1write,base64,bignum,bignum_core,cipher,cipher_wrap,constant_time,ctr_drbg,ecdh,ecdsa,ecp}.c \
     tls/{ecp_curves,entropy,error,gcm,hmac_drbg,md,oid,pem,pk,pk_ecc,pk_wrap,pkparse,pkwrite,platform_util,rsa,rsa_alt_helpers}.c \
@@ -24,6 +24,8 @@ tools/build/compile_many.py $CC -Os $options -- cJSON.c http_parser.c ccopy.c \
 
 # libssh expects POSIX's strerror_r. newlib's GNU variant fills the buffer too, and libssh uses only the buffer.
 $CC -Os $options -Wno-int-conversion -c ssh/misc.c
+# Here the limit only makes a request for a long read end the session. Our server shortens such a read, as OpenSSH's does.
+$CC -Os $options -DMAX_PACKET_LEN=UINT64_MAX -c ssh/sftpserver.c
 redirect=-Dssh_message_handle_channel_request=on_channel_request
 $CC -Os $options $redirect -c ssh/channels.c
 tools/build/check_redirects.sh channels.o $redirect

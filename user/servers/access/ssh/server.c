@@ -53,6 +53,21 @@ bool server_poll(int fd, uint32_t events)
     return err || ready & (events | POLL_HANGUP | SOCKET_POLL_ERROR); /* a socket also reports what was not asked for */
 }
 
+bool server_owner_name(uint32_t id, char name_out[OWNER_NAME_BYTES])
+{
+    strlcpy(name_out, "root", OWNER_NAME_BYTES);
+    return id == 0 || os_account_name(client.who.cluster, id, name_out) == E_OK;
+}
+
+bool server_home_of(const char *name, char *home_out, size_t capacity)
+{
+    uint32_t id;
+    if (strcmp(name, "root") == 0)
+        return strlcpy(home_out, ROLES_HOME, capacity) < capacity;
+    snprintf(home_out, capacity, ACCOUNT_HOMES "/%s", name);
+    return os_account_id(client.who.cluster, name, &id) == E_OK;
+}
+
 static void log_refusal(ssh_key key)
 {
     unsigned char *hash = NULL;

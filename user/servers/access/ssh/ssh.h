@@ -4,6 +4,7 @@
 #include "role.h"
 
 #include <libssh/libssh.h>
+#include <os/account.h>
 
 #define CHANNELS_MAX 10u
 /* Bits of the process's Notification. Bit N below CHANNELS_MAX: the program of channel N has ended. */
@@ -15,6 +16,10 @@ handle_t server_notification(void);
 bool server_is_rescue(void);
 /* Whether `events` (POLL_*) hold for the descriptor now. If not, the main loop wakes when they do. */
 bool server_poll(int fd, uint32_t events);
+/* The name of a user or group, and a user's home. False: there is none. Only admins could use getpwuid() here. */
+#define OWNER_NAME_BYTES (ACCOUNT_NAME_MAX + 1)
+bool server_owner_name(uint32_t id, char name_out[OWNER_NAME_BYTES]);
+bool server_home_of(const char *name, char *home_out, size_t capacity);
 
 /* input.c */
 struct input { /* received, and not yet written */

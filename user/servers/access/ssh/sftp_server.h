@@ -1,0 +1,72 @@
+/* Between the files of the SFTP subsystem. */
+#pragma once
+
+#include "ssh.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <libssh/sftp.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+/* libssh 0.11 deprecates parts of its server interface, but 0.10 has no replacement. */
+#pragma clang diagnostic ignored "-Wdeprecated-declarations"
+
+/* OpenSSH's sizes. Some clients rely on them without asking, and take a shorter read for the end of the file. */
+enum { SFTP_PACKET_BYTES = 256 << 10, SFTP_DATA_BYTES = SFTP_PACKET_BYTES - 1024 };
+/* A request's handler returns 0, an errno value or one of these. */
+enum { REPLIED = -1, END_OF_FILE = -2 };
+
+struct sftp_entry {
+    char *path; /* NULL: this entry is free */
+    int fd;
+    DIR *directory;
+    bool append;
+    bool is_disposable;  /* it was empty, and the client has not synced it */
+    int failure;         /* of a write. Later ones fail too, or they would leave a hole */
+    uint64_t good_bytes; /* where that write stopped */
+};
+
+struct sftp_server {
+    sftp_session session;
+    bool initialised;
+    int explained;              /* the last errno value reported on standard error */
+    struct sftp_entry *entries; /* a handle is an index */
+    uint32_t entry_count;
+};
+
+static inline int errno_of(int result)
+{
+    return result < 0 ? errno : 0;
+}
+
+static inline bool lacks_space(int error)
+{
+    return error == ENOSPC || error == EDQUOT;
+}
+
+/* sftp.c */
+int reply_path(sftp_client_message request, const char *path);
+int reply_resolved_path(sftp_client_message request, const char *given);
+
+/* sftp_attributes.c */
+int reply_attributes(sftp_client_message request, const struct stat *s);
+mode_t requested_mode(sftp_client_message request, mode_t otherwise);
+/* Changes `fd` if `path` is NULL. `flags` is 0 or AT_SYMLINK_NOFOLLOW. */
+int set_attributes(sftp_attributes wanted, int fd, const char *path, int flags);
+/* Adds a name to the reply, with its line for `ls -l`. */
+void add_listed_name(sftp_client_message request, const char *name, const struct stat *s);
+
+/* sftp_handles.c */
+int open_entry(struct sftp_server *server, sftp_client_message request);
+int close_entry(struct sftp_entry *entry);
+struct sftp_entry *find_entry(const struct sftp_server *server, ssh_string handle); /* NULL: it is not open */
+int serve_handle(struct sftp_server *server, sftp_client_message request);
+int sync_entry(struct sftp_entry *entry);
+/* `bytes` 0: up to the end of the file. */
+int copy_entry(const struct sftp_entry *from, uint64_t from_offset, uint64_t bytes, struct sftp_entry *to,
+               uint64_t to_offset);
+
+/* sftp_extensions.c */
+bool sftp_exchange_versions(sftp_session session); /* reads the client's first packet and answers it; blocks */
+int serve_extension(struct sftp_server *server, sftp_client_message request);
