@@ -4,7 +4,7 @@ system_files = $(foreach name,$(1),$(or $(filter %/test_$(name).py,$(SYSTEM_FILE
 system_entries = $(addprefix pytest:,$(call system_files,$(1)))
 
 # Each folder of tests/system is a subject. These are split off, so that each takes at most 15 minutes on two cores.
-LONG_TESTS_backup      += $(call system_entries,whole_backup)
+LONG_TESTS_backup      += $(call system_entries,whole_backup tar)
 LONG_TESTS_checkpoints += $(call system_entries,checkpoints undo)
 LONG_TESTS_debian      += $(call system_entries,debian)
 LONG_TESTS_dpdk        += $(call system_entries,dpdk)
@@ -52,6 +52,7 @@ TESTS_BY_PATH := \
   lib/paxos/%,lib/hashring/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,releases \
   user/servers/access/%,user/bin/login/%,tests/system/access/%=units,access \
   user/servers/images/%,user/lib/images/%,user/bin/image/%,tools/shoalimages/%=host,images \
+  user/bin/tar/%,user/lib/tar/%,user/ports/libarchive/%,tools/patches/libarchive/%=backup,releases \
   user/bin/mpi-rank/%=units,mpi \
   user/servers/node/%=units,operations \
   tests/system/programs/linux/debian.sh=debian \
