@@ -7,6 +7,10 @@
 #define TRANSFER_MARKS_MAX 7000u
 #define TRANSFER_DATA_MAX  12288u
 
+/* Where an entry's marks have its set of extended attributes (abi/xattr.h). The two bytes before are the set's length.
+ */
+#define TRANSFER_XATTRS_OFFSET 61u
+
 /* The 64-bit numbers of the volumes from which this one was restored with its ids, and then its own. */
 #define TRANSFER_ORIGINS "/.jobs/origins"
 

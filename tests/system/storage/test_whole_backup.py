@@ -1,5 +1,6 @@
 """`backup --all`, and its restore into a new cluster."""
 import json
+import os
 import shlex
 import struct
 import subprocess
@@ -12,6 +13,7 @@ from access_clients import Visitor, ok, shell
 from clusters import booted
 from images import SHELL, add_image, debian_image
 from limits import HANG_S
+from trees import NOBODY
 
 LABEL_OFFSET = 512 + 48 + 9  # after the headers of the tar member, the index and the record
 XATTRS_BYTES = 4000  # of each record of a marked file
@@ -21,7 +23,8 @@ FILES = f"""mkdir -p a/b/c many gone/sub {LONG}; seq 200000 >a/b/large; seq 9000
 for i in $(seq 150); do echo $i >many/$i; done; echo text >{LONG}/{LONG}; echo odd >'a/ä b'; seq 40000 >cut; seq 30000 >shrunk
 ln medium a/medium; ln {LONG}/{LONG} a/short; ln -s {LONG}/{LONG} symbolic; ln -s nowhere a/dangling; mkfifo a/pipe
 for i in $(seq 6); do patch holes ${{i}}50000 x; done; truncate -s 1000000 holes; patch huge 1099511627776 end
-chown 1234:3000000 medium; chmod 2750 a; touch -d '2001-02-03 04:05:06' medium a/b
+mkdir raw; for i in 1 2; do seq 99999 >raw/$i; ln -s ../medium raw/$i.up; done; chmod 555 raw; truncate -s 3M a/{LONG}
+chown 1234:3000000 medium; chmod 2750 a; touch -d '2001-02-03 04:05:06' medium a/b raw
 file_features mark first a/b medium many/6 empty
 put kept 1; put changed 1; put removed 1; seq 12000 | put large -; fs snapshot schedule --hourly 0 --daily 3"""
 CHANGES = ("""mv a/b b; mv a b/c/a; patch b/large 700000 new; echo more >>medium; mkdir new; mv gone/sub/saved new
@@ -54,6 +57,8 @@ def made():
     with booted("test_whole_backup", 1) as old:
         ok(old.ssh(1, PATCH + FILES))
         sums, chain = ok(old.ssh(1, TREE + SUMS)), [backup(old, "--keep 0")]
+        unpacked = ok(old.ssh(1, f"tar -xC /tmp --exclude data/huge && cd /tmp/data && find . {SUMS} && rm -r /tmp/data",
+                              chain[0]))
         for number, changes in enumerate(CHANGES):
             ok(old.ssh(1, PATCH + changes))
             chain.append(backup(old, f"--since {number} --keep {number + 1}"))
@@ -63,14 +68,24 @@ def made():
         assert "admin" in refusal(old, "allow read key -- backup --all")
         shell(old, "backup --all --keep broken | head -c 1; backup --all /tmp/b && restore --check /tmp/b")
         assert shell(old, "ls /data/.snapshots | grep -v daily").split() == ["0", "1", "2", "plain"]
-        return SimpleNamespace(sums=sums, chain=chain, state=ok(old.ssh(1, STATE)))
+        return SimpleNamespace(sums=sums, unpacked=unpacked, chain=chain, state=ok(old.ssh(1, STATE)))
 
 
-def test_gnu_tar_extracts_the_files(made, tmp_path):
-    done = subprocess.run(["tar", "-xpC", tmp_path, "--no-same-owner", "data"], input=made.chain[0],
-                          capture_output=True, check=True)
+def test_our_tar_extracts_the_files(made):
+    assert {line for line in made.unpacked.splitlines() if "./.jobs/" not in line} == set(made.sums.splitlines())
+
+
+@pytest.mark.parametrize("command", ["tar -xp --xattrs", "tar -xp --xattrs data", "bsdtar -xp"])
+def test_other_programs_extract_the_files_without_root(made, tmp_path, command):
+    """An index follows each large file in the read-only directory `raw`."""
+    tmp_path.chmod(0o777)
+    done = subprocess.run(command.split(), input=made.chain[0], cwd=tmp_path, user=NOBODY if os.geteuid() == 0 else None,
+                          capture_output=True, check=False)
     data = tmp_path / "data"
-    assert not done.stderr
+    assert (done.returncode, done.stderr) == (0, b"")
+    assert ((data / "raw").stat().st_mode, (data / "raw").stat().st_mtime) == (0o40555, 981173106)
+    assert (data / "raw/1.up").samefile(data / "raw/2.up")
+    assert b"first" in [os.getxattr(data / "medium", name).rstrip(b"\0") for name in os.listxattr(data / "medium")]
     sums = subprocess.check_output(f"find . {SUMS}", shell=True, cwd=data, text=True)
     assert set(sums.splitlines()) == set(made.sums.splitlines())
     assert (data / "symbolic").samefile(data / "a/short") and (data / "medium").stat().st_mtime == 981173106

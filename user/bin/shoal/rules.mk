@@ -2,6 +2,9 @@ PROGRAM_FLAGS_shoal += -Ilib/wire/include
 PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/*/*.c user/bin/shoal/*/*/*.c user/lib/slurm/*.c)
 PROGRAM_FLAGS_shoal += $(CONTROL_INCLUDE) -Iuser/lib/slurm/include
 PROGRAM_LIBS_shoal += $(CONTROL_LIBS)
+PROGRAM_FLAGS_shoal += $(TAR_INCLUDE)
+PROGRAM_LIBS_shoal += $(TAR_LIBS)
+PROGRAM_NEEDS_shoal += $(LIBARCHIVE).stamp
 PROGRAM_FLAGS_shoal += -isystem $(THIRD)/xxhash/src
 $(USER)/programs/bin/shoal.dir/user/bin/shoal/backup/archive.o: | $(THIRD)/xxhash/src.stamp
 

@@ -7,7 +7,8 @@
 #define XXH_NO_XXH3
 #include <xxhash.h>
 
-#define SEGMENT_BYTES (512u << 10) /* a larger member is not buffered, and ends its segment */
+#define SEGMENT_BYTES  (512u << 10) /* a larger member is not buffered, and ends its segment */
+#define USTAR_TIME_MAX 077777777777 /* a later time needs a pax header */
 
 static const uint8_t zeros[TAR_END_BYTES];
 static FILE *stream;
@@ -29,8 +30,10 @@ static void count(const void *at, size_t bytes)
 /* ---- writing ---- */
 
 static struct {
+    struct tar_writer indexes, members; /* two, because an index is written after the members that follow it */
     struct bytes body;
-    uint64_t created_ns, member_bytes;
+    uint64_t created_s, member_bytes;
+    uint64_t segment_end; /* in the output */
     uint32_t skip;
     bool is_in_member, is_streaming;
 } writer;
@@ -42,6 +45,22 @@ static void put(const void *at, size_t bytes)
     count(at, bytes);
 }
 
+static void add_to_body(const void *at, size_t bytes)
+{
+    if (writer.is_streaming)
+        put(at, bytes);
+    else
+        bytes_add(&writer.body, at, bytes);
+}
+
+static struct archive_entry *own_entry(struct tar_writer *to, const char *name, mode_t mode)
+{
+    struct archive_entry *entry = tar_writer_entry(to, name);
+    archive_entry_set_mode(entry, mode);
+    archive_entry_set_mtime(entry, (time_t)least(writer.created_s, USTAR_TIME_MAX), 0);
+    return entry;
+}
+
 /* The caller writes `more_bytes` of the body afterwards. */
 static void put_segment(uint64_t more_bytes)
 {
@@ -51,17 +70,17 @@ static void put_segment(uint64_t more_bytes)
                                   writer.body.count + more_bytes,
                                   XXH64(records.at, records.count, 0),
                                   0};
-    const struct transfer_entry index = {
-        .bytes = sizeof header + records.count, .modified_ns = writer.created_ns, .mode = 0600, .kind = FILE_REGULAR};
-    struct bytes tar = {0};
-    tar_header_add(&tar, &(struct member){ARCHIVE_INDEX, &index, .data_bytes = index.bytes});
-    put(tar.at, tar.count);
-    free(tar.at);
-    put(&header, offsetof(struct index_header, checksum));
+    struct tar_writer *index = &writer.indexes;
+    archive_entry_set_size(own_entry(index, ARCHIVE_INDEX, AE_IFREG | 0600),
+                           (la_int64_t)(sizeof header + records.count));
+    tar_writer_header(index);
+    ASSERT(progress.bytes == writer.segment_end + TAR_BLOCK);
+    tar_writer_data(index, 0, &header, offsetof(struct index_header, checksum));
     header.checksum = XXH64_digest(&hash);
-    put(&header.checksum, sizeof header.checksum);
-    put(records.at, records.count);
-    put(zeros, tar_padding(index.bytes));
+    tar_writer_data(index, index->offset, &header.checksum, sizeof header.checksum);
+    tar_writer_data(index, index->offset, records.at, records.count);
+    tar_writer_end_member(index);
+    writer.segment_end = progress.bytes + header.body_bytes;
     put(writer.body.at, writer.body.count);
     records.count = writer.body.count = writer.skip = 0;
 }
@@ -72,13 +91,38 @@ static void put_segment_if_full(void)
         put_segment(0);
 }
 
+static void begin_member(uint64_t data_bytes)
+{
+    const size_t before = writer.body.count;
+    ASSERT(!writer.is_in_member);
+    tar_writer_header(&writer.members);
+    writer.skip += (uint32_t)(writer.body.count - before);
+    writer.member_bytes = data_bytes;
+    writer.is_in_member = true;
+}
+
+/* GNU tar sets a directory's mode and time at the first member outside it, and an index can interrupt any directory.
+ * After a directory in the style of its incremental archives, it waits until the end instead. */
+static void add_hint_for_gnu_tar(void)
+{
+    struct archive_entry *entry = own_entry(&writer.members, "shoal/delay-directory-restore", AE_IFDIR | 0700);
+    archive_entry_xattr_add_entry(entry, "GNU.dumpdir", "", 1);
+    begin_member(0);
+    archive_member_end();
+}
+
 void archive_create(FILE *out, const struct archive_label *label)
 {
     stream = out;
     setvbuf(out, NULL, _IOFBF, BLOCK_BYTES);
-    writer.created_ns = label->snapshot.created_ns;
+    writer.created_s = label->snapshot.created_ns / 1000000000;
+    const size_t capacity = 2 * SEGMENT_BYTES + BLOCK_BYTES; /* growing by steps would take twice the memory */
+    writer.body = (struct bytes){.at = malloc(capacity), .capacity = capacity};
+    tar_writer_open(&writer.indexes, put);
+    tar_writer_open(&writer.members, add_to_body);
     XXH64_reset(&hash, 0);
     archive_record(RECORD_BEGIN, label, sizeof *label, NULL, 0);
+    add_hint_for_gnu_tar();
 }
 
 void archive_record(enum record_kind kind, const void *head, size_t head_bytes, const void *tail, size_t tail_bytes)
@@ -94,29 +138,22 @@ void archive_record(enum record_kind kind, const void *head, size_t head_bytes, 
 
 void archive_member(const struct member *member)
 {
-    const size_t before = writer.body.count;
-    ASSERT(!writer.is_in_member);
-    tar_header_add(&writer.body, member);
-    writer.skip += (uint32_t)(writer.body.count - before);
-    writer.member_bytes = member->data_bytes;
-    writer.is_in_member = true;
+    member_describe(member, tar_writer_entry(&writer.members, member->path));
+    begin_member(member->data_bytes);
 }
 
-void archive_data(const void *at, size_t bytes)
+void archive_data(uint64_t offset, const void *at, size_t bytes)
 {
     if (!writer.is_streaming && writer.member_bytes > SEGMENT_BYTES) {
         put_segment(writer.member_bytes + tar_padding(writer.member_bytes));
         writer.is_streaming = true;
     }
-    if (writer.is_streaming)
-        put(at, bytes);
-    else
-        bytes_add(&writer.body, at, bytes);
+    tar_writer_data(&writer.members, offset, at, bytes);
 }
 
 void archive_member_end(void)
 {
-    archive_data(zeros, tar_padding(writer.member_bytes));
+    tar_writer_end_member(&writer.members);
     writer.skip += writer.is_streaming ? 0 : tar_padding(writer.member_bytes);
     writer.is_in_member = writer.is_streaming = false;
     put_segment_if_full();
@@ -127,7 +164,8 @@ void archive_finish(const struct backup_summary *summary)
     put_segment(0);
     archive_record(RECORD_END, summary, sizeof *summary, NULL, 0);
     put_segment(TAR_END_BYTES);
-    put(zeros, TAR_END_BYTES);
+    tar_writer_close(&writer.indexes);
+    ASSERT(progress.bytes == writer.segment_end);
     if (fflush(stream) != 0)
         DIE("cannot write the backup: %s", strerror(errno));
 }

@@ -2,7 +2,7 @@
  *
  * 1. A segment is the member ARCHIVE_INDEX and a body of other members. The index has a header and records.
  * 2. A restore follows the records alone. Each says how much of the body to skip, and some take data from it. So the
- *    tar headers serve only other programs.
+ *    tar headers serve only other programs. That of an index is always one block.
  * 3. An index has the checksum of all that precedes it, and its own.
  * 4. The first record is RECORD_BEGIN. RECORD_END is alone in the last segment, whose body is tar's end mark.
  *
@@ -13,6 +13,7 @@
 #include "support.h"
 
 #include <abi/snapshots.h>
+#include <tar/tar_writer.h>
 
 #define ARCHIVE_INDEX   "shoal/index"
 #define ARCHIVE_MAGIC   "SHOALALL"
@@ -65,7 +66,7 @@ static inline uint32_t tar_padding(uint64_t bytes)
 
 uint64_t archive_checksum(const void *at, size_t bytes, uint64_t seed);
 
-/* ---- tar_header.c ---- */
+/* ---- member.c ---- */
 
 struct member {
     const char *path;
@@ -76,14 +77,14 @@ struct member {
     uint64_t data_bytes;
 };
 
-void tar_header_add(struct bytes *to, const struct member *member);
+void member_describe(const struct member *member, struct archive_entry *to);
 
 /* ---- archive.c: writing. A member is archive_member(), its records, archive_data() and archive_member_end(). ---- */
 
 void archive_create(FILE *out, const struct archive_label *label);
 void archive_record(enum record_kind kind, const void *head, size_t head_bytes, const void *tail, size_t tail_bytes);
 void archive_member(const struct member *member);
-void archive_data(const void *at, size_t bytes);
+void archive_data(uint64_t offset, const void *at, size_t bytes);
 void archive_member_end(void);
 void archive_finish(const struct backup_summary *summary);
 

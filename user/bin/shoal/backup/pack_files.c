@@ -88,10 +88,20 @@ static uint32_t take_block(handle_t file, struct transfer_extent *extent)
     return count;
 }
 
+/* Joins adjacent ones, so that a file without holes has one extent, whatever its size. */
+static void append_extents(struct bytes *extents, const struct transfer_extent *more, size_t count)
+{
+    struct transfer_extent *last = extents->count ? (void *)(extents->at + extents->count - sizeof *last) : NULL;
+    const bool joins = last && count && last->offset + last->bytes == more->offset;
+    if (joins)
+        last->bytes += more->bytes;
+    bytes_add(extents, more + joins, (count - joins) * sizeof *more);
+}
+
 /* Appends some, and advances the offset. Returns whether the base's data is of no use from there on. */
 static bool find_extents(uint32_t since, const struct transfer_entry *e, uint64_t *offset, struct bytes *extents)
 {
-    static uint8_t rows[TRANSFER_EXTENTS_ROWS_MAX];
+    static struct transfer_extent rows[TRANSFER_EXTENTS_ROWS_MAX / sizeof(struct transfer_extent)];
     uint64_t next;
     uint32_t bytes;
     bool is_cut;
@@ -105,7 +115,7 @@ static bool find_extents(uint32_t since, const struct transfer_entry *e, uint64_
     }
     ASSERT(next <= e->bytes && (is_cut ? since != 0 : next > *offset));
     *offset = next;
-    bytes_add(extents, rows, bytes);
+    append_extents(extents, rows, bytes / sizeof *rows);
     return is_cut;
 }
 
@@ -131,7 +141,7 @@ static void pack_large(const struct transfer_entry *e)
     for (size_t i = 0; i < m.extent_count; i++) {
         while (extents[i].bytes) {
             const uint32_t count = take_block(file, &extents[i]);
-            archive_data(block.at, count);
+            archive_data(extents[i].offset - count, block.at, count);
         }
     }
     os_handle_close(file);
@@ -148,7 +158,7 @@ static void pack_new(const struct transfer_entry *e)
     archive_member(&m);
     if (e->inode != TRANSFER_ROOT)
         record_entry(RECORD_CREATE, e);
-    archive_data((const char *)e + transfer_data_offset(e), m.data_bytes);
+    archive_data(0, (const char *)e + transfer_data_offset(e), m.data_bytes);
     archive_member_end();
 }
 

@@ -17,6 +17,8 @@ struct PACKED marks {
     uint16_t xattrs_bytes;
 };
 
+_Static_assert(sizeof(struct marks) == TRANSFER_XATTRS_OFFSET, "abi/transfer.h");
+
 /* The caller frees `rows`. */
 struct comparison {
     uint32_t snapshot, base;
