@@ -127,3 +127,8 @@ BENCH_TARGETS += bench-size
 bench-size: setup-bench build $(SIZE_FILES)
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
 system-needs: $(SIZE_FILES)
+
+BENCH_TARGETS += bench-archives
+.PHONY: bench-archives
+bench-archives: setup-bench build $(SIZE_FILES) $(BUILD)/release-0.5.stamp
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.archives

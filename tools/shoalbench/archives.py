@@ -1,0 +1,102 @@
+"""`tar` and `backup` against release 0.5: the instructions of a whole node, the commands' memory, and the boot image's size."""
+import argparse
+import contextlib
+import io
+import random
+import statistics
+import subprocess
+import sys
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from shoalcluster import paths
+
+from . import fleet
+from .size.counter import BUILD, FILES, Counter
+from .size.machines import CLUSTER_CONFIGURATION, LIMIT_S, CountedCluster
+
+INSTRUCTIONS_RATIO, MEMORY_RATIO, GROWTH_MB = 1.05, 1.1, 1.0
+ROUNDS = 7
+SMALL_FILES, LARGE_BYTES = 300, 2 << 20
+UNPACK, BACKUP = "tar -C /data -xf /tmp/tree.tar", "backup --all --quiet /dev/null"
+COUNTED = {"tar -x": UNPACK, "backup": BACKUP, "tar -xz into /tmp": "tar -C /tmp -xzf /bin/tree1.tgz"}
+WEIGHED = {"tar -x": UNPACK, "backup": BACKUP, "tar -c": "tar -C /data -cf /dev/null tree"}
+CLEAN = "rm -rf /data/tree /tmp/tree"
+
+
+def write_tree(path: Path, scale: int) -> None:
+    """Small files in ten directories, and one large file."""
+    draw = random.Random(1)
+    sizes = {f"tree/{number * 10 // SMALL_FILES}/{number}.c": draw.randrange(8000) for number in range(SMALL_FILES)}
+    with tarfile.open(path, "w:gz", compresslevel=1) as archive:
+        for name in ("tree", *(f"tree/{number}" for number in range(10))):
+            member = tarfile.TarInfo(name)
+            member.type, member.mode = tarfile.DIRTYPE, 0o755
+            archive.addfile(member)
+        for name, size in {**sizes, "tree/large": LARGE_BYTES}.items():
+            member = tarfile.TarInfo(name)
+            member.size = size * scale
+            archive.addfile(member, io.BytesIO(draw.randbytes(1000) * (member.size // 1000 + 1)))
+
+
+@contextlib.contextmanager
+def running(build: Path) -> Iterator[CountedCluster]:
+    with tempfile.TemporaryDirectory(prefix="shoal-archives-") as folder:
+        work = Path(folder)
+        for scale in (1, 10):
+            write_tree(work / f"tree{scale}.tgz", scale)
+        files = [f"--file=bin/{path.name}={path}" for path in (FILES / "size-mark", *work.glob("*.tgz"))]
+        subprocess.run([sys.executable, Path(paths.TOP, "tools/build/mkimage.py"), "-o", work / "shoal.img",
+                        "--base", build / "shoal.img", *files], check=True)
+        (work / "kernel.elf").symlink_to(build.resolve() / "kernel.elf")
+        counter = Counter(work / "counts.json", "any release", profile=False)
+        with fleet.Fleet("archives", nodes=1, boot="pvh", mem=512, build=folder,
+                         node_settings={"1": {"extra": counter.arguments}},
+                         conf=[[0, line] for line in CLUSTER_CONFIGURATION]) as cluster:
+            cluster.wait_shell(1, LIMIT_S)
+            cluster.wait_quorum([1], LIMIT_S)
+            yield CountedCluster(cluster, {1: counter})
+
+
+def instructions(node: CountedCluster) -> dict[str, float]:
+    """Medians, in millions."""
+    counts: dict[str, list[float]] = {name: [] for name in COUNTED}
+    for _ in range(ROUNDS):
+        node.run(1, f"{CLEAN}; zcat /bin/tree1.tgz >/tmp/tree.tar")
+        for name, command in COUNTED.items():
+            counts[name].append(node.cost(1, f"size-mark && {command} && size-mark 1000000 command").instructions)
+    return {name: statistics.median(values) for name, values in counts.items()}
+
+
+def memory(node: CountedCluster, scale: int) -> dict[str, float]:
+    """Peaks, in KiB."""
+    node.run(1, f"{CLEAN}; zcat /bin/tree{scale}.tgz >/tmp/tree.tar")
+    return {name: int(node.run(1, f"time -f %M {command}")) for name, command in WEIGHED.items()}
+
+
+def meets(what: str, figure: float, target: float) -> bool:
+    print(f"{what}: {figure:.3f}, target {target}{'  MISSED' if figure > target else ''}")
+    return figure <= target
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--release", type=Path, default=BUILD / "release-0.5/build", help="the build folder of release 0.5")
+    release = parser.parse_args().release
+    with running(release) as node:
+        old = instructions(node)
+    with running(BUILD) as node:
+        new, small, large = instructions(node), memory(node, 1), memory(node, 10)
+    growth = (BUILD / "shoal.img").stat().st_size - (release / "shoal.img").stat().st_size
+    results = [meets(f"{name}, {new[name]:.1f} M instructions against {old[name]:.1f} M", new[name] / old[name],
+                     INSTRUCTIONS_RATIO) for name in COUNTED]
+    results += [meets(f"{name}, {large[name]} KiB at ten times the data against {small[name]} KiB", large[name] / small[name],
+                      MEMORY_RATIO) for name in WEIGHED]
+    results.append(meets("growth of the boot image, MB", growth / 1e6, GROWTH_MB))
+    return int(not all(results))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
