@@ -30,6 +30,7 @@ class Node:
         self.number, self.folder, self.log_path, self.on_change = number, folder, log_path, on_change
         self.state, self.why = "off", ""
         self.process = self.qmp = self.qmp_ended = None
+        self.boots_from_network = False
         self.boots = self.restarts = 0
         self.started_at = self.reset_at = 0.0
         self.console_writer = self.agent_writer = None
@@ -60,6 +61,7 @@ class Node:
         self.ready.clear()
         self.qmp_ended = asyncio.get_running_loop().create_future()
         self.boots += 1
+        self.boots_from_network = spec["boot"] == "pxe"
         self.started_at = time.monotonic()
         with open(os.path.join(self.folder, "qemu.log"), "wb") as output:
             self.process = await asyncio.create_subprocess_exec(
@@ -255,6 +257,9 @@ class Node:
         """Asks until the machine's agent answers, then says so. It says "ready" when it starts and after a cancel, alike;
         once it has also run a command, no such line from before is still on its way."""
         writer = self.agent_writer
+        if self.boots_from_network:  # a request begins with Ctrl-B, which would stop iPXE at its prompt
+            self.agent_says_ready.clear()
+            await self.agent_says_ready.wait()
         while writer and writer is self.agent_writer and not self.ready.is_set():
             self.agent_says_ready.clear()
             self.cancel()
