@@ -5,38 +5,6 @@
 #define UUID_OFFSET    8
 #define STRUCTURE_HEAD 4
 
-static bool begins(const uint8_t *p, const char *with)
-{
-    for (; *with; p++, with++)
-        if (*p != (uint8_t)*with)
-            return false;
-    return true;
-}
-
-static uint64_t little_endian(const uint8_t *p, unsigned bytes)
-{
-    uint64_t value = 0;
-    for (unsigned i = 0; i < bytes; i++)
-        value |= (uint64_t)p[i] << (8 * i);
-    return value;
-}
-
-bool smbios_entry(const void *entry, uint64_t *table_out, uint64_t *bytes_out)
-{
-    const uint8_t *p = entry;
-    if (begins(p, "_SM3_")) {
-        *bytes_out = little_endian(p + 0x0c, 4);
-        *table_out = little_endian(p + 0x10, 8);
-        return true;
-    }
-    if (begins(p, "_SM_")) {
-        *bytes_out = little_endian(p + 0x16, 2);
-        *table_out = little_endian(p + 0x18, 4);
-        return true;
-    }
-    return false;
-}
-
 /* The first three fields are little-endian in the table (SMBIOS 2.6 and later) and big-endian when written. */
 static void take_uuid(const uint8_t *raw, uint8_t uuid[16])
 {

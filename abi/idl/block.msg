@@ -4,6 +4,7 @@ op info 1 "Size and identity"
   out u64 sectors
   out u32 read_only
   out string identity[40]
+  fail E_IO
 
 op read 2 "Whole sectors into the lent Memory"
   in   u64 sector
@@ -23,21 +24,21 @@ op commit 5 "A write whose sectors are durable when this is answered; what was w
   lend in data
   fail E_IO, E_RANGE, E_READ_ONLY
 
-op describe 6 "One of the controller's disks. Requests still count 512-byte sectors and must be aligned to sector_bytes"
+op describe 6 "One of the controller's disks. Requests still count 512-byte sectors and must be aligned to sector_bytes. E_NO_ENTRY: it was removed, and others may follow"
   in  u32 unit
   out u64 sectors
   out u32 sector_bytes
   out u32 read_only
   out string serial[40]
   out string model[40]
-  fail E_NOT_FOUND, E_ACCESS
+  fail E_NOT_FOUND, E_ACCESS, E_NO_ENTRY
 
 op open 7 "An endpoint confined to a range of one disk. It cannot describe or open"
   in  u32 unit
   in  u64 first
   in  u64 sectors
   out handle range
-  fail E_NOT_FOUND, E_RANGE, E_ACCESS, E_FULL
+  fail E_NOT_FOUND, E_RANGE, E_ACCESS, E_FULL, E_NO_ENTRY
 
 op transfer 8 "As read or write, for up to 1 MiB at the start of a Memory. After a time-out the driver may still use that Memory"
   in  u64 sector
@@ -45,3 +46,6 @@ op transfer 8 "As read or write, for up to 1 MiB at the start of a Memory. After
   in  u32 writes
   in  handle memory
   fail E_IO, E_RANGE, E_READ_ONLY
+
+op recovery 9 "How much longer than the usual minute this driver may need to end a request, while it recovers its controller"
+  out u32 extra_ms

@@ -67,3 +67,8 @@ op kept 20 "The first of the caller's pairs from `position` on"
 op forget 21 "Close the pair with that key"
   in  u64 key
   fail E_ACCESS, E_NOT_FOUND
+
+op patience 22 "How much longer a starting driver may need before it publishes, by `patience` in its manifest. 0 if it is not starting, or failed its last start"
+  in  string name[31]
+  out u32 left_ms
+  fail E_ACCESS

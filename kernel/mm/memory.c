@@ -4,6 +4,7 @@
  * Its frames hang in a radix tree. A slot of a leaf (level 0) holds a frame and its SLOT_ marks; a slot of a higher
  * level holds the address of a node. The root exists from the start, and is no leaf. A node has only the slots that the
  * Memory needs, except below the root of a MEMORY_FILE, which can grow. */
+#include <abi/setup.h>
 #include <kernel/debug.h>
 #include <kernel/device.h>
 #include <kernel/init.h>
@@ -222,7 +223,7 @@ static err_t memory_furnish(struct memory *m)
     if (err != E_OK)
         return err;
     if (m->flags & MEMORY_DMA) {
-        m->base = page_alloc_contiguous(m->pages, 0);
+        m->base = page_alloc_contiguous(m->pages, m->flags & MEMORY_BELOW_4G ? 1ull << 32 : 0);
         m->resident = m->pages;
         if (m->base != PAGE_NONE)
             return E_OK;
@@ -253,7 +254,7 @@ static err_t memory_shell(struct budget *b, uint64_t bytes, struct memory **out)
 err_t memory_create(struct budget *b, uint64_t bytes, uint32_t flags, struct memory **out)
 {
     bool file = flags == (MEMORY_FILE | MEMORY_SHARED) && (b->flags & BUDGET_BY_USE);
-    if (!file && (flags & ~(uint32_t)(MEMORY_DMA | MEMORY_SHARED)))
+    if (!file && flags != (MEMORY_DMA | MEMORY_BELOW_4G) && (flags & ~(uint32_t)(MEMORY_DMA | MEMORY_SHARED)))
         return E_INVALID;
     struct memory *m;
     err_t err = memory_shell(b, bytes, &m);

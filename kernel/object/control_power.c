@@ -7,6 +7,7 @@
 #include "control_local.h"
 
 static struct list watches = LIST_INIT(watches);
+static uint64_t notice_ms = POWER_NOTICE_MS; /* the longest that a driver has asked for */
 static struct {
     struct timer limit; /* armed once the notice is given */
     bool restart;
@@ -27,11 +28,11 @@ void system_shut_down(bool restart, uint32_t exit_code)
         arch_power(restart, exit_code);
     ending.restart = restart;
     ending.exit_code = exit_code;
-    timer_arm(&ending.limit, time_now_ns() + POWER_NOTICE_MS * 1000000ull, time_is_up);
+    timer_arm(&ending.limit, time_now_ns() + notice_ms * 1000000ull, time_is_up);
     list_for_each(node, &watches)
     {
         struct watch *w = container_of(node, struct watch, subject_node);
-        notification_signal(w->notification, w->bits);
+        notification_signal(w->notification, w->bits | (restart ? w->also : 0));
     }
 }
 
@@ -46,7 +47,15 @@ err_t control_SYSTEM_POWER(struct control *c)
 
 err_t control_DEVICE_POWER_WATCH(struct control *c)
 {
-    return ending.limit.armed ? E_GONE : control_watch(c, &watches, false);
+    if (c->d > POWER_NOTICE_MAX_MS)
+        return E_RANGE;
+    const err_t err = ending.limit.armed ? E_GONE : control_watch(c, &watches, false);
+    if (err != E_OK)
+        return err;
+    container_of(watches.prev, struct watch, subject_node)->also = c->c;
+    if (c->d > notice_ms)
+        notice_ms = c->d;
+    return E_OK;
 }
 
 err_t control_DEVICE_POWER_READY(struct control *c)

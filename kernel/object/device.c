@@ -115,7 +115,7 @@ err_t control_DEVICE_BAR(struct control *c)
     return err;
 }
 
-err_t control_DEVICE_IRQ(struct control *c)
+static err_t open_irq(struct control *c, enum irq_kind kind)
 {
     struct device *d = device_of(c);
     struct budget *b;
@@ -124,12 +124,22 @@ err_t control_DEVICE_IRQ(struct control *c)
     err_t err = handle_object(c->self, c->b, OBJECT_BUDGET, RIGHT_SPEND, &b);
     struct object *o;
     if (err == E_OK)
-        err = irq_create(b, d, (uint32_t)c->a, &o);
+        err = irq_create(b, d, (uint32_t)c->a, kind, &o);
     if (err != E_OK)
         return err;
     err = control_return_handle(c, o);
     object_put(o);
     return err;
+}
+
+err_t control_DEVICE_IRQ(struct control *c)
+{
+    return open_irq(c, IRQ_KIND_BEST);
+}
+
+err_t control_DEVICE_IRQ_KIND(struct control *c)
+{
+    return c->c > IRQ_KIND_PIN ? E_INVALID : open_irq(c, (enum irq_kind)c->c);
 }
 
 err_t control_DEVICE_ENABLE(struct control *c)
@@ -149,15 +159,35 @@ static bool width_ok(uint64_t offset, uint64_t width, uint64_t limit)
     return (width == 1 || width == 2 || width == 4) && offset < limit && width <= limit - offset;
 }
 
-err_t control_DEVICE_CONFIG(struct control *c)
+static err_t check_config_access(struct control *c)
 {
-    struct device *d = device_of(c);
-    if (d->info.kind != DEVICE_PCI)
+    if (device_of(c)->info.kind != DEVICE_PCI)
         return E_NOT_SUPPORTED;
     if (!width_ok(c->a, c->b, 4096) || c->a % c->b)
         return E_RANGE;
-    c->value = device_config_read(d, (uint32_t)c->a, (uint32_t)c->b);
     return E_OK;
+}
+
+err_t control_DEVICE_CONFIG(struct control *c)
+{
+    const err_t err = check_config_access(c);
+    if (err == E_OK)
+        c->value = device_config_read(device_of(c), (uint32_t)c->a, (uint32_t)c->b);
+    return err;
+}
+
+err_t control_DEVICE_CONFIG_WRITE(struct control *c)
+{
+    const err_t err = check_config_access(c);
+    return err ? err : device_config_write(device_of(c), (uint32_t)c->a, (uint32_t)c->b, (uint32_t)c->c);
+}
+
+err_t control_DEVICE_SMBIOS(struct control *c)
+{
+    const void *table = device_smbios(&c->value);
+    if (c->value > c->b)
+        c->value = c->b;
+    return table ? copy_to_user(c->a, table, c->value) : E_NOT_FOUND;
 }
 
 err_t control_DEVICE_DMA(struct control *c)

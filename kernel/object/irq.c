@@ -22,14 +22,14 @@ void irq_deliver(uint32_t line)
         notification_signal(irq->notification, irq->bits);
 }
 
-err_t irq_create(struct budget *b, struct device *d, uint32_t n, struct object **out)
+err_t irq_create(struct budget *b, struct device *d, uint32_t n, enum irq_kind kind, struct object **out)
 {
     struct irq *irq;
     err_t err = object_create(b, OBJECT_IRQ, sizeof(*irq), &irq);
     if (err != E_OK)
         return err;
     irq->line = IRQ_LINES_MAX;
-    err = device_irq_route(d, n, &irq->line);
+    err = device_irq_route(d, n, kind, &irq->line);
     if (err != E_OK) {
         irq->line = IRQ_LINES_MAX;
         object_put(&irq->object);

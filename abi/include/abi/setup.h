@@ -9,8 +9,14 @@ enum {
 #undef OP
 };
 
-#define POWER_NOTICE_MS 5000u
-#define NAME_RULES_MAX  16u
+#define POWER_NOTICE_MS     5000u
+#define POWER_NOTICE_MAX_MS 300000u
+#define NAME_RULES_MAX      16u
+
+enum { MEMORY_BELOW_4G = 2 }; /* with MEMORY_DMA: for a device with 32-bit addresses */
+
+/* MSI and the pin have only interrupt 0. */
+enum irq_kind { IRQ_KIND_BEST = 0, IRQ_KIND_MSIX = 1, IRQ_KIND_MSI = 2, IRQ_KIND_PIN = 3 };
 
 enum name_space {
     NAME_SPACE_KEYS = 0,  /* keys, locks and cluster-wide names */

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/info.h>
+#include <abi/setup.h>
 
 #define PCI_DEVICES_MAX 1024u
 #define DEVICES_MAX     (PCI_DEVICES_MAX + 8u) /* the consoles always fit */
@@ -30,6 +31,9 @@ struct device {
         uint32_t header[16];
         uint16_t express[3];
     } reset;
+    struct {
+        uint32_t bars[DEVICE_BARS], payload_size;
+    } assigned;            /* by the firmware */
     uint32_t alias_bridge; /* the topmost conventional PCI bridge above it, which hides its requester id; 0: none */
     struct iommu_domain *domain; /* NULL: its DMA is not translated */
     struct dma_range *dma_ranges;
@@ -38,6 +42,9 @@ struct device {
 uint32_t device_count(void);
 struct device *device_get(uint32_t n);
 uint32_t device_config_read(const struct device *d, uint32_t offset, uint32_t width);
+/* E_ACCESS: the register belongs to the kernel. */
+err_t device_config_write(struct device *d, uint32_t offset, uint32_t width, uint32_t value);
+const void *device_smbios(uint64_t *bytes_out);
 void device_enable(struct device *d, bool on);
 /* Its registers answer from now on, but it cannot do DMA before device_enable(). */
 void device_decode_memory(struct device *d);
@@ -49,7 +56,7 @@ err_t device_dma_allow(struct device *d, uint64_t phys, uint64_t pages);
 /* True if an IOMMU confines every device. */
 bool device_dma_protected(void);
 /* A free interrupt line routed to vector n of the device; masked. E_FULL when none. */
-err_t device_irq_route(struct device *d, uint32_t n, uint32_t *line_out);
+err_t device_irq_route(struct device *d, uint32_t n, enum irq_kind kind, uint32_t *line_out);
 void irq_line_open(uint32_t line); /* it may interrupt: for the first time, or again after it was served */
 void irq_line_release(uint32_t line);
 uint32_t device_port_read(const struct device *d, uint32_t offset, uint32_t width);

@@ -92,7 +92,7 @@ struct watch {
     struct list notification_node;
     struct notification *notification;
     uint64_t bits;
-    uint64_t also; /* what else signals it, without ending it: abi/signal_watch.h */
+    uint64_t also; /* what else signals it, without ending it: abi/signal_watch.h. For power: the bits of a reboot */
 };
 err_t watch_add(struct list *subject_watches, struct notification *n, uint64_t bits);
 void watch_fire_all(struct list *subject_watches);

@@ -58,6 +58,7 @@ static void add_pci(uint32_t address, uint32_t alias_bridge)
     }
     struct device *d = add();
     pci_describe(address, d);
+    pci_remember(d);
     d->alias_bridge = alias_bridge;
 }
 

@@ -32,6 +32,8 @@ enum { PCI_CAP_POWER = 1, PCI_CAP_MSI = 5, PCI_CAP_EXPRESS = 0x10 };
 #define PCI_STATUS_INTERRUPT    0x08u
 #define PCI_STATUS_CAPABILITIES 0x10u
 #define MSI_ENABLE              1u
+#define MSI_64_BIT              0x80u
+#define MSI_MASKABLE            0x100u
 #define MSIX_ENABLE             0x8000u
 #define MSI_ADDRESS             0xfee00000u
 
@@ -51,5 +53,7 @@ void pci_scan(pci_found *found);
 /* Function-level reset, if it has one; and what makes it usable again. */
 void pci_reset_begin(struct device *d);
 void pci_reset_finish(struct device *d);
+/* Notes the settings of the firmware that device_config_write() restores. */
+void pci_remember(struct device *d);
 /* Fills in what a Device says about a function. */
 void pci_describe(uint32_t address, struct device *d);

@@ -14,8 +14,6 @@
 #define MSIX_FUNCTION_MASK 0x4000u
 #define MSIX_ENTRY_MASKED  1u
 #define MSI_VECTORS        0x70u
-#define MSI_64_BIT         0x80u
-#define MSI_MASKABLE       0x100u
 #define POLL_NS            1000000u
 #define UNCLAIMED_MAX      1000u
 
@@ -134,6 +132,7 @@ static void route_timer(struct line *l)
 static bool route_pin(struct line *l)
 {
     const struct device *d = l->device;
+    pci_change(d->pci_address, PCI_COMMAND, PCI_COMMAND_NO_INTX, true); /* a reset of the chip may have cleared it */
     bool maskable = pci_read(d->pci_address, PCI_COMMAND, 2) & PCI_COMMAND_NO_INTX;
     if (!maskable || unclaimed >= UNCLAIMED_MAX || !ioapic_carries_pci(d->legacy_line) ||
         !ioapic_route_isa(d->legacy_line, VECTOR_PCI_PINS, machine_cpus[0].apic_id, &l->level))
@@ -143,13 +142,15 @@ static bool route_pin(struct line *l)
     return true;
 }
 
-static void route_pci(struct line *l, uint32_t vector)
+static void route_pci(struct line *l, enum irq_kind kind, uint32_t vector)
 {
     uint32_t address = message_address(l->device, vector);
     device_decode_memory(l->device); /* the MSI-X table lies in a BAR */
-    if (address && l->device->msix_capability)
+    if (kind > IRQ_KIND_MSIX && l->device->msix_capability)
+        pci_change(l->device->pci_address, l->device->msix_capability + 2, MSIX_ENABLE, false);
+    if (address && l->device->msix_capability && kind <= IRQ_KIND_MSIX)
         route_msix(l, address, vector);
-    else if (address && l->device->msi_capability)
+    else if (address && l->device->msi_capability && kind <= IRQ_KIND_MSI)
         route_msi(l, address, vector);
     else if (!route_pin(l))
         route_timer(l);
@@ -163,11 +164,13 @@ static bool is_routed(const struct device *d, uint32_t n)
     return false;
 }
 
-err_t device_irq_route(struct device *d, uint32_t n, uint32_t *line_out)
+err_t device_irq_route(struct device *d, uint32_t n, enum irq_kind kind, uint32_t *line_out)
 {
     uint32_t line = 0;
-    if (n >= d->info.irqs)
+    if (n >= d->info.irqs || (n > 0 && kind > IRQ_KIND_MSIX))
         return E_RANGE;
+    if ((kind == IRQ_KIND_MSIX && !d->msix_capability) || (kind == IRQ_KIND_MSI && !d->msi_capability))
+        return E_NOT_SUPPORTED;
     if (is_routed(d, n))
         return E_BUSY;
     while (line < IRQ_LINES_MAX && lines[line].device)
@@ -177,7 +180,7 @@ err_t device_irq_route(struct device *d, uint32_t n, uint32_t *line_out)
     struct line *l = &lines[line];
     *l = (struct line){.device = d, .source = SOURCE_ISA, .n = n, .masked = true};
     if (d->info.kind == DEVICE_PCI)
-        route_pci(l, VECTOR_DEVICES + line);
+        route_pci(l, kind, VECTOR_DEVICES + line);
     else if (!d->legacy_line ||
              !ioapic_route_isa(d->legacy_line, VECTOR_DEVICES + line, machine_cpus[0].apic_id, &l->level))
         route_timer(l);
