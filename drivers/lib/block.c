@@ -6,13 +6,14 @@
 #include <idl/block.h>
 #include <os/syscall.h>
 
-enum { WAITING_PER_UNIT = 64, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TICK_MS = 5000 };
+enum { WAITING_PER_UNIT = 64, RANGES_MAX = 4 * BLOCK_HOT_PLUG_UNITS_MAX, TICK_MS = 5000 };
 
 /* The sectors that an endpoint may reach. Its badge is the index; range 0 is all of the first disk. */
 struct range {
     const struct block_hardware *unit;
     uint64_t first, sectors;
     bool is_open;
+    bool is_removed;           /* its disk */
     uint64_t written, flushed; /* its writes that have ended in the cache, and how many of them a flush has covered */
     bool owed_error;           /* another range's flush failed while this one had writes in the cache */
 };
@@ -27,6 +28,7 @@ struct block_request {
     const struct block_hardware *unit;
     struct range *range;
     uint64_t covers; /* of a flush: range->written when it began */
+    bool is_removed; /* its disk */
 };
 
 struct disk {
@@ -44,7 +46,7 @@ struct disk {
         uint32_t retries;
         struct block_request request;
     } slots[BLOCK_SLOTS_MAX];
-    struct block_request waiting[WAITING_PER_UNIT * BLOCK_UNITS_MAX]; /* the oldest first */
+    struct block_request waiting[WAITING_PER_UNIT * BLOCK_HOT_PLUG_UNITS_MAX]; /* the oldest first */
     uint32_t waiting_count;
 };
 
@@ -133,6 +135,8 @@ static err_t submit(uint32_t n)
 {
     const struct block_request *request = &disk.slots[n].request;
     const struct block_hardware *unit = request->unit;
+    if (request->is_removed)
+        return E_IO;
     return unit->submit(unit->context, n, request->kind, request->sector + request->done / BLOCK_SECTOR_BYTES,
                         disk.slots[n].buffer->bus, part_bytes(n));
 }
@@ -177,7 +181,7 @@ static bool may_start(const struct block_request *request)
 /* Each disk's requests begin in their order. */
 static void start_waiting(void)
 {
-    bool must_wait[BLOCK_UNITS_MAX] = {0};
+    bool must_wait[BLOCK_HOT_PLUG_UNITS_MAX] = {0};
     uint32_t kept = 0;
     for (uint32_t i = 0, n = 0; i < disk.waiting_count; i++) {
         const struct block_request *request = &disk.waiting[i];
@@ -210,7 +214,7 @@ static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_
         return E_INVALID;
     if (is_write(kind) && range->unit->read_only)
         return E_READ_ONLY;
-    if (disk.lost)
+    if (disk.lost || range->is_removed)
         return E_IO;
     if (disk.waiting_count >= WAITING_PER_UNIT * disk.unit_count)
         return E_FULL;
@@ -230,6 +234,8 @@ static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_
 static err_t handle_info(struct request *r, const struct block_info_in *in, struct block_info_out *out)
 {
     const struct range *range = range_of(r);
+    if (range->is_removed)
+        return E_IO;
     out->sectors = range->sectors;
     out->read_only = range->unit->read_only;
     out->identity = range->unit->identity;
@@ -239,7 +245,17 @@ static err_t handle_info(struct request *r, const struct block_info_in *in, stru
 
 static err_t check_unit(const struct request *r, uint32_t unit)
 {
-    return r->badge != 0 ? E_ACCESS : unit < disk.unit_count ? E_OK : E_NOT_FOUND;
+    if (r->badge != 0)
+        return E_ACCESS;
+    if (unit >= disk.unit_count)
+        return E_NOT_FOUND;
+    return disk.hardware[unit].is_absent ? E_NO_ENTRY : E_OK;
+}
+
+static err_t handle_recovery(struct request *r, const struct block_recovery_in *in, struct block_recovery_out *out)
+{
+    out->extra_ms = disk.hardware->recovery_ms;
+    return E_OK;
 }
 
 static err_t handle_describe(struct request *r, const struct block_describe_in *in, struct block_describe_out *out)
@@ -350,6 +366,8 @@ static err_t share_flush_error(const struct block_request *flush, err_t err)
 void block_done(uint32_t n, err_t err)
 {
     struct block_request *request = request_in_flight(n);
+    if (request->is_removed)
+        err = E_IO;
     if (err == E_OK && request->kind == BLOCK_READ)
         err = copy_part(n);
     request->range->written += err == E_OK && request->kind == BLOCK_WRITE;
@@ -405,6 +423,17 @@ void block_lost(void)
     start_waiting();
 }
 
+void block_units_changed(uint32_t count)
+{
+    disk.unit_count = count;
+    for (struct range *range = disk.ranges; range < disk.ranges + RANGES_MAX; range++)
+        range->is_removed |= range->is_open && range->unit->is_absent;
+    for (uint32_t n = 0; n < disk.slot_count; n++)
+        disk.slots[n].request.is_removed |= disk.slots[n].busy && disk.slots[n].request.unit->is_absent;
+    for (uint32_t i = 0; i < disk.waiting_count; i++)
+        disk.waiting[i].is_removed |= disk.waiting[i].unit->is_absent;
+}
+
 static void resume_paused(void)
 {
     for (uint32_t n = 0; n < disk.slot_count; n++) {
@@ -444,15 +473,16 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .commit = handle_commit,
                                                  .describe = handle_describe,
                                                  .open = handle_open,
-                                                 .transfer = handle_transfer};
+                                                 .transfer = handle_transfer,
+                                                 .recovery = handle_recovery};
     static const struct service service = BLOCK_SERVED_BY(&handlers);
-    if (count == 0)
+    if (count == 0 && !units->hot_plug)
         driver_unused(DRIVER_NO_DISK);
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;
     disk.slot_count = units->slots ? units->slots : BLOCK_SLOTS;
     disk.ranges[0] = (struct range){.unit = units, .sectors = units->sectors, .is_open = true};
-    const err_t err = block_buffers_make(driver, count, &disk.slot_count);
+    const err_t err = block_buffers_make(driver, count + units->hot_plug, &disk.slot_count);
     return err == E_OK ? driver_run(driver, &service, notified, range_closed, NULL) : err;
 }

@@ -127,12 +127,12 @@ err_t driver_bar_combining(struct driver *driver, uint32_t bar, struct os_memory
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    err_t err = os_memory_create(bytes, MEMORY_DMA, memory_out);
+    if (driver->allocate_dma)
+        return driver->allocate_dma(bytes, memory_out, bus_out);
+    err_t err = os_memory_create(bytes, MEMORY_DMA | (driver->dma_below_4g ? MEMORY_BELOW_4G : 0), memory_out);
     if (err != E_OK)
         return err;
     struct sys_result bus = os_control(driver->device, OP_DEVICE_DMA, memory_out->handle, 0, 0, 0);
-    if (bus.err == E_OK && driver->dma_below_4g && bus.value + bytes > 1ull << 32)
-        driver_unused("the device has 32-bit DMA addresses, and its buffers lie above 4 GiB");
     *bus_out = bus.value;
     return bus.err;
 }
@@ -169,6 +169,12 @@ static void loop_closed(struct server *server, uint64_t badge)
         loop->closed(loop->context, badge);
 }
 
+static void loop_after(struct server *server)
+{
+    const struct loop *loop = server->context;
+    loop->driver->before_wait();
+}
+
 err_t driver_run(struct driver *driver, const struct service *service, void (*notified)(void *context, uint64_t bits),
                  void (*closed)(void *context, uint64_t badge), void *context)
 {
@@ -179,6 +185,7 @@ err_t driver_run(struct driver *driver, const struct service *service, void (*no
                             .service_count = driver->second_service ? 2 : 1,
                             .notified = loop_notified,
                             .closed = loop_closed,
+                            .after = driver->before_wait ? loop_after : NULL,
                             .context = &loop};
     err_t err = os_server_bind(&server, driver->notification);
     if (err == E_OK)

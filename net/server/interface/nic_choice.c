@@ -22,6 +22,7 @@ struct nic {
 
 static struct nic in_use;
 static uint32_t nic_count;
+static uint64_t settled_ns;
 static uint64_t silent_until_ns[REMEMBERED]; /* by index; 0: it answered */
 
 /* First byte lowest; 0 if none is configured. The kernel has checked the syntax. */
@@ -36,7 +37,6 @@ static uint64_t preferred_mac(void)
 
 static bool is_starting(void)
 {
-    static uint64_t settled_ns;
     if (settled_ns == 0)
         settled_ns = os_deadline_ms(SETTLE_MS);
     return !in_use.rank && os_clock(CLOCK_ID_MONOTONIC_NS) < settled_ns;
@@ -47,12 +47,23 @@ static uint64_t deadline_for(bool was_silent)
     return os_deadline_ms(was_silent && !is_starting() ? MOMENT_MS : ANSWER_MS);
 }
 
+static bool waits_for_firmware(const char *driver)
+{
+    uint32_t left_ms;
+    return supervisor_patience(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, driver, &left_ms) == E_OK &&
+           left_ms > 0;
+}
+
 static err_t probe(struct nic *nic, uint64_t *silent_until)
 {
     handle_t driver;
     uint32_t up;
     const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
     err_t err = supervisor_find(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, nic->driver, &driver);
+    if (err != E_OK && waits_for_firmware(nic->driver)) {
+        settled_ns = os_deadline_ms(SETTLE_MS); /* its link comes later still */
+        return E_TIMED_OUT;
+    }
     if (err != E_OK)
         err = os_lookup(nic->driver, deadline_for(*silent_until != 0), &driver);
     if (err != E_OK) {

@@ -91,7 +91,7 @@ static uint32_t slot_of(enum block_kind kind, uint64_t sector)
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    static uint8_t memory[32u << 20];
+    static uint8_t memory[40u << 20];
     static uint64_t taken;
     CHECK(taken + bytes <= sizeof memory);
     *memory_out = (struct os_memory){.at = memory + taken, .bytes = bytes};
@@ -584,6 +584,42 @@ static void test_a_stalled_disk_does_not_hold_up_another(void)
     CHECK_EQUAL(answers[stalled], E_OK);
 }
 
+static void test_nothing_meant_for_a_removed_disk_reaches_its_replacement(void)
+{
+    static struct driver driver;
+    static struct block_hardware units[2];
+    static struct request r;
+    const struct block_open_in second = {.unit = 1, .sectors = 1000};
+    struct block_open_out opened;
+    hardware.commits = false;
+    units[0] = units[1] = hardware;
+    units[0].hot_plug = true;
+    last_reply = 0;
+    CHECK_EQUAL(block_run_units(&driver, units, 0), E_OK);
+    CHECK_EQUAL(handlers->open(&r, &second, &opened), E_NOT_FOUND);
+    block_units_changed(2);
+    CHECK_EQUAL(handlers->open(&r, &second, &opened), E_OK);
+    caller_badge = opened.range;
+    const handle_t commit = ask(BLOCK_OP_COMMIT, 5, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0);
+    const handle_t waiting = ask(BLOCK_OP_WRITE, 6, 512);
+    units[1].is_absent = true;
+    block_units_changed(2);
+    CHECK_EQUAL(handlers->open(&r, &second, &opened), E_NO_ENTRY);
+    units[1].is_absent = false;
+    block_units_changed(2);
+    started = 0;
+    end_slot(slot_of(BLOCK_WRITE, 5), E_OK);
+    CHECK(answers[commit] == E_IO && answers[flush] == E_IO && answers[waiting] == E_IO);
+    CHECK_EQUAL(answers[ask(BLOCK_OP_WRITE, 7, 512)], E_IO);
+    CHECK_EQUAL(started, 0);
+    CHECK_EQUAL(handlers->open(&r, &second, &opened), E_OK);
+    caller_badge = opened.range;
+    const handle_t write = ask(BLOCK_OP_WRITE, 8, 512);
+    end_slot(slot_of(BLOCK_WRITE, 8), E_OK);
+    CHECK_EQUAL(answers[write], E_OK);
+    caller_badge = 0;
+}
+
 /* The last test: nothing comes after that. */
 static void test_a_lost_device_fails_everything(void)
 {
@@ -615,6 +651,7 @@ int main(void)
     RUN(test_a_transfer_does_not_wait_for_a_large_buffer);
     RUN(test_the_queue_grows_with_memory);
     RUN(test_a_stalled_disk_does_not_hold_up_another);
+    RUN(test_nothing_meant_for_a_removed_disk_reaches_its_replacement);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }

@@ -6,7 +6,7 @@
 #include <os/syscall.h>
 #include <test/check.h>
 
-enum { PART = 65536, DISK = 8 * PART };
+enum { PART = 65536, DISK = 8 * PART, RECOVERY_MS = 360000 };
 
 static uint8_t cache[DISK], durable[DISK], memory[PART];
 static uint32_t calls;
@@ -28,6 +28,7 @@ err_t block_write(handle_t service, uint64_t deadline, uint64_t sector, handle_t
 err_t block_commit(handle_t service, uint64_t deadline, uint64_t sector, handle_t data_memory, uint64_t data_offset,
                    uint64_t data_length)
 {
+    CHECK(deadline > 60000 + RECOVERY_MS);
     memcpy(durable + sector * SECTOR_BYTES, memory, data_length);
     return into_cache(sector, data_length);
 }
@@ -51,6 +52,12 @@ err_t block_info(handle_t service, uint64_t deadline, uint64_t *sectors_out, uin
 {
     *sectors_out = DISK / SECTOR_BYTES;
     *read_only_out = 0;
+    return E_OK;
+}
+
+err_t block_recovery(handle_t service, uint64_t deadline, uint32_t *extra_ms_out)
+{
+    *extra_ms_out = RECOVERY_MS;
     return E_OK;
 }
 

@@ -64,7 +64,9 @@ extern struct nic {
     bool has_ended;        /* the driver, until the server attaches to its successor */
     bool has_failing_twin; /* a second driver, which never starts */
     uint64_t waited_ns;    /* for that one */
-    uint32_t datagrams;    /* UDP datagrams sent, of which `last` is the latest */
+    uint32_t twin_patience_ms;
+    uint32_t attachments;
+    uint32_t datagrams; /* UDP datagrams sent, of which `last` is the latest */
     struct datagram last;
     uint32_t arp_target; /* of the latest request for another host */
 } nic;

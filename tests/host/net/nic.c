@@ -38,6 +38,12 @@ err_t supervisor_find(handle_t service, uint64_t deadline, const char *name, han
     return strcmp(name, "nic1") == 0 ? E_NOT_FOUND : os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
 }
 
+err_t supervisor_patience(handle_t service, uint64_t deadline, const char *name, uint32_t *left_ms_out)
+{
+    *left_ms_out = nic.twin_patience_ms;
+    return E_OK;
+}
+
 err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out)
 {
     if (supervisor_find(HANDLE_NONE, deadline, name, endpoint_out) == E_OK)
@@ -73,6 +79,7 @@ err_t netdev_attach(handle_t service, uint64_t deadline, handle_t rings, handle_
     ring_attach(&rx, &shared->rx, bytes, shared->rx.capacity, false);
     ring_attach(&tx, &shared->tx, bytes + shared->rx.capacity, shared->tx.capacity, true);
     nic.has_ended = false;
+    nic.attachments++;
     *mtu_out = NETDEV_MTU_DEFAULT;
     os_create(HANDLE_NONE, OBJECT_NOTIFICATION, 0, 0, 0, to_driver_out);
     return netdev_probe(service, deadline, mac_out, &shared->link_up);

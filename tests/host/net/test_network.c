@@ -309,6 +309,18 @@ static void test_a_failing_driver_does_not_stall_each_survey(void)
     CHECK(nic.waited_ns > 0 && nic.waited_ns < 50000000);
 }
 
+static void test_the_first_choice_waits_for_slow_firmware(void)
+{
+    nic.has_failing_twin = true;
+    nic.twin_patience_ms = 1000;
+    START(FIXED_ADDRESS, "nic=02:00:00:00:00:09");
+    machine_run(60000);
+    CHECK(nic.attachments == 0 && nic.waited_ns == 0);
+    nic.twin_patience_ms = 0;
+    machine_run(10000);
+    CHECK_EQUAL(nic.attachments, 1);
+}
+
 static void test_an_icmp_error_quotes_its_datagram(void)
 {
     enum { UNREACHABLE = 3, PORT = 3 };
@@ -348,6 +360,7 @@ int main(void)
     RUN_APART(test_ntp_believes_only_a_synchronized_server);
     RUN_APART(test_ntp_backs_off_and_obeys_refusals);
     RUN_APART(test_a_failing_driver_does_not_stall_each_survey);
+    RUN_APART(test_the_first_choice_waits_for_slow_firmware);
     RUN_APART(test_an_icmp_error_quotes_its_datagram);
     RUN_APART(test_a_ping_needs_a_carrier_and_an_answer);
     return 0;

@@ -70,14 +70,15 @@ static void print_content(const struct disk_row *row)
 
 static int print_table(const struct disk_row *first, uint32_t count)
 {
-    int serial = sizeof "SERIAL", model = sizeof "MODEL";
+    int driver = 12, serial = sizeof "SERIAL", model = sizeof "MODEL";
     for (const struct disk_row *row = first; row < first + count; row++) {
+        driver = (int)strlen(row->driver) > driver ? (int)strlen(row->driver) : driver;
         serial = (int)strlen(row->serial) > serial ? (int)strlen(row->serial) : serial;
         model = (int)strlen(row->model) > model ? (int)strlen(row->model) : model;
     }
-    printf("DISK   DRIVER         SIZE SECTOR  %-*s  %-*s  CONTENT\n", serial, "SERIAL", model, "MODEL");
+    printf("DISK   %-*s   SIZE SECTOR  %-*s  %-*s  CONTENT\n", driver, "DRIVER", serial, "SERIAL", model, "MODEL");
     for (const struct disk_row *row = first; row < first + count; row++) {
-        printf("%-6s %-12s %6s %6u  %-*s  %-*s  ", name_of(row).bytes, row->driver, size_text(row->bytes).bytes,
+        printf("%-6s %-*s %6s %6u  %-*s  %-*s  ", name_of(row).bytes, driver, row->driver, size_text(row->bytes).bytes,
                (unsigned)row->sector_bytes, serial, row->serial[0] ? row->serial : "-", model, row->model);
         print_content(row);
     }

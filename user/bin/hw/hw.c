@@ -13,7 +13,7 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#define ROW_FORMAT "%-12s  %-9s  %-10s  %-12s  %s%s%s\n"
+#define ROW_FORMAT "%-12s  %-9s  %-10s  %-*s  %s%s%s\n"
 
 enum { CLASS_STORAGE = 1, CLASS_NETWORK = 2, ANY_SUBCLASS = -1, ANSWER_MS = 2000 };
 
@@ -115,20 +115,34 @@ static void write_json(struct json *j, const struct row *row)
     json_end(j);
 }
 
+static int driver_column_width(void)
+{
+    size_t width = 12;
+    struct row row;
+    for (uint32_t index = 0, bytes;
+         supervisor_device(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, index, &row.state, &row.info,
+                           sizeof row.info, &bytes, row.driver, row.detail) == E_OK;
+         index++)
+        if (strlen(row.driver) > width)
+            width = strlen(row.driver);
+    return (int)width;
+}
+
 int hw_list(struct json *j, const char *key, bool with_addresses)
 {
+    const int width = driver_column_width();
     err_t err = E_OK;
     if (j)
         json_array(j, key);
     else
-        printf(ROW_FORMAT, "ADDRESS", "PCI ID", "TYPE", "DRIVER", "STATE", "", "");
+        printf(ROW_FORMAT, "ADDRESS", "PCI ID", "TYPE", width, "DRIVER", "STATE", "", "");
     for (uint32_t index = 0; err == E_OK; index++) {
         struct row row = {0};
         err = read_row(index, &row, with_addresses);
         if (err == E_OK && j)
             write_json(j, &row);
         else if (err == E_OK)
-            printf(ROW_FORMAT, or_else(row.address, "-"), or_else(row.id, "-"), type_of(&row.info),
+            printf(ROW_FORMAT, or_else(row.address, "-"), or_else(row.id, "-"), type_of(&row.info), width,
                    or_else(row.driver, "-"), state_of(&row), row.detail[0] ? ": " : "", row.detail);
     }
     if (j)

@@ -9,18 +9,30 @@
 #include <os/syscall.h>
 #include <string.h>
 
-enum { BLOCK_SECTOR = 512, UNITS_MAX = 32, DRIVER_WAIT_MS = 60000 /* disks may have to spin up */ };
+enum { BLOCK_SECTOR = 512, UNITS_MAX = DISKS_MAX, DRIVER_WAIT_MS = 60000 /* disks may have to spin up */ };
 enum { PROBE_MS = 10000, DOUBLINGS_MAX = 6 };
 
 struct inventory inventory;
 
+/* The firmware of a RAID controller may take minutes to start. */
+static err_t await_driver(const char *name, handle_t *driver_out)
+{
+    for (uint32_t left_ms;;) {
+        const err_t err = os_lookup(name, os_deadline_ms(DRIVER_WAIT_MS), driver_out);
+        if (err == E_OK || err == E_FULL ||
+            supervisor_patience(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, name, &left_ms) || !left_ms)
+            return err;
+        os_log("disks: still waiting for %s", name);
+    }
+}
+
 static err_t open_range(const struct disk *disk, struct extent extent, handle_t *block_out)
 {
     handle_t driver;
-    uint64_t deadline = os_deadline_ms(DRIVER_WAIT_MS);
-    err_t err = os_lookup(disk->driver, deadline, &driver);
+    err_t err = await_driver(disk->driver, &driver);
     if (err != E_OK)
         return err;
+    const uint64_t deadline = os_deadline_ms(DRIVER_WAIT_MS);
     err =
         block_open(driver, deadline, disk->unit, extent.offset / BLOCK_SECTOR, extent.bytes / BLOCK_SECTOR, block_out);
     os_handle_close(driver);
@@ -109,7 +121,9 @@ static err_t read_unit(handle_t driver, struct disk *found)
     err_t err = block_describe(driver, os_deadline_ms(DRIVER_WAIT_MS), found->unit, &sectors, &m->sector_bytes,
                                &found->read_only, found->serial, found->model);
     if (err != E_OK)
-        return err;
+        return err == E_NO_ENTRY ? E_OK : err;
+    m->recovery_ms = 0;
+    (void)block_recovery(driver, os_deadline_ms(DRIVER_WAIT_MS), &m->recovery_ms);
     m->bytes = sectors * BLOCK_SECTOR;
     return m->sector_bytes >= BLOCK_SECTOR && SECTOR_MAX % m->sector_bytes == 0 ? record(found) : E_BAD_MESSAGE;
 }
@@ -117,7 +131,7 @@ static err_t read_unit(handle_t driver, struct disk *found)
 static err_t read_driver(struct disk *found)
 {
     handle_t driver = HANDLE_NONE;
-    err_t err = os_lookup(found->driver, os_deadline_ms(DRIVER_WAIT_MS), &driver);
+    err_t err = await_driver(found->driver, &driver);
     for (found->unit = 0; err == E_OK && found->unit < UNITS_MAX; found->unit++)
         err = read_unit(driver, found);
     if (driver)

@@ -21,7 +21,7 @@ static const struct os_memory *buffer(void)
 
 err_t medium_read(const struct medium *m, uint64_t offset, void *to, uint32_t bytes)
 {
-    const uint64_t deadline = m->read_deadline ? m->read_deadline : os_deadline_ms(TIMEOUT_MS);
+    const uint64_t deadline = m->read_deadline ? m->read_deadline : os_deadline_ms(TIMEOUT_MS + m->recovery_ms);
     if (os_clock(CLOCK_ID_MONOTONIC_NS) >= deadline)
         return E_TIMED_OUT;
     err_t err = block_read(m->block, deadline, offset / BLOCK_SECTOR, buffer()->handle, 0, bytes);
@@ -34,12 +34,13 @@ err_t medium_write(const struct medium *m, uint64_t offset, const void *from, ui
 {
     OS_ASSERT(bytes <= MEDIUM_IO_MAX);
     memcpy(buffer()->at, from, bytes);
-    return block_write(m->block, os_deadline_ms(TIMEOUT_MS), offset / BLOCK_SECTOR, buffer()->handle, 0, bytes);
+    return block_write(m->block, os_deadline_ms(TIMEOUT_MS + m->recovery_ms), offset / BLOCK_SECTOR, buffer()->handle,
+                       0, bytes);
 }
 
 err_t medium_flush(const struct medium *m)
 {
-    return block_flush(m->block, os_deadline_ms(TIMEOUT_MS));
+    return block_flush(m->block, os_deadline_ms(TIMEOUT_MS + m->recovery_ms));
 }
 
 void medium_random(void *to, uint32_t bytes)

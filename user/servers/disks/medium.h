@@ -11,6 +11,7 @@ struct medium {
     handle_t block;
     uint64_t bytes;
     uint32_t sector_bytes;  /* a power of two from 512 to SECTOR_MAX */
+    uint32_t recovery_ms;   /* see block.recovery */
     uint64_t read_deadline; /* for all reads together; 0: each has its own */
 };
 

@@ -11,6 +11,7 @@ enum { PART_BYTES = 65536, PATIENCE_MS = 90000 /* longer than the drivers' time-
 
 static handle_t driver;
 static struct os_memory part;
+static uint32_t recovery_ms;
 static bool driver_ended;
 static uint32_t sector_bytes = SECTOR_BYTES;
 
@@ -35,7 +36,8 @@ static err_t block_read_part(void *context, uint64_t offset, void *to, uint32_t 
     uint8_t *out = to;
     while (bytes > 0) {
         uint32_t now = bytes < PART_BYTES ? bytes : PART_BYTES;
-        err_t err = noted(block_read(driver, os_deadline_ms(PATIENCE_MS), offset / SECTOR_BYTES, part.handle, 0, now));
+        err_t err = noted(
+            block_read(driver, os_deadline_ms(PATIENCE_MS + recovery_ms), offset / SECTOR_BYTES, part.handle, 0, now));
         if (err != E_OK)
             return err;
         memcpy(out, part.at, now);
@@ -52,7 +54,8 @@ static err_t block_write_all(void *context, uint64_t offset, const void *from, u
     while (bytes > 0) {
         uint32_t now = bytes < PART_BYTES ? bytes : PART_BYTES;
         memcpy(part.at, in, now);
-        err_t err = block_write(driver, os_deadline_ms(PATIENCE_MS), offset / SECTOR_BYTES, part.handle, 0, now);
+        err_t err =
+            block_write(driver, os_deadline_ms(PATIENCE_MS + recovery_ms), offset / SECTOR_BYTES, part.handle, 0, now);
         if (err != E_OK)
             return err;
         in += now;
@@ -64,7 +67,7 @@ static err_t block_write_all(void *context, uint64_t offset, const void *from, u
 
 static err_t block_flush_all(void *context)
 {
-    return noted(block_flush(driver, os_deadline_ms(PATIENCE_MS)));
+    return noted(block_flush(driver, os_deadline_ms(PATIENCE_MS + recovery_ms)));
 }
 
 /* A commit makes its own sectors durable and no others, so what needs several parts ends with a flush. */
@@ -76,7 +79,7 @@ static err_t block_commit_all(void *context, uint64_t offset, const void *from, 
     }
     /* Only the mark that begins a format is shorter than a 4K sector. The rest of that sector is kept. */
     uint32_t whole = bytes < sector_bytes ? sector_bytes : bytes;
-    uint64_t deadline = os_deadline_ms(PATIENCE_MS);
+    uint64_t deadline = os_deadline_ms(PATIENCE_MS + recovery_ms);
     err_t err =
         whole > bytes ? noted(block_read(driver, deadline, offset / SECTOR_BYTES, part.handle, 0, whole)) : E_OK;
     memcpy(part.at, from, bytes);
@@ -94,6 +97,8 @@ err_t block_disk_use(handle_t endpoint, struct block_disk *about_out, struct dis
     if (driver)
         os_handle_close(driver);
     driver = endpoint;
+    if (block_recovery(driver, os_deadline_ms(PATIENCE_MS), &recovery_ms) != E_OK)
+        recovery_ms = 0;
     about_out->read_only = read_only != 0;
     *disk_out = (struct disk){.bytes = about_out->sectors * SECTOR_BYTES,
                               .read = block_read_part,

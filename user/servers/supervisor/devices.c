@@ -42,6 +42,22 @@ const struct instance *driver_of_class(const char *device_class, uint32_t index)
     return NULL;
 }
 
+/* A driver that keeps failing gets none, or its clients would hardly ever serve their other devices. */
+uint32_t driver_patience_ms(const char *name)
+{
+    for (const struct instance *d = supervisor.instances; d < supervisor.instances + supervisor.instance_count; d++) {
+        if (strcmp(d->name, name) != 0)
+            continue;
+        const uint64_t limit_ms = d->manifest->patience_s * 1000ull;
+        const uint64_t used_ms = (os_clock(CLOCK_ID_MONOTONIC_NS) - d->started_ns) / 1000000;
+        if (d->state == INSTANCE_BACKING_OFF && d->silent_starts == 0)
+            return (uint32_t)limit_ms;
+        if (d->state == INSTANCE_RUNNING && d->silent_starts == 1 && used_ms < limit_ms)
+            return (uint32_t)(limit_ms - used_ms);
+    }
+    return 0;
+}
+
 bool driver_is_peer(const struct manifest *m, const char *name)
 {
     for (uint32_t i = 0; i < supervisor.instance_count; i++)

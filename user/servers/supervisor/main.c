@@ -44,6 +44,7 @@ static err_t handle_publish(struct request *r, const struct supervisor_publish_i
     if (err)
         return err;
     request_take(r, in->endpoint);
+    caller->silent_starts = 0;
     instances_try_start();
     return E_OK;
 }
@@ -162,6 +163,13 @@ static err_t handle_driver(struct request *r, const struct supervisor_driver_in 
     return E_OK;
 }
 
+static err_t handle_patience(struct request *r, const struct supervisor_patience_in *in,
+                             struct supervisor_patience_out *out)
+{
+    out->left_ms = driver_patience_ms(in->name);
+    return may_lookup(caller_of(r), in->name) ? E_OK : E_ACCESS;
+}
+
 static err_t handle_device(struct request *r, const struct supervisor_device_in *in, struct supervisor_device_out *out)
 {
     out->info = device_at(in->index);
@@ -186,6 +194,7 @@ const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .find_for = handle_find_for,
                                                       .driver = handle_driver,
                                                       .device = handle_device,
+                                                      .patience = handle_patience,
                                                       .lasting_budget = lasting_budget,
                                                       .keep = lasting_keep,
                                                       .kept = lasting_kept,

@@ -358,6 +358,8 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
         return take_memory(line, m) ? NULL : "memory NUMBER with K, M or %";
     if (word_is(key, "priority"))
         return take_number(line, 0, PRIORITY_MAX, &m->priority) ? NULL : "priority 0..31";
+    if (word_is(key, "patience"))
+        return take_number(line, 1, 3600, &m->patience_s) ? NULL : "patience 1..3600";
     if (word_is(key, "restart"))
         return take_restart(line, m) ? NULL : "restart always | on-failure | never";
     if (word_is(key, "handle")) {

@@ -8,7 +8,7 @@
 #define MANIFEST_NAME_MAX    32u /* with the ending 0 */
 #define MANIFEST_WORDS_MAX   12u
 #define MANIFEST_NAMES_MAX   24u
-#define MANIFEST_DEVICES_MAX 96u
+#define MANIFEST_DEVICES_MAX 160u
 #define MANIFEST_ARGS_BYTES  384u
 
 enum manifest_restart { RESTART_ALWAYS = 1, RESTART_ON_FAILURE = 2, RESTART_NEVER = 3 };
@@ -33,6 +33,7 @@ struct manifest {
     char needs[MANIFEST_NAME_MAX]; /* a service earlier in the list, without which this one is left out */
     uint32_t arg_count, args_bytes;
     uint32_t level, priority;
+    uint32_t patience_s;                  /* that its clients allow for its start */
     uint32_t device_kind;                 /* 0: no `device` line */
     char device_class[MANIFEST_NAME_MAX]; /* `class`; empty: none */
     uint32_t pci_class;                   /* class, subclass and interface; 0: match by id only */

@@ -107,7 +107,9 @@ static bool list_plan(const char *path)
 void plan_make(void)
 {
     devices_read();
+    list_plan("/etc/drivers-first.conf");
     list_plan("/etc/drivers.conf"); /* only some images have these drivers; they get the first choice of devices */
     if (!list_plan("/etc/supervisor.conf"))
         os_panic("supervisor: the bundle has no etc/supervisor.conf");
+    list_plan("/etc/drivers-last.conf"); /* so that they do not renumber the disks and NICs of the other drivers */
 }

@@ -222,6 +222,7 @@ void instance_try_start(uint32_t index)
     if (err)
         return instance_fail(instance, err, why);
     instance->state = INSTANCE_RUNNING;
+    instance->silent_starts++;
     instance->started_ns = now_ns();
 }
 

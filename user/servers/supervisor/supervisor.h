@@ -9,7 +9,7 @@
 #include <idl/supervisor.h>
 #include <os/serve.h>
 
-#define SERVICES_MAX  48u
+#define SERVICES_MAX  64u
 #define INSTANCES_MAX 96u
 #define PUBLISHED_MAX 160u
 #define LOOKUPS_MAX   128u
@@ -41,6 +41,7 @@ struct instance {
     handle_t lasting_budget; /* HANDLE_NONE until it asks */
     uint64_t started_ns, restart_ns, backoff_ms;
     uint32_t restarts;
+    uint32_t silent_starts; /* since it last published */
     char last_end[80];
     char progress[SUPERVISOR_STATE_TEXT_MAX + 1];
 };
@@ -94,6 +95,7 @@ void devices_read(void);
 const struct device_info *device_at(uint32_t index); /* NULL past the last */
 const struct instance *driver_of_device(uint32_t index);
 const struct instance *driver_of_class(const char *device_class, uint32_t index);
+uint32_t driver_patience_ms(const char *name);
 /* True if `name` is a driver whose class the manifest names as a peer. */
 bool driver_is_peer(const struct manifest *m, const char *name);
 

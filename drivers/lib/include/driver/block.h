@@ -16,6 +16,8 @@
 #define BLOCK_PAUSE_MS       100u /* before a request is submitted again */
 #define BLOCK_TEXT_BYTES     41u
 
+#define BLOCK_HOT_PLUG_UNITS_MAX 128u
+
 enum block_kind {
     BLOCK_READ = 1,
     BLOCK_WRITE = 2,
@@ -30,6 +32,9 @@ struct block_hardware {
     uint32_t slots;          /* requests that the controller takes at once; 0 means BLOCK_SLOTS */
     uint64_t transfer_bytes; /* that the disk takes at once; 0 means BLOCK_SLOT_BYTES */
     bool times_out;          /* a request that takes BLOCK_TIMEOUT_MS restarts the driver */
+    uint32_t recovery_ms;    /* by which the driver's own time-out exceeds that */
+    bool hot_plug;           /* disks come and go; see block_units_changed */
+    bool is_absent;
     bool read_only;
     bool commits; /* BLOCK_COMMIT may be submitted; otherwise a write and a flush are */
     char identity[BLOCK_TEXT_BYTES], serial[BLOCK_TEXT_BYTES]; /* identity: the model */
@@ -66,6 +71,10 @@ err_t block_run(struct driver *driver, const struct block_hardware *hardware);
 
 /* The same for a controller with several disks. They share the slots and the first one's `interrupt`. */
 err_t block_run_units(struct driver *driver, const struct block_hardware *units, uint32_t count);
+
+/* With `hot_plug`, the driver calls this after it has added a unit or marked one as absent, and before it reuses that
+ * one. Requests of an absent disk fail, and its endpoints never reach the disk that replaces it. */
+void block_units_changed(uint32_t count);
 
 /* Sets the size from the disk's own numbers. False, with a log line, for an unsupported sector size. */
 bool block_set_size(struct block_hardware *unit, uint64_t blocks, uint64_t block_bytes);

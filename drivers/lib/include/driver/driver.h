@@ -30,6 +30,10 @@ struct driver {
     /* Optional. Called first on an interrupt, so that a level-triggered pin is low before it is unmasked. Returns
      * further bits for the driver's callback. */
     uint64_t (*acknowledge)(void);
+    /* Optional. Called after each message or notification. It must make no call, since an answer may be pending. */
+    void (*before_wait)(void);
+    /* Optional. Serves driver_dma from memory that the driver manages. */
+    err_t (*allocate_dma)(uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out);
 };
 
 /* Written by the driver: its name, and how it starts its device and serves it. The library calls it once it has the

@@ -9,7 +9,7 @@
 #include <os/memory.h>
 
 /* A driver gives up on a request after about 90 s, and this one may first wait for another. */
-#define DISK_DEADLINE os_deadline_ms(200000)
+#define DISK_DEADLINE os_deadline_ms(200000 + 2ull * __atomic_load_n(&recovery_ms, __ATOMIC_RELAXED))
 #define SECTOR        512u
 #define BUDGET_SHARE  3u /* a store in memory may fill this fraction of the server's Budget */
 
@@ -22,7 +22,8 @@ struct disk {
 
 static struct disk disks[BAYS_MAX];
 static uint32_t disk_count;
-static bool is_checking; /* a disk may show a data partition later */
+static uint32_t recovery_ms; /* the longest of all drivers; see block.recovery */
+static bool is_checking;     /* a disk may show a data partition later */
 static uint8_t *memory;
 static uint64_t memory_bytes;
 
@@ -95,6 +96,9 @@ static err_t open_partition(handle_t server, uint32_t bay, uint64_t *bytes)
     TRY(is_seen[bay] ? UNLOCKED(disks_open_data(server, DISK_DEADLINE, index, &d->partition)) : E_IO);
     TRY(UNLOCKED(block_info(d->partition, DISK_DEADLINE, bytes, NULL, NULL)));
     *bytes *= SECTOR;
+    uint32_t extra_ms;
+    if (UNLOCKED(block_recovery(d->partition, DISK_DEADLINE, &extra_ms)) == E_OK && extra_ms > recovery_ms)
+        __atomic_store_n(&recovery_ms, extra_ms, __ATOMIC_RELAXED);
     return E_OK;
 }
 
