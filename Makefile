@@ -3,7 +3,7 @@
 include $(addprefix tools/mk/,config.mk compile.mk third_party.mk archive.mk program.mk bearssl.mk)
 
 # A component may use the variables of those before it.
-COMPONENTS := abi lib/* boot kernel user/libos user/libc user/lib/* drivers drivers/dpdk net user/servers/* user/ports/* user/* tests/* tools/*
+COMPONENTS := abi lib/* boot kernel user/libos user/libc user/lib/* drivers net user/servers/* user/ports/* user/* tests/* tools/*
 first_of_each = $(if $(1),$(firstword $(1)) $(call first_of_each,$(filter-out $(firstword $(1)),$(1))))
 include $(call first_of_each,$(foreach folder,$(COMPONENTS),$(sort $(wildcard $(folder)/rules.mk))))
 

@@ -1,4 +1,4 @@
-# Each folder here but lib and dpdk is one driver: a process on the driver library, with its manifests beside it.
+# Each folder here but lib, dpdk and linux is one driver: a process on the driver library, with its manifests beside it.
 DRIVERS := $(filter-out lib dpdk,$(call folders_with_c,drivers))
 DRIVER_FLAGS := $(WHOLE) -Iuser/lib/plain/include -Idrivers/lib/include
 
@@ -6,3 +6,5 @@ $(eval $(call USER_ARCHIVE,libdriver.a,$(wildcard drivers/lib/*.c drivers/lib/*/
 $(foreach driver,$(DRIVERS),\
   $(eval $(call PROGRAM,bin/$(driver),$(wildcard drivers/$(driver)/*.c),$(DRIVER_FLAGS),$(USER)/libdriver.a $(USER)/libplain.a))\
   $(call manifests,drivers/$(driver)))
+
+include drivers/third_party.mk

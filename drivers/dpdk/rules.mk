@@ -1,15 +1,4 @@
 # DPDK's NIC drivers. With DPDK=1 each becomes the program bin/dpdk_NAME: its unmodified files, and the adapter in this folder.
-release-files pxe-serve: export DPDK ?= 1
-
-# The PXE server serves each new image at once, so later builds must not drop the drivers or firmware that machines boot with.
-DPDK_SERVED := $(BUILD)/served.mk
-$(eval $(file <$(DPDK_SERVED)))
-.PHONY: remember-drivers
-pxe-serve: remember-drivers
-remember-drivers:
-	@mkdir -p $(BUILD)
-	@printf '%s\n' $(if $(filter 1,$(DPDK)),'DPDK ?= 1' 'FIRMWARE ?= $(abspath $(FIRMWARE))') >$(DPDK_SERVED)
-
 ifneq ($(filter 1 lint-needs lint-commands,$(DPDK) $(MAKECMDGOALS)),)
 DPDK_SRC := $(THIRD)/dpdk/src
 DPDK_OUT := $(BUILD)/dpdk
@@ -61,8 +50,8 @@ DPDK_COMMON := $(DPDK_ADAPTER) $(DPDK_OUT)/driver.o $(call dpdk_objs,$(DPDK_LIBR
 define DPDK_DRIVER
 $(call dpdk_objs,$(DPDK_FILES_$(1))): DPDK_OWN := $(DPDK_FLAGS_$(1)) $(addprefix -I,$(sort $(dir $(DPDK_FILES_$(1):%=$(DPDK_SRC)/%))))
 $(call C_PROGRAM,bin/dpdk_$(1),$(BUNDLE_TREE),$(BUNDLE_INCLUDE),$(call dpdk_driver_objs,$(1)) $(DPDK_COMMON) $(USER)/libdriver.a)
-$(DPDK_OUT)/$(1).svc: $(USER)/programs/bin/dpdk_$(1) $(addprefix drivers/dpdk/,manifest.py common.svc.in sources.mk)
-	@$(PYTHON) drivers/dpdk/manifest.py $$< $(DPDK_IDS_$(1)) $(if $(filter $(1),$(DPDK_WITH_FIRMWARE)),--line bundle) \
+$(DPDK_OUT)/$(1).svc: $(USER)/programs/bin/dpdk_$(1) $(addprefix drivers/dpdk/,manifest.py common.svc.in sources.mk) tools/build/pci_tables.py
+	@PYTHONPATH=tools/build $(PYTHON) drivers/dpdk/manifest.py $$< $(DPDK_IDS_$(1)) $(if $(filter $(1),$(DPDK_WITH_FIRMWARE)),--line bundle) \
 	  $(if $(filter $(1),$(DPDK_ALTERNATIVES)),--line 'if nic_driver dpdk') >$$@
 $(call BUNDLE_FILE,svc/dpdk_$(1),$(DPDK_OUT)/$(1).svc)
 endef
@@ -72,12 +61,4 @@ $(DPDK_OUT)/drivers.conf: drivers/dpdk/sources.mk
 	@mkdir -p $(@D)
 	@printf 'start dpdk_%s\n' $(DPDK_DRIVERS) >$@
 $(eval $(call BUNDLE_FILE,etc/drivers.conf,$(DPDK_OUT)/drivers.conf))
-
-# FIRMWARE=FOLDER: a folder that is laid out like /lib/firmware.
-ifneq ($(FIRMWARE),)
-DPDK_FIRMWARE_FOUND := $(wildcard $(DPDK_FIRMWARE:%=$(FIRMWARE)/%))
-$(if $(DPDK_FIRMWARE_FOUND),,$(error FIRMWARE=$(FIRMWARE) has none of these files: $(DPDK_FIRMWARE)))
-$(foreach file,$(DPDK_FIRMWARE_FOUND),$(eval $(call BUNDLE_FILE,lib/firmware/$(file:$(FIRMWARE)/%=%),$(file) $(DPDK_OUT)/always)))
-.PHONY: $(DPDK_OUT)/always # a packaged file can be older than the copy that it replaces
-endif
 endif

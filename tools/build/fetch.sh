@@ -33,6 +33,7 @@ least_version() {
     mbedtls) echo 3.6 ;;
     libssh) echo 0.11 ;;
     lwip) echo 2.2 ;;
+    c-ares) echo 1.34 ;;
     linux) echo 6.12 ;;
     *) echo 0 ;;
     esac
@@ -140,7 +141,7 @@ download() {
 # Removes the large parts of Linux that no disk or NIC driver needs. Its build system reads their Kconfig files and Makefiles.
 prune_linux() (
     cd "$1" && rm -rf .pc &&
-        find arch/!(x86) Documentation sound tools/!(include) fs/!(ramfs|kernfs|sysfs|proc|iomap|notify)/ drivers/net/wireless \
+        find arch/!(x86) Documentation sound tools/!(include) fs/!(ramfs|kernfs|sysfs|proc|iomap|nls|notify)/ drivers/net/wireless \
             drivers/{accel,clk,crypto,gpu,hwmon,iio,infiniband,input,media,pinctrl,staging,usb,video} \
             ! -type d ! -name 'Kconfig*' ! -name 'Makefile*' ! -name Kbuild -delete
 )

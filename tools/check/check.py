@@ -44,7 +44,8 @@ CPPCHECK_IGNORED_13 = ("normalCheckLevelMaxBranches", "internalAstError", "legac
 # address, and a designator taken for an assignment.
 CPPCHECK_FALSE = ("identicalInnerCondition:lib/sched/plan/owners.c", "nullPointer:user/bin/mover/data/restore_files.c",
                   "nullPointerArithmetic:user/bin/mover/mover.h", "ctuArrayIndex:user/libc/net/inet.c",
-                  "unknownEvaluationOrder:user/lib/vfs/owners.c")
+                  "unknownEvaluationOrder:user/lib/vfs/owners.c",
+                  "arithOperationsOnVoidPointer:drivers/linux/arch/*")  # Linux's dialect of C defines them
 CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1",
             "--template={file}:{line}: {message} [{id}]",
             *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13 + CPPCHECK_FALSE]]
@@ -66,7 +67,7 @@ def sources(top, *endings):
 
 def include_flags(top):
     folders = sorted({os.path.dirname(os.path.dirname(name)) for name in sources(top, ".h") if "/include/" in name})
-    return [f"-I{folder}" for folder in folders if folder.endswith("/include")] + ["-Ibuild/gen"]
+    return [f"-I{folder}" for folder in folders if folder.endswith("/include") and "/linux/arch/" not in folder] + ["-Ibuild/gen"]
 
 
 def formatter() -> list[str]:

@@ -40,6 +40,7 @@ ROWS = [
     ("kernel/cluster/", PURE | {"kernel", "wire", "raft", "tables", "seal", "link", "node", "remote", "sched"}),
     ("kernel/", PURE | {"kernel", "seal"}),
     ("drivers/lib/", PROGRAM | {"driver"}),
+    ("drivers/linux/arch/", None),  # compiled as a part of Linux, and against its headers only
     ("drivers/*/", PROGRAM | {"driver"}),
     ("net/", PROGRAM | {"wire", "lwip"}),
     ("user/libos/", {"abi", "base", "wire", "libos", BYTES}),

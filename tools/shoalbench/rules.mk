@@ -11,8 +11,8 @@ bench: setup-bench
 BENCH_TARGETS += bench-drivers
 .PHONY: bench-drivers
 bench-drivers: setup
-	@tools/build/build.sh $(MAKE) DPDK=1 build
-	@status=0; for part in drivers dpdk; do \
+	@tools/build/build.sh $(MAKE) DPDK=1 LINUX=1 build
+	@status=0; for part in drivers dpdk linux_drivers; do \
 	  PYTHONPATH=tools SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.$$part || status=1; done; exit $$status
 
 .PHONY: bench-access

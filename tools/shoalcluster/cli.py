@@ -154,6 +154,7 @@ def settings_of(options):
 def start(options, attached):
     preflight.check_conf(parse_conf(options.conf), options.n)
     preflight.check_nic(options.nic)
+    preflight.provide_drivers(options.nic, options.disk)
     cluster = Cluster.up(name=options.name, folder=options.dir, attached=attached, **settings_of(options))
     try:
         if options.wait:

@@ -2,9 +2,10 @@
 from .paths import ClusterError
 
 NICS = {"virtio": "virtio-net-pci,disable-legacy=on", "virtio-legacy": "virtio-net-pci,disable-legacy=off,disable-modern=on",
-        "e1000": "e1000", "e1000e": "e1000e", "igb": "igb", "vmxnet3": "vmxnet3"}
+        "e1000": "e1000", "e1000e": "e1000e", "igb": "igb", "vmxnet3": "vmxnet3", "rtl8139": "rtl8139"}
 DISKS = ("virtio", "virtio-4k", "nvme", "nvme-4k", "ahci", "virtio-scsi", "virtio-scsi-4k", "virtio-legacy",
-         "virtio-scsi-legacy", "pvscsi")
+         "virtio-scsi-legacy", "pvscsi", "mptsas1068", "megasas-gen2")
+LINUX_MODELS = ("rtl8139", "mptsas1068", "megasas-gen2")  # only an image that was built with LINUX=1 has their drivers
 REPORT_ERRORS = "werror=report,rerror=report"
 
 
@@ -36,5 +37,7 @@ def disk_arguments(model: str, drive: str, serial: str) -> list[str]:
         "ahci": [f"ahci,id={controller}", f"ide-hd,bus={controller}.0,{disk},{REPORT_ERRORS}"],
         "virtio-scsi": [f"virtio-scsi-pci,{virtio},id={controller}", scsi_disk],
         "pvscsi": [f"pvscsi,id={controller}", scsi_disk],
+        "mptsas1068": [f"mptsas1068,id={controller}", f"{scsi_disk},wwn=0x5000000000000001"],  # its SAS address
+        "megasas-gen2": [f"megasas-gen2,id={controller}", scsi_disk],
     }
     return [word for device in devices[model.removesuffix("-4k").removesuffix("-legacy")] for word in ("-device", device)]

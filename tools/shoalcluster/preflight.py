@@ -2,8 +2,10 @@
 import argparse
 import os
 import subprocess
+import sys
+from pathlib import Path
 
-from . import paths, qemu
+from . import models, paths, qemu
 from .paths import ClusterError
 
 
@@ -35,3 +37,18 @@ def check_nic(model: str) -> None:
         folder = os.path.join(paths.build_folder(), "qemu-backport")
         raise ClusterError(f"--nic igb needs QEMU 8 or later. Name one in SHOAL_QEMU; on Debian 12, run "
                            f"`tools/build/qemu_backport.sh {folder}` and set SHOAL_QEMU={folder}/qemu")
+
+
+def provide_drivers(nic: str, disk: str) -> None:
+    """Builds Linux's drivers if a model needs them. Later builds keep them, since a restarted node reads the image again."""
+    needed = [model for model in (nic, disk) if model in models.LINUX_MODELS]
+    image = Path(paths.image_folder(), "shoal.img")
+    if not needed or (image.exists() and b"bin/linux_driver\0" in image.read_bytes()):
+        return
+    if image != Path(paths.TOP, "build/shoal.img") or not Path(paths.TOP, "Makefile").exists():
+        raise ClusterError(f"{image} has no driver for {needed[0]}; build it with LINUX=1")
+    print(f"Adding Linux's driver for {needed[0]} to the image.", file=sys.stderr)
+    for goal in ("setup", "product", "remember-drivers"):
+        if subprocess.run(["tools/build/build.sh", "make", "LINUX=1", goal], cwd=paths.TOP, stdin=subprocess.DEVNULL,
+                          stdout=sys.stderr, check=False).returncode:
+            raise ClusterError("Linux's drivers could not be built; see the messages above")

@@ -5,6 +5,7 @@ import re
 from typing import Any
 
 from shoalcluster.client import Cluster
+from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 HANG_S = 300.0
 NODES = (1, 2)
@@ -14,6 +15,10 @@ IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]
 DRIVERS = {"virtio": "virtio_net0", "virtio-legacy": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
 DPDK_DRIVERS = {"virtio": "dpdk_virtio0", "virtio-legacy": "dpdk_virtio0", "e1000": "dpdk_e1000-0",
                 "e1000e": "dpdk_e1000-0", "vmxnet3": "dpdk_vmxnet3-0"}
+LINUX_DRIVERS = {"e1000e": "linux_e1000e0", "rtl8139": "linux_8139cp0", "nvme": "linux_nvme0", "mptsas1068": "linux_mptsas0",
+                 "megasas_gen2": "linux_megaraid_sas0"}
+PREFER_LINUX = [(0, "nic_driver = linux"), (0, "disk_driver = linux")]
+COUNTING = [word.removesuffix(",sleep=off") for word in COUNT_INSTRUCTIONS]  # two nodes must both idle in real time
 
 
 @dataclasses.dataclass(frozen=True)
@@ -26,18 +31,28 @@ class Machine:
     iommu: bool = False
     cpus: int = 1
     dpdk: bool = False  # needs an image that was built with DPDK=1
+    linux: bool = False  # the same with LINUX=1
+    counted: bool = False  # an instruction takes a nanosecond
 
     def __str__(self) -> str:
         return "-".join([self.nic, self.disk, self.interrupts, self.chipset, self.boot] + ["vtd"] * self.iommu +
-                        ["dpdk"] * self.dpdk)
+                        ["dpdk"] * self.dpdk + ["linux"] * self.linux)
 
     def nic_driver(self) -> str:
+        if self.linux:
+            return LINUX_DRIVERS[self.nic]
         return DPDK_DRIVERS[self.nic] if self.dpdk else DRIVERS.get(self.nic, self.nic + "0")
 
+    def disk_driver(self) -> str:
+        family = self.disk.removesuffix("-4k").removesuffix("-legacy").replace("-", "_")
+        if self.linux:
+            return LINUX_DRIVERS[family]
+        return "virtio_blk0" if family == "virtio" else family + "0"
+
     def settings(self) -> dict[str, Any]:
-        own = {"machine": self.chipset, "extra": IOMMU if self.iommu else []}
+        own = {"machine": self.chipset, "extra": IOMMU * self.iommu + COUNTING * self.counted}
         return {"nodes": len(NODES), "nic": self.nic, "disk_model": self.disk, "boot": self.boot, "smp": str(self.cpus),
-                "conf": RESTRICTIONS[self.interrupts] + [(0, "nic_driver = dpdk")] * self.dpdk,
+                "conf": RESTRICTIONS[self.interrupts] + [(0, "nic_driver = dpdk")] * self.dpdk + PREFER_LINUX * self.linux,
                 "node_settings": {str(node): own for node in NODES}}
 
 
@@ -96,8 +111,7 @@ def check_nic_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
 
 def check_disk_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
     """Both nodes vote, so no write is acknowledged without this disk."""
-    family = machine.disk.removesuffix("-4k").removesuffix("-legacy").replace("-", "_")
-    driver = "virtio_blk0" if family == "virtio" else family + "0"
+    driver = machine.disk_driver()
     cluster.exec(1, f"sh -c '{'put load x; ' * 6}' & put load y; service stop {driver}; wait", limit=HANG_S)
     until(cluster, 1, "put after kill && echo stored", "stored")
     until(cluster, 1, "service", rf"^{driver} +running +[\d.]+ +1 ")

@@ -11,9 +11,10 @@ from .devices import Device
 sys.path.append(str(TOP / "tools/build"))
 import mkimage  # noqa: E402
 
-FIRST_LISTS = ("etc/drivers.conf", "etc/supervisor.conf")  # the drivers of other lists get the devices that these leave
+LISTS = ("etc/drivers-first.conf", "etc/drivers.conf", "etc/supervisor.conf", "etc/drivers-last.conf")
 MANUAL = TOP / "docs/operations/hardware.md"
 DPDK_SOURCES = TOP / "drivers/dpdk/sources.mk"
+LINUX_ROWS = TOP / "drivers/linux/drivers.mk"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -59,8 +60,7 @@ def of_image(image: bytes) -> list[Driver]:
         files = {part.name: part.data for part in mkimage.parse(image[:total_bytes])}
     except mkimage.BundleError as error:
         raise PxeError(f"shoal.img: {error}") from error
-    lists = dict.fromkeys([*FIRST_LISTS, *sorted(name for name in files if re.fullmatch(r"etc/[^/]+\.conf", name))])
-    started = [line[-1] for name in lists for line in _lines(files.get(name, b"")) if line[:-1] == ["start"]]
+    started = [line[-1] for name in LISTS for line in _lines(files.get(name, b"")) if line[:-1] == ["start"]]
     has_firmware = any(name.startswith("lib/firmware/") for name in files)
     return [driver for name in started if (driver := _of_manifest(name, files.get(f"svc/{name}", b""), has_firmware))]
 
@@ -70,12 +70,16 @@ def of_clone() -> list[Driver]:
     """The drivers that `make pxe-serve` would build, from the table that the manual generates. Empty in a release."""
     if not DPDK_SOURCES.exists():
         return []
-    alternatives = re.findall(r"^DPDK_ALTERNATIVES := (.*)", DPDK_SOURCES.read_text(), re.M)[0].split()
+    makefiles = DPDK_SOURCES.read_text() + LINUX_ROWS.read_text()
+    conditions: dict[str, tuple[str, ...]] = {}
+    for origin, names in re.findall(r"^(\w+)_ALTERNATIVES := (.*)", makefiles, re.M):
+        for name in names.split():
+            key = "disk_driver" if re.search(rf",{name} +block", makefiles) else "nic_driver"
+            conditions[f"{origin.lower()}_{name}"] = ("if", key, origin.lower())
     table = MANUAL.read_text(encoding="utf-8").split("<!-- make hardware-table:")[1]
     drivers = []
     for name, cell in re.findall(r"^\| `(\S+)` \| (.*) \|$", table, re.M):
         ids = frozenset(f"{vendor}:{device}" for vendor, devices in re.findall(r"\*\*(\w{4}):\*\*([^;]*)", cell)
                         for device in devices.split())
-        condition = ("if", "nic_driver", "dpdk") if name in (f"dpdk_{each}" for each in alternatives) else ()
-        drivers.append(Driver(name, ids, tuple(re.findall(r"class (\w{6})", cell)), condition))
-    return sorted(drivers, key=lambda driver: (not driver.name.startswith("dpdk_"), driver.name.startswith("linux_")))
+        drivers.append(Driver(name, ids, tuple(re.findall(r"class (\w{6})", cell)), conditions.get(name, ())))
+    return sorted(drivers, key=lambda driver: (not (driver.condition or "dpdk_" in driver.name), "linux_" in driver.name))

@@ -69,7 +69,7 @@ def test_a_clone_without_an_image(tmp_path):
 
 
 def test_the_manifests_of_the_image_decide(tmp_path):
-    files = {"etc/supervisor.conf": "start own\nstart other\n", "etc/linux.conf": "start linux_a\nstart linux_b\n",
+    files = {"etc/supervisor.conf": "start own\nstart other\n", "etc/drivers-last.conf": "start linux_a\nstart linux_b\n",
              "svc/own": "device pci-class 010601\nclass block # disks\n", "svc/other": "device pci 8086:1572\n",
              "svc/linux_a": "device pci 8086:a182,1103:2722\npatience 300\nbundle\nclass block\n",
              "svc/linux_b": "device pci 8086:1521\nclass netdev\nif nic_driver dpdk\n",

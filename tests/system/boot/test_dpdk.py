@@ -78,7 +78,8 @@ def test_a_cpu_that_dpdk_cannot_use_is_named(node):
 
 def test_the_manual_lists_the_ids_of_the_manifests():
     page = (TOP / "docs/operations/hardware.md").read_text()
-    assert devices.table(BUILD / "root/svc") in page, "run `make hardware-table`"
+    built, listed = (re.sub(r"\| `linux_.*\n", "", text) for text in (devices.table(BUILD / "root/svc"), page))
+    assert built in listed, "run `make hardware-table`"
 
 
 def build_with_driver(folder, name, manifest, files):

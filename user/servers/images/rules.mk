@@ -1,9 +1,6 @@
 # The image server.
 CARES := user/servers/images/c-ares
 CARES_INCLUDE := -isystem $(THIRD)/c-ares/src/include
-# Debian 12's c-ares has no interface for DNS records, so it always comes from Debian 13.
-$(THIRD)/c-ares/src.stamp:
-	@tools/build/fetch.sh c-ares trixie && touch $@
 $(eval $(call THIRD_PARTY_ARCHIVES,c-ares,$(CARES)/archive.sh,c-ares,,libcares.a,-Os))
 
 IMAGED_SOURCES := $(wildcard user/servers/images/*.c $(CARES)/*.c)

@@ -1,0 +1,1 @@
+obj-y := disks.o lost_disks.o nic.o

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: MIT OR GPL-2.0-only */
+/* Offers the disks of Linux's block layer to the process.
+ *
+ * - A survey runs every second. It finds the disks that have come or gone.
+ * - A disk is freed only after the process has heard that it is gone, and its last request has ended.
+ * - A request that would wait, as during a controller's reset, is submitted again by a worker. So one stalled disk does
+ *   not stop the process.
+ * - Only a flush makes data durable. Some devices, such as QEMU's NVMe, accept forced unit access and ignore it.
+ * - Linux retries a failed read or write, but no flush: the disk may have dropped the data, and the second flush would
+ *   succeed without it. */
+#include <linux/blkdev.h>
+#include <linux/delay.h>
+#include <scsi/scsi_device.h>
+#include <shoal/internal.h>
+
+#include <drivers/nvme/host/nvme.h>
+
+enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16 };
+enum { QUIET_MS = 200, QUIET_WITHOUT_DISKS_MS = 3000 };
+
+struct linux_disk {
+    struct list_head node;
+    struct file *file;
+    struct linux_disk_info info;
+    enum { DISK_NEW, DISK_IN_USE, DISK_GONE, DISK_RELEASED } state;
+    unsigned int in_flight;
+    bool has_failed; /* a request, since the last survey */
+};
+
+static struct slot {
+    struct linux_disk *disk; /* NULL: free */
+    blk_opf_t operation;
+    u64 sector, bus;
+    u32 bytes;
+    struct bio bio;
+    struct bio_vec vector;
+    struct work_struct work;
+} slots[LINUX_SLOTS];
+
+static LIST_HEAD(disks); /* the oldest first, so that a disk goes before its replacement comes */
+static u64 ended, failed;
+static bool has_changes, all_offline;
+
+/* ---- requests ---- */
+
+static void end_request(struct bio *bio)
+{
+    struct slot *slot = container_of(bio, struct slot, bio);
+    if (bio->bi_status == BLK_STS_AGAIN && (slot->operation & REQ_NOWAIT)) {
+        slot->operation &= ~REQ_NOWAIT;
+        queue_work(system_unbound_wq, &slot->work);
+        return;
+    }
+    slot->disk->in_flight--;
+    slot->disk->has_failed |= bio->bi_status != BLK_STS_OK;
+    slot->disk = NULL;
+    ended |= BIT_ULL(slot - slots);
+    if (bio->bi_status != BLK_STS_OK)
+        failed |= BIT_ULL(slot - slots);
+}
+
+static void start_request(struct work_struct *work)
+{
+    struct slot *slot = container_of(work, struct slot, work);
+    bio_init(&slot->bio, file_bdev(slot->disk->file), &slot->vector, 1, slot->operation);
+    slot->bio.bi_iter.bi_sector = slot->sector;
+    slot->bio.bi_end_io = end_request;
+    if (slot->bytes)
+        __bio_add_page(&slot->bio, pfn_to_page(PFN_DOWN(slot->bus)), slot->bytes, offset_in_page(slot->bus));
+    submit_bio(&slot->bio);
+}
+
+void linux_disk_submit(struct linux_disk *disk, u32 number, enum linux_request request, u64 sector, u64 bus, u32 bytes)
+{
+    static const blk_opf_t operations[] = {[LINUX_READ] = REQ_OP_READ,
+                                           [LINUX_WRITE] = REQ_OP_WRITE,
+                                           [LINUX_FLUSH] = REQ_OP_WRITE | REQ_PREFLUSH | REQ_FAILFAST_DEV};
+    struct slot *slot = &slots[number];
+    BUG_ON(number >= LINUX_SLOTS || slot->disk || disk->state == DISK_RELEASED);
+    disk->in_flight++;
+    slot->disk = disk;
+    slot->operation = operations[request] | REQ_SYNC | REQ_NOMERGE | REQ_NOWAIT;
+    slot->sector = sector;
+    slot->bus = bus;
+    slot->bytes = bytes;
+    start_request(&slot->work);
+}
+
+u64 linux_disks_take_ended(u64 *failed_out)
+{
+    *failed_out = xchg(&failed, 0);
+    return xchg(&ended, 0);
+}
+
+/* ---- disks ---- */
+
+static struct gendisk *gendisk_of(const struct linux_disk *disk)
+{
+    return file_bdev(disk->file)->bd_disk;
+}
+
+static struct scsi_device *scsi_device_of(struct gendisk *gendisk)
+{
+    struct device *parent = disk_to_dev(gendisk)->parent;
+    return parent && scsi_is_sdev_device(parent) ? to_scsi_device(parent) : NULL;
+}
+
+/* The volumes of a Smart Array all report their controller's serial number, so they go by their own identifier. */
+static void name_scsi_disk(struct scsi_device *device, struct linux_disk_info *info)
+{
+    u8 *page = kzalloc(U8_MAX + 1, GFP_KERNEL | __GFP_NOFAIL);
+    memcpy(info->model, device->model, SCSI_MODEL_BYTES);
+    if (!strstarts(info->model, "LOGICAL VOLUME") && scsi_get_vpd_page(device, VPD_SERIAL, page, U8_MAX) == 0) {
+        page[min(VPD_HEADER + page[3], U8_MAX)] = 0;
+        strscpy(info->serial, strim(page + VPD_HEADER));
+    }
+    if (!info->serial[0])
+        scsi_vpd_lun_id(device, info->serial, sizeof info->serial);
+    kfree(page);
+}
+
+static void describe(struct block_device *device, struct linux_disk_info *info)
+{
+    struct gendisk *gendisk = device->bd_disk;
+    info->block_bytes = bdev_logical_block_size(device);
+    info->blocks = bdev_nr_bytes(device) / info->block_bytes;
+    info->transfer_bytes = queue_max_bytes(gendisk->queue);
+    info->read_only = bdev_read_only(device);
+    if (scsi_device_of(gendisk)) {
+        name_scsi_disk(scsi_device_of(gendisk), info);
+    } else if (gendisk->fops == &nvme_bdev_ops) {
+        const struct nvme_subsystem *subsystem = ((struct nvme_ns *)gendisk->private_data)->ctrl->subsys;
+        memcpy(info->model, subsystem->model, sizeof subsystem->model);
+        memcpy(info->serial, subsystem->serial, sizeof subsystem->serial);
+    }
+}
+
+static int add_if_new(struct device *device, void *added)
+{
+    struct linux_disk *disk;
+    if (device->type != &disk_type || !get_capacity(dev_to_disk(device)))
+        return 0;
+    list_for_each_entry(disk, &disks, node)
+    {
+        if (gendisk_of(disk) == dev_to_disk(device))
+            return 0;
+    }
+    struct file *file = bdev_file_open_by_dev(device->devt, BLK_OPEN_READ, NULL, NULL);
+    if (IS_ERR(file))
+        return 0;
+    disk = kzalloc(sizeof *disk, GFP_KERNEL | __GFP_NOFAIL);
+    disk->file = file;
+    describe(file_bdev(file), &disk->info);
+    list_add_tail(&disk->node, &disks);
+    *(bool *)added = has_changes = true;
+    return 0;
+}
+
+/* Returns true if a disk has come. */
+static bool survey(void)
+{
+    struct linux_disk *disk, *next;
+    unsigned int live = 0, offline = 0;
+    bool added = false;
+    list_for_each_entry_safe(disk, next, &disks, node)
+    {
+        if (disk_live(gendisk_of(disk))) {
+            const struct scsi_device *device = scsi_device_of(gendisk_of(disk));
+            live++;
+            offline += device && device->sdev_state == SDEV_OFFLINE;
+        } else if (disk->state == DISK_IN_USE) {
+            disk->state = DISK_GONE;
+            has_changes = true;
+        } else if (disk->state != DISK_GONE && disk->in_flight == 0) {
+            list_del(&disk->node);
+            fput(disk->file);
+            kfree(disk);
+        }
+    }
+    all_offline = live > 0 && offline == live;
+    class_for_each_device(&block_class, NULL, &added, add_if_new);
+    return added;
+}
+
+static void survey_again(struct work_struct *work)
+{
+    struct linux_disk *disk;
+    if (system_state != SYSTEM_RUNNING)
+        return;
+    survey();
+    list_for_each_entry(disk, &disks, node)
+    {
+        struct gendisk *gendisk = gendisk_of(disk);
+        if (xchg(&disk->has_failed, false) && !all_offline && disk_live(gendisk) && scsi_device_of(gendisk))
+            shoal_remove_if_lost(scsi_device_of(gendisk));
+    }
+    schedule_delayed_work(to_delayed_work(work), HZ);
+}
+
+static long start(void *unused)
+{
+    static DECLARE_DELAYED_WORK(next_survey, survey_again);
+    if (!device_find_any_child(&shoal_function->dev))
+        return false;
+    for (struct slot *slot = slots; slot < slots + LINUX_SLOTS; slot++)
+        INIT_WORK(&slot->work, start_request);
+    survey();
+    do { /* some drivers add their disks from events, shortly after the probe */
+        msleep(list_empty(&disks) ? QUIET_WITHOUT_DISKS_MS : QUIET_MS);
+        wait_for_device_probe();
+    } while (survey());
+    schedule_delayed_work(&next_survey, HZ);
+    return true;
+}
+
+bool linux_disks_start(void)
+{
+    return shoal_call(start, NULL);
+}
+
+bool linux_disks_have_news(void)
+{
+    return ended || has_changes;
+}
+
+bool linux_disks_are_offline(void)
+{
+    return all_offline;
+}
+
+struct linux_disk *linux_disks_next_change(const struct linux_disk_info **info_out)
+{
+    struct linux_disk *disk;
+    if (!has_changes)
+        return NULL;
+    list_for_each_entry(disk, &disks, node)
+    {
+        if (disk->state != DISK_NEW && disk->state != DISK_GONE)
+            continue;
+        *info_out = disk->state == DISK_NEW ? &disk->info : NULL;
+        disk->state = disk->state == DISK_NEW ? DISK_IN_USE : DISK_RELEASED;
+        return disk;
+    }
+    has_changes = false;
+    return NULL;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT OR GPL-2.0-only */
+/* What the files of the architecture share. */
+#pragma once
+
+#include <linux/pci.h>
+
+#include <shoal/host.h>
+#include <shoal/port.h>
+
+#define SHOAL_PIN_IRQ (HOST_VECTORS + 1) /* Linux's number of message vector n is n + 1 */
+
+extern struct pci_dev *shoal_function;
+extern u64 shoal_timer_ns; /* when the timer interrupts next */
+
+/* Saves the caller's stack pointer, and continues another stack, where `value` is the result or the first argument. */
+void *shoal_switch(void *value, void **from, void *to);
+/* A stack pointer at which shoal_switch() enters the function. */
+void *shoal_new_stack(void *stack, void *function);
+/* Runs a function in a worker thread, and waits for it. Whatever may reach a driver's set-up code runs there, because
+ * Linux does not recognise buffers on the process's stack as unfit for DMA. */
+long shoal_call(long (*function)(void *argument), void *argument);
+
+/* Waits as host_wait() does, and takes the interrupts if they are enabled. */
+void shoal_wait(u64 deadline_ns);
+void shoal_reroute_messages(void);
+void shoal_timer_interrupt(void);
+/* The time of Linux's next timer other than its periodic tick. */
+u64 shoal_next_timer_ns(void);
+
+struct scsi_device;
+void shoal_remove_if_lost(struct scsi_device *device);

@@ -1,0 +1,2 @@
+obj-y := firmware.o io.o irq.o pci.o setup.o switch.o threads.o time.o
+extra-y := vmlinux.lds

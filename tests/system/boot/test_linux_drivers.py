@@ -1,0 +1,173 @@
+"""Linux's drivers. These tests need `make system-needs LINUX=1`, which `make test-long` runs."""
+import concurrent.futures
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+from shoalcluster import paths
+from shoalmachines import devices, emulator, matrix
+from shoalmachines.matrix import HANG_S, Machine, say, until
+
+BUILD = pathlib.Path(paths.build_folder())
+MACHINES = [Machine("e1000e", "nvme-4k", iommu=True, linux=True), Machine("e1000e", "mptsas1068", "MSI", cpus=2, linux=True),
+            Machine("rtl8139", "mptsas1068", "INTx", chipset="pc", linux=True)]
+DEAD_IDS = {"megaraid_sas": "1000:005d", "mpt3sas": "1000:0097", "mpi3mr": "1000:00a5", "smartpqi": "9005:028f",
+            "mptsas": "1000:0054", "tg3": "14e4:165f", "r8169": "10ec:8168", "8139cp": "10ec:8139", "mlx5": "15b3:1017"}
+
+
+@pytest.fixture(autouse=True)
+def built_with_linux():
+    assert (BUILD / "root/bin/linux_driver").exists(), "run `make system-needs LINUX=1` first"
+
+
+def check_no_warning(cluster):
+    assert not re.search("WARNING:|BUG:|allocation failure|Linux stopped", say(cluster, 1, "log"))
+
+
+@pytest.mark.parametrize("machine", MACHINES, ids=str)
+def test_traffic_and_writes_survive_link_loss_kills_and_a_power_cut(start, machine, monkeypatch):
+    if machine.interrupts == "default":  # with MSI-X, QEMU 7.2's e1000e does not tell Linux's driver about its link
+        monkeypatch.setenv("SHOAL_QEMU", emulator.program_since(8))
+    cluster = start(**machine.settings())
+    cluster.wait_quorum(matrix.NODES, HANG_S)
+    for up, state in ((False, "no carrier"), (True, "link up")):
+        cluster.qmp(1, "set_link", name="net", up=up)
+        until(cluster, 1, "ifconfig", state)
+    until(cluster, 1, "ping 10.0.0.2 1", "1 of 1 answered")
+    matrix.check(cluster, machine)
+    check_no_warning(cluster)
+
+
+def test_jumbo_frames_in_a_vlan(start):
+    addresses = [(node, f"address = 10.0.0.{node}/24") for node in matrix.NODES]
+    cluster = start(nodes=2, nic="e1000e", conf=[(0, "nic_driver = linux"), (0, "vlan = 2049"), (0, "mtu = 9000"), *addresses])
+    cluster.wait_quorum(matrix.NODES, HANG_S)
+    assert re.search(r"^mtu +9000", say(cluster, 1, "ifconfig"), re.M)
+    matrix.check_nic_survives_a_kill(cluster, Machine("e1000e", "virtio", linux=True))
+    check_no_warning(cluster)
+
+
+def test_three_machines_boot_over_pxe_and_lose_drivers_and_power_under_writes(start):
+    nodes = (1, 2, 3)
+    cluster = start(nodes=3, boot="pxe", mem=256, nic="rtl8139", disk_model="mptsas1068")
+    for node in nodes:
+        cluster.wait_shell(node, HANG_S)
+    cluster.wait_quorum(nodes, HANG_S)
+    assert "linux_mptsas0: the machine is QEMU Standard PC" in say(cluster, 1, "log")
+    until(cluster, 1, "touch /data/ready && echo stored", "stored")
+    output = []
+
+    def acknowledged():
+        return re.findall(r"stored (\d+)\n", b"".join(output).decode())
+
+    def await_writes():
+        wanted = len(acknowledged()) + 5
+        cluster.wait_until(lambda: len(acknowledged()) >= wanted, "more writes are acknowledged", HANG_S)
+
+    writer = "for n in $(seq 9999); do seq $n 20000 > /data/f$n && sync /data/f$n && put k$n $n && echo stored $n; done"
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(cluster.exec, 1, writer, limit=3 * HANG_S, on_output=output.append)
+        try:
+            for node, driver in ((2, "linux_mptsas0"), (3, "linux_8139cp0")):
+                await_writes()
+                say(cluster, node, f"service stop {driver}")
+                until(cluster, node, "service", rf"^{driver} +running +[\d.]+ +1 ")
+            await_writes()
+        finally:
+            for node in reversed(nodes):
+                cluster.disk("fate", node, fate="dropped")
+                cluster.kill(node)
+    for node in nodes:
+        cluster.restart(node)
+    for node in nodes:
+        cluster.wait_shell(node, HANG_S)
+    cluster.wait_quorum(nodes, HANG_S)
+    until(cluster, 3, "ls /data", "ready")
+    numbers = acknowledged()
+    assert say(cluster, 3, f"for n in {' '.join(numbers)}; do seq $n 20000 | cmp - /data/f$n && get k$n; done").split() == numbers
+
+
+def test_a_node_on_megaraid_keeps_its_files_over_a_reboot(node):
+    cluster = node(disk_model="megasas-gen2", mem=256)
+    until(cluster, 1, "seq 500000 > /data/numbers && sync && echo stored", "stored")
+    assert "linux_megaraid_sas0" in say(cluster, 1, "disk list")
+    since = cluster.position(1)
+    cluster.type(1, "reboot --force\n")
+    cluster.expect(1, "Shoal on node1", since, HANG_S)
+    until(cluster, 1, "seq 500000 | cmp - /data/numbers && echo same", "same")
+    assert "did not shut down" not in cluster.console_text(1)
+    check_no_warning(cluster)
+
+
+def test_shoals_own_drivers_keep_their_devices(node):
+    cluster = node(nic="e1000e", disk_model="nvme")
+    until(cluster, 1, "hw", r" e1000e0 +running")
+    assert "linux_" not in say(cluster, 1, "service")
+    assert "supervisor:" not in say(cluster, 1, "log | grep -e invalid -e 'not started' || true")
+
+
+def test_the_manual_lists_the_ids_of_the_manifests():
+    page = pathlib.Path(paths.TOP, "docs/operations/hardware.md").read_text()
+    built, listed = (re.sub(r"\| `dpdk_.*\n", "", text) for text in (devices.table(BUILD / "root/svc"), page))
+    assert built in listed, "run `make hardware-table`"
+
+
+def test_a_controller_serves_forty_disks(node):
+    extra = ["-device", "megasas-gen2,id=many"]
+    for n in range(40):
+        extra += ["-blockdev", f"driver=null-co,node-name=d{n},size={20 << 40},read-zeroes=on",
+                  "-device", f"scsi-hd,bus=many.0,scsi-id={n},drive=d{n},serial=shelf{n}"]
+    cluster = node(mem=512, node_settings={"1": {"extra": extra}})
+    until(cluster, 1, "disk list", "shelf39")
+    assert len(set(re.findall(r"shelf\d+", say(cluster, 1, "disk list")))) == 40
+    check_no_warning(cluster)
+
+
+def test_a_disk_that_is_pulled_and_put_back_keeps_its_files(node, tmp_path):
+    with (tmp_path / "disk").open("wb") as image:
+        image.truncate(200 << 20)
+    disk = {"driver": "scsi-hd", "id": "pulled", "bus": "log-hba.0", "scsi-id": 1, "drive": "second", "serial": "second",
+            "wwn": 2}
+    extra = ["-blockdev", f"driver=file,node-name=second,filename={tmp_path}/disk",
+             "-device", ",".join(f"{key}={value}" for key, value in disk.items())]
+    cluster = node(disk_model="mptsas1068", mem=256, node_settings={"1": {"extra": extra}})
+    until(cluster, 1, "touch /data/ready && echo stored", "stored")
+    assert "It joins /data" in say(cluster, 1, "disk init --yes second")
+    until(cluster, 1, "fs status", "second")
+    until(cluster, 1, "for n in $(seq 30); do seq $n 20000 > /data/f$n || exit; done; sync && echo stored", "stored")
+    cluster.qmp(1, "device_del", id="pulled")
+    cluster.exec(1, "hw test")
+    until(cluster, 1, "log", "the disk second was removed")
+    until(cluster, 1, "disk list", "second .*unreadable")
+    say(cluster, 1, "put other-disk works")
+    cluster.qmp(1, "device_add", **disk)
+    until(cluster, 1, "disk list", r"^disk1 .* second .*\(in use\)")
+    until(cluster, 1, "for n in $(seq 30); do seq $n 20000 | cmp - /data/f$n || exit; done; echo same", "same")
+    until(cluster, 1, "seq 500000 > /data/new && echo stored", "stored")
+    assert re.search(r"^linux_mptsas0 +running +[\d.]+ +0 ", say(cluster, 1, "service"), re.M)
+    check_no_warning(cluster)
+
+
+@pytest.mark.parametrize("filling", ["00", "ff"])
+def test_a_device_that_never_answers_ends_in_a_message(node, tmp_path, filling):
+    files = {"etc/drivers-last.conf": "".join(f"start dead_{name}\n" for name in DEAD_IDS)}
+    for name, pci_id in DEAD_IDS.items():
+        manifest = (BUILD / f"root/svc/linux_{name}").read_text()
+        assert pci_id in manifest
+        manifest = re.sub(r"device .*\n", "", manifest).replace("bin/linux_driver", "test/linux_dead")
+        manifest = re.sub(r"args .*", rf"\g<0> dead.device={pci_id.replace(':', '')}{filling}", manifest)
+        files[f"svc/dead_{name}"] = manifest + "optional\ndevice pci 1b36:0005\n"
+    for number, text in enumerate(files.values()):
+        (tmp_path / str(number)).write_text(text)
+    subprocess.run([sys.executable, f"{paths.TOP}/tools/build/mkimage.py", "-o", tmp_path / "shoal.img", "--base",
+                    BUILD / "testing/shoal.img", *(f"--file={path}={tmp_path}/{n}" for n, path in enumerate(files))], check=True)
+    shutil.copy(BUILD / "kernel.elf", tmp_path)
+    cluster = node(build=str(tmp_path), mem=1024, node_settings={"1": {"extra": ["-device", "pci-testdev"] * len(DEAD_IDS)}})
+    for name in DEAD_IDS:
+        until(cluster, 1, "hw", rf"dead_{name} .*(could not start the device|found no working|did not answer within)")
+    assert "dead_smartpqi: waiting for the device's firmware (0 of at most 600 seconds)" in cluster.console_text(1)
+    assert "dead_smartpqi: waiting for the device's firmware (90 of at most 600 seconds)" in say(cluster, 1, "log")
+    until(cluster, 1, "echo the other disk works > /data/file && cat /data/file", "works")

@@ -1,0 +1,90 @@
+"""make bench-drivers: Linux's drivers against Shoal's own on the same device, their memory, and their build time.
+
+QEMU runs with -icount, so a nanosecond of a process's CPU time is one instruction, its own or the kernel's for it."""
+import argparse
+import json
+import os
+import resource
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from typing import Any
+
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+from shoalmachines import emulator, matrix
+from shoalmachines.matrix import Machine
+
+from .size.report import Row, show_rows
+
+MIB = 32
+NODE_MIB = 256
+DISK_ROUNDS = 4
+
+
+def processes(cluster: Cluster, name: str) -> list[dict[str, Any]]:
+    return [row for row in json.loads(matrix.say(cluster, 1, "ps -a --json")) if row["command"] == name]
+
+
+def instructions(cluster: Cluster, driver: str, mib: int, work: Callable[[], object]) -> float:
+    """For each MiB, in the driver's processes on both nodes."""
+    before = sum(row["cpu_ms"] for row in processes(cluster, driver))
+    work()
+    return float(sum(row["cpu_ms"] for row in processes(cluster, driver)) - before) * 1e6 / mib
+
+
+def costs(linux: bool) -> dict[str, float]:
+    machine = Machine("e1000e", "nvme", linux=linux, counted=True)
+    with emulator.running(machine, mem=NODE_MIB) as cluster:
+        cluster.wait_quorum(matrix.NODES, matrix.HANG_S)
+        return {"e1000e": instructions(cluster, machine.nic_driver(), MIB, lambda: matrix.transfer(cluster, MIB)),
+                "nvme": instructions(cluster, machine.disk_driver(), 2 * MIB * DISK_ROUNDS,
+                                     lambda: matrix.say(cluster, 1, " && ".join([f"disk_speed {MIB}"] * DISK_ROUNDS)))}
+
+
+def instruction_rows() -> list[Row]:
+    own, linux = costs(False), costs(True)
+    for name in own:
+        print(f"{name}: {linux[name]:,.0f} instructions for a MiB, and {own[name]:,.0f} with Shoal's driver")
+    return [Row(f"{name}: instructions, against Shoal's driver", linux[name] / own[name], "at most", 1.5) for name in own]
+
+
+def memory_rows() -> list[Row]:
+    rows = {}
+    for nic, disk in (("e1000e", "nvme"), ("rtl8139", "mptsas1068"), ("rtl8139", "megasas-gen2")):
+        machine = Machine(nic, disk, linux=True)
+        with emulator.running(machine, mem=NODE_MIB) as cluster:
+            cluster.wait_quorum(matrix.NODES, matrix.HANG_S)
+            for driver in (machine.nic_driver(), machine.disk_driver()):
+                mib = max(row["memory_bytes"] for row in processes(cluster, driver)) / 2 ** 20
+                rows[driver] = Row(f"{driver}: MiB when idle", mib, "at most", 32)
+    return list(rows.values())
+
+
+def build_rows() -> list[Row]:
+    """Builds the last commit with empty caches."""
+    def cpu_seconds(*goal: str) -> float:
+        before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        subprocess.run(["make", "-s", "-C", f"{work}/tree", *goal], check=True, stdout=subprocess.DEVNULL,
+                       env=os.environ | {"XDG_CACHE_HOME": work, "MAKEFLAGS": ""})
+        return float(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
+
+    with tempfile.TemporaryDirectory(prefix="shoal-build-") as work:
+        subprocess.run(["git", "clone", "-q", paths.TOP, f"{work}/tree"], check=True)
+        shoal, linux = cpu_seconds("build"), cpu_seconds("product", "LINUX=1")
+    print(f"build: {linux:.0f} CPU seconds for Linux's drivers, and {shoal:.0f} for `make build`")
+    return [Row("first build, against a clean `make build`", linux / shoal, "at most", 1.7)]
+
+
+def main() -> int:
+    parts = {"instructions": instruction_rows, "memory": memory_rows, "build": build_rows}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only", choices=parts, action="append")
+    rows = [row for name in parser.parse_args().only or parts for row in parts[name]()]
+    show_rows(rows)
+    return int(any(row.missed() for row in rows))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
