@@ -14,7 +14,8 @@ SETTINGS = {"block": "disk_driver", "netdev": "nic_driver"}
 
 def device_lines(program: Path, table: str) -> list[str]:
     """Subsystem ids are left to Linux, which refuses a model that it does not know."""
-    ids, classes = [], []
+    ids: list[str] = []
+    classes: list[str] = []
     for vendor, device, _, _, pci_class, class_mask in pci_tables.entries(program, table, PCI_ID):
         if vendor == 0:
             break

@@ -16,6 +16,7 @@
 enum { REPORT_S = 30, SHUTDOWN_MS = 120000 /* a RAID controller writes back its cache */ };
 
 static bool (*bridge_has_news)(void); /* NULL while the device starts */
+static bool was_idle;                 /* in the last turn */
 static uint32_t patience_s;
 static uint64_t timer_ns = DEADLINE_NEVER;
 
@@ -93,7 +94,7 @@ void loop_enter(uint64_t bits)
     if (bits & DRIVER_TIMER_BIT)
         timer_ns = DEADLINE_NEVER;
     if (!turn.has_entered || bits)
-        linux_enter(vectors_of(bits));
+        linux_enter(vectors_of(bits), was_idle || (bits & DRIVER_TIMER_BIT));
     turn.has_entered = true;
     turn.had_work |= bits != DRIVER_TIMER_BIT;
     if (bits & DRIVER_POWER_BIT) {
@@ -106,7 +107,8 @@ static void leave(void)
 {
     if (!turn.has_entered)
         return;
-    const uint64_t next_ns = linux_leave(!turn.had_work);
+    was_idle = !turn.had_work;
+    const uint64_t next_ns = linux_leave(was_idle);
     turn = (struct turn){0};
     if (next_ns < timer_ns) {
         timer_ns = next_ns;

@@ -25,8 +25,19 @@ static void test_every_length_with_and_without_overlap(void)
         }
 }
 
+static void test_a_fill_of_every_length(void)
+{
+    for (size_t bytes = 0; bytes < 300; bytes++) {
+        uint8_t area[320] = {0};
+        CHECK(plain_memset(area + 5, 0x1a5, bytes) == area + 5);
+        for (size_t i = 0; i < sizeof area; i++)
+            CHECK_EQUAL(area[i], i >= 5 && i < 5 + bytes ? 0xa5 : 0);
+    }
+}
+
 int main(void)
 {
+    RUN(test_a_fill_of_every_length);
     RUN(test_every_length_with_and_without_overlap);
     enabled_state = 1;
     RUN(test_every_length_with_and_without_overlap);

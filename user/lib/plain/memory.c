@@ -87,12 +87,26 @@ void *memmove(void *to, const void *from, size_t bytes)
     return to;
 }
 
+static void fill_block(word *to, uint64_t pattern)
+{
+    to[0] = to[1] = to[2] = to[3] = pattern;
+}
+
 void *memset(void *to, int value, size_t bytes)
 {
     uint8_t *t = to;
     uint64_t pattern = 0x0101010101010101ull * (uint8_t)value;
+    if (bytes >= 32) { /* the last block may overlap the one before it */
+        uint8_t *last = t + bytes - 32;
+        for (; t < last; t += 32)
+            fill_block((word *)t, pattern);
+        fill_block((word *)last, pattern);
+        return to;
+    }
+#pragma clang loop unroll(disable)
     for (; bytes >= 8; bytes -= 8, t += 8)
         *(word *)t = pattern;
+#pragma clang loop unroll(disable)
     while (bytes--)
         *t++ = (uint8_t)value;
     return to;

@@ -51,18 +51,19 @@ void shoal_take_interrupts(void)
     }
 }
 
-void linux_enter(u32 vectors)
+void linux_enter(u32 vectors, bool check_time)
 {
     shoal_polls_left = POLLS;
     pending |= vectors & routed;
-    timer_is_due = host_now_ns() >= shoal_timer_ns;
+    if (check_time)
+        timer_is_due = host_now_ns() >= shoal_timer_ns;
     shoal_irqs_due = timer_is_due || (pending & unmasked);
     shoal_take_interrupts();
 }
 
 void shoal_wait(u64 deadline_ns)
 {
-    linux_enter(host_wait(deadline_ns));
+    linux_enter(host_wait(deadline_ns), true);
 }
 
 void shoal_collect_interrupts(void)
@@ -147,6 +148,8 @@ static void unmask(struct irq_data *data)
     shoal_irqs_due |= (pending & unmasked) != 0;
 }
 
+/* Linux must not track these interrupts. Shoal polls a pin that has no route, and Linux would disable it as spurious.
+ */
 void __init init_IRQ(void)
 {
     static struct irq_chip chip = {.name = "shoal",
@@ -156,5 +159,5 @@ void __init init_IRQ(void)
                                    .irq_release_resources = release_pin,
                                    .flags = IRQCHIP_ONESHOT_SAFE};
     for (unsigned int irq = 1; irq <= SHOAL_PIN_IRQ; irq++)
-        irq_set_chip_and_handler(irq, &chip, handle_simple_irq);
+        irq_set_chip_and_handler(irq, &chip, handle_untracked_irq);
 }

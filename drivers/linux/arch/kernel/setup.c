@@ -12,8 +12,8 @@
 #include <linux/init_syscalls.h>
 #include <uapi/linux/sched/types.h>
 
-/* Shoal polls a pin that has no route, and Linux would disable it for its many unclaimed interrupts. */
-#define OWN_PARAMETERS "loglevel=3 noirqdebug"
+/* Linux's own boot shows only its critical messages. */
+#define OWN_PARAMETERS "loglevel=3"
 
 unsigned long shoal_first_pfn;
 struct page *shoal_zero_page;

@@ -24,8 +24,9 @@ bool linux_was_short_of_memory(void);
 uint64_t linux_allocate(uint64_t bytes);
 void linux_shut_down(bool restarts);
 
-/* Brings Linux's time up to date, and handles the interrupts of these vectors. */
-void linux_enter(uint32_t vectors);
+/* Handles the interrupts of these vectors. `check_time` brings Linux's time up to date. That is needed when the time
+ * from linux_leave() has come, and after leaving with `was_idle`. */
+void linux_enter(uint32_t vectors, bool check_time);
 /* Runs Linux's other threads. Returns the time by which the process must enter again. */
 uint64_t linux_leave(bool was_idle);
 
