@@ -56,10 +56,13 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
     const uint64_t followed = job_ranks_await(s, job);
     demand_of(s, job_next_spec(job), job, &demand);
     demand.other_cpu = moves_other_cpu(s, job, NULL);
+    const uint32_t fit = job->spec.mpi ? sched_total_room(s->nodes, &demand) : 0;
     if (followed)
         base_format(to, capacity, "waiting for the same ranks of job %llu", (unsigned long long)followed);
     else if (job_awaits_history(s, job))
         base_format(to, capacity, "waiting for the history to be stored in /data; see `fs status`");
+    else if (fit && fit < job_pending(job) && !job->allocated)
+        base_format(to, capacity, "waiting until all %u ranks fit at once; there is capacity for %u", job->count, fit);
     else if (job->spec.mpi && !job->waiting && sched_best(s->nodes, &demand))
         base_format(to, capacity, "waiting until all %u ranks fit at once", job->count);
     else if (job->waiting > job->ranks.gated_rows && sched_best(s->nodes, &demand))

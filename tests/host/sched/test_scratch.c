@@ -39,6 +39,21 @@ static void test_a_job_waits_until_a_node_has_the_space(void)
     CHECK_EQUAL(tasks_on(2, id), 2);
 }
 
+static void test_an_mpi_job_that_no_longer_fits_says_so(void)
+{
+    begin();
+    const uint64_t id = submit("scratch=300M;mpi=yes;count=3;restart=on-failure");
+    world.scratch[3].mib = 700;
+    exit_all(id, 1);
+    plan();
+    s->now_ms += 3600000;
+    plan();
+    CHECK(strstr(job(id).reason, "waiting until all 3 ranks fit at once; there is capacity for 2"));
+    world.scratch[3].mib = 900;
+    plan();
+    CHECK_EQUAL(tasks_on(3, id), 3);
+}
+
 static void test_preemption_stops_only_a_task_that_has_space(void)
 {
     begin();
@@ -62,6 +77,7 @@ int main(void)
 {
     RUN(test_tasks_go_where_the_space_is);
     RUN(test_a_job_waits_until_a_node_has_the_space);
+    RUN(test_an_mpi_job_that_no_longer_fits_says_so);
     RUN(test_preemption_stops_only_a_task_that_has_space);
     RUN(test_small_tasks_do_not_delay_a_large_one);
     return 0;

@@ -9,6 +9,9 @@
 #define CALM_ROUNDS 3000u
 #define FIRST_DAY_S 1800000000u
 
+/* Free space changes, so the scheduler admits an MPI job that must wait for more. This is 1G for each task slot. */
+#define CALM_SCRATCH_MIB (16u << 10)
+
 bool has_faults;
 static bool is_traced;
 static uint64_t seed = 1, passed, random_state;
@@ -113,6 +116,7 @@ static void repair(void)
     world.fail_at = 0;
     for (uint32_t node = 1; node <= NODES; node++) {
         world.drained[node] = false;
+        world.scratch[node].mib = CALM_SCRATCH_MIB;
         if (!world.fences[node])
             node_boot(node);
         sched_label(s, node, "fast=yes");
