@@ -194,7 +194,6 @@ void scenario_scratch_yields(void)
     OK(write_more(50));
     EXPECT(!count_lost());
     disk_in(1, 1)->broken = true;
-    EXPECT(count_lost() >= count_in(1)); /* only a transfer shows that the disk is broken */
     await_stores(5);
     const size_t lost = count_lost();
     EXPECT(lost > count_in(1) && rewrite_all() >= lost);

@@ -90,6 +90,10 @@ void scenario_disk_and_node(void)
     power_on(2);
     await_stores(9);
     expect_all(3);
+    pause_for(10 * MINUTE); /* a disk also fails while no request needs it */
+    disk_in(1, (uint32_t)below(3))->broken = true;
+    await_stores(8);
+    expect_all(1);
     expect_no_garbage(on(1), 0);
 }
 

@@ -4,6 +4,7 @@
 #define ATTEMPTS      8u
 #define BAD_SECTOR_AT 5u /* failures, each after a transfer elsewhere that succeeded */
 #define RETRY_DELAY   (2 * MILLISECOND)
+#define IDLE_TIME     (60 * SECOND) /* without a transfer, after which the disk is probed */
 
 /* Reads, writes, or with neither flushes. */
 static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *from, size_t bytes)
@@ -17,6 +18,7 @@ static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *fr
     else
         err = host_disk_flush(s->fs, s->bay->index);
     s->bay->replica.transfer_began = 0;
+    s->last_transfer = host_now();
     return err;
 }
 
@@ -69,6 +71,19 @@ err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
         TRY(err);
     }
     return E_OK;
+}
+
+uint64_t medium_probe_due_at(const struct store *s)
+{
+    return s->format && !s->in_memory ? s->last_transfer + IDLE_TIME : DEADLINE_NEVER;
+}
+
+/* A random block is unlikely to be in the disk's cache. It may be unused, so a bad sector is left to the scrub. */
+void medium_probe(struct store *s)
+{
+    uint8_t *block = allocate(BLOCK_BYTES);
+    (void)medium_read(s, host_random() % (s->bytes / BLOCK_BYTES), block, 1);
+    release(block);
 }
 
 /* Not retried: a disk may drop the data that it failed to flush, and then report success. */

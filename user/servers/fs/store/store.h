@@ -118,6 +118,7 @@ struct store {
     struct format2 *v2;
     struct store_state state;
     uint64_t durable_stamp;
+    uint64_t last_transfer; /* when it ended; lanes do not count */
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
     bool cannot_mark, is_drained;
@@ -154,6 +155,8 @@ static inline uint64_t blocks_for(uint64_t bytes)
 err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks);
 err_t medium_write(struct store *s, uint64_t block, struct slice bytes);
 err_t medium_flush(struct store *s);
+void medium_probe(struct store *s);                  /* only a transfer shows that an idle disk has failed */
+uint64_t medium_probe_due_at(const struct store *s); /* does not block */
 
 /* lanes.c; all but the last block. */
 /* Takes these blocks out of the lanes. True if one had read exactly those; `to`, unless NULL, then has them. */
