@@ -1,4 +1,4 @@
-/* ping [-c COUNT] [-s BYTES] HOST [COUNT]: asks a machine to answer, and says how long that took. */
+/* ping [-c COUNT] [-s BYTES] [-W SECONDS] HOST [COUNT]: asks a machine to answer, and says how long that took. */
 #include <cli/net.h>
 #include <cli/options.h>
 #include <idl/net.h>
@@ -8,16 +8,16 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 2000, COUNT_MAX = 1000000 };
+enum { WAIT_S_MAX = 60 /* the network server's limit */, COUNT_MAX = 1000000 };
 
-static const char usage[] = "usage: ping [-c COUNT] [-s BYTES] HOST [COUNT]     e.g. ping 10.0.0.2 3\n";
+static const char usage[] = "usage: ping [-c COUNT] [-s BYTES] [-W SECONDS] HOST [COUNT]     e.g. ping 10.0.0.2 3\n";
 
-static int ping(handle_t net, const char *name, uint32_t ipv4, long count, long bytes)
+static int ping(handle_t net, const char *name, uint32_t ipv4, long count, long bytes, uint32_t timeout_ms)
 {
     long answered = 0;
     for (long n = 1; n <= count; n++) {
         uint64_t round_trip_ns;
-        err_t err = net_ping(net, DEADLINE_NEVER, ipv4, (uint32_t)bytes, TIMEOUT_MS, &round_trip_ns);
+        err_t err = net_ping(net, DEADLINE_NEVER, ipv4, (uint32_t)bytes, timeout_ms, &round_trip_ns);
         if (err == E_OK)
             printf("%ld bytes from %s: seq=%ld time=%lu us\n", bytes, name, n, (unsigned long)(round_trip_ns / 1000));
         else
@@ -35,11 +35,12 @@ static int ping(handle_t net, const char *name, uint32_t ipv4, long count, long 
 
 int main(int argc, char **argv)
 {
-    uint64_t count = 4, bytes = 56;
+    uint64_t count = 4, bytes = 56, wait_s = 2;
     uint32_t ipv4;
     const struct cli_option ping_options[] = {
         CLI_NUMBER(NULL, 'c', &count, 1, COUNT_MAX),
         CLI_NUMBER(NULL, 's', &bytes, 0, 8972),
+        CLI_NUMBER(NULL, 'W', &wait_s, 1, WAIT_S_MAX),
         CLI_END,
     };
     struct cli_parser p = {.min = 1, .max = 2};
@@ -49,5 +50,5 @@ int main(int argc, char **argv)
     handle_t net = net_service("ping");
     if (!net || net_address("ping", net, p.operands[0], &ipv4))
         return 1;
-    return ping(net, p.operands[0], ipv4, (long)count, (long)bytes);
+    return ping(net, p.operands[0], ipv4, (long)count, (long)bytes, (uint32_t)wait_s * 1000);
 }

@@ -85,8 +85,7 @@ def test_job_options_in_every_spelling(sh):
 
 def test_every_command_takes_the_same_spellings(sh):
     sh("events --node=1 -n5 && lock --wait=300 a -- true && sem --wait=300 s 1 -- true && barrier b 1 --wait=300")
-    sh("elect --publish --wait=300 e v -- true && allow --under=a/ read -- true && log --node=2")
-    sh.until(lambda: sh.cluster.exec(1, "ping -c1 -s8 2", HANG_S).status == 0, "node 2 answers")
+    sh("elect --publish --wait=300 e v -- true && allow --under=a/ read -- true && log --node=2 && ping -c1 -s8 -W60 2")
     sh("backup /tmp/b --local && restore --fence-above=1 --check /tmp/b && ps -ef && df -Ph && fs --json && disk --json list")
     sh("access add-token spelled --role=admin")
     assert sh("access list | grep -c 'spelled *admin'; access remove spelled") == "1\n"
