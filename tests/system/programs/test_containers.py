@@ -29,7 +29,7 @@ def cluster(tmp_path_factory):
     images = {"box": {"Env": ["COLOUR=red"], "WorkingDir": "/var", "Cmd": ["sleep", "9999"]},
               "app": {"Cmd": ["sh", "-c", TRAPS], "StopSignal": "SIGINT", "Healthcheck": check, "Volumes": {"/var/lib/db": {}}}}
     images["tool"] = {"Entrypoint": ["sleep"], "Cmd": ["9999"], "Healthcheck": check}
-    with booted("test_containers", 2, conf=[(0, "lease_ms = 30000")]) as running:
+    with booted("test_containers", 2) as running:
         for name, settings in images.items():
             layout = Layout(tmp_path_factory.mktemp(name) / "layout")
             add_image(running, name, layout.finish(layout.image([layer], settings)))
@@ -286,7 +286,7 @@ def as_official_redis(root):
 
 def test_redis_as_a_service():
     image = debian_image((*SHELL, "util-linux", "redis-server"), as_official_redis)
-    with booted("test_containers_redis", 1, mem=512, conf=[(0, "lease_ms = 15000")]) as cluster:
+    with booted("test_containers_redis", 1, mem=512) as cluster:
         add_image(cluster, "redis", image)
         assert "warning" not in sh(cluster, "run --job --name redis --restart always --image redis --port 6379 "
                                             "--volume /data/redis:/data -- --appendonly yes --appendfsync always")
