@@ -15,7 +15,7 @@ import tty
 
 from shoalimages import cli as image_cli
 
-from . import badness, cli_remote, models, paths, preflight
+from . import accelerator, badness, cli_remote, models, paths, preflight
 from .client import Cluster, Connection
 from .paths import ClusterError
 
@@ -157,6 +157,9 @@ def start(options, attached):
     preflight.provide_drivers(options.nic, options.disk)
     cluster = Cluster.up(name=options.name, folder=options.dir, attached=attached, **settings_of(options))
     try:
+        if options.accel == "auto":
+            status = cluster.status()
+            print(accelerator.describe(accelerator.Choice(status["accel"], status["kvm_rejected"])), file=sys.stderr)
         if options.wait:
             wait_for_shells(cluster, options.n, options.limit)
             wait_for_quorum(cluster, options.n, options.limit)

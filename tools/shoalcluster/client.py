@@ -14,7 +14,7 @@ import uuid
 from collections.abc import Sequence
 from typing import Any
 
-from . import direct, models, paths, qemu
+from . import accelerator, direct, models, paths, qemu
 from .paths import ClusterError
 from .remote import RemoteAccess
 
@@ -126,7 +126,7 @@ class Cluster(RemoteAccess):
             raise ClusterError(f"{merged['nodes']} nodes: expected 1 to 64")
         direct.check(merged)
         qemu.check_build(merged["boot"], merged["build"])
-        merged["accel"] = qemu.choose_accel(merged["accel"], merged["boot"])
+        merged["accel"], merged["kvm_rejected"] = accelerator.choose(merged["accel"], merged["boot"])
         merged.setdefault("seed", secrets.randbits(32))
         cluster.prepare_folder(merged)
         cluster.start_keeper(attached)

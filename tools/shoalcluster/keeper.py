@@ -245,7 +245,7 @@ class Keeper:
     async def op_status(self, *_):
         links = await self.switch.command(op="links")
         return {"name": self.settings["name"], "folder": self.folder, "seed": self.settings["seed"],
-                "boot": self.settings["boot"], "accel": self.settings["accel"],
+                "boot": self.settings["boot"], "accel": self.settings["accel"], "kvm_rejected": self.settings["kvm_rejected"],
                 "nodes": [node.describe() for node in self.nodes.values()],
                 "links": [link for link in links["links"] if any(link[what] for what in LINK_FAULTS)],
                 "disks": {n: (await self.disks.command(op="counts", disk=n))["words"] for n in self.disk_numbers()}}

@@ -1,10 +1,5 @@
-"""The QEMU command of a machine, and the probe that decides whether KVM can be believed."""
+"""The QEMU command of a machine."""
 import os
-import select
-import struct
-import subprocess
-import tempfile
-import time
 import uuid
 
 from . import models
@@ -16,9 +11,6 @@ DEBUG_EXIT = ["-device", "isa-debug-exit,iobase=0xf4,iosize=4"]
 COUNT_INSTRUCTIONS = ["-icount", "shift=0,sleep=off", "-global", "max-x86_64-cpu.x2apic=off"]
 FIRMWARE = [("/usr/share/OVMF/OVMF_CODE.fd", "/usr/share/OVMF/OVMF_VARS.fd"),
             ("/usr/share/OVMF/OVMF_CODE_4M.fd", "/usr/share/OVMF/OVMF_VARS_4M.fd")]
-PROBE_LIMIT_S = 10.0
-TINY_PROBE_LIMIT_S = 3.0  # a KVM that cannot run guests may hang, and every start waits this long
-PROBE_EXIT = 0x2a
 
 
 def mac_of(node):
@@ -106,70 +98,11 @@ def command(spec):
     return arguments + card_arguments(spec) + disk_arguments(spec) + extra
 
 
-def probe_image():
-    """A PVH guest of a few instructions that uses the FPU and SSE and leaves with PROBE_EXIT."""
-    base = 0x100000
-    code = bytes.fromhex("0f20c0" "83e0fb" "83c802" "0f22c0"   # CR0: no emulation, monitor
-                         "0f20e0" "0d00060000" "0f22e0"       # CR4: SSE
-                         "dbe3" "0f57c0"                      # fninit; xorps
-                         "0fa2"                               # cpuid
-                         "b0%02x" "66baf400" "ee" "f4" "ebfd" % PROBE_EXIT)
-    note = struct.pack("<III4sI", 4, 4, 18, b"Xen\0", base)
-    text_offset = 64 + 2 * 56 + len(note) + 4
-    text_offset = (text_offset + 15) // 16 * 16
-    header = struct.pack("<16sHHIQQQIHHHHHH", b"\x7fELF\x02\x01\x01" + bytes(9), 2, 62, 1, base, 64, 0, 0, 64, 56, 2, 0, 0, 0)
-    load = struct.pack("<IIQQQQQQ", 1, 5, text_offset, base, base, len(code), len(code), 16)
-    notes = struct.pack("<IIQQQQQQ", 4, 4, 64 + 2 * 56, 0, 0, len(note), len(note), 4)
-    image = header + load + notes + note
-    return image + bytes(text_offset - len(image)) + code
-
-
 def tcg_for(cpus: int) -> str:
     """With far more threads than the host has cores, those that spin on a lock keep its holder from running."""
     if cpus == 1:
         return "tcg"
     return "tcg,thread=multi" if cpus <= 8 * (os.cpu_count() or 1) else "tcg,thread=single"
-
-
-def runs_tiny_guest(accel):
-    with tempfile.NamedTemporaryFile(prefix="shoal-probe") as image:
-        image.write(probe_image())
-        image.flush()
-        try:
-            done = subprocess.run([QEMU, "-machine", "q35", "-cpu", "max", "-accel", accel, "-m", "32", "-nodefaults",
-                                   "-display", "none", "-no-reboot", "-kernel", image.name, *DEBUG_EXIT],
-                                  stdin=subprocess.DEVNULL, capture_output=True, timeout=TINY_PROBE_LIMIT_S, check=False)
-        except subprocess.TimeoutExpired:
-            return False
-        except FileNotFoundError as error:
-            raise ClusterError(f"{QEMU} is not installed; install the package qemu-system-x86") from error
-        return done.returncode == PROBE_EXIT << 1 | 1
-
-
-def runs_firmware(accel):
-    """The firmware is a harder test than a few instructions: it must get as far as talking on the serial line."""
-    process = subprocess.Popen([QEMU, "-machine", "q35", "-cpu", "max", "-accel", accel, "-m", "96", "-nodefaults",
-                                "-display", "none", "-no-reboot", "-serial", "stdio", *firmware_arguments()],
-                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-    try:
-        limit = time.monotonic() + PROBE_LIMIT_S
-        ready, _, _ = select.select([process.stdout], [], [], max(0.0, limit - time.monotonic()))
-        return bool(ready) and bool(os.read(process.stdout.fileno(), 1))
-    finally:
-        process.kill()
-        process.wait()
-        process.stdout.close()
-
-
-def choose_accel(wanted, boot):
-    """"kvm" only when it really runs a guest like ours."""
-    if wanted == "tcg":
-        return "tcg"
-    works = os.access("/dev/kvm", os.R_OK | os.W_OK) and runs_tiny_guest("kvm") and (
-        boot == "pvh" or runs_firmware("kvm"))
-    if wanted == "kvm" and not works:
-        raise ClusterError("--accel kvm: KVM is unavailable or cannot run a guest; use --accel tcg")
-    return "kvm" if works else "tcg"
 
 
 def check_build(boot, build=None):
