@@ -19,5 +19,6 @@ $(BUILD)/release-%/build/BOOTX64.EFI: $(BUILD)/release-%.stamp
 	@tools/build/build.sh $(MAKE) -C $(basename $<) build/BOOTX64.EFI
 
 .PHONY: test-upgrade
-test-upgrade: setup-test build $(RELEASES:%=$(BUILD)/release-%.stamp) $(RELEASES:%=$(BUILD)/release-%/build/BOOTX64.EFI)
-	@$(TESTRUN) run --limit 3600 upgrade $(RELEASES:%=pytest:tests/upgrade,-k,%)
+test-upgrade: setup-test $(RELEASES:%=$(BUILD)/release-%.stamp) $(RELEASES:%=$(BUILD)/release-%/build/BOOTX64.EFI)
+	@tools/build/build.sh $(MAKE) system-needs
+	@TEST_SOURCE=$(SOURCE_HASH) exec $(TESTRUN) run $(RESUME) --limit 3600 upgrade $(RELEASES:%=pytest:tests/upgrade,-k,%)

@@ -78,7 +78,10 @@ CHANGED = $(shell git diff --name-only --no-renames '$(SINCE)' -- && git ls-file
 TESTS_long = $(if $(UNKNOWN_SUBJECTS),$(error no subject $(UNKNOWN_SUBJECTS); the subjects are: $(SUBJECTS))) \
   $(foreach subject,$(CHOSEN_SUBJECTS),$(LONG_TESTS_$(subject)))
 TESTS_changed = $(call tests_of_paths,$(CHANGED))
-SOURCE_HASH = $(firstword $(shell git ls-files -coz --exclude-standard | sort -z | xargs -0 sha256sum 2>&1 | sha256sum))
+# make test-machines writes its results into the page that is left out.
+SOURCE_HASH = $(firstword $(shell git ls-files -coz --exclude-standard ':!docs/operations/hardware.md' | \
+  sort -z | xargs -0 sha256sum 2>&1 | sha256sum))
+RESUME = $(if $(filter 1,$(AGAIN)),,--resume)
 space := $() $()
 RUN_NAME_long = $(subst $(space),-,$(strip long $(sort $(SUBJECT))))
 per_subject = $(shell expr $(1) \* $(words $(CHOSEN_SUBJECTS)))
@@ -90,8 +93,16 @@ ifeq ($(LIST),1)
 else
 	$(if $(strip $(TESTS_$*)),,$(info No path with tests differs from $(SINCE). SINCE=COMMIT compares with another commit.))
 	+@$(call build_for,$(TESTS_$*))
-	@TEST_SOURCE=$(SOURCE_HASH) $(call run_tests,$*,$(if $(filter 1,$(AGAIN)),,--resume))
+	@TEST_SOURCE=$(SOURCE_HASH) $(call run_tests,$*,$(RESUME))
 endif
+
+# make test-release [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1]. Under `make -n` every subject would seem to pass.
+ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(firstword -$(MAKEFLAGS)))
+.PHONY: test-release
+test-release: setup-test
+	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release.py --make $(MAKE) --only '$(SUBJECT)' \
+	  --commit "$$(git describe --always --dirty)" $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) \
+	  $(if $(ONLY_LISTS),--list) $(SUBJECTS)
 
 # make test-bare [DEBIAN=12]: what CI does, with the last commit, on a Debian that has only git and make. Needs root.
 DEBIAN ?= 13

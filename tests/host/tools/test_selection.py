@@ -1,4 +1,4 @@
-"""Which tests `make test-long` and `make test-changed` select."""
+"""Which tests `make test-long`, `make test-changed` and `make test-release` select."""
 import os
 import pathlib
 import subprocess
@@ -24,6 +24,12 @@ def test_every_system_test_file_is_in_one_subject():
     assert sorted(entry for entry in selected("test-long") if entry.startswith("pytest:tests/system")) == sorted(files)
 
 
+def test_the_release_table_has_every_subject():
+    subjects = selected("--eval=names: ; @echo $(SUBJECTS)", "names")
+    rows = make("test-release").stdout.splitlines()
+    assert [row.split()[0] for row in rows] == ["subject", *subjects, "upgrade", "machines", "total"]
+
+
 def test_a_test_file_selects_itself_and_a_page_nothing():
     paths = "tests/system/jobs/test_undo.py docs/internals/log.md"
     assert selected("test-changed", f"CHANGED={paths}") == ["pytest:tests/system/jobs/test_undo.py"]
@@ -42,6 +48,8 @@ def test_every_row_of_the_table_names_paths_and_tests_that_exist():
 
 
 @pytest.mark.parametrize("words, error", [("test-long SUBJECT=job", "no subject job; the subjects are: access"),
+                                          ("test-release SUBJECT=job", "no subject job; the subjects are: access"),
+                                          ("test-release COUNT=0", "COUNT=0: expected a number of subjects"),
                                           ("test-changed SINCE=nowhere", "SINCE=nowhere: expected a commit")])
 def test_a_wrong_name_is_an_error(words, error):
     done = make(*words.split())

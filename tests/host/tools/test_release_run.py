@@ -1,0 +1,94 @@
+"""`make test-release`, with a make that runs one script for each subject through the real test runner."""
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+import release
+import testrun
+
+MAKE = f"""
+part=${{2#test-}}${{3:+-${{3#SUBJECT=}}}}
+script=$BUILD/${{part#long-}}
+[ -e $script ] || exit 0
+exec {sys.executable} {testrun.__file__} run $part $script
+"""
+
+
+class Tier:
+    def __init__(self, folder):
+        self.folder, self.source = folder, "one"
+        self.script("make", MAKE)
+
+    def script(self, name, text):
+        (self.folder / name).write_text("#!/bin/sh\n" + text)
+        (self.folder / name).chmod(0o755)
+
+    def start(self, *words):
+        environment = dict(os.environ, BUILD=str(self.folder), TEST_SOURCE=self.source, TEST_CLAIMS=str(self.folder / "claims"))
+        command = [sys.executable, release.__file__, "--make", self.folder / "make", "--commit", self.source, *words, "a", "b"]
+        return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def finish(self, process):
+        """Returns the status and the subjects that ran."""
+        self.text = process.communicate()[0]
+        self.table = {row[0]: row[1:] for row in (re.split(" {2,}", line) for line in self.text.splitlines()[-5:])}
+        return process.returncode, " ".join(re.findall(r"^== make test-(?:long SUBJECT=)?(\w+)$", self.text, re.M))
+
+    def run(self, *words):
+        return self.finish(self.start(*words))
+
+
+@pytest.fixture
+def tier(tmp_path):
+    return Tier(tmp_path)
+
+
+def test_every_subject_runs_once(tier):
+    tier.script("upgrade", "echo '3 passed, 0 failed'")
+    assert tier.run("--list") == (0, "") and tier.table["a"] == ["not run"]
+    assert tier.run() == (0, "a b upgrade machines")
+    assert tier.run() == (0, "")
+    assert tier.table["upgrade"][2:] == ["one", "3 passed, 0 failed"] and tier.table["total"][0] == "4 of 4 passed"
+    assert tier.run("--again", "--only", "machines b b") == (0, "machines b")
+
+
+def test_short_runs_reach_the_subjects_after_a_failure(tier):
+    tier.script("a", "exit 1")
+    assert tier.run("--count", "2") == (1, "a b")
+    assert tier.run("--count", "2") == (0, "upgrade machines")
+    assert tier.table["a"][0] == "FAILED" and tier.table["total"][0] == "3 of 4 passed"
+    assert tier.run("--count", "2") == (1, "a")
+
+
+def test_passes_of_another_source_are_repeated_after_the_fix(tier):
+    tier.script("b", "exit 1")
+    tier.run()
+    tier.source = "two"
+    assert tier.run() == (1, "b") and tier.table["a"][::2] == ["passed earlier", "one"]
+    tier.script("b", "true")
+    assert tier.run() == (0, "b a upgrade machines")
+
+
+def test_a_subject_that_only_skips_has_not_passed(tier):
+    tier.script("a", "echo 'skipped: needs root'")
+    assert tier.run("--only", "a") == (1, "a") and tier.table["a"][::3] == ["skipped", "0 passed, 0 failed, 1 skipped"]
+
+
+def test_an_interrupted_subject_continues_first(tier):
+    os.mkfifo(tier.folder / "began")
+    tier.script("b", "echo > $BUILD/began; exec sleep 600")
+    process = tier.start("--only", "b upgrade")
+    (tier.folder / "began").read_text()
+    process.terminate()
+    assert tier.finish(process) == (130, "b") and tier.table["b"][0] == "interrupted"
+    tier.script("b", "true")
+    assert tier.run() == (0, "b a upgrade machines")
+
+
+def test_attempts_add_up_and_a_cut_record_is_repeated(tier):
+    tier.run()
+    (tier.folder / "test/release/a.json").write_text('{"result": "FAILED", "seconds": 6000}')
+    (tier.folder / "test/release/b.json").write_text('{"result": "pass')
+    assert tier.run() == (0, "b a") and float(tier.table["a"][1]) >= 100
