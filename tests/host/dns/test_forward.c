@@ -189,10 +189,19 @@ static void test_the_client_gets_no_foreign_cookie(void)
     m.length += SERVER_COOKIE_BYTES;
     m.bytes[QUESTION_END + OPT_BYTES - 1] += SERVER_COOKIE_BYTES;
     m.bytes[QUESTION_END + OPT_BYTES + 3] += SERVER_COOKIE_BYTES;
-    reply(&m);
-    CHECK(pthread_join(thread, NULL) == 0 && has_answer);
-    CHECK_EQUAL(x.length, QUESTION_END + OPT_BYTES);
-    CHECK(memcmp(x.bytes + QUESTION_END, BYTES("\0\0\51\20\0\0\0\200\0\0\0")) == 0);
+    CHECK(memcmp(m.bytes + QUESTION_END + OPT_BYTES + 4, BYTES("mycookie")) == 0);
+    check_passed_on(&m);
+}
+
+static void test_the_data_of_records_passes_unchanged(void)
+{
+    begin(BYTES(QUERY), HANG_MS);
+    struct message m = take();
+    add_record(&m, BYTES("\300\14\0\52\0\1\0\0\0\74\0\0"));                     /* APL, empty */
+    add_record(&m, BYTES("\300\14\0\20\0\1\0\0\0\74\0\0"));                     /* TXT, empty */
+    add_record(&m, BYTES("\300\14\1\1\0\1\0\0\0\74\0\7\0\5issue"));             /* CAA without a value */
+    add_record(&m, BYTES("\300\14\0\41\0\1\0\0\0\74\0\10\0\0\0\0\0\1\300\14")); /* SRV, compressed */
+    check_passed_on(&m);
 }
 
 int main(void)
@@ -203,6 +212,7 @@ int main(void)
     RUN(test_an_answer_must_match_its_query);
     RUN(test_the_client_gets_no_foreign_cookie);
     RUN(test_any_name_and_type_passes);
+    RUN(test_the_data_of_records_passes_unchanged);
     RUN(test_a_dot_inside_a_label_passes);
     RUN(test_a_cut_datagram_is_fetched_over_tcp);
     RUN(test_the_first_server_may_answer_after_the_last_was_asked);

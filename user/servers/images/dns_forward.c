@@ -10,6 +10,7 @@
 
 #include <ares.h>
 #include <arpa/inet.h>
+#include <assert.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/param.h>
@@ -48,25 +49,16 @@ static bool is_settled(const struct forward *f)
     return f->result != DNS_FAILED && f->result != DNS_REFUSED && f->result != DNS_NOT_IMPLEMENTED;
 }
 
-/* The answer has the id and the cookie (RFC 7873) that c-ares chose. The client would reject both. */
-static bool write_answer(struct dns_exchange *x, const ares_dns_record_t *received)
+/* Copies the server's message, which c-ares/hooks.c has kept in the last record. The client's id stays. */
+static void write_answer(struct dns_exchange *x, const ares_dns_record_t *answer)
 {
-    ares_dns_record_t *answer = ares_dns_record_duplicate(received);
-    uint8_t *bytes = NULL;
+    const size_t last = ares_dns_record_rr_cnt(answer, ARES_SECTION_ADDITIONAL) - 1;
+    const ares_dns_rr_t *copy = ares_dns_record_rr_get_const(answer, ARES_SECTION_ADDITIONAL, last);
     size_t length;
-    for (size_t i = 0; i < ares_dns_record_rr_cnt(answer, ARES_SECTION_ADDITIONAL); i++) {
-        ares_dns_rr_t *record = ares_dns_record_rr_get(answer, ARES_SECTION_ADDITIONAL, i);
-        if (ares_dns_rr_get_type(record) == ARES_REC_TYPE_OPT)
-            ares_dns_rr_del_opt_byid(record, ARES_RR_OPT_OPTIONS, ARES_OPT_PARAM_COOKIE);
-    }
-    const bool is_written = answer && ares_dns_write(answer, &bytes, &length) == ARES_SUCCESS && length <= UINT16_MAX;
-    if (is_written) {
-        x->length = MIN(length, x->capacity);
-        memcpy(x->bytes + sizeof(uint16_t), bytes + sizeof(uint16_t), x->length - sizeof(uint16_t));
-    }
-    ares_free_string(bytes);
-    ares_dns_record_destroy(answer);
-    return is_written;
+    const uint8_t *bytes = ares_dns_rr_get_bin(copy, ARES_RR_RAW_RR_DATA, &length);
+    assert(bytes && length > sizeof(uint16_t));
+    x->length = MIN(length, x->capacity);
+    memcpy(x->bytes + sizeof(uint16_t), bytes + sizeof(uint16_t), x->length - sizeof(uint16_t));
 }
 
 static void on_end(void *context, ares_status_t status, size_t timeouts, const ares_dns_record_t *answer)
@@ -75,8 +67,9 @@ static void on_end(void *context, ares_status_t status, size_t timeouts, const a
     struct forward *f = a->forward;
     f->waiting--;
     a->was_unreadable = status == ARES_EBADRESP;
-    if (!answer || is_settled(f) || !write_answer(f->x, answer))
+    if (!answer || is_settled(f))
         return;
+    write_answer(f->x, answer);
     f->has_answer = true;
     f->result = (enum dns_result)ares_dns_record_get_rcode(answer);
     if (is_settled(f))
