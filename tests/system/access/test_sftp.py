@@ -9,9 +9,9 @@ import pytest
 from access_clients import Visitor, ok, run, runner, shell
 from clusters import booted
 from limits import HANG_S
-from sftp_client import (APPENDS, CLOSE, CREATES, EXCLUSIVE, FSETSTAT, FSTAT, LSTAT, MKDIR, MODE, OPEN, OPENDIR, READ, READDIR,
-                         READLINK, READS, REALPATH, REMOVE, RENAME, RMDIR, SETSTAT, SIZE, STAT, SYMLINK, TIMES, TRUNCATES, WRITE,
-                         WRITES, Long, pack, session)
+from sftp_client import (APPENDS, CLOSE, CREATES, EXCLUSIVE, EXTENDED, FSETSTAT, FSTAT, LSTAT, MKDIR, MODE, OPEN, OPENDIR, READ,
+                         READDIR, READLINK, READS, REALPATH, REMOVE, RENAME, RMDIR, SETSTAT, SIZE, STAT, SYMLINK, TIMES,
+                         TRUNCATES, WRITE, WRITES, Long, pack, session)
 
 BLOCK = random.Random(1).randbytes(255 << 10)
 START = Long(0)
@@ -126,6 +126,18 @@ def test_commands_of_the_stock_client(cluster, tmp_path):
     ok(run("sftp", "-F", "config", "-b", "-", "node1", stdin=batch, cwd=tmp_path))
     assert shell(cluster, "stat -c %a /data/c /data/d /data/b").split() == ["1777", "2775", "4700"]
     assert (tmp_path / "b").read_bytes() == BLOCK * 40
+
+
+def test_a_connection_serves_other_sessions_during_a_copy(cluster, tmp_path):
+    """Only the second session can end this copy in time. The CLOSE behind the copy has to wait for it."""
+    ssh = [*cluster.openssh("ssh", 1), "-S", str(tmp_path / "s")]
+    shell(cluster, "truncate -s 1000G /data/endless")
+    with session(*ssh, "-M", "-s", "node1", "sftp") as ask:
+        source, target = ask.open("/data/endless", READS), ask.open("/dev/null", WRITES)
+        ask.send(EXTENDED, 100, "copy-data", source, START, Long(0), target, START)
+        ask.send(CLOSE, 101, source)
+        ok(run(*ssh, "node1", "truncate -s 0 /data/endless"))
+        assert [ask.receive()[1].take(8) for _ in range(2)] == [pack(100, 0), pack(101, 0)]
 
 
 def test_an_account_sees_names_and_homes_and_gains_no_rights(cluster, tmp_path):

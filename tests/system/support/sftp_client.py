@@ -58,8 +58,14 @@ class Sftp:
             self.extensions[name] = reply.string()
 
     def exchange(self, kind, *fields):
+        self.send(kind, *fields)
+        return self.receive()
+
+    def send(self, kind, *fields):
         self.server.stdin.write(pack(bytes([kind]) + pack(*fields)))
         self.server.stdin.flush()
+
+    def receive(self):
         reply = Reader(self.server.stdout.read(Reader(self.server.stdout.read(4)).number()))
         return reply.take(1)[0], reply
 

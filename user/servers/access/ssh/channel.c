@@ -281,13 +281,16 @@ static bool step_program(struct channel *c)
 
 static bool step_sftp(struct channel *c)
 {
-    int bytes;
-    bool moved = false;
-    while ((bytes = ssh_channel_poll(c->ssh, 0)) > 0 && sftp_step(c->sftp))
-        moved = true;
-    if (bytes != 0)
-        channel_exit(c, bytes == SSH_EOF ? 0 : 1);
-    return moved || bytes != 0;
+    for (bool moved = false; !sftp_continue_copy(c->sftp); moved = true) {
+        const int bytes = ssh_channel_poll(c->ssh, 0);
+        if (bytes == 0)
+            return moved;
+        if (bytes < 0 || !sftp_step(c->sftp)) {
+            channel_exit(c, bytes == SSH_EOF ? 0 : 1);
+            break;
+        }
+    }
+    return true;
 }
 
 bool channels_step(uint64_t signalled)

@@ -143,6 +143,25 @@ static void explain_failure(struct sftp_server *server, int error)
     ssh_channel_write_stderr(server->session->channel, line, (uint32_t)strlen(line));
 }
 
+static void conclude(struct sftp_server *server, sftp_client_message request, int result)
+{
+    server->copy_request = result == COPYING ? request : NULL;
+    if (result == COPYING)
+        return;
+    explain_failure(server, result);
+    if (result != REPLIED)
+        sftp_reply_status(request, status_of(result), result > 0 ? strerror(result) : "");
+    sftp_client_message_free(request);
+}
+
+bool sftp_continue_copy(struct sftp_server *server)
+{
+    if (!server->copy_request)
+        return false;
+    conclude(server, server->copy_request, copy_block(&server->copy));
+    return true;
+}
+
 bool sftp_step(struct sftp_server *server)
 {
     if (!server->initialised) {
@@ -152,11 +171,7 @@ bool sftp_step(struct sftp_server *server)
     sftp_client_message request = sftp_get_client_message(server->session);
     if (!request)
         return false;
-    int result = request->handle ? serve_handle(server, request) : serve_path(server, request);
-    explain_failure(server, result);
-    if (result != REPLIED)
-        sftp_reply_status(request, status_of(result), result > 0 ? strerror(result) : "");
-    sftp_client_message_free(request);
+    conclude(server, request, request->handle ? serve_handle(server, request) : serve_path(server, request));
     return true;
 }
 
@@ -178,6 +193,7 @@ void sftp_stop(struct sftp_server *server)
         if (server->entries[i].path)
             close_entry(&server->entries[i]);
     free(server->entries);
+    sftp_client_message_free(server->copy_request);
     sftp_server_free(server->session);
     free(server);
 }

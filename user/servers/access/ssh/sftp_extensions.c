@@ -117,14 +117,14 @@ static int serve_expand_path(const struct call *c)
 
 static int serve_copy(const struct call *c)
 {
-    uint64_t from_offset, bytes, to_offset;
-    const struct sftp_entry *from = take_entry(c);
-    if (ssh_buffer_unpack(c->rest, "qq", &from_offset, &bytes))
+    struct sftp_copy *copy = &c->server->copy;
+    *copy = (struct sftp_copy){.from = take_entry(c)};
+    if (ssh_buffer_unpack(c->rest, "qq", &copy->from_offset, &copy->bytes))
         return EINVAL;
-    struct sftp_entry *to = take_entry(c);
-    if (ssh_buffer_unpack(c->rest, "q", &to_offset))
+    copy->to = take_entry(c);
+    if (ssh_buffer_unpack(c->rest, "q", &copy->to_offset))
         return EINVAL;
-    return from && to ? copy_entry(from, from_offset, bytes, to, to_offset) : ESTALE;
+    return copy->from && copy->to ? check_copy(copy) : ESTALE;
 }
 
 /* Takes a list of ids, and adds the list of their names to the reply. */

@@ -136,21 +136,27 @@ int sync_entry(struct sftp_entry *entry)
     return entry->failure;
 }
 
-int copy_entry(const struct sftp_entry *from, uint64_t from_offset, uint64_t bytes, struct sftp_entry *to,
-               uint64_t to_offset)
+int check_copy(const struct sftp_copy *copy)
 {
     struct stat source, target;
-    if (fstat(from->fd, &source) || fstat(to->fd, &target))
+    if (fstat(copy->from->fd, &source) || fstat(copy->to->fd, &target))
         return errno;
     if (!S_ISREG(source.st_mode) || is_same_file(&source, &target)) /* such a copy might never end */
         return ENOTSUP;
-    int result = 0;
-    for (size_t done = 0, part; !result && (!bytes || done < bytes); done += part) {
-        result = read_block(from, from_offset + done, bytes ? bytes - done : sizeof block, &part);
-        if (!result)
-            result = write_file(to, to_offset + done, block, part);
-    }
-    return result == END_OF_FILE && !bytes ? 0 : result;
+    return COPYING;
+}
+
+int copy_block(struct sftp_copy *copy)
+{
+    const uint64_t wanted = copy->bytes ? copy->bytes - copy->done : sizeof block;
+    size_t part;
+    int result = read_block(copy->from, copy->from_offset + copy->done, wanted, &part);
+    if (!result)
+        result = write_file(copy->to, copy->to_offset + copy->done, block, part);
+    if (result)
+        return result == END_OF_FILE && !copy->bytes ? 0 : result;
+    copy->done += part;
+    return copy->done == copy->bytes ? 0 : COPYING;
 }
 
 static int read_directory(sftp_client_message request, const struct sftp_entry *entry)

@@ -15,7 +15,7 @@
 /* OpenSSH's sizes. Some clients rely on them without asking, and take a shorter read for the end of the file. */
 enum { SFTP_PACKET_BYTES = 256 << 10, SFTP_DATA_BYTES = SFTP_PACKET_BYTES - 1024 };
 /* A request's handler returns 0, an errno value or one of these. */
-enum { REPLIED = -1, END_OF_FILE = -2 };
+enum { REPLIED = -1, END_OF_FILE = -2, COPYING = -3 };
 
 struct sftp_entry {
     char *path; /* NULL: this entry is free */
@@ -27,12 +27,24 @@ struct sftp_entry {
     uint64_t good_bytes; /* where that write stopped */
 };
 
+/* A copy proceeds by blocks, so that the connection still serves its other channels and keepalives. The channel's later
+ * requests wait, so the entries stay in place. */
+struct sftp_copy {
+    const struct sftp_entry *from;
+    struct sftp_entry *to;
+    uint64_t from_offset, to_offset;
+    uint64_t bytes; /* 0: up to the end of the file */
+    uint64_t done;
+};
+
 struct sftp_server {
     sftp_session session;
     bool initialised;
     int explained;              /* the last errno value reported on standard error */
     struct sftp_entry *entries; /* a handle is an index */
     uint32_t entry_count;
+    sftp_client_message copy_request; /* NULL: no copy is in flight */
+    struct sftp_copy copy;
 };
 
 static inline int errno_of(int result)
@@ -63,9 +75,9 @@ int close_entry(struct sftp_entry *entry);
 struct sftp_entry *find_entry(const struct sftp_server *server, ssh_string handle); /* NULL: it is not open */
 int serve_handle(struct sftp_server *server, sftp_client_message request);
 int sync_entry(struct sftp_entry *entry);
-/* `bytes` 0: up to the end of the file. */
-int copy_entry(const struct sftp_entry *from, uint64_t from_offset, uint64_t bytes, struct sftp_entry *to,
-               uint64_t to_offset);
+/* Both return COPYING if copy_block has to follow. */
+int check_copy(const struct sftp_copy *copy);
+int copy_block(struct sftp_copy *copy);
 
 /* sftp_extensions.c */
 bool sftp_exchange_versions(sftp_session session); /* reads the client's first packet and answers it; blocks */

@@ -50,6 +50,8 @@ int on_channel_request(ssh_session session, ssh_channel ssh, ssh_buffer packet, 
 /* sftp.c */
 struct sftp_server;
 struct sftp_server *sftp_start(ssh_channel channel);
-/* Reads and answers one request. Returns false after a protocol error. */
+/* Copies one block. Returns false if no copy was in flight; only then may sftp_step follow. */
+bool sftp_continue_copy(struct sftp_server *server);
+/* Reads one request, and answers it or begins its copy. Returns false after a protocol error. */
 bool sftp_step(struct sftp_server *server);
 void sftp_stop(struct sftp_server *server);
