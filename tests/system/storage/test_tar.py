@@ -129,11 +129,46 @@ def test_compression_is_recognised_and_verified(sh, module):
     assert "incomplete or damaged" in refusal(sh("tar -t", packed[:-5] + bytes([packed[-5] ^ 1]) + packed[-4:]))
 
 
-BAD = {"empty file": b"", "Unrecognized": b"text\n" * 200, "Truncated": PLAIN[:700], "no end mark": PLAIN[:1536],
+@pytest.mark.parametrize("module", [gzip, bz2, lzma])
+def test_zcat_fails_on_damaged_input(sh, module):
+    packed = module.compress(PLAIN)
+    assert quiet(sh("tee good | zcat; zcat good good", packed)) == 3 * PLAIN
+    for bad in (packed[:-20], packed[:-5] + bytes([packed[-5] ^ 1]) + packed[-4:]):
+        assert refusal(sh("zcat", bad)) and refusal(sh("cat >bad; zcat bad good", bad))
+
+
+def test_padding_may_follow_compressed_data(sh):
+    assert quiet(sh("cat >t; cat t | tar -tz", gzip.compress(PLAIN) + bytes(1 << 20))) == b"a\nb\n"
+
+
+# Release 0.5 extracts these with the status 0. Each has its warning.
+ACCEPTED = {"no end mark": (PLAIN[:2560], "no end mark"), "half an end mark": (PLAIN[:3072], "no end mark"),
+            "device": (archive_of({"name": "null", "type": tarfile.CHRTYPE})[:512] + PLAIN, "device files"),
+            "negative id": (archive_of({"name": "a", "uid": -2}, {"name": "b"}, format=tarfile.GNU_FORMAT), ""),
+            "link with a size": (archive_of({"name": "a"}, {**link("b", "a", tarfile.LNKTYPE), "size": 1, "mtime": 0.5}), "")}
+
+
+@pytest.mark.parametrize("kind", ACCEPTED)
+def test_an_unusual_archive_is_extracted(sh, kind):
+    data, warning = ACCEPTED[kind]
+    done = sh("tar -x; ls", data)
+    assert ok(done) == "a\nb\n" and warning in done.stderr.decode()
+
+
+def test_a_listing_finds_a_cut_in_the_data_that_it_skips(sh):
+    assert ok(sh("head -c 300k /dev/zero >a; tar -cf t a; truncate -s 307712 t; tar -tf t")) == "a\n"
+    assert "Truncated" in refusal(sh("truncate -s 200K t; tar -tf t"))
+    assert "at byte 204800: Truncated" in refusal(sh("cat t | tar -t"))
+
+
+def test_a_time_before_1970_keeps_its_fraction(sh):
+    assert "1969-12-31 23:59:58.75" in ok(sh("tar -x; stat -c %y a", archive_of({"name": "a", "mtime": -1.25})))
+
+
+BAD = {"empty file": b"", "Unrecognized": b"text\n" * 200, "Truncated": PLAIN[:700],
        "byte 1536: Damaged": PLAIN[:1536] + b"?" + PLAIN[1537:],
        "truncated or damaged": PLAIN[:1536] + bytes(512) + PLAIN[2048:],
        "cannot run unzstd": b"\x28\xb5\x2f\xfd" + bytes(20),
-       "device files": archive_of({"name": "null", "type": tarfile.CHRTYPE}),
        "rest: it continues": archive_of({"name": "rest", "type": b"M"}),
        "another volume": archive_of({"name": "rest"}, pax_headers={"GNU.volume.offset": "512"}),
        "cannot link to absent": archive_of(link("a", "absent", tarfile.LNKTYPE)),

@@ -317,7 +317,7 @@ void extract_member(struct archive_entry *entry, char *path, const char *first_p
     else if (type == AE_IFLNK && !first_path && !archive_entry_symlink(entry))
         complain("%s: the symbolic link has no target", path);
     else if (!first_path && type != AE_IFREG && type != AE_IFDIR && type != AE_IFLNK && type != AE_IFIFO)
-        complain("%s: device files are not supported", path);
+        warnx("%s: device files are not supported; skipping", path);
     else if (!first_path)
         extract_inode(entry, path);
     else if (create_with_data(&(struct member){entry, path, .first_path = first_path}))

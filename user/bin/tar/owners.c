@@ -51,7 +51,7 @@ static uid_t look_up(const char *path, const char *name, uid_t id)
 static uid_t id_here(struct answer *last, const char *path, const char *name, la_int64_t stored)
 {
     const uid_t id = (uid_t)stored;
-    if (id != stored) {
+    if (stored < INT32_MIN || stored > UINT32_MAX) { /* some systems call nobody -2 */
         complain("%s: the id %lld is out of range; using root", path, (long long)stored);
         return 0;
     }

@@ -13,7 +13,8 @@ static bool *was_found;     /* for each included name */
 
 static _Noreturn void fail_to_read(const char *cause)
 {
-    errx(1, "cannot read the archive at byte %lld: %s", (long long)archive_read_header_position(archive),
+    const la_int64_t header = archive_read_header_position(archive); /* negative after a fatal error */
+    errx(1, "cannot read the archive at byte %lld: %s", (long long)(header < 0 ? stream_position() : header),
          cause ? cause : "a header is truncated or damaged");
 }
 
@@ -138,6 +139,17 @@ static void read_member(void)
         print_data();
 }
 
+/* Some writers omit the mark, and other readers accept that. libarchive also stops at a single block of zeros. */
+static void check_end_mark(void)
+{
+    const la_int64_t end = archive_filter_bytes(archive, 0);
+    if (end - archive_read_header_position(archive) >= END_MARK_BYTES)
+        return;
+    if (end != stream_position())
+        fail_to_read(NULL);
+    warnx("the archive has no end mark, so it may be truncated");
+}
+
 void read_archive(void)
 {
     archive = allocated(archive_read_new());
@@ -148,8 +160,7 @@ void read_archive(void)
     while (has_more(archive_read_next_header(archive, &entry)))
         read_member();
     extract_finish();
-    if (archive_filter_bytes(archive, 0) - archive_read_header_position(archive) < END_MARK_BYTES)
-        fail_to_read("it has no end mark, so it is truncated or damaged");
+    check_end_mark();
     for (size_t i = 0; i < settings.included.count; i++)
         if (!was_found[i] && !name_is_excluded(settings.included.at[i]))
             complain("%s: not found in archive", settings.included.at[i]);

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 static const struct compression {
-    const char *packer, *unpacker; /* BusyBox's zcat would succeed on damaged input */
+    const char *packer, *unpacker;
     const char *file_name, *start; /* patterns */
 } compressions[] = {
     {"gzip", "gunzip", "*gz", "\x1f\x8b*"},
@@ -24,15 +24,19 @@ static struct stat file_status;
 static bool can_seek;
 static char buffer[BUFFER_BYTES];
 static size_t buffered;
+static la_int64_t position;
 static struct child {
     pid_t id;
     const char *program;
 } filter, feeder;
 
+/* A decompressor may leave padding unread, and then SIGPIPE ends its feeder. */
 static void await(struct child *child)
 {
     int status = 0;
-    if (child->id && (waitpid(child->id, &status, 0) < 0 || status))
+    if (child->id && waitpid(child->id, &status, 0) < 0)
+        err(1, "cannot wait for %s", child->program);
+    if (status && !(child == &feeder && WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE))
         errx(1, "%s failed, so the archive is incomplete or damaged", child->program);
     child->id = 0;
 }
@@ -84,6 +88,7 @@ static struct child interpose(const char *program)
     if (id < 0)
         err(1, "cannot start %s", program);
     if (id == 0) {
+        (void)signal(SIGPIPE, SIG_DFL);
         close(ends[ours]);
         if (dup2(fd, ours) < 0 || dup2(ends[theirs], theirs) < 0)
             err(1, "cannot start %s", program);
@@ -169,13 +174,23 @@ la_ssize_t stream_read(struct archive *archive, void *unused, const void **at_ou
 {
     const size_t count = buffered || read_more() ? buffered : 0;
     buffered = 0;
+    position += (la_int64_t)count;
     *at_out = buffer;
     return (la_ssize_t)count;
 }
 
+/* Leaves the last byte for libarchive to read, because a seek beyond the end of a truncated file succeeds. */
 la_int64_t stream_skip(struct archive *archive, void *unused, la_int64_t bytes)
 {
-    return can_seek && bytes >= BUFFER_BYTES && lseek(fd, bytes, SEEK_CUR) >= 0 ? bytes : 0;
+    if (!can_seek || bytes < BUFFER_BYTES || lseek(fd, bytes - 1, SEEK_CUR) < 0)
+        return 0;
+    position += bytes - 1;
+    return bytes - 1;
+}
+
+la_int64_t stream_position(void)
+{
+    return position;
 }
 
 /* A pipe is read to its end. So its writer succeeds, and a decompressor reaches its checksum. */

@@ -54,6 +54,7 @@ bool stream_is_file(const struct stat *file);
 void stream_write(const void *at, size_t bytes);
 archive_read_callback stream_read;
 archive_skip_callback stream_skip;
+la_int64_t stream_position(void); /* the bytes that were read or skipped */
 void stream_close(void);
 
 /* ---- owners.c ---- */
