@@ -20,7 +20,7 @@ BELOW_LEVEL_6 = [release for release, level in LEVELS.items() if level < 6]
 FROM_LEVEL_6 = [release for release, level in LEVELS.items() if level >= 6]
 
 
-@pytest.fixture(scope="module", params=LEVELS)
+@pytest.fixture(params=LEVELS)
 def release(request):
     return request.param
 
