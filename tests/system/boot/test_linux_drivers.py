@@ -151,6 +151,60 @@ def test_a_disk_that_is_pulled_and_put_back_keeps_its_files(node, tmp_path):
     check_no_warning(cluster)
 
 
+def in_bay(name, bay=0):
+    return {"driver": "scsi-hd", "id": name, "bus": "shelf.0", "scsi-id": bay, "drive": name, "serial": name, "wwn": bay + 1,
+            "share-rw": "on"}  # QEMU releases a removed disk's image some time later
+
+
+def shelf(folder, fillings, *attached):
+    """A node's settings for a SAS adapter, and for an image of each name that is filled with one byte."""
+    extra = ["-device", "mptsas1068,id=shelf"]
+    for name, filling in fillings.items():
+        (folder / name).write_bytes(filling * (64 << 20))
+        extra += ["-blockdev", f"driver=file,node-name={name},filename={folder / name}"]
+    for disk in attached:
+        extra += ["-device", ",".join(f"{key}={value}" for key, value in disk.items())]
+    return {"1": {"extra": extra}}
+
+
+def test_a_disk_that_is_swapped_between_two_requests_is_identified_again(node, tmp_path):
+    def replace_own_by(name):
+        cluster.qmp(1, "stop")
+        cluster.qmp(1, "device_del", id="own")
+        cluster.qmp(1, "device_add", **in_bay(name))
+        cluster.qmp(1, "cont")
+
+    cluster = node(mem=256, diskless=[1], conf=[(0, "disk = auto"), (0, "genesis = yes")],
+                   node_settings=shelf(tmp_path, {"own": b"\0", "foreign": b"x"}, in_bay("own")))
+    until(cluster, 1, "put a 1 && echo kept > /data/file && sync && echo stored", "stored")
+    replace_own_by("own")
+    until(cluster, 1, "put b 2 && cp /data/file /data/copy && sync && get a && cat /data/copy", r"^1\nkept$")
+    assert "may have lost its cache" in say(cluster, 1, "log")
+    replace_own_by("foreign")
+    assert cluster.exec(1, "put c 3", limit=HANG_S).status != 0
+    until(cluster, 1, "disk list", "foreign .*other data")
+    assert set((tmp_path / "foreign").read_bytes()) == set(b"x")
+
+
+def test_a_controller_that_loses_all_its_disks_is_restarted(node, tmp_path):
+    cluster = node(mem=256, node_settings=shelf(tmp_path, {"busy": b"x", "idle": b"x"}, in_bay("busy"), in_bay("idle", 1)))
+    until(cluster, 1, "touch /data/ready && disk list", "idle .*other data")
+    for name in ("busy", "idle"):
+        cluster.qmp(1, "device_del", id=name)
+    assert "reported an error" in cluster.exec(1, "disk init --yes busy", limit=HANG_S).text
+    until(cluster, 1, "service", r"^linux_mptsas0 +running +[\d.]+ +1 +no disk")
+
+
+@pytest.mark.parametrize("model", ["mptsas1068", "nvme"])
+def test_a_failed_write_is_retried_and_a_failed_flush_is_reported(node, model):
+    cluster = node(disk_model=model, conf=[(0, "disk_driver = linux")])
+    until(cluster, 1, "touch /data/ready && sync && echo stored", "stored")
+    cluster.disk("fail", 1, kind="write", times=3)
+    assert "the disk failed" not in say(cluster, 1, "put a 1 && log")
+    cluster.disk("fail", 1, kind="flush", times=1)
+    until(cluster, 1, "put a 2 && log", "logstore: the disk failed")
+
+
 @pytest.mark.parametrize("filling", ["00", "ff"])
 def test_a_device_that_never_answers_ends_in_a_message(node, tmp_path, filling):
     files = {"etc/drivers-last.conf": "".join(f"start dead_{name}\n" for name in DEAD_IDS)}

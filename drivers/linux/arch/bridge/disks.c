@@ -7,16 +7,23 @@
  *   not stop the process.
  * - Only a flush makes data durable. Some devices, such as QEMU's NVMe, accept forced unit access and ignore it.
  * - Linux retries a failed read or write, but no flush: the disk may have dropped the data, and the second flush would
- *   succeed without it. */
+ *   succeed without it.
+ * - The process ends when a disk in use reports a reset or a deferred error. Its clients then trust no unflushed write,
+ *   and identify each disk again. Linux would only repeat the command, even on another disk in the same bay. */
 #include <linux/blkdev.h>
 #include <linux/delay.h>
+#include <linux/sched/signal.h>
+#include <scsi/scsi_cmnd.h>
 #include <scsi/scsi_device.h>
+#include <scsi/scsi_eh.h>
 #include <shoal/internal.h>
 
 #include <drivers/nvme/host/nvme.h>
+#include <drivers/scsi/scsi_priv.h>
 
-enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16 };
-enum { QUIET_MS = 200, QUIET_WITHOUT_DISKS_MS = 3000 };
+enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16, SENSE_CODE_RESET = 0x29 };
+enum { QUIET_MS = 200, QUIET_WITHOUT_DISKS_MS = 3000, DISCOVERY_MAX_S = 120 };
+enum { EMPTY_SURVEYS_MAX = 30 }; /* the driver of a dead controller may only remove its disks */
 
 struct linux_disk {
     struct list_head node;
@@ -24,7 +31,7 @@ struct linux_disk {
     struct linux_disk_info info;
     enum { DISK_NEW, DISK_IN_USE, DISK_GONE, DISK_RELEASED } state;
     unsigned int in_flight;
-    bool has_failed; /* a request, since the last survey */
+    bool is_suspect; /* a request has failed, or another disk was lost */
 };
 
 static struct slot {
@@ -40,6 +47,7 @@ static struct slot {
 static LIST_HEAD(disks); /* the oldest first, so that a disk goes before its replacement comes */
 static u64 ended, failed;
 static bool has_changes, all_offline;
+static unsigned int empty_surveys; /* since the last disk went */
 
 /* ---- requests ---- */
 
@@ -52,7 +60,7 @@ static void end_request(struct bio *bio)
         return;
     }
     slot->disk->in_flight--;
-    slot->disk->has_failed |= bio->bi_status != BLK_STS_OK;
+    slot->disk->is_suspect |= bio->bi_status != BLK_STS_OK;
     slot->disk = NULL;
     ended |= BIT_ULL(slot - slots);
     if (bio->bi_status != BLK_STS_OK)
@@ -103,6 +111,32 @@ static struct scsi_device *scsi_device_of(struct gendisk *gendisk)
 {
     struct device *parent = disk_to_dev(gendisk)->parent;
     return parent && scsi_is_sdev_device(parent) ? to_scsi_device(parent) : NULL;
+}
+
+static bool is_in_use(const struct scsi_device *device)
+{
+    const struct linux_disk *disk;
+    list_for_each_entry(disk, &disks, node)
+    {
+        if (disk->state == DISK_IN_USE && disk_live(gendisk_of(disk)) && scsi_device_of(gendisk_of(disk)) == device)
+            return system_state == SYSTEM_RUNNING;
+    }
+    return false;
+}
+
+/* The link redirects each completed SCSI command here, before Linux can repeat it. */
+typeof(scsi_decide_disposition) __wrap_scsi_decide_disposition, __real_scsi_decide_disposition;
+
+enum scsi_disposition __wrap_scsi_decide_disposition(struct scsi_cmnd *command)
+{
+    struct scsi_sense_hdr sense;
+    if (command->result && scsi_command_normalize_sense(command, &sense) && is_in_use(command->device)) {
+        if (sense.sense_key == UNIT_ATTENTION && sense.asc == SENSE_CODE_RESET)
+            host_panic("a disk was reset or replaced, and may have lost its cache");
+        if (scsi_sense_is_deferred(&sense) && sense.sense_key > RECOVERED_ERROR)
+            host_panic("a disk has lost an earlier write");
+    }
+    return __real_scsi_decide_disposition(command);
 }
 
 /* The volumes of a Smart Array all report their controller's serial number, so they go by their own identifier. */
@@ -178,8 +212,21 @@ static bool survey(void)
         }
     }
     all_offline = live > 0 && offline == live;
+    if (live > 0)
+        empty_surveys = 0;
+    else if (empty_surveys > 0 || !list_empty(&disks))
+        empty_surveys++;
     class_for_each_device(&block_class, NULL, &added, add_if_new);
     return added;
+}
+
+static void suspect_all(void)
+{
+    struct linux_disk *disk;
+    list_for_each_entry(disk, &disks, node)
+    {
+        disk->is_suspect = true;
+    }
 }
 
 static void survey_again(struct work_struct *work)
@@ -191,10 +238,23 @@ static void survey_again(struct work_struct *work)
     list_for_each_entry(disk, &disks, node)
     {
         struct gendisk *gendisk = gendisk_of(disk);
-        if (xchg(&disk->has_failed, false) && !all_offline && disk_live(gendisk) && scsi_device_of(gendisk))
-            shoal_remove_if_lost(scsi_device_of(gendisk));
+        if (xchg(&disk->is_suspect, false) && !all_offline && disk_live(gendisk) && scsi_device_of(gendisk) &&
+            shoal_remove_if_lost(scsi_device_of(gendisk)))
+            suspect_all();
     }
     schedule_delayed_work(to_delayed_work(work), HZ);
+}
+
+/* A thread that waits for a disk's answer sleeps uninterruptibly, and an idle one does not. */
+static bool another_thread_waits(void)
+{
+    struct task_struct *task;
+    for_each_process(task)
+    {
+        if (!is_global_init(task) && task_state_to_char(task) == 'D')
+            return true;
+    }
+    return false;
 }
 
 static long start(void *unused)
@@ -205,10 +265,11 @@ static long start(void *unused)
     for (struct slot *slot = slots; slot < slots + LINUX_SLOTS; slot++)
         INIT_WORK(&slot->work, start_request);
     survey();
-    do { /* some drivers add their disks from events, shortly after the probe */
+    const unsigned long limit = jiffies + DISCOVERY_MAX_S * HZ;
+    do { /* mpt3sas and mpi3mr add their disks from events, one by one, after the probe */
         msleep(list_empty(&disks) ? QUIET_WITHOUT_DISKS_MS : QUIET_MS);
         wait_for_device_probe();
-    } while (survey());
+    } while (survey() || (another_thread_waits() && time_before(jiffies, limit)));
     schedule_delayed_work(&next_survey, HZ);
     return true;
 }
@@ -225,7 +286,7 @@ bool linux_disks_have_news(void)
 
 bool linux_disks_are_offline(void)
 {
-    return all_offline;
+    return all_offline || empty_surveys > EMPTY_SURVEYS_MAX;
 }
 
 struct linux_disk *linux_disks_next_change(const struct linux_disk_info **info_out)

@@ -14,6 +14,7 @@ struct lost_disk {
     struct Scsi_Host *host;
     u32 channel, target;
     u64 lun;
+    bool is_on_transport; /* a RAID volume is not, so a scan of the SAS ports misses it */
 };
 
 static void search(struct work_struct *work)
@@ -22,7 +23,7 @@ static void search(struct work_struct *work)
     struct Scsi_Host *host = lost->host;
     if (system_state != SYSTEM_RUNNING)
         return;
-    if (host->transportt->user_scan)
+    if (lost->is_on_transport && host->transportt->user_scan)
         host->transportt->user_scan(host, lost->channel, lost->target, lost->lun);
     else
         scsi_scan_target(&host->shost_gendev, lost->channel, lost->target, lost->lun, SCSI_SCAN_MANUAL);
@@ -46,14 +47,16 @@ static bool is_lost(struct scsi_device *device)
     return host_byte(result) == DID_NO_CONNECT || host_byte(result) == DID_BAD_TARGET;
 }
 
-void shoal_remove_if_lost(struct scsi_device *device)
+bool shoal_remove_if_lost(struct scsi_device *device)
 {
     if (!is_lost(device) || !scsi_host_get(device->host))
-        return;
+        return false;
     struct lost_disk *lost = kmalloc(sizeof *lost, GFP_KERNEL | __GFP_NOFAIL);
     *lost =
         (struct lost_disk){.host = device->host, .channel = device->channel, .target = device->id, .lun = device->lun};
+    lost->is_on_transport = !scsi_is_host_device(scsi_target(device)->dev.parent);
     INIT_DELAYED_WORK(&lost->work, search);
     scsi_remove_device(device);
     schedule_delayed_work(&lost->work, SEARCH_S * HZ);
+    return true;
 }

@@ -28,4 +28,5 @@ void shoal_timer_interrupt(void);
 u64 shoal_next_timer_ns(void);
 
 struct scsi_device;
-void shoal_remove_if_lost(struct scsi_device *device);
+/* Returns true if it was lost. */
+bool shoal_remove_if_lost(struct scsi_device *device);

@@ -47,7 +47,7 @@ bool linux_disks_start(void);
 bool linux_disks_have_news(void);
 /* The next disk that has come or gone, or NULL. One that has gone has no info, and takes no further request. */
 struct linux_disk *linux_disks_next_change(const struct linux_disk_info **info_out);
-/* True if Linux's error recovery has given up on every disk. */
+/* True if Linux's error recovery has given up on every disk, or if all disks went and none has come back. */
 bool linux_disks_are_offline(void);
 /* Never waits for the disk. The data lies in memory from linux_allocate(). */
 void linux_disk_submit(struct linux_disk *disk, uint32_t slot, enum linux_request request, uint64_t sector,
