@@ -186,6 +186,17 @@ def test_a_disk_that_is_swapped_between_two_requests_is_identified_again(node, t
     assert set((tmp_path / "foreign").read_bytes()) == set(b"x")
 
 
+def test_no_spare_disk_is_partitioned_while_the_log_disk_is_pulled(node, tmp_path):
+    cluster = node(mem=256, diskless=[1], conf=[(0, "disk = auto"), (0, "genesis = yes")],
+                   node_settings=shelf(tmp_path, {"own": b"\0", "spare": b"\0"}, in_bay("own"), in_bay("spare", 1)))
+    until(cluster, 1, "touch /data/ready && disk list", r"own .*\(in use\)")
+    cluster.qmp(1, "device_del", id="own")
+    until(cluster, 1, "put a 1; log", "the disk own was removed")
+    say(cluster, 1, "service stop logstore")
+    until(cluster, 1, "log", r"was removed[\s\S]*logstore: ")
+    assert re.search("spare .*no partitions", say(cluster, 1, "disk list"))
+
+
 def test_a_controller_that_loses_all_its_disks_is_restarted(node, tmp_path):
     cluster = node(mem=256, node_settings=shelf(tmp_path, {"busy": b"x", "idle": b"x"}, in_bay("busy"), in_bay("idle", 1)))
     until(cluster, 1, "touch /data/ready && disk list", "idle .*other data")

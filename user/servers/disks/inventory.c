@@ -139,11 +139,21 @@ static err_t read_driver(struct disk *found)
     return err == E_NOT_FOUND ? E_OK : err;
 }
 
+static bool has_log_disk(void)
+{
+    for (const struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+        if (d->present && d->volume.gpt.partitions[DISK_ROLE_LOG].bytes)
+            return true;
+    return false;
+}
+
 void inventory_refresh(void)
 {
+    static bool log_is_missing;
     handle_t supervisor = os_startup_handle(STARTUP_SUPERVISOR);
     struct disk found = {0};
     inventory.incomplete = false;
+    const bool had_log = has_log_disk();
     for (uint32_t i = 0; i < inventory.count; i++)
         inventory.disks[i].present = false;
     for (uint32_t n = 0; supervisor_driver(supervisor, DEADLINE_NEVER, "block", n, found.driver) == E_OK; n++) {
@@ -153,5 +163,8 @@ void inventory_refresh(void)
             inventory.incomplete = true;
         }
     }
+    /* Neither a spare disk nor one in the same bay may get a second log meanwhile. */
+    log_is_missing = (log_is_missing || had_log) && !has_log_disk();
+    inventory.incomplete |= log_is_missing;
     postpone_probes();
 }

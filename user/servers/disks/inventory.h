@@ -17,7 +17,7 @@ struct disk {
 struct inventory {
     struct disk disks[DISKS_MAX];
     uint32_t count;
-    bool incomplete; /* a driver did not answer, so there may be more disks */
+    bool incomplete; /* a driver did not answer or the log disk was removed, so there may be more disks */
 };
 extern struct inventory inventory;
 
