@@ -15,6 +15,7 @@ LISTS = ("etc/drivers-first.conf", "etc/drivers.conf", "etc/supervisor.conf", "e
 MANUAL = TOP / "docs/operations/hardware.md"
 DPDK_SOURCES = TOP / "drivers/dpdk/sources.mk"
 LINUX_ROWS = TOP / "drivers/linux/drivers.mk"
+FIRMWARE_FOLDERS = {"dpdk_ice": "intel/ice/", "dpdk_qede": "qed/", "linux_r8169": "rtl_nic/", "linux_tg3": "tigon/"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,13 +44,14 @@ def _lines(text: bytes) -> list[list[str]]:
     return [line.partition("#")[0].split() for line in text.decode(errors="replace").splitlines()]
 
 
-def _of_manifest(name: str, manifest: bytes, has_firmware: bool) -> Driver | None:
-    lines = _lines(manifest)
+def _of_manifest(name: str, files: dict[str, bytes]) -> Driver | None:
+    lines = _lines(files.get(f"svc/{name}", b""))
     if ["class", "block"] not in lines and ["class", "netdev"] not in lines:
         return None
     ids = frozenset(pci_id for line in lines if line[:-1] == ["device", "pci"] for pci_id in line[-1].split(","))
     classes = tuple(line[-1] for line in lines if line[:-1] == ["device", "pci-class"])
     condition = next((tuple(line) for line in reversed(lines) if line[:-2] in (["if"], ["unless"])), ())
+    has_firmware = any(path.startswith("lib/firmware/" + FIRMWARE_FOLDERS.get(name, "")) for path in files)
     return Driver(name, ids, classes, condition, ["bundle"] in lines and not has_firmware)
 
 
@@ -61,8 +63,7 @@ def of_image(image: bytes) -> list[Driver]:
     except mkimage.BundleError as error:
         raise PxeError(f"shoal.img: {error}") from error
     started = [line[-1] for name in LISTS for line in _lines(files.get(name, b"")) if line[:-1] == ["start"]]
-    has_firmware = any(name.startswith("lib/firmware/") for name in files)
-    return [driver for name in started if (driver := _of_manifest(name, files.get(f"svc/{name}", b""), has_firmware))]
+    return [driver for name in started if (driver := _of_manifest(name, files))]
 
 
 @functools.cache

@@ -101,3 +101,10 @@ def test_a_configuration_is_still_checked(tmp_path):
     (tmp_path / "a.conf").write_text(text)
     for path in (tmp_path / "a.conf", "/dev/stdin"):
         assert check(text, path, "--build", BUILD).stdout == "cluster = a\n"
+
+
+def test_the_firmware_of_one_driver_does_not_count_for_another():
+    files = {"etc/drivers.conf": b"start dpdk_ice\nstart linux_tg3\n", "lib/firmware/tigon/tg3.bin": b"code",
+             "svc/dpdk_ice": b"class netdev\nbundle\n", "svc/linux_tg3": b"class netdev\nbundle\n"}
+    image = mkimage.build([mkimage.Part(name, mkimage.KIND_FILE, 0o444, data) for name, data in files.items()])
+    assert [driver.name for driver in drivers.of_image(image) if driver.may_lack_firmware] == ["dpdk_ice"]
