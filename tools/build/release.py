@@ -29,7 +29,7 @@ def copy_notices(folder: Path) -> None:
     """Debian's copyright file of each third-party package. Its name gives the exact source version."""
     notices = {path.read_text().strip(): path.parent / "src/debian/copyright" for path in TOP.glob("build/third_party/*/version")}
     notices.update({name: Path("/usr/share/doc", name, "copyright") for name in LINKED_HOST_PACKAGES})
-    folder.mkdir()
+    shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")  # the full texts to which the notices refer
     for name, notice in notices.items():
         if notice.exists():
             shutil.copy(notice, folder / f"{name}.txt")
