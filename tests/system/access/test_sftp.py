@@ -165,6 +165,7 @@ def test_a_full_file_system_removes_only_an_unsynced_part(cluster, command):
     assert results == [("failure", "failure")] * 3
 
 
+@pytest.mark.gate
 def test_synced_data_outlasts_a_power_cut(cluster, command):
     with session(*command) as ask:
         handle = ask.open("/data/journal")

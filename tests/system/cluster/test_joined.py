@@ -10,9 +10,12 @@ import pytest
 
 from shoalcluster import qemu
 from shoalcluster.paths import ClusterError
+from job_cluster import booted
 from limits import HANG_S
 
 ALL = (1, 2, 3)
+# An emulated node chooses neither AES nor any mitigation by itself.
+CONFIGURATIONS = {"default": {}, "server": {"smp": "2", "conf": [(0, "link_cipher = aes"), (0, "mitigations = all")]}}
 
 
 def run(cluster, node, command):
@@ -180,6 +183,16 @@ def test_a_node_with_another_key_stays_outside(start):
 
 # ---- on one cluster ----
 
+@pytest.fixture(scope="module", params=CONFIGURATIONS)
+def shared(request):
+    with booted("test_joined", **CONFIGURATIONS[request.param]) as shell:
+        if request.param == "server":
+            assert shell("nproc") == "2\n"
+            assert "links prefer AES" in shell("log")
+            assert "isolation" in shell.json("status")["protection"]["measures"]
+        yield shell.cluster
+
+
 @pytest.mark.gate
 def test_all_see_all(shared):
     for node in ALL:
@@ -208,3 +221,9 @@ def test_a_remote_program_sees_its_callers_files(shared):
     assert run(shared, 1, "echo local to node 1 > /tmp/here; on 3 cat /tmp/here").text == "local to node 1\n"
     assert run(shared, 1, "on 3 sh -c 'echo from 3 > /tmp/there'; cat /tmp/there").text == "from 3\n"
     assert run(shared, 3, "cat /tmp/there").status != 0
+
+
+@pytest.mark.gate
+def test_a_file_written_here_is_read_there(shared):
+    assert run(shared, 1, "seq 40000 >/data/numbers").status == 0
+    assert run(shared, 3, "seq 40000 | cmp - /data/numbers").status == 0

@@ -70,6 +70,7 @@ def await_healthy(cluster, job, attempt=1):
 
 # ---- volumes ----
 
+@pytest.mark.gate
 def test_a_volume_is_reached_by_every_kind_of_path(cluster):
     assert inside(cluster, "/data/v/db:/var/lib/db /data/v/db:/twice /data/v/run:/var/run/app", """
         ls /var/lib /var/lib/db/; mkdir /var/lib/db/sub; echo one >/var/lib/db/sub/f; cat /data/v/db/sub/f
@@ -90,6 +91,7 @@ def test_single_files_nested_volumes_and_those_below_data(cluster):
         "mine busy deep conf db db mongo/new t/new".split())
 
 
+@pytest.mark.gate
 def test_nothing_changes_through_a_read_only_volume(cluster):
     sh(cluster, "mkdir -p /data/r/sub; cd /data/r; echo kept >sub/f; ln -s sub in; ln -s /tmp out")
     before = sh(cluster, "ls -lR /data/r")

@@ -47,6 +47,7 @@ def test_a_mapping_exceeds_memory_and_gives_way_to_programs(small):
     run(small, f"env PRIVATE=1 paged_file keep /data/f 136 '{change}'")
 
 
+@pytest.mark.gate
 def test_a_private_mapping_fills_on_demand_and_keeps_what_is_overwritten(small):
     run(small, "paged_file store /data/made 8")
     run(small, "cp /data/made /data/f")

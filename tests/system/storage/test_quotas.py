@@ -37,6 +37,7 @@ def over_quota(done):
     return done.returncode != 0 and b"quota" in done.stderr.lower()
 
 
+@pytest.mark.gate
 def test_a_quota_limits_one_account_on_every_node(cluster, alice, bob):
     ok(alice("dd if=/dev/zero of=before bs=64k count=8"))
     assert shell(cluster, "fs quota alice --bytes 1.5M") == "bytes: 1.5M\nfiles: none\n"

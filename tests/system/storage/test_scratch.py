@@ -47,6 +47,7 @@ def test_small_files_and_programs_return_to_memory_when_mapped(sh):
     assert "intact" in text
 
 
+@pytest.mark.gate
 def test_a_spilled_file_that_a_task_leaves_in_tmp_is_whole(sh):
     sh(f"run --job --wait --movable --mem 16M sh -c '{FILL} of=left count=320 && echo end >> left'")
     task(sh, "file_model f 24 10", "--mem 16M")

@@ -87,7 +87,7 @@ def unpack(writer, folder, data):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("writer", WRITERS)
+@pytest.mark.parametrize("writer", [pytest.param(name, marks=pytest.mark.gate if name == "gnu-pax" else ()) for name in WRITERS])
 def test_a_random_tree_goes_there_and_back(sh, tmp_path, writer, seed):
     """bsdtar changes names that are not composed UTF-8, and Python sets no time on a symbolic link."""
     random_tree(tmp_path / "tree", writer + seed, LETTERS[:-2] if writer == "bsdtar" else LETTERS,

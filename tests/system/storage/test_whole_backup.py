@@ -154,6 +154,7 @@ def test_unreadable_files_are_named_and_the_rest_is_saved(logs):
         assert ok(new.ssh(1, "cat /data/d/large")) == numbers[:65536] + "\0" * 65536 + numbers[2 * 65536:]
 
 
+@pytest.mark.gate
 def test_keys_and_files_are_of_one_moment(logs):
     count = "i=0; while :; do i=$((i+1)); put n $i; echo $i >>/data/n; done"
     with booted(logs / "old", 1) as old:
