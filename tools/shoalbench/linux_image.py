@@ -43,8 +43,14 @@ def base() -> Path:
     return unpack("base", [*dependencies(r"linux-image-\d\S+", "linux-image-cloud-amd64"), *PACKAGES])
 
 
-def kernel() -> Path:
-    return next(base().glob("boot/vmlinuz-*"))
+@functools.cache
+def generic_kernel() -> Path:
+    """The files of Debian's kernel for physical machines. It has modules that the kernel in base() lacks, such as 9p."""
+    return unpack("generic", dependencies(r"linux-image-\d\S+", "linux-image-amd64"))
+
+
+def kernel(tree: Path | None = None) -> Path:
+    return next((tree or base()).glob("boot/vmlinuz-*"))
 
 
 def empty(folder: Path) -> None:
@@ -101,9 +107,9 @@ def add_libraries(tree: Path, root: Path, *users: Path) -> None:
         shutil.copy(library, root / ("lib64" if "ld-linux" in library else "lib"))
 
 
-def add_modules(root: Path, modules: list[str]) -> None:
+def add_modules(root: Path, modules: list[str], tree: Path | None = None) -> None:
     """Numbers the modules so that each follows its dependencies. One that has no file is built into the kernel."""
-    files = {path.name.split(".")[0].replace("-", "_"): path for path in base().rglob("*.ko*")}
+    files = {path.name.split(".")[0].replace("-", "_"): path for path in (tree or base()).rglob("*.ko*")}
     ordered: list[bytes] = []
 
     def add(name: str) -> None:
