@@ -100,7 +100,7 @@ endif
 ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(firstword -$(MAKEFLAGS)))
 .PHONY: test-release
 test-release: setup-test
-	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release.py --make $(MAKE) --only '$(SUBJECT)' \
+	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release_run.py --make $(MAKE) --only '$(SUBJECT)' \
 	  --commit "$$(git describe --always --dirty)" $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) \
 	  $(if $(ONLY_LISTS),--list) $(SUBJECTS)
 

@@ -117,7 +117,8 @@ def kvm_fault(boot: str, is_required: bool) -> str:
     with tempfile.NamedTemporaryFile(prefix="shoal-probe") as image:
         image.write(probe_image())
         image.flush()
-        fault = guest_fault(Guest("a test guest", ["-m", "32", "-kernel", image.name, *qemu.DEBUG_EXIT], TINY_LIMIT_S), is_required)
+        tiny = Guest("a test guest", ["-m", "32", "-kernel", image.name, *qemu.DEBUG_EXIT], TINY_LIMIT_S)
+        fault = guest_fault(tiny, is_required)
     if fault or boot == "pvh":
         return fault
     firmware = Guest("the UEFI firmware", ["-m", "96", "-serial", "stdio", *qemu.firmware_arguments()], FIRMWARE_LIMIT_S)

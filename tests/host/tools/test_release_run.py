@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-import release
+import release_run
 import testrun
 
 MAKE = f"""
@@ -27,7 +27,8 @@ class Tier:
 
     def start(self, *words):
         environment = dict(os.environ, BUILD=str(self.folder), TEST_SOURCE=self.source, TEST_CLAIMS=str(self.folder / "claims"))
-        command = [sys.executable, release.__file__, "--make", self.folder / "make", "--commit", self.source, *words, "a", "b"]
+        command = [sys.executable, release_run.__file__, "--make", self.folder / "make", "--commit", self.source,
+                   *words, "a", "b"]
         return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def finish(self, process):
