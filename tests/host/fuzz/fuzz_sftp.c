@@ -106,8 +106,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     client = (struct input){data, bytes};
     replies = 0;
     struct sftp_server *server = sftp_start(NULL);
-    for (size_t requests = 1; sftp_step(server); requests++)
+    for (size_t requests = 1; sftp_step(server); requests++) {
+        while (sftp_continue_copy(server))
+            MUST(replies <= requests);
         MUST(replies == requests);
+    }
     sftp_stop(server);
     MUST(replies > 0 && lowest_free_descriptor() == unused);
     MUST(fchdir(home) == 0 && close(home) == 0);
