@@ -244,23 +244,6 @@ static void test_lost_output_is_told(void)
     check_loss_is_told(submit("command = task 1500000 0 0"), JOB_SUCCEEDED);
 }
 
-static void test_a_full_disk_does_not_hide_a_failure(void)
-{
-    faults.space = 0;
-    check_loss_is_told(submit_as(ACCOUNT(1), "command = task 99 0 1", NULL), JOB_FAILED);
-    check_loss_is_told(submit("command = task 99 0 1"), JOB_FAILED);
-}
-
-static void test_a_failed_task_keeps_its_output_through_an_outage(void)
-{
-    faults.open_error = EIO;
-    const uint64_t job = submit("command = task 99 0 1");
-    AWAIT(first_task(job).flags & TASK_OUTPUT_WAITS);
-    faults.open_error = 0;
-    CHECK_EQUAL(finish(job, JOB_FAILED).logs_lost, 0);
-    check_log(job, 0, 99);
-}
-
 static int add_size(const char *path, void *bytes)
 {
     struct stat status;
@@ -313,8 +296,6 @@ int main(void)
     TEST(test_a_failing_store_is_not_flooded);
     TEST(test_failed_commits_repeat_no_output);
     TEST(test_lost_output_is_told);
-    TEST(test_a_full_disk_does_not_hide_a_failure);
-    TEST(test_a_failed_task_keeps_its_output_through_an_outage);
     TEST(test_service_keeps_its_newest_output);
     TEST(test_output_before_the_upgrade_is_finalized);
     return any_failed;

@@ -42,7 +42,8 @@ def test_lost_output_fails_a_linux_program(full, tmp_path):
 
 
 def test_a_job_that_loses_its_output_fails(full):
-    result = full.exec(1, f"run --job --wait sh -c '{LINES} > /data/out/f'", limit=HANG_S)
+    """It prints nothing, since a task waits until its log fits."""
+    result = full.exec(1, f"run --job --wait sh -c 'exec 2> /dev/null; {LINES} > /data/out/f'", limit=HANG_S)
     assert result.status != 0 and "exit status 1" in result.text, result
 
 

@@ -4,8 +4,7 @@
  * One thread takes the output that has been due for longest, and writes it with that of the job's other tasks in one
  * commit. Output leaves its buffer only once that has succeeded. While /data fails, a batch task waits.
  * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss.
- * A task that has failed also stops waiting for space: the full disk may be why it failed, and its owner must learn
- * that. If an account or the user role has no space left, that holds only for its own tasks.
+ * If an account or the user role has no space left, that holds only for its own tasks.
  *
  * A failed write may have been stored in part or whole. The next one repeats it in a new segment, and readers skip the
  * duplicates by their offsets. A task in a batch has `due_at` set. Its worker then waits for `settled`, so the task is
@@ -256,19 +255,13 @@ static void stored(struct task *task)
         output_schedule(o);
 }
 
-static bool has_ended_in_failure(const struct task *task)
-{
-    const struct spawn_end *end = &task->end;
-    return task->output.closed && end->cause != TASK_MOVED && (end->cause != EXIT_EXITED || end->code);
-}
-
-static void not_stored(struct task *task, bool lacks_space, bool is_refused)
+static void not_stored(struct task *task, bool is_refused)
 {
     struct output *o = &task->output;
     if (is_refused && !o->refused_at)
         o->refused_at = now_ns();
     const bool works = runner.store == STORE_WORKS && !is_failing(o);
-    bool drops = archive_may_drop(task) || (lacks_space && is_failing(o) && has_ended_in_failure(task));
+    bool drops = archive_may_drop(task);
     o->has_failed = true;
     set_waiting(task, !works && !drops);
     if (!drops || !o->closed) {
@@ -287,13 +280,12 @@ void archive_thread(void)
         os_mutex_unlock(&runner.lock);
         int error = write_batch(batch);
         os_mutex_lock(&runner.lock);
-        const bool lacks_space = error == ENOSPC || error == EDQUOT;
-        const bool is_refused = lacks_space && is_limited(batch->job);
+        const bool is_refused = is_limited(batch->job) && (error == ENOSPC || error == EDQUOT);
         if (!is_refused)
             note_result(error, batch->job->id);
         for (struct task *task = batch; task; task = task->next_in_batch) {
             if (error)
-                not_stored(task, lacks_space, is_refused);
+                not_stored(task, is_refused);
             else
                 stored(task);
         }
