@@ -39,9 +39,15 @@ void heap_start(void)
     slabs_limit = (budget.limit_bytes - OUTSIDE_HEAP_BYTES) / 4 * 3 / SLAB_BYTES;
 }
 
+size_t heap_room_bytes(void)
+{
+    const uint64_t low = slabs_limit / 4 * 3;
+    return slabs_used < low ? (low - slabs_used) * SLAB_BYTES : 0;
+}
+
 bool heap_is_low(void)
 {
-    return slabs_used >= slabs_limit / 4 * 3;
+    return heap_room_bytes() == 0;
 }
 
 bool heap_is_tight(void)

@@ -192,7 +192,7 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
 static lwip_err_t connected(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
     struct sock *s = context;
-    flow_establish(pcb);
+    flow_establish(pcb, s->payer);
     s->state = SOCKET_CONNECTED;
     note_local(s);
     inet_export(s, &pcb->remote_ip, pcb->remote_port, &s->peer);
@@ -305,7 +305,7 @@ static uint32_t send_space(const struct sock *s)
 {
     const uint32_t queued = flow_queued(s->tcp), chosen = s->settings[SOCKET_SEND_BYTES];
     const uint32_t limit = chosen < TCP_BASE_SEND_BYTES ? chosen : flow_queue_limit(s->tcp);
-    if (heap_is_low())
+    if (share_is_low(s->payer))
         return queued ? 0 : TCP_USUAL_MSS;
     return queued < limit ? limit - queued : 0;
 }

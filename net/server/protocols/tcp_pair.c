@@ -99,7 +99,7 @@ static err_t connect_socket(struct sock *s, struct operation *op)
 static uint32_t send_space(const struct sock *s, const struct sock *peer)
 {
     const uint32_t limit = s->settings[SOCKET_SEND_BYTES] + RECEIVE_BYTES;
-    if (heap_is_low())
+    if (share_is_low(peer->payer))
         return peer->input ? 0 : TCP_USUAL_MSS;
     return peer->input_bytes < limit ? limit - peer->input_bytes : 0;
 }

@@ -13,7 +13,8 @@ struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate)
     if (stream && !separate && chunk && !chunk->parcel && chunk->capacity - chunk->end >= bytes)
         return chunk;
     /* Chunks grow with the backlog: an interactive connection stays small, and bulk data needs few copies. */
-    uint32_t roomy = stream && !separate && !heap_is_low() ? LWIP_MIN(8 * s->input_bytes, STREAM_CHUNK_BYTES) : 0;
+    uint32_t roomy =
+        stream && !separate && !share_is_low(s->payer) ? LWIP_MIN(8 * s->input_bytes, STREAM_CHUNK_BYTES) : 0;
     uint32_t capacity = LWIP_MAX(bytes, roomy);
     size_t address_at = LWIP_MEM_ALIGN_SIZE(sizeof *chunk + capacity);
     chunk = heap_allocate(address_at + (stream ? 0 : sizeof *chunk->from));
@@ -31,6 +32,7 @@ void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes)
         *(s->input ? &s->input_last->next : &s->input) = chunk;
         s->input_last = chunk;
         s->input_chunks++;
+        share_charge(s->payer, chunk->capacity + CHUNK_OVERHEAD);
     }
     chunk->end += bytes;
     s->input_bytes += bytes;
@@ -41,7 +43,7 @@ void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes)
 /* Its block can be three times as large, so this ends when memory is short. */
 bool input_adopt(struct sock *s, struct pbuf *frame)
 {
-    const bool is_worth_it = !frame->next && frame->len >= ADOPTED_BYTES_MIN && !heap_is_tight();
+    const bool is_worth_it = !frame->next && frame->len >= ADOPTED_BYTES_MIN && !share_is_tight(s->payer);
     struct chunk *chunk = is_worth_it ? heap_allocate(sizeof *chunk) : NULL;
     if (!chunk)
         return false;
@@ -59,7 +61,7 @@ void input_abandon(struct sock *s, struct chunk *chunk)
 uint32_t input_space(const struct sock *s)
 {
     uint32_t used = s->input_bytes + s->input_chunks * CHUNK_OVERHEAD, limit = s->settings[SOCKET_RECEIVE_BYTES];
-    if (heap_is_low())
+    if (share_is_low(s->payer))
         return s->input ? 0 : TCP_USUAL_MSS;
     return used < limit ? limit - used : 0;
 }
@@ -101,6 +103,7 @@ static void drop_first(struct sock *s)
     if (!s->input)
         s->input_last = NULL;
     s->input_chunks--;
+    share_refund(s->payer, chunk->capacity + CHUNK_OVERHEAD);
     parcels_free(chunk->parcel);
     if (chunk->frame)
         pbuf_free(chunk->frame);

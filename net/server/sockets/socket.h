@@ -76,7 +76,8 @@ struct credentials {
 struct sock {
     const struct protocol *protocol;
     uint64_t badge;
-    uint32_t user; /* who created it, or its listener */
+    uint32_t user;       /* who created it, or its listener */
+    struct share *payer; /* that user's; it pays for the socket and its queues */
     struct hash_link by_badge, by_name;
     struct chain in_touched;
     struct chain awaiting, in_awaiting; /* the sockets that wait for space in its queue; its own place among such */

@@ -52,11 +52,11 @@ uint32_t sockets_used(void)
 }
 
 /* Neither full buffers nor leaked sockets may lock an operator out. The access servers limit their own connections. */
-static bool may_add(const struct sock *listener)
+static bool may_add(uint32_t user, const struct sock *listener)
 {
     enum { ALWAYS_ALLOWED = 256 };
     bool is_login = listener && listener->protocol == &tcp_protocol && is_login_port(listener->local.port);
-    return !heap_is_low() || all.table.count < ALWAYS_ALLOWED || is_login;
+    return (!heap_is_low() && !share_is_spent(user)) || all.table.count < ALWAYS_ALLOWED || is_login;
 }
 
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type)
@@ -64,6 +64,11 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
     struct sock *s = heap_allocate_zeroed(1, sizeof *s);
     if (!s)
         return NULL;
+    s->payer = share_open(user, sizeof *s);
+    if (!s->payer) {
+        heap_free(s);
+        return NULL;
+    }
     s->protocol = family == SOCKET_UNIX ? &unix_protocol : type == SOCKET_STREAM ? &tcp_protocol : &udp_protocol;
     s->user = user;
     s->family = family;
@@ -88,6 +93,7 @@ static void destroy(struct sock *s)
     chain_leave(&s->in_touched);
     chain_leave(&s->in_awaiting);
     timer_set(&s->timer, TIMER_NEVER);
+    share_refund(s->payer, sizeof *s);
     heap_free(s);
 }
 
@@ -122,7 +128,7 @@ err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *
         return E_SOCKET_FAMILY;
     if (type != SOCKET_STREAM && type != SOCKET_DATAGRAM && (type != SOCKET_PACKETS || family != SOCKET_UNIX))
         return E_NOT_SUPPORTED;
-    struct sock *s = may_add(NULL) ? sock_new(badge_user(caller), family, type) : NULL;
+    struct sock *s = may_add(badge_user(caller), NULL) ? sock_new(badge_user(caller), family, type) : NULL;
     if (!s)
         return E_FULL;
     err_t err = s->protocol->open(s);
@@ -177,7 +183,8 @@ err_t sock_take_error(struct sock *s)
 
 struct sock *sock_add_connection(struct sock *listener)
 {
-    struct sock *s = may_add(listener) ? sock_new(listener->user, listener->family, listener->type) : NULL;
+    struct sock *s =
+        may_add(listener->user, listener) ? sock_new(listener->user, listener->family, listener->type) : NULL;
     if (!s)
         return NULL;
     memcpy(s->settings, listener->settings, sizeof s->settings);

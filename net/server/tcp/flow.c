@@ -112,7 +112,7 @@ static void stop(struct flow *f)
 {
     leave(f);
     timer_set(&f->timer, TIMER_NEVER);
-    queue_release(&f->queue, f->pcb->snd_lbb);
+    queue_release(&f->queue, f->payer, f->pcb->snd_lbb);
     scoreboard_release(&f->board, f->pcb->snd_nxt);
     f->established = false;
     if (arrived == f)
@@ -121,8 +121,11 @@ static void stop(struct flow *f)
 
 static void destroy(u8_t argument, void *flow)
 {
-    stop(flow);
-    heap_free(flow);
+    struct flow *f = flow;
+    stop(f);
+    if (f->payer)
+        share_refund(f->payer, sizeof *f + sizeof *f->pcb);
+    heap_free(f);
 }
 
 /* False: without memory, the SYN waits for lwIP's next timer. */
@@ -141,11 +144,13 @@ static bool prepare_handshake(struct tcp_pcb *pcb)
     return true;
 }
 
-void flow_establish(struct tcp_pcb *pcb)
+void flow_establish(struct tcp_pcb *pcb, struct share *payer)
 {
     struct flow *f = flow_of(pcb);
     OS_ASSERT(!f->established && pcb->snd_nxt == pcb->snd_lbb);
     f->established = true;
+    f->payer = payer;
+    share_charge(payer, sizeof *f + sizeof *pcb);
     f->small_end = pcb->snd_nxt;
     recovery_start(f, timer_now_us());
     window_start(f);

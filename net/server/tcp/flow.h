@@ -4,6 +4,8 @@
  * A flow belongs to a pcb, and so outlives its socket until all data is acknowledged. */
 #pragma once
 
+#include "../sockets/shares.h"
+
 #include <port/lwip.h>
 
 /* What every connection has. Both grow while the path needs more and the heap has space. */
@@ -11,7 +13,7 @@
 #define TCP_BASE_SEND_BYTES   (132u * TCP_USUAL_MSS)
 
 /* Call this when the handshake has ended, and before the others that take a pcb. */
-void flow_establish(struct tcp_pcb *pcb);
+void flow_establish(struct tcp_pcb *pcb, struct share *payer);
 /* In place of tcp_close, for a pcb in any state. */
 lwip_err_t flow_close(struct tcp_pcb *pcb);
 /* Sends what is due on all connections, as far as the NIC has space. False if nothing was. */

@@ -19,7 +19,7 @@ uint32_t flow_queue_limit(const struct tcp_pcb *pcb)
 {
     const struct congestion *c = &flow_of(pcb)->congestion;
     const uint32_t useful = 3 * LWIP_MIN(LWIP_MAX(c->window, c->peak), pcb->snd_wnd_max);
-    return LWIP_MAX(TCP_BASE_SEND_BYTES, LWIP_MIN(useful, window_limit() / 2 * 3));
+    return LWIP_MAX(TCP_BASE_SEND_BYTES, LWIP_MIN(useful, window_limit(share_is_tight(flow_of(pcb)->payer)) / 2 * 3));
 }
 
 err_t flow_write(struct tcp_pcb *pcb, uint32_t bytes, flow_fill *fill, const void *context)
@@ -42,6 +42,7 @@ err_t flow_write(struct tcp_pcb *pcb, uint32_t bytes, flow_fill *fill, const voi
     if (block != q->last) {
         *(q->last ? &q->last->next : &q->first) = block;
         q->last = block;
+        share_charge(flow_of(pcb)->payer, sizeof *block + block->capacity);
     }
     block->bytes += bytes;
     pcb->snd_lbb += bytes;
@@ -62,7 +63,7 @@ uint32_t flow_peek(const struct tcp_pcb *pcb, uint32_t sequence, const uint8_t *
     return block->start + block->bytes - sequence;
 }
 
-void queue_release(struct queue *q, uint32_t sequence)
+void queue_release(struct queue *q, struct share *payer, uint32_t sequence)
 {
     while (q->first && TCP_SEQ_LEQ(q->first->start + q->first->bytes, sequence)) {
         struct queue_block *block = q->first;
@@ -71,6 +72,7 @@ void queue_release(struct queue *q, uint32_t sequence)
             q->recent = NULL;
         if (q->last == block)
             q->last = NULL;
+        share_refund(payer, sizeof *block + block->capacity);
         heap_free(block);
     }
 }

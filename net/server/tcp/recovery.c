@@ -255,7 +255,7 @@ static void take_cumulative(struct flow *f, struct news *news)
         if (run->fate != SACKED)
             note_delivery(r, run, TCP_SEQ_LT(run->end, end) ? run->end : end, news);
     scoreboard_release(&f->board, end);
-    queue_release(&f->queue, end);
+    queue_release(&f->queue, f->payer, end);
     r->unacknowledged = end;
     r->progress_us = news->now_us;
     r->unanswered = 0;

@@ -25,7 +25,7 @@ struct queue {
 };
 
 /* Frees the blocks that end at or before `sequence`. */
-void queue_release(struct queue *q, uint32_t sequence);
+void queue_release(struct queue *q, struct share *payer, uint32_t sequence);
 
 /* ---- scoreboard.c: what became of the bytes that were sent ---- */
 
@@ -107,6 +107,7 @@ struct flow {
     struct tcp_pcb *pcb;
     struct flow *next, **link;
     struct flow_list *list; /* that it is in, or NULL */
+    struct share *payer;    /* NULL during the handshake */
     bool established;
     uint64_t sent_us, ack_us; /* when data or the SYN was last sent; when a delayed acknowledgement is due */
     uint32_t small_end;       /* of the latest segment that was not full */
@@ -133,7 +134,7 @@ bool recovery_alarm(struct flow *f, uint64_t now_us);     /* false: the peer is 
 
 void window_start(struct flow *f);
 void window_before_input(struct flow *f);
-uint32_t window_limit(void);
+uint32_t window_limit(bool is_tight);
 
 /* ---- sender.c ---- */
 

@@ -9,9 +9,9 @@
 
 enum { ROUND_LEAST_US = 4000, HEAP_SHARE = 8, LEAST_SEGMENTS = 2 };
 
-uint32_t window_limit(void)
+uint32_t window_limit(bool is_tight)
 {
-    if (heap_is_tight())
+    if (is_tight)
         return TCP_BASE_WINDOW_BYTES;
     return (uint32_t)LWIP_MAX(LWIP_MIN(heap_bytes() / HEAP_SHARE, TCP_WND), TCP_BASE_WINDOW_BYTES);
 }
@@ -20,7 +20,7 @@ uint16_t flow_reassembly_limit(void)
 {
     if (heap_is_low())
         return LEAST_SEGMENTS;
-    return (uint16_t)(heap_is_tight() ? 16 : 2 * window_limit() / TCP_USUAL_MSS);
+    return (uint16_t)(heap_is_tight() ? 16 : 2 * window_limit(false) / TCP_USUAL_MSS);
 }
 
 static uint32_t least_bytes(const struct flow *f)
@@ -31,9 +31,9 @@ static uint32_t least_bytes(const struct flow *f)
 static uint32_t wanted_bytes(struct flow *f)
 {
     struct window *w = &f->window;
-    const uint32_t limit = window_limit();
+    const uint32_t limit = window_limit(share_is_tight(f->payer));
     w->size = LWIP_MIN(w->size, LWIP_MIN(limit, TCP_WND_MAX(f->pcb)));
-    if (heap_is_low())
+    if (share_is_low(f->payer))
         return w->unread ? 0 : least_bytes(f);
     return w->size - LWIP_MIN(w->size, w->unread - LWIP_MIN(w->unread, TCP_BASE_WINDOW_BYTES));
 }
@@ -68,7 +68,8 @@ void window_before_input(struct flow *f)
 {
     if (f->pcb->refused_data || (f->pcb->flags & TF_RXCLOSED))
         return;
-    if (heap_is_tight() && f->window.offered > least_bytes(f) && (heap_is_low() || !wanted_bytes(f))) {
+    if (share_is_tight(f->payer) && f->window.offered > least_bytes(f) &&
+        (share_is_low(f->payer) || !wanted_bytes(f))) {
         tcp_free_ooseq(f->pcb);
         offer_only(f, least_bytes(f));
     }

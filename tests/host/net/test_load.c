@@ -1,6 +1,8 @@
 /* Many TCP connections at once, on a small heap or a slow NIC. All times are simulated. */
 #include "streams.h"
 
+#include <abi/roles.h>
+
 enum { MIB = 1 << 20, CONNECTIONS_MAX = 200, HANG_MS = 3000000 };
 
 static unsigned seed;
@@ -120,9 +122,50 @@ static void test_a_flood_of_datagrams_shares_the_nic(void)
     CHECK(s.received > ROUNDS * BYTES_PER_MS / 8 && nic.datagrams * sizeof data > ROUNDS * BYTES_PER_MS / 8);
 }
 
+static struct stream connect_as(uint32_t account, uint32_t ipv4, uint16_t port)
+{
+    struct stream s = {.total = MIB};
+    OK(os_handle_mint(process_endpoint, badge_of_user(OWNER_ACCOUNT_FIRST + account), RIGHTS_ALL, &server));
+    const handle_t own_listener = listen_on(port);
+    connect_pair(own_listener, ipv4, port, &s.from, &s.to);
+    os_handle_close(own_listener);
+    os_handle_close(server);
+    return s;
+}
+
+static void fill(struct stream *s)
+{
+    for (int round = 0; round < 3; round++) {
+        stream_send(s);
+        machine_run(50);
+    }
+}
+
+/* The first account offers several times what the heap holds, and reads nothing. */
+static void test_an_account_leaves_buffers_for_its_colleagues(void)
+{
+    enum { COUNT = 100, FIRST_PORT = 2000 };
+    static struct stream hoard[COUNT];
+    start(16, NULL);
+    for (int i = 0; i < COUNT; i++) {
+        hoard[i] = connect_as(0, i % 2 ? OWN_IPV4 : OTHER_IPV4, (uint16_t)(FIRST_PORT + i));
+        fill(&hoard[i]);
+    }
+    CHECK(hoard[COUNT - 1].sent < 10000 && hoard[COUNT - 2].sent < hoard[0].sent / 10);
+    for (int i = 0; i < 2; i++) {
+        struct stream colleague = connect_as(1, i ? OWN_IPV4 : OTHER_IPV4, (uint16_t)(FIRST_PORT + COUNT + i));
+        fill(&colleague);
+        CHECK(colleague.sent > 200000);
+    }
+    for (struct stream *s = hoard; s < hoard + COUNT; s++)
+        s->total = s->sent + 20000;
+    streams_finish(hoard, COUNT);
+}
+
 int main(void)
 {
     RUN_APART(test_a_long_stream_stays_intact);
+    RUN_APART(test_an_account_leaves_buffers_for_its_colleagues);
     RUN_APART(test_a_flood_of_datagrams_shares_the_nic);
     for (seed = 0; seed < from_environment("SEEDS", 5); seed++)
         RUN_APART(test_a_crowd_loses_nothing);

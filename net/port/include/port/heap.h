@@ -11,6 +11,7 @@ void *heap_allocate_zeroed(size_t count, size_t bytes);
 void heap_free(void *block);
 /* True when what is left is reserved for the protocols and for sockets that have nothing queued. */
 bool heap_is_low(void);
+size_t heap_room_bytes(void); /* until it is low */
 /* True when it is half full. Buffers then keep to their base size. */
 bool heap_is_tight(void);
 size_t heap_bytes(void); /* its limit */

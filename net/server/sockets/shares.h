@@ -1,0 +1,28 @@
+/* Each user's share of the heap, so that one account's sockets cannot starve those of the others.
+ *
+ * A share is measured against what the heap still has free. It therefore follows the node's memory, shrinks as more
+ * accounts compete, and always leaves room for the next one. Only the state of the heap limits the admin role. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* A share exists while anything is charged to it. */
+struct share {
+    struct share *next;
+    uint32_t user;
+    size_t bytes;
+};
+
+/* Finds or makes the user's share, and charges it. Returns NULL without memory. */
+struct share *share_open(uint32_t user, size_t bytes);
+void share_charge(struct share *share, size_t bytes);
+void share_refund(struct share *share, size_t bytes);
+
+/* Its buffers keep to their base size. */
+bool share_is_tight(const struct share *share);
+/* Only its sockets that have nothing queued get data. */
+bool share_is_low(const struct share *share);
+/* The user gets no more sockets. */
+bool share_is_spent(uint32_t user);
