@@ -38,6 +38,13 @@ def over_quota(done):
 
 
 @pytest.mark.gate
+def test_an_account_starts_no_scrub(alice):
+    done = alice("fs scrub --no-wait")
+    assert done.returncode == 1 and b"only an admin" in done.stderr
+    ok(alice("fs check ."))
+
+
+@pytest.mark.gate
 def test_a_quota_limits_one_account_on_every_node(cluster, alice, bob):
     ok(alice("dd if=/dev/zero of=before bs=64k count=8"))
     assert shell(cluster, "fs quota alice --bytes 1.5M") == "bytes: 1.5M\nfiles: none\n"

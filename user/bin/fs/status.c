@@ -134,6 +134,8 @@ int scrub_command(bool wait)
     uint32_t absent_before, absent;
     struct fs_store_row before = scrub_totals(&absent_before), now;
     err_t err = fs_scrub(file_server(), DEADLINE_NEVER);
+    if (err == E_ACCESS)
+        errx(1, "only an admin starts a scrub; `fs check PATH` verifies your own files");
     if (err)
         errx(1, "%s", control_storage_error_text(err));
     if (!wait)

@@ -88,6 +88,8 @@ static err_t on_sync(struct request *r, const struct fs_sync_in *in, struct fs_s
 
 static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs_scrub_out *out)
 {
+    if (badge_user(r->badge) != OWNER_ADMIN)
+        return E_ACCESS;
     TRY(volume_open(&the_fs));
     return sweep_everywhere(&the_fs, FS_SCRUB);
 }
