@@ -18,3 +18,14 @@ def test_a_lock_is_free_however_its_file_was_closed(cluster, path):
 
 def test_a_lock_is_free_on_other_nodes_too(cluster):
     shell(cluster, "lock_handover /data/shared 20 2")
+
+
+@pytest.fixture(scope="module")
+def roomy():
+    with booted("test_lock_crowd", 1, mem=1024) as running:
+        yield running
+
+
+@pytest.mark.parametrize("folder, kind", [("/data", "flock"), ("/data", "shared"), ("/data", "fcntl"), ("/tmp", "flock")])
+def test_a_thousand_processes_wait_for_one_lock(roomy, folder, kind):
+    shell(roomy, f"lock_crowd {folder}/{kind} 1120 {kind}")

@@ -244,6 +244,7 @@ err_t locks_test(struct request *r, const struct file_lock_test_in *in, struct f
 const struct range_lock *locks_of_file(uint32_t badge, uint64_t *index); /* from *index on; NULL: no more */
 void locks_file_closed(uint32_t badge);
 /* Grants what can be granted, and drops waiters that have given up. */
+void locks_init(uint32_t count); /* of locked ranges, and of waiting calls */
 void locks_advance(void);
 
 /* open.c */

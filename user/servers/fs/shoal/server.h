@@ -110,4 +110,7 @@ void mirror_describe(const struct file *file, struct data_file *saved); /* the c
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out);
 void serve_peer(struct envelope *envelope); /* rpc_receive, which it delays for QUERY_AFTER_CLOSES */
-void lock_waiters_wake(void);               /* after a lock was released on this node */
+
+/* lock_waiters.c */
+err_t lock_waiters_add(struct request *r, struct range_lock lock, uint64_t task); /* REPLY_LATER or E_FULL */
+void lock_waiters_wake(void); /* after a lock was released on this node */

@@ -2,16 +2,23 @@
 #include "names.h"
 #include "ranges.h"
 
+#include <os/log.h>
+#include <os/memory.h>
 #include <os/syscall.h>
 
-#define QUEUE_MAX 1024u
-
 static struct ranges table;
-static uint32_t queued;
+static uint32_t queued, capacity;
 static struct {
     struct range_lock wanted;
     handle_t reply;
-} queue[QUEUE_MAX];
+} * queue;
+
+void locks_init(uint32_t count)
+{
+    capacity = table.capacity = count;
+    if (os_pages(count * sizeof *queue, (void **)&queue) || os_pages(count * sizeof *table.held, (void **)&table.held))
+        os_panic("names: no memory for locks");
+}
 
 /* Answers the waiter if it can be answered or has given up. */
 static bool settle(handle_t reply, const struct range_lock *wanted)
@@ -77,7 +84,7 @@ err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lo
         return err;
     if (would_deadlock(&wanted))
         return E_DEADLOCK;
-    if (queued == QUEUE_MAX)
+    if (queued == capacity)
         return E_FULL;
     queue[queued].wanted = wanted;
     queue[queued++].reply = request_keep(r);

@@ -26,7 +26,7 @@ err_t ranges_set(struct ranges *table, struct range_lock wanted)
 {
     if (ranges_conflict(table, &wanted))
         return E_AGAIN;
-    if (count_after(table, wanted) > RANGES_MAX)
+    if (count_after(table, wanted) > table->capacity)
         return E_FULL;
     for (uint32_t i = table->count; i-- > 0;) {
         struct vfs_lock parts[2];

@@ -3,16 +3,14 @@
 
 #include <vfs/locks.h>
 
-#define RANGES_MAX 4096u
-
 struct range_lock {
     uint64_t inode;
     struct vfs_lock lock;
 };
 
 struct ranges {
-    uint32_t count;
-    struct range_lock held[RANGES_MAX];
+    uint32_t count, capacity;
+    struct range_lock *held;
 };
 
 /* Another owner's lock that excludes `wanted`, or NULL. */

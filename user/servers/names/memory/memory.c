@@ -51,6 +51,7 @@ static void tables_init(uint64_t ram_bytes)
         ram_bytes / RAM_BYTES_PER_PIPE > PIPES_MIN ? (uint32_t)(ram_bytes / RAM_BYTES_PER_PIPE) : PIPES_MIN;
     open_init(FILES_PER_PIPE * pipes);
     pipes_init(pipes, (uint32_t)smaller(pipes, HANDLES_BOUND / 2));
+    locks_init((uint32_t)smaller(pipes, HANDLES_BOUND / 8));
     names.memories_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 4);
 }
 
