@@ -1,53 +1,165 @@
-/* The pages of caches; abi/pager.h has the rules. When the page allocator runs out, a hand goes round all caches and
- * evicts a leaf at a time. So any allocation may free cached frames, their page-table entries and empty leaves. */
+/* The pages of caches; abi/pager.h has the rules. Those that were unused for longest are evicted first. Two hands go
+ * round all caches, a leaf at a time. Both reset the age of each page that was used since a hand last came by.
+ *
+ *   - The aging hand makes the other pages older. It moves in step with the supply of pages, so an age measures how
+ * much was loaded since the last use.
+ *   - The evicting hand frees the oldest pages. It starts before memory runs out, so it has time to pass the young
+ * ones.
+ *   - An allocation that finds no page cannot wait for that. It accepts younger pages with each leaf that it passes.
+ *
+ * So any allocation may free cached frames, their page-table entries and empty leaves. */
+#include <kernel/debug.h>
 #include <kernel/mm.h>
 
 #include "vm_local.h"
 
+#define GENERATIONS    8u  /* rounds of the aging hand while all cached pages are replaced */
+#define HEADROOM_SHARE 64u /* of the cached pages: eviction starts when fewer are vacant */
+#define SPARED_LEAVES  32u /* that one allocation may pass */
+#define SKIPS_MAX      64u /* of missing leaves and empty caches, in one move */
+#define LOOK_EFFORT    12u
+
 struct list caches = LIST_INIT(caches);
-uint64_t cached_pages, frame_in_copy = PAGE_NONE;
+uint64_t cached_pages, pages_of_age[SLOT_AGES], frame_in_copy = PAGE_NONE;
+
+static struct hand {
+    struct list *cache;
+    uint64_t index, end; /* the leaf that it points at */
+} aging = {.cache = &caches}, evicting = {.cache = &caches};
+
+#define cache_at(hand) container_of((hand)->cache, struct memory, cache_node)
 
 static bool slot_is_pinned(uint64_t slot)
 {
     return slot && !(slot & SLOT_CACHED);
 }
 
-uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end)
+static bool is_evictable(uint64_t slot, uint32_t least_age)
+{
+    return (slot & SLOT_CACHED) && age_of(slot) >= least_age && frame_of(slot) != frame_in_copy;
+}
+
+uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end, uint32_t least_age)
 {
     uint64_t stop, *slot = find_slot(m, index, &stop);
     if (!slot)
         return stop;
     stop = smaller(stop, end);
-    memory_hide(m, index, stop - index);
-    for (uint64_t i = 0; i < stop - index; i++)
-        if ((slot[i] & SLOT_CACHED) && frame_of(slot[i]) != frame_in_copy)
-            frame_release(m, &slot[i]);
+    const uint64_t before = m->cached;
+    for (uint64_t i = 0; i < stop - index; i++) {
+        if (!is_evictable(slot[i], least_age))
+            continue;
+        assert(!(slot[i] & SLOT_DIRTY));
+        if (m->cached == before) /* one flush serves the rest of the leaf */
+            memory_hide(m, index + i, stop - index - i);
+        frame_release(m, &slot[i]);
+    }
     leaf_free_if_empty(m, index);
-    sched_spend((uint32_t)(stop - index) * FRAME_EFFORT);
+    sched_spend((uint32_t)((stop - index) * LOOK_EFFORT + (before - m->cached) * FRAME_EFFORT));
     return stop;
+}
+
+/* Moves on to the next leaf, and returns its slots. NULL: it has not reached one yet. */
+static uint64_t *hand_move(struct hand *h)
+{
+    uint64_t *slots = NULL;
+    for (uint32_t skips = 0; !slots && skips < SKIPS_MAX; skips++) {
+        h->index = h->end;
+        if (h->cache != &caches && cache_at(h)->cached && h->index < cache_at(h)->pages)
+            slots = find_slot(cache_at(h), h->index, &h->end);
+        else
+            *h = (struct hand){.cache = h->cache->next};
+    }
+    return slots;
+}
+
+/* Moves the hand, and adds `step` to the ages of the unused pages there. Returns how many cached pages it found. */
+static uint32_t review_next_leaf(struct hand *h, uint32_t step)
+{
+    uint64_t *slots = hand_move(h);
+    if (!slots)
+        return 0;
+    const uint64_t pages = h->end - h->index;
+    bool accessed[MEMORY_LEAF_PAGES] = {0};
+    uint32_t found = 0;
+    assert(pages <= MEMORY_LEAF_PAGES && cache_at(h)->cached <= cache_at(h)->resident);
+    memory_clear_views(cache_at(h), h->index, pages, accessed);
+    for (uint64_t i = 0; i < pages; i++) {
+        if (!(slots[i] & SLOT_CACHED))
+            continue;
+        const uint64_t old = age_of(slots[i]);
+        const uint64_t age = accessed[i] || (slots[i] & SLOT_USED) ? 0 : smaller(old + step, SLOT_AGES - 1);
+        assert(pages_of_age[old]);
+        pages_of_age[old]--;
+        pages_of_age[age]++;
+        slots[i] = (slots[i] & ~(uint64_t)SLOT_USED) + (age - old) * SLOT_AGE_UNIT;
+        found++;
+    }
+    sched_spend((uint32_t)pages * LOOK_EFFORT);
+    return found;
+}
+
+/* The age at which the oldest generation begins. */
+static uint32_t old_age(void)
+{
+    uint32_t age = SLOT_AGES;
+    for (uint64_t pages = 0; pages * GENERATIONS < cached_pages; pages += pages_of_age[--age])
+        assert(age > 0);
+    return age;
+}
+
+/* Evicts old pages from the next leaf; with less `patience` than SPARED_LEAVES also younger ones, and with none, all.
+ * If no page is old, as when nothing has been supplied for long, this hand does the aging. */
+static void evict_next_leaf(uint32_t patience)
+{
+    const uint32_t old = old_age(), least_age = ((old + !old) * patience + SPARED_LEAVES - 1) / SPARED_LEAVES;
+    if (review_next_leaf(&evicting, !old))
+        cache_evict_leaf(cache_at(&evicting), evicting.index, evicting.end, least_age);
 }
 
 bool caches_shrink(void)
 {
-    const uint64_t before = cached_pages;
-    while (cached_pages == before && before > 1) { /* one may be frame_in_copy */
-        struct memory *m = container_of(caches.next, struct memory, cache_node);
-        m->hand = m->cached && m->hand < m->pages ? cache_evict_leaf(m, m->hand, m->pages) : 0;
-        if (!m->hand)
-            list_append(&caches, list_pop(&caches));
-    }
+    const uint64_t before = cached_pages; /* one of them may be frame_in_copy */
+    for (uint32_t patience = SPARED_LEAVES; cached_pages == before && before > 1; patience -= patience > 0)
+        evict_next_leaf(patience);
     return cached_pages < before;
+}
+
+/* Before a page is supplied. Each hand moves at most once, and neither does while memory is plentiful. */
+static void move_hands(void)
+{
+    static uint32_t pause; /* pages to be supplied until the aging hand moves again */
+    const uint64_t vacant = pages_free() - cached_pages - stocked_pages;
+    if (vacant > cached_pages)
+        return;
+    pause = pause > 1 ? pause - 1 : review_next_leaf(&aging, 1) / GENERATIONS;
+    if (vacant < cached_pages / HEADROOM_SHARE)
+        evict_next_leaf(SPARED_LEAVES);
+}
+
+void cache_unlist(struct memory *m)
+{
+    assert(!m->cached);
+    if (aging.cache == &m->cache_node)
+        aging = (struct hand){.cache = m->cache_node.next};
+    if (evicting.cache == &m->cache_node)
+        evicting = (struct hand){.cache = m->cache_node.next};
+    list_remove(&m->cache_node);
 }
 
 static void count_cached(struct memory *m, uint64_t *slot)
 {
-    *slot |= SLOT_CACHED;
+    assert(*slot == frame_of(*slot) + SLOT_RESIDENT);
+    *slot |= SLOT_CACHED | SLOT_USED;
     m->cached++;
     cached_pages++;
+    pages_of_age[0]++;
 }
 
 err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins)
 {
+    assert(m->pager && index < m->pages);
+    move_hands();
     const uint64_t phys = bytes < PAGE_BYTES ? page_alloc() : page_alloc_dirty();
     if (phys == PAGE_NONE)
         return E_NO_MEMORY;

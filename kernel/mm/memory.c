@@ -8,6 +8,7 @@
 #include <kernel/debug.h>
 #include <kernel/device.h>
 #include <kernel/init.h>
+#include <kernel/lock.h>
 #include <kernel/memory.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
@@ -133,7 +134,7 @@ void frame_release(struct memory *m, uint64_t *slot)
     m->dirty -= (*slot & SLOT_DIRTY) != 0;
     m->resident--;
     if (*slot & SLOT_CACHED)
-        m->cached--, cached_pages--;
+        m->cached--, cached_pages--, pages_of_age[age_of(*slot)]--;
     else if (m->by_use)
         object_uncharge(&m->object, PAGE_BYTES);
     *slot = 0;
@@ -150,6 +151,15 @@ void leaf_free_if_empty(struct memory *m, uint64_t index)
     assert(link);
     node_free(m, node, node_slots(m, 0, index));
     *link = 0;
+}
+
+/* The slot's frame, or PAGE_NONE. Sharers of the kernel lock may come here together, and all store the same value. */
+static uint64_t frame_use(uint64_t *slot)
+{
+    const uint64_t was = peek(*slot);
+    if ((was & (SLOT_CACHED | SLOT_USED)) == SLOT_CACHED)
+        publish(*slot, was | SLOT_USED);
+    return was ? frame_of(was) : PAGE_NONE;
 }
 
 err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
@@ -175,7 +185,7 @@ err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
     } else if (!frame_install(m, slot, page_alloc())) {
         return E_NO_MEMORY;
     }
-    *phys_out = frame_of(*slot);
+    *phys_out = frame_use(slot);
     return E_OK;
 }
 
@@ -185,18 +195,17 @@ uint64_t memory_resident_frame(const struct memory *m, uint64_t index)
         return PAGE_NONE;
     if (!memory_is_paged(m))
         return m->base + index * PAGE_BYTES;
-    uint64_t end;
-    const uint64_t *slot = find_slot(m, index, &end);
-    return slot && *slot ? frame_of(*slot) : PAGE_NONE;
+    uint64_t end, *slot = find_slot(m, index, &end);
+    return slot ? frame_use(slot) : PAGE_NONE;
 }
 
 uint64_t memory_own_frames(const struct memory *m, uint64_t index, uint64_t *frames, uint64_t most)
 {
     uint64_t count = 0, end = 0;
-    const uint64_t *slots = memory_is_paged(m) && index < m->pages ? find_slot(m, index, &end) : NULL;
+    uint64_t *slots = memory_is_paged(m) && index < m->pages ? find_slot(m, index, &end) : NULL;
     most = slots ? smaller(most, end - index) : 0;
     for (; count < most && slots[count] && !page_is_shared(frame_of(slots[count])); count++)
-        frames[count] = frame_of(slots[count]);
+        frames[count] = frame_use(&slots[count]);
     return count;
 }
 
@@ -474,7 +483,7 @@ err_t memory_resize(struct memory *m, uint64_t bytes)
 static void free_finish(struct memory *m)
 {
     if (m->pager)
-        list_remove(&m->cache_node);
+        cache_unlist(m);
     kfree(m->root, m->root_slots * sizeof *m->root);
     m->root = NULL;
     m->resident = 0;

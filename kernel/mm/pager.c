@@ -1,6 +1,7 @@
 /* Faults that wait for a pager. Each lies on the stack of its thread, and refers to objects only by their serials. */
 #include <abi/pager.h>
 #include <kernel/capture.h>
+#include <kernel/debug.h>
 
 #define DYING_PATIENCE_S 2u /* for the words of the locks that it holds */
 
@@ -35,6 +36,7 @@ bool pager_await(void)
     t->call.fault = true; /* only the thread's end interrupts the wait */
     const err_t err = sched_block(clock_from_node(t->process->object.budget, time_now_ns() + patience_s * 1000000000));
     t->call.fault = false;
+    assert(list_empty(&f.thread.threads)); /* nothing may point into this stack frame */
     list_remove(&f.node);
     return err != E_TIMED_OUT && !f.has_failed;
 }

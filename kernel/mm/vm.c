@@ -175,7 +175,7 @@ static err_t split_both(struct process *p, uint64_t start, uint64_t end)
 
 /* ---- unmapping ---- */
 
-void memory_hide(struct memory *m, uint64_t first, uint64_t pages)
+void memory_clear_views(struct memory *m, uint64_t first, uint64_t pages, bool *accessed)
 {
     list_for_each(node, &m->regions)
     {
@@ -184,9 +184,18 @@ void memory_hide(struct memory *m, uint64_t first, uint64_t pages)
         uint64_t high = smaller((first + pages) * PAGE_BYTES, r->offset + (r->end - r->start));
         if (low >= high)
             continue;
-        arch_aspace_unmap(&r->process->aspace, r->start + (low - r->offset), high - low);
-        arch_aspace_flush(&r->process->aspace, r->start + (low - r->offset), high - low);
+        struct arch_aspace *as = &r->process->aspace;
+        const uint64_t address = r->start + (low - r->offset);
+        if (!accessed)
+            arch_aspace_unmap(as, address, high - low);
+        if (!accessed || arch_aspace_take_accessed(as, address, high - low, accessed + (low / PAGE_BYTES - first)))
+            arch_aspace_flush(as, address, high - low);
     }
+}
+
+void memory_hide(struct memory *m, uint64_t first, uint64_t pages)
+{
+    memory_clear_views(m, first, pages, NULL);
 }
 
 /* Frees the pages of a Memory that the region shows from `start` on. Returns how far it got. */

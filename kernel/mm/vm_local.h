@@ -17,7 +17,8 @@ static inline bool vm_pace(const struct process *p, uint32_t effort)
 
 /* ---- memory.c: the tree of frames ---- */
 #define FRAME_EFFORT 150u /* of sharing or freeing a frame */
-enum { SLOT_RESIDENT = 1, SLOT_DIRTY = 2, SLOT_CACHED = 4 };
+/* Only a cached page has the mark of use, and an age above it. */
+enum { SLOT_RESIDENT = 1, SLOT_DIRTY = 2, SLOT_CACHED = 4, SLOT_USED = 8, SLOT_AGE_UNIT = 16, SLOT_AGES = 16 };
 extern uint64_t frame_in_copy; /* it is not evicted */
 uint64_t *find_slot(const struct memory *m, uint64_t index, uint64_t *end_out);
 uint64_t *frame_slot(struct memory *m, uint64_t index);
@@ -28,6 +29,17 @@ void leaf_free_if_empty(struct memory *m, uint64_t index); /* an existing one, o
 static inline uint64_t frame_of(uint64_t slot)
 {
     return slot & ~(PAGE_BYTES - 1);
+}
+
+/* ---- for cache.c ---- */
+extern uint64_t pages_of_age[SLOT_AGES]; /* their sum is cached_pages */
+void cache_unlist(struct memory *m);
+/* As memory_hide(). With `accessed`, the entries stay, and only their marks of access move there. */
+void memory_clear_views(struct memory *m, uint64_t first, uint64_t pages, bool *accessed);
+
+static inline uint32_t age_of(uint64_t slot)
+{
+    return slot / SLOT_AGE_UNIT % SLOT_AGES;
 }
 
 /* ---- region_tree.c. A region's addresses change only while it is removed. ---- */

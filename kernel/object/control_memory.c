@@ -83,6 +83,6 @@ err_t control_MEMORY_EVICT(struct control *c)
     struct memory *m = memory_of(c);
     for (uint64_t at = c->a / PAGE_BYTES, end = c->b / PAGE_BYTES; m->cached && at < m->pages && at < end;
          sched_pace(0))
-        at = cache_evict_leaf(m, at, end);
+        at = cache_evict_leaf(m, at, end, 0);
     return E_OK;
 }

@@ -4,6 +4,9 @@
  *   crowd    scans it while most free memory is taken  calls    gives the kernel pages that are not loaded
  *   orphan   expects SIGBUS for a missing page after COMMAND
  *   keep     scans it after COMMAND, which any action runs once the file is mapped
+ *   work     scans it again and again while it reads the file that STREAM in the environment names, through a mapping
+ *   write    fills the file with write()
+ *   many     maps COUNT other files, which are named after it, and checks a page of each after COMMAND
  * With PRIVATE in the environment, the mapping is private. */
 #include <err.h>
 #include <errno.h>
@@ -12,6 +15,7 @@
 #include <os/syscall.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -91,6 +95,32 @@ static void crowd(void)
         REQUIRE(own[at] == 1 && own[at + 1] == 0);
 }
 
+static void work(void)
+{
+    const char *name = getenv("STREAM");
+    const int input = name ? open(name, O_RDONLY) : -1;
+    REQUIRE(input >= 0);
+    const size_t bytes = (size_t)lseek(input, 0, SEEK_END);
+    const struct page *stream = mmap(NULL, bytes, PROT_READ, MAP_SHARED, input, 0);
+    REQUIRE(stream != MAP_FAILED);
+    for (size_t i = 0; i < bytes / PAGE_BYTES; i++) {
+        for (size_t j = 0; i % (pages / 4) == 0 && j < pages; j++)
+            check(&view[j], j);
+        check(&stream[i], i);
+    }
+}
+
+static void write_all(void)
+{
+    static struct page block[16];
+    for (size_t i = 0; i < pages; i++) {
+        for (size_t j = 0; j < sizeof view->words / sizeof *view->words; j++)
+            block[i % 16].words[j] = word_of(i);
+        REQUIRE(i % 16 != 15 || write(file, block, sizeof block) == sizeof block);
+    }
+    REQUIRE(fsync(file) == 0);
+}
+
 /* The stores to the rest of the file make the server unpin the lock's page. */
 static void abandon_lock(void)
 {
@@ -142,13 +172,33 @@ static void orphan(const char *command)
     errx(1, "the page was there");
 }
 
+/* Each mapping reaches far beyond its file, so that a scratch file fills on demand too. */
+static void many(const char *prefix, const char *command)
+{
+    const char *text = getenv("COUNT");
+    const size_t count = text ? strtoul(text, NULL, 10) : 1;
+    const uint64_t **words = calloc(count, sizeof *words);
+    for (size_t i = 0; i < count; i++) {
+        char name[256];
+        snprintf(name, sizeof name, "%s%zu", prefix, i);
+        const int fd = open(name, O_RDWR | O_CREAT, 0600);
+        REQUIRE(words && fd >= 0 && write(fd, &(uint64_t){word_of(i)}, sizeof(uint64_t)) == sizeof(uint64_t));
+        words[i] = mmap(NULL, pages * PAGE_BYTES, PROT_READ, MAP_SHARED, fd, 0);
+        REQUIRE(words[i] != MAP_FAILED && close(fd) == 0);
+    }
+    REQUIRE(system(command) == 0);
+    for (size_t i = 0; i < count; i++)
+        REQUIRE(*words[i] == word_of(i));
+    exit(0);
+}
+
 int main(int count, char **arguments)
 {
     static const struct {
         const char *name;
         void (*run)(void);
-    } actions[] = {{"store", store}, {"scan", scan},   {"read", read_all}, {"peek", peek},
-                   {"crowd", crowd}, {"calls", calls}, {"keep", scan}};
+    } actions[] = {{"store", store}, {"scan", scan}, {"read", read_all}, {"peek", peek},      {"crowd", crowd},
+                   {"calls", calls}, {"keep", scan}, {"work", work},     {"write", write_all}};
     const bool is_private = getenv("PRIVATE");
     REQUIRE(count >= 4 && (file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600)) >= 0);
     pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;
@@ -157,6 +207,8 @@ int main(int count, char **arguments)
     REQUIRE(view != MAP_FAILED);
     if (strcmp(arguments[1], "orphan") == 0)
         orphan(arguments[4]);
+    if (strcmp(arguments[1], "many") == 0)
+        many(arguments[2], arguments[4]);
     if (count > 4)
         REQUIRE(system(arguments[4]) == 0);
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {

@@ -222,6 +222,8 @@ bool arch_aspace_is_vacant(const struct arch_aspace *as, uint64_t address); /* i
 /* Within a huge page: its flags, and the frame of the small page. */
 struct page_entry arch_aspace_lookup(const struct arch_aspace *as, uint64_t address);
 void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes); /* leaves PAGE_PRIVATE entries */
+/* Moves the marks of access from such entries as that removes to `accessed`. True: there were some, so flush. */
+bool arch_aspace_take_accessed(struct arch_aspace *as, uint64_t address, uint64_t bytes, bool *accessed);
 enum visit_way {
     VISIT_PRIVATE = 1, /* only PAGE_PRIVATE entries */
     VISIT_SMALL = 2,   /* splits every huge page, not only those that the range cuts */

@@ -30,8 +30,8 @@ struct memory {
     uint32_t copies;           /* see memory_copy.c */
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
-    uint64_t pager;        /* of a cache: the serial of its first Budget; otherwise 0 */
-    uint64_t cached, hand; /* pages with SLOT_CACHED; where eviction goes on */
+    uint64_t pager;  /* of a cache: the serial of its first Budget; otherwise 0 */
+    uint64_t cached; /* pages with SLOT_CACHED */
     struct list free_node, cache_node;
     struct memory *copy; /* only during a PROCESS_CLONE on its Budget, which holds a reference to both */
 };
@@ -114,8 +114,8 @@ static inline void memory_deferred_free(void)
 extern struct list caches; /* struct memory.cache_node */
 err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins); /* one page */
 err_t cache_unpin(struct memory *m, uint64_t index);
-uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end); /* returns how far it got */
-bool cache_misses(const struct memory *m, uint64_t index, bool stores);    /* the access needs the pager */
+uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end, uint32_t least_age); /* how far it got */
+bool cache_misses(const struct memory *m, uint64_t index, bool stores); /* the access needs the pager */
 /* After a failed access to user memory: waits for the page, if a pager can supply it. True: try again. */
 bool pager_await(void);
 void pager_answer(uint64_t budget_serial, uint64_t id, bool has_failed); /* or ALL_FAULTS */

@@ -1,6 +1,6 @@
 # Programs that test the running kernel from inside: tests/guest/kernel/test_*.c, each the first process of a machine of its own.
 GUEST_SOURCES := $(wildcard tests/guest/kernel/test_*.c)
-GUEST_PROGRAMS := $(filter-out test/test_timing,$(GUEST_SOURCES:tests/guest/kernel/%.c=test/%))
+GUEST_PROGRAMS := $(filter-out test/test_timing test/test_caches,$(GUEST_SOURCES:tests/guest/kernel/%.c=test/%))
 GUEST_CPUS ?= 4
 $(foreach source,$(GUEST_SOURCES),$(eval $(call PLAIN_PROGRAM,$(source:tests/guest/kernel/%.c=test/%),$(source) tests/guest/kernel/guest.c,)))
 # Once on one CPU, once on several that really run side by side, and by turns, where they meet at finer points.
@@ -9,6 +9,8 @@ GUEST_TESTS += $(foreach program,$(GUEST_PROGRAMS),init:$(program) init:$(progra
 GUEST_PARALLEL := $(filter-out test/test_race,$(GUEST_PROGRAMS))
 GUEST_TESTS += $(foreach program,$(GUEST_PARALLEL),init:$(program),smp=$(GUEST_CPUS))
 LONG_TESTS_kernel += init:test/test_race,smp=$(GUEST_CPUS) init:test/test_race,smp=2,mitigations=all
+# It fills all memory several times.
+GUEST_TESTS += init:test/test_caches,smp=2,mem=128
 # Who is starved by whom shows only where the host's own scheduling cannot help.
 GUEST_TESTS += init:test/test_sched,clock=instructions init:test/test_timing,clock=instructions
 

@@ -93,6 +93,14 @@ def test_missing_pages_in_system_calls_and_without_a_server(small):
     assert "SIGBUS" in small.exec(1, "paged_file orphan /data/g 8 'service stop fs'", limit=HANG_S).text
 
 
+def test_a_working_set_stays_while_a_larger_file_streams_past(node):
+    cluster = ready(node, 256)
+    run(cluster, "paged_file write /data/set 64 && paged_file write /data/stream 600")
+    mib = kib_read_by(cluster, "env STREAM=/data/stream paged_file work /data/set 64") >> 10
+    print(f"figure: {mib} MiB were read")
+    assert 600 + 64 <= mib <= 600 + 2 * 64
+
+
 def test_numpy_sums_a_file_larger_than_memory(node):
     cluster = ready(node, 256)
     add_image(cluster, "py", debian_image())

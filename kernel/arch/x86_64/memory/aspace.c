@@ -362,6 +362,20 @@ void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes)
                 *e = 0;
 }
 
+/* A dirty mark that another CPU sets meanwhile may be lost, but nothing reads those. */
+bool arch_aspace_take_accessed(struct arch_aspace *as, uint64_t address, uint64_t bytes, bool *accessed)
+{
+    bool has_found = false;
+    for (uint64_t at = address, stop; at < address + bytes; at = stop)
+        for (uint64_t *e = find_run(as, at, address + bytes, &stop); e && at < stop && !(*e & PTE_LARGE);
+             at += PAGE_BYTES, e++)
+            if ((*e & (PTE_PRIVATE | PTE_ACCESSED)) == PTE_ACCESSED) {
+                *e &= ~PTE_ACCESSED;
+                has_found = accessed[(at - address) / PAGE_BYTES] = true;
+            }
+    return has_found;
+}
+
 void arch_aspace_flush(struct arch_aspace *as, uint64_t address, uint64_t bytes)
 {
     flush_user(as, address, bytes);

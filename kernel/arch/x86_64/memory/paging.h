@@ -8,6 +8,7 @@
 #define PTE_USER       (1ull << 2)
 #define PTE_PWT        (1ull << 3) /* with this kernel's PAT: write-combining; with PCD: uncached */
 #define PTE_PCD        (1ull << 4)
+#define PTE_ACCESSED   (1ull << 5)
 #define PTE_USED       (3ull << 5) /* accessed and dirty */
 #define PTE_LARGE      (1ull << 7)
 #define PTE_GLOBAL     (1ull << 8)
