@@ -54,6 +54,7 @@ TESTS_BY_PATH := \
   lib/sched/%,user/servers/jobs/%,user/lib/jobs/%,user/lib/slurm/%=units,sim,jobs,releases \
   user/bin/mover/%=units,sim,moves,checkpoints,releases \
   lib/paxos/%,lib/hashring/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,releases \
+  user/lib/pager/%=units,storage,images \
   user/servers/access/%,user/bin/login/%,tests/system/access/%=units,access \
   user/servers/images/%,user/lib/images/%,user/bin/image/%,tools/shoalimages/%=host,images \
   user/bin/tar/%,user/lib/tar/%,user/ports/libarchive/%,tools/patches/libarchive/%=backup,releases \

@@ -16,7 +16,8 @@ static err_t table_grow(struct process *p)
 {
     struct handle_table *t = &p->handles;
     const uint32_t count = t->capacity / HANDLE_CHUNK;
-    if (t->capacity >= (p->object.budget->flags & BUDGET_BY_USE ? HANDLES_BOUND : HANDLES_MAX))
+    const struct budget *b = p->object.budget;
+    if (t->capacity >= ((b->flags & BUDGET_BY_USE) || b == &root_budget ? HANDLES_BOUND : HANDLES_MAX))
         return E_FULL;
     err_t err = object_charge(&p->object, CHUNK_COST);
     if (err != E_OK)

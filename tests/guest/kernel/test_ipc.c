@@ -2,6 +2,7 @@
  */
 #include "guest.h"
 
+#include <abi/sizes.h>
 #include <base/mem.h>
 
 /* A server thread that carries out what the op says. */
@@ -499,11 +500,11 @@ static void no_room_for_handles(void)
     struct server s;
     server_start(&s);
     handle_t n = guest_create(OBJECT_NOTIFICATION, 0, 0, 0);
-    static handle_t copies[HANDLES_MAX];
+    static handle_t copies[HANDLES_BOUND];
     uint32_t count = 0;
     while (os_handle_dup(n, RIGHTS_ALL, &copies[count]) == E_OK)
         count++;
-    CHECK(count > HANDLES_MAX - 64);
+    CHECK(count > HANDLES_BOUND - 64);
     CHECK_EQ(os_handle_dup(n, RIGHTS_ALL, &copies[count]), E_FULL);
     struct message m;
     CHECK_EQ(op_call(s.endpoint, DO_ECHO, 0, DEADLINE_NEVER, &m), E_FULL);

@@ -63,6 +63,10 @@ def test_a_file_that_is_mapped_while_empty_exceeds_memory(sh):
     task(sh, "paged_file store f 48; paged_file read f 48", "--mem 16M")
 
 
+def test_many_files_fill_on_demand_at_once(sh):
+    task(sh, "env COUNT=1100 paged_file many f 48 'paged_file store last 72'", "--mem 16M")
+
+
 def test_a_private_mapping_exceeds_memory_and_keeps_its_contents(sh):
     before = free_mib(sh)
     keep = "env PRIVATE=1 paged_file keep"

@@ -166,7 +166,7 @@ static void content_free(struct content *c)
 static struct content *trim(void)
 {
     const uint64_t now = now_ns(), expired = now > KEEP_NS ? now - KEEP_NS : 0;
-    mapped_drop_unused(expired);
+    mapped_drop_unused(KEEP_NS);
     for (struct content **link = &contents, *c; (c = *link); link = &c->next) {
         if (!c->users && !c->mapped_files && c->unused_since_ns < expired && c != being_pinned) {
             *link = c->next;

@@ -40,4 +40,4 @@ void content_close(struct content *c);
 
 /* mapped.c. Blocks. A new handle to a sealed Memory that shows the file. */
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out);
-void mapped_drop_unused(uint64_t before_ns);
+void mapped_drop_unused(uint64_t linger_ns);

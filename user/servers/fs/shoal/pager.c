@@ -1,29 +1,17 @@
-/* The tasks that serve page faults. Their number grows while all are busy, so a slow file delays no other. */
+/* Serves page faults as tasks. */
 #include "shoal/pager.h"
 
-#define PAGERS_MAX 32u
-
-/* The first makes the kernel repeat the faults that an earlier server has left unanswered. */
-static void pager_task(void *pager)
+static err_t serve_as_task(struct fault_loop *loop, const struct page_fault *fault)
 {
-    struct pager *p = pager;
-    struct page_fault fault = {.id = p->tasks == 1 ? ALL_FAULTS : 0};
-    for (bool has_failed = false;;) {
-        const err_t err = UNLOCKED(os_next_fault(p->budget, &fault, has_failed));
-        ASSERT(!err);
-        if (++p->busy_tasks == p->tasks && p->tasks < PAGERS_MAX && task_start(pager_task, p) == E_OK)
-            p->tasks++;
-        has_failed = p->serve(&fault) != E_OK;
-        p->busy_tasks--;
-    }
+    tasks_lock();
+    const err_t err = ((struct pager *)loop)->serve(fault);
+    tasks_unlock();
+    return err;
 }
 
 err_t pager_start(struct pager *pager, handle_t budget)
 {
-    if (pager->tasks)
-        return E_OK;
-    pager->budget = budget;
-    TRY(task_start(pager_task, pager));
-    pager->tasks = 1;
-    return E_OK;
+    if (!pager->loop.serve)
+        pager->loop = (struct fault_loop){.serve = serve_as_task, .start_thread = thread_start};
+    return fault_loop_start(&pager->loop, budget);
 }

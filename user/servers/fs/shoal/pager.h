@@ -4,6 +4,8 @@
 #include "shoal/server.h"
 
 #include <os/pager.h>
+#include <pager/cache_table.h>
+#include <pager/fault_loop.h>
 
 #define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 
@@ -13,9 +15,8 @@ static inline err_t cache_supply(handle_t cache, uint64_t offset, struct slice d
 }
 
 struct pager {
+    struct fault_loop loop;
     err_t (*serve)(const struct page_fault *fault); /* blocks */
-    handle_t budget;
-    uint32_t tasks, busy_tasks;
 };
 
 /* From now on, it serves the faults in that Budget's caches. Further calls do nothing. */

@@ -17,13 +17,10 @@
 #define SUPERVISOR  os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER
 
 struct private_map {
-    struct hash_link link; /* its hash is the serial of the Memory */
+    struct cache_entry cache; /* its key is the inode */
     struct loan loan;
-    handle_t memory;
     uint64_t volume, low, high; /* `low` begins a block; `high` is at most the file's size */
-    uint32_t readers;           /* tasks that use it */
-    bool is_loading, has_lost;
-    bool is_kept; /* by the supervisor */
+    bool is_ready, is_loading, has_lost;
 };
 
 struct notes {
@@ -31,19 +28,9 @@ struct notes {
     uint64_t loan_bytes; /* which follow */
 };
 
-static struct hash_table all;
+static struct cache_table all;
 static handle_t payer;
 static bool is_tending;
-
-static struct private_map *next_map(const struct private_map *m)
-{
-    return HASH_ITEM(hash_after(&all, m ? &m->link : NULL), struct private_map, link);
-}
-
-static bool is_mapped(const struct private_map *m)
-{
-    return os_control(m->memory, OP_MEMORY_USERS, 0, 0, 0, 0).value > m->is_kept;
-}
 
 static err_t copy_notes(handle_t memory, uint64_t offset, const struct array *bytes, uint32_t direction)
 {
@@ -63,11 +50,11 @@ static err_t keep(struct private_map *m)
     err_t err = os_create(payer, OBJECT_MEMORY, loan.bytes, MEMORY_SHARED, 0, &memory);
     if (!err) {
         if (!(err = copy_notes(memory, 0, &loan, IPC_LEND_OUT)))
-            err = supervisor_keep(SUPERVISOR, m->link.hash, m->memory, memory);
+            err = supervisor_keep(SUPERVISOR, cache_entry_serial(&m->cache), m->cache.memory, memory);
         os_handle_close(memory);
     }
     array_free(&loan);
-    m->is_kept |= !err;
+    m->cache.is_kept |= !err;
     return err;
 }
 
@@ -86,7 +73,7 @@ static err_t supply_block(struct private_map *m, uint64_t start, bool pins)
     void *block = host_resize(NULL, bytes);
     err_t err = loan_read(&m->loan, start, block, bytes);
     if (!err)
-        err = os_cache_supply(m->memory, start, block, bytes, pins);
+        err = os_cache_supply(m->cache.memory, start, block, bytes, pins);
     release(block);
     return err;
 }
@@ -104,7 +91,7 @@ static bool has_room_for(uint64_t bytes)
 static err_t save_block(void *map, uint64_t start)
 {
     struct private_map *m = map;
-    if (!is_mapped(m))
+    if (!cache_entry_is_mapped(&m->cache))
         return E_GONE;
     const err_t err = has_room_for(CHUNK_BYTES) ? supply_block(m, start, true) : E_NO_MEMORY;
     if (err != E_NO_MEMORY)
@@ -131,45 +118,50 @@ static void load_task(void *map)
 
 static void destroy(struct private_map *m)
 {
-    ASSERT(!m->readers && !m->is_loading);
-    if (m->is_kept)
-        (void)supervisor_forget(SUPERVISOR, m->link.hash);
-    if (m->memory)
-        os_handle_close(m->memory);
+    ASSERT(!m->is_loading);
+    if (m->cache.is_kept)
+        (void)supervisor_forget(SUPERVISOR, cache_entry_serial(&m->cache));
+    if (m->cache.memory) {
+        cache_table_remove(&all, &m->cache);
+        os_handle_close(m->cache.memory);
+    }
     loan_free(&m->loan);
     release(m);
+}
+
+static void tend(void *map, bool is_unused)
+{
+    struct private_map *m = map;
+    if (!m->is_ready || m->is_loading)
+        return;
+    if (is_unused)
+        destroy(m);
+    else if (loan_is_recalled(&m->loan))
+        m->is_loading = task_start(load_task, m) == E_OK;
 }
 
 static void tend_task(void *unused)
 {
     do {
         pause_for(SECOND);
-        for (struct private_map *m = next_map(NULL), *next; m; m = next) {
-            next = next_map(m);
-            if (!m->readers && !m->is_loading && !is_mapped(m)) {
-                hash_remove(&all, &m->link);
-                destroy(m);
-                continue;
-            }
-            if (!m->is_loading && loan_is_recalled(&m->loan))
-                m->is_loading = task_start(load_task, m) == E_OK;
-        }
-    } while (all.count);
+        cache_table_sweep(&all, host_now(), 0, tend);
+    } while (cache_table_count(&all));
     is_tending = false;
 }
 
 /* A running program outlasts an election, and the time in which the stores are mounted. */
 static err_t serve_fault(const struct page_fault *fault)
 {
-    struct private_map *m = HASH_ITEM(hash_find(&all, fault->memory), struct private_map, link);
+    struct private_map *m = cache_table_find(&all, fault->memory);
     if (!m)
         return E_GONE;
     err_t err = E_IO;
-    m->readers++;
-    for (struct retry retry = retry_for(PAGER_PATIENCE_S * SECOND); err == E_IO && is_mapped(m) && retry_again(&retry);)
+    m->cache.holds++;
+    for (struct retry retry = retry_for(PAGER_PATIENCE_S * SECOND);
+         err == E_IO && cache_entry_is_mapped(&m->cache) && retry_again(&retry);)
         err = supply_block(m, fault->offset - fault->offset % CHUNK_BYTES, false);
-    m->readers--;
-    const bool was_saved = err && os_cache_read(m->memory, fault->offset, &(uint8_t){0}, 1) == E_OK;
+    m->cache.holds--;
+    const bool was_saved = err && os_cache_read(m->cache.memory, fault->offset, &(uint8_t){0}, 1) == E_OK;
     return was_saved ? E_OK : err;
 }
 
@@ -190,13 +182,12 @@ static err_t start_tending(void)
 /* The first block is pinned, so that a loader which reads a program's header gets an error here, and no SIGBUS. */
 static err_t furnish(struct private_map *m)
 {
-    struct handle_info info;
+    handle_t memory;
     if (m->high <= m->low)
         return E_NOT_SUPPORTED;
     TRY(start_pager());
-    TRY(os_cache_create(payer, m->high, 0, &m->memory));
-    TRY(os_handle_info(m->memory, &info));
-    m->link.hash = info.serial;
+    TRY(os_cache_create(payer, m->high, 0, &memory));
+    cache_table_add(&all, &m->cache, memory, m->loan.file->id);
     TRY(supply_block(m, m->low, true));
     if (keep(m) != E_OK && has_room_for(m->high - m->low))
         return E_NOT_SUPPORTED;
@@ -218,7 +209,7 @@ static err_t create(struct file *file, uint64_t low, uint64_t high, struct priva
         destroy(m);
         return err;
     }
-    hash_add(&all, &m->link, m->link.hash);
+    m->is_ready = true;
     *created = m;
     return E_OK;
 }
@@ -232,34 +223,43 @@ static bool shows(const struct private_map *m, const struct file *file, uint64_t
 err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out)
 {
     const uint64_t end = min64(high, file_size(file, &file->inode));
-    struct private_map *m = next_map(NULL);
+    struct private_map *m = cache_table_first(&all, file->id);
     while (m && !shows(m, file, low, end))
-        m = next_map(m);
+        m = cache_entry_next(&m->cache);
     if (!m && end < low + LEAST_BYTES)
         return E_NOT_SUPPORTED;
     if (!m)
         TRY(create(file, low, high, &m));
     *out = (struct file_memory_out){.memory_give = true, .bytes = m->high};
-    return os_handle_dup(m->memory, READER_RIGHTS, &out->memory);
+    return os_handle_dup(m->cache.memory, MAPPER_RIGHTS, &out->memory);
 }
 
 static err_t resume(handle_t memory, handle_t noted)
 {
-    struct handle_info info;
     struct notes notes;
     struct array loan = {0};
-    TRY(os_handle_info(memory, &info));
     TRY(os_cache_read(noted, 0, &notes, sizeof notes));
     array_grow(&loan, notes.loan_bytes);
-    TRY(copy_notes(noted, sizeof notes, &loan, IPC_LEND_IN));
-    struct private_map *m = allocate(sizeof *m);
-    *m = (struct private_map){
-        .memory = memory, .volume = notes.volume, .low = notes.low, .high = notes.high, .is_kept = true};
-    loan_resume(&the_fs, array_slice(&loan), &m->loan);
+    const err_t err = copy_notes(noted, sizeof notes, &loan, IPC_LEND_IN);
+    if (!err) {
+        struct private_map *m = allocate(sizeof *m);
+        *m = (struct private_map){
+            .cache.is_kept = true, .volume = notes.volume, .low = notes.low, .high = notes.high, .is_ready = true};
+        loan_resume(&the_fs, array_slice(&loan), &m->loan);
+        cache_table_add(&all, &m->cache, memory, m->loan.state.inode.value->id);
+    }
     array_free(&loan);
-    hash_add(&all, &m->link, info.serial);
-    TRY(start_pager());
-    return start_tending();
+    return err;
+}
+
+/* Its missing pages raise SIGBUS from now on. */
+static void abandon(handle_t memory, err_t cause)
+{
+    struct handle_info info;
+    host_log(&the_fs, "cannot resume a mapping: %s", os_error_text(cause));
+    if (os_handle_info(memory, &info) == E_OK)
+        (void)supervisor_forget(SUPERVISOR, info.serial);
+    os_handle_close(memory);
 }
 
 void private_maps_resume(void)
@@ -267,8 +267,13 @@ void private_maps_resume(void)
     handle_t memory, notes;
     uint32_t position = 0;
     err_t err;
-    while (!(err = supervisor_kept(SUPERVISOR, position, &position, &memory, &notes)) && !(err = resume(memory, notes)))
+    while (!(err = supervisor_kept(SUPERVISOR, position, &position, &memory, &notes))) {
+        if ((err = resume(memory, notes)))
+            abandon(memory, err);
         os_handle_close(notes);
+    }
+    if (position && (start_pager() || start_tending()))
+        err = E_NO_MEMORY;
     if (err != E_NOT_FOUND)
-        os_panic("fs: cannot resume the private mappings: %s", os_error_text(err));
+        host_log(&the_fs, "cannot resume all mappings: %s", os_error_text(err));
 }

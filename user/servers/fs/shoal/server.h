@@ -51,6 +51,7 @@ static inline void hash_add(struct hash_table *t, struct hash_link *link, uint64
 }
 
 /* tasks.c */
+err_t thread_start(void (*run)(void *), void *argument); /* it does not hold the tasks' lock */
 void tasks_lock(void);
 void tasks_unlock(void);
 err_t tasks_relock(err_t result);

@@ -76,16 +76,21 @@ static void run_task(void *argument)
     tasks_unlock();
 }
 
-err_t task_start(void (*run)(void *), void *argument)
+err_t thread_start(void (*run)(void *), void *argument)
 {
     struct os_thread *thread;
+    TRY(os_thread_create(run, argument, STACK_BYTES, TASK_PRIORITY, &thread));
+    os_thread_detach(thread);
+    return E_OK;
+}
+
+err_t task_start(void (*run)(void *), void *argument)
+{
     struct task *task = allocate(sizeof *task);
     *task = (struct task){run, argument};
-    err_t err = os_thread_create(run_task, task, STACK_BYTES, TASK_PRIORITY, &thread);
+    const err_t err = thread_start(run_task, task);
     if (err)
         release(task);
-    else
-        os_thread_detach(thread);
     return err;
 }
 

@@ -12,11 +12,11 @@
 #include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <pager/cache_table.h>
 #include <string.h>
 
 #define WIDENED_BYTES ((4ull << 30) + 4 * PAGE_BYTES) /* the largest file of release 0.2 */
-#define CLONE_RIGHTS  (READER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
-#define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
+#define CLONE_RIGHTS  (MAPPER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
 #define LARGE_PAGES   64u
 
 static const uint8_t zeros[PAGE_BYTES];
@@ -377,7 +377,7 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     if (file->kind == OPEN_PART) {
         out->offset = names.bundle.parts[file->index].offset;
         out->bytes = names.bundle.parts[file->index].bytes;
-        return os_handle_dup(os_startup_handle(STARTUP_BUNDLE), READER_RIGHTS, &out->memory);
+        return os_handle_dup(os_startup_handle(STARTUP_BUNDLE), MAPPER_RIGHTS, &out->memory);
     }
     struct memfs_node *node = &names.fs.nodes[file->index];
     bool shared = in->flags & FILE_MAP_SHARED;
@@ -390,7 +390,7 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
         mapped_note(node);
     out->offset = MOUNT_MEMORY_OFFSET;
     out->bytes = node->bytes;
-    const uint32_t rights = READER_RIGHTS | (stores ? RIGHT_WRITE : 0);
+    const uint32_t rights = MAPPER_RIGHTS | (stores ? RIGHT_WRITE : 0);
     if (err)
         return park_if_waiting(r, err);
     return os_handle_dup(window ? window : node->memory, rights, &out->memory);

@@ -36,7 +36,7 @@ void mapped_note(struct memfs_node *node)
     counters_alarm_by(os_deadline_ms(REVIEW_MS));
 }
 
-/* It counts twice toward its area's limit until it has left memory. */
+/* A file's blocks and its pages both count toward the area's limit until the file has left memory. */
 static err_t spill_if_unused(struct memfs_node *node)
 {
     uint64_t blocks_left;

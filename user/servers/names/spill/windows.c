@@ -9,30 +9,38 @@
 #include "blocks.h"
 
 #include <abi/mounts.h>
+#include <os/memory.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/thread.h>
+#include <pager/cache_table.h>
+#include <pager/fault_loop.h>
 
-#define WINDOWS_MAX       1024u
-#define PAGERS            8u
 #define PAGER_STACK_BYTES 16384u
 #define FETCHED_BLOCKS    8u
 
-static struct window {
-    uint64_t serial;
+struct window {
+    struct cache_entry cache;
     struct memfs_node *node;
     struct memfs_node *origin; /* of a clone, or NULL. It may be another file by now */
-} windows[WINDOWS_MAX];
-static uint32_t window_count, pagers;
+    struct window *next_free;
+};
+
+static struct cache_table windows;
+static struct window *pool, *first_free;
 
 /* ---- faults ---- */
 
-static void pager_thread(void *unused)
+/* Only the main thread may touch files. */
+static err_t forward_fault(struct fault_loop *loop, const struct page_fault *f)
 {
-    struct page_fault f = {0};
-    for (bool has_failed = false; os_next_fault(os_budget(), &f, has_failed) == E_OK;)
-        has_failed = scratch_fault(names.endpoint, DEADLINE_NEVER, f.memory, f.offset, f.stores) != E_OK;
-    os_panic("names: cannot wait for page faults");
+    return scratch_fault(names.endpoint, DEADLINE_NEVER, f->memory, f->offset, f->stores);
+}
+
+static err_t start_thread(void (*run)(void *), void *argument)
+{
+    struct os_thread *thread;
+    return os_thread_create(run, argument, PAGER_STACK_BYTES, PRIORITY_NORMAL, &thread);
 }
 
 static err_t supply(struct memfs_node *node, uint64_t offset, bool stores)
@@ -54,10 +62,8 @@ static err_t supply(struct memfs_node *node, uint64_t offset, bool stores)
 err_t windows_fault(struct request *r, const struct scratch_fault_in *in, struct scratch_fault_out *out)
 {
     const uint64_t offset = in->offset - MOUNT_MEMORY_OFFSET;
-    for (const struct window *w = windows; w < windows + window_count; w++)
-        if (w->serial == in->memory && offset < w->node->bytes)
-            return park_if_waiting(r, supply(w->node, offset, in->stores));
-    return E_IO;
+    const struct window *w = cache_table_find(&windows, in->memory);
+    return w && offset < w->node->bytes ? park_if_waiting(r, supply(w->node, offset, in->stores)) : E_IO;
 }
 
 /* ---- opening and closing ---- */
@@ -98,12 +104,17 @@ err_t spill_cover(struct memfs_node *node)
     return err ? err : cover_with_blocks(node); /* the first pass may have waited while others wrote */
 }
 
+static bool can_add_window(void)
+{
+    static struct fault_loop loop = {.serve = forward_fault, .start_thread = start_thread};
+    const uint32_t limit = names.memories_max / 2; /* each takes a handle */
+    return cache_table_count(&windows) < limit && (pool || !os_pages(limit * sizeof *pool, (void **)&pool)) &&
+           !fault_loop_start(&loop, os_budget());
+}
+
 static err_t prepare_window(struct memfs_node *node)
 {
-    struct os_thread *thread;
-    while (pagers < PAGERS && !os_thread_create(pager_thread, NULL, PAGER_STACK_BYTES, PRIORITY_NORMAL, &thread))
-        pagers++;
-    const err_t err = pagers && window_count < WINDOWS_MAX ? spill_cover(node) : E_FULL;
+    const err_t err = can_add_window() ? spill_cover(node) : E_FULL;
     if (err || node->window)
         return err;
     spill_drop_from(node, node->bytes);
@@ -114,13 +125,14 @@ static err_t prepare_window(struct memfs_node *node)
 }
 
 /* It takes over a hold on the node. */
-static void list_window(struct memfs_node *node, struct memfs_node *origin)
+static struct window *list_window(struct memfs_node *node, struct memfs_node *origin)
 {
-    struct handle_info info;
-    const err_t err = os_handle_info(node->window, &info);
-    OS_ASSERT(!err && window_count < WINDOWS_MAX);
-    windows[window_count++] = (struct window){info.serial, node, origin};
+    struct window *w = first_free ? first_free : &pool[cache_table_count(&windows)];
+    first_free = w->next_free;
+    *w = (struct window){.node = node, .origin = origin};
+    cache_table_add(&windows, &w->cache, node->window, node->content);
     counters_alarm_by(os_deadline_ms(REVIEW_MS));
+    return w;
 }
 
 static void close_window(struct window *w)
@@ -134,7 +146,9 @@ static void close_window(struct window *w)
     if (blocks_change_cache(node, HANDLE_NONE))
         return;
     os_handle_close(window);
-    *w = windows[--window_count];
+    cache_table_remove(&windows, &w->cache);
+    w->next_free = first_free;
+    first_free = w;
     memfs_release(&names.fs, node->content);
 }
 
@@ -171,9 +185,9 @@ static err_t open_clone(struct memfs_node *node, handle_t *window_out)
         return E_FULL;
     }
     clone->bytes = node->bytes;
-    list_window(clone, node);
+    struct window *w = list_window(clone, node);
     if ((err = blocks_clone(node, clone))) {
-        close_window(&windows[window_count - 1]);
+        close_window(w);
         return err;
     }
     node->clone = node->window || !node->blocks ? 0 : n; /* otherwise nothing reports a change */
@@ -181,13 +195,23 @@ static err_t open_clone(struct memfs_node *node, handle_t *window_out)
     return E_OK;
 }
 
+static void close_if_unused(void *window, bool is_unused)
+{
+    if (is_unused)
+        close_window(window);
+}
+
+/* Programs' timers bring the server here too, at any rate. */
 void windows_review(void)
 {
-    for (uint32_t i = window_count; i-- > 0;)
-        if (!os_control(windows[i].node->window, OP_MEMORY_USERS, 0, 0, 0, 0).value)
-            close_window(&windows[i]);
-    if (window_count)
-        counters_alarm_by(os_deadline_ms(REVIEW_MS));
+    static uint64_t due_at;
+    if (!cache_table_count(&windows))
+        return;
+    if (os_deadline_ms(0) >= due_at) {
+        due_at = os_deadline_ms(REVIEW_MS);
+        cache_table_sweep(&windows, os_deadline_ms(0), 0, close_if_unused);
+    }
+    counters_alarm_by(due_at);
 }
 
 /* ---- returning to memory ---- */
