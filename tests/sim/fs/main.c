@@ -87,7 +87,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"loans", scenario_loans},
                                            {"scratch", scenario_scratch},
                                            {"scratch and repair", scenario_scratch_and_repair},
-                                           {"scratch yields", scenario_scratch_yields},
+                                           {"repair spares scratch", scenario_repair_spares_scratch},
+                                           {"shortage", scenario_shortage},
                                            {"scratch disks", scenario_scratch_disks}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};

@@ -96,16 +96,16 @@ static uint64_t free_bytes(void)
     return s->format->usage(s).free_bytes;
 }
 
-/* As a repair does it. The blocks are free again only after a checkpoint. */
-static void copy_and_delete_chunk(void)
+/* As a repair does it. */
+static err_t copy_chunk(void)
 {
     const uint64_t id = fs_take_ids(on(1), 1);
     struct fanout put;
     fanout_begin(&put, on(1), RPC_PUT, id, chunk_make((struct chunk_header){.id = id}, pattern(id, CHUNK_BYTES)));
     fanout_send(&put, fanout_all(&put));
-    OK(fanout_wait_quorum(&put));
+    const err_t err = fanout_wait_quorum(&put);
     fanout_end(&put);
-    chunks_delete(on(1), SLICE_OF(id));
+    return err;
 }
 
 void scenario_scratch(void)
@@ -143,8 +143,8 @@ void scenario_scratch(void)
     for (uint32_t i = 0; write_file(on(1), name_of(1000 + i).text, 0, pattern(i, 2500)) != E_FULL; i++)
         EXPECT(i < 1000);
     EXPECT(status_of(on(1), &(struct fs_store_row){0}).free_bytes < MIB / 2);
-    for (uint32_t i = 0; i < 100; i++)
-        copy_and_delete_chunk();
+    for (uint32_t i = 0; copy_chunk() != E_FULL; i++)
+        EXPECT(i < 10);
     EXPECT(!count_lost() && !rewrite_all());
     restart();
     for (uint64_t file = 0; file < files; file++)
@@ -158,11 +158,11 @@ static void await_stores(uint32_t count)
     await_health(on(1));
 }
 
-static void start_with_two_disks(void)
+static void start_with_two_disks(uint64_t bytes)
 {
-    start_cluster(3, 16 * MIB, false);
+    start_cluster(3, bytes, false);
     for (uint32_t node = 1; node <= 3; node++)
-        add_disk(node, 16 * MIB);
+        add_disk(node, bytes);
     OK(write_more(1));
     await_stores(6);
 }
@@ -177,7 +177,7 @@ static size_t count_in(uint32_t bay)
 
 void scenario_scratch_and_repair(void)
 {
-    start_with_two_disks();
+    start_with_two_disks(32 * MIB);
     OK(write_more(35));
     EXPECT(borrow(SIZE_MAX) > 100 && count_in(0) > 40 && count_in(1) > 40);
     disk_in(1, 1)->broken = true;
@@ -186,19 +186,42 @@ void scenario_scratch_and_repair(void)
     EXPECT(count_lost() == count_in(1));
 }
 
-/* /data grows after the slots were lent, so the repair needs them. */
-void scenario_scratch_yields(void)
+/* The borrower does not answer during one mount, so the store uses its slots. */
+static void miss_a_mount(void)
 {
-    start_with_two_disks();
+    EXPECT(borrow(4) == 4);
+    const struct array places = world.scratch_places;
+    world.scratch_places = (struct array){0};
+    restart();
+    OK(write_more(40));
+    world.scratch_places = places;
+    await_health(on(1));
+    restart();
+    EXPECT(count_lost() == 4 && !rewrite_all() && !count_lost());
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    await_health(on(1));
+    EXPECT(!on(1)->bays->sweep.progress.corrupt);
+}
+
+/* /data grows after the slots were lent, so the repair must wait for them. */
+void scenario_repair_spares_scratch(void)
+{
+    start_with_two_disks(16 * MIB);
     EXPECT(borrow(240) == 240);
     OK(write_more(50));
     EXPECT(!count_lost());
     disk_in(1, 1)->broken = true;
+    pause_for(10 * MINUTE);
+    EXPECT(count_lost() == count_in(1) && !ring_changing(on(1)->ring) && world.reports == 1);
+    EXPECT(status_of(on(1), &(struct fs_store_row){0}).health == FS_DEGRADED);
+    return_all();
     await_stores(5);
-    const size_t lost = count_lost();
-    EXPECT(lost > count_in(1) && rewrite_all() >= lost);
     for (uint64_t file = 0; file < files; file++)
         expect_file(on(1), name_of(file).text, pattern(file, FILE_BYTES));
+    while (files > 10)
+        OK(path_remove(on(1), name_of(--files).text, false));
+    pause_for(MINUTE);
+    miss_a_mount();
 }
 
 static size_t next_block, finished;
@@ -233,7 +256,7 @@ static uint64_t for_all_at_once(void (*task)(struct fs *))
 
 void scenario_scratch_disks(void)
 {
-    start_with_two_disks();
+    start_with_two_disks(16 * MIB);
     EXPECT(borrow(8) == 8 && count_in(0) == 4);
     OK(host_disk_flush(on(1), 0));
     damage_block(1, (uint64_t)place_of(0)->slot * TRANSFER_BLOCKS, SECTOR_FLIPPED);

@@ -351,8 +351,8 @@ static void follow_a_schedule(void)
     EXPECT(count_of_kind(FS_SNAPSHOT_HOURLY) == 2 && count_of_kind(FS_SNAPSHOT_DAILY) == 1 && !world.reports);
     const uint32_t newest = ring_cut(on(2)->ring);
     OK(path_remove(on(1), "old", false));
-    OK(write_file(on(1), "new", 0, pattern(1, status_of(on(1), &sum).free_bytes - (400 << 10))));
-    pause_for(60 * SECOND);
+    OK(write_file(on(1), "new", 0, pattern(1, status_of(on(1), &sum).free_bytes - (200 << 10))));
+    pause_for(11 * MINUTE);
     EXPECT(world.reports >= 3 && !ring_snapshot(on(2)->ring, newest) && count_of_kind(FS_SNAPSHOT_MANUAL) == 1);
     EXPECT(status_of(on(1), &sum).free_bytes > 4 << 20 && count_of_kind(FS_SNAPSHOT_HOURLY) == 1);
     OK(snapshots_set_schedule(on(3), 0, 0));

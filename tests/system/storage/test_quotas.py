@@ -120,10 +120,11 @@ def test_neither_files_nor_logs_of_others_take_the_admins_space(cluster, alice, 
     ok(alice("rm big && seq 20000 > small && rm small && job remove loud"))
 
 
-def test_a_full_disk_ends_scheduled_snapshots_with_an_event(cluster, alice):
+def test_a_full_disk_pauses_the_schedule_with_an_event_and_keeps_its_snapshots(cluster, alice):
     shell(cluster, "fs snapshot create kept; fs snapshot schedule --daily 1")
     cluster.wait_until(lambda: "daily" in shell(cluster, "ls /data/.snapshots"), "a daily snapshot", HANG_S)
     assert b"No space left" in alice("dd if=/dev/zero of=big bs=64k").stderr
-    cluster.wait_until(lambda: "expired early" in shell(cluster, "events"), "the event", HANG_S)
-    assert shell(cluster, "ls /data/.snapshots") == "kept\n"
-    shell(cluster, "fs snapshot schedule --daily 0; fs snapshot remove kept; rm /data/home/alice/big")
+    before = shell(cluster, "ls /data/.snapshots; fs snapshot schedule --daily 1 --hourly 1 >/dev/null")
+    cluster.wait_until(lambda: "are not taken" in shell(cluster, "events"), "the event", HANG_S)
+    assert "daily" in before and shell(cluster, "ls /data/.snapshots") == before
+    shell(cluster, "fs snapshot schedule --daily 0 --hourly 0; fs snapshot remove $(ls /data/.snapshots); rm /data/home/alice/big")

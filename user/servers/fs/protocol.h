@@ -15,7 +15,7 @@
 /* As the `err` of RPC_PUT or RPC_VERIFY: it yields to other requests, and gets E_AGAIN if too many such wait. The chunk
  * is durable only after an answer to another request about it. Release 0.4 ignores this. */
 #define IN_BACKGROUND E_BUSY
-/* As the `err` of RPC_PUT: it is no repair, so it leaves scratch files alone. So does one with E_AGAIN. */
+/* As the `err` of RPC_PUT: it is no repair. Release 0.5 lets a repair overwrite scratch files. */
 #define AS_GROWTH E_FULL
 
 /* Each line: request body -> reply body. */

@@ -164,6 +164,8 @@ void observe_log_line(const char *text)
         failing_since_ns = 0;
     } else if (begins(text, "fs: snapshot: ")) {
         event_add("snapshot", 0, "%s", text + strlen("fs: snapshot: "));
+    } else if (begins(text, "fs: disk: ")) {
+        event_add("disk", 0, "%s", text + strlen("fs: disk: "));
     } else if (begins(text, "fs: ") && (strstr(text, "partition") || strstr(text, "disk") || strstr(text, "store"))) {
         store_suspect = true;
     }

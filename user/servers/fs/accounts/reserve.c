@@ -6,19 +6,16 @@
  * it as they had buffered or in flight when the warning came. */
 #include "accounts/reserve.h"
 #include "heal/sweep.h"
-#include "store/scratch.h"
-
-#define RESERVE_SHARE 20u
+#include "store/free_space.h"
 
 uint64_t reserve_deduct(uint64_t free_bytes, uint64_t total_bytes)
 {
-    return free_bytes - min64(free_bytes, total_bytes / RESERVE_SHARE);
+    return free_space_usable((struct free_space){.total_bytes = total_bytes, .free_bytes = free_bytes}, FOR_ACCOUNT);
 }
 
 bool reserve_is_reached(struct store *s)
 {
-    const struct usage usage = s->format->usage(s);
-    return reserve_deduct(usage.free_bytes, usage.total_bytes) <= scratch_lent_bytes(s);
+    return !free_space_usable(free_space_of(s), FOR_ACCOUNT);
 }
 
 void reserve_warn(struct store *s, const struct envelope *request)
@@ -39,7 +36,7 @@ static uint32_t find_low_store(struct fs *fs)
     EACH (const struct surveyed, other, survey) {
         const struct fs_store_row *row = &other->report.row;
         if (row->total_bytes && ring_has_store(fs->ring, other->report.store) &&
-            (other->report.flags & REPORT_LOW_SPACE || !reserve_deduct(row->free_bytes, row->total_bytes)))
+            (other->report.flags & REPORT_LOW_SPACE || !free_space_usable(survey_space(other), FOR_ACCOUNT)))
             node = row->node;
     }
     array_free(&survey);

@@ -1,9 +1,7 @@
 /* Estimates whether the stores have room for a change of the ring. */
 #include "heal/heal.h"
 
-#define SAMPLES       2048u /* object ids */
-#define START_RESERVE 20u   /* a move begins only if it leaves 1/20 of each store free */
-#define STOP_RESERVE  50u   /* and is given up when less than 1/50 is */
+#define SAMPLES 2048u /* object ids */
 
 /* Of the samples: how many each current member has, and how many each target member would receive. */
 struct shares {
@@ -51,14 +49,25 @@ uint64_t capacity_lacking(const struct ring *planned, const struct array *survey
     count_shares(ring, &shares);
     uint64_t each = bytes_per_sample(ring, survey, &shares), lacking = 0;
     for (uint32_t i = 0; i < ring->target.count; i++) {
-        const struct fs_store_row *space = space_of(survey, &ring->target.at[i]);
-        if (!space || !shares.gained[i])
+        if (!space_of(survey, &ring->target.at[i]) || !shares.gained[i])
             continue;
-        uint64_t needed =
-            begun ? space->total_bytes / STOP_RESERVE : space->total_bytes / START_RESERVE + each * shares.gained[i];
-        lacking += needed - min64(needed, space->free_bytes);
+        const struct free_space space = survey_space(survey_of_member(survey, &ring->target.at[i]));
+        const int64_t needed = begun ? 0 : (int64_t)(each * shares.gained[i]);
+        const int64_t left = free_space_left(space, begun ? FOR_RUNNING_REPAIR : FOR_NEW_REPAIR);
+        lacking += needed > left ? (uint64_t)(needed - left) : 0;
     }
     buffer_drop(encoded);
     release(ring);
     return lacking;
+}
+
+void capacity_assume_freed(const struct ring *ring, struct array *survey, uint64_t bytes)
+{
+    struct shares shares = {0};
+    count_shares(ring, &shares);
+    EACH (struct surveyed, row, *survey) {
+        const struct member *member = members_find(&ring->current, row->report.store);
+        const uint64_t share = member ? bytes / SAMPLES * shares.held[member - ring->current.at] : 0;
+        row->report.row.free_bytes = min64(row->report.row.free_bytes + share, row->report.row.total_bytes);
+    }
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "files/inode.h"
+#include "store/free_space.h"
 
 /* ---- reaper.c: deletes what this server knows to be garbage ---- */
 
@@ -73,13 +74,14 @@ struct surveyed {
     bool has_siblings;    /* the node has more rows */
     bool is_replacement;  /* a member that its node does not report is lost */
     char disk[FS_DISK_NAME_BYTES];
-    uint64_t lent_bytes; /* to scratch files. The report counts them as free, which they are for a repair */
+    uint64_t lent_bytes; /* to scratch files. The report counts them as free */
 };
 
 /* Fills `survey` with a struct surveyed for each node, or each of its bays. `newest_ring`, unless NULL, gets the newest
  * on any disk. */
 err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring);
 const struct surveyed *survey_of_member(const struct array *survey, const struct member *member);
+struct free_space survey_space(const struct surveyed *row);
 /* FS_STORE_UP, FS_STORE_DOWN, FS_STORE_FAILED or FS_STORE_LOST. */
 enum fs_store_state survey_state(const struct array *survey, const struct ring *ring, const struct member *member);
 
@@ -92,11 +94,15 @@ bool plan_next_ring(const struct ring *ring, const struct array *survey, const b
 /* Only chooses next->target. Returns the bytes that other stores lack, if a store stays for that reason. */
 uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                      struct ring *next);
+/* The bytes that lack for rebuilding the overdue stores elsewhere. */
+uint64_t plan_repair_lacking(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX]);
 
 /* ---- capacity.c ---- */
 
 /* The bytes that the target members lack: to begin the move from the current ones, or to go on with it. */
 uint64_t capacity_lacking(const struct ring *planned, const struct array *survey, bool begun);
+/* Changes the survey as if files of that size had been deleted. */
+void capacity_assume_freed(const struct ring *ring, struct array *survey, uint64_t bytes);
 
 /* ---- departure.c: nodes that an operator takes away. These block. ---- */
 

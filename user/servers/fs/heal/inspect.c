@@ -117,7 +117,7 @@ err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_
     }
     err = survey_take(fs, &survey, NULL);
     EACH (struct surveyed, row, survey) {
-        row->report.row.free_bytes -= min64(row->report.row.free_bytes, row->lent_bytes);
+        row->report.row.free_bytes = free_space_usable(survey_space(row), FOR_ADMIN);
     }
     list_stores(fs->ring, &survey, disk_rows);
     *status = summarize(fs->ring, disk_rows);

@@ -2,6 +2,8 @@
  * lowest-numbered one that answers proposes changes; Raft's compare-and-swap makes it harmless if two do. */
 #include "heal/heal.h"
 
+#include <base/format.h>
+
 #define TICK            (2 * SECOND)
 #define REVIEW_INTERVAL (30 * SECOND)
 #define ABSENCE_LIMIT   (60 * SECOND)   /* after which a store's data is copied elsewhere */
@@ -15,7 +17,8 @@ struct absence {
 struct manager {
     struct fs *fs;
     uint64_t nodes_digest, review_at;
-    uint32_t lowest_node; /* of those that are up */
+    uint32_t lowest_node;       /* of those that are up */
+    bool has_reported_shortage; /* since all members were last up */
     struct absence absences[FS_MEMBERS_MAX];
 };
 
@@ -131,6 +134,22 @@ static void propose(struct fs *fs, const struct array *survey, const bool *overd
     release(next);
 }
 
+static void report_shortage(struct manager *m, const struct array *survey, const bool *overdue)
+{
+    char text[160];
+    bool has_scratch = false;
+    const uint64_t lacking = m->has_reported_shortage ? 0 : plan_repair_lacking(m->fs->ring, survey, overdue);
+    if (!lacking)
+        return;
+    EACH (const struct surveyed, row, *survey) {
+        has_scratch |= row->lent_bytes > 0;
+    }
+    base_format(text, sizeof text, "the repair of /data lacks about %llu MiB; delete files%s or add a disk",
+                (unsigned long long)(lacking >> 20) + 1, has_scratch ? ", stop tasks with scratch files" : "");
+    host_report(m->fs, "disk", text);
+    m->has_reported_shortage = true;
+}
+
 static void review(struct manager *m)
 {
     struct fs *fs = m->fs;
@@ -146,8 +165,12 @@ static void review(struct manager *m)
         starting |= row->node.up && !(row->report.flags & REPORT_DRAINED) &&
                     (!(row->report.flags & REPORT_MOUNTED) || row->report.flags & REPORT_CORRUPT);
     }
-    if (leads)
-        propose(fs, &survey, overdue);
+    m->has_reported_shortage &= !all_up;
+    if (leads) {
+        report_shortage(m, &survey, overdue);
+        if (fs->ring->epoch == epoch)
+            propose(fs, &survey, overdue);
+    }
     array_free(&survey);
     if (all_up && fs->rpc.missed_write) {
         fs->rpc.missed_write = false;

@@ -278,6 +278,16 @@ uint64_t plan_target(const struct ring *ring, const struct array *survey, const 
     return lacking + keep_unless_it_fits(&p, true);
 }
 
+uint64_t plan_repair_lacking(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX])
+{
+    if (!members_overlap(&ring->current, overdue))
+        return 0;
+    struct ring *next = allocate(sizeof *next);
+    const uint64_t lacking = plan_target(ring, survey, overdue, next);
+    release(next);
+    return lacking;
+}
+
 bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                     struct ring *next)
 {

@@ -129,6 +129,11 @@ const struct surveyed *survey_of_member(const struct array *survey, const struct
     return best;
 }
 
+struct free_space survey_space(const struct surveyed *row)
+{
+    return (struct free_space){row->report.row.total_bytes, row->report.row.free_bytes, .lent_bytes = row->lent_bytes};
+}
+
 enum fs_store_state survey_state(const struct array *survey, const struct ring *ring, const struct member *member)
 {
     const struct surveyed *row = survey_of_member(survey, member);

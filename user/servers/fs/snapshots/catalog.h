@@ -19,3 +19,10 @@ void schedule_task(struct fs *fs);
 void release_task(struct fs *fs);
 /* One step of snapshots.space. */
 err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces);
+/* What each scheduled snapshot frees, if those from the epoch `first` on are removed in order and all others stay. */
+err_t snapshots_measure_expiry(struct fs *fs, uint32_t first, struct array *spaces);
+
+static inline bool snapshot_is_scheduled(const struct fs_snapshot *snapshot)
+{
+    return snapshot->kind == FS_SNAPSHOT_HOURLY || snapshot->kind == FS_SNAPSHOT_DAILY;
+}

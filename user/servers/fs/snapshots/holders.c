@@ -61,6 +61,19 @@ err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t
     return err;
 }
 
+err_t holders_add_at(struct fs *fs, uint64_t inode, uint32_t snapshot, struct array *holders)
+{
+    struct value *now;
+    err_t err = E_OK;
+    TRY(record_read(fs, inode, &now));
+    EACH (const struct version, version, now->versions) {
+        if (version->from < snapshot && snapshot <= version->until)
+            err = add_version(fs, version, holders);
+    }
+    value_drop(now);
+    return err;
+}
+
 void holders_free(struct array *holders)
 {
     EACH (const struct inode, holder, *holders) {

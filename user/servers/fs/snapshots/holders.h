@@ -19,6 +19,8 @@ enum neighbours { EARLIER = 1, LATER = 2 };
 err_t holders_add_all(struct fs *fs, struct value *now, struct array *holders);
 /* Adds the last state before the stamp, the first one from it on, or both (enum neighbours). */
 err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t which, struct array *holders);
+/* Adds the version that the snapshot has, if there is one. */
+err_t holders_add_at(struct fs *fs, uint64_t inode, uint32_t snapshot, struct array *holders);
 void holders_free(struct array *holders);
 
 err_t holders_have(struct fs *fs, const struct array *holders, const struct chunk_header *chunk, bool *is_held);

@@ -3,15 +3,14 @@
 #include "heal/heal.h"
 #include "snapshots/catalog.h"
 #include "snapshots/frozen.h"
+#include "snapshots/shortage.h"
 
 #include <base/format.h>
 #include <time.h>
 
-#define TICK           (5 * SECOND)
-#define RETRY_DELAY    (600 * SECOND)
-#define UNUSED_LIMIT   (60 * SECOND)
-#define EXPIRY_PERCENT 10u /* scheduled snapshots expire while a store has less free */
-#define TAKING_PERCENT 12u /* and none is taken below this */
+#define TICK         (5 * SECOND)
+#define RETRY_DELAY  (600 * SECOND)
+#define UNUSED_LIMIT (60 * SECOND)
 
 struct unused {
     uint32_t epoch;
@@ -21,6 +20,7 @@ struct unused {
 struct schedule {
     struct fs *fs;
     struct array unused; /* temporary snapshots */
+    struct shortages shortages;
     uint64_t retry_at;
     bool has_reported_skip;
 };
@@ -53,20 +53,14 @@ static uint32_t find_oldest(const struct ring *ring, uint32_t kinds, struct fs_s
     return count;
 }
 
-/* Of the fullest store. */
-static uint64_t free_percent(struct fs *fs, bool *is_releasing)
+static bool has_room_for_snapshot(const struct ring *ring, const struct array *survey)
 {
-    struct array survey = {0};
-    uint64_t least = 100;
-    (void)survey_take(fs, &survey, NULL);
-    EACH (const struct surveyed, row, survey) {
-        const struct report *r = &row->report;
-        if (r->row.total_bytes && members_find(&fs->ring->target, r->store))
-            least = min64(least, 100 * r->row.free_bytes / r->row.total_bytes);
-        *is_releasing |= (r->flags & REPORT_RELEASING) != 0;
+    EACH (const struct surveyed, row, *survey) {
+        if (members_find(&ring->target, row->report.store) && row->report.row.total_bytes &&
+            free_space_left(survey_space(row), FOR_NEW_SNAPSHOT) < 0)
+            return false;
     }
-    array_free(&survey);
-    return least;
+    return true;
 }
 
 static const char *explain(err_t err)
@@ -110,20 +104,27 @@ static void rotate(struct schedule *s, enum fs_snapshot_kind kind, uint32_t kept
         (void)snapshot_remove(s->fs, oldest.epoch);
 }
 
-/* One snapshot expires at a time, once the space of the last has returned. */
 static void follow_schedule(struct schedule *s)
 {
     struct fs *fs = s->fs;
     struct fs_snapshot oldest = {0};
-    bool is_releasing = false;
+    struct array survey = {0}, expiring = {0};
     const uint32_t count = find_oldest(fs->ring, 1u << FS_SNAPSHOT_HOURLY | 1u << FS_SNAPSHOT_DAILY, &oldest);
+    if (!count)
+        s->shortages = (struct shortages){0};
     if (!count && !fs->ring->snapshots.hourly && !fs->ring->snapshots.daily)
         return;
-    const uint64_t percent = free_percent(fs, &is_releasing);
-    if (count && percent < EXPIRY_PERCENT && !is_releasing && snapshot_remove(fs, oldest.epoch) == E_OK)
-        report(fs, oldest.name, "expired early, because /data is nearly full");
-    rotate(s, FS_SNAPSHOT_DAILY, fs->ring->snapshots.daily, percent >= TAKING_PERCENT);
-    rotate(s, FS_SNAPSHOT_HOURLY, fs->ring->snapshots.hourly, percent >= TAKING_PERCENT);
+    if (survey_take(fs, &survey, NULL) == E_OK && count)
+        shortages_review(fs, &s->shortages, &survey, &expiring);
+    EACH (const struct fs_snapshot, snapshot, expiring) {
+        if (snapshot_remove(fs, snapshot->epoch) == E_OK)
+            report(fs, snapshot->name, "expired early, because /data is nearly full");
+    }
+    const bool has_room = has_room_for_snapshot(fs->ring, &survey);
+    array_free(&survey);
+    array_free(&expiring);
+    rotate(s, FS_SNAPSHOT_DAILY, fs->ring->snapshots.daily, has_room);
+    rotate(s, FS_SNAPSHOT_HOURLY, fs->ring->snapshots.hourly, has_room);
 }
 
 static bool is_open(struct fs *fs, uint32_t epoch)
@@ -160,6 +161,7 @@ void schedule_task(struct fs *fs)
     for (struct schedule s = {.fs = fs};; pause_for(TICK)) {
         if (!leads(fs) || ring_refresh(fs) != E_OK) {
             array_free(&s.unused);
+            s.shortages = (struct shortages){0};
             continue;
         }
         follow_schedule(&s);

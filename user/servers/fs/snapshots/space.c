@@ -21,8 +21,9 @@ static err_t recall_loans(struct fs *fs, uint64_t inode)
     return err;
 }
 
-/* Deletes the chunks that only this version has; or adds the size of those that no later state has to `bytes`. */
-static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint64_t *bytes)
+/* Deletes the chunks that only this version has; or adds the size of those that no later state has to `bytes`,
+ * without those of the earlier snapshot `staying`, unless that is 0. */
+static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint32_t staying, uint64_t *bytes)
 {
     const struct version version = version_of_chunk(header);
     struct array holders = {0};
@@ -39,6 +40,8 @@ static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint
     if (!err)
         err = holders_add_around(fs, header->inode, bytes ? version.until : version.from,
                                  bytes ? LATER : EARLIER | LATER, &holders);
+    if (!err && staying)
+        err = holders_add_at(fs, header->inode, staying, &holders);
     if (!err && !bytes && inode.fields.level)
         err = recall_loans(fs, header->inode);
     if (!err)
@@ -60,7 +63,7 @@ static err_t release_listed(struct sweep *s, struct slice listed, bool only_lead
         if (err == E_IO || !chunk_is_version(header) || version_keeper(s->fs->ring, version_of_chunk(header)) ||
             (only_leading && sweep_own_replica(s, row->id) != 1))
             continue;
-        if ((err = visit_chunks(s->fs, header, NULL))) { /* the file may just have changed */
+        if ((err = visit_chunks(s->fs, header, 0, NULL))) { /* the file may just have changed */
             s->incomplete++;
             continue;
         }
@@ -184,15 +187,30 @@ static void add_space(struct array *spaces, struct fs_snapshot_space more)
     array_add(spaces, SLICE_OF(more));
 }
 
-static err_t try_measure(struct fs *fs, uint64_t *position, struct array *spaces)
+/* The newest snapshot up to `until` that stays when the scheduled ones from `first` on expire, or 0. */
+static uint32_t newest_staying(const struct ring *ring, uint32_t first, uint32_t until)
+{
+    uint32_t newest = 0;
+    for (const struct fs_snapshot *s = ring->snapshots.at; s < ring->snapshots.at + ring->snapshots.count; s++)
+        if (s->epoch <= until && (s->epoch < first || !snapshot_is_scheduled(s)))
+            newest = s->epoch;
+    return newest;
+}
+
+/* `first` is as for snapshots_measure_expiry. 0: no snapshot stays. */
+static err_t try_measure(struct fs *fs, uint32_t first, uint64_t *position, struct array *spaces)
 {
     struct array headers = {0};
     uint64_t last = UINT64_MAX;
     err_t err = list_versions(fs, max64(*position, VERSION_IDS), &last, &headers);
     spaces->bytes = 0;
     EACH (const struct chunk_header, header, headers) {
-        struct fs_snapshot_space space = {version_keeper(fs->ring, version_of_chunk(header)), 0, version_bytes(header)};
-        if (!err && space.epoch && header->id <= last && !(err = visit_chunks(fs, header, &space.bytes)))
+        const struct version version = version_of_chunk(header);
+        const uint32_t staying = first ? newest_staying(fs->ring, first, version.until) : 0;
+        struct fs_snapshot_space space = {version_keeper(fs->ring, version), 0, version_bytes(header)};
+        if (err || !space.epoch || header->id > last || staying > version.from)
+            continue;
+        if (!(err = visit_chunks(fs, header, staying, &space.bytes)))
             add_space(spaces, space);
     }
     array_free(&headers);
@@ -201,11 +219,31 @@ static err_t try_measure(struct fs *fs, uint64_t *position, struct array *spaces
     return err;
 }
 
-err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces)
+static err_t measure(struct fs *fs, uint32_t first, uint64_t *position, struct array *spaces)
 {
     TRY(volume_open(fs));
     err_t err = E_IO;
     for (struct retry retry = retry_for(PATIENCE); err && retry_again(&retry);)
-        err = try_measure(fs, position, spaces);
+        err = try_measure(fs, first, position, spaces);
     return err == E_NOT_FOUND ? E_IO : err;
+}
+
+err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces)
+{
+    return measure(fs, 0, position, spaces);
+}
+
+err_t snapshots_measure_expiry(struct fs *fs, uint32_t first, struct array *spaces)
+{
+    struct array step = {0};
+    uint64_t position = 0;
+    err_t err;
+    do {
+        err = measure(fs, first, &position, &step);
+        EACH (const struct fs_snapshot_space, space, step) {
+            add_space(spaces, *space);
+        }
+    } while (!err && position);
+    array_free(&step);
+    return err;
 }

@@ -47,7 +47,7 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
     return err;
 }
 
-static err_t put(struct store *s, uint64_t id, const struct buffer *chunk, enum room room)
+static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
 {
     if (!id || !chunk_data(chunk).bytes || chunk_data(chunk).bytes > CHUNK_BYTES)
         return E_BAD_MESSAGE;
@@ -55,7 +55,7 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk, enum 
     if (old != E_NOT_FOUND && old != E_CORRUPT)
         return old;
     const bool is_needed = old == E_CORRUPT || ((const struct chunk_header *)chunk->data)->level == RESERVE_LEVEL;
-    err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), is_needed ? ROOM_RESERVE : room);
+    err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), is_needed ? ROOM_RESERVE : ROOM_ORDINARY);
     if (!err)
         set_bad(s, id, false);
     return err;
@@ -64,7 +64,7 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk, enum 
 static err_t put_unconfirmed(struct store *s, uint64_t id, const struct buffer *chunk)
 {
     const bool was_urgent = s->urgent;
-    TRY(put(s, id, chunk, ROOM_REPAIR));
+    TRY(put(s, id, chunk));
     if (s->urgent && !was_urgent && s->unconfirmed.bytes < UNCONFIRMED_MAX * sizeof id) {
         array_add(&s->unconfirmed, SLICE_OF(id));
         s->urgent = false;
@@ -93,7 +93,7 @@ err_t chunks_serve(struct store *s, const struct envelope *request, struct buffe
     case RPC_PUT:
         if (request->header.err == IN_BACKGROUND)
             return put_unconfirmed(s, id, request->body);
-        return put(s, id, request->body, request->header.err ? ROOM_ORDINARY : ROOM_REPAIR);
+        return put(s, id, request->body);
     case RPC_GET:
         return get(s, id, reply);
     case RPC_VERIFY:

@@ -1,8 +1,9 @@
 #include "store/scratch.h"
 #include "store/format2/slots.h"
+#include "store/free_space.h"
 #include "store/replica.h"
 
-#define KEPT_SHARE       10u /* of a store */
+#define RELEASED_SHARE   20u /* of a store; a checkpoint frees more than this before a slot is lent */
 #define REMOUNT_PATIENCE (5 * SECOND)
 
 _Static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is one transfer");
@@ -52,11 +53,11 @@ static uint64_t free_slots(struct store *s)
 {
     if (!takes_writes(s) || s->v2->lent.lacks_slots)
         return 0;
-    const struct usage usage = s->format->usage(s);
-    const uint64_t kept = usage.total_bytes / KEPT_SHARE + repair_bytes(s->fs, usage.total_bytes - usage.free_bytes);
+    struct free_space space = free_space_of(s);
     const uint64_t returned = s->bay->scratch.returned.bytes / sizeof(uint32_t);
-    const uint64_t lendable = (usage.free_bytes - min64(usage.free_bytes, kept)) / SCRATCH_SLOT_BYTES + returned;
-    return lendable - min64(lendable, s->v2->lent.blocks / TRANSFER_BLOCKS);
+    space.lent_bytes -= min64(space.lent_bytes, returned * SCRATCH_SLOT_BYTES);
+    space.repair_bytes = repair_bytes(s->fs, space.total_bytes - space.free_bytes);
+    return free_space_usable(space, FOR_SCRATCH) / SCRATCH_SLOT_BYTES;
 }
 
 uint64_t scratch_free_slots(struct fs *fs)
@@ -110,8 +111,9 @@ static err_t write_slot(struct store *s, struct scratch_transfer *t)
     const bool is_new = !t->place.store;
     if (!takes_writes(s) || (!is_new && (t->place.store != s->id || !slot_is_writable(s->v2, t->place.slot))))
         return E_IO;
-    if (is_new && s->v2->released_blocks > s->v2->blocks / KEPT_SHARE / 2)
-        checkpoint(s); /* they count as free, but cannot be lent yet */
+    if (is_new &&
+        (s->v2->released_blocks > s->v2->blocks / RELEASED_SHARE || !changes_have_room(s->v2, TRANSFER_BLOCKS)))
+        checkpoint(s); /* released and promised blocks count as free, but cannot be lent yet */
     if (is_new && (!free_slots(s) || !(t->place.slot = slot_lend(s->v2))))
         return E_FULL;
     t->place.store = s->id;

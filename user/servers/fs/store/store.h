@@ -74,8 +74,7 @@ struct usage {
 
 enum room {
     ROOM_ORDINARY,
-    ROOM_REPAIR, /* may use what is lent to scratch files */
-    ROOM_RESERVE /* and the space that is kept for deleting */
+    ROOM_RESERVE /* may use the space that is kept for deleting */
 };
 
 struct store;

@@ -108,7 +108,7 @@ uint64_t blocks_find_run(struct format2 *v2, uint64_t count)
 
 static bool is_avoided(const struct format2 *v2, uint64_t block)
 {
-    return !v2->lent.are_needed && slot_is_lent(v2, block / TRANSFER_BLOCKS);
+    return slot_is_lent(v2, block / TRANSFER_BLOCKS);
 }
 
 bool run_is_free(struct format2 *v2, uint64_t first)
@@ -149,10 +149,9 @@ static uint64_t used_around(struct format2 *v2, uint64_t block)
 
 static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum placing placing)
 {
-    slots_before_allocation(v2);
     struct extent extent = {wanted > TRANSFER_BLOCKS / 2 ? next_free_run(v2) : 0, 0};
     uint64_t *low = &v2->cursors[LOWEST_BLOCK], *end = &v2->cursors[HIGHEST_END];
-    ASSERT(v2->free_blocks);
+    ASSERT(blocks_available(v2));
     if (placing == PLACE_HIGH) {
         for (uint64_t used; (used = used_around(v2, *end - 1));)
             *end = (*end - 1) / used * used;
@@ -175,7 +174,7 @@ size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placin
     size_t count = 0;
     ASSERT(blocks_for(bytes.bytes) <= EXTENTS_MAX);
     for (uint32_t failures = 0; bytes.bytes && !s->failed;) {
-        if (!s->v2->free_blocks || failures == WRITE_ATTEMPTS) {
+        if (!blocks_available(s->v2) || failures == WRITE_ATTEMPTS) {
             s->failed = true;
             break;
         }

@@ -111,7 +111,6 @@ enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
 struct lent_slots {
     uint8_t **pages; /* for each page of the bitmap, NULL or a bit for each slot */
     uint64_t blocks, next_rank;
-    bool are_needed;  /* the allocator takes lent blocks */
     bool lacks_slots; /* the last search has failed, and nothing was freed since */
 };
 
@@ -143,6 +142,12 @@ struct format2 {
     struct cached_page *cache;
     size_t cache_pages;
 };
+
+/* The free blocks that are not lent to scratch files. */
+static inline uint64_t blocks_available(const struct format2 *v2)
+{
+    return v2->free_blocks - min64(v2->free_blocks, v2->lent.blocks);
+}
 
 static inline struct slice cell_slice(const struct cell *cell)
 {

@@ -102,24 +102,21 @@ bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
     size_t count = (v2->changes[TABLE_REGISTERS].bytes + v2->changes[TABLE_CHUNKS].bytes) / sizeof(struct change);
     return count < CHANGES_MAX &&
            v2->changed_bytes < max64(bay_memory_bytes(v2->store->bay) / CHANGED_SHARE, CHANGED_MIN) &&
-           v2->free_blocks >= v2->promised_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
+           blocks_available(v2) >= v2->promised_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
 }
 
 static uint64_t kept_free(const struct format2 *v2, enum room room)
 {
-    const uint64_t lent = room == ROOM_ORDINARY ? v2->lent.blocks : 0;
-    return FLOOR_BLOCKS + lent + (room == ROOM_RESERVE ? 0 : RESERVE_BLOCKS + v2->blocks / 256);
+    return FLOOR_BLOCKS + (room == ROOM_RESERVE ? 0 : RESERVE_BLOCKS + v2->blocks / 256);
 }
 
 /* Near the limit only a checkpoint tells how much is free. */
 static err_t admit(struct store *s, uint64_t body_blocks, uint64_t must_stay_free)
 {
     struct format2 *v2 = s->v2;
-    if (v2->lent.blocks && v2->released_blocks > FLOOR_BLOCKS &&
-        v2->free_blocks < v2->lent.blocks + v2->promised_blocks + body_blocks)
-        checkpoint(s); /* released blocks go before lent ones */
     for (bool exact = !v2->promised_blocks && !v2->released_blocks;; exact = true) {
-        if (changes_have_room(v2, body_blocks) && v2->free_blocks >= v2->promised_blocks + body_blocks + must_stay_free)
+        if (changes_have_room(v2, body_blocks) &&
+            blocks_available(v2) >= v2->promised_blocks + body_blocks + must_stay_free)
             return E_OK;
         if (exact)
             return E_FULL;
@@ -225,7 +222,7 @@ static uint64_t record_count(const struct format2 *v2, enum table table)
 static struct usage usage(struct store *s)
 {
     const struct format2 *v2 = s->v2;
-    uint64_t kept = kept_free(v2, ROOM_REPAIR), unused = v2->free_blocks + v2->released_blocks;
+    uint64_t kept = kept_free(v2, ROOM_ORDINARY), unused = v2->free_blocks + v2->released_blocks;
     uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
                      bitmap_blocks(v2) - kept;
     int64_t free_bytes = ((int64_t)unused - (int64_t)kept) * BLOCK_BYTES - v2->growth_bytes;

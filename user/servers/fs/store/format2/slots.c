@@ -83,11 +83,3 @@ bool slot_is_writable(struct format2 *v2, uint64_t slot)
 {
     return slot < slot_count(v2) && slot_is_lent(v2, slot) && slot_is_free(v2, slot);
 }
-
-void slots_before_allocation(struct format2 *v2)
-{
-    const bool are_needed = v2->free_blocks <= v2->lent.blocks;
-    if (are_needed && !v2->lent.are_needed)
-        cursors_include(v2, (struct run){0, v2->blocks});
-    v2->lent.are_needed = are_needed;
-}

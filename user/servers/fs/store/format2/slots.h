@@ -2,10 +2,8 @@
  *
  * 1. A lent slot stays free in the bitmap, and nothing on the disk records it. A reboot returns all slots.
  * 2. Each mount asks the borrower for its slots, before it allocates a block.
- * 3. A change with ROOM_ORDINARY must leave the lent blocks free. For others the allocator takes lent slots once no
- * other block is certain to be free, so lending never makes a repair fail. Even then, a slot is lent once until it
- * returns.
- * 4. The borrower writes to a slot only while all its blocks are free.
+ * 3. The allocator never takes a lent slot. A change that would need one gets E_FULL, even if it is a repair.
+ * 4. The borrower writes to a slot only while all its blocks are free, because a mount may have got no answer.
  *
  * Only the store's task calls these. */
 #pragma once
@@ -25,4 +23,3 @@ void slots_take_back_all(struct format2 *v2);
 uint32_t slot_lend(struct format2 *v2); /* blocks; 0: no slot is free */
 void slot_take_back(struct format2 *v2, uint64_t slot);
 bool slot_is_writable(struct format2 *v2, uint64_t slot); /* blocks */
-void slots_before_allocation(struct format2 *v2);
