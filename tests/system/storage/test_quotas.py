@@ -127,4 +127,5 @@ def test_a_full_disk_pauses_the_schedule_with_an_event_and_keeps_its_snapshots(c
     before = shell(cluster, "ls /data/.snapshots; fs snapshot schedule --daily 1 --hourly 1 >/dev/null")
     cluster.wait_until(lambda: "are not taken" in shell(cluster, "events"), "the event", HANG_S)
     assert "daily" in before and shell(cluster, "ls /data/.snapshots") == before
-    shell(cluster, "fs snapshot schedule --daily 0 --hourly 0; fs snapshot remove $(ls /data/.snapshots); rm /data/home/alice/big")
+    shell(cluster, "fs snapshot schedule --daily 0 --hourly 0; fs snapshot remove $(ls /data/.snapshots)")
+    shell(cluster, "rm /data/home/alice/big")
