@@ -60,6 +60,8 @@ def build(options: argparse.Namespace, work: Path) -> Path:
         raise ClusterError(f"{source} has no files")
     sources.check_architecture(root)
     apply_options(config, options)
+    if not sources.is_root():
+        programs.say("all files will belong to root; build the image as root to keep their owners")
     imagefile.write(root, config, work / "image", keep_owners=sources.is_root())
     return work / "image"
 

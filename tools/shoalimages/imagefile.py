@@ -10,7 +10,7 @@ from pathlib import Path
 
 from shoalcluster.paths import ClusterError
 
-from . import programs
+from . import programs, xattrs
 
 MAGIC = b"SHOAL-IM"
 VERSION = 1
@@ -23,7 +23,8 @@ NAME_BYTES_MAX = 254
 IDENTITY = struct.Struct("<8sII32s")  # magic, version, CRC-32 of the index, SHA-256 of all that follows
 SIZES = struct.Struct("<QQII")  # bytes of the file, of the root file system and of the configuration; machine
 # A fixed UUID and build time make equal folders give equal images. Files older than that time keep their own.
-MKFS = ["mkfs.erofs", "-x-1", "-U", "00000000-0000-4000-8000-000000000000"]
+MKFS = ["mkfs.erofs", "-U", "00000000-0000-4000-8000-000000000000"]
+NO_XATTRS, UNSHARED_XATTRS = "-x-1", f"-x{(1 << 31) - 1}"
 MKFS_ENVIRONMENT = {"SOURCE_DATE_EPOCH": str((1 << 32) - 1)}
 
 
@@ -112,10 +113,11 @@ def pack(file_system: Path, config: Config, target: Path, machine: int = MACHINE
 def write(root: Path, config: Config, target: Path, keep_owners: bool) -> None:
     """Makes an image of a folder. `target` appears only when it is complete."""
     check_size(bytes_of_files(root))
+    options = [UNSHARED_XATTRS if xattrs.survey(root) else NO_XATTRS, *([] if keep_owners else ["--all-root"])]
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".image-") as work:
         file_system, draft = Path(work, "root.erofs"), Path(work, "draft")
         try:
-            programs.output_of([*MKFS, *([] if keep_owners else ["--all-root"]), str(file_system), str(root.resolve())],
+            programs.output_of([*MKFS, *options, str(file_system), str(root.resolve())],
                                f"cannot make a file system of {root}", MKFS_ENVIRONMENT)
         except ClusterError:
             check_names(root)

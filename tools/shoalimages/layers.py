@@ -23,7 +23,7 @@ from typing import Any, BinaryIO
 
 from shoalcluster.paths import ClusterError
 
-from . import imagefile, programs
+from . import imagefile, programs, xattrs
 from .documents import Document
 from .manifests import Layer
 
@@ -156,6 +156,7 @@ def apply(layers: list[Layer], name: str, root: Path, rootless: bool) -> None:
     manifest["annotations"] = {"org.opencontainers.image.ref.name": "image"}
     (layout / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": [manifest]}))
     (layout / "oci-layout").write_text(json.dumps({"imageLayoutVersion": "1.0.0"}))
-    programs.output_of(["umoci", "raw", "unpack", *["--rootless"] * rootless, "--image", f"{layout}:image", str(root)],
-                       f"cannot unpack {name}")
+    done = programs.run_checked(["umoci", "raw", "unpack", *["--rootless"] * rootless, "--image", f"{layout}:image", str(root)],
+                                f"cannot unpack {name}")
+    xattrs.warn([line.strip(" •") for line in done.stderr.splitlines() if "xattr" in line])
     shutil.rmtree(layout)

@@ -50,12 +50,17 @@ def run_quietly(command: Sequence[str], environment: dict[str, str] | None = Non
                           env={**os.environ, **(environment or {})})
 
 
-def output_of(command: Sequence[str], failure: str, environment: dict[str, str] | None = None) -> str:
+def run_checked(command: Sequence[str], failure: str,
+                environment: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
     """Runs a program quietly. If it fails, the error is `failure` and the program's last words."""
     done = run_quietly(command, environment)
     if done.returncode:
         raise ClusterError(f"{failure}: " + "\n".join((done.stderr or done.stdout).strip().splitlines()[-ERROR_LINES:]))
-    return done.stdout
+    return done
+
+
+def output_of(command: Sequence[str], failure: str, environment: dict[str, str] | None = None) -> str:
+    return run_checked(command, failure, environment).stdout
 
 
 def run_visibly(command: Sequence[str], failure: str) -> None:

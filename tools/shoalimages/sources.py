@@ -10,7 +10,7 @@ from typing import Any
 
 from shoalcluster.paths import ClusterError
 
-from . import layers, programs, pull
+from . import layers, programs, pull, xattrs
 from .imagefile import MACHINE_X86_64, Config
 from .settings import PLATFORM, config_of, platform_of, refuse_architecture
 
@@ -19,6 +19,8 @@ TRANSPORTS = (pull.REGISTRY, "oci:", "oci-archive:", "docker-archive:", "dir:", 
 # HOST/NAME with a tag or a digest. A shorter reference could be a mistyped file name, which must not reach a registry.
 FULL_REFERENCE = re.compile(r"(localhost|\w[\w-]*[.:][\w.:-]+)/[a-z0-9._/-]+[:@][\w.:@-]+")
 SKIPPED_DEVICE = ": Cannot mknod: Operation not permitted"
+SKIPPED_XATTR = "extended attribute for file"
+TAR_XATTRS = ["--xattrs", "--xattrs-include=user.*", "--xattrs-include=security.capability", "--warning=xattr-write"]
 PROGRAM_FOLDERS = ("bin", "usr/bin", "sbin", "usr/sbin", "usr/local/bin", ".")
 MACHINES = {3: "i386", 8: "mips", 21: "ppc64", 22: "s390x", 40: "arm", 183: "arm64", 243: "riscv", 258: "loong64"}
 TAR_BLOCK_BYTES = 512
@@ -81,10 +83,11 @@ def unpack_tarball(archive: Path, name: str, root: Path) -> None:
     root.mkdir(mode=0o755)
     done = programs.run_quietly(["tar", "--extract", "--preserve-permissions", "--numeric-owner", "--warning=none", "--anchored",
                                  "--exclude=./dev/*", "--exclude=dev/*", "--file", str(archive.resolve()),
-                                 "--directory", str(root)], {"LC_ALL": "C"})
+                                 "--directory", str(root), *TAR_XATTRS], {"LC_ALL": "C"})
+    xattrs.warn([line for line in done.stderr.splitlines() if SKIPPED_XATTR in line])
     # Only root can create devices, and an image needs none.
     errors = [line for line in done.stderr.splitlines() if not line.endswith((SKIPPED_DEVICE, "due to previous errors"))
-              and not line.startswith("tar: Removing leading")]
+              and not line.startswith("tar: Removing leading") and SKIPPED_XATTR not in line]
     if done.returncode and (errors or done.returncode < 0 or SKIPPED_DEVICE not in done.stderr):
         is_full = re.search("No space left|quota exceeded|Wrote only", done.stderr)
         cause = f"does not fit in {programs.SCRATCH}" if is_full else "is damaged, or is neither a tarball nor an image"
@@ -102,6 +105,7 @@ def unpack_reference(reference: str, name: str, root: Path, insecure: bool) -> C
     layers.apply(image.layers, name, root, rootless=not is_root())
     shutil.rmtree(fetched)
     make_readable(root)
+    xattrs.remove_umoci_owners(root)
     return config
 
 

@@ -24,11 +24,15 @@ static void visit(const struct erofs *fs, uint64_t inode)
     struct erofs_data data;
     struct erofs_entry entry;
     char text[EROFS_LINK_MAX + 1];
+    static char xattrs[XATTR_SET_MAX];
+    uint32_t xattr_bytes;
     uint64_t found;
     if (erofs_inode(fs, inode, &attributes, &data) != E_OK)
         return;
     const size_t end_bytes = data.bytes < sizeof text ? data.bytes : sizeof text;
     MUST(data.bytes == attributes.bytes && erofs_read(fs, &data, data.bytes - end_bytes, text, end_bytes) == E_OK);
+    if (erofs_xattrs(fs, &data, xattrs, &xattr_bytes) == E_OK)
+        MUST(xattr_bytes <= sizeof xattrs && (data.xattr_bytes || !xattr_bytes));
     if (attributes.kind == FILE_SYMLINK && erofs_readlink(fs, &data, text) == E_OK)
         MUST(strlen(text) == data.bytes);
     for (uint64_t position = 0; attributes.kind == FILE_DIRECTORY && steps++ < STEPS_MAX &&

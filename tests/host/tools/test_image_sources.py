@@ -10,7 +10,7 @@ import pytest
 from archives import Layout, tar_of
 from shoalcluster.cli import build_parser
 from shoalcluster.paths import TOP, ClusterError
-from shoalimages import imagefile, settings, sources
+from shoalimages import cli, imagefile, settings, sources, xattrs
 
 
 def docker_save(*tags):
@@ -139,3 +139,39 @@ def test_a_name_that_mkfs_refuses_is_shown(tmp_path, monkeypatch):
     monkeypatch.setattr(imagefile, "MKFS", ["false"])  # as erofs-utils 1.5; later versions take the name
     with pytest.raises(ClusterError, match="x: mkfs.erofs takes file names of at most 254 bytes"):
         imagefile.write(tmp_path / "root", imagefile.Config(), tmp_path / "image", keep_owners=False)
+
+
+def source_with_attributes(tmp_path, kind, attributes):
+    archive = tar_of({"file": b"text"}, attributes)
+    if kind == "tarball":
+        return archive
+    layout = Layout(tmp_path / "layout")
+    return layout.finish(layout.image([archive], {}))
+
+
+@pytest.mark.parametrize("kind", ["tarball", "layers"])
+def test_extended_attributes_are_unpacked(unpack, tmp_path, capsys, kind):
+    unpack(source_with_attributes(tmp_path, kind, {"user.origin": "lab"}))
+    ((path, names),) = xattrs.files_with_attributes(tmp_path / "work")
+    assert names == ["user.origin"] and os.getxattr(path, "user.origin") == b"lab"
+    assert xattrs.survey(path.parent) and "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("attributes", [{"user.large": "x" * 3990}, {"user.huge": "x" * 70000},
+                                        {"security.capability": "\1\0\0\2\0\x20" + "\0" * 14}])
+def test_an_attribute_that_is_left_out_gets_a_warning(unpack, tmp_path, capsys, attributes):
+    assert unpack(source_with_attributes(tmp_path, "tarball", attributes)) == (["file"], [])
+    imagefile.write(tmp_path / "work/archive", imagefile.Config(), tmp_path / "image", keep_owners=False)
+    assert capsys.readouterr().err.count("an extended attribute is left out") == 1
+
+
+def test_a_build_without_root_says_that_it_drops_owners(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(sources, "is_root", lambda: False)
+    owned = tarfile.TarInfo("file")
+    owned.uid, owned.mode = 70, 0o444
+    layout = Layout(tmp_path / "layout")
+    source = layout.finish(layout.image([owned.tobuf() + bytes(1024)], {}))
+    (tmp_path / "work").mkdir()
+    cli.build(build_parser().parse_args(["image", "build", "unused", str(source)]), tmp_path / "work")
+    assert "all files will belong to root" in capsys.readouterr().err
+    assert not list(xattrs.files_with_attributes(tmp_path / "work"))

@@ -80,6 +80,21 @@ def test_rsync_cp_and_tar_keep_attributes_and_so_does_a_snapshot(cluster, ann, t
     assert b"Read-only" in ann("file_features mark no /data/.snapshots/kept/home/ann/third").stderr
 
 
+def test_an_image_keeps_the_attributes_of_its_source(cluster, ann, tmp_path):
+    files = [tmp_path / "srv" / name for name in ("written", "changed", "replaced")]
+    (tmp_path / "srv").mkdir()
+    tmp_path.chmod(0o755)
+    for path in files:
+        path.write_text("text\n" * 100)
+    for path in tmp_path, tmp_path / "srv", *files:
+        os.setxattr(path, "user.empty", b"")
+        os.setxattr(path, "user.bytes", bytes(range(256)) * 15)
+    ok(run("gcc", "-static", "-s", TOP / "tests/system/storage/image_xattrs.c", "-o", tmp_path / "check"))
+    add_image(cluster, "marked", tmp_path)
+    shell(cluster, "image run marked /check")
+    ok(ann("image run marked /check"))
+
+
 def test_a_task_moves_with_attributes_and_unnamed_files(cluster, ann):
     folders = ["/shoal/tmp/moving", f"{HOME}/moving", "/var/moving"]
     marked, named = " ".join([*folders, "/ /etc /etc/debian_version"]), " ".join(f"{f}/named" for f in folders)

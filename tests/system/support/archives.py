@@ -6,13 +6,15 @@ import json
 import tarfile
 
 
-def tar_of(files):
+def tar_of(files, xattrs=None):
+    """Each file gets all of `xattrs`."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w") as archive:
         for name, data in files.items():
             member = tarfile.TarInfo(name)
             if isinstance(data, str):
                 member.type, member.linkname, data = tarfile.SYMTYPE, data, b""
+            member.pax_headers = {f"SCHILY.xattr.{key}": value for key, value in (xattrs or {}).items()}
             member.size = len(data)
             archive.addfile(member, io.BytesIO(data))
     return stream.getvalue()

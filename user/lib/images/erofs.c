@@ -40,6 +40,19 @@ struct extended_inode {
     uint8_t unused2[16];
 };
 
+/* It follows the inode, and counts as the first of `xattr_words`. */
+struct xattr_header {
+    uint32_t unused;
+    uint8_t shared_count, unused2[7];
+};
+
+/* Followed by the name without its prefix, the value, and padding to a whole word. */
+struct stored_xattr {
+    uint8_t name_bytes, prefix;
+    uint16_t value_bytes;
+};
+enum { PREFIX_USER = 1 };
+
 /* A directory block is an array of these, then their names without terminators. Names are sorted across blocks. */
 struct __attribute__((packed)) stored_entry {
     uint64_t inode;
@@ -108,13 +121,13 @@ static err_t read_inode(const struct erofs *fs, uint64_t number, struct extended
 
 static err_t locate_data(const struct erofs *fs, const struct extended_inode *inode, uint64_t end, struct erofs_data *d)
 {
-    enum { XATTR_HEADER_BYTES = 12 }; /* it counts as the first word */
     uint32_t layout = inode->format >> LAYOUT_SHIFT;
     if (layout != LAYOUT_PLAIN && layout != LAYOUT_WITH_TAIL)
         return E_NOT_SUPPORTED;
     d->bytes = d->run_bytes = inode->bytes;
     d->run_at = (uint64_t)inode->first_block << BLOCK_BITS;
-    d->tail_at = end + (inode->xattr_words ? XATTR_HEADER_BYTES + 4u * (inode->xattr_words - 1u) : 0);
+    d->xattr_bytes = inode->xattr_words ? (uint32_t)sizeof(struct xattr_header) + 4u * (inode->xattr_words - 1u) : 0;
+    d->tail_at = end + d->xattr_bytes;
     if (layout == LAYOUT_WITH_TAIL && d->bytes)
         d->run_bytes = (d->bytes - 1) & ~(uint64_t)(BLOCK_BYTES - 1);
     bool run_fits = !d->run_bytes || is_inside(fs, d->run_at, d->run_bytes);
@@ -178,6 +191,43 @@ err_t erofs_readlink(const struct erofs *fs, const struct erofs_data *link, char
         return err;
     target_out[link->bytes] = 0;
     return link->bytes && strlen(target_out) == link->bytes ? E_OK : E_CORRUPT;
+}
+
+/* ---- extended attributes ---- */
+
+static err_t add_xattr(const struct erofs *fs, struct stored_xattr x, uint64_t name_at, char *set, uint32_t *used)
+{
+    const uint32_t name_bytes = (uint32_t)sizeof XATTR_PREFIX + x.name_bytes;
+    const uint32_t bytes = (uint32_t)sizeof x.value_bytes + name_bytes + x.value_bytes;
+    if (x.prefix != PREFIX_USER || name_bytes > XATTR_NAME_BYTES || bytes > XATTR_SET_MAX - *used)
+        return E_OK;
+    char *name = set + *used + sizeof x.value_bytes;
+    memcpy(set + *used, &x.value_bytes, sizeof x.value_bytes);
+    memcpy(name, XATTR_PREFIX, sizeof XATTR_PREFIX);
+    name[name_bytes - 1] = 0;
+    *used += bytes;
+    const err_t err = fetch(fs, name_at, name + strlen(XATTR_PREFIX), x.name_bytes);
+    if (err || !x.name_bytes || strlen(name) != name_bytes - 1)
+        return err ? err : E_CORRUPT;
+    return x.value_bytes ? fetch(fs, name_at + x.name_bytes, name + name_bytes, x.value_bytes) : E_OK;
+}
+
+err_t erofs_xattrs(const struct erofs *fs, const struct erofs_data *file, char set_out[XATTR_SET_MAX],
+                   uint32_t *bytes_out)
+{
+    struct xattr_header header = {0};
+    uint64_t at = file->tail_at - file->xattr_bytes;
+    *bytes_out = 0;
+    err_t err = file->xattr_bytes ? fetch(fs, at, &header, sizeof header) : E_OK;
+    if (!err && header.shared_count)
+        return E_NOT_SUPPORTED;
+    at += sizeof header;
+    for (struct stored_xattr x; !err && at < file->tail_at && !(err = fetch(fs, at, &x, sizeof x));) {
+        const uint64_t name_at = at + sizeof x;
+        at = name_at + ((x.name_bytes + x.value_bytes + 3u) & ~3u);
+        err = at <= file->tail_at ? add_xattr(fs, x, name_at, set_out, bytes_out) : E_CORRUPT;
+    }
+    return err;
 }
 
 /* ---- directories ---- */

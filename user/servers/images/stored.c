@@ -165,6 +165,14 @@ static err_t copy_bytes(const struct layer *l, const struct erofs_data *data, ha
     return err;
 }
 
+static err_t copy_xattrs(const struct layer *l, const struct erofs_data *data, handle_t file)
+{
+    char set[XATTR_SET_MAX];
+    uint32_t bytes;
+    const err_t err = erofs_xattrs(&l->content->fs, data, set, &bytes);
+    return err || !bytes ? err : file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_LOAD, set, bytes, set, sizeof set, NULL);
+}
+
 static err_t make_copy(const struct layer *l, const struct entry *e, bool empty, const char *path)
 {
     char target[LAYER_PATH_BYTES];
@@ -172,11 +180,13 @@ static err_t make_copy(const struct layer *l, const struct entry *e, bool empty,
     err_t err;
     switch (e->attributes.kind) {
     case FILE_REGULAR:
-        err =
-            names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0, path, &file, NULL, NULL);
+        err = names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0600, path, &file, NULL,
+                         NULL);
         if (err)
             return err;
         err = empty ? E_OK : copy_bytes(l, &e->data, file);
+        if (!err)
+            err = copy_xattrs(l, &e->data, file);
         os_handle_close(file);
         return err;
     case FILE_SYMLINK:

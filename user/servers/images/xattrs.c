@@ -1,5 +1,6 @@
-/* Extended attributes in a layer. The name space keeps them, so they are charged and saved with the stored files. A
- * regular file is copied up for its first one. A directory gets an empty stored file that holds them. */
+/* Extended attributes in a root. They are the image's until they change. Then the name space keeps them, so they are
+ * charged and saved with the stored files: a regular file is copied up, and a directory gets an empty stored file that
+ * holds them. */
 #include "layer_events.h"
 
 #include <vfs/xattr.h>
@@ -23,7 +24,16 @@ static err_t forward(const struct layer *l, uint64_t number, uint32_t flags, str
     return err;
 }
 
-static err_t add_first(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
+static err_t apply_to_image(const struct layer *l, const struct entry *e, struct vfs_xattr_call *call)
+{
+    char set[XATTR_SET_MAX];
+    uint32_t bytes;
+    const err_t err = erofs_xattrs(&l->content->fs, &e->data, set, &bytes);
+    return err ? err : vfs_xattr(call, &(struct vfs_node){.kind = e->attributes.kind}, set, bytes);
+}
+
+/* The call's result is the changed set. */
+static err_t store_first_change(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
 {
     if (!e->parent && e != l->root)
         return E_NO_ENTRY;
@@ -32,8 +42,15 @@ static err_t add_first(struct layer *l, struct entry *e, struct vfs_xattr_call *
         events_label(l, e);
         return err ? err : forward(l, e->stored, OPEN_NAME_ONLY, call);
     }
+    struct vfs_xattr_call load = {.action = XATTR_ACTION_LOAD,
+                                  .argument = call->result,
+                                  .argument_bytes = call->result_bytes,
+                                  .result = call->result};
     e->xattrs = ++l->sequence;
-    return forward(l, e->xattrs, OPEN_CREATE | OPEN_EXCLUSIVE, call);
+    const err_t err = forward(l, e->xattrs, OPEN_CREATE | OPEN_EXCLUSIVE, &load);
+    if (err)
+        stored_drop_xattrs(l, e);
+    return err;
 }
 
 /* A directory keeps no empty holder, which a node of release 0.4 would misread in a checkpoint. */
@@ -47,13 +64,12 @@ static void drop_empty_holder(const struct layer *l, struct entry *e, char *scra
 
 static err_t apply(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
 {
-    err_t err = holder_of(e) ? forward(l, holder_of(e), OPEN_NAME_ONLY, call)
-                             : vfs_xattr(call, &(struct vfs_node){.kind = e->attributes.kind}, NULL, 0);
+    err_t err = holder_of(e) ? forward(l, holder_of(e), OPEN_NAME_ONLY, call) : apply_to_image(l, e, call);
     if (err || !vfs_xattr_changes(call->action))
         return err;
     if (!holder_of(e))
-        err = add_first(l, e, call);
-    if (e->xattrs)
+        err = store_first_change(l, e, call);
+    if (e->xattrs && !e->data.xattr_bytes) /* otherwise it hides those of the image */
         drop_empty_holder(l, e, call->result);
     return err || e->stored ? err : entry_change(l, e, 0, &e->attributes);
 }

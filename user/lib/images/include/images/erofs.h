@@ -3,6 +3,7 @@
 #pragma once
 
 #include <abi/file.h>
+#include <abi/xattr.h>
 
 #define EROFS_NAME_MAX 255u
 #define EROFS_LINK_MAX 1023u
@@ -16,9 +17,11 @@ struct erofs {
     uint64_t inodes_at, root, built_ns;
 };
 
-/* Where a file's bytes are: first a run of blocks, then a tail that lies behind its inode. */
+/* Where a file's bytes are: first a run of blocks, then a tail that lies behind its inode and its extended
+ * attributes. */
 struct erofs_data {
     uint64_t bytes, run_at, run_bytes, tail_at;
+    uint32_t xattr_bytes; /* before the tail */
 };
 
 struct erofs_entry {
@@ -38,6 +41,11 @@ uint64_t erofs_extent(const struct erofs_data *data, uint64_t offset, uint64_t *
 err_t erofs_read(const struct erofs *fs, const struct erofs_data *data, uint64_t offset, void *to, size_t bytes);
 /* E_TOO_LONG: more than EROFS_LINK_MAX. */
 err_t erofs_readlink(const struct erofs *fs, const struct erofs_data *link, char target_out[EROFS_LINK_MAX + 1]);
+
+/* The set (abi/xattr.h) of its attributes with XATTR_PREFIX, without those that do not fit in one. E_NOT_SUPPORTED: it
+ * shares some with other files. */
+err_t erofs_xattrs(const struct erofs *fs, const struct erofs_data *file, char set_out[XATTR_SET_MAX],
+                   uint32_t *bytes_out);
 
 /* E_NO_ENTRY: no such name. */
 err_t erofs_lookup(const struct erofs *fs, const struct erofs_data *directory, const char *name, uint64_t *inode_out);
