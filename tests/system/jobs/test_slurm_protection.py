@@ -63,3 +63,11 @@ def test_a_lost_job_goes_back_or_fails(sh):
         "COMPLETED\n", "NODE_FAIL\n", "COMPLETED\n"]
     assert [sh(f"cat /data/{name}.txt") for name in ("own", "shared", "requeued")] == [
         "begin\nend\n", "begin\nother\n", "begin\n"]
+
+
+def test_a_job_of_snakemake_is_not_requeued_by_default(shared):
+    job_of_snakemake = "python3 -m snakemake --target-jobs part:n=1 --nolock --ignore-incomplete --mode 2"
+    for options, text, requeues in ("", job_of_snakemake, 0), ("--requeue", job_of_snakemake, 1), ("", "snakemake all", 1):
+        wrapped = int(shared(f"cd /data; sbatch --parsable -H {options} --wrap '{text}'"))
+        for job in wrapped, submit(shared, f"-H {options}", text):
+            assert f"Requeue={requeues}" in shared(f"scontrol show job {job}; scancel {job}"), (options, text)
