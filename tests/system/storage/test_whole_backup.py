@@ -64,6 +64,7 @@ def made():
             chain.append(backup(old, f"--since {number} --keep {number + 1}"))
         assert "not that of a complete backup" in refusal(old, "fs snapshot create plain; backup --all --since plain")
         assert "exists" in refusal(old, "backup --all --keep plain") and "letters" in refusal(old, "backup --all --keep a/b")
+        assert "snapshots are left out" in shell(old, "backup --all > /dev/null")
         assert "not new" in refusal(old, "restore --force -", chain[0])
         assert "admin" in refusal(old, "allow read key -- backup --all")
         shell(old, "backup --all --keep broken | head -c 1; backup --all /tmp/b && restore --check /tmp/b")

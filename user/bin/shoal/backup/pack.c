@@ -32,6 +32,14 @@ static bool find_snapshot(const char *name, uint32_t epoch, struct fs_snapshot *
     return false;
 }
 
+static bool has_earlier_snapshots(void)
+{
+    struct fs_snapshot rows[SNAPSHOTS_LIST_ROWS_MAX / sizeof(struct fs_snapshot)];
+    uint32_t bytes;
+    data_require(snapshots_list(DATA_CALL, 0, NULL, NULL, rows, sizeof rows, &bytes), "list", "the snapshots");
+    return bytes && rows[0].epoch != label.snapshot.epoch;
+}
+
 static void key_list_path(uint32_t epoch, const char *suffix, char path[STORE_PATH_MAX])
 {
     snprintf(path, STORE_PATH_MAX, KEY_LISTS "/%u-%llx%s", epoch, (unsigned long long)label.volume, suffix);
@@ -100,6 +108,8 @@ void pack_cluster(FILE *out, const char *keep, const char *since)
     (void)store_sweep(KEY_LISTS, has_snapshot, NULL);
     if (!find_snapshot(NULL, moment_take(), &label.snapshot))
         DIE("the backup's snapshot was removed");
+    if (!progress.is_quiet && !since && has_earlier_snapshots())
+        fputs("backup: the snapshots in /data/" FS_SNAPSHOTS_NAME " are left out\n", stderr);
     if (keep) {
         label.snapshot.kind = FS_SNAPSHOT_MANUAL;
         strncpy(label.snapshot.name, keep, FS_SNAPSHOT_NAME_MAX);

@@ -135,9 +135,12 @@ static int load_keys(struct restore *r, FILE *file, const struct backup_summary 
     if (error)
         return fail("the restore is incomplete: %s. Remove the cause and repeat it with --force", error);
     printf("restored %llu keys of revision %llu\n", (unsigned long long)s->keys, (unsigned long long)s->revision);
+    puts("Locks, sessions, ephemeral keys, service names and jobs of cluster.job_submit are not restored.");
     if (r->has_jobs)
         printf("Unfinished jobs continue.%s\n",
                file ? " Their inputs and logs are in /data/.jobs, which is not part of this backup." : "");
+    if (r->has_jobs)
+        puts("Tasks that were running count as lost with their nodes.");
     if (r->has_access)
         puts("The SSH host key, the TLS authority and the credentials are now those of the backup.");
     return 0;
