@@ -44,8 +44,12 @@ enum saved_kind {
     SAVED_SHARE,
 
     /* load, on the name space. */
-    SAVED_END,     /* the record is a struct saved_end. Answers with the bytes that it has freed */
-    SAVED_LEFTOVER /* the record is a path. E_BUSY: it is in use. Answers with the share that may still use it, or 0 */
+    SAVED_END,      /* the record is a struct saved_end. Answers with the bytes that it has freed */
+    SAVED_LEFTOVER, /* the record is a path. E_BUSY: it is in use. Answers with the share that may still use it, or 0 */
+
+    /* load, on the name space. Answers whether the task that a struct saved_end names has met a disk error in a scratch
+     * file or, if it names none, with how many tasks ever have. */
+    SAVED_DISK_ERRORS
 };
 
 /* An entry of the process table. */

@@ -88,12 +88,34 @@ static void periodic_reason(const struct sched *s, const struct sched_job *job, 
         base_format(to, capacity, "next run at %s UTC", time);
 }
 
+static bool output_waits(const struct sched_task *task)
+{
+    return task_is_allocated(task) && task->row.flags & TASK_OUTPUT_WAITS;
+}
+
 static uint32_t tasks_with_waiting_output(const struct sched_job *job)
 {
     uint32_t count = 0;
     for (const struct sched_task *task = job->allocated ? job->tasks : NULL; task; task = task->next)
-        count += task_is_allocated(task) && task->row.flags & TASK_OUTPUT_WAITS;
+        count += output_waits(task);
     return count;
+}
+
+static void waiting_output_reason(const struct sched_job *job, uint32_t waiting, char *to, uint32_t capacity)
+{
+    const struct sched_task *failed = job->tasks;
+    while (failed && !(output_waits(failed) && failed->failure_status))
+        failed = failed->next;
+    if (failed)
+        base_format(to, capacity,
+                    "rank %u has failed with status %u; its output waits for /data, which is full or unavailable; "
+                    "`job logs` prints it",
+                    failed->row.rank, failed->failure_status);
+    else
+        base_format(to, capacity,
+                    "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`, or `fs "
+                    "usage` for quotas",
+                    waiting, waiting == 1 ? "" : "s");
 }
 
 static uint32_t unhealthy_tasks(const struct sched_job *job)
@@ -125,10 +147,7 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
     if (job->damage)
         base_format(to, capacity, "its record under " SCHED_KEY_PREFIX " is damaged");
     else if (waiting)
-        base_format(to, capacity,
-                    "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`, or `fs "
-                    "usage` for quotas",
-                    waiting, waiting == 1 ? "" : "s");
+        waiting_output_reason(job, waiting, to, capacity);
     else if (job->overdue.tasks && !job->finished)
         base_format(to, capacity, "a checkpoint is overdue: saving takes very long");
     else if (job->failed_dependency)

@@ -108,7 +108,8 @@ extern struct processes {
     uint64_t memory_bytes; /* that each uses */
     uint32_t other_status; /* of other programs */
     bool ignore_sigterm;
-    bool leave_files; /* each task writes result.RANK in its directory */
+    bool leave_files;      /* each task writes result.RANK in its directory */
+    bool have_disk_errors; /* in their scratch files */
     uint32_t failing_saves, failing_begins;
     bool has_changes;       /* to /data, so that no undo works after the task has reached outside */
     uint64_t journal;       /* of the latest task */

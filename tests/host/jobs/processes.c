@@ -261,6 +261,8 @@ err_t __wrap_capture_load(handle_t service, uint64_t deadline, uint32_t what, ui
                           uint32_t record_length, handle_t authority, handle_t related, uint64_t *number_out,
                           handle_t *made_out)
 {
+    if (what == SAVED_DISK_ERRORS)
+        *number_out = processes.have_disk_errors;
     return what == SAVED_TASK ? os_create(HANDLE_NONE, OBJECT_BUDGET, 0, 0, 0, made_out) : E_OK;
 }
 

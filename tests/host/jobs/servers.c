@@ -4,6 +4,7 @@
 #include <abi/saved.h>
 #include <idl/capture.h>
 #include <idl/names.h>
+#include <os/spawn.h>
 #include <test/unreached.h>
 
 __typeof__(capture_save) __wrap_capture_save, __real_capture_save;
@@ -36,6 +37,18 @@ void servers_restart(void)
     current = HANDLE_NONE;
 }
 
+err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out)
+{
+    CHECK_STRING(name, "names");
+    *endpoint_out = handle_new(OBJECT_ENDPOINT, NULL, NULL);
+    return E_OK;
+}
+
+uint32_t os_spawn_status(const struct spawn_end *end)
+{
+    return end->cause == EXIT_EXITED ? end->code : 128 + end->code;
+}
+
 UNREACHED(control_join)
 UNREACHED(control_root)
 UNREACHED(control_signal)
@@ -47,7 +60,6 @@ UNREACHED(json_string)
 UNREACHED(json_text)
 UNREACHED(json_uint)
 UNREACHED(names_unlink)
-UNREACHED(os_spawn_status)
 UNREACHED(process_find)
 UNREACHED(process_kill)
 UNREACHED(process_terminals)

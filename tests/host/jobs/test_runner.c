@@ -2,6 +2,8 @@
 #include "machine.h"
 
 #include <jobs/log.h>
+#include <jobs/task_loss.h>
+#include <os/startup.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -59,6 +61,32 @@ static void test_ends(void)
     check_end(job, JOB_FAILED, EXIT_MEMORY, 0);
     CHECK(has_note(job, "job: out of memory"));
     CHECK_EQUAL(processes.running, 0);
+}
+
+/* It exits with status 0 a moment later. */
+static uint64_t submit_and_await_output(const char *job_file)
+{
+    const uint64_t before = processes.written, job = submit(job_file);
+    while (processes.written == before)
+        sleep_ms(1);
+    return job;
+}
+
+static void test_a_task_that_has_lost_files_does_not_succeed(void)
+{
+    uint64_t job = submit_and_await_output("command = task 1 5 0");
+    handle_kill(os_startup_handle(STARTUP_NAMES));
+    check_end(job, JOB_FAILED, EXIT_NODE_LOST, LOST_NAMES);
+
+    job = submit_and_await_output("command = task 1 5 0\nmovable = yes");
+    processes.have_disk_errors = true;
+    check_end(job, JOB_FAILED, EXIT_NODE_LOST, LOST_SCRATCH);
+    processes.have_disk_errors = false;
+
+    finish(submit("command = task 0 0 0\ncheckpoint = 1h"), JOB_SUCCEEDED); /* the runner now watches all servers */
+    job = submit_and_await_output("command = task 1 500 0");
+    servers_restart();
+    finish(job, JOB_SUCCEEDED);
 }
 
 static void test_health(void)
@@ -196,6 +224,20 @@ static void test_full_disk_makes_tasks_wait(void)
         check_log(job, rank, 600000);
 }
 
+static void test_a_full_disk_does_not_hide_a_failure(void)
+{
+    faults.space = 0;
+    const uint64_t early = submit_as(ACCOUNT(1), "command = task 99 0 3", NULL),
+                   late = submit("command = task 1 60000 4");
+    AWAIT(strstr(summary(late).row.reason, "the output of 1 task waits"));
+    AWAIT(strstr(summary(early).row.reason, "rank 0 has failed with status 3"));
+    AWAIT(strstr(summary(late).row.reason, "rank 0 has failed with status 4"));
+    check_log(early, 0, 99);
+    faults.space = UINT64_MAX;
+    check_end(early, JOB_FAILED, EXIT_EXITED, 3);
+    check_log(early, 0, 99);
+}
+
 static void test_a_failing_store_is_not_flooded(void)
 {
     faults.open_error = EIO;
@@ -283,6 +325,7 @@ int main(void)
 {
     TEST(test_tasks_run_and_leave_nothing);
     TEST(test_ends);
+    TEST(test_a_task_that_has_lost_files_does_not_succeed);
     TEST(test_health);
     TEST(test_most_variables);
     TEST(test_a_file_that_cannot_be_kept_fails_its_task);
@@ -293,6 +336,7 @@ int main(void)
     TEST(test_much_output);
     TEST(test_output_before_it_is_stored);
     TEST(test_full_disk_makes_tasks_wait);
+    TEST(test_a_full_disk_does_not_hide_a_failure);
     TEST(test_a_failing_store_is_not_flooded);
     TEST(test_failed_commits_repeat_no_output);
     TEST(test_lost_output_is_told);

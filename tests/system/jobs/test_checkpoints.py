@@ -145,7 +145,7 @@ def test_what_a_failed_task_leaves_in_shared_memory_stops_no_later_job(sh):
     await_output(sh, "dead", "ready")
     sh("wc -c /dev/shm/used; touch /data/dead.stop", 3)
     sh("job wait dead", status=1)
-    assert "had left in /dev/shm" in sh("job logs dead")
+    assert "had left in /dev/shm" in sh("job logs dead") and "had left in /dev/shm" in sh("log", 3)
     sh("run --job --wait --node 3 --mem 8M 'seq 1000 > $SHOAL_SCRATCH/x'")
     sh("cd /dev/shm; [ ! -e buffer ] && rm result used marker", 3)
 

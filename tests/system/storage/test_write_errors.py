@@ -42,7 +42,7 @@ def test_lost_output_fails_a_linux_program(full, tmp_path):
 
 
 def test_a_job_that_loses_its_output_fails(full):
-    """It prints nothing, since a task waits until its log fits."""
+    """It has no log to wait for. tests/system/jobs/test_losses.py has a job with one."""
     result = full.exec(1, f"run --job --wait sh -c 'exec 2> /dev/null; {LINES} > /data/out/f'", limit=HANG_S)
     assert result.status != 0 and "exit status 1" in result.text, result
 

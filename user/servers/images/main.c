@@ -30,15 +30,24 @@ static err_t start_helpers(void)
     return err;
 }
 
+/* After a restart of the names server, new layers use the new one. Other workers may still use the old handle. */
+static err_t user_of(handle_t names, uint32_t *user_out)
+{
+    handle_t fresh;
+    if (stored_user_of(names, user_out) == E_OK)
+        return E_OK;
+    if (names_stat(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, "/", NULL, NULL, NULL, NULL, NULL) == E_GONE &&
+        os_lookup("names", DEADLINE_NEVER, &fresh) == E_OK)
+        os_startup_set(STARTUP_NAMES, fresh);
+    return stored_user_of(names, user_out);
+}
+
 static err_t serve_mount(struct request *r, const struct images_mount_in *in, struct images_mount_out *out)
 {
     struct content *content;
     struct layer *l;
     uint32_t user;
-    err_t err = stored_user_of(in->names, &user);
-    if (err == E_ACCESS &&
-        names_stat(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, "/", NULL, NULL, NULL, NULL, NULL) == E_GONE)
-        os_panic("images: the name space was restarted, and the layers are lost");
+    err_t err = user_of(in->names, &user);
     if (err || (err = start_helpers()) || (err = content_open(in->hash, user, &content)) ||
         (err = layer_create(content, request_take(r, in->names), user, &l)))
         return err;
@@ -52,7 +61,7 @@ static err_t serve_make_store(struct request *r, const struct images_make_store_
                               struct images_make_store_out *out)
 {
     uint32_t user;
-    if (stored_user_of(in->names, &user) || !user_is_account(user))
+    if (user_of(in->names, &user) || !user_is_account(user))
         return E_ACCESS;
     const int error = image_store_make(user);
     return error ? content_error(error) : E_OK;

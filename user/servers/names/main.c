@@ -59,14 +59,16 @@ _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service paths[] = {NAMES_SERVED_BY(&tree_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
                                            INOTIFY_SERVED_BY(&inotify_handlers)};
+    static const struct service files = FILE_SERVED_BY(&file_handlers);
     static const struct service services[] = {
-        {NAMES_SERVICE, tree_dispatch, &paths[0]},     FILE_SERVED_BY(&file_handlers),
+        {NAMES_SERVICE, tree_dispatch, &paths[0]},     {FILE_SERVICE, disk_errors_dispatch, &files},
         DIRECT_READ_SERVED_BY(&direct_read_handlers),  {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
         {SCRATCH_SERVICE, spill_dispatch, NULL}};
     make_bundle();
     memory_init();
+    disk_errors_init();
     devices_init();
     add_services(startup);
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &names.endpoint) != E_OK ||

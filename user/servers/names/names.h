@@ -298,8 +298,16 @@ extern uint8_t names_bulk[IPC_LENT_MAX];
 extern const struct capture_server capture_handlers;
 void saved_note_creation(uint32_t node); /* by names.request */
 
+/* disk_errors.c. A user is one of users.c, and 0 stands for all. */
+void disk_errors_init(void);
+err_t disk_errors_dispatch(const void *service, struct request *r); /* for the file service, which is the argument */
+uint64_t disk_errors_of(uint64_t user);                             /* as SAVED_DISK_ERRORS */
+void disk_errors_forget(uint64_t user);
+
 /* users.c */
 struct saved_end;
+uint64_t users_of_request(const struct request *r);
+uint64_t users_of_end(const struct saved_end *end);
 enum file_use { USE_READS, USE_RENAMES, USE_WRITES, USE_EMPTIES, USE_CREATES };
 uint64_t users_note(uint32_t node, enum file_use use); /* by names.request, whose user it returns */
 void users_restore(const struct request *mover, uint32_t content, uint64_t task);

@@ -79,6 +79,10 @@ struct sched_move {
     struct sched_arrival arrival;       /* not stored */
 };
 
+/* task_news.output_waits has this bit. If the task has ended in a failure, its status as a shell gives it follows. */
+#define SCHED_OUTPUT_WAITS        1u
+#define SCHED_OUTPUT_STATUS_SHIFT 8
+
 struct sched_task {
     struct task_row row;
     struct sched_job *job;
@@ -91,7 +95,8 @@ struct sched_task {
     struct sched_spec *own; /* space for task_spec(), if its job has_own_specs */
     bool has_new_limit;     /* during an update */
     bool log_lost;
-    bool keeps_place; /* during a pass, its last node has a reservation for it */
+    uint8_t failure_status; /* with TASK_OUTPUT_WAITS; 0: it runs, or has succeeded */
+    bool keeps_place;       /* during a pass, its last node has a reservation for it */
     enum sched_archive archive;
     uint64_t position; /* of its last change, for sched_changes() */
     uint64_t placed_ms, due_ms;

@@ -22,7 +22,8 @@ static void draw_progress(const struct job_row *job)
 
 err_t await_finish(struct job_row *job, bool shows_progress)
 {
-    bool terminal = shows_progress && isatty(STDERR_FILENO), warned = false, told = false;
+    bool terminal = shows_progress && isatty(STDERR_FILENO), warned = false;
+    char told[sizeof job->reason] = "";
     err_t err = E_OK;
     while (!control_job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
         if (terminal && job->name[0])
@@ -33,10 +34,10 @@ err_t await_finish(struct job_row *job, bool shows_progress)
         if (err)
             usleep(PROGRESS_MS * 1000);
         warned = err != E_OK;
-        if (!told && !control_job_is_finished(job) && strstr(job->reason, STORE_MOUNT)) {
+        if (!control_job_is_finished(job) && strstr(job->reason, STORE_MOUNT) && strcmp(job->reason, told) != 0) {
             fputs(terminal ? "\r\033[K" : "", stderr);
             fail("%s", job->reason);
-            told = true;
+            strlcpy(told, job->reason, sizeof told);
         }
     }
     if (terminal)

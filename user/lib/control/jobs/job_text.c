@@ -6,6 +6,7 @@
 #include <abi/roles.h>
 #include <abi/share.h>
 #include <jobs/nodes.h>
+#include <jobs/task_loss.h>
 #include <os/account.h>
 #include <os/log.h>
 #include <os/spawn.h>
@@ -151,6 +152,8 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
         snprintf(to, capacity, "preempted, and could not be saved");
     else if (task->cause == TASK_UNRESTORABLE)
         snprintf(to, capacity, "%s", loss_text(task->code));
+    else if (task->cause == EXIT_NODE_LOST && task_loss_text(task->code))
+        snprintf(to, capacity, "lost: %s", task_loss_text(task->code));
     else if (task->cause == TASK_UNHEALTHY)
         snprintf(to, capacity, "failed its health check");
     else if (task->cause == EXIT_MEMORY && task->code == EXIT_MEMORY_NODE)

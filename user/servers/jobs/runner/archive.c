@@ -52,12 +52,21 @@ bool archive_may_drop(const struct task *task)
            (is_failing(&task->output) && (is_to_stop || task->job->spec.restart == JOB_RESTART_ALWAYS));
 }
 
+static void announce(struct task *task)
+{
+    task->changes++;
+    task->changed_at = now_ns();
+    os_signal(job_server.runner_events, RUNNER_TASKS);
+}
+
 void archive_log(struct task *task)
 {
     struct output *o = &task->output;
     os_mutex_lock(&runner.lock);
     OS_ASSERT(task->phase == PHASE_STORING && !o->closed);
     o->closed = true;
+    if (o->waits)
+        announce(task);
     const bool is_listed = o->end || o->due_at || o->sent_resumption; /* a resumed log needs its end too */
     if (is_listed)
         archive_by(o, now_ns());
@@ -220,9 +229,7 @@ static void set_waiting(struct task *task, bool waits)
     if (task->output.waits == waits)
         return;
     task->output.waits = waits;
-    task->changes++;
-    task->changed_at = now_ns();
-    os_signal(job_server.runner_events, RUNNER_TASKS);
+    announce(task);
 }
 
 static void settle(struct output *o)

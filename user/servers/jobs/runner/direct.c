@@ -13,7 +13,7 @@
 #include <idl/names.h>
 
 #include "direct.h"
-#include "restarts.h"
+#include "losses.h"
 
 #define CALL_MS    10000u
 #define LOG_MS     30000u
@@ -71,9 +71,9 @@ static int depart(struct task *task, handle_t done, char reason[MOVE_REASON_MAX 
     const struct departure d = {{task->output.end, task->row.allocation, 0}, task->usage, task_ran_ms(task)};
     os_mutex_unlock(&runner.lock);
     const bool is_logged = archive_flush(task, d.log.offset, LOG_MS);
-    if (!is_logged || restarts_since_start(task)) {
-        strlcpy(reason, is_logged ? "a server of its node has restarted" : "cannot store its log in " STORE_MOUNT,
-                MOVE_REASON_MAX + 1);
+    const char *loss = losses_since_start(task);
+    if (!is_logged || loss) {
+        strlcpy(reason, is_logged ? loss : "cannot store its log in " STORE_MOUNT, MOVE_REASON_MAX + 1);
         return MOVER_REFUSED;
     }
     if (!file_write(task->keeping.stream, os_deadline_ms(RESTORE_MS), FILE_OFFSET_OWN, &d, sizeof d, &count))
@@ -193,7 +193,7 @@ static const char *receive(struct task *task, const char *item, struct departure
     if (file_read(task->arrival->stream, DEADLINE_NEVER, FILE_OFFSET_OWN, sizeof *d, d, sizeof *d, &count) ||
         count != sizeof *d)
         return "its old node has kept it";
-    if (restarts_since_start(task))
+    if (losses_since_start(task))
         return "a server of this node has restarted";
     return insist(task) ? NULL : "this node shuts down";
 }

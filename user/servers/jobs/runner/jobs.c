@@ -74,7 +74,7 @@ static bool remove_inputs(struct local_job *job)
     if (job->list)
         fclose(job->list);
     job->list = NULL;
-    job->staged = false;
+    job->staged_in = HANDLE_NONE;
     return !job->directory[0] || store_remove_users_tree(job->directory) != ENOMEM;
 }
 
@@ -133,8 +133,9 @@ int job_stage(struct local_job *job)
     if (!job->directory[0])
         return 0;
     os_mutex_lock(&job->staging);
-    int error = job->staged ? 0 : fetch_inputs(job);
-    job->staged = !error;
+    const handle_t names = node_names();
+    int error = job->staged_in == names ? 0 : fetch_inputs(job);
+    job->staged_in = error ? HANDLE_NONE : names;
     if (error)
         (void)store_remove_users_tree(job->directory);
     os_mutex_unlock(&job->staging);

@@ -9,7 +9,7 @@
 
 #include "direct.h"
 #include "exec.h"
-#include "restarts.h"
+#include "losses.h"
 
 #define AGAIN_MS     1000u /* after a failure; it doubles */
 #define AGAIN_MAX_MS 30000u
@@ -54,9 +54,9 @@ static uint64_t save(struct task *task, bool stays_frozen, bool force, char reas
     if (has_execs)
         (void)execs_freeze(task, false);
     end_saving(task, stays_frozen);
-    const char *restarted = restarts_since_start(task);
-    if (restarted) { /* it may have acted on errors, even if it has no dead handle left */
-        snprintf(reason, MOVE_REASON_MAX + 1, "the %s server of its node has restarted", restarted);
+    const char *loss = losses_since_start(task);
+    if (loss) { /* it may have acted on errors, even if it has no dead handle left */
+        strlcpy(reason, loss, MOVE_REASON_MAX + 1);
         status = MOVER_FAILED;
     }
     if (!status && !checkpoint_header_read(task_id(task), number, &header) &&

@@ -1,9 +1,15 @@
 /* What ended tasks leave in /tmp and /dev/shm. Both block. */
 #pragma once
 
+#include <abi/types.h>
+
 struct task;
 
 /* Once its end is known, and before its process's handle is closed. */
 void leftovers_of(const struct task *task);
 /* They were killed when this server ended. */
 void leftovers_of_earlier_tasks(void);
+
+/* These block too. The count rises whenever another task meets a disk error in a scratch file. */
+uint64_t node_disk_errors(void);
+bool has_met_disk_error(const struct task *task);

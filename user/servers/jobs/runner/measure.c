@@ -3,7 +3,7 @@
 #include <idl/scratch.h>
 #include <signal.h>
 
-#include "runner.h"
+#include "losses.h"
 
 #define INTERVAL_MS        1000u
 #define SPARE_BYTES        (8ull << 20) /* of the free memory are left to the node's servers and logins */
@@ -122,7 +122,7 @@ uint64_t measure_scratch(struct sched_scratch *offer)
     bool in_memory;
     if (now_ns() < due)
         return due;
-    const err_t err = scratch_capacity(node_names(), DEADLINE_NEVER, &bytes, &in_memory);
+    const err_t err = node_names_renew() ? scratch_capacity(node_names(), DEADLINE_NEVER, &bytes, &in_memory) : E_GONE;
     const uint32_t mib = (uint32_t)(bytes >> 20), slack = mib / SCRATCH_SLACK;
     if (!err && (mib < offer->mib || mib - offer->mib > 2 * slack || in_memory != offer->in_memory))
         *offer = (struct sched_scratch){mib - slack, in_memory};

@@ -54,6 +54,13 @@ static uint32_t ends_to_report(void)
     return count > ENDS_PER_COMMIT ? count - count % ENDS_PER_COMMIT : count;
 }
 
+/* A full /data may be why the task has failed, so its owner learns of that before the log is stored. */
+static uint32_t waiting_news(const struct task *task)
+{
+    const uint32_t status = task->output.closed && task->end.cause < TASK_TIMED_OUT ? os_spawn_status(&task->end) : 0;
+    return task->output.waits ? SCHED_OUTPUT_WAITS | status << SCHED_OUTPUT_STATUS_SHIFT : 0;
+}
+
 static uint32_t collect_news(struct task_news news[NEWS_MAX])
 {
     uint32_t count = 0;
@@ -73,7 +80,7 @@ static uint32_t collect_news(struct task_news news[NEWS_MAX])
                                            .cause = task->phase == PHASE_DONE ? task->end.cause : EXIT_RUNNING,
                                            .code = task->end.code,
                                            .log_lost = task->output.lost};
-        news[count++] = (struct task_news){report, task->usage, task->memory_bytes, task->healthy, task->output.waits};
+        news[count++] = (struct task_news){report, task->usage, task->memory_bytes, task->healthy, waiting_news(task)};
     }
     os_mutex_unlock(&runner.lock);
     return count;

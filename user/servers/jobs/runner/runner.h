@@ -44,7 +44,7 @@ struct local_job {
     uint64_t expires;           /* without users */
     handle_t cluster;           /* with the submitter's permissions */
     struct os_mutex staging;
-    bool staged;
+    handle_t staged_in;     /* the name space that has its inputs, or HANDLE_NONE */
     char directory[64];     /* of the inputs that its tasks get copies of; empty if it has none */
     FILE *list;             /* of --each; `staging` guards it */
     uint32_t *list_offsets; /* of its every LIST_STEP-th line */

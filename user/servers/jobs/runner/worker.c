@@ -8,7 +8,7 @@
 
 #include "direct.h"
 #include "exec.h"
-#include "restarts.h"
+#include "losses.h"
 #include "steps.h"
 
 #define IDLE_MS        10000u
@@ -93,15 +93,18 @@ static struct spawn_end execute(struct task *task, const char *item)
         keeper_stop(task);
     if (task->keeping.has_left)
         return (struct spawn_end){.cause = TASK_MOVED};
+    if (err)
+        output_note(task, "counts as killed: the process server has not delivered its exit status: %s",
+                    os_error_text(err));
     return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
 }
 
 static void execute_watched(struct task *task, const char *item)
 {
-    struct restart_watch watch;
-    task->end = restarts_watch(&watch, task) ? execute(task, item)
-                                             : (struct spawn_end){.cause = TASK_NOT_STARTED, .code = E_FULL};
-    restarts_unwatch(&watch);
+    struct loss_watch watch;
+    task->end = losses_watch(&watch, task) ? execute(task, item)
+                                           : (struct spawn_end){.cause = TASK_NOT_STARTED, .code = E_FULL};
+    losses_unwatch(&watch);
 }
 
 /* Inputs that find no space beside the reservations of other tasks may find it later. */
@@ -120,6 +123,7 @@ static struct spawn_end end_without_input(int error)
 static void run(struct task *task)
 {
     char *item = NULL;
+    node_names_await();
     if (task->job->spec.movable)
         direct_await_copies(task);
     task->usage.started_ms = unix_ms();

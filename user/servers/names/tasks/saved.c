@@ -255,6 +255,10 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         out->number = users_task_ended(in->record);
         return E_OK;
     }
+    if (in->what == SAVED_DISK_ERRORS && in->record_length == sizeof(struct saved_end)) {
+        out->number = disk_errors_of(users_of_end(in->record));
+        return E_OK;
+    }
     if (!in->subject)
         return E_NO_RIGHT;
     if (queue_of(file))

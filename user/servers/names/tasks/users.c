@@ -37,7 +37,7 @@ static bool may_be_replaced(uint64_t user)
     return !user || user & SHARE_IS_BATCH;
 }
 
-static uint64_t user_of_request(const struct request *r)
+uint64_t users_of_request(const struct request *r)
 {
     if (!r)
         return LASTING_USER;
@@ -45,6 +45,11 @@ static uint64_t user_of_request(const struct request *r)
     const struct sys_result share =
         task ? (struct sys_result){E_OK, user_of_task(task)} : os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0);
     return share.err ? LASTING_USER : share.value;
+}
+
+uint64_t users_of_end(const struct saved_end *end)
+{
+    return end->task ? user_of_task(end->task) : end->share;
 }
 
 /* ---- taking note ---- */
@@ -76,7 +81,7 @@ uint64_t users_note(uint32_t n, enum file_use use)
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
     struct memfs_users *u = &node->users;
-    const uint64_t caller = user_of_request(names.request), user = add_user(node, caller), task = task_of_user(user);
+    const uint64_t caller = users_of_request(names.request), user = add_user(node, caller), task = task_of_user(user);
     if (use == USE_CREATES)
         (void)add_user(&names.fs.nodes[node->parent], caller);
     if (use == USE_READS)
@@ -96,8 +101,8 @@ void users_restore(const struct request *mover, uint32_t content, uint64_t task)
 {
     const uint64_t user = user_of_task(task);
     struct memfs_users *u = &names.fs.nodes[content].users;
-    if (u->mover != user_of_request(mover))
-        *u = (struct memfs_users){.task = task, .first = user, .changer = user, .mover = user_of_request(mover)};
+    if (u->mover != users_of_request(mover))
+        *u = (struct memfs_users){.task = task, .first = user, .changer = user, .mover = users_of_request(mover)};
 }
 
 /* ---- whose a file is ---- */
@@ -191,6 +196,9 @@ static uint64_t reclaim(void)
                 freed += pages;
         }
     }
+    if (freed)
+        os_log("names: removed %llu KiB that failed tasks had left in /dev/shm",
+               (unsigned long long)(freed * PAGE_BYTES >> 10));
     return freed * PAGE_BYTES;
 }
 
@@ -218,13 +226,14 @@ static void forget_user(struct memfs_users *u, uint64_t ended, uint64_t successo
 
 uint64_t users_task_ended(const struct saved_end *end)
 {
-    const uint64_t user = end->task ? user_of_task(end->task) : end->share;
+    const uint64_t user = users_of_end(end);
     const uint32_t top = end->share && !end->task ? names.shared_memory : MEMFS_ROOT;
     for (uint32_t n = top; n != MEMFS_NONE; n = memfs_next_below(&names.fs, top, n)) {
         struct memfs_users *u = &names.fs.nodes[memfs_content(&names.fs, n)].users;
         forget_user(u, user, end->has_failed ? 0 : LASTING_USER);
         u->task_has_ended |= u->task && (!user || u->task == end->task);
     }
+    disk_errors_forget(user);
     return end->has_failed ? reclaim() : 0;
 }
 
