@@ -5,7 +5,7 @@
 #include "../cpu/features.h"
 #include "../cpu/machine.h"
 
-uint64_t usercopy(void *to, const void *from, uint64_t bytes); /* trap_entry.S */
+uint64_t usercopy(void *to, const void *from, uint64_t bytes); /* copy.S */
 
 static bool in_user_space(uint64_t address, size_t bytes)
 {
