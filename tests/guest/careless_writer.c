@@ -37,6 +37,8 @@ int main(int argc, char **argv)
     if (argc != 3)
         return 2;
     const char *how = argv[1];
+    if (strcmp(argv[2], "-") == 0) /* if another node serves it, only munmap meets the full disk */
+        return store_and_unmap(STDIN_FILENO);
     int fd = open(argv[2], O_RDWR | O_CREAT | O_TRUNC, 0644);
     if (strcmp(how, "stream") == 0) {
         fwrite(data, 1, sizeof data, fdopen(fd, "w"));

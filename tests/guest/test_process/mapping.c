@@ -295,16 +295,21 @@ int store_and_die(void)
     return raise(SIGKILL);
 }
 
-/* Stores do not fit until a command has made room. */
+/* A store that does not fit is refused until a command has made room. Those before it are committed. */
 int store_when_full(const char *command)
 {
     const size_t bytes = 2 << 20;
-    int fd = open(file_name(), O_RDWR);
-    char *at = memset(map(bytes, WRITABLE, MAP_SHARED, fd), '!', bytes);
-    FAILS(msync(at, bytes, MS_SYNC), ENOSPC);
-    CHECK(at[0] == '!' && system(command) == 0);
-    while (msync(at, bytes, MS_SYNC))
-        CHECK(errno == ENOSPC && usleep(200000) == 0);
+    char *at = map(bytes, WRITABLE, MAP_SHARED, open(file_name(), O_RDWR));
+    const pid_t child = fork();
+    if (!child) {
+        signal(SIGBUS, exit_with);
+        memset(at, '!', bytes);
+        _exit(0);
+    }
+    CHECK(WEXITSTATUS(status_of(child, 0)) == SIGBUS && msync(at, bytes, MS_SYNC) == 0 && system(command) == 0);
+    for (size_t i = 0; i < bytes; i++)
+        if (!at[i])
+            at[i] = '!';
     return munmap(at, bytes);
 }
 

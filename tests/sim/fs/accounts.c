@@ -22,6 +22,12 @@ err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *
     return E_OK;
 }
 
+void limit_first_account(uint64_t bytes)
+{
+    alices_limits[QUOTA_BYTES] = bytes;
+    pause_for(2 * SECOND); /* until every node knows */
+}
+
 /* In pieces, as programs do. A refused write must not cost the earlier ones, so an error of the close goes first. */
 static err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, uint64_t bytes)
 {

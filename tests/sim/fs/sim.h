@@ -152,6 +152,7 @@ void snapshot_clients_check(void);
 /* accounts.c: another one. */
 void quota_client_step(struct fs *fs);
 void quota_clients_check(void);
+void limit_first_account(uint64_t bytes); /* 0: no limit */
 
 /* locks.c */
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
@@ -239,6 +240,7 @@ void scenario_deep_queue(void);
 void scenario_large_transfers(void);
 void scenario_read_leases(void);
 void scenario_loans(void);
+void scenario_mappings(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);

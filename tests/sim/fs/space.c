@@ -204,27 +204,12 @@ static uint64_t bytes_per_small_write(struct opener *o, struct array *expected, 
     return each;
 }
 
-/* The bytes of a mapped page that did not change keep what another node writes before the commit. */
-static void change_around_a_racing_write(void)
-{
-    struct opener o;
-    uint8_t before[200] = {0}, page[200] = {[0] = 1, [2] = 1, [199] = 1};
-    OK(write_file(on(1), "page", 0, SLICE_OF(before)));
-    OK(opener_open(on(1), "page", OPEN_WRITE, 0, NO_FENCE, &o));
-    OK(file_buffer_changes(o.file, 0, SLICE_OF(page), before, NO_ORIGIN));
-    page[1] = page[100] = before[1] = before[100] = 2;
-    OK(write_file(on(2), "page", 0, SLICE_OF(before)));
-    OK(opener_close(&o));
-    expect_file(on(3), "page", SLICE_OF(page));
-}
-
 void scenario_small_writes(void)
 {
     struct opener o;
     struct array expected = {0};
     array_add(&expected, pattern(1, 6 << 20));
     start_cluster(3, 64 << 20, false);
-    change_around_a_racing_write();
     world.keeps_order = true;
     world.flushes = 0;
     OK(write_file(on(1), "large", 0, array_slice(&expected)));

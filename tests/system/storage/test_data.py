@@ -282,7 +282,7 @@ def test_a_diskless_node_stores_in_memory_until_it_is_full(node):
     run(cluster, 1, "rm /data/large && fs_load write /data/small 2 && fs_load read /data/small 2")
 
 
-def test_stores_to_a_mapping_wait_for_room(node):
+def test_stores_to_a_mapping_are_refused_until_there_is_room(node):
     cluster = ready(node(diskless=[1]), (1,))
     run(cluster, 1, "truncate -s 2M /data/mapped")
     fill = "for n in $(seq 99); do fs_load write /data/large$n 1 || break; done"

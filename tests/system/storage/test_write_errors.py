@@ -23,11 +23,12 @@ def full():
 
 @pytest.mark.parametrize("command", [
     f"{LINES} > f", f"{LINES} >> f", "cat /tmp/lines > f", "sort -o f /tmp/lines", "tee f < /tmp/lines > /dev/null",
-    "awk '{print > \"f\"}' /tmp/lines", "tar --overwrite -xf /tmp/lines.tar", "cp /tmp/lines f",
+    "awk '{print > \"f\"}' /tmp/lines", "tar --overwrite -xf /tmp/lines.tar", "cp /tmp/lines lines",
     "lua -e 'io.open(\"f\", \"w\"):write((\"x\"):rep(40000))'",
     f"echo \"$({LINES})\" > f", f"{{ echo \"$({LINES})\"; /bin/true; }} > f", f"exec 3> f; echo \"$({LINES})\" >&3 && exec 3>&-",
     f"on 2 {LINES} > f", f"on 2 sh -c '{LINES} > /data/out/f'",
-    *(f"careless_writer {how} f" for how in ("exit", "stream", "dup2", "sync", "exec", "search", "munmap", "fork"))])
+    "on 2 careless_writer munmap - 0<> f",
+    *(f"careless_writer {how} f" for how in ("exit", "stream", "dup2", "sync", "exec", "search", "fork"))])
 def test_lost_output_fails_the_command(full, command):
     result = full.exec(1, f"(cd /data/out; {command})", limit=HANG_S)
     assert result.status != 0 and "No space left" in result.text, result
@@ -36,9 +37,11 @@ def test_lost_output_fails_the_command(full, command):
 def test_lost_output_fails_a_linux_program(full, tmp_path):
     ok(run("gcc", "-static", "-s", "-D_GNU_SOURCE", TOP / "tests/guest/careless_writer.c", "-o", tmp_path / "careless"))
     ok(runner(full, "cp", tmp_path / "careless", "1:/tmp/careless"))
-    for how in ("close_range", "dup2", "search", "munmap", "stream"):
+    for how in ("close_range", "dup2", "search", "stream"):
         result = full.exec(1, f"chmod +x /tmp/careless; /tmp/careless {how} /data/out/f", limit=HANG_S)
         assert result.status == 1 and result.text.count("No space left") == 1, (how, result)
+    for program in ("/tmp/careless", "careless_writer"):
+        assert shell(full, f"{program} munmap /data/out/f; kill -l $?").split()[-1] == "BUS"
 
 
 def test_a_job_that_loses_its_output_fails(full):

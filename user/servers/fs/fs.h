@@ -85,6 +85,8 @@ struct fs {
         uint64_t awaited_until[SUSPECT_SLOTS]; /* by node, for loans_broadcast; 0: it has answered */
         size_t buffered_bytes;
         struct event dirtied;
+        uint64_t mappings, pinned_blocks;
+        bool is_tending; /* the mappings */
     } files;
 
     const struct observer *observer; /* NULL: nothing is watched */
@@ -115,9 +117,18 @@ struct fs {
     struct {
         bool is_warned; /* a store may have only its reserve left */
         struct payer *payers;
-        struct array admitted; /* see accounts/quota.c */
+        uint64_t reading_time; /* that the last reading of usage took */
         uint64_t waits_until;  /* for a first reading of usage; 0: the last one succeeded */
     } accounts;
+
+    /* See accounts/promises.c. */
+    struct {
+        struct mutex reading, promising;
+        uint64_t read_at, total_bytes; /* 0: the stores could not tell */
+        uint64_t free_bytes;           /* beside the promises */
+        uint64_t spent_bytes;          /* since the reading */
+        uint32_t promising_files;
+    } space;
 
     struct {
         bool has_tasks;

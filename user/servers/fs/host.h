@@ -13,6 +13,8 @@
 
 struct fs;
 struct envelope;
+struct file;
+struct host_pages;
 
 struct event {
     uint32_t sequence, waiters;
@@ -61,6 +63,24 @@ void host_send(struct fs *fs, struct envelope *envelope);
 void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk);
 bool host_cache_has(struct fs *fs, uint64_t id);
 struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* NULL: it is not there */
+
+/* The memory of shared mappings. A page is missing, cached or pinned, and the host may evict a cached one at any time.
+ * Programs store only to pinned pages, also while a task runs. For any other access to the pages of `file`, the host
+ * calls mapping_fault. With NULL, no program maps them. They begin as one missing page. None of these blocks. */
+err_t host_pages_create(struct file *file, struct host_pages **pages);
+void host_pages_destroy(struct host_pages *pages);
+uint64_t host_pages_bytes_max(void); /* that can be pinned on this node */
+bool host_pages_are_mapped(const struct host_pages *pages);
+err_t host_pages_resize(struct host_pages *pages, uint64_t bytes);
+/* Within one page. False if it is missing. */
+bool host_pages_read(const struct host_pages *pages, uint64_t offset, void *to, size_t bytes);
+bool host_pages_write(struct host_pages *pages, uint64_t offset, struct slice data);
+/* Replaces whole pages, except pinned ones. Zeros fill the last. */
+err_t host_pages_supply(struct host_pages *pages, uint64_t offset, struct slice data, bool pins);
+/* Advances to the next run of pages that programs have stored to, which are then clean. False if there is none. */
+bool host_pages_take_dirty(struct host_pages *pages, uint64_t *offset, uint64_t *end);
+bool host_pages_unpin(struct host_pages *pages, uint64_t offset); /* false: it is not clean */
+void host_pages_evict(struct host_pages *pages);                  /* all that are not pinned */
 
 const char *host_disk_name(struct fs *fs, uint32_t bay);
 /* These block. Transfers are whole 4 KiB blocks, DISK_TRANSFER_BYTES at most. */

@@ -1,7 +1,8 @@
-/* Each server enforces the limits for its own clients, before it buffers a write. No commit fails for a quota.
+/* Each server enforces the limits for its own clients, before it buffers a write or lets a mapping store to a block.
+ * No commit fails for a quota.
  *
- * 1. A server reads a payer's usage from the stores, and adds its own uncommitted writes. It then admits its share of
- *    what is left, for a few seconds, without asking again.
+ * 1. A server reads a payer's usage from the stores, and adds its own uncommitted data and what fallocate has
+ *    promised. It then admits its share of what is left, for a few seconds, without asking again.
  * 2. It refuses only after a new reading, so what was deleted is free at once.
  * 3. While the stores cannot tell, it goes on from the last reading. Without one it waits, up to FIRST_PATIENCE for
  *    all payers together.
@@ -9,6 +10,7 @@
  *
  * Servers do not see each other's shares and uncommitted writes, so together they can exceed a limit by those. */
 #include "accounts/quota.h"
+#include "accounts/promises.h"
 #include "accounts/reserve.h"
 #include "heal/heal.h"
 
@@ -26,13 +28,6 @@ struct payer {
     uint64_t used[QUOTA_RESOURCES], share[QUOTA_RESOURCES], share_until;
     bool is_estimated; /* the last reading failed */
     bool is_known;     /* some reading has not */
-};
-
-/* What a file's uncommitted writes add. */
-struct growth {
-    uint64_t bytes, chunks;
-    uint64_t inode;
-    uint32_t user;
 };
 
 err_t quota_limits(struct fs *fs, uint32_t user, uint64_t limits[QUOTA_RESOURCES])
@@ -82,23 +77,16 @@ static struct payer *find_limited(struct fs *fs, uint32_t user)
     return p->limits[QUOTA_BYTES] == QUOTA_NONE && p->limits[QUOTA_FILES] == QUOTA_NONE ? NULL : p;
 }
 
-static struct growth *find_admitted(const struct file *file)
+static uint32_t payer_of_file(const struct file *file)
 {
-    EACH (struct growth, growth, file->fs->accounts.admitted) {
-        if (growth->inode == file->id)
-            return growth;
-    }
-    return NULL;
+    return payer_of(file->inode.fields.user, file->inode.fields.group);
 }
 
-void quota_end_writes(const struct file *file)
+/* What the file takes, or may take, beyond what the stores count. */
+static uint64_t uncounted_bytes(const struct file *file)
 {
-    struct array *all = &file->fs->accounts.admitted;
-    struct growth *growth = find_admitted(file);
-    if (!growth)
-        return;
-    all->bytes -= sizeof *growth;
-    *growth = ((const struct growth *)all->at)[all->bytes / sizeof *growth];
+    const uint64_t counted = inode_attributes(&file->inode).allocated_bytes + file->swapping_bytes;
+    return max64(file_allocated_bytes(file) + promise_left(file), counted) - counted;
 }
 
 static void read_usage(struct fs *fs, struct payer *p)
@@ -106,8 +94,9 @@ static void read_usage(struct fs *fs, struct payer *p)
     ASSERT(p->mutex.held);
     struct array charges = {0};
     struct charge stored = {0};
-    const uint64_t patience = p->is_estimated ? 0 : COUNTING_PATIENCE;
+    const uint64_t patience = p->is_estimated ? 0 : COUNTING_PATIENCE, started = host_now();
     p->is_estimated = usage_read(fs, (struct user_range){p->user, p->user}, patience, &charges) != E_OK;
+    fs->accounts.reading_time = host_now() - started;
     (void)slice_get(array_slice(&charges), &stored, sizeof stored);
     array_free(&charges);
     if (p->is_estimated)
@@ -116,11 +105,9 @@ static void read_usage(struct fs *fs, struct payer *p)
     fs->accounts.waits_until = 0;
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
         p->used[i] = (uint64_t)stored.amounts[i];
-    EACH (const struct growth, growth, fs->accounts.admitted) {
-        const struct file *file = growth->user == p->user ? file_find(fs, growth->inode) : NULL;
-        if (file && file->commit_at) /* an admitted write may have failed */
-            p->used[QUOTA_BYTES] += growth->bytes;
-    }
+    for (const struct file *file = fs->files.open; file; file = file->next)
+        if (payer_of_file(file) == p->user)
+            p->used[QUOTA_BYTES] += uncounted_bytes(file);
 }
 
 static bool may_wait(struct fs *fs)
@@ -175,59 +162,17 @@ err_t quota_admit_inode(struct fs *fs, uint32_t payer, size_t bytes)
 err_t quota_admit_bytes(const struct file *file, uint64_t bytes)
 {
     TRY(reserve_check(file->fs));
-    struct payer *p = find_limited(file->fs, payer_of(file->inode.fields.user, file->inode.fields.group));
+    struct payer *p = find_limited(file->fs, payer_of_file(file));
     return p ? spend(file->fs, p, (uint64_t[]){bytes, 0}) : E_OK;
 }
 
-static bool is_buffered(const struct file *file, uint64_t index)
-{
-    EACH (const struct block, block, file->blocks) {
-        if (block->index == index)
-            return true;
-    }
-    return false;
-}
-
-/* Of the blocks that the bytes are in. */
-static uint64_t count_holes(const struct file *file, uint64_t offset, size_t bytes)
-{
-    uint64_t holes = 0;
-    for (uint64_t index = offset / CHUNK_BYTES, chunk; index * CHUNK_BYTES < offset + bytes; index++)
-        if (!is_buffered(file, index))
-            holes += index * CHUNK_BYTES >= file->inode.fields.bytes ||
-                     (tree_find(file->fs, &file->inode, 0, index, &chunk) == E_OK && !chunk);
-    return holes;
-}
-
-/* What the write will add to the inode's allocated bytes. */
-static struct growth growth_of(const struct file *file, struct growth admitted, uint64_t offset, size_t bytes)
-{
-    if (offset == FILE_OFFSET_OWN)
-        return (struct growth){.bytes = bytes};
-    const uint64_t before = inode_attributes(&file->inode).allocated_bytes + admitted.bytes;
-    const uint64_t size = max64(file_size(file, &file->inode), offset + bytes);
-    if (size <= before || offset > FILE_BYTES_MAX)
-        return (struct growth){0};
-    const uint64_t holes = count_holes(file, offset, bytes);
-    const uint64_t after = min64(size, (file->inode.fields.chunks + admitted.chunks + holes) * CHUNK_BYTES);
-    return (struct growth){after - min64(after, before), .chunks = holes};
-}
-
-err_t quota_admit_write(struct file *file, uint64_t offset, size_t bytes)
+err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes)
 {
     ASSERT(file->mutex.held);
     TRY(reserve_check(file->fs));
-    struct payer *p = find_limited(file->fs, payer_of(file->inode.fields.user, file->inode.fields.group));
+    struct payer *p = find_limited(file->fs, payer_of_file(file));
     if (!p)
         return E_OK;
-    const struct growth *known = file->commit_at ? find_admitted(file) : NULL;
-    const struct growth before = known ? *known : (struct growth){0};
-    const struct growth growth = growth_of(file, before, offset, bytes);
-    if (growth.bytes)
-        TRY(spend(file->fs, p, (uint64_t[]){growth.bytes, 0}));
-    const struct growth sum = {before.bytes + growth.bytes, before.chunks + growth.chunks, file->id, p->user};
-    quota_end_writes(file);
-    ASSERT(!find_admitted(file));
-    array_add(&file->fs->accounts.admitted, SLICE_OF(sum));
-    return E_OK;
+    const uint64_t growth = file_growth(file, offset, bytes), promised = promise_left(file);
+    return growth > promised ? spend(file->fs, p, (uint64_t[]){growth - promised, 0}) : E_OK;
 }

@@ -12,5 +12,4 @@ void quota_forget(struct fs *fs); /* after a limit was changed */
 err_t quota_admit_inode(struct fs *fs, uint32_t payer, size_t bytes);
 err_t quota_admit_bytes(const struct file *file, uint64_t bytes);
 /* The caller holds the file's mutex. `offset` FILE_OFFSET_OWN appends. */
-err_t quota_admit_write(struct file *file, uint64_t offset, size_t bytes);
-void quota_end_writes(const struct file *file); /* those that were admitted are committed or dropped */
+err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes);

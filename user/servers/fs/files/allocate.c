@@ -2,10 +2,13 @@
  *
  * - Each attempt of a step chooses its blocks from the inode that its swap compares. A filled block is stored with what
  *   it reads as, and the file never shrinks. So no write of another node is lost.
- * - Stored zeros count in the quota and in the free space like any data. */
+ * - Stored zeros count in the quota and in the free space like any data.
+ * - The check that precedes the steps reserves both for all of them. If another node takes the space all the same, the
+ *   file gets its old size back, unless somebody else has changed or mapped it. */
 #include "files/allocate.h"
+#include "accounts/promises.h"
 #include "accounts/quota.h"
-#include "accounts/reserve.h"
+#include "files/mapped.h"
 #include "heal/heal.h"
 
 #define STEP_BLOCKS (VFS_ALLOCATE_STEP / CHUNK_BYTES)
@@ -15,30 +18,77 @@ struct step {
     bool is_limited;
     const void *zeros; /* a block of them */
     uint64_t next;
+    uint64_t modified_ns; /* of the inode that the last attempt began with */
     uint32_t cleared_count;
     struct {
         uint64_t offset, bytes;
     } cleared[STEP_BLOCKS];
 };
 
-/* A request that cannot fit must not fill /data first. One step is not worth asking all stores. */
-static err_t check_space(struct file *file, const struct step *s)
+struct measurement {
+    const struct vfs_allocation *range;
+    uint64_t bytes;
+};
+
+/* What filling the range adds to the file's allocated bytes. */
+static err_t measure(struct file *file, void *context)
 {
-    const struct file_attributes attributes = inode_attributes(&file->inode);
-    const uint64_t need = vfs_allocation_need(s->range, &attributes);
-    struct fs_status status;
-    struct array rows = {0};
-    if (need && s->is_limited)
-        TRY(quota_admit_bytes(file, need));
-    if (need <= VFS_ALLOCATE_STEP)
-        return E_OK;
-    reaper_flush(file->fs);
-    const err_t err = inspect_status(file->fs, &status, &rows);
-    array_free(&rows);
-    TRY(err);
-    if (s->is_limited)
-        status.free_bytes = reserve_deduct(status.free_bytes, status.total_bytes);
-    return need > status.free_bytes ? E_FULL : E_OK;
+    struct measurement *need = context;
+    const struct vfs_allocation *range = need->range;
+    const uint64_t first = range->offset / CHUNK_BYTES, last = (range->end - 1) / CHUNK_BYTES;
+    uint64_t holes = last - first + 1;
+    for (struct tree_leaf leaf = {first, 0};; leaf.index++, holes--) {
+        TRY(tree_next(file->fs, &file->inode, &leaf));
+        if (!leaf.chunk || leaf.index > last)
+            break;
+    }
+    EACH (const struct block, block, file->blocks) {
+        holes -= holes && block->fills_hole && first <= block->index && block->index <= last;
+    }
+    need->bytes =
+        file_allocated_with(file, max64(file->inode.fields.bytes, range->end), holes) - file_allocated_bytes(file);
+    return E_OK;
+}
+
+static err_t begin(const struct opener *o, const struct vfs_allocation *range)
+{
+    struct file *file = o->file;
+    struct measurement need = {range, 0};
+    TRY(file_refresh(file));
+    TRY(file_retry(file, measure, &need));
+    if (range->offset >= file->promise.end)
+        need.bytes += promise_left(file);
+    TRY(promise_make(file, o->id, need.bytes, o->is_limited));
+    file->promise.end = max64(file->promise.end, range->end);
+    file->allocation =
+        (struct allocation){o->id, range->offset, range->end, file->inode.fields.bytes, file->inode.fields.modified_ns};
+    return E_OK;
+}
+
+static err_t require_untouched(struct file *file, void *unused)
+{
+    EACH (const struct range_lock, held, file->inode.locks) {
+        if (held->owner == FS_LOCK_MAPPING)
+            return E_BUSY;
+    }
+    return file->inode.fields.modified_ns == file->allocation.modified_ns ? E_OK : E_BUSY;
+}
+
+/* After a step that fills holes. */
+static void end_filling(const struct opener *o, const struct step *s, err_t err, struct origin origin)
+{
+    struct file *file = o->file;
+    struct allocation *a = &file->allocation;
+    if (!promise_left(file) || (err && file->promise.opener == o->id))
+        promise_end(file);
+    if (a->opener != o->id || a->next != s->range->offset || a->end != s->range->end)
+        return;
+    if (!err && a->modified_ns == s->modified_ns) {
+        a->next = s->next;
+        a->modified_ns = file->inode.fields.modified_ns;
+    }
+    if ((err == E_FULL || err == E_QUOTA) && file->inode.fields.bytes > a->old_bytes)
+        (void)file_commit_chosen(file, a->old_bytes, require_untouched, NULL, origin);
 }
 
 static err_t choose_filled(struct file *file, struct step *s, uint64_t offset, uint64_t end)
@@ -81,26 +131,27 @@ static err_t choose_blocks(struct file *file, void *context)
     const uint64_t end = vfs_allocation_end(s->range, file->inode.fields.bytes);
     s->next = s->range->end;
     s->cleared_count = 0;
+    s->modified_ns = file->inode.fields.modified_ns;
     if (s->range->offset >= end)
         return E_OK;
     return (s->range->action == ALLOCATE_PUNCH ? choose_punched : choose_filled)(file, s, s->range->offset, end);
 }
 
-static err_t take_step(struct file *file, struct step *s, struct origin origin)
+static err_t take_step(struct opener *o, struct step *s, struct origin origin)
 {
-    if (file->mirrors && s->range->action == ALLOCATE_PUNCH) /* its stores may lie in holes */
-        TRY(file->mirror_ops->sync(file));
+    struct file *file = opener_enter(o);
     TRY(file_commit(file));
-    if (s->range->action == ALLOCATE_CHECK) {
-        TRY(file_refresh(file));
-        return check_space(file, s);
-    }
+    if (s->range->action == ALLOCATE_CHECK)
+        return begin(o, s->range);
+    if (s->range->action == ALLOCATE_PUNCH) /* stores may lie in holes */
+        TRY(file_commit_stores(file));
     reaper_throttle(file->fs);
-    TRY(file_commit_chosen(file, choose_blocks, s, origin));
-    if (file->mirrors)
-        file->mirror_ops->resized(file);
-    for (uint32_t i = 0; file->mirrors && i < s->cleared_count; i++)
-        file->mirror_ops->written(file, s->cleared[i].offset, (struct slice){s->zeros, s->cleared[i].bytes});
+    const err_t err = file_commit_chosen(file, FILE_SIZE_KEPT, choose_blocks, s, origin);
+    if (s->range->action != ALLOCATE_PUNCH)
+        end_filling(o, s, err, origin);
+    TRY(err);
+    for (uint32_t i = 0; i < s->cleared_count; i++)
+        mapping_written(file, s->cleared[i].offset, (struct slice){s->zeros, s->cleared[i].bytes});
     return E_OK;
 }
 
@@ -112,7 +163,7 @@ err_t opener_allocate(struct opener *o, struct vfs_allocation *a, struct origin 
     void *zeros = allocate(CHUNK_BYTES);
     struct step s = {a, o->is_limited, zeros, .next = a->end};
     origin.clears_set_ids = o->user != OWNER_ADMIN;
-    const err_t err = take_step(opener_enter(o), &s, origin);
+    const err_t err = take_step(o, &s, origin);
     mutex_unlock(&o->file->mutex);
     release(zeros);
     ASSERT(s.next > a->offset && s.next <= a->end);

@@ -6,22 +6,126 @@
 #define READ_AHEAD_MIN  8u /* blocks */
 #define READ_AHEAD_TIME (HEDGE_DELAY / 2)
 
-/* Searches from the end, where sequential writes are. */
-static struct block *find(const struct file *file, uint64_t index, size_t *position)
+/* How many blocks have at most that index. Looks first at the end, where sequential writes are. */
+static size_t position_after(const struct file *file, uint64_t index)
+{
+    const struct block *blocks = file->blocks.at;
+    size_t low = 0, high = file->blocks.bytes / sizeof *blocks;
+    for (size_t probe = high - 1; low < high; probe = (low + high) / 2) {
+        if (blocks[probe].index > index)
+            high = probe;
+        else
+            low = probe + 1;
+    }
+    return low;
+}
+
+struct block *blocks_find(const struct file *file, uint64_t index)
 {
     struct block *blocks = file->blocks.at;
-    size_t at = file->blocks.bytes / sizeof *blocks;
-    while (at > 0 && blocks[at - 1].index > index)
-        at--;
-    *position = at;
+    const size_t at = position_after(file, index);
     return at > 0 && blocks[at - 1].index == index ? &blocks[at - 1] : NULL;
+}
+
+static struct block *insert(struct file *file, uint64_t index, bool fills_hole)
+{
+    const struct block empty = {.index = index, .fills_hole = fills_hole};
+    file->counts.holes += fills_hole;
+    return array_insert(&file->blocks, position_after(file, index) * sizeof empty, SLICE_OF(empty));
+}
+
+static struct block *mark_changed(struct file *file, struct block *block)
+{
+    file->counts.changed += !block->is_changed;
+    block->is_changed = true;
+    return block;
 }
 
 struct block *blocks_get(struct file *file, uint64_t index)
 {
-    size_t position;
-    struct block empty = {.index = index}, *block = find(file, index, &position);
-    return block ? block : array_insert(&file->blocks, position * sizeof empty, SLICE_OF(empty));
+    struct block *block = blocks_find(file, index);
+    return mark_changed(file, block ? block : insert(file, index, false));
+}
+
+/* Only a sparse file needs a look at the manifest, which the commit reads anyway. */
+static bool is_hole(const struct file *file, uint64_t index)
+{
+    const struct inode_fields *f = &file->inode.fields;
+    uint64_t chunk;
+    if (index * CHUNK_BYTES >= f->bytes)
+        return true;
+    if (f->chunks * CHUNK_BYTES >= f->bytes)
+        return false;
+    return tree_find(file->fs, &file->inode, 0, index, &chunk) == E_OK && !chunk;
+}
+
+struct block *blocks_enter(struct file *file, uint64_t index)
+{
+    struct block *block = blocks_find(file, index);
+    return block ? block : insert(file, index, is_hole(file, index));
+}
+
+void block_pin(struct file *file, struct block *block, uint16_t page_bit)
+{
+    ASSERT(!(block->pinned & page_bit));
+    file->fs->files.pinned_blocks += !block->pinned;
+    file->counts.pinned += !block->pinned;
+    file->counts.pinned_pages++;
+    block->pinned |= page_bit;
+}
+
+void blocks_prune(struct file *file)
+{
+    struct block_counts counts = {0};
+    size_t kept = 0;
+    EACH (const struct block, block, file->blocks) {
+        if (!block->is_changed && !block->pinned)
+            continue;
+        counts.changed += block->is_changed;
+        counts.holes += block->fills_hole;
+        counts.pinned += block->pinned != 0;
+        counts.pinned_pages += (uint64_t)__builtin_popcount(block->pinned);
+        ((struct block *)file->blocks.at)[kept++] = *block;
+    }
+    file->blocks.bytes = kept * sizeof(struct block);
+    if (!kept)
+        array_free(&file->blocks);
+    file->fs->files.pinned_blocks += counts.pinned - file->counts.pinned;
+    file->counts = counts;
+}
+
+/* A commit that leaves patches in the inode has changed no chunk. */
+void blocks_committed(struct file *file)
+{
+    if (!file->counts.pinned || file->inode.patches.bytes)
+        return;
+    EACH (struct block, block, file->blocks) {
+        if (block->is_changed || !file->inode.roots.bytes)
+            block->fills_hole = block->fate == BLOCK_PUNCHED || !file->inode.roots.bytes;
+    }
+    blocks_prune(file);
+}
+
+uint64_t file_allocated_with(const struct file *file, uint64_t size, uint64_t chunks)
+{
+    return max64(inode_attributes(&file->inode).allocated_bytes + file->appended.bytes,
+                 min64(size, (file->inode.fields.chunks + file->counts.holes + chunks) * CHUNK_BYTES));
+}
+
+uint64_t file_allocated_bytes(const struct file *file)
+{
+    return file_allocated_with(file, file_size(file, &file->inode), 0);
+}
+
+uint64_t file_growth(const struct file *file, uint64_t offset, size_t bytes)
+{
+    if (offset > FILE_BYTES_MAX)
+        return offset == FILE_OFFSET_OWN ? bytes : 0;
+    uint64_t holes = 0;
+    for (uint64_t index = offset / CHUNK_BYTES; index * CHUNK_BYTES < offset + bytes; index++)
+        holes += !blocks_find(file, index) && is_hole(file, index);
+    const uint64_t size = max64(file_size(file, &file->inode), offset + bytes);
+    return file_allocated_with(file, size, holes) - file_allocated_bytes(file);
 }
 
 /* Returns the written range that now includes the data. */
@@ -46,6 +150,13 @@ static struct byte_range fill(struct block *block, uint32_t start, struct slice 
     block->ranges.bytes -= (end - first) * sizeof merged;
     array_insert(&block->ranges, first * sizeof merged, SLICE_OF(merged));
     return merged;
+}
+
+void block_fill(struct file *file, struct block *block, uint64_t offset, struct slice data)
+{
+    ASSERT(!block->chunk && offset / CHUNK_BYTES == block->index);
+    file->end = max64(file->end, offset + data.bytes);
+    fill(mark_changed(file, block), offset % CHUNK_BYTES, data);
 }
 
 static err_t read_uploaded(struct file *file, const struct block *block, struct buffer **chunk)
@@ -98,7 +209,7 @@ err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool u
 {
     file->end = max64(file->end, offset + data.bytes);
     while (data.bytes) {
-        struct block *block = blocks_get(file, offset / CHUNK_BYTES);
+        struct block *block = mark_changed(file, blocks_enter(file, offset / CHUNK_BYTES));
         uint32_t start = offset % CHUNK_BYTES;
         struct slice part = {data.at, min64(data.bytes, CHUNK_BYTES - start)};
         if (block->chunk)
@@ -113,19 +224,35 @@ err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool u
     return E_OK;
 }
 
-static void overlay(const struct block *block, size_t start, uint8_t *to, size_t bytes)
+/* The written ranges, without those that end before `start`. Stores can leave thousands. */
+static struct slice ranges_from(const struct block *block, size_t start)
 {
-    EACH (const struct byte_range, range, block->ranges) {
+    const struct byte_range *ranges = block->ranges.at;
+    size_t low = 0, high = block->ranges.bytes / sizeof *ranges;
+    while (low < high) {
+        const size_t middle = (low + high) / 2;
+        if (ranges[middle].end > start)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return slice_from(array_slice(&block->ranges), low * sizeof *ranges);
+}
+
+void block_overlay(const struct block *block, size_t start, uint8_t *to, size_t bytes)
+{
+    const struct slice ranges = ranges_from(block, start);
+    EACH (const struct byte_range, range, ranges) {
         size_t from = max64(range->start, start), end = min64(range->end, start + bytes);
-        if (from < end)
-            memcpy(to + (from - start), (const uint8_t *)block->data.at + from, end - from);
+        if (from >= end)
+            break;
+        memcpy(to + (from - start), (const uint8_t *)block->data.at + from, end - from);
     }
 }
 
 static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t *to, size_t bytes)
 {
-    size_t position;
-    const struct block *block = find(file, index, &position);
+    const struct block *block = blocks_find(file, index);
     struct buffer *chunk = NULL, *delta = NULL;
     uint64_t id = 0, offset = index * CHUNK_BYTES + start;
     if (block && block->chunk)
@@ -151,7 +278,7 @@ static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t
     buffer_drop(chunk);
     buffer_drop(delta);
     if (block)
-        overlay(block, start, to, bytes);
+        block_overlay(block, start, to, bytes);
     return E_OK;
 }
 
@@ -206,8 +333,11 @@ void blocks_clear(struct file *file, bool delete_uploaded)
             reaper_add(file->fs, (struct garbage){GARBAGE_CHUNKS, block->chunk, 0});
         array_free(&block->data);
         array_free(&block->ranges);
+        block->chunk = 0;
+        block->fate = BLOCK_WRITTEN;
+        block->is_changed = false;
     }
-    array_free(&file->blocks);
+    blocks_prune(file);
     file->uploads.err = E_OK;
     file->uploaded = false;
     file->end = 0;

@@ -1,6 +1,6 @@
 /* Buffers writes and commits them: new chunks become durable first, then one swap of the inode makes them visible. */
-#include "accounts/quota.h"
-#include "files/file.h"
+#include "accounts/promises.h"
+#include "files/mapped.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
 
@@ -9,6 +9,7 @@
 #define COMMIT_DELAY       SECOND
 #define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
 #define APPENDED_BYTES_MAX (448u << 10)
+#define STORED_BYTES_MAX   (2u << 20) /* of memory for one commit of stores */
 #define BLOCKS_MAX         256u
 #define FENCES_MAX         8u
 
@@ -41,6 +42,17 @@ static err_t check_fences(const struct file *file, const struct commit *commit, 
     return E_OK;
 }
 
+static err_t swap_contents(struct file *file, const struct inode *next, struct terms terms)
+{
+    const uint64_t before = inode_attributes(&file->inode).allocated_bytes;
+    file->swapping_bytes = max64(inode_attributes(next).allocated_bytes, before) - before;
+    const err_t err = file_swap(file, next, terms);
+    file->swapping_bytes = 0;
+    if (!err)
+        blocks_committed(file);
+    return err;
+}
+
 static err_t try_commit(struct file *file, void *context)
 {
     struct commit *commit = context;
@@ -64,13 +76,12 @@ static err_t try_commit(struct file *file, void *context)
     if (!err && file->uploaded && file->upload_generation != next.fields.generation)
         err = blocks_upload_again(file);
     if (!err)
-        err = journal_contents(file, &next, file->blocks.bytes, commit->origin.writer, &commit->claims);
+        err = journal_contents(file, &next, file->counts.changed, commit->origin.writer, &commit->claims);
     if (!err)
         err = manifest_build(file, &change, &scratch);
-    quota_end_writes(file); /* from now on the stores may count them */
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
     if (!err)
-        err = outcome = file_swap(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
+        err = outcome = swap_contents(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
     commit->maybe_applied = outcome != E_CONFLICT;
     tree_change_end(&change, outcome, file->inode.value);
     array_free(&fences);
@@ -99,7 +110,6 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
         file->last_failure = err;
     }
     file->commit_at = 0;
-    quota_end_writes(file);
     return err;
 }
 
@@ -119,6 +129,60 @@ err_t file_commit(struct file *file)
     return commit_writes(file, &(struct commit){file->lease, .origin = file->origin});
 }
 
+/* Turns the stores of the blocks from that position on into writes, as many as one commit takes. Returns their end. */
+static size_t buffer_stores(struct file *file, size_t position)
+{
+    struct block *blocks = file->blocks.at;
+    const size_t count = file->blocks.bytes / sizeof *blocks;
+    for (size_t bytes = 0; position < count && bytes < STORED_BYTES_MAX && file->counts.changed < BLOCKS_MAX;
+         position++) {
+        mapping_buffer_stores(file, &blocks[position]);
+        bytes += blocks[position].data.capacity + blocks[position].ranges.capacity;
+    }
+    return position;
+}
+
+/* Between two commits, the list has exactly the pinned blocks. */
+static err_t commit_stores(struct file *file)
+{
+    const uint32_t lease = file->fs->lease.generation;
+    file_commit(file); /* writes have their own origin, and a failure drops them */
+    TRY(mapping_refresh(file));
+    for (size_t position = 0; position < file->counts.pinned;) {
+        struct commit commit = {lease, .origin = file->mapping->origin};
+        TRY(fs_reserve_ids(file->fs));
+        reaper_throttle(file->fs);
+        ASSERT(!file->commit_at && !file->counts.changed);
+        position = buffer_stores(file, position);
+        const uint64_t last = ((const struct block *)file->blocks.at)[position - 1].index;
+        file->written_ns = host_calendar_time();
+        file->edits += file->counts.changed > 0;
+        const err_t err = file->counts.changed ? file_retry(file, try_commit, &commit) : E_OK;
+        EACH (struct block, block, file->blocks) {
+            if (!err && block->stored && block->index <= last)
+                mapping_end_stores(file, block);
+        }
+        TRY(end_writes(file, err, commit.maybe_applied));
+    }
+    return E_OK;
+}
+
+err_t file_commit_stores(struct file *file)
+{
+    struct mapping *m = file->mapping;
+    if (!m)
+        return E_OK;
+    m->failure = mapping_mark_stores(file) ? commit_stores(file) : E_OK;
+    m->failed_at = file->overtaken;
+    return m->failure;
+}
+
+err_t file_commit_both(struct file *file)
+{
+    file_commit(file);
+    return file_commit_stores(file);
+}
+
 bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer)
 {
     if (memcmp(&writer, &file->origin.writer, sizeof writer) != 0) {
@@ -129,11 +193,21 @@ bool file_commit_and_change(struct file *file, const struct attribute_change *ch
     return commit_writes(file, &commit) == E_OK && commit.changed;
 }
 
+static err_t end_resizing(struct file *file, err_t err)
+{
+    file->edits++;
+    TRY(end_writes(file, err, true));
+    mapping_resized(file);
+    return E_OK;
+}
+
 static err_t resize(struct file *file, struct commit commit)
 {
     TRY(fs_reserve_ids(file->fs));
     TRY(file_commit(file));
-    return end_writes(file, file_retry(file, try_commit, &commit), true);
+    if (commit.bytes <= file->inode.fields.bytes)
+        promise_end(file);
+    return end_resizing(file, file_retry(file, try_commit, &commit));
 }
 
 err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
@@ -160,34 +234,17 @@ static err_t try_commit_chosen(struct file *file, void *context)
     return try_commit(file, &c->commit);
 }
 
-err_t file_commit_chosen(struct file *file, err_t (*choose)(struct file *, void *), void *context, struct origin origin)
+err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(struct file *, void *), void *context,
+                         struct origin origin)
 {
     struct chosen_commit c = {
-        {file->fs->lease.generation, .resizes = true, .bytes = FILE_SIZE_KEPT, .origin = origin}, choose, context};
+        {file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
     ASSERT(!file->commit_at);
     TRY(fs_reserve_ids(file->fs));
-    return end_writes(file, file_retry(file, try_commit_chosen, &c), true);
-}
-
-static err_t write_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before)
-{
-    const uint8_t *now = data.at;
-    for (size_t first = 0, end; first < data.bytes; first = end + 1) {
-        for (end = first; end < data.bytes && now[end] != before[end];)
-            end++;
-        if (end > first)
-            TRY(blocks_write(file, offset + first, (struct slice){now + first, end - first}, true));
-    }
-    return E_OK;
+    return end_resizing(file, file_retry(file, try_commit_chosen, &c));
 }
 
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin)
-{
-    return file_buffer_changes(file, offset, data, NULL, origin);
-}
-
-err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before,
-                          struct origin origin)
 {
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
@@ -199,6 +256,7 @@ err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data,
         file_commit(file); /* a failure reaches those writers through `failures` */
     file->origin = origin;
     file->written_ns = host_calendar_time();
+    file->edits++;
     if (!file->commit_at) {
         file->commit_at = host_now() + COMMIT_DELAY;
         file->lease = lease;
@@ -208,11 +266,11 @@ err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data,
     if (appends)
         array_add(&file->appended, data);
     else
-        err = before ? write_changes(file, offset, data, before) : blocks_write(file, offset, data, true);
+        err = blocks_write(file, offset, data, true);
     if (err)
         return end_writes(file, err, false);
     count_buffered(file);
     bool due = file->fs->files.buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
-               file->blocks.bytes >= BLOCKS_MAX * sizeof(struct block) || host_now() >= file->commit_at;
+               file->counts.changed >= BLOCKS_MAX || host_now() >= file->commit_at;
     return due ? file_commit(file) : E_OK;
 }

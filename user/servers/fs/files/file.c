@@ -1,5 +1,12 @@
 /* The table of open inodes, and the task that commits writes that nobody syncs. */
 #include "files/file.h"
+#include "files/mapped.h"
+
+struct range_request {
+    uint64_t offset;
+    void *to;
+    size_t bytes;
+};
 
 struct file *file_find(struct fs *fs, uint64_t id)
 {
@@ -67,7 +74,7 @@ void file_put(struct file *file)
         link = &(*link)->next;
     *link = file->next;
     value_drop(file->inode.value);
-    ASSERT(!file->grants.bytes);
+    ASSERT(!file->grants.bytes && !file->blocks.bytes && !file->promise.opener);
     array_free(&file->locks);
     array_free(&file->grants);
     array_free(&file->uses);
@@ -120,14 +127,39 @@ err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
     return E_OK;
 }
 
+static err_t try_read_range(struct file *file, void *context)
+{
+    const struct range_request *r = context;
+    return locks_lost(file) ? E_STALE_FENCE : blocks_read(file, r->offset, r->to, r->bytes);
+}
+
+err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes)
+{
+    TRY(file_retry(file, try_read_range, &(struct range_request){offset, to, bytes}));
+    blocks_read_ahead(file, offset, bytes);
+    return E_OK;
+}
+
+void files_visit_idle(struct fs *fs, void (*visit)(struct file *))
+{
+    for (struct file *file = fs->files.open, *next; file; file = next) {
+        file->refs++;
+        if (!file->mutex.held) {
+            mutex_lock(&file->mutex);
+            visit(file);
+            mutex_unlock(&file->mutex);
+        }
+        next = file->next;
+        file_put(file);
+    }
+}
+
 static void write_back(struct file *file)
 {
-    mutex_lock(&file->mutex);
     if (file->commit_at && file->commit_at <= host_now())
         file_commit(file);
     if (file->locks_unpublished)
         locks_release(file, 0);
-    mutex_unlock(&file->mutex);
 }
 
 static bool has_work(const struct fs *fs)
@@ -144,20 +176,14 @@ void write_back_task(struct fs *fs)
         while (!has_work(fs))
             host_wait(&fs->files.dirtied, DEADLINE_NEVER);
         pause_for(SECOND / 2);
-        for (struct file *file = fs->files.open, *next; file; file = next) {
-            file->refs++;
-            if (!file->mutex.held)
-                write_back(file);
-            next = file->next;
-            file_put(file);
-        }
+        files_visit_idle(fs, write_back);
     }
 }
 
 static bool is_written_by(const struct file *file, uint64_t task)
 {
     return (file->commit_at && file->origin.writer.task == task) ||
-           (file->mirrors && file->mirror_ops->task(file) == task);
+           (file->mapping && file->mapping->origin.writer.task == task);
 }
 
 err_t files_commit_all(struct fs *fs, uint64_t task)
@@ -170,10 +196,7 @@ err_t files_commit_all(struct fs *fs, uint64_t task)
             continue;
         file->refs++;
         mutex_lock(&file->mutex);
-        if (file->mirrors)
-            file->mirror_ops->sync(file);
-        file_commit(file);
-        failed |= file->failures != failures;
+        failed |= file_commit_both(file) != E_OK || file->failures != failures;
         mutex_unlock(&file->mutex);
         next = file->next;
         file_put(file);

@@ -1,40 +1,51 @@
 /* An inode that is open on this node, with its uncommitted writes and its locks. All openers on a node share it.
  * Except where noted, the caller holds file->mutex, and keeps it while a function blocks. All block but file_find,
- * file_put, file_adopt, file_size, blocks_get and locks_lost. */
+ * file_put, file_adopt, file_size, locks_lost and the first group of blocks.c. */
 #pragma once
 
 #include "files/tree.h"
 
-#define FILE_SIZE_KEPT UINT64_MAX /* for file_resize */
+#define FILE_SIZE_KEPT UINT64_MAX /* for file_resize and file_commit_chosen */
 
 struct byte_range {
     uint32_t start, end;
 };
 
-/* Uncommitted writes to one chunk-sized block. Only the written ranges replace the committed data, so nodes can write
- * different parts of one block. */
+/* The uncommitted data of one chunk-sized block, from writes or from stores to a mapping. Only the written ranges
+ * replace the committed data, so nodes can write different parts of one block. */
 struct block {
     uint64_t index;
     uint64_t chunk; /* not 0: the whole block was uploaded under this id, and `data` is empty */
     struct array data;
     struct array ranges; /* ordered, and apart */
     enum { BLOCK_WRITTEN, BLOCK_FILLED /* gets a chunk */, BLOCK_PUNCHED /* loses it */ } fate;
+    bool is_changed; /* the next commit has it. Otherwise it only has pinned pages */
+    bool fills_hole;
+    uint16_t pinned; /* a bit for each page to which a mapping may store */
+    uint16_t stored; /* those that the host has reported dirty since their last commit */
+};
+
+struct block_counts {
+    uint64_t changed, holes, pinned, pinned_pages;
+};
+
+/* What fallocate has reserved; see accounts/promises.c. */
+struct promise {
+    uint64_t opener;          /* 0: nothing */
+    uint64_t allocated_bytes; /* up to which the file can grow */
+    uint64_t end;             /* of the ranges that it covers */
+};
+
+/* A fallocate between its steps; see allocate.c. */
+struct allocation {
+    uint64_t opener, next, end;
+    uint64_t old_bytes;   /* the file's size before it */
+    uint64_t modified_ns; /* the file's time, if only its steps have changed the file */
 };
 
 struct file_grant {
     struct grant grant;
     bool is_flock;
-};
-
-struct file;
-
-/* For a file that is mapped into memory; see shoal/mirror.c. */
-struct mirror_ops {
-    void (*written)(struct file *file, uint64_t offset, struct slice data);
-    void (*resized)(struct file *file);
-    void (*read)(struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* adds stores to what was read */
-    uint64_t (*task)(const struct file *file);                                   /* whose stores it has, or 0 */
-    err_t (*sync)(struct file *file); /* commits stores; counts a failure in `failures` */
 };
 
 struct file {
@@ -48,13 +59,17 @@ struct file {
     uint64_t read_end, prefetched_end; /* the offset after the last read; the block after the last prefetched */
     uint64_t ahead, ahead_at;          /* how many blocks were last wanted ahead, and when */
 
-    uint64_t commit_at;    /* 0: nothing to commit */
+    uint64_t commit_at;    /* 0: no write to commit */
     uint64_t written_ns;   /* the calendar time of the last uncommitted write */
     uint32_t lease;        /* its generation at the first uncommitted write */
     struct array blocks;   /* ordered by index */
     uint64_t end;          /* of the data in `blocks` */
-    struct array appended; /* goes wherever the file ends at commit time; excludes `blocks` */
+    struct array appended; /* goes wherever the file ends at commit time; excludes changed `blocks` */
     size_t buffered_bytes;
+    struct block_counts counts;
+    uint64_t swapping_bytes; /* of growth that a swap in flight may have shown to the stores */
+    struct promise promise;
+    struct allocation allocation;
     struct origin origin; /* of the uncommitted writes */
     struct uploads uploads;
     bool uploaded;
@@ -64,8 +79,8 @@ struct file {
     struct saved_pieces *saved_pieces; /* for journal/contents.c; may be NULL */
 
     uint32_t overtaken;      /* how often other contents arrived than those that this node committed */
-    struct mirrors *mirrors; /* NULL: it is not mapped */
-    const struct mirror_ops *mirror_ops;
+    uint32_t edits;          /* how often this node has changed the contents; stores count at their commit */
+    struct mapping *mapping; /* NULL: it has no shared mapping. That holds a reference */
 
     struct array locks;     /* struct range_lock: those of this node */
     struct array grants;    /* struct file_grant: the cluster locks under which they are held */
@@ -86,12 +101,29 @@ uint64_t file_size(const struct file *file, const struct inode *committed);
 /* Repeats `attempt` with a fresh inode for as long as its failure could come from a stale one. */
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms);
+/* Reads for a mapping: without its stores, and with retries. */
+err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes);
+/* Takes the mutex of each open file for the visit, and skips those that are busy. */
+void files_visit_idle(struct fs *fs, void (*visit)(struct file *));
 void write_back_task(struct fs *fs);
 /* Takes each file's mutex. Unless `task` is 0, only the files that it has written. */
 err_t files_commit_all(struct fs *fs, uint64_t task);
 
 /* blocks.c */
-struct block *blocks_get(struct file *file, uint64_t index);
+struct block *blocks_find(const struct file *file, uint64_t index);                          /* or NULL */
+struct block *blocks_get(struct file *file, uint64_t index);                                 /* for the next commit */
+void block_fill(struct file *file, struct block *block, uint64_t offset, struct slice data); /* it has no chunk */
+void block_overlay(const struct block *block, size_t start, uint8_t *to, size_t bytes);
+void block_pin(struct file *file, struct block *block, uint16_t page_bit);
+void blocks_prune(struct file *file);     /* removes those that are neither changed nor pinned */
+void blocks_committed(struct file *file); /* right after the swap */
+/* Both include the uncommitted data, and need no mutex. The second supposes that size, and that many more chunks. */
+uint64_t file_allocated_bytes(const struct file *file);
+uint64_t file_allocated_with(const struct file *file, uint64_t size, uint64_t chunks);
+
+/* What a write would add to file_allocated_bytes. */
+uint64_t file_growth(const struct file *file, uint64_t offset, size_t bytes);
+struct block *blocks_enter(struct file *file, uint64_t index); /* before data is added to it */
 /* With `upload`, completed blocks are sent to their replicas at once. */
 err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload);
 err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
@@ -102,23 +134,24 @@ err_t blocks_skip_holes(const struct file *file, uint64_t *index);
 void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes); /* if reads are sequential */
 /* The collector may be deleting the uploaded blocks, which are of an earlier generation. E_IO if one is gone. */
 err_t blocks_upload_again(struct file *file);
-void blocks_clear(struct file *file, bool delete_uploaded);
+void blocks_clear(struct file *file, bool delete_uploaded); /* pinned pages stay */
 
 /* manifest.c. Completes change->inode, which then borrows from `scratch`. */
 err_t manifest_build(struct file *file, struct tree_change *change, struct array *scratch);
 
 /* commit.c. `offset` FILE_OFFSET_OWN appends. */
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin);
-/* Writes only the bytes that differ from `before`, so that the others keep what another node writes to them. */
-err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before,
-                          struct origin origin);
-err_t file_commit(struct file *file);
+err_t file_commit(struct file *file); /* the writes */
+/* Commits the stores to its mapping, if there are any. They stay after a failure, so only the caller learns of it. */
+err_t file_commit_stores(struct file *file);
+/* Both. Returns the result for the stores; lost writes count in `failures`. */
+err_t file_commit_both(struct file *file);
 /* Commits, and makes the change in the same swap. False if it was not made: it is not permitted, there was nothing to
  * commit, or the commit failed. */
 bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer);
 err_t file_resize(struct file *file, uint64_t bytes, struct origin origin);
-/* Commits the blocks that `choose` makes anew for each attempt. */
-err_t file_commit_chosen(struct file *file, err_t (*choose)(struct file *, void *), void *context,
+/* Commits the blocks that `choose` makes anew for each attempt, with that size. */
+err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(struct file *, void *), void *context,
                          struct origin origin);
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to); /* shortens it. E_BUSY: its size is not `from` */
 

@@ -7,7 +7,7 @@
  * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
  * long as the inode exists that they name in place of a grant. An undo parks *guards* on the whole of each file that it
  * touches. Two undos can guard one file, since at most one of them may change it. */
-#include "files/file.h"
+#include "files/mapped.h"
 
 #include <vfs/locks.h>
 
@@ -178,9 +178,11 @@ struct lock_count locks_count(const struct inode *inode)
 static err_t try_publish(struct file *file, void *context)
 {
     struct lock_change *change = context;
-    struct inode next = file->inode;
     struct array locks = {0};
     bool acquires = change->wanted.type != FILE_UNLOCKED;
+    if (acquires) /* the swap succeeds only if this inode is the newest */
+        TRY(mapping_catch_up(file));
+    struct inode next = file->inode;
     if (acquires && locks_lost(file))
         return E_STALE_FENCE;
     err_t err = foreign_locks(file, &change->wanted, change->task, &locks);
@@ -208,6 +210,19 @@ static err_t try_publish(struct file *file, void *context)
     return err;
 }
 
+/* A lock protects the stores to its range, and a node's last lock on the file protects all. So SQLite commits nothing
+ * when it releases a byte of its WAL index: it stores to other bytes, and holds one lock throughout. */
+static bool releases_stores(const struct file *file, const struct lock_change *change)
+{
+    if (!file->counts.pinned || change->wanted.type == FILE_LOCK_EXCLUSIVE)
+        return false;
+    EACH (const struct range_lock, own, change->kept) {
+        if (!is_mapping(own))
+            return mapping_has_stores_in(file, change->wanted.first, change->wanted.last);
+    }
+    return true;
+}
+
 /* An unlock always takes effect on this node. If it cannot be published now, the write-back task keeps trying. */
 static err_t publish(struct file *file, struct lock_change *change)
 {
@@ -217,6 +232,8 @@ static err_t publish(struct file *file, struct lock_change *change)
     err_t err = E_OK;
     if (!same || acquires || file->locks_unpublished) {
         file_commit(file);
+        if (!same && releases_stores(file, change) && file_commit_stores(file) != E_OK && locks_lost(file))
+            mapping_drop_stores(file, E_STALE_FENCE); /* after the unlock, nothing would fence them */
         err = file_retry(file, try_publish, change);
         if (err != E_AGAIN)
             file->locks_unpublished = err == E_IO || err == E_FULL;
@@ -309,7 +326,7 @@ err_t locks_holders(struct file *file, const struct range_lock *wanted, struct a
 
 void locks_release(struct file *file, uint64_t opener)
 {
-    struct lock_change change = {.wanted.type = FILE_UNLOCKED};
+    struct lock_change change = {.wanted = {.last = UINT64_MAX, .type = FILE_UNLOCKED}};
     EACH (const struct range_lock, held, file->locks) {
         if (held->opener != opener)
             array_add(&change.kept, SLICE_OF(*held));

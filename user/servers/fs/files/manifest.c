@@ -72,6 +72,9 @@ static err_t add_leaf(struct file *file, const struct block *block, bool may_pat
         return E_OK;
     }
     size_t bytes = min64(change->inode->fields.bytes - offset, CHUNK_BYTES);
+    const struct byte_range whole = {0, CHUNK_BYTES};
+    if (slices_equal(array_slice(&block->ranges), SLICE_OF(whole))) /* the old chunk need not be read */
+        leaf.chunk = tree_change_upload(change, 0, block->index, array_slice(&block->data));
     scratch->bytes = 0;
     if (!leaf.chunk && may_patch)
         TRY(make_delta(file, block, bytes, scratch));
@@ -110,7 +113,8 @@ err_t manifest_build(struct file *file, struct tree_change *change, struct array
     for (uint64_t at; patches_next(&patches, &at, &data);)
         blocks_get(file, at / CHUNK_BYTES);
     EACH (const struct block, block, file->blocks) {
-        TRY(add_leaf(file, block, may_patch, change, scratch));
+        if (block->is_changed)
+            TRY(add_leaf(file, block, may_patch, change, scratch));
     }
     return tree_change_apply(change);
 }

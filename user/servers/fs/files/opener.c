@@ -1,7 +1,9 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
+#include "accounts/promises.h"
 #include "accounts/quota.h"
 #include "files/directory.h"
+#include "files/mapped.h"
 #include "files/observer.h"
 #include "files/uses.h"
 #include "heal/heal.h"
@@ -87,6 +89,8 @@ err_t opener_close(struct opener *o)
 {
     err_t err = o->flags & OPEN_WRITE ? opener_sync(o) : E_OK;
     locks_release(enter(o), o->id);
+    if (o->file->promise.opener == o->id)
+        promise_end(o->file);
     leave(o, E_OK);
     uses_remove(o->file, o->id);
     if (o->flags & OPEN_UNNAMED)
@@ -135,8 +139,8 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
         err = file_retry(file, try_read, &r);
     if (!err)
         blocks_read_ahead(file, r.offset, r.count);
-    if (!err && file->mirrors)
-        file->mirror_ops->read(file, r.offset, to, r.count);
+    if (!err && file->mapping)
+        mapping_add_stores(file, r.offset, to, r.count);
     if (!err && offset == FILE_OFFSET_OWN)
         o->position += r.count;
     *count = r.count;
@@ -152,6 +156,7 @@ static err_t untold_failure(const struct file *file, uint32_t *told)
 
 static err_t admit(struct opener *o, uint64_t offset, size_t bytes)
 {
+    TRY(promises_admit_write(o->file, bytes, o->is_limited));
     if (!o->is_limited || !bytes)
         return E_OK;
     const bool is_at_position = offset == FILE_OFFSET_OWN && !(o->flags & OPEN_APPEND);
@@ -173,8 +178,8 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     const uint64_t at = own && !appends ? o->position : offset;
     origin.clears_set_ids = o->user != OWNER_ADMIN;
     err = file_buffer_write(file, at, data, origin);
-    if (!err && file->mirrors)
-        file->mirror_ops->written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
+    if (!err && file->mapping)
+        mapping_written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
     if (!err && o->flags & OPEN_DIRECT)
         err = file_commit(file);
     if (err)
@@ -206,19 +211,15 @@ err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin)
     if (bytes > FILE_BYTES_MAX)
         return E_TOO_BIG;
     origin.clears_set_ids = o->user != OWNER_ADMIN;
-    err_t err = file_resize(enter(o), bytes, origin);
-    if (!err && o->file->mirrors)
-        o->file->mirror_ops->resized(o->file);
-    return leave(o, err);
+    return leave(o, file_resize(enter(o), bytes, origin));
 }
 
 err_t opener_sync(struct opener *o)
 {
-    if (enter(o)->mirrors)
-        o->file->mirror_ops->sync(o->file);
-    file_commit(o->file);
+    const err_t of_stores = file_commit_both(enter(o));
     o->failures_told_to_write = o->file->failures;
-    return leave(o, untold_failure(o->file, &o->failures_told_to_sync));
+    const err_t of_writes = untold_failure(o->file, &o->failures_told_to_sync);
+    return leave(o, of_writes ? of_writes : of_stores);
 }
 
 /* Blocks for a directory. */
@@ -231,6 +232,9 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
         if (file->origin.clears_set_ids)
             attributes.mode = vfs_without_set_ids(attributes.mode);
     }
+    if (file && (file->commit_at || file->blocks.bytes))
+        attributes.allocated_bytes =
+            min64(max64(attributes.allocated_bytes, file_allocated_bytes(file)), attributes.bytes);
     if (attributes.kind == FILE_DIRECTORY)
         attributes.links = directory_count_links(fs, inode);
     return attributes;

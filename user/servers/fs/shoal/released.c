@@ -14,8 +14,6 @@ static err_t on_load(struct request *r, const struct capture_load_in *in, struct
     struct file *file = badge_opener(r->badge)->file;
     mutex_lock(&file->mutex);
     const err_t err = file_take_back(file, *(const uint64_t *)in->record, in->subject);
-    if (!err && file->mirrors)
-        file->mirror_ops->resized(file);
     mutex_unlock(&file->mutex);
     return err;
 }

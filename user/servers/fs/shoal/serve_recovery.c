@@ -214,15 +214,13 @@ static err_t on_save(struct request *r, const struct recovery_save_in *in, struc
     *saved =
         (struct data_file){.volume = the_fs.ring->volume, .position = o->position, .flags = o->flags, .user = o->user};
     mutex_lock(&file->mutex);
-    if (o->flags & OPEN_WRITE && file->mirrors)
-        (void)file->mirror_ops->sync(file);
-    if (o->flags & OPEN_WRITE)
-        (void)file_commit(file);
+    const bool has_stores_left = o->flags & OPEN_WRITE && file_commit_both(file) != E_OK;
     mirror_describe(file, saved);
     mutex_unlock(&file->mutex);
     TRY(opener_attributes(o, &saved->attributes));
     saved->has_locks = lock_of(o, 0) != NULL;
-    if ((o->flags & OPEN_WRITE && o->failures_told_to_sync != file->failures) || (saved->has_locks && locks_lost(file)))
+    if (has_stores_left || (o->flags & OPEN_WRITE && o->failures_told_to_sync != file->failures) ||
+        (saved->has_locks && locks_lost(file)))
         return E_AGAIN;
     *out = (struct recovery_save_out){(const void *)saved, sizeof *saved};
     return in->with_path ? find_path(file->id, saved->path) : E_OK;

@@ -9,7 +9,15 @@
 
 struct store;
 
-enum consumer { FOR_SCRATCH, FOR_NEW_SNAPSHOT, FOR_ACCOUNT, FOR_NEW_REPAIR, FOR_RUNNING_REPAIR, FOR_ADMIN };
+enum consumer {
+    FOR_SCRATCH,
+    FOR_NEW_SNAPSHOT,
+    FOR_ACCOUNT,
+    FOR_NEW_REPAIR,
+    FOR_RUNNING_REPAIR,
+    FOR_MAPPED_OVERWRITE, /* by an account; see accounts/promises.c */
+    FOR_ADMIN
+};
 
 struct free_space {
     uint64_t total_bytes, free_bytes;

@@ -1,0 +1,522 @@
+/* Shared mappings. A mapped file has one cache of pages on a node, which faults fill. Writes on this node go into its
+ * pages as well, and reads see its stores. What other nodes wrote arrives with a lock or msync, or earlier.
+ *
+ * 1. A page is pinned from before its first store until all its stores are committed. Its block is in file->blocks for
+ *    that time, where commits, stat, quotas and locks find it.
+ * 2. A block is admitted like a write before its first page is pinned, and holds its quota and its space until the
+ *    last one is unpinned. A store that is refused does not happen.
+ * 3. The twin has exactly the pinned pages, without the uncommitted stores. Only bytes that differ from the twin are
+ *    committed, so stores do not undo what another node wrote to the same page.
+ * 4. The twin changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it. The
+ *    server itself repeats only a commit that lacked space: after any other failure, the writer may have a successor.
+ * 5. Stores are dropped if their lock was lost, or if no program maps the file any more and they cannot be committed.
+ *    That counts in file->failures. */
+#include "files/mapped.h"
+#include "accounts/promises.h"
+#include "journal/journal.h"
+
+#include <abi/sizes.h>
+
+#define PINNED_BLOCKS_MAX 4096u /* of one file; faults wait while they are committed */
+#define PINNED_SHARE      16u   /* of host_pages_bytes_max, likewise */
+
+/* Loops over the offsets of the block's pages that are in the mask. */
+#define EACH_PAGE(at, block, mask)                                                                                     \
+    for (uint64_t at = (block)->index * CHUNK_BYTES; at / CHUNK_BYTES == (block)->index; at += PAGE_BYTES)             \
+        if (page_bit(at) & (mask))
+
+struct page_pair {
+    uint8_t page[PAGE_BYTES], twin[PAGE_BYTES];
+};
+
+static const uint8_t zeros[PAGE_BYTES];
+
+static uint32_t unseen_changes(const struct file *file)
+{
+    return file->overtaken + file->failures;
+}
+
+/* ---- pages ---- */
+
+static uint16_t page_bit(uint64_t offset)
+{
+    _Static_assert(CHUNK_BYTES / PAGE_BYTES == 16, "the masks of a block have a bit for each page");
+    return (uint16_t)(1u << offset % CHUNK_BYTES / PAGE_BYTES);
+}
+
+/* From the offset to the end of its page or of the file. */
+static size_t rest_of_page(const struct mapping *m, uint64_t offset)
+{
+    return min64(m->bytes - offset, PAGE_BYTES - offset % PAGE_BYTES);
+}
+
+static bool is_pinned(const struct file *file, uint64_t offset)
+{
+    const struct block *block = blocks_find(file, offset / CHUNK_BYTES);
+    return block && block->pinned & page_bit(offset);
+}
+
+static void get(const struct host_pages *pages, uint64_t offset, void *to, size_t bytes)
+{
+    const bool is_present = host_pages_read(pages, offset, to, bytes);
+    ASSERT(is_present);
+}
+
+static void put(struct host_pages *pages, uint64_t offset, struct slice data)
+{
+    const bool is_present = host_pages_write(pages, offset, data);
+    ASSERT(is_present);
+}
+
+/* Reads a part of a pinned page. Returns whether it has uncommitted stores. */
+static bool get_pair(const struct mapping *m, uint64_t offset, size_t bytes, struct page_pair *pair)
+{
+    get(m->cache, offset, pair->page, bytes);
+    get(m->twin, offset, pair->twin, bytes);
+    return memcmp(pair->page, pair->twin, bytes) != 0;
+}
+
+/* ---- from the file to the cache ---- */
+
+/* Skips missing pages, which a fault will read from the file. */
+static void show(const struct file *file, uint64_t offset, struct slice data)
+{
+    for (struct slice part; data.bytes; offset += part.bytes, data = slice_from(data, part.bytes)) {
+        part = (struct slice){data.at, min64(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
+        if (host_pages_write(file->mapping->cache, offset, part) && is_pinned(file, offset))
+            put(file->mapping->twin, offset, part);
+    }
+}
+
+static void forget_pages_from(struct file *file, uint64_t offset)
+{
+    EACH (struct block, block, file->blocks) {
+        EACH_PAGE (at, block, block->pinned) {
+            if (at >= offset)
+                block->pinned -= page_bit(at);
+        }
+        block->stored &= block->pinned;
+    }
+    blocks_prune(file);
+}
+
+static err_t resize(struct file *file, uint64_t bytes)
+{
+    struct mapping *m = file->mapping;
+    const uint64_t kept = min64(bytes, m->bytes);
+    if (bytes == m->bytes)
+        return E_OK;
+    if (bytes > m->bytes) /* the twin is never the shorter one */
+        TRY(host_pages_resize(m->twin, bytes));
+    TRY(host_pages_resize(m->cache, bytes));
+    if (bytes < m->bytes) {
+        (void)host_pages_resize(m->twin, bytes);
+        forget_pages_from(file, bytes);
+    }
+    m->bytes = bytes;
+    if (kept % PAGE_BYTES)
+        show(file, kept, (struct slice){zeros, PAGE_BYTES - kept % PAGE_BYTES});
+    return E_OK;
+}
+
+/* Programs may be storing into the page, so only bytes that the file changed and they did not are touched. */
+static err_t update_page(struct file *file, uint64_t offset)
+{
+    const struct mapping *m = file->mapping;
+    const size_t bytes = rest_of_page(m, offset);
+    uint8_t now[PAGE_BYTES];
+    struct page_pair old;
+    TRY(file_read_range(file, offset, now, bytes));
+    (void)get_pair(m, offset, bytes, &old);
+    if (memcmp(old.twin, now, bytes) == 0)
+        return E_OK;
+    for (size_t first = 0, end; first < bytes; first = end + 1) {
+        for (end = first; end < bytes && old.twin[end] != now[end] && old.twin[end] == old.page[end];)
+            end++;
+        if (end > first)
+            put(m->cache, offset + first, (struct slice){now + first, end - first});
+    }
+    put(m->twin, offset, (struct slice){now, bytes});
+    return E_OK;
+}
+
+static err_t update_pages(struct file *file)
+{
+    host_pages_evict(file->mapping->cache);
+    EACH (const struct block, block, file->blocks) {
+        EACH_PAGE (at, block, block->pinned) {
+            TRY(update_page(file, at));
+        }
+    }
+    return E_OK;
+}
+
+static uint64_t mappable_bytes(const struct file *file)
+{
+    return min64(file_size(file, &file->inode), MEMORY_BYTES_BOUND);
+}
+
+err_t mapping_catch_up(struct file *file)
+{
+    struct mapping *m = file->mapping;
+    if (!m)
+        return E_OK;
+    if (file->appended.bytes) /* their place is not known before */
+        file_commit(file);
+    do { /* reading may bring a newer inode */
+        const uint32_t changes = unseen_changes(file);
+        const uint64_t before = m->bytes;
+        TRY(resize(file, mappable_bytes(file)));
+        const err_t err = m->seen != changes || m->bytes > before ? update_pages(file) : E_OK;
+        if (err) {
+            (void)resize(file, min64(before, m->bytes)); /* what was not loaded must not read as zero */
+            return err;
+        }
+        m->seen = changes;
+    } while (m->seen != unseen_changes(file));
+    return E_OK;
+}
+
+/* If the cache cannot grow, a mapping faults beyond its end until mapping_catch_up succeeds. */
+void mapping_written(struct file *file, uint64_t offset, struct slice data)
+{
+    const struct mapping *m = file->mapping;
+    if (!m)
+        return;
+    (void)resize(file, max64(m->bytes, min64(offset + data.bytes, MEMORY_BYTES_BOUND)));
+    if (offset < m->bytes)
+        show(file, offset, (struct slice){data.at, min64(data.bytes, m->bytes - offset)});
+}
+
+void mapping_resized(struct file *file)
+{
+    if (file->mapping)
+        (void)resize(file, mappable_bytes(file));
+}
+
+/* ---- from the cache to the file ---- */
+
+/* What was read may be newer than the cache, so only the stores are laid over it. */
+void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
+{
+    const struct mapping *m = file->mapping;
+    if (!file->counts.pinned)
+        return;
+    for (uint64_t at = offset, end = min64(offset + bytes, m->bytes), part; at < end; at += part) {
+        struct page_pair pair;
+        part = min64(end - at, rest_of_page(m, at));
+        if (!is_pinned(file, at) || !get_pair(m, at, part, &pair))
+            continue;
+        for (size_t i = 0; i < part; i++)
+            if (pair.page[i] != pair.twin[i])
+                to[at - offset + i] = pair.page[i];
+    }
+}
+
+bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t last)
+{
+    struct page_pair pair;
+    EACH (const struct block, block, file->blocks) {
+        EACH_PAGE (at, block, block->pinned) {
+            const uint64_t from = max64(at, first), to = min64(at + rest_of_page(file->mapping, at) - 1, last);
+            if (from <= to && get_pair(file->mapping, from, to - from + 1, &pair))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool mapping_mark_stores(struct file *file)
+{
+    for (uint64_t at = 0, end; host_pages_take_dirty(file->mapping->cache, &at, &end);) {
+        for (; at < end; at += PAGE_BYTES) {
+            struct block *block = blocks_find(file, at / CHUNK_BYTES);
+            ASSERT(block && block->pinned & page_bit(at));
+            block->stored |= page_bit(at);
+        }
+    }
+    EACH (const struct block, block, file->blocks) {
+        if (block->stored)
+            return true;
+    }
+    return false;
+}
+
+void mapping_drop_stores(struct file *file, err_t cause)
+{
+    struct mapping *m = file->mapping;
+    struct page_pair pair;
+    EACH (struct block, block, file->blocks) {
+        EACH_PAGE (at, block, block->pinned) {
+            if (get_pair(m, at, rest_of_page(m, at), &pair))
+                put(m->cache, at, (struct slice){pair.twin, rest_of_page(m, at)});
+        }
+        block->stored = 0;
+    }
+    m->failure = E_OK;
+    file->failures++;
+    file->last_failure = cause;
+    host_log(file->fs, "stores to a mapped file were lost: they could not be committed");
+}
+
+/* Stores that have outlived their programs must not overwrite what another node has written since. */
+err_t mapping_refresh(struct file *file)
+{
+    const struct mapping *m = file->mapping;
+    const err_t err = file_refresh(file);
+    TRY(err == E_NO_ENTRY ? E_OK : err);
+    if (m->failure && m->failed_at != file->overtaken && !host_pages_are_mapped(m->cache))
+        mapping_drop_stores(file, m->failure);
+    return mapping_catch_up(file);
+}
+
+void mapping_buffer_stores(struct file *file, struct block *block)
+{
+    struct page_pair pair;
+    EACH_PAGE (at, block, block->stored) {
+        const size_t bytes = rest_of_page(file->mapping, at);
+        if (!get_pair(file->mapping, at, bytes, &pair))
+            continue;
+        for (size_t first = 0, end; first < bytes; first = end + 1) {
+            for (end = first; end < bytes && pair.page[end] != pair.twin[end];)
+                end++;
+            if (end > first)
+                block_fill(file, block, at + first, (struct slice){pair.page + first, end - first});
+        }
+    }
+}
+
+/* The pages may have newer stores by now, so the twin takes the bytes from the block. */
+void mapping_end_stores(struct file *file, struct block *block)
+{
+    const struct mapping *m = file->mapping;
+    uint8_t twin[PAGE_BYTES];
+    EACH_PAGE (at, block, block->stored) {
+        get(m->twin, at, twin, PAGE_BYTES);
+        block_overlay(block, at % CHUNK_BYTES, twin, PAGE_BYTES);
+        put(m->twin, at, SLICE_OF(twin));
+    }
+    block->stored = 0;
+}
+
+/* Commits the stores, and unpins the pages that have got no new ones. */
+static err_t clean(struct file *file)
+{
+    struct mapping *m = file->mapping;
+    const err_t err = file->counts.pinned ? file_commit_stores(file) : E_OK;
+    m->cleaned_at = host_now();
+    TRY(err);
+    m->failure = E_OK;
+    m->cleaned_edits = file->edits;
+    EACH (struct block, block, file->blocks) {
+        ASSERT(!block->stored);
+        EACH_PAGE (at, block, block->pinned) {
+            if (host_pages_unpin(m->cache, at) && host_pages_unpin(m->twin, at))
+                block->pinned -= page_bit(at);
+        }
+    }
+    host_pages_evict(m->twin);
+    blocks_prune(file);
+    return E_OK;
+}
+
+static void clean_if_due(struct file *file)
+{
+    const struct mapping *m = file->mapping;
+    const bool is_old = host_now() > m->cleaned_at + MAPPING_COMMIT_PERIOD;
+    const bool is_large = file->counts.pinned >= PINNED_BLOCKS_MAX ||
+                          file->counts.pinned_pages * PAGE_BYTES >= host_pages_bytes_max() / PINNED_SHARE;
+    if (m->failure ? m->failure == E_FULL && is_old : is_old || is_large)
+        (void)clean(file);
+}
+
+/* ---- faults ---- */
+
+static err_t supply_block(struct file *file, uint64_t offset)
+{
+    const struct mapping *m = file->mapping;
+    const uint64_t start = offset - offset % CHUNK_BYTES, bytes = min64(m->bytes - start, CHUNK_BYTES);
+    void *block = host_resize(NULL, bytes);
+    err_t err = file_read_range(file, start, block, bytes);
+    if (!err)
+        err = host_pages_supply(m->cache, start, (struct slice){block, bytes}, false);
+    release(block);
+    return err;
+}
+
+static err_t pin_page(struct file *file, struct block *block, uint64_t offset)
+{
+    const struct mapping *m = file->mapping;
+    uint8_t page[PAGE_BYTES];
+    const struct slice data = {page, rest_of_page(m, offset)};
+    if (block->pinned & page_bit(offset))
+        return E_OK;
+    if (!host_pages_read(m->cache, offset, page, data.bytes))
+        TRY(file_read_range(file, offset, page, data.bytes));
+    TRY(host_pages_supply(m->twin, offset, data, true));
+    const err_t err = host_pages_supply(m->cache, offset, data, true);
+    if (err)
+        (void)host_pages_unpin(m->twin, offset);
+    else
+        block_pin(file, block, page_bit(offset));
+    return err;
+}
+
+/* A store that continues a run gets the rest of its block at once. */
+static err_t pin(struct file *file, uint64_t offset)
+{
+    const struct mapping *m = file->mapping;
+    struct block *block = blocks_find(file, offset / CHUNK_BYTES);
+    if (!block || !block->pinned)
+        TRY(m->failure == E_FULL ? E_FULL : promises_admit_store(file, offset, m->is_limited));
+    block = blocks_enter(file, offset / CHUNK_BYTES);
+    const err_t err = pin_page(file, block, offset);
+    bool continues = !err && offset && is_pinned(file, offset - PAGE_BYTES);
+    for (uint64_t at = offset + PAGE_BYTES; continues && at % CHUNK_BYTES && at < m->bytes; at += PAGE_BYTES)
+        continues = pin_page(file, block, at) == E_OK;
+    if (err)
+        blocks_prune(file);
+    return err;
+}
+
+static err_t try_fault(struct file *file, uint64_t offset, bool stores)
+{
+    TRY(mapping_catch_up(file));
+    if (offset >= file->mapping->bytes)
+        return E_RANGE;
+    if (stores)
+        return pin(file, offset);
+    return host_pages_read(file->mapping->cache, offset, &(uint8_t){0}, 1) ? E_OK : supply_block(file, offset);
+}
+
+/* Cleaning frees the space that pinned blocks hold. It must have committed something, or an instruction that stores to
+ * two blocks could take turns at pinning them forever. */
+static err_t serve_fault(struct file *file, uint64_t offset, bool stores)
+{
+    struct mapping *m = file->mapping;
+    clean_if_due(file); /* a stream of faults keeps tend_task away */
+    const uint32_t edits = m->cleaned_edits;
+    err_t err = try_fault(file, offset, stores);
+    if (err == E_FULL && clean(file) == E_OK && file->edits != edits)
+        err = try_fault(file, offset, stores);
+    if ((err == E_FULL || err == E_QUOTA) && journal_give_way(file->fs, m->origin.writer))
+        err = try_fault(file, offset, stores);
+    if ((err == E_FULL || err == E_QUOTA) && !m->has_refused) {
+        m->has_refused = true;
+        host_log(file->fs, "a store to a mapped file raises SIGBUS: %s",
+                 err == E_FULL ? "/data is full" : "its owner's quota is used up");
+    }
+    if (err == E_NO_MEMORY)
+        (void)clean(file);
+    return err;
+}
+
+err_t mapping_fault(struct file *file, uint64_t offset, bool stores)
+{
+    ASSERT(offset % PAGE_BYTES == 0);
+    file->refs++;
+    mutex_lock(&file->mutex);
+    const err_t err = file->mapping ? serve_fault(file, offset, stores) : E_GONE;
+    mutex_unlock(&file->mutex);
+    file_put(file);
+    return err;
+}
+
+/* ---- lifetime ---- */
+
+static void destroy(struct file *file)
+{
+    forget_pages_from(file, 0);
+    host_pages_destroy(file->mapping->cache);
+    host_pages_destroy(file->mapping->twin);
+    release(file->mapping);
+    file->mapping = NULL;
+    file->fs->files.mappings--;
+    ASSERT(file->refs > 1);
+    file->refs--;
+}
+
+static bool awaits_space(const struct file *file)
+{
+    return file->mapping->failure == E_FULL && !inode_is_removed(&file->inode);
+}
+
+static void tend(struct file *file)
+{
+    if (!file->mapping)
+        return;
+    if (host_pages_are_mapped(file->mapping->cache) || awaits_space(file)) {
+        clean_if_due(file);
+        return;
+    }
+    const err_t err = clean(file);
+    if (awaits_space(file))
+        return;
+    if (err)
+        mapping_drop_stores(file, err);
+    destroy(file);
+}
+
+/* The stores of a file can take long to commit, and must not delay write_back_task. */
+static void tend_task(struct fs *fs)
+{
+    while (fs->files.mappings) {
+        pause_for(SECOND);
+        files_visit_idle(fs, tend);
+    }
+    fs->files.is_tending = false;
+}
+
+static err_t create(struct file *file)
+{
+    struct fs *fs = file->fs;
+    struct mapping m = {.bytes = PAGE_BYTES, .cleaned_at = host_now(), .cleaned_edits = file->edits};
+    TRY(host_pages_create(file, &m.cache));
+    const err_t err = host_pages_create(NULL, &m.twin);
+    if (err) {
+        host_pages_destroy(m.cache);
+        return err;
+    }
+    file->mapping = memcpy(allocate(sizeof m), &m, sizeof m);
+    file->refs++;
+    fs->files.mappings++;
+    if (!fs->files.is_tending)
+        host_spawn(fs, tend_task);
+    fs->files.is_tending = true;
+    return mapping_catch_up(file);
+}
+
+/* Nothing tells which program has stored a byte, so no task that shares the stores can be undone. */
+static err_t set_origin(struct file *file, struct origin origin, bool is_shared)
+{
+    const char *const deed = "mapped a file in /data that another program stores to";
+    struct mapping *m = file->mapping;
+    const struct writer before = m->origin.writer;
+    if (m->has_stores && memcmp(&before, &origin.writer, sizeof before) != 0) {
+        TRY(file_commit_stores(file));
+        if (is_shared && before.task != origin.writer.task) {
+            const err_t err = journal_abandon_for(file->fs, before, deed);
+            TRY(err == E_STALE_FENCE ? E_OK : err);
+            TRY(journal_abandon_for(file->fs, origin.writer, deed));
+            origin.writer = (struct writer){0};
+        }
+    }
+    m->origin = origin;
+    return E_OK;
+}
+
+err_t mapping_open(const struct opener *o, const struct mapping_request *request)
+{
+    struct file *file = o->file;
+    TRY(file->mapping ? mapping_refresh(file) : create(file));
+    struct mapping *m = file->mapping;
+    const bool is_used = host_pages_are_mapped(m->cache);
+    if (request->stores)
+        TRY(set_origin(file, request->origin, is_used && !request->is_alone));
+    if (request->stores || (o->flags & OPEN_WRITE && !m->has_stores))
+        m->is_limited = o->is_limited;
+    m->low = is_used ? min64(request->low, m->low) : request->low;
+    m->high = is_used ? max64(request->high, m->high) : request->high;
+    m->has_stores |= request->stores;
+    return E_OK;
+}

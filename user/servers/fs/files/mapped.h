@@ -1,0 +1,52 @@
+/* A file that programs on this node have mapped with MAP_SHARED; mapped.c has the rules. Except where noted, the caller
+ * holds file->mutex, and file->mapping is not NULL. Those that return an err_t block. */
+#pragma once
+
+#include "files/opener.h"
+
+#define MAPPING_COMMIT_PERIOD (5 * SECOND)
+
+struct mapping {
+    struct host_pages *cache, *twin;
+    uint64_t bytes;       /* of both: up to the end of the file */
+    uint64_t low, high;   /* the range that was asked for, in whole pages */
+    bool has_stores;      /* it was mapped writable */
+    struct origin origin; /* of the latest caller that asked to store; no task's if several programs store */
+    bool is_limited;      /* like the opener of that caller */
+    uint32_t seen;        /* the file's unseen changes when the cache was last refreshed */
+    bool has_refused;     /* a store, and has logged that */
+    uint64_t cleaned_at;
+    uint32_t cleaned_edits; /* file->edits at that time */
+    err_t failure;          /* of the last commit of its stores */
+    uint32_t failed_at;     /* file->overtaken at that time */
+};
+
+struct mapping_request {
+    uint64_t low, high;
+    bool stores;
+    bool is_alone; /* no other program has the file mapped writable */
+    struct origin origin;
+};
+
+/* For the host. This creates or refreshes file->mapping, whose cache the caller maps before it releases the mutex. */
+err_t mapping_open(const struct opener *o, const struct mapping_request *request);
+/* Makes the page present, or with `stores` pinned. Takes the mutex. After E_NO_MEMORY, a later attempt may succeed.
+ * Any other error is a SIGBUS. */
+err_t mapping_fault(struct file *file, uint64_t offset, bool stores);
+
+/* These keep the cache coherent with the other calls, and accept a file that is not mapped. */
+err_t mapping_catch_up(struct file *file); /* with the inode that this node knows */
+void mapping_written(struct file *file, uint64_t offset, struct slice data);
+void mapping_resized(struct file *file);
+void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* to what was read */
+
+/* The steps of a commit. The first marks the pages that were stored to, and returns whether there are any. */
+bool mapping_mark_stores(struct file *file);
+err_t mapping_refresh(struct file *file);
+void mapping_buffer_stores(struct file *file, struct block *block); /* as writes to the block */
+void mapping_end_stores(struct file *file, struct block *block);    /* those writes are committed */
+
+/* Whether an uncommitted store has changed one of these bytes. */
+bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t last);
+/* Reverts the uncommitted stores, and tells every writer of the file. */
+void mapping_drop_stores(struct file *file, err_t cause);
