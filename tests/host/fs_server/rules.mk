@@ -8,7 +8,7 @@ FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addpref
 FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c)
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
   $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) \
-  $(filter $(foreach name,capture directory file fs inotify names quotas recovery snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
+  $(filter $(foreach name,capture directory file fs inotify names quotas recovery replicas snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
   $(addprefix tests/host/fs_server/,client.c server.c) $(FAKE_KERNEL)
 HOST_ARCHIVES_fs_server := $(FS_MACHINES:%.c=$(SANITIZED)/%.o)
 FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' $(FAKE_KERNEL_FLAGS) -iquote tests/sim/fs -iquote user/bin/mover \

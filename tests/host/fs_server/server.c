@@ -101,6 +101,7 @@ err_t pager_start(struct pager *pager, handle_t budget)
 }
 
 const struct fs_server admin_handlers;
+const struct replicas_server replicas_handlers;
 const struct snapshots_server snapshot_handlers;
 const struct transfer_server transfer_handlers;
 

@@ -85,3 +85,12 @@ def test_sftp_changes_owners_and_shows_space(cluster, tmp_path):
     with session(*cluster.openssh("ssh", 1), "-s", "node1", "sftp") as ask:  # OpenSSH's client prints no link counts
         assert ask.listing("/data")["tree"].split()[1] == "4"
     assert listing.splitlines()[-1].split()[0] == shell(cluster, "df /data").splitlines()[-1].split()[1]
+
+
+def test_check_accepts_a_long_path(cluster):
+    folder = "/data/long" + "/$d" * 12
+    setting = "d=$(printf %0199d 0)"
+    shell(cluster, f"{setting}; mkdir -p {folder} && echo sound > {folder}/file && ln -s /tmp {folder}/link")
+    assert shell(cluster, "fs check /data/long") == "checked 15 files and 0 chunks: 0 degraded, 0 damaged\n"
+    assert shell(cluster, f"{setting}; fs check {folder}").startswith("checked 3 files")
+    assert "inode" in shell(cluster, f"{setting}; fs where {folder}/file")

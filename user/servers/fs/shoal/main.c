@@ -141,7 +141,7 @@ static void worker_task(void *worker)
         RECOVERY_SERVED_BY(&recovery_handlers),  DIRECTORY_SERVED_BY(&directory_handlers),
         SNAPSHOTS_SERVED_BY(&snapshot_handlers), QUOTAS_SERVED_BY(&quota_handlers),
         TRANSFER_SERVED_BY(&transfer_handlers),  INOTIFY_SERVED_BY(&inotify_handlers),
-        SPECIAL_SERVED_BY(&special_handlers)};
+        SPECIAL_SERVED_BY(&special_handlers),    REPLICAS_SERVED_BY(&replicas_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

@@ -11,6 +11,7 @@
 #include <idl/names.h>
 #include <idl/quotas.h>
 #include <idl/recovery.h>
+#include <idl/replicas.h>
 #include <idl/snapshots.h>
 #include <idl/transfer.h>
 #include <os/owners.h>
@@ -36,6 +37,7 @@ extern handle_t fs_endpoint;
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct fs_server admin_handlers;
+extern const struct replicas_server replicas_handlers;
 extern const struct snapshots_server snapshot_handlers;
 extern const struct transfer_server transfer_handlers;
 extern const struct quotas_server quota_handlers;
