@@ -5,7 +5,7 @@
  * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
  * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
  * docs/reference/formats.md. */
-#define TABLES_LEVEL_NOW 6u
+#define TABLES_LEVEL_NOW 7u
 
 /* Release 0.1. */
 #define NODE_LEVEL_OLDEST  2u /* its disks do not record a level */
@@ -43,4 +43,5 @@
 #define LEVEL_SPECIAL_FILES   6u /* named pipes and sockets in /data */
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */
 
-/* New formats start at level 7. The first one raises TABLES_LEVEL_NOW. */
+/* Not yet released. */
+#define LEVEL_MIRRORED_DISKS 7u /* ring 4: a single node keeps replicas on several of its disks */
