@@ -47,7 +47,9 @@ enum grouping { BY_DOMAIN, BY_HOST };
 
 static bool are_together(const struct hashring_node *a, const struct hashring_node *b, enum grouping grouping)
 {
-    return grouping == BY_DOMAIN ? a->domain == b->domain : a->id % HASHRING_HOSTS == b->id % HASHRING_HOSTS;
+    if (grouping == BY_DOMAIN)
+        return a->domain == b->domain;
+    return a->stands_alone || b->stands_alone ? a->id == b->id : a->id % HASHRING_HOSTS == b->id % HASHRING_HOSTS;
 }
 
 /* Leaves the weight of each node's group in `rate`, and in `seed` whether the node is the first of its group. */

@@ -90,6 +90,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"scratch and repair", scenario_scratch_and_repair},
                                            {"repair spares scratch", scenario_repair_spares_scratch},
                                            {"shortage", scenario_shortage},
+                                           {"mirrored disks", scenario_mirrored_disks},
+                                           {"mirror choice", scenario_mirror_choice},
                                            {"scratch disks", scenario_scratch_disks}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};

@@ -233,6 +233,8 @@ void scenario_disk_and_node(void);
 void scenario_stalled_disk(void);
 void scenario_drained_disk(void);
 void scenario_few_nodes(void);
+void scenario_mirrored_disks(void);
+void scenario_mirror_choice(void);
 void scenario_moved_disks(void);
 void scenario_largest_ring(void);
 void scenario_disk_faults(void);

@@ -32,7 +32,7 @@ def wait_stores(cluster, count):
 def test_a_large_second_disk_adds_room_and_is_drained(start, tmp_path):
     cluster = start(nodes=1, node_settings={"1": {"extra": attach(tmp_path, "large", 4 << 40)}})
     cluster.wait_quorum([1], HANG_S)
-    run(cluster, 1, "seq 100000 >/data/file")
+    run(cluster, 1, "seq 100000 >/data/file && fs mirror off")
     assert "It joins /data" in run(cluster, 1, "disk init --yes large")
     status = wait_stores(cluster, 2)
     assert status["replicas"] == 1 and status["total_bytes"] > 3.9 * (1 << 40)
@@ -46,6 +46,26 @@ def test_a_large_second_disk_adds_room_and_is_drained(start, tmp_path):
     run(cluster, 1, "fs drain 1 large")
     assert {store["disk"]: store["state"] for store in wait_stores(cluster, 1)["stores"]}["large"] == "spare"
     assert "first add a disk" in cluster.exec(1, "fs drain 1 shoal-log", limit=HANG_S).text
+    run(cluster, 1, "fs check")
+
+
+def test_a_single_node_survives_the_loss_of_either_disk(start, tmp_path):
+    cluster = start(nodes=1, conf=[(0, "genesis = yes")], node_settings={"1": {"extra": attach(tmp_path, "twin", 64 << 20)}})
+    cluster.wait_quorum([1], HANG_S)
+    run(cluster, 1, "seq 100000 >/data/file && put key kept && backup /data/tables && disk init --yes twin")
+    assert wait_stores(cluster, 2)["replicas"] == 2
+    assert "permission `admin`" in cluster.exec(1, "allow status read -- fs mirror off", limit=HANG_S).text
+    assert "takes `on` or `off`" in cluster.exec(1, "fs mirror no", limit=HANG_S).text
+    assert run(cluster, 1, "fs mirror").startswith("on:")
+
+    cluster.restart(1, blank_disk=True)
+    cluster.wait_quorum([1], HANG_S)
+    run(cluster, 1, "until test -f /data/file; do sleep 1; done; restore /data/tables")
+    assert wait_stores(cluster, 2)["replicas"] == 2 and "kept" in run(cluster, 1, "get key")
+
+    cluster.qmp(1, "human-monitor-command", **{"command-line": "drive_del twin"})
+    run(cluster, 1, "until cp /data/file /data/copy; do sleep 1; done; seq 100000 | cmp - /data/copy")
+    cluster.wait_until(lambda: "degraded, 1 replica" in run(cluster, 1, "fs status"), "one disk is left", HANG_S)
     run(cluster, 1, "fs check")
 
 

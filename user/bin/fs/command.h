@@ -21,6 +21,7 @@ int status_command(bool json);
 int scrub_command(bool wait);
 int where_command(const char *path);
 int check_command(const char *path);
+int mirror_command(const char *choice); /* NULL: show it */
 int snapshot_command(char **words, bool json, const char *usage);
 int usage_command(bool json);
 int quota_command(char **words);

@@ -16,6 +16,7 @@ static const char usage[] = "usage: fs status [--json]\n"
                             "       fs check [PATH]\n"
                             "       fs scrub [--no-wait]\n"
                             "       fs drain NUMBER DISK [--undo]\n"
+                            "       fs mirror [on|off]\n"
                             "       fs abandon NUMBER --accept-data-loss\n"
                             "       " QUOTA_SYNOPSIS "       fs snapshot create [NAME]\n"
                             "       fs snapshot list [--json] [--no-sizes]\n"
@@ -133,6 +134,8 @@ static int fs_command(char **words)
         return where_command(p.operands[0]);
     if (!strcmp(verb, "check"))
         return check_command(p.count ? p.operands[0] : "/data");
+    if (!strcmp(verb, "mirror"))
+        return mirror_command(p.count ? p.operands[0] : NULL);
     if (abandons && p.count)
         return abandon_command(p.operands[0], accepted);
     (void)cli_fail(&p, "unknown command or wrong arguments: %s", verb);

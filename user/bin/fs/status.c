@@ -93,6 +93,8 @@ int status_command(bool json)
             putchar('\n');
         }
         print_warning();
+        if (s->replicas == 1 && s->store_count > 1 && s->health == FS_HEALTHY && isatty(STDOUT_FILENO))
+            puts("/data has one copy, so it does not survive the loss of a disk; see `fs mirror`.");
         if (s->health == FS_UNAVAILABLE)
             puts("Bring the missing stores back. For each that is permanently lost, run `fs abandon NUMBER`.");
     }

@@ -3,6 +3,7 @@
  * format of /data and must not change. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define HASHRING_REPLICAS   3u
@@ -14,6 +15,7 @@ struct hashring_node {
     uint32_t weight; /* 1 to HASHRING_WEIGHT_MAX */
     uint32_t domain;
     uint64_t seed, rate; /* set by hashring_prepare */
+    bool stands_alone;   /* it counts as a machine of its own */
 };
 
 /* Call after any change to the nodes. Returns the number of failure domains. */

@@ -104,6 +104,14 @@ uint64_t capacity_lacking(const struct ring *planned, const struct array *survey
 /* Changes the survey as if files of that size had been deleted. */
 void capacity_assume_freed(const struct ring *ring, struct array *survey, uint64_t bytes);
 
+/* ---- mirroring.c: replicas on the disks of a single node. Only the last function blocks. ---- */
+
+bool mirroring_is_pair(const struct ring *ring);
+bool mirroring_is_wanted(const struct ring *next, const struct array *survey); /* for its target */
+bool mirroring_refuses(const struct ring *ring, const struct array *survey, const struct surveyed *row);
+void mirroring_follow_move(struct members *current, const struct array *survey);
+err_t mirroring_switch(struct fs *fs, bool is_on); /* as replicas.set_mirror */
+
 /* ---- departure.c: nodes that an operator takes away. These block. ---- */
 
 struct departure {

@@ -68,12 +68,12 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
     struct fs_status s = {FS_HEALTHY, ring->epoch, members_replicas(&ring->current), .in_memory = ring->in_memory};
     const struct fs_disk_row *all = rows->at;
     uint64_t total[HASHRING_HOSTS] = {0}, unused[HASHRING_HOSTS] = {0};
-    uint16_t numbers[HASHRING_HOSTS] = {0}; /* of the hosts that are present, from 1 */
+    uint16_t numbers[HASHRING_HOSTS] = {0}; /* of the units that are present, from 1 */
     bool absent[FS_MEMBERS_MAX] = {0}, busy = ring_changing(ring), damaged = false, only_abandoned = true;
     uint32_t present = 0;
     for (uint32_t i = 0; i < ring->current.count; i++) {
         const struct fs_store_row *row = &all[i].store;
-        uint16_t *number = &numbers[member_host(&ring->current.at[i])];
+        uint16_t *number = &numbers[member_unit(&ring->current.at[i])];
         absent[i] = row->state >= FS_STORE_DOWN;
         only_abandoned &= !absent[i] || ring->current.at[i].abandoned;
         busy |= row->activity == FS_REPAIR || row->incomplete;
@@ -91,7 +91,7 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
     s.available_replicas = s.replicas - members_overlap(&ring->current, absent);
     if (2 * s.available_replicas <= s.replicas) /* quorums leave abandoned stores out */
         s.health = only_abandoned && present ? FS_REPAIRING : FS_UNAVAILABLE;
-    else if (s.available_replicas < s.replicas || damaged)
+    else if (s.available_replicas < s.replicas || damaged || (s.replicas == 1 && members_stand_alone(&ring->current)))
         s.health = FS_DEGRADED;
     else if (busy)
         s.health = FS_REPAIRING;
@@ -122,6 +122,8 @@ err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_
     list_stores(fs->ring, &survey, disk_rows);
     *status = summarize(fs->ring, disk_rows);
     EACH (const struct surveyed, row, survey) { /* a node without a store may know of a repair that is due */
+        if (mirroring_refuses(fs->ring, &survey, row))
+            continue;
         if (status->health == FS_HEALTHY &&
             (row->report.row.activity == FS_REPAIR || is_awaited(fs->ring, &row->report)))
             status->health = FS_REPAIRING;
@@ -151,6 +153,8 @@ static void credit(struct fs *fs, struct array *holders, uint64_t object, uint64
         }
         found = found ? found : array_add(holders, SLICE_OF(first));
         found->bytes += bytes;
+        if (member_stands_alone(&placement.replicas[i]))
+            break; /* the other replicas are on the same node */
     }
 }
 

@@ -8,6 +8,7 @@
 #define REVIEW_INTERVAL (30 * SECOND)
 #define ABSENCE_LIMIT   (60 * SECOND)   /* after which a store's data is copied elsewhere */
 #define REBOOT_LIMIT    (1800 * SECOND) /* the same for a node that keeps its data */
+#define TWIN_LIMIT      (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
 
 struct absence {
     uint64_t store, since;
@@ -19,6 +20,8 @@ struct manager {
     uint64_t nodes_digest, review_at;
     uint32_t lowest_node;       /* of those that are up */
     bool has_reported_shortage; /* since all members were last up */
+    bool has_reported_refusal;
+    bool pair_was_up; /* both mirrored disks were, and one has been ever since */
     struct absence absences[FS_MEMBERS_MAX];
 };
 
@@ -28,7 +31,8 @@ static err_t create_volume(struct fs *fs, bool hurry)
     struct array survey = {0};
     struct ring *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
     const bool overdue[FS_MEMBERS_MAX] = {0};
-    err_t err = survey_take(fs, &survey, &found);
+    blank->mirrors_disks = fs_has_level(fs, LEVEL_MIRRORED_DISKS);
+    err_t err = fs->level ? survey_take(fs, &survey, &found) : E_AGAIN;
     EACH (const struct surveyed, row, survey) {
         if (!hurry && row->node.up && !(row->report.flags & REPORT_MOUNTED))
             err = E_AGAIN;
@@ -104,11 +108,25 @@ err_t volume_abandon(struct fs *fs, uint32_t node)
     return err;
 }
 
+/* Two disks that return together may not mount together. Their time starts when the first one is up. */
+static void track_pair(struct manager *m, const struct array *survey)
+{
+    const struct ring *ring = m->fs->ring;
+    const bool is_pair = mirroring_is_pair(ring);
+    uint32_t up = 0;
+    for (uint32_t i = 0; is_pair && i < ring->current.count; i++)
+        up += survey_state(survey, ring, &ring->current.at[i]) == FS_STORE_UP;
+    m->pair_was_up = up == 2 || (up == 1 && m->pair_was_up);
+    if (is_pair && !up)
+        memset(m->absences, 0, sizeof m->absences);
+}
+
 /* Returns whether all members are up. */
 static bool track_absences(struct manager *m, const struct array *survey, bool *overdue)
 {
     const struct ring *ring = m->fs->ring;
     bool all_up = true;
+    track_pair(m, survey);
     for (uint32_t i = 0; i < ring->current.count; i++) {
         const struct member *member = &ring->current.at[i];
         bool up = survey_state(survey, ring, member) == FS_STORE_UP;
@@ -116,6 +134,8 @@ static bool track_absences(struct manager *m, const struct array *survey, bool *
             m->absences[i] = (struct absence){.store = up ? 0 : member->store, .since = host_now()};
         m->absences[i].announced |= survey_of_member(survey, member)->keeps_data;
         uint64_t limit = m->absences[i].announced ? REBOOT_LIMIT : ABSENCE_LIMIT;
+        if (m->pair_was_up)
+            limit = TWIN_LIMIT;
         overdue[i] = host_now() - m->absences[i].since >= limit || (!up && !members_find(&ring->target, member->store));
         all_up &= up;
     }
@@ -150,6 +170,17 @@ static void report_shortage(struct manager *m, const struct array *survey, const
     m->has_reported_shortage = true;
 }
 
+static void report_refusal(struct manager *m, const struct array *survey)
+{
+    bool refuses = false;
+    EACH (const struct surveyed, row, *survey) {
+        refuses |= !(row->report.flags & REPORT_DRAINED) && mirroring_refuses(m->fs->ring, survey, row);
+    }
+    if (refuses && !m->has_reported_refusal)
+        host_report(m->fs, "disk", "a disk stays spare because it is too small for a copy of /data; see `fs mirror`");
+    m->has_reported_refusal = refuses;
+}
+
 static void review(struct manager *m)
 {
     struct fs *fs = m->fs;
@@ -168,6 +199,7 @@ static void review(struct manager *m)
     m->has_reported_shortage &= !all_up;
     if (leads) {
         report_shortage(m, &survey, overdue);
+        report_refusal(m, &survey);
         if (fs->ring->epoch == epoch)
             propose(fs, &survey, overdue);
     }

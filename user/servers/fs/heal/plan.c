@@ -5,8 +5,7 @@
  *   - leaves the ring only once every object is on all of its new replicas. */
 #include "heal/heal.h"
 
-#define WEIGHT_UNIT  (16u << 20)
-#define NAMED_DOMAIN (1u << 31)
+#define WEIGHT_UNIT (16u << 20)
 
 struct plan {
     const struct ring *ring;
@@ -14,6 +13,7 @@ struct plan {
     struct ring *next;
     bool wants_memory;
     bool shares_nodes; /* some node has several disks, so the format level permits that */
+    bool mirrors;      /* the target members stand alone */
 };
 
 static bool is_usable(const struct ring *ring, const struct report *report)
@@ -46,7 +46,8 @@ static bool has_host(const struct members *members, uint32_t host)
     return false;
 }
 
-/* Keeps the target ordered by position, and positions unique. Each node has a host and one domain. */
+/* Keeps the target ordered by position, and positions unique. Each node has a host and, unless it mirrors, one domain.
+ */
 static void add_member(const struct plan *p, struct member member)
 {
     struct members *members = &p->next->target;
@@ -64,6 +65,10 @@ static void add_member(const struct plan *p, struct member member)
             return;
     while (!sibling && has_host(members, member_host(&member)))
         member.position++;
+    if (p->mirrors)
+        member.domain = DISK_DOMAIN | member.position;
+    else if (member_stands_alone(&member))
+        member.domain = member.node;
     while (at < members->count && members->at[at].position < member.position)
         at++;
     memmove(&members->at[at + 1], &members->at[at], (members->count++ - at) * sizeof member);
@@ -92,6 +97,8 @@ static void add_store(const struct plan *p, const struct surveyed *row)
 {
     const struct report *report = &row->report;
     if (!is_usable(p->ring, report) || p->wants_memory != !!(report->flags & REPORT_IN_MEMORY))
+        return;
+    if (mirroring_refuses(p->ring, p->survey, row))
         return;
     const struct member *known = members_find(&p->ring->current, report->store);
     known = known ? known : members_find(&p->ring->target, report->store);
@@ -175,6 +182,23 @@ static void choose_target(const struct plan *p, const bool *overdue)
     add_returning(p, overdue, true);
     for (uint32_t i = 0; i < current->count; i++)
         add_overdue_if_needed(p, current->at[i].node);
+    for (uint32_t i = 0; p->mirrors && i < current->count; i++)
+        if (p->next->target.count == HASHRING_REPLICAS - 1 && may_return(p, &current->at[i]))
+            add_member(p, current->at[i]);
+}
+
+/* Chooses the target once more, as mirrored disks, if that is wanted and fits. */
+static void mirror_target(struct plan *p, const bool *overdue)
+{
+    if (p->wants_memory || !mirroring_is_wanted(p->next, p->survey))
+        return;
+    p->mirrors = true;
+    choose_target(p, overdue);
+    const bool is_divided = p->ring->current.count > 1 && !members_stand_alone(&p->ring->current);
+    if (is_divided && capacity_lacking(p->next, p->survey, members_stand_alone(&p->ring->target))) {
+        p->mirrors = false;
+        choose_target(p, overdue);
+    }
 }
 
 /* Whether the target drops a current member that could as well stay. A store that must be rebuilt cannot. */
@@ -206,15 +230,24 @@ static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
 static bool is_mirrored(const struct plan *p, const struct member *member)
 {
     const struct members *current = &p->next->current;
-    bool mirrored = members_hosts(current) == 2;
+    bool mirrored = members_replicas(current) == 2;
     for (const struct member *other = current->at; mirrored && other < current->at + current->count; other++)
-        mirrored = member_host(other) == member_host(member) || survey_state(p->survey, p->ring, other) == FS_STORE_UP;
+        mirrored = member_unit(other) == member_unit(member) || survey_state(p->survey, p->ring, other) == FS_STORE_UP;
     return mirrored;
 }
 
+static bool twin_can_go_on(const struct plan *p, uint32_t index)
+{
+    const struct members *current = &p->next->current;
+    if (!mirroring_is_pair(p->ring) || !is_mirrored(p, &current->at[index]))
+        return false;
+    const struct report *twin = &survey_of_member(p->survey, &current->at[1 - index])->report;
+    return !(twin->flags & (REPORT_IN_DOUBT | REPORT_STUCK));
+}
+
 /* A lost store is abandoned without the operator only if nothing can be saved by waiting: it was in memory, or it was
- * on one of two nodes, where every write is on both. */
-static void update_current(const struct plan *p)
+ * on one of two nodes, where every write is on both. So is an overdue one of two mirrored disks. */
+static void update_current(const struct plan *p, const bool *overdue)
 {
     struct members *current = &p->next->current;
     for (uint32_t i = 0; i < current->count; i++) {
@@ -224,7 +257,10 @@ static void update_current(const struct plan *p)
             member->node = (uint16_t)row->node.node;
         if (is_lost(p, member) && (p->ring->in_memory || is_mirrored(p, member)))
             member->abandoned = true;
+        if (overdue[i] && twin_can_go_on(p, i))
+            member->abandoned = true;
     }
+    mirroring_follow_move(current, p->survey);
 }
 
 /* Everything committed is on a majority of its current replicas, so one of each majority must have swept. */
@@ -257,7 +293,7 @@ static bool replicas_are_complete(const struct plan *p)
 
 static struct plan begin_plan(const struct ring *ring, const struct array *survey, struct ring *next)
 {
-    struct plan p = {ring, survey, next, ring->in_memory, ring_shares_nodes(ring)};
+    struct plan p = {ring, survey, next, ring->in_memory, ring_shares_nodes(ring), false};
     EACH (const struct surveyed, row, *survey) {
         p.shares_nodes |= row->has_siblings;
         if (is_usable(ring, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
@@ -272,8 +308,9 @@ uint64_t plan_target(const struct ring *ring, const struct array *survey, const 
     struct plan p = begin_plan(ring, survey, next);
     *next = *ring;
     next->epoch++;
-    update_current(&p);
+    update_current(&p, overdue);
     choose_target(&p, overdue);
+    mirror_target(&p, overdue);
     uint64_t lacking = keep_unless_it_fits(&p, false);
     return lacking + keep_unless_it_fits(&p, true);
 }

@@ -9,6 +9,7 @@
 #define RING_VERSION        1u
 #define RING_WITH_SNAPSHOTS 2u /* the version from the first snapshot or schedule on */
 #define RING_WITH_DISKS     3u /* while ring_shares_nodes */
+#define RING_WITH_MIRRORS   4u /* while `mirrors_disks` is set */
 
 /* Followed by the current members, the target members, and from version 2 on a struct snapshots. */
 struct PACKED ring_header {
@@ -32,18 +33,25 @@ static size_t snapshots_bytes(const struct snapshots *all)
     return offsetof(struct snapshots, at) + all->count * sizeof *all->at;
 }
 
+static uint8_t version_of(const struct ring *ring)
+{
+    if (ring->mirrors_disks)
+        return RING_WITH_MIRRORS;
+    if (ring_shares_nodes(ring))
+        return RING_WITH_DISKS;
+    return ring->snapshots.epochs ? RING_WITH_SNAPSHOTS : RING_VERSION;
+}
+
 struct buffer *ring_encode(const struct ring *ring)
 {
     struct ring_header header = {
-        RING_VERSION, ring->in_memory, (uint16_t)ring->current.count, (uint16_t)ring->target.count,
-        ring->epoch,  ring->volume};
+        version_of(ring), ring->in_memory, (uint16_t)ring->current.count, (uint16_t)ring->target.count,
+        ring->epoch,      ring->volume};
     struct array body = {0};
     array_add(&body, members_slice(&ring->current));
     array_add(&body, members_slice(&ring->target));
-    if (ring->snapshots.epochs || ring_shares_nodes(ring)) {
-        header.version = ring_shares_nodes(ring) ? RING_WITH_DISKS : RING_WITH_SNAPSHOTS;
+    if (header.version != RING_VERSION)
         array_add(&body, (struct slice){&ring->snapshots, snapshots_bytes(&ring->snapshots)});
-    }
     struct buffer *whole = buffer_join(SLICE_OF(header), array_slice(&body));
     array_free(&body);
     return whole;
@@ -58,7 +66,8 @@ static bool decode_members(struct members *members, uint32_t count, struct slice
         const struct member *m = &members->at[i];
         if (!m->weight || m->weight > HASHRING_WEIGHT_MAX)
             return false;
-        members->hashing[i] = (struct hashring_node){.id = m->position, .weight = m->weight, .domain = m->domain};
+        members->hashing[i] = (struct hashring_node){
+            .id = m->position, .weight = m->weight, .domain = m->domain, .stands_alone = member_stands_alone(m)};
     }
     members->count = count;
     members->domains = hashring_prepare(members->hashing, count);
@@ -73,23 +82,24 @@ static bool decode_snapshots(struct snapshots *all, uint32_t version, struct sli
         if (all->at[i].epoch <= previous || all->at[i].kind > FS_SNAPSHOT_TEMPORARY ||
             all->at[i].name[FS_SNAPSHOT_NAME_MAX])
             return false;
-    return all->epochs > 0 || (version == RING_WITH_DISKS && !all->count && !all->pending);
+    return all->epochs > 0 || (version >= RING_WITH_DISKS && !all->count && !all->pending);
 }
 
 struct ring *ring_decode(struct slice bytes)
 {
     struct ring_header header;
-    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > RING_WITH_DISKS)
+    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > RING_WITH_MIRRORS)
         return NULL;
     struct ring *ring = allocate(sizeof *ring);
     ring->volume = header.volume;
     ring->epoch = header.epoch;
     ring->in_memory = header.in_memory;
+    ring->mirrors_disks = header.version == RING_WITH_MIRRORS;
     bytes = slice_from(bytes, sizeof header);
     if (decode_members(&ring->current, header.current_count, &bytes) &&
         decode_members(&ring->target, header.target_count, &bytes) &&
         (header.version == RING_VERSION ? !bytes.bytes : decode_snapshots(&ring->snapshots, header.version, bytes)) &&
-        (header.version == RING_WITH_DISKS) == ring_shares_nodes(ring))
+        header.version == version_of(ring))
         return ring;
     release(ring);
     return NULL;
@@ -129,7 +139,7 @@ uint32_t members_hosts(const struct members *members)
 
 uint32_t members_replicas(const struct members *members)
 {
-    return (uint32_t)min64(members_hosts(members), HASHRING_REPLICAS);
+    return (uint32_t)min64(members_stand_alone(members) ? members->count : members_hosts(members), HASHRING_REPLICAS);
 }
 
 uint32_t members_overlap(const struct members *members, const bool marked[FS_MEMBERS_MAX])
@@ -137,7 +147,7 @@ uint32_t members_overlap(const struct members *members, const bool marked[FS_MEM
     uint32_t groups[HASHRING_REPLICAS], overlap = 0;
     for (uint32_t i = 0; i < members->count && overlap < HASHRING_REPLICAS; i++) {
         bool counts = marked[i];
-        groups[overlap] = members->domains >= HASHRING_REPLICAS ? members->at[i].domain : member_host(&members->at[i]);
+        groups[overlap] = members->domains >= HASHRING_REPLICAS ? members->at[i].domain : member_unit(&members->at[i]);
         for (uint32_t k = 0; k < overlap; k++)
             counts &= groups[k] != groups[overlap];
         overlap += counts;

@@ -8,6 +8,10 @@
 #include <abi/snapshots.h>
 #include <hashring/hashring.h>
 
+/* A member's domain is its node's number, or has one of these bits as its highest. */
+#define NAMED_DOMAIN (1u << 31)
+#define DISK_DOMAIN  (1u << 30) /* with its position. Each of the members, all on one node, can then hold a replica */
+
 struct PACKED member {
     uint64_t store;    /* drawn when the disk is formatted */
     uint16_t node;     /* where the store was last seen */
@@ -36,7 +40,8 @@ struct snapshots {
 struct ring {
     uint64_t volume;
     uint32_t epoch;
-    bool in_memory; /* the current members have no disks */
+    bool in_memory;     /* the current members have no disks */
+    bool mirrors_disks; /* members get a DISK_DOMAIN while one node has them all; see heal/mirroring.c */
     struct members current, target;
     struct snapshots snapshots;
 };
@@ -63,6 +68,19 @@ const struct member *members_on_node(const struct members *members, uint32_t nod
 static inline uint32_t member_host(const struct member *member)
 {
     return member->position % HASHRING_HOSTS;
+}
+static inline bool member_stands_alone(const struct member *member)
+{
+    return (member->domain & (NAMED_DOMAIN | DISK_DOMAIN)) == DISK_DOMAIN;
+}
+static inline bool members_stand_alone(const struct members *members)
+{
+    return members->count && member_stands_alone(members->at);
+}
+/* An object has at most one replica in each unit: a node, or a disk that stands alone. Below HASHRING_HOSTS. */
+static inline uint32_t member_unit(const struct member *member)
+{
+    return member_stands_alone(member) ? member->position / HASHRING_HOSTS : member_host(member);
 }
 uint32_t members_hosts(const struct members *members);
 uint32_t members_replicas(const struct members *members);

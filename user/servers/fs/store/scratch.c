@@ -35,7 +35,7 @@ static uint64_t repair_bytes(const struct fs *fs, uint64_t used_bytes)
     const struct members *members = &fs->ring->current;
     for (uint32_t i = 0; i < members->count; i++)
         here += members->at[i].node == fs->node;
-    if (!here)
+    if (!here || members->count == members_replicas(members))
         return 0;
     const uint32_t nodes = members_hosts(members), heirs = (nodes > members_replicas(members) ? nodes : here) - 1;
     return heirs ? used_bytes / heirs : 0;
