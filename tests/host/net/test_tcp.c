@@ -249,19 +249,31 @@ static void test_a_silent_peer_is_given_up(void)
     CHECK_EQUAL(file_read(client, WAIT, 0, 1, NULL, 0, NULL), E_TIMED_OUT);
 }
 
-static void test_a_client_can_use_its_port_again(void)
+static void connect_twice_from_one_port(uint32_t uploaded_bytes, uint64_t round_trips)
 {
     start(8);
     for (int round = 0; round < 2; round++) {
         client = new_socket(SOCKET_IPV4, SOCKET_STREAM);
         OK(socket_bind(client, WAIT, 0, 5000));
-        OK(socket_connect(client, os_deadline_ms(2ull * ROUND_TRIP_MS), OTHER_IPV4, PORT));
+        OK(socket_connect(client, os_deadline_ms(round_trips * ROUND_TRIP_MS), OTHER_IPV4, PORT));
         OK(socket_accept(listener, WAIT, &accepted, NULL, NULL));
+        stream(client, accepted, uploaded_bytes);
         os_handle_close(accepted);
         machine_run(1000);
         os_handle_close(client);
         machine_run(1000);
     }
+}
+
+static void test_a_client_can_use_its_port_again(void)
+{
+    connect_twice_from_one_port(0, 2);
+}
+
+/* The upload outruns the clock of the initial sequence numbers. */
+static void test_a_port_can_be_used_again_with_a_lower_sequence_number(void)
+{
+    connect_twice_from_one_port(2 * MIB, 3);
 }
 
 static void test_readers_that_stop_do_not_fill_the_heap(void)
@@ -357,6 +369,7 @@ int main(void)
     RUN_APART(test_a_peer_may_take_its_window_back);
     RUN_APART(test_a_silent_peer_is_given_up);
     RUN_APART(test_a_client_can_use_its_port_again);
+    RUN_APART(test_a_port_can_be_used_again_with_a_lower_sequence_number);
     RUN_APART(test_readers_that_stop_do_not_fill_the_heap);
     RUN_APART(test_bulk_data_leaves_space_for_the_cluster);
     RUN_APART(test_streams_survive_faulty_paths);
