@@ -2,6 +2,7 @@
  * come records: a 32-bit length, and the RPC header and body under ChaCha20-Poly1305.
  *   - A side that prefers AES-256-GCM sends an offer as its first record. Release 0.4 drops that as a stray reply.
  *   - Once it has also received one, it uses AES and sets the top bit of the length. The tag covers the length.
+ *   - Each side also offers to renew keys (record_keys.h). Release 0.5 drops that offer in the same way.
  *   - A large body for several peers is encrypted once, as a parcel, under a random AES key that has no other use. The
  *     record has WITH_PARCEL in its length and the parcel's label as its body, and the parcel's text follows it.
  *   - Records are copied and encrypted without the tasks' lock, so each direction of a connection can use a core. */
@@ -18,8 +19,6 @@
 #define CHANNEL_VERSION 1u
 #define RECORD_OVERHEAD (sizeof(uint32_t) + sizeof(struct rpc_header) + SEAL_TAG_BYTES)
 #define BUFFER_BYTES    (CHUNK_BYTES + 4096u)
-#define UNDER_AES       (1u << 31)
-#define WITH_PARCEL     (1u << 30)
 #define PARCELS_FROM    16384u /* bytes of a body */
 #define UNLOCKS_FROM    2048u  /* bytes received; less is not worth a change of tasks */
 
@@ -36,8 +35,8 @@ struct PACKED parcel {
 
 enum parcel_state { PARCEL_EMPTY, PARCEL_SEALING, PARCEL_SEALED };
 
-_Static_assert(BODY_BYTES_MAX + sizeof(struct label) + 2 * RECORD_OVERHEAD <= BUFFER_BYTES,
-               "an offer and a record fit in a buffer");
+_Static_assert(BODY_BYTES_MAX + sizeof(struct label) + 3 * RECORD_OVERHEAD <= BUFFER_BYTES,
+               "the offers and a record fit in a buffer");
 
 struct PACKED greeting {
     struct PACKED {
@@ -51,6 +50,8 @@ static const struct noise_pattern pattern = {
     .name = "Noise_NNpsk0_25519_ChaChaPoly_SHA256", .psk0 = true, .messages = {{NOISE_E}, {NOISE_E, NOISE_EE}}};
 
 static const struct rpc_header aes_offer = {.version = PROTOCOL_VERSION, .op = RPC_REPLY, .object = CHANNEL_MAGIC};
+static const struct rpc_header renewal_offer = {
+    .version = PROTOCOL_VERSION, .op = RPC_REPLY, .object = CHANNEL_MAGIC + 1};
 static enum seal_cipher preferred;
 
 static bool vectors_begin(void)
@@ -160,28 +161,25 @@ static err_t shake_hands(struct channel *c, struct noise *noise, bool dialed)
 
 static void add_record(struct direction *d, uint32_t marks, const struct rpc_header *header, struct slice body)
 {
-    const uint32_t length = (uint32_t)(sizeof *header + body.bytes), word = length | marks;
-    uint8_t *text = at(d, d->end + sizeof word);
-    memcpy(at(d, d->end), &word, sizeof word);
+    uint8_t *text = at(d, d->end + sizeof(uint32_t));
     memcpy(text, header, sizeof *header);
     memcpy(text + sizeof *header, body.at, body.bytes);
-    seal_key_encrypt(&d->keys[marks & UNDER_AES ? SEAL_AES : SEAL_CHACHA], d->counter++, &word, sizeof word, text,
-                     length);
+    const uint32_t word = record_seal(&d->keys, (uint32_t)(sizeof *header + body.bytes) | marks, text);
+    memcpy(at(d, d->end), &word, sizeof word);
     d->end += RECORD_OVERHEAD + body.bytes;
 }
 
-/* The offer leaves with the first message. */
+/* The offers leave with the first message. */
 static void begin_records(struct channel *c, struct noise *noise, bool dialed)
 {
     uint8_t secrets[2][SEAL_KEY_BYTES];
     noise_split(noise, secrets[0], secrets[1]);
-    for (enum seal_cipher cipher = SEAL_CHACHA; cipher <= preferred; cipher++) {
-        seal_key_derive(&c->out.keys[cipher], cipher, secrets[!dialed]);
-        seal_key_derive(&c->in.keys[cipher], cipher, secrets[dialed]);
-    }
+    record_keys_start(&c->out.keys, secrets[!dialed], preferred);
+    record_keys_start(&c->in.keys, secrets[dialed], preferred);
     seal_wipe(secrets, sizeof secrets);
     if (preferred == SEAL_AES)
         add_record(&c->out, 0, &aes_offer, NO_BYTES);
+    add_record(&c->out, 0, &renewal_offer, NO_BYTES);
 }
 
 err_t channel_greet(struct channel *c, bool dialed)
@@ -293,6 +291,9 @@ err_t channel_send(struct channel *c, struct queue *queue)
 {
     struct queue taken = {0};
     const enum seal_cipher cipher = c->cipher;
+    c->out.keys.may_renew = c->peer_renews_keys;
+    if (record_keys_are_worn_out(&c->out.keys))
+        return E_CONN_RESET;
     for (size_t end = c->out.end; queue->first; queue_push(&taken, queue_pop(queue))) {
         end += RECORD_OVERHEAD + sizeof(struct label) + buffer_slice(queue->first->body).bytes;
         if (end > BUFFER_BYTES)
@@ -310,8 +311,7 @@ err_t channel_send(struct channel *c, struct queue *queue)
 /* Needs no lock. */
 static err_t open_record(struct direction *d, uint32_t word, uint8_t *text, struct envelope *to)
 {
-    const struct seal_key *key = &d->keys[word & UNDER_AES ? SEAL_AES : SEAL_CHACHA];
-    if (!seal_key_decrypt(key, d->counter++, &word, sizeof word, text, word & ~(UNDER_AES | WITH_PARCEL)))
+    if (!record_open(&d->keys, word, text))
         return E_ACCESS;
     memcpy(&to->header, text, sizeof to->header);
     memcpy(to->body->data, text + sizeof to->header, to->body->bytes);
@@ -322,9 +322,11 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
 {
     uint8_t *text;
     uint32_t word;
+    if (record_keys_are_worn_out(&c->in.keys))
+        return E_CONN_RESET;
     TRY(take(c, sizeof word, deadline, &text));
     memcpy(&word, text, sizeof word);
-    const uint32_t length = word & ~(UNDER_AES | WITH_PARCEL);
+    const uint32_t length = word & RECORD_LENGTH;
     if (length < sizeof(struct rpc_header) || length > sizeof(struct rpc_header) + BODY_BYTES_MAX)
         return E_BAD_MESSAGE;
     if (word & UNDER_AES && c->cipher != SEAL_AES) /* that key is not set */
@@ -342,6 +344,8 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
     }
     if (slices_equal(SLICE_OF(received->header), SLICE_OF(aes_offer)))
         c->cipher = preferred;
+    if (received->header.object == renewal_offer.object)
+        c->peer_renews_keys |= slices_equal(SLICE_OF(received->header), SLICE_OF(renewal_offer));
     *envelope = received;
     return E_OK;
 }

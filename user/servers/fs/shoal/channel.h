@@ -2,16 +2,15 @@
  * while another receives. */
 #pragma once
 
+#include "shoal/record_keys.h"
 #include "shoal/server.h"
 
 #include <os/memory.h>
-#include <seal/cipher.h>
 
 struct direction {
     struct os_memory memory;
     size_t start, end; /* of the bytes in it */
-    struct seal_key keys[SEAL_AES + 1];
-    uint64_t counter;
+    struct record_keys keys;
 };
 
 struct channel {
@@ -19,6 +18,7 @@ struct channel {
     uint32_t node; /* the peer: set by the caller, or by channel_greet when accepting */
     uint64_t key_id;
     enum seal_cipher cipher; /* of what it sends */
+    bool peer_renews_keys;
     struct direction in, out;
 };
 
