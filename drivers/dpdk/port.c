@@ -9,9 +9,11 @@
 
 #include <driver/ethernet.h>
 #include <driver/netdev.h>
+#include <driver/receive_ring.h>
 #include <ethdev_driver.h>
 #include <os/log.h>
 #include <os/setting.h>
+#include <os/startup.h>
 #include <os/syscall.h>
 #include <rte_alarm.h>
 #include <rte_timer.h>
@@ -28,7 +30,8 @@
 enum {
     PORT = 0,
     QUEUE = 0,
-    RX_ENTRIES = 256,
+    RX_AT_ONCE = 256,
+    RAM_BYTES_FOR_AN_ENTRY = 256 << 10, /* so that the buffers of a fast NIC do not crowd a small node */
     TX_ENTRIES = 256,
     BURST = 32,
     JUMBO_BUFFER_BYTES = 9216 + RTE_PKTMBUF_HEADROOM,
@@ -47,7 +50,7 @@ static struct {
     bool has_interrupts, filters_vlans, busy, close_interrupts;
     uint32_t unannounced;
     uint64_t pause_ns, timer_ns, stalled_ns, interrupt_ns;
-} port = {.rx_entries = RX_ENTRIES, .tx_entries = TX_ENTRIES, .pause_ns = PAUSE_MIN_NS};
+} port = {.tx_entries = TX_ENTRIES, .pause_ns = PAUSE_MIN_NS};
 
 __attribute__((weak)) struct dpdk_quirks dpdk_quirks;
 
@@ -177,7 +180,7 @@ static uint32_t receive(void)
             return total;
         const uint32_t count = port.arrived_count = rte_eth_rx_burst(PORT, QUEUE, port.arrived, BURST);
         total += count;
-        if (total >= RX_ENTRIES) {
+        if (total >= RX_AT_ONCE) {
             os_signal(dpdk_driver->notification, BIT_MORE);
             return total;
         }
@@ -337,12 +340,29 @@ static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
     return E_OK;
 }
 
+/* `speeds` has a bit for each speed, in rising order. A NIC that names none counts as having 10 Gbit/s. */
+static uint16_t receive_entries(uint32_t speeds)
+{
+    struct system_info system = {0};
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
+    uint32_t entries = RECEIVE_RING_MAX;
+    if (speeds < RTE_ETH_LINK_SPEED_20G)
+        entries = receive_ring_entries(RTE_ETH_SPEED_NUM_10G);
+    if (speeds && speeds < RTE_ETH_LINK_SPEED_5G)
+        entries =
+            receive_ring_entries(speeds & RTE_ETH_LINK_SPEED_2_5G ? RTE_ETH_SPEED_NUM_2_5G : RTE_ETH_SPEED_NUM_1G);
+    while (entries > RECEIVE_RING_MIN && entries > system.usable_bytes / RAM_BYTES_FOR_AN_ENTRY)
+        entries /= 2;
+    return (uint16_t)entries;
+}
+
 /* A driver that cannot spread a frame over several buffers (gve) does not use large ones either. */
 static void describe(void)
 {
     struct rte_eth_dev_info info;
     struct rte_ether_addr mac;
     check(rte_eth_dev_info_get(PORT, &info), "describe the port");
+    port.rx_entries = receive_entries(info.speed_capa);
     check(rte_eth_dev_adjust_nb_rx_tx_desc(PORT, &port.rx_entries, &port.tx_entries), "size the queues");
     check(rte_eth_macaddr_get(PORT, &mac), "read the MAC address");
     uint32_t most = info.rx_offload_capa & RTE_ETH_RX_OFFLOAD_SCATTER ? NETDEV_MTU_MAX : NETDEV_MTU_DEFAULT;

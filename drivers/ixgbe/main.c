@@ -179,6 +179,7 @@ const char driver_name[] = "ixgbe";
 err_t driver_main(struct driver *driver)
 {
     static const struct intel_family family = {.advanced = true,
+                                               .is_ten_gigabit = true,
                                                .rx_queue = RX_QUEUE,
                                                .tx_queue = TX_QUEUE,
                                                .address = RAL0,

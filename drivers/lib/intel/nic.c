@@ -2,12 +2,13 @@
 #include <driver/ethernet.h>
 #include <driver/frame_buffers.h>
 #include <driver/intel_nic.h>
+#include <driver/receive_ring.h>
 #include <driver/send_queue.h>
 
 enum {
-    RX_ENTRIES = 256,
+    RX_GROUP = RECEIVE_RING_MIN, /* buffers that are contiguous in memory */
     TX_ENTRIES = SEND_QUEUE_ENTRIES,
-    BUFFER_BYTES = 2048,
+    BUFFER_BYTES = FRAME_BUFFER_SMALL,
     QUEUE_ENABLE = 1 << 25,
     ENABLE_MS = 100,
     WATCHDOG_MS = 5000
@@ -31,16 +32,16 @@ struct descriptor {
 };
 
 static struct dma {
-    volatile struct descriptor rx[RX_ENTRIES], tx[TX_ENTRIES];
-    uint8_t rx_buffers[RX_ENTRIES][BUFFER_BYTES];
+    volatile struct descriptor tx[TX_ENTRIES], rx[];
 } * dma;
 static uint64_t dma_bus;
-static struct frame_buffers tx_buffers;
+static struct frame_buffers tx_buffers, rx_buffers[RECEIVE_RING_MAX / RX_GROUP];
 
 static struct {
     struct driver *driver;
     const struct intel_family *family;
     struct registers regs;
+    uint32_t rx_entries;
     uint32_t received, released; /* running counts; a buffer is released at the end of its frame */
     struct send_queue tx;
     uint32_t sent_at_watchdog;
@@ -51,12 +52,12 @@ static struct {
 
 static void post_receive(uint32_t i)
 {
-    dma->rx[i] = (struct descriptor){.address = BUS(rx_buffers[i])};
+    dma->rx[i] = (struct descriptor){.address = frame_buffer_bus(&rx_buffers[i / RX_GROUP], i % RX_GROUP)};
 }
 
 static bool receive_one(void)
 {
-    uint32_t i = nic.received % RX_ENTRIES;
+    uint32_t i = nic.received % nic.rx_entries;
     bool advanced = nic.family->advanced;
     uint32_t status = advanced ? dma->rx[i].low : dma->rx[i].high;
     if (!(status & DONE) || !netdev_can_receive())
@@ -65,10 +66,11 @@ static bool receive_one(void)
     uint32_t bytes = (advanced ? dma->rx[i].high : dma->rx[i].low) & 0xffff;
     if (bytes > BUFFER_BYTES)
         driver_restart(nic.driver, "the device corrupted its receive ring");
+    const uint8_t *buffer = frame_buffer(&rx_buffers[i / RX_GROUP], i % RX_GROUP);
     if (!(status & END_OF_PACKET))
-        netdev_received_part(dma->rx_buffers[i], bytes);
+        netdev_received_part(buffer, bytes);
     else if (advanced || !(status & LEGACY_RX_ERRORS))
-        netdev_received(dma->rx_buffers[i], bytes);
+        netdev_received(buffer, bytes);
     else
         netdev_received_bad();
     post_receive(i);
@@ -80,7 +82,7 @@ static bool receive_one(void)
 
 static void write_receive_tail(void)
 {
-    reg_write(&nic.regs, nic.family->rx_queue + QUEUE_TAIL, (nic.released - 1) % RX_ENTRIES);
+    reg_write(&nic.regs, nic.family->rx_queue + QUEUE_TAIL, (nic.released - 1) % nic.rx_entries);
 }
 
 static void reclaim(void)
@@ -142,7 +144,7 @@ static uint64_t acknowledge(void)
 static void interrupt(void *context, uint64_t bits)
 {
     uint32_t count = 0;
-    while (count < RX_ENTRIES && receive_one())
+    while (count < nic.rx_entries && receive_one())
         count++;
     if (count > 0)
         write_receive_tail();
@@ -172,15 +174,19 @@ bool intel_queue_enable(const struct registers *r, uint32_t queue)
 static err_t make_rings(void)
 {
     struct os_memory memory;
-    err_t err = driver_dma(nic.driver, sizeof *dma, &memory, &dma_bus);
+    nic.rx_entries = receive_ring_entries(nic.family->is_ten_gigabit ? 10000 : 1000);
+    const uint32_t rx_bytes = nic.rx_entries * sizeof *dma->rx;
+    err_t err = driver_dma(nic.driver, sizeof *dma + rx_bytes, &memory, &dma_bus);
+    for (uint32_t group = 0; err == E_OK && group < nic.rx_entries / RX_GROUP; group++)
+        err = frame_buffers_fit(&rx_buffers[group], nic.driver, RX_GROUP, NETDEV_MTU_DEFAULT);
     if (err == E_OK)
         err = frame_buffers_fit(&tx_buffers, nic.driver, TX_ENTRIES, NETDEV_MTU_DEFAULT);
     if (err != E_OK)
         return err;
     dma = memory.at;
-    for (uint32_t i = 0; i < RX_ENTRIES; i++)
+    for (uint32_t i = 0; i < nic.rx_entries; i++)
         post_receive(i);
-    point_queue(nic.family->rx_queue, BUS(rx), sizeof dma->rx);
+    point_queue(nic.family->rx_queue, BUS(rx), rx_bytes);
     point_queue(nic.family->tx_queue, BUS(tx), sizeof dma->tx);
     return driver_enable(nic.driver);
 }

@@ -1,8 +1,9 @@
 #include "intel.h"
 
+#include <rte_ethdev.h>
 #include <rte_memzone.h>
 
-enum { ENTRIES = 256, QUEUE_REQUESTED = 1, QUEUE_RUNS = 4 };
+enum { TX_ENTRIES = 256, QUEUE_REQUESTED = 1, QUEUE_RUNS = 4 };
 enum {
     TYPE_MASK = 0xf,
     TYPE_CONTEXT = 1,
@@ -42,7 +43,7 @@ static void send_frame(uint64_t command, uint32_t segment_bytes)
 
 void intel_transmit(uint32_t *head, uint32_t tail)
 {
-    for (uint32_t segment_bytes = 0; *head != tail; *head = (*head + 1) % ENTRIES) {
+    for (uint32_t segment_bytes = 0; *head != tail; *head = (*head + 1) % TX_ENTRIES) {
         volatile uint64_t(*ring)[2] = rte_memzone_lookup("eth_p0_q0_tx_ring")->addr;
         const uint64_t address = ring[*head][0], command = ring[*head][1];
         if ((command & TYPE_MASK) == TYPE_CONTEXT) {
@@ -61,11 +62,12 @@ void intel_transmit(uint32_t *head, uint32_t tail)
 
 volatile uint64_t *intel_receive(uint32_t *head, uint32_t tail, const void *frame, uint32_t bytes)
 {
-    if (*head == tail)
+    struct rte_eth_rxq_info queue;
+    if (*head == tail || rte_eth_rx_queue_info_get(0, 0, &queue) != 0)
         return NULL;
     volatile uint64_t(*ring)[4] = rte_memzone_lookup("eth_p0_q0_rx_ring")->addr;
     volatile uint64_t *descriptor = ring[*head];
     memcpy(model_dma(0, descriptor[0]), frame, bytes);
-    *head = (*head + 1) % ENTRIES;
+    *head = (*head + 1) % queue.nb_desc;
     return descriptor;
 }

@@ -22,7 +22,7 @@ static uint32_t length_of(uint32_t number)
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    static _Alignas(4096) uint8_t memory[2 << 20];
+    static _Alignas(4096) uint8_t memory[6 << 20];
     static uint64_t used;
     CHECK(used + bytes <= sizeof memory);
     memory_out->at = memory + used;
@@ -89,9 +89,10 @@ static void deliver_interrupt(void)
 
 static void check_receiving(void)
 {
-    for (uint32_t number = 0; number < 1000;) {
+    for (uint32_t number = 0; number < 5000;) {
         while (model_receive(memset(wire, (int)number, sizeof wire), length_of(number), true))
             number++;
+        CHECK_EQUAL(number - frames_received, 2047); /* 2.5 ms at 10 Gbit/s */
         deliver_interrupt();
         CHECK_EQUAL(frames_received, number);
     }

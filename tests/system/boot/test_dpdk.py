@@ -125,11 +125,11 @@ def test_virtio_sends_large_frames_to_linux(logs):
 @pytest.fixture
 def modelled(start, tmp_path):
     """modelled(driver, variant) -> two nodes whose NICs are that driver's model in tests/dpdk/models."""
-    def boot(driver, variant, conf=(), **settings):
+    def boot(driver, variant, conf=(), mem=256, **settings):
         program = (BUILD / "dpdk/models" / driver).read_bytes()
         build_with_driver(tmp_path, "model", "device pci 8086:10d3\n", {"bin/model": program})
         conf = [(0, f"labels = {variant}=1"), *conf]
-        cluster = start(nodes=2, nic="e1000e", mem=256, build=str(tmp_path), conf=conf, **settings)
+        cluster = start(nodes=2, nic="e1000e", mem=mem, build=str(tmp_path), conf=conf, **settings)
         cluster.wait_quorum(matrix.NODES, HANG_S)
         return cluster
     return boot
@@ -157,7 +157,7 @@ SETTINGS = {"usual": {}, "jumbo-vlan": JUMBO_VLAN, "jumbo-dhcp": {"mtu": 9000}}
     ("i40e", "plain", "jumbo-vlan"), ("ice", "plain", "jumbo-dhcp"), ("bnxt", "truflow", "jumbo-vlan"), ("bnxt", "thor", "usual"),
     ("ena", "plain", "jumbo-vlan")])
 def test_a_modelled_nic_starts_once_and_uses_interrupts_and_offloads(modelled, driver, variant, network):
-    cluster = modelled(driver, variant, **SETTINGS[network])
+    cluster = modelled(driver, variant, mem=2048, **SETTINGS[network])  # enough for the largest receive rings
     assert re.search(rf"^mtu +{1500 if network == 'usual' else 9000}", say(cluster, 2, "ifconfig"), re.M)
     matrix.transfer(cluster, 4)
     until(cluster, 2, "log", "model: uses receive interrupts")

@@ -12,7 +12,8 @@ enum { QUEUE_BASE = 0x00, QUEUE_BYTES = 0x08, QUEUE_HEAD = 0x10, QUEUE_TAIL = 0x
 enum { SRRCTL_ADVANCED_2K = 1 << 25 | 2 };
 
 struct intel_family {
-    bool advanced;               /* advanced descriptors; otherwise legacy ones */
+    bool advanced; /* advanced descriptors; otherwise legacy ones */
+    bool is_ten_gigabit;
     uint32_t rx_queue, tx_queue; /* register blocks of queue 0 */
     uint32_t address;            /* RAL0 */
     /* Stops DMA and interrupts. Bus mastering is still off. */
