@@ -12,6 +12,9 @@ def test_the_report_passes_a_good_machine_and_names_faults(start):
     text = say(cluster, 1, "hw test")
     print(text)
     assert re.findall(r"^(\w+) +passed ", text, re.M) == ["cpus", "clocks", "memory", "disk0", "network"]
+    assert re.findall(r"^(\w+) +[1-9]\d* (\S+)\s*$", text.partition("MEASUREMENT")[2], re.M) == [
+        ("clock_slowest", "MHz"), ("clock_fastest", "MHz"), ("ipc_round_trip", "cycles"), ("memory_copy", "MB/s"),
+        ("disk0_flush", "us")]
     assert "2 of 2 ran" in text and "2000 echoes with the gateway" in text and "virtio_net0" in text
     assert not re.search(r"52:54|10\.0\.0\.|shoal-log", text)
     assert say(cluster, 1, "get before").strip() == "test"
@@ -23,6 +26,8 @@ def test_the_report_passes_a_good_machine_and_names_faults(start):
     results = {row["check"]: row["result"] for row in json.loads(result.text)["checks"]}
     assert result.status == 1
     assert results == {"cpus": "passed", "clocks": "passed", "memory": "passed", "disk0": "failed", "network": "failed"}
+    assert [row["name"] for row in json.loads(result.text)["measurements"] if row["value"] > 0] == [
+        "clock_slowest", "clock_fastest", "ipc_round_trip", "memory_copy"]
     assert "the flush after a read at 0% failed" in result.text
 
 

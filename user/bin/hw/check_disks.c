@@ -18,7 +18,7 @@ static bool is_late(err_t err)
 static bool check_disk(handle_t server, uint32_t index, const struct disk_row *row)
 {
     char name[16];
-    uint64_t slowest_read_ns = 0, slowest_flush_ns = 0;
+    uint64_t slowest_read_ns = 0, slowest_flush_ns = 0, all_flushes_ns = 0;
     snprintf(name, sizeof name, "disk%u", (unsigned)index);
     for (uint32_t round = 0; round < ROUNDS; round++) {
         const uint32_t thousandths = round * 1000 / (ROUNDS - 1);
@@ -39,10 +39,13 @@ static bool check_disk(handle_t server, uint32_t index, const struct disk_row *r
         }
         slowest_read_ns = read_ns > slowest_read_ns ? read_ns : slowest_read_ns;
         slowest_flush_ns = flush_ns > slowest_flush_ns ? flush_ns : slowest_flush_ns;
+        all_flushes_ns += flush_ns;
     }
     char flushes[48] = "read-only";
-    if (!row->read_only)
+    if (!row->read_only) {
+        measured(name, "flush", all_flushes_ns / ROUNDS / 1000, "us");
         snprintf(flushes, sizeof flushes, "%u flushes up to %lu us", ROUNDS, (unsigned long)(slowest_flush_ns / 1000));
+    }
     report(name, PASSED, "%s (%s), %lu MiB; %u reads up to %lu us; %s", row->model, row->driver,
            (unsigned long)(row->bytes >> 20), ROUNDS, (unsigned long)(slowest_read_ns / 1000), flushes);
     return true;

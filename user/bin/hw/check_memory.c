@@ -53,5 +53,7 @@ void check_memory(const struct system_info *system)
     else if (holds_pattern(at, bytes / sizeof(uint64_t), 0) && holds_pattern(at, bytes / sizeof(uint64_t), UINT64_MAX))
         report("memory", PASSED, "%lu of %lu MiB written and read back twice", (unsigned long)(bytes / MIB),
                (unsigned long)(system->usable_bytes / MIB));
+    if (bytes)
+        measure_memory(at, bytes);
     os_vm_unmap(os_startup_handle(STARTUP_PROCESS), (uint64_t)at, wanted);
 }

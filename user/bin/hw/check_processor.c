@@ -8,7 +8,7 @@
 enum { WORK_STEPS = 200000, CLOCK_ROUNDS = 20, SLEEPS = 5, SLEEP_NS = 2000000, LATE_MS = 1000 };
 enum { EARLIEST_DATE_S = 1735689600 }; /* 2025-01-01 */
 
-static bool move_to(uint32_t cpu)
+bool move_to(uint32_t cpu)
 {
     const handle_t thread = os_startup_handle(STARTUP_THREAD);
     struct thread_info info;
@@ -20,7 +20,7 @@ static bool move_to(uint32_t cpu)
     return os_control(thread, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK && info.cpu == cpu;
 }
 
-static void move_freely(void)
+void move_freely(void)
 {
     os_control(os_startup_handle(STARTUP_THREAD), OP_THREAD_AFFINITY, UINT64_MAX, 0, 0, 0);
 }

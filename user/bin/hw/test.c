@@ -8,9 +8,18 @@
 #include <os/log.h>
 #include <os/startup.h>
 #include <stdarg.h>
+#include <stdlib.h>
+
+struct figure {
+    char name[32];
+    uint64_t value;
+    const char *unit;
+};
 
 static struct json *json; /* NULL: text */
 static unsigned failures;
+static struct figure *figures;
+static size_t figure_count;
 
 void report(const char *check, enum verdict verdict, const char *format, ...)
 {
@@ -30,6 +39,37 @@ void report(const char *check, enum verdict verdict, const char *format, ...)
     json_string(json, "check", check);
     json_string(json, "result", words[verdict]);
     json_string(json, "detail", detail);
+    json_end(json);
+}
+
+void measured(const char *part, const char *what, uint64_t value, const char *unit)
+{
+    struct figure *grown = realloc(figures, (figure_count + 1) * sizeof *figures);
+    if (!grown)
+        exit(fail("out of memory"));
+    figures = grown;
+    struct figure *f = &figures[figure_count++];
+    *f = (struct figure){.value = value, .unit = unit};
+    snprintf(f->name, sizeof f->name, "%s_%s", part, what);
+}
+
+static void print_figures(void)
+{
+    puts("\nMEASUREMENT         VALUE UNIT");
+    for (const struct figure *f = figures; f < figures + figure_count; f++)
+        printf("%-16s %8lu %s\n", f->name, (unsigned long)f->value, f->unit);
+}
+
+static void print_figures_as_json(void)
+{
+    json_array(json, "measurements");
+    for (const struct figure *f = figures; f < figures + figure_count; f++) {
+        json_object(json, NULL);
+        json_string(json, "name", f->name);
+        json_uint(json, "value", f->value);
+        json_string(json, "unit", f->unit);
+        json_end(json);
+    }
     json_end(json);
 }
 
@@ -89,12 +129,17 @@ int test_run(const char *host_name, bool as_json)
     check_drivers();
     check_cpus(&system);
     check_clocks(&system);
+    measure_clocks(&system);
+    measure_ipc();
     check_memory(&system);
     check_disks();
     check_network(host);
     if (json) {
         json_end(json);
+        print_figures_as_json();
         json_end(json);
+    } else {
+        print_figures();
     }
     return failures ? fail("%u of the checks failed", failures) : status;
 }
