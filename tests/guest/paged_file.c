@@ -2,9 +2,10 @@
  *   store    fills the file through the mapping        scan     checks it through the mapping, in two processes
  *   read     checks it with read()                     peek     checks one page through the mapping
  *   crowd    scans it while most free memory is taken  calls    gives the kernel pages that are not loaded
- *   orphan   expects SIGBUS for a missing page after COMMAND
+ *   lose     stores to a page until that raises SIGBUS, while COMMAND runs
  *   keep     scans it after COMMAND, which any action runs once the file is mapped
  *   work     scans it again and again while it reads the file that STREAM in the environment names, through a mapping
+ *   touch    peeks, and stores a line of text
  *   write    fills the file with write()
  *   many     maps COUNT other files, which are named after it, and checks a page of each after COMMAND
  * With PRIVATE in the environment, the mapping is private. */
@@ -81,6 +82,12 @@ static void read_all(void)
 static void peek(void)
 {
     check(&view[pages / 2], pages / 2);
+}
+
+static void touch(void)
+{
+    peek();
+    memcpy(view, "\nresumed\n", 10);
 }
 
 static void crowd(void)
@@ -162,14 +169,16 @@ static void report(int number)
     _exit(0);
 }
 
-static void orphan(const char *command)
+static void lose(const char *command)
 {
-    check(view, 0);
-    REQUIRE(system(command) == 0);
-    check(view, 0);
     signal(SIGBUS, report);
-    peek();
-    errx(1, "the page was there");
+    view->words[1]++;
+    if (!fork()) {
+        munmap(view, pages * PAGE_BYTES);
+        _exit(system(command) != 0);
+    }
+    for (;;)
+        ++*(volatile uint64_t *)&view->words[1];
 }
 
 /* Each mapping reaches far beyond its file, so that a scratch file fills on demand too. */
@@ -178,6 +187,7 @@ static void many(const char *prefix, const char *command)
     const char *text = getenv("COUNT");
     const size_t count = text ? strtoul(text, NULL, 10) : 1;
     const uint64_t **words = calloc(count, sizeof *words);
+    REQUIRE(!munmap(view, pages * PAGE_BYTES) && !close(file)); /* or the exit would report a restart */
     for (size_t i = 0; i < count; i++) {
         char name[256];
         snprintf(name, sizeof name, "%s%zu", prefix, i);
@@ -197,16 +207,16 @@ int main(int count, char **arguments)
     static const struct {
         const char *name;
         void (*run)(void);
-    } actions[] = {{"store", store}, {"scan", scan}, {"read", read_all}, {"peek", peek},      {"crowd", crowd},
-                   {"calls", calls}, {"keep", scan}, {"work", work},     {"write", write_all}};
+    } actions[] = {{"store", store}, {"scan", scan}, {"read", read_all}, {"peek", peek}, {"crowd", crowd},
+                   {"calls", calls}, {"keep", scan}, {"touch", touch},   {"work", work}, {"write", write_all}};
     const bool is_private = getenv("PRIVATE");
     REQUIRE(count >= 4 && (file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600)) >= 0);
     pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;
     view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, is_private ? MAP_PRIVATE | MAP_NORESERVE : MAP_SHARED,
                 file, 0);
     REQUIRE(view != MAP_FAILED);
-    if (strcmp(arguments[1], "orphan") == 0)
-        orphan(arguments[4]);
+    if (strcmp(arguments[1], "lose") == 0)
+        lose(arguments[4]);
     if (strcmp(arguments[1], "many") == 0)
         many(arguments[2], arguments[4]);
     if (count > 4)

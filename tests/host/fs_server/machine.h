@@ -35,9 +35,16 @@ void check_text(const char *path, const char *text);
 /* ---- server.c ---- */
 
 void server_start(uint32_t node); /* all handles end */
+void server_restart(void);        /* on node 1. Memories stay, and so do the old server's handles to them */
 void clear_section(char *start, const char *end);
 handle_t server_endpoint(uint32_t id);
 handle_t system_handle(void);
+
+/* ---- supervisor.c ---- */
+
+extern uint32_t kept_max;
+uint32_t kept_count(void);
+void supervisor_boot(void);
 
 /* ---- mover.c ---- */
 

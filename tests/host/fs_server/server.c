@@ -7,6 +7,7 @@
 #include "sim.h"
 
 #include <idl/cluster.h>
+#include <pager/fault_loop.h>
 
 __typeof__(os_serve) __real_os_serve, __wrap_os_serve;
 int server_main(void);
@@ -81,11 +82,10 @@ __attribute__((no_sanitize("address"))) void clear_section(char *start, const ch
         *byte = 0;
 }
 
-void server_start(uint32_t node)
+static void start_process(uint32_t node)
 {
     extern char __start_server_bss[], __stop_server_bss[];
     clear_section(__start_server_bss, __stop_server_bss);
-    handles_forget();
     system_object = starts = started = 0;
     served = NULL;
     served_fs = on(node);
@@ -94,9 +94,31 @@ void server_start(uint32_t node)
         pause_for(MILLISECOND);
 }
 
-err_t pager_start(struct pager *pager, handle_t budget)
+void server_start(uint32_t node)
 {
-    the_pager = pager->serve;
+    handles_forget();
+    supervisor_boot();
+    start_process(node);
+}
+
+void server_restart(void)
+{
+    power_off(1);
+    power_on(1);
+    start_process(1);
+}
+
+static struct fault_loop *started_loop;
+
+static err_t serve_inline(const struct page_fault *fault)
+{
+    return started_loop->serve(started_loop, fault);
+}
+
+err_t fault_loop_start(struct fault_loop *loop, handle_t budget)
+{
+    started_loop = loop;
+    the_pager = serve_inline;
     return E_OK;
 }
 
@@ -115,8 +137,7 @@ void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
 err_t spilling_add_task(void) { return E_OK; }
 err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out) { return E_NOT_FOUND; }
-void private_maps_resume(void) {}
-err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out) { return E_NOT_SUPPORTED; }
+err_t thread_start(void (*run)(void *), void *argument) { return E_NOT_SUPPORTED; }
 uint64_t mirrors_bytes_max(void) { return 1u << 30; }
 // clang-format on
 

@@ -4,7 +4,7 @@
 #include "sim.h"
 
 #include <abi/paging.h>
-#include <os/syscall.h>
+#include <os/pager.h>
 
 #define PATH   "/data/file"
 #define STORES (FILE_MAP_SHARED | FILE_MAP_STORES)
@@ -149,6 +149,126 @@ static void test_an_abandoned_mapping_is_stored_and_freed(void)
     CHECK_EQUAL(memories_open(), 0);
 }
 
+/* ---- restarts of the server ---- */
+
+static void restart(void)
+{
+    server_restart();
+    act_as(OWNER_ADMIN);
+}
+
+static err_t claim_on_another_node(void)
+{
+    static struct opener other;
+    struct range_lock claim = {.owner = FS_LOCK_MAPPING, .last = UINT64_MAX, .type = FILE_LOCK_EXCLUSIVE};
+    OK(opener_open(on(3), "/file", OPEN_READ | OPEN_WRITE, 0, NO_FENCE, &other));
+    return opener_lock(&other, &claim, LOCK_TRY, 0);
+}
+
+static void test_a_shared_mapping_resumes(void)
+{
+    create("0123");
+    const handle_t memory = map(STORES);
+    memory_store(memory, 0, "s");
+    OK(file_sync(file, NEVER));
+    restart();
+    OK(write_file(on(3), "/file", 0, (struct slice){"sN", 2}));
+    restart();
+    memory_store(memory, 2, "S");
+    OK(put(PATH, OPEN_APPEND, "w"));
+    CHECK_STRING(memory_at(memory), "sNS3w");
+    pause_for(10 * SECOND);
+    check_text(PATH, "sNS3w");
+    EXPECT_ERROR(claim_on_another_node(), E_AGAIN);
+}
+
+static void test_a_new_mapping_joins_a_resumed_one(void)
+{
+    create("0123");
+    const handle_t memory = map(FILE_MAP_SHARED);
+    restart();
+    file = open_file(PATH, OPEN_READ | OPEN_WRITE);
+    memory_store(map(STORES), 0, "s");
+    CHECK_STRING(memory_at(memory), "s123");
+}
+
+static void test_a_resumed_mapping_keeps_a_removed_file(void)
+{
+    create("0123");
+    const handle_t memory = map(FILE_MAP_SHARED);
+    OK(names_unlink(data, NEVER, false, PATH));
+    restart();
+    pause_for(300 * SECOND);
+    CHECK_STRING(memory_at(memory), "0123");
+}
+
+static void test_a_resumed_mapping_yields_to_another_nodes_writer(void)
+{
+    create("0123");
+    const handle_t memory = map(STORES);
+    restart();
+    OK(claim_on_another_node());
+    EXPECT_ERROR(memory_touch(memory, 0, true), E_AGAIN);
+    CHECK_STRING(memory_at(memory), "0123");
+}
+
+static void test_lost_stores_end_a_mapping(void)
+{
+    for (int was_committing = 0; was_committing < 2; was_committing++) {
+        create("0123");
+        const handle_t memory = map(STORES);
+        memory_store(memory, 0, "s");
+        isolate(1, true);
+        pause_for(was_committing ? 8 * SECOND : 0);
+        restart();
+        isolate(1, false);
+        CHECK_EQUAL(memory_bytes(memory), 0);
+        CHECK_EQUAL(kept_count(), 0);
+        pause_for(20 * SECOND);
+        check_text(PATH, "0123");
+    }
+}
+
+static void test_a_mapping_does_not_outlast_its_lock(void)
+{
+    create("0123");
+    const handle_t memory = map(STORES);
+    OK(file_lock(file, NEVER, FILE_LOCK_EXCLUSIVE, false, FILE_LOCK_FLOCK, 0, UINT64_MAX));
+    restart();
+    EXPECT_ERROR(memory_touch(memory, 0, true), E_GONE);
+}
+
+static void test_a_mapping_beyond_the_limit_works_until_a_restart(void)
+{
+    kept_max = 0;
+    create("0123");
+    const handle_t memory = map(STORES);
+    CHECK_STRING(memory_at(memory), "0123");
+    restart();
+    EXPECT_ERROR(memory_touch(memory, 0, true), E_GONE);
+}
+
+static void test_a_large_private_mapping_is_lent_and_resumes(void)
+{
+    const uint64_t far = 9u << 20;
+    handle_t memory, again;
+    create("near");
+    for (uint64_t at = far - CHUNK_BYTES; at < far; at += 32) /* a whole chunk, so that the file has an index */
+        write_text(file, at, "0123456789abcdef0123456789abcdef");
+    write_text(file, far, "far");
+    OK(file_memory(file, NEVER, 0, 0, far + 3, &memory, NULL, NULL));
+    OK(file_memory(file, NEVER, 0, 0, far + 3, &again, NULL, NULL));
+    CHECK_EQUAL(kept_count(), 1);
+    restart();
+    OK(put(PATH, 0, "NEAR"));
+    char text[5] = "";
+    OK(memory_touch(memory, far, false));
+    OK(os_cache_read(memory, far, text, 4));
+    CHECK_STRING(text, "far");
+    OK(os_cache_read(memory, 0, text, 4));
+    CHECK_STRING(text, "near");
+}
+
 int main(void)
 {
     TEST(test_a_snapshot_never_changes);
@@ -159,5 +279,13 @@ int main(void)
     TEST(test_without_memory_stores_are_committed_early);
     TEST(test_evicted_pages_return_with_all_changes);
     TEST(test_an_abandoned_mapping_is_stored_and_freed);
+    TEST(test_a_shared_mapping_resumes);
+    TEST(test_a_new_mapping_joins_a_resumed_one);
+    TEST(test_a_resumed_mapping_keeps_a_removed_file);
+    TEST(test_a_resumed_mapping_yields_to_another_nodes_writer);
+    TEST(test_lost_stores_end_a_mapping);
+    TEST(test_a_mapping_does_not_outlast_its_lock);
+    TEST(test_a_mapping_beyond_the_limit_works_until_a_restart);
+    TEST(test_a_large_private_mapping_is_lent_and_resumes);
     return any_failed;
 }

@@ -123,6 +123,9 @@ bool host_pages_unpin(struct host_pages *pages, uint64_t offset)
     return page->state == CACHED;
 }
 
+/* Here, programs end with their server. */
+void host_pages_note(struct host_pages *pages, const struct mapping_notes *notes) {}
+
 void host_pages_evict(struct host_pages *pages)
 {
     EACH (struct page, page, pages->all) {

@@ -63,6 +63,14 @@ def test_a_private_mapping_outlasts_restarts_of_the_file_server(small):
         run(small, f"cp /data/made /data/f && env PRIVATE=1 paged_file keep /data/f 16 '{command}'")
 
 
+def test_shared_mappings_outlast_a_restart_of_the_file_server(small):
+    restart = "service stop fs; until ls /data; do sleep 0.1; done"
+    run(small, f"env COUNT=20 paged_file many /data/f 1 '{restart}; rm /data/f1; fs scrub; service stop fs'")
+    stored = small.exec(1, "paged_file write /data/g 1 && paged_file touch /data/g 1 'service stop fs'", limit=HANG_S)
+    assert stored.status == 1 and "I/O error" in stored.text, stored  # its descriptor has ended
+    run(small, f"grep -q resumed /data/g && env PRIVATE=1 paged_file peek /data/g 1 && ({restart}) && grep -q resumed /data/g")
+
+
 def test_a_fault_that_the_file_server_has_taken_goes_to_its_successor(small):
     run(small, "paged_file store /data/made 8 && cp /data/made /data/f")
     for disk in small.qmp(1, "query-block"):  # the scan then waits for a page nearly all the time
@@ -86,11 +94,11 @@ def test_a_file_of_an_image_fills_on_demand_and_exceeds_memory(small, tmp_path):
                       limit=HANG_S).status == 137
 
 
-def test_missing_pages_in_system_calls_and_without_a_server(small):
+def test_missing_pages_in_system_calls_and_lost_stores(small):
     run(small, "paged_file store /data/made 8")
     run(small, "sh -c 'cp /data/made /data/f && cp /data/made /data/g'")
     run(small, "paged_file calls /data/f 8")
-    assert "SIGBUS" in small.exec(1, "paged_file orphan /data/g 8 'service stop fs'", limit=HANG_S).text
+    assert "SIGBUS" in small.exec(1, "paged_file lose /data/g 8 'service stop fs'", limit=HANG_S).text
 
 
 def test_a_working_set_stays_while_a_larger_file_streams_past(node):

@@ -15,6 +15,7 @@ struct fs;
 struct envelope;
 struct file;
 struct host_pages;
+struct mapping_notes;
 
 struct event {
     uint32_t sequence, waiters;
@@ -81,6 +82,8 @@ err_t host_pages_supply(struct host_pages *pages, uint64_t offset, struct slice 
 bool host_pages_take_dirty(struct host_pages *pages, uint64_t *offset, uint64_t *end);
 bool host_pages_unpin(struct host_pages *pages, uint64_t offset); /* false: it is not clean */
 void host_pages_evict(struct host_pages *pages);                  /* all that are not pinned */
+/* For a restarted server, which may pass the latest notes to mapping_resume. */
+void host_pages_note(struct host_pages *pages, const struct mapping_notes *notes);
 
 const char *host_disk_name(struct fs *fs, uint32_t bay);
 /* These block. Transfers are whole 4 KiB blocks, DISK_TRANSFER_BYTES at most. */

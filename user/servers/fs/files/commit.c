@@ -172,8 +172,10 @@ err_t file_commit_stores(struct file *file)
     struct mapping *m = file->mapping;
     if (!m)
         return E_OK;
+    mapping_note(file, file->counts.pinned);
     m->failure = mapping_mark_stores(file) ? commit_stores(file) : E_OK;
     m->failed_at = file->overtaken;
+    mapping_note(file, false);
     return m->failure;
 }
 

@@ -27,7 +27,9 @@ static void replace_inode(struct file *file, const struct inode *inode)
 void file_adopt(struct file *file, struct value *value)
 {
     struct inode inode;
-    if (value->history.version > file->inode.value->history.version && inode_decode(value, &inode) == E_OK) {
+    const bool is_unread = !file->inode.value->payload.bytes && value->payload.bytes;
+    if ((is_unread || value->history.version > file->inode.value->history.version) &&
+        inode_decode(value, &inode) == E_OK) {
         value_hold(value);
         replace_inode(file, &inode);
     }
@@ -62,6 +64,17 @@ err_t file_acquire_id(struct fs *fs, uint64_t id, struct file **file)
     *file = file_acquire(fs, &inode);
     value_drop(inode.value);
     return E_OK;
+}
+
+struct file *file_acquire_unread(struct fs *fs, uint64_t id, uint32_t snapshot)
+{
+    struct inode inode = inode_new(FILE_REGULAR, 0);
+    inode.value = value_of_bytes(NO_BYTES);
+    inode.value->id = id;
+    inode.value->snapshot = snapshot;
+    struct file *file = file_acquire(fs, &inode);
+    value_drop(inode.value);
+    return file;
 }
 
 /* A file with work left stays for the write-back task. */

@@ -94,6 +94,8 @@ struct file {
 struct file *file_find(struct fs *fs, uint64_t id);
 struct file *file_acquire(struct fs *fs, const struct inode *inode);
 err_t file_acquire_id(struct fs *fs, uint64_t id, struct file **file); /* possibly stale. E_NO_ENTRY: it is gone */
+/* Keeps a regular file from being deleted, without a quorum. It seems empty until its inode is adopted or refreshed. */
+struct file *file_acquire_unread(struct fs *fs, uint64_t id, uint32_t snapshot);
 void file_put(struct file *file);
 void file_adopt(struct file *file, struct value *value); /* if it is newer */
 err_t file_refresh(struct file *file);

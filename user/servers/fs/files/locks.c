@@ -246,6 +246,7 @@ static err_t publish(struct file *file, struct lock_change *change)
         file->locks.bytes = 0;
         array_add(&file->locks, array_slice(&change->kept));
     }
+    mapping_note(file, false);
     array_free(&change->kept);
     release_unused_grants(file);
     return err;

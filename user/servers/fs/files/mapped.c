@@ -10,7 +10,9 @@
  * 4. The twin changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it. The
  *    server itself repeats only a commit that lacked space: after any other failure, the writer may have a successor.
  * 5. Stores are dropped if their lock was lost, or if no program maps the file any more and they cannot be committed.
- *    That counts in file->failures. */
+ *    That counts in file->failures.
+ * 6. A mapping outlasts its server unless it had uncommitted stores or its file was locked. The notes show both in time
+ *    for a crash at any moment. */
 #include "files/mapped.h"
 #include "accounts/promises.h"
 #include "journal/journal.h"
@@ -34,6 +36,23 @@ static const uint8_t zeros[PAGE_BYTES];
 static uint32_t unseen_changes(const struct file *file)
 {
     return file->overtaken + file->failures;
+}
+
+void mapping_note(const struct file *file, bool is_committing)
+{
+    const struct mapping *m = file->mapping;
+    if (!m)
+        return;
+    struct mapping_notes notes = {.low = m->low,
+                                  .high = m->high,
+                                  .origin = m->origin,
+                                  .has_stores = m->has_stores,
+                                  .is_limited = m->is_limited,
+                                  .has_marked_stores = is_committing || m->failure};
+    EACH (const struct range_lock, own, file->locks) {
+        notes.is_locked |= own->owner != FS_LOCK_MAPPING;
+    }
+    host_pages_note(m->cache, &notes);
 }
 
 /* ---- pages ---- */
@@ -379,8 +398,26 @@ static err_t pin(struct file *file, uint64_t offset)
     return err;
 }
 
+/* E_AGAIN: another node has mapped the file writable since the restart. */
+static err_t renew_claim(struct file *file)
+{
+    struct fs *fs = file->fs;
+    const struct range_lock claim = {.server = fs->incarnation,
+                                     .node = (uint16_t)fs->node,
+                                     .owner = FS_LOCK_MAPPING,
+                                     .opener = fs_token(fs),
+                                     .last = UINT64_MAX,
+                                     .type = FILE_LOCK_EXCLUSIVE};
+    TRY(locks_set(file, claim, file->mapping->origin.writer.task));
+    file->mapping->claim = claim.opener;
+    file->mapping->needs_claim = false;
+    return E_OK;
+}
+
 static err_t try_fault(struct file *file, uint64_t offset, bool stores)
 {
+    if (stores && file->mapping->needs_claim)
+        TRY(renew_claim(file));
     TRY(mapping_catch_up(file));
     if (offset >= file->mapping->bytes)
         return E_RANGE;
@@ -427,6 +464,8 @@ err_t mapping_fault(struct file *file, uint64_t offset, bool stores)
 static void destroy(struct file *file)
 {
     forget_pages_from(file, 0);
+    if (file->mapping->claim)
+        locks_release(file, file->mapping->claim);
     host_pages_destroy(file->mapping->cache);
     host_pages_destroy(file->mapping->twin);
     release(file->mapping);
@@ -467,23 +506,49 @@ static void tend_task(struct fs *fs)
     fs->files.is_tending = false;
 }
 
-static err_t create(struct file *file)
+/* Completes `m`, which has a cache. */
+static err_t attach(struct file *file, struct mapping m)
 {
     struct fs *fs = file->fs;
-    struct mapping m = {.bytes = PAGE_BYTES, .cleaned_at = host_now(), .cleaned_edits = file->edits};
-    TRY(host_pages_create(file, &m.cache));
-    const err_t err = host_pages_create(NULL, &m.twin);
+    ASSERT(!file->mapping);
+    TRY(host_pages_create(NULL, &m.twin));
+    const err_t err = m.bytes == PAGE_BYTES ? E_OK : host_pages_resize(m.twin, m.bytes);
     if (err) {
-        host_pages_destroy(m.cache);
+        host_pages_destroy(m.twin);
         return err;
     }
+    m.cleaned_at = host_now();
+    m.cleaned_edits = file->edits;
     file->mapping = memcpy(allocate(sizeof m), &m, sizeof m);
     file->refs++;
     fs->files.mappings++;
     if (!fs->files.is_tending)
         host_spawn(fs, tend_task);
     fs->files.is_tending = true;
-    return mapping_catch_up(file);
+    return E_OK;
+}
+
+static err_t create(struct file *file)
+{
+    struct mapping m = {.bytes = PAGE_BYTES};
+    TRY(host_pages_create(file, &m.cache));
+    const err_t err = attach(file, m);
+    if (err)
+        host_pages_destroy(m.cache);
+    return err ? err : mapping_catch_up(file);
+}
+
+err_t mapping_resume(struct file *file, struct host_pages *cache, const struct mapping_notes *notes)
+{
+    TRY(file_refresh(file));
+    return attach(file, (struct mapping){.cache = cache,
+                                         .bytes = notes->high,
+                                         .low = notes->low,
+                                         .high = notes->high,
+                                         .origin = notes->origin,
+                                         .has_stores = notes->has_stores,
+                                         .is_limited = notes->is_limited,
+                                         .needs_claim = notes->has_stores});
 }
 
 /* Nothing tells which program has stored a byte, so no task that shares the stores can be undone. */
@@ -518,5 +583,6 @@ err_t mapping_open(const struct opener *o, const struct mapping_request *request
     m->low = is_used ? min64(request->low, m->low) : request->low;
     m->high = is_used ? max64(request->high, m->high) : request->high;
     m->has_stores |= request->stores;
+    mapping_note(file, false);
     return E_OK;
 }

@@ -19,6 +19,17 @@ struct mapping {
     uint32_t cleaned_edits; /* file->edits at that time */
     err_t failure;          /* of the last commit of its stores */
     uint32_t failed_at;     /* file->overtaken at that time */
+    bool needs_claim;       /* its programs had FS_LOCK_MAPPING from an earlier server */
+    uint64_t claim;         /* the opener in whose name it holds that lock itself, or 0 */
+};
+
+/* What a restarted server must know. It has no padding, since it is compared as bytes. */
+struct mapping_notes {
+    uint64_t low, high;
+    struct origin origin;
+    uint16_t has_stores, is_limited;
+    uint16_t is_locked;         /* a program on this node has a lock on the file */
+    uint16_t has_marked_stores; /* uncommitted ones that the host no longer reports as dirty */
 };
 
 struct mapping_request {
@@ -30,14 +41,18 @@ struct mapping_request {
 
 /* For the host. This creates or refreshes file->mapping, whose cache the caller maps before it releases the mutex. */
 err_t mapping_open(const struct opener *o, const struct mapping_request *request);
-/* Makes the page present, or with `stores` pinned. Takes the mutex. After E_NO_MEMORY, a later attempt may succeed.
- * Any other error is a SIGBUS. */
+/* Creates file->mapping with an earlier server's cache, which has no pages and ends at notes->high. After an error, the
+ * cache is still the caller's. */
+err_t mapping_resume(struct file *file, struct host_pages *cache, const struct mapping_notes *notes);
+/* Makes the page present, or with `stores` pinned. Takes the mutex. After E_NO_MEMORY or E_AGAIN, a later attempt may
+ * succeed. Any other error is a SIGBUS. */
 err_t mapping_fault(struct file *file, uint64_t offset, bool stores);
 
 /* These keep the cache coherent with the other calls, and accept a file that is not mapped. */
 err_t mapping_catch_up(struct file *file); /* with the inode that this node knows */
 void mapping_written(struct file *file, uint64_t offset, struct slice data);
 void mapping_resized(struct file *file);
+void mapping_note(const struct file *file, bool is_committing); /* when its notes may have changed */
 void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* to what was read */
 
 /* The steps of a commit. The first marks the pages that were stored to, and returns whether there are any. */

@@ -28,7 +28,7 @@ void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk)
     ASSERT(whole.bytes <= SLOT_BYTES);
     if (!cache && os_cache_create(os_budget(), slot_count() * SLOT_BYTES, MEMORY_FILE, &cache) != E_OK)
         return;
-    if (cache_supply(cache, slot_of(id), whole, false) != E_OK)
+    if (os_cache_supply(cache, slot_of(id), whole.at, whole.bytes, false) != E_OK)
         os_cache_evict(cache, slot_of(id), slot_of(id) + SLOT_BYTES);
 }
 

@@ -168,7 +168,7 @@ int main(void)
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* chunk buffers come and go constantly */
     channel_choose_cipher();
     tasks_lock();
-    private_maps_resume();
+    pager_resume();
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &fs_endpoint) || os_publish("fs", fs_endpoint) ||
         os_publish_for_users("fs", fs_endpoint) || task_start(join_task, NULL))
         os_panic("fs: cannot start");

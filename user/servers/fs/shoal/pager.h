@@ -1,28 +1,52 @@
-/* The kernel's caches (abi/pager.h), as this server uses them. */
+/* Mappings of /data. mirror.c takes the requests, and passes them to one of the two kinds. pager.c has what these
+ * share. */
 #pragma once
 
 #include "shoal/server.h"
 
 #include <os/pager.h>
 #include <pager/cache_table.h>
-#include <pager/fault_loop.h>
 
-#define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
+enum map_kind { MAP_KIND_PRIVATE, MAP_KIND_SHARED };
 
-static inline err_t cache_supply(handle_t cache, uint64_t offset, struct slice data, bool pins)
-{
-    return os_cache_supply(cache, offset, data.at, data.bytes, pins);
-}
+/* ---- pager.c ---- */
 
-struct pager {
-    struct fault_loop loop;
-    err_t (*serve)(const struct page_fault *fault); /* blocks */
-};
+/* Copies and twins may not use the node's reserve. Caches may, so that a full node can still read them. */
+extern struct map_budgets {
+    handle_t caches; /* it outlives this server */
+    handle_t copies, twins;
+} map_budgets;
 
-/* From now on, it serves the faults in that Budget's caches. Further calls do nothing. */
-err_t pager_start(struct pager *pager, handle_t budget);
+void pager_resume(void); /* before the server answers anybody */
+/* Makes the Budgets, and starts to serve faults and to sweep. The caller then adds its entry without blocking. */
+err_t pager_start(void);
+size_t pager_files_max(void);             /* with a shared mapping, and as many with a copy */
+err_t pager_open_volume(uint64_t volume); /* blocks. E_GONE: /data was in memory, and ended with an earlier server */
+/* Has the supervisor keep the cache with these notes, in place of earlier ones. `noted` may be NULL. */
+err_t pager_keep(struct cache_entry *cache, enum map_kind kind, struct slice notes, handle_t *noted);
+err_t pager_rewrite(handle_t noted, struct slice notes); /* with as many bytes as before */
+void pager_drop(struct cache_table *table, struct cache_entry *cache);
 
-/* private_maps.c */
-void private_maps_resume(void); /* before the server answers anybody */
-/* Blocks. The caller holds file->mutex. E_NOT_SUPPORTED: load that range at once. */
+/* Both kinds have these:
+ *   fault   blocks, and gives E_GONE for a Memory that is not in its table.
+ *   tend    is the visitor of the sweep.
+ *   resume  takes over a cache of an earlier server. */
+
+/* ---- private_maps.c ---- */
+
+extern struct cache_table private_maps;
+err_t private_fault(const struct page_fault *fault);
+void private_tend(void *map, bool is_unused);
+void private_resume(handle_t memory, struct slice saved);
+/* Blocks. The caller holds file->mutex. */
 err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out);
+void private_drop_unused(void);
+
+/* ---- shared_pages.c ---- */
+
+extern struct cache_table shared_maps;
+err_t shared_fault(const struct page_fault *fault);
+void shared_tend(void *record, bool is_unused);
+void shared_resume(handle_t memory, handle_t noted, struct slice saved);
+err_t shared_attach(struct file *file); /* before mapping_open. Blocks */
+const struct cache_entry *shared_entry(const struct host_pages *pages);

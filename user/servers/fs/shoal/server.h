@@ -21,8 +21,7 @@
 #include <os/syscall.h>
 #include <vfs/serve.h>
 
-#define MOUNT_POINT      "/data"
-#define MAPPED_FILES_MAX 4096u /* with a shared mapping, and as many with a mirror */
+#define MOUNT_POINT "/data"
 
 /* Makes a call to another process and lets other tasks run meanwhile. */
 #define UNLOCKED(call) (tasks_unlock(), tasks_relock(call))
@@ -109,12 +108,6 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
 err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct origin origin, bool is_alone,
                  struct file_memory_out *out);
 void mirror_describe(const struct file *file, struct data_file *saved); /* the caller holds the mutex */
-void mirrors_drop_unused(void);
-
-/* shared_pages.c */
-err_t pages_budget_for_copies(handle_t *out);
-handle_t pages_memory(const struct host_pages *pages);
-uint64_t pages_serial(const struct host_pages *pages);
 
 /* refusals.c. Returns E_QUOTA, or REPLY_LATER. */
 err_t refuse_for_quota(struct request *r, uint32_t user);
