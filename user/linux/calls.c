@@ -13,6 +13,9 @@ _Static_assert(SYS_enter == 21, "guest.S");
 
 struct sys_result guest_run(void *xmm);
 
+/* Keeps memcpy and memset away from the AVX registers, which guest_run() does not save. */
+uint8_t shoal_vector_bytes = 16;
+
 #define CALL(number, name) extern const struct call call_##name __attribute__((weak));
 #include "calls.def"
 #undef CALL

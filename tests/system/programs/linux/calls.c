@@ -245,6 +245,15 @@ __attribute__((target("avx"))) static void vectors_in_a_signal_storm(void)
     uint64_t seen[4];
     if (!__builtin_cpu_supports("avx"))
         return;
+    for (int round = 0; round < 3; round++) { /* the runtime fills and copies hundreds of bytes for uname */
+        char names[512];
+        long result = SYS_uname;
+        __asm__ volatile("vmovdqu %2, %%ymm0; syscall; vmovdqu %%ymm0, %0"
+                         : "=m"(seen), "+a"(result)
+                         : "m"(pattern), "D"(names)
+                         : "rcx", "r11", "xmm0", "memory");
+        CHECK(result == 0 && memcmp(seen, pattern, sizeof seen) == 0);
+    }
     handle(SIGALRM, clobber_vectors, 0);
     CHECK(setitimer(ITIMER_REAL, &(struct itimerval){{0, 2000}, {0, 2000}}, NULL) == 0);
     __asm__ volatile(
