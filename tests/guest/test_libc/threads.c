@@ -1,5 +1,6 @@
 /* Threads and what they share. */
 #include <errno.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -153,8 +154,38 @@ static void *nothing(void *argument)
     return argument;
 }
 
+/* Reused blocks are large enough and distinct, and a thread keeps only a few of those that it frees. */
+static void *reuse_blocks(void *unused)
+{
+    enum { BLOCKS = 1200, LARGEST = 600 };
+    unsigned char *blocks[BLOCKS];
+    const size_t before = mallinfo().uordblks;
+    for (size_t step = 1; step <= 13; step += 6) {
+        for (size_t i = 0; i < BLOCKS; i++) {
+            const size_t bytes = 1 + i * step % LARGEST;
+            blocks[i] = memset(malloc(bytes), (int)i, bytes);
+            CHECK(malloc_usable_size(blocks[i]) >= bytes);
+        }
+        for (size_t i = 0; i < BLOCKS; i++) {
+            CHECK(blocks[i][0] == i % 256 && blocks[i][i * step % LARGEST] == i % 256);
+            free(blocks[i]);
+        }
+    }
+    CHECK(mallinfo().uordblks - before <= 70 * 1024);
+    return NULL;
+}
+
+static void test_an_ended_thread_keeps_no_blocks(void)
+{
+    const size_t before = mallinfo().uordblks;
+    pthread_t thread;
+    CHECK(pthread_create(&thread, NULL, reuse_blocks, NULL) == 0 && pthread_join(thread, NULL) == 0);
+    CHECK(mallinfo().uordblks == before);
+}
+
 void test_threads(void)
 {
+    test_an_ended_thread_keeps_no_blocks();
     test_mutex();
     test_cond();
     test_keys();

@@ -9,17 +9,13 @@
 #include <unistd.h>
 
 #include "memory/mapping.h"
+#include "memory/thread_cache.h"
 
 #define REPLACEABLE __attribute__((weak, no_builtin))
 
 /* From this size on calloc looks for pages that are still zero, and from that one it drops used pages. */
 #define LOOK_BYTES    (2 * PAGE_BYTES)
 #define DISCARD_BYTES (1u << 20)
-
-void *heap_malloc(struct _reent *thread, size_t bytes);
-void *heap_realloc(struct _reent *thread, void *block, size_t bytes);
-void *heap_memalign(struct _reent *thread, size_t alignment, size_t bytes);
-void heap_free(struct _reent *thread, void *block);
 
 static void *fail(int error)
 {
@@ -29,13 +25,13 @@ static void *fail(int error)
 
 void *libc_malloc(size_t bytes)
 {
-    void *block = heap_malloc(_REENT, bytes);
+    void *block = libc_cache_malloc(bytes);
     return block ? block : fail(ENOMEM);
 }
 
 void libc_free(void *block)
 {
-    heap_free(_REENT, block);
+    libc_cache_free(block);
 }
 
 void *malloc(size_t bytes) __attribute__((weak, alias("libc_malloc")));
