@@ -5,7 +5,7 @@
 #include "../cpu/features.h"
 #include "../cpu/machine.h"
 
-uint64_t usercopy(void *to, const void *from, uint64_t bytes); /* copy.S */
+bool usercopy(void *to, const void *from, uint64_t bytes); /* copy.S */
 
 static bool in_user_space(uint64_t address, size_t bytes)
 {
@@ -17,10 +17,10 @@ static err_t copy(void *to, const void *from, size_t bytes)
     arch_speculation_barrier(); /* for in_user_space(), and for the caller's checks of the length */
     if (features.smap)
         __asm__ volatile("stac" ::: "cc", "memory");
-    uint64_t left = usercopy(to, from, bytes);
+    const bool copied = usercopy(to, from, bytes);
     if (features.smap)
         __asm__ volatile("clac" ::: "cc", "memory");
-    return left ? E_BAD_POINTER : E_OK;
+    return copied ? E_OK : E_BAD_POINTER;
 }
 
 err_t copy_from_user(void *to, uint64_t from, size_t bytes)
