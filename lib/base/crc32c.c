@@ -1,5 +1,7 @@
 #include <base/crc32c.h>
 
+#include <cpuid.h>
+
 /* Four bytes at a time: tables[n][b] is what the byte b does to the sum when n more follow it. That is linear: each
  * entry is the sum of those of its bits, which are given here, so there are constants to check and no start-up code.
  * Built for the reflected polynomial 0x82f63b78. */
@@ -25,9 +27,8 @@ static const uint32_t tables[4][256] = {
     {ENTRIES(0xdd45aab8, 0xbf672381, 0x7b2231f3, 0xf64463e6, 0xe964b13d, 0xd725148b, 0xaba65fe7, 0x52a0c93f)},
 };
 
-uint32_t crc32c(uint32_t crc, const void *data, size_t bytes)
+static uint32_t by_table(uint32_t crc, const uint8_t *p, size_t bytes)
 {
-    const uint8_t *p = data;
     crc = ~crc;
     for (; bytes >= 4; bytes -= 4, p += 4) {
         uint32_t four;
@@ -38,4 +39,30 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t bytes)
     for (; bytes > 0; bytes--)
         crc = crc >> 8 ^ tables[0][(crc ^ *p++) & 255];
     return ~crc;
+}
+
+/* SSE4.2's instruction works on general registers, so the kernel can use it too. */
+static uint32_t by_instruction(uint32_t crc, const uint8_t *p, size_t bytes)
+{
+    uint64_t sum = ~crc, eight;
+#pragma GCC unroll 4
+    for (; bytes >= 8; bytes -= 8, p += 8) {
+        __builtin_memcpy(&eight, p, 8);
+        __asm__("crc32q %1, %0" : "+r"(sum) : "r"(eight));
+    }
+    for (; bytes > 0; bytes--, p++)
+        __asm__("crc32b %1, %k0" : "+r"(sum) : "r"(*p));
+    return ~(uint32_t)sum;
+}
+
+/* The features stay valid, because a task moves only between nodes that have the same. */
+uint32_t crc32c(uint32_t crc, const void *data, size_t bytes)
+{
+    static uint32_t known; /* 0 until CPUID is read */
+    uint32_t features = __atomic_load_n(&known, __ATOMIC_RELAXED), leaf = 1;
+    if (!features) {
+        __asm__ volatile("cpuid" : "+a"(leaf), "=c"(features) : : "rbx", "rdx");
+        __atomic_store_n(&known, features | 1, __ATOMIC_RELAXED);
+    }
+    return features & bit_SSE4_2 ? by_instruction(crc, data, bytes) : by_table(crc, data, bytes);
 }

@@ -1,6 +1,10 @@
 #include <base/mem.h>
 #include <base/sha256.h>
 
+#if __STDC_HOSTED__ /* neither the kernel nor the loader */
+#include "sha256_extensions.h"
+#endif
+
 static const uint32_t round_constants[64] = {
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
     0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
@@ -42,7 +46,7 @@ static inline __attribute__((always_inline)) uint32_t schedule(uint32_t w[64], c
         h += (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) | (c & (a | b)));                               \
     } while (0)
 
-static void compress(uint32_t state[8], const uint8_t block[64])
+static void compress_portably(uint32_t state[8], const uint8_t block[64])
 {
     uint32_t w[64], a = state[0], b = state[1], c = state[2], d = state[3], e = state[4], f = state[5], g = state[6],
                     h = state[7];
@@ -59,6 +63,17 @@ static void compress(uint32_t state[8], const uint8_t block[64])
     }
     state[0] += a, state[1] += b, state[2] += c, state[3] += d;
     state[4] += e, state[5] += f, state[6] += g, state[7] += h;
+}
+
+static void compress(uint32_t state[8], const uint8_t block[64])
+{
+#if __STDC_HOSTED__
+    if (has_sha_extensions()) {
+        compress_with_extensions(state, block, round_constants);
+        return;
+    }
+#endif
+    compress_portably(state, block);
 }
 
 void sha256_begin(struct sha256 *s)
