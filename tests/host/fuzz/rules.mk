@@ -66,6 +66,10 @@ $(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--gc-sections \
 $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/src/%.o,buffer error log sftp sftp_common sftpserver string)
 $(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message,--wrap=ssh_string_to_char
 $(FUZZ)/fuzz_submit: $(FUZZ)/third/cjson/src/cJSON.o
+FUZZ_UNPACK_OBJECTS := $(FUZZ)/obj/user/lib/images/unpack.o $(DEFLATE_SOURCES:$(THIRD)/%.c=$(FUZZ)/third/%.o)
+$(FUZZ_UNPACK_OBJECTS): private COMPILE += -isystem $(DEFLATE)
+$(FUZZ_UNPACK_OBJECTS): $(DEFLATE).stamp user/lib/images/include/images/file.h
+$(FUZZ)/fuzz_image: $(FUZZ_UNPACK_OBJECTS)
 # These link or include single files of programs, and supply what those call.
 FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log merge netlink passwd pmi scsi strptime submit zone)
 FUZZ_LOG_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/file $(addprefix user/lib/control/logs/,logs log_index log_print))

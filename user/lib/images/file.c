@@ -1,7 +1,6 @@
 #include <images/file.h>
 
 #include <base/format.h>
-#include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
 
@@ -68,31 +67,4 @@ struct image_block image_block_at(const struct image_header *index, uint32_t num
     uint64_t left = index->root_bytes - (uint64_t)number * IMAGE_BLOCK_BYTES;
     return (struct image_block){start, (uint32_t)(block_ends(index)[number] - start),
                                 left < IMAGE_BLOCK_BYTES ? (uint32_t)left : IMAGE_BLOCK_BYTES};
-}
-
-static void *allocate(void *unused, unsigned count, unsigned bytes)
-{
-    return malloc((size_t)count * bytes);
-}
-
-static void release(void *unused, void *at)
-{
-    free(at);
-}
-
-err_t image_block_unpack(const struct image_block *block, const void *packed, void *to)
-{
-    z_stream stream = {.next_in = (uint8_t *)packed,
-                       .avail_in = block->packed_bytes,
-                       .next_out = to,
-                       .avail_out = block->bytes,
-                       .zalloc = allocate,
-                       .zfree = release};
-    if (inflateInit(&stream) != Z_OK)
-        return E_NO_MEMORY;
-    int result = inflate(&stream, Z_FINISH);
-    inflateEnd(&stream);
-    if (result == Z_MEM_ERROR)
-        return E_NO_MEMORY;
-    return result == Z_STREAM_END && !stream.avail_in && !stream.avail_out ? E_OK : E_CORRUPT;
 }
