@@ -66,6 +66,7 @@ TESTS_BY_PATH := \
   user/ports/%=guest,ports \
   tools/shoalpxe/%,tools/pxe%,user/servers/announce/%,tests/system/support/rack.py=host,pxe \
   tools/check/%,tools/testing/%,tools/shoalbench/%,tests/host/%=host \
+  tests/bench/native/%=units \
   tests/sim/%=sim \
   tests/guest/kernel/%=guest \
   tests/conformance/%=host,posix,cpython-1 \
