@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define INLINE static inline __attribute__((always_inline))
-#define SSE    static __attribute__((noinline))
+#define SSE    static __attribute__((noinline, force_align_arg_pointer)) /* it spills vectors to the stack */
 #define AVX    static __attribute__((noinline, target("avx")))
 
 typedef uint32_t __attribute__((may_alias, aligned(1))) bytes_4;
