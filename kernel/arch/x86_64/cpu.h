@@ -26,11 +26,15 @@
 #define CR0_WP (1ull << 16)
 #define CR0_AM (1ull << 18)
 
+#define CR3_PCID 0xfffull
+#define CR3_KEEP (1ull << 63) /* in a write: the translations of this PCID stay */
+
 #define CR4_PGE        (1ull << 7)
 #define CR4_OSFXSR     (1ull << 9)
 #define CR4_OSXMMEXCPT (1ull << 10)
 #define CR4_UMIP       (1ull << 11)
 #define CR4_FSGSBASE   (1ull << 16)
+#define CR4_PCIDE      (1ull << 17)
 #define CR4_OSXSAVE    (1ull << 18)
 #define CR4_SMEP       (1ull << 20)
 #define CR4_SMAP       (1ull << 21)
@@ -96,6 +100,15 @@ static inline void cpu_relax(void)
 static inline void invlpg(uint64_t address)
 {
     __asm__ volatile("invlpg (%0)" ::"r"(address) : "memory");
+}
+
+enum { INVPCID_ADDRESS = 0, INVPCID_CONTEXT = 1 };
+static inline void invpcid(uint64_t kind, uint64_t pcid, uint64_t address)
+{
+    const struct {
+        uint64_t pcid, address;
+    } operand = {pcid, address};
+    __asm__ volatile("invpcid %0, %1" ::"m"(operand), "r"(kind) : "memory");
 }
 
 static inline uint8_t port_in8(uint16_t port)

@@ -176,6 +176,7 @@ _Noreturn void arch_rest(struct arch_thread *from, struct arch_thread *to, struc
 struct arch_aspace {
     uint64_t root_phys;
     uint64_t user_root_phys; /* 0 without page-table isolation */
+    uint64_t stamp;          /* changes whenever translations that a CPU has kept may be wrong */
     uint64_t domain;         /* programs of different domains share no branch predictions; 0: a server */
     uint32_t table_pages;    /* pages that the tables use, which the caller charges */
     bool lost_table;         /* since the last flush */

@@ -64,6 +64,14 @@ static void test_errata_of_old_microcode(void)
     CHECK(!flaws_has_zenbleed(&(struct cpu_facts){.amd = true, .family = 0x17, .model = 0x31, .virtual = true}));
 }
 
+static void test_erratum_of_invlpg(void)
+{
+    struct cpu_facts n100 = {.family = 6, .model = 0xbe, .microcode = 0x10};
+    CHECK(flaws_invlpg_misses_globals(&n100) && !flaws_invlpg_misses_globals(&skylake));
+    n100.microcode++;
+    CHECK(!flaws_invlpg_misses_globals(&n100));
+}
+
 static void test_settings(void)
 {
     const struct cpu_facts emulated = {.amd = true, .emulated = true};
@@ -80,6 +88,7 @@ int main(void)
     RUN(test_amd);
     RUN(test_who_must_ask_for_fences);
     RUN(test_errata_of_old_microcode);
+    RUN(test_erratum_of_invlpg);
     RUN(test_settings);
     return 0;
 }

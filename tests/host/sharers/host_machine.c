@@ -5,6 +5,7 @@
 #include <arch/x86_64/memory/flush.h>
 #include <arch/x86_64/memory/isolation.h>
 #include <arch/x86_64/memory/paging.h>
+#include <arch/x86_64/memory/pcid.h>
 #include <asm/prctl.h>
 #include <kernel/capture.h>
 #include <kernel/lock.h>
@@ -199,6 +200,7 @@ void arch_irq_enable(void) {}
 void flush_wait_begin(void) {}
 void flush_wait_end(void) {}
 void paging_copy_kernel_half(uint64_t *root) {}
+void tlb_outdate(struct arch_aspace *as) {}
 void reaper_start(void) {}
 void call_init(struct call *c, const struct call_owner *owner, void *context) {}
 void trace(uint32_t event, uint64_t a, uint64_t b) {}

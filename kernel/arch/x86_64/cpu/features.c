@@ -12,6 +12,7 @@ void features_init(void)
     uint32_t max = cpuid(0, 0).a;
     features.nx = extended.d >> 20 & 1;
     features.xsave = basic.c >> 26 & 1;
+    features.pcid = basic.c >> 17 & 1;
     features.x2apic = basic.c >> 21 & 1;
     features.tsc_deadline = basic.c >> 24 & 1;
     features.rdrand = basic.c >> 30 & 1;
@@ -21,6 +22,7 @@ void features_init(void)
         return;
     struct cpuid structured = cpuid(7, 0);
     features.smep = structured.b >> 7 & 1;
+    features.invpcid = structured.b >> 10 & 1;
     features.smap = structured.b >> 20 & 1;
     features.rdseed = structured.b >> 18 & 1;
     features.umip = structured.c >> 2 & 1;

@@ -5,6 +5,7 @@
 
 struct features {
     bool nx, smep, smap, umip, xsave, x2apic, tsc_deadline, rdrand, rdseed, hypervisor, invariant_tsc;
+    bool pcid, invpcid, invlpg_misses_globals;
 };
 extern struct features features;
 

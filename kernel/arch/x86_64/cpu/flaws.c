@@ -125,6 +125,21 @@ bool flaws_deadline_timer_is_broken(const struct cpu_facts *f)
     return !f->amd && f->family == FAMILY_CORE && lacks_fix(f, fixes);
 }
 
+/* Intel's errata ADL063 and RPL042. */
+bool flaws_invlpg_misses_globals(const struct cpu_facts *f)
+{
+    static const struct fix fixes[] = {
+        {0x97, 0x97, 0, 15, 0x2e},   /* Alder Lake */
+        {0x9a, 0x9a, 0, 15, 0x42c},  /* Alder Lake L */
+        {0xbe, 0xbe, 0, 15, 0x11},   /* Alder Lake N */
+        {0xb7, 0xb7, 0, 15, 0x118},  /* Raptor Lake */
+        {0xba, 0xba, 0, 15, 0x4117}, /* Raptor Lake P */
+        {0xbf, 0xbf, 0, 15, 0x2e},   /* Raptor Lake S */
+        {0},
+    };
+    return !f->amd && f->family == FAMILY_CORE && lacks_fix(f, fixes);
+}
+
 bool flaws_has_zenbleed(const struct cpu_facts *f)
 {
     static const struct fix fixes[] = {

@@ -24,6 +24,7 @@ bool flaws_fence_is_optional(const struct cpu_facts *facts);
 
 /* Errata that newer microcode fixes. Under a hypervisor they are the host's business. */
 bool flaws_deadline_timer_is_broken(const struct cpu_facts *facts);
+bool flaws_invlpg_misses_globals(const struct cpu_facts *facts); /* those that were cached under another PCID */
 bool flaws_has_zenbleed(const struct cpu_facts *facts);
 
 /* Uses the groups in `forced`, and those in `allowed` that the processor needs. */

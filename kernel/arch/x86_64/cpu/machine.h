@@ -11,6 +11,7 @@
 #define SELECTOR_USER_CODE   0x2b
 #define SELECTOR_TSS         0x30
 
+#define TLB_SLOTS         16u
 #define ENTRY_STACK_WORDS 16
 /* For data that user mode's page tables show under isolation. */
 #define VISIBLE __attribute__((section(".bss.visible")))
@@ -32,8 +33,11 @@ enum { START_ASKED = 1, START_ARRIVED = 2, START_REFUSED = 3 };
 struct machine_cpu {
     _Alignas(64) struct cpu cpu; /* first: GS points here */
     /* Under isolation, for trap_entry.S: the tables that an entry from user mode loads, and the top of entry_stack. */
-    uint64_t kernel_root_phys, entry_sp;
-    uint64_t any_root_phys; /* the kernel's own tables, for a trap that may come on either kind */
+    uint64_t kernel_cr3, entry_sp;
+    uint64_t any_root_phys;          /* the kernel's own tables, for a trap that may come on either kind */
+    uint64_t user_cr3_bits;          /* what CR3 holds beside user_root_phys */
+    uint64_t slot_stamps[TLB_SLOTS]; /* see pcid.c */
+    uint32_t slots_taken;
     uint32_t apic_id;
     volatile uint32_t start;
     volatile uint32_t online;

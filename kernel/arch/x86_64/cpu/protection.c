@@ -12,6 +12,7 @@
 #include "../cpu.h"
 #include "../layout.h"
 #include "../memory/isolation.h"
+#include "../memory/pcid.h"
 #include "features.h"
 #include "flaws.h"
 
@@ -71,6 +72,7 @@ static void read_facts(void)
         facts.microcode = read_microcode();
     if (flaws_deadline_timer_is_broken(&facts))
         features.tsc_deadline = false;
+    features.invlpg_misses_globals = flaws_invlpg_misses_globals(&facts);
     if (vendor.a >= 7) {
         facts.leaf7_ebx = cpuid(7, 0).b;
         facts.leaf7_edx = cpuid(7, 0).d;
@@ -127,6 +129,7 @@ void protection_init_cpu(struct machine_cpu *m)
     m->guards_branches = protection.measures & PROTECT_RETURN_STACK;
     if (protection.measures & PROTECT_ISOLATION)
         isolation_init_cpu(m);
+    tlb_init_cpu();
 }
 
 /* A barrier takes microseconds, so there is none on the way to or from a server. */
@@ -149,8 +152,12 @@ static void protection_init(void)
         protection.measures |= PROTECT_KASLR;
     if ((protection.measures & PROTECT_ISOLATION) && !(isolation_init() && isolation_prepare(machine_this())))
         panic("no memory for page-table isolation");
+    if (config_restricts("nopcid"))
+        features.pcid = false;
     divert();
     protection_init_cpu(machine_this());
+    if (features.pcid)
+        klog("cpu: PCIDs are in use, %s INVPCID", features.invpcid ? "with" : "without");
 }
 INIT_HOOK(INIT_MEMORY, protection_init);
 

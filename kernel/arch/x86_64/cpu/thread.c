@@ -9,6 +9,7 @@
 #include "../cpu.h"
 #include "../layout.h"
 #include "../memory/paging.h"
+#include "../memory/pcid.h"
 #include "fpu.h"
 #include "machine.h"
 #include "protection.h"
@@ -83,13 +84,12 @@ void arch_thread_free(struct arch_thread *t)
     t->stack_base = 0;
 }
 
-always_inline void load_aspace(struct cpu *cpu, struct arch_aspace *as)
+always_inline void load_aspace(struct machine_cpu *m, struct arch_aspace *as)
 {
-    if (!as || cpu->aspace == as)
+    if (!as || m->cpu.aspace == as)
         return;
-    cpu->aspace = as;
-    cpu->counters[COUNTER_CR3_WRITES]++;
-    cr3_write(as->root_phys);
+    m->cpu.counters[COUNTER_CR3_WRITES]++;
+    tlb_load(m, as);
 }
 
 always_inline void load_user_thread(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to)
@@ -110,7 +110,7 @@ always_inline void load_user_thread(struct machine_cpu *m, struct arch_thread *f
 
 always_inline void change_running(struct machine_cpu *m, struct arch_thread *to, struct arch_aspace *as)
 {
-    load_aspace(&m->cpu, as);
+    load_aspace(m, as);
     m->running = to;
 }
 

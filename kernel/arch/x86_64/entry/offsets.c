@@ -6,9 +6,10 @@
 #include "../cpu/machine.h"
 
 _Static_assert(offsetof(struct cpu, aspace) == CPU_ASPACE_OFFSET, "offsets.h");
-_Static_assert(offsetof(struct machine_cpu, kernel_root_phys) == CPU_KERNEL_ROOT_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct machine_cpu, kernel_cr3) == CPU_KERNEL_ROOT_OFFSET, "offsets.h");
 _Static_assert(offsetof(struct machine_cpu, entry_sp) == CPU_ENTRY_SP_OFFSET, "offsets.h");
 _Static_assert(offsetof(struct machine_cpu, any_root_phys) == CPU_ANY_ROOT_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct machine_cpu, user_cr3_bits) == CPU_USER_CR3_BITS_OFFSET, "offsets.h");
 _Static_assert(offsetof(struct arch_aspace, user_root_phys) == ASPACE_USER_ROOT_OFFSET, "offsets.h");
 _Static_assert(PROTECT_ISOLATION == MEASURE_ISOLATION && PROTECT_RETPOLINE == MEASURE_RETPOLINE &&
                    PROTECT_BUFFERS == MEASURE_BUFFERS,

@@ -8,6 +8,7 @@
 #define CPU_KERNEL_ROOT_OFFSET     192
 #define CPU_ENTRY_SP_OFFSET        200
 #define CPU_ANY_ROOT_OFFSET        208
+#define CPU_USER_CR3_BITS_OFFSET   216
 #define ASPACE_USER_ROOT_OFFSET    8
 #define MEASURE_ISOLATION          1
 #define MEASURE_RETPOLINE          2

@@ -69,10 +69,9 @@
     .endm
 
     .macro LOAD_USER_ROOT scratch
-    movq %cr3, \scratch
-    movq \scratch, %gs:CPU_KERNEL_ROOT_OFFSET
     movq %gs:CPU_ASPACE_OFFSET, \scratch
     movq ASPACE_USER_ROOT_OFFSET(\scratch), \scratch
+    orq %gs:CPU_USER_CR3_BITS_OFFSET, \scratch
     movq \scratch, %cr3
     .endm
 

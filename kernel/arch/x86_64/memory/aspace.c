@@ -13,6 +13,7 @@
 #include "flush.h"
 #include "isolation.h"
 #include "paging.h"
+#include "pcid.h"
 
 #define PTE_TABLE (PTE_PRESENT | PTE_WRITE | PTE_USER)
 
@@ -39,6 +40,7 @@ static err_t add_user_root(struct arch_aspace *as)
 err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain)
 {
     *as = (struct arch_aspace){.domain = domain};
+    tlb_outdate(as);
     as->root_phys = page_alloc_dirty();
     if (as->root_phys == PAGE_NONE)
         return E_NO_MEMORY;
@@ -189,8 +191,10 @@ static uint64_t *make_entry(struct arch_aspace *as, uint64_t address)
     as->table_pages += missing;
     for (int level = 3; level > 0; level--) {
         e = &t[index_at(address, level)];
-        if (!(*e & PTE_PRESENT))
+        if (!(*e & PTE_PRESENT)) {
+            assert(missing > 0);
             *e = pages[--missing] | PTE_TABLE;
+        }
         if (level == 3 && as->user_root_phys)
             table(as->user_root_phys)[index_at(address, level)] = *e;
         t = table(*e);

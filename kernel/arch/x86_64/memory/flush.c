@@ -13,8 +13,7 @@
 #include "../cpu/machine.h"
 #include "../interrupts/apic.h"
 #include "paging.h"
-
-#define PAGES_ONE_BY_ONE 32u
+#include "pcid.h"
 
 static struct {
     uint64_t address, bytes;
@@ -22,23 +21,6 @@ static struct {
     bool at_once;               /* some table is no longer in use */
     uint32_t pending;           /* CPUs that have not answered */
 } request;
-
-static void flush_everything(void)
-{
-    uint64_t cr4 = cr4_read(); /* kernel pages are global: any change of that drops them too */
-    cr4_write(cr4 ^ CR4_PGE);
-    cr4_write(cr4);
-}
-
-static void flush_here(uint64_t address, uint64_t bytes)
-{
-    if (bytes / PAGE_BYTES > PAGES_ONE_BY_ONE) {
-        flush_everything();
-        return;
-    }
-    for (uint64_t at = 0; at < bytes; at += PAGE_BYTES)
-        invlpg(address + at);
-}
 
 static void unload_here(struct arch_aspace *as)
 {
@@ -64,10 +46,12 @@ void flush_answer(void)
         return;
     if (request.unload)
         unload_here(request.unload);
-    else if (request.address < USER_END && cpu->aspace && only_passing())
+    else if (request.address >= USER_END)
+        tlb_drop_kernel(request.address, request.bytes);
+    else if (only_passing())
         unload_here(cpu->aspace);
     else
-        flush_here(request.address, request.bytes);
+        tlb_drop_user(request.address, request.bytes, request.at_once);
     __atomic_store_n(&machine_this()->flush_asked, false, __ATOMIC_RELAXED);
     __atomic_fetch_sub(&request.pending, 1, __ATOMIC_RELEASE);
 }
@@ -82,7 +66,7 @@ void flush_wait_end(void)
     struct machine_cpu *m = machine_this();
     m->waits_for_lock = false;
     if (m->flush_owed)
-        flush_everything();
+        tlb_drop_all();
     m->flush_owed = false;
 }
 
@@ -124,8 +108,9 @@ void flush_user(struct arch_aspace *as, uint64_t address, uint64_t bytes)
     request.bytes = bytes;
     request.at_once = as->lost_table;
     as->lost_table = false;
+    tlb_outdate(as);
     if (cpu_this()->aspace == as)
-        flush_here(address, bytes);
+        tlb_drop_user(address, bytes, request.at_once);
     ask(as);
 }
 
@@ -135,7 +120,7 @@ void flush_kernel(uint64_t address, uint64_t bytes)
     request.address = address;
     request.bytes = bytes;
     request.at_once = false;
-    flush_here(address, bytes);
+    tlb_drop_kernel(address, bytes);
     ask(NULL);
 }
 
@@ -143,6 +128,7 @@ void flush_unload(struct arch_aspace *as)
 {
     request.unload = as;
     request.at_once = true;
+    tlb_outdate(as);
     unload_here(as);
     ask(as);
 }

@@ -5,7 +5,8 @@
  *   root_phys: that code, the IDT, machine_cpus, and the top page of each IST stack. Keep secrets out of those.
  * - Kernel stacks are hidden too. So a trap from user mode lands on the CPU's entry_stack, through a second TSS, and
  *   trap_entry.S moves the frame to the thread's stack.
- * - No page is global, and PCIDs are not used: each switch between the two tables drops all translations. */
+ * - No page is global. The two tables have different PCIDs (pcid.c), or else each switch between them drops all
+ *   translations. */
 #include "isolation.h"
 
 #include <base/mem.h>
