@@ -8,6 +8,7 @@
 #include <kernel/trace.h>
 
 #include "../cpu.h"
+#include "../cpu/frequency.h"
 #include "../cpu/machine.h"
 #include "../cpu/machine_check.h"
 #include "../cpu/protection.h"
@@ -164,6 +165,9 @@ static void start_others(void)
 
 static void smp_init(void)
 {
+    const char *mechanism = frequency_init_cpu();
+    if (mechanism)
+        klog("cpu: %s chooses the clock rate", mechanism);
     start_others();
     topology_init();
 }
@@ -187,6 +191,7 @@ void cpu_start(uint32_t index)
     machine_cpu_count++;
     sched_cpu_init();
     machine_check_init_cpu();
+    frequency_init_cpu();
     m->online = 1;
     kernel_unlock();
     sched_idle();
