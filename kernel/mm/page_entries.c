@@ -301,6 +301,7 @@ static bool fill_ahead(struct process *p, uint64_t block)
     }
     assert(r->start <= block && block + HUGE_BYTES <= r->end);
     count_own(p, HUGE_PAGES);
+    place_note_pages(thread_current(), HUGE_PAGES);
     arch_aspace_map(&p->aspace, block, phys, entry_flags(r, PAGE_OWN, true) | PAGE_HUGE);
     arch_aspace_flush(&p->aspace, block, PAGE_BYTES); /* for the table that it replaces */
     return true;
@@ -320,7 +321,11 @@ err_t vm_fault(uint64_t address, bool write, bool exec)
     if (!r || !(r->flags & access_for(write, exec)))
         return E_BAD_POINTER;
     budget_exhausted = &root_budget; /* if it is the machine that has no page */
-    return entry_touch(r, address & ~(PAGE_BYTES - 1), write);
+    const uint64_t free_before = pages_free();
+    const err_t err = entry_touch(r, address & ~(PAGE_BYTES - 1), write);
+    if (pages_free() < free_before)
+        place_note_pages(thread_current(), 1);
+    return err;
 }
 
 uint64_t vm_readable_frame(struct process *p, uint64_t page)
@@ -375,6 +380,8 @@ static bool fill_as_sharer(struct process *p, uint64_t page, bool write, bool ex
     if (!arch_aspace_fill(&p->aspace, page, &phys, 1, flags_after_fault(r, is_own ? PAGE_OWN : 0, write)))
         return true; /* another CPU was faster */
     stock_note_fault(p, is_own);
+    if (is_own)
+        place_note_pages(thread_current(), 1);
     if (!write)
         map_around(r, page);
     return !(is_own && is_ripe(r, page));

@@ -1,6 +1,7 @@
 /* Who runs where: a ready queue per CPU and priority, direct hand-over for messages, stealing when idle. A slice is
- * timed only while another thread of the same priority waits for this CPU, so an idle or single-threaded machine has no
- * tick. Queues are first in, first out, except that share.c orders the one of PRIORITY_NORMAL.
+ * timed only while another thread of the same priority waits for this CPU, or while the thread is away from its home
+ * (place.c), so an idle or single-threaded machine has no tick. Queues are first in, first out, except that share.c
+ * orders the one of PRIORITY_NORMAL.
  *
  * A sharer of the kernel lock schedules its own CPU, and reaches others by mail. What it reads of them is only a hint.
  * It upgrades to steal, to move the current thread, and for timers and pending signals. */
@@ -10,14 +11,15 @@
 #include <kernel/process.h>
 #include <kernel/sched.h>
 #include <kernel/system.h>
-#include <kernel/topology.h>
 #include <kernel/trace.h>
 
+#include "place.h"
 #include "sched_local.h"
 
 #define SLICE_NS   10000000ull
 #define PRIORITIES (PRIORITY_MAX + 1)
 #define BREATH     64u
+#define LOOKS      8u /* at other CPUs, to find a good one where the best would cost a look at all */
 
 struct sched_cpu {
     _Alignas(64) struct cpu *cpu;  /* NULL: it does not schedule yet */
@@ -25,6 +27,7 @@ struct sched_cpu {
     uint32_t sharing;              /* threads in the queue of PRIORITY_NORMAL */
     enum share_rank top_rank;      /* their highest, when each was last looked at */
     bool rotate;                   /* the slice of the current thread is over */
+    uint32_t look_from;            /* where its last search among busy CPUs ended */
     uint64_t timer_at_ns;          /* what the one-shot timer is set to */
     struct thread idle;
 };
@@ -35,10 +38,6 @@ static uint64_t slice_ticks;
 struct cpu_hosting cpu_hosting[CPUS_MAX];
 uint32_t sched_effort;
 
-always_inline bool is_idle(const struct cpu *c)
-{
-    return peek(c->current) == c->idle;
-}
 static int top_priority(const struct cpu *c)
 {
     return c->ready ? 31 - __builtin_clz(c->ready) : -1;
@@ -47,6 +46,11 @@ static int top_priority(const struct cpu *c)
 always_inline bool is_sharing(const struct thread *t)
 {
     return t->priority == PRIORITY_NORMAL;
+}
+
+always_inline bool seeks_home(const struct thread *t, uint32_t cpu)
+{
+    return is_away(t, cpu) && is_sharing(t);
 }
 
 /* Whether a thread in this CPU's queue has a higher rank than `t`. */
@@ -122,6 +126,8 @@ void sched_timer_tick(uint64_t now_ns)
         sc->rotate = true;
         c->reschedule = true;
     }
+    if (seeks_home(c->current, c->index)) /* a message may have stopped the timing of its slice */
+        c->reschedule = true;
     timer_rearm(c);
 }
 
@@ -145,7 +151,12 @@ static void enqueue(struct thread *t, uint32_t cpu, bool first)
         list_append(queue, &t->run_node);
         t->slice_base_ticks = t->cpu_ticks;
     }
+    const bool was_empty = !cpus[cpu].cpu->ready;
     publish(cpus[cpu].cpu->ready, cpus[cpu].cpu->ready | 1u << t->priority);
+    if (was_empty && online_count > 1) {
+        place_mark(CPUS_IDLE, cpu, false);
+        place_mark(CPUS_QUEUED, cpu, true);
+    }
 }
 
 static void dequeue(struct thread *t)
@@ -157,12 +168,8 @@ static void dequeue(struct thread *t)
         publish(sc->top_rank, RANK_FAIR);
     if (list_empty(&sc->ready[t->priority]))
         publish(sc->cpu->ready, sc->cpu->ready & ~(1u << t->priority));
-}
-
-static bool has_nothing_to_do(uint32_t cpu)
-{
-    const struct cpu *c = cpus[cpu].cpu;
-    return is_idle(c) && !peek(c->ready) && !peek(mailboxes[cpu].has_mail);
+    if (!sc->cpu->ready && online_count > 1)
+        place_mark(CPUS_QUEUED, t->cpu, false);
 }
 
 /* online_count if there is none. */
@@ -174,58 +181,56 @@ static uint32_t first_cpu_in(const struct cpu_mask *mask)
     return cpu;
 }
 
-/* What speaks against a CPU. They add up, and the lowest sum is best. */
-enum { OTHER_NUMA_NODE = 1, BUSY_SIBLING = 2, UNAVAILABLE = 4 };
-
-static uint32_t drawbacks(const struct thread *t, uint32_t cpu)
-{
-    if (!may_run_on(t, cpu) || !has_nothing_to_do(cpu))
-        return UNAVAILABLE;
-    const uint32_t of_place = topology.numa_node_of[cpu] == topology.numa_node_of[t->cpu] ? 0 : OTHER_NUMA_NODE;
-    for (uint32_t other = cpus[cpu].cpu->sibling; other != cpu; other = cpus[other].cpu->sibling)
-        if (!has_nothing_to_do(other))
-            return of_place + BUSY_SIBLING;
-    return of_place;
-}
-
 static bool runs_lower_rank(uint32_t cpu, enum share_rank rank, uint64_t now_ticks)
 {
     const struct thread *running = peek(cpus[cpu].cpu->current);
     return peek(cpus[cpu].top_rank) < rank && is_sharing(running) && share_rank(running, now_ticks) < rank;
 }
 
-/* All CPUs are busy. One where `t` would run at once is best, and then one with a clearly shorter queue. */
-static uint32_t choose_busy_cpu(const struct thread *t, uint32_t best)
+/* A queue must be clearly shorter to be worth a move. For the way home, it need only be no longer. */
+static bool has_better_queue(const struct thread *t, uint32_t cpu, uint32_t than)
+{
+    const uint32_t margin = is_away(t, than) && !is_away(t, cpu) ? 0 : 2;
+    return peek(cpus[cpu].sharing) + margin <= peek(cpus[than].sharing);
+}
+
+/* All CPUs are busy. One where `t` would run at once is best, and then one with a better queue. */
+static uint32_t choose_busy_cpu(const struct thread *t, uint32_t best, uint32_t looks)
 {
     const uint64_t now = arch_ticks();
     const enum share_rank rank = share_rank(t, now);
     if (runs_lower_rank(best, rank, now))
         return best;
-    for (uint32_t cpu = 0; cpu < online_count; cpu++) {
-        if (may_run_on(t, cpu) && runs_lower_rank(cpu, rank, now))
+    struct sched_cpu *sc = &cpus[cpu_this()->index];
+    struct cpu_walk walk = {
+        .kind = CPUS_ONLINE, .origin = place_origin(t), .from = sc->look_from, .allowed = &t->affinity};
+    for (uint32_t cpu; looks-- && (cpu = place_next(&walk)) != NO_CPU;) {
+        sc->look_from = cpu;
+        if (runs_lower_rank(cpu, rank, now))
             return cpu;
-        if (may_run_on(t, cpu) && rank == RANK_FAIR && peek(cpus[cpu].sharing) + 1 < peek(cpus[best].sharing))
+        if (rank == RANK_FAIR && has_better_queue(t, cpu, best))
             best = cpu;
     }
     return best;
 }
 
-static uint32_t choose_cpu(const struct thread *t)
+/* Only the end of a slice, which is rare, is worth a look at every busy CPU. */
+static uint32_t choose_cpu(const struct thread *t, bool slice_over)
 {
     if (online_count == 1)
         return 0;
-    uint32_t best = t->cpu, least = drawbacks(t, best);
-    for (uint32_t cpu = 0; least && cpu < online_count; cpu++) {
-        const uint32_t sum = drawbacks(t, cpu);
-        if (sum < least) {
-            least = sum;
-            best = cpu;
-        }
-    }
-    if (least < UNAVAILABLE)
-        return best;
+    const uint32_t idle = place_idle_cpu(t);
+    if (idle != NO_CPU)
+        return idle;
     const uint32_t usual = may_run_on(t, t->cpu) ? t->cpu : first_cpu_in(&t->affinity);
-    return is_sharing(t) ? choose_busy_cpu(t, usual) : usual;
+    return is_sharing(t) ? choose_busy_cpu(t, usual, slice_over ? CPUS_MAX : LOOKS) : usual;
+}
+
+/* The running thread `t` may not stay on its CPU, or it is away and a CPU at home is idle. */
+static bool must_move(const struct thread *t)
+{
+    const uint32_t idle = seeks_home(t, t->cpu) ? place_idle_cpu(t) : NO_CPU;
+    return !may_run_on(t, t->cpu) || (idle != NO_CPU && !is_away(t, idle));
 }
 
 /* `t` was just queued at that CPU: makes it look at its queue if `t` should run, and time the slice of its equal. */
@@ -252,12 +257,11 @@ static void charge(struct thread *t)
         share_charge(t, cpus[t->cpu].sharing > 0);
 }
 
-static void make_ready(struct thread *t)
+static void make_ready_at(struct thread *t, uint32_t cpu)
 {
-    charge(t);
-    uint32_t cpu = choose_cpu(t);
     if (cpu != cpu_this()->index && kernel_is_shared()) {
         t->state = THREAD_READY;
+        place_mark(CPUS_IDLE, cpu, false);
         mail_send(cpu, t);
         return;
     }
@@ -265,12 +269,26 @@ static void make_ready(struct thread *t)
     poke(cpu, t);
 }
 
-/* The best ready thread of other CPUs that may run on `cpu`. */
+static void make_ready(struct thread *t)
+{
+    charge(t);
+    make_ready_at(t, choose_cpu(t, false));
+}
+
+static struct cpu_walk queues_near(uint32_t cpu)
+{
+    return (struct cpu_walk){.kind = CPUS_QUEUED, .origin = node_of(cpu), .from = cpu};
+}
+
+/* The best ready thread of the nearest CPUs that may run on `cpu`. None leaves its node if it is about to run there. */
 static struct thread *steal(uint32_t cpu)
 {
     struct thread *best = NULL;
-    for (uint32_t other = 0; other < online_count; other++) {
-        if (other == cpu)
+    struct cpu_walk walk = queues_near(cpu);
+    for (uint32_t other, looks = 0; (other = place_next(&walk)) != NO_CPU; looks++) {
+        if (best && (looks >= LOOKS || node_of(other) != node_of(best->cpu)))
+            break;
+        if (node_of(other) != node_of(cpu) && is_idle(cpus[other].cpu))
             continue;
         for (uint32_t bits = cpus[other].cpu->ready; bits;) {
             uint32_t priority = 31 - (uint32_t)__builtin_clz(bits);
@@ -315,13 +333,15 @@ static struct thread *choose_sharing(struct sched_cpu *sc)
 
 static struct thread *pick(struct cpu *c)
 {
-    struct thread *t;
+    struct thread *t = NULL;
     if (top_priority(c) == PRIORITY_NORMAL)
         t = choose_sharing(&cpus[c->index]);
     else if (c->ready)
         t = container_of(cpus[c->index].ready[top_priority(c)].next, struct thread, run_node);
-    else
+    else if (online_count > 1) {
         t = kernel_is_shared() ? NULL : steal(c->index); /* then sched_idle() will */
+        place_mark(CPUS_IDLE, c->index, !t);
+    }
     if (!t)
         return c->idle;
     dequeue(t);
@@ -340,7 +360,7 @@ always_inline struct arch_aspace *become(struct cpu *c, struct thread *next)
     next->cpu = c->index;
     next->started = true;
     c->slice_end_ticks = 0;
-    if (unlikely(c->ready >> next->priority & 1))
+    if (unlikely(c->ready >> next->priority & 1) || seeks_home(next, c->index))
         slice_time(c, next);
     if (unlikely(next->pending))
         c->reschedule = true; /* perhaps it is to die */
@@ -406,10 +426,13 @@ static void give_way(struct cpu *c, struct thread *t, bool slice_over)
     }
     if (online_count > 1 && !kernel_is_shared()) {
         dequeue(t);
-        if (choose_cpu(t) == c->index)
-            enqueue(t, c->index, !slice_over);
-        else
-            make_ready(t); /* another CPU would not come for it */
+        const uint32_t cpu = choose_cpu(t, slice_over);
+        if (cpu == c->index) {
+            enqueue(t, cpu, !slice_over);
+        } else {
+            charge(t);
+            make_ready_at(t, cpu); /* another CPU would not come for it */
+        }
     }
     trace(TRACE_SWITCH, (uint64_t)next, (uint64_t)t);
     switch_to(c, next);
@@ -422,12 +445,12 @@ static void reconsider(struct cpu *c, struct thread *t, bool slice_over)
     if (is_idle(c)) {
         if (top >= 0)
             run_next();
-    } else if (!may_run_on(t, c->index)) {
+    } else if (!kernel_is_shared() && must_move(t)) {
         make_ready(t);
         run_next();
     } else if (top > t->priority || (top == t->priority && (slice_over || is_outranked(c->index, t)))) {
         give_way(c, t, slice_over);
-    } else if (top == t->priority && !c->slice_end_ticks) {
+    } else if ((top == t->priority || seeks_home(t, c->index)) && !c->slice_end_ticks) {
         slice_begin(c);
     }
 }
@@ -447,11 +470,16 @@ static bool take_request(struct cpu *c)
     return slice_over;
 }
 
+static bool needs_holder(const struct cpu *c, const struct thread *t)
+{
+    return t->pending || must_move(t) || (c->ready && choose_cpu(t, cpus[c->index].rotate) != c->index);
+}
+
 void sched_check(void)
 {
     struct cpu *c = cpu_this();
     while (unlikely(c->reschedule) && !c->current->breathes) {
-        if (kernel_is_shared() && !is_idle(c) && (c->current->pending || choose_cpu(c->current) != c->index))
+        if (kernel_is_shared() && !is_idle(c) && needs_holder(c, c->current))
             kernel_upgrade();
         const bool slice_over = take_request(c);
         if (c->current->pending & THREAD_REWOUND)
@@ -544,7 +572,7 @@ err_t sched_block(uint64_t deadline_ns)
  * whether it goes on at once all the same, before its equals, since its slice is not over. */
 static bool may_pass(const struct cpu *c, const struct thread *next)
 {
-    return may_run_on(next, c->index) && top_priority(c) <= next->priority && slice_left_ticks(next) > 0 &&
+    return may_follow_to(next, c->index) && top_priority(c) <= next->priority && slice_left_ticks(next) > 0 &&
            !is_outranked(c->index, next);
 }
 
@@ -707,6 +735,7 @@ err_t thread_affinity(struct thread *t, struct cpu_mask mask)
         return E_RANGE;
     t->affinity = mask;
     t->pinned = (mask.words[0] & mask.words[1] & mask.words[2] & mask.words[3]) != UINT64_MAX;
+    place_review_home(t);
     if (t->state == THREAD_READY) {
         dequeue(t);
         make_ready(t);
@@ -731,7 +760,7 @@ void sched_cpu_init(void)
     sc->timer_at_ns = c->timer_at_ticks = UINT64_MAX;
     c->switched_ticks = arch_ticks();
     c->current = c->idle = &sc->idle;
-    online_count++;
+    place_survey(++online_count);
 }
 
 static void sched_init(void)
@@ -743,10 +772,11 @@ static void sched_init(void)
 }
 INIT_HOOK(INIT_THREADS, sched_init);
 
-static bool some_cpu_is_crowded(void)
+static bool some_cpu_is_crowded(const struct cpu *c)
 {
-    for (uint32_t cpu = 0; cpu < online_count; cpu++)
-        if (peek(cpus[cpu].cpu->ready) && !is_idle(cpus[cpu].cpu))
+    struct cpu_walk walk = queues_near(c->index);
+    for (uint32_t cpu; (cpu = place_next(&walk)) != NO_CPU;)
+        if (!is_idle(cpus[cpu].cpu))
             return true;
     return false;
 }
@@ -756,7 +786,7 @@ _Noreturn void sched_idle(void)
     for (;;) {
         kernel_share();
         struct cpu *c = cpu_this();
-        if (!c->ready && some_cpu_is_crowded())
+        if (!c->ready && some_cpu_is_crowded(c))
             kernel_upgrade();
         c->reschedule = false;
         struct thread *t = pick(c);

@@ -45,7 +45,14 @@ struct thread {
         uint32_t attention; /* both at once, for the IPC fast paths */
     };
     uint32_t cpu; /* where it runs, waits to run, or ran last */
-    bool pinned;  /* `affinity` lacks a CPU; spares the IPC fast paths a look at it */
+    union {
+        struct {
+            bool pinned;   /* `affinity` lacks a CPU */
+            bool has_home; /* see sched/place.c */
+        };
+        uint16_t is_choosy; /* both at once, for the IPC fast paths */
+    };
+    uint8_t home; /* a NUMA node */
     struct list run_node;
     struct list wait_node;
     struct timer wait_timer;
@@ -70,6 +77,7 @@ struct thread {
     uint64_t earlier_cpu_ns;               /* before it was restored */
     uint64_t host_ticks, host_since_ticks; /* abi/usage.h; its cpu_ticks at its guest's last stop, or 0 */
     struct cpu_mask affinity;
+    uint64_t home_lead_pages;
     struct memory *granted; /* see mm/grant.c */
     struct list grant_node;
     uint64_t missed_page; /* its address, for pager_await(); 0: none */
@@ -90,6 +98,7 @@ static inline struct process *process_current(void)
 /* Makes this CPU's present stack its idle thread: cpu->current and cpu->idle are set. Boot CPU: by our INIT_THREADS
  * hook. Other CPUs: by arch, before sched_idle(), kernel lock held, interrupts off. */
 void sched_cpu_init(void);
+void place_survey(uint32_t online_count); /* after the CPUs or their topology have changed */
 /* Body of the idle thread: halts while nothing is ready. Kernel lock not held, interrupts off. */
 _Noreturn void sched_idle(void);
 
@@ -178,6 +187,8 @@ _Noreturn void thread_exit(void);      /* the current thread */
 void futex_release_held(void);         /* the current thread's; see abi/held_locks.h */
 void thread_priority(struct thread *t, uint32_t priority);
 err_t thread_affinity(struct thread *t, struct cpu_mask mask); /* E_RANGE: it has no CPU of this machine */
+/* `t` runs here, and has just taken that many new pages. Also for a sharer of the kernel lock. */
+void place_note_pages(struct thread *t, uint32_t pages);
 
 /* The kernel thread that frees what has ended. Work is queued, never done under the feet of the one who ended. */
 void reaper_start(void);

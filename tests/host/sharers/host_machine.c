@@ -29,7 +29,7 @@ extern void (*const hook_sharing_init)(void), (*const hook_futex_init)(void), (*
 
 struct machine_cpu machine_cpus[CPUS_MAX];
 uint32_t machine_cpu_count = HOST_CPUS;
-struct topology topology;
+struct topology topology = {.numa_nodes = 2, .numa_node_of[HOST_CPUS - 1] = 1};
 struct protection_info protection;
 struct list system_log_watches = LIST_INIT(system_log_watches);
 

@@ -134,6 +134,10 @@ def test_an_idle_core_goes_before_an_idle_sibling(sh):
     assert statistics.mode(sh(f"{RUN} placement beside 4").split()) == "6"
 
 
+def test_a_thread_wakes_on_the_socket_of_its_memory(sh):
+    assert statistics.mode(sh(f"{RUN} placement home 16").splitlines()[1:]) in ("5", "7")
+
+
 def test_a_process_pins_others_of_its_owner(sh, tmp_path):
     assert sh(f"{RUN} sh -c 'pin -cp 2-3 $$ && pin -cp $$ && ! pin -cp 8 $$ && nproc'").splitlines()[-1] == "2"
     alice = Visitor(sh.cluster, tmp_path)

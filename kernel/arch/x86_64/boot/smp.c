@@ -170,6 +170,7 @@ static void smp_init(void)
         klog("cpu: %s chooses the clock rate", mechanism);
     start_others();
     topology_init();
+    place_survey(cpu_count());
 }
 INIT_HOOK(INIT_CPUS, smp_init);
 

@@ -86,15 +86,35 @@ static void *spin(void *started)
         continue;
 }
 
-/* Keeps `busy` busy, and prints where a thread goes that may use the next three CPUs. */
-static void wake_beside(int busy)
+static void keep_busy(int cpu)
 {
     static _Atomic int started;
     pthread_t thread;
-    allow(busy, busy);
+    started = 0;
+    allow(cpu, cpu);
     CHECK(pthread_create(&thread, NULL, spin, &started) == 0);
     while (!started)
         usleep(1000);
+}
+
+/* Takes memory on the second socket, keeps both its cores busy, and prints where it wakes. */
+static void wake_near_memory(long mib)
+{
+    keep_busy(4);
+    keep_busy(6);
+    allow(5, 5);
+    fill(mib, MAP_PRIVATE);
+    allow(0, 7);
+    for (int round = 0; round < 20; round++) {
+        usleep(1000);
+        printf("%d\n", sched_getcpu());
+    }
+}
+
+/* Keeps `busy` busy, and prints where a thread goes that may use the next three CPUs. */
+static void wake_beside(int busy)
+{
+    keep_busy(busy);
     for (int round = 0; round < 20; round++) {
         allow(busy, busy);
         allow(busy + 1, busy + 3);
@@ -112,6 +132,8 @@ int main(int count, char **words)
         watch(number);
     else if (strcmp(words[1], "beside") == 0)
         wake_beside(number);
+    else if (strcmp(words[1], "home") == 0)
+        wake_near_memory(number);
     else
         fill(number, strcmp(words[1], "shared") == 0 ? MAP_SHARED : MAP_PRIVATE);
     return 0;
