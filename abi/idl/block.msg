@@ -49,3 +49,13 @@ op transfer 8 "As read or write, for up to 1 MiB at the start of a Memory. After
 
 op recovery 9 "How much longer than the usual minute this driver may need to end a request, while it recovers its controller"
   out u32 extra_ms
+
+op discard 10 "Up to DISK_DISCARD_BYTES are no longer needed. Until they are written again they may read as anything, even after an error. A flush waits for it as for a write"
+  in  u64 sector
+  in  u32 bytes
+  fail E_IO, E_RANGE, E_READ_ONLY, E_NOT_SUPPORTED
+
+op health_page 11 "DISK_PAGE_BYTES of the disk's own health data, padded with zeros. `page` is an enum disk_page of abi/hardware.h"
+  in   u32 page
+  lend out data
+  fail E_IO, E_NOT_SUPPORTED

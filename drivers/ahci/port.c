@@ -1,6 +1,7 @@
 /* Port registers, command structures and error recovery. */
 #include "port.h"
 
+#include <base/assert.h>
 #include <driver/block.h>
 #include <string.h>
 
@@ -15,6 +16,7 @@ enum {
     SSTS = 0x28,
     SCTL = 0x2c,
     SERR = 0x30,
+    SACT = 0x34,
     CI = 0x38
 };
 enum {
@@ -25,7 +27,7 @@ enum {
     CMD_RECEIVING = 1 << 14,
     CMD_RUNNING = 1 << 15
 };
-enum { IS_DONE = 3, IS_DEVICE_ERROR = 1 << 30, IS_FATAL = 7 << 27 | 1 << 24 | 1 << 6 | 1 << 4 };
+enum { IS_DONE = 1 << 3 | 3, IS_DEVICE_ERROR = 1 << 30, IS_FATAL = 7 << 27 | 1 << 24 | 1 << 6 | 1 << 4 };
 enum {
     TFD_BUSY = 0x88,
     DETECT_MASK = 15,
@@ -42,25 +44,27 @@ enum {
     DEVICE_LBA = 0x40,
     HEADER_WRITE = 1 << 6
 };
-enum { STOP_MS = 500, LINK_MS = 5000, SPIN_UP_MS = 31000 };
+enum { STOP_MS = 500, LINK_MS = 5000, SPIN_UP_MS = 31000, LOG_MS = 5000 };
+enum { LOG_QUEUE_ERROR = 0x10, TAG_SHIFT = 3, RECEIVED_LBA_MID = 0x45 };
 
 struct port_memory {
     struct command_header {
         uint16_t flags, region_count;
         uint32_t transferred;
         uint64_t table, reserved[2];
-    } headers[32];
+    } headers[PORT_TAGS];
     uint8_t received[256];
     struct command_table {
-        uint8_t type, flags, code, features, lba_low[3], device, lba_high[3], features_high;
+        _Alignas(128) uint8_t type;
+        uint8_t flags, code, features, lba_low[3], device, lba_high[3], features_high;
         uint16_t blocks;
         uint8_t reserved[114];
         uint64_t data;
         uint32_t unused, last_byte;
-    } table;
-    uint16_t identity[256];
+    } tables[PORT_TAGS];
+    uint16_t answer[256];
 };
-_Static_assert(offsetof(struct port_memory, table) == 1280 && offsetof(struct command_table, data) == 128,
+_Static_assert(offsetof(struct port_memory, tables) == 1280 && offsetof(struct command_table, data) == 128,
                "AHCI layout");
 
 static bool stop_commands(const struct registers *r)
@@ -76,8 +80,9 @@ static void start_commands(const struct registers *r)
     reg_set(r, CMD, CMD_START);
 }
 
-bool port_stop(const struct port *port)
+bool port_stop(struct port *port)
 {
+    port->in_flight = 0;
     reg_write(&port->regs, IE, 0);
     if (!stop_commands(&port->regs))
         return false;
@@ -110,7 +115,8 @@ err_t port_start(struct port *port, struct driver *driver)
     struct os_memory memory;
     if (!(reg_read(r, SSTS) & DETECT_PRESENT))
         return E_NOT_FOUND;
-    err_t err = driver_dma(driver, PAGE_BYTES, &memory, &port->bus);
+    err_t err =
+        driver_dma(driver, (sizeof *port->memory + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, &memory, &port->bus);
     if (err != E_OK)
         return err;
     port->memory = memory.at;
@@ -127,48 +133,109 @@ err_t port_start(struct port *port, struct driver *driver)
     return E_OK;
 }
 
-void port_issue(struct port *port, const struct ata_command *command)
+static struct command_table *prepare(struct port *port, uint32_t tag, const struct ata_command *command)
 {
-    struct command_table *table = &port->memory->table;
+    const bool writes = command->code == ATA_WRITE || command->code == ATA_MANAGE_DATASET;
+    struct command_table *table = &port->memory->tables[tag];
     *table = (struct command_table){.type = FIS_TO_DEVICE,
                                     .flags = FIS_IS_COMMAND,
                                     .code = command->code,
+                                    .features = command->features,
                                     .device = DEVICE_LBA,
                                     .blocks = command->blocks,
                                     .data = command->data,
                                     .last_byte = command->bytes ? command->bytes - 1 : 0};
     memcpy(table->lba_low, &command->lba, 3);
     memcpy(table->lba_high, (const uint8_t *)&command->lba + 3, 3);
-    port->memory->headers[0] =
-        (struct command_header){.flags = FIS_WORDS | (command->code == ATA_WRITE ? HEADER_WRITE : 0),
+    port->memory->headers[tag] =
+        (struct command_header){.flags = FIS_WORDS | (writes ? HEADER_WRITE : 0),
                                 .region_count = command->bytes > 0,
-                                .table = port->bus + offsetof(struct port_memory, table)};
+                                .table = port->bus + offsetof(struct port_memory, tables[tag])};
+    port->in_flight |= 1u << tag;
+    return table;
+}
+
+void port_issue(struct port *port, const struct ata_command *command)
+{
+    ASSERT(!port->in_flight);
+    prepare(port, 0, command);
+    port->is_queueing = false;
     reg_write(&port->regs, CI, 1);
 }
 
-err_t port_poll(struct port *port)
+void port_queue(struct port *port, uint32_t tag, const struct ata_command *command)
+{
+    ASSERT(!port->in_flight || (port->is_queueing && !(port->in_flight >> tag & 1)));
+    struct command_table *table = prepare(port, tag, command);
+    table->code = command->code == ATA_READ ? ATA_READ_QUEUED : ATA_WRITE_QUEUED;
+    table->features = (uint8_t)command->blocks;
+    table->features_high = (uint8_t)(command->blocks >> 8);
+    table->blocks = (uint16_t)(tag << TAG_SHIFT);
+    port->is_queueing = true;
+    reg_write(&port->regs, SACT, 1u << tag);
+    reg_write(&port->regs, CI, 1u << tag);
+}
+
+/* Runs a command that reads one sector into `answer`. */
+static bool ask(struct port *port, struct ata_command command, uint32_t limit_ms)
+{
+    command.bytes = sizeof port->memory->answer;
+    command.data = port->bus + offsetof(struct port_memory, answer);
+    port_issue(port, &command);
+    return port_await(port, limit_ms);
+}
+
+/* After a queued command has failed, a disk takes no other until its error log is read or its link is reset. Either
+ * aborts the rest of the queue, and keeps the cache. */
+static bool abort_queue(struct port *port)
+{
+    if (ask(port, (struct ata_command){.code = ATA_READ_LOG, .blocks = 1, .lba = LOG_QUEUE_ERROR}, LOG_MS))
+        return true;
+    if (port->in_flight || !stop_commands(&port->regs) || reset_link(&port->regs) != E_OK)
+        return false;
+    start_commands(&port->regs);
+    return true;
+}
+
+bool port_poll(struct port *port, uint32_t *failed_out)
 {
     const struct registers *r = &port->regs;
     uint32_t causes = reg_read(r, IS);
     reg_write(r, IS, causes);
-    bool in_flight = reg_read(r, CI) & 1;
-    if (!in_flight)
-        causes |= reg_read(r, IS); /* it may have failed since the first look */
+    const uint32_t unfinished = port->in_flight & reg_read(r, port->is_queueing ? SACT : CI);
+    if (unfinished != port->in_flight)
+        causes |= reg_read(r, IS); /* one may have failed since the first look */
+    *failed_out = 0;
     if (causes & IS_FATAL)
-        return E_GONE;
-    if (!(causes & IS_DEVICE_ERROR))
-        return in_flight ? E_AGAIN : E_OK;
+        return false;
+    if (!(causes & IS_DEVICE_ERROR)) {
+        port->in_flight = unfinished;
+        return true;
+    }
     if (!stop_commands(r) || (reg_read(r, TFD) & TFD_BUSY))
-        return E_GONE;
+        return false;
     start_commands(r);
-    return E_IO;
+    *failed_out = port->in_flight;
+    port->in_flight = 0;
+    return !port->is_queueing || abort_queue(port);
+}
+
+bool port_await(struct port *port, uint32_t limit_ms)
+{
+    for (uint32_t ms = 0, failed; ms < limit_ms && port_poll(port, &failed) && !failed; ms++) {
+        if (!port->in_flight)
+            return true;
+        driver_sleep_us(1000);
+    }
+    return false;
+}
+
+void port_read_result(const struct port *port, uint8_t to[2])
+{
+    memcpy(to, port->memory->received + RECEIVED_LBA_MID, 2);
 }
 
 const uint16_t *port_identify(struct port *port)
 {
-    port_issue(port, &(struct ata_command){.code = ATA_IDENTIFY,
-                                           .bytes = sizeof port->memory->identity,
-                                           .data = port->bus + offsetof(struct port_memory, identity)});
-    reg_wait(&port->regs, CI, 1, 0, BLOCK_TIMEOUT_MS);
-    return port_poll(port) == E_OK ? port->memory->identity : NULL;
+    return ask(port, (struct ata_command){.code = ATA_IDENTIFY}, BLOCK_TIMEOUT_MS) ? port->memory->answer : NULL;
 }

@@ -2,6 +2,7 @@
 #include "block_buffers.h"
 
 #include <abi/hardware.h>
+#include <base/compare.h>
 #include <driver/block.h>
 #include <idl/block.h>
 #include <os/syscall.h>
@@ -64,6 +65,10 @@ static void answer(const struct block_request *request, err_t err)
         block_commit_reply(request->reply, err, NULL);
     else if (request->op == BLOCK_OP_TRANSFER)
         block_transfer_reply(request->reply, err, NULL);
+    else if (request->op == BLOCK_OP_DISCARD)
+        block_discard_reply(request->reply, err, NULL);
+    else if (request->op == BLOCK_OP_HEALTH_PAGE)
+        block_health_page_reply(request->reply, err, NULL);
     else
         block_flush_reply(request->reply, err, NULL);
 }
@@ -71,6 +76,16 @@ static void answer(const struct block_request *request, err_t err)
 static bool is_write(enum block_kind kind)
 {
     return kind == BLOCK_WRITE || kind == BLOCK_COMMIT;
+}
+
+static bool is_read(enum block_kind kind)
+{
+    return kind == BLOCK_READ || kind == BLOCK_HEALTH;
+}
+
+static bool changes_sectors(enum block_kind kind)
+{
+    return is_write(kind) || kind == BLOCK_DISCARD;
 }
 
 /* The timer runs only while requests are in flight. */
@@ -111,22 +126,28 @@ static const struct range *range_of(const struct request *r)
 
 static uint32_t bytes_at_once(const struct block_request *request)
 {
-    const uint64_t most = request->unit->transfer_bytes / BLOCK_SLOT_BYTES * BLOCK_SLOT_BYTES;
-    const uint64_t limit = most ? most : BLOCK_SLOT_BYTES, left = request->bytes - request->done;
-    return (uint32_t)(left < limit ? left : limit);
+    const struct block_hardware *unit = request->unit;
+    const uint64_t stated = request->kind == BLOCK_DISCARD ? unit->discard_bytes : unit->transfer_bytes;
+    const uint64_t step = stated && stated < BLOCK_SLOT_BYTES ? sector_bytes_of(unit) : BLOCK_SLOT_BYTES;
+    return (uint32_t)smaller(request->bytes - request->done, larger(stated / step, 1) * step);
 }
 
 static uint32_t part_bytes(uint32_t n)
 {
     const uint64_t wanted = bytes_at_once(&disk.slots[n].request), room = disk.slots[n].buffer->memory.bytes;
-    return (uint32_t)(wanted < room ? wanted : room);
+    return (uint32_t)(wanted < room || disk.slots[n].request.kind == BLOCK_DISCARD ? wanted : room);
+}
+
+void *block_data(uint32_t n)
+{
+    return disk.slots[n].buffer->memory.at;
 }
 
 static err_t copy_part(uint32_t n)
 {
     const struct block_request *request = &disk.slots[n].request;
     const handle_t client = request->op == BLOCK_OP_TRANSFER ? request->memory : request->reply;
-    if (request->kind == BLOCK_READ)
+    if (is_read(request->kind))
         return lent_write(client, request->done, disk.slots[n].buffer->memory.at, part_bytes(n));
     return lent_read(client, request->done, disk.slots[n].buffer->memory.at, part_bytes(n));
 }
@@ -137,6 +158,8 @@ static err_t submit(uint32_t n)
     const struct block_hardware *unit = request->unit;
     if (request->is_removed)
         return E_IO;
+    if (request->kind == BLOCK_DISCARD || request->kind == BLOCK_HEALTH)
+        __builtin_memset(block_data(n), 0, PAGE_BYTES);
     return unit->submit(unit->context, n, request->kind, request->sector + request->done / BLOCK_SECTOR_BYTES,
                         disk.slots[n].buffer->bus, part_bytes(n));
 }
@@ -154,7 +177,7 @@ static err_t start_in_slot(uint32_t n, const struct block_request *request)
     disk.slots[n].request = *request;
     disk.slots[n].request.covers = request->range->written;
     disk.slots[n].waited_ms = disk.slots[n].retries = 0;
-    disk.slots[n].buffer = block_buffer_take(n, bytes_at_once(request));
+    disk.slots[n].buffer = block_buffer_take(n, request->kind == BLOCK_DISCARD ? 0 : bytes_at_once(request));
     const err_t err = start_part(n);
     disk.slots[n].busy = disk.slots[n].buffer->is_taken = err == E_OK;
     if (disk.hardware->times_out)
@@ -170,7 +193,7 @@ static bool may_start(const struct block_request *request)
     uint32_t own = 0, busy = 0;
     for (uint32_t n = 0; n < disk.slot_count; n++) {
         const bool is_own = disk.slots[n].busy && disk.slots[n].request.unit == request->unit;
-        if (is_own && request->kind == BLOCK_FLUSH && is_write(disk.slots[n].request.kind))
+        if (is_own && request->kind == BLOCK_FLUSH && changes_sectors(disk.slots[n].request.kind))
             return false;
         own += is_own;
         busy += disk.slots[n].busy;
@@ -200,35 +223,47 @@ static void start_waiting(void)
     disk.waiting_count = kept;
 }
 
+static err_t enqueue(struct request *r, struct block_request request)
+{
+    request.range = &disk.ranges[r->badge];
+    request.unit = request.range->unit;
+    if (disk.lost || request.range->is_removed)
+        return E_IO;
+    if (disk.waiting_count >= WAITING_PER_UNIT * disk.unit_count)
+        return E_FULL;
+    request.reply = request_keep(r);
+    if (request.memory)
+        request_take(r, request.memory);
+    disk.waiting[disk.waiting_count++] = request;
+    start_waiting();
+    return REPLY_LATER;
+}
+
+static uint64_t bytes_max(uint32_t op)
+{
+    if (op == BLOCK_OP_DISCARD)
+        return DISK_DISCARD_BYTES;
+    return op == BLOCK_OP_TRANSFER ? BLOCK_TRANSFER_BYTES : BLOCK_SLOT_BYTES;
+}
+
 static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_t sector, uint64_t bytes,
                    handle_t memory)
 {
-    const uint64_t most = op == BLOCK_OP_TRANSFER ? BLOCK_TRANSFER_BYTES : BLOCK_SLOT_BYTES;
     const struct range *range = range_of(r);
     uint64_t sectors = bytes / BLOCK_SECTOR_BYTES;
-    if (bytes % BLOCK_SECTOR_BYTES != 0 || bytes > most || (kind != BLOCK_FLUSH && bytes == 0))
+    if (bytes % BLOCK_SECTOR_BYTES != 0 || bytes > bytes_max(op) || (kind != BLOCK_FLUSH && bytes == 0))
         return E_INVALID;
     if (sector > range->sectors || sectors > range->sectors - sector)
         return E_RANGE;
     if (!is_aligned(range->unit, sector, sectors))
         return E_INVALID;
-    if (is_write(kind) && range->unit->read_only)
+    if (changes_sectors(kind) && range->unit->read_only)
         return E_READ_ONLY;
-    if (disk.lost || range->is_removed)
-        return E_IO;
-    if (disk.waiting_count >= WAITING_PER_UNIT * disk.unit_count)
-        return E_FULL;
-    disk.waiting[disk.waiting_count++] =
-        (struct block_request){.reply = request_keep(r),
-                               .memory = memory ? request_take(r, memory) : HANDLE_NONE,
-                               .op = op,
-                               .kind = kind,
-                               .sector = bytes ? range->first + sector : 0,
-                               .bytes = (uint32_t)bytes,
-                               .unit = range->unit,
-                               .range = &disk.ranges[r->badge]};
-    start_waiting();
-    return REPLY_LATER;
+    return enqueue(r, (struct block_request){.memory = memory,
+                                             .op = op,
+                                             .kind = kind,
+                                             .sector = bytes ? range->first + sector : 0,
+                                             .bytes = (uint32_t)bytes});
 }
 
 static err_t handle_info(struct request *r, const struct block_info_in *in, struct block_info_out *out)
@@ -326,6 +361,23 @@ static err_t handle_transfer(struct request *r, const struct block_transfer_in *
     return enter(r, BLOCK_OP_TRANSFER, in->writes ? BLOCK_WRITE : BLOCK_READ, in->sector, in->bytes, in->memory);
 }
 
+static err_t handle_discard(struct request *r, const struct block_discard_in *in, struct block_discard_out *out)
+{
+    if (!range_of(r)->unit->discard_bytes)
+        return E_NOT_SUPPORTED;
+    return enter(r, BLOCK_OP_DISCARD, BLOCK_DISCARD, in->sector, in->bytes, HANDLE_NONE);
+}
+
+static err_t handle_health_page(struct request *r, const struct block_health_page_in *in,
+                                struct block_health_page_out *out)
+{
+    if (in->data_length != DISK_PAGE_BYTES)
+        return E_INVALID;
+    return enqueue(r,
+                   (struct block_request){
+                       .op = BLOCK_OP_HEALTH_PAGE, .kind = BLOCK_HEALTH, .sector = in->page, .bytes = DISK_PAGE_BYTES});
+}
+
 /* The second half of a commit that the hardware has no request for, in the slot of the first: a flush promises only
  * what had ended before it began. */
 static err_t flush_written(uint32_t n)
@@ -368,7 +420,7 @@ void block_done(uint32_t n, err_t err)
     struct block_request *request = request_in_flight(n);
     if (request->is_removed)
         err = E_IO;
-    if (err == E_OK && request->kind == BLOCK_READ)
+    if (err == E_OK && is_read(request->kind))
         err = copy_part(n);
     request->range->written += err == E_OK && request->kind == BLOCK_WRITE;
     request->done += part_bytes(n);
@@ -474,7 +526,9 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .describe = handle_describe,
                                                  .open = handle_open,
                                                  .transfer = handle_transfer,
-                                                 .recovery = handle_recovery};
+                                                 .recovery = handle_recovery,
+                                                 .discard = handle_discard,
+                                                 .health_page = handle_health_page};
     static const struct service service = BLOCK_SERVED_BY(&handlers);
     if (count == 0 && !units->hot_plug)
         driver_unused(DRIVER_NO_DISK);

@@ -83,9 +83,11 @@ void driver_sleep_us(uint32_t us)
     os_futex_wait(&never_woken, 0, os_clock(CLOCK_ID_MONOTONIC_NS) + us * 1000ull);
 }
 
-err_t driver_power_watch(struct driver *driver)
+err_t driver_power_watch(struct driver *driver, uint32_t ms)
 {
-    return os_control(driver->device, OP_DEVICE_POWER_WATCH, driver->notification, DRIVER_POWER_BIT, 0, 0).err;
+    return os_control(driver->device, OP_DEVICE_POWER_WATCH, driver->notification, DRIVER_POWER_BIT, DRIVER_RESTART_BIT,
+                      ms)
+        .err;
 }
 
 void driver_power_ready(struct driver *driver)

@@ -1,23 +1,29 @@
 /* A disk for each direct-access logical unit of a SCSI host adapter. */
+#include <base/compare.h>
 #include <driver/scsi.h>
 #include <os/log.h>
 #include <string.h>
 
 enum {
+    TEST_UNIT_READY = 0,
     INQUIRY = 0x12,
     MODE_SENSE = 0x1a,
     READ_CAPACITY_10 = 0x25,
     SYNCHRONIZE_CACHE = 0x35,
+    UNMAP = 0x42,
+    LOG_SENSE = 0x4d,
     READ_16 = 0x88,
     WRITE_16 = 0x8a,
     SERVICE_IN = 0x9e,
     REPORT_LUNS = 0xa0
 };
 enum { READ_CAPACITY = 0x10, PAGE_SERIAL = 0x80, ALL_MODE_PAGES = 0x3f, WRITE_PROTECTED = 0x80, TYPE_DISK = 0 };
-enum { PAGE_LIMITS = 0xb0, LIMITS_TRANSFER = 8 };
+enum { PAGE_LIMITS = 0xb0, LIMITS_TRANSFER = 8, LIMITS_UNMAP = 20, LIMITS_BYTES = 64 };
+enum { PAGE_PROVISIONING = 0xb2, PROVISIONING_UNMAP = 0x80, UNMAP_HEADER = 8, UNMAP_BYTES = 24 };
+enum { MODE_HEADER = 4, PAGE_CACHING = 8, CACHING_WRITES = 4, LOG_CUMULATIVE = 0x40 };
 enum { STATUS_CHECK_CONDITION = 2, STATUS_BUSY = 8, STATUS_TASK_SET_FULL = 0x28 };
 enum { SENSE_DEFERRED = 0x71, SENSE_DESCRIPTOR = 0x72 };
-enum { KEY_RECOVERED = 1, KEY_NOT_READY = 2, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
+enum { KEY_RECOVERED = 1, KEY_NOT_READY = 2, KEY_ILLEGAL_REQUEST = 5, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
 enum { CODE_BECOMING_READY = 0x04, CODE_RESET = 0x29 };
 enum { PROBE_TRIES = 50, ANSWER_BYTES = 248, TARGETS_MAX = 256, POLL_US = 100, POLLS_MAX = 300000 };
 
@@ -30,7 +36,8 @@ static const struct scsi_adapter *adapter;
 static struct block_hardware units[BLOCK_UNITS_MAX];
 static struct address addresses[BLOCK_UNITS_MAX];
 static uint32_t unit_count;
-static bool flushes[BLOCK_SLOTS_MAX];
+static bool lacks_cache[BLOCK_UNITS_MAX];
+static enum block_kind kinds[BLOCK_SLOTS_MAX];
 
 /* The scan runs one command at a time, in slot 0. */
 static struct {
@@ -93,12 +100,29 @@ static err_t send(uint32_t slot, const struct address *address, const uint8_t cd
 {
     struct scsi_command command = {.target = address->target,
                                    .lun = {address->lun_high, address->lun_low},
-                                   .reads = cdb[0] != WRITE_16,
+                                   .reads = cdb[0] != WRITE_16 && cdb[0] != UNMAP,
                                    .data = data,
                                    .bytes = bytes};
     memcpy(command.cdb, cdb, SCSI_CDB_BYTES);
-    flushes[slot] = cdb[0] == SYNCHRONIZE_CACHE;
     return adapter->send(slot, &command);
+}
+
+static err_t unmap(uint32_t slot, const struct address *address, uint64_t lba, uint32_t blocks, uint64_t data)
+{
+    static const uint8_t cdb[SCSI_CDB_BYTES] = {UNMAP, [8] = UNMAP_BYTES};
+    uint8_t *list = block_data(slot);
+    put_big_endian(list, 2, UNMAP_BYTES - 2);
+    put_big_endian(list + 2, 2, UNMAP_BYTES - UNMAP_HEADER);
+    put_big_endian(list + UNMAP_HEADER, 8, lba);
+    put_big_endian(list + UNMAP_HEADER + 8, 4, blocks);
+    return send(slot, address, cdb, data, UNMAP_BYTES);
+}
+
+static err_t read_log(uint32_t slot, const struct address *address, uint64_t page, uint64_t data)
+{
+    uint8_t cdb[SCSI_CDB_BYTES] = {LOG_SENSE, 0, (uint8_t)(LOG_CUMULATIVE | page)};
+    put_big_endian(cdb + 7, 2, DISK_PAGE_BYTES);
+    return page <= DISK_PAGE_SCSI_LAST ? send(slot, address, cdb, data, DISK_PAGE_BYTES) : E_NOT_SUPPORTED;
 }
 
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
@@ -106,14 +130,20 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
     const struct block_hardware *unit = context;
     if (unit->sectors == 0)
         return E_IO;
+    const struct address *address = &addresses[unit - units];
+    kinds[slot] = kind;
+    if (kind == BLOCK_DISCARD)
+        return unmap(slot, address, block_lba(unit, sector), bytes / unit->sector_bytes, data);
+    if (kind == BLOCK_HEALTH)
+        return read_log(slot, address, sector, data);
     uint8_t cdb[SCSI_CDB_BYTES] = {WRITE_16};
     if (kind == BLOCK_READ)
         cdb[0] = READ_16;
-    else if (kind == BLOCK_FLUSH)
-        cdb[0] = SYNCHRONIZE_CACHE;
+    else if (kind == BLOCK_FLUSH) /* any command brings out a reset or a deferred error */
+        cdb[0] = lacks_cache[unit - units] ? TEST_UNIT_READY : SYNCHRONIZE_CACHE;
     put_big_endian(cdb + 2, 8, block_lba(unit, sector));
     put_big_endian(cdb + 10, 4, bytes / unit->sector_bytes);
-    return send(slot, &addresses[unit - units], cdb, data, bytes);
+    return send(slot, address, cdb, data, bytes);
 }
 
 void scsi_done(uint32_t slot, const struct scsi_result *r)
@@ -134,10 +164,15 @@ void scsi_done(uint32_t slot, const struct scsi_result *r)
         block_retry(slot, BLOCK_BUSY);
         return;
     }
-    bool good = succeeded(r) && !r->is_short;
+    const bool is_optional = kinds[slot] == BLOCK_HEALTH || kinds[slot] == BLOCK_DISCARD;
+    if (is_optional && sense_of(r) >> 8 == KEY_ILLEGAL_REQUEST) {
+        block_done(slot, E_NOT_SUPPORTED);
+        return;
+    }
+    bool good = succeeded(r) && (!r->is_short || is_optional);
     if (!good)
         os_log("%s: a command failed with response %u, sense 0x%x", self->name, r->adapter_code, sense_of(r));
-    if (is_transient(r, flushes[slot]))
+    if (is_transient(r, kinds[slot] == BLOCK_FLUSH))
         block_retry(slot, BLOCK_TRANSIENT);
     else
         block_done(slot, good ? E_OK : E_IO);
@@ -164,7 +199,7 @@ static bool ask(const struct address *address, const uint8_t cdb[SCSI_CDB_BYTES]
     memset(scan.answer.at, 0, ANSWER_BYTES);
     for (uint32_t tries = 0; tries < PROBE_TRIES; tries++) {
         scan.answered = false;
-        if (send(0, address, cdb, scan.answer_bus, ANSWER_BYTES) != E_OK)
+        if (send(0, address, cdb, scan.answer_bus, cdb[0] == SYNCHRONIZE_CACHE ? 0 : ANSWER_BYTES) != E_OK)
             return false;
         await_answer();
         if (is_busy(&scan.result))
@@ -189,15 +224,35 @@ static bool ask_size(const struct address *address, uint64_t *blocks_out, uint64
     return true;
 }
 
-/* 0 if the disk does not tell. Blocks. */
-static uint64_t ask_transfer_bytes(const struct address *address, uint64_t block_bytes)
+/* Blocks. */
+static void ask_limits(const struct address *address, struct block_hardware *unit)
 {
-    static const uint8_t limits[SCSI_CDB_BYTES] = {INQUIRY, 1, PAGE_LIMITS, [4] = 16};
+    static const uint8_t limits[SCSI_CDB_BYTES] = {INQUIRY, 1, PAGE_LIMITS, [4] = LIMITS_BYTES};
+    static const uint8_t provisioning[SCSI_CDB_BYTES] = {INQUIRY, 1, PAGE_PROVISIONING, [4] = 8};
     const uint8_t *answer = scan.answer.at;
+    const uint64_t most = adapter->transfer_bytes ? adapter->transfer_bytes : BLOCK_SLOT_BYTES;
+    unit->transfer_bytes = smaller(most, BLOCK_SLOT_BYTES);
     if (!ask(address, limits) || answer[1] != PAGE_LIMITS)
-        return 0;
-    const uint64_t bytes = big_endian(answer + LIMITS_TRANSFER, 4) * block_bytes;
-    return bytes && bytes < adapter->transfer_bytes ? bytes : adapter->transfer_bytes;
+        return;
+    const uint64_t bytes = big_endian(answer + LIMITS_TRANSFER, 4) * unit->sector_bytes;
+    const uint64_t unmap_bytes = big_endian(answer + LIMITS_UNMAP, 4) * unit->sector_bytes;
+    unit->transfer_bytes = bytes ? smaller(bytes, most) : most;
+    if (unmap_bytes && ask(address, provisioning) && answer[1] == PAGE_PROVISIONING && (answer[5] & PROVISIONING_UNMAP))
+        unit->discard_bytes = unmap_bytes;
+}
+
+/* A disk that accepts flushes always gets them, because its cache may be turned on later. Blocks. */
+static bool ask_lacks_cache(const struct address *address)
+{
+    static const uint8_t caching[SCSI_CDB_BYTES] = {MODE_SENSE, 0, PAGE_CACHING, [4] = ANSWER_BYTES};
+    static const uint8_t flush[SCSI_CDB_BYTES] = {SYNCHRONIZE_CACHE};
+    const uint8_t *answer = scan.answer.at;
+    if (ask(address, caching) && MODE_HEADER + answer[3] + 2 < ANSWER_BYTES) {
+        const uint8_t *page = answer + MODE_HEADER + answer[3]; /* after the block descriptors */
+        if ((page[0] & ALL_MODE_PAGES) == PAGE_CACHING && (page[2] & CACHING_WRITES))
+            return false;
+    }
+    return !ask(address, flush) && sense_of(&scan.result) >> 8 == KEY_ILLEGAL_REQUEST;
 }
 
 static void add_unit(struct address address)
@@ -224,8 +279,10 @@ static void add_unit(struct address address)
     /* A disk that does not tell its size may hold the log, so it is listed, with no sectors. */
     if (!ask_size(&address, &blocks, &block_bytes) || block_set_size(unit, blocks, block_bytes))
         addresses[unit_count++] = address;
-    if (unit->sectors)
-        unit->transfer_bytes = ask_transfer_bytes(&address, unit->sector_bytes);
+    if (!unit->sectors)
+        return;
+    ask_limits(&address, unit);
+    lacks_cache[unit - units] = ask_lacks_cache(&address);
 }
 
 static void scan_target(uint8_t target)

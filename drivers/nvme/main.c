@@ -1,4 +1,5 @@
 /* NVMe (base specification 1.4): one admin queue, one I/O queue, and a disk for each active namespace. */
+#include <base/compare.h>
 #include <driver/block.h>
 #include <driver/power.h>
 #include <driver/registers.h>
@@ -21,14 +22,16 @@ enum { CC_ENABLE = 1, CC_ENTRY_SIZES = 6 << 16 | 4 << 20, CSTS_READY = 1, CSTS_F
 enum { CC_SHUTDOWN_NORMAL = 1 << 14, CSTS_SHUTDOWN = 3 << 2, CSTS_SHUTDOWN_DONE = 2 << 2 };
 enum { ADMIN_CREATE_SQ = 1, ADMIN_CREATE_CQ = 5, ADMIN_IDENTIFY = 6, ADMIN_SET_FEATURES = 9, FEATURE_QUEUES = 7 };
 enum { IDENTIFY_NAMESPACE = 0, IDENTIFY_CONTROLLER = 1, IDENTIFY_ACTIVE = 2 };
-enum { IO_FLUSH = 0, IO_WRITE = 1, IO_READ = 2 };
+enum { ADMIN_GET_LOG = 2, LOG_HEALTH = 2 };
+enum { IO_FLUSH = 0, IO_WRITE = 1, IO_READ = 2, IO_MANAGE_DATASET = 9, DATASET_DEALLOCATE = 4 };
 enum { IO_FORCE_UNIT_ACCESS = 1 << 30, CAP_MAX_ENTRIES = 0xffff /* less one */ };
 enum { STATUS_TYPE = 7 << 8, STATUS_MEDIA = 2 << 8, STATUS_CODE = 0x7ff, STATUS_DO_NOT_RETRY = 1 << 14 };
 enum { STATUS_INTERRUPTED = 0x21, STATUS_NOT_READY = 0x82 };
 enum { QUEUE_CONTIGUOUS = 1, QUEUE_INTERRUPTS = 2 };
 enum { CONTROLLER_SERIAL = 4, CONTROLLER_MODEL = 24, CONTROLLER_MAX_TRANSFER = 77, CONTROLLER_CACHE = 525 };
+enum { CONTROLLER_SHUTDOWN_US = 88, CONTROLLER_COMMANDS = 520, COMMANDS_DATASET = 4 };
 enum { NAMESPACE_FORMAT = 26, NAMESPACE_ATTRIBUTES = 99, NAMESPACE_FORMATS = 128 };
-enum { ADMIN = 0, IO = 1, ENTRIES = 64, PAGE = 4096, SLOT_PAGES = BLOCK_SLOT_BYTES / PAGE, POLL_US = 250 };
+enum { ADMIN = 0, IO = 1, ENTRIES = 64, PAGE = 4096, POLL_US = 250, SHUTDOWN_MAX_MS = 60000 };
 
 struct command {
     uint8_t opcode, flags;
@@ -45,6 +48,11 @@ struct completion {
 };
 _Static_assert(sizeof(struct command) == 64 && sizeof(struct completion) == 16, "queue entries");
 
+struct dataset_range {
+    uint32_t attributes, blocks;
+    uint64_t lba;
+};
+
 static struct dma {
     struct {
         _Alignas(PAGE) struct command commands[ENTRIES];
@@ -57,7 +65,7 @@ static uint64_t dma_bus;
 
 static struct driver *self;
 static struct registers regs;
-static uint32_t doorbell_stride;
+static uint32_t doorbell_stride, shutdown_ms;
 static uint32_t entries[2] = {ENTRIES, ENTRIES}; /* of each queue; a power of two */
 static uint32_t submitted[2], completed[2];      /* running counts */
 static bool is_flush[BLOCK_SLOTS_MAX];
@@ -113,11 +121,32 @@ static uint64_t further_pages(uint32_t slot, uint64_t data, uint32_t bytes)
     return BUS(page_lists[slot]);
 }
 
+/* The log of the whole controller, since one for each namespace is optional. */
+static err_t ask_health(uint32_t slot, uint64_t page, uint64_t data)
+{
+    if (page != DISK_PAGE_NVME)
+        return E_NOT_SUPPORTED;
+    send(ADMIN, &(struct command){.opcode = ADMIN_GET_LOG,
+                                  .id = (uint16_t)slot,
+                                  .namespace_id = UINT32_MAX,
+                                  .prp = {data},
+                                  .words = {(DISK_PAGE_BYTES / 4 - 1) << 16 | LOG_HEALTH}});
+    return E_OK;
+}
+
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
 {
     const struct block_hardware *unit = context;
     struct command command = {.opcode = IO_FLUSH, .id = (uint16_t)slot, .namespace_id = namespace_ids[unit - units]};
-    if (kind != BLOCK_FLUSH) {
+    if (kind == BLOCK_HEALTH)
+        return ask_health(slot, sector, data);
+    if (kind == BLOCK_DISCARD) {
+        struct dataset_range *range = block_data(slot);
+        *range = (struct dataset_range){.blocks = bytes / unit->sector_bytes, .lba = block_lba(unit, sector)};
+        command.opcode = IO_MANAGE_DATASET;
+        command.prp[0] = data;
+        command.words[1] = DATASET_DEALLOCATE;
+    } else if (kind != BLOCK_FLUSH) {
         uint64_t lba = block_lba(unit, sector);
         command.opcode = kind == BLOCK_READ ? IO_READ : IO_WRITE;
         command.prp[0] = data;
@@ -150,7 +179,7 @@ static _Noreturn void shut_down(void)
 {
     if (reg_read(&regs, CC) != UINT32_MAX) { /* not removed */
         reg_set(&regs, CC, CC_SHUTDOWN_NORMAL);
-        reg_wait(&regs, CSTS, CSTS_SHUTDOWN, CSTS_SHUTDOWN_DONE, POWER_NOTICE_MS);
+        reg_wait(&regs, CSTS, CSTS_SHUTDOWN, CSTS_SHUTDOWN_DONE, shutdown_ms);
     }
     driver_power_ready(self);
 }
@@ -164,6 +193,8 @@ static void interrupt(void *context, uint64_t bits)
         else
             fail(slot, status);
     }
+    while (take(ADMIN, &slot, &status))
+        block_done(slot, status == 0 ? E_OK : E_IO);
     if (bits & DRIVER_POWER_BIT)
         shut_down();
     if ((bits & DRIVER_TIMER_BIT) && (reg_read(&regs, CSTS) & CSTS_FATAL))
@@ -241,8 +272,10 @@ static err_t find_namespaces(void)
     if (!identify(IDENTIFY_CONTROLLER, 0))
         return E_IO;
     uint32_t max_transfer = dma->identity[CONTROLLER_MAX_TRANSFER];
-    if (max_transfer != 0 && max_transfer < __builtin_ctz(SLOT_PAGES))
-        driver_unused("the controller cannot transfer 64 KiB at once");
+    uint32_t shutdown_us;
+    memcpy(&shutdown_us, dma->identity + CONTROLLER_SHUTDOWN_US, sizeof shutdown_us);
+    shutdown_ms = (uint32_t)smaller(larger(shutdown_us / 1000, POWER_NOTICE_MS), SHUTDOWN_MAX_MS);
+    controller.discard_bytes = dma->identity[CONTROLLER_COMMANDS] & COMMANDS_DATASET ? UINT64_MAX : 0;
     controller.transfer_bytes = max_transfer && max_transfer < 32 ? (uint64_t)PAGE << max_transfer : UINT64_MAX;
     block_set_text(controller.serial, dma->identity + CONTROLLER_SERIAL, 20);
     block_set_text(controller.identity, dma->identity + CONTROLLER_MODEL, 40);
@@ -265,8 +298,6 @@ err_t driver_main(struct driver *driver)
     if (err == E_OK)
         err = registers_map(driver, 0, &regs);
     if (err == E_OK)
-        err = driver_power_watch(driver);
-    if (err == E_OK)
         err = reset();
     if (err == E_OK)
         err = driver_irq(driver, 0);
@@ -274,5 +305,7 @@ err_t driver_main(struct driver *driver)
         err = start_queues();
     if (err == E_OK)
         err = find_namespaces();
+    if (err == E_OK)
+        err = driver_power_watch(driver, shutdown_ms);
     return err == E_OK ? block_run_units(driver, units, unit_count) : err;
 }

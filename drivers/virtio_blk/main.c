@@ -8,11 +8,12 @@
 #define F_BLOCK_SIZE   (1ull << 6)
 #define F_FLUSH        (1ull << 9)
 #define F_CONFIG_CACHE (1ull << 11)
+#define F_DISCARD      (1ull << 13)
 
 enum { QUEUE = 0, QUEUE_ENTRIES = 128, REQUEST_PIECES = 3, VECTOR = 0 };
-enum { TYPE_READ = 0, TYPE_WRITE = 1, TYPE_FLUSH = 4, TYPE_GET_ID = 8, ID_BYTES = 20 };
+enum { TYPE_READ = 0, TYPE_WRITE = 1, TYPE_FLUSH = 4, TYPE_GET_ID = 8, TYPE_DISCARD = 11, ID_BYTES = 20 };
 enum { STATUS_OK = 0, STATUS_PENDING = 0xff };
-enum { CONFIG_CAPACITY = 0, CONFIG_SIZE_MAX = 8, CONFIG_BLOCK_SIZE = 20, CONFIG_CACHE = 32 };
+enum { CONFIG_CAPACITY = 0, CONFIG_SIZE_MAX = 8, CONFIG_BLOCK_SIZE = 20, CONFIG_CACHE = 32, CONFIG_DISCARD_MAX = 36 };
 
 /* Beside the data of a slot: what the device reads before it and writes after it. */
 struct slot_frame {
@@ -22,6 +23,11 @@ struct slot_frame {
     uint8_t pad[15];
 };
 _Static_assert(sizeof(struct slot_frame) == 32, "slot_frame");
+
+struct discard_range {
+    uint64_t sector;
+    uint32_t sectors, flags;
+};
 
 static struct virtio virtio;
 static struct os_memory frames_memory;
@@ -113,6 +119,13 @@ static void complete(uint32_t slot)
 
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
 {
+    if (kind == BLOCK_HEALTH)
+        return E_NOT_SUPPORTED;
+    if (kind == BLOCK_DISCARD) {
+        struct discard_range *range = block_data(slot);
+        *range = (struct discard_range){sector, bytes / BLOCK_SECTOR_BYTES, 0};
+        return send(slot, TYPE_DISCARD, 0, data, sizeof *range) == E_OK ? E_OK : E_IO;
+    }
     uint32_t type = kind == BLOCK_READ ? TYPE_READ : kind == BLOCK_FLUSH ? TYPE_FLUSH : TYPE_WRITE;
     err_t err = note_begin(slot, kind);
     if (err == E_OK)
@@ -138,7 +151,7 @@ static void interrupt(void *context, uint64_t bits)
 static bool identify(struct block_hardware *hardware)
 {
     uint64_t sectors;
-    uint32_t block_bytes = BLOCK_SECTOR_BYTES, piece_bytes = UINT32_MAX;
+    uint32_t block_bytes = BLOCK_SECTOR_BYTES, piece_bytes = UINT32_MAX, discard_sectors;
     struct virtqueue_piece pieces[] = {{frames_bus, 16, false},
                                        {frames_bus + sizeof *frames, ID_BYTES, true},
                                        {frames_bus + offsetof(struct slot_frame, status), 1, true}};
@@ -151,6 +164,10 @@ static bool identify(struct block_hardware *hardware)
     if (virtio.features & F_SIZE_MAX)
         virtio_config(&virtio, CONFIG_SIZE_MAX, &piece_bytes, sizeof piece_bytes);
     hardware->transfer_bytes = piece_bytes;
+    if (virtio.features & F_DISCARD) {
+        virtio_config(&virtio, CONFIG_DISCARD_MAX, &discard_sectors, sizeof discard_sectors);
+        hardware->discard_bytes = discard_sectors ? (uint64_t)discard_sectors * BLOCK_SECTOR_BYTES : UINT64_MAX;
+    }
     return block_bytes && block_set_size(hardware, sectors * BLOCK_SECTOR_BYTES / block_bytes, block_bytes);
 }
 
@@ -162,7 +179,8 @@ err_t driver_main(struct driver *driver)
     static struct block_hardware hardware = {.submit = submit, .interrupt = interrupt, .identity = "virtio"};
     err_t err = driver_dma(driver, 4096, &frames_memory, &frames_bus);
     if (err == E_OK)
-        err = virtio_open(&virtio, driver, F_SIZE_MAX | F_READ_ONLY | F_BLOCK_SIZE | F_FLUSH | F_CONFIG_CACHE, F_FLUSH);
+        err = virtio_open(&virtio, driver,
+                          F_SIZE_MAX | F_READ_ONLY | F_BLOCK_SIZE | F_FLUSH | F_CONFIG_CACHE | F_DISCARD, F_FLUSH);
     if (err == E_OK)
         err = virtio_queue(&virtio, QUEUE, QUEUE_ENTRIES, VECTOR);
     if (err == E_OK)

@@ -28,3 +28,35 @@ struct disk_row {
     char driver[32], serial[48], model[48]; /* each ends with 0 */
 };
 _Static_assert(sizeof(struct disk_row) == 176, "disk_row");
+
+#define NODE_DISKS_MAX     128u
+#define DISK_DISCARD_BYTES (128u << 20) /* some SSDs hang on more */
+#define DISK_PAGE_BYTES    512u
+
+enum disk_page {
+    DISK_PAGE_SCSI_LAST = 0x3f, /* up to here: the SCSI log page of that number */
+    DISK_PAGE_NVME = 0x40,      /* the SMART / Health Information log */
+    DISK_PAGE_ATA_DATA = 0x41,  /* SMART READ DATA */
+    DISK_PAGE_ATA_STATUS = 0x42 /* the registers LBA Mid and LBA High after SMART RETURN STATUS */
+};
+
+/* The first five are NVMe's critical warnings. */
+enum disk_warning {
+    DISK_WARNING_SPARE = 1,
+    DISK_WARNING_TEMPERATURE = 2,
+    DISK_WARNING_FAILING = 4,
+    DISK_WARNING_READ_ONLY = 8,
+    DISK_WARNING_BACKUP = 16,
+    DISK_WARNING_WORN = 32
+};
+
+enum disk_figure { DISK_CELSIUS = 0, DISK_WEAR_PERCENT = 1, DISK_MEDIA_ERRORS = 2, DISK_HOURS = 3, DISK_FIGURES = 4 };
+
+struct disk_health {
+    uint32_t has_verdict; /* the disk has said whether it is healthy */
+    uint32_t warnings;    /* enum disk_warning; without a verdict, the earlier ones remain */
+    uint32_t known;       /* a bit for each figure that the disk reports */
+    int32_t figures[DISK_FIGURES];
+    char serial[48], model[48], warning_text[132]; /* each ends with 0 */
+};
+_Static_assert(sizeof(struct disk_health) == 256, "disk_health");

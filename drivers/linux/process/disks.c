@@ -22,6 +22,8 @@ static err_t submit(void *disk, uint32_t slot, enum block_kind kind, uint64_t se
 {
     static const enum linux_request requests[] = {
         [BLOCK_READ] = LINUX_READ, [BLOCK_WRITE] = LINUX_WRITE, [BLOCK_FLUSH] = LINUX_FLUSH};
+    if (kind == BLOCK_HEALTH)
+        return E_NOT_SUPPORTED;
     loop_enter(0);
     limit_ns[slot] = DEADLINE_NEVER;
     linux_disk_submit(disk, slot, requests[kind], sector, data, bytes);

@@ -10,8 +10,7 @@
 #include <os/service.h>
 #include <os/syscall.h>
 
-#define NEWS_BIT    (1ull << 45)
-#define RESTART_BIT (1ull << 46) /* with DRIVER_POWER_BIT: the node reboots */
+#define NEWS_BIT (1ull << 45)
 
 enum { REPORT_S = 30, SHUTDOWN_MS = 120000 /* a RAID controller writes back its cache */ };
 
@@ -98,7 +97,7 @@ void loop_enter(uint64_t bits)
     turn.has_entered = true;
     turn.had_work |= bits != DRIVER_TIMER_BIT;
     if (bits & DRIVER_POWER_BIT) {
-        linux_shut_down(bits & RESTART_BIT);
+        linux_shut_down(bits & DRIVER_RESTART_BIT);
         driver_power_ready(the_driver);
     }
 }
@@ -125,7 +124,6 @@ void loop_begin(bool (*has_news)(void))
     bridge_has_news = has_news;
     heap_notes()->has_served = true;
     the_driver->before_wait = leave;
-    os_control(the_driver->device, OP_DEVICE_POWER_WATCH, the_driver->notification, DRIVER_POWER_BIT, RESTART_BIT,
-               SHUTDOWN_MS);
+    driver_power_watch(the_driver, SHUTDOWN_MS);
     os_signal(the_driver->notification, NEWS_BIT);
 }

@@ -207,6 +207,16 @@ err_t block_transfer_reply(handle_t reply, err_t err, const struct block_transfe
     return answered(reply, err);
 }
 
+err_t block_discard_reply(handle_t reply, err_t err, const struct block_discard_out *out)
+{
+    return answered(reply, err);
+}
+
+err_t block_health_page_reply(handle_t reply, err_t err, const struct block_health_page_out *out)
+{
+    return answered(reply, err);
+}
+
 /* ---- clients ---- */
 
 enum { LARGE_READ = 1, LARGE_WRITE }; /* further values of `op` */
@@ -226,6 +236,11 @@ static handle_t ask(uint32_t op, uint64_t sector, uint64_t bytes)
         err = handlers->write(&r, &(struct block_write_in){.sector = sector, .data_length = bytes}, NULL);
     else if (op == BLOCK_OP_COMMIT)
         err = handlers->commit(&r, &(struct block_commit_in){.sector = sector, .data_length = bytes}, NULL);
+    else if (op == BLOCK_OP_DISCARD)
+        err = handlers->discard(&r, &(struct block_discard_in){.sector = sector, .bytes = (uint32_t)bytes}, NULL);
+    else if (op == BLOCK_OP_HEALTH_PAGE)
+        err = handlers->health_page(&r, &(struct block_health_page_in){.page = (uint32_t)sector, .data_length = bytes},
+                                    NULL);
     else if (op == BLOCK_OP_FLUSH)
         err = handlers->flush(&r, &(struct block_flush_in){0}, NULL);
     else
@@ -343,6 +358,37 @@ static void test_a_range_confines_its_client(void)
     ask(BLOCK_OP_WRITE, 8, 4096);
     end_slot(slot_of(BLOCK_WRITE, 88), E_OK);
     caller_badge = hardware.sector_bytes = 0;
+}
+
+static void test_a_discard_is_confined_and_cut_and_holds_back_a_flush(void)
+{
+    static struct request r;
+    struct block_open_out out;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 80, .sectors = 400}, &out), E_OK);
+    caller_badge = out.range;
+    CHECK_EQUAL(answers[ask(BLOCK_OP_DISCARD, 0, 512)], E_NOT_SUPPORTED);
+    hardware.discard_bytes = 128 << 10;
+    CHECK_EQUAL(answers[ask(BLOCK_OP_DISCARD, 1, 200 << 10)], E_RANGE);
+    hardware.read_only = true;
+    CHECK_EQUAL(answers[ask(BLOCK_OP_DISCARD, 0, 512)], E_READ_ONLY);
+    hardware.read_only = false;
+    const handle_t discard = ask(BLOCK_OP_DISCARD, 0, 200 << 10);
+    caller_badge = 0;
+    ask(BLOCK_OP_FLUSH, 0, 0);
+    end_slot(slot_of(BLOCK_DISCARD, 80), E_OK);
+    CHECK(slots[slot_of(BLOCK_DISCARD, 336)].bytes == 72 << 10 && !under_way(BLOCK_FLUSH));
+    end_slot(slot_of(BLOCK_DISCARD, 336), E_OK);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    CHECK_EQUAL(answers[discard], E_OK);
+}
+
+static void test_a_short_health_page_shows_no_earlier_data(void)
+{
+    memset(block_data(0), 7, DISK_PAGE_BYTES);
+    const handle_t health = ask(BLOCK_OP_HEALTH_PAGE, DISK_PAGE_NVME, DISK_PAGE_BYTES);
+    slots[0].data[0] = 9;
+    end_slot(slot_of(BLOCK_HEALTH, DISK_PAGE_NVME), E_OK);
+    CHECK(answers[health] == E_OK && lent[0] == 9 && lent[DISK_PAGE_BYTES - 1] == 0);
 }
 
 static void tick(void)
@@ -514,7 +560,11 @@ static void test_a_transfer_is_cut_to_the_buffer_and_the_disk(void)
 {
     static const struct {
         uint64_t memory_limit, transfer_bytes, parts;
-    } cases[] = {{32 << 20, UINT64_MAX, 1}, {32 << 20, 300000, 4}, {32 << 20, 0, 16}, {8 << 20, UINT64_MAX, 16}};
+    } cases[] = {{32 << 20, UINT64_MAX, 1},
+                 {32 << 20, 300000, 4},
+                 {32 << 20, 0, 16},
+                 {8 << 20, UINT64_MAX, 16},
+                 {8 << 20, 4100, 256}};
     static uint8_t medium[BLOCK_TRANSFER_BYTES - 512];
     for (uint32_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         start_large_disk(cases[i].memory_limit, cases[i].transfer_bytes);
@@ -640,6 +690,8 @@ int main(void)
     RUN(test_hardware_that_commits_does_it_at_once);
     RUN(test_data_goes_both_ways);
     RUN(test_a_range_confines_its_client);
+    RUN(test_a_discard_is_confined_and_cut_and_holds_back_a_flush);
+    RUN(test_a_short_health_page_shows_no_earlier_data);
     RUN(test_a_stuck_request_restarts_the_driver);
     RUN(test_a_commit_that_met_a_cache_is_flushed);
     RUN(test_retries_are_bounded);

@@ -72,6 +72,7 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
 
 // clang-format off
 static err_t accept_command(uint32_t slot, const struct scsi_command *command) { return E_OK; }
+void *block_data(uint32_t slot) { abort(); }
 void block_failed_with_cache(uint32_t slot) { outcomes++; }
 void block_retry(uint32_t slot, enum block_failure failure) { outcomes++; }
 void driver_restart(const struct driver *driver, const char *reason) { longjmp(restarted, 1); }

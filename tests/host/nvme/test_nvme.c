@@ -4,6 +4,7 @@
 #include <driver/power.h>
 #include <driver/registers.h>
 #include <os/log.h>
+#include <setjmp.h>
 #include <test/check.h>
 
 enum { CAP = 0, CAP_HIGH = 4, CC = 0x14, CSTS = 0x1c, ASQ = 0x28, ACQ = 0x30, DOORBELLS = 0x1000 };
@@ -23,7 +24,8 @@ static struct queue {
     uint32_t entries, taken;
 } queues[2] = {{.entries = 64}};
 static uint32_t registers[16] = {[CAP / 4] = MAX_ENTRIES - 1, [CAP_HIGH / 4] = 1 << 5};
-static uint32_t next_status;
+static uint32_t next_status, notice_ms, slept_us;
+static jmp_buf powered_off;
 static struct command last_command;
 static const struct block_hardware *unit;
 static enum outcome outcome;
@@ -41,6 +43,8 @@ static void run_admin(const struct command *c)
         memset(c->page, 0, 4096);
         c->page[0] = 200;
         c->page[130] = 9;
+        c->page[77] = 2;                               /* it transfers four pages at once */
+        memcpy(c->page + 88, &(uint32_t){8000000}, 4); /* and shuts down in 8 seconds */
     }
 }
 
@@ -98,7 +102,10 @@ err_t driver_enable(struct driver *driver)
     return E_OK;
 }
 
-void driver_sleep_us(uint32_t us) {}
+void driver_sleep_us(uint32_t us)
+{
+    slept_us += us;
+}
 
 void os_log(const char *format, ...) {}
 
@@ -107,19 +114,15 @@ void driver_restart(const struct driver *driver, const char *reason)
     abort();
 }
 
-err_t driver_power_watch(struct driver *driver)
+err_t driver_power_watch(struct driver *driver, uint32_t ms)
 {
+    notice_ms = ms;
     return E_OK;
 }
 
 void driver_power_ready(struct driver *driver)
 {
-    abort();
-}
-
-void driver_unused(const char *reason)
-{
-    abort();
+    longjmp(powered_off, 1);
 }
 
 err_t block_run_units(struct driver *driver, const struct block_hardware *units, uint32_t count)
@@ -127,6 +130,12 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
     CHECK_EQUAL(count, 1);
     unit = units;
     return E_OK;
+}
+
+void *block_data(uint32_t slot)
+{
+    static uint64_t data[PAGE_BYTES / 8];
+    return data;
 }
 
 void block_done(uint32_t slot, err_t err)
@@ -171,6 +180,15 @@ static void test_which_errors_are_retried(void)
     CHECK_EQUAL(run(BLOCK_FLUSH, WRITE_FAULT), FAILED);
 }
 
+static void test_the_limits_and_the_shutdown_time_are_the_controllers(void)
+{
+    CHECK(unit->transfer_bytes == 16384 && unit->discard_bytes == 0);
+    slept_us = 0;
+    if (!setjmp(powered_off))
+        unit->interrupt(unit->context, DRIVER_POWER_BIT);
+    CHECK(notice_ms == 8000 && slept_us == 8000000);
+}
+
 int main(void)
 {
     static struct driver driver;
@@ -178,5 +196,6 @@ int main(void)
     RUN(test_a_small_queue_is_never_overrun);
     RUN(test_a_commit_bypasses_any_cache);
     RUN(test_which_errors_are_retried);
+    RUN(test_the_limits_and_the_shutdown_time_are_the_controllers);
     return 0;
 }

@@ -67,6 +67,12 @@ err_t block_run(struct driver *driver, const struct block_hardware *hardware)
     return E_OK;
 }
 
+void *block_data(uint32_t slot)
+{
+    static uint64_t data[PAGE_BYTES / 8];
+    return data;
+}
+
 void block_done(uint32_t slot, err_t err)
 {
     outcome = err == E_OK ? DONE : FAILED;

@@ -2,13 +2,14 @@
  * callbacks start requests and report their ends. */
 #pragma once
 
+#include <abi/hardware.h>
 #include <driver/driver.h>
 
 #define BLOCK_SECTOR_BYTES   512u
 #define BLOCK_SLOTS          8u         /* requests in flight, for each disk */
 #define BLOCK_SLOTS_DEEP     32u        /* the same on a node with enough memory */
 #define BLOCK_SLOTS_MAX      64u        /* and for all disks of a controller */
-#define BLOCK_SLOT_BYTES     65536u     /* data of one, which every disk takes */
+#define BLOCK_SLOT_BYTES     65536u     /* data of one */
 #define BLOCK_TRANSFER_BYTES (1u << 20) /* the most */
 #define BLOCK_UNITS_MAX      32u        /* disks of one controller */
 #define BLOCK_TIMEOUT_MS     60000u     /* clients wait longer than this */
@@ -22,7 +23,9 @@ enum block_kind {
     BLOCK_READ = 1,
     BLOCK_WRITE = 2,
     BLOCK_FLUSH = 3,
-    BLOCK_COMMIT = 4, /* a write that is durable when it has ended */
+    BLOCK_COMMIT = 4,  /* a write that is durable when it has ended */
+    BLOCK_DISCARD = 5, /* `data` is a page of zeros, for the command's list of ranges */
+    BLOCK_HEALTH = 6,  /* `sector` is an enum disk_page. A disk without that page gives E_NOT_SUPPORTED */
 };
 
 struct block_hardware {
@@ -31,6 +34,7 @@ struct block_hardware {
     uint32_t sector_bytes;   /* the disk's logical sector size; 0 means 512 */
     uint32_t slots;          /* requests that the controller takes at once; 0 means BLOCK_SLOTS */
     uint64_t transfer_bytes; /* that the disk takes at once; 0 means BLOCK_SLOT_BYTES */
+    uint64_t discard_bytes;  /* that it discards at once; 0: it cannot */
     bool times_out;          /* a request that takes BLOCK_TIMEOUT_MS restarts the driver */
     uint32_t recovery_ms;    /* by which the driver's own time-out exceeds that */
     bool hot_plug;           /* disks come and go; see block_units_changed */
@@ -45,7 +49,10 @@ struct block_hardware {
     void (*interrupt)(void *context, uint64_t bits);
 };
 
-/* The request in `slot` ended with E_OK or E_IO. Called from within `interrupt`. */
+/* Where the driver reaches the `data` of a request. */
+void *block_data(uint32_t slot);
+
+/* The request in `slot` ended with E_OK, E_IO or E_NOT_SUPPORTED. Called from within `interrupt`. */
 void block_done(uint32_t slot, err_t err);
 
 /* In place of block_done: the BLOCK_COMMIT in `slot` was written, but perhaps only to a cache. A flush follows. */
