@@ -34,3 +34,8 @@ op add 6 "As `init`, but also if this node has a data partition. Releases up to 
   in  u32 index
   in  string serial[40]
   fail E_NOT_FOUND, E_BUSY, E_IO, E_RANGE, E_READ_ONLY
+
+op health 7 "Asks the index-th disk of the last listing for its struct disk_health. A new warning is also logged"
+  in  u32 index
+  out bytes row[256]
+  fail E_NOT_FOUND

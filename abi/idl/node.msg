@@ -42,3 +42,7 @@ op report 7 "From another server of this node: add an event; node 0: it concerns
   in  string kind[15]
   in  string text[255]
   fail E_NO_RIGHT, E_FULL
+
+op disks 8 "The last struct disk_health of this node's disks, from the first-th on. An answer that is not full is the last"
+  in  u32 first
+  out bytes rows[3584]

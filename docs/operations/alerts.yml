@@ -17,6 +17,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "The log disk of {{ $labels.name }} fails"}
+      - alert: ShoalDiskWarning
+        expr: shoal_disks_with_warnings > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A disk of {{ $labels.instance }} warns about its health; run `disk list` there"}
       - alert: ShoalFrequentElections
         expr: max by (job) (delta(shoal_raft_term[10m])) > 3
         for: 1m

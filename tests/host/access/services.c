@@ -4,6 +4,7 @@
 
 #include <control/backup.h>
 #include <control/cluster.h>
+#include <control/disk_health.h>
 #include <control/events.h>
 #include <control/health.h>
 #include <control/images.h>
@@ -96,6 +97,8 @@ err_t control_overdue_each(struct control *c, control_overdue_visit *visit, void
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context) { visit(NULL, context); return called(c, " each"); }
 err_t control_images_write(struct control *c, struct json *j) { return row(j, called(c, "images")); }
 err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect) { return row(j, called(c, "nodes")); }
+void control_disks_write(struct control *c, struct json *j) { row(j, E_OK); }
+err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node) { return row(j, E_OK); }
 err_t control_node_change(struct control *c, const char *node, enum cluster_members action, char *message) { strcpy(message, AWKWARD); return called(c, "%s %s", action == CLUSTER_MEMBERS_DRAIN ? "drain" : "other", node); }
 err_t control_processes_write(struct control *c, struct json *j, bool servers) { return row(j, called(c, "processes %d", servers)); }
 bool control_process_id_read(const char *text, uint64_t *id) { return (*id = strtoull(text, NULL, 10)); }

@@ -13,6 +13,7 @@ tests:
       - {series: 'shoal_fs_store_failed{node="2"}', values: 1+0x10}
       - {series: 'shoal_fs_health{state="degraded"}', values: 1+0x10}
       - {series: shoal_checkpoints_overdue, values: 2+0x10}
+      - {series: shoal_disks_with_warnings, values: 1+0x10}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 9m
@@ -25,3 +26,4 @@ tests:
           - {labels: '{alertname="ShoalDataDiskFailed"}', value: 1}
           - {labels: '{alertname="ShoalDataDegraded"}', value: 1}
           - {labels: '{alertname="ShoalCheckpointOverdue"}', value: 1}
+          - {labels: '{alertname="ShoalDiskWarning"}', value: 1}

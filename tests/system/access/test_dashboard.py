@@ -79,6 +79,7 @@ def test_sign_in(cluster, page):
     page.shows("#banner", "not valid")
     page.submit("#sign-in", token=cluster.token())
     page.shows("#nodes", "10.0.0.3")
+    page.shows("#disks", "node3 disk0 shoal-log virtio not reported")
     assert page.find("#plot-cpu canvas").size["width"] > 100
     assert [line for line in page.browser.get_log("browser") if line["level"] == "SEVERE" and line["source"] != "network"] == []
 

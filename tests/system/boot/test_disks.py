@@ -150,3 +150,29 @@ def test_nvme_gets_notice_of_a_power_off(node, tmp_path, command):
     assert "shutdown" not in trace.read_text()
     cluster.type(1, f"{command}\r")
     cluster.wait_until(lambda: "shutdown_set" in trace.read_text(), "the controller is told", HANG_S)
+
+
+def test_a_sata_disk_queues_commands_and_is_stopped_before_a_power_off(node, tmp_path):
+    trace = tmp_path / "trace"
+    tracing = ["-trace", "ide_*exec_cmd", "-trace", "ncq_finish", "-D", str(trace)]
+    cluster = node(disk_model="ahci", node_settings={"1": {"extra": tracing}})
+    cluster.wait_quorum([1], HANG_S)
+    cluster.expect(1, r"node1\$ ", limit=HANG_S)
+    assert "disk0: ok, 31 C, 0 media errors" in say(cluster, 1, "disk list")
+    assert "ncq_finish" in trace.read_text() and "cmd 0xe0" not in trace.read_text()
+    cluster.type(1, "poweroff\r")
+    cluster.wait_until(lambda: "cmd 0xe0" in trace.read_text(), "the disk gets STANDBY IMMEDIATE", HANG_S)
+
+
+def test_an_error_among_queued_sata_commands_loses_nothing(node):
+    cluster = node(disk_model="ahci")
+    until(cluster, 1, "seq 400000 > /tmp/numbers && touch /data/ready && echo stored", "stored")
+    cluster.disk("slow", 1, ms=20)
+    say(cluster, 1, "cp /tmp/numbers /data/first")
+    cluster.disk("fail", 1, kind="write", times=2)
+    log = say(cluster, 1, "cp /tmp/numbers /data/second && sync && log")
+    assert re.search("command.* failed", log) and "resetting" not in log
+    cluster.disk("heal", 1)
+    cluster.kill(1)
+    cluster.restart(1)
+    until(cluster, 1, "cmp /data/first /data/second && echo same", "same")

@@ -3,14 +3,13 @@
 
 #include <abi/hardware.h>
 #include <cli/json.h>
+#include <control/disk_health.h>
 #include <control/storage.h>
 #include <idl/disks.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <string.h>
 #include <unistd.h>
-
-enum { DISKS_MAX = 128 };
 
 static const char *const contents[] = {"unreadable",     "no partitions", "other data",
                                        "whole-disk log", "partitioned",   "checking"};
@@ -20,7 +19,7 @@ struct text {
 };
 
 static handle_t server;
-static struct disk_row rows[DISKS_MAX];
+static struct disk_row rows[NODE_DISKS_MAX];
 static uint32_t row_count;
 
 static struct text size_text(uint64_t bytes)
@@ -43,7 +42,7 @@ static struct text name_of(const struct disk_row *row)
 static err_t read_rows(void)
 {
     uint32_t bytes;
-    for (row_count = 0; row_count < DISKS_MAX; row_count++) {
+    for (row_count = 0; row_count < NODE_DISKS_MAX; row_count++) {
         err_t err = disks_list(server, DEADLINE_NEVER, row_count, &rows[row_count], sizeof *rows, &bytes);
         if (err != E_OK)
             return err == E_NOT_FOUND ? E_OK : err;
@@ -68,7 +67,7 @@ static void print_content(const struct disk_row *row)
         puts(row->read_only ? " (read-only)" : "");
 }
 
-static int print_table(const struct disk_row *first, uint32_t count)
+static void print_table(const struct disk_row *first, uint32_t count)
 {
     int driver = 12, serial = sizeof "SERIAL", model = sizeof "MODEL";
     for (const struct disk_row *row = first; row < first + count; row++) {
@@ -82,7 +81,34 @@ static int print_table(const struct disk_row *first, uint32_t count)
                (unsigned)row->sector_bytes, serial, row->serial[0] ? row->serial : "-", model, row->model);
         print_content(row);
     }
-    return 0;
+}
+
+static struct disk_health health_of(const struct disk_row *row)
+{
+    struct disk_health health;
+    uint32_t bytes;
+    const err_t err = disks_health(server, DEADLINE_NEVER, (uint32_t)(row - rows), &health, sizeof health, &bytes);
+    return err == E_OK ? health : (struct disk_health){0};
+}
+
+/* The lines are indented, so that a search for the lines that begin with a disk's name finds only the table's. */
+static void print_health(void)
+{
+    static const char *const units[DISK_FIGURES] = {" C", "% worn", " media errors", " hours"};
+    const char *heading = "\nHealth:\n";
+    for (const struct disk_row *row = rows; row < rows + row_count; row++) {
+        const struct disk_health health = health_of(row);
+        if (!health.has_verdict && !health.warnings && !health.known)
+            continue;
+        printf("%s  %s: %s", heading, name_of(row).bytes, control_disk_health_text(&health));
+        if (health.warnings)
+            printf(" (%s)", health.warning_text);
+        for (uint32_t figure = 0; figure < DISK_FIGURES; figure++)
+            if (health.known >> figure & 1)
+                printf(", %d%s", (int)health.figures[figure], units[figure]);
+        putchar('\n');
+        heading = "";
+    }
 }
 
 static int print_json(void)
@@ -102,6 +128,8 @@ static int print_json(void)
         json_uint(&j, "data_bytes", row->partition_bytes[DISK_ROLE_DATA]);
         json_bool(&j, "read_only", row->read_only);
         json_bool(&j, "in_use", row->in_use);
+        const struct disk_health health = health_of(row);
+        control_disk_health_json(&j, &health);
         json_end(&j);
     }
     json_end(&j);
@@ -202,7 +230,11 @@ int disk_run(const char *name, bool yes, bool data_only, bool json)
         err = read_rows();
     if (err != E_OK)
         return fail("cannot list the disks: %s", os_error_text(err));
-    if (!name)
-        return json ? print_json() : print_table(rows, row_count);
-    return initialise(name, yes, data_only);
+    if (name)
+        return initialise(name, yes, data_only);
+    if (json)
+        return print_json();
+    print_table(rows, row_count);
+    print_health();
+    return 0;
 }

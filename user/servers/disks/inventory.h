@@ -3,7 +3,7 @@
 
 #include "volume.h"
 
-#define DISKS_MAX 128u
+#define DISKS_MAX NODE_DISKS_MAX
 
 struct disk {
     struct volume volume;

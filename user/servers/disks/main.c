@@ -1,4 +1,5 @@
 /* The disks server: applies the `disk` setting and hands out partitions. Their I/O goes straight to the driver. */
+#include "disk_watch.h"
 #include "inventory.h"
 
 #include <base/format.h>
@@ -193,6 +194,17 @@ static err_t handle_list(struct request *r, const struct disks_list_in *in, stru
     return E_OK;
 }
 
+static err_t handle_health(struct request *r, const struct disks_health_in *in, struct disks_health_out *out)
+{
+    static struct disk_health row;
+    if (in->index >= inventory.count)
+        return E_NOT_FOUND;
+    watch_read(&inventory.disks[in->index], &row);
+    out->row = &row;
+    out->row_length = sizeof row;
+    return E_OK;
+}
+
 static err_t initialise(struct disk *disk, bool adds)
 {
     if (disk->read_only)
@@ -256,7 +268,8 @@ _Noreturn void os_main(const struct startup *startup)
                                                  .init = handle_init,
                                                  .exercise = handle_exercise,
                                                  .open_data = handle_open_data,
-                                                 .add = handle_add};
+                                                 .add = handle_add,
+                                                 .health = handle_health};
     static const struct service service = DISKS_SERVED_BY(&handlers);
     struct server server = {.services = &service, .service_count = 1, .notified = check_more};
     setting = os_setting("disk") ? os_setting("disk") : "auto";

@@ -9,7 +9,7 @@
 #include <os/syscall.h>
 #include <string.h>
 
-enum { BLOCK_SECTOR = 512, TIMEOUT_MS = 90000 };
+enum { BLOCK_SECTOR = 512, TIMEOUT_MS = 90000, HEALTH_MS = 5000 };
 
 static const struct os_memory *buffer(void)
 {
@@ -41,6 +41,15 @@ err_t medium_write(const struct medium *m, uint64_t offset, const void *from, ui
 err_t medium_flush(const struct medium *m)
 {
     return block_flush(m->block, os_deadline_ms(TIMEOUT_MS + m->recovery_ms));
+}
+
+err_t medium_health_page(const struct medium *m, uint32_t page, uint8_t to[DISK_PAGE_BYTES])
+{
+    const uint64_t deadline = os_deadline_ms(HEALTH_MS);
+    const err_t err = block_health_page(m->block, deadline, page, buffer()->handle, 0, DISK_PAGE_BYTES);
+    if (err == E_OK)
+        memcpy(to, buffer()->at, DISK_PAGE_BYTES);
+    return err != E_OK && os_clock(CLOCK_ID_MONOTONIC_NS) >= deadline ? E_TIMED_OUT : err;
 }
 
 void medium_random(void *to, uint32_t bytes)

@@ -20,5 +20,8 @@ err_t medium_read(const struct medium *m, uint64_t offset, void *to, uint32_t by
 err_t medium_write(const struct medium *m, uint64_t offset, const void *from, uint32_t bytes);
 err_t medium_flush(const struct medium *m);
 
+/* As block.health_page. */
+err_t medium_health_page(const struct medium *m, uint32_t page, uint8_t to[DISK_PAGE_BYTES]);
+
 /* Random bytes for GUIDs. */
 void medium_random(void *to, uint32_t bytes);

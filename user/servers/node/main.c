@@ -72,6 +72,7 @@ int main(void)
                                                 .report = recorder_handle_report,
                                                 .last_lines = kept_handle_read,
                                                 .keep_lines = kept_handle_keep,
+                                                .disks = disk_health_handle_read,
                                                 .stopped = shutdown_handle_stopped};
     static const struct service services[] = {NODE_SERVED_BY(&handlers)};
     struct server server = {.services = services, .service_count = 1};
@@ -79,6 +80,7 @@ int main(void)
         return 0;
     recorder_init();
     log_init();
+    disk_health_init();
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);
     if (!err)
         err = offer(server.endpoint, NODE_OFFER, 0);
@@ -89,6 +91,7 @@ int main(void)
         thread_start(clock_thread);
         thread_start(recorder_thread);
         thread_start(log_thread);
+        thread_start(disk_health_thread);
         err = os_serve(&server);
     }
     os_panic("node: %s", os_error_text(err));

@@ -162,6 +162,9 @@ void observe_log_line(const char *text)
         event_add("disk", THIS_NODE, "the node refused requests for %.1f s because of its log disk",
                   (double)(shoal_now_ns() - failing_since_ns) / SECOND_NS);
         failing_since_ns = 0;
+    } else if (begins(text, "disks: warning: ")) {
+        event_add("disk", THIS_NODE, "%s", text + strlen("disks: warning: "));
+        disk_health_refresh();
     } else if (begins(text, "fs: snapshot: ")) {
         event_add("snapshot", 0, "%s", text + strlen("fs: snapshot: "));
     } else if (begins(text, "fs: disk: ")) {

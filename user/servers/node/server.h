@@ -1,6 +1,6 @@
-/* The node server. Its first thread answers abi/idl/node.msg. Four more keep the clock (clock.c), store events
- * (recorder.c), follow the kernel log (log.c) and wait for a shutdown (shutdown.c). While nothing happens, only the
- * clock sends frames: a few every two minutes. */
+/* The node server. Its first thread answers abi/idl/node.msg. Five more keep the clock (clock.c), store events
+ * (recorder.c), follow the kernel log (log.c), read the disks' health (disk_health.c) and wait for a shutdown
+ * (shutdown.c). While nothing happens, only the clock sends frames: a few every two minutes. */
 #pragma once
 
 #include <control/events.h>
@@ -58,6 +58,12 @@ err_t recorder_handle_report(struct request *r, const struct node_report_in *in,
 void observe_members(const struct view *view); /* on the leader */
 void observe_store(const struct view *view);
 void observe_log_line(const char *text); /* for the log's thread; it does not block */
+
+/* disk_health.c */
+void disk_health_init(void);
+void disk_health_thread(void);
+void disk_health_refresh(void); /* soon; it does not block */
+err_t disk_health_handle_read(struct request *r, const struct node_disks_in *in, struct node_disks_out *out);
 
 /* labels.c: blocks. Returns whether the configured labels are set. */
 bool labels_apply(const struct view *view);

@@ -3,6 +3,7 @@
 
 #include <control/backup.h>
 #include <control/cluster.h>
+#include <control/disk_health.h>
 #include <control/health.h>
 #include <control/quotas.h>
 #include <control/storage.h>
@@ -74,6 +75,11 @@ void api_status(struct exchange *x)
 void api_nodes(struct exchange *x)
 {
     controlled(x, control_nodes_write(&x->control, &x->json, CONTROL_API));
+}
+
+void api_disks(struct exchange *x)
+{
+    control_disks_write(&x->control, &x->json);
 }
 
 static void change_membership(struct exchange *x, enum cluster_members action)

@@ -108,7 +108,7 @@ void route(struct exchange *x);
 void route_handle(struct exchange *x, uint32_t route_index);
 
 typedef void handler(struct exchange *x);
-handler api_health, api_status, api_nodes, api_fs, api_fs_usage;
+handler api_health, api_status, api_nodes, api_disks, api_fs, api_fs_usage;
 handler api_node_drain, api_node_resume, api_node_promote, api_node_demote, api_node_remove;
 handler api_keys, api_key_get, api_key_put, api_key_delete, api_watch;
 handler api_locks, api_lock_acquire, api_lease_renew, api_lease_release;

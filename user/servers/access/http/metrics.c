@@ -3,6 +3,7 @@
 #include "http.h"
 
 #include <cJSON.h>
+#include <control/disk_health.h>
 #include <control/jobs.h>
 #include <control/node.h>
 #include <control/overdue.h>
@@ -285,6 +286,46 @@ static void write_fs_usage(struct page *p, const cJSON *owners)
     write_owners(p, owners, "fs_quota_files", "quota_files", "An account's limit of files.");
 }
 
+static void list_own_disks(struct exchange *x)
+{
+    json_array(&x->json, NULL);
+    succeeded(x, control_node_disks_write(&x->control, &x->json, 0));
+    json_end(&x->json);
+}
+
+static void write_disk_sample(struct page *p, const cJSON *disk, double value)
+{
+    SAMPLE(p, value, "disk", text_of(disk, "name"), "serial", text_of(disk, "serial"));
+}
+
+static void write_disk_figure(struct page *p, const cJSON *disks, const char *field, double scale)
+{
+    for (const cJSON *disk = disks->child; disk; disk = disk->next)
+        if (cJSON_IsNumber(cJSON_GetObjectItem(disk, field)))
+            write_disk_sample(p, disk, number_of(disk, field) * scale);
+}
+
+static void write_disks(struct page *p, const cJSON *disks)
+{
+    unsigned warning = 0;
+    family(p, "disk_warning", "Whether a disk warns about its health.");
+    for (const cJSON *disk = disks->child; disk; disk = disk->next) {
+        const bool warns = strcmp(text_of(disk, "health"), "warning") == 0;
+        warning += warns;
+        if (strcmp(text_of(disk, "health"), "unknown") != 0)
+            write_disk_sample(p, disk, warns);
+    }
+    METRIC(p, "disks_with_warnings", warning, "Disks of this node that warn about their health.");
+    family(p, "disk_temperature_celsius", "A disk's temperature.");
+    write_disk_figure(p, disks, "temperature_celsius", 1);
+    family(p, "disk_wear_ratio", "Used part of an SSD's rated endurance.");
+    write_disk_figure(p, disks, "wear_percent", 0.01);
+    family(p, "disk_media_errors", "Uncorrected errors or bad sectors that a disk has counted.");
+    write_disk_figure(p, disks, "media_errors", 1);
+    family(p, "disk_power_on_seconds", "Time for which a disk has had power.");
+    write_disk_figure(p, disks, "power_on_hours", 3600);
+}
+
 /* Writes metrics from the JSON response of another route. Its failure does not fail the scrape. */
 static bool write_from(struct page *p, handle_t cluster, handler *source, void (*convert)(struct page *, const cJSON *))
 {
@@ -314,6 +355,7 @@ void api_metrics(struct exchange *x)
     x->type = "text/plain; version=0.0.4; charset=utf-8";
     write_machine(&p);
     write_clock(&p, x->cluster);
+    write_from(&p, x->cluster, list_own_disks, write_disks);
     write_raft(&p, &status);
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);

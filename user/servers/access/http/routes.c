@@ -34,6 +34,7 @@ static const struct route {
     {"GET", "/metrics", "", TOKEN, api_metrics},
     {"GET", "/v1/status", "", TOKEN, api_status},
     {"GET", "/v1/nodes", "", TOKEN, api_nodes},
+    {"GET", "/v1/disks", "", TOKEN, api_disks},
     {"POST", "/v1/nodes/*/drain", "", QUORUM, api_node_drain},
     {"POST", "/v1/nodes/*/resume", "", QUORUM, api_node_resume},
     {"POST", "/v1/nodes/*/promote", "", QUORUM, api_node_promote},

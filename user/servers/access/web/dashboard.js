@@ -123,6 +123,7 @@ function showCluster(status, nodes) {
   plot(status, nodes);
   loadJobs();
   load("#locks", "locks", (locks) => views.locks(locks, nodes));
+  load("#disks", "disks", (disks) => views.disks(disks, nodes));
   load("#space", "fs/usage", views.space);
   load("#storage", "fs", (fs) => {
     storageHealth = fs.health;

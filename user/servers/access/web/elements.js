@@ -1,7 +1,7 @@
 // The parts of all views. Strings always become text nodes, never markup.
 const ROWS_SHOWN = 50;
 const TONES = {
-  good: ["up", "yes", "running", "succeeded", "healthy"],
+  good: ["up", "yes", "running", "succeeded", "healthy", "ok"],
   bad: ["down", "no", "refused", "failed", "lost", "unavailable"],
 };
 

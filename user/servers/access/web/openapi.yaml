@@ -429,6 +429,19 @@ components:
         total_bytes: {type: integer}
         free_bytes: {type: integer}
         stores: {type: array, items: {$ref: "#/components/schemas/Store"}}
+    Disk:
+      type: object
+      properties:
+        node: {type: integer}
+        name: {type: string}
+        serial: {type: string}
+        model: {type: string}
+        health: {type: string, enum: [ok, warning, unknown]}
+        warning: {type: string}
+        temperature_celsius: {type: integer, nullable: true}
+        wear_percent: {type: integer, nullable: true}
+        media_errors: {type: integer, nullable: true}
+        power_on_hours: {type: integer, nullable: true}
     Space:
       type: object
       required: [user, role, bytes, files]
@@ -930,6 +943,12 @@ paths:
       summary: The state of the cluster file system, as `fs status --json` prints it
       responses:
         "200": {description: The state, content: {application/json: {schema: {$ref: "#/components/schemas/Storage"}}}}
+        default: *error
+  /v1/disks:
+    get:
+      summary: The health of the disks of all nodes that answer, read once a minute
+      responses:
+        "200": {description: The disks, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Disk"}}}}}
         default: *error
   /v1/fs/usage:
     get:

@@ -68,3 +68,19 @@ export const space = (rows) => table([...rows].sort((a, b) => b.bytes - a.bytes)
   "Files": (row) => row.files,
   "File quota": (row) => row.quota_files ?? "none",
 });
+
+// Disks with a warning come first, because the table shows only its first rows.
+export function disks(rows, members) {
+  const figure = (field, unit = "") => (disk) => disk[field] === null ? "–" : `${disk[field]}${unit}`;
+  return table([...rows.filter((disk) => disk.warning), ...rows.filter((disk) => !disk.warning)], "No node reports a disk.", {
+    "Node": (disk) => nameOf(members, disk.node),
+    "Disk": (disk) => disk.name,
+    "Serial": (disk) => disk.serial,
+    "Model": (disk) => disk.model,
+    "Health": (disk) => disk.health === "unknown" ? "not reported" : state(disk.warning || disk.health),
+    "Temperature": figure("temperature_celsius", " °C"),
+    "Wear": figure("wear_percent", "%"),
+    "Media errors": figure("media_errors"),
+    "Hours": figure("power_on_hours"),
+  });
+}
