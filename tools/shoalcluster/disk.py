@@ -1,5 +1,6 @@
 """A disk that loses power honestly: what was written and not flushed is kept apart, and a power cut keeps, drops or
 tears each such write by a seed. Sectors can be spoiled: they cannot be read until they are written anew."""
+import ctypes
 import errno
 import os
 import random
@@ -7,6 +8,7 @@ import time
 from collections.abc import Iterator
 
 SECTOR = 512
+PUNCH_HOLE = 3  # FALLOC_FL_PUNCH_HOLE and FALLOC_FL_KEEP_SIZE
 FATES = ("kept", "dropped", "torn")
 PENDING_BYTES_MAX = 64 << 20  # a drive's cache is not endless: beyond this the oldest writes reach the medium by themselves
 
@@ -49,7 +51,7 @@ class Disk:
         self.cached = {}   # sector number -> newest bytes not yet on the medium
         self.pending_bytes = 0
         self.spoiled = set()  # sector numbers whose bytes on the medium are lost
-        self.counts = {"reads": 0, "writes": 0, "flushes": 0, "flush_us": 0, "kept": 0, "dropped": 0, "torn": 0}
+        self.counts = {"reads": 0, "writes": 0, "flushes": 0, "flush_us": 0, "kept": 0, "dropped": 0, "torn": 0, "discards": 0}
 
     def read(self, offset, length):
         """Raises OSError if it meets a spoiled sector that the cache has no newer bytes of."""
@@ -85,6 +87,13 @@ class Disk:
         self.pending_bytes += len(data)
         while self.pending_bytes > PENDING_BYTES_MAX:
             self.settle(self.pending.pop(0))
+
+    def discard(self, offset: int, length: int) -> None:
+        """The bytes are gone at once, even if earlier writes elsewhere are still in the cache."""
+        self.counts["discards"] += 1
+        self.overtake({number: None for number in self.cached if offset <= number * SECTOR < offset + length})
+        if ctypes.CDLL(None, use_errno=True).fallocate(self.file, PUNCH_HOLE, ctypes.c_int64(offset), ctypes.c_int64(length)):
+            raise OSError(ctypes.get_errno(), "cannot punch a hole", self.path)
 
     def put(self, first, data):
         """Onto the medium, from that sector on: what is written anew can be read again."""

@@ -21,8 +21,8 @@ REQUEST_MAGIC, ANSWER_MAGIC = 0x25609513, 0x67446698
 FLAG_FIXED, FLAG_NO_ZEROES = 1, 2
 OPT_EXPORT_NAME, OPT_ABORT, OPT_LIST, OPT_INFO, OPT_GO = 1, 2, 3, 6, 7
 REP_ACK, REP_SERVER, REP_INFO, REP_ERR_UNSUP = 1, 2, 3, 0x80000001
-EXPORT_FLAGS, EXPORT_FUA = 1 | 4, 8  # has flags, flush; forced unit access
-COMMAND_READ, COMMAND_WRITE, COMMAND_DISC, COMMAND_FLUSH = 0, 1, 2, 3
+EXPORT_FLAGS, EXPORT_FUA = 1 | 4 | 32, 8  # has flags, flush, trim; forced unit access
+COMMAND_READ, COMMAND_WRITE, COMMAND_DISC, COMMAND_FLUSH, COMMAND_TRIM = 0, 1, 2, 3, 4
 COMMAND_FLAG_FUA = 1
 EIO, EINVAL, ENOSPC = 5, 22, 28
 REQUEST = struct.Struct(">IHHQQI")
@@ -80,6 +80,9 @@ def perform(disk, kind, flags, offset, length, data):
     if kind == COMMAND_WRITE:
         disk.write(offset, data, durable=bool(flags & COMMAND_FLAG_FUA))
         return 0, b""
+    if kind == COMMAND_TRIM:
+        disk.discard(offset, length)
+        return 0, b""
     return EINVAL, b""
 
 
@@ -110,7 +113,7 @@ async def serve(reader, writer, disk, bad, pace):
     """The transmission phase, until the client leaves."""
     while True:
         magic, flags, kind, cookie, offset, length = REQUEST.unpack(await reader.readexactly(REQUEST.size))
-        if magic != REQUEST_MAGIC or length > LENGTH_MAX:
+        if magic != REQUEST_MAGIC or (length > LENGTH_MAX and kind != COMMAND_TRIM):
             raise ProtocolError("request without magic")
         data = await reader.readexactly(length) if kind == COMMAND_WRITE else b""
         if kind == COMMAND_DISC:

@@ -70,9 +70,9 @@ def card_arguments(spec):
 def disk_arguments(spec):
     """Its log disk, at the runner's disk process or a plain file."""
     if spec.get("disk"):
-        medium = ["-blockdev", f"driver=nbd,node-name=log,cache.direct=on,server.type=unix,server.path={spec['disk']}"]
+        medium = ["-blockdev", f"driver=nbd,node-name=log,cache.direct=on,discard=unmap,server.type=unix,server.path={spec['disk']}"]
     elif spec.get("disk_file"):
-        medium = ["-drive", f"if=none,id=log,file={spec['disk_file']},format=raw,cache=writeback"]
+        medium = ["-drive", f"if=none,id=log,file={spec['disk_file']},format=raw,cache=writeback,discard=unmap"]
     else:
         return []
     return medium + models.disk_arguments(spec.get("disk_model", "virtio"), "log", "shoal-log")

@@ -53,6 +53,11 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
     return E_OK;
 }
 
+err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
+{
+    return E_NOT_SUPPORTED;
+}
+
 err_t host_disk_flush(struct fs *fs, uint32_t bay)
 {
     return E_OK;

@@ -34,6 +34,14 @@ def medium(made, offset, length):
         return stream.read(length)
 
 
+def test_a_discard_takes_cached_and_stored_sectors_and_no_others(made):
+    made.write(0, block(1, 3), durable=True)
+    made.write(1024, block(2, 2))
+    assert nbd.perform(made, nbd.COMMAND_TRIM, 0, 512, 1024, b"") == (0, b"")
+    made.flush()
+    assert medium(made, 0, 2048) == block(1) + block(0, 2) + block(2)
+
+
 def test_unflushed_writes_are_read_back_but_not_on_the_medium(made):
     made.write(1024, block(1, 2))
     made.write(1536, block(2))

@@ -1,6 +1,7 @@
 /* Simulated disks and their faults. */
 #include "sim.h"
 
+#include <abi/hardware.h>
 #include <abi/scratch.h>
 
 #include <sys/mman.h>
@@ -91,6 +92,27 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
     for (uint64_t sector = offset; sector < offset + bytes; sector += SECTOR)
         array_add(&disk->unflushed, SLICE_OF(sector));
     return E_OK;
+}
+
+static void spoil(struct disk *disk, uint64_t offset, uint64_t bytes)
+{
+    memset(disk->cache + offset, 0xd1, bytes);
+    memset(disk->medium + offset, 0xd1, bytes);
+}
+
+/* The blocks turn to garbage before any flush, even if the discard fails. So does what is written to them meanwhile. */
+err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
+{
+    struct disk *disk = disk_in(fs->node, bay);
+    EXPECT((offset | bytes) % BLOCK_BYTES == 0 && bytes <= DISK_DISCARD_BYTES && offset + bytes <= disk->bytes);
+    disk->discards++;
+    spoil(disk, offset, bytes);
+    pause_for(disk->transfer_time + 2 * MILLISECOND);
+    while (disk->stalled)
+        pause_for(SECOND);
+    spoil(disk, offset, bytes);
+    disk->discarded_bytes += bytes;
+    return disk->broken ? E_IO : disk->discard_error;
 }
 
 static void settle(struct disk *disk, uint64_t kept_percent, uint64_t garbled_percent)

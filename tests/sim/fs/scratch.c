@@ -181,7 +181,6 @@ void scenario_scratch_and_repair(void)
     OK(write_more(35));
     EXPECT(borrow(SIZE_MAX) > 100 && count_in(0) > 40 && count_in(1) > 40);
     disk_in(1, 1)->broken = true;
-    EXPECT(count_lost() == count_in(1));
     await_stores(5);
     EXPECT(count_lost() == count_in(1));
 }

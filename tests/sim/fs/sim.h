@@ -65,6 +65,8 @@ struct disk {
     uint32_t in_flight, most_in_flight;
     uint64_t transfer_time; /* added to each */
     uint64_t written_bytes, read_bytes, flushes, transfers;
+    uint64_t discards, discarded_bytes;
+    err_t discard_error;
     uint64_t bytes_in_flight, most_bytes_in_flight;
 };
 
@@ -256,3 +258,4 @@ void scenario_scratch(void);
 void scenario_scratch_and_repair(void);
 void scenario_repair_spares_scratch(void);
 void scenario_scratch_disks(void);
+void scenario_discards(void);

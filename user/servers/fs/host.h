@@ -93,6 +93,7 @@ err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memo
 err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes);
 err_t host_disk_flush(struct fs *fs, uint32_t bay);
+err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes); /* as block.discard */
 /* Adds the store's slots that scratch files have, each a uint32_t; see store/scratch.h. */
 void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots);
 

@@ -170,3 +170,8 @@ err_t host_disk_flush(struct fs *fs, uint32_t bay)
 {
     return memory ? E_OK : UNLOCKED(block_flush(disks[bay].partition, DISK_DEADLINE));
 }
+
+err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
+{
+    return UNLOCKED(block_discard(disks[bay].partition, DISK_DEADLINE, offset / SECTOR, (uint32_t)bytes));
+}

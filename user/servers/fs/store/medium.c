@@ -73,6 +73,19 @@ err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
     return E_OK;
 }
 
+/* After any error but the disk's own, the discard may still be in flight. */
+err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks)
+{
+    ASSERT(block >= SUPERBLOCKS && (block + blocks) * BLOCK_BYTES <= s->bytes);
+    lanes_settle(s, block, blocks, NULL);
+    TRY(s->failed ? E_IO : E_OK);
+    s->bay->replica.transfer_began = host_now();
+    const err_t err = host_disk_discard(s->fs, s->bay->index, block * BLOCK_BYTES, blocks * BLOCK_BYTES);
+    s->bay->replica.transfer_began = 0;
+    s->failed |= err && err != E_IO && err != E_NOT_SUPPORTED;
+    return err;
+}
+
 uint64_t medium_probe_due_at(const struct store *s)
 {
     return s->format && !s->in_memory ? s->last_transfer + IDLE_TIME : DEADLINE_NEVER;

@@ -10,6 +10,7 @@
 #include "store/replica.h"
 #include "accounts/reserve.h"
 #include "heal/heal.h"
+#include "store/format2/discards.h"
 #include "store/scratch.h"
 
 #define BATCH_REQUESTS   64u
@@ -320,7 +321,8 @@ static void replica_task(struct bay *bay)
         bays_watch(bay->fs);
     for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
-        const uint64_t wake_at = min64(commit_at, min64(ledger_due_at(s), medium_probe_due_at(s)));
+        const uint64_t wake_at =
+            min64(min64(commit_at, discards_due_at(s)), min64(ledger_due_at(s), medium_probe_due_at(s)));
         while (!bay->replica.inbox.first && !bay->replica.background.first && !scratch_is_due(bay) &&
                host_now() < min64(wake_at, deferred_due_at(bay)))
             host_wait(&bay->replica.arrived, min64(wake_at, deferred_due_at(bay)));
@@ -341,6 +343,7 @@ static void replica_task(struct bay *bay)
             lanes_drop_reads(s);
         if (!s->failed)
             ledger_count_some(s);
+        discards_serve(s);
         if (!s->failed && host_now() >= medium_probe_due_at(s))
             medium_probe(s);
         if (s->failed) {

@@ -154,6 +154,7 @@ static inline uint64_t blocks_for(uint64_t bytes)
 err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks);
 err_t medium_write(struct store *s, uint64_t block, struct slice bytes);
 err_t medium_flush(struct store *s);
+err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks); /* tries once; a refusal sets no `failed` */
 void medium_probe(struct store *s);                  /* only a transfer shows that an idle disk has failed */
 uint64_t medium_probe_due_at(const struct store *s); /* does not block */
 

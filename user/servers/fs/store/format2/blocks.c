@@ -1,4 +1,5 @@
 /* Allocates blocks. A body takes one run if there is one, and otherwise any free blocks, so no space is unusable. */
+#include "store/format2/discards.h"
 #include "store/format2/slots.h"
 
 #define WRITE_ATTEMPTS  8u
@@ -90,6 +91,7 @@ void blocks_free_released(struct format2 *v2)
         for (uint64_t i = 0; i < run->count; i++)
             set_in_use(v2, run->first + i, false);
         cursors_include(v2, *run);
+        discards_note(v2, *run);
     }
     array_free(&v2->released);
     v2->released_blocks = 0;

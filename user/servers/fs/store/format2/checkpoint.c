@@ -2,6 +2,7 @@
  *
  * A checkpoint writes new pages and flushes. It then writes the first superblock, flushes, and writes the others. Until
  * all are durable, neither the log nor a released block is reused, so any superblock alone leads to every commit. */
+#include "store/format2/discards.h"
 #include "store/format2/slots.h"
 
 #define LOG_SHARE       256u        /* of the disk, for each copy */
@@ -65,6 +66,7 @@ void format2_close(struct store *s)
     array_free(&v2->lost);
     release(v2->cache);
     slots_take_back_all(v2);
+    discards_forget(v2);
     bitmap_close(v2);
     release(v2);
     s->v2 = NULL;

@@ -114,6 +114,15 @@ struct lent_slots {
     bool lacks_slots; /* the last search has failed, and nothing was freed since */
 };
 
+/* See discards.h. */
+struct discards {
+    uint8_t **pages;            /* for each page of the bitmap, NULL or a bit for each noted slot */
+    uint64_t page_count, noted; /* the pages that are not NULL; their bits that are set */
+    uint64_t cursor;            /* the slot that the batch has reached */
+    uint64_t due_at;            /* 0: no batch is planned */
+    bool is_unsupported;
+};
+
 struct format2 {
     struct store *store;
     struct superblock2 super; /* as the next checkpoint will write it */
@@ -123,6 +132,7 @@ struct format2 {
     uint64_t free_blocks; /* without the released ones */
     uint64_t cursors[CURSORS];
     struct lent_slots lent;
+    struct discards discards;
     struct array released; /* struct run */
     uint64_t released_blocks;
     struct array unreadable; /* struct run: never reused */

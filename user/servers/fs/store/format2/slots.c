@@ -1,4 +1,5 @@
 #include "store/format2/slots.h"
+#include "store/format2/discards.h"
 
 static uint64_t slot_count(const struct format2 *v2)
 {
@@ -21,7 +22,9 @@ static void set_lent(struct format2 *v2, uint64_t slot, bool is_lent)
     uint8_t **bits = &lent->pages[slot / SLOTS_PER_PAGE];
     if (!*bits)
         *bits = allocate(SLOTS_PER_PAGE / 8);
-    (*bits)[slot % SLOTS_PER_PAGE / 8] ^= (uint8_t)(1u << slot % 8);
+    slot_set_bit(*bits, slot, is_lent);
+    if (!is_lent)
+        discards_note(v2, (struct run){slot * TRANSFER_BLOCKS, TRANSFER_BLOCKS});
     lent->blocks = is_lent ? lent->blocks + TRANSFER_BLOCKS : lent->blocks - TRANSFER_BLOCKS;
 }
 
@@ -39,14 +42,17 @@ void slots_take_back_all(struct format2 *v2)
 {
     if (!v2->lent.pages)
         return;
-    for (uint64_t page = 0; page < v2->bitmap->page_count; page++)
+    for (uint64_t page = 0; page < v2->bitmap->page_count; page++) {
+        for (uint64_t i = 0; v2->lent.pages[page] && i < SLOTS_PER_PAGE; i++)
+            set_lent(v2, page * SLOTS_PER_PAGE + i, false);
         release(v2->lent.pages[page]);
+    }
     release(v2->lent.pages);
     v2->lent = (struct lent_slots){0};
     cursors_include(v2, (struct run){0, v2->blocks});
 }
 
-static bool slot_is_free(struct format2 *v2, uint64_t slot)
+bool slot_is_free(struct format2 *v2, uint64_t slot)
 {
     const struct page_summary *page = &v2->bitmap->summary[slot / SLOTS_PER_PAGE];
     if (!page->used || page_lacks_run(page))
