@@ -14,7 +14,7 @@ $(LINUX_OUT)/$(1).stamp: $(2) $(addprefix drivers/linux/,build.sh linux.config d
 	@touch $$@
 endef
 LINUX_ARCH_FILES := $(shell find $(LINUX_ARCH) -type f)
-$(eval $(call LINUX_BUILD,object,$(LINUX_ARCH_FILES)))
+$(eval $(call LINUX_BUILD,object,$(LINUX_ARCH_FILES) drivers/linux/slow_requests.h))
 $(eval $(call LINUX_BUILD,headers,$(filter-out %.c,$(LINUX_ARCH_FILES))))
 LINUX_OBJECT := $(LINUX_OUT)/object/linux.o
 $(LINUX_OBJECT): $(LINUX_OUT)/object.stamp ;

@@ -3,6 +3,8 @@
  * process restarts only when that has failed, or takes too long. */
 #include "linux_process.h"
 
+#include "../slow_requests.h"
+
 #include <abi/hardware.h>
 #include <driver/block.h>
 #include <os/log.h>
@@ -20,13 +22,17 @@ static uint64_t limit_ns[LINUX_SLOTS]; /* 0: the slot is free; DEADLINE_NEVER: n
 
 static err_t submit(void *disk, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
 {
-    static const enum linux_request requests[] = {
-        [BLOCK_READ] = LINUX_READ, [BLOCK_WRITE] = LINUX_WRITE, [BLOCK_FLUSH] = LINUX_FLUSH};
-    if (kind == BLOCK_HEALTH)
+    static const enum linux_request requests[] = {[BLOCK_READ] = LINUX_READ,
+                                                  [BLOCK_WRITE] = LINUX_WRITE,
+                                                  [BLOCK_FLUSH] = LINUX_FLUSH,
+                                                  [BLOCK_DISCARD] = LINUX_DISCARD,
+                                                  [BLOCK_HEALTH] = LINUX_SCSI_LOG};
+    const bool is_nvme_page = kind == BLOCK_HEALTH && sector == DISK_PAGE_NVME;
+    if (kind == BLOCK_HEALTH && !is_nvme_page && sector > DISK_PAGE_SCSI_LAST)
         return E_NOT_SUPPORTED;
     loop_enter(0);
     limit_ns[slot] = DEADLINE_NEVER;
-    linux_disk_submit(disk, slot, requests[kind], sector, data, bytes);
+    linux_disk_submit(disk, slot, is_nvme_page ? LINUX_NVME_HEALTH : requests[kind], sector, data, bytes);
     return E_OK;
 }
 
@@ -121,6 +127,7 @@ err_t serve_disks(void)
 {
     units[0] = (struct block_hardware){.slots = LINUX_SLOTS,
                                        .hot_plug = true,
+                                       .discard_bytes = DISK_DISCARD_BYTES,
                                        .is_absent = true,
                                        .recovery_ms = REQUEST_LIMIT_MS - BLOCK_TIMEOUT_MS,
                                        .submit = submit,

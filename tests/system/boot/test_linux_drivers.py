@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 import pytest
+from discarding import check_that_disk_files_shrink
 from shoalcluster import paths
 from shoalmachines import devices, emulator, matrix
 from shoalmachines.matrix import HANG_S, Machine, say, until
@@ -100,6 +101,15 @@ def test_a_node_on_megaraid_keeps_its_files_over_a_reboot(node):
     until(cluster, 1, "seq 500000 | cmp - /data/numbers && echo same", "same")
     assert "did not shut down" not in cluster.console_text(1)
     check_no_warning(cluster)
+
+
+def test_disks_discard_and_report_their_health(node):
+    nvme, scsi = (node(disk_model=model, mem=256, conf=[(0, "disk_driver = linux")]) for model in ("nvme", "mptsas1068"))
+    check_that_disk_files_shrink([nvme, scsi])
+    assert "disk0: ok, 50 C" in say(nvme, 1, "disk list")
+    assert "Health" not in say(scsi, 1, "disk list")  # QEMU rejects LOG SENSE
+    check_no_warning(nvme)
+    check_no_warning(scsi)
 
 
 def test_shoals_own_drivers_keep_their_devices(node):

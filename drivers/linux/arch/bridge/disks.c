@@ -21,7 +21,10 @@
 #include <drivers/nvme/host/nvme.h>
 #include <drivers/scsi/scsi_priv.h>
 
+#include "../../slow_requests.h"
+
 enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16, SENSE_CODE_RESET = 0x29 };
+enum { LOG_CUMULATIVE = 0x40, LOG_ANSWER_S = 30 };
 enum { QUIET_MS = 200, QUIET_WITHOUT_DISKS_MS = 3000, DISCOVERY_MAX_S = 120 };
 enum { EMPTY_SURVEYS_MAX = 30 }; /* the driver of a dead controller may only remove its disks */
 
@@ -36,12 +39,13 @@ struct linux_disk {
 
 static struct slot {
     struct linux_disk *disk; /* NULL: free */
+    u32 request;
     blk_opf_t operation;
     u64 sector, bus;
     u32 bytes;
     struct bio bio;
     struct bio_vec vector;
-    struct work_struct work;
+    struct work_struct work, slow_work;
 } slots[LINUX_SLOTS];
 
 static LIST_HEAD(disks); /* the oldest first, so that a disk goes before its replacement comes */
@@ -51,6 +55,15 @@ static unsigned int empty_surveys; /* since the last disk went */
 
 /* ---- requests ---- */
 
+static void end_slot(struct slot *slot, bool has_failed)
+{
+    slot->disk->in_flight--;
+    slot->disk = NULL;
+    ended |= BIT_ULL(slot - slots);
+    if (has_failed)
+        failed |= BIT_ULL(slot - slots);
+}
+
 static void end_request(struct bio *bio)
 {
     struct slot *slot = container_of(bio, struct slot, bio);
@@ -59,12 +72,8 @@ static void end_request(struct bio *bio)
         queue_work(system_unbound_wq, &slot->work);
         return;
     }
-    slot->disk->in_flight--;
     slot->disk->is_suspect |= bio->bi_status != BLK_STS_OK;
-    slot->disk = NULL;
-    ended |= BIT_ULL(slot - slots);
-    if (bio->bi_status != BLK_STS_OK)
-        failed |= BIT_ULL(slot - slots);
+    end_slot(slot, bio->bi_status != BLK_STS_OK);
 }
 
 static void start_request(struct work_struct *work)
@@ -87,10 +96,15 @@ void linux_disk_submit(struct linux_disk *disk, u32 number, enum linux_request r
     BUG_ON(number >= LINUX_SLOTS || slot->disk || disk->state == DISK_RELEASED);
     disk->in_flight++;
     slot->disk = disk;
-    slot->operation = operations[request] | REQ_SYNC | REQ_NOMERGE | REQ_NOWAIT;
+    slot->request = request;
     slot->sector = sector;
     slot->bus = bus;
     slot->bytes = bytes;
+    if (request > LINUX_FLUSH) {
+        queue_work(system_unbound_wq, &slot->slow_work);
+        return;
+    }
+    slot->operation = operations[request] | REQ_SYNC | REQ_NOMERGE | REQ_NOWAIT;
     start_request(&slot->work);
 }
 
@@ -111,6 +125,38 @@ static struct scsi_device *scsi_device_of(struct gendisk *gendisk)
 {
     struct device *parent = disk_to_dev(gendisk)->parent;
     return parent && scsi_is_sdev_device(parent) ? to_scsi_device(parent) : NULL;
+}
+
+static struct nvme_ctrl *nvme_controller_of(const struct gendisk *gendisk)
+{
+    return gendisk->fops == &nvme_bdev_ops ? ((struct nvme_ns *)gendisk->private_data)->ctrl : NULL;
+}
+
+/* Returns 0 on success. */
+static int run_slow_request(const struct slot *slot)
+{
+    struct gendisk *gendisk = gendisk_of(slot->disk);
+    void *data = page_address(pfn_to_page(PFN_DOWN(slot->bus))) + offset_in_page(slot->bus);
+    if (!disk_live(gendisk))
+        return -ENODEV;
+    if (slot->request == LINUX_DISCARD && bdev_max_discard_sectors(gendisk->part0))
+        return blkdev_issue_discard(gendisk->part0, slot->sector, slot->bytes >> SECTOR_SHIFT, GFP_KERNEL);
+    if (slot->request == LINUX_NVME_HEALTH && nvme_controller_of(gendisk))
+        return nvme_get_log(nvme_controller_of(gendisk), NVME_NSID_ALL, NVME_LOG_SMART, 0, NVME_CSI_NVM, data,
+                            slot->bytes, 0);
+    if (slot->request == LINUX_SCSI_LOG && scsi_device_of(gendisk)) {
+        const u8 cdb[MAX_COMMAND_SIZE] = {LOG_SENSE, 0, LOG_CUMULATIVE | slot->sector, [7] = slot->bytes >> 8,
+                                          slot->bytes & U8_MAX};
+        return scsi_execute_cmd(scsi_device_of(gendisk), cdb, REQ_OP_DRV_IN, data, slot->bytes, LOG_ANSWER_S * HZ, 0,
+                                NULL);
+    }
+    return -EOPNOTSUPP;
+}
+
+static void serve_slow_request(struct work_struct *work)
+{
+    struct slot *slot = container_of(work, struct slot, slow_work);
+    end_slot(slot, run_slow_request(slot) != 0);
 }
 
 static bool is_in_use(const struct scsi_device *device)
@@ -162,8 +208,8 @@ static void describe(struct block_device *device, struct linux_disk_info *info)
     info->read_only = bdev_read_only(device);
     if (scsi_device_of(gendisk)) {
         name_scsi_disk(scsi_device_of(gendisk), info);
-    } else if (gendisk->fops == &nvme_bdev_ops) {
-        const struct nvme_subsystem *subsystem = ((struct nvme_ns *)gendisk->private_data)->ctrl->subsys;
+    } else if (nvme_controller_of(gendisk)) {
+        const struct nvme_subsystem *subsystem = nvme_controller_of(gendisk)->subsys;
         memcpy(info->model, subsystem->model, sizeof subsystem->model);
         memcpy(info->serial, subsystem->serial, sizeof subsystem->serial);
     }
@@ -262,8 +308,10 @@ static long start(void *unused)
     static DECLARE_DELAYED_WORK(next_survey, survey_again);
     if (!device_find_any_child(&shoal_function->dev))
         return false;
-    for (struct slot *slot = slots; slot < slots + LINUX_SLOTS; slot++)
+    for (struct slot *slot = slots; slot < slots + LINUX_SLOTS; slot++) {
         INIT_WORK(&slot->work, start_request);
+        INIT_WORK(&slot->slow_work, serve_slow_request);
+    }
     survey();
     const unsigned long limit = jiffies + DISCOVERY_MAX_S * HZ;
     do { /* mpt3sas and mpi3mr add their disks from events, one by one, after the probe */
