@@ -1,9 +1,9 @@
 #include "smbios.h"
 
-#define TYPE_SYSTEM    1
-#define TYPE_END       127
-#define UUID_OFFSET    8
-#define STRUCTURE_HEAD 4
+#include <base/smbios_table.h>
+
+#define TYPE_SYSTEM 1
+#define UUID_OFFSET 8
 
 /* The first three fields are little-endian in the table (SMBIOS 2.6 and later) and big-endian when written. */
 static void take_uuid(const uint8_t *raw, uint8_t uuid[16])
@@ -25,21 +25,9 @@ static bool meaningless(const uint8_t *uuid)
 
 bool smbios_uuid(const void *table, uint64_t table_bytes, uint8_t uuid_out[16])
 {
-    const uint8_t *p = table;
-    for (uint64_t at = 0; at + STRUCTURE_HEAD <= table_bytes;) {
-        uint8_t type = p[at], length = p[at + 1];
-        if (length < STRUCTURE_HEAD || at + length > table_bytes || type == TYPE_END)
-            return false;
-        if (type == TYPE_SYSTEM) {
-            if (length < UUID_OFFSET + 16)
-                return false;
-            take_uuid(p + at + UUID_OFFSET, uuid_out);
-            return !meaningless(uuid_out);
-        }
-        at += length; /* then strings, up to two zero bytes */
-        while (at + 1 < table_bytes && (p[at] || p[at + 1]))
-            at++;
-        at += 2;
-    }
-    return false;
+    const uint8_t *system = smbios_find(table, table_bytes, TYPE_SYSTEM, 0);
+    if (!system || system[SMBIOS_LENGTH] < UUID_OFFSET + 16)
+        return false;
+    take_uuid(system + UUID_OFFSET, uuid_out);
+    return !meaningless(uuid_out);
 }

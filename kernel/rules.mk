@@ -24,7 +24,7 @@ $(KERNEL_OUT)/%.o: %.c | $(IDL_STAMP) $(THIRD)/bearssl/src.stamp
 	@$(COMPILE) $(KERNEL_CFLAGS) $(KERNEL_HARDENING) $(KERNEL_INCLUDES) -c $< -o $@
 
 # Code for booting, reports and operators is built for size. It stays out of link-time optimisation, which also shortens the link.
-KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process \
+KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process kernel/object/platform \
   $(addprefix kernel/arch/x86_64/,boot/% devices/% cpu/features cpu/flaws cpu/machine_check interrupts/ioapic interrupts/remap \
     cpu/topology time/calibrate time/rtc) \
   $(addprefix kernel/cluster/,mount_config service/released \

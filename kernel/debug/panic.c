@@ -83,6 +83,7 @@ static void say_backtrace(uint64_t ip, uint64_t bp)
 static _Noreturn void finish(void)
 {
     if (action == PANIC_HALT) {
+        platform_run_final_steps();
         say("halted\n");
         arch_halt();
     }

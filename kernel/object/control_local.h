@@ -24,4 +24,5 @@ struct control {
 err_t control_return_handle(struct control *c, struct object *o);
 /* Arguments a, b of the watch operations: to be told at once if `ended`. */
 err_t control_watch(struct control *c, struct list *watches, bool ended);
+struct device *device_of(struct control *c);
 err_t process_name_decode(uint64_t from, uint64_t length, char name_out[PROCESS_NAME_MAX + 1]);

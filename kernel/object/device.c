@@ -15,7 +15,7 @@ struct device_object {
 
 static struct device_object objects[DEVICES_MAX];
 
-static struct device *device_of(struct control *c)
+struct device *device_of(struct control *c)
 {
     return container_of(c->object, struct device_object, object)->device;
 }

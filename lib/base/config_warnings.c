@@ -75,6 +75,12 @@ static const char *lease_fault(const struct config *c)
                                   : NULL;
 }
 
+static const char *watchdog_fault(const struct config *c)
+{
+    const bool is_alone = config_value(c, "watchdog_s") && !config_value(c, "watchdog");
+    return is_alone ? "the watchdog is off; add `watchdog = auto`" : NULL;
+}
+
 void config_warnings(const struct config *c, void (*warn)(void *context, uint32_t line, const char *text),
                      void *context)
 {
@@ -83,6 +89,7 @@ void config_warnings(const struct config *c, void (*warn)(void *context, uint32_
     } checks[] = {{"node", name_fault(c)},
                   {"address", address_fault(c)},
                   {"gateway", gateway_fault(c)},
+                  {"watchdog_s", watchdog_fault(c)},
                   {config_value(c, "lease_ms") ? "lease_ms" : "election_ms", lease_fault(c)}};
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++)
         if (checks[i].fault)

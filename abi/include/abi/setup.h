@@ -18,6 +18,28 @@ enum { MEMORY_BELOW_4G = 2 }; /* with MEMORY_DMA: for a device with 32-bit addre
 /* MSI and the pin have only interrupt 0. */
 enum irq_kind { IRQ_KIND_BEST = 0, IRQ_KIND_MSIX = 1, IRQ_KIND_MSI = 2, IRQ_KIND_PIN = 3 };
 
+/* An enum device_kind: the registers of the chipset and the mainboard. Its holder is as trusted as the kernel. Its
+ * `location` is the address of ACPI's root pointer, or 0. */
+enum { DEVICE_PLATFORM = 5 };
+
+/* The kernel runs the final steps before it resets the machine, powers it off or halts in a panic. They outlive the
+ * process that stored them. */
+#define FINAL_STEPS_MAX     64u
+#define FINAL_STEPS_WAIT_MS 5000u /* for all steps together; the rest is then skipped */
+
+/* ACPI's numbers. A register in memory must be aligned and below 4 GiB. */
+enum register_space { REGISTER_MEMORY = 0, REGISTER_PORT = 1 };
+
+/* A write stores `value` and keeps the register's bits in `mask`. Among the final steps, a read is repeated until the
+ * bits in `mask` equal `value`. */
+struct register_step {
+    uint64_t address;
+    uint32_t mask, value;
+    uint16_t space; /* enum register_space */
+    uint16_t width; /* 1, 2 or 4 bytes */
+    uint32_t writes;
+};
+
 enum name_space {
     NAME_SPACE_KEYS = 0,  /* keys, locks and cluster-wide names */
     NAME_SPACE_OFFERS = 1 /* the names of cluster.node_service */

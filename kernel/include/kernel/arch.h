@@ -264,6 +264,8 @@ void arch_timer_arm(uint64_t at_ns);         /* one shot on this CPU; UINT64_MAX
 /* ---- entropy, power, devices ---- */
 bool arch_random(void *to, size_t bytes); /* false: no source on this machine. Kernel lock held */
 _Noreturn void arch_power(bool restart, uint32_t exit_code);
+/* In object/platform.c. Kernel lock held, or the other CPUs stopped. */
+void platform_run_final_steps(void);
 
 /* For panics: halt for ever, halt all other CPUs, the emulator's exit device, the fault's address and table root, the
  * stack that `address` lies in (false: none), and text pushed out of the caches. */

@@ -4,6 +4,7 @@
 
 #include <abi/hardware.h>
 #include <abi/process.h>
+#include <abi/setup.h>
 #include <cli/json.h>
 #include <idl/netdev.h>
 #include <idl/supervisor.h>
@@ -47,6 +48,8 @@ static const char *type_of(const struct device_info *d)
         return "serial";
     if (d->kind == DEVICE_PS2)
         return "PS/2";
+    if (d->kind == DEVICE_PLATFORM)
+        return "platform";
     if (d->kind != DEVICE_PCI)
         return "screen";
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
@@ -153,7 +156,8 @@ int hw_list(struct json *j, const char *key, bool with_addresses)
 /* An empty disk controller is no fault. Neither is a device without a driver, of which a server has dozens. */
 static bool is_out_of_order(const struct row *row)
 {
-    const bool matters = row->info.class_code == CLASS_STORAGE || row->info.class_code == CLASS_NETWORK;
+    const bool matters = row->info.class_code == CLASS_STORAGE || row->info.class_code == CLASS_NETWORK ||
+                         row->info.kind == DEVICE_PLATFORM;
     if (!row->driver[0] || row->state == SERVICE_RUNNING)
         return false;
     return row->state != SERVICE_ENDED || (matters && strcmp(row->detail, DRIVER_NO_DISK) != 0);

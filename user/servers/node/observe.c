@@ -151,6 +151,8 @@ void observe_log_line(const char *text)
     const bool crashed = strstr(text, " ended: fault") || strstr(text, " ended: out of memory");
     if (begins(text, "| *** panic")) {
         event_add("crash", THIS_NODE, "the previous boot ended in a %s", text + strlen("| *** "));
+    } else if (begins(text, "watchdog0: the previous boot ended")) {
+        event_add("crash", THIS_NODE, "%s", text + strlen("watchdog0: "));
     } else if (begins(text, "supervisor: ") && crashed && shoal_now_ns() >= quiet_until_ns) {
         quiet_until_ns = shoal_now_ns() + REPEAT_NS;
         event_add("crash", THIS_NODE, "%s", text + strlen("supervisor: "));

@@ -27,7 +27,7 @@ static bool begins(const char *text, const char *const *phrases)
 enum severity severity_of_line(const char *text)
 {
     if (begins(text, PHRASES("*** ", "| *** ", "the last run of this node ended in a panic",
-                             "cluster: this machine restarts")))
+                             "cluster: this machine restarts", "watchdog0: the previous boot ended")))
         return SEVERITY_CRITICAL;
     if (begins(text, PHRASES("warning: ", "ssh: refused", "ssh: key exchange", "https: refused")))
         return SEVERITY_WARNING;

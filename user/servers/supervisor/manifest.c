@@ -1,6 +1,7 @@
 #include "manifest.h"
 
 #include <abi/info.h>
+#include <abi/setup.h>
 #include <string.h>
 
 /* One line cut into words; they point into the text and are not ended by 0. */
@@ -190,6 +191,8 @@ static bool take_device(const struct line *line, struct manifest *m)
         return m->device_kind = DEVICE_SERIAL_PORTS, true;
     if (line->count == 2 && word_is(&line->words[1], "framebuffer"))
         return m->device_kind = DEVICE_FRAMEBUFFER, true;
+    if (line->count == 2 && word_is(&line->words[1], "platform"))
+        return m->device_kind = DEVICE_PLATFORM, true;
     return false;
 }
 
@@ -325,9 +328,9 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
     if (word_is(key, "program"))
         return take_name(line, m->program, sizeof m->program) ? NULL : "program PATH-IN-BUNDLE";
     if (word_is(key, "device"))
-        return take_device(line, m)
-                   ? NULL
-                   : "one kind of device: serial | framebuffer | ps2 | pci VVVV:DDDD[,...] | pci-class CCSSII";
+        return take_device(line, m) ? NULL
+                                    : "one kind of device: serial | framebuffer | ps2 | platform | pci VVVV:DDDD[,...] "
+                                      "| pci-class CCSSII";
     if (word_is(key, "class"))
         return take_name(line, m->device_class, sizeof m->device_class) ? NULL : "class NAME";
     if (word_is(key, "optional"))

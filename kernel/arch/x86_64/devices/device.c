@@ -118,6 +118,10 @@ static void devices_init(void)
     add_serial_ports();
     add_ps2();
     add_framebuffer(boot_info_get());
+    const uint64_t rsdp = boot_info_get()->acpi_rsdp;
+    if (strcmp(config_get("watchdog") ?: "off", "off") != 0) /* no other driver needs so much authority */
+        add()->info = (struct device_info){
+            .kind = DEVICE_PLATFORM, .location = rsdp >> 32 ? 0 : (uint32_t)rsdp, .port_count = UINT16_MAX + 1};
     klog("devices: %u found", count);
     if (left_out)
         klog("devices: the device table is full; %u devices are ignored", left_out);

@@ -89,6 +89,7 @@ static _Noreturn void triple_fault(void)
 void arch_power(bool restart, uint32_t exit_code)
 {
     arch_irq_save();
+    platform_run_final_steps();
     if (emulated())
         arch_emulator_exit(exit_code);
     if (!restart) {
