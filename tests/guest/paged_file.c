@@ -6,6 +6,7 @@
  *   keep     scans it after COMMAND, which any action runs once the file is mapped
  *   work     scans it again and again while it reads the file that STREAM in the environment names, through a mapping
  *   touch    peeks, and stores a line of text
+ *   remap    opens and maps it once more, and stores through that mapping
  *   write    fills the file with write()
  *   many     maps COUNT other files, which are named after it, and checks a page of each after COMMAND
  * With PRIVATE in the environment, the mapping is private. */
@@ -30,6 +31,7 @@ struct page {
     uint64_t words[PAGE_BYTES / sizeof(uint64_t)];
 };
 
+static const char *path;
 static int file;
 static struct page *view;
 static size_t pages;
@@ -88,6 +90,15 @@ static void touch(void)
 {
     peek();
     memcpy(view, "\nresumed\n", 10);
+}
+
+static void remap(void)
+{
+    close(file);
+    REQUIRE((file = open(path, O_RDWR)) >= 0);
+    view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    REQUIRE(view != MAP_FAILED);
+    store();
 }
 
 static void crowd(void)
@@ -207,10 +218,12 @@ int main(int count, char **arguments)
     static const struct {
         const char *name;
         void (*run)(void);
-    } actions[] = {{"store", store}, {"scan", scan}, {"read", read_all}, {"peek", peek}, {"crowd", crowd},
-                   {"calls", calls}, {"keep", scan}, {"touch", touch},   {"work", work}, {"write", write_all}};
+    } actions[] = {{"store", store}, {"scan", scan},       {"read", read_all}, {"peek", peek},
+                   {"crowd", crowd}, {"calls", calls},     {"keep", scan},     {"touch", touch},
+                   {"work", work},   {"write", write_all}, {"remap", remap}};
     const bool is_private = getenv("PRIVATE");
     REQUIRE(count >= 4 && (file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600)) >= 0);
+    path = arguments[2];
     pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;
     view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, is_private ? MAP_PRIVATE | MAP_NORESERVE : MAP_SHARED,
                 file, 0);

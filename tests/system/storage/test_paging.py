@@ -69,6 +69,7 @@ def test_shared_mappings_outlast_a_restart_of_the_file_server(small):
     stored = small.exec(1, "paged_file write /data/g 1 && paged_file touch /data/g 1 'service stop fs'", limit=HANG_S)
     assert stored.status == 1 and "I/O error" in stored.text, stored  # its descriptor has ended
     run(small, f"grep -q resumed /data/g && env PRIVATE=1 paged_file peek /data/g 1 && ({restart}) && grep -q resumed /data/g")
+    run(small, f"paged_file remap /data/g 1 '{restart}' && paged_file read /data/g 1")
 
 
 def test_a_fault_that_the_file_server_has_taken_goes_to_its_successor(small):

@@ -173,9 +173,21 @@ static err_t view_get(const struct stat *status, handle_t memory, struct view **
     return E_OK;
 }
 
+/* A mapping can outlast the server of its descriptor. */
+static bool is_better(const struct open_file *file, const struct open_file *old)
+{
+    handle_t copy;
+    if (file == old || file_may_store(file) != file_may_store(old))
+        return file != old && file_may_store(file);
+    const err_t err = os_handle_dup(old->handle, 0, &copy);
+    if (!err)
+        os_handle_close(copy);
+    return err == E_GONE;
+}
+
 static err_t view_prepare(struct view *v, const struct mapping *m, struct open_file *file)
 {
-    if (!v->file || (file_may_store(file) && !file_may_store(v->file))) {
+    if (!v->file || is_better(file, v->file)) {
         __atomic_add_fetch(&file->refs, 1, __ATOMIC_RELAXED);
         if (v->file)
             file_release(v->file);
