@@ -2,7 +2,7 @@
 #   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c, without sanitizers
 #   make mutants-undo [ONLY=PART]          it must find every mutant of tests/host/fs_server/mutants
 FS_HANDLERS := $(addprefix $(FS)/shoal/,binds.c lock_waiters.c main.c mirror.c released.c serve_files.c serve_locks.c serve_paths.c serve_quotas.c \
-  serve_recovery.c events.c name_space.c pager.c private_maps.c refusals.c shared_pages.c watched.c)
+  serve_recovery.c events.c lockers.c name_space.c pager.c private_maps.c refusals.c shared_pages.c watched.c)
 FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
   tests/host/fs_server/mover.c
 FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c)

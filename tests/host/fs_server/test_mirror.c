@@ -238,6 +238,47 @@ static void test_a_mapping_does_not_outlast_its_lock(void)
     EXPECT_ERROR(memory_touch(memory, 0, true), E_GONE);
 }
 
+static handle_t lock_another_file(void)
+{
+    const handle_t lock = open_file("/data/lock", OPEN_READ);
+    OK(file_lock(lock, NEVER, FILE_LOCK_EXCLUSIVE, false, FILE_LOCK_FLOCK, 0, UINT64_MAX));
+    return lock;
+}
+
+static void test_stores_do_not_outlast_a_lock_file(void)
+{
+    OK(put("/data/lock", OPEN_CREATE, ""));
+    for (int locks_first = 0; locks_first < 2; locks_first++) {
+        create("0123");
+        if (locks_first)
+            lock_another_file();
+        const handle_t memory = map(STORES);
+        if (!locks_first)
+            lock_another_file();
+        restart();
+        EXPECT_ERROR(memory_touch(memory, 0, true), E_GONE);
+        pause_for(20 * SECOND);
+    }
+}
+
+static void test_unrelated_locks_spare_a_mapping(void)
+{
+    OK(put("/data/lock", OPEN_CREATE, ""));
+    create("0123");
+    const handle_t memory = map(FILE_MAP_SHARED);
+    lock_another_file();
+    restart();
+    CHECK_STRING(memory_at(memory), "0123");
+    file = open_file(PATH, OPEN_READ | OPEN_WRITE);
+    const handle_t writable = map(STORES);
+    os_handle_close(lock_another_file());
+    pause_for(3 * SECOND);
+    act_as(OWNER_USER_ROLE);
+    lock_another_file();
+    restart();
+    OK(memory_touch(writable, 0, true));
+}
+
 static void test_a_mapping_beyond_the_limit_works_until_a_restart(void)
 {
     kept_max = 0;
@@ -285,6 +326,8 @@ int main(void)
     TEST(test_a_resumed_mapping_yields_to_another_nodes_writer);
     TEST(test_lost_stores_end_a_mapping);
     TEST(test_a_mapping_does_not_outlast_its_lock);
+    TEST(test_stores_do_not_outlast_a_lock_file);
+    TEST(test_unrelated_locks_spare_a_mapping);
     TEST(test_a_mapping_beyond_the_limit_works_until_a_restart);
     TEST(test_a_large_private_mapping_is_lent_and_resumes);
     return any_failed;

@@ -23,6 +23,8 @@ static err_t prepare(const struct opener *o, const struct file_memory_in *in, st
     const struct mapping_request request = {low, high, writable && (in->flags & FILE_MAP_STORES), is_alone, origin};
     TRY(shared_attach(file));
     TRY(mapping_open(o, &request));
+    if (request.stores)
+        shared_note_writer(file->mapping->cache, o->user);
     *out = (struct file_memory_out){.memory_give = true, .bytes = file_size(file, &file->inode)};
     return os_handle_dup(shared_entry(file->mapping->cache)->memory, MAPPER_RIGHTS | (writable ? RIGHT_WRITE : 0),
                          &out->memory);

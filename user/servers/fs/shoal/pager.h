@@ -49,4 +49,6 @@ err_t shared_fault(const struct page_fault *fault);
 void shared_tend(void *record, bool is_unused);
 void shared_resume(handle_t memory, handle_t noted, struct slice saved);
 err_t shared_attach(struct file *file); /* before mapping_open. Blocks */
+void shared_note_writer(struct host_pages *pages, uint32_t user);
+void shared_note_lockers(void); /* after lockers.c has got another user */
 const struct cache_entry *shared_entry(const struct host_pages *pages);

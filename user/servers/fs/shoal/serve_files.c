@@ -4,6 +4,7 @@
 #include "files/paths.h"
 #include "files/xattrs.h"
 #include "shoal/binds.h"
+#include "shoal/lockers.h"
 #include "shoal/name_space.h"
 
 #define OPEN_FILES_MIN    4096u
@@ -15,6 +16,7 @@ struct badge {
     uint64_t inode;
     uint64_t close_number; /* not 0: it is in `unlocking` */
     uint32_t refs;
+    bool is_locker;
     struct opener opener; /* its id is the badge */
 };
 
@@ -87,6 +89,15 @@ err_t badge_hold(uint64_t badge)
     return found ? E_OK : E_BAD_HANDLE;
 }
 
+void badge_note_lock(uint64_t badge, const struct range_lock *lock)
+{
+    struct badge *found = *find(badge);
+    if (found->is_locker || lock->type == FILE_UNLOCKED || lock->owner == FS_LOCK_MAPPING)
+        return;
+    found->is_locker = true;
+    lockers_add(found->opener.user);
+}
+
 void badge_release(uint64_t badge)
 {
     struct badge **link = find(badge), *found = *link;
@@ -94,6 +105,8 @@ void badge_release(uint64_t badge)
         return;
     *link = found->next;
     badge_count--;
+    if (found->is_locker)
+        lockers_remove(found->opener.user);
     (void)events_after(E_OK, &found->opener, vfs_mask_of_close(found->opener.flags));
     if (opener_close(&found->opener) != E_OK)
         host_log(&the_fs, "writes were lost: their program ended before they could be committed");

@@ -94,6 +94,7 @@ err_t request_look_up_at(const struct request *r, handle_t directory, const char
 /* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
+void badge_note_lock(uint64_t badge, const struct range_lock *lock); /* before it is requested */
 void badge_release(uint64_t badge);
 void badge_close(uint64_t badge); /* its last handle has gone */
 /* Blocks until the inode's open files that are closed by now have released their locks, or `caller` is closed itself.

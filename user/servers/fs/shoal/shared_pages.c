@@ -1,13 +1,19 @@
 /* The pages of shared mappings (host.h) as caches of the kernel, and their faults. files/mapped.c decides all else.
  *
  * A restarted server resumes a cache in two steps. Before it answers anybody, it empties the cache and keeps the file
- * from being deleted. The first fault or mapping then *attaches* the cache to the file, which needs a quorum. */
+ * from being deleted. The first fault or mapping then *attaches* the cache to the file, which needs a quorum.
+ *
+ * Locks end with the server, and one on another file may guard the stores, as in LMDB. So a writable mapping is not
+ * resumed if its user may have held any lock: its stores could undo the work of the next holder. */
 #include "files/mapped.h"
+#include "shoal/lockers.h"
 #include "shoal/pager.h"
 
 struct notes {
     uint64_t volume, inode, snapshot;
     struct mapping_notes mapping;
+    uint64_t writer; /* the user that has mapped it writable, or ANY_USER for several */
+    bool has_writer, writer_has_locks;
 };
 
 struct host_pages {
@@ -36,6 +42,31 @@ void host_pages_note(struct host_pages *pages, const struct mapping_notes *notes
     (void)pager_rewrite(pages->noted, SLICE_OF(pages->notes));
 }
 
+static void note_locks(struct host_pages *pages, bool has_new_writer)
+{
+    const bool has_locks = pages->notes.has_writer && lockers_include(pages->notes.writer);
+    if (!pages->noted || (has_locks == pages->notes.writer_has_locks && !has_new_writer))
+        return;
+    pages->notes.writer_has_locks = has_locks;
+    (void)pager_rewrite(pages->noted, SLICE_OF(pages->notes));
+}
+
+void shared_note_writer(struct host_pages *pages, uint32_t user)
+{
+    if (pages->notes.has_writer && pages->notes.writer == user)
+        return;
+    pages->notes.writer = pages->notes.has_writer ? ANY_USER : user;
+    pages->notes.has_writer = true;
+    note_locks(pages, true);
+}
+
+void shared_note_lockers(void)
+{
+    struct cache_entry *entry = shared_maps.hand;
+    for (size_t left = cache_table_count(&shared_maps); left > 0; left--, entry = entry->next)
+        note_locks((struct host_pages *)entry, false);
+}
+
 /* False if a page has stores. Programs may be making some meanwhile. */
 static bool empty(struct host_pages *pages)
 {
@@ -62,6 +93,8 @@ static const char *find_obstacle(struct host_pages *pages)
         (void)host_pages_resize(pages, 0); /* every access raises SIGBUS */
         return "its uncommitted stores were lost";
     }
+    if (pages->notes.writer_has_locks)
+        return "its writer's locks have ended";
     return host_pages_resize(pages, notes->high) ? "out of memory" : NULL;
 }
 
@@ -105,6 +138,8 @@ void shared_tend(void *record, bool is_unused)
     struct host_pages *pages = record;
     if (is_unused && pages->is_detached)
         host_pages_destroy(pages);
+    else
+        note_locks(pages, false);
 }
 
 /* ---- faults ---- */
