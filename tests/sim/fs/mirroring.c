@@ -157,10 +157,14 @@ void scenario_mirror_choice(void)
     grow_to(3);
     expect_state(2, 2, FS_HEALTHY);
     EXPECT(world.reports == 1);
+    for (; files && on(1)->ring->target.count == 2; pause_for(MINUTE))
+        keep_files(files - 1);
+    const struct fs_status shrunk = expect_state(3, 3, FS_HEALTHY);
+    EXPECT(shrunk.total_bytes < DISK_BYTES / 2 && shrunk.free_bytes > shrunk.total_bytes / 12 && world.reports == 2);
     OK(departure_drain_disk(on(1), 1, "disk2", false));
     grow_to(5);
     expect_state(4, 3, FS_HEALTHY);
-    EXPECT_ERROR(write_more(100), E_FULL);
+    EXPECT_ERROR(write_more(150 - files), E_FULL);
     OK(mirroring_switch(on(1), false));
     EXPECT(expect_state(4, 1, FS_HEALTHY).free_bytes > 2 * DISK_BYTES);
     OK(write_more(20));

@@ -109,6 +109,8 @@ void capacity_assume_freed(const struct ring *ring, struct array *survey, uint64
 bool mirroring_is_pair(const struct ring *ring);
 bool mirroring_is_wanted(const struct ring *next, const struct array *survey); /* for its target */
 bool mirroring_refuses(const struct ring *ring, const struct array *survey, const struct surveyed *row);
+/* The size of a mirrored disk that leaves half of another one unused, or 0. */
+uint64_t mirroring_bottleneck(const struct ring *ring, const struct array *survey);
 void mirroring_follow_move(struct members *current, const struct array *survey);
 err_t mirroring_switch(struct fs *fs, bool is_on); /* as replicas.set_mirror */
 

@@ -20,7 +20,7 @@ struct manager {
     uint64_t nodes_digest, review_at;
     uint32_t lowest_node;       /* of those that are up */
     bool has_reported_shortage; /* since all members were last up */
-    bool has_reported_refusal;
+    bool has_reported_refusal, has_reported_bottleneck;
     bool pair_was_up; /* both mirrored disks were, and one has been ever since */
     struct absence absences[FS_MEMBERS_MAX];
 };
@@ -181,6 +181,18 @@ static void report_refusal(struct manager *m, const struct array *survey)
     m->has_reported_refusal = refuses;
 }
 
+static void report_bottleneck(struct manager *m, const struct array *survey)
+{
+    char text[160];
+    const uint64_t bytes = mirroring_bottleneck(m->fs->ring, survey);
+    if (bytes && !m->has_reported_bottleneck) {
+        base_format(text, sizeof text, "the smallest disk limits /data to %llu MiB; see `fs drain` and `fs mirror`",
+                    (unsigned long long)(bytes >> 20));
+        host_report(m->fs, "disk", text);
+    }
+    m->has_reported_bottleneck = bytes > 0;
+}
+
 static void review(struct manager *m)
 {
     struct fs *fs = m->fs;
@@ -200,6 +212,7 @@ static void review(struct manager *m)
     if (leads) {
         report_shortage(m, &survey, overdue);
         report_refusal(m, &survey);
+        report_bottleneck(m, &survey);
         if (fs->ring->epoch == epoch)
             propose(fs, &survey, overdue);
     }

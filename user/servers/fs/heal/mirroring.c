@@ -3,7 +3,8 @@
  * 1. Only the members' domains change, by an ordinary change of the ring. Positions stay, so the one copy that the node
  *    keeps when mirroring ends is nearly always one that it has. Ending it therefore works on full disks.
  * 2. Data that is already divided among several disks is mirrored only if its copies fit (plan.c).
- * 3. Up to three disks each hold everything, so one that is too small for that stays out.
+ * 3. Up to three disks each hold everything, so one that is too small for that stays out. So does one that
+ *    would make /data nearly full, since that stops writers and expires snapshots.
  * 4. Both disks of a pair have every write. If one is overdue, it is abandoned, and the other goes on (plan.c).
  * 5. That last disk keeps its DISK_DOMAIN, which shows that /data is degraded, unless the operator drained the other.
  */
@@ -41,6 +42,7 @@ bool mirroring_refuses(const struct ring *ring, const struct array *survey, cons
 {
     const struct members *current = &ring->current;
     uint64_t used_bytes = 0;
+    bool has_room = true;
     uint32_t working = 0;
     if (!ring->mirrors_disks || ring->in_memory || !row->report.row.total_bytes || !are_all_on(current, row->node.node))
         return false;
@@ -51,9 +53,27 @@ bool mirroring_refuses(const struct ring *ring, const struct array *survey, cons
             continue;
         const struct free_space space = survey_space(survey_of_member(survey, member));
         used_bytes = max64(used_bytes, space.total_bytes - space.free_bytes);
+        has_room &= free_space_left(space, FOR_NEW_SNAPSHOT) > 0;
         working++;
     }
-    return working < HASHRING_REPLICAS && row->report.row.total_bytes < used_bytes;
+    const uint64_t bytes = row->report.row.total_bytes;
+    const struct free_space filled = {.total_bytes = bytes, .free_bytes = bytes - min64(bytes, used_bytes)};
+    return working < HASHRING_REPLICAS &&
+           (bytes < used_bytes || (has_room && free_space_left(filled, FOR_NEW_SNAPSHOT) <= 0));
+}
+
+uint64_t mirroring_bottleneck(const struct ring *ring, const struct array *survey)
+{
+    const struct members *target = &ring->target;
+    uint64_t least = UINT64_MAX, most = 0;
+    if (!members_stand_alone(target) || target->count > HASHRING_REPLICAS)
+        return 0;
+    for (const struct member *member = target->at; member < target->at + target->count; member++) {
+        const uint64_t bytes = survey_of_member(survey, member)->report.row.total_bytes;
+        least = min64(least, bytes);
+        most = max64(most, bytes);
+    }
+    return least <= most / 2 ? least : 0;
 }
 
 /* A node that has lost its log disk can return under another number. The lost store must not count as a second node. */
