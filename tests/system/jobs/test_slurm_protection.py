@@ -71,3 +71,17 @@ def test_a_job_of_snakemake_is_not_requeued_by_default(shared):
         wrapped = int(shared(f"cd /data; sbatch --parsable -H {options} --wrap '{text}'"))
         for job in wrapped, submit(shared, f"-H {options}", text):
             assert f"Requeue={requeues}" in shared(f"scontrol show job {job}; scancel {job}"), (options, text)
+
+
+def test_a_snakemake_that_waits_for_a_marker_learns_of_a_loss(shared):
+    def make(name, work):
+        shared.write(f"/data/{name}.sh", f"#!/bin/sh\n#SHOAL --cpu 0.2\n\n: snakemake --ignore-incomplete && {work} && "
+                                         f"touch '{name}.jobfinished' || (touch '{name}.jobfailed'; exit 1)\n")
+        return int(shared(f"cd /data; sbatch --parsable -w node2 {name}.sh"))
+
+    shared(f"job wait {make('whole', 'true')}")
+    lost = make("lost", "{ [ -e half ] || { touch half; sleep 999; }; }")
+    shared("until [ -e /data/half ]; do sleep 0.2; done; service stop jobs", 2)
+    shared(f"job wait {lost}", status=1)
+    assert shared("cd /data; echo *.jobf*") == "lost.jobfailed whole.jobfinished\n"
+    assert "output is incomplete" in shared(f"cat /data/slurm-{lost}.out")

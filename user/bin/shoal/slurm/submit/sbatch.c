@@ -129,14 +129,6 @@ static const char *default_name(const struct script *script)
     return strrchr(script->path, '/') ? strrchr(script->path, '/') + 1 : script->path;
 }
 
-/* Snakemake starts its jobs with this option, so a second attempt would take the first one's partial output as its
- * result. After NODE_FAIL, the Snakemake that has submitted the job removes that output. */
-static bool accepts_partial_output(const struct script *script)
-{
-    const char *command = strstr(script->text, "snakemake");
-    return command && strstr(command, " --ignore-incomplete");
-}
-
 static void translate(struct sched_draft *draft, const struct script *script)
 {
     if (batch.array)
@@ -155,8 +147,8 @@ static void translate(struct sched_draft *draft, const struct script *script)
     set_default(draft, "grace", brief_text("%us", KILL_WAIT_S));
     if (!batch.requeues && !protection_add(draft))
         slurm_submission_fails(draft->error);
-    if (!batch.requeues && accepts_partial_output(script))
-        set_default(draft, "rerun-lost", "no");
+    if (!batch.requeues && !sched_draft_has(draft, "rerun-lost"))
+        snakemake_guard(draft, script);
     set_default(draft, "rerun-lost", batch.requeues ? batch.requeues : "yes");
 }
 

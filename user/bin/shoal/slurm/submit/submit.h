@@ -54,3 +54,7 @@ struct script script_load(char **operands, const char *wrapped_command);
 char **script_directives(const struct script *script, const char *mark);
 void script_warn_of_other_schedulers(const struct script *script);
 void script_add(struct sched_draft *draft, const struct script *script);
+
+/* ---- snakemake.c ---- */
+
+void snakemake_guard(struct sched_draft *draft, const struct script *script); /* after script_add */
