@@ -19,6 +19,7 @@ def machine(tmp_path_factory):
     ("echo hello", 0, "hello\n"),
     ("echo 'a  b' \"c $? d\" e\\ f", 0, "a  b c 0 d e f\n"),
     ("false", 1, ""),
+    ("echo a > private; chmod 600 private; echo b > public; cp public private; stat -c %a private", 0, "600\n"),
     ("exit 7", 7, ""),
     ("date -d 2028-02-29 +%F; date -d '2027-03-01 00:30 +0100' +%F; date -d @0 +%F", 0, "2028-02-29\n2027-02-28\n1970-01-01\n"),
     ("date +%s%N | wc -c", 0, "20\n"),
