@@ -45,6 +45,8 @@ static err_t handle_publish(struct request *r, const struct supervisor_publish_i
         return err;
     request_take(r, in->endpoint);
     caller->silent_starts = 0;
+    if (strcmp(in->name, "names") == 0)
+        instances_renew_names();
     instances_try_start();
     return E_OK;
 }
@@ -136,7 +138,7 @@ static err_t handle_stop(struct request *r, const struct supervisor_stop_in *in,
         const struct instance *instance = &supervisor.instances[i];
         if (instance->state != INSTANCE_RUNNING || strcmp(instance->name, in->name) != 0)
             continue;
-        return os_control(instance->process, OP_PROCESS_KILL, EXIT_KILLED, 15, 0, 0).err;
+        return instance_stop(instance);
     }
     return E_NOT_FOUND;
 }

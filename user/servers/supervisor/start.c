@@ -252,6 +252,11 @@ static void describe_end(const struct process_info *info, char *to, size_t room)
         base_format(to, room, "cause %u, code %u", info->cause, info->code);
 }
 
+err_t instance_stop(const struct instance *instance)
+{
+    return os_control(instance->process, OP_PROCESS_KILL, EXIT_KILLED, 15, 0, 0).err;
+}
+
 static void take_down(uint32_t index)
 {
     struct instance *instance = &supervisor.instances[index];
@@ -273,6 +278,18 @@ static void back_off(struct instance *instance)
     instance->restarts++;
     os_log("supervisor: %s ended: %s; starting it again in %u ms", instance->name, instance->last_end,
            (unsigned)instance->backoff_ms);
+}
+
+/* A server that may not look up the new name space gets it by a restart. A terminal keeps its session. */
+void instances_renew_names(void)
+{
+    for (uint32_t i = 0; i < supervisor.instance_count; i++) {
+        const struct instance *user = &supervisor.instances[i];
+        const struct manifest *m = user->manifest;
+        if (user->state == INSTANCE_RUNNING && m->names && !m->terminal[0] && m->restart != RESTART_NEVER &&
+            !manifest_may_lookup(m, "names"))
+            (void)instance_stop(user);
+    }
 }
 
 void instance_ended(uint32_t index)

@@ -103,6 +103,9 @@ bool driver_is_peer(const struct manifest *m, const char *name);
 void instance_try_start(uint32_t index);
 void instances_try_start(void);
 uint64_t memory_limit(const struct manifest *m);
+err_t instance_stop(const struct instance *instance); /* a running one; its restart policy applies */
+/* When `names` is published: those that run have the handle of an earlier one. */
+void instances_renew_names(void);
 /* Its process has ended. */
 void instance_ended(uint32_t index);
 /* Starts again what has backed off for long enough, and sets the timer for the rest. */
