@@ -5,6 +5,7 @@ import pytest
 
 import clusters
 import job_cluster
+from access_clients import Api, ok
 from images import add_image
 from limits import HANG_S
 from movable import await_output, finish, start, waiting
@@ -41,24 +42,37 @@ def test_a_restart_of_the_images_server(sh):
     assert finish(sh, "outside") == "ready\n"
 
 
+def start_mapper(sh, name, path, flags="", variables=""):
+    sh.write(f"/data/{name}.sh", f"paged_file write {path} 32; "
+                                 f"{variables} paged_file keep {path} 32 'echo ready; {waiting('spilled')}'; true")
+    start(sh, name, f"sh /data/{name}.sh", f"--directory scratch --node 2 --mem 12M {flags}")
+
+
 def test_a_failed_disk(sh):
+    start_mapper(sh, "shared", "f")
+    start_mapper(sh, "private", "/f", "--image box", "PRIVATE=1")
     start_careless(sh, "spilled", "--node 2 --mem 8M", f"{FILL} of=f count=1600 2> /dev/null")
     start_careless(sh, "small", "--node 2 --mem 8M")
     sh.cluster.disk("fail", 2, kind="read")
     sh("touch /data/spilled.stop")
-    check_lost(sh, "spilled", "a disk has failed under its scratch files")
+    for name in "spilled", "shared", "private":
+        check_lost(sh, name, "a disk has failed under its scratch files")
     sh.cluster.disk("heal", 2)
     assert finish(sh, "small") == "ready\n"
 
 
 def test_a_restart_of_the_names_server(sh):
-    """Node 3 runs no more commands of the test once its logins have lost their name space."""
+    """Node 3 runs no more commands of the test once its terminals have lost their name space."""
+    authority = sh("access certificate")
+    Api(sh.cluster, 3, authority=authority)("GET", "/v1/fs")
     sh.write("/tmp/again.sh", "echo ready; [ $SHOAL_ATTEMPT = 2 ] || sleep 999")
     start(sh, "again", "sh /tmp/again.sh", "--node 3 --image box --restart on-failure --file /tmp/again.sh")
     start_careless(sh, "plain", "--node 3")
     sh.cluster.type(3, "service stop names\n")
     check_lost(sh, "plain", "/tmp is gone")
     assert finish(sh, "again") == "ready\n"
+    assert ok(sh.cluster.ssh(3, "echo new > /tmp/f; cat /tmp/f")) == "new\n"
+    Api(sh.cluster, 3, authority=authority)("GET", "/v1/fs")
 
 
 def test_a_failure_is_known_while_its_log_waits_for_space():

@@ -300,6 +300,7 @@ void saved_note_creation(uint32_t node); /* by names.request */
 
 /* disk_errors.c. A user is one of users.c, and 0 stands for all. */
 void disk_errors_init(void);
+void disk_errors_note(uint64_t user);
 err_t disk_errors_dispatch(const void *service, struct request *r); /* for the file service, which is the argument */
 uint64_t disk_errors_of(uint64_t user);                             /* as SAVED_DISK_ERRORS */
 void disk_errors_forget(uint64_t user);

@@ -14,7 +14,7 @@ struct parked {
 
 static struct parked *table, *unused, *first, **last = &first;
 static uint32_t table_end;
-static bool is_retrying;
+static err_t if_still_waiting; /* what park() gives a request that is served again; otherwise E_OK */
 static uint64_t give_up_at;
 
 static struct parked *take(void)
@@ -30,8 +30,8 @@ static struct parked *take(void)
 
 err_t park(struct request *r)
 {
-    if (is_retrying)
-        return REPLY_LATER;
+    if (if_still_waiting)
+        return if_still_waiting;
     struct parked *p = take();
     if (!p)
         return E_NO_MEMORY;
@@ -67,13 +67,13 @@ static err_t serve_again(struct request *r)
     return reply_wanted(r->reply) ? service->dispatch(service->handlers, r) : E_INTERRUPTED;
 }
 
-void parked_retry(void)
+static void serve_all_again(err_t if_waiting)
 {
     const struct request *current = names.request;
     if (!first)
         return;
     give_up_at = os_deadline_ms(SILENCE_MS);
-    is_retrying = true;
+    if_still_waiting = if_waiting;
     for (struct parked **link = &first; *link;) {
         const err_t err = serve_again(&(*link)->request);
         if (err == REPLY_LATER)
@@ -81,8 +81,13 @@ void parked_retry(void)
         else
             answer(link, err);
     }
-    is_retrying = false;
+    if_still_waiting = E_OK;
     ration_serves(names.request = current);
+}
+
+void parked_retry(void)
+{
+    serve_all_again(REPLY_LATER);
 }
 
 void parked_forget(uint64_t badge)
@@ -95,10 +100,11 @@ void parked_forget(uint64_t badge)
     }
 }
 
+/* The requests fail through their handlers, which note the tasks' disk errors. */
 void parked_alarm(void)
 {
-    while (first && os_deadline_ms(0) >= give_up_at)
-        answer(&first, E_IO);
+    if (first && os_deadline_ms(0) >= give_up_at)
+        serve_all_again(E_IO);
     if (first)
         counters_alarm_by(give_up_at);
 }

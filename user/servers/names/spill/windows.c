@@ -23,6 +23,8 @@ struct window {
     struct cache_entry cache;
     struct memfs_node *node;
     struct memfs_node *origin; /* of a clone, or NULL. It may be another file by now */
+    /* A fault names no task, so a disk error counts for the file's first user and for the last one to map it. */
+    uint64_t creator, mapper;
     struct window *next_free;
 };
 
@@ -63,7 +65,14 @@ err_t windows_fault(struct request *r, const struct scratch_fault_in *in, struct
 {
     const uint64_t offset = in->offset - MOUNT_MEMORY_OFFSET;
     const struct window *w = cache_table_find(&windows, in->memory);
-    return w && offset < w->node->bytes ? park_if_waiting(r, supply(w->node, offset, in->stores)) : E_IO;
+    if (!w || offset >= w->node->bytes)
+        return E_IO;
+    const err_t err = park_if_waiting(r, supply(w->node, offset, in->stores));
+    if (err == E_IO) {
+        disk_errors_note(w->creator);
+        disk_errors_note(w->mapper);
+    }
+    return err;
 }
 
 /* ---- opening and closing ---- */
@@ -129,7 +138,7 @@ static struct window *list_window(struct memfs_node *node, struct memfs_node *or
 {
     struct window *w = first_free ? first_free : &pool[cache_table_count(&windows)];
     first_free = w->next_free;
-    *w = (struct window){.node = node, .origin = origin};
+    *w = (struct window){.node = node, .origin = origin, .creator = (origin ? origin : node)->users.first};
     cache_table_add(&windows, &w->cache, node->window, node->content);
     counters_alarm_by(os_deadline_ms(REVIEW_MS));
     return w;
@@ -273,6 +282,14 @@ static err_t window_for_private(struct memfs_node *node, uint64_t length, handle
     return err == E_FULL && prefers_copy ? E_BUSY : err;
 }
 
+static void note_mapper(const struct request *r, handle_t window)
+{
+    struct handle_info info;
+    struct window *w = os_handle_info(window, &info) ? NULL : cache_table_find(&windows, info.serial);
+    if (w)
+        w->mapper = users_of_request(r);
+}
+
 err_t spill_before_mapping(const struct request *r, struct memfs_node *node, const struct file_memory_in *in,
                            handle_t *window_out)
 {
@@ -282,6 +299,8 @@ err_t spill_before_mapping(const struct request *r, struct memfs_node *node, con
         return E_AGAIN;
     const err_t err = in->flags & FILE_MAP_SHARED ? window_for_shared(node, end, window_out)
                                                   : window_for_private(node, length, window_out);
+    if (!err)
+        note_mapper(r, *window_out);
     if (err != E_FULL)
         return err;
     return node->blocks ? fetch_all(r, node) : E_OK;

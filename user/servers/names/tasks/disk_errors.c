@@ -1,4 +1,5 @@
-/* Remembers which tasks have got E_IO from a spilled file, until they end. The job server does not let them succeed. */
+/* Remembers which tasks have got E_IO or SIGBUS from a spilled file, until they end. The job server does not let them
+ * succeed. */
 #include "names.h"
 
 #include <abi/share.h>
@@ -24,18 +25,21 @@ static uint32_t index_of(uint64_t user)
     return i;
 }
 
+void disk_errors_note(uint64_t user)
+{
+    if (user & SHARE_IS_BATCH && index_of(user) == count && count < names.fs.node_limit) {
+        users[count++] = user;
+        total++;
+    }
+}
+
 err_t disk_errors_dispatch(const void *service, struct request *r)
 {
     const struct service *inner = service;
     const err_t err = inner->dispatch(inner->handlers, r);
     const struct open_file *file = err == E_IO ? open_of_badge(r->badge) : NULL;
-    if (!file || file->kind != OPEN_MEMORY || !names.fs.nodes[file->index].area)
-        return err;
-    const uint64_t user = users_of_request(r);
-    if (user & SHARE_IS_BATCH && index_of(user) == count && count < names.fs.node_limit) {
-        users[count++] = user;
-        total++;
-    }
+    if (file && file->kind == OPEN_MEMORY && names.fs.nodes[file->index].area)
+        disk_errors_note(users_of_request(r));
     return err;
 }
 
