@@ -19,6 +19,7 @@
 #define UNCHECKED_BLOCKS 16u
 #define READING_LIFETIME (5 * SECOND)
 #define CALM_LIFETIME    (60 * SECOND)
+#define DEVIATIONS       4u                   /* of the number of chunks that a store gets */
 #define OVERHEAD_SHARE   64u                  /* of the free space, for the headers of chunks and their index */
 #define OVERHEAD_BYTES   (2ull * CHUNK_BYTES) /* for the inode and the manifest */
 
@@ -32,7 +33,25 @@ static bool has_promises(const struct fs *fs)
     return fs->space.promising_files || fs->files.pinned_blocks >= UNCHECKED_BLOCKS;
 }
 
-/* Chunks go to the stores in proportion to their sizes, so the fullest store decides. */
+static uint64_t square_root(uint64_t square)
+{
+    uint64_t root = 0;
+    for (uint64_t bit = 1u << 31; bit; bit /= 2)
+        root += (root + bit) * (root + bit) <= square ? bit : 0;
+    return root;
+}
+
+/* How much data surely fits in /data before this store is full. Chunks go to the stores in proportion to their sizes,
+ * but at random, so a store can get more than its share. At worst it gets all. */
+static uint64_t bytes_until_full(const struct fs_store_row *row, uint64_t total_bytes)
+{
+    const double share = (double)row->total_bytes / (double)max64(total_bytes, row->total_bytes);
+    const uint64_t variance = (uint64_t)((1 - share) * (double)row->free_bytes / CHUNK_BYTES);
+    const uint64_t margin = DEVIATIONS * (square_root(variance) + 1) * CHUNK_BYTES;
+    return max64(row->free_bytes, (uint64_t)((double)minus(row->free_bytes, margin) / share));
+}
+
+/* The fullest store decides. */
 static void read_space(struct fs *fs)
 {
     struct fs_status status = {0};
@@ -44,6 +63,7 @@ static void read_space(struct fs *fs)
             continue;
         const double free_part = (double)row->free_bytes / (double)row->total_bytes;
         status.free_bytes = min64(status.free_bytes, (uint64_t)(free_part * (double)status.total_bytes));
+        status.free_bytes = min64(status.free_bytes, bytes_until_full(row, status.total_bytes));
     }
     array_free(&rows);
     uint64_t taken = unsettled + fs->files.pinned_blocks * CHUNK_BYTES;

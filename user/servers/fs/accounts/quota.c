@@ -166,9 +166,18 @@ err_t quota_admit_bytes(const struct file *file, uint64_t bytes)
     return p ? spend(file->fs, p, (uint64_t[]){bytes, 0}) : E_OK;
 }
 
+/* A promise holds even if a store has only its reserve left by now. */
+static bool is_promised(const struct file *file, uint64_t offset, size_t bytes)
+{
+    const uint64_t growth = promise_left(file) ? file_growth(file, offset, bytes) : 0;
+    return growth && growth <= promise_left(file);
+}
+
 err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes)
 {
     ASSERT(file->mutex.held);
+    if (is_promised(file, offset, bytes))
+        return E_OK;
     TRY(reserve_check(file->fs));
     struct payer *p = find_limited(file->fs, payer_of_file(file));
     if (!p)
