@@ -206,6 +206,23 @@ static void lose_the_lock(void)
     remove_all();
 }
 
+/* A program that ends with its node's lease may be a task, whose next attempt has read the file. */
+static void lose_the_lease(bool is_killed)
+{
+    map_new_file(OWNER_ADMIN, 1);
+    OK(map_store(&view, 0, TEXT("s")));
+    pause_for(4 * SECOND);
+    revoke_grants("node/1");
+    pause_for(3 * SECOND);
+    if (is_killed) {
+        map_abandon(&view);
+        EXPECT_ERROR(opener_close(&file), E_IO);
+    }
+    pause_for(10 * SECOND);
+    expect_file(on(2), "file", is_killed ? TEXT("\0") : TEXT("s"));
+    remove_all();
+}
+
 static void count_blocks(void)
 {
     map_new_file(OWNER_ADMIN, 8 * MIB);
@@ -309,6 +326,8 @@ void scenario_mappings(void)
     count_under_locks();
     unlock_beside_stores();
     lose_the_lock();
+    lose_the_lease(false);
+    lose_the_lease(true);
     count_blocks();
     reach_the_quota();
     keep_a_promise(ALICE, MIB, E_QUOTA);

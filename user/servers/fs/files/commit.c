@@ -108,6 +108,7 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
     if (err && file->commit_at) {
         file->failures++;
         file->last_failure = err;
+        mapping_lose_writes(file);
     }
     file->commit_at = 0;
     return err;
@@ -142,6 +143,11 @@ static size_t buffer_stores(struct file *file, size_t position)
     return position;
 }
 
+static err_t try_commit_stores(struct file *file, void *context)
+{
+    return mapping_has_successor(file) ? E_IO : try_commit(file, context);
+}
+
 /* Between two commits, the list has exactly the pinned blocks. */
 static err_t commit_stores(struct file *file)
 {
@@ -157,10 +163,12 @@ static err_t commit_stores(struct file *file)
         const uint64_t last = ((const struct block *)file->blocks.at)[position - 1].index;
         file->written_ns = host_calendar_time();
         file->edits += file->counts.changed > 0;
-        const err_t err = file->counts.changed ? file_retry(file, try_commit, &commit) : E_OK;
+        const err_t err = file->counts.changed ? file_retry(file, try_commit_stores, &commit) : E_OK;
         EACH (struct block, block, file->blocks) {
             if (!err && block->stored && block->index <= last)
                 mapping_end_stores(file, block);
+            else if (err && commit.maybe_applied)
+                mapping_doubt_stores(block);
         }
         TRY(end_writes(file, err, commit.maybe_applied));
     }
@@ -173,10 +181,16 @@ err_t file_commit_stores(struct file *file)
     if (!m)
         return E_OK;
     mapping_note(file, file->counts.pinned);
-    m->failure = mapping_mark_stores(file) ? commit_stores(file) : E_OK;
-    m->failed_at = file->overtaken;
+    const struct store_basis basis = mapping_basis_now(file);
+    const err_t err = mapping_mark_stores(file) ? commit_stores(file) : E_OK;
+    if (!err) {
+        m->basis = basis;
+        m->is_unlocked = false;
+    }
+    m->failure = err && !mapping_yield(file) ? err : E_OK;
+    m->failed_at = file->foreign_edits;
     mapping_note(file, false);
-    return m->failure;
+    return err;
 }
 
 err_t file_commit_both(struct file *file)
@@ -195,11 +209,11 @@ bool file_commit_and_change(struct file *file, const struct attribute_change *ch
     return commit_writes(file, &commit) == E_OK && commit.changed;
 }
 
-static err_t end_resizing(struct file *file, err_t err)
+static err_t end_resizing(struct file *file, const struct commit *commit, err_t err)
 {
     file->edits++;
     TRY(end_writes(file, err, true));
-    mapping_resized(file);
+    mapping_resized(file, commit->bytes != FILE_SIZE_KEPT);
     return E_OK;
 }
 
@@ -209,7 +223,7 @@ static err_t resize(struct file *file, struct commit commit)
     TRY(file_commit(file));
     if (commit.bytes <= file->inode.fields.bytes)
         promise_end(file);
-    return end_resizing(file, file_retry(file, try_commit, &commit));
+    return end_resizing(file, &commit, file_retry(file, try_commit, &commit));
 }
 
 err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
@@ -243,7 +257,7 @@ err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(stru
         {file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
     ASSERT(!file->commit_at);
     TRY(fs_reserve_ids(file->fs));
-    return end_resizing(file, file_retry(file, try_commit_chosen, &c));
+    return end_resizing(file, &c.commit, file_retry(file, try_commit_chosen, &c));
 }
 
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin)

@@ -16,9 +16,19 @@ struct file *file_find(struct fs *fs, uint64_t id)
     return file;
 }
 
+/* A commit of this node can also arrive by a read, if its outcome was unknown. */
+static bool has_foreign_edit(const struct file *file, const struct inode *inode)
+{
+    const struct paxos_history *history = &inode->value->history;
+    if (history->version == file->inode.value->history.version + 1 && history->changes[0].writer == file->fs->node)
+        return false;
+    return inode->fields.modified_ns != file->inode.fields.modified_ns || !inode_has_contents_of(&file->inode, inode);
+}
+
 /* Takes over the inode's reference to its value. */
 static void replace_inode(struct file *file, const struct inode *inode)
 {
+    file->foreign_edits += has_foreign_edit(file, inode);
     file->overtaken += !inode_has_contents_of(&file->inode, inode);
     value_drop(file->inode.value);
     file->inode = *inode;

@@ -21,8 +21,9 @@ struct block {
     enum { BLOCK_WRITTEN, BLOCK_FILLED /* gets a chunk */, BLOCK_PUNCHED /* loses it */ } fate;
     bool is_changed; /* the next commit has it. Otherwise it only has pinned pages */
     bool fills_hole;
-    uint16_t pinned; /* a bit for each page to which a mapping may store */
-    uint16_t stored; /* those that the host has reported dirty since their last commit */
+    uint16_t pinned;  /* a bit for each page to which a mapping may store */
+    uint16_t stored;  /* those that the host has reported dirty since their last commit */
+    uint8_t *doubted; /* NULL, or a bit for each byte; see mapped.c */
 };
 
 struct block_counts {
@@ -79,6 +80,7 @@ struct file {
     struct saved_pieces *saved_pieces; /* for journal/contents.c; may be NULL */
 
     uint32_t overtaken;      /* how often other contents arrived than those that this node committed */
+    uint32_t foreign_edits;  /* how often an inode arrived that another node may have written to */
     uint32_t edits;          /* how often this node has changed the contents; stores count at their commit */
     struct mapping *mapping; /* NULL: it has no shared mapping. That holds a reference */
 

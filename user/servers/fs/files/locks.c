@@ -223,6 +223,15 @@ static bool releases_stores(const struct file *file, const struct lock_change *c
     return true;
 }
 
+static void leave_stores_behind(struct file *file)
+{
+    if (locks_lost(file))
+        mapping_drop_stores(file, E_STALE_FENCE); /* after the unlock, nothing would fence them */
+    EACH (const struct range_lock, own, file->locks) {
+        file->mapping->is_unlocked |= file->mapping->failure && !is_mapping(own);
+    }
+}
+
 /* An unlock always takes effect on this node. If it cannot be published now, the write-back task keeps trying. */
 static err_t publish(struct file *file, struct lock_change *change)
 {
@@ -232,8 +241,8 @@ static err_t publish(struct file *file, struct lock_change *change)
     err_t err = E_OK;
     if (!same || acquires || file->locks_unpublished) {
         file_commit(file);
-        if (!same && releases_stores(file, change) && file_commit_stores(file) != E_OK && locks_lost(file))
-            mapping_drop_stores(file, E_STALE_FENCE); /* after the unlock, nothing would fence them */
+        if (!same && releases_stores(file, change) && file_commit_stores(file) != E_OK)
+            leave_stores_behind(file);
         err = file_retry(file, try_publish, change);
         if (err != E_AGAIN)
             file->locks_unpublished = err == E_IO || err == E_FULL;

@@ -9,8 +9,9 @@
  *    committed, so stores do not undo what another node wrote to the same page.
  * 4. The twin changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it. The
  *    server itself repeats only a commit that lacked space: after any other failure, the writer may have a successor.
- * 5. Stores are dropped if their lock was lost, or if no program maps the file any more and they cannot be committed.
- *    That counts in file->failures.
+ *    If the commit may have taken effect, its bytes are *doubted*: they count as stores even if they equal the twin.
+ * 5. Stores are dropped if their lock was lost, if they could undo a successor's work, or if no program maps the file
+ *    any more and they cannot be committed. That counts in file->failures.
  * 6. A mapping outlasts its server unless it had uncommitted stores or its file was locked. The notes show both in time
  *    for a crash at any moment. */
 #include "files/mapped.h"
@@ -29,6 +30,8 @@
 
 struct page_pair {
     uint8_t page[PAGE_BYTES], twin[PAGE_BYTES];
+    const uint8_t *doubted; /* as in the block */
+    size_t start;           /* within the block */
 };
 
 static const uint8_t zeros[PAGE_BYTES];
@@ -87,11 +90,35 @@ static void put(struct host_pages *pages, uint64_t offset, struct slice data)
     ASSERT(is_present);
 }
 
-/* Reads a part of a pinned page. Returns whether it has uncommitted stores. */
-static bool get_pair(const struct mapping *m, uint64_t offset, size_t bytes, struct page_pair *pair)
+static bool is_stored(const struct page_pair *pair, size_t i)
 {
-    get(m->cache, offset, pair->page, bytes);
-    get(m->twin, offset, pair->twin, bytes);
+    const size_t at = pair->start + i;
+    return pair->page[i] != pair->twin[i] || (pair->doubted && pair->doubted[at / 8] >> at % 8 & 1);
+}
+
+static void end_doubts(struct block *block, uint64_t offset, size_t bytes)
+{
+    for (size_t at = offset % CHUNK_BYTES, end = at + bytes; block->doubted && at < end; at++)
+        block->doubted[at / 8] &= (uint8_t) ~(1u << at % 8);
+}
+
+static void forget_stores(struct block *block)
+{
+    block->stored = 0;
+    release(block->doubted);
+    block->doubted = NULL;
+}
+
+/* Reads a part of a pinned page. Returns whether it has uncommitted stores. */
+static bool get_pair(const struct file *file, uint64_t offset, size_t bytes, struct page_pair *pair)
+{
+    get(file->mapping->cache, offset, pair->page, bytes);
+    get(file->mapping->twin, offset, pair->twin, bytes);
+    pair->doubted = blocks_find(file, offset / CHUNK_BYTES)->doubted;
+    pair->start = offset % CHUNK_BYTES;
+    for (size_t i = 0; pair->doubted && i < bytes; i++)
+        if (is_stored(pair, i))
+            return true;
     return memcmp(pair->page, pair->twin, bytes) != 0;
 }
 
@@ -102,8 +129,10 @@ static void show(const struct file *file, uint64_t offset, struct slice data)
 {
     for (struct slice part; data.bytes; offset += part.bytes, data = slice_from(data, part.bytes)) {
         part = (struct slice){data.at, min64(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
-        if (host_pages_write(file->mapping->cache, offset, part) && is_pinned(file, offset))
+        if (host_pages_write(file->mapping->cache, offset, part) && is_pinned(file, offset)) {
             put(file->mapping->twin, offset, part);
+            end_doubts(blocks_find(file, offset / CHUNK_BYTES), offset, part.bytes);
+        }
     }
 }
 
@@ -111,10 +140,14 @@ static void forget_pages_from(struct file *file, uint64_t offset)
 {
     EACH (struct block, block, file->blocks) {
         EACH_PAGE (at, block, block->pinned) {
-            if (at >= offset)
+            if (at >= offset) {
                 block->pinned -= page_bit(at);
+                end_doubts(block, at, PAGE_BYTES);
+            }
         }
         block->stored &= block->pinned;
+        if (!block->stored)
+            forget_stores(block);
     }
     blocks_prune(file);
 }
@@ -146,11 +179,11 @@ static err_t update_page(struct file *file, uint64_t offset)
     uint8_t now[PAGE_BYTES];
     struct page_pair old;
     TRY(file_read_range(file, offset, now, bytes));
-    (void)get_pair(m, offset, bytes, &old);
+    (void)get_pair(file, offset, bytes, &old);
     if (memcmp(old.twin, now, bytes) == 0)
         return E_OK;
     for (size_t first = 0, end; first < bytes; first = end + 1) {
-        for (end = first; end < bytes && old.twin[end] != now[end] && old.twin[end] == old.page[end];)
+        for (end = first; end < bytes && old.twin[end] != now[end] && !is_stored(&old, end);)
             end++;
         if (end > first)
             put(m->cache, offset + first, (struct slice){now + first, end - first});
@@ -175,6 +208,18 @@ static uint64_t mappable_bytes(const struct file *file)
     return min64(file_size(file, &file->inode), MEMORY_BYTES_BOUND);
 }
 
+/* A truncation that arrives from elsewhere may be older than the stores that it cuts off, so their writers are told. */
+static err_t follow_size(struct file *file)
+{
+    const uint64_t bytes = mappable_bytes(file);
+    if (bytes < file->mapping->bytes && mapping_has_stores_in(file, bytes, UINT64_MAX)) {
+        file->failures++;
+        file->last_failure = E_IO;
+        host_log(file->fs, "stores to a mapped file were lost: they lay beyond its new end");
+    }
+    return resize(file, bytes);
+}
+
 err_t mapping_catch_up(struct file *file)
 {
     struct mapping *m = file->mapping;
@@ -183,9 +228,10 @@ err_t mapping_catch_up(struct file *file)
     if (file->appended.bytes) /* their place is not known before */
         file_commit(file);
     do { /* reading may bring a newer inode */
+        (void)mapping_yield(file);
         const uint32_t changes = unseen_changes(file);
         const uint64_t before = m->bytes;
-        TRY(resize(file, mappable_bytes(file)));
+        TRY(follow_size(file));
         const err_t err = m->seen != changes || m->bytes > before ? update_pages(file) : E_OK;
         if (err) {
             (void)resize(file, min64(before, m->bytes)); /* what was not loaded must not read as zero */
@@ -193,6 +239,9 @@ err_t mapping_catch_up(struct file *file)
         }
         m->seen = changes;
     } while (m->seen != unseen_changes(file));
+    file->failures += m->pins_lost_writes;
+    m->seen += m->pins_lost_writes;
+    m->pins_lost_writes = false;
     return E_OK;
 }
 
@@ -207,10 +256,10 @@ void mapping_written(struct file *file, uint64_t offset, struct slice data)
         show(file, offset, (struct slice){data.at, min64(data.bytes, m->bytes - offset)});
 }
 
-void mapping_resized(struct file *file)
+void mapping_resized(struct file *file, bool is_truncation)
 {
     if (file->mapping)
-        (void)resize(file, mappable_bytes(file));
+        (void)(is_truncation ? resize(file, mappable_bytes(file)) : follow_size(file));
 }
 
 /* ---- from the cache to the file ---- */
@@ -224,10 +273,10 @@ void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, s
     for (uint64_t at = offset, end = min64(offset + bytes, m->bytes), part; at < end; at += part) {
         struct page_pair pair;
         part = min64(end - at, rest_of_page(m, at));
-        if (!is_pinned(file, at) || !get_pair(m, at, part, &pair))
+        if (!is_pinned(file, at) || !get_pair(file, at, part, &pair))
             continue;
         for (size_t i = 0; i < part; i++)
-            if (pair.page[i] != pair.twin[i])
+            if (is_stored(&pair, i))
                 to[at - offset + i] = pair.page[i];
     }
 }
@@ -238,7 +287,7 @@ bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t las
     EACH (const struct block, block, file->blocks) {
         EACH_PAGE (at, block, block->pinned) {
             const uint64_t from = max64(at, first), to = min64(at + rest_of_page(file->mapping, at) - 1, last);
-            if (from <= to && get_pair(file->mapping, from, to - from + 1, &pair))
+            if (from <= to && get_pair(file, from, to - from + 1, &pair))
                 return true;
         }
     }
@@ -267,25 +316,62 @@ void mapping_drop_stores(struct file *file, err_t cause)
     struct page_pair pair;
     EACH (struct block, block, file->blocks) {
         EACH_PAGE (at, block, block->pinned) {
-            if (get_pair(m, at, rest_of_page(m, at), &pair))
+            if (get_pair(file, at, rest_of_page(m, at), &pair))
                 put(m->cache, at, (struct slice){pair.twin, rest_of_page(m, at)});
         }
-        block->stored = 0;
+        forget_stores(block);
     }
     m->failure = E_OK;
+    m->is_unlocked = false;
     file->failures++;
     file->last_failure = cause;
     host_log(file->fs, "stores to a mapped file were lost: they could not be committed");
 }
 
-/* Stores that have outlived their programs must not overwrite what another node has written since. */
-err_t mapping_refresh(struct file *file)
+struct store_basis mapping_basis_now(const struct file *file)
+{
+    return (struct store_basis){file->fs->lease.generation, file->foreign_edits};
+}
+
+static bool is_locked_elsewhere(const struct file *file)
+{
+    EACH (const struct range_lock, held, file->inode.locks) {
+        if (held->server != file->fs->incarnation)
+            return true;
+    }
+    return false;
+}
+
+/* Stores that have outlived their lease, their lock or their programs must not overwrite what another node has written
+ * since. The next holder of the lock, and the next attempt of a task that ended with the lease, also rely on what they
+ * have only read. */
+bool mapping_has_successor(const struct file *file)
 {
     const struct mapping *m = file->mapping;
+    if (m->basis.lease != file->fs->lease.generation &&
+        (m->basis.foreign_edits != file->foreign_edits || !host_pages_are_mapped(m->cache)))
+        return true;
+    const bool is_changed = m->failure && m->failed_at != file->foreign_edits;
+    if (m->is_unlocked)
+        return is_changed || is_locked_elsewhere(file);
+    return is_changed && !host_pages_are_mapped(m->cache);
+}
+
+bool mapping_yield(struct file *file)
+{
+    struct mapping *m = file->mapping;
+    if (!mapping_has_successor(file))
+        return false;
+    if (m->failure || mapping_has_stores_in(file, 0, UINT64_MAX))
+        mapping_drop_stores(file, m->failure ? m->failure : E_IO);
+    m->basis = mapping_basis_now(file);
+    return true;
+}
+
+err_t mapping_refresh(struct file *file)
+{
     const err_t err = file_refresh(file);
     TRY(err == E_NO_ENTRY ? E_OK : err);
-    if (m->failure && m->failed_at != file->overtaken && !host_pages_are_mapped(m->cache))
-        mapping_drop_stores(file, m->failure);
     return mapping_catch_up(file);
 }
 
@@ -294,10 +380,10 @@ void mapping_buffer_stores(struct file *file, struct block *block)
     struct page_pair pair;
     EACH_PAGE (at, block, block->stored) {
         const size_t bytes = rest_of_page(file->mapping, at);
-        if (!get_pair(file->mapping, at, bytes, &pair))
+        if (!get_pair(file, at, bytes, &pair))
             continue;
         for (size_t first = 0, end; first < bytes; first = end + 1) {
-            for (end = first; end < bytes && pair.page[end] != pair.twin[end];)
+            for (end = first; end < bytes && is_stored(&pair, end);)
                 end++;
             if (end > first)
                 block_fill(file, block, at + first, (struct slice){pair.page + first, end - first});
@@ -315,7 +401,40 @@ void mapping_end_stores(struct file *file, struct block *block)
         block_overlay(block, at % CHUNK_BYTES, twin, PAGE_BYTES);
         put(m->twin, at, SLICE_OF(twin));
     }
-    block->stored = 0;
+    forget_stores(block);
+}
+
+void mapping_doubt_stores(struct block *block)
+{
+    EACH (const struct byte_range, range, block->ranges) {
+        if (!block->doubted)
+            block->doubted = allocate(CHUNK_BYTES / 8);
+        for (uint32_t at = range->start; at < range->end; at++)
+            block->doubted[at / 8] |= (uint8_t)(1u << at % 8);
+    }
+}
+
+static void unpin_clean_pages(struct file *file)
+{
+    const struct mapping *m = file->mapping;
+    EACH (struct block, block, file->blocks) {
+        EACH_PAGE (at, block, block->pinned & ~block->stored) {
+            if (host_pages_unpin(m->cache, at) && host_pages_unpin(m->twin, at))
+                block->pinned -= page_bit(at);
+        }
+    }
+    host_pages_evict(m->twin);
+    blocks_prune(file);
+}
+
+/* Until the cache has caught up, a store that repeats a lost write changes nothing, and goes with it. A fault prevents
+ * that. For pages that must stay pinned, the writers are told once more. */
+void mapping_lose_writes(struct file *file)
+{
+    if (!file->counts.pinned)
+        return;
+    unpin_clean_pages(file);
+    file->mapping->pins_lost_writes |= file->counts.pinned > 0;
 }
 
 /* Commits the stores, and unpins the pages that have got no new ones. */
@@ -327,21 +446,17 @@ static err_t clean(struct file *file)
     TRY(err);
     m->failure = E_OK;
     m->cleaned_edits = file->edits;
-    EACH (struct block, block, file->blocks) {
-        ASSERT(!block->stored);
-        EACH_PAGE (at, block, block->pinned) {
-            if (host_pages_unpin(m->cache, at) && host_pages_unpin(m->twin, at))
-                block->pinned -= page_bit(at);
-        }
-    }
-    host_pages_evict(m->twin);
-    blocks_prune(file);
+    unpin_clean_pages(file);
     return E_OK;
 }
 
+/* The end of a lease begins a new period, in which the node's lost tasks end. */
 static void clean_if_due(struct file *file)
 {
-    const struct mapping *m = file->mapping;
+    struct mapping *m = file->mapping;
+    if (m->period_lease != file->fs->lease.generation)
+        m->cleaned_at = host_now();
+    m->period_lease = file->fs->lease.generation;
     const bool is_old = host_now() > m->cleaned_at + MAPPING_COMMIT_PERIOD;
     const bool is_large = file->counts.pinned >= PINNED_BLOCKS_MAX ||
                           file->counts.pinned_pages * PAGE_BYTES >= host_pages_bytes_max() / PINNED_SHARE;
@@ -372,6 +487,8 @@ static err_t pin_page(struct file *file, struct block *block, uint64_t offset)
         return E_OK;
     if (!host_pages_read(m->cache, offset, page, data.bytes))
         TRY(file_read_range(file, offset, page, data.bytes));
+    if (!file->counts.pinned)
+        file->mapping->basis = mapping_basis_now(file);
     TRY(host_pages_supply(m->twin, offset, data, true));
     const err_t err = host_pages_supply(m->cache, offset, data, true);
     if (err)
@@ -518,6 +635,8 @@ static err_t attach(struct file *file, struct mapping m)
         return err;
     }
     m.cleaned_at = host_now();
+    m.period_lease = fs->lease.generation;
+    m.basis = mapping_basis_now(file);
     m.cleaned_edits = file->edits;
     file->mapping = memcpy(allocate(sizeof m), &m, sizeof m);
     file->refs++;

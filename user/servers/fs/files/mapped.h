@@ -6,6 +6,11 @@
 
 #define MAPPING_COMMIT_PERIOD (5 * SECOND)
 
+/* The generation of the node's lease, and file->foreign_edits, at one moment. */
+struct store_basis {
+    uint32_t lease, foreign_edits;
+};
+
 struct mapping {
     struct host_pages *cache, *twin;
     uint64_t bytes;       /* of both: up to the end of the file */
@@ -16,11 +21,15 @@ struct mapping {
     uint32_t seen;        /* the file's unseen changes when the cache was last refreshed */
     bool has_refused;     /* a store, and has logged that */
     uint64_t cleaned_at;
-    uint32_t cleaned_edits; /* file->edits at that time */
-    err_t failure;          /* of the last commit of its stores */
-    uint32_t failed_at;     /* file->overtaken at that time */
-    bool needs_claim;       /* its programs had FS_LOCK_MAPPING from an earlier server */
-    uint64_t claim;         /* the opener in whose name it holds that lock itself, or 0 */
+    uint32_t cleaned_edits;   /* file->edits at that time */
+    uint32_t period_lease;    /* the generation of the lease at that time */
+    err_t failure;            /* of the last commit of its stores */
+    uint32_t failed_at;       /* file->foreign_edits at that time */
+    bool is_unlocked;         /* a lock was released in spite of that failure */
+    struct store_basis basis; /* from before its oldest uncommitted store */
+    bool pins_lost_writes;    /* pinned pages may show writes whose commit has failed */
+    bool needs_claim;         /* its programs had FS_LOCK_MAPPING from an earlier server */
+    uint64_t claim;           /* the opener in whose name it holds that lock itself, or 0 */
 };
 
 /* What a restarted server must know. It has no padding, since it is compared as bytes. */
@@ -51,7 +60,8 @@ err_t mapping_fault(struct file *file, uint64_t offset, bool stores);
 /* These keep the cache coherent with the other calls, and accept a file that is not mapped. */
 err_t mapping_catch_up(struct file *file); /* with the inode that this node knows */
 void mapping_written(struct file *file, uint64_t offset, struct slice data);
-void mapping_resized(struct file *file);
+void mapping_resized(struct file *file, bool is_truncation);
+void mapping_lose_writes(struct file *file);                    /* after their commit has failed */
 void mapping_note(const struct file *file, bool is_committing); /* when its notes may have changed */
 void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* to what was read */
 
@@ -60,6 +70,12 @@ bool mapping_mark_stores(struct file *file);
 err_t mapping_refresh(struct file *file);
 void mapping_buffer_stores(struct file *file, struct block *block); /* as writes to the block */
 void mapping_end_stores(struct file *file, struct block *block);    /* those writes are committed */
+void mapping_doubt_stores(struct block *block); /* their commit has failed, but may still take effect */
+
+struct store_basis mapping_basis_now(const struct file *file);
+/* Whether a commit of the stores could undo the work of a program that has taken over. */
+bool mapping_has_successor(const struct file *file);
+bool mapping_yield(struct file *file); /* if so, drops them and returns true */
 
 /* Whether an uncommitted store has changed one of these bytes. */
 bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t last);
