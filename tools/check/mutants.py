@@ -52,10 +52,16 @@ def is_violation(status, said):
     return status in (NOT_LIVE, NOT_CORRECT)
 
 
-def hunt(place, seeds, jobs=None):
+def own_arguments(patch: pathlib.Path) -> list[str]:
+    """A line `Arguments: ...` in a patch tells the simulator where to search for that mutant."""
+    line = re.search(r"^Arguments: (.*)$", patch.read_text(), re.M)
+    return line[1].split() if line else []
+
+
+def hunt(place, seeds, jobs=None, more=()):
     """-> (first seed that violates something or None, what was said)"""
     side_by_side = ["--jobs", jobs] if jobs else []
-    result = subprocess.run(["./simulate", "--seeds", str(seeds), "--stop", "--no-minimum", *side_by_side], cwd=place,
+    result = subprocess.run(["./simulate", "--seeds", str(seeds), "--stop", "--no-minimum", *side_by_side, *more], cwd=place,
                             capture_output=True, text=True, errors="replace", check=False)
     said = dict(re.findall(r"^seed (\d+) at [\d.]+ s: (.*)$", result.stderr, re.M))
     failed = re.findall(r"^FAILED seed (\d+): .*?\(status (\d+)\)(.*?);", result.stdout, re.M)
@@ -96,7 +102,8 @@ def main():
         if prepare(top, place, patch):
             built = build(top, place, patch, arguments.flags.split(), arguments.sources.split(), arguments.objects,
                           arguments.compiler, [top / name for name in arguments.library])
-            seed, said = hunt(place, arguments.seeds, arguments.jobs) if built else (None, "it does not build")
+            more = own_arguments(patch)
+            seed, said = hunt(place, arguments.seeds, arguments.jobs, more) if built else (None, "it does not build")
             if arguments.keep and built:
                 arguments.keep.mkdir(parents=True, exist_ok=True)
                 shutil.copy(place / "simulate", arguments.keep / patch.stem)

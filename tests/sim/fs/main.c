@@ -93,7 +93,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"mirrored disks", scenario_mirrored_disks},
                                            {"mirror choice", scenario_mirror_choice},
                                            {"scratch disks", scenario_scratch_disks},
-                                           {"discards", scenario_discards}};
+                                           {"discards", scenario_discards},
+                                           {"mixed", scenario_mixed}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */

@@ -15,6 +15,7 @@ struct host_pages {
     struct file *file;
     struct array all; /* struct page */
     uint32_t mappers;
+    struct mapping_notes notes;
 };
 
 uint64_t pinnable_bytes = 64u << 20;
@@ -123,8 +124,10 @@ bool host_pages_unpin(struct host_pages *pages, uint64_t offset)
     return page->state == CACHED;
 }
 
-/* Here, programs end with their server. */
-void host_pages_note(struct host_pages *pages, const struct mapping_notes *notes) {}
+void host_pages_note(struct host_pages *pages, const struct mapping_notes *notes)
+{
+    pages->notes = *notes;
+}
 
 void host_pages_evict(struct host_pages *pages)
 {
@@ -168,6 +171,30 @@ err_t map_file(struct opener *o, struct origin origin, struct mapper *m)
     return E_OK;
 }
 
+bool map_can_resume(const struct mapper *old)
+{
+    EACH (const struct page, page, old->pages->all) {
+        if (page->state == DIRTY)
+            return false;
+    }
+    return !old->pages->notes.is_locked && !old->pages->notes.has_marked_stores;
+}
+
+err_t map_resume(const struct mapper *old, struct opener *o, uint64_t bytes, struct mapper *m)
+{
+    struct host_pages *pages = old->pages;
+    pages->file = o->file;
+    pages->mappers = 1;
+    pages->notes.high = bytes;
+    OK(host_pages_resize(pages, 0));
+    OK(host_pages_resize(pages, bytes));
+    mutex_lock(&o->file->mutex);
+    const err_t err = o->file->mapping ? E_BUSY : mapping_resume(o->file, pages, &pages->notes);
+    mutex_unlock(&o->file->mutex);
+    *m = (struct mapper){o, old->origin, err ? NULL : pages};
+    return err;
+}
+
 /* Others run before the program repeats its access. */
 static err_t touch(const struct mapper *m, uint64_t offset, enum page_state needed)
 {
@@ -201,6 +228,12 @@ err_t map_store(const struct mapper *m, uint64_t offset, struct slice data)
         page_at(m->pages, offset)->state = DIRTY;
     }
     return E_OK;
+}
+
+err_t map_prepare_store(const struct mapper *m, uint64_t offset)
+{
+    TRY(touch(m, offset, PINNED));
+    return offset < m->pages->file->mapping->bytes ? E_OK : E_RANGE;
 }
 
 static err_t write_back(const struct mapper *m)

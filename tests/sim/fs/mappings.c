@@ -223,6 +223,21 @@ static void lose_the_lease(bool is_killed)
     remove_all();
 }
 
+static void repeat_a_lost_write(void)
+{
+    map_new_file(OWNER_ADMIN, 1);
+    OK(map_store(&view, 0, TEXT("s")));
+    OK(map_sync(&view));
+    OK(opener_write(&file, 0, TEXT("w"), NO_ORIGIN));
+    revoke_grants("node/1");
+    pause_for(SECOND / 2);
+    EXPECT_ERROR(opener_sync(&file), E_IO);
+    OK(map_store(&view, 0, TEXT("w")));
+    OK(map_sync(&view));
+    expect_file(on(2), "file", TEXT("w"));
+    remove_all();
+}
+
 static void count_blocks(void)
 {
     map_new_file(OWNER_ADMIN, 8 * MIB);
@@ -328,6 +343,7 @@ void scenario_mappings(void)
     lose_the_lock();
     lose_the_lease(false);
     lose_the_lease(true);
+    repeat_a_lost_write();
     count_blocks();
     reach_the_quota();
     keep_a_promise(ALICE, MIB, E_QUOTA);

@@ -30,7 +30,8 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
   $(call fs_kept_seeds,backup,36 92)
 SIM_TESTS += $(FS_SIM),--seeds,85 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
-SIM_TESTS += $(FS_SANITIZED),--seeds,4
+SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
+LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
 LONG_TESTS_simulators += $(FS_SIM),--seed,86,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
 .PHONY: sim-fs sim-fs-sanitized mutants-fs

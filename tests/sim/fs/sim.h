@@ -245,6 +245,7 @@ void scenario_large_transfers(void);
 void scenario_read_leases(void);
 void scenario_loans(void);
 void scenario_mappings(void);
+void scenario_mixed(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);
 void scenario_power_cuts(void);
