@@ -208,7 +208,10 @@ const char *squeue_value(int position, const void *row)
     const struct squeue_field *field = &squeue_fields[position];
     if (!row)
         return field->field.heading;
-    return field->get ? field->get(row) : field->field.constant;
+    const char *value = field->field.constant;
+    if (field->get)
+        value = field->get(row);
+    return value;
 }
 
 /* 0 means unknown or unlimited. */
