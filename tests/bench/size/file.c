@@ -1,5 +1,5 @@
-/* size-file write|read|random|update|map PATH MIB  one way of using a large file
- * size-file plant|walk FOLDER FILES                creates a tree of small files; reads all of it */
+/* size-file write|read|random|update|map|store PATH MIB  one way of using a large file
+ * size-file plant|walk FOLDER FILES                      creates a tree of small files; reads all of it */
 #include "measure.h"
 
 #include <dirent.h>
@@ -40,6 +40,17 @@ static void map_and_read(int file, long mib)
     MUST(view != MAP_FAILED && *view == data[0]);
 }
 
+static void store_all(int file, long mib)
+{
+    MUST(!ftruncate(file, mib * MIB));
+    char *view = mmap(NULL, mib * MIB, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    MUST(view != MAP_FAILED);
+    measure_begin();
+    memset(view, 'x', mib * MIB);
+    MUST(!msync(view, mib * MIB, MS_SYNC));
+    measure_end("MiB stored", mib);
+}
+
 static void use_file(const char *how, const char *path, long mib)
 {
     const int file = open(path, O_RDWR | O_CREAT, 0600);
@@ -54,6 +65,8 @@ static void use_file(const char *how, const char *path, long mib)
         update(file, mib);
     else if (strcmp(how, "map") == 0)
         COUNT("mmap, and read one byte", 1, map_and_read(file, mib));
+    else if (strcmp(how, "store") == 0)
+        store_all(file, mib);
     else
         errx(2, "unknown operation %s", how);
     MUST(!close(file));

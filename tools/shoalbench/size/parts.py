@@ -269,6 +269,12 @@ def random(bench: Bench) -> list[Row]:
     return []
 
 
+def stores(bench: Bench) -> list[Row]:
+    """filling a new file through a shared mapping; no target"""
+    show_cost("MiB stored", bench.data.cost(1, f"size-file store /data/mapped {FILE_MIB}"))
+    return []
+
+
 def moosefs(bench: Bench) -> list[Row]:
     """write, read, repair and tree on MooseFS; no target"""
     for name, value in peer_files.measure(bench.machines, FILE_MIB, TREE_FILES).items() if bench.with_linux else ():
@@ -276,6 +282,6 @@ def moosefs(bench: Bench) -> list[Row]:
     return []
 
 
-# In the order in which they run: the last two would add to what the repair copies.
+# In the order in which they run: the last three would add to what the repair copies.
 PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, losses, window, iperf,
-                                          pipe, idle, moosefs, write, read, scrub, repair, random, tree)}
+                                          pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}

@@ -96,6 +96,23 @@ static bool is_stored(const struct page_pair *pair, size_t i)
     return pair->page[i] != pair->twin[i] || (pair->doubted && pair->doubted[at / 8] >> at % 8 & 1);
 }
 
+/* Returns the first byte from `at` on that is no store. It passes whole words in which every byte has changed. */
+static size_t end_of_stores(const struct page_pair *pair, size_t at, size_t bytes)
+{
+    const uint64_t ones = UINT64_MAX / UINT8_MAX;
+    for (uint64_t now, before; at + sizeof now <= bytes; at += sizeof now) {
+        __builtin_memcpy(&now, pair->page + at, sizeof now);
+        __builtin_memcpy(&before, pair->twin + at, sizeof before);
+        const uint64_t changes = now ^ before;
+        const bool has_equal_byte = (changes - ones) & ~changes & ones << 7;
+        if (has_equal_byte)
+            break;
+    }
+    while (at < bytes && is_stored(pair, at))
+        at++;
+    return at;
+}
+
 static void end_doubts(struct block *block, uint64_t offset, size_t bytes)
 {
     for (size_t at = offset % CHUNK_BYTES, end = at + bytes; block->doubted && at < end; at++)
@@ -383,8 +400,7 @@ void mapping_buffer_stores(struct file *file, struct block *block)
         if (!get_pair(file, at, bytes, &pair))
             continue;
         for (size_t first = 0, end; first < bytes; first = end + 1) {
-            for (end = first; end < bytes && is_stored(&pair, end);)
-                end++;
+            end = is_stored(&pair, first) ? end_of_stores(&pair, first, bytes) : first;
             if (end > first)
                 block_fill(file, block, at + first, (struct slice){pair.page + first, end - first});
         }
