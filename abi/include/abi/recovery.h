@@ -21,8 +21,9 @@ struct data_file {
     uint64_t lock_count; /* from recovery.hold */
     uint64_t memory;     /* the serial of the Memory that shared mappings show, or 0 */
     uint64_t mapped_low, mapped_high;
-    uint32_t has_stores, has_locks; /* a program has mapped it writable; this open file holds locks */
-    char path[DATA_PATH_BYTES];     /* as in struct data_inode */
+    uint32_t has_stores; /* 0 unless a program has mapped it writable; then the number of servers that hold `memory` */
+    uint32_t has_locks;  /* this open file holds locks */
+    char path[DATA_PATH_BYTES]; /* as in struct data_inode */
 };
 
 static inline bool data_file_may_store(const struct data_file *file)

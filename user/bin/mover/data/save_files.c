@@ -10,8 +10,8 @@ static uint64_t *inodes; /* of the regular files that the trial capture has foun
 static size_t inode_count;
 static struct mapping {
     uint64_t memory, low, high;
-    handle_t file; /* that permits the most */
-    bool has_stores;
+    handle_t file;       /* that permits the most */
+    uint32_t has_stores; /* as in struct data_file */
 } * mappings;
 static size_t mapping_count;
 
@@ -102,7 +102,7 @@ void data_file_save(const struct object *o)
 bool data_memory_is_saved(const struct object *o)
 {
     const struct mapping *m = mapping_of(o->id);
-    return m && o->has_handle && (!m->has_stores || o->info.holders == o->references + 1);
+    return m && o->has_handle && (!m->has_stores || o->info.holders == o->references + m->has_stores);
 }
 
 void data_files_hold(void)

@@ -61,5 +61,6 @@ void mirror_describe(const struct file *file, struct data_file *saved)
     saved->memory = cache_entry_serial(shared_entry(m->cache));
     saved->mapped_low = m->low;
     saved->mapped_high = m->high;
-    saved->has_stores = m->has_stores;
+    if (m->has_stores)
+        saved->has_stores = 1u + shared_entry(m->cache)->is_kept; /* this server, and the supervisor */
 }
