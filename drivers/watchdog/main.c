@@ -3,7 +3,9 @@
  * - The driver calls no server while all is well, so only a hung kernel or CPU can delay it.
  * - The timer keeps running while the driver restarts. The shortest time-out exceeds one interval plus the supervisor's
  *   longest back-off.
- * - The kernel learns how to stop the timer before the timer starts. */
+ * - The kernel learns how to stop the timer before the timer starts.
+ * - Once the timer runs, the driver gives up all other registers for itself and its successors. A successful start must
+ *   therefore use every register that a later search, start or feed can need. */
 #include "board.h"
 #include "watchdog.h"
 
@@ -85,6 +87,10 @@ err_t driver_main(struct driver *driver)
         const char *fault = is_armed ? w->feed() : w->start(seconds, &fired);
         if (fired && !was_armed) /* the node server makes an event of this line */
             os_log("%s: the previous boot ended in a reset by the %s watchdog", driver->name, w->description);
+        if (!fault && !was_armed) {
+            const err_t err = os_control(driver->device, OP_DEVICE_CONFINE, 0, 0, 0, 0).err;
+            OS_ASSERT(err == E_OK);
+        }
         report(w, seconds, fault);
         is_armed = !fault;
         driver_sleep_us(is_armed ? seconds * SECOND_US / FEEDS_PER_TIMEOUT : SECOND_US);

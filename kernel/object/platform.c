@@ -10,6 +10,18 @@ enum { PAGES_MAX = 512 }; /* enough to read the header of every ACPI table */
 static const struct device *platform;
 static struct register_step final_steps[FINAL_STEPS_MAX];
 static uint64_t final_count;
+static bool is_confined;
+
+static bool admit_ports(uint64_t first, uint32_t width)
+{
+    static uint8_t known[(UINT16_MAX + 1) / 8];
+    for (uint64_t port = first; port - first < width; port++) {
+        if (port > UINT16_MAX || (is_confined && !(known[port / 8] & 1u << port % 8)))
+            return false;
+        known[port / 8] |= 1u << port % 8;
+    }
+    return true;
+}
 
 /* The kernel's address of a register in memory, or 0 if it is refused. Pages stay mapped, for use in a panic. */
 static uint64_t map_register(uint64_t phys, uint32_t width)
@@ -20,6 +32,8 @@ static uint64_t map_register(uint64_t phys, uint32_t width)
         if (phys - m->base < m->bytes && (m->kind == BOOT_MEMORY_USABLE || m->kind == BOOT_MEMORY_LOADER))
             return 0;
     for (uint32_t n = 0; n < PAGES_MAX && phys <= UINT32_MAX && phys % width == 0; n++) {
+        if (!mapped[n] && is_confined)
+            return 0;
         if (!mapped[n]) {
             pages[n] = phys / PAGE_BYTES;
             mapped[n] = (uint64_t)kmap_device(pages[n] * PAGE_BYTES, PAGE_BYTES);
@@ -62,12 +76,22 @@ err_t control_DEVICE_REGISTER(struct control *c)
     platform = device_of(c);
     if (s.space == REGISTER_MEMORY && !(s.address = map_register(s.address, s.width)))
         return E_ACCESS;
+    if (s.space == REGISTER_PORT && !admit_ports(s.address, s.width))
+        return E_ACCESS;
     if (c->b == 0) {
         c->value = perform(&s);
         return E_OK;
     }
     final_steps[c->b - 1] = s;
     final_count = c->b;
+    return E_OK;
+}
+
+err_t control_DEVICE_CONFINE(struct control *c)
+{
+    if (device_of(c)->info.kind != DEVICE_PLATFORM)
+        return E_ACCESS;
+    is_confined = true;
     return E_OK;
 }
 

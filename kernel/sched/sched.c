@@ -223,7 +223,8 @@ static uint32_t choose_cpu(const struct thread *t, bool slice_over)
     if (idle != NO_CPU)
         return idle;
     const uint32_t usual = may_run_on(t, t->cpu) ? t->cpu : first_cpu_in(&t->affinity);
-    return is_sharing(t) ? choose_busy_cpu(t, usual, slice_over ? CPUS_MAX : LOOKS) : usual;
+    const uint32_t looks = slice_over ? CPUS_MAX : LOOKS;
+    return is_sharing(t) ? choose_busy_cpu(t, usual, looks) : usual;
 }
 
 /* The running thread `t` may not stay on its CPU, or it is away and a CPU at home is idle. */

@@ -18,8 +18,8 @@ enum { MEMORY_BELOW_4G = 2 }; /* with MEMORY_DMA: for a device with 32-bit addre
 /* MSI and the pin have only interrupt 0. */
 enum irq_kind { IRQ_KIND_BEST = 0, IRQ_KIND_MSIX = 1, IRQ_KIND_MSI = 2, IRQ_KIND_PIN = 3 };
 
-/* An enum device_kind: the registers of the chipset and the mainboard. Its holder is as trusted as the kernel. Its
- * `location` is the address of ACPI's root pointer, or 0. */
+/* An enum device_kind: the registers of the chipset and the mainboard. Its holder is as trusted as the kernel until
+ * DEVICE_CONFINE. Its `location` is the address of ACPI's root pointer, or 0. */
 enum { DEVICE_PLATFORM = 5 };
 
 /* The kernel runs the final steps before it resets the machine, powers it off or halts in a panic. They outlive the
