@@ -20,6 +20,16 @@ def test_a_lock_is_free_on_other_nodes_too(cluster):
     shell(cluster, "lock_handover /data/shared 20 2")
 
 
+def test_flock_succeeds_if_its_lock_has_lasted(cluster):
+    assert shell(cluster, "flock /data flock /dev/null flock /tmp/kept flock /data/kept rm /data/kept /tmp/kept") == ""
+
+
+def test_flock_fails_if_its_lock_ends_with_the_file_server(cluster):
+    restart = "service stop fs; until ls /data; do sleep 0.1; done"
+    said = shell(cluster, f"flock /data flock /data/lost sh -c '({restart}) >/dev/null 2>&1'; echo $?")
+    assert said.count("flock: the lock was lost while the command ran") == 2 and said.endswith("\n1\n"), said
+
+
 @pytest.fixture(scope="module")
 def roomy():
     with booted("test_lock_crowd", 1, mem=1024) as running:
