@@ -1,7 +1,9 @@
 /* shared_input write: writes numbered blocks. shared_input read: reads them in short reads, and hands its input to
- * other readers in between. shared_input rest: checks that the last blocks are still there. */
+ * other readers in between. shared_input rest: checks that the last blocks are still there.
+ * shared_input die: is killed with input that it has read ahead. */
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,6 +71,10 @@ int main(int argc, char **argv)
     uint32_t block[WORDS] = {0};
     if (argc == 2 && strcmp(argv[1], "read") == 0)
         return read_shared();
+    if (argc == 2 && strcmp(argv[1], "die") == 0) {
+        expect(STDIN_FILENO, RUN);
+        return raise(SIGKILL);
+    }
     if (argc == 2 && strcmp(argv[1], "rest") == 0) {
         next = BLOCKS - REST;
         expect(STDIN_FILENO, REST);

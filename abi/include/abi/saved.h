@@ -49,7 +49,11 @@ enum saved_kind {
 
     /* load, on the name space. Answers whether the task that a struct saved_end names has met a disk error in a scratch
      * file or, if it names none, with how many tasks ever have. */
-    SAVED_DISK_ERRORS
+    SAVED_DISK_ERRORS,
+
+    /* load, on the control handle of a frozen task's first process: until it is thawed, signals to the task fail with
+     * E_AGAIN. They would not reach the copy that continues. */
+    SAVED_DEPARTURE
 };
 
 /* An entry of the process table. */

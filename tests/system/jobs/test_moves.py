@@ -48,6 +48,17 @@ def test_a_task_goes_straight_to_its_new_node(sh):
     assert finish(sh, "direct") == "ready\nintact\n"
 
 
+def test_signals_and_datagrams_are_not_lost_silently_in_the_pause(sh):
+    node = start(sh, "counter", "signal_count receive /data/counter.stop")
+    pid = sh("job logs counter").split()[1]
+    move = f"job move counter {node % 3 + 1} > /dev/null"
+    accepted, refused = sh(f"signal_count send {pid} & {move}; wait", node).split()
+    sh("job signal counter CONT")
+    log = finish(sh, "counter").splitlines()
+    assert int(refused) > 0 and accepted in log, (accepted, refused, log)
+    assert sum("UDP datagrams" in line for line in log) == 1
+
+
 def test_a_move_whose_copy_fails_goes_through_data(sh):
     node = start(sh, "detour", "shuffler 32 /data/detour.stop")
     target = node % 3 + 1

@@ -161,3 +161,9 @@ def test_input_that_was_read_ahead_is_given_back(shared, command):
     shared.exec(1, "rm -f /tmp/blocks")
     assert (result.status, result.text) == (0, "")
     assert frames_from_reader(shared) - before < READS * 0.8
+
+
+def test_input_that_a_killed_program_had_read_ahead_gives_one_error(shared):
+    readers = "on 3 shared_input die; dd bs=1 count=1 of=/dev/null; echo first $?; cat >/dev/null; echo second $?"
+    said = text(shared, 1, f"shared_input write | ({readers})")
+    assert said.endswith("first 1\nsecond 0\n"), said

@@ -227,6 +227,7 @@ handle_t proxy_restore(uint64_t id, handle_t reference);
 handle_t queue_restore(const struct saved_file *saved); /* these two: queues.c */
 void queues_finish(void);
 
+void sockets_note_pause(void); /* in the log of a task that may have missed datagrams */
 void sockets_create(void);
 handle_t socket_reference_for(uint64_t badge);
 void endpoints_restore(const struct map *members);

@@ -302,6 +302,7 @@ void task_restore(void)
     restore_processes();
     nodes_finish();
     queues_finish();
+    sockets_note_pause();
     IMAGE_EACH (const struct process_record, p, RECORD_PROCESS, ANY_OWNER) {
         restore_signals(&p->process);
         start_process(p);

@@ -86,6 +86,16 @@ static void restore_socket(const struct saved_socket *s)
              "restore a socket's input");
 }
 
+void sockets_note_pause(void)
+{
+    IMAGE_EACH (const struct saved_socket, s, RECORD_SOCKET, ANY_OWNER) {
+        if (s->type == SOCKET_DATAGRAM && s->family != SOCKET_UNIX && s->local.port) {
+            log_note("any UDP datagrams that were sent to this task between its save and its restore are lost");
+            return;
+        }
+    }
+}
+
 /* ---- the rest ---- */
 
 static void restore_set(const struct saved_set *saved)

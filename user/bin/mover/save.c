@@ -324,6 +324,9 @@ static void capture_tree(bool final)
     obstacles_end = mover.force ? tries_end : os_deadline_ms(OBSTACLE_MS);
     setjmp(next_try);
     stop_tree();
+    if (capture.final && mover.stays_frozen)
+        must(server_load(mover.control, SAVED_DEPARTURE, 0, NULL, 0, HANDLE_NONE, NULL, NULL),
+             "close the task to signals");
     for (size_t i = 0; i < process_count; i++)
         process_save(processes[i].handle, processes[i].budget);
     data_files_forget();

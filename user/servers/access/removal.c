@@ -105,6 +105,9 @@ static err_t kill_processes(struct removal *r)
         r->ended += !err;
         if (!err)
             control_warn(c, "killed the programs of %s on node %u", r->who.name, m->node);
+        else if (err == E_AGAIN)
+            control_warn(c, "warning: a task is leaving node %u; run `access remove --stop %s` again", m->node,
+                         r->who.name);
         else if (err != E_NOT_FOUND)
             control_warn(
                 c, "warning: node %u does not answer; unless it reboots, run `access remove --stop %s` again later",

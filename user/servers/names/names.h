@@ -50,6 +50,10 @@ struct open_file {
     union {
         char path[BUNDLE_NAME_MAX + 1];
         struct counter counter;
+        struct {
+            bool reads_ahead; /* a pipe end from pipe_ring.read_ahead */
+            bool holds_input; /* its process may not have used all of its last read */
+        };
     };
 };
 
@@ -57,6 +61,7 @@ struct pipe_state {
     uint32_t readers, writers;                 /* free when both are 0 */
     struct waiter *first_waiter, *last_waiter; /* in the order of arrival */
     bool had_writer;
+    bool has_gap; /* bytes that were read ahead are lost, and no reader has been told */
     bool written; /* since its watchers were last told */
     struct watch_source watchers;
     uint32_t node; /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
@@ -70,7 +75,8 @@ enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, W
 struct waiter {
     uint8_t op;
     uint32_t pipe, count;
-    uint32_t page; /* WAITER_WRITE: the data */
+    struct open_file *end; /* of WAITER_READ_BULK, if it reads ahead and is still open */
+    uint32_t page;         /* WAITER_WRITE: the data */
     uint64_t ticket;
     handle_t reply;
     handle_t file;                  /* WAITER_OPEN: an end of a named pipe, given out when the other end opens */
@@ -267,6 +273,7 @@ err_t pipes_write(struct open_file *file, struct request *r, const struct file_w
 err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out);
 err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
                        uint32_t *written_out);
+err_t pipes_open_ahead(const struct open_file *file, handle_t *end_out);
 err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count);
 err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out);
 err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_out);

@@ -199,6 +199,8 @@ static err_t handle_signal(struct request *r, const struct control_signal_in *in
         return root ? E_INVALID : E_GONE;
     if (!caller_may_disturb(r, root))
         return E_ACCESS;
+    if (n && child_is_departing(root))
+        return E_AGAIN;
     if (n == SIGNAL_CONT || n == SIGNAL_STOP || n == SIGNAL_TSTP || n == SIGNAL_TTIN || n == SIGNAL_TTOU)
         root->stop_ordered = n != SIGNAL_CONT;
     for_each_child(c)
@@ -217,6 +219,8 @@ static err_t handle_signal_tree(struct request *r, const struct control_signal_t
         return root ? E_ACCESS : E_GONE;
     if (!in->number || in->number >= SIGNAL_CANCEL)
         return E_INVALID;
+    if (child_is_departing(root))
+        return E_AGAIN;
     for_each_child(c)
     {
         if (c->state == CHILD_RUNNING && child_is_within(c, root) && (c == root ? in->itself : in->descendants))
@@ -260,7 +264,10 @@ static err_t run_until(const struct request *r, uint64_t deadline)
 
 static err_t handle_freeze(struct request *r, const struct control_freeze_in *in, struct control_freeze_out *out)
 {
-    return run_until(r, in->frozen ? DEADLINE_POLL : DEADLINE_NEVER);
+    const err_t err = run_until(r, in->frozen ? DEADLINE_POLL : DEADLINE_NEVER);
+    if (!err && !in->frozen)
+        child_of(r)->departing = false;
+    return err;
 }
 
 static err_t handle_renew(struct request *r, const struct control_renew_in *in, struct control_renew_out *out)

@@ -26,6 +26,12 @@ static struct child *group_member(uint32_t group, const struct child *viewer)
 
 /* ---- signals ---- */
 
+bool child_is_departing(const struct child *c)
+{
+    const struct child *first = c->home ? child_by_serial(c->home) : NULL;
+    return first && first->departing;
+}
+
 static err_t deliver(const struct child *c, uint32_t number, uint64_t detail)
 {
     return number && c->state == CHILD_RUNNING ? os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, 0).err
@@ -64,6 +70,8 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
     }
     if (!may_send(r, c, in->number))
         return E_ACCESS;
+    if (in->number && child_is_departing(c))
+        return E_AGAIN;
     /* sigqueue reports a full queue, and kill does not. */
     return deliver(c, in->number, in->detail) == E_AGAIN && in->detail & SIGNAL_QUEUED ? E_AGAIN : E_OK;
 }
@@ -78,19 +86,23 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
         return signal_one(r, in);
     uint32_t group = in->which ? (uint32_t)-in->which : sender->group;
     err_t outcome = absent(group);
+    bool has_missed = false;
     for_each_child(c)
     {
         bool meant = in->which == -1 ? c != sender && !child_is_service(c) : child_is_in_group(c, group, sender);
         if (!meant || !child_is_wanted(c))
             continue;
         if (may_send(r, c, in->number)) {
-            child_signal(c, in->number, in->detail);
+            if (in->number && child_is_departing(c))
+                has_missed = true;
+            else
+                child_signal(c, in->number, in->detail);
             outcome = E_OK;
         } else if (outcome == E_NOT_FOUND && in->which != -1) {
             outcome = E_ACCESS;
         }
     }
-    return outcome;
+    return has_missed ? E_AGAIN : outcome;
 }
 
 /* A tree ends with its root, and a session with a leader that is a service or has a terminal. setsid and nohup

@@ -40,6 +40,7 @@ struct child {
     bool keep;              /* nobody owns it, but its end is kept for whoever asks (found again after a restart) */
     bool root;              /* of a tree: made by `prepare`; the Budgets of its descendants are inside its own */
     bool terminating;       /* control.terminate was called: its end leaves its descendants alone */
+    bool departing;         /* see SAVED_DEPARTURE */
     bool fenced;            /* runs under a lock or lease */
     uint32_t user;          /* abi/roles.h */
     uint32_t serial;        /* of its process id, and label of its Budget */
@@ -227,6 +228,7 @@ PROCESS_HANDLER(set_terminal);
 PROCESS_HANDLER(terminal);
 bool child_is_in_group(const struct child *c, uint32_t group, const struct child *viewer); /* `viewer` may be NULL */
 bool caller_may_signal(const struct request *r, const struct child *c);
+bool child_is_departing(const struct child *c); /* its task is in the pause of a move, and takes no signals */
 void child_signal(const struct child *c, uint32_t number, uint64_t detail);
 void group_listen(struct child *c); /* subscribes it to the terminal signals of its group */
 void group_hang_up(const struct child *ended);

@@ -238,6 +238,10 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     const err_t err = first_of(r, in->authority, &first);
     if (err || in->what == SAVED_TASK)
         return err ? err : load_task(first, out);
+    if (in->what == SAVED_DEPARTURE) {
+        first->departing = true;
+        return E_OK;
+    }
     if (in->what == SAVED_MEMBER && in->record_length == sizeof(struct saved_member))
         return load_member(first, in->record, out);
     if (in->what == SAVED_PROCESS_HANDLE && in->record_length == sizeof(struct saved_process_handle))

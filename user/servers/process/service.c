@@ -94,7 +94,9 @@ static err_t handle_kill(struct request *r, const struct process_kill_in *in, st
         return E_ACCESS; /* the supervisor's */
     if (!c || c->state == CHILD_ENDED || child_id(c) != in->process_id)
         return E_NOT_FOUND;
-    return caller_may_disturb(r, c) ? child_kill(c, in->code) : E_ACCESS;
+    if (!caller_may_disturb(r, c))
+        return E_ACCESS;
+    return child_is_departing(c) ? E_AGAIN : child_kill(c, in->code);
 }
 
 static err_t handle_find(struct request *r, const struct process_find_in *in, struct process_find_out *out)

@@ -199,6 +199,8 @@ err_t control_process_signal(struct control *c, uint64_t id, uint32_t signal)
     char text[CONTROL_TEXT_BYTES];
     uint32_t node = PROCESS_ID_NODE(id), serial = PROCESS_ID_SERIAL(id);
     err_t err = send_signal(c, id, signal);
+    if (err == E_AGAIN)
+        return control_fail(c, E_CONFLICT, "%u.%u: its task is moving and did not get the signal", node, serial);
     if (err == E_ACCESS)
         return control_fail(c, E_NO_RIGHT, "%u.%u: %s", node, serial,
                             serial >= PROCESS_SERIAL_FIRST

@@ -3,6 +3,7 @@
 
 #include "../private.h"
 
+#include <abi/move.h>
 #include <idl/jobs.h>
 #include <os/log.h>
 #include <sched/indices.h>
@@ -73,13 +74,19 @@ const char *control_rank_setting_text(enum job_rank_setting setting)
 struct node_search {
     uint32_t rank;
     uint64_t nodes;
+    uint32_t started, moving; /* tasks; the first count includes the second */
 };
 
 static void add_node(const struct task_row *task, void *context)
 {
     struct node_search *search = context;
-    if ((task->state == TASK_PLACED || task->state == TASK_RUNNING) &&
-        (search->rank == CONTROL_ALL_RANKS || task->rank == search->rank))
+    if (task->state == TASK_ENDED || (search->rank != CONTROL_ALL_RANKS && task->rank != search->rank))
+        return;
+    const bool is_moving =
+        task->state == TASK_WAITING ? task->cause == TASK_MOVED : task->flags & (TASK_LEAVING | TASK_RESUMING);
+    search->moving += is_moving;
+    search->started += is_moving || task->state == TASK_RUNNING;
+    if (task->state != TASK_WAITING)
         search->nodes |= sched_node_bit(task->node);
 }
 
@@ -92,11 +99,11 @@ err_t nothing_runs(struct control *c, const struct job_row *job, uint32_t rank)
     return control_fail(c, E_CONFLICT, "%s: rank %u is not running", job->name, rank);
 }
 
-static err_t find_nodes(struct control *c, const struct job_row *job, uint32_t rank, uint64_t *nodes_out)
+static err_t find_nodes(struct control *c, const struct job_row *job, uint32_t rank, struct node_search *search_out)
 {
-    struct node_search search = {rank, 0};
+    struct node_search search = {.rank = rank};
     const err_t err = table_tasks_each(c, job->id, add_node, &search);
-    *nodes_out = search.nodes;
+    *search_out = search;
     if (err && err != E_NOT_FOUND)
         return err;
     return search.nodes ? E_OK : nothing_runs(c, job, rank);
@@ -105,8 +112,8 @@ static err_t find_nodes(struct control *c, const struct job_row *job, uint32_t r
 err_t control_job_requeue(struct control *c, struct job_summary *job, uint32_t rank)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
-    uint64_t nodes;
-    err_t err = find_nodes(c, &job->row, rank, &nodes);
+    struct node_search search;
+    err_t err = find_nodes(c, &job->row, rank, &search);
     if (err || (err = control_summary_refresh(c, job)))
         return err;
     return conclude(c, job, SCHEDULER_CALL(c, requeue, job->row.id, rank, job->allocations, refusal), refusal);
@@ -116,10 +123,11 @@ err_t control_job_requeue(struct control *c, struct job_summary *job, uint32_t r
 err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t rank, uint32_t signal,
                          enum job_signal_target target)
 {
-    uint64_t nodes;
+    struct node_search search;
+    bool has_missed = false;
     uint32_t reached = 0;
-    err_t result = find_nodes(c, &job->row, rank, &nodes);
-    for (; nodes; nodes &= nodes - 1) {
+    err_t result = find_nodes(c, &job->row, rank, &search);
+    for (uint64_t nodes = search.nodes; nodes; nodes &= nodes - 1) {
         const uint32_t node = (uint32_t)__builtin_ctzll(nodes) + 1;
         uint32_t tasks = 0;
         handle_t server;
@@ -133,12 +141,17 @@ err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t ra
             return scheduler_result(c, err);
         if (err == E_INVALID)
             return control_fail(c, err, "a job takes the signals 1 to 31");
-        if (err)
+        has_missed |= err == E_AGAIN;
+        if (err && err != E_AGAIN)
             result = control_fail(c, E_CONFLICT, "%s: cannot signal its tasks on node %u: %s", job->row.name, node,
                                   err == E_BAD_SYSCALL ? "it runs an older release" : os_error_text(err));
     }
     if (result)
         return result;
+    if (has_missed || (search.moving && reached < search.started))
+        return control_fail(c, E_CONFLICT,
+                            "%s: a task is moving and did not get the signal; any other running tasks got it",
+                            job->row.name);
     return reached ? control_summary_refresh(c, job) : nothing_runs(c, &job->row, rank);
 }
 

@@ -1,8 +1,10 @@
 /* Read-ahead on files and pipes of another node, where each call is a round trip. Other processes may share the open
  * file, so what the program has not read goes back to the server before anything else is done with the file. Only a
- * process with one thread reads ahead. */
+ * process with one thread reads ahead. It reads a pipe through an end of its own, so that the server can tell the next
+ * reader if the process dies with unread bytes. */
 #include <fcntl.h>
 #include <idl/file.h>
+#include <idl/pipe_ring.h>
 #include <os/memory.h>
 #include <os/syscall.h>
 #include <os/thread.h>
@@ -15,6 +17,7 @@ enum { BEGIN_AFTER_BYTES = 128 * 1024, READ_BYTES_MIN = 512, READ_BYTES_MAX = IP
 
 struct read_ahead {
     struct open_file *file; /* NULL: free */
+    handle_t own_end;       /* none for a file, or if the server is of an earlier release */
     struct os_memory memory;
     uint32_t start, end; /* of the bytes that the program has not read */
 };
@@ -22,13 +25,18 @@ struct read_ahead {
 static struct read_ahead buffers[BUFFERS];
 static bool lost_any;
 
+static handle_t source_of(const struct read_ahead *a)
+{
+    return a->own_end ? a->own_end : a->file->handle;
+}
+
 static err_t give_back(const struct read_ahead *a)
 {
     const uint32_t count = a->end - a->start;
     uint64_t position;
     if (a->file->kind == FILE_REGULAR)
         return file_seek(a->file->handle, DEADLINE_NEVER, -(int64_t)count, SEEK_CUR, &position);
-    return file_unread(a->file->handle, DEADLINE_NEVER, count, a->memory.handle, a->start, count ? count : 1);
+    return file_unread(source_of(a), DEADLINE_NEVER, count, a->memory.handle, a->start, count ? count : 1);
 }
 
 void read_ahead_end(struct open_file *file)
@@ -41,6 +49,10 @@ void read_ahead_end(struct open_file *file)
         control->interrupt = INTERRUPT_NEVER;
         if (a->start < a->end && give_back(a) != E_OK)
             file->lost_input = lost_any = true;
+        if (a->own_end && a->start == a->end)
+            (void)give_back(a); /* of nothing: the program has read it all */
+        if (a->own_end)
+            os_handle_close(a->own_end);
         control->interrupt = interrupt;
         os_memory_destroy(&a->memory);
         *a = (struct read_ahead){0};
@@ -70,6 +82,16 @@ static bool is_remote_stream(const struct open_file *file)
            os_handle_info(file->handle, &info) == E_OK && info.remote;
 }
 
+static err_t ask_server(struct read_ahead *a)
+{
+    if (a->file->kind == FILE_PIPE) {
+        const err_t err = pipe_ring_read_ahead(a->file->handle, DEADLINE_NEVER, &a->own_end);
+        if (err != E_BAD_SYSCALL)
+            return err;
+    }
+    return give_back(a); /* of nothing: the server must be able to do it */
+}
+
 static void begin(struct open_file *file)
 {
     struct read_ahead *a = buffers;
@@ -80,7 +102,7 @@ static void begin(struct open_file *file)
         return;
     a->file = file;
     file->ahead = a;
-    if (give_back(a) != E_OK) /* of nothing: the server must be able to do it */
+    if (ask_server(a) != E_OK)
         read_ahead_end(file);
 }
 
@@ -89,7 +111,7 @@ static err_t fill(struct read_ahead *a, size_t read_bytes)
 {
     const uint32_t wanted = (uint32_t)(IPC_LENT_MAX / read_bytes * read_bytes);
     uint32_t count = 0;
-    err_t err = file_read_bulk(a->file->handle, DEADLINE_NEVER, FILE_OFFSET_OWN, a->memory.handle, 0, wanted, &count);
+    err_t err = file_read_bulk(source_of(a), DEADLINE_NEVER, FILE_OFFSET_OWN, a->memory.handle, 0, wanted, &count);
     if (!err && count > wanted)
         err = E_BAD_MESSAGE;
     a->start = 0;

@@ -250,11 +250,11 @@ static void terminate(struct task *task)
     const uint32_t number = spec->stop_signal && !task_only_holds(task) ? spec->stop_signal : SIGTERM;
     const handle_t control = task->process.control;
     uint32_t running;
-    task->kill_at = os_deadline_ms(task_grace_ms(task));
     const err_t err = number == SIGTERM || spec->mpi
                           ? control_terminate(control, DEADLINE_NEVER, number, &running)
                           : control_signal_tree(control, DEADLINE_NEVER, number, true, false);
-    if (err) /* its process server was restarted */
+    task->owes_stop_signal = err == E_AGAIN;
+    if (err && err != E_AGAIN) /* its process server was restarted */
         (void)control_signal(control, DEADLINE_NEVER, number);
 }
 
@@ -272,11 +272,16 @@ static uint64_t supervise(struct task *task, uint64_t now)
         task->terminate_at = now + (hands_over ? HANDOVER_MS * 1000000ull : 0);
     }
     if (task->terminate_at && !task->kill_at && now >= task->terminate_at) {
+        task->kill_at = os_deadline_ms(task_grace_ms(task));
         terminate(task);
     } else if (task->kill_at && now >= task->kill_at) {
         task->kill_at = os_deadline_ms(SCHED_GRACE_MS);
         (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
+    } else if (task->owes_stop_signal) {
+        terminate(task);
     }
+    if (task->owes_stop_signal)
+        return earlier(task->kill_at, os_deadline_ms(RETRY_MS));
     if (task->terminate_at)
         return task->kill_at ? task->kill_at : task->terminate_at;
     return earlier(task_timeout_at(task), task_warn(task, now));

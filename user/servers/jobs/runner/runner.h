@@ -109,6 +109,7 @@ struct task {
     uint32_t limit_version;             /* of the specification that `limit_ms` is from */
     uint64_t frozen_at;                 /* 0: it is not suspended. The time until it thaws is added to `running_at` */
     bool is_to_freeze;
+    bool owes_stop_signal; /* it was refused in the pause of a move, which may yet fail */
     uint64_t kill_at;      /* 0: it has not been told to terminate */
     uint64_t terminate_at; /* 0: it has not been asked to stop */
     uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */

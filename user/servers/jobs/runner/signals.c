@@ -1,6 +1,7 @@
 /* The signals that a task's owner asks for, and its time limit. */
 #include <idl/control.h>
 
+#include "direct.h"
 #include "steps.h"
 
 #define NS_PER_MS 1000000ull
@@ -18,16 +19,22 @@ static err_t send(const struct task *task, uint32_t number, uint32_t target)
 err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out)
 {
     err_t err = E_OK;
+    bool has_missed = false; /* a task in the pause of a move */
     os_mutex_lock(&runner.lock);
-    for (const struct task *task = runner.tasks; task && (!err || err == E_GONE); task = task->next) {
-        if (task->row.job != in->job || task->phase != PHASE_RUNNING ||
-            (in->rank != UINT32_MAX && task->row.rank != in->rank))
+    for (const struct task *task = runner.tasks; task && (!err || err == E_GONE || err == E_AGAIN); task = task->next) {
+        if (task->row.job != in->job || (in->rank != UINT32_MAX && task->row.rank != in->rank))
+            continue;
+        has_missed |= task->phase < PHASE_RUNNING && task->arrival && task->arrival->is_reported;
+        if (task->phase != PHASE_RUNNING)
             continue;
         err = may_change(classes, task->job->spec.classes) ? send(task, in->number, in->target) : E_NO_RIGHT;
         *tasks_out += !err;
+        has_missed |= err == E_AGAIN;
     }
     os_mutex_unlock(&runner.lock);
-    return err == E_GONE ? E_OK : err;
+    if (err && err != E_GONE)
+        return err;
+    return has_missed ? E_AGAIN : E_OK;
 }
 
 /* `before_ms` before the task has used up its time limit, but not before it began to run here. */
@@ -53,7 +60,8 @@ uint64_t task_warn(struct task *task, uint64_t now)
     const uint64_t due = limit_deadline(task, spec->warn_ms < task->limit_ms ? spec->warn_ms : task->limit_ms / 2);
     if (now < due)
         return due;
+    if (send(task, spec->warn_signal, spec->warn_target) == E_AGAIN)
+        return os_deadline_ms(RETRY_MS);
     task->warned_limit_ms = task->limit_ms;
-    (void)send(task, spec->warn_signal, spec->warn_target);
     return DEADLINE_NEVER;
 }

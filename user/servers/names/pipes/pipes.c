@@ -73,6 +73,17 @@ err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
     return err;
 }
 
+err_t pipes_open_ahead(const struct open_file *file, handle_t *end_out)
+{
+    struct open_file *end;
+    const err_t err = open_make(OPEN_PIPE, file->index, OPEN_READ, end_out, &end);
+    if (err)
+        return err;
+    end->reads_ahead = true;
+    pipe_of(file)->readers++;
+    return E_OK;
+}
+
 /* ---- waiters ---- */
 
 /* The longest waiting reader or writer of a pipe. */
@@ -153,7 +164,13 @@ void pipes_drop_cancelled(void)
 
 static bool can_read(const struct pipe_state *p)
 {
-    return pipe_filled(&p->pipe) > 0 || !p->writers;
+    return pipe_filled(&p->pipe) > 0 || !p->writers || p->has_gap;
+}
+
+static err_t report_gap(struct pipe_state *p)
+{
+    p->has_gap = false;
+    return E_IO;
 }
 
 static bool can_write(const struct pipe_state *p, uint32_t count)
@@ -196,6 +213,8 @@ static void answer_reader(struct pipe_state *p, struct waiter *w)
     } else {
         struct file_read_bulk_out out;
         err_t err = take_lent(p, w->reply, w->count, &out.count);
+        if (w->end)
+            w->end->holds_input = out.count > 0;
         file_read_bulk_reply(w->reply, err, &out);
     }
 }
@@ -223,6 +242,8 @@ static bool advance_side(uint32_t pipe, bool reader)
         return false;
     if (!reply_wanted(w->reply))
         os_handle_close(w->reply);
+    else if (reader && p->has_gap)
+        reply_send(w->reply, report_gap(p), NULL);
     else if (reader)
         answer_reader(p, w);
     else
@@ -248,6 +269,8 @@ static err_t admit(struct pipe_state *p, bool writes, uint64_t offset)
 {
     if (offset < FILE_OFFSET_NO_WAIT && !ticket_of(offset))
         return E_INVALID;
+    if (!writes && p->has_gap)
+        return report_gap(p);
     if (!rings_divert(p, writes, ticket_of(offset)))
         return E_OK;
     while (p->first_waiter) {
@@ -276,12 +299,18 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
 err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out)
 {
     struct pipe_state *p = &names.pipes[file->index];
+    file->holds_input = false;
     const err_t refusal = admit(p, false, offset);
     if (refusal)
         return refusal;
-    if (!can_read(p) || waiter_first(file->index, true))
-        return waiter_add(WAITER_READ_BULK, file->index, offset, (uint32_t)length, NULL, r);
+    if (!can_read(p) || waiter_first(file->index, true)) {
+        const err_t outcome = waiter_add(WAITER_READ_BULK, file->index, offset, (uint32_t)length, NULL, r);
+        if (outcome == REPLY_LATER && file->reads_ahead)
+            p->last_waiter->end = file;
+        return outcome;
+    }
     err_t err = take_lent(p, r->reply, (uint32_t)length, count_out);
+    file->holds_input = file->reads_ahead && *count_out > 0;
     advance(file->index);
     return err;
 }
@@ -291,12 +320,16 @@ err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
     err_t err = count ? lent_read(r->reply, 0, names_bulk, count) : E_OK;
     if (!err)
         err = pipe_untake(&pipe_of(file)->pipe, &names.pages, names_bulk, count);
+    if (!err)
+        file->holds_input = false;
     advance(file->index);
     return err;
 }
 
 err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out)
 {
+    if (pipe_of(file)->has_gap)
+        return report_gap(pipe_of(file));
     const struct pipe *p = &pipe_of(file)->pipe;
     const uint32_t count = length < pipe_filled(p) ? (uint32_t)length : pipe_filled(p);
     err_t err = E_OK;
@@ -372,6 +405,10 @@ uint32_t pipes_ready(const struct open_file *file, uint32_t events)
 void pipes_end_closed(struct open_file *file)
 {
     struct pipe_state *p = pipe_of(file);
+    for (struct waiter *w = p->first_waiter; w && file->reads_ahead; w = w->next)
+        if (w->end == file)
+            w->end = NULL;
+    p->has_gap |= file->holds_input;
     p->readers -= (file->flags & OPEN_READ) != 0;
     p->writers -= (file->flags & OPEN_WRITE) != 0;
     advance(file->index);

@@ -162,4 +162,15 @@ static err_t serve_attach(struct request *r, const struct pipe_ring_attach_in *i
                          &out->memory);
 }
 
-const struct pipe_ring_server ring_handlers = {.ticket = serve_ticket, .attach = serve_attach};
+static err_t serve_read_ahead(struct request *r, const struct pipe_ring_read_ahead_in *in,
+                              struct pipe_ring_read_ahead_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file || file->kind != OPEN_PIPE || !(file->flags & OPEN_READ))
+        return E_NOT_SUPPORTED;
+    out->end_give = true;
+    return pipes_open_ahead(file, &out->end);
+}
+
+const struct pipe_ring_server ring_handlers = {
+    .ticket = serve_ticket, .attach = serve_attach, .read_ahead = serve_read_ahead};
