@@ -287,6 +287,26 @@ static void harm_group(uint32_t n, bool unreadable)
     disk.cache[at] = disk.durable[at];
 }
 
+static void test_damage_to_the_last_write_is_noticed(void)
+{
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        start(seed);
+        for (uint64_t index = 1; index <= 2; index++) {
+            CHECK_EQUAL(store_add_records(&store, buffer, make_records(&attempted, index, 1, 8)), E_OK);
+            CHECK_EQUAL(store_commit(&store), E_OK);
+        }
+        reopen();
+        CHECK(!store.tail_cut);
+        harm_group(1, false);
+        reopen();
+        CHECK(store.tail_cut && store.last_index == 1);
+        CHECK_EQUAL(store_add_records(&store, buffer, make_records(&attempted, 2, 1, 8)), E_OK);
+        CHECK_EQUAL(store_commit(&store), E_OK);
+        reopen();
+        CHECK(!store.tail_cut);
+    }
+}
+
 static void repair(uint64_t up_to)
 {
     uint32_t payload = 4242;
@@ -851,6 +871,7 @@ int main(void)
     RUN(test_what_cannot_be_is_refused);
     RUN(test_cuts_while_formatting);
     RUN(test_power_cuts);
+    RUN(test_damage_to_the_last_write_is_noticed);
     RUN(test_harm_to_acknowledged_groups_is_seen_and_mended);
     RUN(test_harm_at_the_head_of_a_long_log);
     RUN(test_a_whole_group_of_nonsense);

@@ -152,6 +152,14 @@ static const char *describe(enum log_state state)
     return words[state];
 }
 
+/* The kernel reports a log that is known to be damaged. */
+static void report_cut_tail(void)
+{
+    if (store.tail_cut && !store.damaged)
+        os_log("logstore: the last write to the Raft log was interrupted or damaged, and was discarded");
+    store.tail_cut = false;
+}
+
 static void work_for_ever(void)
 {
     bool quiet = true; /* nothing was done since the end of the log was noted */
@@ -159,6 +167,7 @@ static void work_for_ever(void)
     while (!serve.stopped) {
         enum log_state before = serve.state;
         serve_work(&serve);
+        report_cut_tail();
         if (serve.state != before)
             os_progress(describe(serve.state));
         if (serve.stopped || !ring_consumer_may_sleep(&serve.requests))

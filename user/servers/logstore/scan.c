@@ -183,8 +183,10 @@ static err_t weigh_evidence(struct store *store, const struct disk_group *header
     err_t err = store_read_group(store, block, &group);
     if (err != E_OK && err != E_CORRUPT)
         return err;
-    if (err == E_CORRUPT && !store->unreadable && header->sequence < store->sequence + 2)
+    if (err == E_CORRUPT && !store->unreadable && header->sequence < store->sequence + 2) {
+        store->tail_cut = true;
         return E_OK; /* may be the torn group itself, written where it fitted */
+    }
     store->damaged = true;
     if (err == E_CORRUPT) { /* so may its header be: who waited for the entry that it names might wait for ever */
         note_harmed(store, block);
@@ -202,6 +204,7 @@ static err_t weigh_chunk(struct store *store, uint32_t first_block, uint32_t blo
     for (uint32_t i = 0; i < blocks; i++) {
         struct disk_group header;
         memcpy(&header, store->group + (size_t)i * BLOCK_BYTES, sizeof header);
+        store->tail_cut |= store->chain && header.chain == store->chain; /* even if the other fields are damaged */
         if (!header_plausible(store, &header, first_block + i) || header.sequence <= store->sequence)
             continue;
         err_t err = weigh_evidence(store, &header, first_block + i);
@@ -250,7 +253,7 @@ static err_t search_beyond(struct store *store)
 
 static void begin_replay(struct store *store)
 {
-    store->open = store->damaged = store->first_damage = false;
+    store->open = store->damaged = store->first_damage = store->tail_cut = false;
     memset(store->harmed_blocks, 0, sizeof store->harmed_blocks);
     store->damaged_index = 0;
     store->pending_items = 0;

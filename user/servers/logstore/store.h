@@ -33,6 +33,7 @@ struct store {
     uint8_t harmed_blocks[RECORDS_MAX / BLOCK_BYTES / 8]; /* a bit each: behind the end when the log was opened */
     bool damaged;                                         /* as disk_superblock.damaged */
     bool first_damage; /* found in this opening: the superblock does not say so yet */
+    bool tail_cut;     /* this opening found the remains of one more group, which was torn or damaged */
     uint64_t damaged_index;
     uint64_t newest_sequence;     /* highest ever seen on the disk, damaged or void ones included */
     struct disk_superblock super; /* as on disk, but for what changes with it next time */
