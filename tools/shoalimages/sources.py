@@ -20,7 +20,7 @@ TRANSPORTS = (pull.REGISTRY, "oci:", "oci-archive:", "docker-archive:", "dir:", 
 FULL_REFERENCE = re.compile(r"(localhost|\w[\w-]*[.:][\w.:-]+)/[a-z0-9._/-]+[:@][\w.:@-]+")
 SKIPPED_DEVICE = ": Cannot mknod: Operation not permitted"
 SKIPPED_XATTR = "extended attribute for file"
-TAR_XATTRS = ["--xattrs", "--xattrs-include=user.*", "--xattrs-include=security.capability", "--warning=xattr-write"]
+TAR_XATTRS = ["--xattrs", *(f"--xattrs-include={pattern}" for pattern in xattrs.UNPACKED), "--warning=xattr-write"]
 PROGRAM_FOLDERS = ("bin", "usr/bin", "sbin", "usr/sbin", "usr/local/bin", ".")
 MACHINES = {3: "i386", 8: "mips", 21: "ppc64", 22: "s390x", 40: "arm", 183: "arm64", 243: "riscv", 258: "loong64"}
 TAR_BLOCK_BYTES = 512
@@ -92,6 +92,7 @@ def unpack_tarball(archive: Path, name: str, root: Path) -> None:
         is_full = re.search("No space left|quota exceeded|Wrote only", done.stderr)
         cause = f"does not fit in {programs.SCRATCH}" if is_full else "is damaged, or is neither a tarball nor an image"
         raise ClusterError(f"{name} {cause}: " + "\n".join(errors[-programs.ERROR_LINES:]))
+    xattrs.survey_tarball(archive)
     make_readable(root)
 
 

@@ -1,5 +1,6 @@
 """The extended attributes of a root folder. abi/include/abi/xattr.h has Shoal's limits."""
 import errno
+import fnmatch
 import os
 import stat
 from collections.abc import Iterator
@@ -12,6 +13,7 @@ SET_BYTES_MAX = 4000
 BYTES_PER_ATTRIBUTE = 3
 HOST_LABEL = "security.selinux"  # the building machine gives it to every file
 UMOCI_OWNER = "user.rootlesscontainers"
+UNPACKED = ("user.*", "security.capability")  # from a tarball
 
 
 def files_with_attributes(root: Path) -> Iterator[tuple[Path, list[str]]]:
@@ -42,6 +44,25 @@ def warn(causes: list[str]) -> None:
         programs.say(f"warning: an extended attribute is left out: {cause}")
     if len(causes) > programs.ERROR_LINES:
         programs.say(f"warning: {len(causes) - programs.ERROR_LINES} more extended attributes are left out")
+
+
+def survey_tarball(archive: Path) -> None:
+    """Warns of the attributes that are not unpacked. tar lists each on an indented line below its file."""
+    listing = programs.run_quietly(["tar", "--list", "-vv", "--numeric-owner", "--acls", "--selinux", "--xattrs",
+                                    "--xattrs-include=*", "--file", str(archive.resolve())], {"LC_ALL": "C.UTF-8"})
+    causes, path = [], ""
+    for line in listing.stdout.splitlines():
+        if line.startswith("  a: "):
+            causes.append(f"{path}: Shoal has no ACLs")
+        elif line.startswith("  s: "):
+            causes.append(f"{path}: Shoal has no security labels")
+        elif line.startswith("  x: "):
+            name = line.split(maxsplit=2)[-1]
+            if not any(fnmatch.fnmatchcase(name, pattern) for pattern in UNPACKED):
+                causes.append(f"{path}: {name} does not begin with '{PREFIX}'")
+        elif line.strip():
+            path = line.split(maxsplit=5)[-1]
+    warn(causes)
 
 
 def survey(root: Path) -> bool:

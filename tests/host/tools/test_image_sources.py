@@ -165,6 +165,19 @@ def test_an_attribute_that_is_left_out_gets_a_warning(unpack, tmp_path, capsys, 
     assert capsys.readouterr().err.count("an extended attribute is left out") == 1
 
 
+@pytest.mark.parametrize(("key", "value", "cause"), [
+    ("SCHILY.acl.access", "user::rw-,user:7:r--,group::r--,mask::r--,other::r--", "Shoal has no ACLs"),
+    ("RHT.security.selinux", "system_u:object_r:bin_t:s0", "Shoal has no security labels"),
+    ("SCHILY.xattr.security.selinux", "system_u:object_r:bin_t:s0", "security.selinux does not begin"),
+    ("SCHILY.xattr.trusted.origin", "lab", "trusted.origin does not begin")])
+def test_what_tar_does_not_unpack_gets_a_warning(unpack, capsys, key, value, cause):
+    member = tarfile.TarInfo("my file")
+    member.pax_headers = {key: value}
+    assert unpack(gzip.compress(member.tobuf() + tar_of({"plain": b""}))) == (["my file", "plain"], [])
+    said = capsys.readouterr().err
+    assert f"left out: my file: {cause}" in said and said.count("warning") == 1
+
+
 def test_a_build_without_root_says_that_it_drops_owners(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(sources, "is_root", lambda: False)
     owned = tarfile.TarInfo("file")
