@@ -97,7 +97,8 @@ def test_an_admin_sets_the_date(cluster, tmp_path):
 
 
 def test_syslog_gets_the_log_and_the_events(cluster, syslog):
-    wanted = {r"<30>1 20[23]\d-\S+Z \S+ shoal - log - clock: TSC", r"<29>1 \S+ node1 shoal - event - kind=admin .*add-key ann"}
+    wanted = {r"<30>1 20[23]\d-\S+Z \S+ shoal - log - clock: TSC", r"<29>1 \S+ node1 shoal - event - kind=admin .*add-key ann",
+              r"<30>1 \S+ \S+ shoal - count - messages=[1-9]\d*$"}
     while wanted:
         message = syslog.recv(2000).decode()
         wanted = {pattern for pattern in wanted if not re.match(pattern, message)}
@@ -274,6 +275,26 @@ def test_the_events_keep_their_newest_pages(start):
     texts = [event["text"] for event in events(single) if event["text"].startswith("backup")]
     assert texts == [f"backup /tmp/{'x' * 200}{i}" for i in range(901 - len(texts), 901)] and 700 < len(texts) < 900
     await_text(single, "grep -c backup /tmp/followed", "^900")
+    assert [index for index, event in enumerate(events(single)) if event.get("earlier_expired")] == [0]
+    assert "earlier events have expired" in shell(single, "events -n 2000 >/dev/null")
+    assert "expired" not in shell(single, "events -n 5; events -n 5 --json; head -n 1 /tmp/followed")
+
+
+def test_losses_without_a_quorum_are_reported(start):
+    three = start(nodes=3)
+    three.wait_quorum(ALL, HANG_S)
+    shell(three, "touch /data/last; service stop node")
+    await_text(three, "events --node 1", "the node server restarted")
+    script = "exec >/data/last; echo first; trap 'echo last; kill -9 $$' TERM; touch /tmp/ready; while :; do sleep 0.1; done"
+    ok(three.ssh(1, f"sh -c {shlex.quote(script)} >/dev/null 2>&1 &"))
+    await_text(three, "ls /tmp", "ready")
+    three.kill(2)
+    three.kill(3)
+    three.wait_until(lambda: not three.has_quorum(1), "the quorum is lost", HANG_S)
+    said = shell(three, "poweroff 1; log")
+    assert "unsynced writes to /data may be lost" in said and re.search("uncommitted event: kind=admin .* poweroff 1", said)
+    three.wait_until(lambda: row_of(three, 1)["why"] == "powered itself off", "it is off", HANG_S)
+    assert "warning: the last writes to /data could not be committed" in three.console_text(1)
 
 
 def test_an_unsynchronized_ntp_server_is_ignored(start):

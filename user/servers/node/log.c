@@ -25,7 +25,7 @@ static uint32_t read_log(uint64_t position, char *to, size_t bytes, uint64_t *ne
     return r.err ? 0 : (uint32_t)r.value;
 }
 
-static uint64_t log_end(void)
+uint64_t log_end(void)
 {
     uint64_t end = 0;
     read_log(UINT64_MAX, &(char){0}, 1, &end);
@@ -120,6 +120,16 @@ static const char *read_line(uint64_t *position, char line[LINE_BYTES], uint64_t
     return strncmp(at, "] ", 2) == 0 ? at + 2 : at;
 }
 
+bool log_has_line(uint64_t from, const char *prefix)
+{
+    char line[LINE_BYTES];
+    uint64_t at_ns;
+    for (const char *text; (text = read_line(&from, line, &at_ns));)
+        if (strncmp(text, prefix, strlen(prefix)) == 0)
+            return true;
+    return false;
+}
+
 /* False: the rest has to wait. */
 static bool forward(uint64_t *position)
 {
@@ -134,8 +144,7 @@ static bool forward(uint64_t *position)
 void log_thread(void)
 {
     char line[LINE_BYTES];
-    const char *restarts = os_setting("restarts");
-    uint64_t observed = restarts && strcmp(restarts, "0") != 0 ? log_end() : 0, forwarded = observed, at_ns, bits;
+    uint64_t observed = has_restarted() ? log_end() : 0, forwarded = observed, at_ns, bits;
     for (bool woken = true;;) {
         for (const char *text; (text = read_line(&observed, line, &at_ns));)
             observe_log_line(text);

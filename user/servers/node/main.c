@@ -39,6 +39,12 @@ bool is_admin(handle_t authority)
            classes & CLUSTER_MAY_ADMIN;
 }
 
+bool has_restarted(void)
+{
+    const char *restarts = os_setting("restarts");
+    return restarts && strcmp(restarts, "0") != 0;
+}
+
 static void *thread_main(void *entry)
 {
     os_control(os_self()->handle, OP_THREAD_PRIORITY, PRIORITY, 0, 0, 0);

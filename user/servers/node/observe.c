@@ -9,6 +9,7 @@
 #define OBSERVED_KEY NODE_KEY_PREFIX "observed"
 #define REPEAT_NS    (600 * SECOND_NS) /* between events for crashing servers, lest they displace all others */
 #define STORE_NS     (10 * SECOND_NS)
+#define RESTARTED    "the node server restarted; any events that it had not committed are missing, but may be in `log`"
 
 /* The value of OBSERVED_KEY. Ids are cut to 32 bits. */
 struct observed {
@@ -112,6 +113,29 @@ void observe_members(const struct view *view)
 }
 
 /* ---- this node ---- */
+
+struct last_restart {
+    uint32_t node;
+    uint64_t time_ms;
+};
+
+static void find_restart(const struct control_event *event, void *context)
+{
+    struct last_restart *last = context;
+    if (event->node == last->node && strcmp(event->text, RESTARTED) == 0)
+        last->time_ms = event->time_ms;
+}
+
+void observe_restart(const struct view *view)
+{
+    struct control c;
+    struct last_restart last = {.node = view->status.node};
+    control_open(&c, shoal_cluster(), os_deadline_ms(ANSWER_MS));
+    (void)control_events_each(&c, &(struct control_event_cursor){0}, find_restart, &last);
+    control_close(&c);
+    if (os_clock(CLOCK_ID_REALTIME_NS) - last.time_ms * 1000000 >= REPEAT_NS)
+        event_add("events", THIS_NODE, RESTARTED);
+}
 
 static _Atomic bool store_suspect; /* asking costs frames, so it waits until the file server or a disk has complained */
 

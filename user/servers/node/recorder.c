@@ -13,6 +13,7 @@ struct pending {
     uint64_t at_ns; /* monotonic: the clock may be corrected before it is stored */
     uint32_t node;
     handle_t reply; /* of the command that waits for it, or none */
+    bool is_logged;
     char kind[NODE_REPORT_KIND_MAX + 1];
     char line[CONTROL_EVENT_BYTES]; /* empty until the first attempt */
     char actor[NODE_RECORD_ACTOR_MAX + 1], text[NODE_RECORD_TEXT_MAX + 1];
@@ -92,6 +93,18 @@ static void release_callers(void)
     os_mutex_unlock(&queue.lock);
 }
 
+/* The kernel log outlasts this server, and reaches other nodes and the syslog server without a quorum. */
+static void log_uncommitted(void)
+{
+    os_mutex_lock(&queue.lock);
+    for (struct pending *p = queue.first; p; p = p->next) {
+        if (!p->is_logged)
+            os_log("node: uncommitted event: kind=%s actor=%s %s", p->kind, p->actor[0] ? p->actor : "-", p->text);
+        p->is_logged = true;
+    }
+    os_mutex_unlock(&queue.lock);
+}
+
 static void encode(struct pending *p, uint32_t own_node)
 {
     char message[CONTROL_EVENT_BYTES];
@@ -109,7 +122,8 @@ static void encode(struct pending *p, uint32_t own_node)
     control_event_encode(&event, p->line);
     snprintf(message, sizeof message, "kind=%s node=%u actor=%s %s", event.kind, event.node,
              event.actor[0] ? event.actor : "-", event.text);
-    syslog_send("event", event.time_ms, message);
+    if (!syslog_send("event", event.time_ms, message))
+        syslog_skip();
 }
 
 static bool store(struct pending *p, uint32_t own_node)
@@ -149,6 +163,8 @@ bool events_flush(void)
     if (p && timed && !shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status) && can_commit(&status))
         while (p && store(p, status.node))
             p = take_out_first();
+    if (p && timed)
+        log_uncommitted();
     if (p)
         release_callers();
     os_mutex_unlock(&queue.flushing);
@@ -159,6 +175,10 @@ void recorder_thread(void)
 {
     struct view view;
     bool labelled = false;
+    if (has_restarted()) {
+        view_read(&view);
+        observe_restart(&view);
+    }
     for (uint64_t due = 0, bits;; (void)os_wait(queue.wake, BIT_WAKE, due, &bits)) {
         events_flush();
         if (shoal_now_ns() < due)
@@ -167,6 +187,7 @@ void recorder_thread(void)
         view_read(&view);
         log_review_holders(&view);
         kept_lines_review(&view);
+        syslog_send_count();
         if (!can_commit(&view.status))
             continue;
         if (view.status.role == ROLE_LEADER)

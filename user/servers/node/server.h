@@ -1,6 +1,6 @@
 /* The node server. Its first thread answers abi/idl/node.msg. Five more keep the clock (clock.c), store events
  * (recorder.c), follow the kernel log (log.c), read the disks' health (disk_health.c) and wait for a shutdown
- * (shutdown.c). While nothing happens, only the clock sends frames: a few every two minutes. */
+ * (shutdown.c). While nothing happens, only the clock and syslog send frames: a few every two minutes. */
 #pragma once
 
 #include <control/events.h>
@@ -37,6 +37,7 @@ void view_read(struct view *view);
 const struct cluster_node *view_node(const struct view *view, uint32_t node); /* NULL: none */
 bool can_commit(const struct cluster_status *status);
 bool is_admin(handle_t authority);
+bool has_restarted(void); /* this server, since the boot */
 
 /* clock.c */
 void clock_thread(void);
@@ -56,6 +57,7 @@ err_t recorder_handle_report(struct request *r, const struct node_report_in *in,
 
 /* observe.c: for the recorder's thread; these block. */
 void observe_members(const struct view *view); /* on the leader */
+void observe_restart(const struct view *view);
 void observe_store(const struct view *view);
 void observe_log_line(const char *text); /* for the log's thread; it does not block */
 
@@ -71,6 +73,8 @@ bool labels_apply(const struct view *view);
 /* log.c */
 void log_init(void);
 void log_thread(void);
+uint64_t log_end(void);
+bool log_has_line(uint64_t from, const char *prefix);
 void log_review_holders(const struct view *view);
 void log_store_end(const struct view *view); /* blocks; for a shutdown, which no other node may outlast */
 
@@ -82,6 +86,8 @@ err_t kept_handle_read(struct request *r, const struct node_last_lines_in *in, s
 
 /* syslog.c: blocks. False: the message could not be sent yet. Without the setting, it is dropped. */
 bool syslog_send(const char *id, uint64_t time_ms, const char *text);
+void syslog_skip(void);       /* counts a message that could not be sent and will not be retried */
+void syslog_send_count(void); /* if it is due */
 
 /* shutdown.c */
 void shutdown_thread(void);

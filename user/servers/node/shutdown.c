@@ -4,13 +4,16 @@
  *   1. The job server saves the movable tasks. It terminates those that remain after their grace period, which count
  *      as lost with the node, and stores their logs.
  *   2. Other programs get SIGTERM, and SIGKILL if they stay.
- *   3. The file server commits what they wrote and did not sync.
+ *   3. The file server commits what they wrote and did not sync. A failure is also shown on the consoles, which need no
+ * quorum.
  *   4. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise
  *      a leader hands over. */
 #include "server.h"
 
+#include <abi/file.h>
 #include <abi/posix.h>
 #include <abi/process.h>
+#include <idl/file.h>
 #include <idl/fs.h>
 #include <idl/jobs.h>
 #include <idl/process.h>
@@ -26,6 +29,7 @@
 #define ANSWER_US   300000 /* for the command that asked to return */
 #define LINGER_US   700000 /* for the other nodes to see that this one has stopped */
 #define POLL_US     100000
+#define WRITES_LOST "the last writes to /data could not be committed"
 
 static _Atomic bool leaving, stopped;
 static uint32_t how; /* enum cluster_power */
@@ -107,13 +111,28 @@ static void stop_programs(void)
     os_handle_close(processes);
 }
 
-static void commit_files(void)
+/* A console that has a shell does not show the kernel log. */
+static void warn_on_console(const char *name)
+{
+    static const char text[] = "\nwarning: " WRITES_LOST "\n";
+    handle_t terminal;
+    if (os_lookup(name, os_deadline_ms(ANSWER_MS), &terminal))
+        return;
+    (void)file_write(terminal, os_deadline_ms(ANSWER_MS), FILE_OFFSET_OWN, text, sizeof text - 1, NULL);
+    os_handle_close(terminal);
+}
+
+/* The sync covers open files. Only the log tells of those whose commit failed when their program was stopped. */
+static void commit_files(uint64_t log_position)
 {
     handle_t files;
     if (shoal_data_service(&files))
         return;
-    if (fs_sync(files, os_deadline_ms(FILES_MS)))
-        event_add("power", THIS_NODE, "the last writes to /data could not be committed");
+    if (fs_sync(files, os_deadline_ms(FILES_MS)) || log_has_line(log_position, "fs: writes were lost")) {
+        event_add("power", THIS_NODE, WRITES_LOST);
+        warn_on_console("tty0");
+        warn_on_console("tty2");
+    }
     os_handle_close(files);
 }
 
@@ -152,16 +171,17 @@ void shutdown_thread(void)
     struct view view;
     while (cluster_power_next(shoal_cluster(), DEADLINE_NEVER, &how))
         sleep(1);
-    const uint64_t deadline = os_deadline_ms(OTHERS_MS);
+    const uint64_t deadline = os_deadline_ms(OTHERS_MS), log_position = log_end();
     leaving = true;
     os_log("node: stopping all work for a %s", how == CLUSTER_POWER_REBOOT ? "reboot" : "power-off");
     stop_tasks();
     usleep(ANSWER_US);
     stop_programs();
-    commit_files();
+    commit_files(log_position);
     event_add("power", THIS_NODE, "the node has stopped its work and %s",
               latest_request() == CLUSTER_POWER_REBOOT ? "reboots" : "powers off");
-    events_flush();
+    if (!events_flush())
+        usleep(LINGER_US); /* the log has them, and is being sent */
     view_read(&view);
     log_store_end(&view);
     stopped = true;

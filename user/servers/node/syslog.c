@@ -1,4 +1,6 @@
-/* Sends messages to the server of `syslog` in shoal.conf: RFC 5424 over UDP, with the facility daemon. */
+/* Sends messages to the server of `syslog` in shoal.conf: RFC 5424 over UDP, with the facility daemon.
+ * A periodic count lets the server detect gaps. It is a message of its own, because filters match the format of the
+ * others. */
 #include "server.h"
 #include "severity.h"
 
@@ -10,7 +12,8 @@
 #define RESOLVE_NS    (300 * SECOND_NS) /* for which the server's address is used */
 #define RETRY_NS      (2 * SECOND_NS)
 #define CLOCK_WAIT_NS (60 * SECOND_NS) /* after the boot, for the node's name and the right time */
-#define BURST         16u              /* messages between two pauses: UDP has no flow control */
+#define COUNT_NS      (300 * SECOND_NS)
+#define BURST         16u /* messages between two pauses: UDP has no flow control */
 #define DOUBLINGS_MAX 5u
 #define PAUSE_US      20000
 
@@ -21,6 +24,7 @@ static struct {
     int socket;
     uint64_t renew_ns;
     uint32_t sent, failures; /* failures: to resolve the name, in a row */
+    _Atomic uint64_t total;  /* of the messages that the server should have received */
     char name[32];
 } server = {.socket = -1};
 
@@ -108,6 +112,7 @@ bool syslog_send(const char *id, uint64_t time_ms, const char *text)
     if (shoal_now_ns() >= server.renew_ns)
         renew(setting);
     const bool sent = server.socket >= 0 && send_message(id, time_ms, text);
+    server.total += sent;
     if (!sent && server.socket >= 0) { /* the network server may have restarted */
         close(server.socket);
         server.socket = -1;
@@ -115,4 +120,20 @@ bool syslog_send(const char *id, uint64_t time_ms, const char *text)
     }
     os_mutex_unlock(&server.lock);
     return sent;
+}
+
+void syslog_skip(void)
+{
+    server.total++;
+}
+
+void syslog_send_count(void)
+{
+    static uint64_t due_ns;
+    char text[32];
+    if (!server.total || shoal_now_ns() < due_ns)
+        return;
+    due_ns = shoal_now_ns() + COUNT_NS;
+    snprintf(text, sizeof text, "messages=%llu", (unsigned long long)server.total);
+    (void)syslog_send("count", os_clock(CLOCK_ID_REALTIME_NS) / 1000000, text);
 }

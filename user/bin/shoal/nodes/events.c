@@ -68,6 +68,7 @@ void admin_action_record(void)
 
 struct listing {
     bool follows, as_json;
+    bool is_cut;         /* it would begin earlier if no events had expired */
     uint32_t node;       /* 0: all */
     uint64_t seen, skip; /* of the events that match */
     struct json json;
@@ -81,7 +82,9 @@ static void show(const struct control_event *event, void *context)
     if ((l->node && (event->node != l->node || event->former)) || l->seen++ < l->skip)
         return;
     if (l->as_json) {
-        control_event_json(event, l->follows ? &(struct json){.out = stdout} : &l->json);
+        struct control_event listed = *event;
+        listed.earlier_expired = l->is_cut && l->seen == 1;
+        control_event_json(&listed, l->follows ? &(struct json){.out = stdout} : &l->json);
         return;
     }
     strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", gmtime_r(&(time_t){(time_t)(event->time_ms / 1000)}, &civil));
@@ -108,15 +111,18 @@ static int parse(char **argv, struct listing *l, uint64_t *last_out)
 int events_run(int argc, char **argv)
 {
     struct listing l = {.skip = UINT64_MAX, .json = {.out = stdout}};
-    struct control_event_cursor cursor = {0};
+    struct control_event_cursor counted = {0}, cursor = {0};
     uint64_t last = UINT64_MAX;
     int status = cluster_handle() ? parse(argv, &l, &last) : 1;
     if (status)
         return status;
-    if (control_events_each(control(), &(struct control_event_cursor){0}, show, &l))
+    if (control_events_each(control(), &counted, show, &l))
         return fail("%s", control()->error);
     l.skip = l.seen > last ? l.seen - last : 0;
+    l.is_cut = counted.earlier_expired && l.seen < last;
     l.seen = 0;
+    if (l.is_cut && !l.as_json)
+        control_warn(control(), "earlier events have expired; the cluster keeps only the newest");
     if (!l.as_json)
         printf("%-19s  %-8s %4s  %-22s %s\n", "TIME (UTC)", "KIND", "NODE", "ACTOR", "EVENT");
     else if (!l.follows)

@@ -82,6 +82,14 @@ static bool is_up(uint32_t node)
     return false;
 }
 
+/* The warning comes first, because the caller's connection ends before the node knows what it has lost. */
+static void warn_of_losses(void)
+{
+    struct cluster_status status;
+    if (!shoal_cluster_status(shoal_cluster(), soon(), &status) && status.node && !status.quorum)
+        fail("warning: there is no quorum, so uncommitted events and unsynced writes to /data may be lost");
+}
+
 static int power(int argc, char **argv, enum cluster_power how)
 {
     struct options o = {0};
@@ -98,6 +106,7 @@ static int power(int argc, char **argv, enum cluster_power how)
         .node = node, .how = o.all ? CLUSTER_POWER_OFF_ALL : how, .force = o.force, .is_lenient = !o.node};
     if (control_power_begin(control(), &request))
         return fail("%s; --force goes ahead", control()->error);
+    warn_of_losses();
     const bool expected = !o.node || is_up(node); /* then the event comes first, since this node may end */
     if (expected)
         control_event_report_command(o.node || o.all ? node : CONTROL_THIS_NODE, argc, argv);

@@ -195,7 +195,11 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
     char text[CONTROL_TEXT_BYTES];
     struct page p;
     uint64_t newest = 0;
-    err_t err = cursor->page ? E_OK : find_oldest(c, &p, &cursor->page);
+    err_t err = E_OK;
+    if (!cursor->page) {
+        err = find_oldest(c, &p, &cursor->page);
+        cursor->earlier_expired = cursor->page > 1;
+    }
     while (!err && !(err = page_read(c->cluster, cursor->page, &p))) {
         if (p.number > cursor->page)
             control_warn(c, "some events were overwritten before they were read");
@@ -207,7 +211,8 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
         } else if (newest <= cursor->page && ((err = find_newest(c->cluster, &p, &newest)) || newest <= cursor->page)) {
             break;
         }
-        *cursor = (struct control_event_cursor){cursor->page + 1, 0};
+        cursor->page++;
+        cursor->offset = 0;
     }
     return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
 }
@@ -225,5 +230,7 @@ void control_event_json(const struct control_event *event, void *json)
         json_uint(json, "former_node", event->node);
     json_string(json, "actor", event->actor[0] ? event->actor : NULL);
     json_string(json, "text", event->text);
+    if (event->earlier_expired)
+        json_bool(json, "earlier_expired", true);
     json_end(json);
 }

@@ -11,8 +11,9 @@ struct control_event {
     uint32_t node;     /* 0: it concerns none */
     const char *actor; /* empty: the system */
     const char *text;
-    uint32_t node_id; /* the low bits of that node's id; 0: unknown */
-    bool former;      /* when read: the node was removed, and another one has its number */
+    uint32_t node_id;     /* the low bits of that node's id; 0: unknown */
+    bool former;          /* when read: the node was removed, and another one has its number */
+    bool earlier_expired; /* in a listing: it is the first, because the earlier ones have expired */
 };
 
 #define CONTROL_THIS_NODE UINT32_MAX /* for a report, also before the node has a number */
@@ -21,6 +22,7 @@ struct control_event {
 struct control_event_cursor {
     uint64_t page;
     uint32_t offset;
+    bool earlier_expired; /* events had expired before the first visit */
 };
 
 typedef void control_event_visit(const struct control_event *event, void *context);
