@@ -99,7 +99,10 @@ UNREACHED(host_wait)
 /* There is no free memory for a cache, so reads reach the replicas. */
 void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk) {}
 
-void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots) {}
+err_t host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
+{
+    return E_OK;
+}
 
 bool host_cache_has(struct fs *fs, uint64_t id)
 {

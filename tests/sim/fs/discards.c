@@ -1,5 +1,6 @@
 /* What a store does with its disk unasked: it discards freed space, and probes an idle disk. One node has the only
  * copy. */
+#include "heal/heal.h"
 #include "sim.h"
 #include "store/scratch.h"
 
@@ -37,6 +38,7 @@ static void reuse_scratch_slots(void)
     for (uint32_t i = 0; i < SLOTS; i++)
         scratch_release(on(1), places[i]);
     borrow(places);
+    OK(sweep_everywhere(on(1), FS_SCRUB));
     await_discards();
     for (uint32_t i = 0; i < SLOTS; i++)
         OK(scratch_load(on(1), places[i], data));
@@ -75,6 +77,17 @@ static void cut_each_flush_of_the_checkpoint(void)
     }
 }
 
+/* Returns the bytes that it discards. */
+static uint64_t scrub_after_restart(err_t scratch_held_error)
+{
+    world.scratch_held_error = scratch_held_error;
+    expect_kept();
+    await_discards();
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    await_discards();
+    return disk->discarded_bytes;
+}
+
 static void refuse(err_t err, uint64_t later_attempts)
 {
     const uint32_t mounts = on(1)->bays->replica.store->doubts_raised;
@@ -107,6 +120,8 @@ void scenario_discards(void)
     EXPECT(disk->discarded_bytes > 3 * MIB && disk->discards <= 2); /* less than 1 MiB waits for the next batch */
     await_discards();
     EXPECT(!disk->discards);
+    EXPECT(scrub_after_restart(E_TIMED_OUT) == 0);
+    EXPECT(scrub_after_restart(E_OK) > 6 * MIB);
     reuse_scratch_slots();
     refuse(E_IO, 1);
     refuse(E_NOT_SUPPORTED, 0);

@@ -6,7 +6,8 @@
 
 #include <sys/mman.h>
 
-#define SECTOR 512u
+#define SECTOR            512u
+#define GARBAGE_BYTES_MAX (4u << 20)
 
 struct disk *disk_in(uint32_t node, uint32_t bay)
 {
@@ -94,8 +95,14 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
     return E_OK;
 }
 
+/* A long range becomes zeros, which take none of the host's memory. */
 static void spoil(struct disk *disk, uint64_t offset, uint64_t bytes)
 {
+    if (bytes > GARBAGE_BYTES_MAX) {
+        EXPECT(!madvise(disk->cache + offset, bytes, MADV_DONTNEED));
+        EXPECT(!madvise(disk->medium + offset, bytes, MADV_DONTNEED));
+        return;
+    }
     memset(disk->cache + offset, 0xd1, bytes);
     memset(disk->medium + offset, 0xd1, bytes);
 }
@@ -207,10 +214,12 @@ void damage_block(uint32_t node, uint64_t block, enum sector_fault fault)
     }
 }
 
-void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
+err_t host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
 {
+    TRY(world.scratch_held_error);
     EACH (const struct scratch_place, place, world.scratch_places) {
         if (place->store == store)
             array_add(slots, SLICE_OF(place->slot));
     }
+    return E_OK;
 }

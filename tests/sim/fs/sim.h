@@ -96,8 +96,9 @@ struct world {
     uint64_t ring_revision;
     struct array marks;
     struct array scratch_places; /* that the nodes' name spaces hold */
-    uint32_t level;              /* the cluster's format level */
-    const char *fixture;         /* a partition to check, or "-" to write a new one to standard output */
+    err_t scratch_held_error;
+    uint32_t level;      /* the cluster's format level */
+    const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
     uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
     bool trace;
 };

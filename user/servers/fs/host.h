@@ -95,7 +95,7 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
 err_t host_disk_flush(struct fs *fs, uint32_t bay);
 err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes); /* as block.discard */
 /* Adds the store's slots that scratch files have, each a uint32_t; see store/scratch.h. */
-void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots);
+err_t host_scratch_held(struct fs *fs, uint64_t store, struct array *slots);
 
 static inline err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
 {

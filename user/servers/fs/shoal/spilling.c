@@ -7,17 +7,19 @@
 
 static uint32_t tasks, busy_tasks;
 
-void host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
+err_t host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
 {
     uint8_t *some = host_resize(NULL, SCRATCH_HELD_SLOTS_MAX);
+    err_t err;
     for (uint32_t position = 0, bytes;
-         !NAMES_CALL(scratch_held, store, position, &position, some, SCRATCH_HELD_SLOTS_MAX, &bytes);) {
+         !(err = NAMES_CALL(scratch_held, store, position, &position, some, SCRATCH_HELD_SLOTS_MAX, &bytes));) {
         if (bytes)
             array_add(slots, (struct slice){some, bytes});
         if (!position)
             break;
     }
     release(some);
+    return err;
 }
 
 static err_t carry_out(struct scratch_order *order, void *data)

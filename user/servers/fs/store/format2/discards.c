@@ -40,6 +40,12 @@ void discards_note(struct format2 *v2, struct run run)
         note_slot(v2, slot);
 }
 
+void discards_note_all(struct format2 *v2)
+{
+    if (!v2->lent.is_incomplete)
+        v2->discards.pages_to_note = v2->bitmap->page_count;
+}
+
 void discards_forget(struct format2 *v2)
 {
     for (uint64_t page = 0; v2->discards.pages && page < v2->bitmap->page_count; page++)
@@ -84,9 +90,14 @@ static struct run take_run(struct format2 *v2)
 static bool find_notes(struct format2 *v2)
 {
     struct discards *d = &v2->discards;
-    for (uint64_t page = d->cursor / SLOTS_PER_PAGE; d->noted && page < v2->bitmap->page_count; page++) {
+    for (uint64_t page = d->cursor / SLOTS_PER_PAGE; (d->noted || d->pages_to_note) && page < v2->bitmap->page_count;
+         page++) {
         d->cursor = max64(d->cursor, page * SLOTS_PER_PAGE);
-        if (d->pages[page])
+        if (page + d->pages_to_note == v2->bitmap->page_count) {
+            discards_note(v2, (struct run){page * BITS_PER_PAGE, BITS_PER_PAGE});
+            d->pages_to_note--;
+        }
+        if (d->noted && d->pages[page])
             return true;
     }
     return false;
@@ -123,6 +134,7 @@ void discards_serve(struct store *s)
     struct discards *d = &s->v2->discards;
     if (d->due_at && host_now() >= d->due_at)
         discard_some(s);
-    if (!d->due_at && is_wanted(s->v2) && max64(d->noted, s->v2->released_blocks / TRANSFER_BLOCKS) >= BATCH_SLOTS)
+    const uint64_t waiting = max64(d->noted, s->v2->released_blocks / TRANSFER_BLOCKS);
+    if (!d->due_at && is_wanted(s->v2) && (waiting >= BATCH_SLOTS || d->pages_to_note))
         d->due_at = host_now() + BATCH_DELAY;
 }

@@ -111,7 +111,8 @@ enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
 struct lent_slots {
     uint8_t **pages; /* for each page of the bitmap, NULL or a bit for each slot */
     uint64_t blocks, next_rank;
-    bool lacks_slots; /* the last search has failed, and nothing was freed since */
+    bool lacks_slots;   /* the last search has failed, and nothing was freed since */
+    bool is_incomplete; /* the mount could not learn which slots scratch files have */
 };
 
 /* See discards.h. */
@@ -120,6 +121,7 @@ struct discards {
     uint64_t page_count, noted; /* the pages that are not NULL; their bits that are set */
     uint64_t cursor;            /* the slot that the batch has reached */
     uint64_t due_at;            /* 0: no batch is planned */
+    uint64_t pages_to_note;     /* the last so many pages are noted whole when a batch reaches them */
     bool is_unsupported;
 };
 

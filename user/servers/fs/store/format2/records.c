@@ -1,5 +1,5 @@
 /* The records of format 2: the changes in memory, on top of the trees. Decides whether a change fits. */
-#include "store/format2/format2.h"
+#include "store/format2/discards.h"
 
 #define CHANGES_MAX    1024u
 #define CHANGED_SHARE  16u /* of the server's memory */
@@ -212,6 +212,8 @@ static void list(struct store *s, struct selection selection, struct array *list
     list_changes(&l, UINT64_MAX);
     if (selection.scrubs && !selection.after) /* renews the superblocks and the bitmap, and empties the log */
         checkpoint(s);
+    if (selection.scrubs && !selection.after && selection.table == TABLE_CHUNKS)
+        discards_note_all(s->v2);
 }
 
 static uint64_t record_count(const struct format2 *v2, enum table table)

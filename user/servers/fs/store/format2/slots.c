@@ -31,7 +31,7 @@ static void set_lent(struct format2 *v2, uint64_t slot, bool is_lent)
 void slots_open(struct format2 *v2)
 {
     struct array slots = {0};
-    host_scratch_held(v2->store->fs, v2->store->id, &slots);
+    v2->lent.is_incomplete = host_scratch_held(v2->store->fs, v2->store->id, &slots) != E_OK;
     EACH (const uint32_t, slot, slots) {
         set_lent(v2, *slot, true);
     }
