@@ -32,9 +32,5 @@ int shell_final_status(int status);
 /* xattrs.c: returns 0, or -1 with errno. It may make the copy writable, so the caller sets the mode afterwards. */
 int shell_copy_xattrs(const char *source, const char *copy);
 
-/* copy_target.c: whether cp writes into an existing target. Otherwise it replaces that with a new file. */
-struct stat;
-int shell_copies_in_place(const struct stat *source, const char *target, int is_archive);
-
 /* lost_lock.c: returns -1 with errno if the lock on this readable file has been lost, and otherwise 0. */
 int shell_check_lock(int fd);
