@@ -21,7 +21,6 @@
 #define LINGER_MAX_MS 200u  /* while tasks keep starting and ending */
 #define HANDOVER_MS   1000u /* a service's task that is replaced still answers those who have just looked up its name */
 #define SYSTEM_BYTES  (24ull << 20)
-#define GROWTH_BYTES  (10ull << 20) /* of the servers beyond that, which the files in /tmp must leave */
 #define NEWS_MAX      (SCHEDULER_NEWS_NEWS_MAX / sizeof(struct task_news))
 
 /* An end and the start that follows it take a record each, beside the head and the job's counters. */
@@ -329,7 +328,7 @@ static void register_node(void)
     uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
     registered = (struct registration){
         REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0, checkpoint_cpu_features(), {0}};
-    runner.node_bytes = registered.memory_bytes - earlier(GROWTH_BYTES, registered.memory_bytes);
+    runner.node_bytes = registered.memory_bytes;
     snprintf(registration_name, sizeof registration_name, REGISTRATION_FORMAT, job_server.node);
     runner.registration = election_win(registration_name, &registered, sizeof registered, &runner.fence);
     if (!thread_start(lease_thread))

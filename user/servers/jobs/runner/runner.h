@@ -138,7 +138,7 @@ struct runner {
     struct task *tasks;
     handle_t registration;
     uint64_t fence;
-    uint64_t node_bytes; /* for reservations and the files in /tmp together */
+    uint64_t node_bytes; /* for reservations and files in memory together */
     struct offered_spec offered;
     _Atomic bool leaving; /* the node shuts down */
     enum { STORE_WORKS, STORE_FAILING /* for a while */, STORE_ABSENT } store;

@@ -18,7 +18,9 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
     err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : tasks_find_directory(in->path, &dir);
     if (err)
         return err;
-    names.fs.quotas.node_pages = in->node_bytes / PAGE_BYTES;
+    /* The files of the boot bundle are in memory too. */
+    const uint64_t node_bytes = in->node_bytes > names.bundle.bytes ? in->node_bytes - names.bundle.bytes : 0;
+    names.fs.quotas.node_pages = node_bytes / PAGE_BYTES;
     names.fs.quotas.least_pages = LEAST_BYTES / PAGE_BYTES;
     quota_reserve(&names.fs, dir, (uint32_t)(in->bytes / PAGE_BYTES));
     users_reclaim(true);
