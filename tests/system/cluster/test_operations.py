@@ -290,7 +290,7 @@ def test_losses_without_a_quorum_are_reported(start):
     await_text(three, "ls /tmp", "ready")
     three.kill(2)
     three.kill(3)
-    three.wait_until(lambda: not three.has_quorum(1), "the quorum is lost", HANG_S)
+    three.wait_until(lambda: not three.has_quorum(1)[0], "the quorum is lost", HANG_S)
     said = shell(three, "poweroff 1; log")
     assert "unsynced writes to /data may be lost" in said and re.search("uncommitted event: kind=admin .* poweroff 1", said)
     three.wait_until(lambda: row_of(three, 1)["why"] == "powered itself off", "it is off", HANG_S)
