@@ -37,13 +37,13 @@ def failures(cluster):
     return {row["check"]: row["detail"] for row in json.loads(result.text)["checks"] if row["result"] == "failed"}
 
 
-def test_a_wrong_mtu_a_refused_controller_a_stalled_disk_and_a_cut_cable(start):
-    conf = [(0, "mtu = 9000"), *((node, f"address = 10.0.0.{node}/24") for node in (1, 2))]
-    cluster = start(nodes=2, mtu=1500, conf=conf, node_settings={"1": {"extra": ["-device", "nvme,serial=small,mdts=3"]}})
+def test_a_wrong_mtu_an_unused_driver_a_stalled_disk_and_a_cut_cable(start):
+    conf = [(0, "mtu = 9000"), (1, "watchdog = ipmi"), *((node, f"address = 10.0.0.{node}/24") for node in (1, 2))]
+    cluster = start(nodes=2, mtu=1500, conf=conf)
     cluster.wait_quorum((1, 2), HANG_S)
     until(cluster, 1, "nodes | grep -c durable", "^2$")
     assert failures(cluster) == {
-        "drivers": "nvme0: unused: the controller cannot transfer 64 KiB at once",
+        "drivers": "watchdog0: unused: cannot reset this machine if it hangs: it has no IPMI KCS watchdog",
         "network": "another node answers small packets but none of 9000 bytes; it or a switch has a lower MTU"}
     cluster.cut(1, 2)
     cluster.disk("stall", 1)
