@@ -7,6 +7,7 @@
 #include <idl/block.h>
 #include <idl/disks.h>
 #include <os/memory.h>
+#include <os/setting.h>
 
 /* A driver gives up on a request after about 90 s, and this one may first wait for another. */
 #define DISK_DEADLINE os_deadline_ms(200000 + 2ull * __atomic_load_n(&recovery_ms, __ATOMIC_RELAXED))
@@ -173,5 +174,8 @@ err_t host_disk_flush(struct fs *fs, uint32_t bay)
 
 err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
 {
+    const char *setting = os_setting("discard");
+    if (setting && strcmp(setting, "off") == 0)
+        return E_NOT_SUPPORTED;
     return UNLOCKED(block_discard(disks[bay].partition, DISK_DEADLINE, offset / SECTOR, (uint32_t)bytes));
 }
