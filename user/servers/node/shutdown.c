@@ -4,8 +4,8 @@
  *   1. The job server saves the movable tasks. It terminates those that remain after their grace period, which count
  *      as lost with the node, and stores their logs.
  *   2. Other programs get SIGTERM, and SIGKILL if they stay.
- *   3. The file server commits what they wrote and did not sync. A failure is also shown on the consoles, which need no
- * quorum.
+ *   3. The file server commits what they wrote and did not sync. A failure is also shown on the consoles,
+ *      which need no quorum.
  *   4. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise
  *      a leader hands over. */
 #include "server.h"
