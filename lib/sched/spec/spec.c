@@ -204,6 +204,8 @@ static uint32_t level_of_tag(char tag)
     case SCHED_VOLUME:
     case SCHED_PORT:
         return LEVEL_KEPT_SPECS;
+    case SCHED_LICENSES:
+        return LEVEL_PLANNING;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }

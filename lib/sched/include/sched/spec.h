@@ -65,6 +65,9 @@ enum {
 /* From LEVEL_CONTAINERS on; see <sched/container.h>. */
 enum { SCHED_VOLUME = 'V', SCHED_PORT = 'L' };
 
+/* From LEVEL_PLANNING on: NAME[:COUNT], or several with commas. */
+enum { SCHED_LICENSES = 'C' };
+
 static inline bool sched_tag_is_dependency(char tag)
 {
     return tag == SCHED_AFTER || tag == SCHED_AFTER_ANY || tag == SCHED_AFTER_START || tag == SCHED_AFTER_FAILURE ||
