@@ -85,6 +85,9 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
     NUMBER('z', scratch_mib, LEVEL_KEPT_SPECS)                                                                         \
+    NUMBER('j', min_nodes, LEVEL_JOB_RANGES)                                                                           \
+    NUMBER('J', max_nodes, LEVEL_JOB_RANGES)                                                                           \
+    NUMBER('y', min_timeout_s, LEVEL_JOB_RANGES)                                                                       \
     NUMBER('S', stop_signal, LEVEL_CONTAINERS)                                                                         \
     NUMBER('i', health_interval_ms, LEVEL_CONTAINERS)                                                                  \
     NUMBER('T', health_timeout_ms, LEVEL_CONTAINERS)                                                                   \
@@ -153,6 +156,8 @@ struct sched_spec {
     uint32_t warn_ms, warn_signal;     /* a task gets the signal this long before its time limit */
     uint32_t warn_target;              /* enum job_signal_target */
     uint32_t allocation;               /* 1, with `mpi`: ranks hold nodes for steps; only rank 0 runs the command */
+    uint32_t min_nodes, max_nodes;     /* of an allocation whose `count` the scheduler chooses; 0: it is fixed */
+    uint32_t min_timeout_s;            /* down to which the time limit may be lowered; 0: it is fixed */
     uint32_t exclusive;                /* 1: a task has its node to itself */
     uint32_t append;                   /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
     uint32_t rerun_lost;               /* 1: a lost attempt is repeated even under the restart policy `never` */
