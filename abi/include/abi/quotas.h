@@ -9,6 +9,14 @@
 
 enum quota_resource { QUOTA_BYTES, QUOTA_FILES, QUOTA_RESOURCES };
 
+/* The cluster key of a limit, from the id of an account or a group and the name of the resource. */
+#define QUOTA_KEY_FORMAT ".shoal/fs/quota/%u/%s"
+
+static inline const char *quota_resource_name(uint32_t resource)
+{
+    return resource == QUOTA_BYTES ? "bytes" : "files";
+}
+
 struct quota_usage {
     uint32_t user, reserved;
     uint64_t used[QUOTA_RESOURCES], limits[QUOTA_RESOURCES];

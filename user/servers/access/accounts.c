@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <idl/cluster.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <shoal/txn.h>
 #include <stdlib.h>
 #include <string.h>
@@ -109,12 +110,16 @@ static err_t choose_id(struct control *c, const char *home, uint32_t *next, uint
 /* Does nothing if another account is created at the same time. */
 static err_t try_create(struct control *c, const char *name, const char *id_key, const char *home)
 {
-    char name_key[sizeof ACCOUNT_NAME_KEYS + 16];
+    char name_key[sizeof ACCOUNT_NAME_KEYS + 16], group_key[GROUP_KEY_BYTES];
     struct shoal_txn txn;
     uint64_t revision;
     uint32_t id = 0, next;
     bool created;
-    err_t err = read_number(c, NEXT_ID_KEY, &next, &revision);
+    snprintf(group_key, sizeof group_key, GROUP_ID_KEYS "%s", name);
+    err_t err = read_number(c, group_key, &id, &revision);
+    if (err || revision)
+        return err ? err : control_fail(c, E_CONFLICT, "%s is already the name of a group", name);
+    err = read_number(c, NEXT_ID_KEY, &next, &revision);
     next = revision ? next : OWNER_ACCOUNT_FIRST;
     if (err || (err = choose_id(c, home, &next, &id)))
         return err;
@@ -125,6 +130,7 @@ static err_t try_create(struct control *c, const char *name, const char *id_key,
     else
         shoal_txn_if_absent(&txn, NEXT_ID_KEY);
     shoal_txn_if_absent(&txn, id_key);
+    shoal_txn_if_absent(&txn, group_key);
     put_number(&txn, NEXT_ID_KEY, next);
     put_number(&txn, id_key, id);
     shoal_txn_put(&txn, SHOAL_THEN, name_key, name, strlen(name));
@@ -132,7 +138,7 @@ static err_t try_create(struct control *c, const char *name, const char *id_key,
 }
 
 /* Anybody can create a name in /data, and the owner of a directory can replace what is in it. */
-static err_t make_directory(struct control *c, const char *path, mode_t mode, uid_t owner)
+err_t account_make_directory(struct control *c, const char *path, mode_t mode, uid_t owner)
 {
     struct stat status;
     if ((mkdir(path, mode) != 0 && errno != EEXIST) || lstat(path, &status) != 0)
@@ -148,15 +154,20 @@ static err_t mark_taken(struct control *c, uint32_t id)
 {
     char path[sizeof TAKEN_IDS + 16];
     snprintf(path, sizeof path, TAKEN_IDS "/%u", id);
-    const err_t err = make_directory(c, TAKEN_IDS, 0755, OWNER_ADMIN);
-    return err ? err : make_directory(c, path, 0755, OWNER_ADMIN);
+    const err_t err = account_make_directory(c, TAKEN_IDS, 0755, OWNER_ADMIN);
+    return err ? err : account_make_directory(c, path, 0755, OWNER_ADMIN);
+}
+
+bool account_name_is_reserved(const char *name)
+{
+    return name[0] == '.' || !name[strspn(name, "0123456789")] || strcmp(name, "root") == 0 ||
+           role_parse(name) == ROLE_ADMIN || role_parse(name) == ROLE_USER;
 }
 
 static err_t may_create(struct control *c, const char *name)
 {
     struct control_versions versions;
-    if (name[0] == '.' || !name[strspn(name, "0123456789")] || strcmp(name, "root") == 0 ||
-        role_parse(name) == ROLE_ADMIN || role_parse(name) == ROLE_USER)
+    if (account_name_is_reserved(name))
         return control_fail(c, E_INVALID,
                             "an account's name cannot be root, admin, user or a number, or begin with a dot");
     err_t err = result(c, control_versions_read(c->cluster, &versions));
@@ -193,7 +204,7 @@ err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
     umask(022);
     err_t err = may_create(c, name);
     if (!err)
-        err = make_directory(c, ACCOUNT_HOMES, 0755, OWNER_ADMIN);
+        err = account_make_directory(c, ACCOUNT_HOMES, 0755, OWNER_ADMIN);
     snprintf(id_key, sizeof id_key, ACCOUNT_ID_KEYS "%s", name);
     snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
     while (!err && !(err = read_number(c, id_key, id_out, &revision)) && !revision)
@@ -204,5 +215,5 @@ err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
         err = unmark_removed(c, *id_out);
     if (!err)
         err = mark_taken(c, *id_out);
-    return err ? err : make_directory(c, home, 0700, *id_out);
+    return err ? err : account_make_directory(c, home, 0700, *id_out);
 }

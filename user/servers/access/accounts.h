@@ -2,11 +2,16 @@
 #pragma once
 
 #include <control/control.h>
+#include <sys/types.h>
 
 /* The user id of an account, which is created with its home if it does not exist. Blocks. */
 err_t account_obtain(struct control *c, const char *name, uint32_t *id_out);
 /* *id_out is 0 if the name has no account. Blocks. */
 err_t account_find(struct control *c, const char *name, uint32_t *id_out);
+/* Whether neither an account nor a group can have the name. */
+bool account_name_is_reserved(const char *name);
+/* The directory may exist, if it is the owner's or an admin's. Blocks. */
+err_t account_make_directory(struct control *c, const char *path, mode_t mode, uid_t owner);
 
 /* removal.c. Both block. The account gets no new jobs until it has a credential again. */
 err_t account_close(struct control *c, const char *name, uint32_t id);

@@ -47,3 +47,4 @@
 #define LEVEL_MIRRORED_DISKS 7u /* ring 4: a single node keeps replicas on several of its disks */
 #define LEVEL_PLANNING       7u /* licenses, maintenance windows, and the node lists and states of partitions */
 #define LEVEL_JOB_RANGES     7u /* a job has a range of nodes, or a minimum time limit */
+#define LEVEL_GROUPS         7u /* of accounts */
