@@ -3,13 +3,17 @@
 
 #include <abi/mounts.h>
 #include <fcntl.h>
+#include <idl/cluster.h>
 #include <os/account.h>
+#include <os/service.h>
+#include <os/startup.h>
 #include <pwd.h>
 #include <shoal/process_state.h>
 #include <shoal/runtime.h>
 #include <sys/stat.h>
 
 #define LINE_BYTES 4096u
+#define READ_MS    2000u
 
 /* The fields of /etc/passwd; /etc/group begins with the same three, and then has the members. */
 enum { NAME, PASSWORD, ID, GROUP, COMMENT, HOME, FIELDS, MEMBERS = GROUP };
@@ -41,43 +45,97 @@ static bool find_record(const char *path, const char *key, struct record *r)
     return found;
 }
 
-static bool append_line(const char *path, const char *line)
+static bool append_lines(const char *path, const char *lines)
 {
     char last = '\n';
     int fd = open(path, O_RDWR | O_CREAT | O_APPEND, 0644);
     if (fd < 0)
         return false;
     const off_t bytes = lseek(fd, 0, SEEK_END);
-    const bool is_written = (bytes <= 0 || pread(fd, &last, 1, bytes - 1) == 1) &&
-                            dprintf(fd, "%s%s\n", last == '\n' ? "" : "\n", line) > 0;
+    const bool is_written =
+        (bytes <= 0 || pread(fd, &last, 1, bytes - 1) == 1) && dprintf(fd, "%s%s", last == '\n' ? "" : "\n", lines) > 0;
+    if (!is_written && bytes >= 0) /* half a line would count as the account's record */
+        (void)ftruncate(fd, bytes);
     return close(fd) == 0 && is_written;
 }
 
 /* The layer's copy is the account's, so its owner's bits apply. */
-static void add_record(const char *path, const char *id, const char *line)
+static bool add_lines(const char *path, const char *lines)
 {
-    struct record known;
     struct stat status;
-    if (find_record(path, id, &known))
-        return;
     const bool is_read_only = stat(path, &status) == 0 && !(status.st_mode & S_IWUSR);
-    if ((is_read_only && chmod(path, status.st_mode | S_IWUSR) != 0) || !append_line(path, line) ||
-        (is_read_only && chmod(path, status.st_mode) != 0))
-        warn("cannot add the account to %s", path);
+    return (!is_read_only || chmod(path, status.st_mode | S_IWUSR) == 0) && append_lines(path, lines) &&
+           (!is_read_only || chmod(path, status.st_mode) == 0);
+}
+
+typedef void line_writer(FILE *to, const struct passwd *account);
+
+static void write_user(FILE *to, const struct passwd *account)
+{
+    fprintf(to, "%s:x:%u:%u::%s:/bin/sh\n", account->pw_name, account->pw_uid, account->pw_uid, account->pw_dir);
+}
+
+static void write_group(FILE *to, const struct passwd *account)
+{
+    fprintf(to, "%s:x:%u:\n", account->pw_name, account->pw_uid);
+}
+
+/* Writes a line for each account up to `last` whose id `file` lacks. */
+static void write_missing(FILE *to, FILE *file, uint32_t last, line_writer *write_line)
+{
+    uint8_t known[OWNER_ACCOUNT_LAST / 8 + 1] = {0};
+    for (struct record r; read_record(file, &r);) {
+        const unsigned long id = strtoul(r.fields[ID], NULL, 10);
+        if (id <= OWNER_ACCOUNT_LAST)
+            known[id / 8] |= 1u << id % 8;
+    }
+    for (uint32_t id = OWNER_ACCOUNT_FIRST; id <= last; id++) {
+        if (known[id / 8] >> id % 8 & 1)
+            continue;
+        const struct passwd *account = getpwuid(id); /* NULL without the permission `read` */
+        if (account)
+            write_line(to, account);
+        else if (id == os_account())
+            write_line(to, &(struct passwd){.pw_name = "account", .pw_uid = id, .pw_dir = "/tmp"});
+    }
+}
+
+static void add_missing(const char *path, uint32_t last, line_writer *write_line)
+{
+    char *lines = NULL;
+    size_t bytes = 0;
+    FILE *file = fopen(path, "r"), *missing = open_memstream(&lines, &bytes);
+    if (missing)
+        write_missing(missing, file, last, write_line);
+    if (file)
+        fclose(file);
+    if (!missing || fclose(missing) != 0 || (bytes && !add_lines(path, lines)))
+        warn("cannot add the accounts to %s", path);
+    free(lines);
+}
+
+/* From this node's copy of the keys, so that no task's start waits for the leader. An account that got its id from a
+ * restored home can lie beyond the counter. */
+static uint32_t last_account(void)
+{
+    char digits[16] = "";
+    (void)cluster_get_local(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(READ_MS), ACCOUNT_NEXT_ID_KEY, NULL,
+                            digits, sizeof digits - 1, NULL);
+    uint32_t last = (uint32_t)strtoul(digits, NULL, 10) - 1;
+    if (last > OWNER_ACCOUNT_LAST)
+        return os_account();
+    while (getpwuid(last + 1))
+        last++;
+    return last > os_account() ? last : os_account();
 }
 
 void add_account(void)
 {
-    char id[12], line[LINE_BYTES];
-    if (!os_account())
+    const uint32_t last = last_account();
+    if (!user_is_account(last))
         return;
-    const struct passwd *account = getpwuid(os_account()); /* NULL without the permission `read` */
-    const char *name = account ? account->pw_name : "account";
-    snprintf(id, sizeof id, "%u", os_account());
-    snprintf(line, sizeof line, "%s:x:%s:%s::%s:/bin/sh", name, id, id, account ? account->pw_dir : "/tmp");
-    add_record("/etc/passwd", id, line);
-    snprintf(line, sizeof line, "%s:x:%s:", name, id);
-    add_record("/etc/group", id, line);
+    add_missing("/etc/passwd", last, write_user);
+    add_missing("/etc/group", last, write_group);
 }
 
 static uint32_t id_of(const char *number, const char *kind)

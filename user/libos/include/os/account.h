@@ -4,6 +4,8 @@
 #include <abi/roles.h>
 #include <base/format.h>
 
+#define ACCOUNT_NEXT_ID_KEY ".shoal/accounts/next" /* the cluster key with the id that is given out next */
+
 /* The user id of this process's account; 0 with the admin role or the user role. */
 uint32_t os_account(void);
 
