@@ -2,7 +2,8 @@
 HOST_SRCS_access := $(addprefix $(ACCESS)/,accounts.c admission.c connection.c credentials.c enrolment.c role.c) \
   $(filter-out %/api_submit.c %/server.c %/tls.c,$(wildcard $(ACCESS)/http/*.c)) \
   $(addprefix user/sdk/lib/,deadline.c keys.c outcome.c txn.c) $(addprefix user/lib/,cli/json.c cli/lines.c control/connection.c) \
-  $(addprefix tests/host/access/,client.c cluster.c node.c services.c) lib/base/format.c tests/host/lib/faults.c $(FAKE_KERNEL)
+  $(addprefix tests/host/access/,client.c cluster.c node.c services.c) \
+  user/libos/account.c user/libos/account_groups.c lib/base/format.c tests/host/lib/faults.c $(FAKE_KERNEL)
 HOST_FLAGS_access = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/access/newlib.h $(FAKE_KERNEL_FLAGS) -I$(ACCESS) $(ACCESS_INCLUDE) \
   $(CONTROL_INCLUDE) -idirafter user/libc/include
 HOST_NEEDS_access = $(IDL_STAMP) $(ACCESS_NEEDS)

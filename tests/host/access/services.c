@@ -107,7 +107,7 @@ err_t control_process_signal(struct control *c, uint64_t id, uint32_t signal) { 
 err_t control_kernel_log(struct control *c, const char *node, const char *filter, FILE *out) { return called(c, "log %s %s", node, OR_NONE(filter)); }
 err_t control_storage_check(struct control *c) { return called(c, "check"); }
 err_t control_storage_read(struct control *c, struct control_storage *storage) { return called(c, " storage"); }
-err_t control_space_each(struct control *c, control_space_visitor *visit, void *context) { visit(NULL, NULL, context); return called(c, " space"); }
+err_t control_space_each(struct control *c, bool of_groups, control_space_visitor *visit, void *context) { visit(NULL, NULL, context); return called(c, of_groups ? " space of groups" : " space"); }
 void control_space_json(const struct quota_usage *usage, const char *account, void *json) { row(json, E_OK); }
 err_t control_backup_begin(struct control *c, bool local, struct control_backup *backup) { backup->bytes = 6; return called(c, "backup %d", local); }
 err_t control_backup_write(struct control *c, const struct control_backup *backup, FILE *out) { fputs("backup", out); return called(c, " write"); }

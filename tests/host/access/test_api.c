@@ -62,8 +62,10 @@ static const struct example {
     {"PUT /v1/leases/expired", "", 404, ""},
     {"GET /v1/fs", "", 200, " storage"},
     {"GET /v1/fs/usage", "", 200, " space"},
+    {"GET /v1/fs/group-usage", "", 200, " space of groups"},
     {"POST " FILES "/a/b", "", 200, ""},
     {"GET " FILES "/a", "", 200, ""},
+    {"PATCH " FILES "/a/b?mode=750", "", 200, ""},
     {"DELETE " FILES "/a", "", 409, ""},
 };
 

@@ -7,6 +7,7 @@
 #include "sim.h"
 
 #include <idl/cluster.h>
+#include <os/account_groups.h>
 #include <pager/fault_loop.h>
 
 __typeof__(os_serve) __real_os_serve, __wrap_os_serve;
@@ -163,4 +164,15 @@ err_t cluster_put(handle_t service, uint64_t deadline, uint64_t if_revision, con
 err_t cluster_del(handle_t service, uint64_t deadline, uint64_t if_revision, const char *key, uint64_t *revision_out)
 {
     return E_NO_RIGHT;
+}
+
+/* These machines have no groups. */
+bool vfs_cluster_has_member(uint32_t group, uint32_t user)
+{
+    return false;
+}
+
+bool os_group_has_member(handle_t cluster, uint32_t group, uint32_t user)
+{
+    return false;
 }

@@ -6,13 +6,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <os/account_groups.h>
 #include <sys/stat.h>
 #include <test/check.h>
 #include <test/random.h>
 #include <unistd.h>
 
 enum { NODES = 2000, POOL_PAGES = 1024, ROUNDS = 60, CALLS = 1000, HELD = 3, TEXT_BYTES = 32 };
-enum { ALICE = OWNER_ACCOUNT_FIRST, BOB };
+enum { ALICE = OWNER_ACCOUNT_FIRST, BOB, CAROL, LAB = GROUP_ID_FIRST };
 
 static struct memfs fs;
 static const struct bundle_part parts[] = {{.kind = BUNDLE_KERNEL, .name = "kernel"},
@@ -320,12 +321,64 @@ static void test_set_id_bits(void)
     CHECK(vfs_change(0, CHANGE_USER, &(struct file_attributes){0}, 1, &a) == E_OK && a.mode == 02644);
 }
 
+static bool all_but_carol(uint32_t group, uint32_t user)
+{
+    return user != CAROL;
+}
+
+static void test_members_share_a_directory(void)
+{
+    struct vfs_pair pair;
+    struct vfs_place p;
+    set_up(0);
+    vfs_has_member = all_but_carol;
+    struct memfs_node *lab = make(&admin, "/top/lab", FILE_DIRECTORY, 0770);
+    lab->mode |= 02000;
+    lab->group = 1000; /* from an archive */
+    CHECK_EQUAL(vfs_open(AS(BOB), PATH("/top/lab"), OPEN_READ, 0, &p), E_ACCESS);
+    lab->group = LAB;
+    struct memfs_node *file = make(AS(ALICE), "/top/lab/f", FILE_REGULAR, 0644);
+    make(AS(ALICE), "/top/lab/private", FILE_DIRECTORY, 0700);
+    CHECK_EQUAL(vfs_find(AS(CAROL), PATH("/top/lab/f"), &p), E_ACCESS);
+    CHECK_EQUAL(vfs_find(AS(OWNER_USER_ROLE), PATH("/top/lab/f"), &p), E_ACCESS);
+    CHECK_EQUAL(vfs_open(AS(BOB), PATH("/top/lab/f"), OPEN_WRITE, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_link(AS(BOB), PATH("/top/lab/f"), PATH("/top/g"), &pair), E_NOT_PERMITTED);
+    file->mode = 0460;
+    CHECK_EQUAL(vfs_open(AS(BOB), PATH("/top/lab/f"), OPEN_WRITE, 0, &p), E_OK);
+    CHECK_EQUAL(vfs_open(AS(ALICE), PATH("/top/lab/f"), OPEN_WRITE, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_link(AS(BOB), PATH("/top/lab/f"), PATH("/top/g"), &pair), E_OK);
+    CHECK_EQUAL(vfs_rename(AS(BOB), PATH("/top/lab/private"), PATH("/top/lab/other"), 0, &pair), E_OK);
+    CHECK_EQUAL(vfs_rename(AS(BOB), PATH("/top/lab/private"), PATH("/top/other"), 0, &pair), E_ACCESS);
+    CHECK_EQUAL(vfs_remove(AS(BOB), PATH("/top/lab/f"), false, &p), E_OK);
+    lab->mode |= 01000;
+    CHECK_EQUAL(vfs_remove(AS(BOB), PATH("/top/lab/f"), false, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_remove(AS(ALICE), PATH("/top/lab/f"), false, &p), E_OK);
+}
+
+static void test_only_members_give_files_to_a_group(void)
+{
+    const struct file_attributes shared = {.group = LAB, .mode = 02770};
+    struct file_attributes a = {.kind = FILE_DIRECTORY, .user = CAROL};
+    vfs_has_member = all_but_carol;
+    CHECK_EQUAL(vfs_change(CAROL, CHANGE_GROUP, &shared, 1, &a), E_NOT_PERMITTED);
+    CHECK_EQUAL(vfs_change(CAROL, CHANGE_GROUP, &(struct file_attributes){.group = 1000}, 1, &a), E_OK);
+    a.user = ALICE;
+    CHECK(vfs_change(ALICE, CHANGE_GROUP | CHANGE_MODE, &shared, 1, &a) == E_OK && a.mode == 02770 && a.group == LAB);
+    CHECK_EQUAL(vfs_change(BOB, CHANGE_MODE, &shared, 1, &a), E_NOT_PERMITTED);
+    CHECK_EQUAL(vfs_change(BOB, CHANGE_ACCESSED | CHANGE_MODIFIED, &shared, 1, &a), E_OK);
+    CHECK_EQUAL(vfs_change(CAROL, CHANGE_ACCESSED | CHANGE_MODIFIED, &shared, 1, &a), E_ACCESS);
+    a.user = CAROL;
+    CHECK(vfs_change(CAROL, CHANGE_GROUP | CHANGE_MODE, &shared, 1, &a) == E_OK && a.mode == 0770);
+}
+
 int main(void)
 {
     RUN(test_the_bundle_is_read_only);
     RUN(test_each_step_needs_permission);
     RUN(test_the_stores_of_data_stay_the_admins);
     RUN(test_set_id_bits);
+    RUN(test_members_share_a_directory);
+    RUN(test_only_members_give_files_to_a_group);
     RUN(test_against_linux);
     return 0;
 }

@@ -6,6 +6,7 @@
 
 #define ALICE  OWNER_ACCOUNT_FIRST
 #define BOB    (OWNER_ACCOUNT_FIRST + 1)
+#define LAB    GROUP_ID_FIRST /* may have 3 MiB */
 #define AS(id) (&(const struct caller){.user = (id)})
 #define PIECE  16384ull
 #define MIB    (1ull << 20)
@@ -16,6 +17,10 @@ err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *
 {
     const uint64_t *limits = user == ALICE ? alices_limits : default_limits;
     pause_for(below(MILLISECOND / 10));
+    if (user == LAB && resource == QUOTA_BYTES) {
+        *limit = 3 * MIB;
+        return E_OK;
+    }
     if ((user != ALICE && user != QUOTA_ALL_ACCOUNTS) || !limits[resource])
         return E_NOT_FOUND;
     *limit = limits[resource];
@@ -235,6 +240,36 @@ void scenario_quota_features(void)
     expect_usage(on(2), ALICE, 2 * MIB + 1000, 1);
     OK(opener_close(&o));
     expect_usage(on(2), ALICE, 0, 0);
+}
+
+static bool everybody_is_a_member(uint32_t group, uint32_t user)
+{
+    return true;
+}
+
+void scenario_group_quota(void)
+{
+    const struct file_attributes shared = {.mode = 02770, .group = LAB};
+    vfs_has_member = everybody_is_a_member;
+    world.keeps_order = true;
+    alices_limits[QUOTA_BYTES] = 2 * MIB;
+    default_limits[QUOTA_FILES] = 2; /* not for a group */
+    start_cluster(3, 64 * MIB, false);
+    OK((path_create)(on(1), ADMIN, "lab", FILE_DIRECTORY, 0700, NO_BYTES, NULL));
+    OK(path_change(on(1), ADMIN, "lab", CHANGE_MODE | CHANGE_GROUP, &shared));
+    EXPECT_ERROR(write_as(on(1), ALICE, "lab/a", 0, 4 * MIB), E_QUOTA);
+    expect_usage(on(3), ALICE, 2 * MIB, 1);
+    EXPECT_ERROR(write_as(on(2), BOB, "lab/b", 0, 4 * MIB), E_QUOTA);
+    expect_usage(on(3), LAB, 3 * MIB, 3);
+    OK(write_as(on(2), BOB, "own", 0, MIB));
+    EXPECT_ERROR(path_change(on(2), AS(BOB), "own", CHANGE_GROUP, &shared), E_QUOTA);
+    OK((path_remove)(on(2), AS(BOB), "lab/a", false));
+    OK(path_change(on(2), AS(BOB), "own", CHANGE_GROUP, &shared));
+    expect_usage(on(1), BOB, 2 * MIB, 2);
+    power_off(3);
+    power_on(3);
+    await_health(on(1));
+    expect_usage(on(3), LAB, 2 * MIB, 3);
 }
 
 /* In messages and disk operations. */

@@ -191,6 +191,7 @@ void scenario_shortage(void);
 void scenario_reserve(void);
 void scenario_quotas(void);
 void scenario_quota_features(void);
+void scenario_group_quota(void);
 void scenario_backup_with_holes(void);
 
 /* allocation.c */

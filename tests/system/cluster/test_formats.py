@@ -46,6 +46,7 @@ def test_a_released_disk_opens(cluster):
     newest = json.loads(say(cluster, 1, "upgrade status --json"))["nodes"][0]["level"]
     assert newest > 2
     assert "upgrade finalize" in say(cluster, 1, "seq 2000 | put filler -", status=1)
+    assert "level 7" in say(cluster, 1, "access group create lab", status=1)
     say(cluster, 1, "upgrade finalize")
     say(cluster, 1, "seq 2000 | put filler -")
     cluster.restart(1)

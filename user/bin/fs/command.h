@@ -4,7 +4,7 @@
 #include <control/storage.h>
 #include <idl/fs.h>
 
-#define QUOTA_SYNOPSIS "fs quota ACCOUNT|--default [--bytes SIZE] [--files COUNT]\n"
+#define QUOTA_SYNOPSIS "fs quota ACCOUNT|GROUP|--default [--bytes SIZE] [--files COUNT]\n"
 
 struct size_text {
     char text[24];
@@ -23,6 +23,6 @@ int where_command(const char *path);
 int check_command(const char *path);
 int mirror_command(const char *choice); /* NULL: show it */
 int snapshot_command(char **words, bool json, const char *usage);
-int usage_command(bool json);
+int usage_command(bool of_groups, bool json);
 int quota_command(char **words);
 int df_command(int argc, char **argv);

@@ -11,7 +11,7 @@
 #include <string.h>
 
 static const char usage[] = "usage: fs status [--json]\n"
-                            "       fs usage [--json]\n"
+                            "       fs usage [--groups] [--json]\n"
                             "       fs where PATH\n"
                             "       fs check [PATH]\n"
                             "       fs scrub [--no-wait]\n"
@@ -102,6 +102,9 @@ static int fs_command(char **words)
 {
     bool json = false, no_wait = false, accepted = false;
     const struct cli_option fs_options[] = {CLI_FLAG("json", 0, &json), CLI_END};
+    bool of_groups = false;
+    const struct cli_option fs_usage_options[] = {CLI_FLAG("groups", 0, &of_groups), CLI_FLAG("json", 0, &json),
+                                                  CLI_END};
     const struct cli_option fs_scrub_options[] = {CLI_FLAG("no-wait", 0, &no_wait), CLI_END};
     const struct cli_option fs_abandon_options[] = {CLI_FLAG("accept-data-loss", 0, &accepted), CLI_END};
     struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .max = CLI_ANY};
@@ -117,7 +120,7 @@ static int fs_command(char **words)
     if (!strcmp(verb, "snapshot"))
         return snapshot_command(words, json, usage);
     if (!strcmp(verb, "usage"))
-        return cli_parse(&p, fs_options, words) ? usage_command(json) : cli_usage(&p, usage);
+        return cli_parse(&p, fs_usage_options, words) ? usage_command(of_groups, json) : cli_usage(&p, usage);
     if (!strcmp(verb, "quota") && !json)
         return quota_command(words);
     if (!strcmp(verb, "drain") && !json)

@@ -8,6 +8,7 @@
 #include <err.h>
 #include <idl/quotas.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <os/startup.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -27,7 +28,7 @@ static struct size_text amount_text(enum quota_resource resource, uint64_t amoun
 static void print_row(const struct quota_usage *row, const char *account, void *out)
 {
     char other[24];
-    if (user_is_account(row->user))
+    if (user_is_account(row->user) || id_is_group(row->user))
         snprintf(other, sizeof other, "(%u)", row->user);
     else
         snprintf(other, sizeof other, "(%s)", control_space_role_text(row->user));
@@ -38,7 +39,7 @@ static void print_row(const struct quota_usage *row, const char *account, void *
 }
 
 /* It prints nothing unless it has every row. */
-int usage_command(bool json)
+int usage_command(bool of_groups, bool json)
 {
     struct control c;
     char *text;
@@ -50,8 +51,9 @@ int usage_command(bool json)
     if (json)
         json_array(&j, NULL);
     else
-        fprintf(j.out, ROW, "OWNER", "USED", "QUOTA", "FILES", "QUOTA");
-    if (json ? control_space_each(&c, control_space_json, &j) : control_space_each(&c, print_row, j.out))
+        fprintf(j.out, ROW, of_groups ? "GROUP" : "OWNER", "USED", "QUOTA", "FILES", "QUOTA");
+    if (json ? control_space_each(&c, of_groups, control_space_json, &j)
+             : control_space_each(&c, of_groups, print_row, j.out))
         errx(1, "%s", c.error);
     if (json)
         json_end(&j);
@@ -109,14 +111,16 @@ static void set_limit(uint32_t user, enum quota_resource resource, uint64_t limi
         errx(1, "the cluster did not confirm the change; see `status`");
 }
 
-static uint32_t find_account(const char *name)
+static uint32_t find_payer(const char *name)
 {
     char text[CONTROL_TEXT_BYTES];
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     uint32_t user;
-    const err_t err = os_account_id(cluster, name, &user);
+    err_t err = os_account_id(cluster, name, &user);
     if (err == E_NOT_FOUND)
-        errx(1, "there is no account '%s'; see `fs usage`", name);
+        err = os_group_id(cluster, name, &user);
+    if (err == E_NOT_FOUND)
+        errx(1, "there is no account '%s', and no such group; see `fs usage` and `access group list`", name);
     if (err)
         errx(1, "%s", control_error_text(cluster, err, text));
     return user;
@@ -133,7 +137,7 @@ int quota_command(char **words)
     struct cli_parser p = {.max = 1};
     if (!cli_parse(&p, fs_quota_options, words) || is_default == (p.count == 1))
         return cli_usage(&p, "usage: " QUOTA_SYNOPSIS);
-    const uint32_t user = is_default ? QUOTA_ALL_ACCOUNTS : find_account(p.operands[0]);
+    const uint32_t user = is_default ? QUOTA_ALL_ACCOUNTS : find_payer(p.operands[0]);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
         limits[i] = given[i] ? read_limit(i, given[i]) : 0;
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
@@ -142,7 +146,7 @@ int quota_command(char **words)
             continue;
         set_limit(user, i, limits[i]);
         snprintf(action, sizeof action, "fs quota %s --%s %s", is_default ? "--default" : p.operands[0],
-                 i == QUOTA_BYTES ? "bytes" : "files", given[i]);
+                 quota_resource_name(i), given[i]);
         control_event_report(os_startup_handle(STARTUP_CLUSTER), NULL, 0, action);
     }
     if (quotas_get(file_server(), DEADLINE_NEVER, user, &limits[QUOTA_BYTES], &limits[QUOTA_FILES]))

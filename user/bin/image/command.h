@@ -80,3 +80,6 @@ uint32_t user_id(const char *text);
 void add_account(void);
 /* The home of the image's user, if it has one, replaces this. */
 void set_default_home(bool has_volume);
+
+/* group_file.c. The root must be the current one. */
+void update_groups(uint32_t last_account);

@@ -136,6 +136,7 @@ void add_account(void)
         return;
     add_missing("/etc/passwd", last, write_user);
     add_missing("/etc/group", last, write_group);
+    update_groups(last);
 }
 
 static uint32_t id_of(const char *number, const char *kind)

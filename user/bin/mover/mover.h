@@ -231,3 +231,6 @@ void sockets_note_pause(void); /* in the log of a task that may have missed data
 void sockets_create(void);
 handle_t socket_reference_for(uint64_t badge);
 void endpoints_restore(const struct map *members);
+
+/* data/kept.c. Whether the task's owner may read the file through one of its groups. */
+bool owner_reads_as_member(const struct file_attributes *a);

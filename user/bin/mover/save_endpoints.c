@@ -131,7 +131,8 @@ static void save_if_root(const struct object *o)
 /* The owner can read the checkpoint. */
 static bool is_readable(const struct file_attributes *a)
 {
-    return mover.owner == OWNER_ADMIN || a->user == mover.owner || a->mode & (a->group == mover.owner ? 040 : 04);
+    return mover.owner == OWNER_ADMIN || a->user == mover.owner || a->mode & (a->group == mover.owner ? 040 : 04) ||
+           owner_reads_as_member(a);
 }
 
 static void save_xattrs(const struct saved_node *node, handle_t file)

@@ -1,17 +1,38 @@
-/* Who may do what. A user's only group has the user's id, and every directory counts as sticky. */
+/* Who may do what. A user has a private group with the user's id, and an account can be in further groups.
+ * A directory counts as sticky, except to the members of its group. */
+#include <os/account_groups.h>
 #include <os/owners.h>
 
 #include "private.h"
 
 #define SET_USER_ID   04000u
 #define SET_GROUP_ID  02000u
+#define STICKY        01000u
 #define GROUP_EXECUTE 010u
+
+bool (*vfs_has_member)(uint32_t group, uint32_t user);
+
+static bool is_member(uint32_t user, uint32_t group)
+{
+    return user_is_account(user) && vfs_has_member && vfs_has_member(group, user);
+}
+
+/* Any other id is only a number, which an owner may choose. */
+static bool is_closed_to(uint32_t user, uint32_t group)
+{
+    return user && id_is_group(group) && !is_member(user, group);
+}
+
+bool vfs_group_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted)
+{
+    return node->user != user && group_is_granted(node->group, node->mode, wanted) && is_member(user, node->group);
+}
 
 bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted)
 {
     const struct file_attributes file = {
         .kind = node->kind, .mode = node->mode, .user = node->user, .group = node->group};
-    return !user || owners_permit(user, &file, wanted);
+    return !user || owners_permit(user, &file, wanted) || vfs_group_permits(user, node, wanted);
 }
 
 static uint32_t store_at(const struct vfs_place *p)
@@ -34,12 +55,17 @@ bool vfs_may_remove(uint32_t user, const struct vfs_place *p)
 {
     const bool may_write = p->directory.traits & VFS_DROP_BOX || p->node.kind == FILE_ENDPOINT ||
                            vfs_permits(user, &p->directory, MAY_WRITE);
-    return !user || (may_write && (p->directory.user == user || p->node.user == user));
+    return !user || (may_write && (p->directory.user == user || p->node.user == user)) ||
+           (!(p->directory.mode & STICKY) && vfs_group_permits(user, &p->directory, MAY_WRITE));
 }
 
 bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to)
 {
     if (user && (store_at(to) || (from->directory.traits ^ to->directory.traits) & VFS_DROP_BOX))
+        return false;
+    const bool takes_directory = from->node.kind == FILE_DIRECTORY && from->directory.id != to->directory.id &&
+                                 from->node.user != user && from->directory.user != user;
+    if (takes_directory && !vfs_permits(user, &from->node, MAY_WRITE)) /* for its ".." */
         return false;
     return vfs_may_remove(user, from) && (!to->exists || vfs_may_remove(user, to)) &&
            vfs_may_add(user, to, from->node.kind);
@@ -86,11 +112,18 @@ err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *va
     const bool sets_owner = which & (CHANGE_USER | CHANGE_GROUP);
     if (which >= 2 * CHANGE_LINK)
         return E_INVALID;
-    TRY(owners_check_change(user, file, values, now_ns, &which));
+    const struct vfs_node node = {.kind = file->kind, .mode = file->mode, .user = file->user, .group = file->group};
+    const uint32_t group = which & CHANGE_GROUP ? values->group : file->group;
+    if (!owners_is_touch(which, values, now_ns) || !vfs_group_permits(user, &node, MAY_WRITE))
+        TRY(owners_check_change(user, file, values, now_ns, &which));
+    if (group != file->group && is_closed_to(user, group))
+        return E_NOT_PERMITTED;
     if (sets_owner && file->kind != FILE_DIRECTORY)
         file->mode = vfs_without_set_ids(file->mode);
     if (which & CHANGE_MODE)
         file->mode = values->mode & 07777;
+    if (which & CHANGE_MODE && file->mode & SET_GROUP_ID && is_closed_to(user, group))
+        file->mode &= ~SET_GROUP_ID;
     if (which & CHANGE_USER)
         file->user = values->user;
     if (which & CHANGE_GROUP)

@@ -56,8 +56,8 @@ err_t vfs_walk_follow(struct vfs_walk *w, struct vfs_place *p);
 
 /* ---- access.c ---- */
 
-/* `wanted` is MAY_* of os/owners.h. */
-bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
+/* Whether the user has that as a member of the node's group. */
+bool vfs_group_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
 bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind);
 bool vfs_may_remove(uint32_t user, const struct vfs_place *p);
 bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to);

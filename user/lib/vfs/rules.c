@@ -146,12 +146,14 @@ err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool as_direc
 
 /* ---- two names ---- */
 
-/* A user links only its own files, and no second name counts as a job's input. */
+/* A user links only its own files, and those that its group may read and write. No second name counts as a job's input.
+ */
 static err_t check_link(const struct vfs *v, const struct vfs_node *file, const struct vfs_path *to,
                         struct vfs_place *p)
 {
     TRY(find_free(v, to, FILE_SYMLINK, p));
-    if (v->user && file->user != v->user)
+    if (v->user && file->user != v->user &&
+        !(file->kind == FILE_REGULAR && vfs_group_permits(v->user, file, MAY_READ | MAY_WRITE)))
         return E_NOT_PERMITTED;
     if (file->traits & VFS_FIXED || file->kind == FILE_ENDPOINT)
         return E_CROSS_DEVICE;

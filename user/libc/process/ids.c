@@ -4,6 +4,7 @@
 #include <abi/paging.h>
 #include <abi/roles.h>
 #include <fcntl.h>
+#include <os/account_groups.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/runtime.h>
@@ -90,7 +91,7 @@ void ids_save(struct inherited_user *to)
 void *ids_save_rights(struct inherited_rights *to, int group_capacity)
 {
     gid_t *groups = (gid_t *)(to + 1);
-    const int count = group_capacity ? getgroups(group_capacity, groups) : 0;
+    const int count = group_capacity ? groups_chosen(group_capacity, groups) : 0;
     capabilities_save(to);
     to->group_count = count < 0 ? 0 : (uint32_t)count;
     return groups + to->group_count;
@@ -161,7 +162,7 @@ uint32_t ids_shown(uint32_t stored, uint32_t effective)
 
 uint32_t ids_stored(uint32_t shown, uint32_t effective)
 {
-    return ids_are_changed() && role != OWNER_ADMIN && shown == effective ? role : shown;
+    return ids_are_changed() && role != OWNER_ADMIN && shown == effective && !id_is_group(shown) ? role : shown;
 }
 
 int ids_give_file(int directory, const char *path, int outcome)

@@ -15,7 +15,11 @@ void ids_exempt(bool begins);
 uid_t ids_file_user(void);
 gid_t ids_file_group(void);
 bool ids_in_group(gid_t group); /* takes libc_lock */
-uint32_t ids_owner(void);       /* the user id of the process's role or account */
+/* Whether the process's account is in a group of os/account_groups.h. True also if the process cannot read that, so
+ * that the file's server decides. */
+bool ids_may_be_member(gid_t group);
+int groups_chosen(int capacity, gid_t to[]); /* getgroups without the account's groups */
+uint32_t ids_owner(void);                    /* the user id of the process's role or account */
 /* The effective ids are not those that the servers give to new files. */
 bool ids_are_changed(void);
 /* Without the admin role, a process's files belong to its role whatever ids it has chosen. It sees that owner and group

@@ -286,7 +286,7 @@ static err_t pass_descriptor(struct program *p, uint32_t fd, const struct open_f
 err_t program_finish(struct program *p, const struct descriptors *d, handle_t process)
 {
     err_t err = E_OK;
-    const int groups = getgroups(0, NULL);
+    const int groups = groups_chosen(0, NULL);
     p->inherited =
         malloc(sizeof *p->inherited + (size_t)d->count * sizeof p->inherited->descriptors[0] +
                sizeof(struct inherited_more) + sizeof(struct inherited_rights) + (size_t)groups * sizeof(gid_t));

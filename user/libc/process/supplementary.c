@@ -1,5 +1,7 @@
-/* Supplementary groups. */
+/* Supplementary groups. Those of an account are not stored in the process: like the servers, it looks them up. */
 #include <grp.h>
+#include <os/account_groups.h>
+#include <os/startup.h>
 #include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +22,13 @@ void groups_start(const gid_t *inherited, uint32_t count)
     group_count = count;
 }
 
+bool ids_may_be_member(gid_t group)
+{
+    struct group_list list;
+    return id_is_group(group) &&
+           (os_groups_of(os_startup_handle(STARTUP_CLUSTER), ids_owner(), &list) || group_list_has(&list, group));
+}
+
 bool ids_in_group(gid_t group)
 {
     bool is_member = group == ids_file_group();
@@ -27,10 +36,10 @@ bool ids_in_group(gid_t group)
     for (uint32_t i = 0; !is_member && i < group_count; i++)
         is_member = groups[i] == group;
     libc_unlock();
-    return is_member;
+    return is_member || ids_may_be_member(group);
 }
 
-int getgroups(int capacity, gid_t to[])
+int groups_chosen(int capacity, gid_t to[])
 {
     if (!shoal_inherited_user()->group_count)
         return capacity < 0 ? libc_fail(EINVAL) : 0;
@@ -40,6 +49,19 @@ int getgroups(int capacity, gid_t to[])
         memcpy(to, groups, group_count * sizeof *to);
     libc_unlock();
     return capacity && capacity < count ? libc_fail(EINVAL) : count;
+}
+
+int getgroups(int capacity, gid_t to[])
+{
+    struct group_list list;
+    if (shoal_inherited_user()->group_count || !user_is_account(ids_owner()) || ids_file_user() != ids_owner())
+        return groups_chosen(capacity, to);
+    (void)os_groups_of(os_startup_handle(STARTUP_CLUSTER), ids_owner(), &list);
+    if (capacity && capacity < (int)list.count)
+        return libc_fail(EINVAL);
+    if (capacity)
+        memcpy(to, list.ids, list.count * sizeof *to);
+    return (int)list.count;
 }
 
 static int compare(const void *a, const void *b)

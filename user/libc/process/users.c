@@ -1,7 +1,8 @@
-/* The user and group databases: root, and the cluster's accounts, each with a group of its own. Authority comes from
- * handles, not from user ids, so a process of the user role is root too. */
+/* The user and group databases: root, the cluster's accounts, each with a group of its own, and their groups. Authority
+ * comes from handles, not from user ids, so a process of the user role is root too. */
 #include <grp.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <os/startup.h>
 #include <pwd.h>
 #include <string.h>
@@ -83,9 +84,32 @@ void endpwent(void)
     setpwent();
 }
 
+static gid_t group_id_of(const char *name)
+{
+    uint32_t group;
+    const gid_t of_user = id_of(name);
+    return of_user != NO_USER || os_group_id(os_startup_handle(STARTUP_CLUSTER), name, &group) ? of_user : group;
+}
+
+/* It lists no members, since that would need a quorum. */
+static int describe_group(gid_t group, struct group *entry, char *buffer, size_t room, struct group **result)
+{
+    char name[ACCOUNT_NAME_MAX + 1];
+    *result = NULL;
+    if (os_group_name(os_startup_handle(STARTUP_CLUSTER), group, name))
+        return 0;
+    if (strlcpy(buffer, name, room) >= room)
+        return ERANGE;
+    *entry = (struct group){.gr_name = buffer, .gr_passwd = "*", .gr_gid = group, .gr_mem = no_members};
+    *result = entry;
+    return 0;
+}
+
 int getgrgid_r(gid_t group, struct group *entry, char *buffer, size_t room, struct group **result)
 {
     struct passwd user, *found;
+    if (id_is_group(group))
+        return describe_group(group, entry, buffer, room, result);
     int error = getpwuid_r(group, &user, buffer, room, &found);
     *entry = (struct group){.gr_name = user.pw_name, .gr_passwd = "*", .gr_gid = user.pw_gid, .gr_mem = no_members};
     *result = found ? entry : NULL;
@@ -94,7 +118,7 @@ int getgrgid_r(gid_t group, struct group *entry, char *buffer, size_t room, stru
 
 int getgrnam_r(const char *name, struct group *entry, char *buffer, size_t room, struct group **result)
 {
-    return getgrgid_r(id_of(name), entry, buffer, room, result);
+    return getgrgid_r(group_id_of(name), entry, buffer, room, result);
 }
 
 struct group *getgrgid(gid_t group)
@@ -108,7 +132,7 @@ struct group *getgrgid(gid_t group)
 
 struct group *getgrnam(const char *name)
 {
-    return getgrgid(id_of(name));
+    return getgrgid(group_id_of(name));
 }
 
 struct group *getgrent(void)
@@ -146,10 +170,14 @@ int getlogin_r(char *name, size_t room)
 
 int getgrouplist(const char *user, gid_t group, gid_t *groups, int *count)
 {
+    struct group_list list;
     int room = *count;
+    (void)os_groups_of(os_startup_handle(STARTUP_CLUSTER), id_of(user), &list);
     *count = 1;
-    if (room < 1)
-        return -1;
-    groups[0] = group;
-    return 1;
+    if (room >= 1)
+        groups[0] = group;
+    for (uint32_t i = 0; i < list.count; i++)
+        if (list.ids[i] != group && ++*count <= room)
+            groups[*count - 1] = list.ids[i];
+    return *count <= room ? *count : -1;
 }

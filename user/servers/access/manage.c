@@ -17,6 +17,7 @@ static const char usage[] =
     "       access add-token NAME [--role ROLE]         create an API token and print it once\n"
     "       access remove NAME                          revoke NAME's keys and tokens\n"
     "       access remove --stop NAME                   the same, and end its account's jobs and programs\n"
+    "       access group ...                            manage groups; see `access group --help`\n"
     "       access host-key                             print the SSH host key\n"
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
     "       access set-names [NAME...]                  set further DNS names or addresses of every node's "

@@ -66,6 +66,7 @@ _Noreturn void os_main(const struct startup *startup)
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
         {SCRATCH_SERVICE, spill_dispatch, NULL}};
+    vfs_has_member = vfs_cluster_has_member;
     make_bundle();
     memory_init();
     disk_errors_init();

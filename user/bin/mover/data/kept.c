@@ -2,7 +2,9 @@
  * directories are the admin's, so nobody else can redirect a name in it. */
 #include <abi/roles.h>
 #include <idl/quotas.h>
+#include <os/account_groups.h>
 #include <os/owners.h>
+#include <os/startup.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -125,13 +127,19 @@ uint64_t kept_find_name(const char *path, uint64_t inode, char name[NAME_BYTES])
     return directory;
 }
 
+bool owner_reads_as_member(const struct file_attributes *a)
+{
+    return group_is_granted(a->group, a->mode, MAY_READ) &&
+           os_group_has_member(os_startup_handle(STARTUP_CLUSTER), a->group, mover.owner);
+}
+
 handle_t kept_create(const struct data_inode *original, const char *suffix)
 {
     char whole[STORE_PATH_MAX];
     handle_t file;
     const struct file_attributes *a = &original->attributes;
-    const bool is_readable =
-        mover.owner == OWNER_ADMIN || a->user == mover.owner || owners_permit(mover.owner, a, MAY_READ);
+    const bool is_readable = mover.owner == OWNER_ADMIN || a->user == mover.owner ||
+                             owners_permit(mover.owner, a, MAY_READ) || owner_reads_as_member(a);
     (void)choose_path(original->path, a->inode, suffix, whole);
     must_keep(names_open(DATA_CALL, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, is_readable ? 0644 : 0600, whole, &file,
                          NULL, NULL));

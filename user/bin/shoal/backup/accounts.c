@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <shoal/keys.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,9 +21,37 @@ static uint32_t owner_of_home(const char *name, size_t bytes)
     return stat(path, &status) == 0 ? status.st_uid : OWNER_ADMIN;
 }
 
+/* Accounts and groups share their names. `value` NULL: the name must be free under that prefix. */
+static const char *check_name(const char *prefix, const char *name, const void *value, size_t bytes)
+{
+    char key[SHOAL_KEY_MAX + 1], here[ACCOUNT_NAME_MAX + 1] = "";
+    snprintf(key, sizeof key, "%s%s", prefix, name);
+    const err_t err = shoal_get(shoal_cluster(), soon(), key, here, sizeof here - 1, NULL, NULL);
+    if (err)
+        return err == E_NOT_FOUND ? NULL : words_for(err);
+    if (value && strlen(here) == bytes && memcmp(here, value, bytes) == 0)
+        return NULL;
+    snprintf(message, sizeof message,
+             "%s is another group or account here than in the backup. Restore into a cluster without that name", name);
+    return message;
+}
+
+static const char *check_groups(const char *key, const void *value, size_t bytes)
+{
+    if (strncmp(key, ACCOUNT_ID_KEYS, strlen(ACCOUNT_ID_KEYS)) == 0)
+        return check_name(GROUP_ID_KEYS, key + strlen(ACCOUNT_ID_KEYS), NULL, 0);
+    if (strncmp(key, GROUP_ID_KEYS, strlen(GROUP_ID_KEYS)) != 0)
+        return NULL;
+    const char *name = key + strlen(GROUP_ID_KEYS), *error = check_name(ACCOUNT_ID_KEYS, name, NULL, 0);
+    return error ? error : check_name(GROUP_ID_KEYS, name, value, bytes);
+}
+
 const char *accounts_check_key(void *context, const char *key, const void *value, size_t bytes)
 {
     char here[ACCOUNT_NAME_MAX + 1] = "";
+    const char *conflict = check_groups(key, value, bytes);
+    if (conflict)
+        return conflict;
     const bool is_name = strncmp(key, ACCOUNT_NAME_KEYS, strlen(ACCOUNT_NAME_KEYS)) == 0;
     if (!is_name && strncmp(key, ACCOUNT_ID_KEYS, strlen(ACCOUNT_ID_KEYS)) != 0)
         return NULL;

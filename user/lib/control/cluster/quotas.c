@@ -5,6 +5,7 @@
 #include <control/storage.h>
 #include <idl/quotas.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <shoal/fd.h>
 
 #define COUNTING_TRIES 3u /* of a second each */
@@ -19,16 +20,19 @@ static err_t visit_page(struct control *c, handle_t server, uint32_t *first, con
         err = quotas_usage(server, c->deadline, *first, &next, rows, sizeof rows, &bytes);
     for (size_t i = 0; !err && i < bytes / sizeof *rows; i++) {
         char name[ACCOUNT_NAME_MAX + 1];
-        visit(&rows[i], os_account_name(c->cluster, rows[i].user, name) ? NULL : name, context);
+        const uint32_t id = rows[i].user;
+        const err_t unnamed =
+            id_is_group(id) ? os_group_name(c->cluster, id, name) : os_account_name(c->cluster, id, name);
+        visit(&rows[i], unnamed ? NULL : name, context);
     }
     *first = next;
     return err;
 }
 
-err_t control_space_each(struct control *c, control_space_visitor *visit, void *context)
+err_t control_space_each(struct control *c, bool of_groups, control_space_visitor *visit, void *context)
 {
     handle_t server;
-    uint32_t first = 0;
+    uint32_t first = of_groups ? GROUP_ID_FIRST : 0;
     err_t err;
     if (shoal_data_service(&server))
         return control_fail(c, E_NOT_DELIVERED, "the file server is not running; see `service`");
@@ -61,9 +65,14 @@ static void limit_json(struct json *j, const char *key, uint64_t limit)
 void control_space_json(const struct quota_usage *row, const char *account, void *json)
 {
     json_object(json, NULL);
-    json_uint(json, "user", row->user);
-    json_string(json, "role", control_space_role_text(row->user));
-    json_string(json, "account", account);
+    if (id_is_group(row->user)) {
+        json_uint(json, "id", row->user);
+        json_string(json, "group", account);
+    } else {
+        json_uint(json, "user", row->user);
+        json_string(json, "role", control_space_role_text(row->user));
+        json_string(json, "account", account);
+    }
     json_uint(json, "bytes", row->used[QUOTA_BYTES]);
     json_uint(json, "files", row->used[QUOTA_FILES]);
     limit_json(json, "quota_bytes", row->limits[QUOTA_BYTES]);

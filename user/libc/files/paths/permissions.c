@@ -7,6 +7,7 @@
 
 #include <abi/mounts.h>
 #include <fcntl.h>
+#include <os/account_groups.h>
 #include <os/owners.h>
 #include <shoal/files.h>
 #include <shoal/mounts.h>
@@ -267,7 +268,9 @@ __attribute__((noinline)) err_t permissions_change(struct path_at path, bool is_
 static bool role_allows(const struct file_attributes *file, int wanted)
 {
     const bool is_shared = file->device == FILE_DEVICE_DATA || (file->device == FILE_DEVICE_MEMORY && !shoal_root());
-    return ids_owner() == OWNER_ADMIN || !is_shared || owners_permit(ids_owner(), file, (uint32_t)wanted);
+    return ids_owner() == OWNER_ADMIN || !is_shared || owners_permit(ids_owner(), file, (uint32_t)wanted) ||
+           (file->user != ids_owner() && group_is_granted(file->group, file->mode, (uint32_t)wanted) &&
+            ids_may_be_member(file->group));
 }
 
 /* The file's attributes usually suffice. Only a refusal depends on the path, as it does for open. */

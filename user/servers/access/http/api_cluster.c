@@ -128,11 +128,21 @@ void api_fs(struct exchange *x)
     free(storage);
 }
 
-void api_fs_usage(struct exchange *x)
+static void answer_usage(struct exchange *x, bool of_groups)
 {
     json_array(&x->json, NULL);
-    if (controlled(x, control_space_each(&x->control, control_space_json, &x->json)))
+    if (controlled(x, control_space_each(&x->control, of_groups, control_space_json, &x->json)))
         json_end(&x->json);
+}
+
+void api_fs_usage(struct exchange *x)
+{
+    answer_usage(x, false);
+}
+
+void api_fs_group_usage(struct exchange *x)
+{
+    answer_usage(x, true);
 }
 
 void api_backup(struct exchange *x)

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <os/account.h>
+#include <os/account_groups.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -51,6 +53,7 @@ static void write_entry(struct json *j, const char *name, const struct stat *sta
     json_uint(j, "bytes", (uint64_t)status->st_size);
     json_string(j, "mode", mode);
     json_uint(j, "user", status->st_uid);
+    json_uint(j, "group", status->st_gid);
     json_int(j, "modified", status->st_mtime);
     json_end(j);
 }
@@ -153,6 +156,12 @@ static bool receive_into(struct exchange *x, const char *path, int fd)
     return count == 0 && (fsync(fd) == 0 || refuse_errno(x, path));
 }
 
+/* Only an admin can keep another's user id, and only a member a group. False: the group's quota is used up. */
+static bool keep_owners(int fd, const struct stat *old)
+{
+    return fchown(fd, old->st_uid, old->st_gid) == 0 || fchown(fd, (uid_t)-1, old->st_gid) == 0 || errno != EDQUOT;
+}
+
 /* The upload goes to a new file beside `path`, which replaces it only when it is complete and durable. */
 static bool replace(struct exchange *x, const char *path, mode_t mode, const struct stat *old)
 {
@@ -161,9 +170,8 @@ static bool replace(struct exchange *x, const char *path, mode_t mode, const str
     int fd = mkstemp(partial);
     if (fd < 0)
         return refuse_errno(x, path);
-    if (old)
-        (void)fchown(fd, old->st_uid, old->st_gid); /* only an admin can */
-    bool done = receive_into(x, path, fd) && (fchmod(fd, mode) == 0 || refuse_errno(x, path));
+    bool done = (!old || keep_owners(fd, old) || refuse_errno(x, path)) && receive_into(x, path, fd) &&
+                (fchmod(fd, mode) == 0 || refuse_errno(x, path));
     if (close(fd) != 0 && done)
         done = refuse_errno(x, path);
     done = done && (rename(partial, path) == 0 || refuse_errno(x, path));
@@ -217,6 +225,30 @@ void api_directory_make(struct exchange *x)
         }
     }
     if (make_directory(path, mode) || refuse_errno(x, path))
+        answer_entry(x, path);
+}
+
+static bool find_group(struct exchange *x, const char *name, gid_t *group_out)
+{
+    if (os_group_id(x->control.cluster, name, group_out) == E_OK ||
+        os_account_id(x->control.cluster, name, group_out) == E_OK)
+        return true;
+    return refuse(x, 400, "there is no group '%s'", name);
+}
+
+/* As `chgrp` and then `chmod`. */
+void api_file_change(struct exchange *x)
+{
+    char path[PATH_MAX], name[SHOAL_KEY_MAX + 1];
+    const mode_t unchanged = (mode_t)-1;
+    mode_t mode = unchanged;
+    gid_t group = 0;
+    if (!path_of(x, path) || !query_mode(x, &mode) || !query_text(x, "group", name) ||
+        (name[0] && !find_group(x, name, &group)))
+        return;
+    if ((name[0] && chown(path, (uid_t)-1, group) != 0) || (mode != unchanged && chmod(path, mode) != 0))
+        refuse_errno(x, path);
+    else
         answer_entry(x, path);
 }
 

@@ -108,7 +108,7 @@ void route(struct exchange *x);
 void route_handle(struct exchange *x, uint32_t route_index);
 
 typedef void handler(struct exchange *x);
-handler api_health, api_status, api_nodes, api_disks, api_fs, api_fs_usage;
+handler api_health, api_status, api_nodes, api_disks, api_fs, api_fs_usage, api_fs_group_usage;
 handler api_node_drain, api_node_resume, api_node_promote, api_node_demote, api_node_remove;
 handler api_keys, api_key_get, api_key_put, api_key_delete, api_watch;
 handler api_locks, api_lock_acquire, api_lease_renew, api_lease_release;
@@ -118,7 +118,7 @@ handler api_job_hold, api_job_release, api_job_requeue, api_job_signal, api_job_
 handler api_partitions, api_partition_set, api_partition_remove, api_limits, api_limits_set, api_usage;
 handler api_job_attempts, api_job_retry, api_job_remove, api_job_update, api_job_restart;
 handler api_job_submit, api_job_plan, api_capacity, api_node_labels;
-handler api_file_get, api_file_put, api_file_delete, api_directory_make;
+handler api_file_get, api_file_put, api_file_change, api_file_delete, api_directory_make;
 handler api_processes, api_process_kill, api_node_log, api_command;
 handler api_backup, api_upgrade, api_upgrade_start, api_upgrade_finalize;
 handler api_credentials, api_credential_add, api_credential_remove;

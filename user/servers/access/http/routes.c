@@ -94,9 +94,11 @@ static const struct route {
     {"DELETE", "/v1/leases/*", "", QUORUM, api_lease_release},
     {"GET", "/v1/fs", "", QUORUM, api_fs},
     {"GET", "/v1/fs/usage", "", QUORUM, api_fs_usage},
+    {"GET", "/v1/fs/group-usage", "", QUORUM, api_fs_group_usage},
     {"GET", "/v1/files/*", "offset", FILES, api_file_get},
     {"PUT", "/v1/files/*", "mode", FILES | UPLOAD, api_file_put},
     {"POST", "/v1/files/*", "mode", FILES, api_directory_make},
+    {"PATCH", "/v1/files/*", "group mode", FILES, api_file_change},
     {"DELETE", "/v1/files/*", "", FILES, api_file_delete},
 };
 

@@ -12,6 +12,7 @@
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -56,7 +57,8 @@ bool server_poll(int fd, uint32_t events)
 bool server_owner_name(uint32_t id, char name_out[OWNER_NAME_BYTES])
 {
     strlcpy(name_out, "root", OWNER_NAME_BYTES);
-    return id == 0 || os_account_name(client.who.cluster, id, name_out) == E_OK;
+    return id == 0 || os_account_name(client.who.cluster, id, name_out) == E_OK ||
+           os_group_name(client.who.cluster, id, name_out) == E_OK;
 }
 
 bool server_home_of(const char *name, char *home_out, size_t capacity)

@@ -160,6 +160,7 @@ components:
         bytes: {type: integer}
         mode: {type: string, description: Octal}
         user: {type: integer}
+        group: {type: integer}
         modified: {type: integer, description: Unix time}
     Process:
       type: object
@@ -449,6 +450,16 @@ components:
         user: {type: integer}
         role: {type: string, enum: [admin, user, account]}
         account: {type: string, nullable: true}
+        bytes: {type: integer}
+        files: {type: integer}
+        quota_bytes: {type: integer, nullable: true}
+        quota_files: {type: integer, nullable: true}
+    GroupSpace:
+      type: object
+      required: [id, bytes, files]
+      properties:
+        id: {type: integer}
+        group: {type: string, nullable: true, description: Null for a deleted group}
         bytes: {type: integer}
         files: {type: integer}
         quota_bytes: {type: integer, nullable: true}
@@ -956,6 +967,14 @@ paths:
       responses:
         "200": {description: The owners, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Space"}}}}}
         default: *error
+  /v1/fs/group-usage:
+    get:
+      summary: The usage and quotas of each group in /data, as `fs usage --groups --json` prints them
+      responses:
+        "200":
+          description: The groups
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/GroupSpace"}}}}
+        default: *error
   /v1/files/{path}:
     parameters:
       - {name: path, in: path, required: true, description: A path on the node, example: data/input.csv, schema: {type: string}}
@@ -978,6 +997,12 @@ paths:
     post:
       summary: Create a directory and its missing parents
       parameters: [*mode]
+      responses: {"200": *file, default: *error}
+    patch:
+      summary: Change the group or the mode of a file or directory
+      parameters:
+        - {name: group, in: query, description: The name of a group or an account, schema: {type: string}}
+        - {name: mode, in: query, description: Octal, schema: {type: string}}
       responses: {"200": *file, default: *error}
     delete:
       summary: Remove a file or an empty directory

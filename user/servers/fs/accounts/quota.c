@@ -7,6 +7,7 @@
  * 3. While the stores cannot tell, it goes on from the last reading. Without one it waits, up to FIRST_PATIENCE for
  *    all payers together.
  * 4. A change that adds nothing is always admitted.
+ * 5. A file of a group has two payers, its owner and the group, and a change must fit both limits.
  *
  * Servers do not see each other's shares and uncommitted writes, so together they can exceed a limit by those. */
 #include "accounts/quota.h"
@@ -35,7 +36,7 @@ err_t quota_limits(struct fs *fs, uint32_t user, uint64_t limits[QUOTA_RESOURCES
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
         limits[i] = QUOTA_NONE;
         err_t err = host_quota_get(fs, user, i, &limits[i]);
-        if (err == E_NOT_FOUND)
+        if (err == E_NOT_FOUND && !id_is_group(user))
             err = host_quota_get(fs, QUOTA_ALL_ACCOUNTS, i, &limits[i]);
         if (err && err != E_NOT_FOUND)
             return E_IO;
@@ -63,7 +64,7 @@ static void refresh_limits(struct fs *fs, struct payer *p)
 static struct payer *find_limited(struct fs *fs, uint32_t user)
 {
     struct payer *p = fs->accounts.payers;
-    if (!user_is_account(user))
+    if (!quota_can_limit(user))
         return NULL;
     while (p && p->user != user)
         p = p->next;
@@ -77,9 +78,26 @@ static struct payer *find_limited(struct fs *fs, uint32_t user)
     return p->limits[QUOTA_BYTES] == QUOTA_NONE && p->limits[QUOTA_FILES] == QUOTA_NONE ? NULL : p;
 }
 
-static uint32_t payer_of_file(const struct file *file)
+/* Those of a file. Each is NULL if it has no limit. */
+struct payers {
+    struct payer *owner, *group;
+};
+
+static struct payers find_payers(struct fs *fs, uint32_t user, uint32_t group)
 {
-    return payer_of(file->inode.fields.user, file->inode.fields.group);
+    struct payer *owner = find_limited(fs, payer_of(user, group));
+    return (struct payers){owner, id_is_group(group) ? find_limited(fs, group) : NULL};
+}
+
+static struct payers payers_of_file(const struct file *file)
+{
+    return find_payers(file->fs, file->inode.fields.user, file->inode.fields.group);
+}
+
+static bool pays_for(const struct payer *p, const struct file *file)
+{
+    const struct inode_fields *f = &file->inode.fields;
+    return p->user == (id_is_group(p->user) ? f->group : payer_of(f->user, f->group));
 }
 
 /* What the file takes, or may take, beyond what the stores count. */
@@ -106,7 +124,7 @@ static void read_usage(struct fs *fs, struct payer *p)
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
         p->used[i] = (uint64_t)stored.amounts[i];
     for (const struct file *file = fs->files.open; file; file = file->next)
-        if (payer_of_file(file) == p->user)
+        if (pays_for(p, file))
             p->used[QUOTA_BYTES] += uncounted_bytes(file);
 }
 
@@ -152,18 +170,35 @@ static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_R
     return fits ? E_OK : E_QUOTA;
 }
 
-err_t quota_admit_inode(struct fs *fs, uint32_t payer, size_t bytes)
+/* If the owner refuses, the group's next reading returns what it has spent. */
+static err_t spend_both(struct fs *fs, struct payers p, const uint64_t wanted[QUOTA_RESOURCES])
+{
+    TRY(p.group ? spend(fs, p.group, wanted) : E_OK);
+    return p.owner ? spend(fs, p.owner, wanted) : E_OK;
+}
+
+err_t quota_admit_change(const struct file *file, const struct attribute_change *change)
+{
+    ASSERT(file->mutex.held);
+    struct inode next = file->inode;
+    if (inode_change(&next, change) || next.fields.group == file->inode.fields.group || !id_is_group(next.fields.group))
+        return E_OK;
+    const uint64_t uncounted = next.fields.header.type == FILE_REGULAR ? uncounted_bytes(file) : 0;
+    const uint64_t wanted[] = {(uint64_t)charge_of(&next).amounts[QUOTA_BYTES] + uncounted, 1};
+    struct payer *p = find_limited(file->fs, next.fields.group);
+    return p ? spend(file->fs, p, wanted) : E_OK;
+}
+
+err_t quota_admit_inode(struct fs *fs, uint32_t user, uint32_t group, size_t bytes)
 {
     TRY(reserve_check(fs));
-    struct payer *p = find_limited(fs, payer);
-    return p ? spend(fs, p, (uint64_t[]){bytes, 1}) : E_OK;
+    return spend_both(fs, find_payers(fs, user, group), (uint64_t[]){bytes, 1});
 }
 
 err_t quota_admit_bytes(const struct file *file, uint64_t bytes)
 {
     TRY(reserve_check(file->fs));
-    struct payer *p = find_limited(file->fs, payer_of_file(file));
-    return p ? spend(file->fs, p, (uint64_t[]){bytes, 0}) : E_OK;
+    return spend_both(file->fs, payers_of_file(file), (uint64_t[]){bytes, 0});
 }
 
 /* A promise holds even if a store has only its reserve left by now. */
@@ -179,9 +214,9 @@ err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes)
     if (is_promised(file, offset, bytes))
         return E_OK;
     TRY(reserve_check(file->fs));
-    struct payer *p = find_limited(file->fs, payer_of_file(file));
-    if (!p)
+    const struct payers p = payers_of_file(file);
+    if (!p.owner && !p.group)
         return E_OK;
     const uint64_t growth = file_growth(file, offset, bytes), promised = promise_left(file);
-    return growth > promised ? spend(file->fs, p, (uint64_t[]){growth - promised, 0}) : E_OK;
+    return growth > promised ? spend_both(file->fs, p, (uint64_t[]){growth - promised, 0}) : E_OK;
 }

@@ -4,11 +4,12 @@
 #include "files/inode.h"
 
 #include <abi/quotas.h>
+#include <os/account_groups.h>
 
 #define CHARGES_MAX 96u /* in one answer */
 
 struct PACKED charge {
-    uint32_t user;
+    uint32_t user; /* or a group */
     int64_t amounts[QUOTA_RESOURCES];
 };
 

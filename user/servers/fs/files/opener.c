@@ -287,6 +287,8 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
         {o->user, which, values}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
+    if (o->is_limited && which & CHANGE_GROUP)
+        TRY(leave(o, quota_admit_change(enter(o), &r.change)));
     struct file *file = enter(o);
     TRY(leave(o, file_commit_and_change(file, &r.change, writer) ? E_OK : file_retry(file, try_change, &r)));
     if (file->fs->observer)

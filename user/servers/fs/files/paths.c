@@ -155,7 +155,7 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     struct value *created = NULL;
     TRY(nodes_slot(view, place, &slot));
     if (r->caller->user)
-        TRY(quota_admit_inode(view->fs, payer_of(place->node.user, place->node.group), r->data.bytes));
+        TRY(quota_admit_inode(view->fs, place->node.user, place->node.group, r->data.bytes));
     bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
@@ -193,7 +193,7 @@ static err_t create_unnamed(struct view *view, const struct vfs_node *node, stru
     struct value *created;
     TRY(view_validate(view));
     if (r->caller->user)
-        TRY(quota_admit_inode(view->fs, payer_of(node->user, node->group), 0));
+        TRY(quota_admit_inode(view->fs, node->user, node->group, 0));
     TRY(naming_create_unnamed(view->fs, r->caller->writer, &inode, &tenure));
     TRY(fs_reserve_ids(view->fs));
     TRY(inode_create(view->fs, fs_take_ids(view->fs, 1), &inode, &created));

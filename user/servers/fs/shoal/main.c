@@ -166,6 +166,7 @@ static void join_task(void *unused)
 int main(void)
 {
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* chunk buffers come and go constantly */
+    vfs_has_member = vfs_cluster_has_member;
     channel_choose_cipher();
     tasks_lock();
     pager_resume();

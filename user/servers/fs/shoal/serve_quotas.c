@@ -17,7 +17,7 @@ _Static_assert(CHARGES_MAX * sizeof(struct quota_usage) <= QUOTAS_USAGE_ROWS_MAX
 static struct lock_name key_of(uint32_t user, uint32_t resource)
 {
     struct lock_name key;
-    base_format(key.text, sizeof key.text, ".shoal/fs/quota/%u/%s", user, resource == QUOTA_BYTES ? "bytes" : "files");
+    base_format(key.text, sizeof key.text, QUOTA_KEY_FORMAT, user, quota_resource_name(resource));
     return key;
 }
 
@@ -36,7 +36,7 @@ static err_t on_set(struct request *r, const struct quotas_set_in *in, struct qu
     char text[DIGITS_MAX + 1];
     const struct lock_name key = key_of(in->user, in->resource);
     TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
-    if (in->resource >= QUOTA_RESOURCES || (in->user != QUOTA_ALL_ACCOUNTS && !user_is_account(in->user)))
+    if (in->resource >= QUOTA_RESOURCES || (in->user != QUOTA_ALL_ACCOUNTS && !quota_can_limit(in->user)))
         return E_INVALID;
     if (!fs_has_level(&the_fs, LEVEL_QUOTAS))
         return the_fs.level ? E_NOT_SUPPORTED : E_IO;
@@ -66,11 +66,12 @@ static err_t on_usage(struct request *r, const struct quotas_usage_in *in, struc
     err_t err = the_fs.ring ? E_OK : ring_refresh(&the_fs);
     if (err)
         return err == E_NOT_FOUND ? E_OK : E_IO;
-    err = usage_read(&the_fs, (struct user_range){in->first, UINT32_MAX}, SECOND, &charges);
+    const uint32_t last = in->first < GROUP_ID_FIRST ? GROUP_ID_FIRST - 1 : GROUP_ID_LAST;
+    err = usage_read(&the_fs, (struct user_range){in->first, last}, SECOND, &charges);
     EACH (const struct charge, charge, charges) {
         struct quota_usage row = {charge->user, .limits = {QUOTA_NONE, QUOTA_NONE}};
         memcpy(row.used, charge->amounts, sizeof row.used);
-        if (!err && user_is_account(row.user))
+        if (!err && quota_can_limit(row.user))
             err = quota_limits(&the_fs, row.user, row.limits);
         array_add(&rows, SLICE_OF(row));
         out->next = rows.bytes == CHARGES_MAX * sizeof row ? row.user + 1 : 0;

@@ -1,5 +1,6 @@
 /* recovery.msg. All handlers block. */
 #include "files/links.h"
+#include "files/nodes.h"
 #include "files/uses.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
@@ -161,11 +162,11 @@ static err_t removed_directory(uint64_t id, struct inode *inode)
 
 static bool may_reopen(const struct inode *inode, uint32_t user, uint32_t flags)
 {
-    const struct file_attributes a = inode_attributes(inode);
+    const struct vfs_node node = nodes_describe(inode);
     uint32_t wanted = flags & OPEN_WRITE ? MAY_WRITE : 0;
     if (flags & OPEN_READ)
         wanted |= MAY_READ;
-    return !user || a.user == user || owners_permit(user, &a, wanted);
+    return node.user == user || vfs_permits(user, &node, wanted);
 }
 
 static err_t on_open(struct request *r, const struct recovery_open_in *in, struct recovery_open_out *out)

@@ -1,4 +1,4 @@
-/* Sums the inodes of this store by payer, in memory. accounts/usage.c adds up the stores.
+/* Sums the inodes of this store by payer and by group, in memory. accounts/usage.c adds up the stores.
  *
  * 1. There is no ledger until somebody asks. The store then counts its registers in the order of their ids, between
  *    requests. A change to a register that was counted moves the sums.
@@ -16,10 +16,16 @@ struct sum {
     struct charge charge;
 };
 
+/* What one inode adds to the sums. */
+struct item {
+    struct charge charge;
+    uint32_t group;
+};
+
 /* Spares a change the reading of the old value. */
 struct recent {
     uint64_t id;
-    struct charge charge;
+    struct item item;
 };
 
 struct ledger {
@@ -55,24 +61,25 @@ static uint64_t first_replica(const struct store *s, uint64_t id)
     return counts && id > RENAME_REGISTER ? p.replicas[0].store : 0;
 }
 
-static struct charge charge_of_value(struct slice encoded)
+static struct item item_of_value(struct slice encoded)
 {
     struct value value = {0};
     struct inode inode;
     if (!paxos_history_decode(&value.history, encoded.at, encoded.bytes) ||
         !versions_decode(slice_from(encoded, paxos_history_bytes(&value.history)), &value))
-        return (struct charge){0};
+        return (struct item){0};
     value.payload = record_if_committed(&value);
-    return inode_decode(&value, &inode) == E_OK ? charge_of(&inode) : (struct charge){0};
+    return inode_decode(&value, &inode) == E_OK ? (struct item){charge_of(&inode), inode.fields.group}
+                                                : (struct item){0};
 }
 
 /* Blocks. False if the value is unreadable. */
-static bool read_charge(struct store *s, uint64_t id, struct charge *charge)
+static bool read_item(struct store *s, uint64_t id, struct item *item)
 {
     struct slice value;
     struct buffer *record;
     const bool is_readable = acceptor_peek(s, id, &record, &value);
-    *charge = charge_of_value(value);
+    *item = item_of_value(value);
     buffer_drop(record);
     return is_readable;
 }
@@ -91,7 +98,7 @@ static size_t position_of(const struct array *sums, uint32_t user, uint64_t firs
     return low * sizeof *all;
 }
 
-static void book(struct ledger *l, uint64_t first, struct charge charge, int64_t sign)
+static void add_to_sum(struct ledger *l, uint64_t first, struct charge charge, int64_t sign)
 {
     const size_t at = position_of(&l->sums, charge.user, first);
     const struct sum empty = {first, {.user = charge.user}};
@@ -100,6 +107,14 @@ static void book(struct ledger *l, uint64_t first, struct charge charge, int64_t
         sum = array_insert(&l->sums, at, SLICE_OF(empty));
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
         sum->charge.amounts[i] += sign * charge.amounts[i];
+}
+
+static void book(struct ledger *l, uint64_t first, struct item item, int64_t sign)
+{
+    add_to_sum(l, first, item.charge, sign);
+    item.charge.user = item.group;
+    if (id_is_group(item.group))
+        add_to_sum(l, first, item.charge, sign);
 }
 
 static struct recent *recent_slot(struct ledger *l, uint64_t id)
@@ -115,7 +130,7 @@ uint64_t ledger_prepare(struct store *s, uint64_t id, bool exists)
     if (!old || old->id == id)
         return first;
     *old = (struct recent){.id = id};
-    if (!exists || read_charge(s, id, &old->charge))
+    if (!exists || read_item(s, id, &old->item))
         return first;
     ledger_drop(s);
     return 0;
@@ -127,9 +142,9 @@ void ledger_change(struct store *s, uint64_t id, uint64_t first, struct slice va
         return;
     struct recent *known = recent_slot(s->ledger, id);
     ASSERT(known->id == id);
-    book(s->ledger, first, known->charge, -1);
-    known->charge = charge_of_value(value);
-    book(s->ledger, first, known->charge, 1);
+    book(s->ledger, first, known->item, -1);
+    known->item = item_of_value(value);
+    book(s->ledger, first, known->item, 1);
 }
 
 uint64_t ledger_due_at(const struct store *s)
@@ -148,9 +163,9 @@ void ledger_count_some(struct store *s)
     s->format->list(s, (struct selection){l->counted, 0, UINT64_MAX, SCAN_BATCH, TABLE_REGISTERS, false}, &rows);
     EACH (const struct listed, row, rows) {
         const uint64_t first = first_replica(s, row->id);
-        struct charge charge;
-        if (first && read_charge(s, row->id, &charge))
-            book(l, first, charge, 1);
+        struct item item;
+        if (first && read_item(s, row->id, &item))
+            book(l, first, item, 1);
         else if (first)
             l->expires_at = host_now() + RECOUNT_DELAY;
         l->counted = row->id;

@@ -86,6 +86,14 @@ struct vfs {
     bool is_callers_root;
 };
 
+/* Whether an account is in a group of os/account_groups.h. The rules ask only where that decides. A server sets it at
+ * its start; with NULL, groups have no members. No other request may run during the call. */
+extern bool (*vfs_has_member)(uint32_t group, uint32_t user);
+/* The one for a server whose cluster handle can read GROUP_LIST_KEYS. */
+bool vfs_cluster_has_member(uint32_t group, uint32_t user);
+/* `wanted` is MAY_* of os/owners.h. */
+bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
+
 enum vfs_ending { VFS_ENDS_IN_NAME, VFS_ENDS_IN_DOT, VFS_ENDS_IN_DOTS, VFS_ENDS_AT_ROOT };
 
 /* Where a path leads. */

@@ -1,0 +1,201 @@
+"""Groups of accounts: alice and bob are in lab, and carol is not."""
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+
+import pytest
+
+from access_clients import HANG_S, Api, Visitor, ok, run, shell
+from clusters import booted
+from images import add_image
+
+LAB = "/data/groups/lab"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_groups", 2, mem=256) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def people(cluster, tmp_path_factory):
+    visitors = {name: Visitor(cluster, tmp_path_factory.mktemp(name)) for name in ("alice", "bob", "carol")}
+    for name, visitor in visitors.items():
+        shell(cluster, f"access add-key {name} --role account '{visitor.public.decode().strip()}'")
+    assert shell(cluster, "access group create lab alice bob") == ""
+    ok(visitors["alice"](f"echo secret >{LAB}/notes"))
+    return list(visitors.values())
+
+
+@pytest.fixture(scope="module")
+def image(cluster, tmp_path_factory):
+    """The host's own programs. The image has a group lab too."""
+    root = tmp_path_factory.mktemp("root")
+    for program in "sh", "git", "cat", "id", "chgrp", "stat":
+        path = shutil.which(program, path="/usr/bin")
+        for name in path, *re.findall(r"(/\S+) \(", subprocess.check_output(["ldd", path], text=True)):
+            (root / name[1:]).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(name, root / name[1:])
+    (root / "bin").symlink_to("usr/bin")
+    for name in "git-receive-pack", "git-upload-pack":
+        (root / "usr/bin" / name).symlink_to("git")
+    (root / "etc").mkdir()
+    (root / "etc/group").write_text("root:x:0:\nlab:x:50:")
+    add_image(cluster, "tools", root)
+    return "tools"
+
+
+def refused(done):
+    return done.returncode != 0 and re.search(rb"(?i)denied|not permitted", done.stdout + done.stderr)
+
+
+def groups(cluster):
+    return {group["name"]: group for group in json.loads(shell(cluster, "access group list --json"))}
+
+
+def sftp(who, commands):
+    return run("sftp", "-b", "-", *["-P" if word == "-p" else word for word in who.ssh[1:]], stdin=commands.encode())
+
+
+def api_of(cluster, name):
+    return Api(cluster, 2, shell(cluster, f"access add-token {name} --role account").strip())
+
+
+@pytest.mark.gate
+def test_members_share_files_until_they_are_removed(cluster, people):
+    alice, bob, carol = people
+    assert ok(bob("id -Gn; on 2 groups; id -Gn carol; id -Gn alice")) == "bob lab\nbob lab\ncarol\nalice lab\n"
+    tops = f"{LAB}/work", "/tmp/work"
+    for top in tops:
+        ok(alice(f"umask 7; mkdir {top} && chgrp lab {top} && chmod g+s {top} && mkdir {top}/d && echo a >{top}/d/f"))
+        assert ok(bob(f"cd {top} && test -w d/f && echo b >>d/f && touch d/f && mv d/f f && rmdir d && stat -c '%U %G' f")) == "alice lab\n"
+        assert refused(carol(f"cat {top}/f"))
+    assert refused(carol("touch own; chgrp lab own"))
+    shell(cluster, "access group remove lab bob", 2)
+    for top in tops:
+        assert refused(bob(f"cat {top}/f"))
+    shell(cluster, "access group add lab bob", 2)
+    assert ok(bob(f"on 2 cat {LAB}/work/f")) == "a\nb\n"
+
+
+def test_two_accounts_push_to_a_repository_that_a_third_cannot_read(cluster, people, image, tmp_path):
+    alice, bob, carol = people
+    repository = f"{LAB}/paper.git"
+
+    def git(who, *words):
+        return run("git", "-c", "user.name=n", "-c", "user.email=n@example.org", *words, cwd=tmp_path,
+                   env={**os.environ, "GIT_SSH_COMMAND": shlex.join(map(str, who.ssh[:-1]))})
+
+    shell(cluster, f"image default --all {image}")
+    try:
+        ok(alice(f"git init -q --bare --shared -b main {repository}"))
+        ok(bob(f"git config --global --add safe.directory {repository}"))
+        for turn, who in enumerate((alice, bob, alice)):
+            ok(git(who, "clone", f"127.0.0.1:{repository}", turn))
+            ok(git(who, "-C", turn, "commit", "--allow-empty", "-m", f"turn {turn}"))
+            ok(git(who, "-C", turn, "push", "origin", "HEAD:main"))
+        assert ok(bob(f"cd {repository} && git gc -q && git fsck && git log --format=%s")) == "turn 2\nturn 1\nturn 0\n"
+        assert b"does not appear to be a git repository" in git(carol, "clone", f"127.0.0.1:{repository}").stderr
+    finally:
+        shell(cluster, "image default --all --unset")
+    shell(cluster, "fs snapshot create pushed")
+    head = f"{repository}/HEAD"
+    for command in (f"cat {head}", f"on 2 cat {head}", f"srun cat {head}", f"allow status -- cat {head}",
+                    f"image run {image} cat {head}", f"image run --volume {repository}:/mnt {image} cat /mnt/HEAD",
+                    f"cat {head.replace('/data', '/data/.snapshots/pushed')}"):
+        assert "refs/heads/main" in ok(bob(command)), command
+        assert refused(carol(command)), command
+    assert sftp(carol, f"get {head} {tmp_path}/head").returncode and not (tmp_path / "head").exists()
+    ok(sftp(bob, f"get {head} {tmp_path}/head"))
+    assert api_of(cluster, "bob")("GET", f"/v1/files{head}") == (tmp_path / "head").read_bytes() == b"ref: refs/heads/main\n"
+    api_of(cluster, "carol")("GET", f"/v1/files{head}", expect=403)
+
+
+def test_images_jobs_sftp_and_the_api_know_the_group(cluster, people, image):
+    _, bob, _ = people
+    lab = groups(cluster)["lab"]["id"]
+    script = f"id -Gn; id -Gn alice; test -w {LAB} && for f in /own ~/own; do : >$f; chgrp lab $f; stat -c %g $f; done"
+    assert ok(bob(f"srun image run {image} sh -c '{script}'")).splitlines() == ["bob lab", "alice lab", str(lab), str(lab)]
+    assert ok(bob(f"image run --user 7:7 {image} sh -c ': >{LAB}/seven; stat -c %g {LAB}/seven'")) == f"{lab}\n"
+    assert re.search(r"bob +lab .* sent", ok(sftp(bob, f"mkdir sent\nchgrp {lab} sent\nls -l")))
+    api = api_of(cluster, "bob")
+    assert api("PUT", f"/v1/files{LAB}/upload", b"x", expect=201)["group"] == lab
+    api("PUT", "/v1/files/data/bobs", b"x", expect=201)
+    api("PATCH", "/v1/files/data/bobs?group=nosuch", expect=400)
+    api("PATCH", "/v1/files/data/bobs?group=lab&mode=640")
+    replaced = api("PUT", "/v1/files/data/bobs", b"y")
+    assert (replaced["group"], replaced["mode"]) == (lab, "640")
+    api_of(cluster, "carol")("PATCH", "/v1/files/data/home/carol?group=lab", expect=403)
+
+
+def test_a_groups_quota_binds_all_members(cluster, people):
+    alice, bob, _ = people
+    shell(cluster, "access group create small alice bob && fs quota small --bytes 1M")
+    ok(alice("head -c 1048576 /dev/zero >/data/groups/small/a"))
+    for command in "echo more >more; cp more /data/groups/small", "chgrp small more":
+        assert b"quota" in bob(command).stderr.lower()
+    rows = {row["group"]: row for row in Api(cluster)("GET", "/v1/fs/group-usage")}
+    assert rows["small"]["bytes"] == rows["small"]["quota_bytes"] == 1 << 20
+    assert "small" in shell(cluster, "fs usage --groups") and "small" not in shell(cluster, "fs usage")
+    ok(bob("rm -f /data/groups/small/a && chgrp small more"))
+    shell(cluster, "access group delete small")
+
+
+def test_a_new_group_gets_nothing_of_a_deleted_one(cluster, people):
+    alice, _, carol = people
+    shell(cluster, "access group create old alice && tar -C /data/groups -cf /tmp/old.tar old")
+    first = groups(cluster)["old"]["id"]
+    assert "gets no directory" in shell(cluster, "access group delete old && access group create old carol 2>&1")
+    assert groups(cluster)["old"]["id"] != first and groups(cluster)["old"]["members"] == ["carol"]
+    assert refused(alice("ls /data/groups/old")) and refused(carol("ls /data/groups/old"))
+    assert shell(cluster, "tar -C /tmp -xf /tmp/old.tar && stat -c %G /tmp/old") == "old\n"  # by name
+
+
+def test_mistakes_change_nothing(cluster, people):
+    before = groups(cluster)
+    for words, cause in (("group create lab", "name of a group"), ("group create bob", "name of an account"),
+                         ("add-token lab --role account", "name of a group"), ("group create ..", "begin with a dot"),
+                         ("group create a/b", "letters"), ("group create new bob dave", "no account 'dave'"),
+                         ("group add lab carol dave", "no account 'dave'"), ("group remove lab bob dave", "no account"),
+                         ("group delete nosuch", "no group 'nosuch'"), ("group add lab", "usage")):
+        assert cause in shell(cluster, f"! access {words} 2>&1")
+    carol = people[2]
+    assert b"admin role" in carol("access group add lab carol").stderr
+    assert carol(f"put .shoal/fs/groups/of/40002 {before['lab']['id']}").returncode
+    assert json.loads(ok(carol("access group list --json"))) == list(before.values())
+
+
+def test_a_backup_has_the_groups(cluster, people):
+    shell(cluster, "fs quota lab --files 5000")
+    tokens = [shell(cluster, f"access add-token {name} --role account").strip() for name in ("bob", "carol")]
+    backup = cluster.ssh(1, "backup --all")
+    assert backup.returncode == 0, backup.stderr
+    with booted("test_groups_restored", 1, mem=256) as new:
+        ok(new.ssh(1, "restore -", backup.stdout))
+        assert groups(new) == groups(cluster) and "5000" in shell(new, "fs quota lab")
+        assert Api(new, 1, tokens[0])("GET", f"/v1/files{LAB}/notes") == b"secret\n"
+        Api(new, 1, tokens[1])("GET", f"/v1/files{LAB}/notes", expect=403)
+        shell(new, "backup /tmp/tables && access group delete lab && access group create lab")
+        assert "lab is another group" in shell(new, "! restore --force /tmp/tables 2>&1")
+
+
+def test_an_account_is_in_up_to_256_groups(cluster, people):
+    bob = people[1]
+    for first in range(2, 257, 51):
+        shell(cluster, f"for n in $(seq {first} {first + 50}); do access group create g$n bob || exit; done")
+    assert "256 groups" in shell(cluster, "! access group create g257 bob 2>&1")
+    assert len(ok(bob("touch /data/groups/g256/f && id -Gn")).split()) == 257
+    assert groups(cluster)["g256"]["members"] == ["bob"]
+
+
+def test_a_node_without_a_quorum_uses_its_own_copy(cluster, people):
+    alice, bob, carol = people
+    ok(alice("umask 27; echo here >/tmp/local; chgrp lab /tmp/local"))
+    cluster.kill(2)
+    cluster.wait_until(lambda: not cluster.has_quorum(1)[0], "the loss of the quorum", HANG_S)
+    assert ok(bob("cat /tmp/local; stat -c %G /tmp/local")) == "here\nlab\n"
+    assert refused(carol("cat /tmp/local"))
