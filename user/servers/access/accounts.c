@@ -17,8 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NEXT_ID_KEY ".shoal/accounts/next"
-#define TAKEN_IDS   ACCOUNT_HOMES "/.ids" /* has an entry for each id, which outlasts the home */
+#define TAKEN_IDS ACCOUNT_HOMES "/.ids" /* has an entry for each id, which outlasts the home */
 
 static err_t result(struct control *c, err_t err)
 {
@@ -119,19 +118,19 @@ static err_t try_create(struct control *c, const char *name, const char *id_key,
     err_t err = read_number(c, group_key, &id, &revision);
     if (err || revision)
         return err ? err : control_fail(c, E_CONFLICT, "%s is already the name of a group", name);
-    err = read_number(c, NEXT_ID_KEY, &next, &revision);
+    err = read_number(c, ACCOUNT_NEXT_ID_KEY, &next, &revision);
     next = revision ? next : OWNER_ACCOUNT_FIRST;
     if (err || (err = choose_id(c, home, &next, &id)))
         return err;
     snprintf(name_key, sizeof name_key, ACCOUNT_NAME_KEYS "%u", id);
     shoal_txn_begin(&txn);
     if (revision)
-        shoal_txn_if_revision(&txn, NEXT_ID_KEY, revision);
+        shoal_txn_if_revision(&txn, ACCOUNT_NEXT_ID_KEY, revision);
     else
-        shoal_txn_if_absent(&txn, NEXT_ID_KEY);
+        shoal_txn_if_absent(&txn, ACCOUNT_NEXT_ID_KEY);
     shoal_txn_if_absent(&txn, id_key);
     shoal_txn_if_absent(&txn, group_key);
-    put_number(&txn, NEXT_ID_KEY, next);
+    put_number(&txn, ACCOUNT_NEXT_ID_KEY, next);
     put_number(&txn, id_key, id);
     shoal_txn_put(&txn, SHOAL_THEN, name_key, name, strlen(name));
     return result(c, shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &created, NULL));

@@ -53,13 +53,16 @@ static void replace_handle(enum startup_handle slot, handle_t handle)
 err_t role_become(const struct identity *who)
 {
     struct spawn as_user = {.deadline = os_deadline_ms(SPAWN_LIMIT_MS), .handles[STARTUP_CLUSTER] = who->cluster};
+    handle_t cluster = HANDLE_NONE; /* the C library resolves the names of nodes and services with it */
     err_t err = os_spawn_role(&as_user, true);
+    if (!err && who->cluster)
+        err = os_handle_dup(who->cluster, RIGHTS_ALL, &cluster);
     if (err)
         return err;
     replace_handle(STARTUP_CONTROL, as_user.service);
     replace_handle(STARTUP_NAMES, as_user.handles[STARTUP_NAMES]);
     replace_handle(STARTUP_SUPERVISOR, HANDLE_NONE);
-    replace_handle(STARTUP_CLUSTER, HANDLE_NONE);
+    replace_handle(STARTUP_CLUSTER, cluster);
     if (who->role == ROLE_ACCOUNT)
         replace_handle(STARTUP_USER_CLUSTER, HANDLE_NONE);
     shoal_mounts_forget();
@@ -73,7 +76,7 @@ err_t role_spawn(const struct identity *who, struct spawn *spawn, struct spawned
     OS_ASSERT(role != ROLE_NONE && (role == ROLE_ADMIN || !has_admin_handle));
     uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | (role == ROLE_ADMIN ? RIGHT_LOG | RIGHT_POWER : 0);
     spawn->path = spawn->path ? spawn->path : spawn->arguments[0];
-    spawn->environment = environ;
+    spawn->environment = spawn->environment ? spawn->environment : environ;
     spawn->directory = spawn->directory ? spawn->directory : ROLES_HOME;
     spawn->deadline = os_deadline_ms(SPAWN_LIMIT_MS);
     spawn->handles[STARTUP_CLUSTER] = who->cluster;

@@ -4,10 +4,13 @@
 #include <abi/mounts.h>
 #include <base/format.h>
 #include <idl/net.h>
+#include <images/settings.h>
 #include <os/hosts.h>
 #include <os/service.h>
 #include <os/syscall.h>
 #include <shoal/network.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -53,7 +56,7 @@ static err_t add_text(struct layer *l, struct entry *directory, const char *name
     char path[STORED_PATH_BYTES];
     struct entry *e;
     handle_t file;
-    uint32_t written;
+    uint32_t written = 0;
     err_t err = entry_child(l, directory, name, &e);
     if (!err)
         err = entry_remove(l, e);
@@ -63,7 +66,9 @@ static err_t add_text(struct layer *l, struct entry *directory, const char *name
     stored_path(l, e->stored, path);
     if ((err = names_open(l->names, DEADLINE_NEVER, OPEN_WRITE, 0, path, &file, NULL, NULL)))
         return err;
-    err = file_write(file, DEADLINE_NEVER, 0, text, (uint32_t)strlen(text), &written);
+    for (uint32_t at = 0; !err && text[at]; at += written)
+        err = file_write(file, DEADLINE_NEVER, at, text + at, (uint32_t)strnlen(text + at, FILE_WRITE_DATA_MAX),
+                         &written);
     os_handle_close(file);
     return err;
 }
@@ -96,6 +101,39 @@ static err_t add_resolver_files(struct layer *l)
     return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
 }
 
+/* Puts the folders in front of PATH, unless it has them already. */
+static void write_path_rule(FILE *to, const char *folders)
+{
+    fputs("shoal_path='", to);
+    for (; *folders; folders++)
+        fputs(*folders == '\'' ? "'\\''" : (char[]){*folders, 0}, to);
+    fputs("'\ncase :$PATH: in *:\"$shoal_path\":*) ;; *) PATH=$shoal_path:$PATH ;; esac\nunset shoal_path\n", to);
+}
+
+/* The caller frees it. NULL: there is no memory. */
+static char *make_profile(const struct layer *l)
+{
+    const struct image_header *index = l->content->index;
+    const struct image_settings settings = {(char *)image_config(index), index->config_bytes};
+    const char *path = "";
+    char *text = NULL;
+    size_t bytes;
+    for (const char *variable = NULL; (variable = image_setting(&settings, IMAGE_VARIABLE, variable));)
+        if (strncmp(variable, "PATH=", strlen("PATH=")) == 0)
+            path = variable + strlen("PATH=");
+    FILE *to = open_memstream(&text, &bytes);
+    if (!to)
+        return NULL;
+    if (path[0])
+        write_path_rule(to, path);
+    fputs("case :$PATH: in *:" OWN_COMMANDS ":*) ;; *) PATH=$PATH:" OWN_COMMANDS " ;; esac\n", to);
+    const bool is_whole = !ferror(to);
+    if (fclose(to) == 0 && is_whole)
+        return text;
+    free(text);
+    return NULL;
+}
+
 /* The /etc/profile of most systems replaces PATH, and then reads this folder. */
 static err_t add_profile(struct layer *l)
 {
@@ -105,8 +143,10 @@ static err_t add_profile(struct layer *l)
         err = entry_child(l, etc, "profile.d", &folder);
     if (err || folder->attributes.kind != FILE_DIRECTORY)
         return err == E_NO_ENTRY ? E_OK : err;
-    return add_text(l, folder, "00-shoal.sh",
-                    "case :$PATH: in *:" OWN_COMMANDS ":*) ;; *) PATH=$PATH:" OWN_COMMANDS " ;; esac\n");
+    char *text = make_profile(l);
+    err = text ? add_text(l, folder, "00-shoal.sh", text) : E_NO_MEMORY;
+    free(text);
+    return err;
 }
 
 err_t layer_furnish(struct layer *l)

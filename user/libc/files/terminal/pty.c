@@ -9,6 +9,7 @@
 #include <pty.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
+#include <shoal/runtime.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,27 @@
 #include "process/process.h"
 
 #define SLAVE_PREFIX "/dev/pts/"
+/* Added to the index of another node's pseudo-terminal, so that its name is not that of a local one. */
+#define REMOTE_INDEX 10000u
+
+/* The N of /dev/pts/N. */
+static uint32_t index_of(int fd, const struct terminal_state *state)
+{
+    struct handle_info info = {0};
+    (void)os_handle_info(shoal_fd_handle(fd), &info);
+    return state->number - TERMINAL_FIRST_PTY + (info.remote ? REMOTE_INDEX : 0);
+}
+
+/* Only a descriptor leads to another node's terminal. */
+static err_t open_remote(uint32_t index, handle_t *out)
+{
+    struct terminal_state state;
+    for (int fd = 0; fd < shoal_fd_end(); fd++)
+        if (isatty(fd) && !terminal_query(shoal_fd_handle(fd), &state) && !state.master &&
+            index_of(fd, &state) == index)
+            return os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, out);
+    return E_NO_ENTRY;
+}
 
 /* The session's leader may be on another node; then a standard descriptor leads to the terminal. */
 static err_t open_controlling(handle_t *out)
@@ -33,10 +55,12 @@ static err_t open_controlling(handle_t *out)
 static err_t open_slave(handle_t terminals, const char *digits, int flags, handle_t *out)
 {
     uint32_t index = 0;
-    if (!*digits || strlen(digits) > 4 || digits[strspn(digits, "0123456789")])
+    if (!*digits || strlen(digits) > 5 || digits[strspn(digits, "0123456789")])
         return E_NO_ENTRY;
     for (; *digits; digits++)
         index = index * 10 + (uint32_t)(*digits - '0');
+    if (index >= REMOTE_INDEX)
+        return open_remote(index, out);
     err_t err = terminal_open(terminals, DEADLINE_NEVER,
                               (TERMINAL_FIRST_PTY + index) | (flags & O_PATH ? TERMINAL_NAME_ONLY : 0), out);
     if (!err && !(flags & (O_NOCTTY | O_PATH)) &&
@@ -79,7 +103,7 @@ static int name_of(int fd, bool of_slave, char *to, size_t capacity)
     if (state.number < TERMINAL_FIRST_PTY || (state.master && !of_slave))
         strcpy(name, state.master ? "/dev/ptmx" : "/dev/tty");
     else
-        base_format(name, sizeof name, SLAVE_PREFIX "%u", state.number - TERMINAL_FIRST_PTY);
+        base_format(name, sizeof name, SLAVE_PREFIX "%u", index_of(fd, &state));
     return strlcpy(to, name, capacity) < capacity ? 0 : (errno = ERANGE);
 }
 

@@ -1,5 +1,9 @@
 /* Session channels: each runs a shell command or SFTP. libssh's callbacks only record requests; channels_step() moves
- * the data, with back-pressure in both directions. */
+ * the data, with back-pressure in both directions.
+ *
+ * When a command has ended, a filter such as tee may still hold its output, but so may a server that never ends. The
+ * channel therefore waits for the end of the output for LATE_OUTPUT_NS in all. Waiting for the client does not count.
+ */
 #include "access.h"
 #include "ssh.h"
 
@@ -14,7 +18,9 @@
 #include <limits.h>
 #include <os/log.h>
 #include <os/syscall.h>
+#include <poll.h>
 #include <pty.h>
+#include <shoal/cluster.h>
 #include <shoal/fd.h>
 #include <signal.h>
 #include <stdio.h>
@@ -23,6 +29,7 @@
 #include <unistd.h>
 
 enum { STREAMS = 3, CHUNK_BYTES = 32000, STATUS_UNKNOWN = 255 };
+#define LATE_OUTPUT_NS 5000000000ull
 
 static struct channel {
     ssh_channel ssh; /* NULL: this slot is free */
@@ -30,10 +37,13 @@ static struct channel {
     const struct identity *who;
     struct sftp_server *sftp;
     struct spawned program;
+    int status; /* once the program has ended */
     bool has_terminal, program_ended, client_closed;
     int streams[STREAMS];         /* our ends of the program's descriptors 0 to 2; -1 when closed */
     int program_streams[STREAMS]; /* its ends, until it starts */
     struct input input;
+    struct variables variables;
+    uint64_t waited_ns, waits_since_ns; /* for late output; the second is 0 unless it is waiting */
 } channels[CHANNELS_MAX];
 
 static void close_stream(int *fd)
@@ -51,7 +61,7 @@ static void close_streams(int fds[STREAMS])
 
 static bool is_started(const struct channel *c)
 {
-    return c->sftp || c->program.control;
+    return c->sftp || c->program.control || c->program_ended;
 }
 
 /* ---- requests ---- */
@@ -84,15 +94,39 @@ static int on_terminal(ssh_session session, ssh_channel ssh, const char *type, i
         return SSH_ERROR;
     c->has_terminal = true;
     c->streams[STDOUT_FILENO] = dup(c->streams[STDIN_FILENO]);
-    setenv("TERM", type, 1);
     if (columns > 0 && rows > 0)
         on_resize(session, ssh, columns, rows, width, height, c);
-    return SSH_OK;
+    const char *name = ptsname(c->streams[STDIN_FILENO]);
+    const bool is_described =
+        name && variables_set(&c->variables, "SSH_TTY", name) && variables_set(&c->variables, "TERM", type);
+    return is_described ? SSH_OK : SSH_ERROR;
+}
+
+static int on_variable(ssh_session session, ssh_channel ssh, const char *name, const char *value, void *context)
+{
+    struct channel *c = context;
+    return !is_started(c) && variables_accept(&c->variables, name, value) ? SSH_OK : SSH_ERROR;
+}
+
+/* After a failure the session goes on without an agent. */
+static void on_agent(ssh_session session, ssh_channel ssh, void *context)
+{
+    struct channel *c = context;
+    const char *path = is_started(c) ? NULL : agent_socket_path(session);
+    if (path)
+        (void)variables_set(&c->variables, "SSH_AUTH_SOCK", path);
+}
+
+/* A terminal that was closed before it had a session has sent no SIGHUP. */
+static bool is_hung_up(int fd)
+{
+    struct pollfd terminal = {.fd = fd, .events = POLLIN};
+    return poll(&terminal, 1, 0) == 1 && terminal.revents & POLLHUP;
 }
 
 int terminal_main(int argc, char **argv)
 {
-    if (argc > 0 && login_tty(STDIN_FILENO) == 0)
+    if (argc > 0 && login_tty(STDIN_FILENO) == 0 && !is_hung_up(STDIN_FILENO))
         execv(argv[0], argv);
     perror("cannot start the shell");
     return 126;
@@ -127,8 +161,11 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
     err_t err = c->has_terminal ? E_OK : open_pipes(c);
     for (uint32_t i = 0; i < STREAMS; i++)
         os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
+    spawn.environment = variables_complete(&c->variables);
     if (!err)
-        err = role_spawn(c->who, &spawn, &c->program);
+        err = spawn.environment ? role_spawn(c->who, &spawn, &c->program) : E_NO_MEMORY;
+    if (!err && c->has_terminal) /* it may handle SIGHUP after this process has ended */
+        err = control_detach(c->program.control, DEADLINE_NEVER);
     if (!err)
         err = control_watch(c->program.control, DEADLINE_NEVER, server_notification(), 1ull << (c - channels));
     close_streams(c->program_streams);
@@ -187,6 +224,8 @@ ssh_channel channel_open(ssh_session session, const struct identity *who)
                                             .userdata = c,
                                             .channel_pty_request_function = on_terminal,
                                             .channel_pty_window_change_function = on_resize,
+                                            .channel_env_request_function = on_variable,
+                                            .channel_auth_agent_req_function = on_agent,
                                             .channel_exec_request_function = on_exec,
                                             .channel_shell_request_function = on_shell,
                                             .channel_subsystem_request_function = on_subsystem,
@@ -199,20 +238,21 @@ ssh_channel channel_open(ssh_session session, const struct identity *who)
 
 /* ---- the end ---- */
 
+/* A program on a terminal gets SIGHUP instead, when the terminal is closed. */
 static void kill_program(const struct channel *c)
 {
-    if (c->program.control && !c->program_ended)
+    if (c->program.control && !c->has_terminal)
         control_kill(c->program.control, DEADLINE_NEVER, SIGKILL);
 }
 
-/* A program that still runs is killed. Its slot stays taken until it has ended, because it will signal the slot's bit.
- */
+/* The slot stays taken until the program has ended, because that will signal the slot's bit. */
 static void channel_release(struct channel *c)
 {
     kill_program(c);
     close_streams(c->streams);
     close_streams(c->program_streams);
     free(c->input.bytes);
+    variables_free(&c->variables);
     if (c->sftp)
         sftp_stop(c->sftp);
     ssh_remove_channel_callbacks(c->ssh, &c->callbacks);
@@ -225,6 +265,17 @@ void channels_kill_programs(void)
 {
     for (const struct channel *c = channels; c < channels + CHANNELS_MAX; c++)
         kill_program(c);
+}
+
+/* This comes before the end of the output, since a filter may wait until the process is gone. */
+static void reap_program(struct channel *c)
+{
+    struct spawn_end end;
+    c->status = os_spawn_wait(&c->program, DEADLINE_NEVER, &end) ? STATUS_UNKNOWN : (int)os_spawn_status(&end);
+    c->program_ended = true;
+    os_handle_close(c->program.control);
+    c->program.control = HANDLE_NONE;
+    close_stream(&c->streams[STDIN_FILENO]);
 }
 
 static void channel_exit(struct channel *c, int status)
@@ -244,6 +295,11 @@ static bool move_input(struct channel *c)
     return flow != FLOW_WAITS;
 }
 
+static bool expects_output(const struct channel *c)
+{
+    return !c->program_ended || (!c->has_terminal && c->waited_ns < LATE_OUTPUT_NS);
+}
+
 static bool move_output(struct channel *c, int stream)
 {
     static char chunk[CHUNK_BYTES];
@@ -252,7 +308,7 @@ static bool move_output(struct channel *c, int stream)
     if (*fd < 0 || window == 0)
         return false;
     bool readable = server_poll(*fd, POLL_READABLE);
-    if (!readable && !c->program_ended) /* afterwards, background programs do not keep the channel open */
+    if (!readable && expects_output(c))
         return false;
     const size_t wanted = window < sizeof chunk ? window : sizeof chunk;
     ssize_t bytes = readable ? read(*fd, chunk, wanted) : 0;
@@ -269,13 +325,15 @@ static bool move_output(struct channel *c, int stream)
 
 static bool step_program(struct channel *c)
 {
-    struct spawn_end end;
+    if (c->waits_since_ns)
+        c->waited_ns += shoal_now_ns() - c->waits_since_ns;
     bool moved = move_input(c);
     moved |= move_output(c, STDOUT_FILENO);
     moved |= move_output(c, STDERR_FILENO);
+    c->waits_since_ns = c->program_ended && !moved && ssh_channel_window_size(c->ssh) ? shoal_now_ns() : 0;
     if (!c->program_ended || c->streams[STDOUT_FILENO] >= 0 || c->streams[STDERR_FILENO] >= 0)
         return moved;
-    channel_exit(c, os_spawn_wait(&c->program, DEADLINE_NEVER, &end) ? STATUS_UNKNOWN : (int)os_spawn_status(&end));
+    channel_exit(c, c->status);
     return true;
 }
 
@@ -293,19 +351,29 @@ static bool step_sftp(struct channel *c)
     return true;
 }
 
+static void wake_when_waiting_ends(void)
+{
+    uint64_t first = DEADLINE_NEVER;
+    for (const struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
+        const uint64_t end = c->waits_since_ns + LATE_OUTPUT_NS - c->waited_ns;
+        if (c->ssh && c->waits_since_ns && end < first)
+            first = end;
+    }
+    if (first != DEADLINE_NEVER)
+        os_control(server_notification(), OP_NOTIFICATION_TIMER, first, BIT_DESCRIPTOR, 0, 0);
+}
+
 bool channels_step(uint64_t signalled)
 {
     bool moved = false;
     for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
-        c->program_ended |= signalled >> (c - channels) & 1;
+        if (c->program.control && signalled >> (c - channels) & 1)
+            reap_program(c);
         if (c->ssh && c->client_closed)
             channel_release(c);
         if (c->ssh && is_started(c))
             moved |= c->sftp ? step_sftp(c) : step_program(c);
-        if (!c->ssh && c->program.control && c->program_ended) {
-            os_handle_close(c->program.control);
-            c->program.control = HANDLE_NONE;
-        }
     }
+    wake_when_waiting_ends();
     return moved;
 }

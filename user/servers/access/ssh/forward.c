@@ -1,5 +1,6 @@
 /* Forwarded connections: `ssh -L`, -W, -J and -D. A thread resolves and connects, so that a slow target holds up no
- * other channel. The request is answered when that has ended. */
+ * other channel. The request is answered when that has ended. A connection to the forwarded agent goes the other way:
+ * the server asks for its channel. */
 #include "connection.h"
 #include "ssh.h"
 
@@ -29,6 +30,7 @@ static struct forward {
     ssh_channel ssh;
     struct ssh_channel_callbacks_struct callbacks;
     int socket;
+    bool is_opening; /* the client has not yet confirmed the channel to its agent */
     bool client_closed, input_ended, output_ended;
     struct input input;
 } * forwards;
@@ -87,13 +89,51 @@ static void on_close(ssh_session session, ssh_channel ssh, void *context)
     f->client_closed = true;
 }
 
+static void watch_for_close(struct forward *f)
+{
+    f->callbacks = (struct ssh_channel_callbacks_struct){
+        .size = sizeof f->callbacks, .userdata = f, .channel_close_function = on_close};
+    ssh_set_channel_callbacks(f->ssh, &f->callbacks);
+}
+
+/* At the limit, programs wait in the socket's backlog. */
+static bool accept_for_agent(void)
+{
+    ssh_session session;
+    const int accepted = forward_count < FORWARDS_MAX ? agent_socket_accept(&session) : -1;
+    if (accepted < 0)
+        return false;
+    struct forward *f = malloc(sizeof *f);
+    if (!f) {
+        close(accepted);
+        return true;
+    }
+    *f = (struct forward){.next = forwards, .ssh = ssh_channel_new(session), .socket = accepted, .is_opening = true};
+    if (f->ssh)
+        watch_for_close(f);
+    forwards = f;
+    forward_count++;
+    return true;
+}
+
+static void continue_opening(struct forward *f)
+{
+    ssh_session session = ssh_channel_get_session(f->ssh);
+    ssh_set_blocking(session, false);
+    const int result = ssh_channel_open_auth_agent(f->ssh);
+    ssh_set_blocking(session, true);
+    f->is_opening = result == SSH_AGAIN;
+    if (result == SSH_ERROR) { /* a refused channel must not be closed */
+        ssh_channel_free(f->ssh);
+        f->ssh = NULL;
+    }
+}
+
 static void answer(struct forward *f)
 {
     f->ssh = f->failure ? NULL : ssh_channel_new(open_request_session(f->request));
     if (f->ssh) {
-        f->callbacks = (struct ssh_channel_callbacks_struct){
-            .size = sizeof f->callbacks, .userdata = f, .channel_close_function = on_close};
-        ssh_set_channel_callbacks(f->ssh, &f->callbacks);
+        watch_for_close(f);
         setsockopt(f->socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
         fcntl(f->socket, F_SETFL, O_NONBLOCK);
         ssh_message_channel_request_open_reply_accept_channel(f->request, f->ssh);
@@ -154,13 +194,15 @@ static bool is_over(const struct forward *f)
 
 bool forwards_step(void)
 {
-    bool moved = false;
+    bool moved = accept_for_agent();
     for (struct forward *f = forwards; f; f = f->next) { /* libssh's callbacks can add to the front meanwhile */
         if (f->request && f->attempted) {
             answer(f);
             moved = true;
         }
-        if (f->ssh) {
+        if (f->ssh && f->is_opening)
+            continue_opening(f);
+        if (f->ssh && !f->is_opening) {
             moved |= move_input(f);
             moved |= move_output(f);
         }

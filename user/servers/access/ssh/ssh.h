@@ -29,6 +29,20 @@ struct input { /* received, and not yet written */
 enum flow { FLOW_WAITS, FLOW_MOVED, FLOW_ENDED };
 enum flow input_move(struct input *input, ssh_channel ssh, int fd);
 
+/* variables.c. False or NULL: there is no memory, or a client's variable is refused. */
+struct variables {
+    char **list;
+    size_t count;
+};
+bool variables_set(struct variables *v, const char *name, const char *value);
+bool variables_accept(struct variables *v, const char *name, const char *value); /* from the client */
+char **variables_complete(struct variables *v); /* the whole environment, until variables_free() */
+void variables_free(struct variables *v);
+
+/* agent_socket.c */
+const char *agent_socket_path(ssh_session session); /* creates the socket on first use; NULL after a failure */
+int agent_socket_accept(ssh_session *session_out);  /* -1: no program is waiting */
+
 /* forward.c */
 void forward_open(ssh_message message);
 bool forwards_step(void); /* returns whether anything happened */

@@ -1,0 +1,125 @@
+"""What an SSH session in a default image has in common with one of OpenSSH's server."""
+import os
+import re
+import subprocess
+
+import pytest
+
+from access_clients import HANG_S, Visitor, ok, run, shell
+from clusters import booted
+from images import SHELL, add_image, debian_image
+from shoalimages.imagefile import Config
+
+
+def with_profile(root):
+    (root / "etc/profile.d").mkdir(exist_ok=True)
+    (root / "etc/profile").write_text('PATH=/usr/bin:/bin\nfor part in /etc/profile.d/*.sh; do . "$part"; done\n')
+    return Config(environment=["PATH=/opt/ann's conda/bin:/usr/bin:/bin"])
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    image = debian_image((*SHELL, "openssh-client"), with_profile)
+    with booted("test_sessions", 2) as started:
+        add_image(started, "login", image)
+        shell(started, "image default --all login")
+        yield started
+
+
+def invite(cluster, folder, name):
+    visitor = Visitor(cluster, folder)
+    shell(cluster, f"access add-key {name} --role account {visitor.public.decode().strip()}")
+    return visitor
+
+
+@pytest.fixture(scope="module")
+def alice(cluster, tmp_path_factory):
+    return invite(cluster, tmp_path_factory.mktemp("alice"), "alice")
+
+
+@pytest.fixture(scope="module")
+def bob(cluster, tmp_path_factory):
+    return invite(cluster, tmp_path_factory.mktemp("bob"), "bob")
+
+
+def start(visitor, *words):
+    return subprocess.Popen(list(map(str, [*visitor.ssh, *words])), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+
+def test_command_knows_ssh(alice):
+    seen = ok(alice("echo $SSH_CLIENT,$SSH_CONNECTION,$SSH_TTY,$SSH_AUTH_SOCK"))
+    assert re.fullmatch(r"([\d.]+ \d+) 22,\1 [\d.]+ 22,,\n", seen)
+    assert re.fullmatch(r"(/dev/pts/\d+\r\n)\1", ok(run(*alice.ssh, "-tt", "echo $SSH_TTY; tty")))
+
+
+def test_language_arrives(alice):
+    sent = "-oSetEnv=LANG=C.UTF-8 LC_TIME=C SHOAL_ROLE=admin"
+    assert ok(run(*alice.ssh, sent, "echo $LANG $LC_TIME $SHOAL_ROLE")) == "C.UTF-8 C account\n"
+
+
+def test_login_keeps_image_path(alice):
+    for path in ok(alice("echo $PATH")), ok(run(*alice.ssh, "-T", stdin=b"echo $PATH\n")):
+        folders = path.strip().split(":")
+        assert folders.index("/opt/ann's conda/bin") < folders.index("/usr/bin") < folders.index("/shoal/bin")
+
+
+def test_output_through_filter(alice):
+    done = alice("exec > >(while kill -0 $$ 2>&-; do :; done; tee log); echo result; exit 3")
+    assert (done.returncode, done.stdout) == (3, b"result\n")
+
+
+def test_command_returns_while_its_server_holds_the_output(alice):
+    ok(alice(f"kill {ok(alice('sleep 9999 & echo $!'))}"))
+    ok(alice("while echo serving; do sleep 0.5; done &"))
+
+
+def test_lost_connection_hangs_up(cluster, alice):
+    with start(alice, "-tt", "trap 'sleep 1; echo >hung-up; exit' HUP; echo ready; while :; do sleep 1; done") as login:
+        ready = login.stdout.readline()
+        login.kill()
+    assert ready == b"ready\r\n"
+    cluster.wait_until(lambda: cluster.exec(1, "ls /data/home/alice/hung-up").status == 0, "the trap ends", HANG_S)
+
+
+def test_colleagues_have_names(cluster, alice):
+    assert ok(alice("echo ~carol")) == "~carol\n"
+    shell(cluster, "access add-token carol --role account")
+    ok(cluster.ssh(1, "mkdir /data/lab && chown carol:alice /data/lab"))
+    assert ok(alice("echo ~carol; grep -c ^alice: /etc/passwd; on 2 stat -c %U:%G /data/lab")).split() == [
+        "/data/home/carol", "1", "carol:alice"]
+
+
+def test_forward_to_service(cluster, alice):
+    ok(alice("run --job --name web --restart always sleep 9999"))
+    cluster.wait_until(lambda: run(*alice.ssh, "-W", "web:22").stdout.startswith(b"SSH-2.0"), "the name resolves", HANG_S)
+    ok(alice("job stop web"))
+
+
+def test_remote_terminal_has_name(alice):
+    here, there = ok(run(*alice.ssh, "-tt", "tty; srun -Q -w node2 --pty sh -c 'tty >$(tty)'")).split()
+    assert here != there and there.startswith("/dev/pts/")
+
+
+@pytest.fixture
+def agent(tmp_path_factory):
+    """The socket of an agent on the host, with one key."""
+    folder = tmp_path_factory.mktemp("agent")
+    ok(run("ssh-keygen", "-t", "ed25519", "-N", "", "-C", "forwarded", "-f", folder / "key"))
+    with subprocess.Popen(["ssh-agent", "-D", "-a", folder / "socket"], stdout=subprocess.PIPE) as process:
+        try:
+            process.stdout.readline()
+            ok(run("ssh-add", folder / "key", env={**os.environ, "SSH_AUTH_SOCK": str(folder / "socket")}))
+            yield folder / "socket"
+        finally:
+            process.terminate()
+
+
+def test_forwarded_agent_serves_only_its_account(cluster, alice, bob, agent):
+    command = "ssh-add -L >agent.pub && ssh-add -T agent.pub && echo $SSH_AUTH_SOCK && read && ! ssh-add -l && echo refused"
+    with start(alice, "-A", f"-oIdentityAgent={agent}", command) as session:
+        path = session.stdout.readline().decode().strip()
+        assert "forwarded" in ok(alice(f"SSH_AUTH_SOCK={path} ssh-add -l"))
+        assert b"Permission denied" in bob(f"SSH_AUTH_SOCK={path} ssh-add -l").stderr
+        agent.unlink()
+        assert session.communicate(b"\n", HANG_S)[0] == b"refused\n"
+    cluster.wait_until(lambda: "ssh-" not in shell(cluster, "ls /dev/shm"), "the socket is removed", HANG_S)
