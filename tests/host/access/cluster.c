@@ -119,6 +119,10 @@ err_t cluster_txn(handle_t cluster, uint64_t deadline, const void *steps, uint32
 {
     const err_t err = admit(cluster, "", true);
     struct txn_step s;
+    void (*const meanwhile)(void) = world->before_commit;
+    world->before_commit = NULL;
+    if (meanwhile)
+        meanwhile();
     *held_out = !err;
     for (size_t at = 0; *held_out && at < bytes; at += PADDED(sizeof s + s.name_bytes + s.value_bytes)) {
         const char *step = (const char *)steps + at;
@@ -170,5 +174,7 @@ err_t shoal_cluster_wait(handle_t cluster, uint64_t deadline)
 err_t shoal_cluster_permits(handle_t cluster, uint64_t deadline, uint32_t *classes_out, char *prefix_out)
 {
     *classes_out = identity_of(cluster) == ADMIN_CLUSTER ? ~ACCOUNT_BITS : USER_CLASSES;
+    if (user_is_account(identity_of(cluster)))
+        *classes_out |= identity_of(cluster) << ACCOUNT_SHIFT;
     return admit(cluster, "", false);
 }

@@ -1,8 +1,11 @@
 /* The process server and the libraries of one node. */
 #include "access.h"
+#include "accounts.h"
 #include "lease.h"
+#include "self_service.h"
 #include "world.h"
 
+#include <base/levels.h>
 #include <errno.h>
 #include <idl/control.h>
 #include <idl/file.h>
@@ -49,7 +52,8 @@ void world_reset(void)
     if (!world)
         boot();
     the_kernel.now_ns += 1ull << 48; /* whatever the server has cached is out of date */
-    *world = (struct world){.request_gap_ns = 3000000000, .memory_bytes = 1ull << 30};
+    *world = (struct world){
+        .request_gap_ns = 3000000000, .memory_bytes = 1ull << 30, .level = TABLES_LEVEL_NOW, .date_s = 1800000000};
     /* printf configured | sha256sum */
     setenv("api_token_sha256", "20158224750041d653cd8c737d64c2fdce258d4280c9bf2a49fa1db0a7f9f3ac", 1);
     signal(SIGPIPE, SIG_IGN);
@@ -91,6 +95,17 @@ err_t shoal_cluster_narrow(handle_t cluster, uint64_t deadline, uint32_t classes
 err_t lease_find(const char *id, uint64_t deadline, handle_t *endpoint_out)
 {
     return strcmp(id, "known") == 0 ? new_handle(0, NULL, endpoint_out) : E_NOT_FOUND;
+}
+
+err_t broker_call(handle_t authority, const struct self_request *request, struct self_answer *answer_out)
+{
+    self_service_answer(os_startup_handle(STARTUP_CLUSTER), identity_of(authority), request, answer_out);
+    return E_OK;
+}
+
+WRAP(time_t, time, (time_t * unused))
+{
+    return world->date_s;
 }
 
 /* ---- processes ---- */
@@ -139,6 +154,7 @@ err_t control_wait(handle_t service, uint64_t deadline, uint32_t *cause_out, uin
 }
 
 // clang-format off
+err_t account_close(struct control *c, const char *name, uint32_t id) { return E_OK; }
 handle_t shoal_cluster(void) { return own_cluster; }
 handle_t shoal_fd_handle(int fd) { return fd < 0 ? HANDLE_NONE : (handle_t)fd + FIRST_DESCRIPTOR; }
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[STARTUP_STDIN + fd] = file; }

@@ -1,5 +1,5 @@
 # The HTTPS server on the host, without TLS; see world.h.
-HOST_SRCS_access := $(addprefix $(ACCESS)/,accounts.c admission.c connection.c credentials.c enrolment.c role.c) \
+HOST_SRCS_access := $(addprefix $(ACCESS)/,accounts.c admission.c connection.c credentials.c enrolment.c holdings.c role.c self_service.c) \
   $(filter-out %/api_submit.c %/server.c %/tls.c,$(wildcard $(ACCESS)/http/*.c)) \
   $(addprefix user/sdk/lib/,deadline.c keys.c outcome.c txn.c) $(addprefix user/lib/,cli/json.c cli/lines.c control/connection.c) \
   $(addprefix tests/host/access/,client.c cluster.c node.c services.c) \
@@ -10,4 +10,4 @@ HOST_NEEDS_access = $(IDL_STAMP) $(ACCESS_NEEDS)
 HOST_ARCHIVES_access = $(patsubst %,$(FUZZ)/third/%.o,cjson/src/cJSON http-parser/src/http_parser \
   $(addprefix mbedtls/src/library/,base64 md platform_util sha1 sha256 sha512))
 HOST_LIBS_access := -Wl,--gc-sections \
-  $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath rename mkdir lstat chown)
+  $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath rename mkdir lstat chown time)

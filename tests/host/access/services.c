@@ -111,7 +111,7 @@ err_t control_space_each(struct control *c, bool of_groups, control_space_visito
 void control_space_json(const struct quota_usage *usage, const char *account, void *json) { row(json, E_OK); }
 err_t control_backup_begin(struct control *c, bool local, struct control_backup *backup) { backup->bytes = 6; return called(c, "backup %d", local); }
 err_t control_backup_write(struct control *c, const struct control_backup *backup, FILE *out) { fputs("backup", out); return called(c, " write"); }
-err_t control_versions_read(handle_t cluster, struct control_versions *v) { v->level = 4; return called(NULL, "versions"); }
+err_t control_versions_read(handle_t cluster, struct control_versions *v) { v->level = world->level; return called(NULL, "versions"); }
 err_t control_upgrade_finalize(struct control *c, struct control_versions *v) { return called(c, "finalize"); }
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
 void control_event_report(handle_t cluster, const char *actor, uint32_t node, const char *text) { snprintf(world->event, sizeof world->event, "%s %s", actor, text); }
@@ -131,7 +131,6 @@ err_t lease_renew(handle_t holder, uint64_t deadline, uint64_t *fence, uint64_t 
 err_t lease_release(handle_t holder, uint64_t deadline) { return called(NULL, "release"); }
 // clang-format on
 
-UNREACHED(account_close)
 UNREACHED(account_end_work)
 UNREACHED(api_job_plan)
 UNREACHED(api_job_restart)

@@ -43,7 +43,8 @@ static void test_only_an_admin_reaches_credentials(void)
 {
     begin();
     for (const char *token = user; token; token = token == user ? alice : NULL) {
-        CHECK_EQUAL(request(token, "GET /v1/credentials", ""), 403);
+        CHECK_EQUAL(request(token, "GET /v1/credentials", ""), token == user ? 403 : 200);
+        CHECK(!strstr(response.body, "ada"));
         CHECK_EQUAL(request(token, "POST /v1/credentials", "{\"name\": \"x\", \"role\": \"admin\"}"), 403);
         CHECK_EQUAL(request(token, "DELETE /v1/credentials/ada", ""), 403);
         CHECK_EQUAL(request(token, "PUT /v1/keys/" CREDENTIAL_PREFIX "token/0", "admin x"), 403);

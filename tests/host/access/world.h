@@ -29,7 +29,10 @@ struct key {
 struct world {
     uint64_t request_gap_ns, memory_bytes;
     bool no_quorum, copy_is_behind; /* the node's own copy then has no keys */
-    struct key keys[24];
+    struct key keys[64];
+    uint32_t level;
+    time_t date_s;
+    void (*before_commit)(void); /* called once, before the next transaction */
     uint64_t revision;
     uint64_t fence;  /* with which every lock is held */
     uint32_t caller; /* the identity of the last call to services.c */

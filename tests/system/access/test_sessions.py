@@ -1,11 +1,12 @@
-"""What an SSH session in a default image has in common with one of OpenSSH's server."""
+"""What an SSH session in a default image has in common with one of OpenSSH's server, and an account's self-service."""
+import json
 import os
 import re
 import subprocess
 
 import pytest
 
-from access_clients import HANG_S, Visitor, ok, run, shell
+from access_clients import HANG_S, Api, Visitor, ok, run, shell
 from clusters import booted
 from images import SHELL, add_image, debian_image
 from shoalimages.imagefile import Config
@@ -123,3 +124,34 @@ def test_forwarded_agent_serves_only_its_account(cluster, alice, bob, agent):
         agent.unlink()
         assert session.communicate(b"\n", HANG_S)[0] == b"refused\n"
     cluster.wait_until(lambda: "ssh-" not in shell(cluster, "ls /dev/shm"), "the socket is removed", HANG_S)
+
+
+def test_account_replaces_its_own_key(cluster, alice, tmp_path_factory):
+    old, new = invite(cluster, tmp_path_factory.mktemp("old"), "dora"), Visitor(cluster, tmp_path_factory.mktemp("new"))
+    [first] = json.loads(ok(old("access list --json")))
+    assert b"last SSH key" in old(f"access revoke {first['credential']}").stderr
+    ok(run(*old.ssh, f"access add-key && on 2 access add-key {new.public.decode()}", stdin=new.public))
+    assert b"no such credential" in alice(f"access revoke {first['credential']}").stderr
+    assert ok(new(f"access revoke {first['credential']} && whoami")) == "dora\n"
+    assert old("true").returncode == 255
+    assert "dora ran add-key SHA256:" in shell(cluster, "log access")
+
+
+def test_account_gains_nothing_by_a_token(cluster, alice):
+    assert b"admin role" in alice("access add-token --role admin").stderr
+    assert b"all of the account's permissions" in alice("allow read -- access add-token").stderr
+    api = Api(cluster, 2, ok(alice("access add-token")).strip())
+    _, token = api("GET", "/v1/credentials")
+    assert (token["name"], token["role"]) == ("alice", "account")
+    api("DELETE", f"/v1/credentials?credential={token['credential']}")
+    api("GET", "/v1/status", expect=401)
+
+
+def test_dashboard_link_signs_in(cluster, bob):
+    links = {"account": ok(bob("access dashboard")), "admin": ok(cluster.ssh(1, "access dashboard 127.0.0.1:8443"))}
+    for role, link in links.items():
+        api = Api(cluster, 2, re.fullmatch(r"https://[\d.:]+/#token=(\S+)\n", link)[1])
+        assert api("GET", "/v1/status")["token_role"] == role
+        for view in "nodes", "disks", "fs", "fs/usage", "locks", "jobs", "capacity", "images":
+            api("GET", f"/v1/{view}")
+        api("POST", "/v1/credentials", {"name": "bob"}, expect=403)

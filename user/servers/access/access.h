@@ -10,6 +10,7 @@ int manage_main(int argc, char **argv);
 int group_main(int argc, char **argv);
 int terminal_main(int argc, char **argv); /* runs argv in a new session on the terminal at descriptor 0 */
 int lease_main(int argc, char **argv);
+int self_service_main(int argc, char **argv);
 int request_main(int argc, char **argv); /* answers one HTTP request for the HTTPS server */
 int https_main(int argc, char **argv);   /* descriptor 0 is the first connection */
 int ssh_main(int argc, char **argv);     /* descriptor 0 is the connection */

@@ -4,10 +4,12 @@
 #include <fcntl.h>
 #include <idl/cluster.h>
 #include <mbedtls/md.h>
+#include <os/account.h>
 #include <os/log.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_2048_BASE64_BYTES = 368, PATH_BYTES = 48 };
@@ -168,11 +170,32 @@ struct identity identity_parse(const char *record)
 {
     struct identity who = {.role = ROLE_NONE};
     char role[8];
-    if (sscanf(record, "%7s %63s %u", role, who.name, &who.account) >= 2)
+    unsigned is_self_service = 0;
+    if (sscanf(record, "%7s %63s %u %u %lu", role, who.name, &who.account, &is_self_service, &who.expires_s) >= 2)
         who.role = role_parse(role);
+    who.is_self_service = is_self_service;
     if ((who.role == ROLE_ACCOUNT) != user_is_account(who.account))
         who.role = ROLE_NONE;
     return who;
+}
+
+bool identity_has_expired(const struct identity *who)
+{
+    return who->expires_s && (uint64_t)time(NULL) >= who->expires_s;
+}
+
+bool identity_suits_login(const struct identity *who, const char *login_name)
+{
+    uint32_t named;
+    if (!who->is_self_service || !login_name)
+        return true;
+    const err_t err = os_account_id(shoal_cluster(), login_name, &named);
+    return err ? err == E_NOT_FOUND : named == who->account;
+}
+
+bool credential_is_of_kind(const char *cluster_key, const char *kind)
+{
+    return strncmp(cluster_key + strlen(CREDENTIAL_PREFIX), kind, strlen(kind)) == 0;
 }
 
 static struct identity identity_stored(const char *kind, const char *digest)
@@ -194,7 +217,7 @@ static bool key_matches(const char *entry, const char *digest)
     return same;
 }
 
-static bool is_configured_key(const char *digest)
+bool is_configured_key(const char *digest)
 {
     const char *value = getenv("ssh_key");
     char *entries = value ? strdup(value) : NULL, *rest = entries;
@@ -219,18 +242,26 @@ static bool is_configured_token(const char *digest)
     return configured && strcasecmp(configured, digest) == 0;
 }
 
+/* Links have keys of their own, because earlier releases would ignore their expiry. */
+static const char *kind_of_token(const char *token)
+{
+    return strncmp(token, LINK_PREFIX, strlen(LINK_PREFIX)) == 0 ? "link" : "token";
+}
+
 struct identity identity_of_token(const char *token)
 {
     char digest[DIGEST_TEXT_BYTES];
     text_digest(token, digest);
-    return is_configured_token(digest) ? configured_admin : identity_stored("token", digest);
+    const struct identity who =
+        is_configured_token(digest) ? configured_admin : identity_stored(kind_of_token(token), digest);
+    return identity_has_expired(&who) ? (struct identity){.role = ROLE_NONE} : who;
 }
 
 bool token_is_plausible(const char *token)
 {
     char digest[DIGEST_TEXT_BYTES], cluster_key[SHOAL_KEY_MAX + 1], record[SECRET_BYTES];
     text_digest(token, digest);
-    snprintf(cluster_key, sizeof cluster_key, CREDENTIAL_PREFIX "token/%s", digest);
+    snprintf(cluster_key, sizeof cluster_key, CREDENTIAL_PREFIX "%s/%s", kind_of_token(token), digest);
     return is_configured_token(digest) || cluster_get_local(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS), cluster_key,
                                                             NULL, record, SHOAL_VALUE_MAX, NULL) == E_OK;
 }

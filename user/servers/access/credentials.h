@@ -11,13 +11,14 @@
 #include <shoal/keys.h>
 
 #define ACCESS_PREFIX     ".shoal/access/"
-#define CREDENTIAL_PREFIX ACCESS_PREFIX "credentials/" /* then "ssh/" or "token/", and a SHA-256 in hex */
+#define CREDENTIAL_PREFIX ACCESS_PREFIX "credentials/" /* then "ssh/", "token/" or "link/", and a SHA-256 in hex */
 #define SECRET_HOST_KEY   ACCESS_PREFIX "host-key"
 #define SECRET_AUTHORITY  ACCESS_PREFIX "tls-authority"
 #define SECRET_TLS_KEY    ACCESS_PREFIX "tls-key"
 #define SECRET_TLS_CUSTOM ACCESS_PREFIX "tls-custom"
 #define SECRET_TLS_NAMES  ACCESS_PREFIX "tls-names" /* for all nodes' certificates, separated by spaces */
 #define PUBLIC_AUTHORITY  ".shoal/tls-authority"    /* its certificate alone, which the user role can read */
+#define LINK_PREFIX       "link-"                   /* begins the token of a dashboard link */
 #define SECRET_BYTES      (SHOAL_VALUE_MAX + 1)
 #define DIGEST_TEXT_BYTES 65
 #define CLUSTER_LIMIT_MS  10000u
@@ -27,8 +28,14 @@ struct identity identity_of_ssh_key(ssh_key key);
 struct identity identity_of_token(const char *token);
 /* Blocks. Whether this node's own copy of the credentials has the token. It costs the cluster nothing. */
 bool token_is_plausible(const char *token);
-/* Parses the record "ROLE NAME" or "account NAME ID". Anything else gives ROLE_NONE. */
+/* Parses the record "ROLE NAME", "account NAME ID" or "ROLE NAME ID SELF_SERVICE EXPIRES". Anything else gives
+ * ROLE_NONE. */
 struct identity identity_parse(const char *record);
+bool identity_has_expired(const struct identity *who);
+/* Blocks. Anybody can claim a public key, so one that an account added itself must not catch a colleague's login. */
+bool identity_suits_login(const struct identity *who, const char *login_name);
+bool credential_is_of_kind(const char *cluster_key, const char *kind);
+bool is_configured_key(const char *digest);
 
 /* Parses "TYPE BASE64 [COMMENT]". Returns NULL if it is no public key. */
 ssh_key public_key_parse(const char *line);

@@ -3,6 +3,7 @@
 #include "access.h"
 #include "admission.h"
 #include "role.h"
+#include "self_service.h"
 
 #include <abi/file.h>
 #include <idl/file.h>
@@ -113,7 +114,7 @@ int listen_main(int argc, char **argv)
     setenv("PATH", "/bin", 0);
     setenv("HOME", ROLES_HOME, 0);
     shoal_cluster_narrow(shoal_cluster(), DEADLINE_NEVER, USER_CLASSES, "", &user_cluster);
-    if (!connection_start_thread(listen_for_https, NULL))
+    if (!connection_start_thread(listen_for_https, NULL) || !connection_start_thread(broker_serve, NULL))
         return 1;
     listen_for_ssh();
 }

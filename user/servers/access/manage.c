@@ -1,8 +1,10 @@
 /* The `access` command: manages SSH keys, API tokens and the servers' own keys for the whole cluster. */
 #include "access.h"
 #include "certificate.h"
+#include "connection.h"
 #include "enrolment.h"
 
+#include <abi/node.h>
 #include <cli/json.h>
 #include <cli/options.h>
 #include <control/events.h>
@@ -10,11 +12,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static const char usage[] =
     "usage: access list [--json]                        list SSH keys and API tokens\n"
     "       access add-key NAME [--role ROLE] [KEY]     allow an SSH public key (default: read it from stdin)\n"
     "       access add-token NAME [--role ROLE]         create an API token and print it once\n"
+    "       access dashboard [HOST[:PORT]]              print a link that signs you in to the dashboard\n"
+    "       access revoke CREDENTIAL                    revoke one key or token, as `access list` shows it\n"
     "       access remove NAME                          revoke NAME's keys and tokens\n"
     "       access remove --stop NAME                   the same, and end its account's jobs and programs\n"
     "       access group ...                            manage groups; see `access group --help`\n"
@@ -24,7 +29,8 @@ static const char usage[] =
     "certificate\n"
     "       access set-certificate                      use the PEM key and certificate on stdin for HTTPS\n"
     "       access reset-server-keys                    discard the host key and the certificates\n"
-    "ROLE is user (the default), admin, or account, which gives NAME its own user id and a home in /data/home.\n";
+    "ROLE is user (the default), admin, or account, which gives NAME its own user id and a home in /data/home.\n"
+    "An account can list, add and revoke its own keys and tokens, and needs no NAME or ROLE for that.\n";
 
 struct arguments {
     struct identity who;
@@ -77,6 +83,40 @@ static void add_token(const struct arguments *arguments)
     puts(token);
 }
 
+/* An admin's link gets the name of the session's key, so that `access remove` revokes it too. */
+static struct identity session_admin(void)
+{
+    struct identity who = {.role = ROLE_ADMIN};
+    char name[ACTOR_BYTES];
+    const char *actor = getenv(ACTOR_VARIABLE);
+    strlcpy(name, actor ? actor : ACTOR_CONSOLE, sizeof name);
+    char *at = strrchr(name, '@');
+    if (at)
+        *at = 0;
+    require(enrolment_set_name(&control, name, &who));
+    return who;
+}
+
+static void print_link(const struct arguments *arguments)
+{
+    char token[DIGEST_TEXT_BYTES], host[64] = "";
+    const struct identity who = arguments->who.account ? arguments->who : session_admin();
+    const char *connection = getenv("SSH_CONNECTION");
+    if (strpbrk(arguments->rest, " /#?"))
+        errx(2, "'%s' is not HOST or HOST:PORT", arguments->rest);
+    if (!connection || sscanf(connection, "%*s %*s %63s", host) != 1)
+        gethostname(host, sizeof host - 1);
+    require(enrolment_add_link(&control, &who, token));
+    printf("https://%s/#token=%s\n", arguments->rest[0] ? arguments->rest : host, token);
+}
+
+static void revoke_one(const struct arguments *arguments)
+{
+    if (!arguments->rest[0])
+        errx(2, "name a credential, as the last column of `access list` shows it");
+    require(enrolment_revoke(&control, &arguments->who, arguments->rest));
+}
+
 static void show_credential(const struct identity *who, const char *credential, void *context)
 {
     printf("%-20s %-7s %s\n", who->name, role_name(who->role), credential);
@@ -86,8 +126,8 @@ static void list(const struct arguments *arguments)
 {
     if (!arguments->as_json)
         printf("%-20s %-7s %s\n", "NAME", "ROLE", "CREDENTIAL");
-    require(arguments->as_json ? enrolment_write(&control, &(struct json){.out = stdout})
-                               : enrolment_each(&control, show_credential, NULL));
+    require(arguments->as_json ? enrolment_write(&control, &arguments->who, &(struct json){.out = stdout})
+                               : enrolment_each(&control, &arguments->who, show_credential, NULL));
 }
 
 static void delete_key(const char *key)
@@ -186,7 +226,12 @@ static struct cli_parser parse_or_exit(const struct cli_option *options, char **
     return p;
 }
 
-static void parse_arguments(char **argv, struct arguments *arguments)
+static bool begins_key(const char *word)
+{
+    return strchr(word, ' ') || ssh_key_type_from_name(word) != SSH_KEYTYPE_UNKNOWN;
+}
+
+static void parse_arguments(char **argv, bool takes_name, struct arguments *arguments)
 {
     const struct cli_option access_options[] = {
         CLI_CALL("role", 0, CLI_VALUE, read_role, &arguments->who),
@@ -195,10 +240,10 @@ static void parse_arguments(char **argv, struct arguments *arguments)
         CLI_END,
     };
     char **words = parse_or_exit(access_options, argv).operands;
-    if (*words)
+    if (*words && takes_name && !(arguments->who.account && begins_key(*words)))
         require(enrolment_set_name(&control, *words++, &arguments->who));
     for (; *words; words++) {
-        strlcat(arguments->rest, " ", sizeof arguments->rest);
+        strlcat(arguments->rest, arguments->rest[0] ? " " : "", sizeof arguments->rest);
         strlcat(arguments->rest, *words, sizeof arguments->rest);
     }
 }
@@ -208,16 +253,18 @@ int manage_main(int argc, char **argv)
     static const struct {
         const char *name;
         void (*run)(const struct arguments *arguments);
-        bool takes_name, takes_more;
+        bool takes_name, takes_more, serves_accounts;
     } commands[] = {
-        {"list", list, false, false},
-        {"add-key", add_key, true, true},
-        {"add-token", add_token, true, false},
-        {"remove", remove_name, true, false},
-        {"host-key", print_host_key, false, false},
-        {"certificate", print_certificate, false, false},
-        {"set-certificate", set_certificate, false, false},
-        {"reset-server-keys", reset_server_keys, false, false},
+        {"list", list, false, false, true},
+        {"add-key", add_key, true, true, true},
+        {"add-token", add_token, true, false, true},
+        {"dashboard", print_link, false, true, true},
+        {"revoke", revoke_one, false, true, true},
+        {"remove", remove_name, true, false, false},
+        {"host-key", print_host_key, false, false, false},
+        {"certificate", print_certificate, false, false, false},
+        {"set-certificate", set_certificate, false, false, false},
+        {"reset-server-keys", reset_server_keys, false, false, false},
     };
     static struct arguments arguments = {.who.role = ROLE_USER};
     control_open(&control, shoal_cluster(), DEADLINE_NEVER);
@@ -232,12 +279,14 @@ int manage_main(int argc, char **argv)
     for (size_t i = 0; argc > 0 && i < COUNT_OF(commands); i++) {
         if (strcmp(argv[0], commands[i].name) != 0)
             continue;
-        parse_arguments(argv + 1, &arguments);
-        if (commands[i].takes_name != (arguments.who.name[0] != 0) || (arguments.rest[0] && !commands[i].takes_more) ||
+        const err_t refusal =
+            commands[i].serves_accounts ? enrolment_begin_as(&control, &arguments.who) : enrolment_begin(&control);
+        parse_arguments(argv + 1, commands[i].takes_name, &arguments);
+        if ((commands[i].takes_name && !arguments.who.name[0]) || (arguments.rest[0] && !commands[i].takes_more) ||
             (arguments.as_json && commands[i].run != list) || (arguments.stops && commands[i].run != remove_name))
             break;
         if (commands[i].run != print_certificate)
-            require(enrolment_begin(&control));
+            require(refusal);
         commands[i].run(&arguments);
         if (commands[i].run != list && commands[i].run != print_host_key && commands[i].run != print_certificate)
             control_event_report_command(0, argc + 1, argv - 1);

@@ -10,8 +10,10 @@ struct identity {
     enum role role;   /* ROLE_NONE: unknown */
     uint32_t account; /* the user id, with ROLE_ACCOUNT */
     char name[ACCOUNT_NAME_MAX + 1];
-    handle_t cluster; /* from role_open() until role_close() */
-    err_t read_error; /* with ROLE_NONE: the credential may exist */
+    handle_t cluster;     /* from role_open() until role_close() */
+    err_t read_error;     /* with ROLE_NONE: the credential may exist */
+    bool is_self_service; /* the account itself adds, or has added, the credential */
+    uint64_t expires_s;   /* Unix time, of a dashboard link; else 0 */
 };
 
 /* The listener passes the user role's cluster handle to the servers in this startup slot. A narrowed handle ends with

@@ -44,6 +44,7 @@
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */
 
 /* Not yet released. */
+#define LEVEL_SELF_SERVICE   7u /* credentials that an account has added itself, and dashboard links */
 #define LEVEL_MIRRORED_DISKS 7u /* ring 4: a single node keeps replicas on several of its disks */
 #define LEVEL_PLANNING       7u /* licenses, maintenance windows, and the node lists and states of partitions */
 #define LEVEL_JOB_RANGES     7u /* a job has a range of nodes, or a minimum time limit */

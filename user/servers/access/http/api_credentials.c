@@ -7,8 +7,9 @@
 
 void api_credentials(struct exchange *x)
 {
-    if (controlled(x, enrolment_begin(&x->control)))
-        controlled(x, enrolment_write(&x->control, &x->json));
+    struct identity caller = {.role = ROLE_ADMIN};
+    if (controlled(x, enrolment_begin_as(&x->control, &caller)))
+        controlled(x, enrolment_write(&x->control, &caller, &x->json));
 }
 
 static bool read_fields(struct exchange *x, const cJSON *body, struct identity *who, const char **key_out)
@@ -36,7 +37,7 @@ void api_credential_add(struct exchange *x)
     struct identity who = {.role = ROLE_USER};
     char text[DIGEST_TEXT_BYTES];
     const char *key = NULL;
-    cJSON *body = controlled(x, enrolment_begin(&x->control)) ? body_json(x) : NULL;
+    cJSON *body = controlled(x, enrolment_begin_as(&x->control, &who)) ? body_json(x) : NULL;
     if (body && read_fields(x, body, &who, &key) &&
         controlled(x, key ? enrolment_add_key(&x->control, &who, key, text)
                           : enrolment_add_token(&x->control, &who, text))) {
@@ -48,6 +49,22 @@ void api_credential_add(struct exchange *x)
         json_end(&x->json);
     }
     cJSON_Delete(body);
+}
+
+void api_credential_revoke(struct exchange *x)
+{
+    struct identity caller = {.role = ROLE_ADMIN};
+    char credential[SHOAL_KEY_MAX + 1];
+    if (!query_text(x, "credential", credential) || !controlled(x, enrolment_begin_as(&x->control, &caller)))
+        return;
+    for (char *space = credential; (space = strchr(space, ' '));) /* a fingerprint was pasted into the query */
+        *space = '+';
+    if (!credential[0]) {
+        refuse(x, 400, "the parameter credential is missing");
+    } else if (controlled(x, enrolment_revoke(&x->control, &caller, credential))) {
+        json_object(&x->json, NULL);
+        json_end(&x->json);
+    }
 }
 
 void api_credential_remove(struct exchange *x)

@@ -51,6 +51,7 @@ static const struct route {
     {"POST", "/v1/upgrade/finalize", "", QUORUM, api_upgrade_finalize},
     {"GET", "/v1/credentials", "", QUORUM | WORKER, api_credentials},
     {"POST", "/v1/credentials", "", QUORUM | WORKER, api_credential_add},
+    {"DELETE", "/v1/credentials", "credential", QUORUM | WORKER, api_credential_revoke},
     {"DELETE", "/v1/credentials/*", "stop", QUORUM | WORKER, api_credential_remove},
     {"GET", "/v1/capacity", "", QUORUM, api_capacity},
     {"GET", "/v1/partitions", "", QUORUM, api_partitions},
@@ -190,13 +191,30 @@ static void record_admin_action(const struct exchange *x, const struct route *r)
             control_event_report(x->cluster, actor_text(x->who.name, x->peer, actor), node, text);
 }
 
+/* The token of a dashboard link stays in a browser's history, so it has only the routes that the page needs. */
+static bool serves_dashboard(const struct route *r)
+{
+    static handler *const actions[] = {api_job_submit,  api_job_stop,   api_job_retry,
+                                       api_job_release, api_node_drain, api_node_resume};
+    static const char *const views[] = {"/v1/status", "/v1/nodes", "/v1/disks",    "/v1/fs",
+                                        "/v1/locks",  "/v1/jobs",  "/v1/capacity", "/v1/images"};
+    bool serves = false;
+    for (size_t i = 0; i < COUNT_OF(actions); i++)
+        serves |= r->handle == actions[i];
+    for (size_t i = 0; i < COUNT_OF(views); i++)
+        serves |= strcmp(r->method, "GET") == 0 && strncmp(r->pattern, views[i], strlen(views[i])) == 0;
+    return serves;
+}
+
 static void follow(struct exchange *x, const struct route *r)
 {
     if ((!(r->needs & UPLOAD) && !body_collect(x)) || (r->needs & TOKEN && !authenticate(x)) ||
         !query_check(x, r->parameters) || !decode_name(x, r))
         return;
     OS_ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
-    if ((r->needs & QUORUM) == QUORUM && !has_quorum())
+    if (x->who.expires_s && !serves_dashboard(r))
+        refuse(x, 403, "this token is only for the dashboard; create one for the API with `access add-token`");
+    else if ((r->needs & QUORUM) == QUORUM && !has_quorum())
         refuse(x, 503, "this node has no quorum; try another node");
     else if (r->needs & WORKER || (r->needs & ROLE_FILES && x->who.role != ROLE_ADMIN))
         worker_run(x, (uint32_t)(r - routes));

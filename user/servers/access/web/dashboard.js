@@ -25,7 +25,7 @@ async function request(path, options = {}, limit = ACTION_LIMIT_MS) {
   const signal = AbortSignal.timeout(limit);
   const response = await fetch(`v1/${path}`, {...options, headers, signal});
   const body = await (response.headers.get("Content-Type") === "application/json" ? response.json() : response.text());
-  if (response.status === 401) useToken("", "The token is not valid.");
+  if (response.status === 401) useToken("", "The token is not valid. If it came from a link, it may have expired.");
   if (!response.ok) throw new Error(body.error);
   return [body, response.headers.get("Shoal-Missing")];
 }

@@ -610,21 +610,29 @@ paths:
       responses: {"200": *versions, default: *error}
   /v1/credentials:
     get:
-      summary: List SSH keys and API tokens (admin role)
+      summary: List SSH keys and API tokens (admin role, or an account for its own)
       responses:
         "200":
           description: What `access list --json` prints
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Credential"}}}}
         default: *error
     post:
-      summary: Allow an SSH public key or, without `key`, create a token (admin role)
+      summary: Allow an SSH public key or, without `key`, create a token (admin role, or an account for itself)
+      description: An admin must give `name`.
       requestBody:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [name], properties: {name: {type: string}, role: *role, key: {type: string}}}
+            schema: {type: object, properties: {name: {type: string}, role: *role, key: {type: string}}}
       responses:
         "201": {description: It is stored, content: {application/json: {schema: {$ref: "#/components/schemas/Credential"}}}}
+        default: *error
+    delete:
+      summary: Revoke one key or token (admin role, or an account for its own)
+      parameters:
+        - {name: credential, in: query, required: true, description: As it is listed, schema: {type: string}}
+      responses:
+        "200": {description: It is revoked, content: {application/json: {schema: {type: object}}}}
         default: *error
   /v1/credentials/{name}:
     delete:

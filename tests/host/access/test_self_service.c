@@ -1,0 +1,150 @@
+/* What an account can do with its own credentials, and what the server refuses. */
+#include "holdings.h"
+#include "self_service.h"
+#include "world.h"
+
+#include <base/levels.h>
+#include <os/startup.h>
+
+#define ADD       "POST /v1/credentials"
+#define KEY(text) "{\"key\": \"ssh-ed25519 " text "\"}"
+#define REVOKE    "DELETE /v1/credentials?credential="
+
+static char alice[DIGEST_TEXT_BYTES], bob[DIGEST_TEXT_BYTES];
+static struct self_answer answer;
+
+static void begin(void)
+{
+    world_reset();
+    token_add("alice", "account", alice);
+    token_add("bob", "account", bob);
+}
+
+/* As a program that is already running, which needs no credential. */
+static err_t as_alice(enum self_action action, const char *argument)
+{
+    struct self_request r = {.action = action, .role = ROLE_ACCOUNT, .name = "alice"};
+    strlcpy(r.argument, argument, sizeof r.argument);
+    self_service_answer(os_startup_handle(STARTUP_CLUSTER), OWNER_ACCOUNT_FIRST, &r, &answer);
+    return answer.err;
+}
+
+static int listed(const char *token)
+{
+    CHECK_EQUAL(request(token, "GET /v1/credentials", ""), 200);
+    return cJSON_GetArraySize(response.json);
+}
+
+static void test_an_account_adds_only_for_itself(void)
+{
+    begin();
+    CHECK_EQUAL(request(alice, ADD, "{\"role\": \"admin\"}"), 403);
+    CHECK_EQUAL(request(alice, ADD, "{\"role\": \"user\"}"), 403);
+    CHECK_EQUAL(request(alice, ADD, "{\"name\": \"bob\"}"), 403);
+    CHECK_EQUAL(request(alice, ADD, "{\"key\": \"ssh-rsa AAAA\"}"), 400);
+    CHECK_EQUAL(as_alice(SELF_ACTIONS, ""), E_INVALID);
+    CHECK_EQUAL(request(alice, ADD, "{}"), 201);
+    CHECK_EQUAL(identity_of_token(field("token")).account, OWNER_ACCOUNT_FIRST);
+    world->level = LEVEL_SELF_SERVICE - 1;
+    CHECK_EQUAL(request(alice, ADD, "{}"), 409);
+    CHECK_EQUAL(listed(alice), 2);
+}
+
+static void test_the_keys_of_others_are_out_of_reach(void)
+{
+    begin();
+    CHECK_EQUAL(request(bob, ADD, KEY("B+B")), 201);
+    CHECK_EQUAL(request(ADMIN_TOKEN, ADD, "{\"name\": \"alice\", \"role\": \"admin\", \"key\": \"ssh-ed25519 R\"}"),
+                201);
+    CHECK_EQUAL(listed(alice), 1);
+    CHECK_EQUAL(request(alice, ADD, KEY("B+B")), 409);
+    CHECK(!strstr(response.body, "bob"));
+    CHECK_EQUAL(request(alice, REVOKE "B+B", ""), 404);
+    CHECK_EQUAL(request(alice, REVOKE "R", ""), 404);
+    setenv("ssh_key", "ssh-ed25519 C", 1);
+    CHECK_EQUAL(request(alice, ADD, KEY("C")), 409);
+    unsetenv("ssh_key");
+    const struct identity his = identity_of_ssh_key((ssh_key) "B+B");
+    CHECK(identity_suits_login(&his, "bob") && identity_suits_login(&his, "rescue") &&
+          !identity_suits_login(&his, "alice"));
+    CHECK_EQUAL(request(ADMIN_TOKEN, REVOKE "B+B", ""), 200);
+    CHECK_EQUAL(listed(bob), 1);
+}
+
+static void revoke_second_key(void)
+{
+    CHECK_EQUAL(as_alice(SELF_REVOKE, "B"), E_OK);
+}
+
+static void test_the_last_way_in_stays(void)
+{
+    begin();
+    CHECK_EQUAL(as_alice(SELF_LIST, ""), E_OK);
+    CHECK_EQUAL(as_alice(SELF_REVOKE, answer.texts[0]), E_CONFLICT);
+    CHECK_EQUAL(request(alice, ADD, KEY("A")), 201);
+    CHECK_EQUAL(request(alice, ADD, KEY("B")), 201);
+    world->before_commit = revoke_second_key;
+    CHECK_EQUAL(request(alice, REVOKE "A", ""), 409);
+    CHECK(strstr(field("error"), "last SSH key"));
+}
+
+static void add_token(void)
+{
+    CHECK_EQUAL(as_alice(SELF_ADD_TOKEN, ""), E_OK);
+}
+
+static void test_an_account_has_a_limit(void)
+{
+    begin();
+    for (uint32_t held = 1; held < OWN_CREDENTIALS_MAX - 1; held++)
+        add_token();
+    world->before_commit = add_token;
+    CHECK_EQUAL(request(alice, ADD, "{}"), 409);
+    for (uint32_t i = 0; i <= LINKS_MAX; i++)
+        CHECK_EQUAL(as_alice(SELF_ADD_LINK, ""), E_OK);
+    CHECK_EQUAL(listed(alice), OWN_CREDENTIALS_MAX + LINKS_MAX);
+    CHECK_EQUAL(request(bob, ADD, "{}"), 201);
+}
+
+static void remove_alice(void)
+{
+    CHECK_EQUAL(request(ADMIN_TOKEN, "DELETE /v1/credentials/alice", ""), 200);
+}
+
+static void test_a_removed_account_cannot_return(void)
+{
+    begin();
+    CHECK_EQUAL(as_alice(SELF_ADD_LINK, ""), E_OK);
+    world->before_commit = remove_alice;
+    CHECK_EQUAL(as_alice(SELF_ADD_TOKEN, ""), E_NO_RIGHT);
+    CHECK(as_alice(SELF_LIST, "") == E_OK && answer.count == 0);
+    token_add("alice", "account", alice);
+    add_token();
+}
+
+static void test_a_link_serves_the_dashboard_until_it_expires(void)
+{
+    const char *link = answer.texts[0];
+    begin();
+    CHECK_EQUAL(as_alice(SELF_ADD_LINK, ""), E_OK);
+    CHECK_EQUAL(request(link, ADD, "{}"), 403);
+    CHECK_EQUAL(request(link, "POST /v1/commands", "{}"), 403);
+    CHECK_EQUAL(request(link, "GET /v1/files/tmp", ""), 403);
+    world->date_s += LINK_HOURS * 3600 - 1;
+    CHECK_EQUAL(request(link, "GET /v1/jobs/1/attempts", ""), 200);
+    CHECK_EQUAL(world->caller, OWNER_ACCOUNT_FIRST);
+    world->date_s++;
+    CHECK_EQUAL(request(link, "GET /v1/status", ""), 401);
+    CHECK_EQUAL(listed(alice), 1);
+}
+
+int main(void)
+{
+    RUN(test_an_account_adds_only_for_itself);
+    RUN(test_the_keys_of_others_are_out_of_reach);
+    RUN(test_the_last_way_in_stays);
+    RUN(test_an_account_has_a_limit);
+    RUN(test_a_removed_account_cannot_return);
+    RUN(test_a_link_serves_the_dashboard_until_it_expires);
+    return 0;
+}

@@ -1,0 +1,176 @@
+/* A change reads its owner's guard key, counts the credentials, and commits only if the guard is unchanged. The same
+ * transaction writes the guard. So requests on several nodes together neither exceed a limit nor remove the last key.
+ * The transaction also requires that the account is not marked as removed. All admins share the guard of user id 0. */
+#include "holdings.h"
+
+#include <base/levels.h>
+#include <control/cluster.h>
+#include <os/account.h>
+#include <shoal/txn.h>
+#include <string.h>
+
+#define GUARD_PREFIX ACCESS_PREFIX "guards/"
+#define ATTEMPTS     8u
+
+struct change {
+    const struct identity *who;
+    const char *key, *record; /* to add */
+    const char *revoked;      /* or to remove, as it is listed */
+};
+
+struct holdings {
+    uint32_t keys, tokens, links;
+    uint64_t oldest_revision;
+    char oldest_link[SHOAL_KEY_MAX + 1];
+    char found[SHOAL_KEY_MAX + 1]; /* the cluster key that the change names, if it exists */
+    bool found_is_own;
+};
+
+static void count(struct holdings *h, const struct shoal_key *key)
+{
+    h->keys += credential_is_of_kind(key->name, "ssh");
+    h->tokens += credential_is_of_kind(key->name, "token");
+    if (credential_is_of_kind(key->name, "link") && (!h->links++ || key->revision < h->oldest_revision)) {
+        h->oldest_revision = key->revision;
+        strlcpy(h->oldest_link, key->name, sizeof h->oldest_link);
+    }
+}
+
+static err_t survey(struct control *c, const struct change *change, struct holdings *h)
+{
+    char shown[DIGEST_TEXT_BYTES];
+    struct shoal_keys keys;
+    struct shoal_key key;
+    struct identity owner;
+    err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
+    while (!err && !(err = enrolment_next(c, &keys, &key, &owner))) {
+        const bool is_own = owner.role == change->who->role && strcmp(owner.name, change->who->name) == 0;
+        if (identity_has_expired(&owner)) {
+            err = shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, SHOAL_ANY_REVISION);
+            err = err == E_NOT_FOUND ? E_OK : err;
+            continue;
+        }
+        if (is_own)
+            count(h, &key);
+        if (change->key ? strcmp(change->key, key.name) == 0
+                        : strcmp(change->revoked, enrolment_show(key.name, shown)) == 0) {
+            strlcpy(h->found, key.name, sizeof h->found);
+            h->found_is_own = is_own;
+        }
+    }
+    return err == E_NOT_FOUND ? E_OK : err;
+}
+
+static err_t plan_addition(struct control *c, const struct change *change, const struct holdings *h,
+                           struct shoal_txn *txn)
+{
+    const bool is_link = credential_is_of_kind(change->key, "link");
+    if (h->found[0])
+        return h->found_is_own ? E_OK : control_fail(c, E_CONFLICT, KEY_IS_TAKEN);
+    if (change->who->is_self_service && !h->keys && !h->tokens)
+        return control_fail(c, E_NO_RIGHT, "all credentials of %s were revoked; ask an admin", change->who->name);
+    if (!is_link && h->keys + h->tokens >= OWN_CREDENTIALS_MAX)
+        return control_fail(c, E_CONFLICT, "an account has at most %u keys and tokens; remove one with `access revoke`",
+                            OWN_CREDENTIALS_MAX);
+    shoal_txn_if_absent(txn, change->key);
+    shoal_txn_put(txn, SHOAL_THEN, change->key, change->record, strlen(change->record));
+    if (is_link && h->links >= LINKS_MAX)
+        shoal_txn_delete(txn, SHOAL_THEN, h->oldest_link);
+    return E_OK;
+}
+
+static err_t not_found(struct control *c, const char *credential)
+{
+    return control_fail(c, E_NOT_FOUND, "no such credential: '%.64s'; see `access list`", credential);
+}
+
+static err_t plan_removal(struct control *c, const struct change *change, const struct holdings *h,
+                          struct shoal_txn *txn)
+{
+    if (!h->found_is_own)
+        return not_found(c, change->revoked);
+    if (credential_is_of_kind(h->found, "ssh") && h->keys == 1)
+        return control_fail(c, E_CONFLICT, "this is your last SSH key; add another one first");
+    if (credential_is_of_kind(h->found, "token") && h->keys + h->tokens == 1)
+        return control_fail(c, E_CONFLICT, "this is your last token, and you have no SSH key; add one of them first");
+    shoal_txn_delete(txn, SHOAL_THEN, h->found);
+    return E_OK;
+}
+
+/* Makes the transaction depend on the key's present state. */
+static err_t depend_on(struct control *c, const char *key, struct shoal_txn *txn, bool *exists_out)
+{
+    char value[SECRET_BYTES];
+    uint64_t revision;
+    const err_t err =
+        shoal_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, value, SHOAL_VALUE_MAX, NULL, &revision);
+    *exists_out = !err;
+    if (err)
+        shoal_txn_if_absent(txn, key);
+    else
+        shoal_txn_if_revision(txn, key, revision);
+    return err == E_NOT_FOUND ? E_OK : err;
+}
+
+static err_t attempt(struct control *c, const struct change *change, bool *is_done_out)
+{
+    char guard[sizeof GUARD_PREFIX + 10], mark[ACCOUNT_REMOVED_KEY_BYTES];
+    struct holdings h = {0};
+    struct shoal_txn txn;
+    bool is_removed;
+    snprintf(guard, sizeof guard, GUARD_PREFIX "%u", change->who->account);
+    shoal_txn_begin(&txn);
+    err_t err = depend_on(c, os_account_removed_key(change->who->account, mark), &txn, &is_removed);
+    if (is_removed)
+        return control_fail(c, E_NO_RIGHT, "the account %s was removed; ask an admin", change->who->name);
+    if (err || (err = depend_on(c, guard, &txn, &(bool){false})) || (err = survey(c, change, &h)))
+        return enrolment_result(c, err);
+    err = change->key ? plan_addition(c, change, &h, &txn) : plan_removal(c, change, &h, &txn);
+    if (err)
+        return err;
+    shoal_txn_put(&txn, SHOAL_THEN, guard, "", 0);
+    return enrolment_result(c, shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), is_done_out, NULL));
+}
+
+static err_t apply(struct control *c, const struct change *change)
+{
+    struct control_versions versions;
+    bool is_done = false;
+    err_t err = enrolment_result(c, control_versions_read(c->cluster, &versions));
+    if (!err && versions.level < LEVEL_SELF_SERVICE)
+        return control_fail(c, E_CONFLICT, "this needs format level %u; an admin must run `upgrade finalize` first",
+                            LEVEL_SELF_SERVICE);
+    for (uint32_t i = 0; !err && !is_done && i < ATTEMPTS; i++)
+        err = attempt(c, change, &is_done);
+    return err || is_done ? err
+                          : control_fail(c, E_CONFLICT, "other requests are changing these credentials; try again");
+}
+
+err_t holdings_add(struct control *c, const struct identity *who, const char *key, const char *record)
+{
+    return apply(c, &(struct change){.who = who, .key = key, .record = record});
+}
+
+err_t holdings_revoke(struct control *c, const struct identity *who, const char *credential)
+{
+    const struct change change = {.who = who, .revoked = credential};
+    struct holdings h = {0};
+    if (who->is_self_service)
+        return apply(c, &change);
+    err_t err = survey(c, &change, &h);
+    if (!err)
+        err = h.found[0] ? shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), h.found, SHOAL_ANY_REVISION)
+                         : E_NOT_FOUND;
+    return err == E_NOT_FOUND ? not_found(c, credential) : enrolment_result(c, err);
+}
+
+err_t holdings_freeze(struct control *c, uint32_t account)
+{
+    char mark[ACCOUNT_REMOVED_KEY_BYTES];
+    struct control_versions versions;
+    err_t err = control_versions_read(c->cluster, &versions);
+    if (!err && versions.level >= LEVEL_SELF_SERVICE)
+        err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(account, mark), "", 0,
+                        SHOAL_ABSENT, NULL);
+    return enrolment_result(c, err == E_CONFLICT ? E_OK : err);
+}
