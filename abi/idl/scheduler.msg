@@ -192,6 +192,38 @@ op stop_ranks 48 "As `stop_rank` for each u32 in `ranks`, until one is refused. 
   out string refusal[255]
   fail E_NOT_FOUND, E_NO_RIGHT, E_BAD_MESSAGE
 
+op partition_plan 50 "As `partition`, with struct job_partition_plan of abi/job_plans.h"
+  in  u32 index
+  out bytes row[3072]
+  fail E_NOT_FOUND
+
+op set_partition_plan 51 "As `set_partition`, with struct job_partition_plan"
+  in  bytes row[3072]
+  in  bool removes
+  out string refusal[255]
+  fail E_NO_RIGHT, E_BAD_MESSAGE
+
+op licenses 52 "struct job_license_row of all licenses"
+  out bytes rows[3900]
+
+op set_license 53 "Add a license, change its count, or remove it"
+  in  string name[255]
+  in  u32 count
+  in  bool removes
+  out string refusal[255]
+  fail E_NO_RIGHT
+
+op window 54 "The struct job_window_row with this index, among the maintenance windows that have not ended"
+  in  u32 index
+  out bytes row[3072]
+  fail E_NOT_FOUND
+
+op set_window 55 "Add or replace the maintenance window that a struct job_window_row names, or remove it"
+  in  bytes row[3072]
+  in  bool removes
+  out string refusal[255]
+  fail E_NO_RIGHT, E_BAD_MESSAGE
+
 op task_versions 31 "As `tasks`, with the version of each"
   in  u64 job
   in  u32 rank

@@ -132,7 +132,7 @@ void store_job(struct sched *s, const struct sched_job *job);
 void store_task(struct sched *s, const struct sched_task *task); /* with its job's counters */
 void store_node(struct sched *s, uint32_t node);
 void store_ages(struct sched *s, const void *value, uint32_t bytes);
-/* Of an owner or a partition. 0 bytes delete it. */
+/* Of an owner, a partition, a license or a window. 0 bytes delete it. */
 void store_policy(struct sched *s, char kind, uint64_t id, const void *value, uint32_t bytes);
 void store_staged_version(struct sched *s, const struct sched_job *job); /* `current`, with the counters */
 void store_only_version(struct sched *s, const struct sched_job *job);   /* likewise; then deletes the staged one */
@@ -180,6 +180,8 @@ const struct sched_job *job_with_same_name(const struct sched *s, const struct s
 void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank);
 /* False, with a refusal, below LEVEL_RECOVERY. */
 bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]);
+/* False, with a refusal, below LEVEL_PLANNING. */
+bool level_allows_planning(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]);
 /* False, with a refusal, below SCHED_LEVEL_HISTORY. */
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
 
@@ -279,6 +281,7 @@ static inline uint32_t job_width(const struct sched_job *job)
 struct timeline {
     struct sched_node *nodes;
     uint64_t now_ms;
+    uint64_t horizon_ms;    /* it advances only to ends before this time */
     struct ending *endings; /* a heap */
     uint32_t count, capacity;
 };
@@ -294,6 +297,40 @@ bool timeline_await(struct timeline *t, const struct sched_demand *demand, uint3
 bool timeline_start(struct timeline *t, uint32_t node, const struct sched_spec *spec, uint32_t count);
 /* The nodes that have capacity for a task once all batch tasks have ended. 0: not for `count` tasks together. */
 uint64_t eventual_nodes(struct sched *s, const struct sched_demand *demand, uint32_t count);
+
+/* windows.c */
+bool spec_can_leave(const struct sched_spec *spec);
+/* The nodes on which a task may not start at this Unix time. */
+uint64_t windows_closed(const struct sched *s, const struct sched_spec *spec, uint64_t at_s);
+/* As timeline_await(), with the windows of each time. On success, demand->closed is that of the new time. */
+bool windows_await(const struct sched *s, struct timeline *t, struct sched_demand *demand, uint32_t count);
+/* Begins a pass. Returns the nodes that tasks have to leave. */
+uint64_t windows_review(struct sched *s);
+/* Of an allocated task: its node is drained, or it would run into a window whose lead time has begun. */
+bool task_must_leave(const struct sched *s, const struct sched_task *task);
+/* True if the job could not start even after all batch tasks. *until_s_out: when that changes; 0: unknown. */
+bool windows_keep_out(struct sched *s, const struct sched_job *job, uint64_t *until_s_out);
+/* False: `count` tasks fit, or no window is in their way. */
+bool windows_reason(const struct sched *s, const struct sched_demand *demand, uint32_t count, char *to,
+                    uint32_t capacity);
+bool window_load(struct sched *s, uint64_t id, const void *value, uint32_t bytes);
+void windows_forget_removed(struct sched *s);
+
+/* licenses.c */
+void licenses_note(struct sched *s, const struct sched_job *job, uint32_t allocated_before);
+/* Whether one more task could hold the job's licenses. A service's task asks this ahead of the queue. */
+bool licenses_are_unused(const struct sched *s, const struct sched_job *job);
+void licenses_begin_pass(struct sched *s);
+/* How many tasks the job may start in its turn. */
+uint32_t licenses_allow(const struct sched *s, const struct sched_job *job);
+void licenses_add_started(struct sched *s, const struct sched_job *job, const struct sched_spec *spec, uint32_t count);
+/* For a job that lacks nodes. */
+void licenses_claim(struct sched *s, struct sched_job *job);
+/* For a job that lacks licenses. False: it claims none, since the end of batch tasks would not let it start. */
+bool licenses_await(struct sched *s, struct sched_job *job);
+void licenses_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity);
+bool licenses_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+bool license_load(struct sched *s, uint64_t id, const void *value, uint32_t bytes);
 
 /* backfill.c */
 /* Tries to give a blocked job a reservation. */
@@ -339,7 +376,10 @@ bool owner_may_submit(const struct sched *s, uint32_t user, char refusal[JOB_TEX
 /* The partition at *names, a list with commas, which it advances; to NULL after the last. NULL: there is no such one.
  */
 const struct job_partition_row *partition_next(const struct sched *s, const char **names);
+/* Those on which its tasks may start. */
 uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition);
+bool partitions_are_down(const struct sched *s, const char *names);
+void partitions_forget_removed(struct sched *s);
 bool partitions_exist(const struct sched *s, const char *names);
 /* False, with a refusal, unless its owner and all its partitions allow this time limit. */
 bool time_limit_admits(const struct sched *s, const struct sched_spec *spec, uint64_t timeout_ms,
@@ -348,9 +388,9 @@ bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t by
 /* False, with a refusal, if it could not run even on an empty cluster. */
 bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
 /* Copies a specification, with the partitions that admit it and their default time limit, and without SCHED_RANKS.
- * False: it is refused. */
-bool policy_apply(const struct sched *s, const struct sched_spec *given, struct sched_draft *out,
-                  char refusal[JOB_TEXT_MAX + 1]);
+ * `job` is NULL for a new one. False: it is refused. */
+bool policy_apply(const struct sched *s, const struct sched_job *job, const struct sched_spec *given,
+                  struct sched_draft *out, char refusal[JOB_TEXT_MAX + 1]);
 
 /* archive.c */
 enum attempt_outcome task_outcome(const struct sched_task *ended);
@@ -390,7 +430,8 @@ void places_keep(struct sched *s);
 void places_release(struct sched *s);
 
 /* gang.c: MPI jobs. gang_start() returns how many tasks found no node. */
-bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+bool gang_admits(const struct sched *s, uint64_t outside, const struct sched_spec *spec,
+                 char refusal[JOB_TEXT_MAX + 1]);
 void gang_review(struct sched *s, struct sched_job *job);
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
 

@@ -18,7 +18,10 @@ enum job_wait_cause {
     JOB_WAIT_TASK_LIMIT, /* of --max-running */
     JOB_WAIT_ACCOUNT_LIMIT,
     JOB_WAIT_SCHEDULE,
-    JOB_WAIT_SUSPENDED
+    JOB_WAIT_SUSPENDED,
+    JOB_WAIT_LICENSES,
+    JOB_WAIT_MAINTENANCE,
+    JOB_WAIT_PARTITION_DOWN
 };
 
 /* What single ranks of a job can have. With the value 0, a rank has none of its own. */

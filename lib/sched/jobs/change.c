@@ -212,7 +212,7 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
                                   (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms));
     struct sched_draft full;
     sched_draft_copy(&full, &spec);
-    if (!job_may_change(s, job, refusal) || (is_admitted_anew && !policy_apply(s, &spec, &full, refusal)) ||
+    if (!job_may_change(s, job, refusal) || (is_admitted_anew && !policy_apply(s, job, &spec, &full, refusal)) ||
         !ranks_carry_over(s, job, given, &full, refusal) || !carry_verdicts_over(s, job, &full, refusal) ||
         !owner_admits(s, &full.spec, refusal) || !may_amend(s, job, &full.spec, by_admin, refusal))
         return;

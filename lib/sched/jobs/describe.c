@@ -32,6 +32,8 @@ static void gate_reason(const struct sched *s, const struct sched_job *job, char
     else if (gate == JOB_WAIT_BEGIN || gate == JOB_WAIT_DEPENDENCY)
         base_format(to, capacity, "begins at %04u-%02u-%02u %02u:%02u:%02u UTC", date.year, date.month, date.day,
                     second / 3600, second / 60 % 60, second % 60);
+    else if (gate == JOB_WAIT_PARTITION_DOWN)
+        base_format(to, capacity, "its partition is down; see `job partitions`");
     else if (gate == JOB_WAIT_TASK_LIMIT)
         base_format(to, capacity, "at its limit of %u running tasks", job->spec.max_running);
     else if (owner_allows(s, job, &limit) < job_width(job))
@@ -57,10 +59,14 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
     demand_of(s, job_next_spec(job), job, &demand);
     demand.other_cpu = moves_other_cpu(s, job, NULL);
     const uint32_t fit = job->spec.mpi ? sched_total_room(s->nodes, &demand) : 0;
+    if (!followed && job->is_idle && demand.closed && windows_reason(s, &demand, job_width(job), to, capacity))
+        return;
     if (followed)
         base_format(to, capacity, "waiting for the same ranks of job %llu", (unsigned long long)followed);
     else if (job_awaits_history(s, job))
         base_format(to, capacity, "waiting for the history to be stored in /data; see `fs status`");
+    else if (job->lacks_licenses)
+        licenses_reason(s, job, to, capacity);
     else if (fit && fit < job_pending(job) && !job->allocated)
         base_format(to, capacity, "waiting until all %u ranks fit at once; there is capacity for %u", job->count, fit);
     else if (job->spec.mpi && !job->waiting && sched_best(s->nodes, &demand))
@@ -231,7 +237,7 @@ uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const str
     struct sched_demand demand;
     uint32_t count = 0;
     struct sched_draft full;
-    if (!job && policy_apply(s, spec, &full, full.error))
+    if (!job && policy_apply(s, NULL, spec, &full, full.error))
         spec = &full.spec;
     demand_of(s, job ? job_next_spec(job) : spec, job, &demand);
     demand.other_cpu = job ? moves_other_cpu(s, job, NULL) : 0;

@@ -12,12 +12,22 @@ bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT
     return !refusal[0];
 }
 
-bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1])
+static bool has_level(const struct sched *s, uint32_t level, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
-    if (s->level < LEVEL_RECOVERY)
+    if (s->level < level)
         REFUSE(refusal, "this needs a newer format level; finish the upgrade with `upgrade finalize`");
     return !refusal[0];
+}
+
+bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1])
+{
+    return has_level(s, LEVEL_RECOVERY, refusal);
+}
+
+bool level_allows_planning(const struct sched *s, char refusal[JOB_TEXT_MAX + 1])
+{
+    return has_level(s, LEVEL_PLANNING, refusal);
 }
 
 void job_finish_if_done(struct sched *s, struct sched_job *job)
@@ -261,7 +271,7 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     struct sched_draft full;
-    return policy_apply(s, spec, &full, refusal) && verdicts_prepare(s, &full, refusal) &&
+    return policy_apply(s, NULL, spec, &full, refusal) && verdicts_prepare(s, &full, refusal) &&
            admits(s, &full.spec, refusal);
 }
 
@@ -278,7 +288,7 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
             return s->jobs[i]->id;
     sched_collect(s, SCHED_HISTORY_MAX);
     struct sched_draft full;
-    if (!policy_apply(s, spec, &full, refusal) || !verdicts_prepare(s, &full, refusal) ||
+    if (!policy_apply(s, NULL, spec, &full, refusal) || !verdicts_prepare(s, &full, refusal) ||
         !admits(s, &full.spec, refusal))
         return 0;
     spec = &full.spec;

@@ -150,6 +150,10 @@ bool kept_admits(const struct sched *s, const struct sched_job *job, const struc
         REFUSE(refusal, "its ports cannot change while tasks hold them");
         return false;
     }
+    if (!sched_same_items(&job->spec, spec, SCHED_LICENSES) && (job->allocated || job_saved_count(job))) {
+        REFUSE(refusal, "its licenses cannot change while tasks run or are saved");
+        return false;
+    }
     if (s->level >= LEVEL_KEPT_SPECS || !job->spec.movable || runs_alike(&job->spec, spec))
         return true;
     if (job->allocated || job_saved_count(job))

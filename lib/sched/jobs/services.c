@@ -64,7 +64,7 @@ static void demand_of_replacement(const struct sched *s, const struct sched_task
 
 static bool start_successor(struct sched *s, const struct sched_task *replaced, struct sched_demand *demand)
 {
-    uint32_t node = choose_node(s, replaced->job, demand);
+    uint32_t node = licenses_are_unused(s, replaced->job) ? choose_node(s, replaced->job, demand) : 0;
     struct sched_task *task = node ? task_add(s, replaced->job, replaced->row.rank) : NULL;
     if (!task)
         return false;
@@ -78,7 +78,7 @@ static void review_successor(struct sched *s, struct sched_job *job)
     struct sched_task *successor = job->successor, *replaced = task_find(job, successor->row.rank);
     if (successor->row.stop)
         return;
-    bool needed = replaced->row.stop || is_outdated(replaced) || s->nodes[replaced->row.node - 1].drained;
+    bool needed = replaced->row.stop || is_outdated(replaced) || task_must_leave(s, replaced);
     if (!needed || (is_outdated(successor) && !replaced->row.stop))
         task_request_stop(s, successor, TASK_STOP_UPDATE);
     else if (is_settled(s, successor))
@@ -229,6 +229,8 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
         REFUSE(refusal, "the tasks of a movable service cannot overlap");
     else if (strcmp(sched_item_next(spec, SCHED_NAME, NULL), job->name) != 0)
         REFUSE(refusal, "an update cannot change the name");
+    else if (!sched_same_items(&job->spec, spec, SCHED_LICENSES))
+        REFUSE(refusal, "an update cannot change the licenses of a service");
     else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "%s", sched_spec_level(spec) > s->level ? "an option is unknown" : "the queue is full");
     return !refusal[0] && job_could_run(s, spec, refusal) &&
@@ -256,7 +258,7 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
         spec.version = (spec.version + 1) & UINT16_MAX;
     while (spec.version == job->version);
     struct sched_draft full;
-    if (!policy_apply(s, &spec, &full, refusal))
+    if (!policy_apply(s, job, &spec, &full, refusal))
         return;
     uint32_t bytes = sched_spec_encode(&full.spec, encoded);
     if (!bytes) {
@@ -306,7 +308,8 @@ static bool is_bound(const struct sched *s, const struct sched_task *task)
         enum sched_verdict verdict =
             node->node && node->node != task->row.node ? sched_fit(node, &demand) : SCHED_CONSTRAINT;
         if (verdict == SCHED_FITS || verdict == SCHED_DOWN ||
-            (verdict > SCHED_AVOIDED && verdict != SCHED_PORT_TAKEN && verdict != SCHED_SMALL_SCRATCH))
+            (verdict > SCHED_AVOIDED && verdict != SCHED_PORT_TAKEN && verdict != SCHED_SMALL_SCRATCH &&
+             verdict != SCHED_MAINTENANCE))
             return false;
     }
     return true;

@@ -327,7 +327,7 @@ static enum move_wish wish_for(const struct sched *s, const struct sched_task *t
         return WISH_SUSPEND;
     if (move->target && move->target != task->row.node)
         return move->wish;
-    if (!s->nodes[task->row.node - 1].drained)
+    if (!task_must_leave(s, task))
         return WISH_NONE;
     moves_demand(s, task, &demand);
     return !job_is_service(task->job) || sched_best(s->nodes, &demand) ? WISH_DRAIN : WISH_NONE;

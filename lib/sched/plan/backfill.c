@@ -122,7 +122,7 @@ void backfill_reserve(struct sched *s, struct sched_job *job, const struct sched
     }
     if (!timeline_begin(s, &t, s->scratch, 0))
         return;
-    const bool is_known = timeline_await(&t, &demand, count);
+    const bool is_known = windows_await(s, &t, &demand, count);
     timeline_end(s, &t);
     if (is_known || !job->allocated)
         claim(s, job, usable);

@@ -130,7 +130,8 @@ bool demand_has_other_node(const struct sched *s, const struct sched_demand *dem
         if (!node->node || (nodes | demand->set_aside) & sched_node_bit(node->node))
             continue;
         enum sched_verdict verdict = sched_fit(node, demand);
-        if (verdict == SCHED_FITS || (verdict > SCHED_DRAINED && verdict != SCHED_SMALL_SCRATCH))
+        if (verdict == SCHED_FITS ||
+            (verdict > SCHED_DRAINED && verdict != SCHED_SMALL_SCRATCH && verdict != SCHED_MAINTENANCE))
             return true;
     }
     return false;
@@ -180,6 +181,7 @@ void demand_init(const struct sched *s, const struct sched_spec *spec, const str
     *demand = (struct sched_demand){
         .spec = spec, .outside = names ? UINT64_MAX : 0, .is_unconstrained = is_current && !job->constrained};
     demand->has_ports = is_current ? job->has_ports : sched_item_next(spec, SCHED_PORT, NULL) != NULL;
+    demand->closed = s->has_windows ? windows_closed(s, spec, s->now_s) : 0;
     while (names) {
         const struct job_partition_row *partition = partition_next(s, &names);
         demand->outside &= partition ? ~partition_nodes(s, partition) : 0;

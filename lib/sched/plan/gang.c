@@ -26,12 +26,13 @@ static struct gang survey(const struct sched_job *job)
     return g;
 }
 
-bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+bool gang_admits(const struct sched *s, uint64_t outside, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     uint32_t fit = 0;
     for (uint32_t i = 0; i < NODES_MAX && spec->count <= GANG_MAX; i++) {
         struct sched_node node = s->nodes[i];
-        struct sched_demand demand = {.spec = spec, .has_ports = sched_item_next(spec, SCHED_PORT, NULL)};
+        struct sched_demand demand = {
+            .spec = spec, .outside = outside, .has_ports = sched_item_next(spec, SCHED_PORT, NULL)};
         node.up = true;
         node.scratch = (struct sched_scratch){.mib = UINT32_MAX}; /* the job waits for that */
         node.memory_reserved = node.drained = node.millicores_reserved = node.slots_used = 0;

@@ -1,9 +1,12 @@
 /* Partitions: named sets of nodes, each with its time limits and accounts. A job keeps its partition's name, so a
  * change of the nodes applies to queued jobs. The other rules apply when a job is submitted or changed. Of a
- * list of partitions, a job keeps those that admit it. */
+ * list of partitions, a job keeps those that admit it.
+ *
+ * Version 2 of the record has a state and a set of nodes before the accounts. Only a partition that needs it has it. */
 #include "../state/stored.h"
 
-#define PARTITION_BYTES (sizeof(struct job_partition_row) + 1)
+#define PARTITION_BYTES (sizeof(struct job_partition_row) + 2 + NODE_SET_BYTES)
+#define PLAN_VERSION    2u
 
 const struct job_partition_row *partition_next(const struct sched *s, const char **names)
 {
@@ -16,13 +19,38 @@ const struct job_partition_row *partition_next(const struct sched *s, const char
     return NULL;
 }
 
-uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition)
+static const struct sched_partition_plan *plan_of(const struct sched *s, const struct job_partition_row *partition)
+{
+    return &s->partition_plans[partition - s->partitions];
+}
+
+static bool is_plain(const struct sched_partition_plan *plan)
+{
+    return plan->state == JOB_PARTITION_UP && !plan->nodes.is_listed;
+}
+
+static uint64_t members_of(const struct sched *s, const struct job_partition_row *partition)
 {
     uint64_t nodes = 0;
     for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++)
         if (node->node && (!partition->require[0] || sched_labels_match(&node->row, partition->require)))
             nodes |= sched_node_bit(node->node);
-    return nodes;
+    return nodes & node_set_mask(plan_of(s, partition)->nodes);
+}
+
+uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition)
+{
+    return plan_of(s, partition)->state & JOB_PARTITION_DOWN ? 0 : members_of(s, partition);
+}
+
+bool partitions_are_down(const struct sched *s, const char *names)
+{
+    while (names) {
+        const struct job_partition_row *partition = partition_next(s, &names);
+        if (!partition || !(plan_of(s, partition)->state & JOB_PARTITION_DOWN))
+            return false;
+    }
+    return true;
 }
 
 bool partitions_exist(const struct sched *s, const char *names)
@@ -51,15 +79,30 @@ static void store_partition(struct sched *s, const struct job_partition_row *row
 {
     uint8_t value[PARTITION_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    wire_put_u8(&w, RECORD_VERSION);
+    const struct sched_partition_plan *plan = plan_of(s, row);
+    wire_put_u8(&w, is_plain(plan) ? RECORD_VERSION : PLAN_VERSION);
     wire_put_u64(&w, row->default_ms);
     wire_put_u64(&w, row->max_ms);
     wire_put_u8(&w, (uint8_t)row->is_default);
     wire_put_bytes(&w, row->name, sizeof row->name);
     wire_put_bytes(&w, row->require, sizeof row->require);
+    if (!is_plain(plan)) {
+        wire_put_u8(&w, (uint8_t)plan->state);
+        node_set_put(&w, plan->nodes);
+    }
     for (uint32_t i = 0; i < row->account_count; i++)
         wire_put_u16(&w, row->accounts[i]);
     store_policy(s, 'p', (uint64_t)(row - s->partitions) + 1, value, row->name[0] ? (uint32_t)w.used : 0);
+}
+
+static void define(struct sched *s, struct job_partition_row *slot, const struct job_partition_row *row,
+                   struct sched_partition_plan plan)
+{
+    *slot = *row;
+    s->partition_plans[slot - s->partitions] = plan;
+    s->has_down_partition = false;
+    for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++)
+        s->has_down_partition |= s->partition_plans[i].state & JOB_PARTITION_DOWN;
 }
 
 bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t bytes)
@@ -72,11 +115,14 @@ bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t by
     row.is_default = wire_get_u8(&r);
     wire_get_bytes(&r, row.name, sizeof row.name);
     wire_get_bytes(&r, row.require, sizeof row.require);
+    struct sched_partition_plan plan = {.state = version == PLAN_VERSION ? wire_get_u8(&r) : JOB_PARTITION_UP};
+    if (version == PLAN_VERSION ? !node_set_get(&r, &plan.nodes) : version != RECORD_VERSION)
+        return false;
     while (wire_left(&r) >= sizeof row.accounts[0] && row.account_count < JOB_PARTITION_USERS)
         row.accounts[row.account_count++] = wire_get_u16(&r);
-    if (version != RECORD_VERSION || !wire_done(&r) || !is_valid(&row) || id > JOB_PARTITIONS_MAX)
+    if (plan.state > JOB_PARTITION_INACTIVE || !wire_done(&r) || !is_valid(&row) || id > JOB_PARTITIONS_MAX)
         return false;
-    s->partitions[id - 1] = row;
+    define(s, &s->partitions[id - 1], &row, plan);
     return true;
 }
 
@@ -99,8 +145,9 @@ static struct job_partition_row *slot_for(struct sched *s, const char *name)
     return NULL;
 }
 
-void sched_set_partition(struct sched *s, const struct job_partition_row *row, bool removes,
-                         char refusal[JOB_TEXT_MAX + 1])
+/* Without a plan, the partition keeps its own. */
+static void set_partition(struct sched *s, const struct job_partition_row *row, const struct sched_partition_plan *plan,
+                          bool removes, char refusal[JOB_TEXT_MAX + 1])
 {
     if (!level_allows_queueing(s, refusal))
         return;
@@ -118,7 +165,10 @@ void sched_set_partition(struct sched *s, const struct job_partition_row *row, b
         REFUSE(refusal, "its default time is above its maximum");
     if (refusal[0] || !slot)
         return;
-    *slot = removes ? (struct job_partition_row){0} : *row;
+    if (removes)
+        define(s, slot, &(struct job_partition_row){0}, (struct sched_partition_plan){0});
+    else
+        define(s, slot, row, plan ? *plan : *plan_of(s, slot));
     store_partition(s, slot);
     for (struct job_partition_row *other = s->partitions; other < s->partitions + JOB_PARTITIONS_MAX; other++) {
         if (other != slot && other->is_default && slot->is_default) {
@@ -128,16 +178,60 @@ void sched_set_partition(struct sched *s, const struct job_partition_row *row, b
     }
 }
 
+void sched_set_partition(struct sched *s, const struct job_partition_row *row, bool removes,
+                         char refusal[JOB_TEXT_MAX + 1])
+{
+    set_partition(s, row, NULL, removes, refusal);
+}
+
+void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *given, bool removes,
+                              char refusal[JOB_TEXT_MAX + 1])
+{
+    struct sched_partition_plan plan = {.state = given->state};
+    refusal[0] = 0;
+    if (plan.state > JOB_PARTITION_INACTIVE)
+        REFUSE(refusal, "its state is unknown");
+    else if (node_set_from_list(s, &given->nodes, &plan.nodes, refusal) &&
+             (is_plain(&plan) || level_allows_planning(s, refusal)))
+        set_partition(s, &given->row, &plan, removes, refusal);
+}
+
+void partitions_forget_removed(struct sched *s)
+{
+    for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++)
+        if (node_set_forget_removed(s, &s->partition_plans[i].nodes))
+            store_partition(s, &s->partitions[i]);
+}
+
+uint64_t sched_listed_nodes(const struct sched *s)
+{
+    uint64_t nodes = 0;
+    for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++)
+        nodes |= s->partition_plans[i].nodes.listed;
+    return nodes;
+}
+
 bool sched_partition(const struct sched *s, uint32_t index, struct job_partition_row *row)
 {
     for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++) {
         if (!s->partitions[i].name[0] || index--)
             continue;
         *row = s->partitions[i];
-        row->nodes = partition_nodes(s, row);
+        row->nodes = members_of(s, &s->partitions[i]);
         return true;
     }
     return false;
+}
+
+bool sched_partition_plan(const struct sched *s, uint32_t index, struct job_partition_plan *out)
+{
+    *out = (struct job_partition_plan){0};
+    if (!sched_partition(s, index, &out->row))
+        return false;
+    const struct sched_partition_plan *plan = plan_of(s, partition_next(s, &(const char *){out->row.name}));
+    out->state = plan->state;
+    node_set_to_list(plan->nodes, &out->nodes);
+    return true;
 }
 
 /* ---- admission ---- */
@@ -189,17 +283,19 @@ bool time_limit_admits(const struct sched *s, const struct sched_spec *of_job, u
     return apply_time_limits(s, NULL, &spec, refusal);
 }
 
-static bool partition_admits(const struct sched *s, const struct job_partition_row *partition, struct sched_spec *spec,
-                             char refusal[JOB_TEXT_MAX + 1])
+static bool partition_admits(const struct sched *s, const struct job_partition_row *partition, const char *joined,
+                             struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
     if (!is_open_to(partition, cluster_user(spec->classes)))
         REFUSE(refusal, "the partition %s is not open to you; `job partitions` lists the others", partition->name);
+    else if (plan_of(s, partition)->state & JOB_PARTITION_DRAIN && !is_among(s, joined, partition))
+        REFUSE(refusal, "the partition %s accepts no new jobs; `job partitions` lists the others", partition->name);
     return !refusal[0] && apply_time_limits(s, partition, spec, refusal);
 }
 
 /* The first partition that admits the job decides its default time limit. */
-static bool apply_partitions(const struct sched *s, const char *names, struct sched_draft *d,
+static bool apply_partitions(const struct sched *s, const char *names, const char *joined, struct sched_draft *d,
                              char refusal[JOB_TEXT_MAX + 1])
 {
     char kept[JOB_PARTITIONS_MAX * (JOB_PARTITION_NAME_MAX + 1)] = "";
@@ -213,7 +309,7 @@ static bool apply_partitions(const struct sched *s, const char *names, struct sc
                    false;
         const bool is_too_short = used && !spec.timeout_ms && partition->max_ms && spec.restart != JOB_RESTART_ALWAYS;
         if (is_too_short || is_among(s, kept, partition) ||
-            !partition_admits(s, partition, used ? &spec : &d->spec, refusal))
+            !partition_admits(s, partition, joined, used ? &spec : &d->spec, refusal))
             continue;
         used += (size_t)base_format(kept + used, sizeof kept - used, "%s%s", used ? "," : "", partition->name);
     }
@@ -226,16 +322,18 @@ static bool apply_partitions(const struct sched *s, const char *names, struct sc
     return !refusal[0];
 }
 
-bool policy_apply(const struct sched *s, const struct sched_spec *given, struct sched_draft *out,
-                  char refusal[JOB_TEXT_MAX + 1])
+bool policy_apply(const struct sched *s, const struct sched_job *job, const struct sched_spec *given,
+                  struct sched_draft *out, char refusal[JOB_TEXT_MAX + 1])
 {
     const char *names = sched_item_next(given, SCHED_PARTITION, NULL);
+    const char *joined = job ? job->partition : NULL; /* these keep it even if they accept no new jobs */
     if (!names && default_partition(s))
         names = default_partition(s)->name;
     sched_draft_copy(out, given);
     sched_draft_remove_all(out, SCHED_RANKS);
     refusal[0] = 0;
-    return (names ? apply_partitions(s, names, out, refusal) : apply_time_limits(s, NULL, &out->spec, refusal)) &&
+    return (names ? apply_partitions(s, names, joined, out, refusal)
+                  : apply_time_limits(s, NULL, &out->spec, refusal)) &&
            owner_admits(s, &out->spec, refusal);
 }
 
@@ -243,12 +341,15 @@ static bool could_run_in(const struct sched *s, const struct job_partition_row *
                          const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     struct sched_draft narrow;
+    const uint64_t outside = partition ? ~node_set_mask(plan_of(s, partition)->nodes) : 0;
     sched_draft_copy(&narrow, spec);
     refusal[0] = 0;
     if (partition && partition->require[0] && !sched_draft_add(&narrow, SCHED_REQUIRE, partition->require))
         REFUSE(refusal, "%s", narrow.error);
-    return !refusal[0] && !sched_never_fits(s->nodes, &narrow.spec, refusal) &&
-           (!spec->mpi || gang_admits(s, &narrow.spec, refusal));
+    else if (outside == UINT64_MAX)
+        REFUSE(refusal, "its partition has no nodes");
+    return !refusal[0] && !sched_never_fits(s->nodes, outside, &narrow.spec, refusal) &&
+           (!spec->mpi || gang_admits(s, outside, &narrow.spec, refusal));
 }
 
 bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
@@ -257,5 +358,5 @@ bool job_could_run(const struct sched *s, const struct sched_spec *spec, char re
     while (!could_run_in(s, names ? partition_next(s, &names) : NULL, spec, refusal))
         if (!names)
             return false;
-    return true;
+    return licenses_admit(s, spec, refusal);
 }

@@ -48,6 +48,8 @@ enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_d
         return SCHED_SMALL_MEMORY;
     if (spec->millicores > node->millicores)
         return SCHED_SMALL_CPU;
+    if (demand->closed && node->node && demand->closed & sched_node_bit(node->node))
+        return SCHED_MAINTENANCE;
     if (!node->up)
         return SCHED_DOWN;
     if (demand->other_cpu & sched_node_bit(node->node))
@@ -138,6 +140,7 @@ const char *sched_verdict_text(uint32_t verdict)
         [SCHED_PORT_TAKEN] = "port in use",
         [SCHED_SMALL_SCRATCH] = "too little scratch space",
         [SCHED_NO_SCRATCH] = "scratch space reserved by other tasks",
+        [SCHED_MAINTENANCE] = "reserved for maintenance",
     };
     return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
 }
@@ -214,14 +217,15 @@ uint32_t sched_fill(struct sched_node *nodes, struct sched_demand *demand, uint3
     return placed;
 }
 
-bool sched_never_fits(const struct sched_node *nodes, const struct sched_spec *spec, char why[JOB_TEXT_MAX + 1])
+bool sched_never_fits(const struct sched_node *nodes, uint64_t outside, const struct sched_spec *spec,
+                      char why[JOB_TEXT_MAX + 1])
 {
     const struct sched_demand demand = {.spec = spec};
     const char *constraint = "";
     uint64_t memory = 0;
     uint32_t millicores = 0;
     for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++) {
-        if (!node->node)
+        if (!node->node || outside & sched_node_bit(node->node))
             continue;
         enum sched_verdict verdict = sched_fit(node, &demand);
         if (verdict == SCHED_CONSTRAINT)

@@ -9,8 +9,9 @@
  *   - A job that is stopped or suspended gets no allocation. One that is held gets them only for tasks that move. */
 #include "../private.h"
 
-#define BACKFILL_DEPTH 128u   /* blocked jobs of one owner that a pass tries node by node */
-#define RETRY_REST_MS  60000u /* for the remaining messages of one `job retry` */
+#define BACKFILL_DEPTH   128u   /* blocked jobs of one owner that a pass tries node by node */
+#define CLOSED_OUT_DEPTH 1024u  /* further ones, which wait for a maintenance window to end */
+#define RETRY_REST_MS    60000u /* for the remaining messages of one `job retry` */
 
 /* An upper bound of what is free, which rules out most of a long queue at once. */
 struct supply {
@@ -95,7 +96,8 @@ static bool is_blocked_like(const struct sched *s, const struct sched_job *job, 
 {
     return blocked && !s->avoiding && !blocked->spec.per_node && !blocked->has_ports && !job->kept &&
            !job->has_own_specs && !blocked->has_own_specs && same_reservation(&job->spec, &blocked->spec) &&
-           (!blocked->behind || latest_end(&job->spec, 0) >= latest_end(&blocked->spec, 0)) &&
+           (!(blocked->behind || s->has_windows) || latest_end(&job->spec, 0) >= latest_end(&blocked->spec, 0)) &&
+           (!s->has_windows || spec_can_leave(&job->spec) == spec_can_leave(&blocked->spec)) &&
            (!blocked->partition || (job->partition && strcmp(job->partition, blocked->partition) == 0)) &&
            (!blocked->constrained || same_constraints(&blocked->spec, &job->spec));
 }
@@ -125,7 +127,6 @@ static void make_capacity(struct sched *s, struct pass *pass, struct sched_share
 {
     struct sched_job *job = share->job;
     uint64_t held = 0;
-    share->blocked++;
     if (!(demand->set_aside | demand->memory_in_use | demand->cpu_in_use) && !job->spec.mpi && !job_saved_count(job))
         share->last_blocked = job;
     demand->memory_in_use = demand->cpu_in_use = 0; /* only reservations preempt */
@@ -139,6 +140,12 @@ static void make_capacity(struct sched *s, struct pass *pass, struct sched_share
     job->is_idle = !held && !job->allocated && !eventual_nodes(s, demand, job_width(job));
     if (!job->is_idle)
         share_age(s, share);
+    if (job->licenses && !job->is_idle && !job->allocated)
+        licenses_claim(s, job);
+    if (job->is_idle && demand->closed && share->closed_out < CLOSED_OUT_DEPTH)
+        share->closed_out++;
+    else
+        share->blocked++;
     join_line(pass, job);
 }
 
@@ -154,6 +161,19 @@ static bool may_start(const struct sched *s, struct sched_share *share)
     return has_work && !gate && !job->is_behind_limit;
 }
 
+/* Such a job gets no reservation on nodes, so jobs that need no license pass it. */
+static bool waits_for_licenses(struct sched *s, struct sched_share *share)
+{
+    struct sched_job *job = share->job;
+    if (!job->licenses || licenses_allow(s, job))
+        return false;
+    job->lacks_licenses = true;
+    job->is_idle = !licenses_await(s, job);
+    if (!job->is_idle)
+        share_age(s, share);
+    return true;
+}
+
 /* This keeps a long queue cheap. */
 static bool is_ruled_out(const struct sched *s, struct pass *pass, const struct sched_share *share)
 {
@@ -167,7 +187,9 @@ static uint32_t tasks_allowed(const struct sched *s, const struct sched_job *job
 {
     const uint32_t by_owner = owner_allows(s, job, &(enum job_limit){0});
     const uint32_t by_job = job->spec.max_running ? job->spec.max_running - job->allocated : UINT32_MAX;
-    return by_owner < by_job ? by_owner : by_job;
+    const uint32_t by_limits = by_owner < by_job ? by_owner : by_job;
+    const uint32_t by_licenses = job->licenses ? licenses_allow(s, job) : UINT32_MAX;
+    return by_limits < by_licenses ? by_limits : by_licenses;
 }
 
 /* Starts up to `turn` tasks of an owner's first job. True: it may have more. */
@@ -178,11 +200,13 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     job->held = pass->held;
     job->behind = s->reservations.nodes;
     job->expected_ms = 0;
-    job->is_first = job->is_idle = job->is_forecast = false;
+    job->is_first = job->is_idle = job->is_forecast = job->lacks_licenses = false;
     if (!may_start(s, share)) {
         job->is_aging = job->keeps_turn = false;
         return false;
     }
+    if (waits_for_licenses(s, share))
+        return false;
     if (is_ruled_out(s, pass, share)) {
         join_line(pass, job);
         return false;
@@ -195,6 +219,8 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     const uint32_t started = job->allocated - before;
     ASSERT(job->allocated >= before && (job->spec.mpi || started <= allowed));
     shares_add_started(s, &pass->shares, job, demand.spec, started);
+    if (job->licenses)
+        licenses_add_started(s, job, demand.spec, started);
     pass->has_supply &= !started;
     s->has_lasting &= !started || !job_is_service(job);
     job_finish_if_done(s, job); /* its last ranks may have been stopped */
@@ -217,6 +243,8 @@ static void plan_jobs(struct sched *s)
     s->line = NULL;
     for (uint32_t i = 0; i < s->queue_count; i++)
         ranks_review(s, s->queue[i]);
+    if (s->has_licenses)
+        licenses_begin_pass(s);
     shares_begin(s, &pass.shares);
     for (struct sched_share *share; (share = shares_next(&pass.shares, &alone));) {
         const uint32_t before = share->job->allocated;
@@ -251,6 +279,7 @@ static void review_jobs(struct sched *s)
 
 err_t sched_plan(struct sched *s)
 {
+    const uint64_t closing = windows_review(s);
     s->due_ms = UINT64_MAX;
     for (uint32_t node = 1; node <= NODES_MAX; node++)
         end_lost_tasks(s, node);
@@ -260,7 +289,7 @@ err_t sched_plan(struct sched *s)
     sched_collect(s, SCHED_HISTORY_MAX);
     places_keep(s);
     for (uint32_t node = 1; node <= NODES_MAX; node++)
-        if (s->nodes[node - 1].drained)
+        if (s->nodes[node - 1].drained || closing & sched_node_bit(node))
             services_drain(s, node);
     plan_jobs(s);
     places_release(s);

@@ -179,7 +179,7 @@ static void keep_place(struct sched *s, struct sched_task *task)
     demand.held = demand.limited = 0;
     if (last->slots_used >= last->slots) /* the extra slots of other owners do not take its own */
         demand.extra_slots[task->row.node - 1] = last->slots_used - last->slots + 1;
-    uint32_t node = task->due_ms <= s->now_ms ? choose_node_again(s, task, &demand) : 0;
+    uint32_t node = task->due_ms <= s->now_ms && licenses_are_unused(s, job) ? choose_node_again(s, task, &demand) : 0;
     if (node)
         task_allocate(s, task, node);
     task->keeps_place = task->due_ms > s->now_ms && sched_fit(last, &demand) == SCHED_FITS;

@@ -57,7 +57,10 @@ static struct ending pop(struct timeline *t)
 /* The endings are allocated only if there are any, since most passes on a cluster without time limits come here. */
 bool timeline_begin(struct sched *s, struct timeline *t, struct sched_node *nodes, uint32_t spare)
 {
-    *t = (struct timeline){.nodes = memcpy(nodes, s->nodes, sizeof s->nodes), .now_ms = s->now_ms, .capacity = spare};
+    *t = (struct timeline){.nodes = memcpy(nodes, s->nodes, sizeof s->nodes),
+                           .now_ms = s->now_ms,
+                           .horizon_ms = NEVER_MS,
+                           .capacity = spare};
     for (uint32_t i = 0; i < NODES_MAX; i++)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             t->capacity += task_latest_end(s, task) != NEVER_MS;
@@ -87,7 +90,7 @@ bool timeline_await(struct timeline *t, const struct sched_demand *demand, uint3
         rooms[i] = sched_room(&t->nodes[i], demand);
         room += rooms[i];
     }
-    while (t->count && (room < count || t->endings[0].ms <= t->now_ms)) {
+    while (t->count && t->endings[0].ms < t->horizon_ms && (room < count || t->endings[0].ms <= t->now_ms)) {
         const struct ending ending = pop(t);
         const uint32_t i = ending.node - 1;
         for (uint32_t n = 0; n < ending.count; n++)

@@ -17,6 +17,8 @@ enum job_wait_cause job_gate(const struct sched *s, const struct sched_job *job)
         return JOB_WAIT_BEGIN;
     if (job->ranks.gate)
         return job->ranks.gate;
+    if (s->has_down_partition && job->partition && partitions_are_down(s, job->partition))
+        return JOB_WAIT_PARTITION_DOWN;
     if (job->spec.max_running && job->allocated >= job->spec.max_running)
         return JOB_WAIT_TASK_LIMIT;
     if (job->is_behind_limit || owner_allows(s, job, &(enum job_limit){0}) < job_width(job))
@@ -39,7 +41,7 @@ static bool forecast_job(struct sched *s, struct timeline *t, struct sched_job *
     demand_of(s, job_next_spec(job), job, &demand);
     demand.held = demand.limited = demand.memory_in_use = demand.cpu_in_use = 0;
     while (left && eventual_nodes(s, &demand, width)) {
-        if (!timeline_await(t, &demand, width))
+        if (!windows_await(s, t, &demand, width))
             return false;
         if (!job->expected_ms)
             job->expected_ms = t->now_ms + 1;
@@ -91,7 +93,7 @@ static bool is_next(const struct sched *s, const struct sched_job *job)
     return !s->line || job == s->line || job->is_first || job->is_idle || job->allocated;
 }
 
-static struct job_wait_row wait_of(const struct sched *s, const struct sched_job *job)
+static struct job_wait_row wait_of(struct sched *s, const struct sched_job *job)
 {
     struct job_wait_row row = {.job = job->id, .cause = job_gate(s, job)};
     if (row.cause == JOB_WAIT_SCHEDULE)
@@ -100,6 +102,10 @@ static struct job_wait_row wait_of(const struct sched *s, const struct sched_job
         row.start_s = job_begin_s(s, job);
     else if (!row.cause && job_ranks_await(s, job))
         row.cause = JOB_WAIT_DEPENDENCY;
+    else if (!row.cause && s->has_windows && windows_keep_out(s, job, &row.start_s))
+        row.cause = JOB_WAIT_MAINTENANCE;
+    else if (!row.cause && job->lacks_licenses)
+        row.cause = JOB_WAIT_LICENSES;
     else if (!row.cause)
         row.cause = is_next(s, job) ? JOB_WAIT_RESOURCES : JOB_WAIT_PRIORITY;
     if (job->expected_ms >

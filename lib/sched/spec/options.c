@@ -3,6 +3,7 @@
 #include <sched/container.h>
 #include <sched/dependency.h>
 #include <sched/indices.h>
+#include <sched/licenses.h>
 #include <string.h>
 
 #include "calendar.h"
@@ -401,6 +402,13 @@ static bool set_partition(struct sched_draft *d, const char *value)
     return is_name(name) && sched_draft_add(d, SCHED_PARTITION, value);
 }
 
+static bool set_licenses(struct sched_draft *d, const char *value)
+{
+    struct sched_license_list list;
+    return strcmp(value, SCHED_NONE) == 0 ||
+           (sched_licenses_read(value, &list) && sched_draft_add(d, SCHED_LICENSES, value));
+}
+
 static bool set_after_either(struct sched_draft *d, const char *value)
 {
     return read_switch(value, &d->spec.after_either);
@@ -581,6 +589,7 @@ static const struct option {
     {"after-failure", add_after_failure, true, "a job's name or id, and optionally :RANK"},
     {"after-rank", add_after_rank, true, "a job's name or id"},
     {"partition", set_partition, false, "names that `job partitions` shows, with commas between them"},
+    {"licenses", set_licenses, false, "up to 16 of NAME or NAME:COUNT with commas between them, or none"},
     {"after-either", set_after_either, false, "yes or no"},
     {"deadline", set_deadline, false, "a time in UTC such as 18:00 or 2030-01-31T18:00, a delay such as +2h, or none"},
     {"nice", set_nice, false, "a number from -2147483647 to 2147483647"},

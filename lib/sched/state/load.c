@@ -137,6 +137,10 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
         return id <= OWNER_USER_ROLE + 1 && owner_load(s, (uint32_t)id - 1, value, bytes);
     case 'p':
         return partition_load(s, id, value, bytes);
+    case 'c':
+        return license_load(s, id, value, bytes);
+    case 'w':
+        return window_load(s, id, value, bytes);
     case 'h':
         return true; /* for sched_halt() */
     case 'j':

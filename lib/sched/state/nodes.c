@@ -28,6 +28,8 @@ const char *sched_label(struct sched *s, uint32_t node, const char *change)
 
 void sched_forget_removed(struct sched *s)
 {
+    partitions_forget_removed(s);
+    windows_forget_removed(s);
     for (uint32_t node = 1; node <= NODES_MAX; node++) {
         if (s->nodes[node - 1].node || !s->nodes[node - 1].labels[0])
             continue;

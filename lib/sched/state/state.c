@@ -164,6 +164,7 @@ static void adopt_current(struct sched_job *job)
     job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
     job->follows_ranks = sched_item_next(&job->spec, SCHED_AFTER_RANK, NULL);
     job->partition = sched_item_next(&job->spec, SCHED_PARTITION, NULL);
+    job->licenses = sched_item_next(&job->spec, SCHED_LICENSES, NULL);
     job->ranks = (struct sched_ranks){.next = job->spec};
     kept_derive(job);
 }
@@ -281,6 +282,8 @@ static void enter_state(struct sched *s, struct sched_task *task)
         s->unarchived += task->archive != ARCHIVE_DONE;
     } else {
         task->job->allocated++;
+        if (task->job->licenses)
+            licenses_note(s, task->job, task->job->allocated - 1);
         task->position = ++s->position;
         task->next_on_node = NULL;
         *node_link(s, task->row.node, NULL) = task;
@@ -300,6 +303,8 @@ static void leave_state(struct sched *s, struct sched_task *task)
     } else {
         ASSERT(task->job->allocated && s->nodes[task->row.node - 1].tasks);
         task->job->allocated--;
+        if (task->job->licenses)
+            licenses_note(s, task->job, task->job->allocated + 1);
         *node_link(s, task->row.node, task) = task->next_on_node;
         sched_release(&s->nodes[task->row.node - 1], task_spec(task));
     }

@@ -2,6 +2,7 @@
  *
  *     a/USER+1    from LEVEL_RECOVERY on: an owner's limits and past use; see owners.c
  *     ages        from LEVEL_RECOVERY on: the marks of expiry.c
+ *     c/NUMBER    from LEVEL_PLANNING on: a license; see licenses.c
  *     h/ID        a request to stop a job, from cluster.job_kill
  *     head        the last job id, and the nodes whose allocations the batch changed
  *     j/ID        a specification
@@ -14,6 +15,7 @@
  *     t/ID.RANK   a task
  *     u/ID.RANK   its successor
  *     v/ID.NUMBER from LEVEL_KEPT_ATTEMPTS on: an ended attempt that the history may lack; see attempts.c
+ *     w/NUMBER    from LEVEL_PLANNING on: a maintenance window; see windows.c
  *
  * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
  * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. Version 3 appends more,
@@ -88,6 +90,17 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
 #define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
 #define PUT(bits, member)  wire_put_u##bits(&w, member);
 #define GET(bits, member)  (member) = wire_get_u##bits(&r);
+
+/* node_sets.c. A stored set is a u8 `is_listed`, and u16 numbers up to a 0. */
+#define NODE_SET_BYTES (3u + 2u * NODES_MAX)
+uint64_t node_set_mask(struct sched_node_set set);
+bool node_set_from_list(const struct sched *s, const struct job_node_list *list, struct sched_node_set *set_out,
+                        char refusal[JOB_TEXT_MAX + 1]);
+void node_set_to_list(struct sched_node_set set, struct job_node_list *list_out);
+void node_set_put(struct wire_writer *w, struct sched_node_set set);
+bool node_set_get(struct wire_reader *r, struct sched_node_set *set_out);
+/* True: it has changed. */
+bool node_set_forget_removed(const struct sched *s, struct sched_node_set *set);
 
 /* stored.c. The rank counts only for the kinds that have one. */
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank);

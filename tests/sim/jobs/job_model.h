@@ -39,7 +39,7 @@ struct model_job {
     struct model_rank ranks[RANKS_MAX];
     struct {
         uint16_t queued_by; /* the number of a scheduler */
-        bool is_due, is_stored;
+        bool is_due, is_stored, is_seen;
     } attempts[ALLOCATIONS_MAX];
 };
 
@@ -68,6 +68,18 @@ void node_synchronize(uint32_t node);
 void node_work(uint32_t node);
 void node_lose(uint32_t node);
 void node_boot(uint32_t node);
+
+/* plans.c */
+void plans_reset(void);
+/* Leaves only plans under which every job can end. */
+void plans_relax(void);
+void scheduler_set_license(struct sched_job *unused);
+void scheduler_set_window(struct sched_job *unused);
+void scheduler_set_partition_plan(struct sched_job *unused);
+/* After a failed commit, the model takes what the new scheduler has. */
+void compare_plans(bool is_committed);
+void check_plans(void);
+bool has_imminent_window(uint32_t node);
 
 /* queueing.c */
 void check_queueing(const struct sched_job *job, const struct model_job *model);

@@ -55,8 +55,11 @@ bool settle(void)
     const bool is_committed = plan();
     if (!is_committed)
         trace("a commit fails, and a new scheduler takes over");
-    if (!is_committed || draw(16) == 0)
+    if (!is_committed || draw(16) == 0) {
         compare_settings(is_committed);
+        compare_plans(is_committed);
+    }
+    check_plans();
     check_state();
     return is_committed;
 }
@@ -114,6 +117,7 @@ static void repair(void)
 {
     has_faults = false;
     world.fail_at = 0;
+    plans_relax();
     for (uint32_t node = 1; node <= NODES; node++) {
         world.drained[node] = false;
         world.scratch[node].mib = CALM_SCRATCH_MIB;
@@ -166,6 +170,7 @@ static void run_seed(void)
     s->level = draw(4) ? TABLES_LEVEL_NOW : LEVEL_RECOVERY;
     rules_reset();
     nodes_reset();
+    plans_reset();
     wait_ms(1);
     has_faults = true;
     for (uint32_t steps = 1 + draw(2 * STEPS); steps; steps--)

@@ -42,9 +42,10 @@ uint64_t time_limit_of(const struct task_row *row)
 
 static bool has_partition_with(const struct sched_job *job, uint64_t nodes)
 {
-    struct job_partition_row partition;
-    for (uint32_t i = 0; job->partition && sched_partition(s, i, &partition); i++)
-        if (strstr(job->partition, partition.name) && !(nodes & ~partition.nodes))
+    struct job_partition_plan partition;
+    for (uint32_t i = 0; job->partition && sched_partition_plan(s, i, &partition); i++)
+        if (strstr(job->partition, partition.row.name) && !(nodes & ~partition.row.nodes) &&
+            !(partition.state & JOB_PARTITION_DOWN))
             return true;
     return !job->partition;
 }

@@ -7,7 +7,8 @@
  *   5. No node has two tasks with the same port.
  *
  * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits.
- * queueing.c has the rules for the settings of single ranks, deadlines and partitions. */
+ * queueing.c has the rules for the settings of single ranks, deadlines and partitions, and plans.c those for
+ * licenses and maintenance windows. */
 #include "job_model.h"
 
 #include <sched/container.h>
@@ -72,7 +73,8 @@ void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
 /* Preemption and a drain replace a task that cannot be saved, and a service's update replaces any. */
 static void note_policy(const struct sched_job *job, const struct sched_task *task)
 {
-    const bool is_drained = world.drained[task->row.node] && job->spec.restart == JOB_RESTART_ALWAYS;
+    const bool is_drained = (world.drained[task->row.node] || has_imminent_window(task->row.node)) &&
+                            job->spec.restart == JOB_RESTART_ALWAYS;
     if (job->previous || (task->row.stop == TASK_STOP_PREEMPT && !task->move) ||
         (is_drained && (!task->move || task->move->row.refused)))
         forfeit(job, task->row.rank);

@@ -158,6 +158,8 @@ def test_only_an_admin_sets_limits_and_partitions(cluster, alice, bob):
     shell(cluster, "job limit alice time=1h; job partition hers accounts=alice")
     assert b"only an admin" in alice("job limit alice time=none").stderr
     assert b"only an admin" in bob("job partition hers accounts=bob").stderr
+    for command in ("job license a count=1", "job window w nodes=all start=now duration=1h", "scontrol delete partition=hers"):
+        assert b"only an admin" in bob(command).stderr
     assert b"not open to you" in bob("run --job --partition hers true").stderr
     assert b"above that of its owner" in alice("run --job --timeout 2h true").stderr
     ok(alice("run --job --partition hers --wait true"))

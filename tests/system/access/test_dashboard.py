@@ -115,6 +115,9 @@ def test_the_form_reserves_resources_and_the_queue_explains_a_wait(cluster, page
     page.shows("#jobs", "next succeeded")
     assert api("POST", "/v1/partitions/short", {"max-time": "1h"})[0]["nodes"] == [1, 2, 3]
     assert api("DELETE", "/v1/partitions/short") == []
+    assert api("POST", "/v1/licenses/sim", {"count": "2"})[0]["count"] == 2
+    assert api("POST", "/v1/windows/w", {"nodes": "2,node3", "start": "+1d", "duration": "1h"})[0]["nodes"] == [2, 3]
+    assert api("DELETE", "/v1/licenses/sim") == api("DELETE", "/v1/windows/w") == []
     assert api("POST", "/v1/limits/admin", {"jobs": "1000"})[0]["limits"]["jobs"] == 1000
     assert api("GET", "/v1/usage")[0]["reserved_cpu_ms"] > 0
 

@@ -69,6 +69,9 @@ def test_backup_into_a_new_cluster(node, tmp_path):
     say(old, 1, "seq 12000 | put z - && seq 3000 | put a - && put empty '' && put --sequence queue/ one")
     say(old, 1, "run --job --name done --wait true && run --job --name service --restart always sleep 10000")
     say(old, 1, "run --job --name queued --after service true")
+    say(old, 1, "job license sim count=2 && job window w nodes=1 start=+1d duration=1h && job partition p nodes=1 state=drain")
+    list_plans = "job licenses --json; job windows --json; job partitions --json"
+    plans = say(old, 1, list_plans)
     old.wait_until(lambda: attempts(old, "service") == [1], "the service runs", HANG_S)
     everything = say(old, 1, "get --prefix ''")
     say(old, 1, "put --ephemeral session yes -- backup /tmp/b && backup --local | restore --check -")
@@ -85,6 +88,8 @@ def test_backup_into_a_new_cluster(node, tmp_path):
     assert fence(new) > later_fence
     assert say(new, 1, "put --sequence queue/ two") == "queue/000000000002\n"
     new.wait_until(lambda: attempts(new, "service") == [2], "the service runs again", HANG_S)
+    assert say(new, 1, list_plans) == plans
+    say(new, 1, "job window --remove w")
     say(new, 1, "job wait done && run --job --name later --wait true")
     jobs = {row["name"]: (row["id"], row["state"]) for row in json.loads(say(new, 1, "job list --json"))}
     assert jobs == {"done": (1, "succeeded"), "service": (2, "running"), "queued": (3, "pending"), "later": (4, "succeeded")}

@@ -208,7 +208,7 @@ def test_a_refused_request_submits_nothing(sh):
         ("sbatch -N 4 --wrap true", 1, "Node count specification invalid"),
         ("sbatch -N 2 -a 1-2 --wrap true", 1, "--array with several nodes"),
         ("sbatch -C nope --wrap true", 1, "Invalid feature specification"),
-        ("sbatch -L matlab --wrap true", 1, "--licenses is not supported"),
+        ("sbatch -L matlab --wrap true", 1, "there is no license matlab"),
         ("sbatch -d afterok:9999 --wrap true", 1, "Job dependency problem"),
         ("sbatch -t 1h --wrap true", 1, "Invalid --time specification"),
         ("sbatch --nope --wrap true", 255, "sbatch: unrecognized option '--nope'\nTry \"sbatch --help\" for more information\n"),

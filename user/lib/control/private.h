@@ -44,6 +44,15 @@ err_t scheduler_refusal(struct control *c, const char *subject, const char *refu
 err_t ranks_set_several(struct control *c, struct job_summary *job, const char *ranks, uint32_t which,
                         const uint64_t values[JOB_RANK_SETTINGS]);
 
+/* ---- policy.c ---- */
+
+struct job_node_list;
+err_t policy_change_result(struct control *c, err_t err, const char *subject, const char *refusal);
+/* A list is empty if no scheduler runs, or one of an earlier release. */
+err_t policy_list_result(err_t err);
+/* `all`, or names and numbers with commas. */
+err_t policy_read_nodes(struct control *c, const char *text, struct job_node_list *list_out);
+
 /* ---- jobs.c ---- */
 
 /* As control_job_summary(), without its warning. *is_anothers_out: a name has found the job of another account. */

@@ -31,6 +31,7 @@ enum sched_verdict {
     SCHED_PORT_TAKEN,
     SCHED_SMALL_SCRATCH, /* temporary, but the end of no task helps */
     SCHED_NO_SCRATCH,    /* capacity */
+    SCHED_MAINTENANCE,   /* temporary, but the end of no task helps */
     SCHED_VERDICTS
 };
 
@@ -63,6 +64,7 @@ struct sched_demand {
     const struct sched_spec *spec;
     uint64_t outside;                   /* nodes that are in none of its partitions */
     bool is_unconstrained;              /* `spec` is known to have no constraints */
+    uint64_t closed;                    /* nodes on which a task would run into a maintenance window */
     uint64_t avoided;                   /* nodes that run a job it must not share a node with */
     uint64_t held;                      /* nodes kept free for a job ahead of it */
     uint64_t set_aside;                 /* nodes that fail its tasks */
@@ -97,8 +99,9 @@ void sched_release(struct sched_node *node, const struct sched_spec *spec);
 /* Reserves capacity for up to `count` tasks and returns how many fit. */
 uint32_t sched_fill(struct sched_node *nodes, struct sched_demand *demand, uint32_t count);
 
-/* True, with the reason, if no node could run a task even when it is up and empty. */
-bool sched_never_fits(const struct sched_node *nodes, const struct sched_spec *spec, char why_out[JOB_TEXT_MAX + 1]);
+/* True, with the reason, if no node could run a task even when it is up and empty. It skips the nodes `outside`. */
+bool sched_never_fits(const struct sched_node *nodes, uint64_t outside, const struct sched_spec *spec,
+                      char why_out[JOB_TEXT_MAX + 1]);
 /* The obstacles with their node counts: "not enough free memory (2 nodes), drained (1 node)". */
 void sched_obstacles(const struct sched_node *nodes, const struct sched_demand *demand, char *to, uint32_t capacity);
 

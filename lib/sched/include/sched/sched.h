@@ -5,6 +5,7 @@
  * changes and publishes nothing before that has succeeded. After an error it calls sched_clear() and loads again. */
 #pragma once
 
+#include <abi/job_plans.h>
 #include <abi/loss.h>
 #include <abi/move.h>
 #include <sched/place.h>
@@ -164,10 +165,46 @@ struct sched_reservations {
     struct sched_node later[NODES_MAX]; /* each node at its time, with the job's tasks */
 };
 
+/* See node_sets.c. Zeroed, it has all nodes. */
+struct sched_node_set {
+    uint64_t listed;
+    bool is_listed;
+};
+
+/* What a partition has besides its row. */
+struct sched_partition_plan {
+    struct sched_node_set nodes;
+    uint32_t state; /* enum job_partition_state */
+};
+
+/* See windows.c, and struct job_window_row. */
+struct sched_window {
+    uint64_t start_s, end_s;
+    uint32_t lead_s;
+    struct sched_node_set nodes;
+    char name[JOB_WINDOW_NAME_MAX + 1]; /* empty: the slot is unused */
+};
+
+/* See licenses.c. */
+struct sched_license {
+    char name[JOB_LICENSE_NAME_MAX + 1]; /* empty: the slot is unused */
+    uint32_t count;
+    /* Not stored: */
+    uint64_t used;
+    struct sched_license_pass {
+        uint64_t kept;
+        uint64_t lasting;  /* kept, or held by services */
+        uint64_t claimant; /* a job's id; 0: none */
+        uint64_t until_ms; /* a task that ends by then does not delay that job */
+        uint64_t spare;    /* for the tasks that end later */
+    } pass;
+};
+
 /* An owner's part of a planning pass. */
 struct sched_share {
     struct sched_share *next;
     uint32_t blocked;
+    uint32_t closed_out; /* jobs that wait for a maintenance window to end, and do not count as blocked */
     uint64_t weight;
     int64_t standing; /* the lowest is served first */
     bool has_aging;   /* one of its jobs so far is aging */
@@ -236,6 +273,8 @@ struct sched_job {
     struct sched_job *next_in_line;
     struct sched_owner *owner;
     const char *partition;
+    const char *licenses; /* NULL: it needs none */
+    bool lacks_licenses;  /* in the last plan */
     bool periodic, archiving;
     enum sched_damage damage;
     uint64_t estimate_bytes; /* what a task is expected to use; 0: unknown */
@@ -313,6 +352,11 @@ struct sched {
     struct sched_owner *owners;
     uint64_t charged_ms, decayed_ms;                         /* up to when their use is accounted for; 0: never */
     struct job_partition_row partitions[JOB_PARTITIONS_MAX]; /* one without a name is unused */
+    struct sched_partition_plan partition_plans[JOB_PARTITIONS_MAX];
+    struct sched_license licenses[JOB_LICENSES_MAX + 1]; /* the last stands for those that are not defined */
+    struct sched_window windows[JOB_WINDOWS_MAX];
+    uint32_t window_slots; /* those from here on are unused */
+    bool has_down_partition, has_licenses, has_windows;
     struct sched_reservations reservations;
     struct sched_node lasting[NODES_MAX]; /* the nodes with only their services */
     struct sched_ages ages;
@@ -342,7 +386,8 @@ uint64_t sched_head_nodes(const void *value, uint32_t bytes);
 /* The host sets `node`, `name`, `up` and `drained` of s->nodes itself. Fence 0: the registration has ended. */
 void sched_register(struct sched *s, uint32_t node, uint64_t fence, uint64_t memory_bytes, uint32_t cpus);
 const char *sched_label(struct sched *s, uint32_t node, const char *change);
-/* Drops the labels of nodes that are no members, since their numbers can be given anew. */
+/* Drops nodes that are no members from partitions and windows, and their labels, since their numbers can be given anew.
+ */
 void sched_forget_removed(struct sched *s);
 /* False: sched_submit() would refuse it. */
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal_out[JOB_TEXT_MAX + 1]);
@@ -400,6 +445,13 @@ void sched_set_partition(struct sched *s, const struct job_partition_row *row, b
                          char refusal_out[JOB_TEXT_MAX + 1]);
 void sched_set_limits(struct sched *s, uint32_t user, uint32_t which, const uint64_t limits[JOB_LIMITS],
                       char refusal_out[JOB_TEXT_MAX + 1]);
+/* As the operations of abi/idl/scheduler.msg with these names. */
+void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *plan, bool removes,
+                              char refusal_out[JOB_TEXT_MAX + 1]);
+void sched_set_license(struct sched *s, const char *name, uint32_t count, bool removes,
+                       char refusal_out[JOB_TEXT_MAX + 1]);
+void sched_set_window(struct sched *s, const struct job_window_row *row, bool removes,
+                      char refusal_out[JOB_TEXT_MAX + 1]);
 /* Removes a finished job from the tables. */
 void sched_remove(struct sched *s, struct sched_job *job);
 /* Lets the history age by the monotonic time since the last call. It is to be kept for `kept_s` of that. */
@@ -443,6 +495,12 @@ void sched_summarize(const struct sched *s, const struct sched_job *job, struct 
 uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_out, uint32_t capacity);
 /* False: there are not so many. */
 bool sched_partition(const struct sched *s, uint32_t index, struct job_partition_row *row_out);
+bool sched_partition_plan(const struct sched *s, uint32_t index, struct job_partition_plan *plan_out);
+bool sched_window(const struct sched *s, uint32_t index, struct job_window_row *row_out);
+/* Returns the number of rows. */
+uint32_t sched_licenses(const struct sched *s, struct job_license_row rows_out[JOB_LICENSES_MAX]);
+/* The nodes that partitions list by their numbers. */
+uint64_t sched_listed_nodes(const struct sched *s);
 /* The owners from this user id on. Returns the number of rows. */
 uint32_t sched_owners(const struct sched *s, uint32_t first, struct job_owner_row *rows_out, uint32_t capacity);
 /* Of a task that has `move`. */

@@ -17,8 +17,9 @@ static bool set_job_option(struct run_flags *flags, const char *key, const char 
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];
-    static const char *const queueing[] = {"after-start", "after-failure", "after-rank",   "singleton", "hold", "begin",
-                                           "warn",        "partition",     "after-either", "deadline",  "nice"};
+    static const char *const queueing[] = {"after-start",  "after-failure", "after-rank", "singleton",
+                                           "hold",         "begin",         "warn",       "partition",
+                                           "after-either", "deadline",      "nice",       "licenses"};
     for (size_t i = 0; i < sizeof queueing / sizeof queueing[0]; i++)
         if (strcasecmp(key, queueing[i]) == 0)
             flags->job_only = queueing[i];

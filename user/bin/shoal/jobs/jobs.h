@@ -79,6 +79,10 @@ int job_signal(const struct job_flags *flags, char **words);
 /* policy.c. Those that change something take up to 16 settings. */
 int job_partitions(const struct job_flags *flags, char **words);
 int job_partition(const struct job_flags *flags, char **words);
+int job_windows(const struct job_flags *flags, char **words);
+int job_window(const struct job_flags *flags, char **words);
+int job_licenses(const struct job_flags *flags, char **words);
+int job_license(const struct job_flags *flags, char **words);
 int job_limits(const struct job_flags *flags, char **words);
 int job_limit(const struct job_flags *flags, char **words);
 int job_usage_report(const struct job_flags *flags, char **words);

@@ -1,5 +1,6 @@
-/* job partitions, job partition, job limits, job limit and job usage. */
-#include <control/queue.h>
+/* The subcommands of `job` for partitions, maintenance windows, licenses, limits and usage. */
+#include <control/plans.h>
+#include <time.h>
 
 #include "jobs.h"
 
@@ -34,41 +35,110 @@ static const char *number_cell(double value, char text[CELL_BYTES])
     return value > 0 ? text : "-";
 }
 
-static void partition_line(const struct job_partition_row *row)
+static void partition_line(const struct job_partition_plan *plan)
 {
+    const struct job_partition_row *row = &plan->row;
     char time[CELL_BYTES], most[CELL_BYTES], name[CONTROL_TEXT_BYTES];
     printf("%-16s %-7s %5d %10s %10s  %-20s ", row->name, row->is_default ? "yes" : "no",
            __builtin_popcountll(row->nodes), time_cell(row->default_ms, time), time_cell(row->max_ms, most),
            row->require[0] ? row->require : "-");
     for (uint32_t i = 0; i < row->account_count; i++)
         printf("%s%s", i ? "," : "", control_owner_text(row->accounts[i], name));
-    puts(row->account_count ? "" : "all");
+    fputs(row->account_count ? "" : "all", stdout);
+    if (plan->state != JOB_PARTITION_UP)
+        printf(" (%s)", control_partition_state_text(plan->state));
+    putchar('\n');
 }
 
 int job_partitions(const struct job_flags *flags, char **words)
 {
-    struct job_partition_row rows[JOB_PARTITIONS_MAX];
+    struct job_partition_plan *rows;
     uint32_t count;
     if (flags->json)
         return report(control_partitions_write(control(), &(struct json){.out = stdout}));
-    const err_t err = control_partitions(control(), rows, &count);
+    const err_t err = control_partitions(control(), &rows, &count);
     if (!err)
         puts("PARTITION        DEFAULT NODES       TIME   MAX TIME  REQUIRE              ACCOUNTS");
     for (uint32_t i = 0; !err && i < count; i++)
         partition_line(&rows[i]);
+    free(rows);
     return report(err);
 }
 
-int job_partition(const struct job_flags *flags, char **words)
+static int set_or_remove(const struct job_flags *flags, char **words,
+                         err_t (*set)(struct control *c, const char *name, const struct control_setting *settings),
+                         err_t (*erase)(struct control *c, const char *name))
 {
     struct control_setting settings[SETTINGS_MAX + 1];
     if (flags->removes && words[1])
         return fail("--remove takes only the name"), STATUS_USAGE;
     if (!read_settings(words + 1, settings))
         return STATUS_USAGE;
-    const int status = report(flags->removes ? control_partition_remove(control(), words[0])
-                                             : control_partition_set(control(), words[0], settings));
+    return report(flags->removes ? erase(control(), words[0]) : set(control(), words[0], settings));
+}
+
+int job_partition(const struct job_flags *flags, char **words)
+{
+    const int status = set_or_remove(flags, words, control_partition_set, control_partition_remove);
     return status ? status : job_partitions(flags, words);
+}
+
+static const char *date_cell(uint64_t unix_s, char text[CELL_BYTES])
+{
+    strftime(text, CELL_BYTES, "%Y-%m-%dT%H:%M:%S", gmtime(&(time_t){(time_t)unix_s}));
+    return unix_s ? text : "-";
+}
+
+static void window_line(const struct job_window_row *row)
+{
+    char cells[3][CELL_BYTES];
+    printf("%-16s %-7s %-19s %-19s %8s %11u  ", row->name, control_window_has_begun(row) ? "active" : "planned",
+           date_cell(row->start_s, cells[0]), date_cell(row->end_s, cells[1]),
+           time_cell(row->lead_s * 1000ull, cells[2]), row->overrunning);
+    for (uint32_t i = 0; i < row->nodes.count; i++)
+        printf("%s%s", i ? "," : "", control_node_name_text(control(), row->nodes.numbers[i]));
+    puts(row->nodes.is_listed ? "" : "all");
+}
+
+int job_windows(const struct job_flags *flags, char **words)
+{
+    struct job_window_row *rows;
+    uint32_t count;
+    if (flags->json)
+        return report(control_windows_write(control(), &(struct json){.out = stdout}));
+    const err_t err = control_windows(control(), &rows, &count);
+    if (!err)
+        puts("WINDOW           STATE   START (UTC)         END (UTC)               LEAD OVERRUNNING  NODES");
+    for (uint32_t i = 0; !err && i < count; i++)
+        window_line(&rows[i]);
+    free(rows);
+    return report(err);
+}
+
+int job_window(const struct job_flags *flags, char **words)
+{
+    const int status = set_or_remove(flags, words, control_window_set, control_window_remove);
+    return status ? status : job_windows(flags, words);
+}
+
+int job_licenses(const struct job_flags *flags, char **words)
+{
+    struct job_license_row rows[JOB_LICENSES_MAX];
+    uint32_t count;
+    if (flags->json)
+        return report(control_licenses_write(control(), &(struct json){.out = stdout}));
+    const err_t err = control_licenses(control(), rows, &count);
+    if (!err)
+        puts("LICENSE                     COUNT     USED  WAITING JOBS");
+    for (uint32_t i = 0; i < count; i++)
+        printf("%-24s %8u %8u %13u\n", rows[i].name, rows[i].count, rows[i].used, rows[i].waiting);
+    return report(err);
+}
+
+int job_license(const struct job_flags *flags, char **words)
+{
+    const int status = set_or_remove(flags, words, control_license_set, control_license_remove);
+    return status ? status : job_licenses(flags, words);
 }
 
 static void limits_line(const struct control_owner *owner)

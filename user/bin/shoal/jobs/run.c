@@ -305,7 +305,7 @@ static void reap_one(struct placement *p, const char *program)
 static int tell_no_node(const struct placement *p)
 {
     char why[JOB_TEXT_MAX + 1];
-    if (!sched_never_fits(p->nodes, &p->spec, why))
+    if (!sched_never_fits(p->nodes, 0, &p->spec, why))
         sched_obstacles(p->nodes, &p->demand, why, sizeof why);
     return fail("no node can run it: %s", why), STATUS_NO_NODE;
 }

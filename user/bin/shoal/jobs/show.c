@@ -217,6 +217,7 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
     if (spec->max_fails)
         printf("max-fails  %u\n", spec->max_fails);
     print_if_set("cron", sched_item_next(spec, SCHED_CRON, NULL));
+    print_if_set("licenses", sched_item_next(spec, SCHED_LICENSES, NULL));
     print_if_set("partition", sched_item_next(spec, SCHED_PARTITION, NULL));
     print_if_set("hold", spec->hold ? "yes" : NULL);
     print_time("begin", spec->begin_s);

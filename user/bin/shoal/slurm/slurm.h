@@ -90,6 +90,7 @@ struct slurm_partition {
     const char *name;
     uint64_t nodes; /* bit n-1 for node n */
     uint64_t default_ms, max_ms;
+    uint32_t state; /* enum job_partition_state */
     bool is_default;
     bool is_defined; /* the scheduler has it */
 };
@@ -114,6 +115,7 @@ struct slurm_request {
     const char *account, *begin, *chdir, *comment, *constraint, *cpus_per_task, *dependency, *exclude, *export, *name;
     const char *mem, *mem_per_cpu, *min_cpus, *node_list, *nodes, *tasks, *tasks_per_node, *partition, *qos, *signal;
     const char *time, *wckey, *input, *output, *error, *open_mode;
+    const char *licenses;
     uint32_t immediate_s; /* 0: it waits without a limit */
     bool is_exclusive, is_held, is_quiet, overcommits;
 };

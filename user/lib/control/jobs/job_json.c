@@ -202,6 +202,7 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_bool(j, "singleton", spec->singleton);
     json_string(j, "warn_signal", spec->warn_signal ? sched_signal_name(spec->warn_signal) : NULL);
     json_uint(j, "warn_ms", spec->warn_ms);
+    json_string(j, "licenses", sched_item_next(spec, SCHED_LICENSES, NULL));
     json_string(j, "partition", sched_item_next(spec, SCHED_PARTITION, NULL));
     json_string(j, "directory", sched_spec_directory(spec));
     json_string(j, "each", sched_item_next(spec, SCHED_LIST, NULL));

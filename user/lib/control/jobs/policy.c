@@ -3,13 +3,39 @@
 
 #include "../private.h"
 
+#include <control/cluster.h>
 #include <os/account.h>
 
-static err_t change_result(struct control *c, err_t err, const char *subject, const char *refusal)
+err_t policy_change_result(struct control *c, err_t err, const char *subject, const char *refusal)
 {
     if (err == E_NO_RIGHT)
-        return control_fail(c, err, "permission denied: only an admin can change partitions and limits");
+        return control_fail(
+            c, err,
+            "permission denied: only an admin can change partitions and limits, licenses and maintenance windows");
     return err ? err : scheduler_refusal(c, subject, refusal);
+}
+
+err_t policy_list_result(err_t err)
+{
+    return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
+}
+
+err_t policy_read_nodes(struct control *c, const char *text, struct job_node_list *list)
+{
+    *list = (struct job_node_list){.is_listed = strcmp(text, "all") != 0};
+    for (size_t length; list->is_listed && *text; text += length + (text[length] == ',')) {
+        char name[JOB_NAME_MAX + 1];
+        uint32_t node;
+        length = strcspn(text, ",");
+        snprintf(name, sizeof name, "%.*s", (int)length, text);
+        if (!length || list->count == JOB_LISTED_NODES_MAX)
+            return control_fail(c, E_INVALID, "invalid nodes: expected all, or up to %u names with commas between them",
+                                JOB_LISTED_NODES_MAX);
+        if (control_node_find(c, name, &node) || node > UINT16_MAX)
+            return control_fail(c, E_INVALID, "%s: there is no such node, or several; `nodes` lists them", name);
+        list->numbers[list->count++] = (uint16_t)node;
+    }
+    return E_OK;
 }
 
 const char *control_owner_text(uint32_t user, char text[CONTROL_TEXT_BYTES])
@@ -46,31 +72,51 @@ static err_t read_as(struct control *c, const char *key, const struct control_se
 
 /* ---- partitions ---- */
 
-/* A scheduler of an earlier release has none. */
-err_t control_partitions(struct control *c, struct job_partition_row rows[JOB_PARTITIONS_MAX], uint32_t *count)
+const char *control_partition_state_text(uint32_t state)
 {
-    uint32_t bytes;
-    for (*count = 0; *count < JOB_PARTITIONS_MAX; ++*count) {
-        const err_t err = SCHEDULER_CALL(c, partition, *count, &rows[*count], sizeof rows[0], &bytes);
-        if (err)
-            return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
-    }
-    return E_OK;
+    static const char *const texts[] = {"up", "down", "drain", "inactive"};
+    return state <= JOB_PARTITION_INACTIVE ? texts[state] : "unknown";
 }
 
-static err_t find_partition(struct control *c, const char *name, struct job_partition_row *row, bool *exists_out)
+/* A scheduler of release 0.5 has only the row. */
+static err_t read_partition(struct control *c, uint32_t index, struct job_partition_plan *plan)
 {
     uint32_t bytes;
+    const err_t err = SCHEDULER_CALL(c, partition_plan, index, plan, sizeof *plan, &bytes);
+    if (err != E_BAD_SYSCALL)
+        return err;
+    *plan = (struct job_partition_plan){0};
+    return SCHEDULER_CALL(c, partition, index, &plan->row, sizeof plan->row, &bytes);
+}
+
+err_t control_partitions(struct control *c, struct job_partition_plan **plans_out, uint32_t *count)
+{
+    struct job_partition_plan plan;
+    err_t err = E_OK;
+    *plans_out = NULL;
+    for (*count = 0; *count < JOB_PARTITIONS_MAX && !(err = read_partition(c, *count, &plan)); ++*count) {
+        struct job_partition_plan *plans = realloc(*plans_out, (*count + 1) * sizeof plan);
+        if (!plans)
+            return control_fail(c, E_NO_MEMORY, "out of memory");
+        plans[*count] = plan;
+        *plans_out = plans;
+    }
+    return policy_list_result(err);
+}
+
+static err_t find_partition(struct control *c, const char *name, struct job_partition_plan *plan, bool *exists_out)
+{
+    struct job_partition_row *row = &plan->row;
     err_t err = E_OK;
     c->intent = JOB_INTENT_CHANGE;
     *exists_out = false;
     for (uint32_t i = 0; !err && !*exists_out; i++) {
-        err = SCHEDULER_CALL(c, partition, i, row, sizeof *row, &bytes);
+        err = read_partition(c, i, plan);
         *exists_out = !err && strcmp(row->name, name) == 0;
     }
     if (err != E_NOT_FOUND)
         return err;
-    *row = (struct job_partition_row){0};
+    *plan = (struct job_partition_plan){0};
     if (!name[0] || name[sched_name_span(name)] || strlcpy(row->name, name, sizeof row->name) >= sizeof row->name)
         return control_fail(c, E_INVALID, "a partition's name has up to %u letters, digits, '.', '_' or '-'",
                             JOB_PARTITION_NAME_MAX);
@@ -95,11 +141,25 @@ static err_t read_accounts(struct control *c, const char *list, struct job_parti
     }
 }
 
-static err_t apply_to_partition(struct control *c, const struct control_setting *setting, struct job_partition_row *row)
+static err_t read_state(struct control *c, const char *text, uint32_t *state_out)
 {
+    for (*state_out = JOB_PARTITION_UP; *state_out <= JOB_PARTITION_INACTIVE; ++*state_out)
+        if (strcmp(text, control_partition_state_text(*state_out)) == 0)
+            return E_OK;
+    return control_fail(c, E_INVALID, "invalid state '%.70s': expected up, down, drain or inactive", text);
+}
+
+static err_t apply_to_partition(struct control *c, const struct control_setting *setting,
+                                struct job_partition_plan *plan)
+{
+    struct job_partition_row *row = &plan->row;
     const bool clears = strcmp(setting->value, "none") == 0;
     struct sched_spec read = {0};
     err_t err = E_OK;
+    if (strcmp(setting->key, "nodes") == 0)
+        return policy_read_nodes(c, clears ? "all" : setting->value, &plan->nodes);
+    if (strcmp(setting->key, "state") == 0)
+        return read_state(c, setting->value, &plan->state);
     if (strcmp(setting->key, "accounts") == 0) {
         row->account_count = 0;
         return clears ? E_OK : read_accounts(c, setting->value, row);
@@ -116,43 +176,49 @@ static err_t apply_to_partition(struct control *c, const struct control_setting 
         *(setting->key[0] == 't' ? &row->default_ms : &row->max_ms) = read.timeout_ms;
     } else {
         err =
-            control_fail(c, E_INVALID, "unknown setting '%.40s': expected require, default, time, max-time or accounts",
+            control_fail(c, E_INVALID,
+                         "unknown setting '%.40s': expected nodes, require, state, default, time, max-time or accounts",
                          setting->key);
     }
     return err;
 }
 
-static err_t store_partition(struct control *c, const struct job_partition_row *row, bool removes)
+static err_t store_partition(struct control *c, const struct job_partition_plan *plan, bool removes)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
-    return change_result(c, SCHEDULER_CALL(c, set_partition, row, sizeof *row, removes, refusal), row->name, refusal);
+    err_t err = SCHEDULER_CALL(c, set_partition_plan, plan, sizeof *plan, removes, refusal);
+    if (err == E_BAD_SYSCALL && plan->state == JOB_PARTITION_UP && !plan->nodes.is_listed)
+        err = SCHEDULER_CALL(c, set_partition, &plan->row, sizeof plan->row, removes, refusal);
+    return policy_change_result(c, err, plan->row.name, refusal);
 }
 
 err_t control_partition_set(struct control *c, const char *name, const struct control_setting *settings)
 {
-    struct job_partition_row row;
+    struct job_partition_plan plan;
     bool exists;
-    err_t err = find_partition(c, name, &row, &exists);
+    err_t err = find_partition(c, name, &plan, &exists);
     for (; !err && settings->key; settings++)
-        err = apply_to_partition(c, settings, &row);
-    return err ? err : store_partition(c, &row, false);
+        err = apply_to_partition(c, settings, &plan);
+    return err ? err : store_partition(c, &plan, false);
 }
 
 err_t control_partition_remove(struct control *c, const char *name)
 {
-    struct job_partition_row row;
+    struct job_partition_plan plan;
     bool exists;
-    const err_t err = find_partition(c, name, &row, &exists);
+    const err_t err = find_partition(c, name, &plan, &exists);
     if (!err && !exists)
         return control_fail(c, E_NOT_FOUND, "%s: no such partition; `job partitions` lists them", name);
-    return err ? err : store_partition(c, &row, true);
+    return err ? err : store_partition(c, &plan, true);
 }
 
-static void partition_json(struct json *j, const struct job_partition_row *row)
+static void partition_json(struct json *j, const struct job_partition_plan *plan)
 {
+    const struct job_partition_row *row = &plan->row;
     char text[CONTROL_TEXT_BYTES];
     json_object(j, NULL);
     json_string(j, "name", row->name);
+    json_string(j, "state", control_partition_state_text(plan->state));
     json_bool(j, "default", row->is_default);
     json_string(j, "require", row->require[0] ? row->require : NULL);
     json_uint(j, "time_ms", row->default_ms);
@@ -170,9 +236,9 @@ static void partition_json(struct json *j, const struct job_partition_row *row)
 
 err_t control_partitions_write(struct control *c, struct json *j)
 {
-    struct job_partition_row *rows = malloc(JOB_PARTITIONS_MAX * sizeof *rows);
-    uint32_t count = 0;
-    const err_t err = rows ? control_partitions(c, rows, &count) : control_fail(c, E_NO_MEMORY, "out of memory");
+    struct job_partition_plan *rows;
+    uint32_t count;
+    const err_t err = control_partitions(c, &rows, &count);
     if (!err) {
         json_array(j, NULL);
         for (uint32_t i = 0; i < count; i++)
@@ -228,7 +294,8 @@ err_t control_limits_set(struct control *c, const char *owner, const struct cont
     if (err)
         return err;
     c->intent = JOB_INTENT_CHANGE;
-    return change_result(c, SCHEDULER_CALL(c, set_limits, user, which, limits, sizeof limits, refusal), owner, refusal);
+    return policy_change_result(c, SCHEDULER_CALL(c, set_limits, user, which, limits, sizeof limits, refusal), owner,
+                                refusal);
 }
 
 struct owner_list {
@@ -267,7 +334,7 @@ static err_t read_owners(struct control *c, struct owner_list *list)
     for (uint32_t first = 0, bytes = sizeof rows; bytes == sizeof rows;) {
         const err_t err = SCHEDULER_CALL(c, owners, first, rows, sizeof rows, &bytes);
         if (err)
-            return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
+            return policy_list_result(err);
         for (uint32_t i = 0; i < bytes / sizeof rows[0]; first = rows[i++].owner + 1) {
             struct control_owner *owner = owner_in(list, rows[i].owner);
             if (owner)

@@ -183,6 +183,6 @@ const char *control_wait_cause_text(uint32_t cause)
 {
     static const char *const texts[] = {NULL,        "held",     "held_by_admin", "begin",         "dependency",
                                         "resources", "priority", "max_running",   "account_limit", "schedule",
-                                        "suspended"};
+                                        "suspended", "licenses", "maintenance",   "partition_down"};
     return cause < sizeof texts / sizeof texts[0] ? texts[cause] : "unknown";
 }

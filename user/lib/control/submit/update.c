@@ -94,6 +94,8 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
             continue;
         if ((tag == SCHED_VOLUME && changes->drops_volumes) || (tag == SCHED_PORT && sched_draft_has(changes, "port")))
             continue;
+        if (tag == SCHED_LICENSES && sched_draft_has(changes, "licenses"))
+            continue;
         if (is_kept && !sched_draft_add(d, tag, item))
             return false;
     }

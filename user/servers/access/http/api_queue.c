@@ -1,9 +1,10 @@
-/* The routes that hold, requeue and signal jobs, and /v1/partitions, /v1/limits and /v1/usage. */
+/* The routes that hold, requeue and signal jobs, and /v1/partitions, /v1/licenses, /v1/windows, /v1/limits and
+ * /v1/usage. */
 #include "http.h"
 
 #include <cJSON.h>
+#include <control/plans.h>
 #include <control/processes.h>
-#include <control/queue.h>
 
 static bool find_job(struct exchange *x, struct job_summary *job_out)
 {
@@ -100,6 +101,40 @@ void api_partition_remove(struct exchange *x)
 {
     if (controlled(x, control_partition_remove(&x->control, x->name)))
         api_partitions(x);
+}
+
+void api_licenses(struct exchange *x)
+{
+    controlled(x, control_licenses_write(&x->control, &x->json));
+}
+
+void api_license_set(struct exchange *x)
+{
+    if (apply_settings(x, control_license_set))
+        api_licenses(x);
+}
+
+void api_license_remove(struct exchange *x)
+{
+    if (controlled(x, control_license_remove(&x->control, x->name)))
+        api_licenses(x);
+}
+
+void api_windows(struct exchange *x)
+{
+    controlled(x, control_windows_write(&x->control, &x->json));
+}
+
+void api_window_set(struct exchange *x)
+{
+    if (apply_settings(x, control_window_set))
+        api_windows(x);
+}
+
+void api_window_remove(struct exchange *x)
+{
+    if (controlled(x, control_window_remove(&x->control, x->name)))
+        api_windows(x);
 }
 
 void api_limits_set(struct exchange *x)

@@ -281,11 +281,13 @@ components:
         warn_signal: {type: string, nullable: true}
         warn_ms: {type: integer}
         partition: {type: string, nullable: true}
+        licenses: {type: string, nullable: true}
         waits_for:
           type: string
           nullable: true
           description: >
-            `held`, `held_by_admin`, `begin`, `dependency`, `resources`, `priority`, `max_running`, `account_limit`, `suspended` or
+            `held`, `held_by_admin`, `begin`, `dependency`, `resources`, `priority`, `max_running`, `account_limit`, `suspended`,
+            `licenses`, `maintenance`, `partition_down` or
             `schedule`. In lists too
         expected_start: {type: integer, description: Unix time for its next task; 0 if unknown. In lists too}
         each: {type: string, nullable: true}
@@ -379,12 +381,31 @@ components:
       type: object
       properties:
         name: {type: string}
+        state: {type: string, enum: [up, down, drain, inactive]}
         default: {type: boolean}
         require: {type: string, nullable: true}
         time_ms: {type: integer, description: The default time limit; 0 without one}
         max_time_ms: {type: integer}
         nodes: {type: array, items: {type: integer}}
         accounts: {type: array, items: {type: string}, description: Empty if it is open to all}
+    License:
+      type: object
+      properties:
+        name: {type: string}
+        count: {type: integer}
+        used: {type: integer}
+        waiting: {type: integer, description: The jobs that need it and wait for licenses}
+    Window:
+      type: object
+      properties:
+        name: {type: string}
+        active: {type: boolean}
+        start: {type: integer, description: Unix time}
+        end: {type: integer, description: Unix time; 0 if it lasts until it is removed}
+        lead_ms: {type: integer}
+        overrunning: {type: integer, description: The tasks that may still run during it}
+        all_nodes: {type: boolean}
+        nodes: {type: array, items: {type: integer}, description: Empty with `all_nodes`}
     Owner:
       type: object
       properties:
@@ -854,6 +875,42 @@ paths:
       summary: Remove a partition that has no unfinished jobs
       parameters: [*policy_name]
       responses: {"200": *partitions, default: *error}
+  /v1/licenses:
+    get:
+      summary: The licenses
+      responses:
+        "200": &licenses
+          description: All licenses
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/License"}}}}
+        default: *error
+  /v1/licenses/{name}:
+    post:
+      summary: Add or change a license, with the settings of `job license`
+      parameters: [*policy_name]
+      requestBody: *settings
+      responses: {"200": *licenses, default: *error}
+    delete:
+      summary: Remove a license
+      parameters: [*policy_name]
+      responses: {"200": *licenses, default: *error}
+  /v1/windows:
+    get:
+      summary: The maintenance windows
+      responses:
+        "200": &windows
+          description: All maintenance windows
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Window"}}}}
+        default: *error
+  /v1/windows/{name}:
+    post:
+      summary: Add or change a maintenance window, with the settings of `job window`
+      parameters: [*policy_name]
+      requestBody: *settings
+      responses: {"200": *windows, default: *error}
+    delete:
+      summary: Remove a maintenance window
+      parameters: [*policy_name]
+      responses: {"200": *windows, default: *error}
   /v1/limits:
     get:
       summary: The limits and the present use of each owner

@@ -61,11 +61,12 @@ static void waiters_check(bool some_cancelled)
     }
 }
 
-/* The labels of a removed node must be gone before its number is given anew. */
+/* The labels of a removed node, and its place in partitions, must be gone before its number is given anew. */
 static bool labelled_node_is_absent(void)
 {
+    const uint64_t listed = sched_listed_nodes(sched);
     for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (sched->nodes[i].labels[0] && !sched->fences[i])
+        if ((sched->nodes[i].labels[0] || listed & sched_node_bit(i + 1)) && !sched->fences[i])
             return true;
     return false;
 }
@@ -74,7 +75,7 @@ static void set_timer(void)
 {
     uint64_t due_ms = sweep_run(); /* first, so that it knows of the dates that the history is about to get */
     due_ms = earlier(due_ms, history_run());
-    if ((sched->queue_count || labelled_node_is_absent()) && members_due_ms < due_ms)
+    if ((sched->queue_count || sched->has_windows || labelled_node_is_absent()) && members_due_ms < due_ms)
         due_ms = members_due_ms;
     if (sched->due_ms < due_ms)
         due_ms = sched->due_ms;

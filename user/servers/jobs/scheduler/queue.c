@@ -97,6 +97,67 @@ err_t handle_set_partition(struct request *r, const struct scheduler_set_partiti
     return change_end();
 }
 
+err_t handle_partition_plan(struct request *r, const struct scheduler_partition_plan_in *in,
+                            struct scheduler_partition_plan_out *out)
+{
+    static struct job_partition_plan row;
+    out->row = &row;
+    out->row_length = sizeof row;
+    tables_read_members();
+    return sched_partition_plan(sched, in->index, &row) ? E_OK : E_NOT_FOUND;
+}
+
+err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_partition_plan_in *in,
+                                struct scheduler_set_partition_plan_out *out)
+{
+    static struct job_partition_plan row;
+    const err_t err = in->row_length == sizeof row ? begin_as_admin(r) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    sched_set_partition_plan(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+err_t handle_licenses(struct request *r, const struct scheduler_licenses_in *in, struct scheduler_licenses_out *out)
+{
+    static struct job_license_row rows[JOB_LICENSES_MAX];
+    _Static_assert(sizeof rows <= SCHEDULER_LICENSES_ROWS_MAX, "one answer has all");
+    ANSWER_ROWS(out, rows, sched_licenses(sched, rows));
+    return E_OK;
+}
+
+err_t handle_set_license(struct request *r, const struct scheduler_set_license_in *in,
+                         struct scheduler_set_license_out *out)
+{
+    const err_t err = begin_as_admin(r);
+    if (err)
+        return err;
+    sched_set_license(sched, in->name, in->count, in->removes, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+err_t handle_window(struct request *r, const struct scheduler_window_in *in, struct scheduler_window_out *out)
+{
+    static struct job_window_row row;
+    out->row = &row;
+    out->row_length = sizeof row;
+    return sched_window(sched, in->index, &row) ? E_OK : E_NOT_FOUND;
+}
+
+err_t handle_set_window(struct request *r, const struct scheduler_set_window_in *in,
+                        struct scheduler_set_window_out *out)
+{
+    static struct job_window_row row;
+    const err_t err = in->row_length == sizeof row ? begin_as_admin(r) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    sched_set_window(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
 err_t handle_owners(struct request *r, const struct scheduler_owners_in *in, struct scheduler_owners_out *out)
 {
     static struct job_owner_row rows[SCHEDULER_OWNERS_ROWS_MAX / sizeof(struct job_owner_row)];

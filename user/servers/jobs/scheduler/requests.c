@@ -425,5 +425,11 @@ const struct scheduler_server scheduler_handlers = {
     .owners = handle_owners,
     .set_partition = handle_set_partition,
     .partition = handle_partition,
+    .partition_plan = handle_partition_plan,
+    .set_partition_plan = handle_set_partition_plan,
+    .licenses = handle_licenses,
+    .set_license = handle_set_license,
+    .window = handle_window,
+    .set_window = handle_set_window,
     .resolve = handle_resolve,
 };

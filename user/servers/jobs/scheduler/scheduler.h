@@ -74,6 +74,16 @@ err_t handle_waits(struct request *r, const struct scheduler_waits_in *in, struc
 err_t handle_partition(struct request *r, const struct scheduler_partition_in *in, struct scheduler_partition_out *out);
 err_t handle_set_partition(struct request *r, const struct scheduler_set_partition_in *in,
                            struct scheduler_set_partition_out *out);
+err_t handle_partition_plan(struct request *r, const struct scheduler_partition_plan_in *in,
+                            struct scheduler_partition_plan_out *out);
+err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_partition_plan_in *in,
+                                struct scheduler_set_partition_plan_out *out);
+err_t handle_licenses(struct request *r, const struct scheduler_licenses_in *in, struct scheduler_licenses_out *out);
+err_t handle_set_license(struct request *r, const struct scheduler_set_license_in *in,
+                         struct scheduler_set_license_out *out);
+err_t handle_window(struct request *r, const struct scheduler_window_in *in, struct scheduler_window_out *out);
+err_t handle_set_window(struct request *r, const struct scheduler_set_window_in *in,
+                        struct scheduler_set_window_out *out);
 err_t handle_owners(struct request *r, const struct scheduler_owners_in *in, struct scheduler_owners_out *out);
 err_t handle_set_limits(struct request *r, const struct scheduler_set_limits_in *in,
                         struct scheduler_set_limits_out *out);

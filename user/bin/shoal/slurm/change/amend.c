@@ -4,6 +4,7 @@
 
 #include "changes.h"
 #include "jobs/settings.h"
+#include "planning.h"
 #include "slurm/submit/waiting.h"
 
 /* What follows KEY= for either key. NULL: it has another key. */
@@ -173,6 +174,8 @@ static void add_setting(struct sched_draft *draft, const struct sched_spec *old,
         set_dependencies(draft, old, value);
     else if (strcasecmp(key, "Partition") == 0)
         draft_set(draft, "partition", "%s", value);
+    else if (strcasecmp(key, "Licenses") == 0)
+        request_add_licenses(draft, value);
     else if (strcasecmp(key, "Requeue") == 0)
         draft_set(draft, "rerun-lost", number_of("Requeue", value, 0, 1) ? "yes" : "no");
     else
@@ -230,15 +233,18 @@ int slurm_update(char **settings)
         settings++;
         settings[0] = text_of("JobId=%s", settings[0]);
     }
+    for (char **setting = settings; *setting; setting++)
+        jobs = job_in(*setting) ? job_in(*setting) : jobs;
+    if (!jobs && slurm_change_plan(PLAN_UPDATE, settings))
+        return 0;
     for (char **setting = settings; *setting; setting++) {
         if (strcasecmp(*setting, "Nice") == 0)
             *setting = "Nice=" DEFAULT_NICE;
         if (!strchr(*setting, '='))
             slurm_die("Invalid input: %s", *setting);
-        jobs = job_in(*setting) ? job_in(*setting) : jobs;
     }
     if (!jobs)
-        slurm_die("only jobs can be updated here, with JobId=ID; see `help nodes` and `help job` for the rest");
+        slurm_die("update takes JobId=ID, PartitionName=NAME or ReservationName=NAME; see `help nodes` for nodes");
     if (!settings[1])
         slurm_die("No changes specified");
     return change_jobs(jobs, update, settings);

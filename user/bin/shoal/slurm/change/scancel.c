@@ -133,7 +133,7 @@ int scancel_run(int argc, char **argv)
         IGNORED("quiet", 'Q', CLI_NO_VALUE),
         IGNORED("hurry", 'H', CLI_NO_VALUE),
         IGNORED("ctld", 0, CLI_NO_VALUE),
-        REFUSED("reservation", 'R', CLI_VALUE, "Shoal has no advance reservations"),
+        REFUSED("reservation", 'R', CLI_VALUE, "reservations are only for maintenance, and have no jobs"),
         REFUSED("sibling", 0, CLI_VALUE, "there is only one cluster"),
         CLI_MORE(slurm_common),
     };

@@ -1,15 +1,10 @@
 #include "changes.h"
+#include "planning.h"
 #include "slurm/query/fields.h"
 
 #define UNKNOWN_JOB "slurm_load_jobs error: Invalid job id specified\n"
 
 static bool is_one_line, has_shown_step;
-
-/* Slurm's words may be cut short. */
-static bool means(const char *word, const char *whole, size_t least)
-{
-    return strlen(word) >= least && strncasecmp(word, whole, strlen(word)) == 0;
-}
 
 static const char *joined(char **words)
 {
@@ -91,7 +86,8 @@ static void show_job(const struct slurm_row *row, void *count)
     next_line();
     printf("Features=%s DelayBoot=00:00:00", get_features(row));
     next_line();
-    printf("OverSubscribe=%s Contiguous=0 Licenses=(null) Network=(null)", spec->exclusive ? "NO" : "OK");
+    printf("OverSubscribe=%s Contiguous=0 Licenses=%s Network=(null)", spec->exclusive ? "NO" : "OK",
+           get_licenses(row));
     if (sched_spec_note(spec, "comment")) {
         next_line();
         printf("Comment=%s", get_comment(row));
@@ -202,7 +198,8 @@ static void show_partition(const struct slurm_partition *partition)
     next_line();
     printf("Nodes=%s", nodes ? slurm_mask_list(partition->nodes) : "(null)");
     next_line();
-    printf("State=UP TotalCPUs=%u TotalNodes=%u", cpus, nodes);
+    printf("State=%s TotalCPUs=%u TotalNodes=%u", strupr(text_of("%s", control_partition_state_text(partition->state))),
+           cpus, nodes);
     end_record();
 }
 
@@ -280,17 +277,29 @@ static int show(char **words)
         return show_steps(list);
     if (means(entity, "nodes", 1))
         return show_nodes(list);
-    if (means(entity, "partitions", 1))
+    if (means(entity, "partitions", 1) || means(entity, "partitionname", 10))
         return show_partitions(list);
+    if (means(entity, "reservations", 1) || means(entity, "reservationname", 12))
+        return slurm_show_reservations(list, is_one_line);
+    if (means(entity, "licenses", 1))
+        return slurm_show_licenses(list, is_one_line);
     if (means(entity, "config", 1))
         return show_config();
-    slurm_die("show %s is not supported; show job, step, node, partition, hostnames, hostlist or config", entity);
+    slurm_die("show %s is not supported; show job, step, node, partition, reservation, licenses, hostnames, hostlist "
+              "or config",
+              entity);
+}
+
+static int create_or_delete(enum plan_action action, char **words)
+{
+    if (!slurm_change_plan(action, words + 1))
+        slurm_die("%s takes PartitionName=NAME or ReservationName=NAME; see `help scontrol`", words[0]);
+    return 0;
 }
 
 static _Noreturn void refuse_command(const char *word)
 {
     static const char *const advice[][2] = {{"completing", "use `squeue -t CG`"},
-                                            {"create,delete", "use `job partition`; there are no reservations"},
                                             {"listpids,pidinfo", "use `job show` and `ps`"},
                                             {"notify", "use `scancel --signal`"},
                                             {"reboot,cancel_reboot,shutdown", "see `help nodes` and `help reboot`"},
@@ -333,6 +342,10 @@ int scontrol_run(int argc, char **argv)
         return slurm_requeue(joined(words + 1), !means(words[0], "requeue", 3));
     if (means(words[0], "update", 1))
         return slurm_update(words + 1);
+    if (means(words[0], "create", 2))
+        return create_or_delete(PLAN_CREATE, words);
+    if (means(words[0], "delete", 3))
+        return create_or_delete(PLAN_DELETE, words);
     if (means(words[0], "ping", 3)) {
         (void)slurm_nodes();
         printf("Slurmctld(primary) at %s is UP\n", slurm_cluster_name());

@@ -28,7 +28,10 @@ static const char *job_reason(const struct job_row *job)
                                           [JOB_WAIT_TASK_LIMIT] = "JobArrayTaskLimit",
                                           [JOB_WAIT_ACCOUNT_LIMIT] = "AssociationResourceLimit",
                                           [JOB_WAIT_SCHEDULE] = "BeginTime",
-                                          [JOB_WAIT_SUSPENDED] = "JobHeldAdmin"};
+                                          [JOB_WAIT_SUSPENDED] = "JobHeldAdmin",
+                                          [JOB_WAIT_LICENSES] = "Licenses",
+                                          [JOB_WAIT_MAINTENANCE] = "ReqNodeNotAvail, Reserved for maintenance",
+                                          [JOB_WAIT_PARTITION_DOWN] = "PartitionDown"};
     const uint32_t cause = wait_row(job)->cause;
     return reasons[cause < sizeof reasons / sizeof *reasons ? cause : JOB_WAIT_NONE];
 }

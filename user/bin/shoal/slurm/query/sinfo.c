@@ -1,5 +1,6 @@
 /* sinfo. Nodes of a partition share a line if all their shown values are equal, sums apart. */
 #include "fields.h"
+#include "slurm/change/planning.h"
 
 #define DEFAULT_FORMAT   "%9P %.5a %.10l %.6D %.6t %N"
 #define LONG_FORMAT      "%9P %.5a %.10l %.10s %.4r %.8h %.10g %.6D %.11T %N"
@@ -163,7 +164,7 @@ int sinfo_run(int argc, char **argv)
     if (operands[0])
         slurm_die("Unrecognized option: %s", operands[0]);
     if (lists_reservations)
-        return puts("No reservations in the system") < 0;
+        return slurm_list_reservations(!has_no_heading);
     if (!sort)
         sort = is_by_node ? "N" : "";
     if (is_by_node)

@@ -1,23 +1,25 @@
 /* The fields of sinfo, and the states of nodes. */
 #include "fields.h"
+#include "slurm/change/planning.h"
 
 #include <shoal/nodes.h>
 
 const struct slurm_node_state *slurm_node_state(const struct job_node_row *node)
 {
-    enum { DOWN, DRAINING, DRAINED, IDLE, MIXED, ALLOCATED };
+    enum { DOWN, DRAINING, DRAINED, IDLE, MIXED, ALLOCATED, MAINTENANCE };
     static const struct slurm_node_state states[] = {{"down*", "down*", "DOWN+NOT_RESPONDING"},
                                                      {"drng", "draining", "MIXED+DRAIN"},
                                                      {"drain", "drained", "IDLE+DRAIN"},
                                                      {"idle", "idle", "IDLE"},
                                                      {"mix", "mixed", "MIXED"},
-                                                     {"alloc", "allocated", "ALLOCATED"}};
+                                                     {"alloc", "allocated", "ALLOCATED"},
+                                                     {"maint", "maint", "IDLE+MAINTENANCE+RESERVED"}};
     if (!node->up || !node->millicores)
         return &states[DOWN];
     if (node->drained)
         return &states[node->tasks ? DRAINING : DRAINED];
     if (!node->tasks)
-        return &states[IDLE];
+        return &states[slurm_is_in_maintenance(node->node) ? MAINTENANCE : IDLE];
     return &states[node->millicores_reserved < node->millicores ? MIXED : ALLOCATED];
 }
 
@@ -41,7 +43,7 @@ const char *slurm_mask_list(uint64_t mask)
 enum { RESERVED_MEMORY = 1, WHOLE_STATE }; /* in place of a letter */
 
 const struct slurm_field sinfo_fields[] = {
-    {'a', "Available", "AVAIL", "up"},
+    {'a', "Available", "AVAIL", NULL},
     {'A', "NodeAI", "NODES(A/I)", NULL},
     {'b', "features_act", "ACTIVE_FEATURES", NULL},
     {'B', "MaxCPUsPerNode", "MAX_CPUS_PER_NODE", "UNLIMITED"},
@@ -101,7 +103,7 @@ static const char *sum_of(char letter, uint64_t mask)
         const struct job_node_row *node = &slurm_nodes()[__builtin_ctzll(left)];
         const uint32_t all = node->millicores / 1000, reserved = (node->millicores_reserved + 999) / 1000;
         const uint32_t used = reserved < all ? reserved : all;
-        const int rest = !node->up || node->drained ? OTHER : IDLE;
+        const int rest = !node->up || node->drained || slurm_is_in_maintenance(node->node) ? OTHER : IDLE;
         nodes[node->up && node->tasks ? ALLOCATED : rest]++;
         cpus[ALLOCATED] += used;
         cpus[rest] += all - used;
@@ -137,6 +139,8 @@ static const char *load_of(const struct job_node_row *node)
 static const char *value_of(char letter, const struct slurm_partition *partition, const struct job_node_row *node)
 {
     switch (letter) {
+    case 'a':
+        return partition->state == JOB_PARTITION_INACTIVE ? "inact" : control_partition_state_text(partition->state);
     case 'b':
     case 'f':
         return slurm_node_features(node);

@@ -1,4 +1,5 @@
 #include "fields.h"
+#include "slurm/change/planning.h"
 
 #define DEFAULT_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG_FORMAT    "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
@@ -9,14 +10,14 @@
 static struct slurm_listing listing = {.value = squeue_value, .key = squeue_key};
 static struct slurm_query query = {.states = STATES_ACTIVE};
 static struct {
-    const char *format, *names, *sort, *states, *interval;
-    const char *absent; /* a license or a reservation, which no job has */
+    const char *format, *names, *sort, *states, *interval, *licenses;
+    const char *absent; /* a reservation, which no job has */
     bool has_no_heading, is_long, is_mine, shows_start;
 } given;
 
 static void add_line(const struct slurm_row *row, void *context)
 {
-    if (!given.absent)
+    if (!given.absent && (!given.licenses || slurm_needs_license(row, given.licenses)))
         listing_add(&listing, row);
 }
 
@@ -47,7 +48,7 @@ static void default_from(const char *variable, const char **value)
 static void read_variables(void)
 {
     default_from("SQUEUE_ACCOUNT", &query.accounts);
-    default_from("SQUEUE_LICENSES", &given.absent);
+    default_from("SQUEUE_LICENSES", &given.licenses);
     default_from("SQUEUE_NAMES", &query.names);
     default_from("SQUEUE_PARTITION", &query.partitions);
     default_from("SQUEUE_QOS", &query.qos);
@@ -108,7 +109,7 @@ int squeue_run(int argc, char **argv)
         CLI_TEXT("Format", 'O', &given.names),
         CLI_TEXT("iterate", 'i', &given.interval),
         CLI_CALL("jobs", 'j', CLI_OPTIONAL_VALUE, read_jobs, &query.jobs),
-        CLI_TEXT("licenses", 'L', &given.absent),
+        CLI_TEXT("licenses", 'L', &given.licenses),
         CLI_FLAG("long", 'l', &given.is_long),
         CLI_FLAG("me", 0, &given.is_mine),
         CLI_CALL("name", 'n', CLI_VALUE, read_list, &query.names),

@@ -1,5 +1,6 @@
 /* The fields of squeue. */
 #include "fields.h"
+#include "slurm/change/planning.h"
 
 static const char *get_used(const struct slurm_row *row)
 {
@@ -124,7 +125,7 @@ const struct squeue_field squeue_fields[] = {
     FIXED('v', "Reservation", "RESERVATION", "(null)"),
     FIELD('V', "SubmitTime", "SUBMIT_TIME", get_submitted),
     FIELD('w', "WCKey", "WCKEY", get_wckey),
-    FIXED('W', "Licenses", "LICENSES", "(null)"),
+    FIELD('W', "Licenses", "LICENSES", get_licenses),
     FIELD('x', "ExcNodes", "EXC_NODES", get_excluded_nodes),
     FIXED('X', "CoreSpec", "CORE_SPEC", "N/A"),
     FIELD('y', "Nice", "NICE", get_nice),

@@ -16,15 +16,16 @@ const struct slurm_partition *slurm_partitions(void)
     uint32_t count;
     if (list[0].name)
         return list;
-    struct job_partition_row *rows = resize(NULL, JOB_PARTITIONS_MAX * sizeof *rows);
+    struct job_partition_plan *rows;
     (void)slurm_nodes();
-    slurm_check(control_partitions(control(), rows, &count));
+    slurm_check(control_partitions(control(), &rows, &count));
     for (uint32_t i = 0; i < count; i++)
-        list[i] = (struct slurm_partition){.name = rows[i].name,
-                                           .nodes = rows[i].nodes,
-                                           .default_ms = rows[i].default_ms,
-                                           .max_ms = rows[i].max_ms,
-                                           .is_default = rows[i].is_default,
+        list[i] = (struct slurm_partition){.name = rows[i].row.name,
+                                           .nodes = rows[i].row.nodes,
+                                           .default_ms = rows[i].row.default_ms,
+                                           .max_ms = rows[i].row.max_ms,
+                                           .is_default = rows[i].row.is_default,
+                                           .state = rows[i].state,
                                            .is_defined = true};
     if (!find(list, NULL) && !find(list, ALL_NODES))
         list[count] = (struct slurm_partition){.name = ALL_NODES, .nodes = UINT64_MAX, .is_default = true};

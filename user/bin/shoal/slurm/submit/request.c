@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <unistd.h>
 
+#include "slurm/change/planning.h"
 #include "waiting.h"
 
 #define WARNING_DEFAULT_S 60u
@@ -113,6 +114,8 @@ void request_translate(struct sched_draft *draft, const char *default_name, bool
     add_note(draft, "wckey", request.wckey);
     if (request.time)
         add_time(draft, request.time);
+    if (request.licenses)
+        request_add_licenses(draft, request.licenses);
     if (request.signal)
         add_signal(draft, request.signal);
     waiting_translate(draft);

@@ -1,6 +1,7 @@
 /* The queue: holding, requeueing and signalling jobs, and why they wait. */
 #pragma once
 
+#include <abi/job_plans.h>
 #include <control/jobs.h>
 #include <idl/scheduler.h>
 
@@ -47,8 +48,10 @@ struct control_setting {
     const char *key, *value;
 };
 
-err_t control_partitions(struct control *c, struct job_partition_row rows_out[JOB_PARTITIONS_MAX], uint32_t *count_out);
-/* Adds or changes one. The keys are require, default, time, max-time and accounts; `none` clears one. */
+/* The caller frees *plans_out. */
+err_t control_partitions(struct control *c, struct job_partition_plan **plans_out, uint32_t *count_out);
+const char *control_partition_state_text(uint32_t state);
+/* Adds or changes one. The keys are nodes, require, state, default, time, max-time and accounts; `none` clears one. */
 err_t control_partition_set(struct control *c, const char *name, const struct control_setting *settings);
 err_t control_partition_remove(struct control *c, const char *name);
 err_t control_partitions_write(struct control *c, struct json *j);

@@ -1,0 +1,263 @@
+/* scontrol create, update and delete, for partitions and reservations. They become the settings of `job partition` and
+ * `job window`. */
+#include "planning.h"
+
+#include "changes.h"
+
+#define SETTINGS_MAX 32u
+
+/* KEY=VALUE, KEY+=VALUE or KEY-=VALUE. */
+struct assignment {
+    const char *key, *value;
+    char sign; /* 0: none */
+};
+
+static struct control_setting settings[SETTINGS_MAX + 1];
+
+static void add_setting(const char *key, const char *value)
+{
+    static uint32_t count;
+    if (count == SETTINGS_MAX)
+        slurm_die("there are too many settings");
+    settings[count++] = (struct control_setting){key, value};
+}
+
+static const char *key_of(const char *word)
+{
+    return text_of("%.*s", (int)strcspn(word, "+-="), word);
+}
+
+static struct assignment assignment_of(const char *word)
+{
+    const char *key = key_of(word), *rest = word + strlen(key);
+    const bool has_sign = rest[0] && rest[0] != '=';
+    if (rest[has_sign] != '=')
+        slurm_die("Invalid input: %s", word);
+    if (has_sign && !means(key, "Nodes", 4))
+        slurm_die("%s is not supported: only Nodes takes += and -=", word);
+    return (struct assignment){key, rest + has_sign + 1, has_sign ? rest[0] : 0};
+}
+
+static const char *in_lower_case(const char *text)
+{
+    return strlwr(text_of("%s", text));
+}
+
+static bool is_partition_key(const char *key)
+{
+    return means(key, "PartitionName", 3);
+}
+
+static bool is_reservation_key(const char *key)
+{
+    return means(key, "ReservationName", 3);
+}
+
+/* ---- values ---- */
+
+/* Applies the assignment to *mask. */
+static const char *nodes_value(struct assignment a, uint64_t *mask)
+{
+    uint32_t nodes[NODES_MAX];
+    const bool is_all = strcasecmp(a.value, "ALL") == 0;
+    const char *list = "";
+    uint64_t named = is_all ? UINT64_MAX : 0;
+    for (uint32_t i = is_all || !a.value[0] ? 0 : slurm_read_nodes(a.value, nodes); i--;)
+        named |= sched_node_bit(nodes[i]);
+    if (!a.sign)
+        *mask = 0;
+    *mask = a.sign == '-' ? *mask & ~named : *mask | named;
+    for (uint32_t node = 1; node <= NODES_MAX; node++)
+        if (*mask & sched_node_bit(node) && slurm_nodes()[node - 1].node)
+            list = text_of("%s%s%u", list, list[0] ? "," : "", node);
+    return is_all && a.sign != '-' ? "all" : list;
+}
+
+static const char *limit_value(struct assignment a)
+{
+    uint64_t minutes = 0;
+    if (strcasecmp(a.value, "NONE") != 0 && !slurm_read_limit(a.value, &minutes))
+        slurm_die("Invalid %s value: %s", a.key, a.value);
+    return minutes ? text_of("%llum", (unsigned long long)minutes) : "none";
+}
+
+/* As a time limit, 0 means that there is none. It must not close nodes permanently. */
+static const char *duration_value(struct assignment a)
+{
+    return a.value[strspn(a.value, "0:-")] ? limit_value(a) : "0";
+}
+
+static const char *date_value(struct assignment a)
+{
+    time_t date;
+    if (!slurm_read_date(a.value, time(NULL), true, &date))
+        slurm_die("Invalid %s value: %s", a.key, a.value);
+    return text_of("@%lld", (long long)date);
+}
+
+static const char *accounts_value(const char *given)
+{
+    const char *list = NULL;
+    for (char **name = split_list(given, ","); *name; name++) {
+        const char *own = strcmp(*name, "root") == 0 ? "admin" : *name;
+        list = list ? text_of("%s,%s", list, own) : own;
+    }
+    return list && strcasecmp(list, "ALL") != 0 ? list : "none";
+}
+
+/* ---- partitions ---- */
+
+static void add_to_partition(struct assignment a, uint64_t *nodes)
+{
+    if (means(a.key, "Nodes", 4)) {
+        add_setting("require", "none");
+        add_setting("nodes", nodes_value(a, nodes));
+    } else if (means(a.key, "Default", 7)) {
+        add_setting("default", a.value);
+    } else if (means(a.key, "DefaultTime", 8)) {
+        add_setting("time", limit_value(a));
+    } else if (means(a.key, "MaxTime", 4)) {
+        add_setting("max-time", limit_value(a));
+    } else if (means(a.key, "State", 2)) {
+        add_setting("state", in_lower_case(a.value));
+    } else if (means(a.key, "AllowGroups", 6) || means(a.key, "AllowAccounts", 6)) {
+        add_setting("accounts", accounts_value(a.value));
+    } else {
+        slurm_die("%s is not supported for a partition; see `help scontrol`", a.key);
+    }
+}
+
+static void set_partition(bool creates, const char *name, char **words)
+{
+    const struct slurm_partition *old = slurm_partitions();
+    while (old->name && strcmp(old->name, name) != 0)
+        old++;
+    if (creates ? old->is_defined : !old->name)
+        slurm_die("the partition %s %s", name, creates ? "already exists" : "does not exist");
+    const bool is_implicit = old->name && !old->is_defined;
+    uint64_t nodes = old->nodes;
+    if (is_implicit)
+        add_setting("default", "yes");
+    else if (creates)
+        add_setting("nodes", "");
+    for (; *words; words++)
+        add_to_partition(assignment_of(*words), &nodes);
+    slurm_check(control_partition_set(control(), name, settings));
+    if (is_implicit)
+        fail("warning: the partition %s was not defined until now, so its settings apply only to new jobs", name);
+}
+
+/* ---- reservations ---- */
+
+static const struct job_window_row *window_named(const char *name)
+{
+    uint32_t i = 0;
+    while (slurm_window(i) && strcmp(slurm_window(i)->name, name) != 0)
+        i++;
+    return slurm_window(i);
+}
+
+static const char *unused_name(void)
+{
+    for (uint32_t n = 1;; n++)
+        if (!window_named(brief_text("root_%u", n)))
+            return text_of("root_%u", n);
+}
+
+/* A window always acts as with the other flags that this accepts. */
+static bool has_maintenance_flag(const char *flags)
+{
+    bool has_flag = false;
+    for (char **flag = split_list(flags, ","); *flag; flag++) {
+        if (means(*flag, "MAINTENANCE", 3))
+            has_flag = true;
+        else if (!list_has("ignore_jobs,overlap,spec_nodes,all_nodes", in_lower_case(*flag)))
+            slurm_die("the flag %s is not supported; a reservation is a single maintenance window", *flag);
+    }
+    return has_flag;
+}
+
+static void add_to_window(struct assignment a, uint64_t *nodes, bool *is_maintenance)
+{
+    if (means(a.key, "Nodes", 4))
+        add_setting("nodes", nodes_value(a, nodes));
+    else if (means(a.key, "StartTime", 5))
+        add_setting("start", date_value(a));
+    else if (means(a.key, "EndTime", 3))
+        add_setting("end", date_value(a));
+    else if (means(a.key, "Duration", 3))
+        add_setting("duration", duration_value(a));
+    else if (means(a.key, "Flags", 4))
+        *is_maintenance |= has_maintenance_flag(a.value);
+    else if (!means(a.key, "Users", 4) && !means(a.key, "Accounts", 7))
+        slurm_die("%s is not supported for a reservation; see `help scontrol`", a.key);
+    else if (strcmp(a.value, "root") != 0)
+        fail("warning: %s has no effect: no job starts in a maintenance window", a.key);
+}
+
+static void set_window(bool creates, const char *name, char **words)
+{
+    const struct job_window_row *old = window_named(name);
+    bool is_maintenance = !creates;
+    uint64_t nodes = old ? slurm_window_nodes(old) : 0;
+    if (creates != !old)
+        slurm_die("the reservation %s %s", name, creates ? "already exists" : "does not exist");
+    for (; *words; words++)
+        add_to_window(assignment_of(*words), &nodes, &is_maintenance);
+    if (!is_maintenance)
+        slurm_die("only reservations with Flags=MAINT are supported; a partition can keep nodes for some accounts");
+    slurm_check(control_window_set(control(), name, settings));
+    if (creates)
+        printf("Reservation created: %s\n", name);
+    else
+        puts("Reservation updated.");
+}
+
+/* ---- the command ---- */
+
+static bool has_key(char **words, bool (*is_key)(const char *key))
+{
+    while (*words && !is_key(key_of(*words)))
+        words++;
+    return *words;
+}
+
+/* Removes KEY, KEY=NAME and KEY NAME from the words. NULL: they have no name. */
+static const char *take_name(char **words, bool (*is_key)(const char *key))
+{
+    const char *name = NULL;
+    char **rest = words;
+    for (; *words; words++) {
+        if (!is_key(key_of(*words)))
+            *rest++ = *words;
+        else if (strchr(*words, '='))
+            name = assignment_of(*words).value;
+        else if (words[1] && !strchr(words[1], '='))
+            name = *++words;
+    }
+    *rest = NULL;
+    return name;
+}
+
+bool slurm_change_plan(enum plan_action action, char **words)
+{
+    const bool is_partition_first = words[0] && is_partition_key(key_of(words[0]));
+    const bool is_window = !is_partition_first && has_key(words, is_reservation_key);
+    if (!is_window && !has_key(words, is_partition_key))
+        return false;
+    const char *name = take_name(words, is_window ? is_reservation_key : is_partition_key);
+    if (!name && !(is_window && action == PLAN_CREATE))
+        slurm_die("%s is missing", is_window ? "ReservationName" : "PartitionName");
+    if (action == PLAN_DELETE && words[0])
+        slurm_die("Invalid input: %s", words[0]);
+    if (action == PLAN_UPDATE && !words[0])
+        slurm_die("No changes specified");
+    (void)slurm_nodes();
+    if (action == PLAN_DELETE)
+        slurm_check(is_window ? control_window_remove(control(), name) : control_partition_remove(control(), name));
+    else if (is_window)
+        set_window(action == PLAN_CREATE, name ? name : unused_name(), words);
+    else
+        set_partition(action == PLAN_CREATE, name, words);
+    return true;
+}
