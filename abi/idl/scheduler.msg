@@ -243,3 +243,26 @@ op task_usages 61 "As `task_versions`, with struct task_usage_row"
 op queue 62 "The summaries and briefs of the unfinished jobs with an id above `after`; see sched/queue_page.h"
   in  u64 after
   out bytes page[3900]
+
+op stage 80 "Take the next part of a large specification of `total` bytes. `submit`, `update` and `explain` then take a struct sched_staged of sched/large.h in its place, once. After E_AGAIN from any of these, start again at offset 0"
+  in  u64 token
+  in  u32 total
+  in  u32 offset
+  in  bytes part[3900]
+  fail E_AGAIN, E_INVALID, E_NO_MEMORY
+
+op spec_part 81 "A part of a specification for which `spec` or `version` returns E_TOO_LONG. Version UINT32_MAX is the current one. Continue at `next` until it is `total`, and start again if `serial` changes"
+  in  u64 job
+  in  u32 version
+  in  u32 offset
+  out u64 serial
+  out u32 total
+  out u32 next
+  out bytes part[3900]
+  fail E_NOT_FOUND
+
+op time_limit 82 "The current time limit of a rank; 0: none"
+  in  u64 job
+  in  u32 rank
+  out u64 limit_ms
+  fail E_NOT_FOUND

@@ -15,11 +15,25 @@
 #define NO_RANK        UINT32_MAX
 #define UNARCHIVED_MAX 2048u /* no new rank of a batch job starts while the history needs this many rows */
 
+/* Declares a draft that can become large, and that is freed at the end of its scope. */
+#define DRAFT(name, s)                                                                                                 \
+    struct sched_draft name                                                                                            \
+        __attribute__((cleanup(sched_draft_free))) = {.heap = {(s)->host.allocate, (s)->host.release}}
+
+static inline bool draft_copy(struct sched_draft *d, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+{
+    if (sched_draft_copy(d, spec))
+        return true;
+    REFUSE(refusal, "the scheduler is out of memory");
+    return false;
+}
+
 /* state.c: the containers. A NULL result sets s->error. */
 void *state_allocate(struct sched *s, size_t bytes); /* zeroed */
-struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes);
+struct sched_version *version_of(struct sched *s, const struct sched_spec *spec);
 void version_free(struct sched *s, struct sched_version *version);
-struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes);
+/* Takes `version`, which is NULL after an error. */
+struct sched_job *job_add(struct sched *s, uint64_t id, struct sched_version *version);
 /* Exchanges `current` and `previous`. The job must not be in the queue. */
 void job_swap_versions(struct sched_job *job);
 /* Gives an unfinished job without `previous` another specification, which may point into its old one, and stores it. */
@@ -109,7 +123,7 @@ void deadline_review(struct sched *s, struct sched_job *job);
 
 /* kept.c */
 struct sched_kept *kept_find(const struct sched_job *job, uint32_t number); /* NULL: the current one stands for it */
-bool kept_add(struct sched *s, struct sched_job *job, const void *encoded, uint32_t bytes);
+bool kept_add(struct sched *s, struct sched_job *job, struct sched_version *version); /* as job_add() */
 void kept_free(struct sched *s, struct sched_kept **link);
 /* Before and after the job's specification changes. */
 void kept_keep_current(struct sched *s, struct sched_job *job);
@@ -126,13 +140,24 @@ static inline uint8_t task_amended_flag(const struct sched_task *task)
     return kept_find(task->job, task->row.version) ? TASK_AMENDED : 0;
 }
 
+/* parts.c. False, with a refusal, unless the tables may hold it. `replaced`: what goes in exchange, or NULL. */
+bool spec_can_be_stored(const struct sched *s, const struct sched_spec *spec, const struct sched_version *replaced,
+                        char refusal[JOB_TEXT_MAX + 1]);
+bool parts_are_crowded(const struct sched *s);
+/* Lets a new version use the stored parts of another of its job where they are equal. */
+void parts_share(struct sched *s, struct sched_version *version, const struct sched_version *other);
+/* Changes the text of an item of a large current version in place, in rising order. The length stays. */
+void parts_overwrite(struct sched *s, struct sched_job *job, const char *item, const char *text);
+/* Erases those that no version uses. The records of the versions that were freed must have been replaced or erased. */
+void parts_collect(struct sched *s);
+
 /* records.c: each call is atomic. */
 void store_submission(struct sched *s, const struct sched_job *job);
 void store_job(struct sched *s, const struct sched_job *job);
 void store_task(struct sched *s, const struct sched_task *task); /* with its job's counters */
 void store_node(struct sched *s, uint32_t node);
 void store_ages(struct sched *s, const void *value, uint32_t bytes);
-/* Of an owner, a partition, a license or a window. 0 bytes delete it. */
+/* Of an owner, a partition, a license, a window or a part. 0 bytes delete it. */
 void store_policy(struct sched *s, char kind, uint64_t id, const void *value, uint32_t bytes);
 void store_staged_version(struct sched *s, const struct sched_job *job); /* `current`, with the counters */
 void store_only_version(struct sched *s, const struct sched_job *job);   /* likewise; then deletes the staged one */

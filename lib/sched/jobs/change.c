@@ -14,13 +14,6 @@ bool job_may_change(const struct sched *s, const struct sched_job *job, char ref
     return !refusal[0];
 }
 
-static bool can_store(const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
-{
-    if (!sched_spec_encode(spec, (uint8_t[JOB_SPEC_MAX]){0}))
-        REFUSE(refusal, "the command and options are too long; put them in a script");
-    return !refusal[0];
-}
-
 enum sched_hold hold_by(const struct sched_job *job, bool by_admin)
 {
     return by_admin && cluster_user(job->spec.classes) != OWNER_ADMIN ? SCHED_HOLD_ADMIN : SCHED_HOLD_OWNER;
@@ -28,18 +21,20 @@ enum sched_hold hold_by(const struct sched_job *job, bool by_admin)
 
 void sched_hold(struct sched *s, struct sched_job *job, bool held, bool by_admin, char refusal[JOB_TEXT_MAX + 1])
 {
-    struct sched_draft d;
+    DRAFT(d, s);
     if (!job_may_change(s, job, refusal) || (held && !by_admin && job->spec.hold))
         return;
     if (!held && !by_admin && ranks_have_admin_hold(job, "")) {
         REFUSE(refusal, "an admin has held it, so only an admin can release it");
         return;
     }
-    sched_draft_copy(&d, &job->spec);
+    if (!draft_copy(&d, &job->spec, refusal))
+        return;
     d.spec.hold = held ? hold_by(job, by_admin) : SCHED_HOLD_NONE;
     if (!held)
         sched_draft_clear_ranks(&d, JOB_RANK_HOLD);
-    if ((d.spec.hold == job->spec.hold && d.spec.items_bytes == job->spec.items_bytes) || !can_store(&d.spec, refusal))
+    if ((d.spec.hold == job->spec.hold && d.spec.items_bytes == job->spec.items_bytes) ||
+        !spec_can_be_stored(s, &d.spec, job->current, refusal))
         return;
     job->progress_ms = s->now_ms;
     job_replace_spec(s, job, &d.spec);
@@ -104,9 +99,10 @@ static bool same_indices(const struct sched_spec *a, const struct sched_spec *b)
 
 static bool raises_running_limit(const struct sched_job *job, const struct sched_spec *spec)
 {
+    struct sched_rank_walk ranks = sched_rank_walk(spec);
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
         const uint64_t old_ms = task_is_allocated(task) ? task_spec(task)->timeout_ms : 0;
-        const uint64_t new_ms = old_ms ? sched_rank_spec(spec, task->row.rank).timeout_ms : 0;
+        const uint64_t new_ms = old_ms ? sched_rank_walk_to(&ranks, task->row.rank).timeout_ms : 0;
         if (old_ms && (!new_ms || new_ms > old_ms))
             return true;
     }
@@ -122,7 +118,8 @@ bool job_may_adopt(const struct sched *s, const struct sched_job *job, const str
         REFUSE(refusal, "an option is unknown");
     else if (spec->version != job->version && s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "the queue is full");
-    return !refusal[0] && can_store(spec, refusal);
+    const bool keeps_current = spec->version != job->version && (job->allocated || job_saved_count(job));
+    return !refusal[0] && spec_can_be_stored(s, spec, keeps_current ? NULL : job->current, refusal);
 }
 
 static bool may_amend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
@@ -173,9 +170,10 @@ static void announce_time_limit(struct sched *s, struct sched_job *job)
 
 void job_adopt_version(struct sched *s, struct sched_job *job, const struct sched_spec *spec)
 {
+    struct sched_rank_walk ranks = sched_rank_walk(spec);
     for (struct sched_task *task = job->tasks; task; task = task->next)
-        task->has_new_limit =
-            task_is_allocated(task) && task_spec(task)->timeout_ms != sched_rank_spec(spec, task->row.rank).timeout_ms;
+        task->has_new_limit = task_is_allocated(task) &&
+                              task_spec(task)->timeout_ms != sched_rank_walk_to(&ranks, task->row.rank).timeout_ms;
     kept_keep_current(s, job);
     job->count = spec->count != job->spec.count ? spec->count : job->count;
     job->versions = (uint16_t)spec->version;
@@ -210,9 +208,9 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     spec.missed_deadline_s = spec.missed_deadline_s && !spec.deadline_s ? job->spec.missed_deadline_s : 0;
     const bool is_admitted_anew = !sched_same_items(&job->spec, &spec, SCHED_PARTITION) ||
                                   (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms));
-    struct sched_draft full;
-    sched_draft_copy(&full, &spec);
-    if (!job_may_change(s, job, refusal) || (is_admitted_anew && !policy_apply(s, job, &spec, &full, refusal)) ||
+    DRAFT(full, s);
+    if (!job_may_change(s, job, refusal) || !draft_copy(&full, &spec, refusal) ||
+        (is_admitted_anew && !policy_apply(s, job, &spec, &full, refusal)) ||
         !ranks_carry_over(s, job, given, &full, refusal) || !carry_verdicts_over(s, job, &full, refusal) ||
         !owner_admits(s, &full.spec, refusal) || !may_amend(s, job, &full.spec, by_admin, refusal))
         return;

@@ -65,7 +65,11 @@ static bool admits_value(const struct sched *s, const struct sched_spec *of_job,
 static bool change(const struct sched *s, const struct request *r, struct sched_draft *d, enum job_rank_setting setting,
                    uint64_t value)
 {
-    struct sched_rank_change c = {.setting = setting, .ranks = r->ranks, .count = r->job->count, .value = value};
+    struct sched_rank_change c = {.runs = sched_runs_of(&r->job->spec, setting),
+                                  .setting = setting,
+                                  .ranks = r->ranks,
+                                  .count = r->job->count,
+                                  .value = value};
     if (setting == JOB_RANK_HOLD) {
         if (!r->by_admin && ranks_have_admin_hold(r->job, r->ranks))
             REFUSE(r->refusal, "an admin has held it, so only an admin can release it");
@@ -79,7 +83,8 @@ static bool change(const struct sched *s, const struct request *r, struct sched_
     } else if (value && (setting == JOB_RANK_MEMORY || (setting == JOB_RANK_TIMEOUT && !r->by_admin))) {
         (void)admits_value(s, &r->job->spec, setting, value, r->refusal);
     }
-    if (!r->refusal[0] && !sched_draft_change_ranks(d, &c))
+    if (!r->refusal[0] &&
+        (!sched_draft_change_ranks(d, &c) || (s->level < LEVEL_LARGE_JOBS && !sched_spec_is_small(&d->spec))))
         REFUSE(r->refusal, "too many separate ranks have settings of their own; change a range, or the whole job");
     return !r->refusal[0];
 }
@@ -88,10 +93,11 @@ void sched_set_ranks(struct sched *s, struct sched_job *job, const char *ranks, 
                      const uint64_t values[JOB_RANK_SETTINGS], bool by_admin, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct request r = {job, ranks, by_admin, refusal};
-    struct sched_draft d;
+    DRAFT(d, s);
     if (!job_may_change(s, job, refusal) || !may_name_ranks(s, &r, which))
         return;
-    sched_draft_copy(&d, &job->spec);
+    if (!draft_copy(&d, &job->spec, refusal))
+        return;
     for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++)
         if (which >> setting & 1 && !change(s, &r, &d, setting, values[setting]))
             return;

@@ -236,7 +236,7 @@ uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const str
     struct sched_node *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
     struct sched_demand demand;
     uint32_t count = 0;
-    struct sched_draft full;
+    DRAFT(full, s);
     if (!job && policy_apply(s, NULL, spec, &full, full.error))
         spec = &full.spec;
     demand_of(s, job ? job_next_spec(job) : spec, job, &demand);

@@ -164,6 +164,7 @@ static void fail_missing_tasks(struct sched_job *job)
 
 void sched_loaded(struct sched *s)
 {
+    parts_collect(s);
     for (uint32_t i = 0; i < s->job_count; i++) {
         /* The previous scheduler may have ended before it removed the inputs. */
         s->garbage +=
@@ -185,13 +186,13 @@ static bool is_crowded(const struct sched *s)
     return s->ended_rows > ENDED_ROWS_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX;
 }
 
-static struct sched_job *first_finished(const struct sched *s)
+static struct sched_job *first_finished(const struct sched *s, bool only_large)
 {
     struct sched_job *first = NULL;
     for (uint32_t i = 0, left = s->job_count - s->queue_count; left; i++) {
         struct sched_job *job = s->jobs[i];
         left -= job->finished;
-        if (job->finished && (job->archived || !sched_keeps_history(s)) &&
+        if (job->finished && (job->archived || !sched_keeps_history(s)) && (job->current->large || !only_large) &&
             (!first || job->finished_s < first->finished_s))
             first = job;
     }
@@ -221,11 +222,14 @@ void sched_collect(struct sched *s, uint32_t keep)
 {
     jobs_check_dependencies(s);
     while (s->job_count - s->queue_count > (is_crowded(s) ? keep / 16 : keep)) {
-        struct sched_job *job = first_finished(s);
+        struct sched_job *job = first_finished(s, false);
         if (!job)
             break;
         sched_remove(s, job);
     }
+    for (struct sched_job *job; parts_are_crowded(s) && (job = first_finished(s, true));)
+        sched_remove(s, job);
+    parts_collect(s);
 }
 
 /* A service's name is a host name, so it is unique in the cluster. Other names are unique for each account. */
@@ -256,8 +260,6 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
     }
     if (sched_spec_level(spec) > SCHED_LEVEL_FIRST && sched_spec_level(spec) > s->level)
         REFUSE(refusal, "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
-    else if (!sched_spec_encode(spec, (uint8_t[JOB_SPEC_MAX]){0}))
-        REFUSE(refusal, "the command and options are too long; put them in a script");
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (s->queue_count < SCHED_QUEUE_MAX && s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
@@ -265,19 +267,18 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
     else if (s->queue_count >= SCHED_QUEUE_MAX / 100 * percent ||
              s->spec_bytes + JOB_SPEC_MAX > (uint64_t)SCHED_SPEC_BYTES_MAX * percent / 100)
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
-    return !refusal[0] && job_could_run(s, spec, refusal);
+    return !refusal[0] && spec_can_be_stored(s, spec, NULL, refusal) && job_could_run(s, spec, refusal);
 }
 
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
-    struct sched_draft full;
+    DRAFT(full, s);
     return policy_apply(s, NULL, spec, &full, refusal) && verdicts_prepare(s, &full, refusal) &&
            admits(s, &full.spec, refusal);
 }
 
 uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refusal[JOB_TEXT_MAX + 1])
 {
-    uint8_t encoded[JOB_SPEC_MAX];
     struct sched_spec copy = *given, *spec = &copy;
     spec->version = 0;
     if (s->level >= SCHED_LEVEL_HISTORY && spec->restart == JOB_RESTART_ALWAYS && !spec->overlap)
@@ -287,12 +288,12 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
         if (s->jobs[i]->spec.token == spec->token)
             return s->jobs[i]->id;
     sched_collect(s, SCHED_HISTORY_MAX);
-    struct sched_draft full;
+    DRAFT(full, s);
     if (!policy_apply(s, NULL, spec, &full, refusal) || !verdicts_prepare(s, &full, refusal) ||
         !admits(s, &full.spec, refusal))
         return 0;
     spec = &full.spec;
-    struct sched_job *job = job_add(s, ++s->last_id, encoded, sched_spec_encode(spec, encoded));
+    struct sched_job *job = job_add(s, ++s->last_id, version_of(s, spec));
     if (!job)
         return 0;
     if (sched_item_next(spec, SCHED_INDICES, NULL)) /* see <sched/indices.h> */

@@ -38,9 +38,8 @@ void kept_derive(struct sched_job *job)
         kept->planned = as_planned(&job->spec, &kept->version->spec);
 }
 
-bool kept_add(struct sched *s, struct sched_job *job, const void *encoded, uint32_t bytes)
+bool kept_add(struct sched *s, struct sched_job *job, struct sched_version *version)
 {
-    struct sched_version *version = version_make(s, encoded, bytes);
     struct sched_kept *kept = version ? state_allocate(s, sizeof *kept) : NULL;
     if (!kept) {
         version_free(s, version);
@@ -74,8 +73,10 @@ void kept_keep_current(struct sched *s, struct sched_job *job)
             store_task(s, task);
         }
     }
-    if (is_needed && kept_add(s, job, job->current->encoded, job->current->bytes))
-        store_kept(s, job, job->current);
+    if (!is_needed || !kept_add(s, job, version_of(s, &job->current->spec)))
+        return;
+    parts_share(s, job->kept->version, job->current);
+    store_kept(s, job, job->kept->version);
 }
 
 static bool is_in_use(const struct sched_job *job, uint32_t number)

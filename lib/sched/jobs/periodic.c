@@ -30,7 +30,8 @@ bool periodic_is_ownerless(const struct sched *s, const struct sched_job *job)
 static uint64_t submit_run(struct sched *s, const struct sched_job *job, uint64_t due_s)
 {
     char name[JOB_NAME_MAX + 1], time[PERIODIC_TIME_BYTES];
-    struct sched_draft run = {.spec = job->spec};
+    DRAFT(run, s);
+    run.spec = job->spec;
     run.spec.items = run.items;
     run.spec.items_bytes = 0;
     run.spec.token = job->spec.token ^ due_s << 16;

@@ -13,6 +13,8 @@ static bool is_brief(char tag)
 uint32_t sched_brief_encode(const struct sched_job *job, uint8_t to[JOB_SPEC_MAX])
 {
     struct sched_draft brief;
+    brief.heap = (struct sched_heap){0};
+    brief.blocks = NULL;
     brief.spec = job->spec;
     brief.spec.prefix = "";
     brief.spec.items = brief.items;
@@ -20,8 +22,8 @@ uint32_t sched_brief_encode(const struct sched_job *job, uint8_t to[JOB_SPEC_MAX
     (void)sched_draft_add(&brief, SCHED_ARG, ""); /* every specification has a command */
     SCHED_EACH_ITEM(item, &job->spec, 0)
     {
-        if (is_brief(sched_item_tag(item)))
-            (void)sched_draft_add(&brief, sched_item_tag(item), item);
+        if (is_brief(sched_item_tag(item)) && !sched_draft_add(&brief, sched_item_tag(item), item))
+            return 0; /* the client then reads the whole specification */
     }
     return sched_spec_encode(&brief.spec, to);
 }

@@ -93,7 +93,7 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
                                 char refusal[JOB_TEXT_MAX + 1])
 {
     const struct job_row *row = &past->row;
-    struct sched_spec decoded;
+    struct sched_spec decoded = {0};
     refusal[0] = 0;
     if (row->state == JOB_STOPPED)
         REFUSE(refusal, "it was stopped; submit it again");
@@ -106,9 +106,11 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
     else if (!sched_spec_decode(spec, spec_bytes, &decoded) || row->count > JOB_TASKS_MAX ||
              past->ranks_begun > row->count || row->succeeded >= past->ranks_begun)
         REFUSE(refusal, "its record is damaged; submit it again");
-    else if (s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX || s->spec_bytes + spec_bytes > SCHED_SPEC_BYTES_MAX)
+    else if (s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
-    struct sched_job *job = refusal[0] ? NULL : job_add(s, row->id, spec, spec_bytes);
+    else
+        (void)spec_can_be_stored(s, &decoded, NULL, refusal);
+    struct sched_job *job = refusal[0] ? NULL : job_add(s, row->id, version_of(s, &decoded));
     if (!job)
         return NULL;
     job->submitted_s = row->submitted_s;

@@ -240,7 +240,6 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
 void sched_update(struct sched *s, struct sched_job *job, const struct sched_spec *given,
                   char refusal[JOB_TEXT_MAX + 1])
 {
-    uint8_t encoded[JOB_SPEC_MAX];
     struct sched_spec spec = *given;
     if (!may_update(s, job, given, refusal))
         return;
@@ -257,17 +256,13 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
     do
         spec.version = (spec.version + 1) & UINT16_MAX;
     while (spec.version == job->version);
-    struct sched_draft full;
-    if (!policy_apply(s, job, &spec, &full, refusal))
+    DRAFT(full, s);
+    if (!policy_apply(s, job, &spec, &full, refusal) || !spec_can_be_stored(s, &full.spec, NULL, refusal))
         return;
-    uint32_t bytes = sched_spec_encode(&full.spec, encoded);
-    if (!bytes) {
-        REFUSE(refusal, "the command and options are too long; put them in a script");
-        return;
-    }
     count_serving(s, job);
-    if (!(job->previous = version_make(s, encoded, bytes)))
+    if (!(job->previous = version_of(s, &full.spec)))
         return;
+    parts_share(s, job->previous, job->current);
     job->versions = (uint16_t)spec.version;
     exchange_versions(s, job, JOB_UPDATE_ROLLING);
     store_staged_version(s, job);

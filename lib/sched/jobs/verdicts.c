@@ -65,9 +65,16 @@ static char reach_verdict(struct sched *s, const struct sched_job *job, const ch
 
 static void store_verdicts(struct sched *s, struct sched_job *job, const struct sched_verdicts *v)
 {
-    struct sched_draft d;
-    sched_draft_copy(&d, &job->spec);
-    if (sched_draft_set_verdicts(&d, v) && !sched_same_items(&d.spec, &job->spec, SCHED_KNOWN))
+    DRAFT(d, s);
+    if (!sched_draft_copy(&d, &job->spec) || !sched_draft_set_verdicts(&d, v)) {
+        s->error = E_NO_MEMORY;
+        return;
+    }
+    const char *old = sched_item_next(&job->spec, SCHED_KNOWN, NULL),
+               *known = sched_item_next(&d.spec, SCHED_KNOWN, NULL);
+    if (job->current->large && old && known && strlen(old) == strlen(known))
+        parts_overwrite(s, job, old, known); /* the time goes first, so no verdict is stored without its delay */
+    else if (!sched_same_items(&d.spec, &job->spec, SCHED_KNOWN))
         job_replace_spec(s, job, &d.spec);
 }
 

@@ -329,7 +329,8 @@ bool policy_apply(const struct sched *s, const struct sched_job *job, const stru
     const char *joined = job ? job->partition : NULL; /* these keep it even if they accept no new jobs */
     if (!names && default_partition(s))
         names = default_partition(s)->name;
-    sched_draft_copy(out, given);
+    if (!draft_copy(out, given, refusal))
+        return false;
     sched_draft_remove_all(out, SCHED_RANKS);
     refusal[0] = 0;
     return (names ? apply_partitions(s, names, joined, out, refusal)
@@ -340,9 +341,10 @@ bool policy_apply(const struct sched *s, const struct sched_job *job, const stru
 static bool could_run_in(const struct sched *s, const struct job_partition_row *partition,
                          const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
-    struct sched_draft narrow;
     const uint64_t outside = partition ? ~node_set_mask(plan_of(s, partition)->nodes) : 0;
-    sched_draft_copy(&narrow, spec);
+    DRAFT(narrow, s);
+    if (!draft_copy(&narrow, spec, refusal))
+        return false;
     refusal[0] = 0;
     if (partition && partition->require[0] && !sched_draft_add(&narrow, SCHED_REQUIRE, partition->require))
         REFUSE(refusal, "%s", narrow.error);

@@ -105,8 +105,9 @@ bool ranks_stay_in_reach(const struct sched_job *job, const struct sched_spec *c
         }
     }
     passed = next < job->count ? held : passed;
+    struct sched_rank_walk ranks = sched_rank_walk(changed);
     for (const struct sched_task *task = passed ? job->tasks : NULL; task; task = task->next)
-        passed += task->row.state == TASK_WAITING && sched_rank_value(changed, JOB_RANK_HOLD, task->row.rank);
+        passed += task->row.state == TASK_WAITING && sched_rank_walk_to(&ranks, task->row.rank).hold;
     if (passed > GATED_ROWS_MAX)
         REFUSE(refusal,
                "a rank would have to pass %u held ranks, and the limit is %u; release earlier ranks or hold the later "

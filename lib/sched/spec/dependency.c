@@ -77,9 +77,10 @@ void sched_verdicts_read(const struct sched_spec *spec, struct sched_verdicts *v
     static const char verdicts[] = {DEPENDENCY_OPEN, DEPENDENCY_MET, DEPENDENCY_NEVER, 0};
     const char *known = sched_item_next(spec, SCHED_KNOWN, NULL);
     uint32_t count = 0;
-    *v = (struct sched_verdicts){0};
+    v->ready_s = 0;
     for (const char *item = NULL; (item = sched_dependency_next(spec, item));)
         v->each[count++] = DEPENDENCY_OPEN;
+    v->each[count] = 0;
     if (!known || strspn(known, "0123456789") != TIME_DIGITS || strspn(known + TIME_DIGITS, verdicts) != count)
         return;
     for (uint32_t i = 0; i < TIME_DIGITS; i++)
@@ -96,8 +97,12 @@ void sched_verdicts_note_time(struct sched_verdicts *v, const struct sched_spec 
 
 bool sched_draft_set_verdicts(struct sched_draft *d, const struct sched_verdicts *v)
 {
-    char text[TIME_DIGITS + sizeof v->each];
-    base_format(text, sizeof text, "%010u%s", v->ready_s, v->each);
     sched_draft_remove_all(d, SCHED_KNOWN);
-    return !sched_needs_verdicts(&d->spec) || sched_draft_add(d, SCHED_KNOWN, text);
+    if (!sched_needs_verdicts(&d->spec))
+        return true;
+    const size_t length = TIME_DIGITS + strlen(v->each);
+    char *text = sched_draft_append(d, SCHED_KNOWN, length);
+    if (text)
+        base_format(text, length + 1, "%010u%s", v->ready_s, v->each);
+    return text;
 }

@@ -32,7 +32,6 @@ static bool needs_shell(const char *line)
 
 bool sched_draft_command(struct sched_draft *d, const char *line)
 {
-    char word[SCHED_ITEMS_MAX + 1];
     line += strspn(line, BLANKS);
     if (needs_shell(line))
         return sched_draft_add(d, SCHED_ARG, "sh") && sched_draft_add(d, SCHED_ARG, "-c") &&
@@ -40,15 +39,18 @@ bool sched_draft_command(struct sched_draft *d, const char *line)
     if (!*line)
         return sched_draft_fail(d, "the command is empty");
     for (char quote = 0; *line; line += strspn(line, BLANKS)) {
-        uint32_t used = 0;
+        const char *start = line;
+        size_t length = 0;
         for (; *line && (quote || !is_blank(*line)); line++)
-            if (!is_quote_edge(*line, &quote) && used < SCHED_ITEMS_MAX)
-                word[used++] = *line;
-        word[used] = 0;
+            length += !is_quote_edge(*line, &quote);
         if (quote)
             return sched_draft_fail(d, "the command has an unterminated %c quote", quote);
-        if (!sched_draft_add(d, SCHED_ARG, word))
+        char *word = sched_draft_append(d, SCHED_ARG, length);
+        if (!word)
             return false;
+        for (; start < line; start++)
+            if (!is_quote_edge(*start, &quote))
+                *word++ = *start;
     }
     return true;
 }
@@ -117,11 +119,13 @@ static bool make_spaces_plain(char *text)
 /* A no-break space stays where it is valid, as in a command or a path. In any other value it is a space. */
 static bool read_option(struct sched_draft *d, const char *key, char *value)
 {
-    const struct sched_draft before = *d;
+    struct sched_draft before = *d;
     if (sched_draft_option(d, key, value))
         return true;
     if (!make_spaces_plain(value))
         return false;
+    before.blocks = d->blocks; /* the items may have moved */
+    before.spec.items = d->spec.items;
     *d = before;
     return sched_draft_option(d, key, value);
 }

@@ -1,4 +1,5 @@
 #include <base/format.h>
+#include <sched/large.h>
 #include <sched/ranks.h>
 #include <string.h>
 
@@ -46,13 +47,7 @@ enum job_rank_setting sched_ranks_setting(const char *item)
 }
 
 /* Reads values for rising ranks. */
-struct reader {
-    const char *rest;
-    struct sched_run run;
-    bool has_run;
-};
-
-static uint64_t value_at(struct reader *r, uint32_t rank)
+static uint64_t value_at(struct sched_run_reader *r, uint32_t rank)
 {
     while (!r->has_run || r->run.ranks.last < rank)
         if (!(r->has_run = sched_run_next(&r->rest, &r->run)))
@@ -62,7 +57,7 @@ static uint64_t value_at(struct reader *r, uint32_t rank)
 
 uint64_t sched_rank_value(const struct sched_spec *spec, enum job_rank_setting setting, uint32_t rank)
 {
-    return value_at(&(struct reader){.rest = sched_runs_of(spec, setting)}, rank);
+    return value_at(&(struct sched_run_reader){.rest = sched_runs_of(spec, setting)}, rank);
 }
 
 static uint64_t higher(uint64_t a, uint64_t b)
@@ -70,50 +65,75 @@ static uint64_t higher(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-struct sched_spec sched_rank_spec(const struct sched_spec *spec, uint32_t rank)
+struct sched_rank_walk sched_rank_walk(const struct sched_spec *spec)
 {
+    struct sched_rank_walk walk = {.spec = spec};
+    const bool has_settings = sched_item_next(spec, SCHED_RANKS, NULL);
+    for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++)
+        walk.settings[setting].rest = has_settings ? sched_runs_of(spec, setting) : "";
+    return walk;
+}
+
+struct sched_spec sched_rank_walk_to(struct sched_rank_walk *walk, uint32_t rank)
+{
+    const struct sched_spec *spec = walk->spec;
     struct sched_spec own = *spec;
-    if (!sched_item_next(spec, SCHED_RANKS, NULL))
-        return own;
-    const uint64_t timeout_ms = sched_rank_value(spec, JOB_RANK_TIMEOUT, rank);
-    const uint64_t memory_bytes = sched_rank_value(spec, JOB_RANK_MEMORY, rank);
-    own.hold = (uint32_t)higher(spec->hold, sched_rank_value(spec, JOB_RANK_HOLD, rank));
-    own.begin_s = (uint32_t)higher(spec->begin_s, sched_rank_value(spec, JOB_RANK_BEGIN, rank));
+    const uint64_t timeout_ms = value_at(&walk->settings[JOB_RANK_TIMEOUT], rank);
+    const uint64_t memory_bytes = value_at(&walk->settings[JOB_RANK_MEMORY], rank);
+    own.hold = (uint32_t)higher(spec->hold, value_at(&walk->settings[JOB_RANK_HOLD], rank));
+    own.begin_s = (uint32_t)higher(spec->begin_s, value_at(&walk->settings[JOB_RANK_BEGIN], rank));
     own.timeout_ms = timeout_ms ? timeout_ms : spec->timeout_ms;
     own.memory_bytes = memory_bytes ? memory_bytes : spec->memory_bytes;
     return own;
 }
 
+struct sched_spec sched_rank_spec(const struct sched_spec *spec, uint32_t rank)
+{
+    if (!sched_item_next(spec, SCHED_RANKS, NULL))
+        return *spec;
+    struct sched_rank_walk walk = sched_rank_walk(spec);
+    return sched_rank_walk_to(&walk, rank);
+}
+
 /* ---- changes ---- */
 
 struct writer {
-    char text[SCHED_ITEMS_MAX + 64]; /* one run more than any draft takes */
+    char *text; /* NULL: it only measures */
     uint32_t used;
     uint64_t written_value;
     struct sched_run run; /* not written yet */
 };
 
-#define PRINT(w, ...)                                                                                                  \
-    ((w)->used += (uint32_t)base_format((w)->text + (w)->used, sizeof(w)->text - (w)->used, __VA_ARGS__))
+__attribute__((format(printf, 2, 3))) static void print(struct writer *w, const char *format, ...)
+{
+    char piece[40];
+    va_list arguments;
+    va_start(arguments, format);
+    const uint32_t length = (uint32_t)base_vformat(piece, sizeof piece, format, arguments);
+    va_end(arguments);
+    if (w->text)
+        memcpy(w->text + w->used, piece, length);
+    w->used += length;
+}
 
 static void write_run(struct writer *w)
 {
     const struct sched_range r = w->run.ranks;
-    if (!w->run.value || w->used >= SCHED_ITEMS_MAX)
+    if (!w->run.value || w->used > SCHED_RUNS_BYTES_MAX)
         return;
     if (w->written_value)
-        PRINT(w, ",");
+        print(w, ",");
     if (w->written_value != w->run.value)
-        PRINT(w, "%llu=", (unsigned long long)w->run.value);
+        print(w, "%llu=", (unsigned long long)w->run.value);
     w->written_value = w->run.value;
     if (r.first == r.last)
-        PRINT(w, "%u", r.first);
+        print(w, "%u", r.first);
     else if (r.step == 1)
-        PRINT(w, "%u-%u", r.first, r.last);
+        print(w, "%u-%u", r.first, r.last);
     else if (r.first + r.step == r.last)
-        PRINT(w, "%u,%u", r.first, r.last);
+        print(w, "%u,%u", r.first, r.last);
     else
-        PRINT(w, "%u-%u:%u", r.first, r.last, r.step);
+        print(w, "%u-%u:%u", r.first, r.last, r.step);
 }
 
 static void write_rank(struct writer *w, uint32_t rank, uint64_t value)
@@ -134,11 +154,11 @@ void sched_draft_clear_ranks(struct sched_draft *d, enum job_rank_setting settin
         sched_draft_remove(d, runs - 1);
 }
 
-bool sched_draft_change_ranks(struct sched_draft *d, const struct sched_rank_change *change)
+/* Returns the length. */
+static uint32_t write_runs(struct writer w, const struct sched_rank_change *change)
 {
-    struct reader old = {.rest = sched_runs_of(&d->spec, change->setting)};
-    struct reader named = {.rest = change->ranks, .run.value = 1};
-    struct writer w = {.text = {letters[change->setting]}, .used = 1};
+    struct sched_run_reader old = {.rest = change->runs};
+    struct sched_run_reader named = {.rest = change->ranks, .run.value = 1};
     for (uint32_t rank = 0; rank < change->count; rank++) {
         const bool is_named = !change->ranks[0] || value_at(&named, rank);
         const uint64_t value = is_named ? change->value : higher(value_at(&old, rank), change->least);
@@ -146,6 +166,19 @@ bool sched_draft_change_ranks(struct sched_draft *d, const struct sched_rank_cha
             write_rank(&w, rank, value);
     }
     write_run(&w);
+    return w.used;
+}
+
+bool sched_draft_change_ranks(struct sched_draft *d, const struct sched_rank_change *change)
+{
+    const uint32_t length = write_runs((struct writer){0}, change);
+    if (length > SCHED_RUNS_BYTES_MAX)
+        return false;
     sched_draft_clear_ranks(d, change->setting);
-    return !w.written_value || sched_draft_add(d, SCHED_RANKS, w.text);
+    char *item = length ? sched_draft_append(d, SCHED_RANKS, 1 + length) : NULL;
+    if (!item)
+        return !length;
+    item[0] = letters[change->setting];
+    (void)write_runs((struct writer){.text = item + 1}, change);
+    return true;
 }

@@ -38,7 +38,7 @@ uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MA
 #define PUT_NUMBER(key, member, level) put_number(&w, key, spec->member);
     SCHED_NUMBERS(PUT_NUMBER)
     wire_put_bytes(&w, spec->items, spec->items_bytes);
-    return w.failed ? 0 : (uint32_t)w.used;
+    return w.failed || spec->items_bytes > SCHED_ITEMS_MAX ? 0 : (uint32_t)w.used;
 }
 
 /* The length of the leading characters that are all in the set, or all outside it. */
@@ -127,11 +127,14 @@ static bool take_numbers(struct sched_spec *spec)
 
 static bool items_are_valid(const struct sched_spec *spec)
 {
-    if (spec->items_bytes > SCHED_ITEMS_MAX)
+    uint32_t dependencies = 0;
+    if (spec->items_bytes > SCHED_LARGE_ITEMS_MAX)
         return false;
-    for (const char *at = spec->items; at < spec->items + spec->items_bytes; at += strlen(at) + 1)
-        if (!at[0] || !item_is_valid(at[0], at + 1))
+    for (const char *at = spec->items; at < spec->items + spec->items_bytes; at += strlen(at) + 1) {
+        dependencies += sched_tag_is_dependency(at[0]);
+        if (!at[0] || !item_is_valid(at[0], at + 1) || dependencies > SCHED_DEPENDENCIES_MAX)
             return false;
+    }
     return sched_item_next(spec, SCHED_NAME, NULL) &&
            (sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL) ||
             sched_item_next(spec, SCHED_IMAGE, NULL));
@@ -230,8 +233,12 @@ uint32_t sched_spec_level(const struct sched_spec *spec)
 
 const char *sched_item_next(const struct sched_spec *spec, char tag, const char *item)
 {
-    const char *at = item ? item + strlen(item) + 1 : spec->items;
-    for (; at < spec->items + spec->items_bytes; at += strlen(at) + 1)
+    const char *at = item ? item + strlen(item) + 1 : spec->items, *end = spec->items + spec->items_bytes;
+    if (tag && spec->index && spec->index->items == spec->items) {
+        at = item ? at : at + spec->index->first[(uint8_t)tag];
+        end = spec->items + spec->index->end[(uint8_t)tag];
+    }
+    for (; at < end; at += strlen(at) + 1)
         if (!tag || at[0] == tag)
             return at + 1;
     return NULL;
@@ -275,6 +282,8 @@ void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capaci
     {
         if (sched_item_tag(item) == SCHED_ARG || sched_item_tag(item) == SCHED_FILE_ARG)
             put_word(&w, item);
+        if (w.failed)
+            break;
     }
     to[w.used] = 0;
     if (w.failed)

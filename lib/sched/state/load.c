@@ -38,18 +38,30 @@ static struct sched_job *add_unreadable(struct sched *s, uint64_t id)
 {
     static const char items[] = "nunknown\0a?";
     const struct sched_spec spec = {.count = 1, .prefix = "", .items = items, .items_bytes = sizeof items};
-    uint8_t encoded[JOB_SPEC_MAX];
-    return job_add(s, id, encoded, sched_spec_encode(&spec, encoded));
+    return job_add(s, id, version_of(s, &spec));
+}
+
+/* NULL: it is damaged, or s->error is set. */
+static struct sched_version *load_version(struct sched *s, uint64_t id, const void *value, uint32_t bytes)
+{
+    struct sched_spec spec;
+    if (bytes > JOB_SPEC_MAX)
+        return NULL;
+    if (!sched_spec_decode(value, bytes, &spec))
+        return parts_load_version(s, id, value, bytes);
+    return spec.items_bytes <= SCHED_ITEMS_MAX ? version_of(s, &spec) : NULL;
 }
 
 /* The job stays failed unless its counters follow. */
 static bool load_spec(struct sched *s, uint64_t id, const void *value, uint32_t bytes)
 {
-    struct sched_spec spec;
-    bool valid = bytes <= JOB_SPEC_MAX && sched_spec_decode(value, bytes, &spec);
-    if ((!valid && id > s->last_id) || id > LAST_ID_MAX || s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
+    if (id > LAST_ID_MAX || s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
         return false;
-    struct sched_job *job = valid ? job_add(s, id, value, bytes) : add_unreadable(s, id);
+    struct sched_version *version = load_version(s, id, value, bytes);
+    const bool valid = version;
+    if (!valid && id > s->last_id)
+        return false;
+    struct sched_job *job = valid ? job_add(s, id, version) : add_unreadable(s, id);
     if (!job)
         return false;
     job->damage = valid ? DAMAGE_COUNTERS : DAMAGE_SPEC;
@@ -62,18 +74,19 @@ static bool load_spec(struct sched *s, uint64_t id, const void *value, uint32_t 
 
 static bool load_staged_version(struct sched *s, struct sched_job *job, const void *value, uint32_t bytes)
 {
-    struct sched_spec spec;
-    if (job->damage == DAMAGE_SPEC || bytes > JOB_SPEC_MAX || !sched_spec_decode(value, bytes, &spec))
+    if (job->damage == DAMAGE_SPEC)
         return false;
-    job->previous = version_make(s, value, bytes);
+    job->previous = load_version(s, job->id, value, bytes);
     return job->previous;
 }
 
 static bool load_kept(struct sched *s, struct sched_job *job, uint32_t number, const void *value, uint32_t bytes)
 {
-    struct sched_spec spec;
-    return !job_is_service(job) && bytes <= JOB_SPEC_MAX && sched_spec_decode(value, bytes, &spec) &&
-           spec.version == number && kept_add(s, job, value, bytes);
+    struct sched_version *version = job_is_service(job) ? NULL : load_version(s, job->id, value, bytes);
+    if (version && version->spec.version == number)
+        return kept_add(s, job, version);
+    version_free(s, version);
+    return false;
 }
 
 static bool load_retry(struct sched *s, struct sched_job *job, uint32_t first, const uint8_t *value, uint32_t bytes)
@@ -143,6 +156,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
         return window_load(s, id, value, bytes);
     case 'h':
         return true; /* for sched_halt() */
+    case 'i':
+        return part_load(s, id, value, bytes);
     case 'j':
         return load_spec(s, id, value, bytes);
     case 'k':

@@ -117,22 +117,25 @@ static void put_task(struct sched *s, const struct sched_task *task)
         s->batch.changed_nodes |= sched_node_bit(task->row.node);
 }
 
-static void put_current_version(struct sched *s, char kind, const struct sched_job *job)
+/* Leaves space in its batch for the job's counters. */
+static void put_version(struct sched *s, char kind, const struct sched_job *job, const struct sched_version *version)
 {
-    batch_set(&s->batch, record_key(kind, job->id, 0), job->current->encoded, job->current->bytes);
+    uint8_t list[JOB_SPEC_MAX];
+    const uint32_t bytes = version->large ? parts_store(s, job->id, version, list) : version->bytes;
+    begin_atomic(s, 2, bytes + ROW_BYTES);
+    batch_set(&s->batch, record_key(kind, job->id, version->spec.version), version->large ? list : version->encoded,
+              bytes);
 }
 
 void store_submission(struct sched *s, const struct sched_job *job)
 {
-    begin_atomic(s, 2, job->current->bytes + ROW_BYTES);
-    put_current_version(s, 'j', job);
+    put_version(s, 'j', job, job->current);
     put_counters(s, job);
 }
 
 void store_staged_version(struct sched *s, const struct sched_job *job)
 {
-    begin_atomic(s, 2, job->current->bytes + ROW_BYTES);
-    put_current_version(s, 'k', job);
+    put_version(s, 'k', job, job->current);
     put_counters(s, job);
 }
 
@@ -147,8 +150,7 @@ void store_only_version(struct sched *s, const struct sched_job *job)
 void store_kept(struct sched *s, const struct sched_job *job, const struct sched_version *version)
 {
     ASSERT(s->level >= LEVEL_KEPT_SPECS);
-    begin_atomic(s, 1, version->bytes);
-    batch_set(&s->batch, record_key('l', job->id, version->spec.version), version->encoded, version->bytes);
+    put_version(s, 'l', job, version);
 }
 
 void erase_kept(struct sched *s, const struct sched_job *job, uint32_t number)

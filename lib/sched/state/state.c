@@ -1,5 +1,5 @@
 /* The containers of jobs and tasks, and the counters derived from them. */
-#include "../private.h"
+#include "stored.h"
 
 #include <base/ascii.h>
 
@@ -77,30 +77,45 @@ struct sched_job *sched_find_host(const struct sched *s, const char *name, uint3
     return best;
 }
 
-struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes)
+struct sched_version *version_decode(struct sched *s, struct sched_version *version)
 {
-    struct sched_version *version = state_allocate(s, sizeof *version + bytes);
-    if (!version)
-        return NULL;
-    memcpy(version->encoded, encoded, bytes);
-    if (!sched_spec_decode(version->encoded, bytes, &version->spec)) {
+    const bool is_valid = sched_spec_decode(version->encoded, version->bytes, &version->spec);
+    const bool is_large = version->bytes > JOB_SPEC_MAX || version->spec.items_bytes > SCHED_ITEMS_MAX;
+    if (!is_valid || (is_large && !parts_attach(s, version))) {
         s->host.release(version);
-        s->error = E_CORRUPT;
         return NULL;
     }
-    version->bytes = bytes;
-    s->spec_bytes += bytes;
+    s->spec_bytes += is_large ? 0 : version->bytes;
     if (version_index_runs(s, version))
         return version;
     version_free(s, version);
     return NULL;
 }
 
+struct sched_version *version_of(struct sched *s, const struct sched_spec *spec)
+{
+    uint8_t fields[JOB_SPEC_MAX];
+    const uint32_t fields_bytes = sched_spec_encode_fields(spec, fields);
+    struct sched_version *version = state_allocate(s, sizeof *version + fields_bytes + spec->items_bytes);
+    if (!version)
+        return NULL;
+    memcpy(version->encoded, fields, fields_bytes);
+    memcpy(version->encoded + fields_bytes, spec->items, spec->items_bytes);
+    version->bytes = fields_bytes + spec->items_bytes;
+    version = version_decode(s, version);
+    if (!version && !s->error)
+        s->error = E_CORRUPT;
+    return version;
+}
+
 void version_free(struct sched *s, struct sched_version *version)
 {
     if (!version)
         return;
-    s->spec_bytes -= version->bytes;
+    if (version->large)
+        parts_detach(s, version);
+    else
+        s->spec_bytes -= version->bytes;
     if (version->runs)
         s->host.release(version->runs);
     s->host.release(version);
@@ -179,23 +194,23 @@ void job_swap_versions(struct sched_job *job)
 
 void job_replace_spec(struct sched *s, struct sched_job *job, const struct sched_spec *spec)
 {
-    uint8_t encoded[JOB_SPEC_MAX];
     ASSERT(!job->previous);
-    struct sched_version *version = version_make(s, encoded, sched_spec_encode(spec, encoded));
+    struct sched_version *version = version_of(s, spec);
     if (!version)
         return;
+    parts_share(s, version, job->current);
     queue_remove(s, job);
     version_free(s, job->current);
     job->current = version;
     adopt_current(job);
     queue_add(s, job);
     store_submission(s, job);
+    parts_collect(s);
 }
 
-struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes)
+struct sched_job *job_add(struct sched *s, uint64_t id, struct sched_version *version)
 {
     ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && !sched_find(s, id));
-    struct sched_version *version = version_make(s, encoded, bytes);
     struct sched_owner *owner = version ? owner_get(s, cluster_user(version->spec.classes)) : NULL;
     struct sched_job *job = owner ? state_allocate(s, sizeof *job) : NULL;
     if (!job) {
@@ -387,6 +402,7 @@ void sched_clear(struct sched *s)
             task_remove(s, s->jobs[i]->tasks);
         job_free(s, s->jobs[i]);
     }
+    parts_free(s);
     owners_free(s);
     memset((char *)s + offsetof(struct sched, error), 0, sizeof *s - offsetof(struct sched, error));
 }

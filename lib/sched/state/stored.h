@@ -5,6 +5,7 @@
  *     c/NUMBER    from LEVEL_PLANNING on: a license; see licenses.c
  *     h/ID        a request to stop a job, from cluster.job_kill
  *     head        the last job id, and the nodes whose allocations the batch changed
+ *     i/NUMBER    from LEVEL_LARGE_JOBS on: a part of a large specification; see parts.c
  *     j/ID        a specification
  *     k/ID        during an update, the new specification
  *     l/ID.NUMBER from LEVEL_KEPT_SPECS on: an earlier specification that started tasks keep; see kept.c
@@ -109,3 +110,17 @@ char record_key_read(const char *key, uint64_t *id_out, uint32_t *rank_out);
 /* Both set only the stored fields. False: the value is malformed, and those fields are undefined. */
 bool record_counters_read(const void *value, uint32_t bytes, struct sched_job *job);
 bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task);
+
+/* parts.c. The first two begin and end version->large. */
+bool parts_attach(struct sched *s, struct sched_version *version);
+void parts_detach(struct sched *s, struct sched_version *version);
+void parts_free(struct sched *s);
+/* Stores the parts that are new, and returns the size of the list. */
+uint32_t parts_store(struct sched *s, uint64_t job, const struct sched_version *version,
+                     uint8_t list_out[JOB_SPEC_MAX]);
+bool part_load(struct sched *s, uint64_t number, const void *value, uint32_t bytes);
+/* The version that a list stands for. NULL: the value is no list, or a part is missing. */
+struct sched_version *parts_load_version(struct sched *s, uint64_t job, const void *value, uint32_t bytes);
+
+/* state.c. Completes a version that has only `encoded` and `bytes`, or frees it. Malformed data sets no error. */
+struct sched_version *version_decode(struct sched *s, struct sched_version *version);

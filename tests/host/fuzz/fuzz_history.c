@@ -31,10 +31,11 @@ static void read_attempt(const struct task_attempt *attempt, void *copy)
 
 static void read_job(const struct job_summary *job, void *damage)
 {
-    uint8_t spec[JOB_SPEC_MAX];
+    uint8_t *spec;
     uint32_t bytes;
-    const int error = history_spec(job, spec, &bytes);
-    MUST(bytes <= JOB_SPEC_MAX && !error == (bytes > 0));
+    const int error = history_spec(job, &spec, &bytes);
+    free(spec);
+    MUST(bytes <= SCHED_LARGE_SPEC_MAX && !error == (bytes > 0));
     MUST(history_attempts(job, read_attempt, &(struct task_attempt){0}) == *(int *)damage);
 }
 

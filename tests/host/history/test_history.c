@@ -63,7 +63,7 @@ static uint64_t attempts(uint64_t id)
 static void test_jobs_are_listed_once_and_in_order(void)
 {
     struct job_summary job = summary_of(5), restored = summary_of(6);
-    uint8_t spec[JOB_SPEC_MAX];
+    uint8_t *spec;
     uint32_t spec_bytes;
     reset();
     CHECK(jobs(0) == 0 && history_find(5, &job) == ENOENT);
@@ -75,14 +75,15 @@ static void test_jobs_are_listed_once_and_in_order(void)
     add(restored, 0);
     CHECK(history_write(&batch) == 0 && !batch.used && jobs(0) == 1001);
     CHECK(history_find(6, &job) == 0 && job.token == 1 && history_find(5, &job) == 0 && job.row.failed == 1);
-    CHECK(history_spec(&job, spec, &spec_bytes) == 0 && spec_bytes == 3 && spec[0] == 5);
+    CHECK(history_spec(&job, &spec, &spec_bytes) == 0 && spec_bytes == 3 && spec[0] == 5);
+    free(spec);
     CHECK(attempts(300) == 2000 && attempts(301) == 2);
 }
 
 static void test_removal_spares_the_neighbours(void)
 {
     const struct job_summary removed[] = {summary_of(2), summary_of(3)}, last = summary_of(1);
-    uint8_t spec[JOB_SPEC_MAX];
+    uint8_t *spec;
     uint32_t spec_bytes;
     reset();
     for (uint64_t id = 1; id <= 4; id++)
@@ -90,7 +91,8 @@ static void test_removal_spares_the_neighbours(void)
     history_forget(&batch, 4);
     CHECK(history_write(&batch) == 0 && history_remove(removed, 2) == 0 && history_remove(removed, 2) == 0);
     CHECK(jobs(0) == 1 && attempts(1) == 1 && !attempts(2) && !attempts(3) && !attempts(4));
-    CHECK(history_spec(&removed[1], spec, &spec_bytes) == ENOENT && history_spec(&last, spec, &spec_bytes) == 0);
+    CHECK(history_spec(&removed[1], &spec, &spec_bytes) == ENOENT && history_spec(&last, &spec, &spec_bytes) == 0);
+    free(spec);
     CHECK(history_remove(&last, 1) == 0 && access(JOBS_0, F_OK) != 0);
 }
 

@@ -166,12 +166,26 @@ static const struct sched_spec *complete(const struct sched_spec *base)
     return sched_draft_check(&draft) ? &draft.spec : NULL;
 }
 
+static void begin_draft(void)
+{
+    sched_draft_free(&draft);
+    sched_draft_init(&draft);
+    draft.heap = (struct sched_heap){malloc, free};
+}
+
+static void make_large(void)
+{
+    char *path = sched_draft_append(&draft, SCHED_PATH, JOB_SPEC_MAX);
+    CHECK(path);
+    memset(path, '/', JOB_SPEC_MAX);
+}
+
 const struct sched_spec *draw_submission(void)
 {
     char text[64], *rest = text;
     _Static_assert(COUNT(keys) == COUNT(samples), "each option has values");
     snprintf(text, sizeof text, "%s", kinds[draw(COUNT(kinds))]);
-    sched_draft_init(&draft);
+    begin_draft();
     draft.spec.classes = draw(2) ? CLASS_ADMIN : OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT;
     for (char *value; (value = strsep(&rest, ";"));) {
         const char *key = strsep(&value, "=");
@@ -180,12 +194,14 @@ const struct sched_spec *draw_submission(void)
     while (draw(2))
         if (!set(keys[draw(COUNT(keys))], NULL))
             return NULL;
+    if (s->level >= LEVEL_LARGE_JOBS && s->last_id % 4 == 1)
+        make_large();
     return complete(spec_of(""));
 }
 
 const struct sched_spec *draw_update(const struct sched_job *job)
 {
-    sched_draft_init(&draft);
+    begin_draft();
     draft.spec = job->spec;
     draft.spec.items = draft.items;
     draft.spec.items_bytes = 0;

@@ -5,6 +5,7 @@
 #include <idl/cluster.h>
 #include <idl/scheduler.h>
 #include <jobs/store.h>
+#include <jobs/transfer.h>
 #include <os/service.h>
 #include <os/syscall.h>
 #include <stdlib.h>
@@ -25,6 +26,11 @@ bool scheduler_retries(struct control *c, err_t err, uint64_t deadline);
 err_t scheduler_result(struct control *c, err_t err);
 /* A scheduler's refusal as E_CONFLICT. */
 err_t scheduler_refusal(struct control *c, const char *subject, const char *refusal);
+
+static inline struct spec_link link_of(const struct control *c)
+{
+    return (struct spec_link){c->scheduler, CALL_MS, c->deadline};
+}
 
 /* Calls an operation of abi/idl/scheduler.msg, across failovers. It must be safe to repeat. */
 #define SCHEDULER_CALL(c, op, ...) CALL_ON_SCHEDULER(c, scheduler_##op, ##__VA_ARGS__)
@@ -81,7 +87,7 @@ void warn_unless_utf8(struct control *c, const char *name, const char *text, siz
 
 /* ---- inputs.c ---- */
 
-#define INPUTS_MAX 48u
+#define INPUT_BUCKETS 1024u
 
 struct control_submission {
     struct control *control;
@@ -94,14 +100,15 @@ struct control_submission {
     const struct sched_spec *with_volumes[2]; /* while it is made: the given options, and those that stay; or NULL */
     handle_t image_hold;                      /* keeps the image until the job does */
     char list_path[48];                       /* a temporary file with the lines of --each */
-    uint32_t input_count;
+    uint32_t input_count, input_capacity;
+    uint32_t buckets[INPUT_BUCKETS]; /* by the hash of a name: an index in `inputs`, plus 1 */
     struct input {
-        char *path;
-        char name[256];
+        char *path, *name;
+        uint32_t next;                   /* in its bucket */
         char hash[SCHED_HASH_CHARS + 1]; /* empty: it is read in place */
         bool is_temporary;               /* the submission has written the file, and removes it */
         bool keeps_path;                 /* the command names it by its own path, which then must show the copy */
-    } inputs[INPUTS_MAX];
+    } * inputs;
 };
 
 /* Adds the command and the inputs of `source` to s->draft, which gets the text of any error. */
@@ -112,6 +119,8 @@ bool inputs_add_text(struct control_submission *s, const char *name, const char 
 bool inputs_add_script(struct control_submission *s, const struct sched_draft *source);
 /* Makes the copies appear under their own paths. Call it last. */
 bool inputs_add_paths(struct control_submission *s);
+/* The input with this name that travels with the job, or NULL. */
+const struct input *inputs_find_copy(const struct control_submission *s, const char *name);
 err_t inputs_upload(struct control_submission *s);
 bool path_is_shared(const char *path);
 /* Makes a path absolute by its text. False: it does not fit. */
@@ -132,8 +141,8 @@ bool environment_resolve(struct control_submission *s, const struct sched_draft 
 /* streams.c: adds an item that names a standard stream. Errors go to s->draft. */
 bool stream_resolve(struct control_submission *s, char tag, const char *pattern);
 
-/* update.c: adds what `changes` leaves out from `old` to `d`, which holds the resolved changes. */
-bool update_merge(struct sched_draft *d, const struct sched_draft *changes, const struct sched_spec *old);
+/* update.c: adds what `changes` leaves out from `old` to s->draft, which holds the resolved changes. */
+bool update_merge(struct control_submission *s, const struct sched_draft *changes, const struct sched_spec *old);
 
 /* shell_words.c: advances to the next word without quotes or expansions. Start with a zeroed one. */
 struct shell_word {

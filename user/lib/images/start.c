@@ -43,7 +43,7 @@ static char **make_command(const char *hash, enum image_start start, const struc
         count++;
     size_t capacity = count + OWN_WORDS_MAX;
     for (const char *item = NULL; (item = next_item(spec, 0, item));)
-        capacity += 2;
+        capacity += sched_item_tag(item) == SCHED_FILE ? 0 : 2;
     const char **command = calloc(capacity, sizeof *command), **at = command;
     if (!command)
         return NULL;

@@ -23,9 +23,18 @@ struct frame {
  * bit for each u64 of the summary that is not 0, and those words. */
 #define SUMMARY_WORDS (sizeof(struct job_summary) / sizeof(uint64_t))
 
-/* The content of FRAME_SPEC starts with this. */
+/* The content of FRAME_SPEC starts with this. With 0 bytes, the specification is in the job's own file. There, each
+ * frame has a struct spec_part, and `bytes` is the size of the whole. */
 struct spec_header {
     uint32_t owner, bytes;
+};
+
+#define SPEC_PART_BYTES 8000u
+
+struct spec_part {
+    struct spec_header header;
+    uint32_t offset;
+    uint8_t bytes[];
 };
 
 _Static_assert(sizeof(struct frame) == 24 && sizeof(struct task_attempt) == 56 && sizeof(struct job_summary) == 416,
@@ -38,5 +47,6 @@ static inline uint32_t frame_size(const struct frame *frame)
 
 uint32_t frame_crc(const struct frame *frame);
 void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t owner, char path_out[STORE_PATH_MAX]);
+void history_parts_path(uint64_t id, uint64_t token, char path_out[STORE_PATH_MAX]);
 /* Visits the intact frames until `visit` returns an error. A missing file has none. */
 int frames_read(const char *path, int (*visit)(const struct frame *frame, void *context), void *context);

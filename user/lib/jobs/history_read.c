@@ -3,6 +3,7 @@
 #include <base/crc32c.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sched/large.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -28,6 +29,11 @@ void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t ow
         snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/specs/%llu.%u", group, owner);
     else
         snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/%s/%llu", kind == FRAME_JOB ? "jobs" : "attempts", group);
+}
+
+void history_parts_path(uint64_t id, uint64_t token, char path[STORE_PATH_MAX])
+{
+    snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/specs/%llu-%llx", (unsigned long long)id, (unsigned long long)token);
 }
 
 struct scan {
@@ -263,13 +269,63 @@ static int read_part(enum frame_kind kind, struct part *part)
     return frames_read(path, visit_part, part);
 }
 
-int history_spec(const struct job_summary *job, uint8_t encoded_out[JOB_SPEC_MAX], uint32_t *bytes_out)
+struct assembly {
+    uint8_t *encoded, *whole; /* what is being read, and the last that was complete */
+    uint32_t total, filled, whole_bytes;
+};
+
+/* A write that is tried again repeats parts, and a lost scheduler leaves only the first ones. */
+static int add_spec_part(const struct frame *frame, void *context)
 {
-    struct part part = {.job = job, .encoded = encoded_out};
-    int error = read_part(FRAME_SPEC, &part);
+    struct assembly *a = context;
+    const struct spec_part *part = (const void *)(frame + 1);
+    if (frame->bytes <= sizeof *part || !part->header.bytes || part->header.bytes > SCHED_LARGE_SPEC_MAX)
+        return 0;
+    const uint32_t bytes = frame->bytes - (uint32_t)sizeof *part;
+    if (!part->offset) {
+        free(a->encoded);
+        a->filled = 0;
+        a->total = part->header.bytes;
+        if (!(a->encoded = malloc(a->total)))
+            return ENOMEM;
+    }
+    if (!a->encoded || part->header.bytes != a->total || part->offset != a->filled || bytes > a->total - a->filled)
+        return 0;
+    memcpy(a->encoded + a->filled, part->bytes, bytes);
+    a->filled += bytes;
+    if (a->filled == a->total) {
+        free(a->whole);
+        *a = (struct assembly){.whole = a->encoded, .whole_bytes = a->total};
+    }
+    return 0;
+}
+
+static int read_large_spec(struct part *part)
+{
+    char path[STORE_PATH_MAX];
+    struct assembly a = {0};
+    history_parts_path(part->job->row.id, part->job->token, path);
+    const int error = frames_read(path, add_spec_part, &a);
+    free(a.encoded);
+    free(part->encoded);
+    part->encoded = a.whole;
+    part->bytes = !error || error == EBADMSG ? a.whole_bytes : 0;
+    return error;
+}
+
+int history_spec(const struct job_summary *job, uint8_t **encoded_out, uint32_t *bytes_out)
+{
+    struct part part = {.job = job, .encoded = malloc(JOB_SPEC_MAX)};
+    int error = part.encoded ? read_part(FRAME_SPEC, &part) : ENOMEM;
+    if (!part.bytes && (!error || error == EBADMSG)) {
+        const int own = read_large_spec(&part);
+        error = own ? own : error;
+    }
     *bytes_out = part.bytes;
+    *encoded_out = part.bytes ? part.encoded : NULL;
     if (part.bytes)
         return 0;
+    free(part.encoded);
     return error ? error : ENOENT;
 }
 

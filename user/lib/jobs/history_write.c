@@ -48,13 +48,31 @@ static size_t pack_summary(struct job_summary job, uint64_t packed[1 + SUMMARY_W
     return count * sizeof packed[0];
 }
 
+static void add_spec_parts(struct history_batch *batch, const struct job_summary *job, const uint8_t *spec,
+                           uint32_t total)
+{
+    for (uint32_t offset = 0; offset < total; offset += SPEC_PART_BYTES) {
+        const uint32_t bytes = total - offset < SPEC_PART_BYTES ? total - offset : SPEC_PART_BYTES;
+        struct spec_part *part = add_frame(batch, FRAME_SPEC, job->row.id, job->token, sizeof *part + bytes);
+        part->header = (struct spec_header){cluster_user(job->classes), total};
+        part->offset = offset;
+        memcpy(part->bytes, spec + offset, bytes);
+    }
+}
+
 bool history_add_job(struct history_batch *batch, const struct job_summary *job, const void *spec, uint32_t spec_bytes)
 {
     uint64_t packed[1 + SUMMARY_WORDS];
     const size_t padding = 7, bytes = pack_summary(*job, packed);
+    const size_t parts = spec_bytes > JOB_SPEC_MAX ? spec_bytes / SPEC_PART_BYTES + 1 : 0;
+    const size_t framing = parts * (sizeof(struct frame) + sizeof(struct spec_part) + padding);
     if (batch->capacity - batch->used <
-        2 * sizeof(struct frame) + bytes + sizeof(struct spec_header) + spec_bytes + padding)
+        2 * sizeof(struct frame) + bytes + sizeof(struct spec_header) + spec_bytes + padding + framing)
         return false;
+    if (parts) {
+        add_spec_parts(batch, job, spec, spec_bytes);
+        spec_bytes = 0;
+    }
     struct spec_header *header = add_frame(batch, FRAME_SPEC, job->row.id, job->token, sizeof *header + spec_bytes);
     *header = (struct spec_header){cluster_user(job->classes), spec_bytes};
     memcpy(header + 1, spec, spec_bytes);
@@ -88,10 +106,16 @@ static uint32_t reader_of(const struct frame *frame)
     return frame->kind == FRAME_SPEC ? ((const struct spec_header *)(frame + 1))->owner : STORE_ANYONE;
 }
 
+static bool is_spec_part(const struct frame *frame)
+{
+    return frame->kind == FRAME_SPEC && ((const struct spec_header *)(frame + 1))->bytes > JOB_SPEC_MAX;
+}
+
 static bool share_a_file(const struct frame *a, const struct frame *b)
 {
-    uint64_t group = a->kind == FRAME_OWN_ATTEMPT ? 1 : HISTORY_GROUP;
-    return a->kind == b->kind && a->job / group == b->job / group && reader_of(a) == reader_of(b);
+    uint64_t group = a->kind == FRAME_OWN_ATTEMPT || is_spec_part(a) ? 1 : HISTORY_GROUP;
+    return a->kind == b->kind && is_spec_part(a) == is_spec_part(b) && a->job / group == b->job / group &&
+           reader_of(a) == reader_of(b);
 }
 
 /* Appends `first` and as many later frames of its file as one atomic write takes, and voids them. */
@@ -111,7 +135,10 @@ static int append(struct history_batch *batch, struct frame *first, uint8_t bloc
         used += frame_size(frame);
         last = frame;
     }
-    history_path(first->kind, first->job, first->token, reader_of(first), path);
+    if (is_spec_part(first))
+        history_parts_path(first->job, first->token, path);
+    else
+        history_path(first->kind, first->job, first->token, reader_of(first), path);
     int fd = store_create(path, O_APPEND, reader_of(first));
     if (fd < 0)
         return errno;
@@ -223,6 +250,13 @@ static int remove_from(enum frame_kind kind, const struct job_summary *job, cons
     return replace_file(path, kind == FRAME_SPEC ? cluster_user(job->classes) : STORE_ANYONE, &f);
 }
 
+static int remove_spec_parts(const struct job_summary *job)
+{
+    char path[STORE_PATH_MAX];
+    history_parts_path(job->row.id, job->token, path);
+    return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+}
+
 int history_remove(const struct job_summary *jobs, uint32_t count)
 {
     int error = 0;
@@ -230,6 +264,8 @@ int history_remove(const struct job_summary *jobs, uint32_t count)
         error = store_log_remove(jobs[i].row.id, jobs[i].token, NULL);
         if (!error)
             error = remove_from(FRAME_OWN_ATTEMPT, &jobs[i], jobs, count);
+        if (!error)
+            error = remove_spec_parts(&jobs[i]);
     }
     for (uint32_t i = 0; i < count && !error; i++)
         if (!i || cluster_user(jobs[i].classes) != cluster_user(jobs[i - 1].classes))

@@ -42,7 +42,7 @@ err_t shoal_job_submit(handle_t cluster, uint64_t deadline, const char *const op
     *job_out = 0;
     control_open(&c, cluster, deadline);
     c.environment = environ;
-    sched_draft_init(&draft);
+    control_draft_init(&draft);
     for (; !err && options && *options; options++)
         err = add_option(&c, &draft, *options);
     if (!err)
@@ -52,6 +52,7 @@ err_t shoal_job_submit(handle_t cluster, uint64_t deadline, const char *const op
     if (!err)
         err = control_submit(&c, s, job_out);
     control_submission_free(s);
+    sched_draft_free(&draft);
     return finish(&c, err);
 }
 

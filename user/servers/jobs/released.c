@@ -113,7 +113,7 @@ static void add_task(const struct task_row *task, void *listing)
 /* A job of cluster.job_submit shows its command line as it was given. */
 static void describe_command(struct control *c, struct listing *l)
 {
-    struct control_spec stored;
+    CONTROL_SPEC(stored);
     const char *text = l->job->command;
     if (strcmp(l->job->name, NAME) == 0 && !control_job_spec(c, l->job->id, &stored))
         SCHED_EACH_ITEM(argument, &stored.spec, SCHED_ARG)

@@ -9,8 +9,10 @@ const struct name_rule policy_name_rules[] = {
     {NAME_SPACE_KEYS, .name = ".shoal/access/", .exempt_classes = CLUSTER_MAY_KEY},
 
     /* The specifications of jobs hold their environment. Accounts see jobs only through the job server. */
+    {NAME_SPACE_KEYS, .name = ".shoal/jobs/i/", .exempt_classes = CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE},
     {NAME_SPACE_KEYS, .name = ".shoal/jobs/j/", .exempt_classes = CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE},
     {NAME_SPACE_KEYS, .name = ".shoal/jobs/k/", .exempt_classes = CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE},
+    {NAME_SPACE_KEYS, .name = ".shoal/jobs/l/", .exempt_classes = CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE},
     {NAME_SPACE_KEYS, .name = ".shoal/jobs/", .accounts_only = true},
 
     {NAME_SPACE_OFFERS, .name = SERVERS_OFFER_PREFIX, .exempt_classes = CLUSTER_MAY_SERVE},

@@ -1,7 +1,7 @@
 /* The text of a dependency, JOB[:RANK][+TIME], and what is known of a job's dependencies. */
 #pragma once
 
-#include <sched/spec.h>
+#include <sched/large.h>
 
 #define SCHED_WHOLE_JOB UINT32_MAX
 
@@ -27,8 +27,8 @@ enum sched_dependency_verdict sched_verdict_at_end(char tag, bool has_failed);
 
 /* The SCHED_KNOWN item is ten digits of `ready_s`, and `each`. So its size never changes. See verdicts.c. */
 struct sched_verdicts {
-    uint32_t ready_s;                   /* when the delays of those that are met have passed */
-    char each[SCHED_ITEMS_MAX / 3 + 1]; /* in the order of the dependencies */
+    uint32_t ready_s;                      /* when the delays of those that are met have passed */
+    char each[SCHED_DEPENDENCIES_MAX + 1]; /* in the order of the dependencies */
 };
 
 /* Whether it has a dependency with a rank or a delay, or needs only one of them. */

@@ -26,7 +26,23 @@ uint64_t sched_rank_value(const struct sched_spec *spec, enum job_rank_setting s
 /* The specification with the rank's hold, begin time, time limit and memory. */
 struct sched_spec sched_rank_spec(const struct sched_spec *spec, uint32_t rank);
 
+struct sched_run_reader {
+    const char *rest;
+    struct sched_run run;
+    bool has_run;
+};
+
+/* sched_rank_spec() for rising ranks, which reads the settings only once. */
+struct sched_rank_walk {
+    const struct sched_spec *spec;
+    struct sched_run_reader settings[JOB_RANK_SETTINGS];
+};
+
+struct sched_rank_walk sched_rank_walk(const struct sched_spec *spec);
+struct sched_spec sched_rank_walk_to(struct sched_rank_walk *walk, uint32_t rank);
+
 struct sched_rank_change {
+    const char *runs; /* the present ones, outside the draft */
     enum job_rank_setting setting;
     const char *ranks; /* empty: all */
     uint32_t count;    /* of the job's ranks */

@@ -8,12 +8,13 @@
 #include <abi/job_plans.h>
 #include <abi/loss.h>
 #include <abi/move.h>
+#include <sched/large.h>
 #include <sched/place.h>
 #include <sched/ranks.h>
 
 #define SCHED_QUEUE_MAX      10000u     /* unfinished jobs */
 #define SCHED_HISTORY_MAX    1000u      /* finished jobs */
-#define SCHED_SPEC_BYTES_MAX (4u << 20) /* of all jobs together */
+#define SCHED_SPEC_BYTES_MAX (4u << 20) /* of all small specifications together */
 #define SCHED_SMALL_JOB      64u        /* a job of at most this many tasks keeps a row for each */
 
 /* A batch fits one transaction, together with the host's fence check. */
@@ -108,10 +109,19 @@ struct sched_task {
     struct task_usage usage;
 };
 
+/* What only a large specification has; see parts.c. */
+struct sched_large {
+    uint64_t serial; /* no other version has had it under this scheduler */
+    struct sched_item_index index;
+    uint32_t count;
+    uint16_t parts[]; /* their numbers; 0: not stored yet */
+};
+
 /* One specification of a job. */
 struct sched_version {
     struct sched_spec spec;
-    struct sched_run *runs; /* its SCHED_RANKS, by setting and rank; NULL: none */
+    struct sched_run *runs;    /* its SCHED_RANKS, by setting and rank; NULL: none */
+    struct sched_large *large; /* NULL: it is small */
     uint32_t first_run[JOB_RANK_SETTINGS + 1];
     uint32_t bytes;
     uint8_t encoded[];
@@ -331,6 +341,7 @@ struct sched {
     uint64_t cpu_features[NODES_MAX]; /* each node's two digests (checkpoint_cpu_features); set by the host */
     uint64_t position;
     uint64_t full_until_ms; /* a commit has found the tables full */
+    uint64_t last_serial;
     /* sched_clear() resets everything from here on. */
     err_t error;
     uint64_t last_id;
@@ -359,6 +370,9 @@ struct sched {
     bool has_down_partition, has_licenses, has_windows;
     struct sched_reservations reservations;
     struct sched_node lasting[NODES_MAX]; /* the nodes with only their services */
+    struct sched_part *parts;             /* by number; NULL until there is a large specification */
+    uint32_t large_bytes;                 /* of those specifications, in whole parts */
+    bool has_unused_parts;
     struct sched_ages ages;
     uint32_t attempt_count;
     struct sched_attempt attempts[SCHED_ATTEMPTS_MAX];

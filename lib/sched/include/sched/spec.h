@@ -1,13 +1,15 @@
 /* A job's specification: its stored format, and how flags and job files describe it.
  *
  * The format is fixed fields followed by tagged items. It grows only by new tags and new SCHED_NUMBERS, which older
- * releases skip. sched_spec_level() keeps such a specification out of a cluster that may still run one of them. */
+ * releases skip. sched_spec_level() keeps such a specification out of a cluster that may still run one of them.
+ *
+ * A *small* specification fits one message and one record. <sched/large.h> has the limits of the others. */
 #pragma once
 
 #include <abi/queue.h>
 #include <base/levels.h>
 
-#define SCHED_ITEMS_MAX      3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
+#define SCHED_ITEMS_MAX      3200u /* of a small specification; the rest of JOB_SPEC_MAX is for the other fields */
 #define SCHED_HASH_CHARS     64u
 #define SCHED_RETRIES_UNSET  UINT32_MAX
 #define SCHED_LINE_MAX       4096u /* bytes of a line of --each */
@@ -124,6 +126,12 @@ enum sched_overlap { SCHED_OVERLAP_UNSET, SCHED_OVERLAP_YES, SCHED_OVERLAP_NO };
 /* Whether a lost task's changes to /data are taken back. AUTO: unless something outside the task can depend on them. */
 enum sched_undo { SCHED_UNDO_AUTO, SCHED_UNDO_ALWAYS, SCHED_UNDO_NEVER };
 
+/* Where the items with each tag are, so that a search skips the long lists of others. */
+struct sched_item_index {
+    const char *items; /* it applies only to these */
+    uint32_t first[UINT8_MAX + 1], end[UINT8_MAX + 1];
+};
+
 struct sched_spec {
     uint64_t token;        /* identifies one submission across retries */
     uint64_t memory_bytes; /* 0: no limit */
@@ -168,6 +176,7 @@ struct sched_spec {
     uint32_t from_image; /* a bit for each setting that the image has supplied */
     uint32_t items_bytes;
     const char *prefix, *items;
+    const struct sched_item_index *index; /* may be NULL */
 };
 
 /* 0: it has none. */
@@ -176,7 +185,7 @@ static inline uint32_t sched_deadline_s(const struct sched_spec *spec)
     return spec->deadline_s ? spec->deadline_s : spec->missed_deadline_s;
 }
 
-/* Returns the size, or 0 if it exceeds JOB_SPEC_MAX. */
+/* Returns the size, or 0 if it is not small. */
 uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
 /* The result points into `from`. False: malformed, or of a newer format. */
 bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec_out);
@@ -222,7 +231,13 @@ bool sched_read_signal_target(const char *text, uint32_t *target_out);
 /* The first minute after `after_s` that a cron expression matches, in Unix time. 0: it is invalid or never matches. */
 uint64_t sched_cron_next(const char *expression, uint64_t after_s);
 
-/* A specification being built. Functions that return false have set `error`. */
+struct sched_heap {
+    void *(*allocate)(size_t bytes); /* may return NULL */
+    void (*release)(void *block);
+};
+
+/* A specification being built. Functions that return false have set `error`. It can become large only if it has a
+ * heap, and then needs sched_draft_free(). Adding an item leaves pointers to the others readable. */
 struct sched_draft {
     struct sched_spec spec;
     uint64_t given; /* bit per option */
@@ -230,12 +245,18 @@ struct sched_draft {
     bool drops_volumes; /* an update keeps none of the job's */
     const char *script; /* not NULL: the program's content. The first SCHED_ARG only names it */
     size_t script_bytes;
+    struct sched_heap heap;
+    struct sched_block *blocks; /* the first has the items once they have outgrown `items` */
     char items[SCHED_ITEMS_MAX];
     char error[JOB_TEXT_MAX + 1];
 };
 
 void sched_draft_init(struct sched_draft *d);
-void sched_draft_copy(struct sched_draft *d, const struct sched_spec *spec);
+void sched_draft_free(struct sched_draft *d);
+/* Replaces the specification of an initialized draft. */
+bool sched_draft_copy(struct sched_draft *d, const struct sched_spec *spec);
+/* Adds an item of this length, whose text the caller writes. NULL: `error` is set. */
+char *sched_draft_append(struct sched_draft *d, char tag, size_t length);
 bool sched_draft_fail(struct sched_draft *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool sched_draft_add(struct sched_draft *d, char tag, const char *text);
 void sched_draft_remove(struct sched_draft *d, const char *item);

@@ -124,7 +124,7 @@ static int run_subcommand(const struct subcommand *sub, char **words)
 static int submit_or_plan(char **words, bool plan)
 {
     struct run_flags flags = {0};
-    sched_draft_init(&flags.draft);
+    control_draft_init(&flags.draft);
     words = flags_read(&flags, words);
     if (!words || !*words)
         return words ? job_usage() : STATUS_USAGE;

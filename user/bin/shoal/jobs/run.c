@@ -208,7 +208,7 @@ int on_run(int argc, char **argv)
 {
     struct run_flags flags = {0};
     const struct sched_spec *spec = &flags.draft.spec;
-    sched_draft_init(&flags.draft);
+    control_draft_init(&flags.draft);
     char **target = flags_read(&flags, argv + 1);
     char **words = target && *target ? flags_read(&flags, target + 1) : target;
     if (!words || !apply_flags(&flags))
@@ -417,7 +417,10 @@ static void tell_waiting(uint64_t job)
 static int run_interactive(const struct run_flags *flags, char **words)
 {
     struct sched_draft draft = flags->draft;
-    draft.spec.items = draft.items;
+    draft.blocks = NULL; /* it needs its own */
+    draft.spec.items_bytes = 0;
+    if (!sched_draft_copy(&draft, &flags->draft.spec))
+        return fail("%s", draft.error);
     const char *program = words[0] ? words[0] : sched_item_next(&draft.spec, SCHED_IMAGE, NULL);
     const int status = report(allocation_acquire(&draft, program, tell_waiting));
     if (status || !(words = choose_image(&flags->draft.spec, words)))
@@ -430,7 +433,7 @@ static int run_interactive(const struct run_flags *flags, char **words)
 int run_run(int argc, char **argv)
 {
     struct run_flags flags = {0};
-    sched_draft_init(&flags.draft);
+    control_draft_init(&flags.draft);
     char **words = flags_read(&flags, argv + 1);
     if (!words || !has_command(&flags, words))
         return words ? usage() : STATUS_USAGE;

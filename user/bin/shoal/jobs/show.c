@@ -265,13 +265,15 @@ static err_t show_moves(uint64_t job)
 static err_t show_text(const struct job_summary *summary, const struct sched_spec *spec)
 {
     const struct job_row *job = &summary->row;
-    char command[CONTROL_COMMAND_BYTES], text[CONTROL_TEXT_BYTES];
-    sched_spec_command(spec, command, sizeof command);
+    char *command = control_command_text(spec), text[CONTROL_TEXT_BYTES];
+    if (!command)
+        return control_fail(control(), E_NO_MEMORY, "out of memory");
     job_print_summary(job, false);
     if (job->reason[0])
         printf("reason     %s\n", job->reason);
     printf("command    %s\npolicy     restart %s, priority %d, %s\n", command, sched_restart_text(job->restart),
            job->priority, spec->pack ? "pack" : "spread");
+    free(command);
     if (spec->memory_bytes && spec->memory_bytes % (1u << 20) == 0)
         printf("mem        %lluM\n", (unsigned long long)(spec->memory_bytes >> 20));
     else if (spec->memory_bytes)
@@ -308,7 +310,7 @@ static err_t show_text(const struct job_summary *summary, const struct sched_spe
 int job_show(const struct job_flags *flags, char **words)
 {
     struct job_summary job;
-    struct control_spec stored;
+    CONTROL_SPEC(stored);
     err_t err = control_job_summary(control(), words[0], &job);
     if (!err && flags->json)
         return report(control_job_write(control(), &(struct json){.out = stdout}, &job));

@@ -59,7 +59,7 @@ static int update(const char *word, const struct run_flags *flags)
 int job_update(char **words)
 {
     struct run_flags flags = {.updates = true};
-    sched_draft_init(&flags.draft);
+    control_draft_init(&flags.draft);
     char **job = flags_read(&flags, words), **command = job && *job ? flags_read(&flags, job + 1) : NULL;
     if (!command && (!job || *job))
         return STATUS_USAGE;
@@ -77,6 +77,6 @@ int job_update(char **words)
 int job_restart(const struct job_flags *given, char **words)
 {
     struct run_flags flags = {.json = given->json, .no_wait = given->no_wait};
-    sched_draft_init(&flags.draft);
+    control_draft_init(&flags.draft);
     return update(words[0], &flags);
 }

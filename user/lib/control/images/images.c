@@ -167,7 +167,7 @@ static void note_user(struct search *s, uint64_t job)
 static void check_job(const struct job_summary *job, void *context)
 {
     struct search *s = context;
-    struct control_spec spec;
+    CONTROL_SPEC(spec);
     image_hash hash;
     const bool is_finished = control_job_is_finished(&job->row);
     if (s->found || s->err || (is_finished && job->row.state != JOB_FAILED))

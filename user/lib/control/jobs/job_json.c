@@ -183,9 +183,9 @@ static void rank_settings_json(struct json *j, const struct sched_spec *spec)
 
 static void spec_members(struct json *j, const struct sched_spec *spec)
 {
-    char command[CONTROL_COMMAND_BYTES];
-    sched_spec_command(spec, command, sizeof command);
+    char *command = control_command_text(spec);
     json_string(j, "command", command);
+    free(command);
     json_uint(j, "memory_bytes", spec->memory_bytes);
     json_uint(j, "millicores", spec->millicores);
     json_uint(j, "timeout_ms", spec->timeout_ms);
@@ -260,7 +260,7 @@ static void ranks_members(struct control *c, struct json *j, const struct contro
 
 err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job)
 {
-    struct control_spec stored;
+    CONTROL_SPEC(stored);
     struct control_ranks ranks;
     struct control_overdue overdue = {0};
     const uint32_t overdue_tasks = control_overdue_tasks(c, &overdue, &job->row);

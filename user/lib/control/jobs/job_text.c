@@ -211,3 +211,13 @@ const char *control_task_process_text(const struct task_row *task, char text[CON
     snprintf(text, CONTROL_TEXT_BYTES, "%u.%u", PROCESS_ID_NODE(task->process_id), PROCESS_ID_SERIAL(task->process_id));
     return task->process_id ? text : NULL;
 }
+
+char *control_command_text(const struct sched_spec *spec)
+{
+    const uint32_t most = spec->items_bytes < SCHED_COMMAND_BYTES_MAX ? spec->items_bytes : SCHED_COMMAND_BYTES_MAX;
+    const uint32_t capacity = 4 * most + (uint32_t)sizeof "..."; /* a quote becomes four characters */
+    char *text = malloc(capacity);
+    if (text)
+        sched_spec_command(spec, text, capacity);
+    return text;
+}

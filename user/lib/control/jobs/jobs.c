@@ -165,7 +165,7 @@ err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline
     return E_OK;
 }
 
-static err_t spec_from_history(struct control *c, uint64_t id, uint8_t encoded[JOB_SPEC_MAX], uint32_t *bytes_out)
+static err_t spec_from_history(struct control *c, uint64_t id, uint8_t **encoded, uint32_t *bytes_out)
 {
     struct job_summary job;
     err_t err = find_in_history(c, id, "", &job);
@@ -176,15 +176,30 @@ static err_t spec_from_history(struct control *c, uint64_t id, uint8_t encoded[J
     return err ? err : history_result(c, error);
 }
 
+static err_t fetch_spec(handle_t scheduler, uint64_t deadline, const struct control *c, uint64_t job,
+                        struct control_spec *out, uint32_t *bytes_out)
+{
+    const err_t err = scheduler_spec(scheduler, deadline, job, out->encoded, sizeof out->encoded, bytes_out);
+    return err == E_TOO_LONG ? spec_fetch(link_of(c), job, SPEC_CURRENT, &out->allocated, bytes_out) : err;
+}
+
 err_t control_job_spec(struct control *c, uint64_t job, struct control_spec *out)
 {
     uint32_t bytes = 0;
-    err_t err = SCHEDULER_CALL(c, spec, job, out->encoded, sizeof out->encoded, &bytes);
+    out->allocated = NULL;
+    err_t err = CALL_ON_SCHEDULER(c, fetch_spec, c, job, out, &bytes);
     if (err == E_NOT_FOUND)
-        err = spec_from_history(c, job, out->encoded, &bytes);
-    if (!err && !sched_spec_decode(out->encoded, bytes, &out->spec))
-        return control_fail(c, E_BAD_MESSAGE, "the job's specification has an unknown format");
-    return err;
+        err = spec_from_history(c, job, &out->allocated, &bytes);
+    if (err || sched_spec_decode(out->allocated ? out->allocated : out->encoded, bytes, &out->spec))
+        return err;
+    control_spec_free(out);
+    return control_fail(c, E_BAD_MESSAGE, "the job's specification has an unknown format");
+}
+
+void control_spec_free(struct control_spec *spec)
+{
+    free(spec->allocated);
+    spec->allocated = NULL;
 }
 
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context)
@@ -315,11 +330,22 @@ err_t control_job_scale(struct control *c, struct job_row *job, uint32_t count)
     return err ? err : control_job_refresh(c, job, 0);
 }
 
-static err_t explain(struct control *c, uint64_t job, const void *spec, uint32_t spec_bytes, struct control_fit *fit)
+static err_t ask_fit(handle_t scheduler, uint64_t deadline, const struct control *c, uint64_t job,
+                     const struct sched_spec *spec, struct control_fit *fit, uint32_t *bytes_out)
+{
+    uint8_t message[JOB_SPEC_MAX] = {0};
+    uint32_t bytes = 0;
+    const err_t err = spec ? spec_send(link_of(c), spec, message, &bytes) : E_OK;
+    return err ? err
+               : scheduler_explain(scheduler, deadline, job, message, bytes, fit->refusal, fit->rows, sizeof fit->rows,
+                                   bytes_out);
+}
+
+static err_t explain(struct control *c, uint64_t job, const struct sched_spec *spec, struct control_fit *fit)
 {
     uint32_t bytes = 0;
     *fit = (struct control_fit){0};
-    err_t err = SCHEDULER_CALL(c, explain, job, spec, spec_bytes, fit->refusal, fit->rows, sizeof fit->rows, &bytes);
+    err_t err = CALL_ON_SCHEDULER(c, ask_fit, c, job, spec, fit, &bytes);
     for (; !err && fit->count < bytes / sizeof fit->rows[0]; fit->count++)
         fit->startable += fit->rows[fit->count].tasks;
     return err;
@@ -328,7 +354,7 @@ static err_t explain(struct control *c, uint64_t job, const void *spec, uint32_t
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out)
 {
     struct control_waits waits = {0};
-    err_t err = explain(c, job, "", 0, out);
+    err_t err = explain(c, job, NULL, out);
     if (!err)
         out->wait = *control_job_wait_row(c, &waits, &(struct job_row){.id = job, .count = 1});
     return err == E_NOT_FOUND ? E_OK : err; /* only the history has it, so no task is pending */
@@ -336,9 +362,8 @@ err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out)
 
 err_t control_spec_fit(struct control *c, const struct sched_spec *spec, struct control_fit *out)
 {
-    uint8_t encoded[JOB_SPEC_MAX];
     c->intent = JOB_INTENT_CHANGE;
-    return explain(c, 0, encoded, sched_spec_encode(spec, encoded), out);
+    return explain(c, 0, spec, out);
 }
 
 err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes[NODES_MAX])

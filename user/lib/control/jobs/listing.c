@@ -18,6 +18,7 @@ static bool find_brief(const struct control_briefs *cache, uint64_t id, struct c
 err_t control_job_brief(struct control *c, struct control_briefs *cache, const struct job_summary *job,
                         struct control_spec *out)
 {
+    out->allocated = NULL;
     if (find_brief(cache, job->row.id, out))
         return E_OK;
     if (job->in_tables && SCHEDULER_CALL(c, briefs, job->row.id - 1, cache->rows, sizeof cache->rows, &cache->bytes))

@@ -53,14 +53,33 @@ static err_t find(struct control *c, const char *word, struct job_summary *job_o
                         control_job_owner_text(job_out, owner), (unsigned long long)job_out->row.id);
 }
 
-static err_t add(struct control_submission *s, const char *item, struct sched_verdicts *known)
+struct resolution {
+    bool is_large;
+    char name[JOB_NAME_MAX + 1]; /* by which `job` was found */
+    struct job_summary job;
+    uint32_t count;
+    struct sched_verdicts known;
+};
+
+/* Jobs leave the tables while a long list is resolved, and the scheduler would then refuse it. So a job whose end has
+ * met the dependency is treated as if it had left already. */
+static bool is_settled(const struct job_summary *job, char tag)
+{
+    return control_job_is_finished(&job->row) && tag != SCHED_AFTER_RANK &&
+           sched_verdict_at_end(tag, job->row.state != JOB_SUCCEEDED) == DEPENDENCY_MET;
+}
+
+static err_t add(struct control_submission *s, const char *item, struct resolution *r)
 {
     const struct sched_spec *spec = &s->draft.spec;
     const char tag = sched_item_tag(item);
     struct sched_dependency d = sched_dependency_of(item);
-    struct job_summary job;
     char verdict = DEPENDENCY_OPEN;
-    err_t err = find(s->control, d.name, &job);
+    err_t err = strcmp(r->name, d.name) == 0 ? E_OK : find(s->control, d.name, &r->job);
+    struct job_summary job = r->job;
+    strlcpy(r->name, d.name, sizeof r->name);
+    if (r->is_large && d.rank == SCHED_WHOLE_JOB && is_settled(&job, tag))
+        job.in_tables = false;
     if (!err && d.rank != SCHED_WHOLE_JOB)
         err = judge_rank(s->control, &job, tag, d.rank, &verdict);
     else if (!err && !job.in_tables)
@@ -74,18 +93,26 @@ static err_t add(struct control_submission *s, const char *item, struct sched_ve
         return E_OK;
     const uint64_t start_s = d.rank == SCHED_WHOLE_JOB && job.started_s ? job.started_s : job.row.finished_s;
     if (verdict == DEPENDENCY_MET)
-        sched_verdicts_note_time(known, spec, d.delay_s ? start_s + d.delay_s : 0);
-    known->each[strlen(known->each)] = verdict;
+        sched_verdicts_note_time(&r->known, spec, d.delay_s ? start_s + d.delay_s : 0);
+    r->known.each[r->count++] = verdict;
     d.job = job.row.id;
     return sched_draft_add_dependency(&s->draft, tag, &d) ? E_OK : E_INVALID;
 }
 
 err_t dependencies_resolve(struct control_submission *s, const struct sched_spec *source)
 {
-    struct sched_verdicts known = {0};
+    if (!sched_spec_has_dependency(source))
+        return E_OK;
+    struct resolution *r = calloc(1, sizeof *r);
+    if (!r)
+        return control_fail(s->control, E_NO_MEMORY, "out of memory");
+    r->is_large = !sched_spec_is_small(source);
     err_t err = E_OK;
     for (const char *item = NULL; !err && (item = sched_dependency_next(source, item));)
         if (!s->updated_job || strcmp(item, "0") != 0) /* that only replaces the others */
-            err = add(s, item, &known);
-    return err || sched_draft_set_verdicts(&s->draft, &known) ? err : E_INVALID;
+            err = add(s, item, r);
+    if (!err && !sched_draft_set_verdicts(&s->draft, &r->known))
+        err = E_INVALID;
+    free(r);
+    return err;
 }

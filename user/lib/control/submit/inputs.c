@@ -4,6 +4,7 @@
 #include <abi/info.h>
 #include <abi/mounts.h>
 #include <abi/roles.h>
+#include <base/crc32c.h>
 #include <base/saved_text.h>
 #include <cli/exec.h>
 #include <errno.h>
@@ -42,7 +43,9 @@ static char *absolute_path(const char *base, const char *path)
 static bool is_in_volume(const struct control_submission *s, const char *word)
 {
     struct sched_volume v;
-    for (size_t i = 0; i < 2 && s->with_volumes[i]; i++) {
+    for (size_t i = 0; i < 2; i++) {
+        if (!s->with_volumes[i])
+            continue;
         SCHED_EACH_ITEM(item, s->with_volumes[i], SCHED_VOLUME)
         {
             if (!sched_volume_read(item, &v) && sched_path_is_under(word, v.target))
@@ -80,15 +83,57 @@ static const char *base_name(const char *path)
     return slash ? slash + 1 : path;
 }
 
+static uint32_t bucket_of(const char *name)
+{
+    return crc32c(0, name, strlen(name)) % INPUT_BUCKETS;
+}
+
+/* The input after `input` (NULL: the first) that has this name. */
+static const struct input *next_named(const struct control_submission *s, const char *name, const struct input *input)
+{
+    for (uint32_t n = input ? input->next : s->buckets[bucket_of(name)]; n; n = s->inputs[n - 1].next)
+        if (strcmp(s->inputs[n - 1].name, name) == 0)
+            return &s->inputs[n - 1];
+    return NULL;
+}
+
+const struct input *inputs_find_copy(const struct control_submission *s, const char *name)
+{
+    const struct input *input = NULL;
+    while ((input = next_named(s, name, input)) && !input->hash[0])
+        continue;
+    return input;
+}
+
+/* The caller sets its path. Pointers to other inputs become invalid. NULL after an error. */
+static struct input *new_input(struct control_submission *s, const char *name)
+{
+    if (s->input_count == s->input_capacity) {
+        const uint32_t capacity = 2 * s->input_capacity + 4;
+        struct input *inputs = realloc(s->inputs, capacity * sizeof *inputs);
+        if (!inputs)
+            return sched_draft_fail(&s->draft, "out of memory"), NULL;
+        s->inputs = inputs;
+        s->input_capacity = capacity;
+    }
+    struct input *input = &s->inputs[s->input_count];
+    *input = (struct input){.name = strdup(name), .next = s->buckets[bucket_of(name)]};
+    if (!input->name)
+        return sched_draft_fail(&s->draft, "out of memory"), NULL;
+    s->buckets[bucket_of(name)] = ++s->input_count;
+    return input;
+}
+
 static const struct input *find_input(const struct control_submission *s, const char *word)
 {
-    const struct input *found = NULL;
-    for (const struct input *input = s->inputs; input < s->inputs + s->input_count && !found; input++) {
-        char *path = strcmp(base_name(word), input->name) == 0 ? absolute_path(s->base, word) : NULL;
-        found = path && strcmp(path, input->path) == 0 ? input : NULL;
-        free(path);
-    }
-    return found;
+    const struct input *input = next_named(s, base_name(word), NULL);
+    char *path = input ? absolute_path(s->base, word) : NULL;
+    if (!path)
+        return NULL;
+    while (input && strcmp(path, input->path) != 0)
+        input = next_named(s, input->name, input);
+    free(path);
+    return input;
 }
 
 #define HEAD_BYTES 256u
@@ -122,9 +167,9 @@ static bool is_shared_script(const struct input *input)
 static bool add_copy(struct control_submission *s, struct input *input)
 {
     char item[HASH_BYTES + STORE_PATH_MAX];
-    for (const struct input *other = s->inputs; other < input; other++)
-        if (other->hash[0] && strcmp(other->name, input->name) == 0)
-            return sched_draft_fail(&s->draft, "%s and %s have the same name", other->path, input->path);
+    const struct input *other = inputs_find_copy(s, input->name);
+    if (other)
+        return sched_draft_fail(&s->draft, "%s and %s have the same name", other->path, input->path);
     int error = store_hash_file(input->path, input->hash);
     if (error)
         return sched_draft_fail(&s->draft, "%s: %s", input->path, strerror(error));
@@ -140,11 +185,10 @@ static bool add_input(struct control_submission *s, const char *word, bool is_co
     struct stat status;
     if (find_input(s, word))
         return true;
-    if (s->input_count == INPUTS_MAX)
-        return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
-    struct input *input = &s->inputs[s->input_count++];
-    *input = (struct input){.path = absolute_path(s->base, word)};
-    strlcpy(input->name, base_name(word), sizeof input->name);
+    struct input *input = new_input(s, base_name(word));
+    if (!input)
+        return false;
+    input->path = absolute_path(s->base, word);
     if (!input->path || stat(input->path, &status) != 0)
         return sched_draft_fail(&s->draft, "%s: %s", word, strerror(errno));
     if (!S_ISREG(status.st_mode))
@@ -323,13 +367,12 @@ static bool add_program(struct control_submission *s, const char *program)
 
 static bool add_list(struct control_submission *s, const char *path)
 {
-    if (s->input_count == INPUTS_MAX)
-        return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
-    if (!each_prepare(s, path))
+    char name[256];
+    snprintf(name, sizeof name, "%.200s.lines", base_name(path));
+    struct input *input = each_prepare(s, path) ? new_input(s, name) : NULL;
+    if (!input)
         return false;
-    struct input *input = &s->inputs[s->input_count++];
-    *input = (struct input){.path = strdup(s->list_path)};
-    snprintf(input->name, sizeof input->name, "%.200s.lines", base_name(path));
+    input->path = strdup(s->list_path);
     return input->path ? add_copy(s, input) && sched_draft_add(&s->draft, SCHED_LIST, input->name)
                        : sched_draft_fail(&s->draft, "out of memory");
 }
@@ -337,14 +380,14 @@ static bool add_list(struct control_submission *s, const char *path)
 bool inputs_add_text(struct control_submission *s, const char *name, const char *text, size_t bytes)
 {
     char path[] = "/tmp/input-XXXXXX";
-    if (s->input_count == INPUTS_MAX)
-        return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
+    struct input *input = new_input(s, name);
+    if (!input)
+        return false;
     const int fd = mkstemp(path);
     if (fd < 0)
         return sched_draft_fail(&s->draft, "cannot copy %s to /tmp: %s", name, strerror(errno));
-    struct input *input = &s->inputs[s->input_count++];
-    *input = (struct input){.path = strdup(path), .is_temporary = true};
-    strlcpy(input->name, name, sizeof input->name);
+    input->path = strdup(path);
+    input->is_temporary = true;
     const int error = input->path ? store_write_all(fd, text, bytes) : ENOMEM;
     close(fd);
     if (!input->path)
@@ -399,19 +442,40 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
     return E_OK;
 }
 
+static bool path_fits(const struct control_submission *s, const char *path, uint32_t paths_bytes)
+{
+    if (s->level < LEVEL_LARGE_JOBS)
+        return s->draft.spec.items_bytes + strlen(path) + sizeof "p" < SCHED_ITEMS_MAX;
+    return paths_bytes + sched_item_cost(SCHED_PATH, path) <= SCHED_PATHS_BYTES_MAX;
+}
+
 /* A job that fits without the paths is not refused for them. */
 bool inputs_add_paths(struct control_submission *s)
 {
-    for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
-        bool fits = s->draft.spec.items_bytes + strlen(input->path) + sizeof "p" < SCHED_ITEMS_MAX;
+    const char *first_left = NULL;
+    uint32_t bytes = 0, left = 0;
+    SCHED_EACH_ITEM(path, &s->draft.spec, SCHED_PATH)
+    {
+        bytes += sched_item_cost(SCHED_PATH, path);
+    }
+    for (uint32_t i = 0; i < s->input_count; i++)
+        bytes += s->inputs[i].keeps_path ? sched_item_cost(SCHED_PATH, s->inputs[i].path) : 0;
+    for (uint32_t i = 0; i < s->input_count; i++) {
+        const struct input *input = &s->inputs[i];
         if (!can_show_at_path(s, input))
             continue;
-        if (!fits && !input->keeps_path)
-            control_warn(s->control, "warning: the job has too many options for %s to keep its path; use $SHOAL_FILES",
-                         input->path);
-        else if (!sched_draft_add(&s->draft, SCHED_PATH, input->path))
+        if (!input->keeps_path && !path_fits(s, input->path, bytes)) {
+            first_left = left++ ? first_left : input->path;
+            continue;
+        }
+        bytes += input->keeps_path ? 0 : sched_item_cost(SCHED_PATH, input->path);
+        if (!sched_draft_add(&s->draft, SCHED_PATH, input->path))
             return false;
     }
+    if (left)
+        control_warn(s->control,
+                     "warning: %u of the inputs, from %s on, cannot keep their paths; tasks find them in $SHOAL_FILES",
+                     left, first_left);
     return true;
 }
 
@@ -419,7 +483,8 @@ err_t inputs_upload(struct control_submission *s)
 {
     struct handle_info role = {0}; /* geteuid() does not tell the two roles apart */
     (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &role);
-    for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
+    for (uint32_t i = 0; i < s->input_count; i++) {
+        const struct input *input = &s->inputs[i];
         int error =
             input->hash[0] ? store_put_input(input->hash, input->path, badge_user(role.badge), s->draft.spec.token) : 0;
         if (error)

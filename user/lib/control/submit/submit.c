@@ -8,6 +8,12 @@
 #include <os/startup.h>
 #include <unistd.h>
 
+void control_draft_init(struct sched_draft *d)
+{
+    sched_draft_init(d);
+    d->heap = (struct sched_heap){malloc, free};
+}
+
 static err_t draft_result(struct control *c, const struct sched_draft *d)
 {
     return d->error[0] ? control_fail(c, E_INVALID, "%s", d->error) : E_OK;
@@ -73,16 +79,34 @@ static void warn_of_quotes(struct control *c, const struct sched_spec *spec)
     }
 }
 
+/* Stops beyond CONTROL_JOB_FILE_MAX, and leaves a spare byte otherwise. NULL: out of memory. */
+static char *read_job_file(FILE *file, size_t *bytes_out)
+{
+    char *text = NULL;
+    *bytes_out = 0;
+    for (size_t capacity = 0; *bytes_out == capacity && capacity <= CONTROL_JOB_FILE_MAX;) {
+        capacity += capacity / 2 + 65536;
+        char *larger = realloc(text, capacity);
+        if (!larger) {
+            free(text);
+            return NULL;
+        }
+        text = larger;
+        *bytes_out += fread(text + *bytes_out, 1, capacity - *bytes_out, file);
+    }
+    return text;
+}
+
 err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, const char *name)
 {
     const char *separator = name[0] ? ": " : "";
-    char *text = malloc(CONTROL_JOB_FILE_MAX + 1);
-    size_t bytes = text ? fread(text, 1, CONTROL_JOB_FILE_MAX + 1, file) : 0;
+    size_t bytes;
+    char *text = read_job_file(file, &bytes);
     uint32_t line = 0;
     if (!text || ferror(file))
         sched_draft_fail(d, "%s", strerror(errno));
     else if (bytes > CONTROL_JOB_FILE_MAX)
-        sched_draft_fail(d, "a job file has at most %u bytes", CONTROL_JOB_FILE_MAX);
+        sched_draft_fail(d, "a job file has at most %u MiB", CONTROL_JOB_FILE_MAX >> 20);
     else
         parse_job_file(c, d, name, text, bytes, &line);
     free(text);
@@ -164,17 +188,25 @@ static err_t add_command(struct control_submission *s, const struct sched_draft 
     return E_OK;
 }
 
+static const struct sched_spec *if_has_volumes(const struct sched_spec *spec)
+{
+    return spec && sched_item_next(spec, SCHED_VOLUME, NULL) ? spec : NULL;
+}
+
 /* `kept`: of a service that is updated, what the draft does not replace. */
 static err_t resolve(struct control_submission *s, const struct sched_draft *source, const struct sched_spec *kept)
 {
     struct sched_spec *spec = &s->draft.spec;
+    control_draft_init(&s->draft);
+    if (!sched_spec_fits(&source->spec, LEVEL_LARGE_JOBS, s->draft.error)) /* before any file or job is looked up */
+        return E_INVALID;
     *spec = source->spec;
     spec->items = s->draft.items;
     spec->items_bytes = 0;
     spec->token = new_token(s);
     s->draft.given = source->given;
-    s->with_volumes[0] = &source->spec;
-    s->with_volumes[1] = source->drops_volumes ? NULL : kept;
+    s->with_volumes[0] = if_has_volumes(&source->spec);
+    s->with_volumes[1] = source->drops_volumes ? NULL : if_has_volumes(kept);
     s->level = control_format_level(s->control);
     const bool keeps_command = kept && sched_item_next(kept, 0, sched_item_next(kept, 0, NULL)); /* more than a name */
     const bool keeps_image = keeps_command && !sched_draft_has(source, "image");
@@ -190,7 +222,7 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         err = E_INVALID;
     if (!err)
         err = add_options(s, &source->spec);
-    if (err || (kept && !update_merge(&s->draft, source, kept)) || (err = image_settings_apply(s, kept)) ||
+    if (err || (kept && !update_merge(s, source, kept)) || (err = image_settings_apply(s, kept)) ||
         !sched_draft_check(&s->draft))
         return err ? err : E_INVALID;
     if (!inputs_add_paths(s))
@@ -199,9 +231,8 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         return control_fail(
             s->control, E_CONFLICT,
             "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
-    if (!sched_spec_encode(spec, (uint8_t[JOB_SPEC_MAX]){0}))
-        return sched_draft_fail(&s->draft, "the command and options are too long; put them in a script"), E_INVALID;
-    return E_OK;
+    const uint32_t level = s->level ? s->level : LEVEL_LARGE_JOBS; /* if it is unknown, the scheduler decides */
+    return sched_spec_fits(spec, level, s->draft.error) ? E_OK : E_INVALID;
 }
 
 static err_t make(struct control *c, const struct job_summary *updated, const struct sched_spec *kept,
@@ -234,7 +265,7 @@ err_t control_submission_make(struct control *c, const struct sched_draft *draft
 static err_t make_update(struct control *c, const struct job_summary *job, const struct sched_draft *draft, bool merge,
                          const char *directory, struct control_submission **out)
 {
-    struct control_spec old;
+    CONTROL_SPEC(old);
     char name[1 + sizeof job->row.name];
     *out = NULL;
     const bool is_service = job->row.restart == JOB_RESTART_ALWAYS;
@@ -268,8 +299,12 @@ err_t control_submission_verbatim(struct control *c, const struct sched_draft *d
     if (!s)
         return control_fail(c, E_NO_MEMORY, "out of memory");
     s->control = c;
-    s->draft = *draft;
-    s->draft.spec.items = s->draft.items;
+    control_draft_init(&s->draft);
+    if (!sched_draft_copy(&s->draft, &draft->spec)) {
+        control_submission_free(s);
+        *out = NULL;
+        return control_fail(c, E_NO_MEMORY, "out of memory");
+    }
     s->draft.spec.token = new_token(s);
     return E_OK;
 }
@@ -287,7 +322,10 @@ void control_submission_free(struct control_submission *s)
         if (s->inputs[i].is_temporary && s->inputs[i].path)
             unlink(s->inputs[i].path);
         free(s->inputs[i].path);
+        free(s->inputs[i].name);
     }
+    free(s->inputs);
+    sched_draft_free(&s->draft);
     if (s->list_path[0])
         unlink(s->list_path);
     if (s->image_hold)
@@ -311,12 +349,14 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
         if (s->input_count)
             s->draft.spec.preferred = locality_of(s);
         deadline = deadline ? deadline : deadline_in(c, PATIENCE_MS);
-        uint32_t bytes = sched_spec_encode(&s->draft.spec, encoded);
+        uint32_t bytes;
+        if ((err = spec_send(link_of(c), &s->draft.spec, encoded, &bytes)))
+            continue;
+        const uint64_t answer_by = deadline_in(c, bytes == sizeof(struct sched_staged) ? PATIENCE_MS / 2 : CALL_MS);
         *job_out = s->updated_job;
-        err = s->updated_job ? scheduler_update(c->scheduler, deadline_in(c, CALL_MS), s->updated_job,
-                                                s->updated_version, encoded, bytes, c->cluster, refusal)
-                             : scheduler_submit(c->scheduler, deadline_in(c, CALL_MS), encoded, bytes, c->cluster,
-                                                job_out, refusal);
+        err = s->updated_job ? scheduler_update(c->scheduler, answer_by, s->updated_job, s->updated_version, encoded,
+                                                bytes, c->cluster, refusal)
+                             : scheduler_submit(c->scheduler, answer_by, encoded, bytes, c->cluster, job_out, refusal);
     } while (scheduler_retries(c, err, deadline));
     if (scheduler_result(c, err) && deadline && !c->scheduler)
         return control_fail(c, E_UNKNOWN, "the job may have been %s; check `job list`: %s",
@@ -347,7 +387,7 @@ err_t control_job_update(struct control *c, struct job_summary *job, const struc
     uint64_t id;
     const bool is_counted_anew = job->row.restart != JOB_RESTART_ALWAYS && !job->ranks_begun;
     const bool scales = sched_draft_has(draft, "count") && !is_counted_anew;
-    struct control_spec old;
+    CONTROL_SPEC(old);
     err_t err = make_update(c, job, draft, merge, directory, &s);
     if (!err && scales && !(err = control_job_spec(c, job->row.id, &old)))
         s->draft.spec.count = old.spec.count;

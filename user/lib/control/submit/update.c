@@ -22,10 +22,6 @@ static bool has_command(const struct sched_spec *spec)
 static bool replaces(const char *item, const char *old)
 {
     switch (sched_item_tag(old)) {
-    case SCHED_FILE:
-        return strcmp(item + SCHED_HASH_CHARS, old + SCHED_HASH_CHARS) == 0;
-    case SCHED_PATH:
-        return strcmp(item + SCHED_HASH_CHARS, strrchr(old, '/') + 1) == 0;
     case SCHED_VOLUME:
         return sched_volumes_share_target(item, old);
     case SCHED_ENV:
@@ -38,14 +34,16 @@ static bool replaces(const char *item, const char *old)
 
 /* Inputs, variables, volumes and notes are replaced one by one, the command and the dependencies as a whole, and any
  * other list if one of its kind is given. */
-static bool is_replaced(const struct sched_spec *given, const char *old)
+static bool is_replaced(const struct control_submission *s, const struct sched_spec *given, const char *old)
 {
     char tag = sched_item_tag(old);
     if (tag == SCHED_IMAGE) /* it was chosen before the command */
         return true;
     if (tag == SCHED_ARG || tag == SCHED_FILE_ARG)
         return has_command(given);
-    SCHED_EACH_ITEM(item, given, tag == SCHED_PATH ? SCHED_FILE : tag)
+    if (tag == SCHED_FILE || tag == SCHED_PATH)
+        return inputs_find_copy(s, tag == SCHED_FILE ? old + SCHED_HASH_CHARS : strrchr(old, '/') + 1);
+    SCHED_EACH_ITEM(item, given, tag)
     {
         if (replaces(item, old))
             return true;
@@ -53,8 +51,10 @@ static bool is_replaced(const struct sched_spec *given, const char *old)
     return false;
 }
 
-bool update_merge(struct sched_draft *d, const struct sched_draft *changes, const struct sched_spec *old)
+bool update_merge(struct control_submission *s, const struct sched_draft *changes, const struct sched_spec *old)
 {
+    struct sched_draft *d = &s->draft;
+    const bool has_dependencies = sched_spec_has_dependency(&changes->spec);
     const struct sched_spec given = d->spec;
 #define KEEP_UNLESS_GIVEN(key, member) d->spec.member = sched_draft_has(changes, key) ? given.member : old->member
     KEEP_UNLESS_GIVEN("mem", memory_bytes);
@@ -81,15 +81,14 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
     KEEP_UNLESS_GIVEN("rerun-lost", rerun_lost);
     if (given.count == 1 && !sched_draft_has(changes, "count") && !sched_draft_has(changes, "each"))
         d->spec.count = old->count;
-    if (sched_spec_has_dependency(&changes->spec) || sched_draft_has(changes, "after-either"))
+    if (has_dependencies || sched_draft_has(changes, "after-either"))
         d->spec.after_either = given.after_either;
     d->spec.preferred = old->preferred;
     SCHED_EACH_ITEM(item, old, 0)
     {
         const char tag = sched_item_tag(item);
-        const bool is_kept = sched_tag_is_dependency(tag) || tag == SCHED_KNOWN
-                                 ? !sched_spec_has_dependency(&changes->spec)
-                                 : !is_replaced(&given, item);
+        const bool is_kept =
+            sched_tag_is_dependency(tag) || tag == SCHED_KNOWN ? !has_dependencies : !is_replaced(s, &given, item);
         if (tag == SCHED_RANKS && gives(changes, sched_ranks_setting(item)))
             continue;
         if ((tag == SCHED_VOLUME && changes->drops_volumes) || (tag == SCHED_PORT && sched_draft_has(changes, "port")))

@@ -22,10 +22,22 @@ static char *scalar_text(struct exchange *x, const char *field, const cJSON *val
     return number;
 }
 
+static bool add_pair(struct sched_draft *draft, const char *key, const char *name, const char *value)
+{
+    const size_t bytes = strlen(name) + strlen(value) + sizeof "=";
+    char *pair = malloc(bytes);
+    if (!pair)
+        return sched_draft_fail(draft, "out of memory");
+    snprintf(pair, bytes, "%s=%s", name, value);
+    const bool is_added = sched_draft_option(draft, key, pair);
+    free(pair);
+    return is_added;
+}
+
 /* An array repeats the option. So does an object, with NAME=VALUE for each member. `per_node` means `per-node`. */
 static bool add_option(struct exchange *x, struct sched_draft *draft, const cJSON *field)
 {
-    char key[48], number[NUMBER_BYTES], pair[SCHED_ITEMS_MAX + 1];
+    char key[48], number[NUMBER_BYTES];
     bool repeats = cJSON_IsArray(field) || cJSON_IsObject(field);
     strlcpy(key, field->string, sizeof key);
     for (char *at = key; (at = strchr(at, '_'));)
@@ -34,9 +46,7 @@ static bool add_option(struct exchange *x, struct sched_draft *draft, const cJSO
         const char *text = scalar_text(x, field->string, value, number);
         if (!text)
             return false;
-        if (cJSON_IsObject(field))
-            snprintf(pair, sizeof pair, "%s=%s", value->string, text);
-        if (!sched_draft_option(draft, key, cJSON_IsObject(field) ? pair : text))
+        if (!(cJSON_IsObject(field) ? add_pair(draft, key, value->string, text) : sched_draft_option(draft, key, text)))
             return refuse(x, 400, "%s", draft->error);
     }
     return true;
@@ -90,7 +100,7 @@ static bool read_draft(struct exchange *x, struct sched_draft *draft, bool needs
                        char directory[SHOAL_KEY_MAX + 1])
 {
     bool is_json = x->body[strspn(x->body, " \t\r\n\xef\xbb\xbf")] == '{';
-    sched_draft_init(draft);
+    control_draft_init(draft);
     x->control.deadline = DEADLINE_NEVER; /* inputs may be large */
     if (!query_text(x, "directory", directory))
         return false;
@@ -107,6 +117,7 @@ static struct control_submission *read_submission(struct exchange *x)
     struct sched_draft draft;
     if (read_draft(x, &draft, true, directory))
         controlled(x, control_submission_make(&x->control, &draft, directory, &s));
+    sched_draft_free(&draft);
     return s;
 }
 
@@ -149,6 +160,7 @@ void api_job_update(struct exchange *x)
     bool merge = strcmp(x->method, "POST") == 0;
     if (read_draft(x, &draft, !merge, directory))
         update(x, &draft, merge, directory);
+    sched_draft_free(&draft);
 }
 
 void api_job_restart(struct exchange *x)

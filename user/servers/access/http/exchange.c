@@ -107,14 +107,14 @@ void response_stream(struct exchange *x)
     (void)x->transport->write(x, "", 0); /* a later write fails too */
 }
 
-bool body_collect(struct exchange *x)
+bool body_collect(struct exchange *x, uint32_t limit)
 {
     char part[PART_BYTES];
     for (ssize_t count = 1; count > 0;) {
-        if (x->announced_bytes <= BODY_BYTES_MAX && (count = x->transport->read(x, part)) < 0)
+        if (x->announced_bytes <= limit && (count = x->transport->read(x, part)) < 0)
             return false;
-        if (x->announced_bytes > BODY_BYTES_MAX || x->body_bytes + (size_t)count > BODY_BYTES_MAX)
-            return refuse(x, 413, "the request body exceeds %d bytes", BODY_BYTES_MAX);
+        if (x->announced_bytes > limit || x->body_bytes + (size_t)count > limit)
+            return refuse(x, 413, "the request body exceeds %u bytes", limit);
         char *grown = realloc(x->body, x->body_bytes + (size_t)count + 1);
         if (!grown)
             return succeeded(x, E_NO_MEMORY);

@@ -10,14 +10,15 @@
 #include <control/control.h>
 #include <sys/types.h>
 
-#define URL_BYTES_MAX   2048
-#define BODY_BYTES_MAX  65536 /* the largest value of a key; uploads have no limit */
-#define PART_BYTES      32768 /* of an upload or a download, moved at once */
-#define WAIT_MS_MAX     60000u
-#define TYPE_JSON       "application/json"
-#define TYPE_TEXT       "text/plain; charset=utf-8"
-#define TYPE_JSON_LINES "application/x-ndjson"
-#define TYPE_BYTES      "application/octet-stream"
+#define URL_BYTES_MAX      2048
+#define BODY_BYTES_MAX     65536 /* the largest value of a key; uploads have no limit */
+#define JOB_BODY_BYTES_MAX (2u << 20)
+#define PART_BYTES         32768 /* of an upload or a download, moved at once */
+#define WAIT_MS_MAX        60000u
+#define TYPE_JSON          "application/json"
+#define TYPE_TEXT          "text/plain; charset=utf-8"
+#define TYPE_JSON_LINES    "application/x-ndjson"
+#define TYPE_BYTES         "application/octet-stream"
 
 struct exchange;
 
@@ -75,7 +76,7 @@ bool response_open(struct exchange *x);
 /* Sends the status and the headers now, and the body as it is written. */
 void response_stream(struct exchange *x);
 /* Blocks. Reads the whole body into x->body. */
-bool body_collect(struct exchange *x);
+bool body_collect(struct exchange *x, uint32_t limit);
 bool url_decode(struct exchange *x, const char *from, size_t bytes, char *to, size_t capacity);
 /* Fails if the query has a parameter that is not in the space-separated list. */
 bool query_check(struct exchange *x, const char *known);

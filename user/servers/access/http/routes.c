@@ -21,6 +21,7 @@ enum needs {
     WORKER = 8,     /* can take much memory or time, so a worker always answers */
     PATH = 16,      /* its `*` is a file's path, which the handler decodes */
     UPLOAD = 32,    /* the handler reads the body, which has no limit */
+    JOB_BODY = 64,  /* the body may be large, and is then read only with a valid token */
     JOB_FILES = QUORUM | ROLE_FILES,
     FILES = TOKEN | ROLE_FILES | PATH,
 };
@@ -66,18 +67,18 @@ static const struct route {
     {"GET", "/v1/limits", "", QUORUM, api_limits},
     {"POST", "/v1/limits/*", "", QUORUM, api_limits_set},
     {"GET", "/v1/usage", "since", JOB_FILES, api_usage},
-    {"POST", "/v1/plan", "directory", JOB_FILES, api_job_plan},
+    {"POST", "/v1/plan", "directory", JOB_FILES | JOB_BODY, api_job_plan},
     {"GET", "/v1/images", "", JOB_FILES, api_images},
     {"GET", "/v1/jobs", "state name owner text since last", JOB_FILES, api_jobs},
-    {"POST", "/v1/jobs", "directory", JOB_FILES, api_job_submit},
+    {"POST", "/v1/jobs", "directory", JOB_FILES | JOB_BODY, api_job_submit},
     {"GET", "/v1/jobs/*/logs", "rank all label json follow stdout stderr tail_bytes", QUORUM | WORKER, api_job_logs},
     {"GET", "/v1/jobs/*/why", "", QUORUM, api_job_why},
     {"GET", "/v1/jobs/*/wait", "wait_ms", QUORUM, api_job_wait},
     {"GET", "/v1/jobs/*/attempts", "rank", QUORUM | WORKER, api_job_attempts},
     {"POST", "/v1/jobs/*/retry", "", JOB_FILES, api_job_retry},
-    {"POST", "/v1/jobs/*/update", "directory", JOB_FILES, api_job_update},
+    {"POST", "/v1/jobs/*/update", "directory", JOB_FILES | JOB_BODY, api_job_update},
     {"POST", "/v1/jobs/*/restart", "", JOB_FILES, api_job_restart},
-    {"PUT", "/v1/jobs/*", "directory", JOB_FILES, api_job_update},
+    {"PUT", "/v1/jobs/*", "directory", JOB_FILES | JOB_BODY, api_job_update},
     {"DELETE", "/v1/jobs/*", "", QUORUM, api_job_remove},
     {"POST", "/v1/jobs/*/stop", "rank", QUORUM, api_job_stop},
     {"POST", "/v1/jobs/*/hold", "", QUORUM, api_job_hold},
@@ -214,7 +215,9 @@ static bool serves_dashboard(const struct route *r)
 
 static void follow(struct exchange *x, const struct route *r)
 {
-    if ((!(r->needs & UPLOAD) && !body_collect(x)) || (r->needs & TOKEN && !authenticate(x)) ||
+    const bool may_be_large = r->needs & JOB_BODY && (!x->announced_bytes || x->announced_bytes > BODY_BYTES_MAX);
+    if ((!(r->needs & UPLOAD) && !may_be_large && !body_collect(x, BODY_BYTES_MAX)) ||
+        (r->needs & TOKEN && !authenticate(x)) || (may_be_large && !body_collect(x, JOB_BODY_BYTES_MAX)) ||
         !query_check(x, r->parameters) || !decode_name(x, r))
         return;
     OS_ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
@@ -222,7 +225,8 @@ static void follow(struct exchange *x, const struct route *r)
         refuse(x, 403, "this token is only for the dashboard; create one for the API with `access add-token`");
     else if ((r->needs & QUORUM) == QUORUM && !has_quorum())
         refuse(x, 503, "this node has no quorum; try another node");
-    else if (r->needs & WORKER || (r->needs & ROLE_FILES && x->who.role != ROLE_ADMIN))
+    else if (r->needs & WORKER || x->body_bytes > BODY_BYTES_MAX ||
+             (r->needs & ROLE_FILES && x->who.role != ROLE_ADMIN))
         worker_run(x, (uint32_t)(r - routes));
     else
         route_handle(x, (uint32_t)(r - routes));
@@ -233,7 +237,7 @@ static void send_asset(struct exchange *x, const struct asset *asset)
 {
     char path[64], chunk[4000];
     snprintf(path, sizeof path, "/share/web/%s", asset->file);
-    if (!body_collect(x))
+    if (!body_collect(x, BODY_BYTES_MAX))
         return;
     x->type = asset->type;
     x->gzipped = strstr(path, ".gz") != NULL;

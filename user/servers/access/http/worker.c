@@ -141,7 +141,7 @@ void worker_run(struct exchange *x, uint32_t route_index)
 {
     struct worker w = {.to = -1, .from = -1};
     struct order order = {route_index, (uint32_t)(x->query - x->url), (uint32_t)x->body_bytes, "", ""};
-    OS_ASSERT(order.query_at <= URL_BYTES_MAX && x->body_bytes <= BODY_BYTES_MAX);
+    OS_ASSERT(order.query_at <= URL_BYTES_MAX && x->body_bytes <= JOB_BODY_BYTES_MAX);
     memcpy(order.url, x->url, sizeof order.url);
     memcpy(order.name, x->name, sizeof order.name);
     if (helper_reserve(x) && succeeded(x, start(&w, &x->who))) {
@@ -200,12 +200,12 @@ static bool write_to_server(struct exchange *x, const char *bytes, size_t count)
 int request_main(int argc, char **argv)
 {
     static const struct transport to_server = {.read = read_from_server, .write = write_to_server};
-    static char body[BODY_BYTES_MAX + 1];
+    static char *body;
     struct exchange x = {.transport = &to_server, .cluster = shoal_cluster(), .status = 200, .type = TYPE_JSON};
     struct order order;
     signal(SIGPIPE, SIG_IGN); /* so that an upload is cleaned up */
-    if (!take(&order, sizeof order) || order.body_bytes > BODY_BYTES_MAX || order.query_at > URL_BYTES_MAX ||
-        !take(body, order.body_bytes) || !response_open(&x))
+    if (!take(&order, sizeof order) || order.body_bytes > JOB_BODY_BYTES_MAX || order.query_at > URL_BYTES_MAX ||
+        !(body = calloc(1, order.body_bytes + 1)) || !take(body, order.body_bytes) || !response_open(&x))
         return 1;
     memcpy(x.url, order.url, sizeof x.url - 1);
     memcpy(x.name, order.name, sizeof x.name - 1);

@@ -62,7 +62,7 @@ static char **behind_start(const char *program, const struct sched_spec *spec, b
         count++;
     SCHED_EACH_ITEM(item, spec, 0)
     {
-        items++;
+        items += sched_item_reaches_process(item);
     }
     const char **command = words ? calloc(count + 2 * items + OWN_WORDS_MAX, sizeof *command) : NULL;
     if (!command)

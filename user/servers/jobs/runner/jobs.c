@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <jobs/transfer.h>
 #include <shoal/fd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,8 +10,17 @@
 #include "runner.h"
 
 #define KEEP_INPUTS_MS 2000u /* after the last task, in case another follows */
+#define PART_MS        10000u
 
 static struct local_job *jobs;
+
+static void job_free(struct local_job *job)
+{
+    free(job->list_offsets);
+    free(job->large);
+    free(job->index);
+    free(job);
+}
 
 static err_t fetch(handle_t scheduler, uint64_t deadline, const struct task_row *row, struct local_job *job)
 {
@@ -22,8 +32,14 @@ static err_t fetch(handle_t scheduler, uint64_t deadline, const struct task_row 
               : scheduler_version(scheduler, deadline, job->id, version, job->encoded, sizeof job->encoded, &bytes);
     if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
         err = scheduler_spec(scheduler, deadline, job->id, job->encoded, sizeof job->encoded, &bytes);
-    if (err || !sched_spec_decode(job->encoded, bytes, &job->spec))
+    if (err == E_TOO_LONG) {
+        err = spec_fetch((struct spec_link){scheduler, PART_MS, DEADLINE_NEVER}, job->id, version, &job->large, &bytes);
+        deadline = os_deadline_ms(PART_MS);
+    }
+    if (err || !sched_spec_decode(job->large ? job->large : job->encoded, bytes, &job->spec))
         return err ? err : E_BAD_MESSAGE;
+    if (job->large && (job->index = calloc(1, sizeof *job->index)))
+        sched_spec_index(&job->spec, job->index);
     job->spec.version = version;
     if (sched_item_next(&job->spec, SCHED_FILE, NULL))
         snprintf(job->directory, sizeof job->directory, version ? STAGING_ROOT "/%llu-%u" : STAGING_ROOT "/%llu",
@@ -50,7 +66,7 @@ err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *
         job->id = row->job;
         err_t err = fetch(scheduler, deadline, row, job);
         if (err) {
-            free(job);
+            job_free(job);
             return err;
         }
         job->next = jobs;
@@ -91,8 +107,7 @@ uint64_t jobs_expire(void)
         }
         os_handle_close(job->cluster);
         *link = job->next;
-        free(job->list_offsets);
-        free(job);
+        job_free(job);
     }
     return next;
 }

@@ -23,12 +23,15 @@ struct words {
 
 static bool words_init(struct words *w, const struct sched_spec *spec, const char *line)
 {
-    size_t count = VARIABLES_MAX + 2;
+    size_t count = VARIABLES_MAX + 2, text_bytes = 0;
     SCHED_EACH_ITEM(item, spec, 0)
     {
+        if (!sched_item_reaches_process(item))
+            continue;
         count++;
+        text_bytes += strlen(item) + 2;
     }
-    size_t bytes = count * (sizeof(char *) + WORD_EXTRA) + 2 * spec->items_bytes + (line ? strlen(line) : 0);
+    size_t bytes = count * (sizeof(char *) + WORD_EXTRA) + 2 * text_bytes + (line ? strlen(line) : 0);
     w->vectors = w->next = malloc(bytes);
     if (!w->vectors)
         return false;

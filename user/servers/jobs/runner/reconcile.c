@@ -114,10 +114,17 @@ static err_t adopt_time_limit(struct task *task, const struct task_row *row)
     uint32_t bytes;
     if (row->version == task->limit_version && !(row->flags & TASK_AMENDED))
         return E_OK;
-    const err_t err = scheduler_spec(scheduler, os_deadline_ms(SYNC_MS), row->job, encoded, sizeof encoded, &bytes);
-    if (err || !sched_spec_decode(encoded, bytes, &spec))
-        return err ? err : E_BAD_MESSAGE;
-    task->limit_ms = sched_rank_spec(&spec, row->rank).timeout_ms;
+    err_t err = scheduler_spec(scheduler, os_deadline_ms(SYNC_MS), row->job, encoded, sizeof encoded, &bytes);
+    uint64_t limit_ms = 0;
+    if (err == E_TOO_LONG)
+        err = scheduler_time_limit(scheduler, os_deadline_ms(SYNC_MS), row->job, row->rank, &limit_ms);
+    else if (!err && sched_spec_decode(encoded, bytes, &spec))
+        limit_ms = sched_rank_spec(&spec, row->rank).timeout_ms;
+    else if (!err)
+        err = E_BAD_MESSAGE;
+    if (err)
+        return err;
+    task->limit_ms = limit_ms;
     task->limit_version = row->version;
     return E_OK;
 }

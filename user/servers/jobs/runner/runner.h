@@ -49,6 +49,8 @@ struct local_job {
     FILE *list;             /* of --each; `staging` guards it */
     uint32_t *list_offsets; /* of its every LIST_STEP-th line */
     struct sched_spec spec;
+    uint8_t *large;                 /* not NULL: in place of `encoded` */
+    struct sched_item_index *index; /* with `large` */
     uint8_t encoded[JOB_SPEC_MAX];
 };
 

@@ -34,7 +34,7 @@ struct recall {
     int error;
     struct job_summary job;
     uint32_t spec_bytes;
-    uint8_t spec[JOB_SPEC_MAX];
+    uint8_t *spec;
 };
 
 struct os_mutex history_files;
@@ -94,7 +94,7 @@ static void read_recalled(struct recall *recall)
 {
     recall->error = history_find(recall->job.row.id, &recall->job);
     if (!recall->error)
-        recall->error = history_spec(&recall->job, recall->spec, &recall->spec_bytes);
+        recall->error = history_spec(&recall->job, &recall->spec, &recall->spec_bytes);
     shared.recalling = RECALL_READ;
     os_signal(job_server.scheduler_events, SCHEDULER_HISTORY);
 }
@@ -133,18 +133,43 @@ static bool queue_attempt(const struct sched_job *job, const struct task_attempt
     return history_add_attempt(&queue, job->id, job->spec.token, alone, attempt);
 }
 
-static bool queue_job(const struct sched_job *job)
+static bool resize_queue(uint32_t capacity)
 {
-    struct job_summary summary;
-    uint64_t inputs[SCHED_ITEMS_MAX / SCHED_HASH_CHARS];
+    uint8_t *bytes = realloc(queue.bytes, capacity);
+    if (!bytes)
+        return false;
+    queue.bytes = bytes;
+    queue.capacity = capacity;
+    return true;
+}
+
+/* A queue that is not full grows for one round. The hashes of inputs and the frames add less than a quarter. */
+static bool make_space_for(const struct sched_version *large)
+{
+    const uint32_t needed = queue.used + large->bytes + large->bytes / 4 + JOB_SPEC_MAX;
+    return needed <= queue.capacity || (queue.used < BATCH_BYTES && resize_queue(needed));
+}
+
+static bool queue_inputs(const struct sched_job *job, const struct job_summary *summary)
+{
+    uint64_t inputs[HISTORY_INPUTS_MAX];
     uint32_t count = 0;
-    sched_summarize(sched, job, &summary);
     SCHED_EACH_ITEM(hash, &job->spec, 0)
     {
         if (sched_item_tag(hash) == SCHED_FILE || sched_item_tag(hash) == SCHED_IMAGE)
             inputs[count++] = hash_prefix(hash);
+        if (count == HISTORY_INPUTS_MAX && !history_add_inputs(&queue, summary, inputs, count))
+            return false;
+        count %= HISTORY_INPUTS_MAX;
     }
-    if (count && may_be_retried(job) && !history_add_inputs(&queue, &summary, inputs, count))
+    return !count || history_add_inputs(&queue, summary, inputs, count);
+}
+
+static bool queue_job(const struct sched_job *job)
+{
+    struct job_summary summary;
+    sched_summarize(sched, job, &summary);
+    if ((job->current->large && !make_space_for(job->current)) || (may_be_retried(job) && !queue_inputs(job, &summary)))
         return false;
     return history_add_job(&queue, &summary, job->current->encoded, job->current->bytes);
 }
@@ -175,6 +200,8 @@ static void begin_round(void)
     queue = empty;
     os_cond_signal(&shared.work);
     os_mutex_unlock(&shared.lock);
+    if (queue.capacity > BATCH_BYTES)
+        (void)resize_queue(BATCH_BYTES);
     rounds_begun++;
     due_ms = UINT64_MAX;
 }
@@ -281,6 +308,7 @@ void history_answer_retry(void)
     if (shared.recalling != RECALL_READ)
         return;
     err_t err = retry_recalled(&shared.recall, &out.queued, refusal);
+    free(shared.recall.spec);
     out.refusal_length = (uint32_t)strlen(refusal);
     scheduler_retry_reply(shared.recall.reply, err, &out);
     shared.recalling = RECALL_NONE;

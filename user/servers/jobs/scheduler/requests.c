@@ -14,7 +14,6 @@ static union {
     struct job_fit_row fits[NODES_MAX];
     struct job_summary summaries[ROWS_OF(struct job_summary)];
     uint32_t numbers[NODES_MAX];
-    uint8_t spec[JOB_SPEC_MAX];
 } rows;
 
 /* Its last programs may still run, in their grace period or on a node that was cut off. */
@@ -27,10 +26,11 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
     struct sched_spec spec;
-    if (!sched_spec_decode(in->spec, in->spec_length, &spec))
-        return E_BAD_MESSAGE;
+    err_t err = spec_receive(r, in->spec, in->spec_length, &spec);
+    if (err)
+        return err;
     spec.prefix = prefix;
-    err_t err = cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, in->authority, &spec.classes, prefix);
+    err = cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, in->authority, &spec.classes, prefix);
     if (err || !(spec.classes & CLUSTER_MAY_JOBS))
         return err ? err : E_NO_RIGHT;
     if (account_is_removed(spec.classes)) {
@@ -122,43 +122,6 @@ static err_t handle_summaries(struct request *r, const struct scheduler_summarie
         sched_summarize(sched, sched->jobs[i], &rows.summaries[count++]);
     ANSWER_ROWS(out, rows.summaries, count);
     return E_OK;
-}
-
-/* The encoded specification as the caller may see it. Whoever knows the hash of an input can have it delivered. */
-static const void *spec_for(const struct request *r, const struct sched_version *version, uint32_t *bytes_out)
-{
-    static struct sched_draft visible;
-    *bytes_out = version->bytes;
-    if (may_look_into((uint32_t)r->badge, version->spec.classes))
-        return version->encoded;
-    visible.spec = version->spec;
-    visible.spec.items = visible.items;
-    visible.spec.items_bytes = 0;
-    SCHED_EACH_ITEM(item, &version->spec, 0)
-    {
-        char *text = visible.items + visible.spec.items_bytes + 1;
-        if (sched_item_tag(item) != SCHED_ENV && sched_draft_add(&visible, sched_item_tag(item), item) &&
-            sched_item_tag(item) == SCHED_FILE)
-            memset(text, '0', SCHED_HASH_CHARS);
-    }
-    *bytes_out = sched_spec_encode(&visible.spec, rows.spec);
-    return rows.spec;
-}
-
-static err_t handle_spec(struct request *r, const struct scheduler_spec_in *in, struct scheduler_spec_out *out)
-{
-    const struct sched_job *job = sched_find(sched, in->job);
-    if (job)
-        out->spec = spec_for(r, job->current, &out->spec_length);
-    return job ? E_OK : E_NOT_FOUND;
-}
-
-static err_t handle_version(struct request *r, const struct scheduler_version_in *in, struct scheduler_version_out *out)
-{
-    const struct sched_job *job = sched_find(sched, in->job);
-    if (job)
-        out->spec = spec_for(r, sched_version(job, in->version), &out->spec_length);
-    return job ? E_OK : E_NOT_FOUND;
 }
 
 static err_t handle_resolve(struct request *r, const struct scheduler_resolve_in *in, struct scheduler_resolve_out *out)
@@ -262,9 +225,10 @@ static err_t handle_update(struct request *r, const struct scheduler_update_in *
 {
     struct sched_job *job = sched_find(sched, in->job);
     struct sched_spec spec;
-    if (!sched_spec_decode(in->spec, in->spec_length, &spec))
-        return E_BAD_MESSAGE;
-    err_t err = job && !has_permissions_of(in->authority, &job->spec) ? E_NO_RIGHT : job_to_change(r, in->job, &job);
+    err_t err = spec_receive(r, in->spec, in->spec_length, &spec);
+    if (err)
+        return err;
+    err = job && !has_permissions_of(in->authority, &job->spec) ? E_NO_RIGHT : job_to_change(r, in->job, &job);
     if (err)
         return err;
     tables_read_members();
@@ -314,8 +278,9 @@ static err_t handle_explain(struct request *r, const struct scheduler_explain_in
 {
     const struct sched_job *job = sched_find(sched, in->job);
     struct sched_spec spec;
-    if (in->job ? !job : !sched_spec_decode(in->spec, in->spec_length, &spec))
-        return in->job ? E_NOT_FOUND : E_BAD_MESSAGE;
+    const err_t err = in->job ? E_OK : spec_receive(r, in->spec, in->spec_length, &spec);
+    if (err || (in->job && !job))
+        return err ? err : E_NOT_FOUND;
     tables_read_members();
     refusal[0] = 0;
     spec.classes = (uint32_t)r->badge;
@@ -396,6 +361,9 @@ const struct scheduler_server scheduler_handlers = {
     .tasks = handle_tasks,
     .task_versions = handle_task_versions,
     .spec = handle_spec,
+    .spec_part = handle_spec_part,
+    .stage = handle_stage,
+    .time_limit = handle_time_limit,
     .wait = handle_wait,
     .stop = handle_stop,
     .scale = handle_scale,

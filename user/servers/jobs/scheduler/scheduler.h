@@ -88,6 +88,15 @@ err_t handle_owners(struct request *r, const struct scheduler_owners_in *in, str
 err_t handle_set_limits(struct request *r, const struct scheduler_set_limits_in *in,
                         struct scheduler_set_limits_out *out);
 
+/* specs.c. Decodes the specification of a request, which may be staged. The result lasts until the next request. */
+err_t spec_receive(const struct request *r, const void *encoded, uint32_t bytes, struct sched_spec *spec_out);
+err_t handle_stage(struct request *r, const struct scheduler_stage_in *in, struct scheduler_stage_out *out);
+err_t handle_spec(struct request *r, const struct scheduler_spec_in *in, struct scheduler_spec_out *out);
+err_t handle_version(struct request *r, const struct scheduler_version_in *in, struct scheduler_version_out *out);
+err_t handle_spec_part(struct request *r, const struct scheduler_spec_part_in *in, struct scheduler_spec_part_out *out);
+err_t handle_time_limit(struct request *r, const struct scheduler_time_limit_in *in,
+                        struct scheduler_time_limit_out *out);
+
 /* sweep.c */
 uint64_t hash_prefix(const char *hash);
 /* For any thread. False: try again; inputs may be being swept. */

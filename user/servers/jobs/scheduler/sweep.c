@@ -284,7 +284,7 @@ static void note_inputs(const struct sched_spec *spec)
 static bool take_snapshot(void)
 {
     free(snapshot.used);
-    const size_t most_used = sched->job_count + sched->spec_bytes / SCHED_HASH_CHARS;
+    const size_t most_used = sched->job_count + (sched->spec_bytes + sched->large_bytes) / SCHED_HASH_CHARS;
     snapshot.used = calloc(1 + most_used, sizeof snapshot.used[0]);
     free(snapshot.services);
     snapshot.services = calloc(1 + sched->queue_count, sizeof snapshot.services[0]);

@@ -88,7 +88,7 @@ int slurm_suspend(const char *jobs, bool suspended)
 
 static err_t requeue(struct job_summary *job, uint32_t rank, void *holds)
 {
-    struct control_spec stored;
+    CONTROL_SPEC(stored);
     err_t err = control_job_spec(control(), job->row.id, &stored);
     if (err)
         return err;
@@ -202,11 +202,12 @@ static uint64_t shared_limit(const struct sched_spec *spec, const char *ranks)
 static err_t update(struct job_summary *job, const char *ranks, void *settings)
 {
     static struct sched_draft whole, part;
-    struct control_spec old;
+    CONTROL_SPEC(old);
     err_t err = control_job_spec(control(), job->row.id, &old);
     if (err)
         return err;
-    sched_draft_init(&whole);
+    sched_draft_free(&whole);
+    control_draft_init(&whole);
     sched_draft_init(&part);
     for (char **setting = settings; *setting; setting++) {
         const bool is_part = ranks && strncasecmp(*setting, "ArrayTaskThrottle=", 18) != 0;

@@ -25,7 +25,10 @@ static const struct sched_spec *spec_of(const struct slurm_row *row)
 {
     static struct control_spec stored;
     static uint64_t id;
-    if (id != row->job->summary.row.id && control_job_spec(control(), id = row->job->summary.row.id, &stored))
+    if (id == row->job->summary.row.id)
+        return &stored.spec;
+    control_spec_free(&stored);
+    if (control_job_spec(control(), id = row->job->summary.row.id, &stored))
         stored.spec = (struct sched_spec){.items = ""};
     return &stored.spec;
 }

@@ -306,9 +306,9 @@ static bool have_same_settings(const struct sched_spec *a, const struct sched_sp
            a->memory_bytes == b->memory_bytes;
 }
 
-static struct group *group_of(const struct walk *w, struct group **link, uint32_t rank)
+static struct group *group_of(struct sched_rank_walk *settings, struct group **link, uint32_t rank)
 {
-    const struct sched_spec own = sched_rank_spec(&w->job.brief.spec, rank);
+    const struct sched_spec own = sched_rank_walk_to(settings, rank);
     for (; *link; link = &(*link)->next)
         if (have_same_settings(&(*link)->spec, &own))
             return *link;
@@ -353,6 +353,7 @@ static void walk_array(struct walk *w)
     const bool may_have_resumed = w->job.brief.spec.movable && job->allocations > job->ranks_begun;
     const bool has_history = wants_ended || (may_have_resumed && !w->query->splits_parts); /* changes need no times */
     const bool is_uniform = !sched_item_next(&w->job.brief.spec, SCHED_RANKS, NULL);
+    struct sched_rank_walk settings = sched_rank_walk(&w->job.brief.spec);
     struct group *groups = NULL;
     read_tasks(w);
     if (has_history)
@@ -366,7 +367,7 @@ static void walk_array(struct walk *w)
         if ((!task && has_begun && !wants_ended) || !slurm_indices_have(w->selected, index))
             continue;
         if (!task && !has_begun && !w->query->splits_arrays && !(w->query->splits_parts && w->job.is_part)) {
-            slurm_ranges_add(&(groups && is_uniform ? groups : group_of(w, &groups, rank))->ranges, index);
+            slurm_ranges_add(&(groups && is_uniform ? groups : group_of(&settings, &groups, rank))->ranges, index);
             continue;
         }
         struct slurm_row row =
@@ -400,6 +401,7 @@ static void walk_with_brief(const struct job_summary *summary, const struct sche
         (control_job_is_finished(&summary->row) && !(q->states & ~STATES_ACTIVE)))
         return;
     w->job.summary = *summary;
+    control_spec_free(&w->job.brief);
     const err_t err = brief ? E_OK : control_job_brief(control(), &briefs, summary, &w->job.brief);
     if (brief)
         *spec = *brief;
@@ -492,6 +494,7 @@ uint32_t slurm_rows_each(const struct slurm_query *query, slurm_row_visit *visit
         slurm_check(control_jobs_query(control(), &filter, walk_job, &w));
     else
         slurm_check(control_queue_each(control(), walk_with_brief, &w));
+    control_spec_free(&w.job.brief);
     free(w.tasks);
     free(w.attempts);
     return missing;

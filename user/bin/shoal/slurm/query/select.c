@@ -26,7 +26,7 @@ static void keep_if_before(const struct job_summary *job, void *context)
 /* `state`: which jobs to search, as control_jobs_query() takes it. */
 static bool find_element(const char *state, struct slurm_selection *s)
 {
-    struct control_spec stored;
+    CONTROL_SPEC(stored);
     s->summary.row.id = 0;
     slurm_check(control_jobs_query(control(), &(struct control_job_filter){.state = state}, keep_if_before,
                                    &(struct element_search){s->job, &s->summary}));

@@ -132,7 +132,7 @@ static void join_job(const char *word)
     struct slurm_selection job;
     if (!slurm_select(word, &job) || job.summary.row.state != JOB_RUNNING)
         slurm_die("Unable to confirm allocation for job %s: the job is not running", word);
-    struct control_spec stored;
+    CONTROL_SPEC(stored);
     slurm_check(control_job_spec(control(), job.job, &stored));
     if (job.summary.row.count > 1 && !stored.spec.allocation)
         slurm_die("--jobid is not supported for arrays");
@@ -149,7 +149,7 @@ static int test_allocation(const char *name)
     static struct sched_draft draft;
     struct control_submission *s;
     struct control_fit fit;
-    sched_draft_init(&draft);
+    control_draft_init(&draft);
     request_translate(&draft, name, true);
     if (!sched_draft_add(&draft, SCHED_ARG, "true"))
         slurm_submission_fails(draft.error);

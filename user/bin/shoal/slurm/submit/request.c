@@ -156,7 +156,7 @@ void request_allocate(const char *program, const char *default_name)
 {
     struct sched_draft draft;
     uint32_t nodes[NODES_MAX];
-    sched_draft_init(&draft);
+    control_draft_init(&draft);
     slurm_forget_enclosing_job();
     request_translate(&draft, default_name, true);
     immediate_deadline = os_deadline_ms(request.immediate_s * 1000);

@@ -221,7 +221,7 @@ int sbatch_run(int argc, char **argv)
     parse(argv + 1);
     if (!batch.ignores_pbs)
         script_warn_of_other_schedulers(&script);
-    sched_draft_init(&flags.draft);
+    control_draft_init(&flags.draft);
     read_shoal_lines(&flags, &script);
     translate(&flags.draft, &script);
     atexit(remove_temporary_files);

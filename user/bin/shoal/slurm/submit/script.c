@@ -99,7 +99,7 @@ static void add_arguments(struct sched_draft *draft, char **arguments)
     }
     for (; *arguments; arguments++)
         if (!sched_draft_add(draft, SCHED_ARG, *arguments))
-            slurm_submission_fails(versions.level ? "arguments of this length need `upgrade finalize`" : draft->error);
+            slurm_submission_fails(draft->error);
 }
 
 void script_add(struct sched_draft *draft, const struct script *script)

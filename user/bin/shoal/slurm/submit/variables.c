@@ -6,6 +6,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#define DEPENDENCY_TEXT_MAX (16u << 10) /* a longer list would crowd out the job's own variables */
+
 const char *slurm_task_counts(uint32_t tasks, uint32_t nodes)
 {
     uint32_t counts[NODES_MAX];
@@ -89,7 +91,7 @@ void slurm_set_request_variables(const struct slurm_shape *shape, const char *na
         set_variable("SLURM_MEM_PER_NODE", "%llu", (unsigned long long)shape->node_mib);
     if (request.mem_per_cpu)
         set_variable("SLURM_MEM_PER_CPU", "%llu", (unsigned long long)(shape->node_mib / shape->node_cpus));
-    if (request.dependency)
+    if (request.dependency && strlen(request.dependency) <= DEPENDENCY_TEXT_MAX)
         set_variable("SLURM_JOB_DEPENDENCY", "%s", request.dependency);
     if (request.overcommits)
         set_variable("SLURM_OVERCOMMIT", "1");

@@ -41,7 +41,13 @@ static _Noreturn void dependency_fails(const char *problem, const char *word)
 static const char *indices_of(uint64_t job, err_t *err_out)
 {
     static struct control_spec stored;
-    *err_out = control_job_spec(control(), job, &stored);
+    static uint64_t last_job; /* thousands of dependencies may name one array */
+    static err_t err;
+    if (job != last_job) {
+        control_spec_free(&stored);
+        err = control_job_spec(control(), last_job = job, &stored);
+    }
+    *err_out = err;
     return *err_out ? NULL : sched_item_next(&stored.spec, SCHED_INDICES, NULL);
 }
 

@@ -26,10 +26,15 @@ err_t control_job_next(struct control *c, uint64_t after, struct job_row *job_ou
 err_t control_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context);
 
 struct control_spec {
-    struct sched_spec spec; /* points into `encoded` */
+    struct sched_spec spec; /* points into `allocated`, or else `encoded` */
+    uint8_t *allocated;
     uint8_t encoded[JOB_SPEC_MAX];
 };
+/* The result needs control_spec_free(), which is harmless after an error. */
 err_t control_job_spec(struct control *c, uint64_t job, struct control_spec *out);
+void control_spec_free(struct control_spec *spec);
+/* Declares one that is freed at the end of its scope. */
+#define CONTROL_SPEC(name) struct control_spec name __attribute__((cleanup(control_spec_free))) = {0}
 
 /* These two do not wait for the tasks. They update `job`. */
 err_t control_job_stop(struct control *c, struct job_row *job);
@@ -102,7 +107,8 @@ err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *qu
 
 /* ---- job_text.c ---- */
 
-#define CONTROL_COMMAND_BYTES (4 * SCHED_ITEMS_MAX)
+/* The whole command as a shell would need it, which the caller frees. NULL: out of memory. */
+char *control_command_text(const struct sched_spec *spec);
 
 static inline bool control_job_is_finished(const struct job_row *job)
 {

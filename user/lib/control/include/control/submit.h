@@ -1,6 +1,6 @@
 /* From options or a job file to a committed job. Everything is checked before anything is stored.
  *
- *     struct sched_draft draft;                       options, as sched_draft_option() takes them
+ *     control_draft_init()                            options, as sched_draft_option() takes them
  *     control_draft_command() or control_draft_file()
  *     control_submission_make()                       finds the inputs and the dependencies
  *     control_submit(), or control_spec_fit() for a dry run
@@ -9,7 +9,10 @@
 
 #include <control/jobs.h>
 
-#define CONTROL_JOB_FILE_MAX 65536u
+#define CONTROL_JOB_FILE_MAX (4u << 20)
+
+/* Begins a draft that can become large. It needs sched_draft_free(). */
+void control_draft_init(struct sched_draft *draft);
 
 /* `words` ends with NULL. A single word is a command line, unless it is the path of a file. */
 err_t control_draft_command(struct control *c, struct sched_draft *draft, char *const *words);

@@ -7,6 +7,7 @@
  *
  *     jobs/GROUP           a struct job_summary for each finished job
  *     specs/GROUP.OWNER    their specifications, which other accounts cannot read
+ *     specs/ID-TOKEN       the same for one that exceeds JOB_SPEC_MAX, in parts
  *     attempts/GROUP       a struct task_attempt for each ended attempt
  *     attempts/ID-TOKEN    the same for one large job or service
  *     inputs               the first 64 bits of the hashes of each failed job's inputs, which `job retry` needs */
@@ -14,7 +15,8 @@
 
 #include <jobs/store.h>
 
-#define HISTORY_GROUP 256u
+#define HISTORY_GROUP      256u
+#define HISTORY_INPUTS_MAX 512u /* in one call of history_add_inputs() */
 
 /* ---- reading ---- */
 
@@ -25,7 +27,7 @@ typedef void history_attempt_visit(const struct task_attempt *attempt, void *con
 int history_jobs(history_job_visit *visit, void *context);
 /* These two return ENOENT if there is none. */
 int history_find(uint64_t id, struct job_summary *job_out);
-int history_spec(const struct job_summary *job, uint8_t encoded_out[JOB_SPEC_MAX], uint32_t *bytes_out);
+int history_spec(const struct job_summary *job, uint8_t **encoded_out, uint32_t *bytes_out); /* the caller frees it */
 /* In the order in which they ended. */
 int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context);
 int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *context);
