@@ -31,3 +31,21 @@ op mount_point 20 "On a root: set whether libc's mount table has another file sy
   in  bool is_set
   in  string path[1023]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_INVALID
+
+op environment 40 "As `mount`, but the root has the layer that all logins of this user share on the node, and that outlives them. `notices` are enum image_notice; each goes to the first caller that `reports`"
+  in  bool reports
+  in  string hash[64]
+  in  handle names
+  out u32 notices
+  out handle root
+  fail E_NO_ENTRY, E_ACCESS, E_NOT_PERMITTED, E_CORRUPT, E_BAD_IMAGE, E_NOT_SUPPORTED, E_IO, E_FULL, E_NO_MEMORY
+
+op find_temporary 41 "Succeeds if the environment of the user of `names` has its own file of this name in /tmp. An empty name is /tmp itself"
+  in  string name[255]
+  in  handle names
+  fail E_NO_ENTRY, E_ACCESS
+
+op reset 42 "Discard an environment once its programs have ended; the next login gets a new one. `user` 0 is that of `names`, and another needs the admin role"
+  in  u32 user
+  in  handle names
+  fail E_ACCESS

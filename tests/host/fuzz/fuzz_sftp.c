@@ -41,6 +41,15 @@ void ssh_log_hexdump(const char *title, const unsigned char *data, size_t bytes)
 ssh_session ssh_channel_get_session(ssh_channel channel) { static char room[1 << 16]; return (ssh_session)room; }
 bool server_owner_name(uint32_t id, char name_out[OWNER_NAME_BYTES]) { return !id && strlcpy(name_out, "root", OWNER_NAME_BYTES); }
 bool server_home_of(const char *name, char *home_out, size_t capacity) { return name[0] == 'r' && getcwd(home_out, capacity); }
+/* Both views are the same folder. */
+void view_begin(struct sftp_view *view) {}
+void view_end(struct sftp_view *view) {}
+void view_choose(struct sftp_view *view, const char *path) {}
+bool view_enter(struct sftp_view *view) { return true; }
+bool view_is_inside(void) { return false; }
+void view_leave(void) {}
+bool view_is_in_both(const struct sftp_view *view, const char *directory) { return directory[0] == '.'; }
+bool view_has_temporary(const char *name) { return name[0] & 1; }
 // clang-format on
 
 /* Neither absolute nor upwards; that holds for the targets of links too. */

@@ -2,9 +2,11 @@
  * trees must stay equal. Half of the changes meet a failure; one that then gives an error must have changed nothing. */
 #include "world.h"
 
+#include <abi/roles.h>
 #include <abi/saved.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <images/login_root.h>
 #include <sys/stat.h>
 #include <test/random.h>
 #include <unistd.h>
@@ -182,7 +184,7 @@ static void change_both(void)
     printf("%d %s %s, step %u: %u\n", kind, path, other, step, err);
     if (!err || !met_fault)
         CHECK_EQUAL(change_host(kind, path, other), !err);
-    compare("/w");
+    compare("/w/.");
     if (is_held)
         os_handle_close(held);
     if (below(2))
@@ -295,6 +297,72 @@ static void test_a_full_layer_refuses_names_and_lists_all(void)
     os_handle_close(directory);
 }
 
+/* ---- environments ---- */
+
+static void on_host(const char *command)
+{
+    CHECK_EQUAL(system(command), 0); // NOLINT(cert-env33-c): the test's own commands
+}
+
+/* Logs in, and makes /w a link to /tmp/w. Returns the notices. */
+static uint32_t log_in(const char *image)
+{
+    uint32_t notices;
+    CHECK_EQUAL(world_login(image, &notices, &root), E_OK);
+    if (PATH_CALL(rename, root, .from = "/w", .to = "/unused") == E_OK)
+        CHECK_EQUAL(PATH_CALL(symlink, root, .target = "/tmp/w", .path = "/w"), E_OK);
+    return notices;
+}
+
+static void end_environment(void)
+{
+    os_handle_close(root);
+    CHECK_EQUAL(world_image_users(), 0);
+    environment_reset(OWNER_ADMIN);
+    on_host("rm -rf w tmp/w && test -z \"$(ls -A tmp/.layers)\"");
+}
+
+static void test_a_shared_folder_follows_changes_on_both_sides(void)
+{
+    char path[PATH_BYTES], other[PATH_BYTES];
+    for (int round = 0; round < ROUNDS / 4; round++) {
+        on_host("rm -rf w && cp -a image/w w && cp -a w tmp/w");
+        CHECK_EQUAL(log_in("one"), 0);
+        for (int i = 0; i < CHANGES; i++) {
+            const enum change kind = below(KINDS);
+            random_path(path, below(2));
+            random_path(other, below(2));
+            if (change_host(kind, path, other))
+                CHECK(chdir("tmp") == 0 && change_host(kind, path, other) && chdir("..") == 0);
+            change_both();
+        }
+        on_host("diff -r --no-dereference w tmp/w");
+        end_environment();
+    }
+}
+
+static void test_files_follow_to_another_image_despite_a_failure(void)
+{
+    bool met_fault = true;
+    on_host("rm -rf w && mkdir w");
+    log_in("one");
+    CHECK_EQUAL(PATH_CALL(mkdir, root, .mode = 0755, .path = "/tmp/w"), E_OK);
+    for (int i = 0; i < CHANGES; i++)
+        change_both();
+    for (unsigned step = 1; met_fault && step < 200; step += 3) {
+        const char *image = step % 2 ? "two" : "one";
+        os_handle_close(root);
+        fault_arm(step, below(2));
+        const err_t err = world_login(image, NULL, &root);
+        met_fault = fault_disarm();
+        if (!err)
+            os_handle_close(root);
+        CHECK_EQUAL(log_in(image), IMAGE_NOTICE_SET_ASIDE);
+        compare("/w/.");
+    }
+    end_environment();
+}
+
 int main(void)
 {
     world_begin(make_image);
@@ -302,6 +370,8 @@ int main(void)
     RUN(test_a_mount_is_whole_or_leaves_nothing);
     RUN(test_a_full_layer_refuses_names_and_lists_all);
     RUN(test_random_changes);
+    RUN(test_a_shared_folder_follows_changes_on_both_sides);
+    RUN(test_files_follow_to_another_image_despite_a_failure);
     world_end();
     return 0;
 }

@@ -2,6 +2,7 @@
 
 #include <abi/roles.h>
 #include <abi/saved.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/net.h>
@@ -46,6 +47,7 @@ void world_begin(const char *script)
     CHECK_EQUAL(os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint), E_OK);
     endpoint_serve_inline(server_endpoint, receive_closed);
     os_startup_set(STARTUP_SYSTEM, handle_new(OBJECT_SYSTEM, NULL, NULL));
+    os_startup_set(STARTUP_NAMES, handle_new(OBJECT_ENDPOINT, NULL, NULL));
     the_kernel.lacks_memory = fault_now;
     umask(022);
     CHECK(mkdtemp(directory) && chdir(directory) == 0);
@@ -75,6 +77,22 @@ err_t world_mount(handle_t *root_out)
     if (!err && (err = object_create(l, NULL, 0, root_out)))
         layer_destroy(l);
     return err;
+}
+
+err_t world_login(const char *hash, uint32_t *notices_out, handle_t *root_out)
+{
+    handle_t names;
+    const err_t err = os_handle_dup(os_startup_handle(STARTUP_NAMES), RIGHTS_ALL, &names);
+    if (err)
+        return err;
+    content.users++;
+    snprintf(content.hash, sizeof content.hash, "%s", hash);
+    return environment_enter(&content, names, OWNER_ADMIN, notices_out, root_out);
+}
+
+uint32_t world_image_users(void)
+{
+    return content.users;
 }
 
 void content_close(struct content *c)
@@ -152,7 +170,7 @@ err_t names_open(handle_t names, uint64_t deadline, uint32_t flags, uint32_t mod
 {
     const int how = O_RDWR | (flags & OPEN_CREATE ? O_CREAT | O_EXCL : 0) | (flags & OPEN_TRUNCATE ? O_TRUNC : 0);
     int fd = -1;
-    const err_t err = STEP(fd = open(path, how | O_NOFOLLOW, 0644));
+    const err_t err = STEP(fd = open(path, (flags & OPEN_DIRECTORY ? O_RDONLY : how) | O_NOFOLLOW, 0644));
     if (!err)
         *file_out = handle_new(OBJECT_ENDPOINT, (void *)(intptr_t)fd, close_descriptor);
     return err;
@@ -163,7 +181,8 @@ err_t names_attributes(handle_t names, uint64_t deadline, const char *path, void
 {
     struct stat s = {0};
     const err_t err = STEP(lstat(here(path), &s));
-    const struct file_attributes a = {.kind = S_ISLNK(s.st_mode) ? FILE_SYMLINK : FILE_REGULAR,
+    const uint32_t plain = S_ISDIR(s.st_mode) ? FILE_DIRECTORY : FILE_REGULAR;
+    const struct file_attributes a = {.kind = S_ISLNK(s.st_mode) ? FILE_SYMLINK : plain,
                                       .device = FILE_DEVICE_MEMORY,
                                       .inode = s.st_ino,
                                       .bytes = (uint64_t)s.st_size};
@@ -174,6 +193,24 @@ err_t names_attributes(handle_t names, uint64_t deadline, const char *path, void
 err_t names_readlink(handle_t names, uint64_t deadline, const char *path, char *target_out)
 {
     return STEP(readlink(here(path), memset(target_out, 0, LAYER_PATH_BYTES), LAYER_PATH_BYTES - 1));
+}
+
+/* One name for each call. */
+err_t file_readdir(handle_t file, uint64_t deadline, uint64_t position, uint64_t *next_out, void *to, uint32_t capacity,
+                   uint32_t *bytes_out)
+{
+    DIR *names = fdopendir(openat(descriptor_of(file), ".", O_RDONLY));
+    const struct dirent *found = NULL;
+    CHECK(names);
+    for (*next_out = 0; *next_out <= position; ++*next_out)
+        found = readdir(names);
+    *bytes_out = 0;
+    if (found) {
+        const uint32_t head[2] = {0, (uint32_t)strlen(found->d_name)};
+        memcpy(mempcpy(to, head, sizeof head), found->d_name, head[1]);
+        *bytes_out = sizeof head + ((head[1] + 3) & ~3u);
+    }
+    return host_result(closedir(names));
 }
 
 /* A write may be short. */
@@ -187,12 +224,15 @@ err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *
 // clang-format off
 err_t names_mkdir(handle_t names, uint64_t deadline, uint32_t mode, const char *path) { return STEP(mkdir(here(path), mode)); }
 err_t names_link(handle_t names, uint64_t deadline, const char *from, const char *to) { return STEP(linkat(AT_FDCWD, here(from), AT_FDCWD, here(to), 0)); }
+err_t names_rename(handle_t names, uint64_t deadline, const char *from, const char *to) { return STEP(rename(here(from), here(to))); }
+err_t directory_rename_at(handle_t names, uint64_t deadline, uint32_t flags, const char *from, const char *to, handle_t a, handle_t b) { return STEP(renameat2(AT_FDCWD, here(from), AT_FDCWD, here(to), flags)); }
 err_t names_symlink(handle_t names, uint64_t deadline, const char *target, const char *path) { return STEP(symlink(target, here(path))); }
-err_t names_unlink(handle_t names, uint64_t deadline, uint32_t is_directory, const char *path) { return unlink(here(path)) ? E_NO_ENTRY : E_OK; } /* needs no memory */
+err_t names_unlink(handle_t names, uint64_t deadline, uint32_t is_directory, const char *path) { return host_result(unlinkat(AT_FDCWD, here(path), is_directory ? AT_REMOVEDIR : 0)); } /* needs no memory */
 err_t names_change(handle_t names, uint64_t deadline, uint32_t which, uint32_t mode, uint32_t user, uint32_t group, uint64_t accessed_ns, uint64_t modified_ns, const char *path) { return STEP(0); }
 
 /* Only guests test these. */
 err_t inotify_attach(handle_t names, uint64_t deadline, uint32_t mask, uint32_t wanted, uint64_t space, uint64_t id, handle_t queue, uint32_t *watch_out) { abort(); }
+err_t inotify_watch_at(handle_t names, uint64_t deadline, uint32_t mask, uint32_t wanted, bool follow, const char *path, handle_t start, handle_t queue, uint32_t *watch_out) { abort(); }
 err_t inotify_label(handle_t names, uint64_t deadline, uint64_t space, uint64_t directory, uint64_t original, const char *name, const char *path, uint64_t *id_out) { abort(); }
 err_t inotify_report(handle_t names, uint64_t deadline, const void *event, uint32_t bytes) { abort(); }
 err_t names_mknod(handle_t names, uint64_t deadline, uint32_t kind, uint32_t mode, const char *path, handle_t endpoint) { abort(); }

@@ -31,13 +31,16 @@ void sweep(void);
 
 /* run.c. Returns only after a failure. */
 int run_command(char **words);
-/* Blocks. Enters the image as `run` does, but keeps the caller's user and directory. Exits after a failure. */
-void enter_for_login(const char *name);
+/* Blocks. Enters the image as `run` does, but keeps the caller's user and directory. `environment` is the root to use,
+ * or HANDLE_NONE for a new one. Exits after a failure. */
+void enter_for_login(const char *name, handle_t environment);
 /* As `mkdir -p`. Returns 0, or the first errno value other than EEXIST. */
 int make_directories(char *path);
 
 /* login.c. `command` NULL: a login shell. Returns only after a failure. */
 int login_command(const char *name, char *command);
+/* `account` NULL: the caller's own environment. */
+int reset_command(const char *account);
 
 /* volume.c: the folder of an image that declares /data. Both exit after a failure. */
 #define VOLUME_VARIABLE "SHOAL_VOLUME"

@@ -9,6 +9,7 @@ const char usage_text[] =
     "       image prune\n"
     "       image default [--all] [NAME | none | --unset]\n"
     "       image login NAME [COMMAND]\n"
+    "       image reset [ACCOUNT]\n"
     "       image import NAME [FILE]\n"
     "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER]\n"
     "                 [--volume /data/PATH:/inside[:ro]] NAME [ARG...]\n";
@@ -62,6 +63,10 @@ static int image_command_line(int argc, char **argv)
     if (strcmp(verb, "login") == 0) {
         struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .min = 1, .max = 2};
         return cli_parse(&p, NULL, argv + 2) ? login_command(p.operands[0], p.operands[1]) : cli_usage(&p, usage_text);
+    }
+    if (strcmp(verb, "reset") == 0) {
+        struct cli_parser p = {.max = 1};
+        return cli_parse(&p, NULL, argv + 2) ? reset_command(p.operands[0]) : cli_usage(&p, usage_text);
     }
     if (strcmp(verb, "prune") == 0) {
         struct cli_parser p = {0};

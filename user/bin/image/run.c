@@ -5,6 +5,7 @@
 #include <abi/mounts.h>
 #include <cli/exec.h>
 #include <cli/options.h>
+#include <fcntl.h>
 #include <idl/cluster.h>
 #include <idl/images.h>
 #include <idl/jobs.h>
@@ -13,11 +14,13 @@
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <shoal/volumes.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 
 #define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define OWN_COMMANDS MOUNT_OUTSIDE "/bin"
 #define UCX_LIBRARY  "/usr/lib/x86_64-linux-gnu/libucp.so.0"
+#define LOGIN_LOCK   "/run/.login.lock"
 #define PATH_BYTES   1024u
 
 struct options {
@@ -161,6 +164,15 @@ static void attach_volumes(struct options *o, const char *name, bool is_own_prog
         warnx(IMAGE_LOST_VOLUME_FORMAT, known_as(name), path, path);
 }
 
+static err_t read_settings(void)
+{
+    err_t failure = E_OK;
+    for (uint32_t length = 1; !failure && length; settings.bytes += length)
+        failure = images_config(shoal_root(), DEADLINE_NEVER, settings.bytes, config + settings.bytes,
+                                IMAGES_CONFIG_TEXT_MAX, &length);
+    return failure;
+}
+
 /* True: the program gets another /data than the cluster's. */
 static bool enter(const char *name, struct options *o, const char *directory, bool has_words)
 {
@@ -175,9 +187,8 @@ static bool enter(const char *name, struct options *o, const char *directory, bo
         errx(STATUS_NO_IMAGE, "%s: %s", name, image_store_error(error));
     const bool has_joined = o->joins && join_task(hash), is_apart = o->inherit && o->binds.count;
     err_t failure = has_joined ? E_OK : shoal_root_enter(hash);
-    for (uint32_t length = !o->inherit; !failure && length; settings.bytes += length)
-        failure = images_config(shoal_root(), DEADLINE_NEVER, settings.bytes, config + settings.bytes,
-                                IMAGES_CONFIG_TEXT_MAX, &length);
+    if (!failure && !o->inherit)
+        failure = read_settings();
     if (failure)
         errx(STATUS_NO_IMAGE, "%s: %s", known_as(name), mount_error(failure));
     const bool is_own_program = runs_own_program(o, has_words);
@@ -361,12 +372,31 @@ int run_command(char **words)
     become(command);
 }
 
-void enter_for_login(const char *name)
+/* Logins take turns in changing /etc. One that gets no lock, as on a full /tmp, must still get in. */
+static void join_environment(const char *name, handle_t root)
+{
+    shoal_root_join(root);
+    const err_t failure = read_settings();
+    if (failure)
+        errx(STATUS_NO_IMAGE, "%s: %s", name, mount_error(failure));
+    const int lock = open(LOGIN_LOCK, O_RDWR | O_CREAT, 0600);
+    if (lock >= 0)
+        (void)flock(lock, LOCK_EX);
+    add_account();
+    if (lock >= 0)
+        close(lock);
+    (void)binds_export(&(struct binds){0});
+}
+
+void enter_for_login(const char *name, handle_t environment)
 {
     char callers[PATH_BYTES];
     struct options o = {.is_login = true};
     shoal_directory_name(callers);
-    (void)enter(name, &o, callers, true);
+    if (environment)
+        join_environment(name, environment);
+    else
+        (void)enter(name, &o, callers, true);
     set_default_home(false);
     apply_environment(&o);
     apply_directory(&o, callers, false);

@@ -94,8 +94,7 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
     return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own, options, words);
 }
 
-/* The caller closes both handles, unless it fails. */
-static err_t reach_server(handle_t *service_out, handle_t *names_out)
+err_t image_reach_server(handle_t *service_out, handle_t *names_out)
 {
     if (process_names(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, names_out))
         return E_NO_DEVICE;
@@ -109,7 +108,7 @@ static err_t reach_server(handle_t *service_out, handle_t *names_out)
 static err_t mount_unused(const char *hash, handle_t *root_out)
 {
     handle_t names, service;
-    err_t err = reach_server(&service, &names);
+    err_t err = image_reach_server(&service, &names);
     if (err)
         return err;
     err = images_mount(service, DEADLINE_NEVER, hash, names, root_out);
@@ -135,7 +134,7 @@ int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *h
 err_t image_own_store_make(void)
 {
     handle_t names, service;
-    err_t err = reach_server(&service, &names);
+    err_t err = image_reach_server(&service, &names);
     if (err)
         return err;
     err = images_make_store(service, DEADLINE_NEVER, names);

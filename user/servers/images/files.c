@@ -102,6 +102,8 @@ static err_t list(struct request *r, uint32_t inode_bytes, uint64_t *position, u
     *used = 0;
     if (file->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
+    if (!err && !*position)
+        err = shared_list(file->layer, file->entry);
     for (uint64_t next = *position; !err && !(err = entry_next(file->layer, file->entry, &next, &hint, &e));) {
         const uint32_t head[2] = {e.kind, (uint32_t)strlen(e.name)}, padded = (head[1] + 3) & ~3u;
         char *at = worker_of(r)->scratch + *used;
@@ -161,8 +163,13 @@ static err_t serve_stat(struct request *r, const struct file_stat_in *in, struct
 
 static err_t serve_attributes(struct request *r, const struct file_attributes_in *in, struct file_attributes_out *out)
 {
+    struct entry *e = file_of(r)->entry;
+    struct file_attributes now;
+    if (entry_is_shared(e) && is_directory(file_of(r)) && !entry_attributes(layer_of(r), e, &now) &&
+        now.kind == FILE_DIRECTORY)
+        e->attributes = now;
     out->attributes_length = sizeof(struct file_attributes);
-    out->attributes = memcpy(worker_of(r)->scratch, &file_of(r)->entry->attributes, out->attributes_length);
+    out->attributes = memcpy(worker_of(r)->scratch, &e->attributes, out->attributes_length);
     return E_OK;
 }
 

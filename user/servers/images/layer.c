@@ -139,8 +139,15 @@ err_t entry_child(struct layer *l, struct entry *directory, const char *name, st
     return E_OK;
 }
 
+static void release_forgotten(struct layer *l)
+{
+    for (struct entry *e; (e = l->forgotten); entry_close(e))
+        l->forgotten = e->next;
+}
+
 void layer_trim(struct layer *l)
 {
+    release_forgotten(l);
     if (l->looked_up < LOOKED_UP_MAX)
         return;
     l->looked_up = 0;
@@ -334,6 +341,30 @@ err_t entry_remove(struct layer *l, struct entry *e)
     return E_OK;
 }
 
+static void keep_forgotten(struct layer *l, struct entry *e)
+{
+    OS_ASSERT(!e->parent && !e->first);
+    e->opens++;
+    e->next = l->forgotten;
+    l->forgotten = e;
+}
+
+err_t entry_forget(struct layer *l, struct entry *e)
+{
+    struct entry *hiding;
+    const err_t err = prepare_leaving(e, &hiding);
+    if (err)
+        return err;
+    for (struct entry *below; (below = e->first); keep_forgotten(l, below)) {
+        while (below->first)
+            below = below->first;
+        detach(l, below);
+    }
+    leave(l, e, hiding);
+    keep_forgotten(l, e);
+    return E_OK;
+}
+
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name)
 {
     struct entry *hiding, *replaced;
@@ -393,7 +424,49 @@ void layer_clear(struct layer *l)
     }
 }
 
+void layer_suspend(struct layer *l)
+{
+    OS_ASSERT(!l->badges && l->content);
+    const struct entry *tmp = entry_known(l, l->root, "tmp");
+    for (struct entry *e = tmp ? tmp->first : NULL, *next; e; e = next) {
+        next = e->next;
+        if (entry_is_shared(e))
+            (void)entry_forget(l, e);
+    }
+    l->looked_up = LOOKED_UP_MAX;
+    layer_trim(l);
+    content_close(l->content);
+    l->content = NULL;
+}
+
+static void renumber(const struct layer *l, struct entry *e)
+{
+    if (e->attributes.inode < LAYER_NEW_INODES)
+        e->attributes.inode = layer_inode_number(l, (uint32_t)e->attributes.inode);
+}
+
+/* The image may have been read again meanwhile, and mapped files are cached by their inode numbers. */
+void layer_resume(struct layer *l, struct content *content, handle_t names)
+{
+    os_handle_close(l->names);
+    l->names = names;
+    if (l->content) {
+        content_close(content);
+        return;
+    }
+    l->content = content;
+    renumber(l, l->root);
+    for (struct hash_link *link = NULL; (link = hash_after(&l->entries, link));)
+        renumber(l, entry_of(link));
+}
+
 err_t layer_create(struct content *content, handle_t names, uint32_t user, struct layer **layer_out)
+{
+    return layer_create_for(NULL, content, names, user, layer_out);
+}
+
+err_t layer_create_for(struct environment *environment, struct content *content, handle_t names, uint32_t user,
+                       struct layer **layer_out)
 {
     struct layer *l = *layer_out = calloc(1, sizeof *l);
     if (!l) {
@@ -404,6 +477,7 @@ err_t layer_create(struct content *content, handle_t names, uint32_t user, struc
     l->content = content;
     l->names = names;
     l->user = user;
+    l->environment = environment;
     l->root = calloc(1, sizeof *l->root);
     grow_table(l, BUCKETS_FIRST);
     err_t err = l->root && l->entries.buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
@@ -416,11 +490,13 @@ void layer_destroy(struct layer *l)
 {
     OS_ASSERT(!l->badges);
     stored_end(l);
+    release_forgotten(l);
     for (struct entry *e = entry_of(hash_after(&l->entries, NULL)), *next; e; e = next) {
         next = entry_of(hash_after(&l->entries, &e->link));
         entry_free(e);
     }
-    content_close(l->content);
+    if (l->content)
+        content_close(l->content);
     free(l->entries.buckets);
     free(l->root);
     free(l);

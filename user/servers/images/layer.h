@@ -19,7 +19,8 @@
 #include <base/hash_table.h>
 
 #define LAYER_PATH_BYTES  1024u
-#define STORED_PATH_BYTES 64u
+#define STORED_PATH_BYTES LAYER_PATH_BYTES
+#define STORED_SHARED     UINT64_MAX /* in place of a stored file's number: see shared.c */
 
 struct entry {
     struct entry *parent;          /* NULL: the root, or an entry that was removed while open */
@@ -42,23 +43,45 @@ struct entry {
 
 struct layer {
     struct os_mutex mutex;
-    uint32_t badges; /* its root handle and open files */
-    struct content *content;
-    handle_t names;  /* the node's name space, with the layer's role */
-    uint32_t user;   /* whom `names` stands for */
-    uint64_t number; /* of its directory there; 0: none yet */
+    uint32_t badges;         /* its root handle and open files */
+    struct content *content; /* NULL while it is suspended */
+    handle_t names;          /* the node's name space, with the layer's role */
+    uint32_t user;           /* whom `names` stands for */
+    uint64_t number;         /* of its directory there; 0: none yet */
     uint64_t sequence;
     struct entry *root;
     struct hash_table entries; /* by directory and name */
     uint32_t looked_up;
-    uint64_t space; /* of its struct file_key; 0 before the first watch */
+    uint64_t space;          /* of its struct file_key; 0 before the first watch */
+    struct entry *forgotten; /* by the last request, linked by `next` */
+    /* See environments.c. */
+    struct environment *environment; /* or NULL */
+    struct layer *earlier;
+    uint64_t carried; /* its `sequence` when all its files were last carried to a newer layer */
+    bool is_discarded;
 };
+
+static inline bool entry_is_shared(const struct entry *e)
+{
+    return e->stored == STORED_SHARED;
+}
+
+static inline bool entry_is_uncarried(const struct layer *l, const struct entry *e)
+{
+    return e->sequence > l->carried || e->stored > l->carried;
+}
 
 /* ---- layer.c: the tree ---- */
 
 /* Takes `content` and `names` over. `user` is who `names` stands for. */
 err_t layer_create(struct content *content, handle_t names, uint32_t user, struct layer **layer_out);
+err_t layer_create_for(struct environment *environment, struct content *content, handle_t names, uint32_t user,
+                       struct layer **layer_out);
 void layer_destroy(struct layer *l);
+/* Releases the image of a layer that has no objects, and all entries that can be looked up again. */
+void layer_suspend(struct layer *l);
+/* Takes over the same image and a newer handle of the same user. The layer need not be suspended. */
+void layer_resume(struct layer *l, struct content *content, handle_t names);
 /* Between requests: drops entries that can be looked up again, if there are many. */
 void layer_trim(struct layer *l);
 uint64_t layer_inode_number(const struct layer *l, uint64_t in_image);
@@ -74,6 +97,8 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
 void entry_withdraw(struct layer *l, struct entry *e);
 /* E_NOT_EMPTY, E_BUSY. */
 err_t entry_remove(struct layer *l, struct entry *e);
+/* Removes a shared entry and those below it, but no file. Pointers to them stay valid until the request ends. */
+err_t entry_forget(struct layer *l, struct entry *e);
 /* Replaces what has the name, which must not be `e` itself. */
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name);
 /* Gives each entry the other's name. */
@@ -101,6 +126,9 @@ err_t stored_begin(struct layer *l);
 void stored_end(struct layer *l);
 void stored_directory(const struct layer *l, char path_out[STORED_PATH_BYTES]);
 void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PATH_BYTES]);
+/* The path of an entry that is stored or shared. It is empty if a shared entry has lost its name. */
+void entry_file(const struct layer *l, const struct entry *e, char path_out[STORED_PATH_BYTES]);
+err_t stored_attributes(const struct layer *l, const char *path, struct file_attributes *attributes_out);
 void stored_unlink(const struct layer *l, uint64_t number);
 /* Copies a file of the image into the layer, unless it is there. `empty` leaves its bytes out. */
 err_t stored_copy_up(struct layer *l, struct entry *e, bool empty);

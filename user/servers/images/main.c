@@ -67,6 +67,36 @@ static err_t serve_make_store(struct request *r, const struct images_make_store_
     return error ? content_error(error) : E_OK;
 }
 
+static err_t serve_environment(struct request *r, const struct images_environment_in *in,
+                               struct images_environment_out *out)
+{
+    struct content *content;
+    uint32_t user;
+    err_t err = user_of(in->names, &user);
+    if (err || (err = start_helpers()) || (err = content_open(in->hash, user, &content)))
+        return err;
+    out->root_give = true;
+    return environment_enter(content, request_take(r, in->names), user, in->reports ? &out->notices : NULL, &out->root);
+}
+
+static err_t serve_find_temporary(struct request *r, const struct images_find_temporary_in *in,
+                                  struct images_find_temporary_out *out)
+{
+    uint32_t user;
+    if (user_of(in->names, &user))
+        return E_ACCESS;
+    return environment_has_temporary(user, in->name) ? E_OK : E_NO_ENTRY;
+}
+
+static err_t serve_reset(struct request *r, const struct images_reset_in *in, struct images_reset_out *out)
+{
+    uint32_t user;
+    if (user_of(in->names, &user) || (in->user && in->user != user && user != OWNER_ADMIN))
+        return E_ACCESS;
+    environment_reset(in->user ? in->user : user);
+    return E_OK;
+}
+
 static err_t serve_identity(struct request *r, const struct images_identity_in *in, struct images_identity_out *out)
 {
     *out = (struct images_identity_out){strcpy(worker_of(r)->scratch, layer_of(r)->content->hash), IMAGE_HASH_CHARS};
@@ -85,6 +115,9 @@ static err_t serve_config(struct request *r, const struct images_config_in *in, 
 }
 
 static const struct images_server image_handlers = {.mount = serve_mount,
+                                                    .environment = serve_environment,
+                                                    .find_temporary = serve_find_temporary,
+                                                    .reset = serve_reset,
                                                     .identity = serve_identity,
                                                     .config = serve_config,
                                                     .locate = serve_locate,
@@ -117,11 +150,13 @@ static void end_work(void)
     __atomic_sub_fetch(&busy_workers, 1, __ATOMIC_RELAXED);
 }
 
-/* Open files take the file service, roots the others, and the published endpoint only `mount` and `make_store`. */
+/* Open files take the file service, roots the others, and the published endpoint only what needs no root. */
 static err_t dispatch_to(struct object *o, const struct service *service, struct request *r)
 {
     worker_of(r)->object = o;
     const uint32_t op = TAG_OP(r->in.tag);
+    if (op == IMAGES_OP_ENVIRONMENT || op == IMAGES_OP_FIND_TEMPORARY || op == IMAGES_OP_RESET)
+        return o ? E_BAD_SYSCALL : service->dispatch(service->handlers, r); /* they take the mutexes of layers */
     if (!o)
         return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE ? service->dispatch(service->handlers, r)
                                                                    : E_BAD_SYSCALL;

@@ -26,7 +26,7 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     struct entry *e;
     memcpy(name, step->name, step->bytes);
     name[step->bytes] = 0;
-    const err_t err = entry_child(v->tree, entry_of(step->directory), name, &e);
+    const err_t err = shared_child(v->tree, entry_of(step->directory), name, &e);
     if (!err)
         *node_out = node_of(v->tree, e);
     return err;

@@ -111,9 +111,12 @@ void object_release(struct object *o)
     if (o->entry)
         entry_close(o->entry);
     bool was_last = --l->badges == 0;
+    struct environment *environment = l->environment; /* which may destroy the layer from now on */
     os_mutex_unlock(&l->mutex);
     free(o);
-    if (was_last)
+    if (was_last && environment)
+        environment_tidy(environment);
+    else if (was_last)
         layer_destroy(l);
 }
 

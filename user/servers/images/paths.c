@@ -30,8 +30,8 @@ static err_t begin_creation(struct layer *l, const struct vfs_place *p, uint32_t
     err_t err = entry_create(l, entry_of(&p->directory), p->name, kind, 0, &c->entry);
     if (err)
         return err;
-    c->entry->stored = ++l->sequence;
-    stored_path(l, c->entry->stored, c->path);
+    c->entry->stored = entry_is_shared(c->entry->parent) ? STORED_SHARED : ++l->sequence;
+    entry_file(l, c->entry, c->path);
     return E_OK;
 }
 
@@ -77,7 +77,7 @@ static err_t serve_make(struct request *r, const struct directory_make_at_in *in
         (err = vfs_create(&v, &path, in->kind, in->mode, &p)))
         return err;
     if (in->kind == FILE_DIRECTORY)
-        return make_directory(l, &p);
+        return entry_is_shared(entry_of(&p.directory)) ? shared_make_directory(l, &p) : make_directory(l, &p);
     if ((err = begin_creation(l, &p, in->kind, &c)))
         return err;
     if (in->kind == FILE_SYMLINK)
@@ -95,7 +95,7 @@ static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place
     if (err || (err = begin_creation(l, to, e->attributes.kind, &c)))
         return err;
     events_label(l, e);
-    stored_path(l, e->stored, stored);
+    entry_file(l, e, stored);
     return end_creation(l, &c, names_link(l->names, DEADLINE_NEVER, stored, c.path));
 }
 
@@ -164,8 +164,8 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, str
         return err;
     if (copies)
         events_label(l, e);
-    if (e->stored) {
-        stored_path(l, e->stored, path);
+    if (e->stored && kind != FILE_DIRECTORY) {
+        entry_file(l, e, path);
         err = open_stored(l, path, flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), 0, out);
         if (err && copies) /* the copy may be empty */
             stored_drop_copy(l, e);
@@ -262,7 +262,7 @@ static err_t serve_find(struct request *r, const struct special_find_at_in *in, 
     if (err || (err = e->attributes.kind == FILE_PIPE ? stored_copy_up(l, e, false) : E_NODE_BOUND))
         return err;
     events_label(l, e);
-    stored_path(l, e->stored, path);
+    entry_file(l, e, path);
     out->proxy_give = true;
     return names_open(l->names, DEADLINE_NEVER, OPEN_NAME_ONLY, 0, path, &out->proxy, NULL, NULL);
 }
@@ -275,7 +275,9 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
     err_t err = find(r, HANDLE_NONE, in->path, false, &e);
     if (err || (err = stored_copy_up(layer_of(r), e, false)))
         return err;
-    stored_path(layer_of(r), e->stored, path);
+    entry_file(layer_of(r), e, path);
+    if (strlen(path) > IMAGES_LOCATE_STORED_MAX)
+        return E_TOO_LONG;
     *out = (struct images_locate_out){path, (uint32_t)strlen(path)};
     return E_OK;
 }
@@ -307,7 +309,8 @@ static err_t serve_remove(struct request *r, const struct directory_remove_at_in
     err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
     if (err || (err = vfs_remove(&v, &path, in->is_directory, &p)))
         return err;
-    return events_remove(layer_of(r), entry_of(&p.node));
+    struct entry *e = entry_of(&p.node);
+    return entry_is_shared(e) ? shared_remove(layer_of(r), e) : events_remove(layer_of(r), e);
 }
 
 /* A volume stays at its path, so files that are written at the new path would end with the layer. */
@@ -330,9 +333,11 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
     if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) ||
         (err = vfs_rename(&v, &from, &to, in->flags, &pair)) || pair.is_same)
         return err;
+    if (!entry_of(&pair.from.node)->parent) /* a shared file has gone during the second walk */
+        return E_NO_ENTRY;
     if (holds_volume(entry_of(&pair.from.node)) || (pair.to.exists && holds_volume(entry_of(&pair.to.node))))
         return E_BUSY;
-    return events_rename(l, &pair, in->flags & RENAME_FLAG_EXCHANGE);
+    return shared_rename(l, &pair, in->flags & RENAME_FLAG_EXCHANGE);
 }
 
 /* ---- attributes ---- */

@@ -54,6 +54,8 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
     void *scratch = worker_of(r)->scratch;
     if (!capture_is_permitted(in->authority))
         return E_NO_RIGHT;
+    if (o->layer->environment)
+        return CAPTURE_REFUSE(out, "uses the environment of a login");
     if (in->what == SAVED_FILE)
         return o->entry ? save_file(o, scratch, out) : E_NOT_FOUND;
     if (in->what == SAVED_ENTRY)
@@ -71,7 +73,7 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
     struct entry *e = l->root;
     for (uint32_t depth = 1; e && depth < saved->depth; depth++)
         e = e->last;
-    if (!e || !memchr(saved->name, 0, sizeof saved->name))
+    if (!e || saved->stored == STORED_SHARED || !memchr(saved->name, 0, sizeof saved->name))
         return E_BAD_MESSAGE;
     if (saved->depth && (e->attributes.kind != FILE_DIRECTORY || e->removed || entry_known(l, e, saved->name)))
         return E_BAD_MESSAGE;
@@ -93,7 +95,7 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
 static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
 {
     struct layer *l = layer_of(r);
-    if (!capture_is_permitted(in->authority) || l->badges > 1)
+    if (!capture_is_permitted(in->authority) || l->badges > 1 || l->environment)
         return E_NO_RIGHT;
     if (in->what == SAVED_ENTRY && in->record_length == sizeof(struct saved_entry))
         return load_entry(l, in->record);

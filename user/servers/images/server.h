@@ -46,7 +46,8 @@ extern handle_t server_endpoint;
 err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *handle_out);
 /* NULL: no such object. */
 struct object *object_hold(uint64_t badge);
-/* These two block. They take the layer's mutex, and destroy the layer with its last object. */
+/* These two block. They take the layer's mutex, and destroy a layer with its last object, unless it is an
+ * environment's. */
 void object_release(struct object *o);
 void object_closed(uint64_t badge);
 
@@ -68,6 +69,25 @@ extern const struct special_server special_handlers;
 extern const struct file_server file_handlers;
 err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out);
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
+
+/* environments.c. All block, and are called without a layer's mutex. */
+/* Takes `content` and `names` over. `notices_out` may be NULL. */
+err_t environment_enter(struct content *content, handle_t names, uint32_t user, uint32_t *notices_out,
+                        handle_t *root_out);
+bool environment_has_temporary(uint32_t user, const char *name);
+void environment_reset(uint32_t user);
+/* After one of its layers has lost its last object. */
+void environment_tidy(struct environment *v);
+
+/* carry.c. With the mutexes of both layers. Adds to *notices. */
+err_t layer_carry(struct layer *from, struct layer *to, uint32_t *notices);
+
+/* shared.c. The first three take any entries: as entry_child, before entry_next starts, and as events_rename. */
+err_t shared_child(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out);
+err_t shared_list(struct layer *l, struct entry *directory);
+err_t shared_rename(struct layer *l, const struct vfs_pair *pair, bool exchanges);
+err_t shared_make_directory(const struct layer *l, const struct vfs_place *p);
+err_t shared_remove(struct layer *l, struct entry *e);
 
 /* xattrs.c */
 err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out);

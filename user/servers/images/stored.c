@@ -31,6 +31,28 @@ void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PA
                 (unsigned long long)number);
 }
 
+void entry_file(const struct layer *l, const struct entry *e, char path_out[STORED_PATH_BYTES])
+{
+    if (!entry_is_shared(e)) {
+        stored_path(l, e->stored, path_out);
+        return;
+    }
+    const char *path = entry_path(l, e, path_out);
+    if (path)
+        memmove(path_out, path, strlen(path) + 1);
+    else
+        path_out[0] = 0;
+}
+
+err_t stored_attributes(const struct layer *l, const char *path, struct file_attributes *attributes_out)
+{
+    uint8_t bytes[NAMES_ATTRIBUTES_ATTRIBUTES_MAX];
+    const err_t err = names_attributes(l->names, DEADLINE_NEVER, path, bytes, sizeof bytes, NULL);
+    if (!err)
+        memcpy(attributes_out, bytes, sizeof *attributes_out);
+    return err;
+}
+
 void stored_unlink(const struct layer *l, uint64_t number)
 {
     char path[STORED_PATH_BYTES];
@@ -90,8 +112,8 @@ err_t stored_begin(struct layer *l)
     } while ((err = names_mkdir(admin, DEADLINE_NEVER, 0700, path)) == E_EXISTS);
     if (err)
         l->number = 0;
-    else
-        err = scratch_area(admin, DEADLINE_NEVER, 0, 0, true, path);
+    else /* an environment must not come under the limits of a task that writes to one of its files */
+        err = scratch_area(admin, DEADLINE_NEVER, 0, 0, !l->environment, path);
     return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, l->user, 0, 0, 0, path);
 }
 
@@ -109,21 +131,15 @@ void stored_end(struct layer *l)
 err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out)
 {
     char path[STORED_PATH_BYTES];
-    uint8_t bytes[NAMES_ATTRIBUTES_ATTRIBUTES_MAX];
     *attributes_out = e->attributes;
     if (!e->stored)
         return E_OK;
-    stored_path(l, e->stored, path);
-    err_t err = names_attributes(l->names, DEADLINE_NEVER, path, bytes, sizeof bytes, NULL);
-    if (!err)
-        memcpy(attributes_out, bytes, sizeof *attributes_out);
-    return err;
+    entry_file(l, e, path);
+    return stored_attributes(l, path, attributes_out);
 }
 
-static err_t change_stored(const struct layer *l, uint64_t number, uint32_t which, const struct file_attributes *c)
+static err_t change_stored(const struct layer *l, const char *path, uint32_t which, const struct file_attributes *c)
 {
-    char path[STORED_PATH_BYTES];
-    stored_path(l, number, path);
     return names_change(l->names, DEADLINE_NEVER, which | CHANGE_LINK, c->mode, c->user, c->group, c->accessed_ns,
                         c->modified_ns, path);
 }
@@ -131,8 +147,11 @@ static err_t change_stored(const struct layer *l, uint64_t number, uint32_t whic
 /* A layer is private, so its user may change any entry. */
 err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values)
 {
-    if (e->stored)
-        return change_stored(l, e->stored, which, values);
+    if (e->stored) {
+        char path[STORED_PATH_BYTES];
+        entry_file(l, e, path);
+        return change_stored(l, path, which, values);
+    }
     const err_t err = vfs_change(OWNER_ADMIN, which, values, os_clock(CLOCK_ID_REALTIME_NS), &e->attributes);
     e->changed |= !err;
     return err;
@@ -145,7 +164,7 @@ err_t entry_readlink(const struct layer *l, const struct entry *e, char target_o
         return E_INVALID;
     if (!e->stored)
         return erofs_readlink(&l->content->fs, &e->data, target_out);
-    stored_path(l, e->stored, path);
+    entry_file(l, e, path);
     return names_readlink(l->names, DEADLINE_NEVER, path, target_out);
 }
 
@@ -209,7 +228,7 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
     const uint64_t number = ++l->sequence;
     stored_path(l, number, path);
     err_t err = make_copy(l, e, empty, path);
-    if (err || (err = change_stored(l, number, all, &e->attributes))) {
+    if (err || (err = change_stored(l, path, all, &e->attributes))) {
         stored_unlink(l, number);
         return err;
     }

@@ -132,17 +132,6 @@ int terminal_main(int argc, char **argv)
     return 126;
 }
 
-static bool finds_default_image(const struct identity *who, control_image_name name_out)
-{
-    struct control control;
-    if (server_is_rescue())
-        return false;
-    control_open(&control, who->cluster, DEADLINE_NEVER);
-    const bool found = control_image_default(&control, name_out);
-    control_close(&control);
-    return found;
-}
-
 /* A NULL command starts a shell that reads its commands from the channel. */
 static int on_exec(ssh_session session, ssh_channel ssh, const char *command, void *context)
 {
@@ -153,7 +142,7 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
     char *option = command ? "-c" : NULL; /* no login shell: it would run a .profile that any user can write */
     char *own_shell[] = {ACCESS_PROGRAM, "--terminal", "/bin/sh", option, (char *)command, NULL};
     char *in_image[] = {ACCESS_PROGRAM, "--terminal", IMAGE_PROGRAM, "login", "--", image, (char *)command, NULL};
-    char **on_a_terminal = finds_default_image(c->who, image) ? in_image : own_shell;
+    char **on_a_terminal = server_default_image(image) ? in_image : own_shell;
     char directory[PATH_MAX];
     struct spawn spawn = {.arguments = c->has_terminal ? on_a_terminal : on_a_terminal + 2,
                           .directory = getcwd(directory, sizeof directory)};

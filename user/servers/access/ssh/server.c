@@ -42,9 +42,20 @@ handle_t server_notification(void)
     return client.notification;
 }
 
-bool server_is_rescue(void)
+const struct identity *server_client(void)
 {
-    return client.is_rescue;
+    return &client.who;
+}
+
+bool server_default_image(control_image_name name_out)
+{
+    struct control control;
+    if (client.is_rescue)
+        return false;
+    control_open(&control, client.who.cluster, DEADLINE_NEVER);
+    const bool found = control_image_default(&control, name_out);
+    control_close(&control);
+    return found;
 }
 
 bool server_poll(int fd, uint32_t events)

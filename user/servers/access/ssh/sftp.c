@@ -70,6 +70,10 @@ static int serve_path(struct sftp_server *server, sftp_client_message request)
 {
     struct stat s;
     const char *path = request->filename;
+    if (request->type != SSH_FXP_SYMLINK && request->type != SSH_FXP_EXTENDED)
+        view_choose(&server->view, path);
+    if (request->type == SSH_FXP_SYMLINK || request->type == SSH_FXP_RENAME)
+        view_choose(&server->view, sftp_client_message_get_data(request));
     switch (request->type) {
     case SSH_FXP_OPEN:
     case SSH_FXP_OPENDIR:
@@ -143,8 +147,21 @@ static void explain_failure(struct sftp_server *server, int error)
     ssh_channel_write_stderr(server->session->channel, line, (uint32_t)strlen(line));
 }
 
+static void explain_obstacle(struct sftp_server *server)
+{
+    char line[320];
+    if (!server->view.obstacle || server->has_warned)
+        return;
+    server->has_warned = true;
+    snprintf(line, sizeof line, "sftp: the default image %s: %s; these are the node's own files\n", server->view.image,
+             server->view.obstacle);
+    ssh_channel_write_stderr(server->session->channel, line, (uint32_t)strlen(line));
+}
+
 static void conclude(struct sftp_server *server, sftp_client_message request, int result)
 {
+    view_leave();
+    explain_obstacle(server);
     server->copy_request = result == COPYING ? request : NULL;
     if (result == COPYING)
         return;
@@ -165,6 +182,7 @@ bool sftp_continue_copy(struct sftp_server *server)
 bool sftp_step(struct sftp_server *server)
 {
     if (!server->initialised) {
+        view_begin(&server->view);
         server->initialised = sftp_exchange_versions(server->session);
         return server->initialised;
     }
@@ -191,7 +209,8 @@ void sftp_stop(struct sftp_server *server)
 {
     for (size_t i = 0; i < server->entry_count; i++)
         if (server->entries[i].path)
-            close_entry(&server->entries[i]);
+            close_entry(server, &server->entries[i]);
+    view_end(&server->view);
     free(server->entries);
     sftp_client_message_free(server->copy_request);
     sftp_server_free(server->session);

@@ -35,13 +35,22 @@ static struct sftp_entry *take_entry(const struct call *c)
     return entry;
 }
 
+/* For a call whose texts are paths. */
+static void choose_view(const struct call *c)
+{
+    for (size_t i = 0; i < TEXTS_MAX; i++)
+        view_choose(&c->server->view, c->texts[i]);
+}
+
 static int serve_rename(const struct call *c)
 {
+    choose_view(c);
     return errno_of(rename(c->texts[0], c->texts[1]));
 }
 
 static int serve_hard_link(const struct call *c)
 {
+    choose_view(c);
     return errno_of(link(c->texts[0], c->texts[1]));
 }
 
@@ -59,6 +68,7 @@ static int reply_space(const struct call *c, const struct statvfs *s)
 static int serve_statvfs(const struct call *c)
 {
     struct statvfs s;
+    choose_view(c);
     return statvfs(c->texts[0], &s) ? errno : reply_space(c, &s);
 }
 
@@ -79,6 +89,7 @@ static int serve_fsync(const struct call *c)
 
 static int serve_lsetstat(const struct call *c)
 {
+    choose_view(c);
     sftp_attributes wanted = sftp_parse_attr(c->server->session, c->rest, 0);
     const int result = wanted ? set_attributes(wanted, AT_FDCWD, c->texts[0], AT_SYMLINK_NOFOLLOW) : EINVAL;
     sftp_attributes_free(wanted);
@@ -103,16 +114,22 @@ static int serve_home(const struct call *c)
     return find_home(c->texts[0], home) ? reply_path(c->request, home) : ENODATA;
 }
 
+static int reply_expanded(const struct call *c, const char *path)
+{
+    view_choose(&c->server->view, path);
+    return reply_resolved_path(c->request, path);
+}
+
 static int serve_expand_path(const struct call *c)
 {
     char home[PATH_MAX], path[PATH_MAX], *rest = c->texts[0];
     if (rest[0] != '~')
-        return reply_resolved_path(c->request, rest);
+        return reply_expanded(c, rest);
     if (!find_home(strsep(&rest, "/") + 1, home))
         return ENOENT;
     if (snprintf(path, sizeof path, "%s/%s", home, rest ? rest : "") >= PATH_MAX)
         return ENAMETOOLONG;
-    return reply_resolved_path(c->request, path);
+    return reply_expanded(c, path);
 }
 
 static int serve_copy(const struct call *c)

@@ -25,13 +25,19 @@ static bool is_same_file(const struct stat *a, const struct stat *b)
     return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
-int close_entry(struct sftp_entry *entry)
+static bool return_to_view(struct sftp_server *server, const struct sftp_entry *entry)
+{
+    view_leave();
+    return !entry->is_inside || view_enter(&server->view);
+}
+
+int close_entry(struct sftp_server *server, struct sftp_entry *entry)
 {
     struct stat opened, named;
     const bool is_disposable = entry->is_disposable && fstat(entry->fd, &opened) == 0;
     int error = errno_of(entry->directory ? closedir(entry->directory) : close(entry->fd));
-    if ((lacks_space(entry->failure) || lacks_space(error)) && is_disposable && lstat(entry->path, &named) == 0 &&
-        is_same_file(&opened, &named))
+    if ((lacks_space(entry->failure) || lacks_space(error)) && is_disposable && return_to_view(server, entry) &&
+        lstat(entry->path, &named) == 0 && is_same_file(&opened, &named))
         unlink(entry->path); /* a useless part would keep the file system full */
     free(entry->path);
     entry->path = NULL;
@@ -55,13 +61,14 @@ int open_entry(struct sftp_server *server, sftp_client_message request)
     struct sftp_entry *entry = unused_entry(server);
     if (!entry)
         return ENOMEM;
-    *entry = (struct sftp_entry){.fd = -1, .append = request->flags & SSH_FXF_APPEND};
+    *entry = (struct sftp_entry){.fd = -1, .is_inside = view_is_inside(), .append = request->flags & SSH_FXF_APPEND};
     if (request->type == SSH_FXP_OPENDIR)
         entry->directory = opendir(request->filename);
     else
         entry->fd = open(request->filename, open_flags(request->flags), requested_mode(request, 0666));
     if (entry->directory)
         entry->fd = dirfd(entry->directory);
+    entry->is_in_both = entry->directory && view_is_in_both(&server->view, request->filename);
     struct stat s;
     if (entry->fd < 0)
         return errno == EISDIR && stat(request->filename, &s) ? ENOENT : errno; /* the name ends with a slash */
@@ -69,7 +76,7 @@ int open_entry(struct sftp_server *server, sftp_client_message request)
     entry->path = strdup(request->filename);
     ssh_string handle = entry->path ? ssh_string_new(sizeof index) : NULL;
     if (!handle) {
-        close_entry(entry);
+        close_entry(server, entry);
         return ENOMEM;
     }
     entry->is_disposable = request->flags & SSH_FXF_CREAT && !entry->append && fstat(entry->fd, &s) == 0 &&
@@ -159,15 +166,39 @@ int copy_block(struct sftp_copy *copy)
     return copy->done == copy->bytes ? 0 : COPYING;
 }
 
-static int read_directory(sftp_client_message request, const struct sftp_entry *entry)
+/* As readdir. A directory that is in both views lists each name from the view that serves it. */
+static const struct dirent *next_name(struct sftp_server *server, struct sftp_entry *entry)
+{
+    for (;;) {
+        errno = 0;
+        const struct dirent *found = readdir(entry->directory);
+        if (!entry->is_in_both ||
+            (found ? view_has_temporary(found->d_name) == entry->is_inside : errno || entry->is_inside))
+            return found;
+        if (found)
+            continue;
+        DIR *inside = view_enter(&server->view) ? opendir(entry->path) : NULL;
+        if (!inside) {
+            errno = 0;
+            return NULL;
+        }
+        closedir(entry->directory);
+        entry->directory = inside;
+        entry->fd = dirfd(inside);
+        entry->is_inside = true;
+    }
+}
+
+static int read_directory(struct sftp_server *server, sftp_client_message request, struct sftp_entry *entry)
 {
     int count = 0;
     if (!entry->directory)
         return ENOTSUP;
+    if (!return_to_view(server, entry))
+        return EIO;
     while (count < NAMES_PER_REPLY) {
         struct stat s = {0};
-        errno = 0;
-        const struct dirent *found = readdir(entry->directory);
+        const struct dirent *found = next_name(server, entry);
         if (!found)
             break;
         if (fstatat(entry->fd, found->d_name, &s, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
@@ -193,7 +224,7 @@ int serve_handle(struct sftp_server *server, sftp_client_message request)
     case SSH_FXP_WRITE:
         return write_file(entry, request->offset, ssh_string_data(request->data), ssh_string_len(request->data));
     case SSH_FXP_READDIR:
-        return read_directory(request, entry);
+        return read_directory(server, request, entry);
     case SSH_FXP_FSTAT:
         return fstat(entry->fd, &s) ? errno : reply_attributes(request, &s);
     case SSH_FXP_FSETSTAT:
@@ -201,7 +232,7 @@ int serve_handle(struct sftp_server *server, sftp_client_message request)
             request->attr->size = entry->good_bytes;
         return set_attributes(request->attr, entry->fd, NULL, 0);
     case SSH_FXP_CLOSE:
-        return close_entry(entry);
+        return close_entry(server, entry);
     default:
         return ENOSYS;
     }

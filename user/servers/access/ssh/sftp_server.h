@@ -21,6 +21,8 @@ struct sftp_entry {
     char *path; /* NULL: this entry is free */
     int fd;
     DIR *directory;
+    bool is_inside;  /* it was opened in the environment */
+    bool is_in_both; /* a directory whose listing has the node's names, and then the environment's */
     bool append;
     bool is_disposable;  /* it was empty, and the client has not synced it */
     int failure;         /* of a write. Later ones fail too, or they would leave a hole */
@@ -37,7 +39,16 @@ struct sftp_copy {
     uint64_t done;
 };
 
+struct sftp_view {
+    control_image_name image; /* empty: all paths are the node's */
+    char directory[PATH_MAX];
+    handle_t root;        /* of the environment, once it was needed */
+    const char *obstacle; /* why the last attempt to enter it failed, or NULL */
+};
+
 struct sftp_server {
+    struct sftp_view view;
+    bool has_warned; /* of the view's obstacle */
     sftp_session session;
     bool initialised;
     int explained;              /* the last errno value reported on standard error */
@@ -61,6 +72,18 @@ static inline bool lacks_space(int error)
 int reply_path(sftp_client_message request, const char *path);
 int reply_resolved_path(sftp_client_message request, const char *given);
 
+/* sftp_view.c. All block. */
+void view_begin(struct sftp_view *view);
+void view_end(struct sftp_view *view);
+/* Enters the environment if it serves this path. It stays entered for the request's other paths, until view_leave. */
+void view_choose(struct sftp_view *view, const char *path);
+bool view_enter(struct sftp_view *view);
+bool view_is_inside(void);
+void view_leave(void);
+/* Whether the directory is /tmp and has names from both sides, and whether the environment serves one of those. */
+bool view_is_in_both(const struct sftp_view *view, const char *directory);
+bool view_has_temporary(const char *name);
+
 /* sftp_attributes.c */
 int reply_attributes(sftp_client_message request, const struct stat *s);
 mode_t requested_mode(sftp_client_message request, mode_t otherwise);
@@ -71,7 +94,7 @@ void add_listed_name(sftp_client_message request, const char *name, const struct
 
 /* sftp_handles.c */
 int open_entry(struct sftp_server *server, sftp_client_message request);
-int close_entry(struct sftp_entry *entry);
+int close_entry(struct sftp_server *server, struct sftp_entry *entry);
 struct sftp_entry *find_entry(const struct sftp_server *server, ssh_string handle); /* NULL: it is not open */
 int serve_handle(struct sftp_server *server, sftp_client_message request);
 int sync_entry(struct sftp_entry *entry);

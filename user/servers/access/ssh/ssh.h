@@ -3,6 +3,7 @@
 
 #include "role.h"
 
+#include <control/images.h>
 #include <libssh/libssh.h>
 #include <os/account.h>
 
@@ -12,8 +13,9 @@
 
 /* server.c */
 handle_t server_notification(void);
-/* Whether the login name asks for Shoal's own shell, whatever the default image. */
-bool server_is_rescue(void);
+const struct identity *server_client(void);
+/* False: the client has none, or its login name asks for Shoal's own shell. */
+bool server_default_image(control_image_name name_out);
 /* Whether `events` (POLL_*) hold for the descriptor now. If not, the main loop wakes when they do. */
 bool server_poll(int fd, uint32_t events);
 /* The name of a user or group, and a user's home. False: there is none. Only admins could use getpwuid() here. */

@@ -30,6 +30,9 @@ char **image_command(const char *hash, enum image_start start, const struct sche
 /* The same for a task of a submitted job, or for its health check or `job exec`, that starts in `directory`. */
 char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words);
 
+/* Blocks. This node's image server and name space. The caller closes both handles, unless it fails. */
+err_t image_reach_server(handle_t *service_out, handle_t *names_out);
+
 /* Blocks. As image_resolve, and the image then stays in the store until the handle is closed, even if its name is
  * replaced or removed. The handle is HANDLE_NONE if this process cannot mount the image. */
 int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *hold_out);

@@ -1,0 +1,251 @@
+"""An account's commands, logins and SFTP share one environment in the default image."""
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from access_clients import Visitor, ok, run, shell
+from clusters import booted
+from images import add_image, debian_image
+from limits import HANG_S
+from shoalcluster import paths
+
+PLAY = """
+- hosts: all
+  gather_facts: false
+  vars: {ansible_python_interpreter: /usr/bin/python3, colour: red}
+  tasks:
+    - copy: {content: "plain\\n", dest: /tmp/copied}
+    - template: {src: settings.j2, dest: ~/settings}
+    - command: {cmd: cp /tmp/copied /run/made, creates: /run/made}
+"""
+SERVER = """
+import os, socket
+server = socket.socket(socket.AF_UNIX)
+server.bind("/run/served")
+server.listen()
+if not os.fork():
+    os.setsid()
+    server.accept()[0].send(b"detached")
+"""
+CLIENT = 'import socket; s = socket.socket(socket.AF_UNIX); s.connect("/run/served"); print(s.recv(99).decode())'
+
+
+def add_version(cluster, name, root):
+    for folder in "bin", "etc", "root", "tmp":
+        (root / folder).mkdir()
+    shutil.copy(Path(paths.build_folder(), "root/bin/busybox"), root / "bin/sh")
+    (root / "etc/passwd").write_text("root:x:0:0::/root:/bin/sh\n")
+    for path in "etc/version", "root/settings", "tmp/shipped":
+        (root / path).write_text(f"{name}\n")
+    add_image(cluster, name, root)
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with booted("test_environment", 1, mem=512, disk_size=1 << 30) as running:
+        add_version(running, "one", tmp_path_factory.mktemp("one"))
+        yield running
+
+
+@pytest.fixture(scope="module")
+def people(cluster, tmp_path_factory):
+    roles = {"alice": "account", "bob": "account", "boss": "admin", "guest": "user"}
+    visitors = {name: Visitor(cluster, tmp_path_factory.mktemp(name)) for name in roles}
+    for name, role in roles.items():
+        ok(cluster.ssh(1, f"access add-key {name} --role {role}", visitors[name].public))
+    return visitors
+
+
+@pytest.fixture
+def alice(people):
+    return people["alice"]
+
+
+@pytest.fixture(autouse=True)
+def fresh(cluster, people, tmp_path, monkeypatch):
+    shell(cluster, "image default --all one && image reset && image reset alice && image reset bob && rm -rf /tmp/*")
+    monkeypatch.chdir(tmp_path)
+    Path("sent").write_text("sent\n")
+
+
+def sftp(visitor, *commands, options=()):
+    words = ["-P" if word == "-p" else word for word in visitor.ssh[1:]]
+    return run("sftp", "-b", "-", *options, *words, stdin="".join(f"@{command}\n" for command in commands).encode())
+
+
+def fetch(visitor, path):
+    ok(sftp(visitor, f"get {path} fetched"))
+    return Path("fetched").read_text()
+
+
+@contextlib.contextmanager
+def session(visitor):
+    """Yields a function that runs a command in one lasting shell, and returns its one line."""
+    with subprocess.Popen([*map(str, visitor.ssh), "sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        def ask(command):
+            print(f"echo $({command})", file=process.stdin, flush=True)
+            return process.stdout.readline().strip()
+        yield ask
+
+
+def test_an_admin_keeps_its_home(people):
+    ok(people["boss"]("echo kept >~/notes"))
+    assert ok(people["boss"]("cat ~/notes")) == fetch(people["boss"], "/root/notes") == "kept\n"
+
+
+@pytest.mark.parametrize("name", ["alice", "boss", "guest"])
+def test_commands_and_sftp_see_the_same_files(people, name):
+    visitor = people[name]
+    targets = ["/tmp/sent", f"/tmp/.{name}", "/tmp/shipped", "/run/sent", "/etc/version", "/tmp/made", "/tmp/folder/sent"]
+    ok(visitor.copy("sent", targets[0]))
+    ok(visitor("echo made >/tmp/made; mkdir /tmp/folder"))
+    assert fetch(visitor, "/tmp/made") == "made\n"
+    ok(sftp(visitor, *(f"put sent {target}" for target in targets[1:])))
+    assert ok(visitor(f"cat {' '.join(targets)}")) == "sent\n" * len(targets)
+    ok(sftp(visitor, "put sent /tmp/part", "rename /tmp/part /tmp/folder/whole", "rename /tmp/made /tmp/moved"))
+    assert ok(sftp(visitor, "cd /tmp", "ls -1")).split() == ["folder", "moved", "sent", "shipped"]
+    assert ok(visitor("ls /tmp; cat /tmp/folder/whole")).split() == ["folder", "moved", "sent", "shipped", "sent"]
+
+
+def test_sftp_follows_a_link_out_of_data(alice):
+    ok(alice("ln -s /run near"))
+    ok(sftp(alice, "put sent near/sent", "put sent plain"))
+    assert ok(alice("cat /run/sent plain")) == "sent\nsent\n"
+
+
+def test_paths_of_released_scripts(cluster, people, alice):
+    ok(alice.copy("sent", "/tmp/x"))
+    assert ok(alice("cat /shoal/tmp/x")) == "sent\n" and shell(cluster, "cat /tmp/x").strip() == "sent"
+    ok(alice("run --job --wait --image none grep -q sent /tmp/x && run --job --wait grep -q sent /shoal/tmp/x"))
+    ok(alice("echo draft >/tmp/out; sed s/draft/final/ /tmp/out >/shoal/tmp/out"))
+    assert fetch(alice, "/tmp/out") == "final\n"
+    shell(cluster, "echo console >/tmp/y")
+    assert fetch(alice, "/tmp/y*") == "console\n" and "openapi" in fetch(alice, "/share/web/openapi.yaml")
+    ok(people["boss"].copy("sent", ""))
+    assert ok(people["boss"]("cat sent")) == "sent\n"
+    assert sftp(alice, "get /etc/version", options=["-oUser=rescue"]).returncode == 1
+
+
+def test_an_upload_is_one_file_on_both_sides(cluster, alice):
+    ok(sftp(alice, "put sent /tmp/x", "mkdir /tmp/tree", "put sent /tmp/tree/a", "put sent /tmp/gone"))
+    ok(alice("sed -i s/sent/edited/ /tmp/x && rm /tmp/gone"))
+    assert ok(alice("cd /tmp/tree && mkdir d && mv a d/b && pwd -P")) == "/tmp/tree\n"
+    assert shell(cluster, "cat /tmp/x /tmp/tree/d/b; test ! -e /tmp/gone").split() == ["edited", "sent"]
+    assert ok(alice("mv /tmp/x /tmp/tree /run && cat /run/x /run/tree/d/b && ls /shoal/tmp")).split() == ["edited", "sent"]
+
+
+def test_an_uploaded_folder_follows_posix_but_for_long_paths(alice):
+    ok(sftp(alice, "mkdir /tmp/tree"))
+    done = alice("test_posix /tmp/tree")
+    failures = [line for line in done.stderr.decode().splitlines() if not re.search(r'too long|deep|write\(fd, text', line)]
+    assert b" passed" in done.stdout and not failures
+    assert ", 0 failed" in ok(alice("mkdir /tmp/own && test_posix /tmp/own"))
+
+
+def test_accounts_and_tasks_are_apart(people, alice):
+    ok(alice.copy("sent", "/tmp/x"))
+    ok(alice("echo alice >/tmp/own"))
+    for name in "bob", "boss":
+        assert ok(people[name](f"ls /tmp; echo {name} >/tmp/own; echo {name} >/tmp/x")) == "shipped\n"
+        assert fetch(people[name], "/tmp/x") == f"{name}\n"
+    ok(alice("run --job --wait test ! -e /tmp/own && run --job --wait image login one 'test ! -e /tmp/own'"))
+    assert b"needs the admin role" in people["bob"]("image reset alice").stderr
+    assert ok(alice("cat /tmp/own /tmp/x")) == "alice\nsent\n"
+
+
+def test_first_logins_at_once(alice):
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: ok(alice(f"echo {number} >>/tmp/all")), range(8)))
+    assert ok(alice("sort /tmp/all; grep -c ^alice: /etc/passwd")).split() == [*"01234567", "1"]
+
+
+def test_files_spill_beyond_the_memory_for_tmp(cluster, alice):
+    mib = int(shell(cluster, "df -Pk /tmp").strip().splitlines()[-1].split()[1]) // 1024 + 1
+    ok(alice(f"dd if=/dev/zero of=/tmp/large bs=1048576 count={mib}"))
+    assert int(ok(alice("stat -c %s /tmp/large"))) == mib << 20
+
+
+def test_files_follow_a_new_default_image(cluster, people, tmp_path):
+    boss = people["boss"]
+    add_version(cluster, "two", tmp_path)
+    with session(boss) as old:
+        old("mkdir -p /tmp/a/b; echo mine | tee /tmp/a/b/c /run/d ~/settings /etc/version")
+        shell(cluster, "image default --all two")
+        first = boss("cat /etc/version /tmp/a/b/c /run/d ~/settings /lost+found/*/etc/version; "
+                     "echo more >>/run/d; echo new >/tmp/both")
+        assert ok(first).split() == ["two", *["mine"] * 4] and b"/lost+found" in first.stderr
+        assert old("cat /tmp/shipped /run/d; echo late >/tmp/late; echo old >/tmp/both") == "one mine more"
+    assert fetch(boss, "/tmp/late") == "late\n"
+    assert ok(boss("cat /tmp/both /lost+found/*/tmp/both")).split() == ["new", "old"]
+    assert boss("true").stderr == b""
+    shell(cluster, "image default --all --unset && image remove two")
+    cluster.wait_until(lambda: "(removed)" not in shell(cluster, "image prune; image list"), "the image to go", HANG_S)
+    shell(cluster, "image default --all one")
+    assert ok(boss("cat /etc/version /tmp/late")).split() == ["one", "late"]
+
+
+def test_a_reset_repairs_an_environment(alice):
+    ok(alice("rm /bin/sh; mkdir /bin/sh"))
+    assert alice("true").returncode == 126
+    ok(run(*alice.ssh[:-1], "-lrescue", alice.ssh[-1], "image reset"))
+    assert alice("true").stderr == b""
+
+
+def test_a_removed_account_keeps_its_files_until_a_reset(cluster, people):
+    ok(people["bob"]("echo left-by-bob >/tmp/f"))
+    shell(cluster, "access remove --stop bob && grep -rq left-by-bob /tmp/.layers && image reset bob")
+    cluster.wait_until(lambda: not shell(cluster, "grep -rls left-by-bob /tmp/.layers; true").strip(), "the files to go", HANG_S)
+    ok(cluster.ssh(1, "access add-key bob --role account", people["bob"].public))
+
+
+@pytest.fixture(scope="module")
+def python(cluster):
+    add_image(cluster, "py", debian_image())
+    return "py"
+
+
+def test_a_detached_programs_socket_stays_through_other_images(cluster, alice, python):
+    shell(cluster, f"image default --all {python}")
+    ok(alice(f"python3 -c '{SERVER}' >/dev/null 2>&1"))
+    assert ok(alice("image default one; image login one 'cat /etc/version'; image default --unset")) == "one\n"
+    assert ok(alice(f"python3 -c '{CLIENT}'")) == "detached\n"
+
+
+@pytest.mark.parametrize("name", ["alice", "boss"])
+def test_ansible_changes_nothing_the_second_time(cluster, people, python, name):
+    shell(cluster, f"image default --all {python}")
+    visitor = people[name]
+    Path("play.yml").write_text(PLAY)
+    Path("settings.j2").write_text("colour={{ colour }}\n")
+    options = " ".join(map(str, visitor.ssh[1:-1])).replace(" -p ", " -oPort=")
+    variables = json.dumps({"ansible_ssh_args": options, "ansible_ssh_transfer_method": "sftp", "ansible_timeout": 120})
+    for changes in 3, 0:
+        done = run("ansible-playbook", "-i", "127.0.0.1,", "-c", "ssh", "-e", variables, "play.yml",
+                   env={**os.environ, "HOME": os.getcwd(), "ANSIBLE_HOME": os.getcwd(), "LC_ALL": "C.UTF-8"})
+        assert re.search(rf"ok=3 +changed={changes} +unreachable=0 +failed=0", done.stdout.decode()), done
+    assert ok(visitor("cat ~/settings /run/made")).split() == ["colour=red", "plain"]
+
+
+def test_restarts(cluster, alice):
+    """This is the last test, because the console ends with its name space."""
+    def await_login():
+        told = []
+        cluster.wait_until(lambda: told.append(alice("test ! -e /tmp/own")) or told[-1].returncode == 0, "a new layer", HANG_S)
+        return b"".join(done.stderr for done in told)
+
+    ok(alice.copy("sent", "/tmp/x"))
+    ok(alice("touch /tmp/own"))
+    shell(cluster, "service stop access")
+    cluster.wait_until(lambda: alice("test -e /tmp/own").returncode == 0, "the same environment", HANG_S)
+    shell(cluster, "service stop images")
+    assert b"are lost" in await_login()
+    again = alice("cat /tmp/x; touch /tmp/own")
+    assert (again.stdout, again.stderr) == (b"sent\n", b"")
+    cluster.type(1, "service stop names\n")
+    assert b"are lost" in await_login()

@@ -1,0 +1,166 @@
+/* Carries an environment's files from the layer of an earlier image to that of the present one.
+ *
+ * - A stored file gets a second link, so programs in both layers go on using one file, pipe or socket.
+ * - A file in one of `kept_folders` keeps its path, and replaces what the new image has there.
+ * - Any other file could break the new image, as an old library or package list would. It is set aside, under the same
+ *   path in IMAGE_SET_ASIDE/LAYER. So is a file whose path the user has taken in the new layer.
+ * - The old layer is only read, and its image is not needed. After a failure, the whole pass can be repeated. */
+#include "layer_events.h"
+
+#include <base/format.h>
+#include <images/login_root.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const kept_folders[] = {"/tmp", "/var/tmp", "/run", "/var/run", "/root", "/home", IMAGE_SET_ASIDE};
+
+enum destination { IN_PLACE, ASIDE, DESTINATIONS };
+
+/* An entry of the old layer on the way from its root to the present entry. */
+struct level {
+    const struct entry *source;
+    struct entry *made[DESTINATIONS]; /* the same directory in the new layer, once it was needed */
+    bool is_kept;
+    bool is_new; /* it got its path after the last pass */
+};
+
+struct carry {
+    const struct layer *from;
+    struct layer *to;
+    struct level *levels;
+    uint32_t depth, capacity;
+};
+
+static bool is_kept_folder(const struct layer *l, const struct entry *e)
+{
+    char buffer[LAYER_PATH_BYTES];
+    const char *path = entry_path(l, e, buffer);
+    for (size_t i = 0; path && i < sizeof kept_folders / sizeof *kept_folders; i++)
+        if (strcmp(path, kept_folders[i]) == 0)
+            return true;
+    return false;
+}
+
+static err_t link_stored(const struct carry *c, uint64_t number, uint64_t *number_out)
+{
+    char from[STORED_PATH_BYTES], to[STORED_PATH_BYTES];
+    stored_path(c->from, number, from);
+    stored_path(c->to, ++c->to->sequence, to);
+    const err_t err = names_link(c->to->names, DEADLINE_NEVER, from, to);
+    *number_out = err ? 0 : c->to->sequence;
+    return err;
+}
+
+/* E_EXISTS: something else has the name. */
+static err_t provide_directory(const struct carry *c, struct entry *parent, const char *name, const struct entry *model,
+                               struct entry **entry_out)
+{
+    struct entry *e;
+    err_t err = entry_child(c->to, parent, name, &e);
+    if (err == E_NO_ENTRY && !(err = entry_create(c->to, parent, name, FILE_DIRECTORY, model->attributes.mode, &e))) {
+        e->attributes.user = model->attributes.user;
+        e->attributes.group = model->attributes.group;
+        events_of_entry(c->to, e, IN_CREATE);
+        err = model->xattrs ? link_stored(c, model->xattrs, &e->xattrs) : E_OK;
+    }
+    if (err)
+        return err;
+    if (e->attributes.kind != FILE_DIRECTORY || e->mount_point || entry_is_shared(e))
+        return E_EXISTS;
+    *entry_out = e;
+    return E_OK;
+}
+
+static err_t provide_aside(const struct carry *c)
+{
+    char number[24];
+    struct entry *all;
+    base_format(number, sizeof number, "%llu", (unsigned long long)c->from->number);
+    const err_t err = provide_directory(c, c->to->root, &IMAGE_SET_ASIDE[1], c->from->root, &all);
+    return err ? err : provide_directory(c, all, number, c->from->root, &c->levels->made[ASIDE]);
+}
+
+static err_t provide_levels(const struct carry *c, enum destination where, uint32_t depth)
+{
+    err_t err = c->levels->made[where] ? E_OK : provide_aside(c);
+    for (struct level *at = c->levels + 1; !err && at <= c->levels + depth; at++)
+        if (!at->made[where])
+            err = provide_directory(c, at[-1].made[where], at->source->name, at->source, &at->made[where]);
+    return err;
+}
+
+static err_t carry_file(const struct carry *c, enum destination where, const struct entry *source)
+{
+    struct file_attributes own, other;
+    struct entry *e;
+    uint64_t number;
+    err_t err = entry_attributes(c->from, source, &own);
+    if (err || (err = provide_levels(c, where, c->depth - 1)))
+        return err == E_NO_ENTRY ? E_OK : err; /* the stored file was deleted from outside */
+    struct entry *directory = c->levels[c->depth - 1].made[where];
+    if (!(err = entry_child(c->to, directory, source->name, &e))) {
+        if (e->stored && !entry_attributes(c->to, e, &other) && own.inode == other.inode)
+            return E_OK;
+        if (e->attributes.kind == FILE_DIRECTORY || (e->stored && where == IN_PLACE))
+            return E_EXISTS;
+        err = events_remove(c->to, e);
+    }
+    if ((err && err != E_NO_ENTRY) || (err = link_stored(c, source->stored, &number)))
+        return err;
+    if ((err = entry_create(c->to, directory, source->name, source->attributes.kind, 0, &e))) {
+        stored_unlink(c->to, number);
+        return err;
+    }
+    e->stored = number;
+    events_label(c->to, e);
+    events_of_entry(c->to, e, IN_CREATE);
+    return E_OK;
+}
+
+static err_t enter_level(struct carry *c, const struct entry *e)
+{
+    if (c->depth == c->capacity) {
+        struct level *more = realloc(c->levels, (c->capacity = 2 * c->capacity + 16) * sizeof *more);
+        if (!more)
+            return E_NO_MEMORY;
+        c->levels = more;
+    }
+    struct level *at = &c->levels[c->depth];
+    *at = (struct level){e, .made[IN_PLACE] = c->depth ? NULL : c->to->root};
+    at->is_kept = c->depth && (at[-1].is_kept || is_kept_folder(c->from, e));
+    at->is_new = c->depth && (at[-1].is_new || entry_is_uncarried(c->from, e));
+    return E_OK;
+}
+
+static err_t carry_entry(const struct carry *c, const struct entry *e, uint32_t *notices)
+{
+    const struct level *at = &c->levels[c->depth];
+    if (!at->is_new || !e->changed || e->mount_point || entry_is_shared(e))
+        return E_OK;
+    if (!e->stored) {
+        const err_t err =
+            at->is_kept && e->attributes.kind == FILE_DIRECTORY ? provide_levels(c, IN_PLACE, c->depth) : E_OK;
+        return err == E_EXISTS ? E_OK : err;
+    }
+    err_t err = at->is_kept ? carry_file(c, IN_PLACE, e) : E_EXISTS;
+    if (err == E_EXISTS && !(err = carry_file(c, ASIDE, e)))
+        *notices |= IMAGE_NOTICE_SET_ASIDE;
+    return err;
+}
+
+err_t layer_carry(struct layer *from, struct layer *to, uint32_t *notices)
+{
+    struct carry c = {.from = from, .to = to};
+    err_t failure = E_OK;
+    if (from->carried == from->sequence)
+        return E_OK;
+    for (const struct entry *e = from->root; e && failure != E_NO_MEMORY; e = next_entry(e, &c.depth)) {
+        err_t err = enter_level(&c, e);
+        if (err || (err = carry_entry(&c, e, notices)))
+            failure = err;
+    }
+    free(c.levels);
+    if (!failure)
+        from->carried = from->sequence;
+    return failure;
+}
