@@ -47,6 +47,13 @@ def start(visitor, *words):
     return subprocess.Popen(list(map(str, [*visitor.ssh, *words])), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
+def test_login_reads_bashrc(bob):
+    ok(bob("echo 'export MARK=read' >>.bashrc; echo 'export TOOL=added' >>.profile"))
+    assert "read,added." in ok(run(*bob.ssh, "-tt", stdin=b"echo $MARK,$TOOL.; exit\n"))
+    assert ok(bob("echo $MARK; echo TOOL=own >.profile")) == "read\n"
+    assert ok(run(*bob.ssh, "-T", stdin=b"echo $MARK,$TOOL.\n")) == ",own.\n"
+
+
 def test_command_knows_ssh(alice):
     seen = ok(alice("echo $SSH_CLIENT,$SSH_CONNECTION,$SSH_TTY,$SSH_AUTH_SOCK"))
     assert re.fullmatch(r"([\d.]+ \d+) 22,\1 [\d.]+ 22,,\n", seen)
@@ -133,7 +140,7 @@ def test_account_replaces_its_own_key(cluster, alice, tmp_path_factory):
     ok(run(*old.ssh, f"access add-key && on 2 access add-key {new.public.decode()}", stdin=new.public))
     assert b"no such credential" in alice(f"access revoke {first['credential']}").stderr
     assert ok(new(f"access revoke {first['credential']} && whoami")) == "dora\n"
-    assert old("true").returncode == 255
+    assert old("true").returncode == run(*new.ssh, "-lalice", "true").returncode == 255
     assert "dora ran add-key SHA256:" in shell(cluster, "log access")
 
 

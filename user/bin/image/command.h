@@ -42,6 +42,9 @@ int login_command(const char *name, char *command);
 /* `account` NULL: the caller's own environment. */
 int reset_command(const char *account);
 
+/* profile.c. Gives $HOME a .profile if it has no start-up file for a login shell. */
+void provide_profile(void);
+
 /* volume.c: the folder of an image that declares /data. Both exit after a failure. */
 #define VOLUME_VARIABLE "SHOAL_VOLUME"
 struct volume {
@@ -79,7 +82,7 @@ bool binds_export(const struct binds *b);
 /* user.c. USER or USER:GROUP, each a name of the image or a number. */
 void become_user(const char *text);
 uint32_t user_id(const char *text);
-/* Adds the caller's account to the image's users and groups, unless they have its id. */
+/* Adds each account of the cluster to the image's users and groups, unless they have its id. */
 void add_account(void);
 /* The home of the image's user, if it has one, replaces this. */
 void set_default_home(bool has_volume);

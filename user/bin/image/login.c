@@ -75,6 +75,7 @@ int login_command(const char *name, char *command)
         return go_without(name, why, command);
     report(notices);
     enter_for_login(name, root);
+    provide_profile();
     const char *const *shell = shells;
     while (shell + 1 < shells + sizeof shells / sizeof *shells && access(*shell, X_OK) != 0)
         shell++;

@@ -110,7 +110,8 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
     if (client.refusals >= REFUSALS_MAX || client.who.role != ROLE_NONE)
         return SSH_AUTH_DENIED;
     struct identity who = identity_of_ssh_key(key);
-    if (who.role == ROLE_NONE || (signature != SSH_PUBLICKEY_STATE_NONE && signature != SSH_PUBLICKEY_STATE_VALID)) {
+    if (who.role == ROLE_NONE || !identity_suits_login(&who, user) ||
+        (signature != SSH_PUBLICKEY_STATE_NONE && signature != SSH_PUBLICKEY_STATE_VALID)) {
         client.refusals++;
         log_refusal(key);
         return SSH_AUTH_DENIED;
