@@ -459,6 +459,13 @@ bool gang_admits(const struct sched *s, uint64_t outside, const struct sched_spe
                  char refusal[JOB_TEXT_MAX + 1]);
 void gang_review(struct sched *s, struct sched_job *job);
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
+/* How many ranks could start now. Narrows the demand to one partition. */
+uint32_t gang_capacity(struct sched *s, const struct sched_job *job, struct sched_demand *demand);
+
+/* ranges.c. The last two may replace the job's specification. `allowed`: the most tasks that it may start. */
+bool ranges_may_shorten(const struct sched_job *job);
+void ranges_choose(struct sched *s, struct sched_job *job, uint32_t allowed);
+void ranges_review(struct sched *s, struct sched_job *job);
 
 /* retry.c. Allocates the lowest rank in job->retries, unless `node` is 0 or it has to wait for the same rank of another
  * job. */

@@ -173,7 +173,8 @@ void job_adopt_version(struct sched *s, struct sched_job *job, const struct sche
     struct sched_rank_walk ranks = sched_rank_walk(spec);
     for (struct sched_task *task = job->tasks; task; task = task->next)
         task->has_new_limit = task_is_allocated(task) &&
-                              task_spec(task)->timeout_ms != sched_rank_walk_to(&ranks, task->row.rank).timeout_ms;
+                              (task_spec(task)->timeout_ms != sched_rank_walk_to(&ranks, task->row.rank).timeout_ms ||
+                               sched_cutoff_s(&job->spec) != sched_cutoff_s(spec));
     kept_keep_current(s, job);
     job->count = spec->count != job->spec.count ? spec->count : job->count;
     job->versions = (uint16_t)spec->version;

@@ -1,10 +1,14 @@
 /* --deadline. Once a task that waits to begin could no longer end by the deadline, the job has missed it. Its tasks
- * that have not begun are then cancelled, and it fails. Tasks that run or are saved continue. */
+ * that have not begun are then cancelled, and it fails. Tasks that run or are saved continue.
+ * With --min-timeout, that much time is enough to begin, and the nodes stop the tasks at the deadline. */
 #include "../private.h"
 
 static bool is_too_late(const struct sched_spec *spec, uint64_t start_s)
 {
-    return spec->deadline_s && start_s + spec->timeout_ms / 1000 > spec->deadline_s;
+    uint64_t needed_s = spec->timeout_ms / 1000;
+    if (spec->min_timeout_s && (!spec->timeout_ms || spec->min_timeout_s < needed_s))
+        needed_s = spec->min_timeout_s;
+    return spec->deadline_s && start_s + needed_s > spec->deadline_s;
 }
 
 bool deadline_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
@@ -12,7 +16,8 @@ bool deadline_admits(const struct sched *s, const struct sched_spec *spec, char 
     if (spec->missed_deadline_s)
         REFUSE(refusal, "it has missed its deadline");
     else if (is_too_late(spec, spec->begin_s > s->now_s ? spec->begin_s : s->now_s))
-        REFUSE(refusal, "it cannot %s before its deadline", spec->timeout_ms ? "reach its time limit" : "begin");
+        REFUSE(refusal, "it cannot %s before its deadline",
+               spec->timeout_ms || spec->min_timeout_s ? "reach its time limit" : "begin");
     return !refusal[0];
 }
 

@@ -96,6 +96,13 @@ static void choose_partition(struct sched *s, const struct sched_job *job, struc
     demand->outside = later ? ~later : demand->outside;
 }
 
+uint32_t gang_capacity(struct sched *s, const struct sched_job *job, struct sched_demand *demand)
+{
+    if (job->partition && strchr(job->partition, ','))
+        choose_partition(s, job, demand);
+    return sched_total_room(s->nodes, demand);
+}
+
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand)
 {
     struct gang g = survey(job);
@@ -106,9 +113,7 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
         s->due_ms = g.due_ms < s->due_ms ? g.due_ms : s->due_ms;
         return 0;
     }
-    if (job->partition && strchr(job->partition, ','))
-        choose_partition(s, job, demand);
-    if (sched_total_room(s->nodes, demand) < job_pending(job)) {
+    if (gang_capacity(s, job, demand) < job_pending(job)) {
         stop_all(s, job);
         return job_pending(job);
     }

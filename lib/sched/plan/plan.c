@@ -178,6 +178,8 @@ static bool waits_for_licenses(struct sched *s, struct sched_share *share)
 static bool is_ruled_out(const struct sched *s, struct pass *pass, const struct sched_share *share)
 {
     struct sched_job *job = share->job;
+    if (ranges_may_shorten(job))
+        return share->blocked == BACKFILL_DEPTH;
     const bool is_like = is_blocked_like(s, job, share->last_blocked);
     job->is_idle = is_like && share->last_blocked->is_idle;
     return is_like || share->blocked == BACKFILL_DEPTH || (share->has_aging && exceeds_supply(s, pass, job));
@@ -213,6 +215,7 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     }
     const uint32_t before = job->allocated, allowed = tasks_allowed(s, job);
     uint32_t limit = turn < allowed ? turn : allowed;
+    ranges_choose(s, job, allowed);
     const struct sched_spec planned = *job_next_spec(job);
     demand_of(s, &planned, job, &demand);
     const uint32_t unplaced = job->spec.mpi ? gang_start(s, job, &demand) : start_tasks(s, job, &demand, &limit);
@@ -273,6 +276,7 @@ static void review_jobs(struct sched *s)
             service_review(s, job);
         else if (job->retried && !job->allocated && s->now_ms - job->progress_ms >= RETRY_REST_MS)
             job_finish_if_done(s, job); /* a retry of only some ranks can leave it at --max-fails */
+        ranges_review(s, job);
         deadline_review(s, job);
     }
 }

@@ -186,6 +186,15 @@ static bool set_timeout(struct sched_draft *d, const char *value)
     return matches(value, "none") || (sched_read_time(value, &d->spec.timeout_ms) && d->spec.timeout_ms);
 }
 
+static bool set_min_timeout(struct sched_draft *d, const char *value)
+{
+    uint64_t ms = 0;
+    if (!matches(value, "none") && (!sched_read_time(value, &ms) || !ms || ms > UINT32_MAX * 1000ull))
+        return false;
+    d->spec.min_timeout_s = (uint32_t)((ms + 999) / 1000);
+    return true;
+}
+
 /* At most a day. The field's 0 means the default, so a time of 0 becomes 1 ms. */
 static bool read_wait(const char *text, uint32_t *ms_out)
 {
@@ -545,7 +554,11 @@ static bool set_indices(struct sched_draft *d, const char *value)
 static bool set_nodes(struct sched_draft *d, const char *value)
 {
     d->spec.allocation = d->spec.mpi = d->spec.per_node = 1;
-    return read_integer(value, 1, NODES_MAX, &d->spec.count);
+    uint64_t min;
+    if (!read_field(&value, '-', &min))
+        return read_integer(value, 1, NODES_MAX, &d->spec.count);
+    d->spec.count = d->spec.min_nodes = (uint32_t)min;
+    return min && read_integer(value, d->spec.count, NODES_MAX, &d->spec.max_nodes);
 }
 
 static bool set_exclusive(struct sched_draft *d, const char *value)
@@ -569,6 +582,7 @@ static const struct option {
     {"mem", set_memory, false, "a size of at least 1M, such as 64M or 1.5G"},
     {"cpu", set_cpu, false, "a number of cores from 0.01 to 4096"},
     {"timeout", set_timeout, false, "a time such as 500ms, 30s, 5m, 2h or 01:30:00"},
+    {"min-timeout", set_min_timeout, false, "a time such as 30s, 5m, 2h or 01:30:00, or none"},
     {"restart", set_restart, false, "never, on-failure or always"},
     {"retries", set_retries, false, "a number from 0 to 1000000"},
     {"priority", set_priority, false, "a number from -1000 to 1000"},
@@ -623,13 +637,13 @@ static const struct option {
     {"title", set_title, false, "up to 255 bytes without control characters"},
     {"note", add_note, true, "KEY=VALUE without control characters"},
     {"indices", set_indices, false, "up to 1000000 rising numbers from 0 to 4000000, such as 1-7:2,10"},
-    {"nodes", set_nodes, false, "a number from 1 to 64"},
+    {"nodes", set_nodes, false, "a number from 1 to 64, or a range such as 2-8"},
     {"exclusive", set_exclusive, false, "yes or no"},
     {"rerun-lost", set_rerun_lost, false, "yes or no"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 
-_Static_assert(sizeof options / sizeof options[0] <= 64, "`given` has a bit for each option");
+_Static_assert(sizeof options / sizeof options[0] <= 128, "`given` has a bit for each option");
 
 bool sched_draft_has(const struct sched_draft *d, const char *key)
 {
@@ -665,6 +679,10 @@ static bool check_waiting(struct sched_draft *d)
     const bool is_endless = spec->restart == JOB_RESTART_ALWAYS || sched_item_next(spec, SCHED_CRON, NULL);
     if (is_endless && (spec->deadline_s || sched_item_next(spec, SCHED_END_BY, NULL)))
         return sched_draft_fail(d, "a service or a periodic job cannot have a deadline");
+    if (spec->restart == JOB_RESTART_ALWAYS && (spec->max_nodes || spec->min_timeout_s))
+        return sched_draft_fail(d, "a service cannot have min-timeout or a range of nodes");
+    if (sched_draft_has(d, "min-timeout") && spec->timeout_ms && spec->min_timeout_s * 1000ull > spec->timeout_ms)
+        return sched_draft_fail(d, "min-timeout is above timeout");
     if (spec->after_either && sched_item_next(spec, SCHED_AFTER_RANK, NULL))
         return sched_draft_fail(d, "after-either cannot be combined with after-rank");
     return true;
@@ -723,7 +741,7 @@ bool sched_draft_option(struct sched_draft *d, const char *key, const char *valu
             return sched_draft_fail(d, "%s is given twice", o->key);
         if (!value[0])
             return sched_draft_fail(d, "%s needs a value: %s", o->key, o->expected);
-        d->given |= 1ull << i;
+        d->given |= (__uint128_t)1 << i;
         if (o->set(d, value))
             return true;
         if (strstr(value, "\xc2\xa0"))

@@ -6,6 +6,7 @@ import pytest
 from access_clients import Visitor, ok
 from images import add_image
 from job_cluster import booted
+from limits import HANG_S
 from movable import await_checkpoints, stop_all, waiting, without
 
 DATE = r"\d{4}-\d\d-\d\dT[\d:]{8}"
@@ -223,3 +224,90 @@ def test_steps_move_and_survive_a_power_cut(sh):
         sh(f"scancel {job}.1")
         await_text(sh, job, "ready", 2)
         assert steps(sh, job, "State") == ["0|COMPLETED", "1|CANCELLED", "2|RUNNING"]
+
+
+def test_option_tmp_reserves_scratch_space(sh):
+    job = submit(sh, "--tmp 2M --priority 7", "seq 99999 >$TMPDIR/a && echo ran", "cat /dev/zero >$TMPDIR/b",
+                 "rm $TMPDIR/b; sbatch -QW -o inner --wrap 'echo $TMPDIR'; cat inner; squeue -hj $SLURM_JOB_ID -o '%d %Q'")
+    assert re.match(r"ran\n.*No space left.*\n/tmp\n2M 7\n", output(sh, job))
+    assert "Invalid --tmp" in sh("sbatch --tmp lots --wrap true", status=1)
+
+
+@pytest.mark.parametrize("options, expected", [
+    ("-N1-99", "3 1(x3) 1(x3) 3 3"), ("-N1-2 --ntasks-per-node 2", "2 4 2(x2) 2(x2) 4 4"),
+    ("-N2-3 --use-min-nodes", "2 1(x2) 1(x2) 2 2"), ("-N1-3 -n2", "1 2 2 2 2 2")])
+def test_option_nodes_takes_a_range(sh, options, expected):
+    job = submit(sh, options, "echo $SLURM_JOB_NUM_NODES $SLURM_NTASKS $SLURM_TASKS_PER_NODE $SLURM_JOB_CPUS_PER_NODE",
+                 "srun echo | wc -l; squeue -hj $SLURM_JOB_ID -O NumTasks")
+    assert output(sh, job).split() == expected.split()
+
+
+def test_option_ranges_refuse_no_earlier_script(sh):
+    assert sh("srun -Q -N1-4 uname -n | sort | xargs") == "node1 node2 node3\n"
+    submit(sh, "-H -N1-4 -a 1-2", "true")
+    submit(sh, "-H -N1-4", "#SHOAL --checkpoint 1m", "true")
+    submit(sh, "-H -N1-4 --time-min 1", "#SHOAL --restart always", "true")
+    for value in "soon", "9":
+        assert "--time-min has no effect" in sh(f"sbatch -H -t 5 --time-min {value} --wrap true")
+
+
+def test_option_time_min_ends_a_job_at_its_deadline(sh):
+    job = submit(sh, "-t 600 --time-min 5 --deadline now+30minutes", "squeue -hj $SLURM_JOB_ID -O MinTime,TimeLimit")
+    assert re.fullmatch(r"5:00 +(2\d|30):\d\d *\n", output(sh, job))
+    job = submit(sh, "-t 600", "#SHOAL --min-timeout 1s --deadline +15s", "exec sleep 999")
+    assert "DUE TO TIME LIMIT" in output(sh, job)
+
+
+def test_option_label_reaches_files_and_failures_the_terminal(sh):
+    assert sh("cd /data/w; srun -Q -l -o task%t echo hello; cat task0") == "0: hello\n"
+    assert sh("cd /data/w; srun -Q -N2 -l -o o%t -e e%n sh -c 'printf a; echo b >&2'; cat o0 o1 e1") == "0: a\n1: a\n1: b\n"
+    assert "cannot write" in sh("cd /data/w; ln -s /dev/full f0; srun -Q -l -o f%t echo lost", status=1)
+    assert "task 0" in sh("cd /data/w; srun -e errors sh -c 'echo own >&2; false'", status=1)
+    assert sh("cat /data/w/errors") == "own\n"
+
+
+def interrupt(sh, command, trap, repeats, status):
+    sh.write("/data/w/run", "(until [ -e ready ]; do sleep 0.2; done\n"
+             f"while kill -INT $$ && {'true' if repeats else 'false'}; do sleep 0.3; done) 2>/dev/null &\n"
+             f"exec {command} sh -c 'trap \"{trap}\" INT; touch ready; while :; do sleep 0.1; done'")
+    sh("cd /data/w; rm -f ready; sh run", status=status)
+
+
+@pytest.mark.parametrize("place", ["-w node1", "-w node2", "-N2"])
+def test_a_second_interrupt_ends_a_step(sh, place):
+    interrupt(sh, f"srun {place}", "", repeats=True, status=130)
+
+
+def test_a_single_interrupt_reaches_the_program(sh):
+    for command in "srun -w node1", "srun -w node2", "salloc":
+        interrupt(sh, command, "exit 5", repeats=False, status=5)
+    interrupt(sh, "srun --quit-on-interrupt", "", repeats=False, status=130)
+    interrupt(sh, "srun --pty", r"[ \$((n+=1)) = 3 ] && exit 5", repeats=True, status=5)
+
+
+def test_a_typed_interrupt_arrives_once(sh):
+    sh.write("/data/w/count", f"trap 'echo got $((n+=1)).' INT; echo ready; {waiting('typed')}; echo total $n.")
+    before = sh.cluster.type(1, "srun -w node1 sh /data/w/count\n")
+    sh.cluster.expect(1, "ready", since=before, limit=HANG_S)
+    sh.cluster.type(1, "\x03")
+    for text in "another within 1 s", "got 1":
+        sh.cluster.expect(1, text, since=before, limit=HANG_S)
+    sh("touch /data/typed.stop", node=2)
+    sh.cluster.expect(1, r"total 1\.", since=before, limit=HANG_S)
+
+
+def test_an_interrupt_cancels_a_waiting_allocation(sh):
+    sh.write("/data/w/run", "(until grep -qs queued told; do sleep 0.2; done; kill -INT $$) &\nexec salloc -H true 2>told")
+    sh("cd /data/w; sh run", status=130)
+    assert "was cancelled" in sh("cat /data/w/told") and sh("squeue -h") == ""
+
+
+def test_an_attached_step_shares_tmp(sh, tmp_path):
+    for folder in "bin", "tmp":
+        (tmp_path / folder).mkdir()
+    (tmp_path / "bin/sh").symlink_to("/shoal/bin/sh")
+    add_image(sh.cluster, "login", tmp_path)
+    for place in "-w node1", "-w node2", "-N3":
+        job = submit(sh, place, "#SHOAL --image login", "srun sh -c 'echo half >/tmp/progress'; echo ready; exec sleep 999")
+        await_text(sh, job, "ready")
+        assert set(sh(f"on 1 --image login sh -c 'srun --jobid {job} --overlap cat /tmp/progress'").split()) == {"half"}

@@ -70,6 +70,8 @@ const char *command_name(void)
     return commands[current].name;
 }
 
+int message_fd = STDERR_FILENO;
+
 int fail(const char *format, ...)
 {
     va_list arguments;
@@ -81,7 +83,7 @@ int fail(const char *format, ...)
     used = strlen(line);
     line[used++] = '\n';
     fflush(stdout);
-    (void)write(STDERR_FILENO, line, used); /* one write, so that concurrent errors do not interleave */
+    (void)write(message_fd, line, used); /* one write, so that concurrent errors do not interleave */
     return 1;
 }
 

@@ -20,6 +20,7 @@ command_run help_run, nodes_run, status_run, raft_run, raft_by_hand_run, key_run
 
 /* Prints "NAME: ..." on standard error and returns 1. */
 int fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+extern int message_fd; /* to which fail() writes */
 /* cli_parse() into `parsed`, with `min` to `max` operands. */
 bool parse_words(char **words, const struct cli_option *options, unsigned rules, int min, int max);
 extern struct cli_parser parsed;

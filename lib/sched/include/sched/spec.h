@@ -185,6 +185,12 @@ static inline uint32_t sched_deadline_s(const struct sched_spec *spec)
     return spec->deadline_s ? spec->deadline_s : spec->missed_deadline_s;
 }
 
+/* The Unix time at which its tasks reach their time limit at the latest. 0: there is none. */
+static inline uint32_t sched_cutoff_s(const struct sched_spec *spec)
+{
+    return spec->min_timeout_s ? sched_deadline_s(spec) : 0;
+}
+
 /* Returns the size, or 0 if it is not small. */
 uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
 /* The result points into `from`. False: malformed, or of a newer format. */
@@ -240,7 +246,7 @@ struct sched_heap {
  * heap, and then needs sched_draft_free(). Adding an item leaves pointers to the others readable. */
 struct sched_draft {
     struct sched_spec spec;
-    uint64_t given; /* bit per option */
+    __uint128_t given; /* bit per option */
     uint32_t inherits_env;
     bool drops_volumes; /* an update keeps none of the job's */
     const char *script; /* not NULL: the program's content. The first SCHED_ARG only names it */

@@ -63,7 +63,8 @@ static err_t await_start(uint64_t job, void (*waits)(uint64_t job))
     if (err || interrupted_by) {
         char error[sizeof control()->error];
         strlcpy(error, control()->error, sizeof error);
-        (void)control_job_stop(control(), &(struct job_row){.id = job});
+        if (!control_job_stop(control(), &(struct job_row){.id = job}) && interrupted_by)
+            fail("job %llu was cancelled: %s", (unsigned long long)job, strsignal(interrupted_by));
         control_fail(control(), err, "%s", error);
     }
     return err;

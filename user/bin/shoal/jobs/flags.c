@@ -4,11 +4,11 @@
 static bool set_job_option(struct run_flags *flags, const char *key, const char *value)
 {
     static const char *const job_only[] = {
-        "name",           "timeout", "restart", "retries",     "priority",        "avoid",
-        "after",          "file",    "each",    "max-running", "max-fails",       "after-any",
-        "cron",           "grace",   "health",  "health-wait", "overlap",         "movable",
-        "checkpoint",     "undo",    "port",    "stop-signal", "health-interval", "health-timeout",
-        "health-retries", "scratch"};
+        "name",           "timeout", "restart",    "retries",     "priority",        "avoid",
+        "after",          "file",    "each",       "max-running", "max-fails",       "after-any",
+        "cron",           "grace",   "health",     "health-wait", "overlap",         "movable",
+        "checkpoint",     "undo",    "port",       "stop-signal", "health-interval", "health-timeout",
+        "health-retries", "scratch", "min-timeout"};
     static const char *const batch_only[] = {"inherit-env", "env-file", "input",   "output",    "error",     "append",
                                              "title",       "note",     "indices", "exclusive", "rerun-lost"};
     for (size_t i = 0; i < sizeof batch_only / sizeof batch_only[0]; i++)

@@ -17,6 +17,7 @@ struct member;
 /* Its address is its badge. */
 struct stream {
     struct member *member;
+    struct lines own; /* with a file of its own */
     char *partial;
     size_t used;
 };
@@ -37,6 +38,7 @@ static struct {
     struct member *closed;
     uint32_t running, started;
     handle_t newest;
+    FILE *next_files[2];
     _Atomic int output_error;
 } group;
 
@@ -47,17 +49,27 @@ const char *node_text(uint32_t node)
     return node ? text : "";
 }
 
+static void note_file_error(const struct stream *stream)
+{
+    if (group.output_error)
+        return;
+    group.output_error = errno;
+    fail("cannot write the output of task %u: %s", stream->member->serial - 1, strerror(errno));
+}
+
 /* Writes the stream's partial line, followed by `bytes`. */
 static err_t pass_on(struct stream *stream, const char *bytes, size_t count)
 {
     const struct member *member = stream->member;
-    struct lines *lines = &group.lines[stream - member->streams];
+    struct lines *lines = stream->own.out ? &stream->own : &group.lines[stream - member->streams];
     lines_write(lines, member->serial, member->label, stream->partial, stream->used);
     lines_write(lines, member->serial, member->label, bytes, count);
     stream->used = 0;
     if (fflush(lines->out) == 0 && !ferror(lines->out))
         return E_OK;
-    if (lines->out == stdout && !group.output_error)
+    if (stream->own.out)
+        note_file_error(stream);
+    else if (lines->out == stdout && !group.output_error)
         group.output_error = errno;
     return E_PIPE;
 }
@@ -84,6 +96,8 @@ static void on_closed(struct server *server, uint64_t badge)
     if (stream->used)
         (void)pass_on(stream, "\n", member->label[0] != 0);
     free(stream->partial);
+    if (stream->own.out && fclose(stream->own.out) != 0)
+        note_file_error(stream);
     if (--member->open)
         return;
     os_mutex_lock(&group.lock);
@@ -114,6 +128,11 @@ static void group_init(void)
         exit(fail("out of memory"));
 }
 
+void group_redirect(int fd, FILE *file)
+{
+    group.next_files[fd - 1] = file;
+}
+
 err_t group_start(uint32_t node, const char *label, char **words)
 {
     handle_t service;
@@ -125,6 +144,10 @@ err_t group_start(uint32_t node, const char *label, char **words)
     struct member *m = resize(NULL, sizeof *m);
     *m = (struct member){.streams = {{.member = m}, {.member = m}}, .node = node, .serial = ++group.started, .open = 2};
     snprintf(m->label, sizeof m->label, "%s", label);
+    for (int i = 0; i < 2; i++) {
+        m->streams[i].own.out = group.next_files[i];
+        group.next_files[i] = NULL;
+    }
     if (sink_open(group.endpoint, (uint64_t)&m->streams[0], &start_options.output) ||
         sink_open(group.endpoint, (uint64_t)&m->streams[1], &start_options.errors))
         exit(fail("out of memory"));

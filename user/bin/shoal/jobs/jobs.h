@@ -135,6 +135,8 @@ char **as_command(char **words);
 
 /* group.c: programs that run at the same time, with their output merged by whole lines. */
 err_t group_start(uint32_t node, const char *label, char **words);
+/* Sends descriptor 1 or 2 of the next program to a file of its own, which the group closes. */
+void group_redirect(int fd, FILE *file);
 uint32_t group_running(void);
 /* The control handle of the one that was started last. It becomes invalid when that one is awaited. */
 handle_t group_newest(void);

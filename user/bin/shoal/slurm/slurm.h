@@ -114,10 +114,10 @@ extern const struct slurm_dependency slurm_dependencies[]; /* the last has no na
 struct slurm_request {
     const char *account, *begin, *chdir, *comment, *constraint, *cpus_per_task, *dependency, *exclude, *export, *name;
     const char *mem, *mem_per_cpu, *min_cpus, *node_list, *nodes, *tasks, *tasks_per_node, *partition, *qos, *signal;
-    const char *time, *wckey, *input, *output, *error, *open_mode;
+    const char *time, *wckey, *input, *output, *error, *open_mode, *tmp;
     const char *licenses;
     uint32_t immediate_s; /* 0: it waits without a limit */
-    bool is_exclusive, is_held, is_quiet, overcommits;
+    bool is_exclusive, is_held, is_quiet, overcommits, uses_min_nodes;
 };
 extern struct slurm_request request;
 extern const struct cli_option sbatch_request_options[];
@@ -145,6 +145,7 @@ void request_allocate(const char *program, const char *default_name);
 
 struct slurm_shape {
     uint32_t nodes, tasks, cpus_per_task;
+    uint32_t max_nodes; /* up to which the scheduler may add nodes with as many tasks each; 0: it may not */
     uint32_t node_cpus; /* reserved on each */
     uint64_t node_mib;  /* 0: no limit */
 };
@@ -250,6 +251,7 @@ slurm_getter get_id, get_raw_id, get_array_id, get_index, get_name, get_partitio
     get_qos, get_comment, get_wckey, get_cluster, get_state, get_state_code, get_reason, get_exit_code, get_node_list,
     get_batch_host, get_node_count, get_cpus, get_node_cpus, get_tasks, get_cpus_per_task, get_memory, get_priority,
     get_restarts, get_directory, get_command, get_stdin, get_stdout, get_stderr, get_dependency, get_features, get_tres;
+slurm_getter get_min_time, get_max_nodes, get_tmp;
 
 uint32_t slurm_cpus(const struct slurm_row *row);
 uint64_t slurm_elapsed_s(const struct slurm_row *row);

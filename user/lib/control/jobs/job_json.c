@@ -189,6 +189,9 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "memory_bytes", spec->memory_bytes);
     json_uint(j, "millicores", spec->millicores);
     json_uint(j, "timeout_ms", spec->timeout_ms);
+    json_uint(j, "min_timeout_ms", spec->min_timeout_s * 1000ull);
+    json_uint(j, "min_nodes", spec->min_nodes);
+    json_uint(j, "max_nodes", spec->max_nodes);
     json_uint(j, "per_node", spec->per_node);
     json_uint(j, "grace_ms", spec->grace_ms ? spec->grace_ms : SCHED_GRACE_MS);
     json_uint(j, "max_running", spec->max_running);

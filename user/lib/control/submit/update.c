@@ -71,6 +71,9 @@ bool update_merge(struct control_submission *s, const struct sched_draft *change
     KEEP_UNLESS_GIVEN("begin", begin_s); /* these can be given as 0 */
     KEEP_UNLESS_GIVEN("deadline", deadline_s);
     KEEP_UNLESS_GIVEN("deadline", missed_deadline_s);
+    KEEP_UNLESS_GIVEN("min-timeout", min_timeout_s);
+    KEEP_UNLESS_GIVEN("nodes", min_nodes);
+    KEEP_UNLESS_GIVEN("nodes", max_nodes);
     KEEP_UNLESS_GIVEN("nice", nice);
     KEEP_UNLESS_GIVEN("max-running", max_running);
     KEEP_UNLESS_GIVEN("singleton", singleton);
@@ -79,7 +82,8 @@ bool update_merge(struct control_submission *s, const struct sched_draft *change
     KEEP_UNLESS_GIVEN("append", append);
     KEEP_UNLESS_GIVEN("exclusive", exclusive);
     KEEP_UNLESS_GIVEN("rerun-lost", rerun_lost);
-    if (given.count == 1 && !sched_draft_has(changes, "count") && !sched_draft_has(changes, "each"))
+    if (given.count == 1 && !sched_draft_has(changes, "nodes") && !sched_draft_has(changes, "count") &&
+        !sched_draft_has(changes, "each"))
         d->spec.count = old->count;
     if (has_dependencies || sched_draft_has(changes, "after-either"))
         d->spec.after_either = given.after_either;
@@ -108,7 +112,9 @@ err_t control_ranks_update(struct control *c, struct job_summary *job, const cha
     uint32_t which = 0, begin_s = 0;
     for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++)
         which |= (uint32_t)gives(changes, setting) << setting;
-    if (__builtin_popcountll(changes->given) != __builtin_popcount(which) || has_command(&changes->spec))
+    const int given =
+        __builtin_popcountll((uint64_t)changes->given) + __builtin_popcountll((uint64_t)(changes->given >> 64));
+    if (given != __builtin_popcount(which) || has_command(&changes->spec))
         return control_fail(c, E_INVALID, "only begin, timeout and mem can change for single ranks");
     const err_t err = begin ? time_resolve(c, "begin", begin, &begin_s) : E_OK;
     const uint64_t values[JOB_RANK_SETTINGS] = {[JOB_RANK_BEGIN] = begin_s,

@@ -309,6 +309,9 @@ components:
         allocation: {type: boolean, description: 'Each task holds a node, and the first runs the command'}
         exclusive: {type: boolean}
         rerun_lost: {type: boolean}
+        min_timeout_ms: {type: integer}
+        min_nodes: {type: integer}
+        max_nodes: {type: integer}
         note: {type: array, items: {type: string}}
         movable: {type: boolean}
         directory: {type: string, nullable: true, description: 'As given, or else the submitter''s in /data'}

@@ -110,7 +110,7 @@ static void acknowledge_reports(void)
 static err_t adopt_time_limit(struct task *task, const struct task_row *row)
 {
     static uint8_t encoded[JOB_SPEC_MAX];
-    struct sched_spec spec;
+    struct sched_spec spec = task->job->spec; /* a large job keeps the cutoff with which the task began */
     uint32_t bytes;
     if (row->version == task->limit_version && !(row->flags & TASK_AMENDED))
         return E_OK;
@@ -125,6 +125,7 @@ static err_t adopt_time_limit(struct task *task, const struct task_row *row)
     if (err)
         return err;
     task->limit_ms = limit_ms;
+    task->cutoff_s = sched_cutoff_s(&spec);
     task->limit_version = row->version;
     return E_OK;
 }
@@ -140,6 +141,7 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
     }
     task->row = *row;
     task->limit_ms = sched_rank_spec(&task->job->spec, row->rank).timeout_ms;
+    task->cutoff_s = sched_cutoff_s(&task->job->spec);
     task->is_to_freeze = row->flags & TASK_FROZEN;
     task->limit_version = row->version;
     if ((err = adopt_time_limit(task, row))) {

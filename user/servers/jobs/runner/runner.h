@@ -108,6 +108,7 @@ struct task {
     uint64_t changed_at;
     uint64_t running_at, ran_before_ms; /* when PHASE_RUNNING began, and how long it had run elsewhere */
     uint64_t limit_ms, warned_limit_ms; /* its time limit, and the one that --warn has announced */
+    uint32_t cutoff_s;                  /* see sched_cutoff_s() */
     uint32_t limit_version;             /* of the specification that `limit_ms` is from */
     uint64_t frozen_at;                 /* 0: it is not suspended. The time until it thaws is added to `running_at` */
     bool is_to_freeze;

@@ -37,11 +37,23 @@ err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t 
     return has_missed ? E_AGAIN : E_OK;
 }
 
+/* Its time limit, lowered so that it ends by its cutoff. 0: none. */
+static uint64_t effective_limit_ms(const struct task *task)
+{
+    const uint64_t cutoff_ms = task->cutoff_s * 1000ull;
+    if (!cutoff_ms)
+        return task->limit_ms;
+    const uint64_t began_ms = (os_clock(CLOCK_ID_REALTIME_NS) - now_ns() + task->running_at) / NS_PER_MS;
+    const uint64_t most_ms = task->ran_before_ms + (cutoff_ms > began_ms ? cutoff_ms - began_ms : 1);
+    return task->limit_ms ? earlier(task->limit_ms, most_ms) : most_ms;
+}
+
 /* `before_ms` before the task has used up its time limit, but not before it began to run here. */
 static uint64_t limit_deadline(const struct task *task, uint64_t before_ms)
 {
-    const uint64_t left_ms = task->limit_ms - earlier(task->limit_ms, task->ran_before_ms + before_ms);
-    if (!task->limit_ms || left_ms >= (DEADLINE_NEVER - task->running_at) / NS_PER_MS)
+    const uint64_t limit_ms = effective_limit_ms(task);
+    const uint64_t left_ms = limit_ms - earlier(limit_ms, task->ran_before_ms + before_ms);
+    if (!limit_ms || left_ms >= (DEADLINE_NEVER - task->running_at) / NS_PER_MS)
         return DEADLINE_NEVER;
     return task->running_at + left_ms * NS_PER_MS;
 }
@@ -55,13 +67,15 @@ uint64_t task_timeout_at(const struct task *task)
 uint64_t task_warn(struct task *task, uint64_t now)
 {
     const struct sched_spec *spec = &task->job->spec;
-    if (!spec->warn_signal || task->warned_limit_ms == task->limit_ms || task->terminate_at)
+    const uint64_t setting = task->limit_ms + task->cutoff_s; /* a change of either brings a new warning */
+    if (!spec->warn_signal || task->warned_limit_ms == setting || task->terminate_at)
         return DEADLINE_NEVER;
-    const uint64_t due = limit_deadline(task, spec->warn_ms < task->limit_ms ? spec->warn_ms : task->limit_ms / 2);
+    const uint64_t limit_ms = effective_limit_ms(task);
+    const uint64_t due = limit_deadline(task, spec->warn_ms < limit_ms ? spec->warn_ms : limit_ms / 2);
     if (now < due)
         return due;
     if (send(task, spec->warn_signal, spec->warn_target) == E_AGAIN)
         return os_deadline_ms(RETRY_MS);
-    task->warned_limit_ms = task->limit_ms;
+    task->warned_limit_ms = setting;
     return DEADLINE_NEVER;
 }

@@ -28,8 +28,10 @@ static void end_record(void)
 
 static void show_times(const struct slurm_row *row)
 {
-    printf("RunTime=%s TimeLimit=%s TimeMin=N/A", slurm_duration(slurm_elapsed_s(row), true),
-           slurm_limit_s(row) ? slurm_duration(slurm_limit_s(row), true) : "UNLIMITED");
+    const uint32_t min_s = row->job->brief.spec.min_timeout_s;
+    printf("RunTime=%s TimeLimit=%s TimeMin=%s", slurm_duration(slurm_elapsed_s(row), true),
+           slurm_limit_s(row) ? slurm_duration(slurm_limit_s(row), true) : "UNLIMITED",
+           min_s ? slurm_duration(min_s, true) : "N/A");
     next_line();
     printf("SubmitTime=%s", slurm_date(row->job->summary.row.submitted_s, "Unknown"));
     next_line();
@@ -82,7 +84,7 @@ static void show_job(const struct slurm_row *row, void *count)
     next_line();
     printf("TRES=%s", get_tres(row));
     next_line();
-    printf("MinCPUsNode=%s MinMemoryNode=%s MinTmpDiskNode=0", get_node_cpus(row), get_memory(row));
+    printf("MinCPUsNode=%s MinMemoryNode=%s MinTmpDiskNode=%s", get_node_cpus(row), get_memory(row), get_tmp(row));
     next_line();
     printf("Features=%s DelayBoot=00:00:00", get_features(row));
     next_line();

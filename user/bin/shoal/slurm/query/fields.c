@@ -201,7 +201,16 @@ uint64_t slurm_elapsed_s(const struct slurm_row *row)
 
 uint64_t slurm_limit_s(const struct slurm_row *row)
 {
-    return row->step ? row->step->limit_s : (slurm_own_spec(row).timeout_ms + 999) / 1000;
+    if (row->step)
+        return row->step->limit_s;
+    const uint64_t limit_s = (slurm_own_spec(row).timeout_ms + 999) / 1000, cutoff_s = sched_cutoff_s(brief_of(row));
+    const bool is_lowered = row->start_s && row->start_s < cutoff_s && (!limit_s || row->start_s + limit_s > cutoff_s);
+    return is_lowered ? cutoff_s - row->start_s : limit_s;
+}
+
+const char *get_min_time(const struct slurm_row *row)
+{
+    return brief_of(row)->min_timeout_s ? slurm_duration(brief_of(row)->min_timeout_s, false) : "N/A";
 }
 
 uint64_t slurm_start_s(const struct slurm_row *row)
@@ -302,6 +311,11 @@ const char *get_node_count(const struct slurm_row *row)
     return number_text(slurm_node_count(row));
 }
 
+const char *get_max_nodes(const struct slurm_row *row)
+{
+    return number_text(brief_of(row)->max_nodes ? brief_of(row)->max_nodes : slurm_node_count(row));
+}
+
 static uint32_t rank_cpus(const struct slurm_row *row)
 {
     const uint32_t millicores = brief_of(row)->millicores;
@@ -330,6 +344,9 @@ const char *get_node_cpus(const struct slurm_row *row)
 
 const char *get_tasks(const struct slurm_row *row)
 {
+    const char *noted = sched_spec_note(brief_of(row), "tasks");
+    if (!row->step && noted && brief_of(row)->min_nodes) /* the note counts with the minimum */
+        return number_text(strtoull(noted, NULL, 10) / brief_of(row)->min_nodes * ranks_of(row));
     return row->step ? number_text(row->step->tasks) : note_or(row, "tasks", number_text(ranks_of(row)));
 }
 
@@ -353,6 +370,11 @@ static const char *memory_text(uint64_t bytes)
 const char *get_memory(const struct slurm_row *row)
 {
     return memory_text(slurm_memory_bytes(row));
+}
+
+const char *get_tmp(const struct slurm_row *row)
+{
+    return memory_text((uint64_t)brief_of(row)->scratch_mib << 20);
 }
 
 const char *get_tres(const struct slurm_row *row)

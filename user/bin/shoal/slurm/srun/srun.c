@@ -4,6 +4,7 @@
 
 #include <abi/roles.h>
 #include <errno.h>
+#include <images/start.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -35,10 +36,10 @@ static const struct cli_option srun_options[] = {
     CLI_FLAG("exact", 0, &srun.is_exact),
     CLI_FLAG("whole", 0, &srun.is_whole),
     CLI_FLAG("overlap", 0, &srun.overlaps),
-    IGNORED("pty", 0, CLI_NO_VALUE), /* a single task has the caller's terminal anyway */
+    CLI_FLAG("pty", 0, &srun.is_interactive), /* a single task has the caller's terminal anyway */
     IGNORED("unbuffered", 'u', CLI_NO_VALUE),
-    IGNORED("disable-status", 'X', CLI_NO_VALUE),
-    IGNORED("quit-on-interrupt", 0, CLI_NO_VALUE),
+    CLI_FLAG("disable-status", 'X', &srun.hides_status),
+    CLI_FLAG("quit-on-interrupt", 0, &srun.quits_on_interrupt),
     IGNORED("slurmd-debug", 0, CLI_VALUE),
     IGNORED("external-launcher", 0, CLI_NO_VALUE),
     IGNORED("accel-bind", 0, CLI_VALUE),
@@ -101,7 +102,8 @@ static char **parse(char **words)
     request_parse_variables("SLURM_", srun_options);
     slurm_parse_variables(
         "SLURM_",
-        "BCAST=bcast,DISTRIBUTION=distribution,EPILOG=epilog,EXACT=exact,EXCLUSIVE=exclusive,"
+        "BCAST=bcast,DISABLE_STATUS=disable-status,DISTRIBUTION=distribution,EPILOG=epilog,EXACT=exact,EXCLUSIVE="
+        "exclusive,"
         "KILL_BAD_EXIT=kill-on-bad-exit,LABELIO=label,OPEN_MODE=open-mode,OVERLAP=overlap,"
         "PROLOG=prolog,REMOTE_CWD=chdir,RESV_PORTS=resv-ports,STDERRMODE=error,STDINMODE=input,"
         "STDOUTMODE=output,TASK_EPILOG=task-epilog,TASK_PROLOG=task-prolog,WAIT=wait,WORKING_DIR=chdir",
@@ -138,6 +140,9 @@ static void join_job(const char *word)
         slurm_die("--jobid is not supported for arrays");
     if (cluster_user(job.summary.classes) != slurm_own_user())
         slurm_die("Unable to create step for job %s: Access/permission denied", word);
+    image_hash own, its;
+    step.joins_layer = image_current(own) && image_spec_hash(&stored.spec, its) && strcmp(own, its) == 0 &&
+                       !sched_item_next(&stored.spec, SCHED_CALLER, NULL);
     step.job_cpus = (stored.spec.millicores + 999) / 1000;
     step.is_unlisted = !sched_spec_note(&stored.spec, SCHED_NOTE_SLURM) || stored.spec.movable;
     set_variable(ALLOCATION_VARIABLE, "%llu", (unsigned long long)job.job);

@@ -7,6 +7,7 @@ struct srun_options {
     const char *mpi, *job, *relative, *distribution, *wait;
     bool labels, kills_on_failure, has_programs, only_tests, preserves_variables;
     bool is_exact, is_whole, overlaps;
+    bool is_interactive, hides_status, quits_on_interrupt;
 };
 extern struct srun_options srun;
 
@@ -19,6 +20,7 @@ struct srun_step {
     uint32_t limit_minutes, wait_s; /* 0: none */
     uint32_t job_cpus;              /* on each node; 0: the variables say */
     bool serves_pmi, holds_cpus;
+    bool joins_layer; /* srun runs outside the job, in the same image */
     bool is_unlisted; /* its job is not one of Slurm's commands */
 };
 extern struct srun_step step;
@@ -58,7 +60,7 @@ void entry_end(int status);
 #define FILE_WORDS_MAX 6u
 
 void files_open(void);
-/* Appends the options of task-start for a task's own files. */
+/* Appends the options of task-start for a task's own files. With --label, it opens those for output instead. */
 char **files_add_options(char **at, uint32_t rank);
 
 /* ---- srun_input.c ---- */
@@ -68,6 +70,11 @@ char **files_add_options(char **at, uint32_t rank);
 bool input_share(void);
 /* As group_start(), with the task's copy if there is one. Call it in the order of ranks. */
 err_t input_start_task(uint32_t rank, uint32_t node, const char *label, char **words);
+
+/* ---- srun_interrupts.c ---- */
+
+/* Call it once SIGINT has the handler that forwards it. */
+void interrupts_watch(void);
 
 /* ---- srun_programs.c: --multi-prog ---- */
 

@@ -188,7 +188,7 @@ static void *watch_thread(void *unused)
             (void)tasks_signal(SIGURG, STEP_ALL_TASKS);
         }
         if (has_ended_task && count_down(&wait_ms, ms)) {
-            dprintf(STDERR_FILENO, "srun: First task exited %us ago\n", step.wait_s);
+            dprintf(message_fd, "srun: First task exited %us ago\n", step.wait_s);
             stop(STEP_CANCELLED, SIGKILL);
         }
         os_mutex_unlock(&lock);
@@ -201,6 +201,7 @@ void entry_watch(void)
     const char *node = control_node_name_text(control(), step.nodes[0]);
     assert(!notice_start && step.node_count);
     notice_start = text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.id, node);
+    interrupts_watch();
     srun_start_thread(watch_thread);
 }
 

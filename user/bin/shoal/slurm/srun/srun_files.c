@@ -61,12 +61,15 @@ static int open_file(const char *path, int flags)
     return fd;
 }
 
-/* All files are emptied before any task appends. One that all tasks share becomes srun's own stream. */
+/* All files are emptied before any task appends. One that all tasks share becomes srun's own stream, but does not get
+ * srun's messages. */
 void files_open(void)
 {
     uint64_t only;
     const char *values[] = {request.input, request.output, request.error ? request.error : request.output};
     const int writing = O_WRONLY | O_CREAT | O_APPEND | (request_appends() ? 0 : O_TRUNC);
+    const int original = values[STDERR_FILENO] ? fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1) : -1;
+    message_fd = original < 0 ? STDERR_FILENO : original;
     for (int target = STDIN_FILENO; target <= STDERR_FILENO; target++) {
         const char *pattern = patterns[target] = pattern_of(values[target]);
         if (!pattern || names_task(pattern, &only))
@@ -84,6 +87,15 @@ void files_open(void)
         set_variable("SHOAL_MPI_OWN_INPUT", "1"); /* for mpi-rank */
 }
 
+/* srun adds the labels, so it writes the file. */
+static void write_with_labels(int fd, const char *path)
+{
+    FILE *file = fdopen(open_file(path, O_WRONLY | O_APPEND), "a");
+    if (!file)
+        slurm_die("Could not open %s: %s", path, strerror(errno));
+    group_redirect(fd, file);
+}
+
 char **files_add_options(char **at, uint32_t rank)
 {
     static char *const names[] = {"--input", "--output", "--error"};
@@ -93,6 +105,10 @@ char **files_add_options(char **at, uint32_t rank)
         const bool is_left_out = names_task(patterns[fd], &only) && only != rank;
         if (!is_left_out && !differs_by_task(patterns[fd]))
             continue;
+        if (srun.labels && !is_left_out && fd != STDIN_FILENO) {
+            write_with_labels(fd, path_for(patterns[fd], rank));
+            continue;
+        }
         (void)pattern_quote(is_left_out ? "/dev/null" : path_for(patterns[fd], rank), quoted, sizeof quoted);
         *at++ = names[fd];
         *at++ = (char *)brief_text("%s", quoted);

@@ -110,13 +110,14 @@ static char **task_words(uint32_t rank, char **program)
     return words;
 }
 
-/* Tasks on this node share the caller's writable layer. The others find their node's with `image run`. */
+/* Tasks on this node share the caller's writable layer, unless the job has another. The others find their node's with
+ * `image run`. */
 static void choose_root(uint32_t node, char **words)
 {
     static image_hash hash;
     free(start_options.command);
     start_options.command = NULL;
-    if (node != slurm_own_node() && (hash[0] || image_current(hash)) &&
+    if ((node != slurm_own_node() || step.joins_layer) && (hash[0] || image_current(hash)) &&
         !(start_options.command = image_command(hash, IMAGE_INHERITED, NULL, words)))
         slurm_die("out of memory");
 }
@@ -151,14 +152,18 @@ bool tasks_signal(int number, enum step_signal_scope scope)
     return !silent;
 }
 
-/* A signal for the whole job has no sender, and reaches the tasks by itself. A second Ctrl-C ends them. */
+/* A signal for the whole job has no sender, and reaches the tasks by itself. */
 static void forward(int number, siginfo_t *info, void *context)
 {
-    static bool was_interrupted;
     const bool is_for_job = !info->si_pid && number != SIGINT && number != SIGHUP && number != SIGQUIT;
-    if ((number == SIGINT && was_interrupted) || (!is_for_job && !tasks_signal(number, STEP_ALL_TASKS)))
+    if (!is_for_job && !tasks_signal(number, STEP_ALL_TASKS))
         _exit(128 + number);
-    was_interrupted |= number == SIGINT;
+}
+
+static void forward_unless_typed(int number, siginfo_t *info, void *context)
+{
+    if (info->si_pid)
+        forward(number, info, context);
 }
 
 static void forward_signals(void)
@@ -276,8 +281,9 @@ static int run_one(char **program)
     controls[started++] = process.control;
     if (node == slurm_own_node()) { /* otherwise start_program() has arranged it */
         forward_signals();
-        signal(SIGINT, SIG_IGN); /* the terminal sends these to the task too */
-        signal(SIGQUIT, SIG_IGN);
+        const struct sigaction action = {.sa_sigaction = forward_unless_typed, .sa_flags = SA_SIGINFO | SA_RESTART};
+        sigaction(SIGINT, &action, NULL); /* the terminal sends these to the task too */
+        sigaction(SIGQUIT, &action, NULL);
     }
     entry_watch();
     if (!(ended.err = os_spawn_wait(&process, DEADLINE_NEVER, &ended.end)))

@@ -129,7 +129,6 @@ static const struct cli_option without_effect[] = {
     IGNORED("mem-bind", 0, CLI_VALUE),
     IGNORED("oversubscribe", 's', CLI_NO_VALUE),
     IGNORED("switches", 0, CLI_VALUE),
-    IGNORED("use-min-nodes", 0, CLI_NO_VALUE),
     IGNORED("wait-all-nodes", 0, CLI_VALUE),
     REPEATED("distribution", 'm', "SLURM_DISTRIBUTION"),
     REPEATED("ntasks-per-core", 0, "SLURM_NTASKS_PER_CORE"),
@@ -149,7 +148,7 @@ static const struct cli_option without_effect[] = {
     WARNED("network", 0, CLI_VALUE, "all jobs share one network"),
     WARNED("prefer", 0, CLI_VALUE, "use --constraint"),
     WARNED("profile", 0, CLI_VALUE, "sacct shows what a job has used"),
-    WARNED("spread-job", 0, CLI_NO_VALUE, "a job gets the fewest nodes that fit; use --nodes"),
+    WARNED("spread-job", 0, CLI_NO_VALUE, "--ntasks gets the fewest nodes that fit; use --nodes"),
     CLI_MORE(sbatch_waiting_options),
 };
 
@@ -172,7 +171,6 @@ static const struct cli_option unavailable[] = {
     REFUSED("contiguous", 0, CLI_NO_VALUE, "name the nodes with --nodelist"),
     REFUSED("no-kill", 'k', CLI_OPTIONAL_VALUE, "an allocation ends when it loses a node"),
     REFUSED("reservation", 0, CLI_VALUE, "reservations are only for maintenance, and have no jobs"),
-    REFUSED("tmp", 0, CLI_VALUE, "/tmp is in memory; add its size to --mem, or use $SHOAL_SCRATCH"),
     REFUSED("uid", 0, CLI_VALUE, "a job runs as its submitter"),
     REFUSED("gid", 0, CLI_VALUE, "a job runs as its submitter"),
     CLI_MORE(without_effect),
@@ -211,6 +209,8 @@ const struct cli_option sbatch_request_options[] = {
     CLI_FLAG("quiet", 'Q', &request.is_quiet),
     CLI_TEXT("signal", 0, &request.signal),
     CLI_TEXT("time", 't', &request.time),
+    CLI_TEXT("tmp", 0, &request.tmp),
+    CLI_FLAG("use-min-nodes", 0, &request.uses_min_nodes),
     CLI_TEXT("wckey", 0, &request.wckey),
     {.letter = 'h', .read = slurm_show_help},
     CLI_MORE(unavailable),
@@ -238,7 +238,7 @@ void request_parse_variables(const char *prefix, const struct cli_option *option
         "MEM_PER_CPU=mem-per-cpu,MEM_PER_GPU=mem-per-gpu,MEM_PER_NODE=mem,NETWORK=network,NO_KILL=no-kill,"
         "OVERCOMMIT=overcommit,PARTITION=partition,POWER=power,PROFILE=profile,QOS=qos,RESERVATION=reservation,"
         "SIGNAL=signal,SPREAD_JOB=spread-job,THREAD_SPEC=thread-spec,THREADS_PER_CORE=threads-per-core,"
-        "TIMELIMIT=time,WCKEY=wckey";
+        "TIMELIMIT=time,USE_MIN_NODES=use-min-nodes,WCKEY=wckey";
     static const char of_srun[] =
         "CPU_FREQ_REQ=cpu-freq,DEPENDENCY=dependency,JOB_NAME=job-name,NNODES=nodes,JOB_NUM_NODES=nodes,"
         "NPROCS=ntasks,NTASKS=ntasks,NTASKS_PER_NODE=ntasks-per-node";

@@ -88,7 +88,9 @@ static void add_shape(struct sched_draft *draft, const struct slurm_shape *shape
         slurm_die("--array with several nodes for each element is not supported");
     if (shape->nodes > 1 && draft->spec.movable)
         slurm_die("a job on several nodes cannot have --movable or --checkpoint");
-    if (shape->nodes > 1 || is_interactive)
+    if (shape->max_nodes)
+        draft_set(draft, "nodes", "%u-%u", shape->nodes, shape->max_nodes);
+    else if (shape->nodes > 1 || is_interactive)
         draft_set(draft, "nodes", "%u", shape->nodes);
     if (request.is_exclusive && !draft->spec.exclusive)
         draft_set(draft, "exclusive", "yes");
@@ -122,6 +124,8 @@ void request_translate(struct sched_draft *draft, const char *default_name, bool
     const struct slurm_shape shape = shape_choose(draft, slurm_partition_choose(draft, request.partition));
     add_shape(draft, &shape, is_interactive);
     slurm_set_request_variables(&shape, name, slurm_partition_of(&draft->spec), draft->spec.exclusive);
+    if (request.tmp && !is_interactive && !sched_draft_has(draft, "image"))
+        set_variable(WANTS_SCRATCH_VARIABLE, "1");
 }
 
 static bool has_waited;

@@ -30,6 +30,12 @@ static void pass_on(int number)
     kill(child, number);
 }
 
+static void pass_on_unless_typed(int number, siginfo_t *info, void *context)
+{
+    if (info->si_pid)
+        pass_on(number);
+}
+
 static int run_program(char **words)
 {
     pthread_t thread;
@@ -41,8 +47,9 @@ static int run_program(char **words)
         slurm_error("%s: %s", words[0], strerror(errno));
         _exit(STATUS_NO_PROGRAM);
     }
-    signal(SIGINT, SIG_IGN); /* the terminal sends these to the program too */
-    signal(SIGQUIT, SIG_IGN);
+    const struct sigaction action = {.sa_sigaction = pass_on_unless_typed, .sa_flags = SA_SIGINFO | SA_RESTART};
+    sigaction(SIGINT, &action, NULL); /* the terminal sends these to the program too */
+    sigaction(SIGQUIT, &action, NULL);
     signal(SIGTERM, pass_on);
     signal(SIGHUP, pass_on);
     (void)pthread_create(&thread, NULL, watch_thread, NULL);

@@ -1,5 +1,5 @@
 /* From tasks, CPUs and memory to a number of nodes. An allocation reserves the same on each of its nodes. */
-#include "slurm/slurm.h"
+#include "waiting.h"
 
 #define NOT_AVAILABLE "Requested node configuration is not available"
 #define CPUS_MAX      4096u
@@ -95,6 +95,18 @@ static _Noreturn void refuse(const struct slurm_shape *shape, uint64_t eligible,
     slurm_submission_fails(NOT_AVAILABLE);
 }
 
+/* A given number of tasks gains no CPUs from more nodes. The other jobs here cannot be allocations with a range. */
+static bool may_grow(const struct sched_draft *draft)
+{
+    static const char *const keys[] = {"indices",    "each",   "per-node",    "mpi",       "movable",
+                                       "checkpoint", "health", "max-running", "max-fails", "after-rank"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        if (sched_draft_has(draft, keys[i]))
+            return false;
+    return request.nodes && !request.tasks && !request.uses_min_nodes && draft->spec.restart != JOB_RESTART_ALWAYS &&
+           slurm_has_ranges();
+}
+
 struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition)
 {
     const uint64_t listed = mask_of(request.node_list), eligible = add_constraints(draft, listed) & partition;
@@ -125,11 +137,16 @@ struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition)
     if (min > max)
         slurm_submission_fails("More processors requested than permitted");
     request.is_exclusive |= request.mem && !size_of("--mem", request.mem); /* --mem=0 asks for all of a node's */
+    if (size_of("--tmp", request.tmp))
+        draft_set(draft, "scratch", "%lluM", (unsigned long long)size_of("--tmp", request.tmp));
     for (fit_to(&shape, min);; fit_to(&shape, shape.nodes + 1)) {
         const uint32_t cpus = sched_draft_has(draft, "cpu") ? 0 : shape.node_cpus;
         if (count_fitting(eligible, cpus, shape.node_mib) >= shape.nodes)
-            return shape;
+            break;
         if (shape.nodes >= max || shape.nodes >= usable || shape.nodes >= shape.tasks)
             refuse(&shape, eligible, cpus);
     }
+    if (shape.nodes == min && min < max && min < usable && may_grow(draft))
+        shape.max_nodes = max < NODES_MAX ? max : NODES_MAX;
+    return shape;
 }

@@ -30,6 +30,9 @@ static bool describes_job(const char *name)
         return false;
     if (strncmp(name, "SLURM_", strlen("SLURM_")) == 0)
         return list_has(names, name + strlen("SLURM_")) || strncmp(name, "SLURM_STEP", strlen("SLURM_STEP")) == 0;
+    const char *value = getenv(name), *scratch = getenv("SHOAL_SCRATCH");
+    if (strcmp(name, "TMPDIR") == 0)
+        return value && scratch && strcmp(value, scratch) == 0;
     return strcmp(name, "SLURMD_NODENAME") == 0;
 }
 
@@ -93,6 +96,8 @@ void slurm_set_request_variables(const struct slurm_shape *shape, const char *na
         set_variable("SLURM_MEM_PER_CPU", "%llu", (unsigned long long)(shape->node_mib / shape->node_cpus));
     if (request.dependency && strlen(request.dependency) <= DEPENDENCY_TEXT_MAX)
         set_variable("SLURM_JOB_DEPENDENCY", "%s", request.dependency);
+    if (shape->max_nodes)
+        set_variable(MIN_NODES_VARIABLE, "%u", shape->nodes);
     if (request.overcommits)
         set_variable("SLURM_OVERCOMMIT", "1");
 }
@@ -116,6 +121,19 @@ static void set_whole_nodes(const uint32_t *nodes, uint32_t count)
     set_variable("SLURM_TASKS_PER_NODE", "%s", collect_end(out));
 }
 
+/* Each node of a range has the same tasks and CPUs. */
+static void scale_to_nodes(uint32_t count)
+{
+    const uint32_t min = number_of(MIN_NODES_VARIABLE, getenv(MIN_NODES_VARIABLE), 1, NODES_MAX);
+    for (char **name = split_list("SLURM_NTASKS,SLURM_NPROCS", ","); *name; name++)
+        if (getenv(*name) && getenv("SLURM_NTASKS_PER_NODE"))
+            set_variable(*name, "%lu", strtoul(getenv(*name), NULL, 10) / min * count);
+    for (char **name = split_list("SLURM_TASKS_PER_NODE,SLURM_JOB_CPUS_PER_NODE", ","); *name; name++)
+        if (getenv(*name))
+            set_variable(*name, "%s", slurm_task_counts((uint32_t)strtoul(getenv(*name), NULL, 10) * count, count));
+    unsetenv(MIN_NODES_VARIABLE);
+}
+
 void slurm_set_allocation_variables(uint64_t id, const uint32_t *nodes, uint32_t count)
 {
     const char *list =
@@ -126,6 +144,8 @@ void slurm_set_allocation_variables(uint64_t id, const uint32_t *nodes, uint32_t
     set_variable("SLURM_NODELIST", "%s", list);
     set_variable("SLURM_JOB_NUM_NODES", "%u", count);
     set_variable("SLURM_NNODES", "%u", count);
+    if (getenv(MIN_NODES_VARIABLE))
+        scale_to_nodes(count);
     if (!getenv("SLURM_CPUS_ON_NODE"))
         set_whole_nodes(nodes, count);
 }
@@ -145,6 +165,16 @@ static void correct_memory(void)
         cpus = number_of("SLURM_CPUS_ON_NODE", getenv("SLURM_CPUS_ON_NODE"), 1, UINT32_MAX);
     set_variable(per_cpu ? "SLURM_MEM_PER_CPU" : "SLURM_MEM_PER_NODE", "%llu",
                  (unsigned long long)((budget.limit_bytes >> 20) / cpus));
+}
+
+/* An image's /tmp is in the scratch space, but a node's own is in memory. */
+static void set_temporary_directory(void)
+{
+    const char *given = getenv("TMPDIR");
+    const char *scratch = getenv(WANTS_SCRATCH_VARIABLE) && !shoal_root() ? getenv("SHOAL_SCRATCH") : NULL;
+    if (!given || strcmp(given, "/tmp") == 0)
+        set_variable("TMPDIR", "%s", scratch ? scratch : "/tmp");
+    unsetenv(WANTS_SCRATCH_VARIABLE);
 }
 
 void slurm_set_batch_variables(const struct pattern_values *task, const struct control_allocation *allocation)
@@ -168,6 +198,5 @@ void slurm_set_batch_variables(const struct pattern_values *task, const struct c
     }
     if (attempt > 1)
         set_variable("SLURM_RESTART_COUNT", "%llu", (unsigned long long)attempt - 1);
-    if (!getenv("TMPDIR"))
-        set_variable("TMPDIR", "/tmp");
+    set_temporary_directory();
 }

@@ -4,7 +4,7 @@
 #include <sched/dependency.h>
 #include <sched/indices.h>
 
-static const char *nice_value, *deadline;
+static const char *nice_value, *deadline, *min_time, *priority;
 
 static bool read_nice(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
@@ -17,10 +17,10 @@ const struct cli_option sbatch_waiting_options[] = {
     CLI_TEXT("dependency", 'd', &request.dependency),
     CLI_FLAG("hold", 'H', &request.is_held),
     IGNORED("kill-on-invalid-dep", 0, CLI_VALUE),
-    WARNED("time-min", 0, CLI_VALUE, "a job waits until its whole --time fits"),
+    CLI_TEXT("time-min", 0, &min_time),
     CLI_CALL("nice", 0, CLI_OPTIONAL_VALUE, read_nice, NULL),
     CLI_TEXT("deadline", 0, &deadline),
-    REFUSED("priority", 0, CLI_VALUE, "use `#SHOAL --priority NUMBER`"),
+    CLI_TEXT("priority", 0, &priority),
     CLI_MORE(slurm_common),
 };
 
@@ -28,6 +28,11 @@ bool slurm_has_full_queueing(void)
 {
     const uint32_t level = control_format_level(control());
     return !level || level >= LEVEL_RANK_SETTINGS;
+}
+
+bool slurm_has_ranges(void)
+{
+    return control_format_level(control()) >= LEVEL_JOB_RANGES;
 }
 
 /* ---- dependencies ---- */
@@ -154,12 +159,17 @@ const char *slurm_dependency_text(const struct sched_spec *spec)
 
 /* ---- times ---- */
 
-void request_add_deadline(struct sched_draft *draft, const char *text)
+static time_t deadline_of(const char *text)
 {
     time_t end;
     if (!slurm_read_date(text, time(NULL), true, &end))
         slurm_die("Invalid --deadline specification");
-    draft_set(draft, "deadline", "@%lld", (long long)end);
+    return end;
+}
+
+void request_add_deadline(struct sched_draft *draft, const char *text)
+{
+    draft_set(draft, "deadline", "@%lld", (long long)deadline_of(text));
 }
 
 void request_add_begin(struct sched_draft *draft, const char *text)
@@ -173,6 +183,22 @@ void request_add_begin(struct sched_draft *draft, const char *text)
         draft_set(draft, "begin", "now");
 }
 
+/* Release 0.5 accepted any value, so none is refused. */
+static void add_min_time(struct sched_draft *draft)
+{
+    uint64_t minutes;
+    if (!slurm_read_limit(min_time, &minutes) || minutes > UINT32_MAX / 60)
+        slurm_warn("warning: --time-min has no effect: '%s' is not a valid time", min_time);
+    else if (draft->spec.timeout_ms && minutes * 60000 > draft->spec.timeout_ms)
+        slurm_warn("warning: --time-min has no effect: it is above --time");
+    else if (!slurm_has_ranges())
+        slurm_warn("warning: --time-min has no effect until `upgrade finalize`");
+    else if (deadline && !draft->spec.timeout_ms && time(NULL) + (time_t)minutes * 60 >= deadline_of(deadline))
+        slurm_warn("warning: --time-min has no effect: it ends after --deadline");
+    else if (minutes && draft->spec.restart != JOB_RESTART_ALWAYS)
+        draft_set(draft, "min-timeout", "%llum", (unsigned long long)minutes);
+}
+
 void waiting_translate(struct sched_draft *draft)
 {
     if (request.begin)
@@ -181,6 +207,10 @@ void waiting_translate(struct sched_draft *draft)
         request_add_dependencies(draft, request.dependency, sched_item_next(&draft->spec, SCHED_INDICES, NULL));
     if (deadline)
         request_add_deadline(draft, deadline);
+    if (min_time)
+        add_min_time(draft);
+    if (priority)
+        draft_set(draft, "priority", "%s", strcasecmp(priority, "top") == 0 ? "1000" : priority);
     if (nice_value && (strcmp(nice_value, "0") == 0 || slurm_has_full_queueing()))
         draft_set(draft, "nice", "%s", nice_value);
     else if (nice_value)
