@@ -31,8 +31,8 @@ err_t policy_read_nodes(struct control *c, const char *text, struct job_node_lis
         if (!length || list->count == JOB_LISTED_NODES_MAX)
             return control_fail(c, E_INVALID, "invalid nodes: expected all, or up to %u names with commas between them",
                                 JOB_LISTED_NODES_MAX);
-        if (control_node_find(c, name, &node) || node > UINT16_MAX)
-            return control_fail(c, E_INVALID, "%s: there is no such node, or several; `nodes` lists them", name);
+        if (control_node_find(c, name, &node))
+            return E_INVALID;
         list->numbers[list->count++] = (uint16_t)node;
     }
     return E_OK;
