@@ -84,3 +84,6 @@ op join 30 "Before `start`: it is to run within the limits of this task of its u
 op root 40 "STARTUP_ROOT of the process, or else of its oldest descendant that has one. For its starter on this node"
   out handle root
   fail E_NOT_FOUND, E_ACCESS
+
+op memory_kills 50 "How many of its descendants were killed for lack of memory, not counting those with a limit of their own"
+  out u32 count

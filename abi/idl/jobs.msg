@@ -82,3 +82,13 @@ op exec 60 "Start a command in a running task of this node. It ends with `contro
   out handle output
   out handle errors
   fail E_NOT_FOUND, E_NO_RIGHT, E_INVALID, E_AGAIN, E_BUSY, E_FULL, E_NO_MEMORY
+
+op ending 70 "The cause and code (jobs/ending.h) that a task of this node would have if it exited with this status now"
+  in  u64 job
+  in  u32 allocation
+  in  u32 status
+  in  handle authority
+  out u32 cause
+  out u32 code
+  out u64 peak_bytes
+  fail E_NOT_FOUND, E_NO_RIGHT, E_FULL

@@ -20,3 +20,8 @@ op set 4 "Set one limit (`resource`: enum quota_resource). `authority` is the ca
   in  u64 limit
   in  handle authority
   fail E_IO, E_NO_RIGHT, E_INVALID, E_FULL, E_NOT_SUPPORTED
+
+op refused 20 "As scratch.refused, for /data. It needs the admin role"
+  in  u64 share
+  out u32 shortage
+  fail E_NO_RIGHT

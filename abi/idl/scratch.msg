@@ -43,3 +43,7 @@ op capacity 8 "For the job server: the space that areas with a limit have or can
   out u64 bytes
   out bool in_memory
   fail E_AGAIN
+
+op refused 20 "For the job server: why a write of this share (REPLY_SHARE) last found no space, as enum shortage of os/shortages.h"
+  in  u64 share
+  out u32 shortage

@@ -13,7 +13,14 @@ int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *pa
     return visit(fuzz_file_path, context);
 }
 
+struct reader;
+void log_files_open(struct reader *r), log_files_close(struct reader *r);
+err_t log_files_print(struct reader *r);
+
 // clang-format off
+void log_files_open(struct reader *r) {}
+void log_files_close(struct reader *r) {}
+err_t log_files_print(struct reader *r) { return E_OK; }
 err_t control_summary_refresh(struct control *c, struct job_summary *job) { return E_OK; }
 void control_warn(struct control *c, const char *format, ...) { warnings++; }
 err_t control_fail(struct control *c, err_t err, const char *format, ...) { return err; }

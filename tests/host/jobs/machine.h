@@ -106,6 +106,7 @@ extern struct processes {
     uint32_t running, tasks_started, write_errors, fences;
     uint64_t written;      /* by all tasks */
     uint64_t memory_bytes; /* that each uses */
+    uint32_t memory_kills; /* among the descendants of each */
     uint32_t other_status; /* of other programs */
     bool ignore_sigterm;
     bool leave_files;      /* each task writes result.RANK in its directory */

@@ -298,6 +298,7 @@ err_t names_attributes(CALL, const char *path, void *out, uint32_t room, uint32_
 err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { return E_NOT_SUPPORTED; }
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
+err_t control_memory_kills(CALL, uint32_t *count_out) { return *count_out = processes.memory_kills, E_OK; }
 err_t quotas_enforce(CALL) { return E_OK; }
 err_t scratch_capacity(handle_t service, uint64_t deadline, uint64_t *bytes_out, bool *in_memory_out)
 {

@@ -137,7 +137,8 @@ def test_time_limits(sh):
     waits = submit(sh, "-n2", "srun --wait=0 true; srun -W 1 sh -c '[ $SLURM_PROCID = 0 ] || sleep 999'")
     assert "First task exited 1s ago" in output(sh, waits) and steps(sh, waits) == ["0|COMPLETED|0:0", "1|CANCELLED|0:9"]
     assert output(sh, late) == ""
-    assert re.fullmatch(rf"before\n.* JOB {late} ON node\d CANCELLED AT {DATE} DUE TO TIME LIMIT \*\*\*\n",
+    assert re.fullmatch(rf"before\n.* has failed: timed out, limit 00:00:\d\d\n"
+                        rf".* JOB {late} ON node\d CANCELLED AT {DATE} DUE TO TIME LIMIT \*\*\*\n",
                         sh("cat /data/w/errors"))
     text = output(sh, limited)
     assert "DUE TO TIME LIMIT" in text and text.endswith("status 143\n") and steps(sh, limited) == ["0|TIMEOUT|0:15"]

@@ -118,6 +118,12 @@ static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struc
     return reply_may_reach(r->reply, REACH_WORK, 0) ? runner_exec(classes_of(in->authority), in, out) : E_INTERRUPTED;
 }
 
+static err_t handle_ending(struct request *r, const struct jobs_ending_in *in, struct jobs_ending_out *out)
+{
+    const uint32_t classes = classes_of(in->authority);
+    return classes ? runner_ending(classes, r, in, out) : E_NO_RIGHT;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -138,6 +144,7 @@ int main(void)
     static const struct jobs_server handlers = {.connect = handle_connect,
                                                 .output = handle_output,
                                                 .runs = handle_runs,
+                                                .ending = handle_ending,
                                                 .balance = handle_balance,
                                                 .shut_down = handle_shut_down,
                                                 .evacuate = handle_evacuate,

@@ -4,6 +4,7 @@
  * It acts as a client of the scheduler with each caller's permissions. Rows have that release's states and causes. */
 #include <abi/info.h>
 #include <control/submit.h>
+#include <jobs/ending.h>
 #include <jobs/log.h>
 
 #include "scheduler/scheduler.h"
@@ -106,7 +107,7 @@ static void add_task(const struct task_row *task, void *listing)
         row->code = NOT_STARTED;
     } else {
         row->cause = task->cause;
-        row->code = task->code;
+        row->code = ending_plain_code(task->cause, task->code);
     }
 }
 

@@ -311,6 +311,7 @@ void disk_errors_note(uint64_t user);
 err_t disk_errors_dispatch(const void *service, struct request *r); /* for the file service, which is the argument */
 uint64_t disk_errors_of(uint64_t user);                             /* as SAVED_DISK_ERRORS */
 void disk_errors_forget(uint64_t user);
+uint32_t disk_errors_shortage(uint64_t share); /* enum shortage */
 
 /* users.c */
 struct saved_end;

@@ -302,6 +302,13 @@ static void note_usage(struct child *c)
     c->cpu_ns = c->root ? ns : c->cpu_ns + ns; /* a root's Budget covers the children that it waited for */
 }
 
+/* Whoever has given a tree a limit of its own expects that it may be exceeded. */
+static void count_memory_kill(const struct child *c)
+{
+    for (; c->tree && (!c->root || c->memory_bytes >= c->tree->memory_bytes); c = c->tree)
+        c->tree->memory_kills++;
+}
+
 static err_t kill_tree(const struct child *c, uint32_t code)
 {
     return os_control(c->budget, OP_BUDGET_KILL, EXIT_KILLED, code, 0, 0).err;
@@ -318,6 +325,8 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
         crash_partner_ended(c);
     preparation_free(c);
     note_usage(c);
+    if (cause == EXIT_MEMORY)
+        count_memory_kill(c);
     if ((c->tree_flags & TREE_CONTAINED) && !c->terminating)
         kill_tree(c, SIGNAL_KILL);
     if (c->home == c->serial && !c->terminating)

@@ -289,6 +289,14 @@ static err_t handle_usage(struct request *r, const struct control_usage_in *in, 
     return E_OK;
 }
 
+static err_t handle_memory_kills(struct request *r, const struct control_memory_kills_in *in,
+                                 struct control_memory_kills_out *out)
+{
+    const struct child *c = child_of(r);
+    out->count = c ? c->memory_kills : 0;
+    return c ? E_OK : E_GONE;
+}
+
 static bool copy_root(const struct child *c, handle_t *root_out)
 {
     struct startup startup;
@@ -348,6 +356,7 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .signal_tree = handle_signal_tree,
                                                 .freeze = handle_freeze,
                                                 .usage = handle_usage,
+                                                .memory_kills = handle_memory_kills,
                                                 .outcome = handle_outcome,
                                                 .renew = handle_renew,
                                                 .stops = handle_stops};

@@ -59,6 +59,7 @@ struct child {
     struct child *tree; /* the root whose Budget holds its own; NULL: none */
     uint32_t members;   /* children whose `tree` it is */
     uint32_t tree_flags, cpu_millis;
+    uint32_t memory_kills; /* of control.memory_kills */
     uint64_t cpu_ns, host_ns, faults,
         peak_bytes; /* of the children that it waited for; once it has ended, its own too */
     uint64_t started_ns;

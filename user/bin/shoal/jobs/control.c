@@ -1,4 +1,5 @@
 /* job wait, job stop, job scale, job retry and job remove. */
+#include <control/ends.h>
 #include <jobs/nodes.h>
 #include <jobs/store.h>
 #include <unistd.h>
@@ -45,12 +46,11 @@ err_t await_finish(struct job_row *job, bool shows_progress)
     return err;
 }
 
-static void print_failure(const struct task_row *task, void *context)
+static void print_failure(const struct task_row *task, const char *why, void *context)
 {
     uint32_t *shown = context;
-    char why[CONTROL_TEXT_BYTES];
-    if (control_task_status(task) != 0 && (*shown)++ < FAILURES_SHOWN)
-        fail("rank %u on node %u: %s", task->rank, task->node, control_task_why_text(task, why));
+    if ((*shown)++ < FAILURES_SHOWN)
+        fail("rank %u on node %u: %s", task->rank, task->node, why);
 }
 
 int await_success(struct job_row *job, bool json)
@@ -60,7 +60,7 @@ int await_success(struct job_row *job, bool json)
         return report(err);
     job_print_summary(job, json);
     if (job->state == JOB_FAILED && !json && job->failed)
-        (void)control_tasks_each(control(), job->id, print_failure, &(uint32_t){0});
+        (void)control_causes_each(control(), job, print_failure, &(uint32_t){0});
     else if (job->state == JOB_FAILED && !json)
         fail("%s", job->reason);
     if (job->state == JOB_FAILED && !json && job->failed)

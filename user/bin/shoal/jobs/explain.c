@@ -1,6 +1,8 @@
 /* job why, job plan, job nodes and job label: what the nodes can take. */
 #include "jobs.h"
 
+#include <control/ends.h>
+
 static void fits_text(const struct control_fit *fit)
 {
     puts("NODE         CAN START  THEN");
@@ -8,11 +10,9 @@ static void fits_text(const struct control_fit *fit)
         printf("%-12s %9u  %s\n", row->name, row->tasks, sched_verdict_text(row->verdict));
 }
 
-static void print_task(const struct task_row *task, void *context)
+static void print_task(const struct task_row *task, const char *why, void *context)
 {
-    char why[CONTROL_TEXT_BYTES];
-    if (control_task_status(task) != 0)
-        printf("rank %u, node %u: %s\n", task->rank, task->node, control_task_why_text(task, why));
+    printf("rank %u, node %u: %s\n", task->rank, task->node, why);
 }
 
 int job_why(const struct job_flags *flags, char **words)
@@ -23,7 +23,7 @@ int job_why(const struct job_flags *flags, char **words)
     if (!err)
         err = control_job_fit(control(), job.id, &fit);
     if (!err && flags->json) {
-        control_why_json(&(struct json){.out = stdout}, &job, &fit);
+        err = control_why_write(control(), &(struct json){.out = stdout}, &job, &fit);
     } else if (!err) {
         job_print_summary(&job, false);
         if (job.reason[0])
@@ -32,7 +32,7 @@ int job_why(const struct job_flags *flags, char **words)
         if (control_job_pending(&job))
             fits_text(&fit);
         if (!control_job_pending(&job) || !job.running)
-            err = control_tasks_each(control(), job.id, print_task, NULL);
+            err = control_causes_each(control(), &job, print_task, NULL);
     }
     return report(err);
 }

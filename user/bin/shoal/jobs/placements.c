@@ -1,5 +1,6 @@
 /* `placements` and `kill --job`. They cover the scheduler's jobs, and those that programs submit to the kernel's own
  * table with cluster.job_submit. */
+#include <jobs/ending.h>
 #include <unistd.h>
 
 #include "jobs.h"
@@ -77,7 +78,8 @@ static void print_task(const struct task_row *task, void *context)
                               .stopping = task->stop && task->state != TASK_WAITING,
                               .process_id = task->process_id};
     if (task->state == TASK_ENDED)
-        row.code = task->cause == EXIT_KILLED ? task->code : (uint32_t)control_task_status(task);
+        row.code = task->cause == EXIT_KILLED ? ending_plain_code(task->cause, task->code)
+                                              : (uint32_t)control_task_status(task);
     snprintf(row.command, sizeof row.command, "%s", listing->job->command);
     snprintf(row.why, sizeof row.why, "%s", control_task_why_text(task, why));
     print_row(&row, listing->json);

@@ -4,6 +4,7 @@
  * With --hold it is a rank that only holds its node. It ends when rank 0 does. The rank 0 of an interactive allocation
  * holds too, and ends with its caller's status. */
 #include <cli/exec.h>
+#include <control/ends.h>
 #include <control/processes.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -172,15 +173,31 @@ static void keep_stream_of_srun(void)
         (void)fcntl(STDERR_FILENO, F_DUPFD, above_those_of_scripts);
 }
 
+/* `end` has a cause, a code and a peak. */
+static void print_end(int fd, const struct pattern_values *values, const char *what, char *end)
+{
+    char text[CONTROL_TEXT_BYTES];
+    struct control_end e = {.node = slurm_own_node()};
+    e.cause = (uint32_t)strtoul(end, &end, 10);
+    e.code = (uint32_t)strtoul(end, &end, 10);
+    e.peak_bytes = strtoull(end, NULL, 10);
+    dprintf(fd, "slurmstepd-%s: error: job %llu %s: %s%s\n", values->node, (unsigned long long)values->id, what,
+            control_end_text(&e, text), e.cause == EXIT_MEMORY ? " (oom-kill)" : "");
+}
+
 /* The runner has started this program once more, after it has stopped the script. See runner/notice.c. */
 static int write_notice(const struct start *s, const struct pattern_values *values, const char *cause)
 {
     char path[STORE_PATH_MAX];
     const char *pattern = s->streams[s->streams[STDERR_FILENO] ? STDERR_FILENO : STDOUT_FILENO];
-    if (pattern && pattern_expand(pattern, values, path, sizeof path))
-        (void)open_as(STDOUT_FILENO, path, O_WRONLY | O_APPEND | O_NONBLOCK); /* otherwise the job's log gets it */
-    printf("slurmstepd-%s: error: *** JOB %llu ON %s CANCELLED AT %s%s ***\n", values->node,
-           (unsigned long long)values->id, values->node, slurm_date((uint64_t)time(NULL), ""), cause);
+    const bool has_file = pattern && pattern_expand(pattern, values, path, sizeof path) &&
+                          open_as(STDOUT_FILENO, path, O_WRONLY | O_APPEND | O_NONBLOCK);
+    char *end = getenv("SHOAL_END");
+    if (end && has_file) /* a job without space would wait until its log is stored */
+        print_end(STDOUT_FILENO, values, "has failed", end);
+    if (cause) /* without the file, the job's log gets it */
+        printf("slurmstepd-%s: error: *** JOB %llu ON %s CANCELLED AT %s%s ***\n", values->node,
+               (unsigned long long)values->id, values->node, slurm_date((uint64_t)time(NULL), ""), cause);
     return 0;
 }
 
@@ -255,7 +272,7 @@ int task_start_run(int argc, char **argv)
         return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
     inherited_apply_umask();
     const struct pattern_values values = values_of_task(&s);
-    if (s.is_slurm && getenv("SHOAL_NOTICE"))
+    if (s.is_slurm && (getenv("SHOAL_NOTICE") || getenv("SHOAL_END")))
         return write_notice(&s, &values, getenv("SHOAL_NOTICE"));
     if (s.is_step)
         set_variable("SLURM_TASK_PID", "%d", (int)getpid());
@@ -265,6 +282,11 @@ int task_start_run(int argc, char **argv)
         if (s.is_slurm)
             raise(SIGNAL_NO_STREAM);
         return STATUS_NOT_STARTED;
+    }
+    char *earlier_end = getenv("SHOAL_EARLIER_END");
+    if (earlier_end) {
+        print_end(STDERR_FILENO, &values, "starts again", earlier_end);
+        unsetenv("SHOAL_EARLIER_END");
     }
     const struct control_allocation *allocation = s.awaits_nodes ? allocation_current() : NULL;
     if (s.is_slurm)

@@ -11,6 +11,7 @@
  * The commands are short-lived. A function that finds an error prints it in Slurm's format and exits. */
 #pragma once
 
+#include <control/ends.h>
 #include <control/listing.h>
 #include <control/queue.h>
 #include <jobs/pattern.h>
@@ -211,6 +212,7 @@ struct slurm_row {
     uint32_t rank;       /* of an element, or the first of several */
     const char *indices; /* of several */
     uint32_t status, signal, restarts;
+    struct control_end end;                      /* of the task that has decided its state, without the peak */
     uint64_t start_s, end_s, cpu_ms, peak_bytes; /* 0: not yet */
     uint32_t nodes[NODES_MAX], node_count;
     const struct slurm_step *step; /* not NULL: the row is this step of the job or element */

@@ -1,6 +1,7 @@
 /* Jobs as JSON, for `--json` and for the API. user/servers/access/web/openapi.yaml describes every field. */
 #include "../private.h"
 
+#include <control/ends.h>
 #include <control/moves.h>
 #include <control/overdue.h>
 #include <control/queue.h>
@@ -297,13 +298,29 @@ static void fits_json(struct json *j, const struct control_fit *fit)
     json_end(j);
 }
 
-void control_why_json(struct json *j, const struct job_row *job, const struct control_fit *fit)
+static void failure_json(const struct task_row *task, const char *why, void *context)
+{
+    const struct writer *w = context;
+    if (task->state != TASK_ENDED)
+        return;
+    json_object(w->json, NULL);
+    json_uint(w->json, "rank", task->rank);
+    json_string(w->json, "node_name", control_node_name_text(w->control, task->node));
+    json_string(w->json, "why", why);
+    json_end(w->json);
+}
+
+err_t control_why_write(struct control *c, struct json *j, const struct job_row *job, const struct control_fit *fit)
 {
     json_object(j, NULL);
     job_members(j, job);
     fits_json(j, fit);
     wait_members(j, &fit->wait);
+    json_array(j, "failures");
+    const err_t err = job->failed ? control_causes_each(c, job, failure_json, &(struct writer){c, j}) : E_OK;
     json_end(j);
+    json_end(j);
+    return err;
 }
 
 void control_plan_json(struct json *j, const struct sched_spec *spec, const struct control_fit *fit)

@@ -5,6 +5,7 @@
 #include <abi/move.h>
 #include <abi/roles.h>
 #include <abi/share.h>
+#include <jobs/ending.h>
 #include <jobs/nodes.h>
 #include <jobs/task_loss.h>
 #include <os/account.h>
@@ -202,7 +203,10 @@ const char *control_task_why_text(const struct task_row *task, char text[CONTROL
                                   task->flags & TASK_HEALTHY ? "healthy; " : "",
                                   task->flags & TASK_SUCCESSOR ? "replacement; " : "", task->beside,
                                   task->beside == 1 ? "" : "s", earlier_end_label(task));
-    describe_end(task, text + used, CONTROL_TEXT_BYTES - used);
+    struct task_row plain = *task;
+    plain.code = ending_plain_code(task->cause, task->code);
+    describe_end(&plain, text + used, CONTROL_TEXT_BYTES - used);
+    ending_append_limit(task->cause, task->code, text, CONTROL_TEXT_BYTES);
     return text;
 }
 

@@ -46,6 +46,7 @@ struct reader {
     struct control *control;
     const struct control_log_query *query;
     struct job_summary job;
+    struct log_files *files;
     struct segment *segments;
     uint32_t open_files;
     struct extent *extents;
@@ -76,6 +77,11 @@ void index_close_files(struct reader *r);
 struct log_resumption index_resumption(const struct reader *r, uint32_t allocation);
 /* The allocation whose checkpoint the rank has next continued from, after this one. UINT32_MAX: it has not. */
 uint32_t index_next_origin(const struct reader *r, uint32_t rank, uint32_t allocation);
+
+/* log_files.c. Each round prints what is new. */
+void log_files_open(struct reader *r);
+err_t log_files_print(struct reader *r);
+void log_files_close(struct reader *r);
 
 /* log_print.c. Text before the cursor is skipped, and text after it is a gap. */
 void print_text(struct reader *r, struct cursor *cursor, uint32_t allocation, enum log_stream stream, uint64_t offset,

@@ -303,8 +303,11 @@ static err_t print_round(struct reader *r, bool all)
 static err_t print_rounds(struct reader *r)
 {
     err_t err = control_summary_refresh(r->control, &r->job);
+    if (!err)
+        log_files_open(r);
     for (; !err; r->rounds++) {
-        err = print_round(r, r->query->all || r->rounds);
+        if (!(err = log_files_print(r)))
+            err = print_round(r, r->query->all || r->rounds);
         if (err || !r->query->follow || control_job_is_finished(&r->job.row) || fflush(r->lines.out) != 0)
             break;
         err = control_job_refresh(r->control, &r->job.row, FOLLOW_MS);
@@ -354,6 +357,7 @@ err_t control_job_logs(struct control *c, const struct job_row *job, const struc
         next = r.segments->next;
         free(r.segments);
     }
+    log_files_close(&r);
     free(r.extents);
     free(r.cursors);
     free(r.resumptions);

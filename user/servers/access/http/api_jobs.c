@@ -90,7 +90,7 @@ void api_job_why(struct exchange *x)
     struct job_row job;
     struct control_fit fit;
     if (find_job(x, &job) && controlled(x, control_job_fit(&x->control, job.id, &fit)))
-        control_why_json(&x->json, &job, &fit);
+        controlled(x, control_why_write(&x->control, &x->json, &job, &fit));
 }
 
 void api_job_wait(struct exchange *x)

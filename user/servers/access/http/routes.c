@@ -72,7 +72,7 @@ static const struct route {
     {"GET", "/v1/jobs", "state name owner text since last", JOB_FILES, api_jobs},
     {"POST", "/v1/jobs", "directory", JOB_FILES | JOB_BODY, api_job_submit},
     {"GET", "/v1/jobs/*/logs", "rank all label json follow stdout stderr tail_bytes", QUORUM | WORKER, api_job_logs},
-    {"GET", "/v1/jobs/*/why", "", QUORUM, api_job_why},
+    {"GET", "/v1/jobs/*/why", "", JOB_FILES, api_job_why},
     {"GET", "/v1/jobs/*/wait", "wait_ms", QUORUM, api_job_wait},
     {"GET", "/v1/jobs/*/attempts", "rank", QUORUM | WORKER, api_job_attempts},
     {"POST", "/v1/jobs/*/retry", "", JOB_FILES, api_job_retry},

@@ -4,6 +4,7 @@ import {button, duration, element, facts, note, size, state, table} from "./elem
 const ROWS_SHOWN = 200;
 const RANKS_SHOWN = 100;
 const ATTEMPTS_SHOWN = 5;
+const FAILURES_SHOWN = 3;
 
 export const isActive = (job) => ["pending", "running", "stopping"].includes(job.state);
 const sum = (rows, read) => rows.reduce((total, row) => total + read(row), 0);
@@ -127,10 +128,14 @@ export const attempts = (rows) => table([...rows].sort(newestFirst), "", {
   "End": (attempt) => attempt.why,
 }, ATTEMPTS_SHOWN);
 
-export const placement = (why) => !why.pending ? [] : table(why.nodes, "", {
+const verdicts = (why) => !why.pending ? [] : table(why.nodes, "", {
   "Node": (node) => node.name,
   "Next task": (node) => node.verdict,
 });
+
+const failure = ({rank, node_name, why}) => element("p", {className: "bad"}, `Rank ${rank} failed${node_name && ` on ${node_name}`}: ${why}`);
+
+export const placement = (why) => [...why.failures.slice(0, FAILURES_SHOWN).map(failure), ...verdicts(why)];
 
 export const log = (text, missing) => [
   element("span", {className: "bad"}, missing ? `Some output is missing: ${missing}\n` : ""),

@@ -442,6 +442,10 @@ components:
           items:
             type: object
             properties: {node: {type: integer}, name: {type: string}, tasks: {type: integer}, verdict: {type: string}}
+        failures:
+          type: array
+          description: How the failed tasks of a job have ended, with the limit that they met
+          items: {type: object, properties: {rank: {type: integer}, node_name: {type: string}, why: {type: string}}}
     Storage:
       type: object
       required: [health, stores]
@@ -785,7 +789,7 @@ paths:
         default: *error
   /v1/jobs/{job}/logs:
     get:
-      summary: The output of a job or of one task
+      summary: The output of a job or of one task, with that in its output files
       description: >
         A response of more than 256 KiB, or one that follows, is streamed. If output is then missing, the connection is
         closed before the last chunk.
@@ -810,7 +814,7 @@ paths:
         default: *error
   /v1/jobs/{job}/why:
     get:
-      summary: Why a job's tasks are, or are not, on each node
+      summary: Why a job's tasks are, or are not, on each node, and why they have failed
       parameters: [*job]
       responses: {"200": *placement, default: *error}
   /v1/jobs/{job}/wait:

@@ -3,6 +3,8 @@
  * take a small part of the server's time, however many they are. */
 #include "shoal/server.h"
 
+#include <os/shortages.h>
+
 #define READINGS_IN_A_GAP 40u /* a refusal takes two */
 #define GAP_MIN           (5 * MILLISECOND)
 #define GAP_MAX           (200 * MILLISECOND)
@@ -14,6 +16,18 @@ struct refused_user {
 };
 
 static struct hash_table users;
+static struct shortages shortages;
+
+void refusal_note(const struct request *r, err_t err)
+{
+    if (err == E_QUOTA || err == E_FULL)
+        shortages_note(&shortages, r->reply, err == E_QUOTA ? SHORTAGE_QUOTA : SHORTAGE_DATA);
+}
+
+uint32_t refusal_of(uint64_t share)
+{
+    return shortages_of(&shortages, share);
+}
 
 static void answer_task(void *user)
 {

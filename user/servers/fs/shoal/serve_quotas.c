@@ -89,4 +89,11 @@ static err_t on_enforce(struct request *r, const struct quotas_enforce_in *in, s
     return E_OK;
 }
 
-const struct quotas_server quota_handlers = {.enforce = on_enforce, .usage = on_usage, .get = on_get, .set = on_set};
+static err_t on_refused(struct request *r, const struct quotas_refused_in *in, struct quotas_refused_out *out)
+{
+    out->shortage = refusal_of(in->share);
+    return r->badge ? E_NO_RIGHT : E_OK;
+}
+
+const struct quotas_server quota_handlers = {
+    .enforce = on_enforce, .usage = on_usage, .get = on_get, .set = on_set, .refused = on_refused};

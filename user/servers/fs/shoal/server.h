@@ -112,6 +112,8 @@ void mirror_describe(const struct file *file, struct data_file *saved); /* the c
 
 /* refusals.c. Returns E_QUOTA, or REPLY_LATER. */
 err_t refuse_for_quota(struct request *r, uint32_t user);
+void refusal_note(const struct request *r, err_t err);
+uint32_t refusal_of(uint64_t share); /* enum shortage */
 
 /* serve_locks.c */
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);

@@ -242,6 +242,6 @@ void directory_close(struct task *task)
 
 void directory_keep_files(struct task *task)
 {
-    if (task->view[0] && task->end.cause != EXIT_MEMORY && task->end.cause < TASK_MOVED)
+    if (task->view[0] && !task->exceeds_memory && task->end.cause < TASK_MOVED)
         move_to_tmp(task);
 }

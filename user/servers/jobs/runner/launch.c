@@ -3,6 +3,7 @@
 #include <base/format.h>
 #include <idl/control.h>
 #include <images/start.h>
+#include <jobs/ending.h>
 #include <jobs/sink.h>
 #include <os/account.h>
 #include <sched/indices.h>
@@ -12,7 +13,7 @@
 #include "steps.h"
 
 #define START_MS      120000u
-#define VARIABLES_MAX 22u /* that the runner sets, with the words around a health check */
+#define VARIABLES_MAX 23u /* that the runner sets, with the words around a health check */
 #define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
 
 /* Null-terminated vectors and their strings, in one allocation. */
@@ -108,8 +109,20 @@ static void add_account(struct words *w, const struct sched_spec *spec)
         add(w, "USER=%s", name);
 }
 
-static char **make_environment(struct words *w, const struct task *task, const char *item, const char *notice,
-                               const char *terminal)
+enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE, FOR_EXEC };
+
+/* For task-start, which removes it or starts no command. */
+static void add_end(struct words *w, const struct task *task, enum purpose purpose)
+{
+    if (purpose == FOR_NOTICE && ending_needs_words(task->end.cause, task->end.code))
+        add(w, "SHOAL_END=%u %u %llu", task->end.cause, task->end.code, (unsigned long long)task->usage.peak_bytes);
+    else if (purpose == FOR_TASK && task->row.cause == EXIT_NODE_LOST && task_is_slurms(task) &&
+             !task->job->spec.checkpoint_ms)
+        add(w, "SHOAL_EARLIER_END=%u %u 0", task->row.cause, task->row.code);
+}
+
+static char **make_environment(struct words *w, const struct task *task, const char *item, enum purpose purpose,
+                               const char *notice, const char *terminal)
 {
     const struct sched_spec *spec = &task->job->spec;
     char **vector = w->next;
@@ -135,6 +148,7 @@ static char **make_environment(struct words *w, const struct task *task, const c
         add(w, "SHOAL_NOTICE=%s", notice);
     if (terminal && !sets_variable(spec, "TERM="))
         add(w, "TERM=%s", terminal);
+    add_end(w, task, purpose);
     add_binds(w, task);
     SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
     {
@@ -146,8 +160,6 @@ static char **make_environment(struct words *w, const struct task *task, const c
     *w->next++ = NULL;
     return vector;
 }
-
-enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE };
 
 static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
@@ -211,7 +223,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .memory_bytes = is_task ? job->spec.memory_bytes : 0,
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
-    s.environment = make_environment(&words, task, item, notice, NULL);
+    s.environment = make_environment(&words, task, item, purpose, notice, NULL);
     char **command = task_command(task, is_check, s.directory, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
@@ -263,7 +275,7 @@ err_t exec_launch(const struct task *task, const struct exec *exec, struct spawn
     char **command = exec_command_of(task, task_directory(task), exec->words);
     struct spawn s = {.path = TASK_START_PROGRAM,
                       .arguments = command,
-                      .environment = make_environment(&words, task, task->item, NULL, exec->terminal),
+                      .environment = make_environment(&words, task, task->item, FOR_EXEC, NULL, exec->terminal),
                       .directory = task_directory(task),
                       .contained = true,
                       .held = !spec->movable,

@@ -19,8 +19,7 @@ void leftovers_of_earlier_tasks(void)
     (void)call(SAVED_END, &(struct saved_end){.has_failed = true});
 }
 
-/* 0: it has not started. */
-static uint64_t share_of(const struct task *task)
+uint64_t share_of(const struct task *task)
 {
     uint64_t share = 0;
     uint8_t none;

@@ -13,3 +13,4 @@ void leftovers_of_earlier_tasks(void);
 /* These block too. The count rises whenever another task meets a disk error in a scratch file. */
 uint64_t node_disk_errors(void);
 bool has_met_disk_error(const struct task *task);
+uint64_t share_of(const struct task *task); /* as REPLY_SHARE; 0: it has not started */

@@ -1,8 +1,10 @@
-/* Slurm's line about a cancellation or a time limit, which tools look for in a job's output file. Only task-start knows
- * that file's name and has the task's view of it, so it runs once more to write the line. */
+/* The lines in a job's output file about a limit that it has met, and Slurm's about a cancellation. Only task-start
+ * knows that file's name and has the task's view of it, so it runs once more to write them. */
 #include "steps.h"
 
+#include <abi/share.h>
 #include <idl/control.h>
+#include <jobs/ending.h>
 
 #define WRITE_MS 10000u
 
@@ -30,7 +32,9 @@ static const char *cause_of(const struct task *task)
 static bool may_go_back(const struct task *task)
 {
     const enum task_stop stop = __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
-    return task->job->spec.checkpoint_ms && (task->interrupted || stop == TASK_STOP_PREEMPT);
+    const bool is_lost =
+        task->end.cause == EXIT_NODE_LOST || (task->end.cause == EXIT_MEMORY && task->end.code == EXIT_MEMORY_NODE);
+    return task->job->spec.checkpoint_ms && (task->interrupted || is_lost || stop == TASK_STOP_PREEMPT);
 }
 
 void notice_write(const struct task *task, const char *item)
@@ -38,8 +42,9 @@ void notice_write(const struct task *task, const char *item)
     const char *cause = cause_of(task);
     struct spawned process;
     struct spawn_end end;
-    if (!cause || !task_is_slurms(task) || task_only_holds(task) || may_go_back(task) ||
-        !sched_item_next(&task->job->spec, SCHED_STDOUT, NULL) || notice_launch(task, item, cause, &process))
+    if ((!cause && !ending_needs_words(task->end.cause, task->end.code)) || !task_is_slurms(task) ||
+        task_only_holds(task) || may_go_back(task) || !sched_item_next(&task->job->spec, SCHED_STDOUT, NULL) ||
+        notice_launch(task, item, cause, &process))
         return;
     (void)control_wait(process.control, os_deadline_ms(WRITE_MS), &end.cause, &end.code, &end.detail);
     os_handle_close(process.control);

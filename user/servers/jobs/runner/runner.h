@@ -117,7 +117,8 @@ struct task {
     uint64_t terminate_at; /* 0: it has not been asked to stop */
     uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
     bool healthy, busy;
-    bool interrupted; /* by a shutdown. Its end is not reported, so it counts as lost with the node */
+    bool exceeds_memory; /* it was killed for that as a whole, so its files are not kept */
+    bool interrupted;    /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
     uint64_t scratch_bytes;                               /* part of memory_bytes */
@@ -263,6 +264,9 @@ bool task_follow_freeze(struct task *task, uint64_t now);
 
 /* health.c: blocks, and checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);
+
+/* causes.c: blocks. The end to report, once `end` is that of the first process, whose handle is still open. */
+struct spawn_end cause_find(const struct task *task);
 
 /* measure.c */
 struct node_load {

@@ -18,5 +18,5 @@ bool steps_signal(const struct task *task, uint32_t number, enum job_signal_targ
 
 /* notice.c: blocks. Tells in the output file of an ended script why it was stopped. */
 void notice_write(const struct task *task, const char *item);
-/* launch.c */
+/* launch.c. `cause` NULL: it was not cancelled. */
 err_t notice_launch(const struct task *task, const char *item, const char *cause, struct spawned *process_out);

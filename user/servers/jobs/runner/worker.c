@@ -134,6 +134,8 @@ static void run(struct task *task)
         task->end = end_without_input(error);
     else
         execute_watched(task, item);
+    task->exceeds_memory = task->end.cause == EXIT_MEMORY || task->stop_cause == EXIT_MEMORY;
+    task->end = cause_find(task);
     witness_remove(task);
     enter_phase(task, PHASE_STORING);
     if (task->job->spec.movable)
@@ -144,8 +146,6 @@ static void run(struct task *task)
     steps_finish(task);
     notice_write(task, item);
     free(item);
-    if (task->stop_cause && !task->keeping.has_left)
-        task->end = (struct spawn_end){.cause = task->stop_cause};
     if (task->interrupted && task->end.cause == EXIT_EXITED && !task->end.code)
         output_note(task, "counts as lost with its node: it exited with status 0 only after the shutdown's SIGTERM, so "
                           "its work may be unfinished");

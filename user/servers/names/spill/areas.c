@@ -135,6 +135,12 @@ static err_t serve_capacity(struct request *r, const struct scratch_capacity_in 
     return E_OK;
 }
 
+static err_t serve_refused(struct request *r, const struct scratch_refused_in *in, struct scratch_refused_out *out)
+{
+    out->shortage = disk_errors_shortage(in->share);
+    return E_OK;
+}
+
 static const struct scratch_server scratch_handlers = {.area = serve_area,
                                                        .spilled = serve_spilled,
                                                        .next = orders_next,
@@ -142,6 +148,7 @@ static const struct scratch_server scratch_handlers = {.area = serve_area,
                                                        .held = orders_held,
                                                        .waits = parked_waits,
                                                        .fault = windows_fault,
+                                                       .refused = serve_refused,
                                                        .capacity = serve_capacity};
 
 err_t spill_dispatch(const void *handlers, struct request *r)

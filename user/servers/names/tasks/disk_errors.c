@@ -1,14 +1,16 @@
 /* Remembers which tasks have got E_IO or SIGBUS from a spilled file, until they end. The job server does not let them
- * succeed. */
+ * succeed. Also remembers which have found no space. */
 #include "names.h"
 
 #include <abi/share.h>
 #include <os/log.h>
 #include <os/memory.h>
+#include <os/shortages.h>
 
 static uint64_t *users; /* each task has a scratch directory, so there are fewer than nodes */
 static uint32_t count;
 static uint64_t total;
+static struct shortages shortages;
 
 void disk_errors_init(void)
 {
@@ -37,10 +39,20 @@ err_t disk_errors_dispatch(const void *service, struct request *r)
 {
     const struct service *inner = service;
     const err_t err = inner->dispatch(inner->handlers, r);
-    const struct open_file *file = err == E_IO ? open_of_badge(r->badge) : NULL;
-    if (file && file->kind == OPEN_MEMORY && names.fs.nodes[file->index].area)
+    const struct open_file *file = err == E_IO || err == E_FULL ? open_of_badge(r->badge) : NULL;
+    if (!file || file->kind != OPEN_MEMORY)
+        return err;
+    const bool is_scratch = names.fs.nodes[file->index].area;
+    if (err == E_FULL)
+        shortages_note(&shortages, r->reply, is_scratch ? SHORTAGE_SCRATCH : SHORTAGE_TMP);
+    else if (is_scratch)
         disk_errors_note(users_of_request(r));
     return err;
+}
+
+uint32_t disk_errors_shortage(uint64_t share)
+{
+    return shortages_of(&shortages, share);
 }
 
 uint64_t disk_errors_of(uint64_t user)

@@ -183,6 +183,14 @@ const char *get_reason(const struct slurm_row *row)
     }
 }
 
+const char *get_cause(const struct slurm_row *row)
+{
+    char text[CONTROL_TEXT_BYTES];
+    struct control_end end = row->end;
+    end.peak_bytes = row->peak_bytes;
+    return row->state > STATE_CANCELLED && end.cause ? brief_text("%s", control_end_text(&end, text)) : "";
+}
+
 const char *get_exit_code(const struct slurm_row *row)
 {
     return brief_text("%u:%u", row->status, row->signal);

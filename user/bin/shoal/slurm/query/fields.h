@@ -7,6 +7,7 @@
 
 /* ---- fields.c ---- */
 
+slurm_getter get_cause; /* empty unless it has failed */
 slurm_getter get_nice, get_deadline, get_required_nodes, get_excluded_nodes;
 
 extern bool slurm_keeps_mib; /* --noconvert */

@@ -8,6 +8,7 @@
 #include <abi/loss.h>
 #include <abi/move.h>
 #include <abi/roles.h>
+#include <jobs/ending.h>
 #include <sched/ranks.h>
 
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
@@ -52,6 +53,7 @@ static void set_outcome(struct slurm_row *row, const struct task_row *task)
     const int status = control_task_status(task);
     const bool is_signalled = task->cause == EXIT_KILLED || task->cause == EXIT_FAULT || task->cause == EXIT_FENCED;
     row->status = row->signal = 0;
+    row->end = (struct control_end){.node = task->node, .cause = task->cause, .code = task->code};
     if (task->cause == TASK_TIMED_OUT) {
         row->state = STATE_TIMEOUT;
     } else if (task->stop && task->stop != TASK_STOP_GANG &&
@@ -161,9 +163,13 @@ static void read_tasks(struct walk *w)
     slurm_check(err);
 }
 
-/* Of ranks that run together, the one that tells the most: the first that has ended the others. */
+/* Of ranks that run together, the one that tells the most: the first that has met a limit or ended the others. */
 static const struct task_usage_row *deciding_task(const struct walk *w)
 {
+    for (const struct task_usage_row *task = w->tasks; task < w->tasks + w->task_count; task++)
+        if (task->row.state == TASK_ENDED && task->row.code & ENDING_HAS_LIMIT &&
+            (task->row.cause > EXIT_FAULT || !task->row.stop))
+            return task;
     for (const struct task_usage_row *task = w->tasks; task < w->tasks + w->task_count; task++)
         if (task->row.state == TASK_ENDED && control_task_status(&task->row) &&
             (task->row.stop != TASK_STOP_GANG || task->row.cause == EXIT_NODE_LOST))

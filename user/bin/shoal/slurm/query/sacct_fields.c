@@ -220,7 +220,7 @@ const struct sacct_field sacct_fields[] = {
     FIELD("Submit", 19, get_submitted),
     EMPTY("SubmitLine", 20),
     EMPTY("Suspended", 10),
-    EMPTY("SystemComment", 15),
+    OF_JOB("SystemComment", 15, get_cause),
     EMPTY("SystemCPU", 10),
     OF_JOB("Timelimit", 10, get_limit),
     OF_JOB("TimelimitRaw", 10, get_limit_minutes),

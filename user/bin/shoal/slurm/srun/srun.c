@@ -223,5 +223,7 @@ int srun_run(int argc, char **argv)
         fail("launching StepId=%s.%u on %s, %u tasks", getenv("SLURM_JOB_ID"), step.id,
              slurm_node_list(step.nodes, step.node_count), step.tasks);
     files_open();
-    return status = tasks_run(program);
+    status = tasks_run(program);
+    causes_tell(status);
+    return status;
 }

@@ -90,3 +90,7 @@ char **programs_words(uint32_t rank, char **arguments);
 int tasks_run(char **program);
 /* False: some task could not be reached. */
 bool tasks_signal(int number, enum step_signal_scope scope);
+
+/* ---- srun_causes.c ---- */
+
+void causes_tell(int status); /* after a step with this status */

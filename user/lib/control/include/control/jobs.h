@@ -153,7 +153,7 @@ err_t control_jobs_write(struct control *c, struct json *j, const struct control
 err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank);
 /* The job with its options and tasks. */
 err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job);
-void control_why_json(struct json *j, const struct job_row *job, const struct control_fit *fit);
+err_t control_why_write(struct control *c, struct json *j, const struct job_row *job, const struct control_fit *fit);
 void control_plan_json(struct json *j, const struct sched_spec *spec, const struct control_fit *fit);
 void control_job_nodes_json(struct json *j, const struct job_node_row nodes[NODES_MAX]);
 
