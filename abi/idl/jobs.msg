@@ -92,3 +92,10 @@ op ending 70 "The cause and code (jobs/ending.h) that a task of this node would 
   out u32 code
   out u64 peak_bytes
   fail E_NOT_FOUND, E_NO_RIGHT, E_FULL
+
+op samples 71 "The struct usage_series (jobs/usage_series.h) of a task that has started on this node"
+  in  u64 job
+  in  u32 rank
+  in  handle authority
+  out bytes series[2048]
+  fail E_NOT_FOUND, E_NO_RIGHT

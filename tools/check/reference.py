@@ -86,7 +86,7 @@ def linux_calls(top: Path) -> str:
 def slurm_options(top: Path) -> str:
     """A source file's options belong to the command in its name, or else to those that its first sentence names."""
     effects = {"REFUSED": "Refused: {}", "WARNED": "Warning: {}", "REPEATED": "Only sets `{}`", "IGNORED": "No effect"}
-    command = r"\b(sbatch|salloc|srun|squeue|sacct|sacctmgr|scancel|sinfo|scontrol)(?![a-z])"
+    command = r"\b(sbatch|salloc|srun|squeue|sacct|sacctmgr|scancel|sinfo|scontrol|sstat|sprio)(?![a-z])"
     row = rf'\b({"|".join(effects)})\((?:"([\w-]+)"|NULL),\s*([^,]+)(?:,\s*CLI_\w+)?(?:,\s*(?:{STRING}|(\w+)))?\)'
     groups: dict[tuple[str, str], list[str]] = {}
     for source in (top / "user/bin/shoal/slurm").rglob("*.c"):

@@ -8,6 +8,7 @@
 #include <control/events.h>
 #include <control/health.h>
 #include <control/images.h>
+#include <control/job_samples.h>
 #include <control/moves.h>
 #include <control/node.h>
 #include <control/overdue.h>
@@ -91,6 +92,7 @@ err_t control_summary_refresh(struct control *c, struct job_summary *job) { retu
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *fit) { return called(c, " fit"); }
 err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes[NODES_MAX]) { return called(c, " capacity"); }
 err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job) { return row(j, called(c, " show")); }
+err_t control_samples_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank) { return row(j, called(c, " samples %u", rank)); }
 err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank) { return row(j, called(c, " attempts %u", rank)); }
 err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *f) { return row(j, called(c, "jobs %s %s %u", OR_NONE(f->state), OR_NONE(f->text), f->last)); }
 err_t control_overdue_each(struct control *c, control_overdue_visit *visit, void *context) { visit(&(struct overdue_row){.job = 7, .tasks = 2, .name = "sum"}, context); return called(c, " overdue"); }

@@ -35,6 +35,7 @@ static const struct example {
     {"GET /v1/jobs/web/logs?rank=2&tail_bytes=9", "", 200, "web logs 2"},
     {"GET /v1/jobs/web/why", "", 200, "web fit"},
     {"GET /v1/jobs/web/wait?wait_ms=250", "", 200, "web wait 250 refresh"},
+    {"GET /v1/jobs/web/samples?rank=1", "", 200, "web samples 1"},
     {"GET /v1/jobs/web/attempts?rank=1", "", 200, "web attempts 1"},
     {"POST /v1/jobs/web/exec?rank=1", "{\"command\": [\"true\"]}", 200, "web"},
     {"POST /v1/jobs/web/retry", "", 200, "web retry"},

@@ -149,6 +149,34 @@ def test_jobs_are_found_and_lead_to_the_log_of_a_failed_rank(cluster, page, logs
     shell(cluster, "job stop sweep cache")
 
 
+def test_a_failed_batch_job_shows_its_cause_output_and_plot(cluster, page, logs):
+    def show_as(token):
+        page.browser.get("about:blank")
+        page.browser.get_log("browser")
+        page.browser.get(f"{cluster.url(1)}#token={token}")
+        page.shows("#jobs", "failed carol")
+        page.find(f"#jobs [name=show][value='{job}']").click()
+
+    carol, dave = (shell(cluster, f"access add-token {name} --role account").strip() for name in ("carol", "dave"))
+    script = ("echo solving $CASE; for size in 2M 5M 9M; do dd if=/dev/zero bs=$size count=1 2>/dev/null | sleep 4; done; "
+              "dd if=/dev/zero bs=10M count=1 | { head -c1; dd if=/dev/zero bs=10M count=1; } >/dev/null; echo done")
+    command = f"cd; CASE=turbine sbatch -J solve --mem 16M --wrap '{script}'"
+    Api(cluster, 1, carol)("POST", "/v1/commands", {"command": [command]})
+    job = Api(cluster)("GET", "/v1/jobs?owner=carol")[0]["id"]
+    show_as(carol)
+    page.shows("#placement", "out of memory, limit 16 MiB, peak")
+    page.shows("#log", "solving turbine")
+    page.shows("#usage", "1 CPU and 16 MiB")
+    page.shows("#plot-task-memory", "MiB")
+    page.browser.save_screenshot(str(logs / "failed.png"))
+    assert [line for line in page.browser.get_log("browser") if line["level"] == "SEVERE"] == []
+    show_as(dave)
+    page.shows("#log", "permission denied")
+    page.shows("#tasks", "out of memory")
+    page.browser.save_screenshot(str(logs / "another.png"))
+    assert "turbine" not in page.browser.page_source + str(Api(cluster, 1, dave)("GET", f"/v1/jobs/{job}"))
+
+
 def test_an_overdue_checkpoint_is_shown(cluster, page):
     shell(cluster, "run --job --name locked --checkpoint 1s lock held -- sleep 999")
     page.open(1)

@@ -92,6 +92,31 @@ def test_logs_print_the_output_files(sh):
     assert sh(f"job logs -f {slow} | {{ read line; echo $line; touch /data/go; cat; }}") == "first\nlast\n"
 
 
+def test_use_is_shown_during_and_after_a_job(sh):
+    def samples(rank):
+        return Api(sh.cluster)("GET", f"/v1/jobs/{job}/samples?rank={rank}")["samples"]
+
+    job = submit(sh, "-N3 --exclusive --mem 32M", "srun sh -c 'until [ -e done ]; do sleep 1; done'")
+    sh.running(job, 3)
+    waiting, nice, _ = (submit(sh, options, "true") for options in ("", "--nice=50", "-H"))
+    assert sh("sprio -h -S -N -o '%i %u %Y %N'") == f"{nice} root 0 50\n{waiting} root 0 0\n"
+    assert 9000 < int(sh(f"sprio -h -j {nice} -o %F")) <= 10000
+    assert re.search(r"CPULoad=\d+\.\d\d", sh("scontrol show node node2"))
+    sh.until(lambda: all(len(samples(rank)) > 10 for rank in range(3)), "the samples are worth storing")
+    use = r"\|[1-9]\d+K\|node\d\|[1-9]\d+K\|00:00:\d\d\|"
+    assert re.fullmatch(rf"{job}\.batch{use}1\n{job}\.0{use}3\n", sh(f"sstat -anP -j {job}"))
+    assert sh(f"sstat -nP -o JobID {job}; sstat -nP -o JobID {job}.batch") == f"{job}.0\n{job}.batch\n"
+    sh(f"touch /data/done; job wait {job}")
+    sh.until(lambda: all(len(samples(rank)) > 10 for rank in range(3)), "all nodes have stored their samples")
+    peak = sh.json(f"job show {job}")["peak_bytes"]
+    assert max(each["memory_bytes"] for rank in range(3) for each in samples(rank)) == peak // 4096 * 4096
+    percent = re.search(r"Memory Efficiency: ([\d.]+)% of 32.00 MB", sh(f"seff {job}"))[1]
+    assert float(percent) == pytest.approx(100 * peak / (32 << 20), abs=0.01)
+    assert "no steps running" in sh(f"sstat {job}")
+    for command in "seff", "sstat", "sprio -j":
+        assert "Invalid job id" in sh(f"{command} 9999", status=1)
+
+
 def test_a_lost_node_is_named(sh):
     lost, again = (submit(sh, f"-w node3 {option}", "#SHOAL --cpu 0.25", '[ -n "$SLURM_RESTART_COUNT" ] || sleep 999')
                    for option in ("--no-requeue", ""))

@@ -128,3 +128,4 @@ int list_waits(handle_t cluster, bool as_json);
 
 /* slurm/ */
 command_run sbatch_run, srun_run, salloc_run, squeue_run, sacct_run, scancel_run, sinfo_run, scontrol_run, sacctmgr_run;
+command_run sstat_run, seff_run, sprio_run;

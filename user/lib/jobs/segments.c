@@ -35,12 +35,20 @@ void store_steps_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX
     snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx.steps", (unsigned long long)job, (unsigned long long)token);
 }
 
+void store_usage_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX])
+{
+    snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx.usage", (unsigned long long)job, (unsigned long long)token);
+}
+
 int store_log_remove(uint64_t job, uint64_t token, const char *segment)
 {
     char path[STORE_PATH_MAX];
     snprintf(path, sizeof path, UNDONE_ROOT "/%llu", (unsigned long long)job);
     int error = segment ? 0 : store_remove_users_tree(path);
     store_steps_path(job, token, path);
+    if (!error && !segment)
+        error = store_remove_tree(path);
+    store_usage_path(job, token, path);
     if (!error && !segment)
         error = store_remove_tree(path);
     segment_path(job, token, segment ? segment : "", path);

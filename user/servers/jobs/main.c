@@ -124,6 +124,11 @@ static err_t handle_ending(struct request *r, const struct jobs_ending_in *in, s
     return classes ? runner_ending(classes, r, in, out) : E_NO_RIGHT;
 }
 
+static err_t handle_samples(struct request *r, const struct jobs_samples_in *in, struct jobs_samples_out *out)
+{
+    return classes_of(in->authority) ? runner_samples(in, out) : E_NO_RIGHT;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -145,6 +150,7 @@ int main(void)
                                                 .output = handle_output,
                                                 .runs = handle_runs,
                                                 .ending = handle_ending,
+                                                .samples = handle_samples,
                                                 .balance = handle_balance,
                                                 .shut_down = handle_shut_down,
                                                 .evacuate = handle_evacuate,

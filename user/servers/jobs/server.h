@@ -112,6 +112,7 @@ err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t 
 err_t runner_layer(uint32_t classes, struct request *r, const struct jobs_layer_in *in, handle_t *root_out);
 err_t runner_exec(uint32_t classes, const struct jobs_exec_in *in, struct jobs_exec_out *out);
 err_t runner_ending(uint32_t classes, struct request *r, const struct jobs_ending_in *in, struct jobs_ending_out *out);
+err_t runner_samples(const struct jobs_samples_in *in, struct jobs_samples_out *out);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */
 err_t output_read_runs(uint32_t classes, const struct jobs_runs_in *in, struct jobs_runs_out *out);

@@ -3,6 +3,7 @@
 
 #include <cJSON.h>
 #include <control/images.h>
+#include <control/job_samples.h>
 #include <control/jobs.h>
 #include <control/moves.h>
 #include <string.h>
@@ -68,6 +69,14 @@ void api_job_attempts(struct exchange *x)
         return;
     watch_for_gaps(x);
     answer_partly(x, control_attempts_write(&x->control, &x->json, &job, (uint32_t)rank));
+}
+
+void api_job_samples(struct exchange *x)
+{
+    struct job_summary job;
+    uint64_t rank = 0;
+    if (query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) && find_summary(x, &job))
+        controlled(x, control_samples_write(&x->control, &x->json, &job, (uint32_t)rank));
 }
 
 void api_job_retry(struct exchange *x)

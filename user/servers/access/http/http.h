@@ -118,7 +118,7 @@ handler api_job_move, api_job_suspend, api_job_resume;
 handler api_job_hold, api_job_release, api_job_requeue, api_job_signal, api_job_exec;
 handler api_partitions, api_partition_set, api_partition_remove, api_limits, api_limits_set, api_usage;
 handler api_licenses, api_license_set, api_license_remove, api_windows, api_window_set, api_window_remove;
-handler api_job_attempts, api_job_retry, api_job_remove, api_job_update, api_job_restart;
+handler api_job_attempts, api_job_samples, api_job_retry, api_job_remove, api_job_update, api_job_restart;
 handler api_job_submit, api_job_plan, api_capacity, api_node_labels;
 handler api_file_get, api_file_put, api_file_change, api_file_delete, api_directory_make;
 handler api_processes, api_process_kill, api_node_log, api_command;

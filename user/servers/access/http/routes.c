@@ -75,6 +75,7 @@ static const struct route {
     {"GET", "/v1/jobs/*/why", "", JOB_FILES, api_job_why},
     {"GET", "/v1/jobs/*/wait", "wait_ms", QUORUM, api_job_wait},
     {"GET", "/v1/jobs/*/attempts", "rank", QUORUM | WORKER, api_job_attempts},
+    {"GET", "/v1/jobs/*/samples", "rank", QUORUM, api_job_samples},
     {"POST", "/v1/jobs/*/retry", "", JOB_FILES, api_job_retry},
     {"POST", "/v1/jobs/*/update", "directory", JOB_FILES | JOB_BODY, api_job_update},
     {"POST", "/v1/jobs/*/restart", "", JOB_FILES, api_job_restart},

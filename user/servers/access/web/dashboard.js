@@ -1,7 +1,7 @@
 // Signs in, polls the API and carries out the operator's actions.
 import {element, note} from "./elements.js";
 import * as jobs from "./jobs.js";
-import {plot} from "./plots.js";
+import {plot, plotTask} from "./plots.js";
 import * as views from "./views.js";
 
 const POLL_MS = 2000;
@@ -65,8 +65,19 @@ function chooseRank(rank) {
   loadLog();
 }
 
+function showUsage(path, usage) {
+  if ($("#usage").dataset.path === path) {
+    $("#usage-plots").hidden = !usage.samples.length;
+    if (selectedJob && usage.samples.length) plotTask(usage);
+  }
+  return jobs.usage(usage);
+}
+
 function loadLog() {
   const rank = $("#rank").value || 0;
+  const samples = `jobs/${selectedJob}/samples?rank=${rank}`;
+  if ($("#usage").dataset.path !== samples) $("#usage-plots").hidden = true;
+  load("#usage", samples, (usage) => showUsage(samples, usage));
   load("#attempts", `jobs/${selectedJob}/attempts?rank=${rank}`, jobs.attempts);
   load("#log", `jobs/${selectedJob}/logs?rank=${rank}&tail_bytes=${LOG_BYTES_SHOWN}`, jobs.log);
 }
@@ -173,7 +184,7 @@ const actions = {
     $("#rank").value = 0;
     rankIsChosen = false;
     $("#job-title").textContent = `Job ${job}: ${name}`;
-    for (const panel of ["#tasks", "#placement", "#attempts", "#log"]) update($(panel), []);
+    for (const panel of ["#tasks", "#placement", "#attempts", "#log", "#usage"]) update($(panel), []);
     for (const card of document.querySelectorAll(".detail")) card.toggleAttribute("hidden", !selectedJob);
     $("#job-title").scrollIntoView({block: "nearest"});
     loadJobs();

@@ -137,6 +137,12 @@ const failure = ({rank, node_name, why}) => element("p", {className: "bad"}, `Ra
 
 export const placement = (why) => [...why.failures.slice(0, FAILURES_SHOWN).map(failure), ...verdicts(why)];
 
+export function usage({rank, node_name, millicores, memory_bytes, samples}) {
+  if (!samples.length) return [note(`Rank ${rank} has no samples. They are kept for tasks that run for at least 10 s.`)];
+  const requests = [millicores && `${millicores / 1000} CPU`, memory_bytes && size(memory_bytes)].filter(Boolean).join(" and ");
+  return [note(`Rank ${rank} on ${node_name}. ${requests ? `It has asked for ${requests} (dashed).` : "It has no limits."}`)];
+}
+
 export const log = (text, missing) => [
   element("span", {className: "bad"}, missing ? `Some output is missing: ${missing}\n` : ""),
   element("span", {}, text || "No output."),

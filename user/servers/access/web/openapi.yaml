@@ -787,6 +787,31 @@ paths:
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Attempt"}}}}
         "206": {<<: *attempts, description: Some are missing}
         default: *error
+  /v1/jobs/{job}/samples:
+    get:
+      summary: The CPU and memory use of one task over time; by default, of rank 0
+      parameters: [*job, *rank]
+      responses:
+        "200":
+          description: What the task has asked for (0 without a limit), and its samples, if any are kept
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  rank: {type: integer}
+                  node_name: {type: string}
+                  millicores: {type: integer}
+                  memory_bytes: {type: integer}
+                  samples:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        elapsed_ms: {type: integer, description: The end of its interval}
+                        millicores: {type: integer, description: The mean in the interval}
+                        memory_bytes: {type: integer, description: The maximum in the interval}
+        default: *error
   /v1/jobs/{job}/logs:
     get:
       summary: The output of a job or of one task, with that in its output files

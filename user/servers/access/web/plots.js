@@ -1,4 +1,6 @@
-// Live plots of the samples that this page has collected since it was opened.
+// Live plots of the samples that this page has collected since it was opened, and plots of a task's use.
+import {duration, size} from "./elements.js";
+
 const SAMPLES_KEPT = 300;
 const MIB = 1 << 20;
 const samples = [];
@@ -6,19 +8,13 @@ const graphs = new Map();
 
 export const nodeColour = (number) => `hsl(${(75 + number * 137) % 360}, 62%, 48%)`;
 
-function draw(id, colors, valuesOf, top = null) {
-  const options = {
-    file: samples.map((sample) => [sample.time, ...valuesOf(sample)]),
-    labels: ["time", ...colors.map((_, index) => `series ${index}`)],
-    colors,
-  };
+function show(id, options) {
   if (graphs.has(id)) {
     graphs.get(id).updateOptions(options);
+    graphs.get(id).resize();
     return;
   }
   graphs.set(id, new Dygraph(document.getElementById(id), options.file, {
-    ...options,
-    valueRange: [0, top],
     includeZero: true,
     legend: "never",
     showLabelsOnHighlight: false,
@@ -28,7 +24,40 @@ function draw(id, colors, valuesOf, top = null) {
     axisLineColor: "#8886",
     gridLineColor: "#888",
     axes: {x: {drawGrid: false, pixelsPerLabel: 80}, y: {axisLabelWidth: 32, pixelsPerLabel: 22}},
+    ...options,
   }));
+}
+
+function draw(id, colors, valuesOf, top = null) {
+  show(id, {
+    file: samples.map((sample) => [sample.time, ...valuesOf(sample)]),
+    labels: ["time", ...colors.map((_, index) => `series ${index}`)],
+    colors,
+    valueRange: [0, top],
+  });
+}
+
+// A sample holds for the interval that ends at its time.
+function drawUse(id, usage, field, yAxis) {
+  const file = [0, ...usage.samples.map((sample) => sample.elapsed_ms)].map((start, index) =>
+    [start, (usage.samples[index] ?? usage.samples.at(-1))[field], usage[field] || null]);
+  show(id, {
+    file,
+    labels: ["time", "used", "requested"],
+    colors: ["#2f7fd8", "#d9534f"],
+    stepPlot: true,
+    series: {used: {fillGraph: true}, requested: {strokePattern: [6, 4]}},
+    valueRange: [0, 1.15 * Math.max(10, usage[field], ...file.map((row) => row[1]))],
+    axes: {
+      x: {drawGrid: false, pixelsPerLabel: 90, axisLabelWidth: 80, axisLabelFormatter: duration},
+      y: {axisLabelWidth: 56, pixelsPerLabel: 22, ...yAxis},
+    },
+  });
+}
+
+export function plotTask(usage) {
+  drawUse("plot-task-cpu", usage, "millicores", {axisLabelFormatter: (millicores) => String(millicores / 1000)});
+  drawUse("plot-task-memory", usage, "memory_bytes", {axisLabelFormatter: size, labelsKMG2: true});
 }
 
 export function plot(status, nodes) {

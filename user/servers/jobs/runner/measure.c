@@ -77,6 +77,7 @@ static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
     if (peak_bytes > task->usage.peak_bytes)
         task->usage.peak_bytes = peak_bytes;
     enforce_limit(task, memory_bytes);
+    samples_add(task, memory_bytes);
     if (differs(memory_bytes, task->memory_bytes)) {
         task->memory_bytes = memory_bytes;
         task->changes++;

@@ -17,6 +17,7 @@
 #include <jobs/checkpoint.h>
 #include <jobs/log.h>
 #include <jobs/store.h>
+#include <jobs/usage_series.h>
 #include <os/spawn.h>
 
 #include "../server.h"
@@ -123,6 +124,8 @@ struct task {
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
     uint64_t scratch_bytes;                               /* part of memory_bytes */
     struct task_usage usage;
+    struct usage_series series; /* see samples.c */
+    uint64_t sampled_from, series_due_ms;
     char scratch[48];
     char view[64];         /* see directory.c; empty: it has none */
     uint64_t stored_steps; /* records of its step log */
@@ -267,6 +270,11 @@ void health_watch(struct task *task, const char *item);
 
 /* causes.c: blocks. The end to report, once `end` is that of the first process, whose handle is still open. */
 struct spawn_end cause_find(const struct task *task);
+
+/* samples.c. The worker calls the first before PHASE_RUNNING, and the last after it. */
+void samples_begin(struct task *task);
+void samples_add(struct task *task, uint64_t memory_bytes); /* the caller holds the lock */
+void samples_finish(struct task *task);
 
 /* measure.c */
 struct node_load {

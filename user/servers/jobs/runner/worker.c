@@ -78,6 +78,7 @@ static struct spawn_end execute(struct task *task, const char *item)
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
     task->item = item;
+    samples_begin(task);
     task->running_at = now_ns();
     task->ran_before_ms = task->keeping.ran_ms;
     if (spec->movable)
@@ -141,6 +142,7 @@ static void run(struct task *task)
     if (task->job->spec.movable)
         execs_end(task);
     task->usage.ended_ms = unix_ms();
+    samples_finish(task);
     os_handle_close(task->process.control);
     os_handle_close(task->layer);
     steps_finish(task);

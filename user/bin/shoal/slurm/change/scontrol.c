@@ -153,6 +153,7 @@ static void show_node(const struct job_node_row *node)
     next_line();
     printf("CPUAlloc=%u CPUEfctv=%u CPUTot=%u", (node->millicores_reserved + 999) / 1000, node->millicores / 1000,
            node->millicores / 1000);
+    printf(" CPULoad=%s", slurm_node_load(node));
     next_line();
     printf("AvailableFeatures=%s", slurm_node_features(node));
     next_line();

@@ -51,6 +51,10 @@ extern const struct squeue_field {
 
 listing_value squeue_value, squeue_key;
 
+/* ---- sacct.c ---- */
+
+cli_reader sacct_list_fields; /* exits */
+
 /* ---- sacct_fields.c ---- */
 
 extern const struct sacct_field {
@@ -74,3 +78,4 @@ struct sinfo_line {
 
 extern const struct slurm_field sinfo_fields[];
 listing_value sinfo_value;
+const char *slurm_node_load(const struct job_node_row *node); /* the number of busy CPUs */

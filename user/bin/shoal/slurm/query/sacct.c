@@ -118,7 +118,7 @@ static bool needs_details(void)
     return query.nodes || filter.nodes.min || filter.cpus.min;
 }
 
-static bool list_fields(struct cli_parser *p, const struct cli_option *option, const char *value)
+bool sacct_list_fields(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     for (const struct sacct_field *field = sacct_fields; field->field.name; field++)
         printf("%-19s%c", field->field.name, (field - sacct_fields) % 4 == 3 || !field[1].field.name ? '\n' : ' ');
@@ -182,7 +182,7 @@ int sacct_run(int argc, char **argv)
         CLI_CALL("format", 'o', CLI_VALUE, read_list, &format),
         CLI_CALL("gid", 0, CLI_VALUE, read_list, &query.users),
         CLI_CALL("group", 'g', CLI_VALUE, read_list, &query.users), /* each user has its own */
-        CLI_CALL("helpformat", 'e', CLI_NO_VALUE, list_fields, NULL),
+        CLI_CALL("helpformat", 'e', CLI_NO_VALUE, sacct_list_fields, NULL),
         CLI_CALL("jobs", 'j', CLI_VALUE, read_list, &query.jobs),
         CLI_FLAG("long", 'l', &is_long),
         CLI_CALL("name", 0, CLI_VALUE, read_list, &query.names),

@@ -121,8 +121,7 @@ static const char *mib_text(uint64_t bytes)
     return brief_text("%llu", (unsigned long long)(bytes >> 20));
 }
 
-/* The number of busy CPUs. */
-static const char *load_of(const struct job_node_row *node)
+const char *slurm_node_load(const struct job_node_row *node)
 {
     static struct cluster_node nodes[NODES_MAX];
     static uint32_t count;
@@ -162,7 +161,7 @@ static const char *value_of(char letter, const struct slurm_partition *partition
     case 'm':
         return mib_text(node->memory_bytes);
     case 'O':
-        return load_of(node);
+        return slurm_node_load(node);
     case WHOLE_STATE:
         return strlwr((char *)brief_text("%s", slurm_node_state(node)->of_scontrol));
     case RESERVED_MEMORY:
