@@ -83,6 +83,7 @@ void log_files_close(struct reader *r)
     for (uint32_t stream = 0; stream < STREAMS; stream++)
         free(r->files->offsets[stream]);
     free(r->files->ranks);
+    control_spec_free(&r->files->stored);
     free(r->files);
 }
 
