@@ -66,7 +66,7 @@ static void append_size(char *text, size_t capacity, const char *label, uint64_t
 
 static void append_time(char *text, size_t capacity, unsigned long long ms)
 {
-    if (ms % 1000)
+    if (ms % 1000 && ms < 60000)
         append(text, capacity, ", limit %llu ms", ms);
     else if (ms)
         append(text, capacity, ", limit %02llu:%02llu:%02llu", ms / 3600000, ms / 60000 % 60, ms / 1000 % 60);

@@ -49,7 +49,7 @@ static struct finding examine(const struct task *task, struct spawn_end end)
     if (f.end.cause == EXIT_MEMORY && f.end.code != EXIT_MEMORY_NODE)
         f.end.code = ending_of_memory(spec->memory_bytes);
     else if (f.end.cause == TASK_TIMED_OUT)
-        f.end.code = ending_of_timeout(task->limit_ms);
+        f.end.code = ending_of_timeout(effective_limit_ms(task));
     else if (is_own && f.end.code)
         f.share = share_of(task);
     return f;

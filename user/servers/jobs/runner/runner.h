@@ -259,6 +259,7 @@ static inline uint32_t task_grace_ms(const struct task *task)
 
 /* signals.c: for the runner's thread, which holds the lock. */
 uint64_t task_timeout_at(const struct task *task);
+uint64_t effective_limit_ms(const struct task *task); /* also for the worker, once the task has ended */
 /* Sends the signal of --warn if that is due. Returns when to call it again. */
 uint64_t task_warn(struct task *task, uint64_t now);
 

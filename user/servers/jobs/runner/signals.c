@@ -38,7 +38,7 @@ err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t 
 }
 
 /* Its time limit, lowered so that it ends by its cutoff. 0: none. */
-static uint64_t effective_limit_ms(const struct task *task)
+uint64_t effective_limit_ms(const struct task *task)
 {
     const uint64_t cutoff_ms = task->cutoff_s * 1000ull;
     if (!cutoff_ms)
