@@ -22,6 +22,7 @@ SKIPPED_DEVICE = ": Cannot mknod: Operation not permitted"
 SKIPPED_XATTR = "extended attribute for file"
 TAR_XATTRS = ["--xattrs", *(f"--xattrs-include={pattern}" for pattern in xattrs.UNPACKED), "--warning=xattr-write"]
 PROGRAM_FOLDERS = ("bin", "usr/bin", "sbin", "usr/sbin", "usr/local/bin", ".")
+RECIPE = re.compile(r"(.+\.)?(Docker|Container)file(\..+)?", re.IGNORECASE)
 MACHINES = {3: "i386", 8: "mips", 21: "ppc64", 22: "s390x", 40: "arm", 183: "arm64", 243: "riscv", 258: "loong64"}
 TAR_BLOCK_BYTES = 512
 INDEX_DEPTH_MAX = 4
@@ -52,6 +53,15 @@ def check_architecture(root: Path) -> None:
         other = other or machine
     if other:
         raise refuse_architecture(MACHINES.get(other, f"ELF machine {other}"))
+
+
+def check_not_recipe(root: Path, source: str) -> None:
+    """Refuses the folder that `docker build` takes. Some real roots also contain their Dockerfile."""
+    recipe = next((path.name for path in sorted(root.iterdir()) if RECIPE.fullmatch(path.name)), None)
+    if recipe and not (root / "usr/bin").is_dir() and not any(
+            machine_of(path) for name in PROGRAM_FOLDERS for path in (root / name).glob("*")):
+        raise ClusterError(f"{source} has a {recipe}, and is not a root file system. Build it with Docker or Podman and add the "
+                           "result, or run its commands on the cluster with `image build`")
 
 
 def make_readable(root: Path) -> None:
@@ -244,6 +254,7 @@ def unpack(source: str, work: Path, insecure: bool) -> tuple[Path, Config]:
         unpack_file(source, folder)
     stored = folder_of_layers(folder)
     if not stored:
+        check_not_recipe(folder, source)
         return without_wrapper(folder) if is_archive else folder, Config()
     reference = reference_of(stored, source, work)
     is_repacked = reference.startswith("docker-archive:")

@@ -109,7 +109,7 @@ def test_skopeos_folder_and_images_in_a_wrapper_folder(unpack, tmp_path, form):
 
 
 @pytest.mark.parametrize("names", [("manifest.json", "{}"), ("repositories", "{}/layer.tar"), ("index.json", "blobs/sha256/{}")])
-def test_an_incomplete_image_is_no_root(unpack, names):
+def test_an_incomplete_image_is_no_root(names):
     with pytest.raises(ClusterError, match="layers, but it is incomplete"):
         unpack(tar_of({name.format("a" * 64): b"[" for name in names}))
 
@@ -139,6 +139,16 @@ def test_a_name_that_mkfs_refuses_is_shown(tmp_path, monkeypatch):
     monkeypatch.setattr(imagefile, "MKFS", ["false"])  # as erofs-utils 1.5; later versions take the name
     with pytest.raises(ClusterError, match="x: mkfs.erofs takes file names of at most 254 bytes"):
         imagefile.write(tmp_path / "root", imagefile.Config(), tmp_path / "image", keep_owners=False)
+
+
+@pytest.mark.parametrize("name", ["Dockerfile", "Containerfile", "Dockerfile.dev", "app.dockerfile"])
+def test_a_build_context_is_no_root(unpack, tmp_path, name):
+    (tmp_path / "app").mkdir()
+    (tmp_path / "app" / name).write_text("FROM scratch\nCOPY missing /\n")
+    with pytest.raises(ClusterError, match=f"has a {name}, and is not a root"):
+        sources.unpack(f"{tmp_path}/app", tmp_path, insecure=False)
+    (tmp_path / "app/usr/bin").mkdir(parents=True)
+    assert sources.unpack(f"{tmp_path}/app", tmp_path, insecure=False)[0] == tmp_path / "app"
 
 
 def source_with_attributes(tmp_path, kind, attributes):
