@@ -22,6 +22,17 @@ op make_store 5 "Create the store in /data of the account that `names` stands fo
   in  handle names
   fail E_ACCESS, E_NOT_PERMITTED, E_IO, E_FULL
 
+op begin_build 6 "On a new root: its files get nominal owners, and it shows the image's own users and groups"
+  fail E_INVALID, E_IO, E_NO_MEMORY
+
+op end_build 7 "After `begin_build`: forget the mount points, the furnished files and the changes in /tmp"
+  fail E_INVALID, E_IO, E_NO_MEMORY
+
+op make_group_store 8 "As `make_store`, for a group of that account"
+  in  u32 group
+  in  handle names
+  fail E_ACCESS, E_NOT_PERMITTED, E_IO, E_FULL
+
 op name 10 "On a root: the path of the file that it stores at `stored` in the node's name space"
   in  string stored[63]
   out string path[1023]

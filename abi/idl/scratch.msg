@@ -44,6 +44,10 @@ op capacity 8 "For the job server: the space that areas with a limit have or can
   out bool in_memory
   fail E_AGAIN
 
+op nominal 9 "For the image server: the files of this layer's area get nominal owners, which only their real owner sees and changes"
+  in  string path[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID
+
 op refused 20 "For the job server: why a write of this share (REPLY_SHARE) last found no space, as enum shortage of os/shortages.h"
   in  u64 share
   out u32 shortage

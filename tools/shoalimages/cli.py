@@ -19,7 +19,7 @@ from .arguments import ActionParser
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:-]{0,62}")  # as image_name_is_valid in user/lib/images/store.c
 LOGIN_IMAGE = "debian"
-LOGIN_PACKAGES = ("bash-completion,bzip2,ca-certificates,curl,environment-modules,file,git,htop,less,make,mawk,nano,"
+LOGIN_PACKAGES = ("apt,bash-completion,bzip2,ca-certificates,curl,environment-modules,file,git,htop,less,make,mawk,nano,"
                   "netbase,openssh-client,procps,python3,python3-venv,rsync,time,tmux,unzip,vim-tiny,xz-utils")
 SEND_BYTES = 256 << 10
 ClusterOf = Callable[[argparse.Namespace], RemoteAccess]

@@ -562,7 +562,7 @@ def test_bad_images_are_refused_with_their_cause(cluster, good, work):
     for cause, data in cases.items():
         done = cluster.ssh(1, "image import box", data, HANG_S)
         assert done.returncode == 1 and cause in done.stderr.decode(), (cause, done.stderr)
-    assert sh(cluster, "ls -A /data/.images | grep -c partial; run --image box cat /etc/version").split() == ["0", "one"]
+    assert sh(cluster, "ls -A /data/.images/.unfinished | wc -l; run --image box cat /etc/version").split() == ["0", "one"]
 
 
 def test_an_image_larger_than_data_is_refused_before_it_is_sent(cluster):

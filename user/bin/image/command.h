@@ -1,6 +1,7 @@
 /* The subcommands of `image`. Each returns the exit status. */
 #pragma once
 
+#include <cli/options.h>
 #include <err.h>
 #include <errno.h>
 #include <images/settings.h>
@@ -15,6 +16,18 @@ enum { STATUS_USAGE = 2, STATUS_NO_IMAGE = 125, STATUS_CANNOT_RUN = 126, STATUS_
 
 /* main.c */
 extern const char usage_text[];
+
+/* adding.c: a process adds one image. All exit after a failure. */
+void adding_begin(const char *image_name);
+_Noreturn void adding_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void adding_check(int error);     /* 0, or an errno value of the store */
+uint32_t adding_make_store(void); /* returns the store */
+int adding_create(void);          /* returns the file */
+void adding_write(int out, const void *from, size_t bytes);
+void adding_finish(int out, const struct image_header *header);
+
+/* build.c */
+int build_command(char **words);
 
 /* import.c. `path` NULL: standard input. */
 int import_command(const char *name, const char *path);
@@ -36,6 +49,10 @@ int run_command(char **words);
 void enter_for_login(const char *name, handle_t environment);
 /* As `mkdir -p`. Returns 0, or the first errno value other than EEXIST. */
 int make_directories(char *path);
+const char *mount_error(err_t error);
+cli_reader read_volume; /* its context is a struct binds */
+/* For a process that has entered a root from the directory `callers`. No entry point runs. */
+_Noreturn void run_as_root(const struct image_settings *given, const char *callers, bool has_volume, char **command);
 
 /* login.c. `command` NULL: a login shell. Returns only after a failure. */
 int login_command(const char *name, char *command);

@@ -11,6 +11,8 @@ const char usage_text[] =
     "       image login NAME [COMMAND]\n"
     "       image reset [ACCOUNT]\n"
     "       image import NAME [FILE]\n"
+    "       image build NAME --from BASE [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH]\n"
+    "                   [--volume /data/PATH:/inside[:ro]] [COMMAND [ARG...]]\n"
     "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER]\n"
     "                 [--volume /data/PATH:/inside[:ro]] NAME [ARG...]\n";
 
@@ -52,6 +54,8 @@ static int image_command_line(int argc, char **argv)
         return run_command(argv + 2);
     if (strcmp(verb, "--help") == 0)
         return fputs(usage_text, stdout) < 0;
+    if (strcmp(verb, "build") == 0)
+        return build_command(argv + 2);
     if (strcmp(verb, "import") == 0)
         return parse_and_import(argv + 2);
     if (strcmp(verb, "remove") == 0) {
@@ -73,7 +77,8 @@ static int image_command_line(int argc, char **argv)
         return cli_parse(&p, NULL, argv + 2) ? prune_command() : cli_usage(&p, usage_text);
     }
     if (strcmp(verb, "add") == 0)
-        errx(STATUS_USAGE, "images are built on another machine: run `tools/cluster image add` there");
+        errx(STATUS_USAGE,
+             "run `tools/cluster image add` on another machine, or extend an image here with `image build`");
     return parse_and_list(argv + 1);
 }
 

@@ -40,7 +40,7 @@ static struct image_settings settings = {.text = config};
 
 /* ---- entering ---- */
 
-static const char *mount_error(err_t error)
+const char *mount_error(err_t error)
 {
     switch (error) {
     case E_NO_ENTRY:
@@ -49,6 +49,8 @@ static const char *mount_error(err_t error)
         return image_store_error(EPERM);
     case E_IO:
         return image_store_error(EIO);
+    case E_CONFLICT:
+        return image_store_error(EMLINK);
     case E_CORRUPT:
         return "the image is damaged; add it again";
     case E_NOT_SUPPORTED:
@@ -307,6 +309,17 @@ static _Noreturn void become(char **command)
          sched_path_is_under(command[0], "/tmp") ? "; the /tmp outside is " MOUNT_OUTSIDE "/tmp" : "");
 }
 
+_Noreturn void run_as_root(const struct image_settings *given, const char *callers, bool has_volume, char **command)
+{
+    const struct options o = {0};
+    settings = *given;
+    set_default_home(has_volume);
+    become_user("0");
+    apply_environment(&o);
+    apply_directory(&o, callers, has_volume);
+    become(command);
+}
+
 /* ---- options ---- */
 
 static bool read_variable(struct cli_parser *p, const struct cli_option *option, const char *value)
@@ -322,7 +335,7 @@ static bool read_variable(struct cli_parser *p, const struct cli_option *option,
     return true;
 }
 
-static bool read_volume(struct cli_parser *p, const struct cli_option *option, const char *value)
+bool read_volume(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     const char *why = binds_add(option->context, value);
     return !why || cli_fail(p, "invalid volume '%.70s': %s", value, why);

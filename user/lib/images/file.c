@@ -48,10 +48,16 @@ static const uint64_t *block_ends(const struct image_header *index)
     return (const void *)(image_config(index) + index->config_bytes);
 }
 
+uint32_t image_index_crc(const struct image_header *index)
+{
+    return (uint32_t)crc32_z(0, (const uint8_t *)index + IMAGE_HASHED_FROM,
+                             image_index_bytes(index) - IMAGE_HASHED_FROM);
+}
+
 err_t image_index_check(const struct image_header *index)
 {
     uint64_t start = image_index_bytes(index);
-    if (crc32_z(0, (const uint8_t *)index + IMAGE_HASHED_FROM, start - IMAGE_HASHED_FROM) != index->index_crc)
+    if (image_index_crc(index) != index->index_crc)
         return E_CORRUPT;
     if (index->config_bytes && image_config(index)[index->config_bytes - 1])
         return E_CORRUPT;

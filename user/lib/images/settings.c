@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
-static int read_exactly(int fd, void *to, size_t bytes)
+int image_read_at(int fd, uint64_t offset, void *to, size_t bytes)
 {
     for (size_t done = 0; done < bytes;) {
-        const ssize_t count = read(fd, (char *)to + done, bytes - done);
+        const ssize_t count = pread(fd, (char *)to + done, bytes - done, (off_t)(offset + done));
         if (count <= 0)
             return count ? errno : EBADMSG;
         done += (size_t)count;
@@ -20,11 +20,11 @@ static int read_exactly(int fd, void *to, size_t bytes)
 static int read_from(int fd, struct image_settings *settings)
 {
     struct image_header header;
-    const int error = read_exactly(fd, &header, sizeof header);
+    const int error = image_read_at(fd, 0, &header, sizeof header);
     if (error || header.config_bytes > IMAGE_CONFIG_BYTES_MAX)
         return error ? error : EBADMSG;
     *settings = (struct image_settings){calloc(1, header.config_bytes + 1), header.config_bytes};
-    return settings->text ? read_exactly(fd, settings->text, settings->bytes) : ENOMEM;
+    return settings->text ? image_read_at(fd, sizeof header, settings->text, settings->bytes) : ENOMEM;
 }
 
 int image_settings_read(uint32_t user, const char *hash, struct image_settings *settings_out)

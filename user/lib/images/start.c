@@ -105,7 +105,7 @@ err_t image_reach_server(handle_t *service_out, handle_t *names_out)
 }
 
 /* A root that nobody enters. The image server pins the images of its roots. */
-static err_t mount_unused(const char *hash, handle_t *root_out)
+err_t image_mount(const char *hash, handle_t *root_out)
 {
     handle_t names, service;
     err_t err = image_reach_server(&service, &names);
@@ -121,8 +121,8 @@ int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *h
 {
     for (uint32_t tries = 0, store; tries < HOLD_TRIES; tries++) {
         const int error = image_resolve(user, name, hash_out, &store);
-        const bool can_mount = !error && (store == OWNER_ADMIN || store == os_account());
-        const err_t err = can_mount ? mount_unused(hash_out, hold_out) : E_IO;
+        const bool can_mount = !error && (store == OWNER_ADMIN || user == os_account());
+        const err_t err = can_mount ? image_mount(hash_out, hold_out) : E_IO;
         if (err)
             *hold_out = HANDLE_NONE;
         if (err != E_NO_ENTRY) /* otherwise the name was replaced meanwhile */
@@ -131,13 +131,14 @@ int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *h
     return ENOENT;
 }
 
-err_t image_own_store_make(void)
+err_t image_own_store_make(uint32_t store)
 {
     handle_t names, service;
     err_t err = image_reach_server(&service, &names);
     if (err)
         return err;
-    err = images_make_store(service, DEADLINE_NEVER, names);
+    err = id_is_group(store) ? images_make_group_store(service, DEADLINE_NEVER, store, names)
+                             : images_make_store(service, DEADLINE_NEVER, names);
     os_handle_close(service);
     os_handle_close(names);
     return err;

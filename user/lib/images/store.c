@@ -1,5 +1,7 @@
+#define _GNU_SOURCE
 #include <images/store.h>
 
+#include <base/crc32c.h>
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -14,13 +16,20 @@
 #define PARTIAL  ".partial-"
 #define PIN      ".pin-"
 #define LOCK     ".lock"
+#define BUILDS   ".builds"
 #define NEW_NAME ".name"
+
+#define UNFINISHED      ".unfinished"
+#define UNFINISHED_MODE 01733
 
 bool image_name_is_valid(const char *name)
 {
     size_t length = 0;
     while (isalnum((unsigned char)name[length]) || (length && name[length] && strchr("._:-", name[length])))
         length++;
+    if (length && name[length] == IMAGE_GROUP_MARK && name[length + 1])
+        while (isgraph((unsigned char)name[length]) && name[length] != '/')
+            length++;
     return length && length <= IMAGE_NAME_MAX && !name[length] && strcmp(name, IMAGE_NONE) != 0;
 }
 
@@ -51,7 +60,9 @@ const char *image_store_error(int error)
     case ENOSPC:
         return "/data is full";
     case EDQUOT:
-        return "the account's quota is exceeded; see `fs usage`";
+        return "the account's quota is exceeded, or its group's; see `fs usage`";
+    case EMLINK:
+        return "two of your groups have an image with its hash; build it again";
     case EIO:
     case ENXIO:
         return "/data is unavailable; see `fs status`";
@@ -62,11 +73,13 @@ const char *image_store_error(int error)
 
 static bool is_unprivileged(uint32_t id)
 {
-    return id == OWNER_USER_ROLE || user_is_account(id);
+    return id == OWNER_USER_ROLE || user_is_account(id) || id_is_group(id);
 }
 
 static bool is_exposed(uint32_t store, const struct stat *status)
 {
+    if (id_is_group(store))
+        return status->st_gid != store || (status->st_mode & (S_IRGRP | S_IWOTH)) != S_IRGRP;
     if (store != OWNER_ADMIN)
         return status->st_uid != store || status->st_mode & (S_IWGRP | S_IWOTH);
     return is_unprivileged(status->st_uid) || status->st_mode & S_IWOTH ||
@@ -97,16 +110,29 @@ static int make_directory(const char *path, mode_t mode)
     return chmod(path, mode) == 0 ? 0 : errno;
 }
 
+/* Also completes a directory whose creation was interrupted. */
+static int make_owned(const char *path, mode_t mode, uid_t user, gid_t group)
+{
+    struct stat status;
+    const int error = make_directory(path, 0700);
+    if (error || lstat(path, &status) != 0)
+        return error ? error : errno;
+    if ((status.st_uid != user || status.st_gid != group) && lchown(path, user, group) != 0)
+        return errno;
+    return (status.st_mode & mode) == mode || chmod(path, mode) == 0 ? 0 : errno;
+}
+
 int image_store_make(uint32_t store)
 {
     char path[IMAGE_PATH_MAX];
     int error = make_directory(IMAGE_STORE, 0755);
-    if (error || (error = image_store_check(OWNER_ADMIN)) || store == OWNER_ADMIN)
+    if (error || (error = image_store_check(OWNER_ADMIN)) ||
+        (error = make_owned(IMAGE_STORE "/" UNFINISHED, UNFINISHED_MODE, OWNER_ADMIN, OWNER_ADMIN)))
+        return error;
+    if (store == OWNER_ADMIN || (error = make_directory(IMAGE_ACCOUNTS, 0711)))
         return error;
     image_path(store, "", path);
-    if ((error = make_directory(IMAGE_ACCOUNTS, 0711)) || (error = make_directory(path, 0700)))
-        return error;
-    return lchown(path, store, store) == 0 ? 0 : errno;
+    return id_is_group(store) ? make_owned(path, 02770, OWNER_ADMIN, store) : make_owned(path, 0700, store, store);
 }
 
 static int check_image(uint32_t store, const char *hash, struct stat *status)
@@ -120,6 +146,24 @@ int image_check(uint32_t store, const char *hash)
     return check_image(store, hash, &(struct stat){0});
 }
 
+/* A member of one group could put other bytes under the hash of another group's image. So it must be in one only. */
+static int locate_in_groups(uint32_t user, const char *hash, uint32_t *store_out)
+{
+    struct group_list stores;
+    int result = ENOENT;
+    image_group_stores(user, &stores);
+    for (uint32_t i = 0; i < stores.count; i++) {
+        const int error = image_check(stores.ids[i], hash);
+        if (error == ENOENT)
+            continue;
+        if (error || !result)
+            return error ? error : EMLINK;
+        *store_out = stores.ids[i];
+        result = 0;
+    }
+    return result;
+}
+
 int image_locate(uint32_t user, const char *hash, uint32_t *store_out)
 {
     struct stat status = {0};
@@ -130,7 +174,9 @@ int image_locate(uint32_t user, const char *hash, uint32_t *store_out)
     if ((error != ENOENT && error != EACCES) || !user_is_account(user))
         return error;
     *store_out = user;
-    const int own_error = image_check(user, hash);
+    int own_error = image_check(user, hash);
+    if (own_error == ENOENT)
+        own_error = locate_in_groups(user, hash, store_out);
     return own_error == ENOENT ? error : own_error;
 }
 
@@ -148,10 +194,10 @@ static int read_name(uint32_t store, const char *name, image_hash hash_out)
 /* ---- listing ---- */
 
 /* A missing store has no entries. */
-static int each_entry(uint32_t store, int (*visit)(const char *entry, void *context), void *context)
+static int each_entry(uint32_t store, const char *folder, int (*visit)(const char *entry, void *context), void *context)
 {
     char path[IMAGE_PATH_MAX];
-    image_path(store, "", path);
+    image_path(store, folder, path);
     DIR *entries = opendir(path);
     if (!entries)
         return errno == ENOENT ? 0 : errno;
@@ -183,7 +229,7 @@ static int list_entry(const char *entry, void *context)
 
 int image_each(uint32_t store, int (*visit)(const char *name, const char *hash, void *context), void *context)
 {
-    return each_entry(store, list_entry, &(struct listing){store, visit, context});
+    return each_entry(store, "", list_entry, &(struct listing){store, visit, context});
 }
 
 /* ---- resolving ---- */
@@ -216,18 +262,35 @@ static int resolve_in(uint32_t store, const char *name, image_hash hash_out)
     error = image_name_is_valid(name) ? read_name(store, name, hash_out) : ENOENT;
     if (error != ENOENT || strlen(name) < IMAGE_SHORT_CHARS)
         return error;
-    error = each_entry(store, complete_hash, &completion);
+    error = each_entry(store, "", complete_hash, &completion);
     if (error)
         return error;
     return completion.matches == 1 ? 0 : ENOENT;
 }
 
+static int resolve_for(uint32_t user, const char *name, image_hash hash_out, uint32_t *store_out)
+{
+    struct group_list stores;
+    if (strchr(name, IMAGE_GROUP_MARK))
+        return image_group_store(user, name, store_out) ? resolve_in(*store_out, name, hash_out) : ENOENT;
+    int error = user_is_account(user) ? resolve_in(*store_out = user, name, hash_out) : ENOENT;
+    if (error == ENOENT)
+        error = resolve_in(*store_out = OWNER_ADMIN, name, hash_out);
+    if (error != ENOENT || strspn(name, "0123456789abcdef") < IMAGE_SHORT_CHARS)
+        return error;
+    image_group_stores(user, &stores);
+    for (uint32_t i = 0; error == ENOENT && i < stores.count; i++)
+        error = resolve_in(*store_out = stores.ids[i], name, hash_out);
+    return error;
+}
+
 int image_resolve(uint32_t user, const char *name, image_hash hash_out, uint32_t *store_out)
 {
-    const int error = user_is_account(user) ? resolve_in(user, name, hash_out) : ENOENT;
+    uint32_t store = OWNER_ADMIN;
+    const int error = resolve_for(user, name, hash_out, &store);
     if (store_out)
-        *store_out = error == ENOENT ? OWNER_ADMIN : user;
-    return error == ENOENT ? resolve_in(OWNER_ADMIN, name, hash_out) : error;
+        *store_out = store;
+    return error;
 }
 
 /* ---- opening and pinning ---- */
@@ -277,11 +340,19 @@ int image_pin(uint32_t store, const char *hash)
 }
 
 /* Only the store's owner can open it, so no other user can hold up a mount or a sweep. */
+static int open_lock_file(uint32_t store, const char *path)
+{
+    const int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd >= 0 && id_is_group(store))
+        (void)fchmod(fd, 0660); /* only its creator can, and needs to */
+    return fd;
+}
+
 static int create_pin(uint32_t store, const char *hash)
 {
     char path[IMAGE_PATH_MAX];
     pin_path(store, hash, path);
-    int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int fd = open_lock_file(store, path);
     return fd < 0 ? -1 : close(fd);
 }
 
@@ -292,20 +363,33 @@ static int lock_store(uint32_t store)
 {
     char path[IMAGE_PATH_MAX];
     image_path(store, LOCK, path);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open_lock_file(store, path);
     return fd < 0 || flock(fd, LOCK_EX) == 0 ? fd : close_failed(fd);
 }
 
+int image_lock_name(uint32_t store, const char *name, bool waits)
+{
+    char path[IMAGE_PATH_MAX];
+    struct flock byte = {.l_type = F_WRLCK, .l_start = crc32c(0, name, strlen(name)), .l_len = 1};
+    image_path(store, BUILDS, path);
+    const int fd = open_lock_file(store, path);
+    if (fd >= 0 && fcntl(fd, waits ? F_SETLKW : F_SETLK, &byte) == 0)
+        return 0;
+    if (fd >= 0)
+        close_failed(fd);
+    return errno;
+}
+
+/* It takes its group from the store, and is locked before it gets a name. */
 int image_partial_create(uint32_t store, char path_out[IMAGE_PATH_MAX])
 {
-    int lock = lock_store(store);
-    if (lock < 0)
-        return -1;
-    image_path(store, PARTIAL "XXXXXX", path_out);
-    int fd = mkstemp(path_out);
-    if (fd >= 0 && (flock(fd, LOCK_EX) != 0 || fchmod(fd, 0444) != 0))
-        fd = close_failed(fd);
-    close_failed(lock);
+    char directory[IMAGE_PATH_MAX];
+    image_path(store, "", directory);
+    snprintf(path_out, IMAGE_PATH_MAX, IMAGE_STORE "/" UNFINISHED "/%08x%08x", arc4random(), arc4random());
+    const int fd = open(directory, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+    if (fd >= 0 && (fchmod(fd, store == OWNER_ADMIN ? 0444 : 0440) || flock(fd, LOCK_EX) ||
+                    linkat(fd, "", AT_FDCWD, path_out, AT_EMPTY_PATH)))
+        return close_failed(fd);
     return fd;
 }
 
@@ -320,8 +404,10 @@ int image_publish(uint32_t store, const char *partial, const char *hash, const c
     image_path(store, NEW_NAME, new_link);
     (void)unlink(new_link);
     const bool failed =
-        create_pin(store, hash) || symlink(hash, new_link) || rename(partial, content) || rename(new_link, link);
+        symlink(hash, new_link) || create_pin(store, hash) || rename(partial, content) || rename(new_link, link);
     const int error = failed ? errno : 0;
+    if (failed)
+        (void)unlink(new_link);
     close(lock);
     return error;
 }
@@ -357,7 +443,7 @@ static bool has_name(const struct sweep *s, const char *hash)
 
 static bool is_abandoned(const char *partial)
 {
-    int fd = open(partial, O_RDONLY | O_CLOEXEC);
+    int fd = open(partial, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return false;
     bool unlocked = flock(fd, LOCK_EX | LOCK_NB) == 0;
@@ -368,6 +454,21 @@ static bool is_abandoned(const char *partial)
 static int remove_file(const char *path)
 {
     return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+}
+
+static int remove_if_abandoned(const char *entry, void *unused)
+{
+    char path[IMAGE_PATH_MAX];
+    snprintf(path, sizeof path, IMAGE_STORE "/" UNFINISHED "/%.64s", entry);
+    if (entry[0] != '.' && is_abandoned(path))
+        (void)unlink(path);
+    return 0;
+}
+
+void image_remove_abandoned(void)
+{
+    if (image_store_check(OWNER_ADMIN) == 0)
+        (void)each_entry(OWNER_ADMIN, UNFINISHED, remove_if_abandoned, NULL);
 }
 
 static int sweep_image(const struct sweep *s, const char *hash, const char *path)
@@ -407,9 +508,11 @@ int image_sweep(uint32_t store, bool (*is_used)(const char *hash, void *context)
     int lock = lock_store(store);
     if (lock < 0)
         return errno;
+    if (store == OWNER_ADMIN)
+        image_remove_abandoned();
     error = image_each(store, note_name, &s);
     if (!error)
-        error = each_entry(store, sweep_entry, &s);
+        error = each_entry(store, "", sweep_entry, &s);
     free(s.named);
     close(lock);
     return error;

@@ -52,6 +52,8 @@ err_t content_error(int error)
         return E_NO_ENTRY;
     case EPERM:
         return E_NOT_PERMITTED;
+    case EMLINK:
+        return E_CONFLICT;
     case EACCES:
         return E_ACCESS;
     case ENOMEM:

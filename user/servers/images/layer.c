@@ -365,6 +365,22 @@ err_t entry_forget(struct layer *l, struct entry *e)
     return E_OK;
 }
 
+void entry_revert(struct layer *l, struct entry *e)
+{
+    for (const struct entry *above = e->parent; e != above;) {
+        while (e->first)
+            e = e->first;
+        struct entry *parent = e->parent;
+        if (e->stored)
+            stored_drop_copy(l, e);
+        stored_drop_xattrs(l, e);
+        if (e->attributes.kind == FILE_DIRECTORY) /* it may be open, and must get no children again */
+            e->data = (struct erofs_data){0};
+        discard(l, e);
+        e = parent;
+    }
+}
+
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name)
 {
     struct entry *hiding, *replaced;
@@ -498,6 +514,7 @@ void layer_destroy(struct layer *l)
     if (l->content)
         content_close(l->content);
     free(l->entries.buckets);
+    free(l->furnished);
     free(l->root);
     free(l);
 }

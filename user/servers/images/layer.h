@@ -54,6 +54,7 @@ struct layer {
     uint32_t looked_up;
     uint64_t space;          /* of its struct file_key; 0 before the first watch */
     struct entry *forgotten; /* by the last request, linked by `next` */
+    char *furnished;         /* of a build: the paths of those files, each with its zero byte, and then an empty one */
     /* See environments.c. */
     struct environment *environment; /* or NULL */
     struct layer *earlier;
@@ -69,6 +70,11 @@ static inline bool entry_is_shared(const struct entry *e)
 static inline bool entry_is_uncarried(const struct layer *l, const struct entry *e)
 {
     return e->sequence > l->carried || e->stored > l->carried;
+}
+
+static inline bool layer_is_build(const struct layer *l)
+{
+    return l->furnished != NULL;
 }
 
 /* ---- layer.c: the tree ---- */
@@ -99,6 +105,8 @@ void entry_withdraw(struct layer *l, struct entry *e);
 err_t entry_remove(struct layer *l, struct entry *e);
 /* Removes a shared entry and those below it, but no file. Pointers to them stay valid until the request ends. */
 err_t entry_forget(struct layer *l, struct entry *e);
+/* Forgets all changes at and below its name, so that the image shows there again. */
+void entry_revert(struct layer *l, struct entry *e);
 /* Replaces what has the name, which must not be `e` itself. */
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name);
 /* Gives each entry the other's name. */

@@ -26,6 +26,7 @@ static err_t start_helpers(void)
     os_mutex_lock(&starting);
     err_t err = content_start();
     dns_start();
+    stores_start_cleaning();
     os_mutex_unlock(&starting);
     return err;
 }
@@ -57,14 +58,18 @@ static err_t serve_mount(struct request *r, const struct images_mount_in *in, st
     return err;
 }
 
+static err_t serve_make_group_store(struct request *r, const struct images_make_group_store_in *in,
+                                    struct images_make_group_store_out *out)
+{
+    uint32_t user;
+    return user_of(in->names, &user) ? E_ACCESS : stores_prepare(user, in->group);
+}
+
 static err_t serve_make_store(struct request *r, const struct images_make_store_in *in,
                               struct images_make_store_out *out)
 {
     uint32_t user;
-    if (user_of(in->names, &user) || !user_is_account(user))
-        return E_ACCESS;
-    const int error = image_store_make(user);
-    return error ? content_error(error) : E_OK;
+    return user_of(in->names, &user) ? E_ACCESS : stores_prepare(user, user);
 }
 
 static err_t serve_environment(struct request *r, const struct images_environment_in *in,
@@ -121,8 +126,11 @@ static const struct images_server image_handlers = {.mount = serve_mount,
                                                     .identity = serve_identity,
                                                     .config = serve_config,
                                                     .locate = serve_locate,
+                                                    .begin_build = serve_begin_build,
+                                                    .end_build = serve_end_build,
                                                     .mount_point = serve_mount_point,
                                                     .name = serve_stored_name,
+                                                    .make_group_store = serve_make_group_store,
                                                     .make_store = serve_make_store};
 
 /* ---- workers ---- */
@@ -158,8 +166,9 @@ static err_t dispatch_to(struct object *o, const struct service *service, struct
     if (op == IMAGES_OP_ENVIRONMENT || op == IMAGES_OP_FIND_TEMPORARY || op == IMAGES_OP_RESET)
         return o ? E_BAD_SYSCALL : service->dispatch(service->handlers, r); /* they take the mutexes of layers */
     if (!o)
-        return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE ? service->dispatch(service->handlers, r)
-                                                                   : E_BAD_SYSCALL;
+        return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE || op == IMAGES_OP_MAKE_GROUP_STORE
+                   ? service->dispatch(service->handlers, r)
+                   : E_BAD_SYSCALL;
     if (service->handlers != &capture_handlers && (service->handlers == &file_handlers) != (o->entry != NULL))
         return E_BAD_SYSCALL;
     os_mutex_lock(&o->layer->mutex);

@@ -67,7 +67,8 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
 struct vfs layer_vfs(struct layer *l)
 {
     static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL, NULL};
-    return (struct vfs){&ops, l, OWNER_ADMIN, user_is_account(l->user) ? l->user : OWNER_ADMIN, true};
+    return (struct vfs){&ops, l, OWNER_ADMIN, user_is_account(l->user) && !layer_is_build(l) ? l->user : OWNER_ADMIN,
+                        true};
 }
 
 /* The request's handle keeps the object. */

@@ -56,6 +56,8 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return E_NO_RIGHT;
     if (o->layer->environment)
         return CAPTURE_REFUSE(out, "uses the environment of a login");
+    if (layer_is_build(o->layer))
+        return CAPTURE_REFUSE(out, "is building an image");
     if (in->what == SAVED_FILE)
         return o->entry ? save_file(o, scratch, out) : E_NOT_FOUND;
     if (in->what == SAVED_ENTRY)

@@ -89,6 +89,15 @@ err_t shared_rename(struct layer *l, const struct vfs_pair *pair, bool exchanges
 err_t shared_make_directory(const struct layer *l, const struct vfs_place *p);
 err_t shared_remove(struct layer *l, struct entry *e);
 
+/* building.c */
+err_t serve_begin_build(struct request *r, const struct images_begin_build_in *in, struct images_begin_build_out *out);
+err_t serve_end_build(struct request *r, const struct images_end_build_in *in, struct images_end_build_out *out);
+
+/* stores.c */
+void stores_start_cleaning(void);
+/* Blocks. Errors as for images.make_store. */
+err_t stores_prepare(uint32_t user, uint32_t store);
+
 /* xattrs.c */
 err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out);
 err_t xattrs_read(struct request *r, struct entry *e, const struct directory_xattr_at_in *in,

@@ -239,6 +239,7 @@ err_t xattrs_read(const struct vfs_node *file, const struct directory_xattr_at_i
 /* attributes.c */
 void attributes_before_write(uint32_t content, uint32_t user); /* clears the set-id bits */
 struct file_attributes attributes_of_node(uint32_t node);
+struct file_attributes attributes_seen_by(uint32_t user, uint32_t n); /* see memfs_is_nominal */
 struct file_attributes attributes_of_part(const struct bundle_part *part);
 struct file_attributes attributes_of_bundle_directory(const char *path);
 struct file_attributes attributes_of_file(const struct open_file *file);

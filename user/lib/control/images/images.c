@@ -82,7 +82,7 @@ static int collect(const char *name, const char *hash, void *context)
         return ENOMEM;
     listing->images = more;
     struct control_image *image = &more[listing->count++];
-    *image = (struct control_image){.is_own = listing->store != OWNER_ADMIN,
+    *image = (struct control_image){.is_own = user_is_account(listing->store),
                                     .bytes = (uint64_t)content.st_size,
                                     .added_s = lstat(path, &link) == 0 ? link.st_mtime : content.st_mtime};
     strlcpy(image->name, name ? name : "", sizeof image->name);
@@ -108,9 +108,13 @@ static bool has_name(const struct listing *listing, const char *hash)
 err_t control_images_each(struct control *c, control_image_visit *visit, void *context)
 {
     struct listing listing = {0};
+    struct group_list groups;
     int error = image_each(OWNER_ADMIN, collect, &listing);
     if (!error && (listing.store = callers_account(c)))
         error = image_each(listing.store, collect, &listing);
+    image_group_stores(listing.store, &groups);
+    for (uint32_t i = 0; !error && i < groups.count; i++)
+        error = image_each(listing.store = groups.ids[i], collect, &listing);
     if (listing.count)
         qsort(listing.images, listing.count, sizeof *listing.images, by_name);
     for (size_t i = 0; !error && i < listing.count; i++)
@@ -172,7 +176,7 @@ static void check_job(const struct job_summary *job, void *context)
     const bool is_finished = control_job_is_finished(&job->row);
     if (s->found || s->err || (is_finished && job->row.state != JOB_FAILED))
         return;
-    if (s->store != OWNER_ADMIN && cluster_account(job->classes) != s->store)
+    if (user_is_account(s->store) && cluster_account(job->classes) != s->store)
         return;
     if (!is_finished && control_job_is_updating(job)) {
         note_user(s, job->row.id);
@@ -217,7 +221,13 @@ static err_t sweep(struct search *s)
 
 err_t control_images_sweep(struct control *c)
 {
-    return sweep(&(struct search){.control = c, .store = callers_account(c)});
+    struct group_list groups;
+    const uint32_t account = callers_account(c);
+    err_t err = sweep(&(struct search){.control = c, .store = account});
+    image_group_stores(account, &groups);
+    for (uint32_t i = 0; !err && i < groups.count; i++)
+        err = sweep(&(struct search){.control = c, .store = groups.ids[i]});
+    return err;
 }
 
 /* After a sweep: nothing but a program keeps the removed image. */

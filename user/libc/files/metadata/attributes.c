@@ -226,6 +226,9 @@ int fchownat(int directory, const char *path, uid_t user, gid_t group, int flags
 {
     struct file_change_in change = new_owner(user, group);
     struct file_attributes file;
+    if ((change.user != user || change.group != group) && !attributes_get(path_with(directory, path, flags), &file) &&
+        permissions_are_nominal(&file))
+        change = (struct file_change_in){.which = change.which, .user = user, .group = group};
     /* Even a call that changes no owner clears the set-id bits. */
     if (!change.which && !attributes_get(path_with(directory, path, flags), &file) && file.kind != FILE_DIRECTORY &&
         file.mode & (S_ISUID | S_ISGID))

@@ -56,6 +56,16 @@ static bool is_own(const struct file_attributes *file)
     return ids_shown(file->user, user()) == user();
 }
 
+bool permissions_are_nominal(const struct file_attributes *file)
+{
+    return user_is_account(ids_owner()) && file->user != ids_owner();
+}
+
+static uint32_t id_to_store(const struct file_attributes *file, uint32_t own_id)
+{
+    return permissions_are_nominal(file) ? own_id : ids_stored(own_id, own_id);
+}
+
 /* An image that was imported without root has lost its owners. */
 static bool may_have_lost_owner(const struct file_attributes *file)
 {
@@ -138,9 +148,9 @@ void permissions_give(struct path_at path, const struct creation *creation)
         return;
     struct file_change_in change = {.which = CHANGE_USER | CHANGE_GROUP | (file.kind == FILE_SYMLINK ? 0 : CHANGE_MODE),
                                     .mode = file.mode & ~creation->mark,
-                                    .user = ids_stored(user(), user()),
-                                    .group = creation->keeps_group || file.group ? file.group
-                                                                                 : ids_stored(group(), group())};
+                                    .user = id_to_store(&file, user()),
+                                    .group =
+                                        creation->keeps_group || file.group ? file.group : id_to_store(&file, group())};
     if (file.kind != FILE_DIRECTORY && !is_capable(CAP_FSETID) && !is_member(change.group))
         change.mode &= ~(uint32_t)S_ISGID;
     (void)attributes_set(path, change);

@@ -41,7 +41,9 @@ struct creation {
 extern bool ids_are_dropped;  /* it or an ancestor has given up root's rights; never cleared */
 bool permissions_apply(void); /* it gets all checks now */
 bool permissions_allow(const struct file_attributes *file, int wanted); /* R_OK, W_OK and X_OK */
-uint64_t permissions_identity(void);                                    /* equal for equal rights */
+/* An account can change a file that is not stored as its own only in a layer, which takes ids as they are. */
+bool permissions_are_nominal(const struct file_attributes *file);
+uint64_t permissions_identity(void); /* equal for equal rights */
 err_t permissions_check(struct path_at path, int wanted);
 /* The kind of the file is 0 if it does not exist. */
 err_t permissions_open(struct path_at path, int flags, struct creation *creation, struct file_attributes *file_out);

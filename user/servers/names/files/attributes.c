@@ -2,6 +2,7 @@
 #include "names.h"
 
 #include <abi/devices.h>
+#include <abi/roles.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -77,6 +78,17 @@ struct file_attributes attributes_of_node(uint32_t n)
                                     .changed_ns = node->changed_ns};
 }
 
+struct file_attributes attributes_seen_by(uint32_t user, uint32_t n)
+{
+    const struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct file_attributes a = attributes_of_node(n);
+    if (memfs_is_nominal(node, user)) {
+        a.user = node->nominal_user;
+        a.group = node->nominal_group;
+    }
+    return a;
+}
+
 struct file_attributes attributes_of_part(const struct bundle_part *part)
 {
     return (struct file_attributes){.kind = FILE_REGULAR,
@@ -123,19 +135,23 @@ struct file_attributes attributes_of_file(const struct open_file *file)
 void attributes_before_write(uint32_t content, uint32_t user)
 {
     struct memfs_node *node = &names.fs.nodes[content];
-    if (user)
+    if (user && !memfs_is_nominal(node, user))
         node->mode = (uint16_t)vfs_without_set_ids(node->mode);
 }
 
 err_t attributes_change(uint32_t n, uint32_t which, const struct file_attributes *values, uint32_t user)
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
-    struct file_attributes a = attributes_of_node(n); /* notes stores, which would later overwrite a time that is set */
+    const bool is_nominal = memfs_is_nominal(node, user);
+    /* This notes stores, which would later overwrite a time that is set. */
+    struct file_attributes a = attributes_seen_by(user, n);
+    if (is_nominal)
+        user = OWNER_ADMIN;
     const err_t err =
         node->is_proxy ? E_NOT_SUPPORTED : vfs_change(user, which, values, os_clock(CLOCK_ID_REALTIME_NS), &a);
     node->mode = (uint16_t)a.mode;
-    node->user = a.user;
-    node->group = a.group;
+    *(is_nominal ? &node->nominal_user : &node->user) = a.user;
+    *(is_nominal ? &node->nominal_group : &node->group) = a.group;
     node->accessed_ns = a.accessed_ns;
     node->modified_ns = a.modified_ns;
     node->changed_ns = a.changed_ns;

@@ -275,7 +275,7 @@ static err_t file_handle_attributes(struct request *r, const struct file_attribu
     const struct open_file *file = open_of_badge(r->badge);
     if (!file)
         return E_BAD_HANDLE;
-    attributes = attributes_of_file(file);
+    attributes = file->kind == OPEN_MEMORY ? attributes_seen_by(file->user, file->index) : attributes_of_file(file);
     out->attributes = (const void *)&attributes;
     out->attributes_length = sizeof attributes;
     return E_OK;

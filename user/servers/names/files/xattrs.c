@@ -41,7 +41,9 @@ err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struc
     const struct open_file *file = open_of_badge(r->badge);
     if (!file)
         return E_BAD_HANDLE;
-    const struct file_attributes a = attributes_of_file(file);
+    struct file_attributes a = attributes_of_file(file);
+    if (file->kind == OPEN_MEMORY)
+        a.mode = memfs_checked_mode(&names.fs.nodes[file->index]);
     const struct vfs_node node = {
         file->kind == OPEN_MEMORY ? file->index : NODE_BUNDLE, a.kind, a.mode, a.user, a.group,
         a.device == FILE_DEVICE_BUNDLE ? VFS_READ_ONLY : 0};

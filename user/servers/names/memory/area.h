@@ -7,6 +7,7 @@
 struct area {
     uint32_t refs; /* nodes, and areas that have joined it; 0: free */
     bool is_layer;
+    bool has_nominal_owners;              /* see memfs_is_nominal */
     struct area *joined;                  /* which then has the numbers */
     uint64_t share;                       /* of its task, or 0 */
     uint64_t limit_pages, reserved_pages; /* as in scratch.area */

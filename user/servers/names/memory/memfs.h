@@ -47,6 +47,7 @@ struct memfs_node {
     uint32_t parent, first_child, last_child, next, previous;
     uint32_t content; /* itself, or for a hard link the node that has the attributes and data */
     uint32_t holds, links, subdirectories, user, group, page_count;
+    uint32_t nominal_user, nominal_group;
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
     uint64_t sequence; /* rises with each link; readdir goes by it */
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
@@ -70,6 +71,19 @@ struct memfs_node {
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
 };
+
+/* Whether `user` has created the file while building an image. That user sees and sets its nominal ids as root would,
+ * and can always read and write it. All other users, and all permission checks, see the real ids. */
+static inline bool memfs_is_nominal(const struct memfs_node *node, uint32_t user)
+{
+    return node->area && node->area->has_nominal_owners && node->kind != FILE_DIRECTORY && user && user == node->user;
+}
+
+/* The mode by which permissions are checked. */
+static inline uint32_t memfs_checked_mode(const struct memfs_node *node)
+{
+    return memfs_is_nominal(node, node->user) ? 0700 : node->mode;
+}
 
 /* For a node with `memory`. The caller updates its size and times, and these its quota. */
 struct memfs_memory_ops {

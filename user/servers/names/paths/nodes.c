@@ -52,7 +52,7 @@ struct vfs_node nodes_describe(const struct nodes *tree, uint64_t id)
         return describe_in_bundle(tree, id);
     const struct memfs_node *name = &tree->fs->nodes[id], *node = &tree->fs->nodes[name->content];
     const uint32_t traits = node->traits | (name->linked ? 0 : VFS_REMOVED) | (node->mode & 01000 ? VFS_SHARED : 0);
-    return (struct vfs_node){id, node->kind, node->mode, node->user, node->group, traits};
+    return (struct vfs_node){id, node->kind, memfs_checked_mode(node), node->user, node->group, traits};
 }
 
 static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *node_out)

@@ -249,7 +249,7 @@ static struct file_attributes attributes_of(uint64_t id)
 {
     char path[BUNDLE_NAME_MAX + 1];
     if (node_is_in_memory(id))
-        return attributes_of_node((uint32_t)id);
+        return attributes_seen_by(names.user, (uint32_t)id);
     const struct bundle_part *part = nodes_in_bundle(&names.nodes, id, path);
     return part ? attributes_of_part(part) : attributes_of_bundle_directory(path);
 }

@@ -36,6 +36,17 @@ static err_t serve_area(struct request *r, const struct scratch_area_in *in, str
     return E_OK;
 }
 
+static err_t serve_nominal(struct request *r, const struct scratch_nominal_in *in, struct scratch_nominal_out *out)
+{
+    uint32_t dir;
+    const err_t err = tasks_find_directory(in->path, &dir);
+    struct area *area = err ? NULL : names.fs.nodes[dir].area;
+    if (!area || !area->is_layer)
+        return err ? err : E_INVALID;
+    area->has_nominal_owners = true;
+    return E_OK;
+}
+
 void area_note_writer(const struct request *r, const struct memfs_node *node)
 {
     struct area *layer = node->area;
@@ -142,6 +153,7 @@ static err_t serve_refused(struct request *r, const struct scratch_refused_in *i
 }
 
 static const struct scratch_server scratch_handlers = {.area = serve_area,
+                                                       .nominal = serve_nominal,
                                                        .spilled = serve_spilled,
                                                        .next = orders_next,
                                                        .done = orders_done,

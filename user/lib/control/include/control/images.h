@@ -21,8 +21,8 @@ err_t control_images_each(struct control *c, control_image_visit *visit, void *c
 err_t control_images_write(struct control *c, struct json *j);
 /* Removes the name. The content goes too, unless it has another name, is in use, or a job may need it. */
 err_t control_image_remove(struct control *c, const char *name);
-/* In the caller's store, deletes the content that has no name, is not in use, and that no job may need, also for a
- * retry. */
+/* In the stores of the caller and its groups, deletes the content that has no name, is not in use, and that no job may
+ * need, also for a retry. */
 err_t control_images_sweep(struct control *c);
 
 typedef char control_image_name[IMAGE_NAME_MAX + 1];

@@ -54,6 +54,7 @@ size_t image_index_bytes(const struct image_header *header);
 void image_hash_text(const struct image_header *header, char hash_out[IMAGE_HASH_CHARS + 1]);
 
 /* `index` is a checked header with the rest of its image_index_bytes behind it. */
+uint32_t image_index_crc(const struct image_header *index);
 err_t image_index_check(const struct image_header *index);
 
 /* The rest needs a checked index. */

@@ -13,6 +13,8 @@ struct image_settings {
 #define IMAGE_LOST_VOLUME_FORMAT                                                                                       \
     "warning: %s declares %s as a volume, and its files will not persist; add --volume /data/PATH:%s"
 
+/* Reads all of the bytes. Returns 0 or an errno value: EBADMSG if the file ends too early. */
+int image_read_at(int fd, uint64_t offset, void *to, size_t bytes);
 /* Blocks. Returns 0 or an errno value. The caller frees the text. */
 int image_settings_read(uint32_t user, const char *hash, struct image_settings *settings_out);
 /* The text of the next item of a kind; `item` NULL: of the first. */

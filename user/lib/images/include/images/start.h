@@ -33,12 +33,18 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
 /* Blocks. This node's image server and name space. The caller closes both handles, unless it fails. */
 err_t image_reach_server(handle_t *service_out, handle_t *names_out);
 
+/* A node releases an image within this time after its last root has ended. */
+#define IMAGE_RELEASE_US 500000u
+
+/* Blocks. As images.mount. E_NO_DEVICE: the node has no image server. */
+err_t image_mount(const char *hash, handle_t *root_out);
+
 /* Blocks. As image_resolve, and the image then stays in the store until the handle is closed, even if its name is
  * replaced or removed. The handle is HANDLE_NONE if this process cannot mount the image. */
 int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *hold_out);
 
-/* Blocks. Has the image server create the store of this process's account. */
-err_t image_own_store_make(void);
+/* Blocks. Has the image server create the store of this process's account, or of one of its groups. */
+err_t image_own_store_make(uint32_t store);
 
 /* Blocks. False: this process is in no image. */
 bool image_current(image_hash hash_out);
