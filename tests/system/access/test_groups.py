@@ -72,7 +72,8 @@ def test_members_share_files_until_they_are_removed(cluster, people):
     tops = f"{LAB}/work", "/tmp/work"
     for top in tops:
         ok(alice(f"umask 7; mkdir {top} && chgrp lab {top} && chmod g+s {top} && mkdir {top}/d && echo a >{top}/d/f"))
-        assert ok(bob(f"cd {top} && test -w d/f && echo b >>d/f && touch d/f && mv d/f f && rmdir d && stat -c '%U %G' f")) == "alice lab\n"
+        ok(bob(f"cd {top} && test -w d/f && echo b >>d/f && touch d/f && mv d/f f && rmdir d"))
+        assert ok(bob(f"stat -c '%U %G' {top}/f")) == "alice lab\n"
         assert refused(carol(f"cat {top}/f"))
     assert refused(carol("touch own; chgrp lab own"))
     shell(cluster, "access group remove lab bob", 2)
