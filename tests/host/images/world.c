@@ -16,7 +16,8 @@
 uint64_t content_node_bytes = 64 << 20;
 static char directory[] = "/tmp/shoal-layers-XXXXXX";
 static uint8_t image[1 << 20];
-static struct content content;
+static struct image_header no_settings;
+static struct content content = {.index = &no_settings};
 
 /* Tests call the handlers themselves, so only the kernel sends messages. */
 static void receive_closed(void)
