@@ -16,6 +16,7 @@ static const struct sample {
     {"mem", {"8M", "40M", "90M"}},
     {"cpu", {"0.25", "0.5", "1"}},
     {"timeout", {"10m", "1h", "2h", "none"}},
+    {"min-timeout", {"5s", "5m", "none"}},
     {"restart", {"never", "on-failure", "always"}},
     {"retries", {"0", "2"}},
     {"priority", {"-1", "0", "3"}},

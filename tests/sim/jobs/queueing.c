@@ -58,9 +58,11 @@ static struct sched_spec started_spec(const struct sched_task *task)
 static void check_start(const struct sched_task *task, const uint64_t own[JOB_RANK_SETTINGS])
 {
     const struct sched_spec *spec = &task->job->spec;
+    const uint64_t full_s = spec->timeout_ms / 1000, least_s = spec->min_timeout_s;
+    const uint64_t needed_s = least_s && (!full_s || least_s < full_s) ? least_s : full_s;
     if (own[JOB_RANK_HOLD] || own[JOB_RANK_FROZEN] || own[JOB_RANK_BEGIN] > s->now_s)
         RANK_VIOLATES(task, "starts although it has to wait");
-    if (sched_deadline_s(spec) && s->now_s + spec->timeout_ms / 1000 > sched_deadline_s(spec) && !spec->mpi)
+    if (sched_deadline_s(spec) && s->now_s + needed_s > sched_deadline_s(spec) && !spec->mpi)
         RANK_VIOLATES(task, "starts too late for its deadline");
     if (started_spec(task).memory_bytes != (own[JOB_RANK_MEMORY] ? own[JOB_RANK_MEMORY] : spec->memory_bytes))
         RANK_VIOLATES(task, "starts with other memory than it was given");
