@@ -109,7 +109,7 @@ def test_skopeos_folder_and_images_in_a_wrapper_folder(unpack, tmp_path, form):
 
 
 @pytest.mark.parametrize("names", [("manifest.json", "{}"), ("repositories", "{}/layer.tar"), ("index.json", "blobs/sha256/{}")])
-def test_an_incomplete_image_is_no_root(names):
+def test_an_incomplete_image_is_no_root(unpack, names):
     with pytest.raises(ClusterError, match="layers, but it is incomplete"):
         unpack(tar_of({name.format("a" * 64): b"[" for name in names}))
 
@@ -142,7 +142,7 @@ def test_a_name_that_mkfs_refuses_is_shown(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("name", ["Dockerfile", "Containerfile", "Dockerfile.dev", "app.dockerfile"])
-def test_a_build_context_is_no_root(unpack, tmp_path, name):
+def test_a_build_context_is_no_root(tmp_path, name):
     (tmp_path / "app").mkdir()
     (tmp_path / "app" / name).write_text("FROM scratch\nCOPY missing /\n")
     with pytest.raises(ClusterError, match=f"has a {name}, and is not a root"):
