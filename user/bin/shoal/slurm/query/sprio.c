@@ -75,7 +75,10 @@ static const char *value_of(int field, const void *row)
 {
     if (!row)
         return fields[field].field.heading;
-    return fields[field].get ? fields[field].get(row) : fields[field].field.constant;
+    const char *value = fields[field].field.constant;
+    if (fields[field].get)
+        value = fields[field].get(row);
+    return value;
 }
 
 /* Keys compare without a sign. */
