@@ -37,6 +37,7 @@ def test_only_an_admin_sets_a_valid_interval(sh, tmp_path):
 def test_a_jobs_own_options_win(sh):
     for options, text, interval_ms, requeues in (
             ("", "", 600000, 0), ("-a 1-2", "", 600000, 0), ("-N 2", "", 0, 0), ("--requeue", "", 0, 1),
+            ("-N 1-4", "", 600000, 0), ("-N 1-4 --requeue", "", 0, 1),
             ("--no-requeue", "", 0, 0), ("", "#SHOAL --checkpoint 5s", 5000, 1), ("", "#SHOAL --movable", 0, 1)):
         job = submit(sh, f"-H {options}", text)
         assert f'"checkpoint_ms":{interval_ms},' in sh(f"job show --json {job}"), (options, text)

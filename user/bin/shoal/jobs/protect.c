@@ -6,14 +6,19 @@
 
 #define PROTECTION_KEY ".shoal/protect-batch-jobs"
 
-bool protection_add(struct sched_draft *draft)
+bool protection_applies(const struct sched_draft *draft, char interval[SETTING_BYTES])
 {
     static const char *const own_options[] = {"rerun-lost", "restart", "movable", "checkpoint"};
-    char interval[SETTING_BYTES];
     for (size_t i = 0; i < sizeof own_options / sizeof *own_options; i++)
         if (sched_draft_has(draft, own_options[i]))
-            return true;
-    if (!setting_read_local(PROTECTION_KEY, interval))
+            return false;
+    return setting_read_local(PROTECTION_KEY, interval);
+}
+
+bool protection_add(struct sched_draft *draft)
+{
+    char interval[SETTING_BYTES];
+    if (!protection_applies(draft, interval))
         return true;
     return sched_draft_option(draft, "rerun-lost", "no") && sched_draft_option(draft, "note", NOTE_PROTECTED "=yes") &&
            (draft->spec.allocation || sched_draft_option(draft, "checkpoint", interval));

@@ -17,5 +17,6 @@ int setting_exchange(const char *key, const char *wanted, char value_out[SETTING
 #define NOTE_PROTECTED "protected"
 
 int job_protect(const struct job_flags *flags, char **words);
+bool protection_applies(const struct sched_draft *draft, char interval_out[SETTING_BYTES]);
 /* Applies that setting, unless the job has its own options for a loss. False: see draft->error. */
 bool protection_add(struct sched_draft *draft);

@@ -129,6 +129,15 @@ static const char *default_name(const struct script *script)
     return strrchr(script->path, '/') ? strrchr(script->path, '/') + 1 : script->path;
 }
 
+/* Only a job on one node has checkpoints, so a range that allows one node must not grow. */
+static bool would_lose_protection(const struct sched_draft *draft)
+{
+    char interval[SETTING_BYTES];
+    uint32_t min, max;
+    request_node_range(&min, &max);
+    return min == 1 && max > 1 && !batch.requeues && protection_applies(draft, interval);
+}
+
 static void translate(struct sched_draft *draft, const struct script *script)
 {
     if (batch.array)
@@ -138,6 +147,7 @@ static void translate(struct sched_draft *draft, const struct script *script)
     mode_t mask;
     if (inherited_read_umask(getenv(UMASK_VARIABLE), &mask) && !inherited_add_umask(draft, mask))
         slurm_submission_fails(draft->error);
+    request.uses_min_nodes |= would_lose_protection(draft);
     request_translate(draft, default_name(script), false);
     if (batch.array)
         set_array_variables(sched_item_next(&draft->spec, SCHED_INDICES, NULL));
