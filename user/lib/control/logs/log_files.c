@@ -1,7 +1,8 @@
 /* The output that tasks write to files of their own, as those of sbatch do. It comes before the stored log.
  *
  * Files are opened with the caller's rights, and only for those who may read the job's log. A file that several ranks
- * share is printed once. The files are their owner's, who may have moved them, so a missing one is only a warning. */
+ * share is printed once. The files are their owner's, who may have moved them, so a missing one is only a warning.
+ * The owner chooses their names and can replace them with links, so others are shown only files of that owner. */
 #include "log_reader.h"
 
 #include <abi/roles.h>
@@ -32,16 +33,19 @@ struct log_files {
     struct rank_files *ranks;
     uint64_t *offsets[STREAMS];                      /* how much is printed, by rank; only if it follows */
     uint64_t shared_offsets[STREAMS][NODES_MAX + 1]; /* the same by node, or at 0 for the file of all */
+    uint32_t reader;                                 /* the caller's user id */
     uint32_t warnings;
     char buffer[BUFFER_BYTES];
 };
 
-static bool may_read(const struct reader *r)
+static bool may_read(const struct reader *r, uint32_t *user_out)
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
     uint32_t classes;
-    return cluster_permissions(r->control->cluster, deadline_in(r->control, CALL_MS), &classes, prefix) == E_OK &&
-           (cluster_user(classes) == OWNER_ADMIN || cluster_account(classes) == cluster_account(r->job.classes));
+    if (cluster_permissions(r->control->cluster, deadline_in(r->control, CALL_MS), &classes, prefix))
+        return false;
+    *user_out = cluster_user(classes);
+    return *user_out == OWNER_ADMIN || cluster_account(classes) == cluster_account(r->job.classes);
 }
 
 static void choose_ranks(struct reader *r, struct log_files *f)
@@ -62,7 +66,7 @@ void log_files_open(struct reader *r)
     struct log_files *f = r->files = calloc(1, sizeof *f);
     r->out_of_memory |= !f;
     const err_t err = f ? control_job_spec(r->control, r->job.row.id, &f->stored) : E_NO_MEMORY;
-    r->denied |= err == E_NO_RIGHT && !may_read(r);
+    r->denied |= err == E_NO_RIGHT && !may_read(r, &f->reader);
     if (err)
         return;
     const char *output = sched_item_next(&f->stored.spec, SCHED_STDOUT, NULL);
@@ -72,7 +76,7 @@ void log_files_open(struct reader *r)
     f->patterns[LOG_STDOUT] = output;
     f->patterns[LOG_STDERR] = output && errors && strcmp(output, errors) == 0 ? NULL : errors;
     f->indices = sched_item_next(&f->stored.spec, SCHED_INDICES, NULL);
-    r->denied |= !may_read(r);
+    r->denied |= !may_read(r, &f->reader);
     choose_ranks(r, f);
 }
 
@@ -123,6 +127,13 @@ static uint64_t print_part(struct reader *r, int fd, struct cursor cursor, enum 
     return cursor.offset - cursor.held_bytes;
 }
 
+static bool may_show(const struct reader *r, int fd)
+{
+    const uint32_t owner = cluster_user(r->job.classes);
+    struct stat status;
+    return owner == OWNER_ADMIN || owner == r->files->reader || (fstat(fd, &status) == 0 && status.st_uid == owner);
+}
+
 /* Returns why it cannot be shown, or NULL. */
 static const char *print_file(struct reader *r, uint32_t rank, enum log_stream stream, const char *path,
                               uint64_t *offset)
@@ -144,9 +155,11 @@ static const char *print_file(struct reader *r, uint32_t rank, enum log_stream s
     const int fd = open(path, O_RDONLY | O_NONBLOCK);
     if (fd < 0)
         return strerror(errno);
-    *offset = print_part(r, fd, (struct cursor){.rank = rank, .offset = *offset}, stream, end);
+    const bool is_shown = may_show(r, fd);
+    if (is_shown)
+        *offset = print_part(r, fd, (struct cursor){.rank = rank, .offset = *offset}, stream, end);
     close(fd);
-    return NULL;
+    return is_shown ? NULL : "it does not belong to the job's owner";
 }
 
 static void print_stream(struct reader *r, uint32_t i, enum log_stream stream)
