@@ -261,8 +261,9 @@ op spec_part 81 "A part of a specification for which `spec` or `version` returns
   out bytes part[3900]
   fail E_NOT_FOUND
 
-op time_limit 82 "The current time limit of a rank; 0: none"
+op time_limit 82 "The current time limit of a rank, and the Unix time at which it is reached at the latest; 0: none"
   in  u64 job
   in  u32 rank
   out u64 limit_ms
+  out u32 cutoff_s
   fail E_NOT_FOUND

@@ -51,3 +51,7 @@ op nominal 9 "For the image server: the files of this layer's area get nominal o
 op refused 20 "For the job server: why a write of this share (REPLY_SHARE) last found no space, as enum shortage of os/shortages.h"
   in  u64 share
   out u32 shortage
+
+op soften 21 "Turns the limit of a directory's area into a minimum: the area may have that much, or as much as one without a limit"
+  in  string path[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID

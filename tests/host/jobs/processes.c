@@ -307,6 +307,7 @@ err_t scratch_capacity(handle_t service, uint64_t deadline, uint64_t *bytes_out,
     return E_OK;
 }
 
+err_t scratch_soften(CALL, const char *path) { return E_OK; }
 err_t scratch_area(CALL, uint64_t limit_bytes, uint64_t reserved_bytes, bool is_layer, const char *path) { return E_OK; }
 err_t names_sponsor(CALL, uint64_t share, const char *path) { return E_OK; }
 err_t names_usage(CALL, const char *path, uint64_t *bytes_out) { *bytes_out = 0; return E_OK; }

@@ -27,10 +27,11 @@ def test_a_long_command_reaches_the_task_and_a_longer_one_is_refused(sh):
     assert "the job's arguments take" in sh("run --job echo $(seq 9000)", status=2)
 
 
-def test_a_running_task_gets_a_new_time_limit(sh):
-    sh("run --job --name limited sh -c 'sleep 9999' $(seq 1000)")
+@pytest.mark.parametrize("change", ["--timeout 1s", "--deadline +3s"])
+def test_a_running_task_gets_a_new_time_limit(sh, change):
+    sh("run --job --name limited --min-timeout 1s sh -c 'sleep 9999' $(seq 1000)")
     sh.running("limited", 1)
-    sh("job update limited --timeout 1s; ! job wait limited")
+    sh(f"job update limited {change} && ! job wait limited")
 
 
 def test_sbatch_takes_10000_dependencies(sh):

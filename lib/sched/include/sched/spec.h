@@ -82,6 +82,8 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 #define SCHED_NONE    "none"
 /* The note that names the Slurm command that has submitted a job. Its tasks get SLURM_JOB_ID and the like. */
 #define SCHED_NOTE_SLURM "slurm"
+/* With this note, `scratch_mib` is reserved but is no limit, as Slurm's --tmp. */
+#define SCHED_NOTE_TMP "slurm-tmp"
 
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */

@@ -99,6 +99,9 @@ int scratch_make(struct task *task)
     if (scratch_area(node_names(), DEADLINE_NEVER, (uint64_t)task->job->spec.scratch_mib << 20,
                      task->job->spec.memory_bytes, false, task->scratch))
         return EIO;
+    if (task->job->spec.scratch_mib && sched_spec_note(&task->job->spec, SCHED_NOTE_TMP) &&
+        scratch_soften(node_names(), DEADLINE_NEVER, task->scratch))
+        return EIO;
     int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
     if (!error && owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0)
         error = errno;

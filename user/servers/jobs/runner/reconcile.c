@@ -110,22 +110,24 @@ static void acknowledge_reports(void)
 static err_t adopt_time_limit(struct task *task, const struct task_row *row)
 {
     static uint8_t encoded[JOB_SPEC_MAX];
-    struct sched_spec spec = task->job->spec; /* a large job keeps the cutoff with which the task began */
-    uint32_t bytes;
+    struct sched_spec spec;
+    uint32_t bytes, cutoff_s = 0;
     if (row->version == task->limit_version && !(row->flags & TASK_AMENDED))
         return E_OK;
     err_t err = scheduler_spec(scheduler, os_deadline_ms(SYNC_MS), row->job, encoded, sizeof encoded, &bytes);
     uint64_t limit_ms = 0;
-    if (err == E_TOO_LONG)
-        err = scheduler_time_limit(scheduler, os_deadline_ms(SYNC_MS), row->job, row->rank, &limit_ms);
-    else if (!err && sched_spec_decode(encoded, bytes, &spec))
+    if (err == E_TOO_LONG) {
+        err = scheduler_time_limit(scheduler, os_deadline_ms(SYNC_MS), row->job, row->rank, &limit_ms, &cutoff_s);
+    } else if (!err && sched_spec_decode(encoded, bytes, &spec)) {
         limit_ms = sched_rank_spec(&spec, row->rank).timeout_ms;
-    else if (!err)
+        cutoff_s = sched_cutoff_s(&spec);
+    } else if (!err) {
         err = E_BAD_MESSAGE;
+    }
     if (err)
         return err;
     task->limit_ms = limit_ms;
-    task->cutoff_s = sched_cutoff_s(&spec);
+    task->cutoff_s = cutoff_s;
     task->limit_version = row->version;
     return E_OK;
 }

@@ -160,7 +160,9 @@ err_t handle_time_limit(struct request *r, const struct scheduler_time_limit_in 
                         struct scheduler_time_limit_out *out)
 {
     const struct sched_job *job = sched_find(sched, in->job);
-    if (job)
-        out->limit_ms = sched_rank_spec(&job->spec, in->rank).timeout_ms;
-    return job ? E_OK : E_NOT_FOUND;
+    if (!job)
+        return E_NOT_FOUND;
+    out->limit_ms = sched_rank_spec(&job->spec, in->rank).timeout_ms;
+    out->cutoff_s = sched_cutoff_s(&job->spec);
+    return E_OK;
 }

@@ -11,6 +11,7 @@ struct area {
     struct area *joined;                  /* which then has the numbers */
     uint64_t share;                       /* of its task, or 0 */
     uint64_t limit_pages, reserved_pages; /* as in scratch.area */
+    uint64_t minimum_pages;               /* after scratch.soften, in place of the limit */
     uint64_t memory_pages, spilled_pages, blocks;
 };
 

@@ -47,6 +47,18 @@ static err_t serve_nominal(struct request *r, const struct scratch_nominal_in *i
     return E_OK;
 }
 
+static err_t serve_soften(struct request *r, const struct scratch_soften_in *in, struct scratch_soften_out *out)
+{
+    uint32_t dir;
+    const err_t err = tasks_find_directory(in->path, &dir);
+    struct area *area = err ? NULL : names.fs.nodes[dir].area;
+    if (!area || !area->limit_pages)
+        return err ? err : E_INVALID;
+    area->minimum_pages = area->limit_pages;
+    area->limit_pages = 0;
+    return E_OK;
+}
+
 void area_note_writer(const struct request *r, const struct memfs_node *node)
 {
     struct area *layer = node->area;
@@ -73,8 +85,11 @@ err_t area_blocks_left(const struct memfs_node *node, uint64_t *count_out)
 {
     const struct area *area = area_account(node->area);
     const err_t err = orders_free_blocks(count_out);
-    if (!area->limit_pages)
-        *count_out = least(*count_out, excess((*count_out + blocks.used - blocks.borrowed) / DISK_SHARE, area->blocks));
+    if (area->limit_pages)
+        return err;
+    const uint64_t by_share = excess((*count_out + blocks.used - blocks.borrowed) / DISK_SHARE, area->blocks);
+    const uint64_t by_minimum = (excess(area->minimum_pages, area->spilled_pages) + BLOCK_PAGES - 1) / BLOCK_PAGES;
+    *count_out = least(*count_out, by_share > by_minimum ? by_share : by_minimum);
     return err;
 }
 
@@ -140,9 +155,11 @@ static err_t serve_capacity(struct request *r, const struct scratch_capacity_in 
         return E_AGAIN;
     out->in_memory = orders_find_disks() == E_NO_DEVICE;
     out->bytes = out->in_memory ? memory_free_bytes(MEMFS_ROOT) : free_blocks * BLOCK_BYTES;
-    for (const struct area *area = areas; area < areas + area_end; area++)
-        if (area->refs && !area->joined && area->limit_pages)
-            out->bytes += (out->in_memory ? area->memory_pages : area->spilled_pages) * PAGE_BYTES;
+    for (const struct area *area = areas; area < areas + area_end; area++) {
+        const uint64_t pages = out->in_memory ? area->memory_pages : area->spilled_pages;
+        if (area->refs && !area->joined)
+            out->bytes += (area->limit_pages ? pages : least(pages, area->minimum_pages)) * PAGE_BYTES;
+    }
     return E_OK;
 }
 
@@ -154,6 +171,7 @@ static err_t serve_refused(struct request *r, const struct scratch_refused_in *i
 
 static const struct scratch_server scratch_handlers = {.area = serve_area,
                                                        .nominal = serve_nominal,
+                                                       .soften = serve_soften,
                                                        .spilled = serve_spilled,
                                                        .next = orders_next,
                                                        .done = orders_done,

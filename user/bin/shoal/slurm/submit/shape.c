@@ -137,8 +137,10 @@ struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition)
     if (min > max)
         slurm_submission_fails("More processors requested than permitted");
     request.is_exclusive |= request.mem && !size_of("--mem", request.mem); /* --mem=0 asks for all of a node's */
-    if (size_of("--tmp", request.tmp))
+    if (size_of("--tmp", request.tmp)) {
         draft_set(draft, "scratch", "%lluM", (unsigned long long)size_of("--tmp", request.tmp));
+        draft_set(draft, "note", SCHED_NOTE_TMP "=yes");
+    }
     for (fit_to(&shape, min);; fit_to(&shape, shape.nodes + 1)) {
         const uint32_t cpus = sched_draft_has(draft, "cpu") ? 0 : shape.node_cpus;
         if (count_fitting(eligible, cpus, shape.node_mib) >= shape.nodes)
