@@ -42,10 +42,19 @@ static void test_earlier_releases_get_plain_codes(void)
     CHECK_EQUAL(code_after_a_kill(), 0);
 }
 
+static void test_a_service_that_outlives_a_kill_has_not_failed(void)
+{
+    processes.memory_kills = 1;
+    const uint64_t job = submit("command = task 0 0 0\nmem = 8M\nrestart = always");
+    AWAIT(processes.tasks_started > 1);
+    CHECK_EQUAL(first_task(job).cause, EXIT_EXITED);
+}
+
 int main(void)
 {
     TEST(test_large_limits_are_exact_or_left_out);
     TEST(test_a_killed_descendant_fails_the_task);
     TEST(test_earlier_releases_get_plain_codes);
+    TEST(test_a_service_that_outlives_a_kill_has_not_failed);
     return any_failed;
 }

@@ -5,7 +5,7 @@ import shlex
 import pytest
 from access_clients import Api, Visitor, ok
 from job_cluster import booted
-from movable import stop_all, without
+from movable import move_on, start, stop_all, waiting, without
 
 EATER = "dd if=/dev/zero bs=10M count=1 | { head -c1; dd if=/dev/zero bs=10M count=1; } >/dev/null"
 NO_MEMORY = r"out of memory, limit 16 MiB, peak 1[56](\.\d)? MiB"
@@ -52,13 +52,20 @@ def test_a_limit_is_named_everywhere(sh, options, lines, end, cause):
     assert re.search(cause, sh(f"cat /data/slurm-{job}.out"))
 
 
+def test_a_kill_for_memory_outlasts_a_move_and_a_checkpoint(sh):
+    start(sh, "eater", f"'({EATER}) 2>/dev/null; echo ready; {waiting('eater')}'", "--movable --mem 16M")
+    move_on(sh, "eater")
+    sh("job suspend eater && job resume eater && touch /data/eater.stop")
+    assert re.search(NO_MEMORY, sh("job wait eater", status=1))
+
+
 def test_a_script_may_handle_a_failed_write(sh):
     assert state(sh, submit(sh, "", "#SHOAL --scratch 1M", "! head -c 3000000 /dev/zero >$SHOAL_SCRATCH/x")) == "COMPLETED|0:0"
 
 
 @pytest.mark.parametrize("node", [1, 2])
 def test_a_plain_srun_names_the_limit(sh, node):
-    assert re.search(NO_MEMORY, sh(f"srun -w node{node} --mem 16M sh -c '{EATER}; true'"))
+    assert re.search(NO_MEMORY, sh(f"srun -w node{node} --mem 16M sh -c '{EATER}; true'", status=1))
     shorten = "job update $SLURM_JOB_ID --timeout 1s; sleep 999"
     assert "timed out, limit 00:00:01" in sh(f"srun -w node{node} sh -c '{shorten}'", status=143)
 
@@ -75,6 +82,13 @@ def test_a_quota_is_named(sh, tmp_path):
     sh("echo secret >/data/secret; chmod 600 /data/secret")
     shown = ok(alice(f"rm slurm-{job}.out; ln -s /data/secret slurm-{job}.out; job logs {job} 2>&1"))
     assert "Permission denied" in shown and "secret" not in shown
+    shown = sh(f"job logs {job}")
+    assert "does not belong to the job's owner" in shown and "secret" not in shown
+    sh("access group create lab alice && fs quota lab --bytes 1M && fs quota alice --bytes 9M")
+    job = int(ok(alice(f"sbatch --parsable -D /data/groups/lab -o $HOME/out --wrap {fill}")))
+    assert state(sh, job) == "FAILED|1:0"
+    check_cause(sh, job, "the quota of the file's group or owner was used up$")
+    assert "records out" in sh(f"job logs {job}")
 
 
 def test_logs_print_the_output_files(sh):

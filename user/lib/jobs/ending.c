@@ -75,6 +75,8 @@ static void append_time(char *text, size_t capacity, unsigned long long ms)
 void ending_append_limit(uint32_t cause, uint32_t code, char *text, size_t capacity)
 {
     static const char *const shortages[SHORTAGE_MASK + 1] = {[SHORTAGE_QUOTA] = "its quota in /data was used up",
+                                                             [SHORTAGE_OTHER_QUOTA] =
+                                                                 "the quota of the file's group or owner was used up",
                                                              [SHORTAGE_DATA] = "/data was full",
                                                              [SHORTAGE_SCRATCH] = "its scratch space was full",
                                                              [SHORTAGE_TMP] = "its node's /tmp or /dev/shm was full"};

@@ -117,6 +117,7 @@ struct fs {
     struct {
         bool is_warned; /* a store may have only its reserve left */
         struct payer *payers;
+        uint32_t last_refuser; /* the account or group whose quota has refused a change last */
         uint64_t reading_time; /* that the last reading of usage took */
         uint64_t waits_until;  /* for a first reading of usage; 0: the last one succeeded */
     } accounts;

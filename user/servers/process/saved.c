@@ -9,6 +9,8 @@
 
 #define KIND_BITS (BADGE_FOUND | BADGE_SELF | BADGE_USER_ROLE | ACCOUNT_BITS)
 
+/* Until a member has ended, saved_member.detail holds its memory_kills. Earlier releases write 0, and do not use it. */
+
 /* In saved_member.child_options. */
 enum { SAVED_SUBREAPER_SHIFT = 8, SAVED_ORPHAN_SIGNAL_SHIFT = 16, SAVED_ORPHAN_GROUP_SHIFT = 24 };
 
@@ -28,13 +30,22 @@ static struct child *member_of(const struct child *first, uint64_t serial)
 
 /* ---- saving ---- */
 
+/* A kill for memory is reported with the peak that has led to it. */
+static uint64_t peak_to_save(const struct child *c)
+{
+    struct budget_info info = {0};
+    if (c->memory_kills && c->budget)
+        os_control(c->budget, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0);
+    return info.peak_bytes > c->peak_bytes ? info.peak_bytes : c->peak_bytes;
+}
+
 static struct saved_member describe(const struct child *c)
 {
     const uint64_t own_ns = c->state == CHILD_ENDED ? 0 : os_control(c->budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
     struct saved_member m = {.memory_bytes = c->memory_bytes,
                              .cpu_ns = c->cpu_ns + own_ns,
-                             .peak_bytes = c->peak_bytes,
-                             .detail = c->detail,
+                             .peak_bytes = peak_to_save(c),
+                             .detail = c->state == CHILD_ENDED ? c->detail : c->memory_kills,
                              .serial = c->serial,
                              .tree = c->tree ? c->tree->serial : 0,
                              .process = c->state == CHILD_RUNNING ? c->kernel_serial : 0,
@@ -186,7 +197,7 @@ static void take_state(struct child *c, const struct saved_member *m)
     c->cpu_millis = m->cpu_millis;
     c->cause = m->cause;
     c->code = m->code;
-    c->detail = m->detail;
+    c->detail = m->ended ? m->detail : 0;
     c->cpu_ns = m->cpu_ns;
     c->peak_bytes = m->peak_bytes;
 }
@@ -203,9 +214,11 @@ static err_t load_member(struct child *first, const struct saved_member *m, stru
     if (!c)
         return E_FULL;
     take_relations(c, m);
+    c->memory_kills = m->ended ? 0 : (uint32_t)m->detail;
     if (m->is_first) {
         preparation_free(c);
         c->state = CHILD_CREATED;
+        c->peak_bytes = c->memory_kills ? m->peak_bytes : 0;
     } else {
         take_state(c, m);
         c->home = first->serial;

@@ -8,7 +8,15 @@
 #define SHORTAGE_TASKS 1024u
 
 /* The history of jobs stores these numbers. */
-enum shortage { SHORTAGE_NONE, SHORTAGE_QUOTA, SHORTAGE_DATA, SHORTAGE_SCRATCH, SHORTAGE_TMP, SHORTAGES };
+enum shortage {
+    SHORTAGE_NONE,
+    SHORTAGE_QUOTA,
+    SHORTAGE_DATA,
+    SHORTAGE_SCRATCH,
+    SHORTAGE_TMP,
+    SHORTAGE_OTHER_QUOTA,
+    SHORTAGES
+};
 
 struct shortages {
     uint64_t shares[SHORTAGE_TASKS];

@@ -167,6 +167,8 @@ static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_R
         p->used[i] += wanted[i];
     }
     mutex_unlock(&p->mutex);
+    if (!fits)
+        fs->accounts.last_refuser = p->user;
     return fits ? E_OK : E_QUOTA;
 }
 

@@ -20,8 +20,8 @@ static struct shortages shortages;
 
 void refusal_note(const struct request *r, err_t err)
 {
-    if (err == E_QUOTA || err == E_FULL)
-        shortages_note(&shortages, r->reply, err == E_QUOTA ? SHORTAGE_QUOTA : SHORTAGE_DATA);
+    if (err == E_FULL)
+        shortages_note(&shortages, r->reply, SHORTAGE_DATA);
 }
 
 uint32_t refusal_of(uint64_t share)
@@ -47,6 +47,7 @@ static void answer_task(void *user)
 
 err_t refuse_for_quota(struct request *r, uint32_t user)
 {
+    shortages_note(&shortages, r->reply, the_fs.accounts.last_refuser == user ? SHORTAGE_QUOTA : SHORTAGE_OTHER_QUOTA);
     if (user == OWNER_ADMIN) /* a job server, for which other accounts wait too */
         return E_QUOTA;
     struct refused_user *u = HASH_ITEM(hash_find(&users, user), struct refused_user, link);

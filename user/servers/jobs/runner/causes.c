@@ -1,6 +1,7 @@
 /* Why a task has ended, beyond the exit status of its first process. The first rule that applies counts:
  *   - A task that the runner has stopped has that cause.
  *   - A task that was stopped on request, lost, or evicted keeps its end.
+ *   - A service's task that exits with status 0 has not failed, since it has no result that could be incomplete.
  *   - A task that had any process killed for memory is out of memory, even if it has exited with status 0.
  *   - A task that has failed after a write found no space keeps its status, and names that space.
  *
@@ -39,10 +40,12 @@ static struct finding examine(const struct task *task, struct spawn_end end)
     const enum task_stop stop = __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
     const bool is_own = task->phase == PHASE_RUNNING && end.cause <= EXIT_FAULT && !task->interrupted &&
                         (!stop || stop == TASK_STOP_GANG);
-    struct finding f = {end, 0, (uint64_t)spec->scratch_mib << 20, cluster_user(spec->classes)};
+    const bool is_routine = spec->restart == JOB_RESTART_ALWAYS && end.cause == EXIT_EXITED && !end.code;
+    const uint64_t scratch_mib = sched_spec_note(spec, SCHED_NOTE_TMP) ? 0 : spec->scratch_mib;
+    struct finding f = {end, 0, scratch_mib << 20, cluster_user(spec->classes)};
     if (task->stop_cause && !task->keeping.has_left)
         f.end = (struct spawn_end){.cause = task->stop_cause};
-    else if (is_own && had_memory_kill(task))
+    else if (is_own && !is_routine && had_memory_kill(task))
         f.end = (struct spawn_end){.cause = EXIT_MEMORY};
     if (format_level() < LEVEL_JOB_REPORTS)
         return f;

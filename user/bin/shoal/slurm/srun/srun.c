@@ -199,7 +199,8 @@ int srun_run(int argc, char **argv)
     const char *path = program[0] ? program[0] : "srun", *name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     if (srun.job && !(is_in_job() && strcmp(srun.job, getenv("SLURM_JOB_ID")) == 0))
         join_job(srun.job);
-    if (is_in_job()) {
+    const bool is_whole_job = !is_in_job();
+    if (!is_whole_job) {
         limit_step();
     } else if (srun.only_tests) {
         return test_allocation(name);
@@ -224,6 +225,7 @@ int srun_run(int argc, char **argv)
              slurm_node_list(step.nodes, step.node_count), step.tasks);
     files_open();
     status = tasks_run(program);
-    causes_tell(status);
+    if (causes_tell(status) && is_whole_job && !status) /* otherwise the kill may have been in another step */
+        status = 1;
     return status;
 }

@@ -93,4 +93,4 @@ bool tasks_signal(int number, enum step_signal_scope scope);
 
 /* ---- srun_causes.c ---- */
 
-void causes_tell(int status); /* after a step with this status */
+bool causes_tell(int status); /* after a step with this status. True: the job is out of memory */
