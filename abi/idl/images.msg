@@ -51,7 +51,8 @@ op environment 40 "As `mount`, but the root has the layer that all logins of thi
   out handle root
   fail E_NO_ENTRY, E_ACCESS, E_NOT_PERMITTED, E_CORRUPT, E_BAD_IMAGE, E_NOT_SUPPORTED, E_IO, E_FULL, E_NO_MEMORY
 
-op find_temporary 41 "Succeeds if the environment of the user of `names` has its own file of this name in /tmp. An empty name is /tmp itself"
+op find_temporary 41 "Succeeds if the environment of the user of `names` serves this name in /tmp to SFTP. An empty name is /tmp itself. `writes`: an upload follows, so the node's and the environment's file of that name become one"
+  in  bool writes
   in  string name[255]
   in  handle names
   fail E_NO_ENTRY, E_ACCESS

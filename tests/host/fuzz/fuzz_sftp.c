@@ -45,6 +45,7 @@ bool server_home_of(const char *name, char *home_out, size_t capacity) { return 
 void view_begin(struct sftp_view *view) {}
 void view_end(struct sftp_view *view) {}
 void view_choose(struct sftp_view *view, const char *path) {}
+void view_prepare_upload(const struct sftp_view *view, const char *path) {}
 bool view_enter(struct sftp_view *view) { return true; }
 bool view_is_inside(void) { return false; }
 void view_leave(void) {}

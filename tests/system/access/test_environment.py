@@ -132,6 +132,27 @@ def test_paths_of_released_scripts(cluster, people, alice):
     assert sftp(alice, "get /etc/version", options=["-oUser=rescue"]).returncode == 1
 
 
+def test_a_released_script_filters_an_upload_into_tmp(alice):
+    uploads = [["put sent /tmp/x"]] * 3 + [["put sent /tmp/part", "rename /tmp/part /tmp/x"]]
+    for turn, upload in enumerate(uploads):
+        Path("sent").write_text(f"sent{turn}\n")
+        ok(sftp(alice, *upload))
+        seen = ok(alice("cat /tmp/x; sed s/sent/new/ /shoal/tmp/x >/tmp/x; cat /tmp/x /shoal/tmp/x"))
+        assert seen.split() == [f"sent{turn}", f"new{turn}", f"sent{turn}"]
+        assert fetch(alice, "/tmp/x") == f"new{turn}\n"
+        if turn == 1:
+            ok(alice("rm /shoal/tmp/x"))
+    assert ok(alice("rm /tmp/x; ls /tmp; cat /shoal/tmp/x")).split() == ["shipped", "sent3"]
+    ok(alice.copy("sent", "/tmp/x"))
+    assert ok(alice("ls /tmp; cat /tmp/x")).split() == ["shipped", "x", "sent3"]
+
+
+def test_an_upload_replaces_both_files_of_a_name(alice):
+    ok(alice("echo own >/tmp/x; echo outside >/shoal/tmp/x"))
+    ok(alice.copy("sent", "/tmp/x"))
+    assert ok(alice("cat /tmp/x /shoal/tmp/x")) == "sent\nsent\n"
+
+
 def test_an_upload_is_one_file_on_both_sides(cluster, alice):
     ok(sftp(alice, "put sent /tmp/x", "mkdir /tmp/tree", "put sent /tmp/tree/a", "put sent /tmp/gone"))
     ok(alice("sed -i s/sent/edited/ /tmp/x && rm /tmp/gone"))

@@ -26,12 +26,12 @@ const char *image_environment_open(uint32_t account, const char *name, uint32_t 
     return err ? "this node cannot mount it" : NULL;
 }
 
-bool image_environment_has_temporary(const char *name)
+bool image_environment_has_temporary(const char *name, bool writes)
 {
     handle_t service, names;
     if (image_reach_server(&service, &names))
         return false;
-    const err_t err = images_find_temporary(service, DEADLINE_NEVER, name, names);
+    const err_t err = images_find_temporary(service, DEADLINE_NEVER, writes, name, names);
     os_handle_close(service);
     os_handle_close(names);
     return !err;

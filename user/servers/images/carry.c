@@ -112,6 +112,7 @@ static err_t carry_file(const struct carry *c, enum destination where, const str
         return err;
     }
     e->stored = number;
+    e->hides_ns = where == IN_PLACE ? source->hides_ns : 0;
     events_label(c->to, e);
     events_of_entry(c->to, e, IN_CREATE);
     return E_OK;

@@ -193,7 +193,7 @@ err_t environment_enter(struct content *content, handle_t names, uint32_t user, 
     return err;
 }
 
-bool environment_has_temporary(uint32_t user, const char *name)
+bool environment_has_temporary(uint32_t user, const char *name, bool writes)
 {
     bool has = false;
     struct environment *v = lock_environment(user, false);
@@ -202,8 +202,9 @@ bool environment_has_temporary(uint32_t user, const char *name)
     check_name_space(v);
     for (struct layer *l = v->layers; l && !l->is_discarded && !has; l = l->earlier) {
         os_mutex_lock(&l->mutex);
-        const struct entry *tmp = entry_known(l, l->root, "tmp"), *e = tmp && name[0] ? entry_known(l, tmp, name) : tmp;
-        has = e && !e->removed && !e->mount_point && !entry_is_shared(e) && entry_is_uncarried(l, e);
+        struct entry *tmp = entry_known(l, l->root, "tmp"), *e = tmp && name[0] ? entry_known(l, tmp, name) : tmp;
+        has = e && !e->removed && !e->mount_point && !entry_is_shared(e) && entry_is_uncarried(l, e) &&
+              (e == tmp || shared_prefers_layer(l, e, writes));
         os_mutex_unlock(&l->mutex);
     }
     os_mutex_unlock(&v->mutex);

@@ -236,7 +236,8 @@ static void place(struct layer *l, struct entry *e, struct entry *directory)
 {
     struct entry *hiding = entry_known(l, directory, e->name);
     OS_ASSERT(!hiding || hiding->removed);
-    e->shadows = hiding != NULL;
+    e->shadows = hiding && hiding->shadows;
+    e->hides_ns = hiding ? hiding->hides_ns : 0;
     e->changed = true;
     if (hiding)
         discard(l, hiding);
@@ -278,7 +279,7 @@ void entry_withdraw(struct layer *l, struct entry *e)
     stored_drop_copy(l, e);
     e->attributes = (struct file_attributes){0};
     e->removed = true;
-    if (!e->shadows)
+    if (!e->shadows && !e->hides_ns)
         discard(l, e);
 }
 
@@ -288,7 +289,7 @@ static err_t prepare_leaving(const struct entry *e, struct entry **hiding_out)
     *hiding_out = NULL;
     if (!e->parent || e->mount_point)
         return E_BUSY;
-    if (e->shadows && !(*hiding_out = entry_new(e->name)))
+    if ((e->shadows || e->hides_ns) && !(*hiding_out = entry_new(e->name)))
         return E_NO_MEMORY;
     return E_OK;
 }
@@ -301,7 +302,9 @@ static void leave(struct layer *l, struct entry *e, struct entry *hiding)
     mark_modified(directory);
     if (!hiding)
         return;
-    hiding->changed = hiding->shadows = hiding->removed = true;
+    hiding->changed = hiding->removed = true;
+    hiding->shadows = e->shadows;
+    hiding->hides_ns = e->hides_ns;
     attach(l, hiding, directory);
 }
 
@@ -414,6 +417,7 @@ void entry_exchange(struct layer *l, struct entry *a, struct entry *b)
         both[i]->name = was[!i].name;
         place(l, both[i], was[!i].parent);
         both[i]->shadows = was[!i].shadows;
+        both[i]->hides_ns = was[!i].hides_ns;
     }
 }
 

@@ -30,13 +30,14 @@ struct entry {
     uint64_t sequence;
     char *name;
     uint32_t opens;
-    uint32_t watched; /* the masks of all watches that it has had */
-    bool changed;     /* it differs from the image */
-    bool shadows;     /* the image's directory has this name too */
-    bool removed;     /* it only hides that name */
-    bool mount_point; /* libc sends its paths to another server */
-    uint64_t stored;  /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
-    uint64_t xattrs;  /* of a directory: the stored file that holds its extended attributes, or 0 */
+    uint32_t watched;  /* the masks of all watches that it has had */
+    bool changed;      /* it differs from the image */
+    bool shadows;      /* the image's directory has this name too */
+    bool removed;      /* it only hides that name */
+    bool mount_point;  /* libc sends its paths to another server */
+    uint64_t stored;   /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
+    uint64_t xattrs;   /* of a directory: the stored file that holds its extended attributes, or 0 */
+    uint64_t hides_ns; /* the change time of the node's file that this name hides, or 0: see shared.c */
     struct file_attributes attributes;
     struct erofs_data data; /* in the image; empty for a new directory */
 };

@@ -90,7 +90,7 @@ static err_t serve_find_temporary(struct request *r, const struct images_find_te
     uint32_t user;
     if (user_of(in->names, &user))
         return E_ACCESS;
-    return environment_has_temporary(user, in->name) ? E_OK : E_NO_ENTRY;
+    return environment_has_temporary(user, in->name, in->writes) ? E_OK : E_NO_ENTRY;
 }
 
 static err_t serve_reset(struct request *r, const struct images_reset_in *in, struct images_reset_out *out)

@@ -215,6 +215,8 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     out->file_give = true;
     if (in->flags & OPEN_UNNAMED)
         return open_unnamed(l, &p, in->flags, out);
+    if (p.exists && in->flags & OPEN_TRUNCATE && (err = shared_split(l, entry_of(&p.node))))
+        return err;
     return p.exists ? open_existing(l, entry_of(&p.node), in->flags, out) : open_new(l, &p, in->flags, out);
 }
 

@@ -74,7 +74,7 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
 /* Takes `content` and `names` over. `notices_out` may be NULL. */
 err_t environment_enter(struct content *content, handle_t names, uint32_t user, uint32_t *notices_out,
                         handle_t *root_out);
-bool environment_has_temporary(uint32_t user, const char *name);
+bool environment_has_temporary(uint32_t user, const char *name, bool writes);
 void environment_reset(uint32_t user);
 /* After one of its layers has lost its last object. */
 void environment_tidy(struct environment *v);
@@ -88,6 +88,10 @@ err_t shared_list(struct layer *l, struct entry *directory);
 err_t shared_rename(struct layer *l, const struct vfs_pair *pair, bool exchanges);
 err_t shared_make_directory(const struct layer *l, const struct vfs_place *p);
 err_t shared_remove(struct layer *l, struct entry *e);
+/* Before any entry is opened with OPEN_TRUNCATE. */
+err_t shared_split(struct layer *l, struct entry *e);
+/* Whether SFTP uses this entry of the layer's own in /tmp, and not the node's file. See images.find_temporary. */
+bool shared_prefers_layer(struct layer *l, struct entry *e, bool writes);
 
 /* building.c */
 err_t serve_begin_build(struct request *r, const struct images_begin_build_in *in, struct images_begin_build_out *out);

@@ -4,7 +4,9 @@
  * - All entries below a shared directory are shared. Directly in /tmp, the layer's own entry goes first, and a new name
  *   is the layer's own.
  * - Other programs change the name space at any time. So each lookup and each listing asks it again.
- * - A change is made in the name space first, with the rights of the layer's user. The entries then follow. */
+ * - A change is made in the name space first, with the rights of the layer's user. The entries then follow.
+ * - Scripts for release 0.5 run `sort /shoal/tmp/x >/tmp/x`. So truncating a file directly in /tmp splits it: the layer
+ *   gets a new file. The node's file is hidden until it changes, even if the new one is removed. */
 #include "layer_events.h"
 
 #include <abi/roles.h>
@@ -39,6 +41,11 @@ static err_t ask_name_space(const struct layer *l, const struct entry *directory
     return is_own || entry_is_shared(directory) ? E_OK : E_NO_ENTRY;
 }
 
+static bool hides(const struct entry *e, const struct file_attributes *outside)
+{
+    return e && e->hides_ns && e->hides_ns == outside->changed_ns;
+}
+
 err_t shared_child(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out)
 {
     struct file_attributes now;
@@ -49,6 +56,8 @@ err_t shared_child(struct layer *l, struct entry *directory, const char *name, s
     const err_t outside = ask_name_space(l, directory, name, &now);
     if (outside && outside != E_NO_ENTRY)
         return outside;
+    if (!outside && may_appear && hides(entry_known(l, directory, name), &now))
+        return E_NO_ENTRY;
     const bool is_stale = !may_appear && (outside || now.kind != (*entry_out)->attributes.kind);
     if (is_stale && (err = entry_forget(l, *entry_out)))
         return err;
@@ -59,6 +68,49 @@ err_t shared_child(struct layer *l, struct entry *directory, const char *name, s
     (*entry_out)->stored = STORED_SHARED;
     (*entry_out)->attributes = now;
     return E_OK;
+}
+
+/* ---- one name with two files ---- */
+
+err_t shared_split(struct layer *l, struct entry *e)
+{
+    char path[STORED_PATH_BYTES];
+    handle_t file;
+    const struct file_attributes *a = &e->attributes;
+    if (!entry_is_shared(e) || !e->parent || !is_top(l, e->parent) || a->kind != FILE_REGULAR || !a->bytes ||
+        !(a->mode & 0200 || l->user == OWNER_ADMIN))
+        return E_OK;
+    const uint64_t number = ++l->sequence;
+    stored_path(l, number, path);
+    const err_t err = names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, a->mode, path,
+                                 &file, NULL, NULL);
+    if (err)
+        return err;
+    os_handle_close(file);
+    e->stored = number;
+    e->hides_ns = a->changed_ns;
+    (void)entry_change(l, e, CHANGE_GROUP, a); /* the user may have left that group */
+    events_label(l, e);
+    return E_OK;
+}
+
+bool shared_prefers_layer(struct layer *l, struct entry *e, bool writes)
+{
+    char own[STORED_PATH_BYTES], outside[STORED_PATH_BYTES];
+    struct file_attributes now;
+    const bool has_both = ask_name_space(l, e->parent, e->name, &now) == E_OK;
+    const bool is_preferred = !has_both || hides(e, &now);
+    const bool has_counterpart = has_both ? now.kind == FILE_REGULAR : e->hides_ns != 0;
+    if (!writes || !has_counterpart || !e->stored || e->attributes.kind != FILE_REGULAR)
+        return is_preferred;
+    entry_file(l, e, own);
+    if (!is_preferred)
+        stored_unlink(l, e->stored);
+    else if (path_in(l, e->parent, e->name, outside) || names_rename(l->names, DEADLINE_NEVER, own, outside))
+        return true;
+    e->stored = STORED_SHARED;
+    e->hides_ns = 0;
+    return false;
 }
 
 /* ---- listing ---- */

@@ -70,6 +70,8 @@ static int serve_path(struct sftp_server *server, sftp_client_message request)
 {
     struct stat s;
     const char *path = request->filename;
+    if (request->type == SSH_FXP_OPEN && (request->flags & (SSH_FXF_WRITE | SSH_FXF_EXCL)) == SSH_FXF_WRITE)
+        view_prepare_upload(&server->view, path);
     if (request->type != SSH_FXP_SYMLINK && request->type != SSH_FXP_EXTENDED)
         view_choose(&server->view, path);
     if (request->type == SSH_FXP_SYMLINK || request->type == SSH_FXP_RENAME)

@@ -44,6 +44,9 @@ static void choose_view(const struct call *c)
 
 static int serve_rename(const struct call *c)
 {
+    struct stat source;
+    if (lstat(c->texts[0], &source) == 0 && S_ISREG(source.st_mode)) /* an upload gets its final name */
+        view_prepare_upload(&c->server->view, c->texts[1]);
     choose_view(c);
     return errno_of(rename(c->texts[0], c->texts[1]));
 }

@@ -77,6 +77,8 @@ void view_begin(struct sftp_view *view);
 void view_end(struct sftp_view *view);
 /* Enters the environment if it serves this path. It stays entered for the request's other paths, until view_leave. */
 void view_choose(struct sftp_view *view, const char *path);
+/* Before view_choose, for a file that is written or replaced. Commands and the node then both get the upload. */
+void view_prepare_upload(const struct sftp_view *view, const char *path);
 bool view_enter(struct sftp_view *view);
 bool view_is_inside(void);
 void view_leave(void);

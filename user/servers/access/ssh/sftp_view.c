@@ -2,8 +2,7 @@
  *
  * - A path in /data is the same in both. It is served outside, and so needs no image.
  * - A path in /tmp is the node's, where the console and jobs find it; the environment shows the client's files there
- *   too. The exception is a name that the environment has made, unless the client also owns the node's file of that
- * name.
+ *   too. The exception is a name that the environment has made. If both have the name, the image server decides.
  * - Any other path is the environment's, unless only the node has it.
  *
  * The process is in the environment's root only during a request. */
@@ -82,13 +81,17 @@ bool view_has_temporary(const char *name)
     char path[sizeof MOUNT_OUTSIDE TEMPORARY + 1 + NAME_MAX];
     struct stat s;
     const struct identity *who = server_client();
-    const uint32_t user = who->role == ROLE_USER ? OWNER_USER_ROLE : who->account;
     snprintf(path, sizeof path, "%s" TEMPORARY "/%s", view_is_inside() ? MOUNT_OUTSIDE : "", name);
-    const bool exists = lstat(path, &s) == 0;
-    if (exists && s.st_uid == user)
-        return false;
     const bool is_reserved = name[0] == '.' && who->role != ROLE_ADMIN; /* the node would refuse to create it */
-    return (!exists && is_reserved) || image_environment_has_temporary(name);
+    return (is_reserved && lstat(path, &s) != 0) || image_environment_has_temporary(name, false);
+}
+
+void view_prepare_upload(const struct sftp_view *view, const char *path)
+{
+    char absolute[PATH_MAX];
+    if (view->image[0] && path && make_absolute(view, path, absolute) && sched_path_is_under(absolute, TEMPORARY) &&
+        strrchr(absolute, '/') == absolute + strlen(TEMPORARY))
+        (void)image_environment_has_temporary(absolute + sizeof TEMPORARY, true);
 }
 
 /* Whether no link leads it elsewhere. Shortens the path to the part that exists. */
@@ -126,5 +129,5 @@ bool view_is_in_both(const struct sftp_view *view, const char *directory)
 {
     char absolute[PATH_MAX];
     return view->image[0] && make_absolute(view, directory, absolute) && strcmp(absolute, TEMPORARY) == 0 &&
-           image_environment_has_temporary("");
+           image_environment_has_temporary("", false);
 }

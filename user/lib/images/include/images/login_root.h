@@ -16,8 +16,7 @@ enum image_notice {
 /* Opens it on the image that `account` knows by this name. Returns NULL, or why that is not possible. With
  * `notices_out` NULL, the notices wait for another caller. */
 const char *image_environment_open(uint32_t account, const char *name, uint32_t *notices_out, handle_t *root_out);
-/* Whether it has a /tmp/NAME of its own; with an empty name, whether it exists. This needs neither an image nor /data.
- */
-bool image_environment_has_temporary(const char *name);
+/* As images.find_temporary; with an empty name, whether it exists. This needs neither an image nor /data. */
+bool image_environment_has_temporary(const char *name, bool writes);
 /* Discards it. An admin may name another `user` than 0, which means the caller. */
 err_t image_environment_reset(uint32_t user);
