@@ -48,6 +48,10 @@ op nominal 9 "For the image server: the files of this layer's area get nominal o
   in  string path[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID
 
+op lasting 10 "For the image server: this area outlives its programs, so it must leave names and memory to the others"
+  in  string path[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID
+
 op refused 20 "For the job server: why a write of this share (REPLY_SHARE) last found no space, as enum shortage of os/shortages.h"
   in  u64 share
   out u32 shortage

@@ -238,6 +238,7 @@ err_t inotify_label(handle_t names, uint64_t deadline, uint64_t space, uint64_t 
 err_t inotify_report(handle_t names, uint64_t deadline, const void *event, uint32_t bytes) { abort(); }
 err_t names_mknod(handle_t names, uint64_t deadline, uint32_t kind, uint32_t mode, const char *path, handle_t endpoint) { abort(); }
 err_t scratch_area(handle_t names, uint64_t deadline, uint64_t limit_bytes, uint64_t reserved_bytes, bool is_layer, const char *path) { return E_OK; }
+err_t scratch_lasting(handle_t names, uint64_t deadline, const char *path) { return E_OK; }
 err_t names_space(handle_t names, uint64_t deadline, const char *path, uint64_t *bytes, uint64_t *free_bytes, uint64_t *files, uint64_t *free_files, bool *read_only) { abort(); }
 err_t file_xattr(handle_t file, uint64_t deadline, uint32_t action, const void *argument, uint32_t bytes, void *answer, uint32_t room, uint32_t *bytes_out) { abort(); }
 err_t file_change(handle_t file, uint64_t deadline, uint32_t which, uint32_t mode, uint32_t user, uint32_t group, uint64_t accessed_ns, uint64_t modified_ns) { abort(); }

@@ -34,6 +34,24 @@ static uint32_t make(const char *path, enum file_kind kind)
     return node;
 }
 
+static void test_a_lasting_area_leaves_names_and_pages(void)
+{
+    static struct area area = {.is_lasting = true};
+    uint32_t node, written;
+    set_up();
+    const uint32_t dir = make("/d", FILE_DIRECTORY);
+    fs.nodes[dir].area = area_hold(&area);
+    const uint32_t file = make("/d/f", FILE_REGULAR);
+    for (uint64_t at = 0; memfs_write(&fs, file, at, "x", 1, 1, &written) == E_OK;)
+        at += PAGE_BYTES;
+    while (memfs_create_unnamed(&fs, dir, 0600, 1, &node) == E_OK)
+        CHECK(fs.nodes[node].area == &area);
+    CHECK_EQUAL(memfs_create(&fs, dir, "g", FILE_REGULAR, 0600, 1, &node), E_FULL);
+    CHECK_EQUAL(NODES - fs.node_count, NODES / 8);
+    CHECK_EQUAL(memfs_pages_left(&fs, make("/other", FILE_REGULAR)), POOL_PAGES / 8);
+    CHECK_EQUAL(area_lasting_left(10, 1000, 25600), 90); /* a small one uses the reserve */
+}
+
 static void test_names(void)
 {
     set_up();
@@ -298,6 +316,7 @@ int main(void)
     RUN(test_files_leave_a_reserve);
     RUN(test_a_failed_write_keeps_no_pages);
     RUN(test_nodes_run_out_cleanly);
+    RUN(test_a_lasting_area_leaves_names_and_pages);
     RUN(test_against_model);
     RUN(test_a_peek_ends_at_a_gap_a_hole_and_the_end);
     RUN(test_reservations_limit_their_own_files_and_all_others);

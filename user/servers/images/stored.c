@@ -114,6 +114,8 @@ err_t stored_begin(struct layer *l)
         l->number = 0;
     else /* an environment must not come under the limits of a task that writes to one of its files */
         err = scratch_area(admin, DEADLINE_NEVER, 0, 0, !l->environment, path);
+    if (!err && l->environment)
+        err = scratch_lasting(admin, DEADLINE_NEVER, path);
     return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, l->user, 0, 0, 0, path);
 }
 

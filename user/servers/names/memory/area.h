@@ -7,6 +7,7 @@
 struct area {
     uint32_t refs; /* nodes, and areas that have joined it; 0: free */
     bool is_layer;
+    bool is_lasting;                      /* an environment of logins */
     bool has_nominal_owners;              /* see memfs_is_nominal */
     struct area *joined;                  /* which then has the numbers */
     uint64_t share;                       /* of its task, or 0 */
@@ -18,6 +19,18 @@ struct area {
 static inline struct area *area_account(struct area *area)
 {
     return area->joined ? area->joined : area;
+}
+
+#define AREA_RESERVE_SHARE 8u
+#define AREA_SMALL_SHARE   256u
+
+/* How many more names or pages a lasting area may take, if it has `used` of `total`. It leaves a reserve, so that tasks
+ * can start. A small one may use that reserve, so that other users can log in. */
+static inline uint32_t area_lasting_left(uint64_t used, uint32_t available, uint32_t total)
+{
+    const uint32_t reserve = total / AREA_RESERVE_SHARE, small = total / AREA_SMALL_SHARE;
+    const uint32_t as_small = used < small ? small - (uint32_t)used : 0;
+    return available > reserve + as_small ? available - reserve : as_small;
 }
 
 /* These accept NULL. */

@@ -23,6 +23,14 @@ static uint32_t node_take(struct memfs *fs)
     return n;
 }
 
+static uint32_t node_take_beside(struct memfs *fs, uint32_t other)
+{
+    const struct area *area = fs->nodes[other].area;
+    if (area && area->is_lasting && !area_lasting_left(area->refs, fs->node_limit - fs->node_count, fs->node_limit))
+        return MEMFS_NONE;
+    return node_take(fs);
+}
+
 static uint32_t hash_of(uint32_t dir, const char *name, size_t bytes)
 {
     return crc32c(dir * 0x9e3779b1u, name, bytes);
@@ -136,7 +144,7 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
         return E_NO_ENTRY;
     if (memfs_child(fs, dir, name, bytes) != MEMFS_NONE)
         return E_EXISTS;
-    uint32_t n = node_take(fs);
+    uint32_t n = node_take_beside(fs, dir);
     if (n == MEMFS_NONE)
         return E_FULL;
     struct memfs_node *node = &fs->nodes[n];
@@ -156,7 +164,7 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
 
 err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint64_t now_ns, uint32_t *node_out)
 {
-    const uint32_t n = node_take(fs);
+    const uint32_t n = node_take_beside(fs, beside);
     if (n == MEMFS_NONE)
         return E_FULL;
     struct memfs_node *node = &fs->nodes[n];
@@ -304,7 +312,11 @@ static uint32_t min_u32(uint64_t a, uint64_t b)
 uint32_t memfs_pages_left(const struct memfs *fs, uint32_t n)
 {
     const uint32_t left = pages_left(fs->pages);
-    return min_u32(left - min_u32(left, memfs_withheld(fs)), quota_left(fs, n));
+    const struct area *area = fs->nodes[n].area;
+    uint32_t available = left - min_u32(left, memfs_withheld(fs));
+    if (area && area->is_lasting)
+        available = min_u32(available, area_lasting_left(area->memory_pages, available, fs->pages->limit));
+    return min_u32(available, quota_left(fs, n));
 }
 
 uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *to, uint32_t count)
@@ -353,7 +365,7 @@ static void set_page_count(struct memfs *fs, uint32_t n, uint32_t count)
 uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const void *from, uint32_t count)
 {
     struct memfs_node *node = &fs->nodes[n];
-    uint32_t done = 0, used_before = fs->pages->used, allowed = node->memory ? UINT32_MAX : quota_left(fs, n);
+    uint32_t done = 0, used_before = fs->pages->used, allowed = node->memory ? UINT32_MAX : memfs_pages_left(fs, n);
     while (done < count) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
         uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);

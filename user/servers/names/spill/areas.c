@@ -59,6 +59,16 @@ static err_t serve_soften(struct request *r, const struct scratch_soften_in *in,
     return E_OK;
 }
 
+static err_t serve_lasting(struct request *r, const struct scratch_lasting_in *in, struct scratch_lasting_out *out)
+{
+    uint32_t dir;
+    const err_t err = tasks_find_directory(in->path, &dir);
+    if (err || !names.fs.nodes[dir].area)
+        return err ? err : E_INVALID;
+    names.fs.nodes[dir].area->is_lasting = true;
+    return E_OK;
+}
+
 void area_note_writer(const struct request *r, const struct memfs_node *node)
 {
     struct area *layer = node->area;
@@ -172,6 +182,7 @@ static err_t serve_refused(struct request *r, const struct scratch_refused_in *i
 static const struct scratch_server scratch_handlers = {.area = serve_area,
                                                        .nominal = serve_nominal,
                                                        .soften = serve_soften,
+                                                       .lasting = serve_lasting,
                                                        .spilled = serve_spilled,
                                                        .next = orders_next,
                                                        .done = orders_done,
