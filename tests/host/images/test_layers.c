@@ -363,6 +363,20 @@ static void test_files_follow_to_another_image_despite_a_failure(void)
     end_environment();
 }
 
+static void test_a_login_renews_the_resolver_unless_it_was_edited(void)
+{
+    log_in("one");
+    os_handle_close(root);
+    world_domains = "new.test";
+    log_in("one");
+    os_handle_close(root);
+    on_host("touch -d @1 $(grep -rl new.test tmp/.layers)");
+    world_domains = "lab.test";
+    log_in("one");
+    on_host("grep -rq new.test tmp/.layers");
+    end_environment();
+}
+
 int main(void)
 {
     world_begin(make_image);
@@ -372,6 +386,7 @@ int main(void)
     RUN(test_random_changes);
     RUN(test_a_shared_folder_follows_changes_on_both_sides);
     RUN(test_files_follow_to_another_image_despite_a_failure);
+    RUN(test_a_login_renews_the_resolver_unless_it_was_edited);
     world_end();
     return 0;
 }

@@ -123,9 +123,11 @@ err_t shoal_network(handle_t *net_out)
     return E_OK;
 }
 
+const char *world_domains = "lab.test";
+
 err_t net_search(handle_t service, uint64_t deadline, char *domains_out)
 {
-    memcpy(domains_out, "lab.test", sizeof "lab.test");
+    memcpy(domains_out, world_domains, strlen(world_domains) + 1);
     return E_OK;
 }
 
@@ -186,6 +188,7 @@ err_t names_attributes(handle_t names, uint64_t deadline, const char *path, void
     const struct file_attributes a = {.kind = S_ISLNK(s.st_mode) ? FILE_SYMLINK : plain,
                                       .device = FILE_DEVICE_MEMORY,
                                       .inode = s.st_ino,
+                                      .modified_ns = (uint64_t)s.st_mtime,
                                       .bytes = (uint64_t)s.st_size};
     memcpy(to, &a, sizeof a);
     return err;

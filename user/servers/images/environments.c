@@ -181,6 +181,7 @@ err_t environment_enter(struct content *content, handle_t names, uint32_t user, 
     if (present_layer(v) && strcmp(v->hash, content->hash) == 0) {
         os_mutex_lock(&v->layers->mutex);
         layer_resume(v->layers, content, names);
+        layer_refresh_resolver(v->layers);
         os_mutex_unlock(&v->layers->mutex);
     } else {
         err = add_layer(v, content, names);

@@ -2,6 +2,7 @@
 #include "server.h"
 
 #include <abi/mounts.h>
+#include <base/crc32c.h>
 #include <base/format.h>
 #include <idl/net.h>
 #include <images/settings.h>
@@ -51,26 +52,33 @@ err_t serve_mount_point(struct request *r, const struct images_mount_point_in *i
     return E_OK;
 }
 
-static err_t add_text(struct layer *l, struct entry *directory, const char *name, const char *text)
+static err_t write_text(const struct layer *l, const struct entry *e, const char *text)
 {
     char path[STORED_PATH_BYTES];
-    struct entry *e;
     handle_t file;
     uint32_t written = 0;
-    err_t err = entry_child(l, directory, name, &e);
-    if (!err)
-        err = entry_remove(l, e);
-    if ((err && err != E_NO_ENTRY) || (err = entry_create(l, directory, name, FILE_REGULAR, 0644, &e)) ||
-        (err = stored_copy_up(l, e, true)))
-        return err;
     stored_path(l, e->stored, path);
-    if ((err = names_open(l->names, DEADLINE_NEVER, OPEN_WRITE, 0, path, &file, NULL, NULL)))
+    err_t err =
+        names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_TRUNCATE | OPEN_NO_WAIT, 0, path, &file, NULL, NULL);
+    if (err)
         return err;
     for (uint32_t at = 0; !err && text[at]; at += written)
         err = file_write(file, DEADLINE_NEVER, at, text + at, (uint32_t)strnlen(text + at, FILE_WRITE_DATA_MAX),
                          &written);
     os_handle_close(file);
     return err;
+}
+
+static err_t add_text(struct layer *l, struct entry *directory, const char *name, const char *text)
+{
+    struct entry *e;
+    err_t err = entry_child(l, directory, name, &e);
+    if (!err)
+        err = entry_remove(l, e);
+    if ((err && err != E_NO_ENTRY) || (err = entry_create(l, directory, name, FILE_REGULAR, 0644, &e)) ||
+        (err = stored_copy_up(l, e, true)))
+        return err;
+    return write_text(l, e, text);
 }
 
 /* The cluster's own domain goes first, so that its names never wait for the network's DNS. */
@@ -87,6 +95,25 @@ static void describe_resolver(char text[RESOLVER_BYTES])
                 domains[0] ? "search " CLUSTER_DOMAIN " " : "", domains, domains[0] ? "\n" : "");
 }
 
+static void note_resolver(struct layer *l, const struct entry *e, const char *text)
+{
+    struct file_attributes now;
+    l->resolver_ns = entry_attributes(l, e, &now) ? 0 : now.modified_ns;
+    l->resolver_crc = crc32c(0, text, strlen(text));
+}
+
+void layer_refresh_resolver(struct layer *l)
+{
+    char text[RESOLVER_BYTES];
+    struct file_attributes now;
+    const struct entry *etc = entry_known(l, l->root, "etc"), *e = etc ? entry_known(l, etc, "resolv.conf") : NULL;
+    if (!e || !e->stored || entry_attributes(l, e, &now) || now.modified_ns != l->resolver_ns)
+        return;
+    describe_resolver(text);
+    if (crc32c(0, text, strlen(text)) != l->resolver_crc) /* after a failure, the next login tries again */
+        note_resolver(l, e, write_text(l, e, text) ? "" : text);
+}
+
 /* The node's own name is left to DNS, which knows its present address. */
 static err_t add_resolver_files(struct layer *l)
 {
@@ -98,6 +125,8 @@ static err_t add_resolver_files(struct layer *l)
     err_t err = add_directory(l, l->root, "etc", 0755, &etc);
     if (err || (err = add_text(l, etc, "hostname", line)) || (err = add_text(l, etc, "resolv.conf", resolver)))
         return err;
+    if (l->environment)
+        note_resolver(l, entry_known(l, etc, "resolv.conf"), resolver);
     return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
 }
 

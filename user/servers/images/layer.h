@@ -61,6 +61,8 @@ struct layer {
     struct layer *earlier;
     uint64_t carried; /* its `sequence` when all its files were last carried to a newer layer */
     bool is_discarded;
+    uint64_t resolver_ns;  /* when the server last wrote /etc/resolv.conf */
+    uint32_t resolver_crc; /* of that text */
 };
 
 static inline bool entry_is_shared(const struct entry *e)
@@ -153,3 +155,5 @@ err_t entry_readlink(const struct layer *l, const struct entry *e, char target_o
 
 /* Adds the mount points, /tmp and the resolver's files. */
 err_t layer_furnish(struct layer *l);
+/* Brings /etc/resolv.conf up to date, unless the user has changed it. */
+void layer_refresh_resolver(struct layer *l);
