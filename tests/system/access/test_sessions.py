@@ -144,6 +144,14 @@ def test_account_replaces_its_own_key(cluster, alice, tmp_path_factory):
     assert "dora ran add-key SHA256:" in shell(cluster, "log access")
 
 
+def test_a_claimed_key_gives_away_no_agent(cluster, bob, agent, tmp_path_factory):
+    colleague = Visitor(cluster, tmp_path_factory.mktemp("colleague"))
+    ok(run(*bob.ssh, "access add-key", stdin=colleague.public))
+    for name in "root", "rescue", "bob":
+        done = run(*colleague.ssh, f"-l{name}", "-A", f"-oIdentityAgent={agent}", "echo $SSH_AUTH_SOCK")
+        assert ("agent" in ok(done), b"the account bob has added this key" in done.stderr) == (name == "bob", name != "bob")
+
+
 def test_account_gains_nothing_by_a_token(cluster, alice):
     assert b"admin role" in alice("access add-token --role admin").stderr
     assert b"all of the account's permissions" in alice("allow read -- access add-token").stderr

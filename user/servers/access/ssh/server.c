@@ -32,7 +32,7 @@ static struct {
     uint32_t peer;
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
-    bool is_rescue;
+    bool is_rescue, is_unconfirmed;
     unsigned refusals;
     handle_t notification;
 } client;
@@ -45,6 +45,11 @@ handle_t server_notification(void)
 const struct identity *server_client(void)
 {
     return &client.who;
+}
+
+bool server_is_unconfirmed(void)
+{
+    return client.is_unconfirmed;
 }
 
 bool server_default_image(control_image_name name_out)
@@ -121,6 +126,7 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
             return SSH_AUTH_DENIED;
         client.who = who;
         client.is_rescue = user && strcmp(user, "rescue") == 0;
+        client.is_unconfirmed = who.is_self_service && (!user || strcmp(user, who.name) != 0);
         if (who.role == ROLE_ACCOUNT)
             enter_home(who.name);
         setenv("SHOAL_ROLE", role_name(who.role), 1);
