@@ -363,6 +363,16 @@ static void test_files_follow_to_another_image_despite_a_failure(void)
     end_environment();
 }
 
+static void test_files_of_an_unused_layer_take_no_further_names(void)
+{
+    log_in("one");
+    os_handle_close(root);
+    world_links = 0;
+    log_in("two");
+    CHECK_EQUAL(world_links, 0);
+    end_environment();
+}
+
 static void test_a_login_renews_the_resolver_unless_it_was_edited(void)
 {
     log_in("one");
@@ -387,6 +397,7 @@ int main(void)
     RUN(test_a_shared_folder_follows_changes_on_both_sides);
     RUN(test_files_follow_to_another_image_despite_a_failure);
     RUN(test_a_login_renews_the_resolver_unless_it_was_edited);
+    RUN(test_files_of_an_unused_layer_take_no_further_names);
     world_end();
     return 0;
 }

@@ -133,6 +133,8 @@ err_t net_search(handle_t service, uint64_t deadline, char *domains_out)
 
 /* ---- the name space ---- */
 
+uint32_t world_links;
+
 static const char *here(const char *path)
 {
     return path + (path[0] == '/');
@@ -227,7 +229,7 @@ err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *
 
 // clang-format off
 err_t names_mkdir(handle_t names, uint64_t deadline, uint32_t mode, const char *path) { return STEP(mkdir(here(path), mode)); }
-err_t names_link(handle_t names, uint64_t deadline, const char *from, const char *to) { return STEP(linkat(AT_FDCWD, here(from), AT_FDCWD, here(to), 0)); }
+err_t names_link(handle_t names, uint64_t deadline, const char *from, const char *to) { world_links++; return STEP(linkat(AT_FDCWD, here(from), AT_FDCWD, here(to), 0)); }
 err_t names_rename(handle_t names, uint64_t deadline, const char *from, const char *to) { return STEP(rename(here(from), here(to))); }
 err_t directory_rename_at(handle_t names, uint64_t deadline, uint32_t flags, const char *from, const char *to, handle_t a, handle_t b) { return STEP(renameat2(AT_FDCWD, here(from), AT_FDCWD, here(to), flags)); }
 err_t names_symlink(handle_t names, uint64_t deadline, const char *target, const char *path) { return STEP(symlink(target, here(path))); }

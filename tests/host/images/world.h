@@ -24,6 +24,7 @@ err_t world_mount(handle_t *root_out);
 /* As images.environment does for the admin. Each `hash` is another image with the same files. */
 err_t world_login(const char *hash, uint32_t *notices_out, handle_t *root_out);
 uint32_t world_image_users(void);
+extern uint32_t world_links;      /* counts the calls of names.link */
 extern const char *world_domains; /* the network's search domains */
 /* The request that the server's dispatcher would pass to a handler. It is valid until the next one. */
 struct request *request_on(handle_t object);

@@ -1,10 +1,11 @@
 /* Carries an environment's files from the layer of an earlier image to that of the present one.
  *
  * - A stored file gets a second link, so programs in both layers go on using one file, pipe or socket.
+ *   If the old layer has no programs, the file is moved instead, which takes none of the node's names.
  * - A file in one of `kept_folders` keeps its path, and replaces what the new image has there.
  * - Any other file could break the new image, as an old library or package list would. It is set aside, under the same
  *   path in IMAGE_SET_ASIDE/LAYER. So is a file whose path the user has taken in the new layer.
- * - The old layer is only read, and its image is not needed. After a failure, the whole pass can be repeated. */
+ * - The old layer's entries are only read, and its image is not needed. After a failure, the pass can be repeated. */
 #include "layer_events.h"
 
 #include <base/format.h>
@@ -41,14 +42,13 @@ static bool is_kept_folder(const struct layer *l, const struct entry *e)
     return false;
 }
 
-static err_t link_stored(const struct carry *c, uint64_t number, uint64_t *number_out)
+static err_t pass_stored(const struct carry *c, uint64_t number, bool moves, uint64_t *number_out)
 {
     char from[STORED_PATH_BYTES], to[STORED_PATH_BYTES];
     stored_path(c->from, number, from);
     stored_path(c->to, ++c->to->sequence, to);
-    const err_t err = names_link(c->to->names, DEADLINE_NEVER, from, to);
-    *number_out = err ? 0 : c->to->sequence;
-    return err;
+    *number_out = c->to->sequence;
+    return (moves ? names_rename : names_link)(c->to->names, DEADLINE_NEVER, from, to);
 }
 
 /* E_EXISTS: something else has the name. */
@@ -61,7 +61,8 @@ static err_t provide_directory(const struct carry *c, struct entry *parent, cons
         e->attributes.user = model->attributes.user;
         e->attributes.group = model->attributes.group;
         events_of_entry(c->to, e, IN_CREATE);
-        err = model->xattrs ? link_stored(c, model->xattrs, &e->xattrs) : E_OK;
+        if (model->xattrs && (err = pass_stored(c, model->xattrs, false, &e->xattrs)))
+            e->xattrs = 0;
     }
     if (err)
         return err;
@@ -93,10 +94,9 @@ static err_t carry_file(const struct carry *c, enum destination where, const str
 {
     struct file_attributes own, other;
     struct entry *e;
-    uint64_t number;
     err_t err = entry_attributes(c->from, source, &own);
     if (err || (err = provide_levels(c, where, c->depth - 1)))
-        return err == E_NO_ENTRY ? E_OK : err; /* the stored file was deleted from outside */
+        return err == E_NO_ENTRY ? E_OK : err; /* the stored file was moved, or deleted from outside */
     struct entry *directory = c->levels[c->depth - 1].made[where];
     if (!(err = entry_child(c->to, directory, source->name, &e))) {
         if (e->stored && !entry_attributes(c->to, e, &other) && own.inode == other.inode)
@@ -105,13 +105,13 @@ static err_t carry_file(const struct carry *c, enum destination where, const str
             return E_EXISTS;
         err = events_remove(c->to, e);
     }
-    if ((err && err != E_NO_ENTRY) || (err = link_stored(c, source->stored, &number)))
+    if ((err && err != E_NO_ENTRY) ||
+        (err = entry_create(c->to, directory, source->name, source->attributes.kind, 0, &e)))
         return err;
-    if ((err = entry_create(c->to, directory, source->name, source->attributes.kind, 0, &e))) {
-        stored_unlink(c->to, number);
+    if ((err = pass_stored(c, source->stored, !c->from->badges, &e->stored))) {
+        entry_withdraw(c->to, e);
         return err;
     }
-    e->stored = number;
     e->hides_ns = where == IN_PLACE ? source->hides_ns : 0;
     events_label(c->to, e);
     events_of_entry(c->to, e, IN_CREATE);
