@@ -147,6 +147,11 @@ def test_a_released_script_filters_an_upload_into_tmp(alice):
     assert ok(alice("ls /tmp; cat /tmp/x")).split() == ["shipped", "x", "sent3"]
 
 
+def test_moving_an_upload_to_its_other_path_keeps_it(alice):
+    ok(sftp(alice, "put sent /tmp/x", "mkdir /tmp/tree", "put sent /tmp/tree/a"))
+    assert ok(alice("mv /shoal/tmp/x /shoal/tmp/tree /tmp && cat /tmp/x /tmp/tree/a")) == "sent\nsent\n"
+
+
 def test_an_upload_replaces_both_files_of_a_name(alice):
     ok(alice("echo own >/tmp/x; echo outside >/shoal/tmp/x"))
     ok(alice.copy("sent", "/tmp/x"))
