@@ -185,6 +185,11 @@ def test_accounts_and_tasks_are_apart(people, alice):
     assert ok(alice("cat /tmp/own /tmp/x")) == "alice\nsent\n"
 
 
+def test_a_build_says_that_it_cannot_see_the_logins_directory(alice):
+    assert b"cannot see your directory /tmp/src" in alice("mkdir /tmp/src; cd /tmp/src; image build x --from one false").stderr
+    assert b"cannot see" not in alice("image build x --from one false").stderr
+
+
 def test_first_logins_at_once(alice):
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda number: ok(alice(f"echo {number} >>/tmp/all")), range(8)))

@@ -317,6 +317,10 @@ _Noreturn void run_as_root(const struct image_settings *given, const char *calle
     become_user("0");
     apply_environment(&o);
     apply_directory(&o, callers, has_volume);
+    if (callers[1] && !next_item(IMAGE_DIRECTORY, NULL) &&
+        strcmp(shoal_directory_name((char[PATH_BYTES]){0}), "/") == 0)
+        warnx("warning: a build cannot see your directory %s, so it starts in /; keep its inputs in " MOUNT_DATA,
+              callers);
     become(command);
 }
 
