@@ -1,6 +1,7 @@
 """What a job reports: why it has failed, its output, and what it has used."""
 import re
 import shlex
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from access_clients import Api, Visitor, ok
@@ -141,3 +142,11 @@ def test_a_lost_node_is_named(sh):
     check_cause(sh, lost, "its node was lost")
     assert state(sh, again) == "COMPLETED|0:0"
     assert "starts again: its node was lost" in sh(f"cat /data/slurm-{again}.out")
+
+
+def test_a_plain_srun_names_a_lost_node(sh):
+    with ThreadPoolExecutor() as pool:
+        told = pool.submit(sh, "! srun -w node2,node3 sh -c 'touch /data/up$SLURM_PROCID; sleep 999'")
+        sh("until [ -e /data/up0 -a -e /data/up1 ]; do sleep 0.2; done", node=2)
+        with without(sh, 3):
+            assert "Node failure on node3" in told.result()

@@ -228,7 +228,8 @@ def test_steps_move_and_survive_a_power_cut(sh):
 
 
 def test_option_tmp_reserves_scratch_space(sh):
-    job = submit(sh, "--tmp 2M --mem 16M --priority 7", "head -c 5000000 /dev/zero >$TMPDIR/a && echo ran", "[ $TMPDIR = $SHOAL_SCRATCH ] || echo $TMPDIR",
+    job = submit(sh, "--tmp 2M --mem 16M --priority 7", "head -c 5000000 /dev/zero >$TMPDIR/a && echo ran",
+                 "[ $TMPDIR = $SHOAL_SCRATCH ] || echo $TMPDIR",
                  "sbatch -QW -o inner --wrap 'echo $TMPDIR'; cat inner; squeue -hj $SLURM_JOB_ID -o '%d %Q'")
     assert re.match(r"ran\n/tmp\n2M 7\n", output(sh, job))
     assert "Invalid --tmp" in sh("sbatch --tmp lots --wrap true", status=1)
