@@ -146,8 +146,10 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "its record is damaged; submit it again");
     else if (!cause && job->stopped)
         REFUSE(refusal, "%s; submit it again", job->failed_dependency ? "it never started" : "it was stopped");
-    else if (!cause && job->spec.mpi)
+    else if (!cause && job->spec.mpi && !job->spec.allocation)
         REFUSE(refusal, "it is an MPI job; submit it again");
+    else if (!cause && job->spec.mpi && !job->finished)
+        REFUSE(refusal, "it has not finished on all its nodes");
     else if (!partitions_exist(s, job->partition))
         REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
     else if (same)
@@ -158,7 +160,7 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
            licenses_admit(s, &job->spec, refusal);
 }
 
-static void count_as_pending(struct sched *s, struct sched_job *job)
+static void reopen_job(struct sched *s, struct sched_job *job)
 {
     if (job->finished)
         queue_add(s, job);
@@ -167,6 +169,11 @@ static void count_as_pending(struct sched *s, struct sched_job *job)
     job->retried = true;
     s->dependency_news |= job->follows_ranks;
     job->progress_ms = s->now_ms;
+}
+
+static void count_as_pending(struct sched *s, struct sched_job *job)
+{
+    reopen_job(s, job);
     job->failed--;
     job->lost = job->lost < job->failed ? job->lost : job->failed;
 }
@@ -175,6 +182,32 @@ static bool has_failed(const struct sched_task *task)
 {
     return task->row.state == TASK_ENDED && task->row.rank < task->job->next_rank &&
            task_outcome(task) == ATTEMPT_FAILED;
+}
+
+/* An allocation runs again on all its nodes. This can span commits, so the last rank that is queued takes away the last
+ * failure. A scheduler that finds the work half done sees a broken gang, and lets the job fail again. */
+static void retry_allocation(struct sched *s, struct sched_job *job)
+{
+    for (uint32_t rank = 0; rank < job->next_rank && job->failed; rank++) {
+        struct sched_task *task = task_find(job, rank);
+        const bool has_row = task != NULL;
+        reopen_job(s, job);
+        if (!has_row && !(task = task_add(s, job, rank)))
+            return;
+        if (job->succeeded)
+            job->succeeded--;
+        else
+            count_as_pending(s, job);
+        task->failures = task->evictions = 0;
+        task->due_ms = s->now_ms;
+        if (has_row) {
+            task_reopen(s, task);
+        } else {
+            task->row.attempt = 1; /* the history has the true count */
+            task->row.cause = EXIT_KILLED;
+            store_task(s, task);
+        }
+    }
 }
 
 uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, const uint8_t bits[JOB_RETRY_RANKS / 8],
@@ -187,6 +220,10 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
     if (job->failed_dependency) {
         job_await_dependencies_again(s, job);
         return job->count;
+    }
+    if (job->spec.mpi) {
+        retry_allocation(s, job);
+        return job->waiting;
     }
     for (const struct sched_task *task = job->tasks; task; task = task->next)
         with_rows += has_failed(task);

@@ -1,9 +1,9 @@
 /* Jobs that accept a range of nodes or of time limits.
  *
  *   - An allocation with a range waits, reserves and preempts as one with its minimum. When that fits, it takes all
- * nodes that fit. It returns to its minimum before it runs again.
+ *     nodes that fit. It returns to its minimum before it runs again.
  *   - A job with a minimum time limit waits with its full limit. If only a shorter one lets it start now, it gets the
- * longest such limit, and keeps it. The tasks of an array share their limit, so it is never lowered.
+ *     longest such limit, and keeps it. The tasks of an array share their limit, so it is never lowered.
  *   - Each choice is a new version of the specification, and is stored before any task that has it. */
 #include "../private.h"
 

@@ -52,6 +52,46 @@ static void test_a_range_runs_again_on_fewer_nodes_whichever_commit_fails(void)
     }
 }
 
+static void retry(uint64_t id)
+{
+    sched_retry(s, sched_find(s, id), 0, (uint8_t[JOB_RETRY_RANKS / 8]){1}, world.refusal);
+    plan();
+}
+
+static void leave_only_the_history(uint64_t id)
+{
+    struct job_summary past;
+    uint8_t spec[JOB_SPEC_MAX];
+    archive();
+    sched_summarize(s, sched_find(s, id), &past);
+    const uint32_t bytes = sched_spec_encode(&sched_find(s, id)->spec, spec);
+    sched_collect(s, 0);
+    CHECK(!sched_find(s, id) && sched_restore(s, &past, spec, bytes, world.refusal));
+}
+
+static void test_a_failed_range_is_retried_on_the_nodes_that_are_free(void)
+{
+    for (uint32_t round = 0; round < 4; round++) {
+        begin();
+        const uint64_t id = submit("nodes=1-3;cpu=1");
+        const struct task_row row = sched_find(s, id)->tasks->next->row;
+        const struct task_report success = {.job = id, .allocation = row.allocation, .cause = EXIT_EXITED};
+        if (round & 1)
+            sched_report(s, row.node, row.fence, &success);
+        retry(id);
+        CHECK(strstr(world.refusal, "has not finished"));
+        exit_all(id, 1);
+        CHECK_EQUAL(job(id).state, JOB_FAILED);
+        submit("cpu=1");
+        if (round & 2)
+            leave_only_the_history(id);
+        retry(id);
+        failover();
+        CHECK_EQUAL(exit_all(id, 0), 2);
+        CHECK(job(id).state == JOB_SUCCEEDED && job(id).succeeded == 2);
+    }
+}
+
 static void test_a_shorter_limit_fills_a_gap(void)
 {
     begin();
@@ -86,6 +126,7 @@ int main(void)
     test_a_range_takes_the_nodes_that_are_free_at_its_start();
     test_a_range_stays_within_its_owners_limit();
     test_a_range_runs_again_on_fewer_nodes_whichever_commit_fails();
+    test_a_failed_range_is_retried_on_the_nodes_that_are_free();
     test_a_shorter_limit_fills_a_gap();
     test_a_deadline_counts_with_the_minimum();
     return 0;

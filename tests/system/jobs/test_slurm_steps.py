@@ -244,6 +244,12 @@ def test_option_nodes_takes_a_range(sh, options, expected):
     assert output(sh, job).split() == expected.split()
 
 
+def test_a_failed_range_can_be_retried(sh):
+    job = submit(sh, "-N1-4", "srun true; mkdir /data/tried && exit 1", "srun echo | wc -l")
+    assert "3 succeeded" in sh(f"job wait {job}; job retry {job} && job wait {job}")
+    assert output(sh, job).split()[-1] == "3"
+
+
 def test_option_ranges_refuse_no_earlier_script(sh):
     assert sh("srun -Q -N1-4 uname -n | sort | xargs") == "node1 node2 node3\n"
     submit(sh, "-H -N1-4 -a 1-2", "true")
