@@ -82,6 +82,7 @@ const char *erofs_fspath(const char *fullpath)
     return fullpath;
 }
 
+/* The library needs these two for a progress line, which `image build` does not show. */
 char *erofs_trim_for_progressinfo(const char *str, int placeholder)
 {
     return NULL;

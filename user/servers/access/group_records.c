@@ -4,7 +4,8 @@
  * 2. A transaction that adds a member also rewrites the group's id key. A deletion first removes all members, and then
  *    deletes that key only if it is unchanged. So no list names a deleted group, and a deletion can be repeated.
  * 3. The name key of a deleted group stays, so its id is never drawn again.
- * 4. A removal returns once the file servers have forgotten the membership. */
+ * 4. A removal waits a fixed time for the file servers to forget the membership. A node that lags or is cut off keeps
+ *    the membership until it has applied the change. */
 #include "group_records.h"
 #include "accounts.h"
 #include "enrolment.h"

@@ -12,7 +12,9 @@ static const char *quotient_text(uint64_t dividend, uint64_t divisor)
 
 static const char *memory_text(uint64_t bytes)
 {
-    return brief_text("%s %s", quotient_text(bytes, bytes >> 30 ? 1u << 30 : 1u << 20), bytes >> 30 ? "GB" : "MB");
+    if (bytes >> 30)
+        return brief_text("%s GB", quotient_text(bytes, 1u << 30));
+    return brief_text("%s MB", quotient_text(bytes, 1u << 20));
 }
 
 static void print_use(const struct slurm_row *row)
