@@ -70,6 +70,13 @@ static uint8_t row_version(const struct sched *s, const struct sched_job *job)
     return s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
 }
 
+static uint8_t task_record_version(const struct sched *s, const struct sched_task *task)
+{
+    if (task->stores_start)
+        return START_VERSION;
+    return task->move && s->level >= LEVEL_RECOVERY ? REACH_VERSION : row_version(s, task->job);
+}
+
 static uint32_t task_bytes(const struct sched_job *job)
 {
     return TASK_BYTES + (job->spec.movable ? MOVE_BYTES : 0);
@@ -99,18 +106,21 @@ static void put_task(struct sched *s, const struct sched_task *task)
 {
     uint8_t value[TASK_BYTES + MOVE_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    const bool has_reach = task->move && s->level >= LEVEL_RECOVERY;
-    wire_put_u8(&w, has_reach ? REACH_VERSION : row_version(s, task->job));
+    const uint8_t version = task_record_version(s, task);
+    wire_put_u8(&w, version);
     TASK_FIELDS(PUT)
-    if (row_version(s, task->job) >= ROW_VERSION) {
+    if (version >= ROW_VERSION) {
         TASK_FIELDS_2(PUT)
     }
     if (task->move) {
         const struct move_row *move = &task->move->row;
         TASK_FIELDS_3(PUT)
     }
-    if (has_reach) {
+    if (version >= REACH_VERSION && task->move) {
         TASK_FIELDS_4(PUT)
+    }
+    if (version >= START_VERSION) {
+        TASK_FIELDS_5(PUT)
     }
     end_value(s, task_key(task), &w);
     if (task_is_allocated(task))

@@ -69,10 +69,14 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
         struct move_row *move = &task->move->row;
         TASK_FIELDS_3(GET)
     }
-    if (version == REACH_VERSION && task->move) {
+    if (version >= REACH_VERSION && task->move) {
         TASK_FIELDS_4(GET)
     }
-    return version >= RECORD_VERSION && version <= REACH_VERSION &&
+    task->stores_start = version >= START_VERSION;
+    if (task->stores_start) {
+        TASK_FIELDS_5(GET)
+    }
+    return version >= RECORD_VERSION && version <= START_VERSION &&
            (!task->move || task->move->row.target <= NODES_MAX) && wire_done(&r) && task->row.state <= TASK_ENDED &&
            (task->row.node || !task_is_allocated(task)) && task->row.node <= NODES_MAX;
 }

@@ -20,7 +20,11 @@
  *
  * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
  * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. Version 3 appends more,
- * and is written for movable jobs. From LEVEL_RECOVERY on, their tasks have version 4, which appends more again. */
+ * and is written for movable jobs. From LEVEL_RECOVERY on, their tasks have version 4, which appends more again.
+ *
+ * Version 5 appends the start time to version 4 if the job is movable, and otherwise to version 2. From
+ * LEVEL_TASK_STARTS on, it is for the tasks that are stored while they run anyway: those of small and of movable jobs.
+ * A task gets it when it is placed, so that its end needs no space. */
 #pragma once
 
 #include <wire/wire.h>
@@ -33,9 +37,10 @@
 #define ROW_VERSION    2u
 #define MOVE_VERSION   3u
 #define REACH_VERSION  4u
+#define START_VERSION  5u
 #define HEAD_BYTES     17u
 #define ROW_BYTES      108u /* a job's counters */
-#define TASK_BYTES     50u
+#define TASK_BYTES     58u
 #define MOVE_BYTES     73u /* that versions 3 and 4 add to a task */
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
@@ -88,6 +93,7 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(64, task->move->reached[REACH_CLIENT])                                                                       \
     FIELD(64, task->move->reached[REACH_STATE])                                                                        \
     FIELD(64, task->move->reached[REACH_WORK]) FIELD(64, task->move->reached[REACH_UNJOURNALED])
+#define TASK_FIELDS_5(FIELD) FIELD(64, task->usage.started_ms)
 #define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
 #define PUT(bits, member)  wire_put_u##bits(&w, member);
 #define GET(bits, member)  (member) = wire_get_u##bits(&r);

@@ -56,10 +56,45 @@ static void test_a_halt_key_stops_its_job(void)
     CHECK(obey_stops() == 1 && job(id).state == JOB_STOPPED && world.keys == keys);
 }
 
+static uint64_t archived_start_ms;
+
+static bool note_start(const struct sched_job *of, const struct task_attempt *attempt)
+{
+    archived_start_ms = attempt->usage.started_ms;
+    return true;
+}
+
+static uint64_t start_after_a_loss(uint32_t level, const char *options)
+{
+    world_with_history();
+    s->level = level;
+    s->host.archive_attempt = note_start;
+    archived_start_ms = UINT64_MAX;
+    const struct sched_task *task = sched_find(s, submit(options))->tasks;
+    const uint32_t commits = world.commits;
+    tell(task, (struct task_news){.report.cause = EXIT_RUNNING, .usage.started_ms = 1234});
+    plan();
+    CHECK_EQUAL(world.commits, commits + 1);
+    world.fences[task->row.node] = 0;
+    s->level = LEVEL_TASK_STARTS;
+    failover();
+    pass_time(60000);
+    return archived_start_ms;
+}
+
+static void test_a_task_that_is_lost_with_the_scheduler_keeps_its_start(void)
+{
+    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS, ""), 1234);
+    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS, "checkpoint=1s"), 1234);
+    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS - 1, ""), 0);
+    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS - 1, "checkpoint=1s"), 0);
+}
+
 int main(void)
 {
     RUN(test_foreign_keys_are_skipped);
     RUN(test_a_damaged_record_fails_only_its_job);
     RUN(test_a_halt_key_stops_its_job);
+    RUN(test_a_task_that_is_lost_with_the_scheduler_keeps_its_start);
     return 0;
 }
