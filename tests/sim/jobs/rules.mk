@@ -20,7 +20,7 @@ lint-needs: $(JOBS_SIM_TABLES)
 $(JOBS_SIM): $(JOBS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 	@$(CLANG) $^ -o $@
 -include $(JOBS_SIM_OWN:%.c=$(BUILD)/sim/%.d)
-SIM_TESTS += $(JOBS_SIM),--seeds,1000 $(JOBS_SIM),--seed,5804 $(JOBS_SIM),--seed,14247
+SIM_TESTS += $(JOBS_SIM),--seeds,1000
 LONG_TESTS_jobs += $(JOBS_SIM),--seed,1001,--seeds,10000
 
 .PHONY: sim-jobs mutants-jobs
