@@ -5,6 +5,8 @@
 
 /* Beside enum tree_flags, for a job's task: it is batch work from its start, and gets its role's name space here. */
 #define TREE_TASK 8u
+/* Its kills for memory do not count in control.memory_kills of the trees around it. */
+#define TREE_VISITOR 16u
 
 struct launch_plan {
     uint64_t memory_bytes;

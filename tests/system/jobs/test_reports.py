@@ -60,6 +60,15 @@ def test_a_kill_for_memory_outlasts_a_move_and_a_checkpoint(sh):
     assert re.search(NO_MEMORY, sh("job wait eater", status=1))
 
 
+def test_a_killed_command_of_job_exec_does_not_fail_the_task(sh):
+    sh("mkfifo /tmp/visited")
+    job = submit(sh, "--mem 16M -w node1", "echo >/tmp/visited.up", "read line </tmp/visited")
+    sh("until [ -e /tmp/visited.up ]; do sleep 0.1; done")
+    assert "Killed" in sh(f"job exec {job} sh -c '{EATER}; true' </dev/null")
+    sh("echo >/tmp/visited")
+    assert state(sh, job) == "COMPLETED|0:0"
+
+
 def test_a_script_may_handle_a_failed_write(sh):
     assert state(sh, submit(sh, "", "#SHOAL --scratch 1M", "! head -c 3000000 /dev/zero >$SHOAL_SCRATCH/x")) == "COMPLETED|0:0"
 

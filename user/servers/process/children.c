@@ -303,9 +303,14 @@ static void note_usage(struct child *c)
 }
 
 /* Whoever has given a tree a limit of its own expects that it may be exceeded. */
+static bool answers_for_its_kills(const struct child *c)
+{
+    return c->root && (c->memory_bytes < c->tree->memory_bytes || c->tree_flags & TREE_VISITOR);
+}
+
 static void count_memory_kill(const struct child *c)
 {
-    for (; c->tree && (!c->root || c->memory_bytes >= c->tree->memory_bytes); c = c->tree)
+    for (; c->tree && !answers_for_its_kills(c); c = c->tree)
         c->tree->memory_kills++;
 }
 

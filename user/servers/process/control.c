@@ -153,7 +153,7 @@ static err_t handle_tree(struct request *r, const struct control_tree_in *in, st
 {
     struct child *c;
     err_t err = preparing(r, &c);
-    if (err || (in->flags & ~(uint32_t)(TREE_CONTAINED | TREE_LEASED | TREE_RENEWED | TREE_TASK)))
+    if (err || (in->flags & ~(uint32_t)(TREE_CONTAINED | TREE_LEASED | TREE_RENEWED | TREE_TASK | TREE_VISITOR)))
         return err ? err : E_INVALID;
     c->tree_flags = in->flags;
     c->cpu_millis = in->cpu_millis;

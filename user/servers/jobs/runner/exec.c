@@ -2,6 +2,7 @@
  *
  *   - A command starts as a health check does, with the task's role, variables and layer.
  *   - It joins the task as a step does, so it is within the task's limits and ends with it.
+ *   - It is not part of the task's work, so the task does not fail if the command is killed for memory.
  *   - Nothing can join a movable task. Its commands get limits of the same size, and the runner ends them before the
  * task leaves or ends. They are frozen while a checkpoint reads the layer that they share.
  *   - The lock is held throughout, so the task stays in PHASE_RUNNING. Only local servers are called. */

@@ -1,6 +1,8 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
 #include <abi/mounts.h>
 #include <base/format.h>
+#include <abi/launch.h>
+#include <abi/posix.h>
 #include <idl/control.h>
 #include <images/start.h>
 #include <jobs/ending.h>
@@ -260,7 +262,8 @@ static err_t spawn_within(struct spawn *s, const struct task *task, struct spawn
     os_handle_close(root);
     if (err || !s->held)
         return err;
-    if ((err = control_join(process_out->control, s->deadline, task->process.process_id)) ||
+    if ((err = control_tree(process_out->control, s->deadline, TREE_CONTAINED | TREE_VISITOR, 0, 0, 0)) ||
+        (err = control_join(process_out->control, s->deadline, task->process.process_id)) ||
         (err = control_start(process_out->control, s->deadline)))
         os_handle_close(process_out->control);
     return err;
