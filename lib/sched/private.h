@@ -143,6 +143,8 @@ static inline uint8_t task_amended_flag(const struct sched_task *task)
 /* parts.c. False, with a refusal, unless the tables may hold it. `replaced`: what goes in exchange, or NULL. */
 bool spec_can_be_stored(const struct sched *s, const struct sched_spec *spec, const struct sched_version *replaced,
                         char refusal[JOB_TEXT_MAX + 1]);
+/* False, with a refusal, if queueing the job again would exceed its owner's share. */
+bool parts_allow_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1]);
 bool parts_are_crowded(const struct sched *s);
 /* Lets a new version use the stored parts of another of its job where they are equal. */
 void parts_share(struct sched *s, struct sched_version *version, const struct sched_version *other);

@@ -157,7 +157,7 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
     else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
     return !refusal[0] && deadline_admits(s, &job->spec, refusal) && partners_admit_retry(s, job, refusal) &&
-           licenses_admit(s, &job->spec, refusal);
+           licenses_admit(s, &job->spec, refusal) && parts_allow_retry(s, job, refusal);
 }
 
 static void reopen_job(struct sched *s, struct sched_job *job)

@@ -8,7 +8,8 @@
  *   - A part that no list names was left by a failed commit or a lost scheduler. The next load erases it.
  *   - Versions of one job share equal parts. A hold rewrites only the list, and settings of ranks only the last parts.
  *   - Only verdicts change a part in place, so that they need no space in full tables.
- *   - Large specifications have a capacity of their own, so they cannot keep small jobs out of the queue. */
+ *   - Large specifications have a capacity of their own, so they cannot keep small jobs out of the queue.
+ *   - An owner other than the admin may take half of that capacity. */
 #include "stored.h"
 
 #define LIST_VERSION    2u /* a small specification starts with 1 */
@@ -19,7 +20,9 @@
 #define CAPACITY_MIN    (4u << 20)
 #define CAPACITY_MAX    (16u << 20)
 #define MEMORY_FRACTION 64u /* of the smallest node, whose tables may take an eighth */
+#define OWNER_FRACTION 2u
 
+_Static_assert(CAPACITY_MIN / OWNER_FRACTION >= SCHED_LARGE_ITEMS_MAX, "the largest job fits a share");
 _Static_assert(PART_HEAD_BYTES + PART_BYTES + HEAD_BYTES + 2 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES, "a part fits");
 _Static_assert(CAPACITY_MAX + 2 * SCHED_LARGE_SPEC_MAX < PARTS_MAX * PART_BYTES, "a replacement finds numbers");
 
@@ -61,6 +64,45 @@ bool parts_are_crowded(const struct sched *s)
     return s->large_bytes && s->large_bytes + SCHED_LARGE_SPEC_MAX > capacity_of(s);
 }
 
+static uint32_t stored_bytes(const struct sched_version *version)
+{
+    return version && version->large ? version->large->count * PART_BYTES : 0;
+}
+
+/* Jobs that the history has do not count, since they leave when space runs low. */
+static uint32_t bytes_of_owner(const struct sched *s, uint32_t user)
+{
+    uint32_t bytes = 0;
+    for (uint32_t i = 0; i < s->job_count; i++) {
+        const struct sched_job *job = s->jobs[i];
+        if (job->archived || cluster_user(job->spec.classes) != user)
+            continue;
+        bytes += stored_bytes(job->current) + stored_bytes(job->previous);
+        for (const struct sched_kept *kept = job->kept; kept; kept = kept->next)
+            bytes += stored_bytes(kept->version);
+    }
+    return bytes;
+}
+
+static bool fits_share(const struct sched *s, uint32_t user, uint32_t added, char refusal[JOB_TEXT_MAX + 1])
+{
+    if (user == OWNER_ADMIN || !added)
+        return true;
+    const uint32_t share = count_for(capacity_of(s) / OWNER_FRACTION) * PART_BYTES, used = bytes_of_owner(s, user);
+    if (used + added <= share)
+        return true;
+    REFUSE(refusal,
+           "the account's share for large jobs is full: its jobs take %u of %u KiB, and this one needs %u KiB more; "
+           "wait until one has finished",
+           used >> 10, share >> 10, added >> 10);
+    return false;
+}
+
+bool parts_allow_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
+{
+    return !job->archived || fits_share(s, cluster_user(job->spec.classes), stored_bytes(job->current), refusal);
+}
+
 bool spec_can_be_stored(const struct sched *s, const struct sched_spec *spec, const struct sched_version *replaced,
                         char refusal[JOB_TEXT_MAX + 1])
 {
@@ -69,8 +111,12 @@ bool spec_can_be_stored(const struct sched *s, const struct sched_spec *spec, co
     if (!sched_spec_fits(spec, s->level, refusal))
         return false;
     const uint32_t needed = count_for(spec->items_bytes) * PART_BYTES;
-    const uint32_t freed = replaced && replaced->large ? replaced->large->count * PART_BYTES : 0;
-    if (needed <= freed || s->large_bytes - freed + needed <= capacity_of(s))
+    const uint32_t freed = stored_bytes(replaced);
+    if (needed <= freed)
+        return true;
+    if (!fits_share(s, cluster_user(spec->classes), needed - freed, refusal))
+        return false;
+    if (s->large_bytes - freed + needed <= capacity_of(s))
         return true;
     REFUSE(refusal,
            "the queue is full of large jobs: they take %u of %u KiB, and this one needs %u KiB; wait until one has "

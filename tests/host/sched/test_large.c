@@ -201,6 +201,7 @@ static void test_a_lost_part_costs_only_its_job(void)
 static void test_large_jobs_have_their_own_capacity(void)
 {
     reset();
+    world.classes = CLASS_ADMIN;
     while (submit_with("hold=yes", SCHED_FILE, HASH "sample", MANY))
         continue;
     CHECK(s->job_count == 5 && strstr(world.refusal, "full of large jobs") && submit(""));
@@ -209,6 +210,23 @@ static void test_large_jobs_have_their_own_capacity(void)
     CHECK_EQUAL(exit_all(1, 0), 1);
     archive();
     CHECK(submit_draft());
+}
+
+static void test_an_account_has_only_a_share_of_that_capacity(void)
+{
+    const uint8_t ranks[JOB_RETRY_RANKS / 8] = {1};
+    reset();
+    world.classes = OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT;
+    while (submit_with("", SCHED_FILE, HASH "sample", MANY))
+        continue;
+    failover();
+    CHECK(s->job_count == 2 && !submit_draft() && strstr(world.refusal, "account's share") && submit(""));
+    CHECK_EQUAL(exit_all(1, 1), 1);
+    archive();
+    CHECK(sched_submit(s, &d.spec, world.refusal));
+    CHECK(!sched_retry(s, sched_find(s, 1), 0, ranks, world.refusal) && strstr(world.refusal, "account's share"));
+    world.classes = (OWNER_ACCOUNT_FIRST + 1) << ACCOUNT_SHIFT;
+    CHECK(submit_with("", SCHED_FILE, HASH "sample", MANY));
 }
 
 static void test_a_refusal_names_what_is_too_large(void)
@@ -243,6 +261,7 @@ int main(void)
     RUN(test_holds_and_rank_settings_rewrite_little);
     RUN(test_a_lost_part_costs_only_its_job);
     RUN(test_large_jobs_have_their_own_capacity);
+    RUN(test_an_account_has_only_a_share_of_that_capacity);
     RUN(test_a_refusal_names_what_is_too_large);
     return 0;
 }
