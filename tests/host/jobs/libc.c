@@ -18,6 +18,7 @@ WRAPPED(fdopen);
 WRAPPED(chown);
 WRAPPED(fchown);
 WRAPPED(_exit);
+bool __real_path_is_shared(const char *path), __wrap_path_is_shared(const char *path);
 
 struct faults faults = {.space = UINT64_MAX};
 uint32_t data_opens;
@@ -56,13 +57,23 @@ static int fail_with(int error)
     return -1;
 }
 
+static const char *relative(const char *path)
+{
+    return strncmp(path, ABSOLUTE, strlen(ABSOLUTE)) == 0 ? path + strlen(ABSOLUTE) : path;
+}
+
+bool __wrap_path_is_shared(const char *path)
+{
+    return __real_path_is_shared(relative(path));
+}
+
 int __wrap_open(const char *path, int flags, ...)
 {
     va_list arguments;
     va_start(arguments, flags);
     const mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
     va_end(arguments);
-    const bool is_data = strncmp(path, STORE_MOUNT "/", sizeof STORE_MOUNT) == 0;
+    const bool is_data = strncmp(relative(path), STORE_MOUNT "/", sizeof STORE_MOUNT) == 0;
     if (is_data && thread_is_servers()) {
         data_opens++;
         sleep_ms(1);

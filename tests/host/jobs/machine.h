@@ -59,6 +59,9 @@ extern struct faults {
     const char *restart;                     /* the server is to exit for this reason, which ends the test */
 } faults;
 
+/* Goes before STORE_MOUNT where a path must be absolute. */
+#define ABSOLUTE "/proc/self/cwd/"
+
 extern uint32_t data_opens; /* by the server */
 
 uint32_t count_entries(const char *directory);

@@ -13,6 +13,7 @@
 #include <idl/process.h>
 #include <idl/quotas.h>
 #include <idl/scratch.h>
+#include <images/start.h>
 #include <images/store.h>
 #include <os/account.h>
 #include <os/spawn.h>
@@ -179,8 +180,11 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
         return E_NO_ENTRY;
     CHECK(process_count < sizeof table / sizeof table[0]);
     struct process *p = &table[process_count++];
-    for (uint32_t i = 0; i < WORDS_MAX && s->arguments[i]; i++)
-        snprintf(p->words[i], sizeof p->words[i], "%s", s->arguments[i]);
+    char *const *words = s->arguments;
+    while (strcmp(s->path, TASK_START_PROGRAM) == 0 && strcmp(*words++, "--") != 0)
+        continue;
+    for (uint32_t i = 0; i < WORDS_MAX && words[i]; i++)
+        snprintf(p->words[i], sizeof p->words[i], "%s", words[i]);
     if (s->task)
         note_environment(p, s->environment);
     if (s->task && processes.leave_files) {
@@ -295,7 +299,7 @@ err_t names_leave(CALL, uint64_t job, const char *path, bool *appended_out) { re
 err_t names_origin(CALL, const char *path, bool *only_opened_out, bool *left_out) { return E_NO_ENTRY; }
 err_t directory_rename_at(CALL, uint32_t flags, const char *from, const char *to, handle_t a, handle_t b) { return names_rename(service, deadline, from, to); }
 err_t names_attributes(CALL, const char *path, void *out, uint32_t room, uint32_t *length_out) { return E_NO_ENTRY; }
-err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { return E_NOT_SUPPORTED; }
+err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { return *classes_out = ADMIN_CLASSES, E_OK; }
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
 err_t control_memory_kills(CALL, uint32_t *count_out) { return *count_out = processes.memory_kills, E_OK; }

@@ -2,7 +2,8 @@
  *
  * Files are opened with the caller's rights, and only for those who may read the job's log. A file that several ranks
  * share is printed once. The files are their owner's, who may have moved them, so a missing one is only a warning.
- * The owner chooses their names and can replace them with links, so others are shown only files of that owner. */
+ * The owner chooses their names and can replace them with links, so others are shown only files of that owner.
+ * Any failure that the owner has not caused in such a way is a gap, which makes the output incomplete. */
 #include "log_reader.h"
 
 #include <abi/roles.h>
@@ -12,17 +13,24 @@
 #include <sched/container.h>
 #include <sched/indices.h>
 #include <sched/sched.h>
+#include <stdarg.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define STREAMS      2u
-#define WARNINGS_MAX 10u
+#define NAMED_MAX 10u /* warnings, and as many gaps; the others are only counted */
 #define BUFFER_BYTES 65536u
 
 struct rank_files {
     uint8_t node;
     bool is_active; /* it may write more */
     bool is_unstarted, is_printed;
+};
+
+/* Why a file is not shown. */
+struct obstacle {
+    const char *text; /* NULL: there is none */
+    bool is_gap;
 };
 
 struct log_files {
@@ -34,9 +42,23 @@ struct log_files {
     uint64_t *offsets[STREAMS];                      /* how much is printed, by rank; only if it follows */
     uint64_t shared_offsets[STREAMS][NODES_MAX + 1]; /* the same by node, or at 0 for the file of all */
     uint32_t reader;                                 /* the caller's user id */
-    uint32_t warnings;
+    uint32_t warnings, gaps;
+    bool lacks_attempts; /* the history has not named the node of every rank */
     char buffer[BUFFER_BYTES];
 };
+
+__attribute__((format(printf, 3, 4))) static void tell(struct reader *r, bool is_gap, const char *format, ...)
+{
+    char text[sizeof r->control->error];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    if (is_gap)
+        print_gap(r, NULL, "%s", text);
+    else
+        control_warn(r->control, "%s", text);
+}
 
 static bool may_read(const struct reader *r, uint32_t *user_out)
 {
@@ -67,6 +89,8 @@ void log_files_open(struct reader *r)
     r->out_of_memory |= !f;
     const err_t err = f ? control_job_spec(r->control, r->job.row.id, &f->stored) : E_NO_MEMORY;
     r->denied |= err == E_NO_RIGHT && !may_read(r, &f->reader);
+    if (err && f && !r->denied)
+        tell(r, err != E_NO_RIGHT, "cannot look for output files: %s", r->control->error);
     if (err)
         return;
     const char *output = sched_item_next(&f->stored.spec, SCHED_STDOUT, NULL);
@@ -84,6 +108,10 @@ void log_files_close(struct reader *r)
 {
     if (!r->files)
         return;
+    if (r->files->warnings > NAMED_MAX)
+        control_warn(r->control, "cannot show %u more of the ranks' files", r->files->warnings - NAMED_MAX);
+    if (r->files->gaps > NAMED_MAX)
+        print_gap(r, NULL, "cannot read %u more of the ranks' files", r->files->gaps - NAMED_MAX);
     for (uint32_t stream = 0; stream < STREAMS; stream++)
         free(r->files->offsets[stream]);
     free(r->files->ranks);
@@ -127,39 +155,48 @@ static uint64_t print_part(struct reader *r, int fd, struct cursor cursor, enum 
     return cursor.offset - cursor.held_bytes;
 }
 
-static bool may_show(const struct reader *r, int fd)
+static struct obstacle obstacle_of(int error)
+{
+    const bool is_owners_doing = error == ENOENT || error == ENOTDIR || error == EACCES || error == ELOOP || error == ENAMETOOLONG;
+    return (struct obstacle){strerror(error), !is_owners_doing};
+}
+
+static struct obstacle check_owner(const struct reader *r, int fd)
 {
     const uint32_t owner = cluster_user(r->job.classes);
     struct stat status;
-    return owner == OWNER_ADMIN || owner == r->files->reader || (fstat(fd, &status) == 0 && status.st_uid == owner);
+    if (owner == OWNER_ADMIN || owner == r->files->reader)
+        return (struct obstacle){0};
+    if (fstat(fd, &status) != 0)
+        return obstacle_of(errno);
+    return (struct obstacle){.text = status.st_uid == owner ? NULL : "it does not belong to the job's owner"};
 }
 
-/* Returns why it cannot be shown, or NULL. */
-static const char *print_file(struct reader *r, uint32_t rank, enum log_stream stream, const char *path,
+static struct obstacle print_file(struct reader *r, uint32_t rank, enum log_stream stream, const char *path,
                               uint64_t *offset)
 {
     struct stat status;
     if (!path_is_shared(path))
-        return "only the task's node has it";
+        return (struct obstacle){.text = "only the task's node has it"};
     if (stat(path, &status) != 0)
-        return errno == ENOENT && r->files->ranks[rank - r->files->first].is_active ? NULL : strerror(errno);
+        return errno == ENOENT && r->files->ranks[rank - r->files->first].is_active ? (struct obstacle){0} : obstacle_of(errno);
     if (!S_ISREG(status.st_mode))
-        return "it is not a regular file";
+        return (struct obstacle){.text = "it is not a regular file"};
     const uint64_t end = (uint64_t)status.st_size, tail = r->rounds ? 0 : r->query->tail_bytes;
     if (end < *offset) /* another attempt has emptied it */
         *offset = 0;
     if (tail && end - *offset > tail)
         *offset = end - tail;
     if (*offset == end)
-        return NULL;
+        return (struct obstacle){0};
     const int fd = open(path, O_RDONLY | O_NONBLOCK);
     if (fd < 0)
-        return strerror(errno);
-    const bool is_shown = may_show(r, fd);
-    if (is_shown)
+        return obstacle_of(errno);
+    const struct obstacle obstacle = check_owner(r, fd);
+    if (!obstacle.text)
         *offset = print_part(r, fd, (struct cursor){.rank = rank, .offset = *offset}, stream, end);
     close(fd);
-    return is_shown ? NULL : "it does not belong to the job's owner";
+    return obstacle;
 }
 
 static void print_stream(struct reader *r, uint32_t i, enum log_stream stream)
@@ -177,9 +214,12 @@ static void print_stream(struct reader *r, uint32_t i, enum log_stream stream)
         stream = LOG_STDERR;
     if (q->only_stdout != q->only_stderr && q->only_stderr != (stream == LOG_STDERR))
         return;
-    const char *obstacle = print_file(r, f->first + i, stream, path, offset);
-    if (obstacle && !(q->follow && f->ranks[i].is_active) && f->warnings++ < WARNINGS_MAX)
-        control_warn(r->control, "rank %u: cannot show %s: %s", f->first + i, path, obstacle);
+    const bool lacks_node = f->lacks_attempts && !f->ranks[i].node && pattern_uses(pattern, "N");
+    const struct obstacle obstacle = lacks_node ? (struct obstacle){"the history does not name its node", true} : print_file(r, f->first + i, stream, path, offset);
+    if (!obstacle.text || (q->follow && f->ranks[i].is_active)) /* the next round tries again */
+        return;
+    if ((obstacle.is_gap ? f->gaps++ : f->warnings++) < NAMED_MAX)
+        tell(r, obstacle.is_gap, "rank %u: cannot show %s: %s", f->first + i, path, obstacle.text);
 }
 
 /* ---- rounds ---- */
@@ -221,7 +261,7 @@ err_t log_files_print(struct reader *r)
     for (uint32_t i = 0; i < f->count; i++)
         f->ranks[i].is_active = f->ranks[i].is_unstarted = false;
     if (!err && needs_nodes(f) && (!r->rounds || job.row.count > SCHED_SMALL_JOB))
-        (void)control_attempts_each(r->control, &job, r->query->rank, note_attempt, f);
+        f->lacks_attempts = control_attempts_each(r->control, &job, r->query->rank, note_attempt, f) != E_OK;
     if (!err && job.in_tables)
         err = table_tasks_each(r->control, job.row.id, note_row, f);
     if (err && err != E_NOT_FOUND)
