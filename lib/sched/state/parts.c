@@ -20,7 +20,7 @@
 #define CAPACITY_MIN    (4u << 20)
 #define CAPACITY_MAX    (16u << 20)
 #define MEMORY_FRACTION 64u /* of the smallest node, whose tables may take an eighth */
-#define OWNER_FRACTION 2u
+#define OWNER_FRACTION  2u
 
 _Static_assert(CAPACITY_MIN / OWNER_FRACTION >= SCHED_LARGE_ITEMS_MAX, "the largest job fits a share");
 _Static_assert(PART_HEAD_BYTES + PART_BYTES + HEAD_BYTES + 2 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES, "a part fits");

@@ -94,9 +94,9 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(64, task->move->reached[REACH_STATE])                                                                        \
     FIELD(64, task->move->reached[REACH_WORK]) FIELD(64, task->move->reached[REACH_UNJOURNALED])
 #define TASK_FIELDS_5(FIELD) FIELD(64, task->usage.started_ms)
-#define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
-#define PUT(bits, member)  wire_put_u##bits(&w, member);
-#define GET(bits, member)  (member) = wire_get_u##bits(&r);
+#define NODE_FIELDS(FIELD)   FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
+#define PUT(bits, member)    wire_put_u##bits(&w, member);
+#define GET(bits, member)    (member) = wire_get_u##bits(&r);
 
 /* node_sets.c. A stored set is a u8 `is_listed`, and u16 numbers up to a 0. */
 #define NODE_SET_BYTES (3u + 2u * NODES_MAX)

@@ -92,7 +92,7 @@ struct sched_task {
     struct sched_task *next_on_node; /* while allocated, by position */
     uint32_t failures;               /* consecutive */
     uint8_t evictions;               /* ends because its node ran out of memory */
-    bool stores_start; /* its record has usage.started_ms */
+    bool stores_start;               /* its record has usage.started_ms */
     struct sched_move *move;         /* NULL unless its job is movable */
     /* Not stored: */
     struct sched_spec *own; /* space for task_spec(), if its job has_own_specs */

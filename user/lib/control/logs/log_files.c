@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #define STREAMS      2u
-#define NAMED_MAX 10u /* warnings, and as many gaps; the others are only counted */
+#define NAMED_MAX    10u /* warnings, and as many gaps; the others are only counted */
 #define BUFFER_BYTES 65536u
 
 struct rank_files {
@@ -157,7 +157,8 @@ static uint64_t print_part(struct reader *r, int fd, struct cursor cursor, enum 
 
 static struct obstacle obstacle_of(int error)
 {
-    const bool is_owners_doing = error == ENOENT || error == ENOTDIR || error == EACCES || error == ELOOP || error == ENAMETOOLONG;
+    const bool is_owners_doing =
+        error == ENOENT || error == ENOTDIR || error == EACCES || error == ELOOP || error == ENAMETOOLONG;
     return (struct obstacle){strerror(error), !is_owners_doing};
 }
 
@@ -173,13 +174,14 @@ static struct obstacle check_owner(const struct reader *r, int fd)
 }
 
 static struct obstacle print_file(struct reader *r, uint32_t rank, enum log_stream stream, const char *path,
-                              uint64_t *offset)
+                                  uint64_t *offset)
 {
     struct stat status;
     if (!path_is_shared(path))
         return (struct obstacle){.text = "only the task's node has it"};
     if (stat(path, &status) != 0)
-        return errno == ENOENT && r->files->ranks[rank - r->files->first].is_active ? (struct obstacle){0} : obstacle_of(errno);
+        return errno == ENOENT && r->files->ranks[rank - r->files->first].is_active ? (struct obstacle){0}
+                                                                                    : obstacle_of(errno);
     if (!S_ISREG(status.st_mode))
         return (struct obstacle){.text = "it is not a regular file"};
     const uint64_t end = (uint64_t)status.st_size, tail = r->rounds ? 0 : r->query->tail_bytes;
@@ -215,7 +217,8 @@ static void print_stream(struct reader *r, uint32_t i, enum log_stream stream)
     if (q->only_stdout != q->only_stderr && q->only_stderr != (stream == LOG_STDERR))
         return;
     const bool lacks_node = f->lacks_attempts && !f->ranks[i].node && pattern_uses(pattern, "N");
-    const struct obstacle obstacle = lacks_node ? (struct obstacle){"the history does not name its node", true} : print_file(r, f->first + i, stream, path, offset);
+    const struct obstacle obstacle = lacks_node ? (struct obstacle){"the history does not name its node", true}
+                                                : print_file(r, f->first + i, stream, path, offset);
     if (!obstacle.text || (q->follow && f->ranks[i].is_active)) /* the next round tries again */
         return;
     if ((obstacle.is_gap ? f->gaps++ : f->warnings++) < NAMED_MAX)

@@ -1,8 +1,8 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
-#include <abi/mounts.h>
-#include <base/format.h>
 #include <abi/launch.h>
+#include <abi/mounts.h>
 #include <abi/posix.h>
+#include <base/format.h>
 #include <idl/control.h>
 #include <images/start.h>
 #include <jobs/ending.h>
