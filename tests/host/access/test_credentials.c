@@ -98,9 +98,9 @@ static void test_a_key_has_one_owner(void)
     CHECK_EQUAL(request(ADMIN_TOKEN, "POST /v1/credentials", as_user), 201);
     CHECK_EQUAL(request(ADMIN_TOKEN, "POST /v1/credentials", as_admin), 409);
     setenv("ssh_key", "ssh-ed25519 BBBB,ssh-ed25519 CCCC c", 1);
-    CHECK_EQUAL(identity_of_ssh_key((ssh_key) "AAAA").role, ROLE_USER);
-    CHECK_EQUAL(identity_of_ssh_key((ssh_key) "CCCC").role, ROLE_ADMIN);
-    CHECK_EQUAL(identity_of_ssh_key((ssh_key) "DDDD").role, ROLE_NONE);
+    CHECK_EQUAL(identity_of_ssh_key((ssh_key) "AAAA", "anybody").role, ROLE_USER);
+    CHECK_EQUAL(identity_of_ssh_key((ssh_key) "CCCC", "anybody").role, ROLE_ADMIN);
+    CHECK_EQUAL(identity_of_ssh_key((ssh_key) "DDDD", "anybody").role, ROLE_NONE);
     unsetenv("ssh_key");
 }
 

@@ -139,17 +139,20 @@ def test_account_replaces_its_own_key(cluster, alice, tmp_path_factory):
     assert b"last SSH key" in old(f"access revoke {first['credential']}").stderr
     ok(run(*old.ssh, f"access add-key && on 2 access add-key {new.public.decode()}", stdin=new.public))
     assert b"no such credential" in alice(f"access revoke {first['credential']}").stderr
-    assert ok(new(f"access revoke {first['credential']} && whoami")) == "dora\n"
+    assert ok(run(*new.ssh, "-ldora", f"access revoke {first['credential']} && whoami")) == "dora\n"
     assert old("true").returncode == run(*new.ssh, "-lalice", "true").returncode == 255
-    assert "dora ran add-key SHA256:" in shell(cluster, "log access")
+    assert "dora added its credential SHA256:" in shell(cluster, "log access")
+    assert f"dora revoked its credential {first['credential']}" in shell(cluster, "events")
 
 
-def test_a_claimed_key_gives_away_no_agent(cluster, bob, agent, tmp_path_factory):
+def test_a_claimed_key_diverts_no_login(cluster, bob, tmp_path_factory):
     colleague = Visitor(cluster, tmp_path_factory.mktemp("colleague"))
     ok(run(*bob.ssh, "access add-key", stdin=colleague.public))
-    for name in "root", "rescue", "bob":
-        done = run(*colleague.ssh, f"-l{name}", "-A", f"-oIdentityAgent={agent}", "echo $SSH_AUTH_SOCK")
-        assert ("agent" in ok(done), b"the account bob has added this key" in done.stderr) == (name == "bob", name != "bob")
+    for name in "root", "rescue":
+        assert run(*colleague.ssh, f"-l{name}", "true").returncode == 255
+    assert ok(run(*colleague.ssh, "-lbob+rescue", "test ! -e /bin/bash && echo $USER")) == "bob\n"
+    ok(cluster.ssh(1, "access add-key erin --role account", colleague.public))
+    assert ok(colleague("whoami")) == "erin\n"
 
 
 def test_account_gains_nothing_by_a_token(cluster, alice):

@@ -59,7 +59,8 @@ static int go_without(const char *name, const char *why, char *command)
     const char *role = getenv("SHOAL_ROLE");
     const bool is_admin = role && strcmp(role, "admin") == 0;
     if (command && !is_admin)
-        errx(STATUS_NO_IMAGE, "the default image %s: %s; log in as `rescue` to go without it", name, why);
+        errx(STATUS_NO_IMAGE, "the default image %s: %s; log in as `rescue` or `ACCOUNT+rescue` to go without it", name,
+             why);
     warnx("the default image %s: %s; this is Shoal's own shell", name, why);
     return become_shell(OWN_SHELL, false, command);
 }

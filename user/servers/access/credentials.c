@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <idl/cluster.h>
 #include <mbedtls/md.h>
-#include <os/account.h>
 #include <os/log.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -184,13 +183,10 @@ bool identity_has_expired(const struct identity *who)
     return who->expires_s && (uint64_t)time(NULL) >= who->expires_s;
 }
 
-bool identity_suits_login(const struct identity *who, const char *login_name)
+bool login_is_rescue(const char *login_name)
 {
-    uint32_t named;
-    if (!who->is_self_service || !login_name)
-        return true;
-    const err_t err = os_account_id(shoal_cluster(), login_name, &named);
-    return err ? err == E_NOT_FOUND : named == who->account;
+    const char *plus = strchr(login_name, '+');
+    return strcmp(plus ? plus + 1 : login_name, "rescue") == 0;
 }
 
 bool credential_is_of_kind(const char *cluster_key, const char *kind)
@@ -228,12 +224,17 @@ bool is_configured_key(const char *digest)
     return found;
 }
 
-struct identity identity_of_ssh_key(ssh_key key)
+struct identity identity_of_ssh_key(ssh_key key, const char *login_name)
 {
-    char digest[DIGEST_TEXT_BYTES];
+    char digest[DIGEST_TEXT_BYTES], claim[DIGEST_TEXT_BYTES + 1 + ACCOUNT_NAME_MAX];
     if (!public_key_digest(key, digest))
         return (struct identity){.role = ROLE_NONE};
-    return is_configured_key(digest) ? configured_admin : identity_stored("ssh", digest);
+    const struct identity who = is_configured_key(digest) ? configured_admin : identity_stored("ssh", digest);
+    const size_t name_bytes = strcspn(login_name, "+");
+    if (who.role != ROLE_NONE || who.read_error || name_bytes > ACCOUNT_NAME_MAX)
+        return who;
+    snprintf(claim, sizeof claim, "%s/%.*s", digest, (int)name_bytes, login_name);
+    return identity_stored("ssh", claim);
 }
 
 static bool is_configured_token(const char *digest)

@@ -2,7 +2,10 @@
  *
  * Nothing is cached, so a revocation applies to the next request or login. A node without a quorum uses its own copy of
  * the keys, which may be out of date. A credential that cannot be read gives ROLE_NONE. All functions are safe for
- * threads. */
+ * threads.
+ *
+ * Anybody can claim a public key. So the cluster key of one that an account adds itself ends in "/NAME". It counts only
+ * for a login under that name, and only if no admin has added the same public key. */
 #pragma once
 
 #include "role.h"
@@ -24,7 +27,7 @@
 #define CLUSTER_LIMIT_MS  10000u
 
 /* These two block. */
-struct identity identity_of_ssh_key(ssh_key key);
+struct identity identity_of_ssh_key(ssh_key key, const char *login_name);
 struct identity identity_of_token(const char *token);
 /* Blocks. Whether this node's own copy of the credentials has the token. It costs the cluster nothing. */
 bool token_is_plausible(const char *token);
@@ -32,8 +35,8 @@ bool token_is_plausible(const char *token);
  * ROLE_NONE. */
 struct identity identity_parse(const char *record);
 bool identity_has_expired(const struct identity *who);
-/* Blocks. Anybody can claim a public key, so one that an account added itself must not catch a colleague's login. */
-bool identity_suits_login(const struct identity *who, const char *login_name);
+/* Whether the name is "rescue" or "NAME+rescue". */
+bool login_is_rescue(const char *login_name);
 bool credential_is_of_kind(const char *cluster_key, const char *kind);
 bool is_configured_key(const char *digest);
 

@@ -117,7 +117,10 @@ static err_t store(struct control *c, const char *kind, const char *digest, cons
     char key[SHOAL_KEY_MAX + 1], record[ACCOUNT_NAME_MAX + 48];
     uint32_t account = 0;
     OS_ASSERT(who->role != ROLE_NONE && who->name[0]);
-    snprintf(key, sizeof key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
+    if (who->is_self_service && strcmp(kind, "ssh") == 0)
+        snprintf(key, sizeof key, CREDENTIAL_PREFIX "ssh/%s/%s", digest, who->name);
+    else
+        snprintf(key, sizeof key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
     if (who->is_self_service || who->expires_s) {
         snprintf(record, sizeof record, "%s %s %u %d %lu", role_name(who->role), who->name, who->account,
                  who->is_self_service, who->expires_s);
@@ -210,13 +213,8 @@ err_t enrolment_add_link(struct control *c, const struct identity *who, char tok
     return is_asking(who) ? ask_for_change(c, who, SELF_ADD_LINK, "", token_out) : store_new_token(c, &link, token_out);
 }
 
-err_t enrolment_revoke(struct control *c, const struct identity *caller, const char *credential)
-{
-    return is_asking(caller) ? ask_for_change(c, caller, SELF_REVOKE, credential, (char[DIGEST_TEXT_BYTES]){0})
-                             : holdings_revoke(c, caller, credential);
-}
-
-static err_t revoke_all(struct control *c, const char *name)
+/* Revokes all that have this name, or are listed as this credential. One of the two is NULL. */
+static err_t revoke_all(struct control *c, const char *name, const char *credential)
 {
     struct shoal_keys keys;
     struct shoal_key key;
@@ -224,7 +222,8 @@ static err_t revoke_all(struct control *c, const char *name)
     bool found = false;
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
     while (!err && !(err = enrolment_next(c, &keys, &key, &who))) {
-        if (strcmp(who.name, name) != 0)
+        char shown[DIGEST_TEXT_BYTES];
+        if (name ? strcmp(who.name, name) != 0 : strcmp(enrolment_show(key.name, shown), credential) != 0)
             continue;
         found = true;
         err = shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, SHOAL_ANY_REVISION);
@@ -232,7 +231,17 @@ static err_t revoke_all(struct control *c, const char *name)
     }
     if (err != E_NOT_FOUND)
         return enrolment_result(c, err);
-    return found ? E_OK : control_fail(c, E_NOT_FOUND, NO_CREDENTIAL, name);
+    return found ? E_OK : E_NOT_FOUND;
+}
+
+err_t enrolment_revoke(struct control *c, const struct identity *caller, const char *credential)
+{
+    if (is_asking(caller))
+        return ask_for_change(c, caller, SELF_REVOKE, credential, (char[DIGEST_TEXT_BYTES]){0});
+    const err_t err =
+        caller->is_self_service ? holdings_revoke(c, caller, credential) : revoke_all(c, NULL, credential);
+    return err == E_NOT_FOUND ? control_fail(c, err, "no such credential: '%.64s'; see `access list`", credential)
+                              : err;
 }
 
 /* An account without credentials may still have work, so a removal can be repeated. */
@@ -243,7 +252,7 @@ err_t enrolment_remove(struct control *c, const char *name, bool stops)
     err_t err = account_find(c, name, &account);
     if (err || (account && (err = holdings_freeze(c, account)))) /* or it could add a key behind the revocation */
         return err;
-    err = revoke_all(c, name);
+    err = revoke_all(c, name, NULL);
     if (err && err != E_NOT_FOUND)
         return err;
     const bool had_credentials = !err;

@@ -20,7 +20,7 @@ err_t enrolment_add_key(struct control *c, const struct identity *who, const cha
 err_t enrolment_add_token(struct control *c, const struct identity *who, char token_out[DIGEST_TEXT_BYTES]);
 /* A token for the dashboard, which expires after LINK_HOURS. */
 err_t enrolment_add_link(struct control *c, const struct identity *who, char token_out[DIGEST_TEXT_BYTES]);
-/* Revokes one credential, given as it is listed. */
+/* Revokes one credential, given as it is listed. An admin revokes it for everybody who has it. */
 err_t enrolment_revoke(struct control *c, const struct identity *caller, const char *credential);
 /* Revokes all keys and tokens of a name. With `stops`, an account's jobs and programs end too. */
 err_t enrolment_remove(struct control *c, const char *name, bool stops);

@@ -74,6 +74,8 @@ static void add_key(const struct arguments *arguments)
         enrolment_add_key(&control, &arguments->who, arguments->rest[0] ? arguments->rest : read_input(), fingerprint));
     printf("Added for %s (%s), beside any earlier keys: %s\n", arguments->who.name, role_name(arguments->who.role),
            fingerprint);
+    if (arguments->who.account)
+        printf("Log in with it as %s@HOST.\n", arguments->who.name);
 }
 
 static void add_token(const struct arguments *arguments)

@@ -54,7 +54,6 @@ static err_t carry_out(struct control *c, const struct self_request *r, const st
 void self_service_answer(handle_t cluster, uint32_t account, const struct self_request *request,
                          struct self_answer *answer_out)
 {
-    static const char *const verbs[SELF_ACTIONS] = {"list", "add-key", "add-token", "dashboard", "revoke"};
     struct identity who = {.role = ROLE_ACCOUNT, .account = account, .is_self_service = true};
     struct control c;
     OS_ASSERT(user_is_account(account));
@@ -66,8 +65,5 @@ void self_service_answer(handle_t cluster, uint32_t account, const struct self_r
     answer_out->err = err;
     if (err)
         strlcpy(answer_out->error, c.error, sizeof answer_out->error);
-    else if (request->action != SELF_LIST) /* no event, or an account could push out the admins' events */
-        os_log("access: %s ran %s %s", who.name, verbs[request->action],
-               request->action == SELF_ADD_KEY ? answer_out->texts[0] : "");
     control_close(&c);
 }

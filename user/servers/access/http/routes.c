@@ -199,11 +199,11 @@ static void record_admin_action(const struct exchange *x, const struct route *r)
             control_event_report(x->cluster, actor_text(x->who.name, x->peer, actor), node, text);
 }
 
-/* The token of a dashboard link stays in a browser's history, so it has only the routes that the page needs. */
+/* The token of a dashboard link stays in a browser's history, so it has only the routes that the page needs.
+ * None of them may run a command of the caller's choice, because that could create a lasting credential. */
 static bool serves_dashboard(const struct route *r)
 {
-    static handler *const actions[] = {api_job_submit,  api_job_stop,   api_job_retry,
-                                       api_job_release, api_node_drain, api_node_resume};
+    static handler *const actions[] = {api_job_stop, api_job_retry, api_job_release, api_node_drain, api_node_resume};
     static const char *const views[] = {"/v1/status", "/v1/nodes", "/v1/disks",    "/v1/fs",
                                         "/v1/locks",  "/v1/jobs",  "/v1/capacity", "/v1/images"};
     bool serves = false;
@@ -223,7 +223,7 @@ static void follow(struct exchange *x, const struct route *r)
         return;
     OS_ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
     if (x->who.expires_s && !serves_dashboard(r))
-        refuse(x, 403, "this token is only for the dashboard; create one for the API with `access add-token`");
+        refuse(x, 403, "a dashboard link does not allow this; create a token with `access add-token`");
     else if ((r->needs & QUORUM) == QUORUM && !has_quorum())
         refuse(x, 503, "this node has no quorum; try another node");
     else if (r->needs & WORKER || x->body_bytes > BODY_BYTES_MAX ||

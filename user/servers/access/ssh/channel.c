@@ -112,7 +112,7 @@ static int on_variable(ssh_session session, ssh_channel ssh, const char *name, c
 static void on_agent(ssh_session session, ssh_channel ssh, void *context)
 {
     struct channel *c = context;
-    const char *path = is_started(c) || server_is_unconfirmed() ? NULL : agent_socket_path(session);
+    const char *path = is_started(c) ? NULL : agent_socket_path(session);
     if (path)
         (void)variables_set(&c->variables, "SSH_AUTH_SOCK", path);
 }
@@ -352,20 +352,6 @@ static void wake_when_waiting_ends(void)
         os_control(server_notification(), OP_NOTIFICATION_TIMER, first, BIT_DESCRIPTOR, 0, 0);
 }
 
-static void warn_if_unconfirmed(const struct channel *c)
-{
-    static bool has_warned;
-    char line[2 * ACCOUNT_NAME_MAX + 160];
-    if (has_warned || !server_is_unconfirmed() || ssh_channel_window_size(c->ssh) < sizeof line)
-        return;
-    has_warned = true;
-    snprintf(line, sizeof line,
-             "warning: the account %s has added this key, and you are now in that account. "
-             "If it is yours, log in as %s; only then is an agent forwarded%s\n",
-             c->who->name, c->who->name, c->has_terminal ? "\r" : "");
-    ssh_channel_write_stderr(c->ssh, line, (uint32_t)strlen(line));
-}
-
 bool channels_step(uint64_t signalled)
 {
     bool moved = false;
@@ -374,10 +360,8 @@ bool channels_step(uint64_t signalled)
             reap_program(c);
         if (c->ssh && c->client_closed)
             channel_release(c);
-        if (c->ssh && is_started(c)) {
-            warn_if_unconfirmed(c);
+        if (c->ssh && is_started(c))
             moved |= c->sftp ? step_sftp(c) : step_program(c);
-        }
     }
     wake_when_waiting_ends();
     return moved;

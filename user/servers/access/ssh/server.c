@@ -32,7 +32,7 @@ static struct {
     uint32_t peer;
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
-    bool is_rescue, is_unconfirmed;
+    bool is_rescue;
     unsigned refusals;
     handle_t notification;
 } client;
@@ -45,11 +45,6 @@ handle_t server_notification(void)
 const struct identity *server_client(void)
 {
     return &client.who;
-}
-
-bool server_is_unconfirmed(void)
-{
-    return client.is_unconfirmed;
 }
 
 bool server_default_image(control_image_name name_out)
@@ -109,14 +104,13 @@ static void enter_home(const char *name)
         os_log("ssh: %s: %s", home, strerror(errno));
 }
 
-/* The key alone decides the role. A client first asks without a signature whether a key would be accepted. */
+/* A client first asks without a signature whether a key would be accepted. */
 static int on_public_key(ssh_session session, const char *user, ssh_key key, char signature, void *context)
 {
-    if (client.refusals >= REFUSALS_MAX || client.who.role != ROLE_NONE)
+    if (!user || client.refusals >= REFUSALS_MAX || client.who.role != ROLE_NONE)
         return SSH_AUTH_DENIED;
-    struct identity who = identity_of_ssh_key(key);
-    if (who.role == ROLE_NONE || !identity_suits_login(&who, user) ||
-        (signature != SSH_PUBLICKEY_STATE_NONE && signature != SSH_PUBLICKEY_STATE_VALID)) {
+    struct identity who = identity_of_ssh_key(key, user);
+    if (who.role == ROLE_NONE || (signature != SSH_PUBLICKEY_STATE_NONE && signature != SSH_PUBLICKEY_STATE_VALID)) {
         client.refusals++;
         log_refusal(key);
         return SSH_AUTH_DENIED;
@@ -125,8 +119,7 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         if (role_open(&who) || (who.role != ROLE_ADMIN && role_become(&who)))
             return SSH_AUTH_DENIED;
         client.who = who;
-        client.is_rescue = user && strcmp(user, "rescue") == 0;
-        client.is_unconfirmed = who.is_self_service && (!user || strcmp(user, who.name) != 0);
+        client.is_rescue = login_is_rescue(user);
         if (who.role == ROLE_ACCOUNT)
             enter_home(who.name);
         setenv("SHOAL_ROLE", role_name(who.role), 1);

@@ -14,9 +14,6 @@
 /* server.c */
 handle_t server_notification(void);
 const struct identity *server_client(void);
-/* Whether the account has added the key itself, and the login name is not the account's. The client may then be
- * somebody else, whose public key the account has claimed. */
-bool server_is_unconfirmed(void);
 /* False: the client has none, or its login name asks for Shoal's own shell. */
 bool server_default_image(control_image_name name_out);
 /* Whether `events` (POLL_*) hold for the descriptor now. If not, the main loop wakes when they do. */

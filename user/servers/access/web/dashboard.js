@@ -159,6 +159,8 @@ function useToken(token, warning = "") {
   sessionStorage.token = token;
   $("#sign-in").hidden = Boolean(token);
   $("main").hidden = $("#sign-out").hidden = !token;
+  $("#submit").hidden = token.startsWith("link-");
+  $("#needs-token").hidden = !$("#submit").hidden;
   warn(warning);
   refresh();
 }
