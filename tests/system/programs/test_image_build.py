@@ -167,7 +167,11 @@ def test_a_groups_image_is_for_its_members(cluster, alice, bob, tmp_path_factory
     digest = next(image["hash"] for image in json.loads(ok(alice("image list --json"))) if image["name"] == "base@lab")
     assert inside(alice, "base@lab", "cat /authors") == inside(alice, digest[:12], "cat /authors") == ["alice", "bob"]
     path = shell(cluster, f"ls /data/.images/.accounts/*/{digest}").strip()
-    shell(cluster, "access group remove lab bob")
+    ok(bob(f"ln {path} link && chmod 640 link && true >>link"))
+    assert shell(cluster, "access group remove lab bob 2>&1", 3) == ""
+    assert "not permitted" in refusal(bob("chmod 640 link"))
+    assert "ermission denied" in refusal(bob("true >>link"))
+    assert inside(alice, "base@lab", "cat /authors") == ["alice", "bob"]
     for other in bob, carol:
         assert "@lab" not in ok(other("image list"))
         assert "not in a group named lab" in refusal(build(other, "base@lab", "true"))
@@ -176,6 +180,20 @@ def test_a_groups_image_is_for_its_members(cluster, alice, bob, tmp_path_factory
         assert "ermission denied" in refusal(other(f"cat {path}"))
     ok(alice("image remove base@lab"))
     cluster.wait_until(lambda: digest[:12] not in ok(alice("image prune; image list")), "the content to go", HANG_S)
+
+
+def test_a_members_lock_is_named_and_stalls_only_the_group(cluster, alice, bob):
+    shell(cluster, "access group create team alice bob")
+    ok(build(alice, "tools@team", "true"))
+    lock = shell(cluster, "dirname /data/.images/.accounts/*/tools@team").strip() + "/.lock"
+    with start(bob, f"flock {lock} sh -c 'echo held; cat'") as holder:
+        assert holder.stdout.readline() == "held\n"
+        ok(build(alice, "private", "true"))
+        with start(alice, "image build tools@team --from tools@team touch /new") as building:
+            waiting = building.stdout.readline()
+            holder.communicate(timeout=HANG_S)
+            assert "added tools@team" in building.communicate(timeout=HANG_S)[0]
+    assert f"to unlock {lock}" in waiting
 
 
 def test_a_login_rebuilds_its_default_image(cluster, tmp_path_factory):

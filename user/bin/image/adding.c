@@ -1,6 +1,8 @@
 /* Adds one image file to a store, for `import` and `build`. */
 #include "command.h"
 
+#include <control/images.h>
+#include <os/startup.h>
 #include <stdarg.h>
 
 static const char *name;
@@ -55,9 +57,18 @@ static int request_store(void)
     return image_store_check(store);
 }
 
+/* Only this store, so that a lock in a group's store stalls nothing else. */
+static void sweep(const char *released)
+{
+    struct control c;
+    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
+    (void)control_images_sweep_store(&c, store, released);
+    control_close(&c);
+}
+
 uint32_t adding_make_store(void)
 {
-    sweep(); /* a replaced image may still take space */
+    sweep(NULL); /* a replaced image may still take space */
     adding_check(os_account() ? request_store() : image_store_make(store));
     return store;
 }
@@ -80,12 +91,12 @@ void adding_write(int out, const void *from, size_t bytes)
     }
 }
 
-void adding_finish(int out, const struct image_header *header)
+void adding_finish(int out, const struct image_header *header, const char *base_hash)
 {
     image_hash hash;
     image_hash_text(header, hash);
     adding_check(fsync(out) != 0 ? errno : image_publish(store, partial, hash, name));
     partial[0] = 0;
-    sweep(); /* what had the name before */
+    sweep(base_hash); /* what had the name before */
     printf("added %s: %.12s, %.1f MiB\n", name, hash, (double)header->file_bytes / (1 << 20));
 }

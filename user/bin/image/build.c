@@ -134,20 +134,19 @@ static void await_other_builds(uint32_t store, const char *name)
     adding_check(error);
 }
 
-static handle_t mount_base(const char *base, struct image_settings *settings_out)
+static handle_t mount_base(const char *base, image_hash hash_out, struct image_settings *settings_out)
 {
-    image_hash hash;
     handle_t root;
-    int error = image_hold(os_account(), base, hash, &root);
-    if (error || (error = image_settings_read(os_account(), hash, settings_out)))
+    int error = image_hold(os_account(), base, hash_out, &root);
+    if (error || (error = image_settings_read(os_account(), hash_out, settings_out)))
         errx(STATUS_NO_IMAGE, "%s: %s", base, image_store_error(error));
-    err_t failure = root ? E_OK : image_mount(hash, &root);
+    err_t failure = root ? E_OK : image_mount(hash_out, &root);
     if (failure || (failure = images_begin_build(root, DEADLINE_NEVER)))
         errx(STATUS_NO_IMAGE, "%s: %s", base, mount_error(failure));
     return root;
 }
 
-static void save(handle_t root, const struct image_settings *settings)
+static void save(handle_t root, const char *base_hash, const struct image_settings *settings)
 {
     const err_t failure = images_end_build(root, DEADLINE_NEVER);
     if (failure)
@@ -157,8 +156,7 @@ static void save(handle_t root, const struct image_settings *settings)
     warnx("saving %.1f MiB of files", (double)layout.bytes / (1 << 20));
     const struct image_header header = pack_image(root, &layout, settings, out);
     os_handle_close(root);
-    usleep(IMAGE_RELEASE_US); /* so that the sweep can delete a base that this image replaces */
-    adding_finish(out, &header);
+    adding_finish(out, &header, base_hash);
 }
 
 /* ---- options ---- */
@@ -200,16 +198,17 @@ int build_command(char **words)
 {
     struct build b = {0};
     struct image_settings settings;
+    image_hash base_hash;
     read_options(&b, words);
     adding_begin(b.name);
     await_other_builds(adding_make_store(), b.name);
-    const handle_t root = mount_base(b.base, &settings);
+    const handle_t root = mount_base(b.base, base_hash, &settings);
     change_settings(&b, &settings);
     const int status = run_in(&b, root, &settings);
     if (status)
         warnx("%s was not added: the command ended with status %d", b.name, status);
     else
-        save(root, &settings);
+        save(root, base_hash, &settings);
     free(settings.text);
     return status;
 }

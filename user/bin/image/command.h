@@ -24,7 +24,7 @@ void adding_check(int error);     /* 0, or an errno value of the store */
 uint32_t adding_make_store(void); /* returns the store */
 int adding_create(void);          /* returns the file */
 void adding_write(int out, const void *from, size_t bytes);
-void adding_finish(int out, const struct image_header *header);
+void adding_finish(int out, const struct image_header *header, const char *base_hash); /* NULL: it has no base */
 
 /* build.c */
 int build_command(char **words);
@@ -39,8 +39,6 @@ int prune_command(void);
 /* `all`: the setting for everybody. `name` NULL: remove it. */
 int set_default_command(bool all, const char *name);
 int show_default_command(bool all);
-/* Deletes what is neither named nor needed, as far as that is possible now. */
-void sweep(void);
 
 /* run.c. Returns only after a failure. */
 int run_command(char **words);

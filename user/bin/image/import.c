@@ -73,7 +73,7 @@ int import_command(const char *name, const char *path)
     const int out = adding_create();
     check_space(index);
     copy_checked(in, index, out);
-    adding_finish(out, index);
+    adding_finish(out, index, NULL);
     free(index);
     return 0;
 }

@@ -27,14 +27,6 @@ int list_command(bool json)
     return 0;
 }
 
-void sweep(void)
-{
-    struct control c;
-    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
-    (void)control_images_sweep(&c);
-    control_close(&c);
-}
-
 int prune_command(void)
 {
     struct control c;

@@ -4,6 +4,7 @@
 #include <base/crc32c.h>
 #include <ctype.h>
 #include <dirent.h>
+#include <err.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -358,12 +359,18 @@ static int create_pin(uint32_t store, const char *hash)
 
 /* ---- changing ---- */
 
-/* Closing the descriptor unlocks. -1 with errno. */
+/* Closing the descriptor unlocks. -1 with errno. Any member can hold a group's lock, so a wait for it is announced. */
 static int lock_store(uint32_t store)
 {
     char path[IMAGE_PATH_MAX];
     image_path(store, LOCK, path);
     int fd = open_lock_file(store, path);
+    if (fd >= 0 && id_is_group(store)) {
+        if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+            return fd;
+        if (errno == EWOULDBLOCK)
+            warnx("waiting for a member of the group to unlock %s", path);
+    }
     return fd < 0 || flock(fd, LOCK_EX) == 0 ? fd : close_failed(fd);
 }
 
@@ -410,6 +417,45 @@ int image_publish(uint32_t store, const char *partial, const char *hash, const c
         (void)unlink(new_link);
     close(lock);
     return error;
+}
+
+struct former_member {
+    uint32_t store, user;
+};
+
+/* A file of another group is refused anyway, and only a member can give it back. */
+static bool is_left_by(const struct former_member *m, const struct stat *status)
+{
+    return S_ISREG(status->st_mode) && status->st_uid == m->user && status->st_gid == m->store;
+}
+
+/* Members can replace the entry meanwhile, so the open file decides. The mode is set once its owner cannot undo that.
+ */
+static int take_over_entry(const char *entry, void *context)
+{
+    const struct former_member *m = context;
+    char path[IMAGE_PATH_MAX];
+    struct stat status;
+    image_path(m->store, entry, path);
+    if (lstat(path, &status) == 0 && !is_left_by(m, &status))
+        return 0;
+    const int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? 0 : errno;
+    const bool failed =
+        fstat(fd, &status) || (is_left_by(m, &status) &&
+                               (fchown(fd, OWNER_ADMIN, m->store) || fchmod(fd, image_is_hash(entry) ? 0440 : 0660)));
+    const int error = failed ? errno : 0;
+    close(fd);
+    return error;
+}
+
+int image_store_take_over(uint32_t store, uint32_t user)
+{
+    const int error = image_store_check(store);
+    if (error)
+        return error == ENOENT ? 0 : error;
+    return each_entry(store, "", take_over_entry, &(struct former_member){store, user});
 }
 
 struct sweep {
@@ -475,7 +521,7 @@ static int sweep_image(const struct sweep *s, const char *hash, const char *path
 {
     char pin[IMAGE_PATH_MAX];
     pin_path(s->store, hash, pin);
-    int fd = open(pin, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = open(pin, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     int error = 0;
     if (fd < 0)
         error = errno == ENOENT ? 0 : errno;

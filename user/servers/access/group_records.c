@@ -4,8 +4,9 @@
  * 2. A transaction that adds a member also rewrites the group's id key. A deletion first removes all members, and then
  *    deletes that key only if it is unchanged. So no list names a deleted group, and a deletion can be repeated.
  * 3. The name key of a deleted group stays, so its id is never drawn again.
- * 4. A removal waits a fixed time for the file servers to forget the membership. A node that lags or is cut off keeps
- *    the membership until it has applied the change. */
+ * 4. A removal waits until each node has applied it, and then until the file servers' cached memberships have expired.
+ *    A node that does not confirm it is named in a warning, and keeps the membership until it has applied the change.
+ * 5. After that, the admin role takes over the former member's files in the group's store of images. */
 #include "group_records.h"
 #include "accounts.h"
 #include "enrolment.h"
@@ -13,15 +14,23 @@
 #include <abi/quotas.h>
 #include <base/levels.h>
 #include <control/cluster.h>
+#include <control/processes.h>
 #include <errno.h>
+#include <idl/process.h>
+#include <images/store.h>
 #include <os/account_groups.h>
+#include <os/syscall.h>
+#include <shoal/nodes.h>
 #include <shoal/txn.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SPREAD_MS     400u /* for a committed change to reach the other nodes */
+#define NODE_MS       3000u /* for a node to confirm a change */
+#define POLL_US       5000u
 #define ID_TEXT_BYTES 11u
+
+enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
 
 /* A key whose value is a list of groups. That of an id key has one. */
 struct record {
@@ -141,10 +150,50 @@ static err_t join(struct control *c, const char *name, const char *member)
     return err;
 }
 
-static err_t await_servers(err_t err)
+static err_t await_applied(struct control *c, uint32_t node, uint64_t index)
 {
-    if (!err)
-        usleep((SPREAD_MS + GROUP_CACHE_MS) * 1000);
+    struct system_info system;
+    struct cluster_status status = {0};
+    handle_t service;
+    err_t err = control_process_service(c, node, &service);
+    if (err)
+        return err;
+    const uint64_t deadline = shoal_in_ms(NODE_MS);
+    while (
+        !(err = process_machine(service, deadline, NULL, &system, sizeof system, NULL, &status, sizeof status, NULL)) &&
+        status.applied < index && shoal_now_ns() < deadline)
+        usleep(POLL_US);
+    os_handle_close(service);
+    return err || status.applied >= index ? err : E_TIMED_OUT;
+}
+
+/* The linearizable read brings this node up to the change. */
+static err_t await_servers(struct control *c, const char *name)
+{
+    struct cluster_node nodes[NODES_MAX];
+    struct cluster_status own;
+    struct record group;
+    uint32_t count;
+    err_t err = read_record(c, GROUP_ID_KEYS, name, &group);
+    if (err || (err = shoal_cluster_status(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &own)) ||
+        (err = shoal_nodes(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), nodes, NODES_MAX, &count)))
+        return control_fail(c, err, "the change is stored, but the nodes cannot confirm it: %s", shoal_error_text(err));
+    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
+        if (n->state != MEMBER_REMOVED && (n->state != MEMBER_UP || await_applied(c, n->node, own.applied)))
+            control_warn(c, "warning: node %u has not confirmed the change, which applies there once it catches up",
+                         n->node);
+    usleep(GROUP_CACHE_MS * 1000);
+    return E_OK;
+}
+
+static err_t take_over_images(struct control *c, uint32_t group, const char *member)
+{
+    uint32_t user;
+    const err_t err = account_find(c, member, &user);
+    const int error = err ? 0 : image_store_take_over(group, user);
+    if (error)
+        control_warn(c, "warning: %s may still own images of the group, so repeat this command later: %s", member,
+                     image_store_error(error));
     return err;
 }
 
@@ -163,9 +212,13 @@ err_t group_remove(struct control *c, const char *name, char *const *accounts)
     err_t err = find_group(c, name, &group);
     if (!err)
         err = check_accounts(c, accounts);
-    while (!err && *accounts && !(err = find_account(c, *accounts++, user)))
+    for (char *const *member = accounts; !err && *member && !(err = find_account(c, *member, user)); member++)
         err = leave(c, group.list.ids[0], user);
-    return await_servers(err);
+    if (!err)
+        err = await_servers(c, name);
+    while (!err && *accounts)
+        err = take_over_images(c, group.list.ids[0], *accounts++);
+    return err;
 }
 
 /* ---- creating ---- */
@@ -271,5 +324,5 @@ err_t group_delete(struct control *c, const char *name)
         }
         err = commit(c, &txn, &is_done);
     }
-    return await_servers(err);
+    return err ? err : await_servers(c, name);
 }

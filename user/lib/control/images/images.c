@@ -236,6 +236,19 @@ static bool is_pinned(const struct search *s)
     return s->is_unnamed && !s->user && !s->for_retry && image_check(s->store, s->removed) == 0;
 }
 
+static err_t sweep_until_released(struct search *s)
+{
+    err_t err;
+    for (uint32_t tries = 1; !(err = sweep(s)) && is_pinned(s) && tries < RELEASE_TRIES; tries++)
+        usleep(RELEASE_PAUSE_US);
+    return err;
+}
+
+err_t control_images_sweep_store(struct control *c, uint32_t store, const char *released)
+{
+    return sweep_until_released(&(struct search){.control = c, .store = store, .removed = released});
+}
+
 err_t control_image_remove(struct control *c, const char *name)
 {
     char path[IMAGE_PATH_MAX];
@@ -252,8 +265,7 @@ err_t control_image_remove(struct control *c, const char *name)
         return control_fail(c, E_CONFLICT, "%s is the default image; first run `image default --all --unset`", name);
     if (err || unlink(path) != 0)
         return err ? err : store_result(c, name, errno);
-    for (uint32_t tries = 1; !(err = sweep(&search)) && is_pinned(&search) && tries < RELEASE_TRIES; tries++)
-        usleep(RELEASE_PAUSE_US);
+    err = sweep_until_released(&search);
     if (err)
         control_warn(c, "%s is removed, but its space is freed later: %s", name, c->error);
     else if (search.user)

@@ -24,6 +24,9 @@ err_t control_image_remove(struct control *c, const char *name);
 /* In the stores of the caller and its groups, deletes the content that has no name, is not in use, and that no job may
  * need, also for a retry. */
 err_t control_images_sweep(struct control *c);
+/* The same in one store. `released` is NULL, or the hash of an image that the caller has just stopped using. If only a
+ * node's pin keeps that image, the call waits briefly for the pin to end. */
+err_t control_images_sweep_store(struct control *c, uint32_t store, const char *released);
 
 typedef char control_image_name[IMAGE_NAME_MAX + 1];
 enum control_image_scope { CONTROL_IMAGE_OWN, CONTROL_IMAGE_EVERYBODY };

@@ -33,9 +33,6 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
 /* Blocks. This node's image server and name space. The caller closes both handles, unless it fails. */
 err_t image_reach_server(handle_t *service_out, handle_t *names_out);
 
-/* A node releases an image within this time after its last root has ended. */
-#define IMAGE_RELEASE_US 500000u
-
 /* Blocks. As images.mount. E_NO_DEVICE: the node has no image server. */
 err_t image_mount(const char *hash, handle_t *root_out);
 

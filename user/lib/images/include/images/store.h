@@ -13,6 +13,8 @@
  * - Only its owner writes to a store. A store or image that another user could change is refused.
  * - An account can put any bytes under any hash in its store. So only that account runs them, and servers neither
  *   follow its links nor wait for its locks. The same holds for a group and its members.
+ * - The owner of a file can change it through a hard link elsewhere. So the admin role takes over the files of a member
+ *   who leaves the group.
  * - A group's images are named NAME@GROUP, so that no member can hide another image from a colleague. */
 #pragma once
 
@@ -44,6 +46,8 @@ bool image_group_store(uint32_t user, const char *name, uint32_t *store_out);
 int image_store_check(uint32_t store);
 /* Creates it, unless it exists. This needs the admin role. */
 int image_store_make(uint32_t store);
+/* Gives the files of a former member in a group's store to the admin role, which the caller must have. */
+int image_store_take_over(uint32_t store, uint32_t user);
 /* Checks the store and the image's file. */
 int image_check(uint32_t store, const char *hash);
 /* The store from which `user` runs an image. EACCES: only the admin role may read it. EMLINK: several groups have it.
