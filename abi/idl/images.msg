@@ -51,13 +51,24 @@ op environment 40 "As `mount`, but the root has the layer that all logins of thi
   out handle root
   fail E_NO_ENTRY, E_ACCESS, E_NOT_PERMITTED, E_CORRUPT, E_BAD_IMAGE, E_NOT_SUPPORTED, E_IO, E_FULL, E_NO_MEMORY
 
-op find_temporary 41 "Succeeds if the environment of the user of `names` serves this name in /tmp to SFTP. An empty name is /tmp itself. `writes`: an upload follows, so the node's and the environment's file of that name become one"
-  in  bool writes
-  in  string name[255]
+op find_temporary 41 "Compare what the environment of the user of `names` has at this path below /tmp with the node's file. An empty path is /tmp itself. `state` is an enum image_temporary"
+  in  string path[1023]
   in  handle names
-  fail E_NO_ENTRY, E_ACCESS
+  out u32 state
+  fail E_ACCESS
 
 op reset 42 "Discard an environment once its programs have ended; the next login gets a new one. `user` 0 is that of `names`, and another needs the admin role"
   in  u32 user
   in  handle names
   fail E_ACCESS
+
+op update_temporary 43 "SFTP has changed the node's file at this path below /tmp. `copies`: it replaces the environment's. Otherwise SFTP has made the same change to both"
+  in  bool copies
+  in  string path[1023]
+  in  handle names
+  fail E_ACCESS, E_INVALID, E_TOO_LONG, E_FULL, E_NO_MEMORY
+
+op generated 44 "On an environment's root: succeeds unless the user has written this file. `marks`: its present contents are the system's, and need not outlast the image"
+  in  bool marks
+  in  string path[1023]
+  fail E_EXISTS, E_NOT_DIRECTORY, E_SYMLINK

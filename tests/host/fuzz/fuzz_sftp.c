@@ -45,12 +45,14 @@ bool server_home_of(const char *name, char *home_out, size_t capacity) { return 
 void view_begin(struct sftp_view *view) {}
 void view_end(struct sftp_view *view) {}
 void view_choose(struct sftp_view *view, const char *path) {}
-void view_prepare_upload(const struct sftp_view *view, const char *path) {}
+void view_begin_upload(struct sftp_view *view, const char *path) {}
+int view_end_upload(const struct sftp_view *view, const char *path) { return 0; }
+int view_change(struct sftp_view *view, struct sftp_change c) { return c.apply(&c); }
 bool view_enter(struct sftp_view *view) { return true; }
 bool view_is_inside(void) { return false; }
 void view_leave(void) {}
 bool view_is_in_both(const struct sftp_view *view, const char *directory) { return directory[0] == '.'; }
-bool view_has_temporary(const char *name) { return name[0] & 1; }
+bool view_has_temporary(const struct sftp_view *view, const char *directory, const char *name) { return name[0] & 1; }
 // clang-format on
 
 /* Neither absolute nor upwards; that holds for the targets of links too. */

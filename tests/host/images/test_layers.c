@@ -322,21 +322,20 @@ static void end_environment(void)
     on_host("rm -rf w tmp/w && test -z \"$(ls -A tmp/.layers)\"");
 }
 
-static void test_a_shared_folder_follows_changes_on_both_sides(void)
+static void test_an_uploaded_folder_is_copied_whole_despite_a_failure(void)
 {
-    char path[PATH_BYTES], other[PATH_BYTES];
-    for (int round = 0; round < ROUNDS / 4; round++) {
+    bool met_fault = true;
+    for (unsigned step = 1; met_fault; step++) {
         on_host("rm -rf w && cp -a image/w w && cp -a w tmp/w");
         CHECK_EQUAL(log_in("one"), 0);
-        for (int i = 0; i < CHANGES; i++) {
-            const enum change kind = below(KINDS);
-            random_path(path, below(2));
-            random_path(other, below(2));
-            if (change_host(kind, path, other))
-                CHECK(chdir("tmp") == 0 && change_host(kind, path, other) && chdir("..") == 0);
+        fault_arm(step, false);
+        (void)PATH_CALL(readlink, root, .path = "/w/c");
+        met_fault = fault_disarm();
+        compare("/w/.");
+        for (int i = 0; i < CHANGES / 6; i++)
             change_both();
-        }
-        on_host("diff -r --no-dereference w tmp/w");
+        on_host("diff -r --no-dereference image/w tmp/w && rm -r tmp/w");
+        compare("/w/.");
         end_environment();
     }
 }
@@ -394,7 +393,7 @@ int main(void)
     RUN(test_a_mount_is_whole_or_leaves_nothing);
     RUN(test_a_full_layer_refuses_names_and_lists_all);
     RUN(test_random_changes);
-    RUN(test_a_shared_folder_follows_changes_on_both_sides);
+    RUN(test_an_uploaded_folder_is_copied_whole_despite_a_failure);
     RUN(test_files_follow_to_another_image_despite_a_failure);
     RUN(test_a_login_renews_the_resolver_unless_it_was_edited);
     RUN(test_files_of_an_unused_layer_take_no_further_names);

@@ -178,6 +178,8 @@ err_t names_open(handle_t names, uint64_t deadline, uint32_t flags, uint32_t mod
     const err_t err = STEP(fd = open(path, (flags & OPEN_DIRECTORY ? O_RDONLY : how) | O_NOFOLLOW, 0644));
     if (!err)
         *file_out = handle_new(OBJECT_ENDPOINT, (void *)(intptr_t)fd, close_descriptor);
+    if (kind_out)
+        *kind_out = FILE_REGULAR;
     return err;
 }
 
@@ -191,6 +193,7 @@ err_t names_attributes(handle_t names, uint64_t deadline, const char *path, void
                                       .device = FILE_DEVICE_MEMORY,
                                       .inode = s.st_ino,
                                       .modified_ns = (uint64_t)s.st_mtime,
+                                      .changed_ns = (uint64_t)s.st_ctime,
                                       .bytes = (uint64_t)s.st_size};
     memcpy(to, &a, sizeof a);
     return err;
@@ -219,6 +222,12 @@ err_t file_readdir(handle_t file, uint64_t deadline, uint64_t position, uint64_t
     return host_result(closedir(names));
 }
 
+err_t file_read(handle_t file, uint64_t deadline, uint64_t offset, uint32_t count, void *to, uint32_t room,
+                uint32_t *bytes_out)
+{
+    return STEP(*bytes_out = (uint32_t)pread(descriptor_of(file), to, count, (off_t)offset));
+}
+
 /* A write may be short. */
 err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *data, uint32_t bytes,
                  uint32_t *done_out)
@@ -231,14 +240,13 @@ err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *
 err_t names_mkdir(handle_t names, uint64_t deadline, uint32_t mode, const char *path) { return STEP(mkdir(here(path), mode)); }
 err_t names_link(handle_t names, uint64_t deadline, const char *from, const char *to) { world_links++; return STEP(linkat(AT_FDCWD, here(from), AT_FDCWD, here(to), 0)); }
 err_t names_rename(handle_t names, uint64_t deadline, const char *from, const char *to) { return STEP(rename(here(from), here(to))); }
-err_t directory_rename_at(handle_t names, uint64_t deadline, uint32_t flags, const char *from, const char *to, handle_t a, handle_t b) { return STEP(renameat2(AT_FDCWD, here(from), AT_FDCWD, here(to), flags)); }
+err_t file_truncate(handle_t file, uint64_t deadline, uint64_t bytes) { return host_result(ftruncate(descriptor_of(file), (off_t)bytes)); }
 err_t names_symlink(handle_t names, uint64_t deadline, const char *target, const char *path) { return STEP(symlink(target, here(path))); }
 err_t names_unlink(handle_t names, uint64_t deadline, uint32_t is_directory, const char *path) { return host_result(unlinkat(AT_FDCWD, here(path), is_directory ? AT_REMOVEDIR : 0)); } /* needs no memory */
 err_t names_change(handle_t names, uint64_t deadline, uint32_t which, uint32_t mode, uint32_t user, uint32_t group, uint64_t accessed_ns, uint64_t modified_ns, const char *path) { return STEP(0); }
 
 /* Only guests test these. */
 err_t inotify_attach(handle_t names, uint64_t deadline, uint32_t mask, uint32_t wanted, uint64_t space, uint64_t id, handle_t queue, uint32_t *watch_out) { abort(); }
-err_t inotify_watch_at(handle_t names, uint64_t deadline, uint32_t mask, uint32_t wanted, bool follow, const char *path, handle_t start, handle_t queue, uint32_t *watch_out) { abort(); }
 err_t inotify_label(handle_t names, uint64_t deadline, uint64_t space, uint64_t directory, uint64_t original, const char *name, const char *path, uint64_t *id_out) { abort(); }
 err_t inotify_report(handle_t names, uint64_t deadline, const void *event, uint32_t bytes) { abort(); }
 err_t names_mknod(handle_t names, uint64_t deadline, uint32_t kind, uint32_t mode, const char *path, handle_t endpoint) { abort(); }

@@ -150,6 +150,8 @@ def test_a_released_script_filters_an_upload_into_tmp(alice):
 def test_moving_an_upload_to_its_other_path_keeps_it(alice):
     ok(sftp(alice, "put sent /tmp/x", "mkdir /tmp/tree", "put sent /tmp/tree/a"))
     assert ok(alice("mv /shoal/tmp/x /shoal/tmp/tree /tmp && cat /tmp/x /tmp/tree/a")) == "sent\nsent\n"
+    ok(alice.copy("sent", "/tmp/y"))
+    assert ok(alice("mv /tmp/y /shoal/tmp && cat /shoal/tmp/y")) == "sent\n"
 
 
 def test_an_upload_replaces_both_files_of_a_name(alice):
@@ -158,20 +160,44 @@ def test_an_upload_replaces_both_files_of_a_name(alice):
     assert ok(alice("cat /tmp/x /shoal/tmp/x")) == "sent\nsent\n"
 
 
-def test_an_upload_is_one_file_on_both_sides(cluster, alice):
+def test_an_upload_and_its_copy_are_independent(cluster, alice):
     ok(sftp(alice, "put sent /tmp/x", "mkdir /tmp/tree", "put sent /tmp/tree/a", "put sent /tmp/gone"))
-    ok(alice("sed -i s/sent/edited/ /tmp/x && rm /tmp/gone"))
-    assert ok(alice("cd /tmp/tree && mkdir d && mv a d/b && pwd -P")) == "/tmp/tree\n"
-    assert shell(cluster, "cat /tmp/x /tmp/tree/d/b; test ! -e /tmp/gone").split() == ["edited", "sent"]
-    assert ok(alice("mv /tmp/x /tmp/tree /run && cat /run/x /run/tree/d/b && ls /shoal/tmp")).split() == ["edited", "sent"]
+    ok(alice("echo more >>/tmp/x && rm /tmp/gone && test ! -e /tmp/gone && cd /tmp/tree && mkdir d && mv a d/b"))
+    assert shell(cluster, "cat /tmp/x /tmp/tree/a /tmp/gone && rm -r /tmp/x /tmp/tree").split() == ["sent"] * 3
+    assert ok(alice("cat /tmp/x /tmp/tree/d/b")).split() == ["sent", "more", "sent"]
 
 
-def test_an_uploaded_folder_follows_posix_but_for_long_paths(alice):
+def test_an_unused_upload_leaves_no_copy(alice):
+    ok(sftp(alice, "put sent /tmp/x", "mkdir /tmp/tree", "put sent /tmp/tree/a"))
+    assert ok(alice("ls -l /tmp >/dev/null; stat -c %s /tmp/x; rm -r /shoal/tmp/*; ls /tmp")).split() == ["5", "shipped"]
+
+
+def test_sftp_changes_both_copies(alice):
+    ok(sftp(alice, "mkdir /tmp/tree", *(f"put sent /tmp/tree/{name}" for name in "abc")))
+    ok(alice("cd /tmp/tree && echo edited | tee a b own && chmod 700 b"))
+    ok(sftp(alice, "cd /tmp/tree", "chmod 600 a", "rename a d", "put sent b", "rm c", "mkdir e", "put sent e/f",
+            "rename -l /tmp/tree /tmp/new"))
+    assert ok(sftp(alice, "cd /tmp/new", "ls -1")).split() == ["b", "d", "e", "own"]
+    assert fetch(alice, "/tmp/new/d") == "edited\n"
+    assert ok(alice("cd /tmp/new; cat b d e/f; stat -c %a b d")).split() == ["sent", "edited", "sent", "700", "600"]
+    assert ok(alice("cd /shoal/tmp/new; ls; cat e/f")).split() == ["b", "d", "e", "sent"]
+
+
+def test_a_failed_upload_keeps_the_environments_file(alice):
+    ok(alice("echo own >/tmp/x; echo outside >/shoal/tmp/x; chmod 400 /shoal/tmp/x"))
+    assert alice.copy("sent", "/tmp/x").returncode == 1
+    assert ok(alice("cat /tmp/x /shoal/tmp/x")) == "own\noutside\n"
+
+
+def test_an_uploaded_folder_follows_posix(alice):
     ok(sftp(alice, "mkdir /tmp/tree"))
-    done = alice("test_posix /tmp/tree")
-    failures = [line for line in done.stderr.decode().splitlines() if not re.search(r'too long|deep|write\(fd, text', line)]
-    assert b" passed" in done.stdout and not failures
-    assert ", 0 failed" in ok(alice("mkdir /tmp/own && test_posix /tmp/own"))
+    assert ", 0 failed" in ok(alice("test_posix /tmp/tree"))
+
+
+def test_sbatch_refuses_a_directory_that_jobs_cannot_see(alice):
+    done = alice("mkdir /tmp/src; cd /tmp/src; sbatch --wrap true")
+    assert done.returncode == 1 and b"cannot see the directory /tmp/src" in done.stderr
+    ok(alice("cd /tmp/src && sbatch --wait --chdir ~ --wrap true && cd /tmp && sbatch --wait -o ~/out --wrap true"))
 
 
 def test_accounts_and_tasks_are_apart(people, alice):
@@ -241,6 +267,27 @@ def python(cluster):
     return "py"
 
 
+def test_a_released_script_copies_and_moves_uploads_with_gnu_tools(cluster, alice, python):
+    shell(cluster, f"image default --all {python}")
+    for turn in range(2):
+        Path("sent").write_text(text := f"sent{turn}\n" * 2000)
+        ok(sftp(alice, *(f"put sent /tmp/{name}" for name in "xyz"), "mkdir /tmp/tree", "put sent /tmp/tree/a"))
+        seen = alice("cp --version | grep -q GNU && cp /shoal/tmp/x /tmp/x && mv /shoal/tmp/y /shoal/tmp/tree /tmp && "
+                     "cp /tmp/z /run/z && cat /tmp/x /tmp/y /run/z /tmp/tree/a && rm -r /tmp/x /tmp/tree && cat /shoal/tmp/x")
+        assert ok(seen) == text * 5
+
+
+def test_generated_files_are_set_aside_only_if_they_were_edited(cluster, alice, python):
+    shell(cluster, f"image default --all {python}")
+    ok(alice("true"))
+    shell(cluster, "image default --all one")
+    first = alice("! find /lost+found 2>/dev/null && echo '# mine' | tee -a /etc/hosts /etc/passwd")
+    assert (first.returncode, first.stderr) == (0, b""), first
+    ok(alice("true"))
+    shell(cluster, f"image default --all {python}")
+    assert ok(alice("ls /lost+found/*/etc")).split() == ["hosts", "passwd"]
+
+
 def test_a_detached_programs_socket_stays_through_other_images(cluster, alice, python):
     shell(cluster, f"image default --all {python}")
     ok(alice(f"python3 -c '{SERVER}' >/dev/null 2>&1"))
@@ -261,6 +308,7 @@ def test_ansible_changes_nothing_the_second_time(cluster, people, python, name):
                    env={**os.environ, "HOME": os.getcwd(), "ANSIBLE_HOME": os.getcwd(), "LC_ALL": "C.UTF-8"})
         assert re.search(rf"ok=3 +changed={changes} +unreachable=0 +failed=0", done.stdout.decode()), done
     assert ok(visitor("cat ~/settings /run/made")).split() == ["colour=red", "plain"]
+    assert ok(visitor("ls /shoal/tmp; find /shoal/tmp -maxdepth 1 -name '*ansible*'")) == ""
 
 
 def test_restarts(cluster, alice):

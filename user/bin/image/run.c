@@ -389,6 +389,16 @@ int run_command(char **words)
     become(command);
 }
 
+/* These lines are not the user's changes, so they alone are no reason to keep a file when the image changes. */
+static void add_generated_accounts(handle_t root)
+{
+    const bool generates_users = images_generated(root, DEADLINE_NEVER, false, "/etc/passwd") == E_OK;
+    const bool generates_groups = images_generated(root, DEADLINE_NEVER, false, "/etc/group") == E_OK;
+    add_account();
+    (void)images_generated(root, DEADLINE_NEVER, generates_users, "/etc/passwd");
+    (void)images_generated(root, DEADLINE_NEVER, generates_groups, "/etc/group");
+}
+
 /* Logins take turns in changing /etc. One that gets no lock, as on a full /tmp, must still get in. */
 static void join_environment(const char *name, handle_t root)
 {
@@ -399,7 +409,7 @@ static void join_environment(const char *name, handle_t root)
     const int lock = open(LOGIN_LOCK, O_RDWR | O_CREAT, 0600);
     if (lock >= 0)
         (void)flock(lock, LOCK_EX);
-    add_account();
+    add_generated_accounts(root);
     if (lock >= 0)
         close(lock);
     (void)binds_export(&(struct binds){0});

@@ -26,15 +26,28 @@ const char *image_environment_open(uint32_t account, const char *name, uint32_t 
     return err ? "this node cannot mount it" : NULL;
 }
 
-bool image_environment_has_temporary(const char *name, bool writes)
+enum image_temporary image_environment_find_temporary(const char *path)
 {
     handle_t service, names;
+    uint32_t state;
     if (image_reach_server(&service, &names))
-        return false;
-    const err_t err = images_find_temporary(service, DEADLINE_NEVER, writes, name, names);
+        return TEMPORARY_ABSENT;
+    const err_t err = images_find_temporary(service, DEADLINE_NEVER, path, names, &state);
     os_handle_close(service);
     os_handle_close(names);
-    return !err;
+    return err ? TEMPORARY_ABSENT : state;
+}
+
+err_t image_environment_update_temporary(const char *path, bool copies)
+{
+    handle_t service, names;
+    err_t err = image_reach_server(&service, &names);
+    if (err)
+        return err;
+    err = images_update_temporary(service, DEADLINE_NEVER, copies, path, names);
+    os_handle_close(service);
+    os_handle_close(names);
+    return err;
 }
 
 err_t image_environment_reset(uint32_t user)

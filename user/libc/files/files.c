@@ -433,25 +433,14 @@ int remove(const char *path)
 
 /* ---- two names ---- */
 
-/* A login sees an upload at /tmp/NAME and at /shoal/tmp/NAME. After EXDEV, `mv` would delete the target, and with it
- * the source. */
-static bool is_one_file_in_memory(struct path_at a, struct path_at b)
-{
-    struct file_attributes first, second;
-    return !attributes_get(a, &first) && first.device == FILE_DEVICE_MEMORY && !attributes_get(b, &second) &&
-           second.device == first.device && second.inode == first.inode;
-}
-
 int renameat2(int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
 {
     _Static_assert(RENAME_NOREPLACE == RENAME_FLAG_NO_REPLACE && RENAME_EXCHANGE == RENAME_FLAG_EXCHANGE, "flags");
     if (flags > RENAME_EXCHANGE)
         return libc_fail(EINVAL);
     const struct path_at source = {from_directory, from, FINAL_NAME}, target = {to_directory, to, FINAL_NAME};
-    err_t err = permissions_rename(source, target, flags);
-    if (!err)
-        err = path_call_pair(source, target, path_send_rename, &flags);
-    return err == E_CROSS_DEVICE && !flags && is_one_file_in_memory(source, target) ? 0 : libc_result(err);
+    const err_t err = permissions_rename(source, target, flags);
+    return libc_result(err ? err : path_call_pair(source, target, path_send_rename, &flags));
 }
 
 int renameat(int from_directory, const char *from, int to_directory, const char *to)

@@ -5,6 +5,7 @@
  * - A file in one of `kept_folders` keeps its path, and replaces what the new image has there.
  * - Any other file could break the new image, as an old library or package list would. It is set aside, under the same
  *   path in IMAGE_SET_ASIDE/LAYER. So is a file whose path the user has taken in the new layer.
+ * - A generated file that the user has not changed is left behind, because the new layer gets its own.
  * - The old layer's entries are only read, and its image is not needed. After a failure, the pass can be repeated. */
 #include "layer_events.h"
 
@@ -51,22 +52,31 @@ static err_t pass_stored(const struct carry *c, uint64_t number, bool moves, uin
     return (moves ? names_rename : names_link)(c->to->names, DEADLINE_NEVER, from, to);
 }
 
+/* As entry_child, but an offer gives way. */
+static err_t find_own(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out)
+{
+    struct entry *e = entry_known(l, directory, name);
+    const err_t err = e && e->offered ? entry_forget(l, e) : E_OK;
+    return err ? err : entry_child(l, directory, name, entry_out);
+}
+
 /* E_EXISTS: something else has the name. */
 static err_t provide_directory(const struct carry *c, struct entry *parent, const char *name, const struct entry *model,
                                struct entry **entry_out)
 {
     struct entry *e;
-    err_t err = entry_child(c->to, parent, name, &e);
+    err_t err = find_own(c->to, parent, name, &e);
     if (err == E_NO_ENTRY && !(err = entry_create(c->to, parent, name, FILE_DIRECTORY, model->attributes.mode, &e))) {
         e->attributes.user = model->attributes.user;
         e->attributes.group = model->attributes.group;
+        e->hides_ns = model->hides_ns;
         events_of_entry(c->to, e, IN_CREATE);
         if (model->xattrs && (err = pass_stored(c, model->xattrs, false, &e->xattrs)))
             e->xattrs = 0;
     }
     if (err)
         return err;
-    if (e->attributes.kind != FILE_DIRECTORY || e->mount_point || entry_is_shared(e))
+    if (e->attributes.kind != FILE_DIRECTORY || e->mount_point)
         return E_EXISTS;
     *entry_out = e;
     return E_OK;
@@ -98,7 +108,7 @@ static err_t carry_file(const struct carry *c, enum destination where, const str
     if (err || (err = provide_levels(c, where, c->depth - 1)))
         return err == E_NO_ENTRY ? E_OK : err; /* the stored file was moved, or deleted from outside */
     struct entry *directory = c->levels[c->depth - 1].made[where];
-    if (!(err = entry_child(c->to, directory, source->name, &e))) {
+    if (!(err = find_own(c->to, directory, source->name, &e))) {
         if (e->stored && !entry_attributes(c->to, e, &other) && own.inode == other.inode)
             return E_OK;
         if (e->attributes.kind == FILE_DIRECTORY || (e->stored && where == IN_PLACE))
@@ -136,7 +146,7 @@ static err_t enter_level(struct carry *c, const struct entry *e)
 static err_t carry_entry(const struct carry *c, const struct entry *e, uint32_t *notices)
 {
     const struct level *at = &c->levels[c->depth];
-    if (!at->is_new || !e->changed || e->mount_point || entry_is_shared(e))
+    if (!at->is_new || !e->changed || e->mount_point || e->offered || entry_is_generated(c->from, e))
         return E_OK;
     if (!e->stored) {
         const err_t err =

@@ -119,7 +119,7 @@ static void check_name_space(struct environment *v)
 
 /* ---- entering ---- */
 
-/* Adds /run, and keeps entries for the image's own files in /tmp, for environment_has_temporary. */
+/* Adds /run, and keeps entries for the image's own files in /tmp, for environment_find_temporary. */
 static err_t prepare(struct layer *l)
 {
     struct entry *tmp = entry_known(l, l->root, "tmp"), *e;
@@ -197,20 +197,34 @@ err_t environment_enter(struct content *content, handle_t names, uint32_t user, 
     return err;
 }
 
-bool environment_has_temporary(uint32_t user, const char *name, bool writes)
+enum image_temporary environment_find_temporary(uint32_t user, const char *path)
 {
-    bool has = false;
+    enum image_temporary state = TEMPORARY_ABSENT;
     struct environment *v = lock_environment(user, false);
     if (!v)
-        return false;
+        return state;
     check_name_space(v);
-    for (struct layer *l = v->layers; l && !l->is_discarded && !has; l = l->earlier) {
+    for (struct layer *l = v->layers; l && !l->is_discarded && state == TEMPORARY_ABSENT; l = l->earlier) {
         os_mutex_lock(&l->mutex);
-        struct entry *tmp = entry_known(l, l->root, "tmp"), *e = tmp && name[0] ? entry_known(l, tmp, name) : tmp;
-        has = e && !e->removed && !e->mount_point && !entry_is_shared(e) && entry_is_uncarried(l, e) &&
-              (e == tmp || shared_prefers_layer(l, e, writes));
+        state = shared_compare(l, path);
         os_mutex_unlock(&l->mutex);
     }
     os_mutex_unlock(&v->mutex);
-    return has;
+    return state;
+}
+
+err_t environment_update_temporary(uint32_t user, const char *path, bool copies)
+{
+    err_t err = E_OK;
+    struct environment *v = lock_environment(user, false);
+    if (!v)
+        return E_OK;
+    check_name_space(v);
+    for (struct layer *l = v->layers; l && !l->is_discarded && !err; l = l->earlier) {
+        os_mutex_lock(&l->mutex);
+        err = shared_update(l, path, copies);
+        os_mutex_unlock(&l->mutex);
+    }
+    os_mutex_unlock(&v->mutex);
+    return err;
 }

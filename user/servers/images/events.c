@@ -2,7 +2,6 @@
  *
  * - A stored file is watched as a file of the name space, which sees its use and its links. In a watched directory it
  *   has a label there, so that those events also reach the directory's watches.
- * - A shared entry has its own name there, so it gets no label, and the name space takes its watches.
  * - A watched entry counts as changed. So it stays in the layer, and a checkpoint has its path. */
 #include "layer_events.h"
 
@@ -24,7 +23,7 @@ static struct file_key key_of(const struct layer *l, const struct entry *e)
 {
     char path[STORED_PATH_BYTES];
     uint64_t id;
-    if (!e->stored || entry_is_shared(e))
+    if (!e->stored)
         return own_key(l, e);
     stored_path(l, e->stored, path);
     const err_t err = inotify_label(name_space(), DEADLINE_NEVER, l->space, own_key(l, e->parent).id,
@@ -122,12 +121,6 @@ err_t events_watch(struct layer *l, struct entry *e, const struct inotify_watch_
 {
     struct handle_info own;
     uint32_t mask = in->mask;
-    if (entry_is_shared(e)) {
-        char path[STORED_PATH_BYTES];
-        entry_file(l, e, path);
-        return inotify_watch_at(l->names, DEADLINE_NEVER, mask, in->wanted, false, path, l->names, in->queue,
-                                watch_out);
-    }
     err_t err = vfs_watch_check(0, &(struct vfs_node){.kind = e->attributes.kind}, &mask);
     if (err || (err = os_handle_info(server_endpoint, &own)))
         return err;

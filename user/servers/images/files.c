@@ -163,13 +163,8 @@ static err_t serve_stat(struct request *r, const struct file_stat_in *in, struct
 
 static err_t serve_attributes(struct request *r, const struct file_attributes_in *in, struct file_attributes_out *out)
 {
-    struct entry *e = file_of(r)->entry;
-    struct file_attributes now;
-    if (entry_is_shared(e) && is_directory(file_of(r)) && !entry_attributes(layer_of(r), e, &now) &&
-        now.kind == FILE_DIRECTORY)
-        e->attributes = now;
     out->attributes_length = sizeof(struct file_attributes);
-    out->attributes = memcpy(worker_of(r)->scratch, &e->attributes, out->attributes_length);
+    out->attributes = memcpy(worker_of(r)->scratch, &file_of(r)->entry->attributes, out->attributes_length);
     return E_OK;
 }
 

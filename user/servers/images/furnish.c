@@ -52,7 +52,32 @@ err_t serve_mount_point(struct request *r, const struct images_mount_point_in *i
     return E_OK;
 }
 
-static err_t write_text(const struct layer *l, const struct entry *e, const char *text)
+static void mark_generated(const struct layer *l, struct entry *e)
+{
+    struct file_attributes now;
+    e->generated_ns = l->environment && e->stored && !entry_attributes(l, e, &now) ? now.modified_ns : 0;
+}
+
+bool entry_is_generated(const struct layer *l, const struct entry *e)
+{
+    struct file_attributes now;
+    return e->generated_ns && !entry_attributes(l, e, &now) && now.modified_ns == e->generated_ns;
+}
+
+err_t serve_generated(struct request *r, const struct images_generated_in *in, struct images_generated_out *out)
+{
+    const struct vfs v = layer_vfs(layer_of(r));
+    struct vfs_place p;
+    const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path, .follow = true}, &p);
+    if (err)
+        return err == E_NO_ENTRY ? E_OK : err;
+    struct entry *e = entry_of(&p.node);
+    if (in->marks)
+        mark_generated(layer_of(r), e);
+    return !e->stored || entry_is_generated(layer_of(r), e) ? E_OK : E_EXISTS;
+}
+
+static err_t write_text(const struct layer *l, struct entry *e, const char *text)
 {
     char path[STORED_PATH_BYTES];
     handle_t file;
@@ -66,6 +91,7 @@ static err_t write_text(const struct layer *l, const struct entry *e, const char
         err = file_write(file, DEADLINE_NEVER, at, text + at, (uint32_t)strnlen(text + at, FILE_WRITE_DATA_MAX),
                          &written);
     os_handle_close(file);
+    mark_generated(l, e);
     return err;
 }
 
@@ -95,23 +121,17 @@ static void describe_resolver(char text[RESOLVER_BYTES])
                 domains[0] ? "search " CLUSTER_DOMAIN " " : "", domains, domains[0] ? "\n" : "");
 }
 
-static void note_resolver(struct layer *l, const struct entry *e, const char *text)
-{
-    struct file_attributes now;
-    l->resolver_ns = entry_attributes(l, e, &now) ? 0 : now.modified_ns;
-    l->resolver_crc = crc32c(0, text, strlen(text));
-}
-
 void layer_refresh_resolver(struct layer *l)
 {
     char text[RESOLVER_BYTES];
-    struct file_attributes now;
-    const struct entry *etc = entry_known(l, l->root, "etc"), *e = etc ? entry_known(l, etc, "resolv.conf") : NULL;
-    if (!e || !e->stored || entry_attributes(l, e, &now) || now.modified_ns != l->resolver_ns)
+    const struct entry *etc = entry_known(l, l->root, "etc");
+    struct entry *e = etc ? entry_known(l, etc, "resolv.conf") : NULL;
+    if (!e || !entry_is_generated(l, e))
         return;
     describe_resolver(text);
-    if (crc32c(0, text, strlen(text)) != l->resolver_crc) /* after a failure, the next login tries again */
-        note_resolver(l, e, write_text(l, e, text) ? "" : text);
+    const uint32_t crc = crc32c(0, text, strlen(text));
+    if (crc != l->resolver_crc) /* after a failure, the next login tries again */
+        l->resolver_crc = write_text(l, e, text) ? 0 : crc;
 }
 
 /* The node's own name is left to DNS, which knows its present address. */
@@ -125,8 +145,7 @@ static err_t add_resolver_files(struct layer *l)
     err_t err = add_directory(l, l->root, "etc", 0755, &etc);
     if (err || (err = add_text(l, etc, "hostname", line)) || (err = add_text(l, etc, "resolv.conf", resolver)))
         return err;
-    if (l->environment)
-        note_resolver(l, entry_known(l, etc, "resolv.conf"), resolver);
+    l->resolver_crc = crc32c(0, resolver, strlen(resolver));
     return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
 }
 

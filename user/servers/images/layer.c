@@ -238,6 +238,7 @@ static void place(struct layer *l, struct entry *e, struct entry *directory)
     OS_ASSERT(!hiding || hiding->removed);
     e->shadows = hiding && hiding->shadows;
     e->hides_ns = hiding ? hiding->hides_ns : 0;
+    e->generated_ns = 0;
     e->changed = true;
     if (hiding)
         discard(l, hiding);
@@ -344,27 +345,20 @@ err_t entry_remove(struct layer *l, struct entry *e)
     return E_OK;
 }
 
-static void keep_forgotten(struct layer *l, struct entry *e)
-{
-    OS_ASSERT(!e->parent && !e->first);
-    e->opens++;
-    e->next = l->forgotten;
-    l->forgotten = e;
-}
-
 err_t entry_forget(struct layer *l, struct entry *e)
 {
     struct entry *hiding;
+    OS_ASSERT(e->offered && !e->first);
+    e->hides_ns = 0;
     const err_t err = prepare_leaving(e, &hiding);
     if (err)
         return err;
-    for (struct entry *below; (below = e->first); keep_forgotten(l, below)) {
-        while (below->first)
-            below = below->first;
-        detach(l, below);
-    }
     leave(l, e, hiding);
-    keep_forgotten(l, e);
+    if (e->stored)
+        stored_drop_copy(l, e);
+    e->opens++;
+    e->next = l->forgotten;
+    l->forgotten = e;
     return E_OK;
 }
 
@@ -450,7 +444,7 @@ void layer_suspend(struct layer *l)
     const struct entry *tmp = entry_known(l, l->root, "tmp");
     for (struct entry *e = tmp ? tmp->first : NULL, *next; e; e = next) {
         next = e->next;
-        if (entry_is_shared(e))
+        if (e->offered)
             (void)entry_forget(l, e);
     }
     l->looked_up = LOOKED_UP_MAX;

@@ -19,8 +19,7 @@
 #include <base/hash_table.h>
 
 #define LAYER_PATH_BYTES  1024u
-#define STORED_PATH_BYTES LAYER_PATH_BYTES
-#define STORED_SHARED     UINT64_MAX /* in place of a stored file's number: see shared.c */
+#define STORED_PATH_BYTES 64u
 
 struct entry {
     struct entry *parent;          /* NULL: the root, or an entry that was removed while open */
@@ -30,14 +29,16 @@ struct entry {
     uint64_t sequence;
     char *name;
     uint32_t opens;
-    uint32_t watched;  /* the masks of all watches that it has had */
-    bool changed;      /* it differs from the image */
-    bool shadows;      /* the image's directory has this name too */
-    bool removed;      /* it only hides that name */
-    bool mount_point;  /* libc sends its paths to another server */
-    uint64_t stored;   /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
-    uint64_t xattrs;   /* of a directory: the stored file that holds its extended attributes, or 0 */
-    uint64_t hides_ns; /* the change time of the node's file that this name hides, or 0: see shared.c */
+    uint32_t watched;      /* the masks of all watches that it has had */
+    bool changed;          /* it differs from the image */
+    bool shadows;          /* the image's directory has this name too */
+    bool removed;          /* it only hides that name */
+    bool mount_point;      /* libc sends its paths to another server */
+    bool offered;          /* its contents are still to be copied from the node: see shared.c */
+    uint64_t stored;       /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
+    uint64_t xattrs;       /* of a directory: the stored file that holds its extended attributes, or 0 */
+    uint64_t hides_ns;     /* the change time of the node's file that this name hides, or 0: see shared.c */
+    uint64_t generated_ns; /* when the system last wrote this file, or 0: see furnish.c */
     struct file_attributes attributes;
     struct erofs_data data; /* in the image; empty for a new directory */
 };
@@ -61,14 +62,8 @@ struct layer {
     struct layer *earlier;
     uint64_t carried; /* its `sequence` when all its files were last carried to a newer layer */
     bool is_discarded;
-    uint64_t resolver_ns;  /* when the server last wrote /etc/resolv.conf */
-    uint32_t resolver_crc; /* of that text */
+    uint32_t resolver_crc; /* of the text that the server last wrote to /etc/resolv.conf */
 };
-
-static inline bool entry_is_shared(const struct entry *e)
-{
-    return e->stored == STORED_SHARED;
-}
 
 static inline bool entry_is_uncarried(const struct layer *l, const struct entry *e)
 {
@@ -106,7 +101,7 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
 void entry_withdraw(struct layer *l, struct entry *e);
 /* E_NOT_EMPTY, E_BUSY. */
 err_t entry_remove(struct layer *l, struct entry *e);
-/* Removes a shared entry and those below it, but no file. Pointers to them stay valid until the request ends. */
+/* Withdraws an offered entry. Pointers to it stay valid until the request ends. */
 err_t entry_forget(struct layer *l, struct entry *e);
 /* Forgets all changes at and below its name, so that the image shows there again. */
 void entry_revert(struct layer *l, struct entry *e);
@@ -137,12 +132,13 @@ err_t stored_begin(struct layer *l);
 void stored_end(struct layer *l);
 void stored_directory(const struct layer *l, char path_out[STORED_PATH_BYTES]);
 void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PATH_BYTES]);
-/* The path of an entry that is stored or shared. It is empty if a shared entry has lost its name. */
-void entry_file(const struct layer *l, const struct entry *e, char path_out[STORED_PATH_BYTES]);
 err_t stored_attributes(const struct layer *l, const char *path, struct file_attributes *attributes_out);
 void stored_unlink(const struct layer *l, uint64_t number);
 /* Copies a file of the image into the layer, unless it is there. `empty` leaves its bytes out. */
 err_t stored_copy_up(struct layer *l, struct entry *e, bool empty);
+/* Stores a file like the one at `source` in the name space. A regular file is empty until stored_import fills it. */
+err_t stored_begin_import(struct layer *l, const char *source, uint32_t kind, uint64_t *number_out);
+err_t stored_import(const struct layer *l, const char *source, const struct file_attributes *a, uint64_t number);
 /* Deletes a stored file that the present request has made. The entry is as it was before. */
 void stored_drop_copy(struct layer *l, struct entry *e);
 void stored_drop_xattrs(const struct layer *l, struct entry *e);
@@ -155,5 +151,7 @@ err_t entry_readlink(const struct layer *l, const struct entry *e, char target_o
 
 /* Adds the mount points, /tmp and the resolver's files. */
 err_t layer_furnish(struct layer *l);
+/* Whether the system wrote this file of an environment, and the user has not changed it. */
+bool entry_is_generated(const struct layer *l, const struct entry *e);
 /* Brings /etc/resolv.conf up to date, unless the user has changed it. */
 void layer_refresh_resolver(struct layer *l);

@@ -90,7 +90,15 @@ static err_t serve_find_temporary(struct request *r, const struct images_find_te
     uint32_t user;
     if (user_of(in->names, &user))
         return E_ACCESS;
-    return environment_has_temporary(user, in->name, in->writes) ? E_OK : E_NO_ENTRY;
+    out->state = environment_find_temporary(user, in->path);
+    return E_OK;
+}
+
+static err_t serve_update_temporary(struct request *r, const struct images_update_temporary_in *in,
+                                    struct images_update_temporary_out *out)
+{
+    uint32_t user;
+    return user_of(in->names, &user) ? E_ACCESS : environment_update_temporary(user, in->path, in->copies);
 }
 
 static err_t serve_reset(struct request *r, const struct images_reset_in *in, struct images_reset_out *out)
@@ -122,6 +130,8 @@ static err_t serve_config(struct request *r, const struct images_config_in *in, 
 static const struct images_server image_handlers = {.mount = serve_mount,
                                                     .environment = serve_environment,
                                                     .find_temporary = serve_find_temporary,
+                                                    .update_temporary = serve_update_temporary,
+                                                    .generated = serve_generated,
                                                     .reset = serve_reset,
                                                     .identity = serve_identity,
                                                     .config = serve_config,
@@ -163,7 +173,8 @@ static err_t dispatch_to(struct object *o, const struct service *service, struct
 {
     worker_of(r)->object = o;
     const uint32_t op = TAG_OP(r->in.tag);
-    if (op == IMAGES_OP_ENVIRONMENT || op == IMAGES_OP_FIND_TEMPORARY || op == IMAGES_OP_RESET)
+    if (op == IMAGES_OP_ENVIRONMENT || op == IMAGES_OP_FIND_TEMPORARY || op == IMAGES_OP_UPDATE_TEMPORARY ||
+        op == IMAGES_OP_RESET)
         return o ? E_BAD_SYSCALL : service->dispatch(service->handlers, r); /* they take the mutexes of layers */
     if (!o)
         return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE || op == IMAGES_OP_MAKE_GROUP_STORE

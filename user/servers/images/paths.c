@@ -17,6 +17,14 @@ static err_t find(const struct request *r, handle_t directory, const char *text,
     return err;
 }
 
+/* For a request that needs more than the attributes. */
+static err_t find_to_use(const struct request *r, handle_t directory, const char *text, bool follow,
+                         struct entry **entry_out)
+{
+    const err_t err = find(r, directory, text, follow, entry_out);
+    return err ? err : shared_copy(layer_of(r), *entry_out, false);
+}
+
 /* ---- creating ---- */
 
 /* A new name, and the path at which the caller is to store its file. */
@@ -30,8 +38,8 @@ static err_t begin_creation(struct layer *l, const struct vfs_place *p, uint32_t
     err_t err = entry_create(l, entry_of(&p->directory), p->name, kind, 0, &c->entry);
     if (err)
         return err;
-    c->entry->stored = entry_is_shared(c->entry->parent) ? STORED_SHARED : ++l->sequence;
-    entry_file(l, c->entry, c->path);
+    c->entry->stored = ++l->sequence;
+    stored_path(l, c->entry->stored, c->path);
     return E_OK;
 }
 
@@ -77,7 +85,7 @@ static err_t serve_make(struct request *r, const struct directory_make_at_in *in
         (err = vfs_create(&v, &path, in->kind, in->mode, &p)))
         return err;
     if (in->kind == FILE_DIRECTORY)
-        return entry_is_shared(entry_of(&p.directory)) ? shared_make_directory(l, &p) : make_directory(l, &p);
+        return make_directory(l, &p);
     if ((err = begin_creation(l, &p, in->kind, &c)))
         return err;
     if (in->kind == FILE_SYMLINK)
@@ -91,11 +99,11 @@ static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place
 {
     char stored[STORED_PATH_BYTES];
     struct creation c;
-    err_t err = stored_copy_up(l, e, false);
-    if (err || (err = begin_creation(l, to, e->attributes.kind, &c)))
+    err_t err = shared_copy(l, e, false);
+    if (err || (err = stored_copy_up(l, e, false)) || (err = begin_creation(l, to, e->attributes.kind, &c)))
         return err;
     events_label(l, e);
-    entry_file(l, e, stored);
+    stored_path(l, e->stored, stored);
     return end_creation(l, &c, names_link(l->names, DEADLINE_NEVER, stored, c.path));
 }
 
@@ -164,8 +172,8 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, str
         return err;
     if (copies)
         events_label(l, e);
-    if (e->stored && kind != FILE_DIRECTORY) {
-        entry_file(l, e, path);
+    if (e->stored) {
+        stored_path(l, e->stored, path);
         err = open_stored(l, path, flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), 0, out);
         if (err && copies) /* the copy may be empty */
             stored_drop_copy(l, e);
@@ -215,7 +223,7 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     out->file_give = true;
     if (in->flags & OPEN_UNNAMED)
         return open_unnamed(l, &p, in->flags, out);
-    if (p.exists && in->flags & OPEN_TRUNCATE && (err = shared_split(l, entry_of(&p.node))))
+    if (p.exists && (err = shared_copy(l, entry_of(&p.node), in->flags & OPEN_TRUNCATE)))
         return err;
     return p.exists ? open_existing(l, entry_of(&p.node), in->flags, out) : open_new(l, &p, in->flags, out);
 }
@@ -243,16 +251,24 @@ static err_t serve_reopen(struct request *r, const struct directory_reopen_in *i
     return err;
 }
 
+/* A rename to another mount shows only as this request. `mv /tmp/x /shoal/tmp/x` then deletes its target before it
+ * reads its source, so an offered file is copied now. A directory with files in it cannot be deleted that way. */
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
 {
     const struct vfs v = layer_vfs(layer_of(r));
     stop_out->head = worker_of(r)->scratch;
-    return vfs_advance(&v, path, top, stop_out);
+    struct vfs_place p;
+    const err_t err = vfs_advance(&v, path, top, stop_out);
+    if (err || !layer_of(r)->environment || vfs_find(&v, path, &p) || p.node.kind == FILE_DIRECTORY)
+        return err;
+    return shared_copy(layer_of(r), entry_of(&p.node), false);
 }
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
 {
-    return object_create(layer_of(r), entry_of(&(struct vfs_node){.id = id}), OPEN_NAME_ONLY, handle_out);
+    struct entry *e = entry_of(&(struct vfs_node){.id = id});
+    const err_t err = shared_copy(layer_of(r), e, false);
+    return err ? err : object_create(layer_of(r), e, OPEN_NAME_ONLY, handle_out);
 }
 
 static err_t serve_find(struct request *r, const struct special_find_at_in *in, struct special_find_at_out *out)
@@ -264,7 +280,7 @@ static err_t serve_find(struct request *r, const struct special_find_at_in *in, 
     if (err || (err = e->attributes.kind == FILE_PIPE ? stored_copy_up(l, e, false) : E_NODE_BOUND))
         return err;
     events_label(l, e);
-    entry_file(l, e, path);
+    stored_path(l, e->stored, path);
     out->proxy_give = true;
     return names_open(l->names, DEADLINE_NEVER, OPEN_NAME_ONLY, 0, path, &out->proxy, NULL, NULL);
 }
@@ -274,12 +290,10 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
 {
     struct entry *e;
     char *path = worker_of(r)->scratch;
-    err_t err = find(r, HANDLE_NONE, in->path, false, &e);
+    err_t err = find_to_use(r, HANDLE_NONE, in->path, false, &e);
     if (err || (err = stored_copy_up(layer_of(r), e, false)))
         return err;
-    entry_file(layer_of(r), e, path);
-    if (strlen(path) > IMAGES_LOCATE_STORED_MAX)
-        return E_TOO_LONG;
+    stored_path(layer_of(r), e->stored, path);
     *out = (struct images_locate_out){path, (uint32_t)strlen(path)};
     return E_OK;
 }
@@ -309,10 +323,13 @@ static err_t serve_remove(struct request *r, const struct directory_remove_at_in
     struct vfs_path path;
     struct vfs_place p;
     err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
-    if (err || (err = vfs_remove(&v, &path, in->is_directory, &p)))
+    if (err)
         return err;
-    struct entry *e = entry_of(&p.node);
-    return entry_is_shared(e) ? shared_remove(layer_of(r), e) : events_remove(layer_of(r), e);
+    /* An offer must not be in the way of `mv /shoal/tmp/x /tmp`, and BusyBox clears any target with unlink. */
+    err = vfs_remove(&v, &path, in->is_directory, &p);
+    if (err == E_IS_DIRECTORY && !vfs_remove(&v, &path, true, &p) && entry_of(&p.node)->offered)
+        err = E_OK;
+    return err ? err : events_remove(layer_of(r), entry_of(&p.node));
 }
 
 /* A volume stays at its path, so files that are written at the new path would end with the layer. */
@@ -335,11 +352,13 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
     if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) ||
         (err = vfs_rename(&v, &from, &to, in->flags, &pair)) || pair.is_same)
         return err;
-    if (!entry_of(&pair.from.node)->parent) /* a shared file has gone during the second walk */
-        return E_NO_ENTRY;
-    if (holds_volume(entry_of(&pair.from.node)) || (pair.to.exists && holds_volume(entry_of(&pair.to.node))))
+    struct entry *e = entry_of(&pair.from.node), *other = pair.to.exists ? entry_of(&pair.to.node) : e;
+    const bool exchanges = in->flags & RENAME_FLAG_EXCHANGE;
+    if ((err = shared_copy(l, e, false)) || (exchanges && (err = shared_copy(l, other, false))))
+        return err;
+    if (holds_volume(e) || holds_volume(other) || shared_is_top(l, e) || shared_is_top(l, other))
         return E_BUSY;
-    return shared_rename(l, &pair, in->flags & RENAME_FLAG_EXCHANGE);
+    return events_rename(l, &pair, exchanges);
 }
 
 /* ---- attributes ---- */
@@ -358,7 +377,7 @@ static err_t serve_change(struct request *r, const struct directory_change_at_in
                           struct directory_change_at_out *out)
 {
     struct entry *e;
-    err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e);
+    err_t err = find_to_use(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e);
     return err ? err : events_change(layer_of(r), e, in->which, &VFS_VALUES_OF(in));
 }
 
@@ -408,7 +427,7 @@ const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = serve_sp
 static err_t serve_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
 {
     struct entry *e;
-    const err_t err = find(r, in->directory, in->path, in->follow, &e);
+    const err_t err = find_to_use(r, in->directory, in->path, in->follow, &e);
     return err ? err : events_watch(layer_of(r), e, in, &out->watch);
 }
 

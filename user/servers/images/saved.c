@@ -75,7 +75,7 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
     struct entry *e = l->root;
     for (uint32_t depth = 1; e && depth < saved->depth; depth++)
         e = e->last;
-    if (!e || saved->stored == STORED_SHARED || !memchr(saved->name, 0, sizeof saved->name))
+    if (!e || !memchr(saved->name, 0, sizeof saved->name))
         return E_BAD_MESSAGE;
     if (saved->depth && (e->attributes.kind != FILE_DIRECTORY || e->removed || entry_known(l, e, saved->name)))
         return E_BAD_MESSAGE;

@@ -9,6 +9,7 @@
 #include <idl/inotify.h>
 #include <idl/names.h>
 #include <idl/special.h>
+#include <images/login_root.h>
 #include <os/serve.h>
 #include <os/syscall.h>
 #include <vfs/serve.h>
@@ -68,13 +69,15 @@ extern const struct inotify_server inotify_handlers;
 extern const struct special_server special_handlers;
 extern const struct file_server file_handlers;
 err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out);
+err_t serve_generated(struct request *r, const struct images_generated_in *in, struct images_generated_out *out);
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
 
 /* environments.c. All block, and are called without a layer's mutex. */
 /* Takes `content` and `names` over. `notices_out` may be NULL. */
 err_t environment_enter(struct content *content, handle_t names, uint32_t user, uint32_t *notices_out,
                         handle_t *root_out);
-bool environment_has_temporary(uint32_t user, const char *name, bool writes);
+enum image_temporary environment_find_temporary(uint32_t user, const char *path);
+err_t environment_update_temporary(uint32_t user, const char *path, bool copies);
 void environment_reset(uint32_t user);
 /* After one of its layers has lost its last object. */
 void environment_tidy(struct environment *v);
@@ -82,16 +85,14 @@ void environment_tidy(struct environment *v);
 /* carry.c. With the mutexes of both layers. Adds to *notices. */
 err_t layer_carry(struct layer *from, struct layer *to, uint32_t *notices);
 
-/* shared.c. The first three take any entries: as entry_child, before entry_next starts, and as events_rename. */
+/* shared.c. The first three take any entries: as entry_child, before entry_next starts, and before any use. */
 err_t shared_child(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out);
 err_t shared_list(struct layer *l, struct entry *directory);
-err_t shared_rename(struct layer *l, const struct vfs_pair *pair, bool exchanges);
-err_t shared_make_directory(const struct layer *l, const struct vfs_place *p);
-err_t shared_remove(struct layer *l, struct entry *e);
-/* Before any entry is opened with OPEN_TRUNCATE. */
-err_t shared_split(struct layer *l, struct entry *e);
-/* Whether SFTP uses this entry of the layer's own in /tmp, and not the node's file. See images.find_temporary. */
-bool shared_prefers_layer(struct layer *l, struct entry *e, bool writes);
+err_t shared_copy(struct layer *l, struct entry *e, bool empty);
+bool shared_is_top(const struct layer *l, const struct entry *directory); /* whether it is an environment's /tmp */
+/* See images.find_temporary and images.update_temporary. */
+enum image_temporary shared_compare(const struct layer *l, const char *path);
+err_t shared_update(struct layer *l, const char *path, bool copies);
 
 /* building.c */
 err_t serve_begin_build(struct request *r, const struct images_begin_build_in *in, struct images_begin_build_out *out);

@@ -31,19 +31,6 @@ void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PA
                 (unsigned long long)number);
 }
 
-void entry_file(const struct layer *l, const struct entry *e, char path_out[STORED_PATH_BYTES])
-{
-    if (!entry_is_shared(e)) {
-        stored_path(l, e->stored, path_out);
-        return;
-    }
-    const char *path = entry_path(l, e, path_out);
-    if (path)
-        memmove(path_out, path, strlen(path) + 1);
-    else
-        path_out[0] = 0;
-}
-
 err_t stored_attributes(const struct layer *l, const char *path, struct file_attributes *attributes_out)
 {
     uint8_t bytes[NAMES_ATTRIBUTES_ATTRIBUTES_MAX];
@@ -136,8 +123,15 @@ err_t entry_attributes(const struct layer *l, const struct entry *e, struct file
     *attributes_out = e->attributes;
     if (!e->stored)
         return E_OK;
-    entry_file(l, e, path);
-    return stored_attributes(l, path, attributes_out);
+    stored_path(l, e->stored, path);
+    const err_t err = stored_attributes(l, path, attributes_out);
+    if (!err && e->offered) {
+        const struct file_attributes stored = *attributes_out;
+        *attributes_out = e->attributes;
+        attributes_out->device = stored.device;
+        attributes_out->inode = stored.inode;
+    }
+    return err;
 }
 
 static err_t change_stored(const struct layer *l, const char *path, uint32_t which, const struct file_attributes *c)
@@ -151,7 +145,7 @@ err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const
 {
     if (e->stored) {
         char path[STORED_PATH_BYTES];
-        entry_file(l, e, path);
+        stored_path(l, e->stored, path);
         return change_stored(l, path, which, values);
     }
     const err_t err = vfs_change(OWNER_ADMIN, which, values, os_clock(CLOCK_ID_REALTIME_NS), &e->attributes);
@@ -166,7 +160,7 @@ err_t entry_readlink(const struct layer *l, const struct entry *e, char target_o
         return E_INVALID;
     if (!e->stored)
         return erofs_readlink(&l->content->fs, &e->data, target_out);
-    entry_file(l, e, path);
+    stored_path(l, e->stored, path);
     return names_readlink(l->names, DEADLINE_NEVER, path, target_out);
 }
 
@@ -252,4 +246,70 @@ void stored_drop_xattrs(const struct layer *l, struct entry *e)
     if (e->xattrs)
         stored_unlink(l, e->xattrs);
     e->xattrs = 0;
+}
+
+/* ---- copying from the name space ---- */
+
+err_t stored_begin_import(struct layer *l, const char *source, uint32_t kind, uint64_t *number_out)
+{
+    char path[STORED_PATH_BYTES], target[LAYER_PATH_BYTES];
+    handle_t file;
+    err_t err;
+    stored_path(l, *number_out = ++l->sequence, path);
+    switch (kind) {
+    case FILE_REGULAR:
+        err = names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0600, path, &file, NULL,
+                         NULL);
+        if (!err)
+            os_handle_close(file);
+        return err;
+    case FILE_SYMLINK:
+        err = names_readlink(l->names, DEADLINE_NEVER, source, target);
+        return err ? err : names_symlink(l->names, DEADLINE_NEVER, target, path);
+    default: /* a copy of a socket or a pipe would lead nowhere */
+        return E_NO_ENTRY;
+    }
+}
+
+/* The user may have put anything in the file's place, and a worker must not wait for that. */
+static err_t open_regular(const struct layer *l, const char *path, uint32_t flags, handle_t *file_out)
+{
+    uint32_t kind;
+    const err_t err = names_open(l->names, DEADLINE_NEVER, flags | OPEN_NO_WAIT, 0, path, file_out, &kind, NULL);
+    if (err || kind == FILE_REGULAR)
+        return err;
+    os_handle_close(*file_out);
+    return E_NO_ENTRY;
+}
+
+static err_t import_bytes(const struct layer *l, const char *source, uint64_t bytes, handle_t to)
+{
+    uint8_t buffer[FILE_READ_DATA_MAX];
+    handle_t from;
+    uint32_t part = 1, written = 0;
+    err_t err = open_regular(l, source, OPEN_READ, &from);
+    if (err)
+        return err;
+    for (uint64_t offset = 0; !err && part && offset < bytes; offset += written)
+        if (!(err = file_read(from, DEADLINE_NEVER, offset, FILE_WRITE_DATA_MAX, buffer, sizeof buffer, &part)))
+            err = file_write(to, DEADLINE_NEVER, offset, buffer, part, &written);
+    os_handle_close(from);
+    return err;
+}
+
+err_t stored_import(const struct layer *l, const char *source, const struct file_attributes *a, uint64_t number)
+{
+    char path[STORED_PATH_BYTES];
+    handle_t file;
+    if (a->kind != FILE_REGULAR)
+        return E_OK;
+    stored_path(l, number, path);
+    err_t err = open_regular(l, path, OPEN_WRITE | OPEN_TRUNCATE, &file);
+    if (err)
+        return err;
+    if (a->bytes && (err = import_bytes(l, source, a->bytes, file)))
+        (void)file_truncate(file, DEADLINE_NEVER, 0); /* a useless part would keep the layer full */
+    os_handle_close(file);
+    (void)change_stored(l, path, CHANGE_GROUP, a); /* the user may have left that group */
+    return err ? err : change_stored(l, path, CHANGE_MODE | CHANGE_ACCESSED | CHANGE_MODIFIED, a);
 }

@@ -10,14 +10,11 @@ static uint64_t holder_of(const struct entry *e)
     return e->stored ? e->stored : e->xattrs;
 }
 
-static err_t forward(const struct layer *l, const struct entry *e, uint32_t flags, struct vfs_xattr_call *call)
+static err_t forward(const struct layer *l, uint64_t number, uint32_t flags, struct vfs_xattr_call *call)
 {
     char path[STORED_PATH_BYTES];
     handle_t file;
-    if (e->stored)
-        entry_file(l, e, path);
-    else
-        stored_path(l, e->xattrs, path);
+    stored_path(l, number, path);
     err_t err = names_open(l->names, DEADLINE_NEVER, flags, 0600, path, &file, NULL, NULL);
     if (err)
         return err;
@@ -43,14 +40,14 @@ static err_t store_first_change(struct layer *l, struct entry *e, struct vfs_xat
     if (e->attributes.kind == FILE_REGULAR) {
         const err_t err = stored_copy_up(l, e, false);
         events_label(l, e);
-        return err ? err : forward(l, e, OPEN_NAME_ONLY, call);
+        return err ? err : forward(l, e->stored, OPEN_NAME_ONLY, call);
     }
     struct vfs_xattr_call load = {.action = XATTR_ACTION_LOAD,
                                   .argument = call->result,
                                   .argument_bytes = call->result_bytes,
                                   .result = call->result};
     e->xattrs = ++l->sequence;
-    const err_t err = forward(l, e, OPEN_CREATE | OPEN_EXCLUSIVE, &load);
+    const err_t err = forward(l, e->xattrs, OPEN_CREATE | OPEN_EXCLUSIVE, &load);
     if (err)
         stored_drop_xattrs(l, e);
     return err;
@@ -60,14 +57,14 @@ static err_t store_first_change(struct layer *l, struct entry *e, struct vfs_xat
 static void drop_empty_holder(const struct layer *l, struct entry *e, char *scratch)
 {
     struct vfs_xattr_call list = {.action = XATTR_ACTION_LIST, .argument = "", .result = scratch};
-    const err_t err = forward(l, e, OPEN_NAME_ONLY, &list);
+    const err_t err = forward(l, e->xattrs, OPEN_NAME_ONLY, &list);
     if (err == E_NO_ENTRY || (!err && !list.result_bytes))
         stored_drop_xattrs(l, e);
 }
 
 static err_t apply(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
 {
-    err_t err = holder_of(e) ? forward(l, e, OPEN_NAME_ONLY, call) : apply_to_image(l, e, call);
+    err_t err = holder_of(e) ? forward(l, holder_of(e), OPEN_NAME_ONLY, call) : apply_to_image(l, e, call);
     if (err || !vfs_xattr_changes(call->action))
         return err;
     if (!holder_of(e))

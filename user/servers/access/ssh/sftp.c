@@ -66,16 +66,52 @@ static int read_link(sftp_client_message request)
     return readlink(request->filename, target, sizeof target - 1) < 0 ? errno : reply_path(request, target);
 }
 
-static int serve_path(struct sftp_server *server, sftp_client_message request)
+static int apply_rename(const struct sftp_change *c)
+{
+    struct stat s;
+    return !c->replaces && lstat(c->new_path, &s) == 0 ? EEXIST : errno_of(rename(c->path, c->new_path));
+}
+
+int rename_path(struct sftp_server *server, const char *from, const char *to, bool replaces)
+{
+    return view_change(&server->view,
+                       (struct sftp_change){apply_rename, from, to, .moves = true, .replaces = replaces});
+}
+
+static int apply_request(const struct sftp_change *c)
+{
+    sftp_client_message request = c->argument;
+    switch (request->type) {
+    case SSH_FXP_SETSTAT:
+        return set_attributes(request->attr, AT_FDCWD, c->path, 0);
+    case SSH_FXP_REMOVE:
+        return errno_of(unlink(c->path));
+    case SSH_FXP_MKDIR:
+        return errno_of(mkdir(c->path, requested_mode(request, 0777)));
+    case SSH_FXP_RMDIR:
+        return errno_of(rmdir(c->path));
+    case SSH_FXP_SYMLINK:
+        return errno_of(symlink(request->filename, c->path));
+    default:
+        return ENOSYS;
+    }
+}
+
+/* scp does not truncate a file until it has written it. */
+static bool brings_new_contents(uint32_t flags)
+{
+    return flags & SSH_FXF_WRITE &&
+           (flags & SSH_FXF_TRUNC || (flags & SSH_FXF_CREAT && !(flags & (SSH_FXF_READ | SSH_FXF_APPEND))));
+}
+
+static int serve_in_one_view(struct sftp_server *server, sftp_client_message request)
 {
     struct stat s;
     const char *path = request->filename;
-    if (request->type == SSH_FXP_OPEN && (request->flags & (SSH_FXF_WRITE | SSH_FXF_EXCL)) == SSH_FXF_WRITE)
-        view_prepare_upload(&server->view, path);
-    if (request->type != SSH_FXP_SYMLINK && request->type != SSH_FXP_EXTENDED)
+    if (request->type == SSH_FXP_OPEN && brings_new_contents(request->flags))
+        view_begin_upload(&server->view, path);
+    else
         view_choose(&server->view, path);
-    if (request->type == SSH_FXP_SYMLINK || request->type == SSH_FXP_RENAME)
-        view_choose(&server->view, sftp_client_message_get_data(request));
     switch (request->type) {
     case SSH_FXP_OPEN:
     case SSH_FXP_OPENDIR:
@@ -84,28 +120,33 @@ static int serve_path(struct sftp_server *server, sftp_client_message request)
         return stat(path, &s) ? errno : reply_attributes(request, &s);
     case SSH_FXP_LSTAT:
         return lstat(path, &s) ? errno : reply_attributes(request, &s);
-    case SSH_FXP_SETSTAT:
-        return set_attributes(request->attr, AT_FDCWD, path, 0);
-    case SSH_FXP_REMOVE:
-        return errno_of(unlink(path));
-    case SSH_FXP_MKDIR:
-        return errno_of(mkdir(path, requested_mode(request, 0777)));
-    case SSH_FXP_RMDIR:
-        return errno_of(rmdir(path));
-    case SSH_FXP_RENAME:
-        return lstat(sftp_client_message_get_data(request), &s) == 0
-                   ? EEXIST
-                   : errno_of(rename(path, sftp_client_message_get_data(request)));
-    case SSH_FXP_SYMLINK: /* OpenSSH sends the target first */
-        return errno_of(symlink(path, sftp_client_message_get_data(request)));
     case SSH_FXP_READLINK:
         return read_link(request);
     case SSH_FXP_REALPATH:
         return reply_resolved_path(request, path);
+    default:
+        return ENOSYS;
+    }
+}
+
+static int serve_path(struct sftp_server *server, sftp_client_message request)
+{
+    struct sftp_change change = {apply_request, request->filename, .argument = request};
+    switch (request->type) {
+    case SSH_FXP_SETSTAT:
+    case SSH_FXP_REMOVE:
+    case SSH_FXP_MKDIR:
+    case SSH_FXP_RMDIR:
+        return view_change(&server->view, change);
+    case SSH_FXP_SYMLINK: /* OpenSSH sends the target first */
+        change.path = sftp_client_message_get_data(request);
+        return view_change(&server->view, change);
+    case SSH_FXP_RENAME:
+        return rename_path(server, request->filename, sftp_client_message_get_data(request), false);
     case SSH_FXP_EXTENDED:
         return serve_extension(server, request);
     default:
-        return ENOSYS;
+        return serve_in_one_view(server, request);
     }
 }
 

@@ -35,26 +35,19 @@ static struct sftp_entry *take_entry(const struct call *c)
     return entry;
 }
 
-/* For a call whose texts are paths. */
-static void choose_view(const struct call *c)
-{
-    for (size_t i = 0; i < TEXTS_MAX; i++)
-        view_choose(&c->server->view, c->texts[i]);
-}
-
 static int serve_rename(const struct call *c)
 {
-    struct stat source;
-    if (lstat(c->texts[0], &source) == 0 && S_ISREG(source.st_mode)) /* an upload gets its final name */
-        view_prepare_upload(&c->server->view, c->texts[1]);
-    choose_view(c);
-    return errno_of(rename(c->texts[0], c->texts[1]));
+    return rename_path(c->server, c->texts[0], c->texts[1], true);
+}
+
+static int apply_link(const struct sftp_change *c)
+{
+    return errno_of(link(c->path, c->new_path));
 }
 
 static int serve_hard_link(const struct call *c)
 {
-    choose_view(c);
-    return errno_of(link(c->texts[0], c->texts[1]));
+    return view_change(&c->server->view, (struct sftp_change){apply_link, c->texts[0], .new_path = c->texts[1]});
 }
 
 static int reply_space(const struct call *c, const struct statvfs *s)
@@ -71,7 +64,7 @@ static int reply_space(const struct call *c, const struct statvfs *s)
 static int serve_statvfs(const struct call *c)
 {
     struct statvfs s;
-    choose_view(c);
+    view_choose(&c->server->view, c->texts[0]);
     return statvfs(c->texts[0], &s) ? errno : reply_space(c, &s);
 }
 
@@ -90,11 +83,16 @@ static int serve_fsync(const struct call *c)
     return entry ? sync_entry(entry) : EBADF;
 }
 
+static int apply_lsetstat(const struct sftp_change *c)
+{
+    return set_attributes(c->argument, AT_FDCWD, c->path, AT_SYMLINK_NOFOLLOW);
+}
+
 static int serve_lsetstat(const struct call *c)
 {
-    choose_view(c);
     sftp_attributes wanted = sftp_parse_attr(c->server->session, c->rest, 0);
-    const int result = wanted ? set_attributes(wanted, AT_FDCWD, c->texts[0], AT_SYMLINK_NOFOLLOW) : EINVAL;
+    const struct sftp_change change = {apply_lsetstat, c->texts[0], .argument = wanted};
+    const int result = wanted ? view_change(&c->server->view, change) : EINVAL;
     sftp_attributes_free(wanted);
     return result;
 }

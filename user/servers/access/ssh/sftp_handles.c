@@ -68,6 +68,7 @@ int open_entry(struct sftp_server *server, sftp_client_message request)
         entry->fd = open(request->filename, open_flags(request->flags), requested_mode(request, 0666));
     if (entry->directory)
         entry->fd = dirfd(entry->directory);
+    entry->is_upload = !entry->directory && !entry->is_inside && request->flags & SSH_FXF_WRITE;
     entry->is_in_both = entry->directory && view_is_in_both(&server->view, request->filename);
     struct stat s;
     if (entry->fd < 0)
@@ -173,7 +174,8 @@ static const struct dirent *next_name(struct sftp_server *server, struct sftp_en
         errno = 0;
         const struct dirent *found = readdir(entry->directory);
         if (!entry->is_in_both ||
-            (found ? view_has_temporary(found->d_name) == entry->is_inside : errno || entry->is_inside))
+            (found ? view_has_temporary(&server->view, entry->path, found->d_name) == entry->is_inside
+                   : errno || entry->is_inside))
             return found;
         if (found)
             continue;
@@ -212,6 +214,13 @@ static int read_directory(struct sftp_server *server, sftp_client_message reques
     return REPLIED;
 }
 
+static int serve_close(struct sftp_server *server, struct sftp_entry *entry)
+{
+    const int copy_error = entry->is_upload && !entry->failure ? view_end_upload(&server->view, entry->path) : 0;
+    const int error = close_entry(server, entry);
+    return error ? error : copy_error;
+}
+
 int serve_handle(struct sftp_server *server, sftp_client_message request)
 {
     struct stat s;
@@ -232,7 +241,7 @@ int serve_handle(struct sftp_server *server, sftp_client_message request)
             request->attr->size = entry->good_bytes;
         return set_attributes(request->attr, entry->fd, NULL, 0);
     case SSH_FXP_CLOSE:
-        return close_entry(server, entry);
+        return serve_close(server, entry);
     default:
         return ENOSYS;
     }

@@ -23,6 +23,7 @@ struct sftp_entry {
     DIR *directory;
     bool is_inside;  /* it was opened in the environment */
     bool is_in_both; /* a directory whose listing has the node's names, and then the environment's */
+    bool is_upload;  /* a file of the node that is open for writing */
     bool append;
     bool is_disposable;  /* it was empty, and the client has not synced it */
     int failure;         /* of a write. Later ones fail too, or they would leave a hole */
@@ -44,6 +45,14 @@ struct sftp_view {
     char directory[PATH_MAX];
     handle_t root;        /* of the environment, once it was needed */
     const char *obstacle; /* why the last attempt to enter it failed, or NULL */
+};
+
+/* A request that changes names or attributes. It may be applied in both views. */
+struct sftp_change {
+    int (*apply)(const struct sftp_change *change);
+    const char *path, *new_path; /* only a rename and a hard link have the second */
+    bool moves, replaces;
+    void *argument;
 };
 
 struct sftp_server {
@@ -69,6 +78,7 @@ static inline bool lacks_space(int error)
 }
 
 /* sftp.c */
+int rename_path(struct sftp_server *server, const char *from, const char *to, bool replaces);
 int reply_path(sftp_client_message request, const char *path);
 int reply_resolved_path(sftp_client_message request, const char *given);
 
@@ -77,14 +87,17 @@ void view_begin(struct sftp_view *view);
 void view_end(struct sftp_view *view);
 /* Enters the environment if it serves this path. It stays entered for the request's other paths, until view_leave. */
 void view_choose(struct sftp_view *view, const char *path);
-/* Before view_choose, for a file that is written or replaced. Commands and the node then both get the upload. */
-void view_prepare_upload(const struct sftp_view *view, const char *path);
+/* In place of view_choose, for a file that gets new contents. Its end passes the node's file on to the environment. */
+void view_begin_upload(struct sftp_view *view, const char *path);
+int view_end_upload(const struct sftp_view *view, const char *path);
+/* Applies it in each view that it concerns. */
+int view_change(struct sftp_view *view, struct sftp_change c);
 bool view_enter(struct sftp_view *view);
 bool view_is_inside(void);
 void view_leave(void);
-/* Whether the directory is /tmp and has names from both sides, and whether the environment serves one of those. */
+/* Whether the directory has names from both sides, and whether the environment serves one of those. */
 bool view_is_in_both(const struct sftp_view *view, const char *directory);
-bool view_has_temporary(const char *name);
+bool view_has_temporary(const struct sftp_view *view, const char *directory, const char *name);
 
 /* sftp_attributes.c */
 int reply_attributes(sftp_client_message request, const struct stat *s);

@@ -1,6 +1,8 @@
 /* sbatch. An option on the command line overrides its SBATCH_ variable, which overrides the script's directives. */
 #include "submit.h"
 
+#include <abi/file.h>
+#include <abi/mounts.h>
 #include <sched/indices.h>
 #include <unistd.h>
 
@@ -181,6 +183,26 @@ static int await_status(uint64_t id)
     return worst ? worst : 1;
 }
 
+/* A job gets a new layer over the caller's image. If it ran elsewhere, as in Slurm, its results would end with that
+ * layer. Every layer has /tmp and /etc, and another image or a volume may have any directory. */
+static void refuse_private_directory(const struct sched_spec *asked, const struct sched_spec *resolved)
+{
+    struct stat s;
+    const char *path = sched_item_next(resolved, SCHED_GIVEN_DIRECTORY, NULL);
+    if (!path || path[0] != '/' || sched_item_next(asked, SCHED_IMAGE, NULL) ||
+        sched_item_next(asked, SCHED_VOLUME, NULL))
+        return;
+    char *real = realpath(path, NULL);
+    const bool is_private = real && strcmp(real, "/tmp") != 0 && strcmp(real, "/etc") != 0 && stat(real, &s) == 0 &&
+                            s.st_dev == FILE_DEVICE_IMAGE && s.st_ino >= LAYER_NEW_INODES;
+    free(real);
+    if (is_private)
+        slurm_submission_fails(
+            text_of("jobs cannot see the directory %s, which exists only in your environment on this node; "
+                    "submit from a directory in " MOUNT_DATA ", or name one with --chdir",
+                    path));
+}
+
 static void test_submission(const struct control_submission *s)
 {
     struct control_fit fit;
@@ -238,6 +260,7 @@ int sbatch_run(int argc, char **argv)
     const err_t err = control_submission_make(control(), &flags.draft, ".", &submission);
     if (err)
         slurm_submission_fails(text_of("%s%s", err == E_NOT_FOUND ? "Job dependency problem: " : "", control()->error));
+    refuse_private_directory(&flags.draft.spec, control_submission_spec(submission));
     if (batch.only_tests)
         return test_submission(submission), 0;
     if (control_submit(control(), submission, &id))
