@@ -8,6 +8,7 @@ ratios to a peer measured beside them mean anything. The machine's load before a
 `make bench-peers` measures Linux beside Shoal.
 """
 import argparse
+import functools
 import json
 import os
 import pathlib
@@ -22,8 +23,8 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tools"))
-from shoalbench import failover  # noqa: E402
-from shoalbench.fleet import (FAILURES, NODES, Background, Fleet, json_lines, leader_of, leadership, log, run,  # noqa: E402
+from shoalbench import failover, harness, overview  # noqa: E402
+from shoalbench.fleet import (NODES, Background, Fleet, json_lines, leader_of, leadership, log, run,  # noqa: E402
                               wait_members)
 from shoalcluster.node import die_with_parent  # noqa: E402
 from shoalcluster.qemu import COUNT_INSTRUCTIONS  # noqa: E402
@@ -303,18 +304,20 @@ def arguments():
 def main():
     options = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # so that what runs is ended in order
-    result, failed = {"machine": machine(), "parts": {}}, []
+    result = {"machine": machine(), "parts": {}}
     print("machine: " + ", ".join(f"{key} {value}" for key, value in result["machine"].items()))
-    for name in options.only:
+
+    def keep(name):
         try:
             result["parts"][name] = measure(name, options)
-        except FAILURES as error:
-            log(f"{name} failed: {error}")
-            failed.append(name)
-        with open(options.out, "w") as stream:
-            json.dump(result, stream, indent=1)
-    print(f"\nkept in {os.path.relpath(options.out, ROOT)}" + (f"; failed: {', '.join(failed)}" if failed else ""))
-    return 1 if failed else 0
+        finally:
+            with open(options.out, "w") as stream:
+                json.dump(result, stream, indent=1)
+        return overview.rows(name, result["parts"][name]["rows"])
+
+    status = harness.run("overview", {name: functools.partial(keep, name) for name in options.only})
+    print(f"kept in {os.path.relpath(options.out, ROOT)}")
+    return status
 
 
 if __name__ == "__main__":

@@ -28,4 +28,4 @@ BENCH_TARGETS += bench-native
 .PHONY: bench-native
 bench-native: setup-bench
 	@tools/build/build.sh $(MAKE) $(NATIVE)/bench
-	@$(NATIVE)/bench $(NATIVE_ARGS)
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.native $(NATIVE_ARGS)

@@ -1,6 +1,11 @@
 """Generates the manual's reference pages from the lists that the product itself uses."""
 import re
+import sys
+from collections.abc import Callable
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from shoalbench import manual  # noqa: E402
 
 STRING = r'"((?:[^"\\]|\\.)*)"'
 VALUE_KINDS = {"NAME": "up to 31 letters, digits and `._-/`", "MACHINES": "list", "ADDRESS": "address", "IPV4": "address",
@@ -13,7 +18,7 @@ DESCRIBED_IN = {command: page for page, names in {
     "../operations/recovery.md": "raft",
     "../operations/upgrade-and-backup.md": "upgrade backup", "../operations/hardware.md": "hw", "../operations/time.md": "clock",
 }.items() for command in names.split()}
-BLOCK = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.S)
+BLOCK = re.compile(r"(<!-- generated: (\w+)([^\n]*) -->\n).*?(<!-- end -->)", re.S)  # a generator and its arguments
 
 
 def table(head: list[str], rows: list[list[str]]) -> str:
@@ -103,13 +108,15 @@ def slurm_options(top: Path) -> str:
                  [[users, ", ".join(sorted(names)), effect] for (users, effect), names in sorted(groups.items())])
 
 
-GENERATORS = {generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls, slurm_options)}
+GENERATORS: dict[str, Callable[..., str]] = {
+    generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls, slurm_options)}
+GENERATORS |= {"figures": manual.table, "highlights": manual.highlights}
 
 
 def outdated(top: Path) -> dict[Path, str]:
     """The pages whose generated blocks are out of date, with their new text."""
-    pages = {page: BLOCK.sub(lambda block: block[1] + GENERATORS[block[2]](top) + block[3], page.read_text())
-             for page in (top / "docs/reference").glob("*.md")}
+    pages = {page: BLOCK.sub(lambda block: block[1] + GENERATORS[block[2]](top, *block[3].split()) + block[4], page.read_text())
+             for page in (*top.glob("README.md"), *top.glob("docs/reference/*.md"))}
     return {page: text for page, text in pages.items() if text != page.read_text()}
 
 

@@ -10,16 +10,17 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 from shoalcluster import credentials, paths
 from shoalcluster.client import Cluster
 
-from . import dropbear
+from . import dropbear, harness
+from .row import Row
 
-SESSIONS, CONNECTIONS, IDLE_KIB = 50, 200, 4096
+SESSIONS, CONNECTIONS, IDLE_MIB = 50, 200, 4
 
 
 def machine(stack: contextlib.ExitStack, folder: Path, **settings: Any) -> Cluster:
@@ -37,12 +38,7 @@ def boot_linux(stack: contextlib.ExitStack, folder: Path, key_folder: str) -> Cl
     return linux
 
 
-def report(name: str, figures: str, met: bool) -> bool:
-    print(f"{name:20} {figures:50} {'ok' if met else 'MISSED'}", flush=True)
-    return met
-
-
-def compare(name: str, work: Callable[[Cluster], None], systems: list[Cluster], rounds: int) -> bool:
+def compare(name: str, work: Callable[[Cluster], None], systems: list[Cluster], rounds: int) -> Row:
     """Alternates between Shoal and Linux. The first round warms up."""
     times: list[list[float]] = [[], []]
     for _ in range(rounds + 1):
@@ -51,7 +47,7 @@ def compare(name: str, work: Callable[[Cluster], None], systems: list[Cluster], 
             work(system)
             seconds.append(time.monotonic() - began)
     ours, theirs = (statistics.median(seconds[1:]) for seconds in times)
-    return report(name, f"Shoal {ours:.3f} s, Linux {theirs:.3f} s", ours <= theirs)
+    return Row(f"{name}, s", ours, "ratio at most", 1, theirs)
 
 
 def open_session(stack: contextlib.ExitStack, shoal: Cluster) -> Callable[[], bool]:
@@ -76,7 +72,7 @@ def open_connection(stack: contextlib.ExitStack, shoal: Cluster, context: ssl.SS
     return answers
 
 
-def check_capacity(shoal: Cluster, context: ssl.SSLContext) -> bool:
+def check_capacity(shoal: Cluster, context: ssl.SSLContext) -> Row:
     clients = []
     alive = 0
     with contextlib.ExitStack() as stack, contextlib.suppress(OSError):
@@ -85,46 +81,56 @@ def check_capacity(shoal: Cluster, context: ssl.SSLContext) -> bool:
             clients[-1]()
             if count % 25 == 0:  # also keeps the earlier connections within the idle limit
                 alive = sum(answers() for answers in clients)
-    return report("clients at once", f"{alive} of {SESSIONS} SSH + {CONNECTIONS} HTTPS", alive == SESSIONS + CONNECTIONS)
+    return Row(f"Clients served at once, of {SESSIONS} SSH and {CONNECTIONS} HTTPS", alive, "at least", SESSIONS + CONNECTIONS)
 
 
-def check_memory(shoal: Cluster, name: str) -> bool:
+def check_memory(shoal: Cluster, name: str) -> Row:
     rows = json.loads(shoal.exec(1, "ps -a --json").text)
-    kib = sum(row["memory_bytes"] for row in rows if row["command"].startswith("access")) // 1024
-    return report(name, f"{kib} KiB, limit {IDLE_KIB} KiB", 0 < kib < IDLE_KIB)
+    mib = sum(row["memory_bytes"] for row in rows if row["command"].startswith("access")) / 2**20
+    if not mib:
+        raise RuntimeError("`ps` shows no access server")
+    return Row(f"Memory of the SSH and HTTPS servers with {name}, MiB", mib, "less than", IDLE_MIB)
 
 
-def check_resources(shoal: Cluster) -> list[bool]:
-    context = ssl.create_default_context(cadata=shoal.exec(1, "access certificate").text)
-    unused = check_memory(shoal, "memory, no client")
-    with contextlib.ExitStack() as stack:
-        connected = open_session(stack, shoal)() and open_connection(stack, shoal, context)()
-        idle = check_memory(shoal, "memory, 2 clients")
-    return [unused, connected, idle, check_capacity(shoal, context)]
-
-
-def check_speed(systems: list[Cluster], data: Path, rounds: int) -> list[bool]:
-    return [compare("ssh true", lambda system: system.ssh(1, "true").check_returncode(), systems, 3 * rounds),
-            compare("scp to the node", lambda system: system.copy_in(1, data, "/tmp/data"), systems, rounds),
-            compare("scp from the node", lambda system: system.copy_out(1, "/tmp/data", data), systems, rounds)]
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--megabytes", type=int, default=50)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--only", choices=("speed", "resources"))
-    options = parser.parse_args()
+@contextlib.contextmanager
+def running() -> Iterator[tuple[Cluster, Path]]:
+    """One node, and a temporary folder."""
     with tempfile.TemporaryDirectory(prefix="shoal-b") as work, contextlib.ExitStack() as stack:
         shoal = machine(stack, Path(work, "shoal"))
         shoal.wait_quorum([1])
-        results = check_resources(shoal) if options.only != "speed" else []
-        if options.only != "resources":
-            data = Path(work, "data")
-            data.write_bytes(os.urandom(options.megabytes * 1_000_000))
-            results += check_speed([shoal, boot_linux(stack, Path(work, "linux"), shoal.folder)], data, options.rounds)
-    sys.exit(not all(results))
+        yield shoal, Path(work)
+
+
+def resources() -> Iterator[Row]:
+    with running() as (shoal, _):
+        context = ssl.create_default_context(cadata=shoal.exec(1, "access certificate").text)
+        yield check_memory(shoal, "no client")
+        with contextlib.ExitStack() as stack:
+            if not (open_session(stack, shoal)() and open_connection(stack, shoal, context)()):
+                raise RuntimeError("the first SSH or HTTPS client got no answer")
+            yield check_memory(shoal, "one client each")
+        yield check_capacity(shoal, context)
+
+
+def speed(megabytes: int, rounds: int) -> Iterator[Row]:
+    with running() as (shoal, work), contextlib.ExitStack() as stack:
+        data, copy = work / "data", f"`scp` of {megabytes} MB"
+        data.write_bytes(os.urandom(megabytes * 1_000_000))
+        systems = [shoal, boot_linux(stack, work / "linux", shoal.folder)]
+        yield compare("`ssh true`", lambda system: system.ssh(1, "true").check_returncode(), systems, 3 * rounds)
+        yield compare(f"{copy} to the node", lambda system: system.copy_in(1, data, "/tmp/data"), systems, rounds)
+        yield compare(f"{copy} from the node", lambda system: system.copy_out(1, "/tmp/data", data), systems, rounds)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--megabytes", type=int, default=50)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only", choices=("speed", "resources"), action="append")
+    options = parser.parse_args()
+    return harness.run("access", {"resources": resources, "speed": lambda: speed(options.megabytes, options.rounds)},
+                       options.only)
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

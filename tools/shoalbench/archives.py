@@ -13,7 +13,8 @@ from pathlib import Path
 
 from shoalcluster import paths
 
-from . import fleet
+from . import fleet, harness
+from .row import Row
 from .size.counter import BUILD, FILES, Counter
 from .size.machines import CLUSTER_CONFIGURATION, LIMIT_S, CountedCluster
 
@@ -76,26 +77,26 @@ def memory(node: CountedCluster, scale: int) -> dict[str, float]:
     return {name: int(node.run(1, f"time -f %M {command}")) for name, command in WEIGHED.items()}
 
 
-def meets(what: str, figure: float, target: float) -> bool:
-    print(f"{what}: {figure:.3f}, target {target}{'  MISSED' if figure > target else ''}")
-    return figure <= target
+def compare(release: Path) -> Iterator[Row]:
+    with running(release) as node:
+        old = instructions(node)
+    with running(BUILD) as node:
+        new, small, large = instructions(node), memory(node, 1), memory(node, 10)
+    fleet.log(f"millions of instructions: {new} against {old}; KiB: {large} against {small}")
+    for name in COUNTED:
+        yield Row(f"Instructions of {name}, against release 0.5", new[name] / old[name], "at most", INSTRUCTIONS_RATIO)
+    for name in WEIGHED:
+        yield Row(f"Peak memory of {name} with ten times the data, as a ratio", large[name] / small[name],
+                  "at most", MEMORY_RATIO)
+    growth = (BUILD / "shoal.img").stat().st_size - (release / "shoal.img").stat().st_size
+    yield Row("Growth of the boot image since release 0.5, MB", growth / 1e6, "at most", GROWTH_MB)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--release", type=Path, default=BUILD / "release-0.5/build", help="the build folder of release 0.5")
-    release = parser.parse_args().release
-    with running(release) as node:
-        old = instructions(node)
-    with running(BUILD) as node:
-        new, small, large = instructions(node), memory(node, 1), memory(node, 10)
-    growth = (BUILD / "shoal.img").stat().st_size - (release / "shoal.img").stat().st_size
-    results = [meets(f"{name}, {new[name]:.1f} M instructions against {old[name]:.1f} M", new[name] / old[name],
-                     INSTRUCTIONS_RATIO) for name in COUNTED]
-    results += [meets(f"{name}, {large[name]} KiB at ten times the data against {small[name]} KiB", large[name] / small[name],
-                      MEMORY_RATIO) for name in WEIGHED]
-    results.append(meets("growth of the boot image, MB", growth / 1e6, GROWTH_MB))
-    return int(not all(results))
+    options = parser.parse_args()
+    return harness.run("archives", {"all": lambda: compare(options.release)})
 
 
 if __name__ == "__main__":

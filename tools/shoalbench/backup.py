@@ -1,11 +1,12 @@
 """The part of `make bench-fs` that measures `backup --all` and `restore` over SSH."""
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 
 from shoalcluster.client import Cluster
 
 from . import fleet
+from .row import Row
 
 MIB = 1 << 20
 RATIO, ALLOWANCE = 1.2, MIB  # an incremental backup's size, against what has changed
@@ -34,7 +35,7 @@ def change(cluster: Cluster, mebibytes: int, files: int) -> int:
     return (pages + files) * PAGE
 
 
-def measure(running: Callable[[], AbstractContextManager[Cluster]], mebibytes: int, files: int) -> bool:
+def measure(running: Callable[[], AbstractContextManager[Cluster]], mebibytes: int, files: int) -> Iterator[Row]:
     with running() as cluster:
         timed(cluster, f"mkdir /data/old && fs_load write /data/old/large {mebibytes} 1 && fs_load create /data/old {files} 1")
         full, full_s = timed(cluster, "backup --all --keep base")
@@ -42,9 +43,8 @@ def measure(running: Callable[[], AbstractContextManager[Cluster]], mebibytes: i
         incremental, incremental_s = timed(cluster, "backup --all --since base")
     with running() as cluster:
         restore_s = timed(cluster, "restore -", full + incremental)[1]
-    limit = RATIO * changed + ALLOWANCE
-    print(f"Backup of {mebibytes} MiB and {files} files")
-    print(f"  full {full_s:.1f} s, incremental {incremental_s:.1f} s, restore of both {restore_s:.1f} s")
-    print(f"  incremental {len(incremental) / MIB:.2f} MiB for {changed / MIB:.2f} MiB of changes, "
-          f"target {limit / MIB:.2f}{'  MISSED' if len(incremental) > limit else ''}")
-    return len(incremental) <= limit
+    yield Row(f"Full backup of {mebibytes} MiB and {files:,} files, s", full_s)
+    yield Row("Incremental backup, s", incremental_s)
+    yield Row("Restore of both, s", restore_s)
+    yield Row(f"Incremental backup of {changed / MIB:.2f} MiB of changes, MiB", len(incremental) / MIB,
+              "at most", (RATIO * changed + ALLOWANCE) / MIB)

@@ -1,17 +1,20 @@
 """make bench-capacity: the put rate with 100 MB stored, and how many keys and locks three 2 GiB nodes hold."""
 import argparse
+import functools
 import json
 import os
 import re
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from .jobs import NODES, report
+from . import harness
+from .fleet import NODES
+from .row import Row
 
 HANG_S = 7200.0
 LARGE_BYTES = 50000
@@ -38,23 +41,19 @@ def snapshot_index(cluster: Cluster) -> int:
     return int(re.findall(r"^snapshot +(\d+)", shell(cluster, "raft"), re.M)[0])
 
 
-def show(name: str, value: float) -> None:
-    print(f"{name:<48} {value:9.2f}", flush=True)
-
-
-def measure_rate(cluster: Cluster, percent: int) -> bool:
+def measure_rate(cluster: Cluster, percent: int) -> Iterator[Row]:
     """The puts on the full tables span the longest interval between snapshots, so they pay for at least one."""
     puts, large_keys, first_term = SNAPSHOT_INTERVAL * percent // 100, percent * 10**6 // LARGE_BYTES, term(cluster)
     put_rate(cluster, "hot/", puts // 100, 100, 100)  # warms up the emulator
     empty = put_rate(cluster, "hot/", puts // 5, 100, 100)
-    show("puts per second, empty", empty)
-    show("MB stored per second", put_rate(cluster, "large/", large_keys, large_keys, LARGE_BYTES) * LARGE_BYTES / 10**6)
+    yield Row("Puts per second, empty", empty)
+    yield Row("MB stored per second", put_rate(cluster, "large/", large_keys, large_keys, LARGE_BYTES) * LARGE_BYTES / 10**6)
     first_snapshot = snapshot_index(cluster)
     full = put_rate(cluster, "hot/", puts, 100, 100)
-    show(f"puts per second, {percent} MB stored", full)
-    return all([report("ratio", full / empty, ">=", 0.8),
-                report("entries by which the snapshot advanced", snapshot_index(cluster) - first_snapshot, ">=", 1),
-                report("elections", term(cluster) - first_term, "<=", 0)])
+    yield Row(f"Puts per second, {percent} MB stored", full)
+    yield Row("That rate, against the rate when empty", full / empty, "at least", 0.8)
+    yield Row("Entries by which the snapshot advanced", snapshot_index(cluster) - first_snapshot, "at least", 1)
+    yield Row("Elections", term(cluster) - first_term, "at most", 0)
 
 
 def restart_seconds(cluster: Cluster, last_key: str, blank_disk: bool) -> float:
@@ -67,7 +66,7 @@ def restart_seconds(cluster: Cluster, last_key: str, blank_disk: bool) -> float:
     return time.monotonic() - start
 
 
-def measure_counts(cluster: Cluster, percent: int) -> bool:
+def measure_counts(cluster: Cluster, percent: int) -> Iterator[Row]:
     def holders() -> int:
         return len(json.loads(shell(cluster, "keys --json held/")))
 
@@ -75,20 +74,19 @@ def measure_counts(cluster: Cluster, percent: int) -> bool:
         return bool(json.loads(shell(cluster, "job show locks --json"))["failed"])
 
     keys, first_term = 10000 * percent, term(cluster)
-    show(f"keys stored per second, {keys} in all", float(shell(cluster, f"capacity_load fill k/ {keys} 8")))
-    show("seconds to restart a node", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=False))
+    yield Row(f"Keys stored per second, {keys} in all", float(shell(cluster, f"capacity_load fill k/ {keys} 8")))
+    yield Row("Seconds to restart a node", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=False))
     shell(cluster, f"run --job --name locks -n {len(NODES)} capacity_load hold {percent} {LOCKS_PER_HOLDER}")
     cluster.wait_until(lambda: holders() == percent or failed(), "the locks are taken", HANG_S, 2.0)
     locks = 0 if failed() else holders() * LOCKS_PER_HOLDER
-    met = report("locks held beside the keys", locks, ">=", percent * LOCKS_PER_HOLDER)
-    show("least free memory, MiB", min(row["free_bytes"] for row in json.loads(shell(cluster, "nodes --json"))) / 2**20)
-    show("elections", term(cluster) - first_term)
-    show("seconds to fill a blank disk", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=True))
-    show("elections, with that node's locks released", term(cluster) - first_term)
-    return met
+    yield Row("Locks held beside the keys", locks, "at least", percent * LOCKS_PER_HOLDER)
+    yield Row("Least free memory, MiB", min(row["free_bytes"] for row in json.loads(shell(cluster, "nodes --json"))) / 2**20)
+    yield Row("Elections", term(cluster) - first_term)
+    yield Row("Seconds to fill a blank disk", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=True))
+    yield Row("Elections, with that node's locks released", term(cluster) - first_term)
 
 
-def measure(part: Callable[[Cluster, int], bool], options: argparse.Namespace) -> bool:
+def measure(part: Callable[[Cluster, int], Iterator[Row]], options: argparse.Namespace) -> Iterator[Row]:
     with tempfile.TemporaryDirectory(prefix="shoal-b") as folder:
         cluster = Cluster.up(folder=f"{folder}/c", attached=True, nodes=len(NODES), mem=options.mem, disk_size=8 << 30,
                              logs=os.path.join(paths.build_folder(), "bench", "capacity", part.__name__))
@@ -96,7 +94,7 @@ def measure(part: Callable[[Cluster, int], bool], options: argparse.Namespace) -
             for node in NODES:
                 cluster.wait_shell(node, HANG_S)
             cluster.wait_quorum(NODES, HANG_S)
-            return part(cluster, options.percent)
+            yield from part(cluster, options.percent)
         finally:
             cluster.down()
 
@@ -104,12 +102,13 @@ def measure(part: Callable[[Cluster, int], bool], options: argparse.Namespace) -
 def main() -> int:
     parts = {"rate": measure_rate, "counts": measure_counts}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=parts)
+    parser.add_argument("--only", choices=parts, action="append")
     parser.add_argument("--percent", type=int, default=100, help="share of the full load")
     parser.add_argument("--mem", type=int, default=2048, help="MiB of each node")
     options = parser.parse_args()
     os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")
-    return 0 if all([measure(part, options) for name, part in parts.items() if options.only in (None, name)]) else 1
+    return harness.run("capacity", {name: functools.partial(measure, part, options) for name, part in parts.items()},
+                       options.only)
 
 
 if __name__ == "__main__":

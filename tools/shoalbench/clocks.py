@@ -3,8 +3,12 @@ import json
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 
 from shoalcluster.client import Cluster
+
+from . import harness
+from .row import Row
 
 AGREEMENT_MS, WATCH_S = 10.0, 20.0
 DATES = {"1": "2009-01-01", "3": "2040-01-01"}
@@ -19,7 +23,7 @@ def spread_ms(cluster: Cluster) -> float:
                      for a in rows for b in rows if a is not b)) / 1e6
 
 
-def main() -> int:
+def agreement() -> Iterator[Row]:
     settings = {node: {"extra": ["-rtc", f"base={date}T00:00:00"]} for node, date in DATES.items()}
     with tempfile.TemporaryDirectory(prefix="shoal-b") as folder:
         cluster = Cluster.up(folder=f"{folder}/c", attached=True, nodes=3, accel="tcg", node_settings=settings)
@@ -33,10 +37,10 @@ def main() -> int:
                 time.sleep(1)
         finally:
             cluster.down()
-    print(f"the clocks agreed {agreed - began:.1f} s after the quorum; in the next {WATCH_S:.0f} s they differed by at most "
-          f"{max(spreads):.1f} ms, measuring error included (target: {AGREEMENT_MS:.0f} ms)")
-    return int(max(spreads) >= AGREEMENT_MS)
+    yield Row("From the quorum until the clocks agree, s", agreed - began)
+    yield Row(f"Their widest difference in the next {WATCH_S:.0f} s, with the measuring error, ms", max(spreads),
+              "less than", AGREEMENT_MS)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(harness.run("clocks", {"agreement": agreement}))

@@ -1,13 +1,18 @@
 """make bench-drivers: DPDK's drivers against Shoal's own on the same emulated NIC, and their CPU time in an idle cluster."""
 import argparse
+import functools
 import json
 import statistics
 import sys
 import time
+from collections.abc import Iterator
 
 from shoalcluster.client import Cluster
 from shoalmachines import emulator, matrix
 from shoalmachines.matrix import Machine
+
+from . import harness
+from .row import Row
 
 NICS = ["e1000", "vmxnet3", "virtio"]
 THROUGHPUT_TARGET = 0.8
@@ -36,21 +41,21 @@ def measure(machine: Machine, mib: int, rounds: int) -> tuple[float, float]:
         return rate, idle_share(cluster, machine.nic_driver()) if machine.dpdk else 0
 
 
+def compare(nic: str, mib: int, rounds: int) -> Iterator[Row]:
+    own, _ = measure(Machine(nic, "virtio"), mib, rounds)
+    rate, idle = measure(Machine(nic, "virtio", dpdk=True), mib, rounds)
+    yield Row(f"TCP with dpdk_{nic}, MiB/s", rate)
+    yield Row("That rate, against Shoal's driver", rate / own, "at least", THROUGHPUT_TARGET)
+    yield Row("Its CPU time when idle, %", 100 * idle, "less than", 100 * IDLE_TARGET)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mib", type=int, default=16, help="size of each transfer")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("nics", nargs="*", default=NICS)
     options = parser.parse_args()
-    missed = False
-    for nic in options.nics:
-        own, _ = measure(Machine(nic, "virtio"), options.mib, options.rounds)
-        rate, idle = measure(Machine(nic, "virtio", dpdk=True), options.mib, options.rounds)
-        slow, busy = rate < THROUGHPUT_TARGET * own, idle >= IDLE_TARGET
-        missed |= slow or busy
-        print(f"{'dpdk_' + nic + ' TCP':18} {rate:7.1f} MiB/s  {rate / own:4.2f} of Shoal's driver{'  MISSED' * slow}")
-        print(f"{'dpdk_' + nic + ' idle':18} {100 * idle:7.1f} % of a CPU{'  MISSED' * busy}", flush=True)
-    return int(missed)
+    return harness.run("dpdk", {nic: functools.partial(compare, nic, options.mib, options.rounds) for nic in options.nics})
 
 
 if __name__ == "__main__":

@@ -3,9 +3,13 @@ import argparse
 import re
 import statistics
 import sys
+from collections.abc import Iterator
 
 from shoalmachines import emulator, matrix
 from shoalmachines.matrix import Machine
+
+from . import fleet, harness
+from .row import Row
 
 BASELINE = Machine("virtio", "virtio")
 OTHERS = [Machine("e1000", "nvme"), Machine("e1000e", "ahci"), Machine("vmxnet3", "virtio-scsi"), Machine("igb", "nvme-4k")]
@@ -22,20 +26,22 @@ def measure(machine: Machine, mib: int, rounds: int) -> list[tuple[str, float]]:
     return [(name, statistics.median(rates)) for name, rates in zip(names, zip(*samples), strict=True)]
 
 
+def compare(mib: int, rounds: int) -> Iterator[Row]:
+    baseline = measure(BASELINE, mib, rounds)
+    for name, rate in baseline:
+        yield Row(f"{name}, MiB/s", rate / 1024)
+    for machine in OTHERS:
+        for (name, rate), (_, virtio) in zip(measure(machine, mib, rounds), baseline):
+            fleet.log(f"{name}: {rate / 1024:.1f} MiB/s")
+            yield Row(f"{name}, against virtio", rate / virtio, "at least", TARGET)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    baseline, missed = measure(BASELINE, options.mib, options.rounds), False
-    for name, rate in baseline:
-        print(f"{name:18} {rate / 1024:7.1f} MiB/s", flush=True)
-    for machine in OTHERS:
-        for (name, rate), (_, virtio) in zip(measure(machine, options.mib, options.rounds), baseline):
-            slow = rate < TARGET * virtio
-            missed |= slow
-            print(f"{name:18} {rate / 1024:7.1f} MiB/s  {rate / virtio:4.2f} of virtio{'  MISSED' if slow else ''}", flush=True)
-    return int(missed)
+    return harness.run("drivers", {"own": lambda: compare(options.mib, options.rounds)})
 
 
 if __name__ == "__main__":

@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import backup, fleet, linux_cluster, moosefs, small_files, snapshots
+from . import backup, fleet, harness, linux_cluster, moosefs, small_files, snapshots
+from .row import Row
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
@@ -48,16 +49,16 @@ def running(memory: object, build: str | None = None, direct: bool = True) -> It
         yield cluster
 
 
-def compare_small_files(release: str, divide: int, with_peer: bool, parts: list[str]) -> bool:
+def compare_small_files(release: str, divide: int, with_peer: bool, part: str) -> Iterator[Row]:
     theirs: small_files.Figures = {}
-    if with_peer and "times" in parts:
+    if with_peer and part == "times":
         with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
             theirs = small_files.measure_times(peer.run, divide)
         fleet.log(f"MooseFS: {small_files.summary(theirs)}")
     with running(PEER_MEMORY, release) as cluster:
-        before = small_files.measure(cluster, divide, STORED_FILES_RELEASE, parts)
+        before = small_files.measure(cluster, divide, STORED_FILES_RELEASE, part)
     with running(PEER_MEMORY) as cluster:
-        return small_files.report(small_files.measure(cluster, divide, STORED_FILES, parts), before, theirs)
+        yield from small_files.rows(small_files.measure(cluster, divide, STORED_FILES, part), before, theirs)
 
 
 def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:
@@ -69,38 +70,61 @@ def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -
         return rates, fleet.wait_leadership(cluster)[1] - term
 
 
-def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections: int) -> bool:
-    print(title)
-    missed = [mode for mode in rates if rates[mode] < targets[mode] * baseline[mode]]
-    for mode, rate in rates.items():
-        print(f"  {mode:7} {rate:9.1f} against {baseline[mode]:9.1f} {UNITS[mode]:8} ratio {rate / baseline[mode]:5.2f}, "
-              f"target {targets[mode]:.2f}{'  MISSED' if mode in missed else ''}")
-    print(f"  elections {elections}, target 0{'  MISSED' if elections else ''}")
-    return not missed and not elections
+def no_elections(elections: int) -> Row:
+    return Row("Elections meanwhile", elections, "at most", 0)
 
 
-def write_with_delays(run: Callable[[int, str], str], set_delay: Callable[[int], object], mebibytes: int) -> list[Rates]:
+def compare_peer(mebibytes: int, files: int) -> Iterator[Row]:
+    with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
+        theirs = measure(peer.run, mebibytes, files)
+    (ours,), elections = measure_shoal(PEER_MEMORY, (mebibytes, files))
+    for mode, unit in UNITS.items():
+        yield Row(f"{mode}, {unit}", ours[mode], "ratio at least", PEER_RATIOS[mode], theirs[mode])
+    yield no_elections(elections)
+
+
+def compare_sizes(mebibytes: int, files: int) -> Iterator[Row]:
+    (tenth, full), elections = measure_shoal(256, (max(mebibytes // 10, 1), max(files // 10, 1)), (mebibytes, files),
+                                             processes=SCALE_PROCESSES)
+    for mode, unit in UNITS.items():
+        yield Row(f"{mode} with {mebibytes:,} MiB and {files:,} files, {unit}", full[mode])
+        yield Row("That rate, against the rate at a tenth of the size", full[mode] / tenth[mode], "at least", LINEAR_RATIO)
+    yield no_elections(elections)
+
+
+def measure_snapshots(build_without: str, divide: int) -> Iterator[Row]:
+    with running(PEER_MEMORY) as cluster:
+        with running(PEER_MEMORY, build_without) as before:
+            yield from snapshots.without_snapshots(cluster, before)
+        yield from snapshots.first_changes(cluster)
+        yield from snapshots.taking(cluster, divide)
+
+
+def write_with_delays(run: Callable[[int, str], str], set_delay: Callable[[int], object], mebibytes: int) -> list[float]:
     """Without and with the delay: medians of three alternating writes."""
     rates: dict[int, list[float]] = {0: [], LINK_DELAY_MS: []}
     run(2, f"mkdir /data/delay && sleep {SETTLE_S}")
     for number, delay in enumerate(3 * list(rates)):
         set_delay(delay)
         rates[delay].append(mebibytes * 1e6 / int(run(2, f"fs_load write /data/delay/{number} {mebibytes} 1").split()[-1]))
-    return [{"write": statistics.median(values)} for values in rates.values()]
+    return [statistics.median(values) for values in rates.values()]
 
 
-def compare_delays(mebibytes: int, with_peer: bool) -> bool:
+def compare_delays(mebibytes: int, with_peer: bool) -> Iterator[Row]:
+    peer_near = peer_far = None
     if with_peer:
         with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
-            near, far = write_with_delays(
+            peer_near, peer_far = write_with_delays(
                 peer.run, lambda ms: peer.run(2, f"/bin/tc qdisc replace dev eth0 root netem delay {2 * ms}ms"), mebibytes)
-        print(f"MooseFS writes {far['write']:.1f} MiB/s with the link delay, and {near['write']:.1f} without")
     with running(PEER_MEMORY, direct=False) as cluster:
         term = fleet.wait_leadership(cluster)[1]
         near, far = write_with_delays(functools.partial(fleet.run, cluster, limit=HANG_S),
                                       lambda ms: [cluster.delay(2, node, ms) for node in (1, 3)], mebibytes)
         elections = fleet.wait_leadership(cluster)[1] - term
-    return report(f"{LINK_DELAY_MS} ms of link delay, against none", far, near, {"write": DELAYED_RATIO}, elections)
+    yield Row("Write without link delay, MiB/s", near, linux=peer_near)
+    yield Row(f"Write with {LINK_DELAY_MS} ms of link delay each way, MiB/s", far, linux=peer_far)
+    yield Row("The second rate, against the first", far / near, "at least", DELAYED_RATIO)
+    yield no_elections(elections)
 
 
 def main() -> int:
@@ -120,31 +144,15 @@ def main() -> int:
     def size(mebibytes: int, files: int) -> tuple[int, int]:
         return max(mebibytes // options.divide, 1), max(files // options.divide, 1)
 
-    met = True
-    if parts := [part for part in small_files.PARTS if options.only in (None, "small", part)]:
-        met &= compare_small_files(options.release, options.divide, not options.no_moosefs, parts)
-    if options.only in (None, "peer"):
-        with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
-            theirs = measure(peer.run, *size(32, 300))
-        (ours,), elections = measure_shoal(PEER_MEMORY, size(32, 300))
-        met &= report("/data against MooseFS", ours, theirs, PEER_RATIOS, elections)
-    if options.only in (None, "scale"):
-        large = size(options.mebibytes, options.files)
-        (tenth, full), elections = measure_shoal(256, (max(large[0] // 10, 1), max(large[1] // 10, 1)), large,
-                                                 processes=SCALE_PROCESSES)
-        title = "{} MiB and {} files on 256 MiB nodes, against a tenth of that".format(*large)
-        met &= report(title, full, tenth, dict.fromkeys(UNITS, LINEAR_RATIO), elections)
-    if options.only in (None, "snapshots"):
-        print("snapshots")
-        with running(PEER_MEMORY) as cluster:
-            with running(PEER_MEMORY, options.before_snapshots) as before:
-                met &= snapshots.without_snapshots(cluster, before)
-            met &= snapshots.first_changes(cluster) & snapshots.taking(cluster, options.divide)
-    if options.only in (None, "backup"):
-        met &= backup.measure(functools.partial(running, 256), *size(64, 1600))
-    if options.only in (None, "delay"):
-        met &= compare_delays(size(16, 0)[0], not options.no_moosefs)
-    return 0 if met else 1
+    parts: dict[str, harness.Part] = {
+        part: functools.partial(compare_small_files, options.release, options.divide, not options.no_moosefs, part)
+        for part in small_files.PARTS}
+    parts |= {"peer": lambda: compare_peer(*size(32, 300)),
+              "scale": lambda: compare_sizes(*size(options.mebibytes, options.files)),
+              "snapshots": lambda: measure_snapshots(options.before_snapshots, options.divide),
+              "backup": lambda: backup.measure(functools.partial(running, 256), *size(64, 1600)),
+              "delay": lambda: compare_delays(size(16, 0)[0], not options.no_moosefs)}
+    return harness.run("fs", parts, small_files.PARTS if options.only == "small" else options.only and [options.only])
 
 
 if __name__ == "__main__":

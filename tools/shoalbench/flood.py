@@ -3,13 +3,17 @@ import re
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 
 from shoalcluster.client import Cluster
+
+from . import harness
+from .row import Row
 
 NODES = (1, 2, 3)
 FLOOD_S, ELECTION_MS, LIMIT_S = 22, 3000, 300
 PORT = 5000
-LEAST_BYTES = 1 << 20  # in each direction, or it was no flood
+LEAST_MIB = 1  # in each direction, or it was no flood
 
 
 def terms(cluster: Cluster) -> set[tuple[int, int]]:
@@ -20,7 +24,7 @@ def terms(cluster: Cluster) -> set[tuple[int, int]]:
     return {(number("leader", text), number("term", text)) for text in texts}
 
 
-def measure(cluster: Cluster) -> bool:
+def measure(cluster: Cluster) -> Iterator[Row]:
     seen = terms(cluster)
     leader = max(seen)[0]
     pair = (leader, leader % len(NODES) + 1)
@@ -33,20 +37,20 @@ def measure(cluster: Cluster) -> bool:
     for node in pair:
         cluster.type(node, "\x03")
     received = min(int(cluster.expect(node, r"received (\d+) bytes")["groups"][0]) for node in pair)
-    print(f"beside at least {received >> 20} MiB each way in {FLOOD_S} s: {len(seen) - 1} changes of leader or term, "
-          f"and {sum(map(bool, statuses))} of {len(statuses)} puts failed (target: none)")
-    return len(seen) == 1 and not any(statuses) and received > LEAST_BYTES
+    yield Row(f"MiB in the slower direction in {FLOOD_S} s", received / 2**20, "at least", LEAST_MIB)
+    yield Row("Changes of leader or term meanwhile", len(seen) - 1, "at most", 0)
+    yield Row(f"Failed puts, of {len(statuses)}", sum(map(bool, statuses)), "at most", 0)
 
 
-def main() -> int:
+def flood() -> Iterator[Row]:
     with tempfile.TemporaryDirectory(prefix="shoal-b") as folder:
         cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", conf=[(0, f"election_ms = {ELECTION_MS}")])
         try:
             cluster.wait_quorum(NODES)
-            return int(not measure(cluster))
+            yield from measure(cluster)
         finally:
             cluster.down()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(harness.run("flood", {"flood": flood}))

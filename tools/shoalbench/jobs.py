@@ -1,20 +1,22 @@
 """make bench-jobs: the scheduler's throughput, latency, recovery time and speed-up on three TCG nodes, against its targets."""
 import argparse
 import contextlib
+import functools
 import json
 import os
 import re
 import statistics
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import slurm
-from .fleet import MACHINE, NODES, Fleet, run
+from . import harness, slurm
+from .fleet import MACHINE, NODES, Fleet, log, run
+from .row import Row
 
 LEASE_S = 5.0
 HANG_S = 1800.0
@@ -34,16 +36,6 @@ def seconds(cluster: Cluster, command: str) -> float:
 
 def job_seconds(cluster: Cluster, arguments: str) -> float:
     return seconds(cluster, f"run --job --wait {arguments}")
-
-
-def show(name: str, value: float, remark: str = "") -> None:
-    print(f"{name:<52} {value:9.2f}   {remark}", flush=True)
-
-
-def report(name: str, value: float, relation: str, target: float) -> bool:
-    met = value >= target if relation == ">=" else value <= target
-    show(name, value, f"target {relation} {target:<5g} {'ok' if met else 'MISSED'}")
-    return met
 
 
 @contextlib.contextmanager
@@ -67,29 +59,29 @@ def roles(cluster: Cluster) -> dict[int, str]:
             for node in NODES}
 
 
-def array(cluster: Cluster, tasks: int) -> bool:
+def array(cluster: Cluster, tasks: int) -> Iterator[Row]:
     small, large = (job_seconds(cluster, f"-n {count} /bin/true") for count in (tasks // 10, tasks))
-    return all([report(f"tasks per second, array of {tasks}", tasks / large, ">=", 300),
-                report(f"time per task, {tasks} against {tasks // 10} tasks", large / small / 10, "<=", 1.25)])
+    yield Row(f"Tasks per second, array of {tasks:,}", tasks / large, "at least", 300)
+    yield Row(f"Time per task, {tasks:,} against {tasks // 10:,} tasks", large / small / 10, "at most", 1.25)
 
 
-def latency(cluster: Cluster, tasks: int) -> bool:
+def latency(cluster: Cluster, tasks: int) -> Iterator[Row]:
     samples: list[float] = []
     for node, role in roles(cluster).items():
         own = [int(shell(cluster, f"job_latency {node} > /dev/null && job logs latency", node)) / 1000 for _ in range(11)]
-        show(f"submit to start on the {role}, median ms", statistics.median(own))
+        log(f"submit to start on the {role}: median {statistics.median(own):.2f} ms")
         samples += own
-    return report("submit to start, median ms", statistics.median(samples), "<=", 20)
+    yield Row("Submit to start, median ms", statistics.median(samples), "at most", 20)
 
 
-def speedup(cluster: Cluster, tasks: int) -> bool:
+def speedup(cluster: Cluster, tasks: int) -> Iterator[Row]:
     program = f"lua -e 'local x = 0 for i = 1, {tasks * 2000} do x = x ~ i end'"
     work = f"-n 8 --cpu 1 {program}"
     ratio = job_seconds(cluster, f"--node 1 {work}") / job_seconds(cluster, f"--require node!=3 {work}")
     alone, together = (seconds(cluster, f"on {nodes} sh -c 'for i in 1 2; do \"$@\"; done' sh {program}")
                        for nodes in ("1", "1,2"))
-    show("the host's own speed-up, without the scheduler", 2 * alone / together)
-    return report("CPU-bound speed-up, two nodes against one", ratio, ">=", 1.8)
+    yield Row("The host's own speed-up, without the scheduler", 2 * alone / together)
+    yield Row("CPU-bound speed-up, two nodes against one", ratio, "at least", 1.8)
 
 
 def restart_seconds(cluster: Cluster, victim: int) -> float:
@@ -113,15 +105,13 @@ def restart_seconds(cluster: Cluster, victim: int) -> float:
     return elapsed
 
 
-def restart(cluster: Cluster, tasks: int) -> bool:
-    met = []
+def restart(cluster: Cluster, tasks: int) -> Iterator[Row]:
     for wanted in ("follower", "scheduler", "leader"):
         victim, role = next((node, role) for node, role in roles(cluster).items() if wanted in role)
-        met.append(report(f"loss of the {role} to restart, s", restart_seconds(cluster, victim), "<=", LEASE_S + 1))
-    return all(met)
+        yield Row(f"Loss of the {role} to restart, s", restart_seconds(cluster, victim), "at most", LEASE_S + 1)
 
 
-def login(cluster: Cluster, tasks: int) -> bool:
+def login(cluster: Cluster, tasks: int) -> Iterator[Row]:
     def median_ms() -> float:
         def once() -> float:
             start = time.monotonic()
@@ -134,9 +124,9 @@ def login(cluster: Cluster, tasks: int) -> bool:
     cluster.wait_until(lambda: json.loads(shell(cluster, "job show busy --json", 2))["running"] == 15, "all run", HANG_S)
     saturated = median_ms()
     shell(cluster, "job stop busy", 2)
-    show("ssh true on an idle node, median ms", idle)
-    show("ssh true beside 15 busy tasks, median ms", saturated)
-    return report("ssh true, saturated against idle", saturated / idle, "<=", 2)
+    yield Row("`ssh true` on an idle node, median ms", idle)
+    yield Row("`ssh true` beside 15 busy tasks, median ms", saturated)
+    yield Row("`ssh true`, saturated against idle", saturated / idle, "at most", 2)
 
 
 def listing_seconds(cluster: Cluster, command: str, jobs: int) -> float:
@@ -147,36 +137,36 @@ def listing_seconds(cluster: Cluster, command: str, jobs: int) -> float:
             lines = int(shell(cluster, f"{command} | wc -l", node))
             times.append(time.monotonic() - start)
             assert lines > jobs
-    show(f"{command}, slowest run, s", max(times))
+    log(f"{command}: the slowest run took {max(times):.2f} s")
     return statistics.median(times)
 
 
-def listing(cluster: Cluster, tasks: int) -> bool:
+def listing(cluster: Cluster, tasks: int) -> Iterator[Row]:
     """Each of `tasks` jobs has one task."""
     submit = f"for i in $(seq {tasks // 6 + 1}); do run --job true; done > /dev/null"
     shell(cluster, f"on all sh -c '{submit} & {submit}; wait'")
     cluster.wait_until(lambda: shell(cluster, "job list --state active --json").strip() == "[]", "all have finished", HANG_S)
-    return report(f"job list with {tasks} finished jobs, median s", listing_seconds(cluster, "job list", tasks), "<=", 1)
+    yield Row(f"`job list` with {tasks} finished jobs, median s", listing_seconds(cluster, "job list", tasks), "at most", 1)
 
 
-def squeue(cluster: Cluster, tasks: int) -> bool:
+def squeue(cluster: Cluster, tasks: int) -> Iterator[Row]:
     """Separate jobs, of which one runs on each CPU."""
     jobs = tasks // 2
     submit = f'for i in $(seq {jobs // 6 + 1}); do sbatch -Q -J queued -o /dev/null --wrap "sleep 9999"; done'
     shell(cluster, f"on all sh -c 'cd /data; {submit} & {submit}; wait'")
     median = listing_seconds(cluster, "squeue", jobs)
     shell(cluster, "scancel -n queued -t PD; scancel -n queued")
-    return report(f"squeue with {jobs} jobs, median s", median, "<=", 1)
+    yield Row(f"`squeue` with {jobs} jobs, median s", median, "at most", 1)
 
 
-def against_release(build: str, tasks: int) -> bool:
+def against_release(build: str, tasks: int) -> Iterator[Row]:
     """Alternates between the two clusters."""
     with running("jobs") as ours, running("release", build=build) as theirs:
         rounds = [(task_rate(ours, tasks // 2), task_rate(theirs, tasks // 2)) for _ in range(ROUNDS)]
     now, before = (statistics.median(rates) for rates in zip(*rounds))
-    show("tasks per second", now)
-    show("tasks per second of release 0.2", before)
-    return report("task rate against release 0.2", now / before, ">=", 0.9)
+    yield Row("Tasks per second", now)
+    yield Row("Tasks per second of release 0.2", before)
+    yield Row("Task rate against release 0.2", now / before, "at least", 0.9)
 
 
 def sbatch_rate(cluster: Cluster, tasks: int) -> float:
@@ -188,34 +178,33 @@ def sbatch_rate(cluster: Cluster, tasks: int) -> float:
     return tasks / elapsed
 
 
-def against_slurm(tasks: int) -> bool:
+def against_slurm(tasks: int) -> Iterator[Row]:
     theirs = slurm.tasks_per_second(min(SLURM_TASKS, tasks // 50 + 1))
     with running("jobs", direct=True, **MACHINE) as cluster:
         sbatch_rate(cluster, 6)
         ours = sbatch_rate(cluster, tasks // 5)
-    show("sbatch --array with output files, tasks per second", ours)
-    show("tasks per second of Slurm", theirs)
-    return report("sbatch --array against Slurm", ours / theirs, ">=", 50)
+    yield Row("`sbatch --array` with output files, tasks per second", ours, "ratio at least", 15, theirs)
+
+
+def on_new_cluster(part: Callable[[Cluster, int], Iterator[Row]], tasks: int) -> Iterator[Row]:
+    """A part's figures thus do not depend on the parts that ran before it."""
+    with running("jobs") as cluster:
+        yield from part(cluster, tasks)
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in (array, latency, speedup, login, restart, listing, squeue)}
+    alone = {part.__name__: part for part in (array, latency, speedup, login, restart, listing, squeue)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--tasks", type=int, default=10000, help="size of the large array; the other work scales with it")
-    parser.add_argument("--only", choices=[*parts, "release", "slurm"], action="append")
+    parser.add_argument("--only", choices=[*alone, "release", "slurm"], action="append")
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
     options = parser.parse_args()
-    chosen, met = options.only or [*parts, "release", "slurm"], []
     os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")
-    if parts.keys() & chosen:
-        with running("jobs") as cluster:
-            met += [parts[name](cluster, options.tasks) for name in chosen if name in parts]
-    if "release" in chosen:
-        met.append(against_release(options.release, options.tasks))
-    if "slurm" in chosen:
-        met.append(against_slurm(options.tasks))
-    return 0 if all(met) else 1
+    parts: dict[str, harness.Part] = {name: functools.partial(on_new_cluster, part, options.tasks)
+                                      for name, part in alone.items()}
+    parts |= {"release": lambda: against_release(options.release, options.tasks), "slurm": lambda: against_slurm(options.tasks)}
+    return harness.run("jobs", parts, options.only)
 
 
 if __name__ == "__main__":

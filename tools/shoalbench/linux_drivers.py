@@ -16,7 +16,8 @@ from shoalcluster.client import Cluster
 from shoalmachines import emulator, matrix
 from shoalmachines.matrix import Machine
 
-from .size.report import Row, show_rows
+from . import harness
+from .row import Row
 
 MIB = 32
 NODE_MIB = 256
@@ -74,16 +75,14 @@ def build_rows() -> list[Row]:
         subprocess.run(["git", "clone", "-q", paths.TOP, f"{work}/tree"], check=True)
         shoal, linux = cpu_seconds("build"), cpu_seconds("product", "LINUX=1")
     print(f"build: {linux:.0f} CPU seconds for Linux's drivers, and {shoal:.0f} for `make build`")
-    return [Row("first build, against a clean `make build`", linux / shoal, "at most", 1.7)]
+    return [Row("First build, against a clean `make build`", linux / shoal, "at most", 1.7)]
 
 
 def main() -> int:
     parts = {"instructions": instruction_rows, "memory": memory_rows, "build": build_rows}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=parts, action="append")
-    rows = [row for name in parser.parse_args().only or parts for row in parts[name]()]
-    show_rows(rows)
-    return int(any(row.missed() for row in rows))
+    return harness.run("linux-drivers", parts, parser.parse_args().only)
 
 
 if __name__ == "__main__":

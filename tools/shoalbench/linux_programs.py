@@ -1,30 +1,24 @@
 """make bench-linux: the same Linux programs, from the same image, on Shoal and on Linux."""
 import argparse
+import functools
 import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import NamedTuple
 
 from images import SHELL, debian_image
 from shoalcluster import paths
 
-from . import image_guest, ping_pong
+from . import harness, image_guest, ping_pong
+from .row import Row
 
-
-class Measure(NamedTuple):
-    text: str
-    target: float  # Shoal's figure divided by Linux's
-    higher_is_better: bool = False
-
-
-MEASURES = {"python": Measure("python3 -c pass, instructions", 1.0),
-            "fork": Measure("dynamic fork, exec and wait, instructions", 1.0),
-            "call": Measure("null system call, instructions", 1.5),
-            "memory": Measure("20 idle Python processes, bytes", 1.2),
-            "nginx": Measure("nginx requests per 10^9 instructions", 1.0, higher_is_better=True),
-            "mpi": Measure("MPI ping-pong between nodes, one way, ns", 1.0)}
+ROWS = {"python": Row("`python3 -c pass`, instructions", None, "ratio at most", 1),
+        "fork": Row("`fork`, `exec` and `wait` of a dynamic program, instructions", None, "ratio at most", 1),
+        "call": Row("`getpid` in a Linux program, instructions", None, "ratio at most", 1.5),
+        "memory": Row("Memory of 20 idle Python processes, bytes", None, "ratio at most", 1.2),
+        "nginx": Row("nginx over loopback, requests in 10⁹ instructions, the client's included", None, "ratio at least", 1),
+        "mpi": Row("MPI ping-pong between two nodes, one way, ms", None, "ratio at most", 1)}
 
 
 def count_instructions(system: str, names: list[str]) -> dict[str, float]:
@@ -35,27 +29,25 @@ def count_instructions(system: str, names: list[str]) -> dict[str, float]:
                                                    f"{image_guest.FILES}/measure {' '.join(names)}"))
     results = {name: float(value) for name, value in re.findall(r"RESULT (\w+) (\d+)", text)}
     if results.keys() != set(names):
-        sys.exit(f"a measure failed on {system}:\n{text[-2000:]}")
+        raise RuntimeError(f"a measure failed on {system}:\n{text[-2000:]}")
     return results
-
-
-def report(measure: Measure, shoal: float, linux: float) -> bool:
-    ratio = shoal / linux
-    met = ratio >= measure.target if measure.higher_is_better else ratio <= measure.target
-    print(f"{measure.text:<44} Shoal {shoal:>12,.0f}   Linux {linux:>12,.0f}   ratio {ratio:.2f}   "
-          f"target: at {'least' if measure.higher_is_better else 'most'} {measure.target}{'' if met else '   MISSED'}")
-    return met
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=MEASURES, action="append")
-    names = parser.parse_args().only or list(MEASURES)
-    counted = [name for name in names if name != "mpi"]
-    shoal, linux = (count_instructions(system, counted) if counted else {} for system in ("Shoal", "Linux"))
-    if "mpi" in names:
-        shoal["mpi"], linux["mpi"] = ping_pong.on_shoal(), ping_pong.on_linux()
-    return int(not all([report(MEASURES[name], shoal[name], linux[name]) for name in names]))
+    parser.add_argument("--only", choices=ROWS, action="append")
+    names = parser.parse_args().only or list(ROWS)
+
+    @functools.cache
+    def counts(system: str) -> dict[str, float]:
+        return count_instructions(system, [name for name in names if name != "mpi"])
+
+    def measure(name: str) -> list[Row]:
+        if name == "mpi":
+            return [ROWS[name]._replace(value=ping_pong.on_shoal() / 1e6, linux=ping_pong.on_linux() / 1e6)]
+        return [ROWS[name]._replace(value=counts("Shoal")[name], linux=counts("Linux")[name])]
+
+    return harness.run("linux", {name: functools.partial(measure, name) for name in ROWS}, names)
 
 
 if __name__ == "__main__":

@@ -5,12 +5,14 @@ import json
 import re
 import statistics
 import sys
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 
 from shoalcluster.client import Cluster
 
+from . import harness
 from .fleet import NODES, Fleet
-from .jobs import HANG_S, report, seconds, shell, show
+from .jobs import HANG_S, seconds, shell
+from .row import Row
 
 INTERVAL_S = 10
 PAGE_WORDS = 512
@@ -54,23 +56,22 @@ class Task:
         return int(re.findall(r"(\d+) KiB in its pause", shell(self.cluster, f"run --node {old_node} log"))[-1])
 
 
-def measure_checkpoints(cluster: Cluster, mib: int, random_percent: int) -> bool:
+def measure_checkpoints(cluster: Cluster, mib: int, random_percent: int) -> Iterator[Row]:
     task = Task(cluster, f"--checkpoint {INTERVAL_S}s", f"{mib} {random_percent}")
     name = f"{mib} MiB, {random_percent} % random"
     task.await_checkpoint()
-    show(f"{name}: time lost to the first checkpoint, s", task.gaps()[1])
+    yield Row(f"{name}: time lost to the first checkpoint, s", task.gaps()[1])
     task.await_checkpoint()
     longest, lost = task.gaps()
-    met = [report(f"{name}: pause for a later checkpoint, s", longest, "<=", 0.2 * mib / 64),
-           report(f"{name}: cost of a checkpoint every 60 s, %", lost / 60 * 100, "<=", 5 * mib / 64)]
-    show(f"{name}: job move, s", task.move())
-    met.append(report(f"{name}: pause for a move, s", task.gaps()[0], "<=", mib / 64))
+    yield Row(f"{name}: pause for a later checkpoint, s", longest, "at most", 0.2 * mib / 64)
+    yield Row(f"{name}: cost of a checkpoint every 60 s, %", lost / 60 * 100, "at most", 5 * mib / 64)
+    yield Row(f"{name}: job move, s", task.move())
+    yield Row(f"{name}: pause for a move, s", task.gaps()[0], "at most", mib / 64)
     shell(cluster, "job stop churn")
-    return all(met)
 
 
-def median_pause(cluster: Cluster, mib: int, pages: int, words: int, moves: int) -> float:
-    """The pause is the longest stall that the task sees during a move, throttling included."""
+def measure_moves(cluster: Cluster, mib: int, pages: int, words: int, moves: int, most_s: float) -> Generator[Row, None, float]:
+    """Returns the median pause, which is the longest stall that the task sees during a move, throttling included."""
     task = Task(cluster, "--movable", f"{mib} 100 {pages} {words}")
     pauses, durations, losses, sent = [], [], [], []
     task.gaps()
@@ -84,27 +85,32 @@ def median_pause(cluster: Cluster, mib: int, pages: int, words: int, moves: int)
         sent.append(task.kib_sent_in_pause())
     shell(cluster, "job stop churn")
     name = f"{mib} MiB, {words} words of {pages} pages changing"
-    show(f"{name}: job move, s", statistics.median(durations))
-    show(f"{name}: run time lost, s", statistics.median(losses))
-    show(f"{name}: sent in the pause, KiB", statistics.median(sent))
+    yield Row(f"{name}: job move, s", statistics.median(durations))
+    yield Row(f"{name}: run time lost, s", statistics.median(losses))
+    yield Row(f"{name}: sent in the pause, KiB", statistics.median(sent))
+    yield Row(f"{name}: pause, s", statistics.median(pauses), "at most", most_s)
     return statistics.median(pauses)
 
 
-def measure_rewriting(cluster: Cluster, mib: int, moves: int) -> bool:
-    pause = median_pause(cluster, mib, mib * PAGES_PER_MIB // 10, PAGE_WORDS, moves)
-    return report(f"{mib} MiB, a tenth rewritten whole: pause for a move, s", pause, "<=", 1)
+def rewriting(mib: int, moves: int) -> Iterator[Row]:
+    with booted(192 + mib) as cluster:
+        yield from measure_moves(cluster, mib, mib * PAGES_PER_MIB // 10, PAGE_WORDS, moves, 1)
 
 
-def measure_pauses(cluster: Cluster, sizes: list[int], moves: int) -> bool:
+def pauses(sizes: list[int], moves: int) -> Iterator[Row]:
     """A tenth of the first size changes, whatever the size."""
     first, pages = sizes[0], sizes[0] * PAGES_PER_MIB // 10
-    pause = median_pause(cluster, first, pages, 1, moves)
-    met = [report(f"{first} MiB, a tenth changing: pause for a move, s", pause, "<=", first / 64)]
-    met.append(measure_rewriting(cluster, first, moves))
-    for mib in sizes[1:]:
-        met.append(report(f"{mib} MiB, as many pages changing: pause for a move, s",
-                          median_pause(cluster, mib, pages, 1, moves), "<=", 2 * pause))
-    return all(met)
+    with booted(192 + max(sizes)) as cluster:  # no node has room for the task twice
+        pause = yield from measure_moves(cluster, first, pages, 1, moves, first / 64)
+        for mib in sizes[1:]:
+            yield from measure_moves(cluster, mib, pages, 1, moves, 2 * pause)
+
+
+def checkpoints(sizes: list[int], random_percents: list[int]) -> Iterator[Row]:
+    with booted(192 + 2 * max(sizes)) as cluster:
+        for mib in sizes:
+            for percent in random_percents:
+                yield from measure_checkpoints(cluster, mib, percent)
 
 
 @contextlib.contextmanager
@@ -124,17 +130,10 @@ def main() -> int:
     parser.add_argument("--random", type=int, nargs="+", default=[100, 25], metavar="PERCENT",
                         help="for `checkpoints`: the parts of each page that do not compress")
     options = parser.parse_args()
-    sizes, results = options.mib, []
-    if options.only == "rewriting":
-        with booted(192 + sizes[0]) as cluster:
-            results.append(measure_rewriting(cluster, sizes[0], options.moves))
-    if options.only in (None, "pauses"):
-        with booted(192 + max(sizes)) as cluster:  # no node has room for the task twice
-            results.append(measure_pauses(cluster, sizes, options.moves))
-    if options.only in (None, "checkpoints"):
-        with booted(192 + 2 * max(sizes)) as cluster:
-            results += [measure_checkpoints(cluster, mib, percent) for mib in sizes for percent in options.random]
-    return 0 if all(results) else 1
+    parts = {"pauses": lambda: pauses(options.mib, options.moves),
+             "rewriting": lambda: rewriting(options.mib[0], options.moves),
+             "checkpoints": lambda: checkpoints(options.mib, options.random)}
+    return harness.run("moves", parts, ["pauses", "rewriting"] if options.only == "pauses" else options.only and [options.only])
 
 
 if __name__ == "__main__":

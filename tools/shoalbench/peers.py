@@ -3,8 +3,6 @@
 The same etcd and its client also run on Shoal, as Linux programs."""
 import argparse
 import contextlib
-import os
-import re
 import statistics
 import subprocess
 import sys
@@ -16,37 +14,36 @@ from typing import NamedTuple
 from shoalcluster import paths, qemu
 from shoalcluster.client import Cluster
 
-from . import fleet, linux_cluster, linux_image
+from . import fleet, harness, linux_cluster, linux_image
+from .row import Row
 
-MANUAL = Path(paths.TOP, "docs/reference/performance.md")
-MARKER = "<!-- bench-peers -->\n"
 UNITS = {"p50_us": "µs", "longest_us": "µs", "per_s": "per s", "mbit_s": "Mbit/s", "mb_s": "MB/s", "cpu_us": "µs"}
 TRIES = 3
 
 
-class Measure(NamedTuple):
+class Load(NamedTuple):
     name: str
     command: str  # runs on the leader; {other} is a follower
     key: str
-    target: float = 1  # how many times better than Linux
+    target: float | None = 1  # for Shoal's figure divided by Linux's
 
 
-KEY_MEASURES = [
-    *(Measure(f"{name}, 1 client", f"bench {name} {{ms}}ms 1", "p50_us") for name in ("put", "get", "lock")),
-    *(Measure(f"{name}, 32 clients", f"bench {name} {{ms}}ms 32", "per_s", 20 if name == "get" else 1)
-      for name in ("put", "get", "lock")),
+KEY_LOADS = [
+    *(Load(f"{name}, 1 client", f"bench {name} {{ms}}ms 1", "p50_us") for name in ("put", "get", "lock")),
+    *(Load(f"{name}, 32 clients", f"bench {name} {{ms}}ms 32", "per_s", target)
+      for name, target in (("put", 20), ("get", 50), ("lock", 30))),
 ]
-MEASURES = [
-    Measure("UDP round trip", "bench udp 500 1 {other}", "p50_us"),
-    Measure("TCP round trip", "bench tcp 500 1 {other}", "p50_us"),
-    Measure("TCP bulk", "bench tcp-bulk {mib} 1 {other}", "mbit_s", 1.5),
-    Measure("Pipe to another node", "bench source {mib} 64 | on {other} bench drain 64", "mb_s", 2),
-    Measure("Remote spawn", "bench spawn 11 1 {other}", "p50_us"),
-    *KEY_MEASURES,
+LOADS = [
+    Load("UDP round trip", "bench udp 500 1 {other}", "p50_us"),
+    Load("TCP round trip", "bench tcp 500 1 {other}", "p50_us"),
+    Load("TCP bulk", "bench tcp-bulk {mib} 1 {other}", "mbit_s", 1.5),
+    Load("Pipe to another node", "bench source {mib} 64 | on {other} bench drain 64", "mb_s", 2),
+    Load("Remote spawn", "bench spawn 11 1 {other}", "p50_us"),
+    *KEY_LOADS,
 ]
 LEAST_GAP_MS = 900  # the election timeout less one heartbeat; a shorter gap between puts is no failover
-FAILOVER = Measure("Leader power cut to next put", f"bench gap 60000 {LEAST_GAP_MS}", "longest_us")
-Results = dict[Measure, list[float | None]]  # None: that round measured nothing
+FAILOVER = Load("Leader power cut to next put", f"bench gap 60000 {LEAST_GAP_MS}", "longest_us")
+Results = dict[Load, list[float | None]]  # None: that round measured nothing
 
 
 class ShoalCluster:
@@ -119,15 +116,15 @@ def cpu_us(side: Side) -> float:
                for path in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1000
 
 
-def measure_once(side: Side, measure: Measure, milliseconds: int, mebibytes: int) -> dict[str, float]:
+def measure_once(side: Side, load: Load, milliseconds: int, mebibytes: int) -> dict[str, float]:
     for _ in range(TRIES):
         leader, before = side.leader(), cpu_us(side)
-        row = fleet.json_lines(side.run(leader, measure.command.format(other=leader % 3 + 1, ms=milliseconds, mib=mebibytes)))[-1]
+        row = fleet.json_lines(side.run(leader, load.command.format(other=leader % 3 + 1, ms=milliseconds, mib=mebibytes)))[-1]
         spent = cpu_us(side) - before
         count = row.get("count", mebibytes)
-        if count and row[measure.key] and not row.get("failed") and side.leader() == leader:
+        if count and row[load.key] and not row.get("failed") and side.leader() == leader:
             return {**row, "cpu_us": spent / count}
-    raise RuntimeError(f"{measure.name}: nothing was measured, operations failed or the leader changed, {TRIES} times")
+    raise RuntimeError(f"{load.name}: nothing was measured, operations failed or the leader changed, {TRIES} times")
 
 
 def measure_failover(side: Side) -> float | None:
@@ -140,14 +137,14 @@ def measure_failover(side: Side) -> float | None:
     return row[FAILOVER.key]
 
 
-def measure_side(side: Side, measures: list[Measure], options: argparse.Namespace, results: Results) -> None:
-    for measure in measures:
-        measure_once(side, measure, options.ms // 4, 1)  # warms up
-        row = measure_once(side, measure, options.ms, options.mib)
-        fleet.log(f"{type(side).__name__}: {measure.name}: {row}")
-        results[measure].append(row[measure.key])
-        if "{mib}" in measure.command:
-            results[Measure(f"{measure.name}, host CPU time per MiB", "", "cpu_us")].append(row["cpu_us"])
+def measure_side(side: Side, loads: list[Load], options: argparse.Namespace, results: Results) -> None:
+    for load in loads:
+        measure_once(side, load, options.ms // 4, 1)  # warms up
+        row = measure_once(side, load, options.ms, options.mib)
+        fleet.log(f"{type(side).__name__}: {load.name}: {row}")
+        results[load].append(row[load.key])
+        if "{mib}" in load.command:
+            results[Load(f"{load.name}, host CPU time per MiB", "", "cpu_us", None)].append(row["cpu_us"])
     results[FAILOVER].append(measure_failover(side))
 
 
@@ -157,67 +154,39 @@ def median(rounds: list[float | None]) -> float | None:
     return statistics.median(figures) if len(figures) == len(rounds) else None
 
 
-def figure_cell(measure: Measure, figure: float | None) -> str:
-    digits = 1 if measure.key == "mb_s" else 0
-    return "not measured" if figure is None else f"{figure:,.{digits}f}"
+def rows(ours: Results, theirs: Results, hosted: Results) -> Iterator[Row]:
+    for load in ours:
+        relation = "ratio at most" if load.key.endswith("_us") else "ratio at least"
+        yield Row(f"{load.name}, {UNITS[load.key]}", median(ours[load]), relation, load.target, median(theirs[load]))
+    for load in hosted:
+        yield Row(f"etcd on Shoal: {load.name}, {UNITS[load.key]}", median(hosted[load]))
 
 
-def ratio_cell(measure: Measure, shoal: float | None, linux: float | None) -> str:
-    if shoal is None or linux is None:
-        return "–"
-    ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
-    if measure.command and ratio < measure.target:
-        fleet.log(f"{measure.name}: {ratio:.2f} times better, below the target of {measure.target:g}")
-    return f"{ratio:.{2 if ratio < 2 else 1}f}"
-
-
-def table(ours: Results, theirs: Results, hosted: Results) -> str:
-    text = "| Measure | Unit | Shoal | Linux | Times better | etcd on Shoal |\n|---|---|--:|--:|--:|--:|\n"
-    for measure in ours:
-        shoal, linux = median(ours[measure]), median(theirs[measure])
-        text += f"| {measure.name} | {UNITS[measure.key]} | {figure_cell(measure, shoal)} | {figure_cell(measure, linux)} "
-        text += f"| {ratio_cell(measure, shoal, linux)} "
-        text += f"| {figure_cell(measure, median(hosted[measure]))} |\n" if measure in hosted else "| |\n"
-    return text
-
-
-def describe_host(kernel: Path) -> str:
-    cpu = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())[0]
-    qemu = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True).split()[3]
-    return (f"Host: {os.cpu_count()} cores of {cpu}, load {os.getloadavg()[0]:.1f} at the start, QEMU {qemu} with TCG. "
-            f"Linux {kernel.name.removeprefix('vmlinuz-')}.")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3, help="fresh clusters per side")
-    parser.add_argument("--ms", type=int, default=2000, help="duration of each put, get and lock load")
-    parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
-    parser.add_argument("--print-only", action="store_true", help=f"leave {MANUAL.name} unchanged")
-    options = parser.parse_args()
+def compare(options: argparse.Namespace) -> Iterator[Row]:
     root = linux_image.etcd_root()
     image = linux_image.kernel(), linux_image.pack(root)
-    host = describe_host(image[0])
     ours: Results = defaultdict(list)
     theirs: Results = defaultdict(list)
     hosted: Results = defaultdict(list)
     for _ in range(options.rounds):
         with shoal_running(**fleet.MACHINE, direct=True) as shoal:
-            measure_side(shoal, MEASURES, options, ours)
+            measure_side(shoal, LOADS, options, ours)
         with linux_cluster.running(image) as linux:
-            measure_side(linux, MEASURES, options, theirs)
+            measure_side(linux, LOADS, options, theirs)
         with etcd_on_shoal(root) as etcd:
-            measure_side(etcd, KEY_MEASURES, options, hosted)
-    text = f"{host}\nMedians with `--rounds {options.rounds} --ms {options.ms} --mib {options.mib}`.\n\n"
-    text += table(ours, theirs, hosted)
-    print(text)
-    if not options.print_only:
-        before, after = MANUAL.read_text().split(MARKER)[::2]
-        MANUAL.write_text(MARKER.join([before, f"\n{text}\n", after]))
+            measure_side(etcd, KEY_LOADS, options, hosted)
+    return rows(ours, theirs, hosted)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=3, help="fresh clusters per side")
+    parser.add_argument("--ms", type=int, default=2000, help="duration of each put, get and lock load")
+    parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
+    parser.add_argument("--print-only", action="store_true", help="record nothing, even with RECORD=1")
+    options = parser.parse_args()
+    return harness.run("peers", {"all": lambda: compare(options)}, may_record=not options.print_only, may_miss=True)
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except fleet.FAILURES as error:
-        sys.exit(f"bench-peers: {error}")
+    sys.exit(main())

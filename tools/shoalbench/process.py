@@ -1,18 +1,23 @@
 """make bench-process: the cost of fork + exec + wait, leaks, idle memory and the largest program."""
 import argparse
+import functools
 import json
 import os
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 
 from shoalcluster import paths
 from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
+from . import harness
 from .fleet import Fleet
+from .row import Row
 
 LINUX_FORK_INSTRUCTIONS = 277_000
 IDLE_MIB = 28
+LARGE_MIB = 1536
 SLAB_PAGES = 14  # the kernel heap may keep a page per size class; its smallest leak would cost 40 in 10,000 spawns
 
 
@@ -35,35 +40,31 @@ def figure(pattern: str, text: str) -> float:
     return float(found[1])
 
 
-def report(name: str, value: float, limit: float) -> bool:
-    print(f"{name:<48} {value:>10g}   target: at most {limit:g}{'' if value <= limit else '   MISSED'}", flush=True)
-    return value <= limit
-
-
-def fork(_: argparse.Namespace) -> bool:
+def fork(_: argparse.Namespace) -> Iterator[Row]:
     text = run_alone("test_process --forks 200", count_instructions=True)
-    return report("fork + exec + wait, instructions", figure(r"(\d+) ns each", text), LINUX_FORK_INSTRUCTIONS)
+    yield Row("`fork`, `exec` and `wait`, instructions", figure(r"(\d+) ns each", text), "at most", LINUX_FORK_INSTRUCTIONS)
 
 
-def leaks(options: argparse.Namespace) -> bool:
+def leaks(options: argparse.Namespace) -> Iterator[Row]:
     text = run_alone(f"test_process --leaks {options.spawns}")
-    return report(f"pages lost in {options.spawns} spawns", figure(r"(-?\d+) pages lost", text), SLAB_PAGES)
+    yield Row(f"Pages lost in {options.spawns} spawns", figure(r"(-?\d+) pages lost", text), "at most", SLAB_PAGES)
 
 
-def large(_: argparse.Namespace) -> bool:
-    fits = "touched" in run_alone("test_process --touch 1536 && echo touch''ed", memory_mib=2048)
-    print(f"1.5 GiB for one program on a 2 GiB node: {'yes' if fits else 'MISSED'}", flush=True)
-    return fits
+def large(_: argparse.Namespace) -> Iterator[Row]:
+    fits = "touched" in run_alone(f"test_process --touch {LARGE_MIB} && echo touch''ed", memory_mib=2048)
+    if not fits:
+        raise RuntimeError(f"a program could not touch {LARGE_MIB} MiB on a 2 GiB node")
+    yield Row("Memory that one program touches on a 2 GiB node, GiB", LARGE_MIB / 1024)
 
 
-def idle(_: argparse.Namespace) -> bool:
+def idle(_: argparse.Namespace) -> Iterator[Row]:
     with Fleet("idle-memory", boot="pvh", nodes=3) as cluster:
         for node in (1, 2, 3):
             cluster.wait_shell(node)
         cluster.wait_quorum((1, 2, 3))
         states = [json.loads(cluster.exec(node, "sleep 2; status --json").text) for node in (1, 2, 3)]
     used = max(state["memory_bytes"] - state["free_bytes"] for state in states)  # `status` itself is included
-    return report("idle node in a cluster of three, MiB", round(used / 2**20, 2), IDLE_MIB)
+    yield Row("Idle node in a cluster of three, MiB", round(used / 2**20, 2), "at most", IDLE_MIB)
 
 
 def main() -> int:
@@ -72,8 +73,7 @@ def main() -> int:
     parser.add_argument("--spawns", type=int, default=10_000)
     parser.add_argument("--only", choices=parts, action="append")
     options = parser.parse_args()
-    met = [parts[name](options) for name in options.only or parts]
-    return 0 if all(met) else 1
+    return harness.run("process", {name: functools.partial(part, options) for name, part in parts.items()}, options.only)
 
 
 if __name__ == "__main__":

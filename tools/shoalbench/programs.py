@@ -8,9 +8,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from shoalbench import linux_image
 from shoalcluster import paths
 from shoalcluster.qemu import COUNT_INSTRUCTIONS
+
+from . import harness, linux_image
+from .row import Row
 
 TARGET_RATIO = 1.1
 WORKLOADS = {"speedtest1": "speedtest1 --size 5 /tmp/speed.db", "lua": "lua /bin/workload.lua"}
@@ -29,7 +31,7 @@ def boot(kernel: Path, image: Path, arguments: str) -> dict[str, float]:
         stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=1800).stdout
     results = {name: 1000 * float(seconds) for name, seconds in re.findall(r"RESULT (\w+) ([\d.]+) 0\b", output)}
     if results.keys() != WORKLOADS.keys() or "terminated by signal" in output:
-        sys.exit(f"a workload failed under {kernel.name}:\n{output[-2000:]}")
+        raise RuntimeError(f"a workload failed under {kernel.name}:\n{output[-2000:]}")
     return results
 
 
@@ -50,13 +52,11 @@ def on_linux() -> dict[str, float]:
     return boot(linux_image.kernel(), linux_image.pack(root), "console=ttyS0 quiet panic=-1")
 
 
-def main() -> int:
+def compare() -> list[Row]:
     shoal, linux = on_shoal(), on_linux()
-    for name in WORKLOADS:
-        print(f"{name}: Shoal {shoal[name]:.0f} M instructions, Linux {linux[name]:.0f} M, "
-              f"ratio {shoal[name] / linux[name]:.2f} (target: at most {TARGET_RATIO})")
-    return int(any(shoal[name] > TARGET_RATIO * linux[name] for name in WORKLOADS))
+    return [Row(f"`{name}`, millions of instructions", shoal[name], "ratio at most", TARGET_RATIO, linux[name])
+            for name in WORKLOADS]
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(harness.run("programs", {"all": compare}))

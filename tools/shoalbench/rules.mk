@@ -8,6 +8,17 @@ bench: setup-bench
 	  for target in $(if $(BENCH_ARGS),,$(BENCH_TARGETS)); do $(MAKE) --no-print-directory -s $$target || status=1; done; \
 	  exit $$status
 
+# RECORD=1 makes any of these targets update the manual's figures (harness.py).
+# make bench-record: records every part, and generates the tables. It resumes after the finished parts; AGAIN=1 starts over.
+BENCH_LEDGER := $(abspath $(BUILD))/bench-recorded.txt
+.PHONY: bench-record
+bench-record:
+	@$(if $(AGAIN),rm -f $(BENCH_LEDGER))
+	@failed=; for target in bench-peers $(BENCH_TARGETS) bench format; do \
+	  $(MAKE) --no-print-directory -s $$target RECORD=1 RECORDED=$(BENCH_LEDGER) BENCH_ARGS="--cuts 20 --timers 20/200" || \
+	    failed="$$failed $$target"; done; \
+	  [ -z "$$failed" ] || { echo "bench-record: failed:$$failed; run it again to measure the remaining parts" >&2; exit 1; }
+
 BENCH_TARGETS += bench-drivers
 .PHONY: bench-drivers
 bench-drivers: setup
@@ -27,14 +38,15 @@ bench-clocks bench-flood: bench-%: build
 
 BENCH_TARGETS += bench-jobs
 .PHONY: bench-jobs
-bench-jobs: setup-bench bench-backfill build $(BUILD)/release-0.2.stamp
+bench-jobs: setup-bench build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.jobs $(JOBS_ARGS)
 
 # The simulation of the host tests, with 32 seeds of 1,000 jobs.
 BENCH_BACKFILL := $(BUILD)/bench/backfill
+BENCH_TARGETS += bench-backfill
 .PHONY: bench-backfill
 bench-backfill: $(BENCH_BACKFILL)
-	@$(BENCH_BACKFILL) 32 1000
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.backfill
 $(BENCH_BACKFILL): tests/host/sched/test_easy.c tests/host/sched/world.c lib/base/format.c \
   $(wildcard lib/sched/*.h lib/sched/*/*.[ch] lib/sched/include/sched/*.h)
 	@mkdir -p $(@D)
@@ -79,7 +91,7 @@ bench-capacity: build
 BENCH_TARGETS += bench-capacity
 
 # make bench-speed: the targets for IPC and for moving data (SPEED_ARGS="ipc streams" runs only those parts).
-# make bench-peers: the comparison with Linux; rewrites its table in docs/reference/performance.md (PEER_ARGS=--help).
+# make bench-peers: the comparison with Linux (PEER_ARGS=--help).
 BENCH_TARGETS += bench-speed
 .PHONY: bench-speed bench-peers
 bench-speed: setup

@@ -1,12 +1,12 @@
 """What small files cost on /data, beside release 0.2. The commands are those that both images have."""
 import json
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 
 from shoalcluster.client import Cluster
 
 from . import fleet
+from .row import Row
 
 Figures = dict[str, float]
 Run = Callable[[int, str], str]
@@ -18,24 +18,14 @@ CLEAN_UP_S = 2  # what a server deletes in the background belongs to the operati
 MISSED_FILES = 10
 WRITERS = 8
 
-
-@dataclass(frozen=True)
-class Target:
-    title: str
-    at_most: float | None = None
-    times_faster: float | None = None  # than release 0.2; the figure is a time
-
-
-TARGETS = {
-    "create_1k": Target("flushes on each replica: create a 1 KB file", at_most=1.2),
-    "create_8k": Target("the same for an 8 KB file", at_most=2),
-    "rename": Target("the same for a rename", at_most=3),
-    "small_write": Target("KiB on each replica: 100-byte write and fsync", at_most=16),
-    "tar": Target("seconds for tar -x", times_faster=4),
-    "rm": Target("seconds for rm -r", times_faster=4),
-    "write": Target("seconds for a sequential write", times_faster=1.5),
-    "catch_up": Target(f"seconds until healthy after missing {MISSED_FILES} files", at_most=15),
-}
+# Each has its title, and the most that it may be.
+COSTS = {"create_1k": ("Flushes on each replica to create a 1 KB file", 1.2),
+         "create_8k": ("The same for an 8 KB file", 2),
+         "rename": ("The same for a rename", 3),
+         "small_write": ("KiB on each replica for a 100-byte write and fsync", 16),
+         "catch_up": (f"Seconds until healthy after missing {MISSED_FILES} files", 15)}
+# Each has its title, and how many times faster than in release 0.2 it must be.
+TIMES = {"tar": ("`tar -x`", 4), "rm": ("`rm -r`", 4), "write": ("A sequential write", 1.5)}
 
 
 def seconds_for(run: Run, command: str) -> float:
@@ -109,27 +99,26 @@ def summary(figures: Figures) -> str:
     return ", ".join(f"{name} {figure:.2f}" for name, figure in figures.items())
 
 
-def measure(cluster: Cluster, divide: int, stored: int, parts: list[str]) -> Figures:
+def measure(cluster: Cluster, divide: int, stored: int, part: str) -> Figures:
     figures: Figures = {}
     fleet.run(cluster, 2, "df /data")
     await_health(cluster)
-    if "times" in parts:
+    if part == "times":
         figures |= measure_times(lambda node, command: fleet.run(cluster, node, command, HANG_S), divide)
-    if "costs" in parts:
+    if part == "costs":
         figures |= measure_costs(cluster, max(200 // divide, 50))
-    if "repair" in parts:
+    if part == "repair":
         figures["catch_up"] = measure_catch_up(cluster, stored // divide)
     fleet.log(summary(figures))
     return figures
 
 
-def report(ours: Figures, release: Figures, peer: Figures) -> bool:
-    print(f"{'Small files':52} {'now':>8} {'0.2':>8} {'MooseFS':>8}  target")
-    met = True
-    for name, target in ((name, target) for name, target in TARGETS.items() if name in ours):
-        limit = target.at_most or release[name] / (target.times_faster or 1)
-        within = ours[name] <= limit
-        theirs = f"{peer[name]:8.2f}" if name in peer else f"{'-':>8}"
-        print(f"  {target.title:50} {ours[name]:8.2f} {release[name]:8.2f} {theirs}  {limit:.1f}{'' if within else '  MISSED'}")
-        met &= within
-    return met
+def rows(ours: Figures, release: Figures, peer: Figures) -> Iterator[Row]:
+    for name, figure in ours.items():
+        if name in COSTS:
+            title, most = COSTS[name]
+            yield Row(title, figure, "at most", most)
+        else:
+            title, speedup = TIMES[name]
+            yield Row(f"{title}, s", figure, linux=peer.get(name))
+            yield Row(f"{title}, times faster than release 0.2", release[name] / figure, "at least", speedup)

@@ -1,29 +1,24 @@
 """make bench-speed: checks the targets for IPC, remote streams, remote spawn, the switch and idle traffic."""
+import argparse
 import statistics
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
-from . import fleet
+from . import fleet, harness
 from .peers import ShoalCluster, shoal_running
+from .row import Row
 
 MIB = 8
 RUNS = 5  # alternating, because the host's speed varies
 SPAWNS = 100
 IDLE_S = 30
-
-
-class Figure(NamedTuple):
-    name: str
-    value: float
-    least: float = 0
-    most: float = float("inf")
 
 
 def guest_rows(program: str, *options: str, config: str = "") -> list[dict[str, Any]]:
@@ -53,13 +48,16 @@ def frames(cluster: Cluster) -> int:
     return sum(link["passed"] for link in cluster.switch("links")["links"] if link["from"] and link["to"])
 
 
-def ipc() -> Iterator[Figure]:
+def ipc() -> Iterator[Row]:
     counts = {row["figure"]: row["instructions"] for row in guest_rows("bench_kernel", *COUNT_INSTRUCTIONS)}
-    yield Figure("null system call, instructions", counts["null system call"], most=86)
-    yield Figure("call and reply, instructions", counts["call and reply, 4 words"], most=446)
+    yield Row("Null system call, instructions", counts["null system call"], "at most", 86)
+    yield Row("System call that takes the kernel lock and rejects a handle, instructions", counts["refused system call"])
+    yield Row("Call and reply, instructions", counts["call and reply, 4 words"], "at most", 446)
+    yield Row("The same when both threads have thread-local storage", counts["call and reply, 4 words, both with an FS base"])
+    yield Row("The same with a deadline", counts["call and reply, 4 words, with a deadline"])
     isolated = guest_rows("bench_kernel", *COUNT_INSTRUCTIONS, config="mitigations=isolation")
     counts = {row["figure"]: row["instructions"] for row in isolated}
-    yield Figure("call and reply with page-table isolation, instructions", counts["call and reply, 4 words"], most=466)
+    yield Row("Call and reply with page-table isolation, instructions", counts["call and reply, 4 words"], "at most", 466)
 
 
 def speedup(program: str) -> float:
@@ -68,34 +66,34 @@ def speedup(program: str) -> float:
     return float(statistics.median(two["per_s"] / one["per_s"] for one, two in runs))
 
 
-def pairs() -> Iterator[Figure]:
-    yield Figure("two IPC pairs on two CPUs, times one pair", speedup("bench_pairs"), least=1.7)
+def pairs() -> Iterator[Row]:
+    yield Row("Two IPC pairs on two CPUs, times one pair", speedup("bench_pairs"), "at least", 1.7)
 
 
-def faults() -> Iterator[Figure]:
-    yield Figure("page faults of two threads on two CPUs, times one thread", speedup("bench_faults"), least=1.7)
+def faults() -> Iterator[Row]:
+    yield Row("Page faults of two threads on two CPUs, times one thread", speedup("bench_faults"), "at least", 1.7)
 
 
-def streams() -> Iterator[Figure]:
+def streams() -> Iterator[Row]:
     with shoal_running(direct=True) as shoal:
         shoal.run(1, f"bench source {MIB} 64 > /tmp/data")
         for name, command in (("pipe", "bench source {0} {1} | on 2 bench drain {1}"),
                               ("file", "on 2 bench drain {1} < /tmp/data")):
             tcp_mbit, large, small, stdio = medians(shoal, [(f"bench tcp-bulk {MIB} 1 2", "mbit_s"),
                                                             *((command.format(MIB, kib), "mb_s") for kib in (64, 4, 0))])
-            yield Figure(f"remote {name}, MB/s", large)
-            yield Figure(f"remote {name}, share of the TCP rate", large * 8 / tcp_mbit, least=0.5)
-            yield Figure(f"remote {name}, 4 KiB calls, share of the 64 KiB rate", small / large, least=0.7)
-            yield Figure(f"remote {name}, stdio, share of the 64 KiB rate", stdio / large, least=0.7)
+            yield Row(f"Remote {name}, MB/s", large)
+            yield Row(f"Remote {name}, share of the TCP rate", large * 8 / tcp_mbit, "at least", 0.5)
+            yield Row(f"Remote {name}, 4 KiB calls, share of the 64 KiB rate", small / large, "at least", 0.7)
+            yield Row(f"Remote {name}, stdio, share of the 64 KiB rate", stdio / large, "at least", 0.7)
 
 
-def spawn() -> Iterator[Figure]:
+def spawn() -> Iterator[Row]:
     with shoal_running() as shoal:
         call, taken = medians(shoal, [(f"bench {name} {SPAWNS} 1 2", "p50_us") for name in ("remote-null", "spawn")])
         before = frames(shoal.cluster)
         shoal.run(1, f"bench spawn {SPAWNS} 1 2")
-        yield Figure("remote spawn, frames", (frames(shoal.cluster) - before) / SPAWNS, most=6)
-        yield Figure("remote spawn, times a remote call", taken / call, most=3)
+        yield Row("Remote spawn, frames", (frames(shoal.cluster) - before) / SPAWNS, "at most", 6)
+        yield Row("Remote spawn, times a remote call", taken / call, "at most", 3)
 
 
 def round_trip(direct: bool) -> float:
@@ -103,8 +101,8 @@ def round_trip(direct: bool) -> float:
         return result(shoal, "bench udp 1000 1 2", "p50_us")
 
 
-def switch() -> Iterator[Figure]:
-    yield Figure("UDP round trip through the switch, times --direct", round_trip(False) / round_trip(True), most=1.3)
+def switch() -> Iterator[Row]:
+    yield Row("UDP round trip through the switch, times --direct", round_trip(False) / round_trip(True), "at most", 1.3)
 
 
 def idle_frames(nodes: int) -> float:
@@ -116,25 +114,16 @@ def idle_frames(nodes: int) -> float:
         return (frames(cluster) - before) / nodes / IDLE_S
 
 
-def idle() -> Iterator[Figure]:
+def idle() -> Iterator[Row]:
     base = idle_frames(8)
-    yield Figure("idle frames per node and second, 8 nodes", base)
+    yield Row("Idle frames per node and second, 8 nodes", base)
     for nodes in (16, 32):
-        yield Figure(f"idle frames per node and second, {nodes} nodes", idle_frames(nodes), most=1.2 * base)
+        yield Row(f"Idle frames per node and second, {nodes} nodes", idle_frames(nodes), "at most", 1.2 * base)
 
 
 def main() -> int:
     parts = {part.__name__: part for part in (ipc, pairs, faults, streams, spawn, switch, idle)}
-    if unknown := set(sys.argv[1:]) - set(parts):
-        sys.exit(f"bench-speed: no such part: {', '.join(unknown)}; the parts are {', '.join(parts)}")
-    status = 0
-    for name in sys.argv[1:] or parts:
-        for figure in parts[name]():
-            missed = not figure.least <= figure.value <= figure.most
-            verdict = f"  MISSED (target {figure.least or figure.most:g})" if missed else ""
-            print(f"{figure.name}: {figure.value:.2f}{verdict}", flush=True)
-            status |= missed
-    return status
+    return harness.run("speed", parts, harness.parse_with_parts(argparse.ArgumentParser(description=__doc__), parts).parts)
 
 
 if __name__ == "__main__":

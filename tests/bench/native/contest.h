@@ -22,7 +22,7 @@ struct contest {
     double target; /* for our time divided by theirs */
 };
 
-void measure(const struct contest *contest, size_t bytes); /* prints a row */
+void measure(const struct contest *contest, size_t bytes); /* prints a line of JSON */
 
 void measure_memory(void);
 void measure_strings(void);

@@ -12,7 +12,6 @@
 enum { BATCH_NS = 20000, ROW_NS = 15000000, BATCHES_MIN = 5, ATTEMPTS = 4 };
 
 uint8_t *source, *destination;
-static unsigned targets, missed;
 
 static const struct {
     const char *name;
@@ -50,12 +49,8 @@ void measure(const struct contest *c, size_t bytes)
         }
         misses = c->target != NO_TARGET && ours > c->target * theirs;
     }
-    printf("%-38s %8zu %11.1f %11.1f %6.2f  %s", c->name, bytes, ours, theirs, ours / theirs, c->peer);
-    if (c->target != NO_TARGET)
-        printf(", target %.1f%s", c->target, misses ? " MISSED" : "");
-    putchar('\n');
-    targets += c->target != NO_TARGET;
-    missed += misses;
+    printf("{\"name\":\"%s\",\"peer\":\"%s\",\"bytes\":%zu,\"ns\":%f,\"peer_ns\":%f,\"target\":%g}\n", c->name, c->peer,
+           bytes, ours, theirs, c->target);
 }
 
 static size_t part_named(const char *name)
@@ -81,10 +76,8 @@ int main(int argc, char **argv)
         err(1, "cannot allocate the buffers");
     for (size_t i = 0; i < AREA_BYTES; i++)
         source[i] = (uint8_t)(i * 0x9e3779b1 >> 16);
-    printf("%-38s %8s %11s %11s %6s  %s\n", "Routine", "Bytes", "Shoal, ns", "Peer, ns", "Ratio", "Peer");
     for (size_t i = 0; i < COUNT(parts); i++)
         if (argc == 1 || chosen[i])
             parts[i].run();
-    printf("%u of %u targets missed\n", missed, targets);
-    return missed > 0;
+    return 0;
 }

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from shoalbench import peers
+from shoalbench import manual, peers
 
 
 def side_printing(**row):
@@ -21,12 +21,18 @@ def test_a_gap_before_the_power_cut_is_no_failover(longest_us, figure):
 @pytest.mark.parametrize("row", [{"count": 0, "p50_us": 7}, {"count": 7, "p50_us": 0}])
 def test_a_load_that_measured_nothing_is_an_error(row):
     with pytest.raises(RuntimeError, match="nothing was measured"):
-        peers.measure_once(side_printing(**row), peers.KEY_MEASURES[0], 1, 1)
+        peers.measure_once(side_printing(**row), peers.KEY_LOADS[0], 1, 1)
 
 
-@pytest.mark.parametrize("sides, cells", [
-    (([1000], [3000], [5000]), "| 1,000 | 3,000 | 3.0 | 5,000 |"),
-    (([1000], [3000], [None]), "| 1,000 | 3,000 | 3.0 | not measured |"),
-    (([1000, None, 1000], [3000], [5000]), "| not measured | 3,000 | – | 5,000 |")])
-def test_a_median_needs_every_round(sides, cells):
-    assert peers.table(*({peers.FAILOVER: rounds} for rounds in sides)).endswith(cells + "\n")
+@pytest.mark.parametrize("sides, figures", [
+    (([1000], [4000], [5000]), (1000, 4000, 0.25, 5000)),
+    (([1000], [4000], [None]), (1000, 4000, 0.25, None)),
+    (([1000, None, 1000], [4000], [5000]), (None, 4000, None, 5000))])
+def test_a_median_needs_every_round(sides, figures):
+    own, hosted = peers.rows(*({peers.FAILOVER: rounds} for rounds in sides))
+    assert (own.value, own.linux, own.ratio(), hosted.value) == figures
+
+
+def test_a_run_has_the_rows_that_the_readme_shows():
+    results = {load: [1] for load in (*peers.LOADS, peers.FAILOVER)}
+    assert {row.name for row in peers.rows(results, results, results)} >= set(manual.HIGHLIGHTS["peers/all"])

@@ -1,17 +1,7 @@
-"""How `make bench-size` judges its figures, and what its wire sees."""
+"""How `make bench-size` finds the busiest lock, and what its wire sees."""
 import struct
 
-import pytest
-
-from shoalbench.size import counter, report, wire
-
-
-@pytest.mark.parametrize("value, relation, target, verdict", [
-    (5, "at most", 5, "ok"), (1, "at most", 0, "MISSED"), (63, "at least", 64, "MISSED"), (5, "less than", 5, "MISSED"),
-    (5, "less than", None, "not judged without Linux")])
-def test_verdicts(value, relation, target, verdict, capsys):
-    report.show_rows([report.Row("row", value, relation, target)])
-    assert capsys.readouterr().out.endswith(verdict + "\n")
+from shoalbench.size import counter, wire
 
 
 def test_the_busiest_lock_limits_the_cores():

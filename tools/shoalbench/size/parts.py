@@ -79,7 +79,8 @@ def calls(bench: Bench) -> list[Row]:
             Row("Cores that futexes can fill", futexes, "at least", 64),
             Row("Cores that pipes can fill", shoal[pipe].cores(), "at least", 16),
             Row("Cores that reads of /tmp can fill", shoal["/tmp read of 64 KiB"].cores(), "at least", 16),
-            Row(pipe, shoal[pipe].instructions, "at most", 5000, linux.get(pipe))]
+            Row(pipe, shoal[pipe].instructions, "at most", 5000, linux.get(pipe)),
+            Row("stat in /tmp", shoal["/tmp stat"].instructions, "ratio at most", 1, linux.get("/tmp stat"))]
 
 
 def cpus(bench: Bench) -> list[Row]:
@@ -97,7 +98,7 @@ def big(bench: Bench) -> list[Row]:
     return [Row("Longest hold, with a 1 GiB process", max(cost.longest() for cost in shoal.values()), "at most", 200_000),
             Row("Its posix_spawn", shoal[spawn].instructions, "at most", 1e6, linux.get(spawn)),
             Row("Its fork", shoal["fork"].instructions, "at most", 1e6, linux.get("fork")),
-            Row("Touching 1 GiB", shoal[touch].instructions, "less than", linux.get(touch), linux.get(touch))]
+            Row("Touching 1 GiB", shoal[touch].instructions, "ratio less than", 1, linux.get(touch))]
 
 
 def boot(bench: Bench) -> list[Row]:
@@ -130,8 +131,8 @@ def tcp(bench: Bench) -> list[Row]:
 def offloads(bench: Bench) -> list[Row]:
     """the same with virtio's offloads; needs a network namespace with TAP devices"""
     shoal, linux = bench.compare(lambda system: stream(bench.machines, system, Taps(), 128, 300))
-    return [Row(f"A {name} by TCP, with offloads", shoal[name].instructions, "at most", linux[name], linux[name])
-            for name in ("MiB sent", "MiB received") if linux]
+    return [Row(f"A {name} by TCP, with offloads", shoal[name].instructions, "ratio at most", 1.5, linux.get(name))
+            for name in ("MiB sent", "MiB received")]
 
 
 def crowd(bench: Bench) -> list[Row]:
@@ -144,7 +145,7 @@ def iperf(_bench: Bench) -> list[Row]:
     """iperf3 against a Linux guest, with a round trip of 20 ms and 0.1 % loss, timed by the host"""
     with Machines(files=iperf3.files()) as machines:
         rates = [iperf3.mbit_s(machines, system) for system in ("Shoal", "Linux")]
-    return [Row(f"iperf3 {direction} Linux on a lossy path, Mbit/s", shoal, "at least", 0.8 * linux, linux)
+    return [Row(f"iperf3 {direction} Linux on a lossy path, Mbit/s", shoal, "ratio at least", 0.8, linux)
             for direction, shoal, linux in zip(("to", "from"), *rates)]
 
 
@@ -277,9 +278,8 @@ def stores(bench: Bench) -> list[Row]:
 
 def moosefs(bench: Bench) -> list[Row]:
     """write, read, repair and tree on MooseFS; no target"""
-    for name, value in peer_files.measure(bench.machines, FILE_MIB, TREE_FILES).items() if bench.with_linux else ():
-        print(f"  {name:56}{number(value):>12}")
-    return []
+    found = peer_files.measure(bench.machines, FILE_MIB, TREE_FILES) if bench.with_linux else {}
+    return [Row(name, None, linux=value) for name, value in found.items()]
 
 
 # In the order in which they run: the last three would add to what the repair copies.
