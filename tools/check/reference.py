@@ -89,21 +89,26 @@ def linux_calls(top: Path) -> str:
 
 
 def slurm_options(top: Path) -> str:
-    """A source file's options belong to the command in its name, or else to those that its first sentence names."""
+    """A source file's options belong to the command in its name, or else to those that its first sentence names.
+
+    An option that a command implements in its own files overrides a shared row of the same name."""
     effects = {"REFUSED": "Refused: {}", "WARNED": "Warning: {}", "REPEATED": "Only sets `{}`", "IGNORED": "No effect"}
     command = r"\b(sbatch|salloc|srun|squeue|sacct|sacctmgr|scancel|sinfo|scontrol|sstat|sprio)(?![a-z])"
     row = rf'\b({"|".join(effects)})\((?:"([\w-]+)"|NULL),\s*([^,]+)(?:,\s*CLI_\w+)?(?:,\s*(?:{STRING}|(\w+)))?\)'
     groups: dict[tuple[str, str], list[str]] = {}
-    for source in (top / "user/bin/shoal/slurm").rglob("*.c"):
-        text = source.read_text()
+    sources = {source: source.read_text() for source in (top / "user/bin/shoal/slurm").rglob("*.c")}
+    implemented = {(user, name) for source, text in sources.items() for user in re.findall(command, source.stem)
+                   for name in re.findall(r'\bCLI_\w+\("([\w-]+)"', text)}
+    for source, text in sources.items():
         texts = dict(re.findall(rf"^#define (\w+)\s+{STRING}", text, re.M))
-        users = ", ".join(re.findall(command, source.stem) or re.findall(command, text.split(".")[0]))
+        users = re.findall(command, source.stem) or re.findall(command, text.split(".")[0])
         rows = re.findall(row, text)
         assert len(rows) == len(re.findall(rf"(?<!#define )\b(?:{'|'.join(effects)})\(", text)), f"{source}: unreadable option"
         assert users or not rows, f"{source}: name its command in the first sentence"
         for kind, name, letter, cause, macro in rows:
             effect = effects[kind].format(texts[macro] if macro else cause)
-            groups.setdefault((users, effect), []).append(f"`--{name}`" if name else f"`-{letter[1]}`")
+            affected = ", ".join(user for user in users if (user, name) not in implemented)
+            groups.setdefault((affected, effect), []).append(f"`--{name}`" if name else f"`-{letter[1]}`")
     return table(["Command", "Options", "Result"],
                  [[users, ", ".join(sorted(names)), effect] for (users, effect), names in sorted(groups.items())])
 
@@ -120,7 +125,34 @@ def outdated(top: Path) -> dict[Path, str]:
     return {page: text for page, text in pages.items() if text != page.read_text()}
 
 
+def prose(page: Path) -> str:
+    """A page's text without its fenced code, where `#` starts no heading and brackets make no link."""
+    return re.sub(r"^ *(```+).*?^ *\1", "", page.read_text(), flags=re.M | re.S)
+
+
+def anchors(page: Path) -> set[str]:
+    """The anchors that GitHub gives to a page's headings. It numbers a repeated heading from 1."""
+    found: set[str] = set()
+    for heading in re.findall(r"^#{1,6} +(.*\S)", prose(page), re.M):
+        shown = re.sub(r"\]\([^)]*\)", "", heading)
+        anchor = plain = re.sub(r"[^\w -]", "", shown.lower()).replace(" ", "-")
+        repeats = 0
+        while anchor in found:
+            repeats += 1
+            anchor = f"{plain}-{repeats}"
+        found.add(anchor)
+    return found
+
+
 def broken_links(top: Path, pages: list[str]) -> list[str]:
-    return [f"{page}: broken link to {target}" for page in pages
-            for target in re.findall(r"\]\(([^)#:\s]+)[)#]", (top / page).read_text())
-            if not ((top / page).parent / target).exists()]
+    """The relative links whose file or heading does not exist."""
+    problems = []
+    for page in pages:
+        for link in re.findall(r"\]\(([^):\s]+)\)", prose(top / page)):
+            path, _, anchor = link.partition("#")
+            target = (top / page).parent / path if path else top / page
+            if not target.exists():
+                problems.append(f"{page}: broken link to {path}")
+            elif anchor and target.suffix == ".md" and anchor not in anchors(target):
+                problems.append(f"{page}: broken link to {link}: no such heading")
+    return problems
