@@ -1,13 +1,23 @@
-/* The pages of caches; abi/pager.h has the rules. Those that were unused for longest are evicted first. Two hands go
- * round all caches, a leaf at a time. Both reset the age of each page that was used since a hand last came by.
+/* This file adds pages to caches, and evicts those that have been unused for longest. abi/pager.h defines a cache
+ * and its missing, cached and pinned pages.
  *
- *   - The aging hand makes the other pages older. It moves in step with the supply of pages, so an age measures how
- * much was loaded since the last use.
- *   - The evicting hand frees the oldest pages. It starts before memory runs out, so it has time to pass the young
- * ones.
- *   - An allocation that finds no page cannot wait for that. It accepts younger pages with each leaf that it passes.
+ * A *slot* holds the frame, the flags and the age of one page. A *leaf* is an array of up to MEMORY_LEAF_PAGES
+ * slots. A page of the machine is *vacant* if the allocator has it at once, without evicting or taking it back from
+ * a CPU.
  *
- * So any allocation may free cached frames, their page-table entries and empty leaves. */
+ * Eviction is a clock algorithm with two *hands*, which go round all caches a leaf at a time. Both reset the age of
+ * each page that was used since a hand last passed it. The aging hand makes the other pages older. It moves in step
+ * with the supply of pages, so an age measures how much was loaded since the last use. The evicting hand frees the
+ * oldest pages. It starts before memory runs out, so it has time to pass the young ones. An allocation that finds no
+ * page cannot wait for that, and accepts younger pages with each leaf that it passes.
+ *
+ * 1. Only cached pages are evicted, and a cached page is never dirty. Eviction therefore loses no data.
+ * 2. A page is unmapped everywhere before its frame is freed.
+ * 3. The frame that the kernel is copying, frame_in_copy, is not evicted, although the copy may fault and allocate.
+ * 4. Supplying a page replaces a cached page, but never a pinned one.
+ * 5. Each cached page is counted once in its Memory, in cached_pages and in pages_of_age.
+ * 6. Any allocation may free cached frames, their page-table entries and empty leaves. A caller must look those up
+ *    again after it has allocated. */
 #include <kernel/debug.h>
 #include <kernel/mm.h>
 
@@ -34,11 +44,6 @@ static bool slot_is_pinned(uint64_t slot)
     return slot && !(slot & SLOT_CACHED);
 }
 
-static bool is_evictable(uint64_t slot, uint32_t least_age)
-{
-    return (slot & SLOT_CACHED) && age_of(slot) >= least_age && frame_of(slot) != frame_in_copy;
-}
-
 uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end, uint32_t least_age)
 {
     uint64_t stop, *slot = find_slot(m, index, &stop);
@@ -47,7 +52,7 @@ uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end, uint32
     stop = smaller(stop, end);
     const uint64_t before = m->cached;
     for (uint64_t i = 0; i < stop - index; i++) {
-        if (!is_evictable(slot[i], least_age))
+        if (!(slot[i] & SLOT_CACHED) || age_of(slot[i]) < least_age || frame_of(slot[i]) == frame_in_copy)
             continue;
         assert(!(slot[i] & SLOT_DIRTY));
         if (m->cached == before) /* one flush serves the rest of the leaf */
@@ -103,8 +108,10 @@ static uint32_t review_next_leaf(struct hand *h, uint32_t step)
 static uint32_t old_age(void)
 {
     uint32_t age = SLOT_AGES;
-    for (uint64_t pages = 0; pages * GENERATIONS < cached_pages; pages += pages_of_age[--age])
+    for (uint64_t pages = 0; pages * GENERATIONS < cached_pages; age--) {
         assert(age > 0);
+        pages += pages_of_age[age - 1];
+    }
     return age;
 }
 
@@ -125,14 +132,16 @@ bool caches_shrink(void)
     return cached_pages < before;
 }
 
-/* Before a page is supplied. Each hand moves at most once, and neither does while memory is plentiful. */
+/* Runs before a page is supplied. Each hand moves at most once, and neither does while memory is plentiful. */
 static void move_hands(void)
 {
     static uint32_t pause; /* pages to be supplied until the aging hand moves again */
     const uint64_t vacant = pages_free() - cached_pages - stocked_pages;
     if (vacant > cached_pages)
         return;
-    pause = pause > 1 ? pause - 1 : review_next_leaf(&aging, 1) / GENERATIONS;
+    pause = pause ? pause - 1 : 0;
+    if (!pause)
+        pause = review_next_leaf(&aging, 1) / GENERATIONS;
     if (vacant < cached_pages / HEADROOM_SHARE)
         evict_next_leaf(SPARED_LEAVES);
 }
@@ -180,7 +189,7 @@ err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t byt
     return E_OK;
 }
 
-/* No entry allows stores to a page that is not dirty. */
+/* No page-table entry allows stores to a clean page, so its mappings can stay. */
 err_t cache_unpin(struct memory *m, uint64_t index)
 {
     uint64_t end, *slot = m->pager && index < m->pages ? find_slot(m, index, &end) : NULL;
@@ -198,5 +207,5 @@ bool cache_misses(const struct memory *m, uint64_t index, bool stores)
     if (!m->pager || m->object.dead || index >= m->pages)
         return false;
     uint64_t end, *slot = find_slot(m, index, &end);
-    return !slot || !(stores ? slot_is_pinned(*slot) : *slot);
+    return !slot || !*slot || (stores && !slot_is_pinned(*slot));
 }

@@ -1,16 +1,21 @@
-/* How a child gets the private pages of its parent: during PROCESS_CLONE, or later for the regions that it has borrowed
- * (abi/clone.h). A borrower's fault copies the lender's page. Before the lender's address space goes, or when the
- * borrower needs a true record of its pages, the loan is settled: it inherits all the pages that it still lacks.
+/* This file gives a child the private pages of its parent, either during PROCESS_CLONE or later.
  *
- * Whenever the kernel lock is dropped:
- *   - A borrower is in the list of exactly one lender, which still has its address space.
- *   - A lender borrows nothing itself, so one look at its page tables finds a page.
- *   - settled_end says how far the settling has come, so any thread of either process can continue it. */
+ * A child of vfork touches few pages, so it *borrows* regions instead of inheriting their pages at once
+ * (abi/clone.h). The parent is then its *lender*, and a fault of the borrower copies the lender's page. To *settle*
+ * the loan is to inherit all the pages that the borrower still lacks. That happens before the lender's address space
+ * goes, or when the borrower needs a complete record of its pages. The work is done in *pieces*, between which the
+ * kernel lock may be dropped. These rules hold whenever it is:
+ *
+ * 1. A borrower is in the list of exactly one lender, which still has its address space.
+ * 2. A lender borrows nothing itself, so one look at its page tables finds a page.
+ * 3. settled_end says how far the settling has come, so any thread of either process can continue it.
+ * 4. A borrower whose loan cannot be settled for lack of memory is killed, and does not go on with missing pages. */
 #include <kernel/debug.h>
 
 #include "vm_local.h"
 
-/* A piece of the child's borrowed regions, or of its other private ones. *at becomes USER_END after the last. */
+/* Inherits a piece of the child's borrowed regions, or of its other private ones. After the last piece, *at is
+ * USER_END. */
 static err_t inherit_piece(struct process *child, struct process *from, bool borrowed, uint64_t *at)
 {
     err_t err = E_OK;

@@ -1,9 +1,20 @@
-/* Faults that wait for a pager. Each lies on the stack of its thread, and refers to objects only by their serials. */
+/* This file makes a thread wait for a page of a cache, and passes its fault to the pager.
+ *
+ * A *pager* is the server that supplies the pages (abi/pager.h). It *takes* the faults of all caches of one Budget,
+ * one at a time, and later *answers* each by its id. A *serial* is a number that identifies a kernel object.
+ *
+ * 1. The record of a fault lies on the stack of the waiting thread. Only that thread adds it to the list and removes
+ *    it, and nothing points to the record when the thread returns.
+ * 2. A record names its Memory and its Budget by their serials, so either may be destroyed during the wait.
+ * 3. A fault is taken at most once, and ids are not reused. A late answer therefore wakes no other thread.
+ * 4. An answer does not promise that the page is present. The thread repeats its access, which may fault again.
+ * 5. A wait ends with an answer, with the end of the thread, or at a deadline. Destroying the Budget answers all its
+ *    faults with a failure. */
 #include <abi/pager.h>
 #include <kernel/capture.h>
 #include <kernel/debug.h>
 
-#define DYING_PATIENCE_S 2u /* for the words of the locks that it holds */
+#define DYING_PATIENCE_S 2u /* a dying thread waits this long for a page with a lock that it holds */
 
 struct waiting_fault {
     struct list node;

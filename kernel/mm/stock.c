@@ -1,18 +1,23 @@
-/* Each CPU's stock of free pages, for the faults that it serves as a sharer of the kernel lock.
+/* This file keeps a list of free pages for each CPU, so that several CPUs can serve page faults at once.
  *
- * - Pages in stock count as free, and go back when the machine has no others.
- * - A CPU notes what it uses, for one process at a time. The next holder of the lock charges it.
- * - That charge cannot fail: until then, each of N CPUs uses at most 1/N of the room that the limits left. */
+ * Such a CPU is a *sharer* of the kernel lock (kernel/lock.h). It may neither call the page allocator nor charge a
+ * Budget; only the lock's exclusive *holder* may. A *batch* is up to 64 free pages from one word of the allocator's
+ * bitmap. To *settle* a list is to charge the pages that were taken from it.
+ *
+ * 1. A sharer takes pages only from its own CPU's list. Only a holder refills a list or gives its pages back.
+ * 2. The pages in the lists count as free. They go back to the allocator when it cannot serve a request.
+ * 3. A sharer records what it takes, for one process at a time. Every list is settled before the next holder starts.
+ * 4. That charge cannot fail, because until then each of N CPUs takes at most 1/N of what the Budget's limits left. */
 #include <kernel/lock.h>
 #include <kernel/mm.h>
 
 #include "vm_local.h"
 
 #define BATCHES_MAX  16u
-#define MEMORY_SHARE 128u /* all stocks together aim at no more than this part of memory */
+#define MEMORY_SHARE 128u /* all lists together aim at no more than this part of memory */
 
 static struct stock {
-    _Alignas(64) struct process *user; /* of the next two; NULL: nothing to settle */
+    _Alignas(64) struct process *user; /* the process that the next two count for; NULL if settled */
     uint32_t used_pages, faults;
     uint32_t pages, batch_count;
     struct free_batch batches[BATCHES_MAX]; /* none is empty */
@@ -29,7 +34,7 @@ void stock_refill(void)
 {
     struct stock *s = stock_here();
     const uint64_t wanted = smaller(HUGE_PAGES, pages_total() / MEMORY_SHARE / cpu_count());
-    assert(kernel_lock_held());
+    assert(kernel_lock_held() && !s->user);
     if (s->pages > wanted / 2)
         return;
     while (s->pages < wanted && s->batch_count < BATCHES_MAX) {
@@ -46,8 +51,9 @@ bool stocks_give_back(void)
 {
     const bool had_pages = stocked_pages > 0;
     for (struct stock *s = stocks; stocked_pages; s++) {
-        while (s->batch_count)
-            page_free_batch(&s->batches[--s->batch_count]);
+        assert(s < stocks + CPUS_MAX && !s->user);
+        for (; s->batch_count; s->batch_count--)
+            page_free_batch(&s->batches[s->batch_count - 1]);
         stocked_pages -= s->pages;
         s->pages = 0;
     }
@@ -88,6 +94,7 @@ void stock_settle(uint32_t cpu)
     struct stock *s = &stocks[cpu];
     if (!s->user)
         return;
+    assert(s->used_pages <= stocked_pages);
     faults_count(s->user, s->faults, s->used_pages);
     stocked_pages -= s->used_pages;
     s->user = NULL;

@@ -1,11 +1,18 @@
-/* Dependencies on one rank, with a delay, or of which one is enough.
+/* This file decides whether a job may start, if it depends on a single rank, has a dependency with a delay, or needs
+ * only one of its dependencies (after-either). depend.c decides for other jobs.
  *
- * What decides these can leave the tables before the dependent starts. So each verdict is stored in the dependent's
- * specification when it is reached, and only `job retry` takes one back.
+ * The *dependent* is the job that waits. The *verdict* on a dependency says that it is still open, is met, or can
+ * never be met. The *tables* hold the jobs that the scheduler still knows, and a *row* there describes one rank. The
+ * *history* keeps jobs and ranks after they have left the tables.
  *
- *   - A submitter gives the verdicts that only the history has. Where the tables know better, they decide.
- *   - A failed rank keeps its row until a pass has seen it. So a rank that loses its row while a verdict is open has
- *     succeeded, unless its job was stopped. */
+ * 1. Each dependency has one verdict. The job or rank that decides it can leave the tables before the dependent
+ *    starts, so the verdict is stored in the dependent's specification as soon as it is reached.
+ * 2. The scheduler judges only open verdicts. `job retry` reopens those that are not met, if the tables can still
+ *    decide them. A change of the job's dependencies is treated as a new submission of them.
+ * 3. A submitter supplies the verdicts that only the history has. A supplied verdict is ignored if the tables can
+ *    decide it, and the job is refused if neither source can.
+ * 4. A failed rank keeps its row until a pass of the scheduler has seen it. A rank that loses its row while a
+ *    verdict is open has therefore succeeded, unless its job was stopped. */
 #include "../private.h"
 
 static bool has_lost_row(const struct sched_job *job, uint32_t rank)
@@ -35,7 +42,7 @@ static enum sched_dependency_verdict judge_rank(char tag, const struct sched_job
     return other->finished || other->stopped ? sched_verdict_at_end(tag, true) : DEPENDENCY_OPEN;
 }
 
-/* Or a later time, if that is not known. */
+/* Returns when the job or rank started, or a later time if that is not known. */
 static uint64_t start_of(const struct sched *s, const struct sched_job *other, uint32_t rank)
 {
     const struct sched_task *task = rank == SCHED_WHOLE_JOB ? NULL : task_find(other, rank);
@@ -85,19 +92,26 @@ uint64_t verdicts_check(struct sched *s, struct sched_job *job)
     bool has_news = false;
     char *verdict = v.each;
     sched_verdicts_read(&job->spec, &v);
-    for (const char *item = NULL; (item = sched_dependency_next(&job->spec, item)); verdict++) {
+    for (const char *item = sched_dependency_next(&job->spec, NULL); item;
+         item = sched_dependency_next(&job->spec, item), verdict++) {
         const uint64_t id = sched_dependency_of(item).job;
-        if (*verdict == DEPENDENCY_OPEN)
-            has_news |= (*verdict = reach_verdict(s, job, item, &v)) != DEPENDENCY_OPEN;
+        ASSERT(*verdict); /* rule 1 */
+        if (*verdict == DEPENDENCY_OPEN) {
+            *verdict = reach_verdict(s, job, item, &v);
+            has_news |= *verdict != DEPENDENCY_OPEN;
+        }
         open = *verdict == DEPENDENCY_OPEN ? id : open;
         met = *verdict == DEPENDENCY_MET ? id : met;
         never = *verdict == DEPENDENCY_NEVER ? id : never;
     }
+    ASSERT(!*verdict);
     if (has_news)
         store_verdicts(s, job, &v);
-    if (job->spec.after_either ? !met && !open : never != 0)
+    const bool is_impossible = job->spec.after_either ? !met && !open : never != 0;
+    const bool must_wait = job->spec.after_either ? !met : open != 0;
+    if (is_impossible)
         return never;
-    if (job->spec.after_either ? !met : open != 0) {
+    if (must_wait) {
         job->awaits = open;
     } else if (v.ready_s > 1 && v.ready_s > s->now_s) {
         job->awaits = met;
@@ -111,7 +125,8 @@ void verdicts_reopen(struct sched *s, struct sched_job *job)
     struct sched_verdicts v;
     char *verdict = v.each;
     sched_verdicts_read(&job->spec, &v);
-    for (const char *item = NULL; (item = sched_dependency_next(&job->spec, item)); verdict++) {
+    for (const char *item = sched_dependency_next(&job->spec, NULL); item;
+         item = sched_dependency_next(&job->spec, item), verdict++) {
         if (*verdict != DEPENDENCY_MET)
             *verdict = tables_decide(s, item) ? DEPENDENCY_OPEN : DEPENDENCY_NEVER;
     }
@@ -123,7 +138,8 @@ bool verdicts_prepare(const struct sched *s, struct sched_draft *d, char refusal
     struct sched_verdicts v;
     char *verdict = v.each;
     sched_verdicts_read(&d->spec, &v);
-    for (const char *item = NULL; (item = sched_dependency_next(&d->spec, item)); verdict++)
+    for (const char *item = sched_dependency_next(&d->spec, NULL); item;
+         item = sched_dependency_next(&d->spec, item), verdict++)
         if (tables_decide(s, item))
             *verdict = DEPENDENCY_OPEN;
     if (!strchr(v.each, DEPENDENCY_MET))
@@ -138,7 +154,8 @@ bool verdicts_admit(const struct sched *s, const struct sched_spec *spec, char r
     struct sched_verdicts v;
     const char *verdict = v.each;
     sched_verdicts_read(spec, &v);
-    for (const char *item = NULL; (item = sched_dependency_next(spec, item)); verdict++) {
+    for (const char *item = sched_dependency_next(spec, NULL); item;
+         item = sched_dependency_next(spec, item), verdict++) {
         const struct sched_dependency d = sched_dependency_of(item);
         const struct sched_job *other = sched_find(s, d.job);
         const bool has_rank = other && d.rank != SCHED_WHOLE_JOB;

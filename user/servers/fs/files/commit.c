@@ -1,4 +1,19 @@
-/* Buffers writes and commits them: new chunks become durable first, then one swap of the inode makes them visible. */
+/* This file buffers the writes to a file and commits them.
+ *
+ * A *swap* is a compare-and-swap of the file's inode. A *write* comes from a request, and a *store* from a shared
+ * mapping (mapped.c). The *origin* of a write says who made it, and under which *fence*, the token of a cluster
+ * lock. `commit_at` is the time at which the buffered writes are due, or 0 if there are none.
+ *
+ * 1. A commit first makes its new chunks durable. One swap then makes all of its changes visible at once.
+ * 2. After a conflict, the commit is built again on the newer inode. An append gets its offset anew in each attempt,
+ *    so it overwrites no other node's append.
+ * 3. The buffered writes have one origin and one generation of the node's lease, and either all or none of them are
+ *    appends. A write that differs first commits the earlier ones.
+ * 4. A commit fails if the file's locks were lost, or if the inode has seen a newer token of the same lock. The
+ *    inode remembers the tokens of the last FENCES_MAX locks.
+ * 5. A failed commit drops its writes, and the file's writers learn of it through `failures`. Its chunks are kept if
+ *    the swap may have taken effect.
+ * 6. Stores and writes never share a commit. */
 #include "accounts/promises.h"
 #include "files/mapped.h"
 #include "heal/heal.h"
@@ -80,8 +95,10 @@ static err_t try_commit(struct file *file, void *context)
     if (!err)
         err = manifest_build(file, &change, &scratch);
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
-    if (!err)
-        err = outcome = swap_contents(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
+    if (!err) {
+        outcome = swap_contents(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
+        err = outcome;
+    }
     commit->maybe_applied = outcome != E_CONFLICT;
     tree_change_end(&change, outcome, file->inode.value);
     array_free(&fences);
@@ -95,6 +112,7 @@ static void count_buffered(struct file *file)
     EACH (const struct block, block, file->blocks) {
         bytes += block->data.capacity + block->ranges.capacity;
     }
+    ASSERT(file->buffered_bytes <= file->fs->files.buffered_bytes);
     file->fs->files.buffered_bytes += bytes - file->buffered_bytes;
     file->buffered_bytes = bytes;
 }
@@ -116,6 +134,7 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
 
 static err_t commit_writes(struct file *file, struct commit *commit)
 {
+    ASSERT(file->commit_at || !file->appended.bytes);
     if (!file->commit_at)
         return E_OK;
     reaper_throttle(file->fs);
@@ -278,6 +297,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
         file->lease = lease;
         host_wake(&file->fs->files.dirtied);
     }
+    ASSERT(appends || !file->appended.bytes); /* rule 3 */
     err_t err = E_OK;
     if (appends)
         array_add(&file->appended, data);

@@ -1,6 +1,18 @@
-/* Garbage collection. Every object names what should refer to it, so each can be checked by itself. An object that
- * nothing refers to may be part of a write in flight. The collector therefore first changes the register in which that
- * write would commit, and so never depends on timing. */
+/* This file decides which registers and chunks are garbage, such as those that a crashed writer left behind.
+ *
+ * Every object names what should refer to it, so each can be checked by itself. An inode names its *links*, which
+ * are directory entries. A *shard*, which is a part of a directory, names its parent. A chunk names its *owner*,
+ * which is an inode, and the *generation* that the inode had when the chunk was written. The *holders* are the
+ * states of the owner that exist now or in a snapshot.
+ *
+ * 1. An object without a reference may belong to a write in flight. The collector therefore first changes the
+ *    register in which that write would commit, so that the write conflicts. It never relies on the age of an
+ *    object.
+ * 2. For a link or a shard, that register is the shard that lacks the reference. For a chunk, it is the owner, whose
+ *    generation the collector raises. It does not raise it while a reachable node has the file open.
+ * 3. A chunk is garbage only if no holder refers to it, and its owner is gone or has a later generation.
+ * 4. If the owner still exists, private mappings of its older states must first give up its chunks (files/loans.h).
+ * 5. An object stays if its check fails with an error. */
 #include "files/directory.h"
 #include "files/loans.h"
 #include "heal/heal.h"
@@ -83,7 +95,9 @@ static err_t start_generation(struct fs *fs, struct owner *owner, struct inode *
     bool is_open = open.bytes > 0;
     array_free(&open);
     inode->fields.generation++;
-    TRY(is_open ? E_BUSY : inode_swap(fs, inode, UNSEEN, &written));
+    if (is_open)
+        return E_BUSY;
+    TRY(inode_swap(fs, inode, UNSEEN, &written));
     value_drop(owner->value);
     owner->value = written;
     return inode_decode(written, inode);
@@ -119,6 +133,7 @@ static err_t judge_chunk(struct fs *fs, const struct chunk_header *chunk, struct
         return version_keeper(fs->ring, version_of_chunk(chunk)) ? E_OK : E_BUSY;
     if (!owner->value || owner->value->id != chunk->inode)
         TRY(read_owner(fs, chunk->inode, owner));
+    ASSERT(owner->value->id == chunk->inode);
     const err_t err = holders_have(fs, &owner->holders, chunk, &is_held);
     if (err || is_held) /* a holder's snapshot may just have gone, and a missing chunk is then no damage */
         return snapshot_epochs == fs->ring->snapshots.epochs ? err : E_BUSY;

@@ -1,8 +1,18 @@
-/* The node's lease, as a cluster lock.
+/* This file keeps a node from changing files after the cluster has given its tasks and locks to another node.
  *
- * 1. A program's change is proposed only in an epoch in which a linearizable read has confirmed the lease.
- * 2. A successor begins a new epoch before it acts, so the old holder must confirm again, and fails.
- * 3. The generation rises when the lease is lost. A change that began in an earlier one is never proposed. */
+ * The server holds a cluster lock that stands for the node's *lease*. To *confirm* the lease is to learn, by a
+ * linearizable read, that this grant of the lock is still the newest. The *generation* is a local number for one
+ * unbroken period of the lease. An *epoch* is a version of the ring, and a store that has saved one rejects requests
+ * of earlier ones. A *successor* is a node that takes over the work.
+ *
+ * 1. A program's change is proposed only in an epoch in which the lease was confirmed. A confirmation counts for the
+ *    epoch that was current before its read, and ends with the grant.
+ * 2. A successor begins a new epoch before it acts, so the old holder must confirm again, and fails. lease.h says
+ *    what protects a successor that begins none.
+ * 3. The generation rises when the lease is lost. A change that began in an earlier generation is never proposed.
+ *
+ * There is one exception to the first two rules. While the lock table is too full to grant the lock, the lease is
+ * *unavailable*, and changes go ahead without a confirmation. */
 #include "quorum/lease.h"
 
 static struct lock_name lease_name(const struct fs *fs)
@@ -23,6 +33,7 @@ void lease_task(struct fs *fs)
 {
     for (;;) {
         struct grant grant;
+        ASSERT(!fs->lease.grant.fence && !fs->lease.epoch); /* rule 1 */
         err_t err = host_lock(fs, lease_name(fs), false, host_now() + PATIENCE, &grant);
         fs->lease.unavailable = err == E_FULL;
         host_wake(&fs->lease.changed);

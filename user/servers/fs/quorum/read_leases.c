@@ -1,21 +1,28 @@
-/* The holder of read leases. A lease is a store's promise that it would answer a read as it did before. So leases from
- * a quorum that agreed are as good as a new read, and registers stay linearizable.
+/* This file holds read leases, which let a server use a cached register without asking its replicas.
  *
- * 1. A store accepts no value for a leased register until each holder has released it, or the holder's term has ended.
- * 2. All leases between two nodes share one term. Each grant renews it, also after it has ended. The holder counts the
- *    term from its request, and the grantor from its answer.
- * 3. The holder measures the term on the hardware clock too, since the monotonic one stops in a paused machine.
- * 4. The grantor numbers its recalls to a holder, from a random start. Grants and recalls carry that serial. A holder
- *    that sees an unexpected one has missed a recall or a restart, and drops all leases from that grantor.
- * 5. A holder ignores a grant if a recall from that node has arrived since it asked.
- * 6. A writer gives up its own lease, and those that it has asked for. They need no recall, unless it has asked for
- *    another since it sent the accept.
+ * A *lease* is a store's promise that it would answer a read as it did before. Leases from a quorum that agreed are
+ * thus as good as a new read, and registers stay linearizable. The *holder* is the server that reads, and the
+ * *grantor* is the node of the store (store/grantor.c). A *recall* asks the holder to release a lease. The *term* is
+ * the time for which leases are valid. A *token* is a rising number that orders the events of one server.
+ *
+ * 1. A store accepts no value for a leased register until each holder has released it, or that holder's term has
+ *    ended.
+ * 2. All leases from one grantor to one holder share a term. Each grant renews the term, even after it has ended.
+ *    The holder counts it from its request, and the grantor counts a longer one from its answer.
+ * 3. The holder measures the term on the hardware clock too, since the monotonic clock stops in a paused machine.
+ * 4. The grantor numbers its recalls to a holder, from a random start. Grants and recalls carry that *serial*. A
+ *    holder that sees an unexpected serial has missed a recall or a restart, and drops all leases from that grantor.
+ * 5. A holder ignores a grant if a recall from that grantor has arrived since it asked.
+ * 6. Before a server sends an accept, it gives up its lease on that register, and those that it has asked for. The
+ *    grantor need not recall them, unless the server has asked for another lease since it sent the accept.
  * 7. Leases are not stored. A store that may have granted some under another server accepts nothing for one term.
  * 8. A lease holds in one epoch. While the members change, a store counts as swept only once the leases of earlier
- *    epochs have ended. So the quorum of every valid lease intersects every quorum that can choose a value. */
+ *    epochs have ended. The quorum of every valid lease therefore intersects every quorum that can choose a value. */
 #include "quorum/register.h"
 
 #define LEVEL_POLL (10 * SECOND)
+
+_Static_assert(LEASE_GRANTED > LEASE_HELD_S * SECOND, "the holder's term ends before the grantor's");
 
 struct grantor {
     uint64_t serial, volume;
@@ -24,7 +31,7 @@ struct grantor {
     struct lease_moment renewed; /* the start of the term */
 };
 
-/* Valid until the next call. */
+/* The result is valid until the next call. */
 static struct grantor *grantor_of(struct fs *fs, uint16_t node)
 {
     array_grow(&fs->held.grantors, (node + 1ull) * sizeof(struct grantor));
@@ -102,6 +109,7 @@ void leases_take(const struct fanout *read, uint32_t agreeing, struct lease_mome
         asked.token < fs->held.written[value->id % OWN_WRITE_SLOTS])
         return;
     lease.taken = fs_token(fs);
+    ASSERT(asked.token < lease.taken && lease.count <= PAXOS_ACCEPTORS_MAX);
     value->lease = lease;
     register_keep_leased(fs, value->id);
 }

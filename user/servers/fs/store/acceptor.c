@@ -1,11 +1,19 @@
-/* The Paxos acceptor: one record for each register.
+/* This file is the Paxos acceptor of a store. It votes on registers, and keeps one record for each.
  *
- * 1. No reply leaves before the state that it reports is durable (replica.c).
- * 2. The store does not answer for a register that is in doubt, and does not list a range that has one.
- * 3. If only a value is unreadable, the ballots still hold. The store accepts, and confirms a value that the reader
- *    has, but answers no other read and no prepare.
+ * A *register* is a replicated value, such as an inode. Its record holds the highest ballot that the store has
+ * *promised*, the ballot that it has last *accepted*, and that ballot's value. To *purge* a register is to remove
+ * its record. The *floor* is the promise for all registers without a record. A register is *in doubt* if the store
+ * may have forgotten a vote on it (doubt.c). The store then *adopts* the value that repair has fetched for it.
+ *
+ * 1. No reply leaves before the promise or the value that it reports is durable (replica.c).
+ * 2. The store does not vote on a register that is in doubt, and fails the scan of a range that has one. It adopts a
+ *    value only for a register that is in doubt.
+ * 3. If only a value is unreadable, its ballots still hold. The store still accepts, and confirms a value that the
+ *    reader already has, but it fails every other read and every prepare.
  * 4. A purged register leaves its promise in the floor, so a delayed accept cannot bring an old value back.
- * 5. A record from before the store last left the ring counts as absent. The store rejoined as an empty acceptor. */
+ * 5. A record from before the store last left the ring is *void*, and counts as absent, because the store rejoined
+ *    as an empty acceptor.
+ * 6. The cached ballots of a register are dropped before its record changes. */
 #include "heal/heal.h"
 #include "store/store.h"
 
@@ -63,6 +71,7 @@ static err_t save(struct store *s, const struct stored *r, struct slice value, e
     err_t err = store_put(s, TABLE_REGISTERS, r->id, buffer_slice(record), room);
     if (!err)
         ledger_change(s, r->id, first, value);
+    ASSERT(state_of(s, r->id)->id != r->id);
     buffer_drop(record);
     return err;
 }
@@ -72,7 +81,8 @@ static void purge(struct store *s, const struct stored *r)
     if (paxos_compare(r->acceptor.promised, s->state.floor) > 0)
         s->state.floor = r->acceptor.promised;
     forget_state(s, r->id);
-    ledger_change(s, r->id, ledger_prepare(s, r->id, r->exists), NO_BYTES);
+    const uint64_t first = ledger_prepare(s, r->id, r->exists);
+    ledger_change(s, r->id, first, NO_BYTES);
     store_remove(s, TABLE_REGISTERS, r->id);
 }
 
@@ -80,6 +90,7 @@ static void purge(struct store *s, const struct stored *r)
 static err_t adopt(struct store *s, struct stored *r, struct paxos_ballot ballot, struct slice value)
 {
     struct paxos_ballot opening = {.epoch = s->state.epoch};
+    ASSERT(in_doubt(s, r->id));
     if (!value.bytes) {
         if (r->exists)
             purge(s, r);
@@ -114,12 +125,15 @@ static err_t vote(struct store *s, enum rpc_op op, struct stored *r, struct paxo
             *state_of(s, r->id) = (struct register_state){r->id, r->acceptor};
         return E_OK;
     case RPC_PREPARE:
-        TRY(paxos_prepare(&r->acceptor, ballot) ? save(s, r, r->value, ROOM_RESERVE) : E_CONFLICT);
+        if (!paxos_prepare(&r->acceptor, ballot))
+            return E_CONFLICT;
+        TRY(save(s, r, r->value, ROOM_RESERVE));
         *returned = r->value;
         return E_OK;
     case RPC_ACCEPT:
     case RPC_ACCEPT_GROWTH:
-        TRY(paxos_accept(&r->acceptor, ballot) ? E_OK : E_CONFLICT);
+        if (!paxos_accept(&r->acceptor, ballot))
+            return E_CONFLICT;
         return save(s, r, value, op == RPC_ACCEPT ? ROOM_RESERVE : ROOM_ORDINARY);
     case RPC_RESTORE:
         return r->unreadable && same_ballot ? save(s, r, value, ROOM_RESERVE) : E_OK;

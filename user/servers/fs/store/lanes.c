@@ -1,12 +1,16 @@
-/* Keeps several transfers of chunk data in flight, and joins those of adjacent blocks. A lane is a task that does one
- * transfer at a time for the store's own task.
+/* This file keeps several transfers of a store in flight, and joins those of adjacent blocks.
  *
- * 1. Lanes are used only while more requests wait or are announced. One lane gathers adjacent reads, and one writes.
- *    It starts when it can gather no more. If it is needed before that, the store's own task does its transfer.
- * 2. Any transfer first waits for the lanes that have one of its blocks. A flush waits for all writes.
- * 3. A lane tries once. A failed read is repeated in the usual way. A failed write fails the store before its commit.
- *    The next mount then does without lanes for a while, and so finds the bad sectors.
- * 4. The lanes hold a few of the largest transfers in each direction, so a flush never waits long behind them. */
+ * A *lane* is a task that does one transfer at a time for the store's own task. A *piece* is one read or write that
+ * the store has asked for. A lane first *gathers* adjacent pieces, and then transfers them together. After a read,
+ * it keeps the pieces until the store takes or drops them.
+ *
+ * 1. At most one lane gathers reads, and at most one gathers writes. A lane starts when it can gather no more. If
+ *    its result is needed before that, the store's own task does the transfer.
+ * 2. Every transfer first waits for the lanes that have one of its blocks, except that a read-ahead of such a block
+ *    is skipped. A flush waits for all writes.
+ * 3. A lane tries once. After a failed read, medium.c reads the blocks itself. A failed write fails the store before
+ *    its commit. The store then uses no lanes for AVOIDING_TIME, so that medium.c finds the bad sectors.
+ * 4. The lanes hold at most FULL_LANES of the largest transfers in each direction, so a flush never waits long. */
 #include "store/store.h"
 
 #define LANES_MIN       3u
@@ -51,7 +55,8 @@ static void drop_piece(struct lanes *lanes, struct lane *lane, uint32_t piece)
         return;
     buffer_drop(lane->buffers[piece]);
     lane->buffers[piece] = NULL;
-    if (!--lane->held) {
+    lane->held--;
+    if (!lane->held) {
         lanes->pieces[lane->writes] -= lane->count;
         lane->state = LANE_FREE;
     }
@@ -78,10 +83,13 @@ static void transfer(struct bay *bay, struct lanes *lanes, struct lane *lane)
 static void lane_task(struct bay *bay)
 {
     struct lanes *lanes = bay->replica.store->lanes;
-    for (struct lane *lane = &lanes->at[lanes->spawned++];; host_wake(&lanes->done)) {
+    struct lane *lane = &lanes->at[lanes->spawned];
+    lanes->spawned++;
+    for (;;) {
         while (lane->state != LANE_STARTED)
             host_wait(&lane->work, DEADLINE_NEVER);
         transfer(bay, lanes, lane);
+        host_wake(&lanes->done);
     }
 }
 
@@ -91,6 +99,7 @@ static void start_gathered(struct lanes *lanes, bool writes)
     if (!lane)
         return;
     lanes->gathering[writes] = NULL;
+    ASSERT(lane->state == LANE_GATHERING && lane->writes == writes);
     lane->state = LANE_STARTED;
     host_wake(&lane->work);
 }
@@ -130,6 +139,7 @@ static void add_piece(struct store *s, struct lane *lane, struct buffer *buffer,
     lane->held++;
     lane->end += piece.bytes / BLOCK_BYTES;
     s->lanes->pieces[lane->writes]++;
+    ASSERT(s->lanes->pieces[lane->writes] <= FULL_LANES * PIECES_MAX);
     if (lane->count >= pieces_max(s))
         start_gathered(s->lanes, lane->writes);
 }
@@ -166,6 +176,7 @@ static bool take_pieces(struct lanes *lanes, struct lane *lane, uint64_t block, 
 {
     bool has_read = false;
     uint64_t first = lane->block;
+    ASSERT(lane->state == LANE_FREE || lane->state == LANE_HAS_READ);
     for (uint32_t piece = 0; piece < lane->count; piece++) {
         const uint64_t end = first + lane->pieces[piece].bytes / BLOCK_BYTES;
         if (to && lane->buffers[piece] && first == block && end == block + count) {
@@ -232,13 +243,14 @@ static bool are_usable(struct store *s)
 
 bool lanes_write(struct store *s, uint64_t block, uint64_t count, const void *from)
 {
-    struct lane *lane;
     if (!s->source || (uintptr_t)from - (uintptr_t)s->source->data >= s->source->bytes || !are_usable(s))
         return false;
-    while (!(lane = lane_for(s, block, true)) && s->lanes->pieces[true]) {
+    struct lane *lane = lane_for(s, block, true);
+    while (!lane && s->lanes->pieces[true]) {
         if (!s->bay->replica.transfer_began)
             s->bay->replica.transfer_began = host_now();
         host_wait(&s->lanes->done, DEADLINE_NEVER);
+        lane = lane_for(s, block, true);
     }
     s->bay->replica.transfer_began = 0;
     if (lane)

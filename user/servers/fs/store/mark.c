@@ -1,11 +1,20 @@
-/* Detects a store that was rolled back, which nothing on its own disk can show. Raft keeps a mark for each store.
+/* This file detects that a store was rolled back, for example to an older image of its disk. Nothing on that disk
+ * can show it, so the evidence is kept in Raft.
  *
- * 1. A mark is a stamp that was durable. A store whose stamp is below its mark has therefore forgotten something.
- * 2. Each mount starts a new series of stamps, above the mark, and marks it before the store serves. An image from
- *    before a mount is therefore always detected.
- * 3. The mark follows as soon as the store is quiet, and within MARK_INTERVAL if it is not.
- * 4. A proposer asks for the mark at once if a vote that is forgotten could change its outcome (quorum/rollback.c).
- *    Other votes are on all replicas. Catch-up restores those, since a comparison also waits for the mark. */
+ * A store's *stamp* rises with each commit that changes a record. Its *mark* is a stamp that is saved in the
+ * cluster's key table. The high bits of a stamp are its *series*.
+ *
+ * 1. A mark is a stamp that was durable. A store that mounts with a stamp below its mark has therefore forgotten
+ *    something, and doubts all its registers and chunks (doubt.c).
+ * 2. Each mount starts a new series above the mark, and marks it before the store serves. An image from before a
+ *    mount is therefore detected.
+ * 3. The mark follows the stamp when the store is quiet, or after MARK_INTERVAL if it stays busy. The mark comes
+ *    later if the store has used up its share of the node's rate of marks.
+ * 4. A proposer asks for the mark at once if a forgotten vote could change its outcome (quorum/rollback.c). Other
+ *    votes are on all replicas. Catch-up restores those, since a comparison also waits for the mark.
+ *
+ * A store needs no mark if it is in memory or has never been a member of a ring. If the key table is too full for
+ * the mark, the store logs that and serves without this protection. */
 #include "store/store.h"
 
 #define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */
@@ -47,6 +56,7 @@ err_t mark_check(struct store *s)
     store_commit(s);
     if (s->failed)
         return E_IO;
+    ASSERT(s->durable_stamp == s->state.stamp);
     return put_mark(s) ? E_AGAIN : E_OK;
 }
 
@@ -90,7 +100,7 @@ void mark_task(struct bay *bay)
         err_t err = needs_mark(s, marked) ? put_mark(s) : E_OK;
         if (!err)
             marked = next;
-        for (struct envelope *reply; (reply = queue_pop(&replies));) {
+        for (struct envelope *reply = queue_pop(&replies); reply; reply = queue_pop(&replies)) {
             if (err)
                 rpc_make_reply(reply, E_AGAIN, NULL);
             rpc_send(bay->fs, reply);

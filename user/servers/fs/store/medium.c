@@ -1,4 +1,15 @@
-/* Disk transfers. An error is taken for a bad sector only if it recurs while other transfers succeed. */
+/* This file reads, writes and flushes the disk of a store, and tells a bad sector from a failed disk.
+ *
+ * A *transfer* is one read or one write of at most TRANSFER_BLOCKS. A *probe* reads a random block to see whether
+ * the disk works. A bad sector gives E_CORRUPT, and the store goes on. A failed disk gives E_IO and sets `failed`.
+ *
+ * 1. A transfer that the disk fails is repeated, with a probe after each attempt. The error counts as a bad sector
+ *    only if it recurs after BAD_SECTOR_AT probes have succeeded.
+ * 2. The store fails if the attempts run out before that, or if the driver has ended or does not answer.
+ * 3. A flush is never repeated. If it fails, the store fails.
+ * 4. A transfer or a discard first waits for the background transfers of its blocks (lanes.c), and a flush waits for
+ *    all background writes.
+ * 5. Once the store has failed, its transfers, discards and flushes return E_IO. */
 #include "store/store.h"
 
 #define ATTEMPTS      8u
@@ -6,7 +17,7 @@
 #define RETRY_DELAY   (2 * MILLISECOND)
 #define IDLE_TIME     (60 * SECOND) /* without a transfer, after which the disk is probed */
 
-/* Reads, writes, or with neither flushes. */
+/* Reads into `to`, or writes from `from`. If both are NULL, it flushes. */
 static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *from, size_t bytes)
 {
     err_t err;
@@ -36,6 +47,7 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
 {
     uint64_t offset = block * BLOCK_BYTES;
     size_t bytes = blocks * BLOCK_BYTES;
+    ASSERT((to == NULL) != (from == NULL));
     ASSERT(blocks && blocks <= TRANSFER_BLOCKS && offset + bytes <= s->bytes);
     if (lanes_settle(s, block, blocks, to) || (from && lanes_write(s, block, blocks, from)))
         return s->failed ? E_IO : E_OK;
@@ -48,7 +60,8 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
         if (alone == BAD_SECTOR_AT)
             return E_CORRUPT;
         pause_for(RETRY_DELAY << attempt);
-        alone += disk_works(s, block);
+        if (disk_works(s, block))
+            alone++;
     }
     s->failed = true;
     return E_IO;
@@ -78,7 +91,8 @@ err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks)
 {
     ASSERT(block >= SUPERBLOCKS && (block + blocks) * BLOCK_BYTES <= s->bytes);
     lanes_settle(s, block, blocks, NULL);
-    TRY(s->failed ? E_IO : E_OK);
+    if (s->failed)
+        return E_IO;
     s->bay->replica.transfer_began = host_now();
     const err_t err = host_disk_discard(s->fs, s->bay->index, block * BLOCK_BYTES, blocks * BLOCK_BYTES);
     s->bay->replica.transfer_began = 0;
@@ -99,7 +113,7 @@ void medium_probe(struct store *s)
     release(block);
 }
 
-/* Not retried: a disk may drop the data that it failed to flush, and then report success. */
+/* A flush is not retried, because a disk may drop the data that it failed to flush, and then report success. */
 err_t medium_flush(struct store *s)
 {
     lanes_finish_writes(s);

@@ -1,4 +1,19 @@
-/* Formats, mounts and commits the store, whatever its format. */
+/* This file formats, mounts, changes and commits a store, whatever its format. store.h says what a format must do.
+ *
+ * A *store* holds the records of one data partition, and has a random id. A *commit* makes all changes since the
+ * last one durable. The *stamp* is a counter that orders commits. A change is *urgent* if replies must wait for its
+ * commit.
+ *
+ * 1. A mount formats a partition only if both superblocks are blank, or if an earlier formatting was interrupted. A
+ *    partition that is damaged or has a newer format is refused; only store_erase overwrites it.
+ * 2. A mount flushes the disk before it reads, so it does not build on writes that a crashed server left in the
+ *    cache.
+ * 3. A server does not mount two disks with the same store id, such as a disk and its image.
+ * 4. The first change of a record after a commit raises the stamp. A commit advances durable_stamp only if it
+ *    succeeds.
+ * 5. A put is urgent, and so is a change of the store's state. A removal is not, because losing it only leaves
+ *    garbage.
+ * 6. A store that has failed commits nothing until it has been closed and mounted again. */
 #include "store/store.h"
 
 #define DISK_BYTES_MIN (8u << 20)
@@ -6,7 +21,8 @@
 #define STATES_SHARE   64u /* of the server's memory */
 #define STATES_MAX     (1u << 18)
 
-/* In the block after the superblocks while they are first written. If they are torn then, nothing is lost. */
+/* This text is in the block after the superblocks while they are first written. It tells the next mount that torn
+ * superblocks hide no data. */
 static const char formatting[] = "Shoal is formatting this partition.";
 
 static uint64_t superblock_checksum(const void *block, size_t bytes)
@@ -37,7 +53,8 @@ static err_t create(struct store *s)
     if (!s->in_memory && s->bytes < DISK_BYTES_MIN)
         return E_RANGE;
     TRY(write_durably(s, SUPERBLOCKS, SLICE_OF(formatting)));
-    TRY(medium_write(s, 0, SLICE_OF(zeros)) ? E_IO : E_OK);
+    if (medium_write(s, 0, SLICE_OF(zeros)) != E_OK)
+        return E_IO;
     s->id = host_random() | 1;
     s->state = (struct store_state){0};
     s->durable_stamp = 0;
@@ -112,6 +129,7 @@ static err_t finish_mount(struct store *s, err_t err)
 err_t store_mount(struct store *s)
 {
     uint64_t previous = s->id;
+    ASSERT(!s->format);
     TRY(open_disk(s));
     uint8_t *blocks = allocate((SUPERBLOCKS + 1) * BLOCK_BYTES);
     err_t err = load(s, blocks);
@@ -132,6 +150,7 @@ void store_close(struct store *s)
     lanes_settle(s, 0, UINT64_MAX, NULL);
     if (s->format)
         s->format->close(s);
+    ASSERT(!s->v2);
     ledger_drop(s);
     array_free(&s->unconfirmed);
     release(s->states);
@@ -159,7 +178,8 @@ void store_upgrade(struct store *s)
 static void begin_change(struct store *s)
 {
     ASSERT(s->format);
-    s->state.stamp += s->state.stamp == s->durable_stamp;
+    if (s->state.stamp == s->durable_stamp)
+        s->state.stamp++;
     s->changed = true;
 }
 
@@ -185,6 +205,7 @@ void store_change_state(struct store *s)
 
 void store_commit(struct store *s)
 {
+    ASSERT(s->changed || !s->urgent);
     if (!s->changed || s->failed)
         return;
     s->changed = s->urgent = false;

@@ -18,7 +18,8 @@ static struct memfs_node *node_at(uint32_t i)
 
 static void unlist(uint32_t i)
 {
-    struct memfs_node *node = node_at(i), *last = node_at(--count);
+    count--;
+    struct memfs_node *node = node_at(i), *last = node_at(count);
     listed[i] = listed[count];
     if (last)
         last->mapped_entry = i + 1;
@@ -45,7 +46,9 @@ static err_t spill_if_unused(struct memfs_node *node)
     err_t err = area_blocks_left(node, &blocks_left);
     if (!err && !node->covered && least(blocks_left * BLOCK_PAGES, area_pages_left(node)) / 2 < node->memory_pages)
         return E_FULL;
-    if (err || (err = spill_cover(node)))
+    if (!err)
+        err = spill_cover(node);
+    if (err)
         return err;
     mapping_note_stores(node);
     mapping_ops.close(node);
@@ -58,7 +61,8 @@ err_t mapped_make_way(struct memfs_node *wanted)
     if (wanted->mapped_entry)
         unlist(wanted->mapped_entry - 1);
     for (uint32_t i = 0, looks = 0; i < count && looks < LOOKS_PER_MAPPING && area_is_crowded(wanted); i++, hand++) {
-        struct memfs_node *node = node_at(hand %= count);
+        hand %= count;
+        struct memfs_node *node = node_at(hand);
         if (!node || !node->memory || area_account(node->area) != area_account(wanted->area))
             continue;
         looks++;

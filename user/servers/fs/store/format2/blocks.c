@@ -1,4 +1,16 @@
-/* Allocates blocks. A body takes one run if there is one, and otherwise any free blocks, so no space is unusable. */
+/* This file allocates and frees the blocks of a store, and writes new data to them.
+ *
+ * A *run* is a range of adjacent blocks, and an *extent* is a run that one transfer can hold. To *claim* a run is to
+ * mark it as used in the bitmap. A *released* run is no longer needed by the newest records, but the last checkpoint
+ * or the log may still need it. The *cursors* bound the search for free blocks (format2.h).
+ *
+ * 1. The allocator takes only blocks that are free in the bitmap and are not lent to a scratch file (slots.h).
+ * 2. A released run stays in use until blocks_free_released, which the next checkpoint calls.
+ * 3. Data of more than half a transfer takes an aligned run if one is free. All other data takes any free blocks, so
+ *    fragmentation makes no space unusable.
+ * 4. A block that cannot be written, or does not read back, stays in use, and its data goes elsewhere. A released
+ *    run that is known to be unreadable also stays in use.
+ * 5. The caller has made sure that there is space (records.c). If blocks or attempts still run out, the store fails. */
 #include "store/format2/discards.h"
 #include "store/format2/slots.h"
 
@@ -155,11 +167,11 @@ static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum p
     uint64_t *low = &v2->cursors[LOWEST_BLOCK], *end = &v2->cursors[HIGHEST_END];
     ASSERT(blocks_available(v2));
     if (placing == PLACE_HIGH) {
-        for (uint64_t used; (used = used_around(v2, *end - 1));)
+        for (uint64_t used = used_around(v2, *end - 1); used; used = used_around(v2, *end - 1))
             *end = (*end - 1) / used * used;
         extent.first = *end - 1;
     } else if (!extent.first) {
-        for (uint64_t used; (used = used_around(v2, *low));)
+        for (uint64_t used = used_around(v2, *low); used; used = used_around(v2, *low))
             *low += used - *low % used;
         extent.first = *low;
     }
@@ -167,6 +179,7 @@ static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum p
          extent.count < wanted && at < v2->blocks && !block_is_used(v2, at) && !is_avoided(v2, at);
          at++, extent.count++)
         set_in_use(v2, at, true);
+    ASSERT(extent.count || v2->store->failed);
     return extent;
 }
 

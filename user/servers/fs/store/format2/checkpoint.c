@@ -1,7 +1,16 @@
-/* Creates and loads a store of format 2, and takes its checkpoints.
+/* This file creates and loads a store of format 2 or 3, and takes its checkpoints. format2.h shows the layout.
  *
- * A checkpoint writes new pages and flushes. It then writes the first superblock, flushes, and writes the others. Until
- * all are durable, neither the log nor a released block is reused, so any superblock alone leads to every commit. */
+ * A *checkpoint* merges the changes in memory into the trees, and so empties the log. A *superblock* names the trees
+ * and the bitmap of one checkpoint. Its random *salt* seeds the checksums of the log that follows it. A *flaw* is a
+ * page of a tree with a bad copy.
+ *
+ * 1. A checkpoint flushes its pages and its bitmap before it writes a superblock that names them.
+ * 2. It flushes the first superblock before it writes the others, so a power cut cannot tear them all.
+ * 3. Until all superblocks are flushed, neither the log nor a released block is reused. Any one of the superblocks
+ *    therefore leads to every commit.
+ * 4. Each checkpoint has a new salt, which invalidates the old log without erasing it.
+ * 5. A mount takes the newer of the first two superblocks, or the third if both are bad. It copies that superblock
+ *    over the others before it allocates a block. It then replays the log, takes a checkpoint and repairs the flaws. */
 #include "store/format2/discards.h"
 #include "store/format2/slots.h"
 
@@ -90,6 +99,7 @@ static void write_checkpoint(struct store *s, bool is_formatting)
     uint32_t written = 0;
     changes_merge(s);
     blocks_free_released(v2);
+    const uint64_t free_blocks = v2->free_blocks;
     v2->super.checkpoint++;
     bitmap_save(s);
     if (!is_formatting)
@@ -105,6 +115,7 @@ static void write_checkpoint(struct store *s, bool is_formatting)
             medium_flush(s);
     }
     s->failed |= !written;
+    ASSERT(v2->free_blocks == free_blocks && !v2->released.bytes && !v2->group.bytes); /* rule 3 */
     v2->log_used = v2->log_groups = 0;
 }
 
@@ -134,9 +145,11 @@ static void replace_flawed_pages(struct store *s)
 /* Only a walk of the trees finds the blocks that a lost page named. It may find more flaws. */
 void mend_flaws(struct store *s)
 {
-    for (replace_flawed_pages(s); s->v2->lost.bytes && !s->failed; replace_flawed_pages(s)) {
+    replace_flawed_pages(s);
+    while (s->v2->lost.bytes && !s->failed) {
         array_free(&s->v2->lost);
         trees_rebuild_bitmap(s);
+        replace_flawed_pages(s);
     }
 }
 

@@ -1,5 +1,13 @@
-/* Converts a store of format 1 in place. Chunk data stays where it is. The new index is built in blocks that format 1
- * does not use, so the store stays whole, in format 1, until the first checkpoint replaces its superblocks. */
+/* This file converts a store from format 1 to format 2 in place.
+ *
+ * The *old index* is the part of the disk in which format 1 keeps its records, apart from the data of chunks. The
+ * conversion builds trees with the same records, and then takes the first checkpoint of format 2.
+ *
+ * 1. The data of chunks stays where it is, and the new trees point to it.
+ * 2. The old index and all chunk data are claimed before a block is allocated, so the trees overwrite neither.
+ * 3. No superblock and no log of format 2 is written until all records are copied. The store therefore stays whole,
+ *    in format 1, until the first checkpoint replaces its superblocks. That checkpoint also frees the old index.
+ * 4. If space or memory is short, or a register is unreadable, the store keeps format 1. */
 #include "store/format1/format1.h"
 #include "store/format2/format2.h"
 
@@ -56,7 +64,8 @@ static err_t each_cell(struct store *s, enum table table, err_t (*action)(struct
         EACH (const struct listed, row, rows) {
             struct buffer *cell = table == TABLE_CHUNKS ? chunk_cell(s, row) : inline_cell(s, table, row->id);
             selection.after = row->id;
-            if ((err = cell ? action(s, table, cell) : E_CORRUPT))
+            err = cell ? action(s, table, cell) : E_CORRUPT;
+            if (err)
                 break;
         }
         array_free(&rows);
@@ -69,32 +78,40 @@ static err_t build(struct store *s)
     struct format2 *v2 = s->v2;
     uint64_t log_end = SUPERBLOCKS + COPIES * v2->super.log_blocks, index_end = blocks_for(space_index_used_end(s));
     ASSERT(s->failed || log_end * BLOCK_BYTES <= space_index_start(s));
-    TRY(s->failed ? E_IO : E_OK);
+    if (s->failed)
+        return E_IO;
     struct run old_index = {log_end, index_end - log_end}; /* with the rest of its log */
     bitmap_reset(v2);
     blocks_claim(v2, old_index);
     TRY(each_cell(s, TABLE_CHUNKS, claim_data));
-    if (!(v2->super.bitmap_first = blocks_find_run(v2, bitmap_blocks(v2))))
+    v2->super.bitmap_first = blocks_find_run(v2, bitmap_blocks(v2));
+    if (!v2->super.bitmap_first)
         return E_FULL;
     blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
     TRY(each_cell(s, TABLE_CHUNKS, copy_cell));
     TRY(each_cell(s, TABLE_REGISTERS, copy_cell));
     struct buffer *ring = inline_cell(s, TABLE_RING, RING_ID);
-    TRY(ring ? copy_cell(s, TABLE_RING, ring) : E_OK);
+    if (ring)
+        TRY(copy_cell(s, TABLE_RING, ring));
     blocks_release(v2, old_index);
     return s->failed ? E_IO : E_OK;
 }
 
 err_t format2_convert(struct store *s)
 {
+    ASSERT(s->format->version == 1 && !s->v2);
     struct superblock2 layout = format2_layout(s);
     err_t err = format2_open(s, &layout);
-    if (!err && (err = build(s)))
-        format2_close(s);
+    if (!err) {
+        err = build(s);
+        if (err)
+            format2_close(s);
+    }
     if (err == E_FULL || err == E_NO_MEMORY)
         host_log(s->fs, "the data partition keeps format 1 for now: too little %s for format 2",
                  err == E_FULL ? "free space" : "memory");
     TRY(err);
+    ASSERT(!s->v2->super.checkpoint && !s->v2->log_used); /* rule 3 */
     s->format->close(s);
     s->format = &format2;
     checkpoint(s);

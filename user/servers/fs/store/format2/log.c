@@ -1,16 +1,23 @@
-/* The log: one group for each commit since the last checkpoint.
+/* This file writes and replays the write-ahead log, which makes a commit durable without a checkpoint.
  *
- * 1. A group starts on a new block and is written to both copies, with one flush. One good copy is enough.
- * 2. A group is written only after the one before it is durable. If a later group exists, a missing one was therefore
- *    acknowledged, and the store is in doubt. So it is if the end of the log cannot be read. Otherwise the log ends in
- * a torn write. (If both copies of the last group are damaged later, the store's mark shows it.)
- * 3. The data of a chunk shares the flush of its group. The last group's chunks may be torn, so they are verified.
+ * A *group* holds the changes of one commit and the state of the store. Groups are numbered from 0 after each
+ * checkpoint, and are valid only with that checkpoint's *salt* in their checksum. A write is *torn* if a power cut
+ * interrupted it. A store is *in doubt* if it may have lost what it acknowledged (doubt.c).
+ *
+ * 1. A group starts on a new block and is written to both copies of the log, with one flush. One good copy is enough
+ *    for the replay. If the group does not fit or a copy cannot be written, the caller takes a checkpoint instead.
+ * 2. A group is written only after the one before it is durable. A group that is missing before a valid one was
+ *    therefore committed, and puts the store in doubt. The store is also in doubt if neither copy of the block after
+ *    the last group can be read. Anything else after the last group counts as a torn write. If both copies of the
+ *    last group were in fact damaged later, only the store's mark can show it (mark.c).
+ * 3. The data of a chunk shares the flush of its group. The last group's chunks may thus be torn, so the replay
+ *    verifies them.
  * 4. Every mount ends with a checkpoint and a new salt, so no group is ever appended to a torn log. */
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 #include "store/format2/format2.h"
 
-/* Followed by the changes: for each a byte with its table, and its cell. */
+/* The changes follow this header. Each is a byte that names its table, and then its cell. */
 struct PACKED group {
     uint64_t checksum; /* of the rest and the changes, seeded with the salt */
     uint32_t number, bytes;
@@ -34,6 +41,7 @@ bool log_write(struct store *s)
 {
     struct format2 *v2 = s->v2;
     array_grow(&v2->group, sizeof(struct group));
+    ASSERT(v2->log_groups <= v2->log_used && v2->log_used <= v2->super.log_blocks);
     uint64_t blocks = blocks_for(v2->group.bytes);
     if (v2->log_used + blocks > v2->super.log_blocks)
         return false;
@@ -102,6 +110,7 @@ static void replay(struct store *s, const struct group *group, bool is_last)
 
 void log_replay(struct store *s)
 {
+    ASSERT(!s->v2->log_used && !s->v2->group.bytes && !s->v2->changed_bytes);
     uint8_t *unreadable = allocate(s->v2->super.log_blocks + 1);
     uint8_t *logs[COPIES] = {read_log(s, 0, unreadable), read_log(s, 1, unreadable)};
     size_t end = 0;

@@ -1,4 +1,17 @@
-/* The records of format 2: the changes in memory, on top of the trees. Decides whether a change fits. */
+/* This file gets, puts, removes and lists the records of formats 2 and 3, and decides whether a change fits.
+ *
+ * A *change* is the newest cell of a record that was put or removed since the last checkpoint. Changes are kept in
+ * memory, in the order of their ids. The *promised* blocks are an upper bound on what the next checkpoint needs for
+ * them. The *floor* is free space that lets a checkpoint remove a record, and the *reserve* is further space for
+ * deleting and renaming files.
+ *
+ * 1. A record has at most one change, which hides the record's cell in the tree from every read and every listing.
+ * 2. A change is admitted only if the available blocks cover all promises, including its own. It is refused only
+ *    if a checkpoint would free no more.
+ * 3. A put that adds or enlarges a record must also leave the floor free. Without ROOM_RESERVE, it must leave the
+ *    reserve free too.
+ * 4. Only the body of a chunk is written outside the log before a checkpoint. Every other record is logged whole.
+ * 5. A change releases the blocks of the body that it replaces. They are not reused before the next checkpoint. */
 #include "store/format2/discards.h"
 
 #define CHANGES_MAX    1024u
@@ -87,6 +100,7 @@ void changes_apply(struct store *s, enum table table, struct buffer *cell)
     v2->promised_blocks += unplaced_blocks(cell);
     struct change *earlier = find_change(&v2->changes[table], change.id);
     if (earlier) {
+        ASSERT(v2->changed_bytes >= earlier->cell->bytes && v2->promised_blocks >= unplaced_blocks(earlier->cell));
         v2->changed_bytes -= earlier->cell->bytes;
         v2->promised_blocks -= unplaced_blocks(earlier->cell);
         buffer_drop(earlier->cell);
@@ -124,10 +138,13 @@ static err_t admit(struct store *s, uint64_t body_blocks, uint64_t must_stay_fre
     }
 }
 
-/* A checkpoint before this change may have saved the stamp of its commit, which the mark must tell from that. */
+/* A checkpoint in the middle of a commit saves that commit's stamp. A later change needs a higher stamp, or the mark
+ * could not show that the change was lost. */
 static void change(struct store *s, enum table table, struct buffer *cell)
 {
-    s->state.stamp += s->state.stamp == s->v2->super.state.stamp;
+    ASSERT(table == TABLE_CHUNKS || !cell_has_blocks(as_cell(cell)));
+    if (s->state.stamp == s->v2->super.state.stamp)
+        s->state.stamp++;
     log_add(s->v2, table, as_cell(cell));
     changes_apply(s, table, cell);
 }
@@ -153,9 +170,12 @@ static err_t put(struct store *s, enum table table, uint64_t id, struct slice re
     bool is_large = cell_bytes > CELL_MAX;
     TRY(admit(s, is_large ? blocks_for(cell_bytes) : 0, grows ? kept_free(s->v2, room) : 0));
     struct cell inline_cell = {.id = id, .stamp = s->state.stamp, .kind = CELL_INLINE};
-    change(s, table,
-           is_large && table == TABLE_CHUNKS ? cell_place(s, table, id, s->state.stamp, record)
-                                             : cell_new(inline_cell, record, NO_BYTES));
+    struct buffer *cell;
+    if (is_large && table == TABLE_CHUNKS)
+        cell = cell_place(s, table, id, s->state.stamp, record);
+    else
+        cell = cell_new(inline_cell, record, NO_BYTES);
+    change(s, table, cell);
     return E_OK;
 }
 

@@ -1,4 +1,16 @@
-/* The trees on the disk. They change only in tree_merge, which writes new pages and leaves the old ones as they are. */
+/* This file reads and rewrites the copy-on-write B-trees that hold a store's tables on the disk.
+ *
+ * A *page* is one block of *cells*, in the order of their ids. A cell of a *leaf* is a record. A cell of any other
+ * page names a child page, with the child's checksum and the highest stamp below it. A page has a *flaw* if a copy
+ * of it is bad. It is *lost* if both copies are bad and it is not in the cache.
+ *
+ * 1. A tree changes only in tree_merge, which takes changes in the order of their ids. It writes new pages and
+ *    releases the old ones without overwriting them, so the last checkpoint stays whole.
+ * 2. Each page is written to two different blocks, which are allocated from opposite ends of the disk and read back.
+ * 3. A copy is used only if it matches the checksum in its parent, or for a root, in the superblock.
+ * 4. A read that finds a flaw records it, and the next commit replaces the page.
+ * 5. A lost page reads as empty, but the ids that it covers are first put in doubt (doubt.c). The page is not read
+ *    again, even if its sectors recover. */
 #include "store/format2/format2.h"
 
 #define PAGE_ROOM     (BLOCK_BYTES - sizeof(uint16_t))
@@ -99,8 +111,10 @@ static struct buffer *load(struct store *s, const struct node *node, bool scrubs
     const struct cached_page *slot = cache_slot(s, &node->child);
     bool cached = slot->block == node->child.blocks[0] && slot->checksum == node->child.checksum, flawed = false;
     struct buffer *page = cached ? buffer_hold(slot->page) : NULL;
-    if (!node->child.blocks[0] || (page ? !scrubs : is_lost(s, &node->child)))
+    if (!node->child.blocks[0] || (page && !scrubs))
         return page;
+    if (!page && is_lost(s, &node->child))
+        return NULL;
     for (uint32_t copy = 0; copy < COPIES && (!page || scrubs); copy++) {
         struct buffer *read = read_copy(s, &node->child, copy);
         flawed |= !read;
@@ -202,6 +216,7 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
         blocks_write_verified(s, buffer_slice(page), copy ? PLACE_HIGH : PLACE_LOW, &block);
         child.blocks[copy] = block;
     }
+    ASSERT(s->failed || child.blocks[0] != child.blocks[1]);
     cache_page(s, &child, page);
     buffer_drop(page);
     array_add(parent, SLICE_OF(reference));
@@ -248,6 +263,7 @@ static bool add_changes(struct slice changes, uint64_t id, struct array *merged)
     bool has_id = false;
     EACH (const struct change, change, changes) {
         const struct cell *cell = (const struct cell *)change->cell->data;
+        ASSERT(change == changes.at || change[-1].id < change->id);
         has_id = cell->id == id;
         ASSERT(!cell_is_unplaced(cell));
         if (cell->kind != CELL_REMOVED)
@@ -269,7 +285,9 @@ static void merge_node(struct store *s, const struct node *node, struct slice ch
     EACH_CELL(cell, cells)
     {
         if (node->height == 1) {
-            if (!add_changes(take_changes(&changes, cell->id), cell->id, merged))
+            const struct slice up_to_cell = take_changes(&changes, cell->id);
+            const bool is_replaced = add_changes(up_to_cell, cell->id, merged);
+            if (!is_replaced)
                 array_add(merged, cell_slice(cell));
             continue;
         }
