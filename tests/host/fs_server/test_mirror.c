@@ -128,7 +128,7 @@ static void test_evicted_pages_return_with_all_changes(void)
     OK(file_sync(file, NEVER));
     OK(write_file(on(3), "/file", 0, (struct slice){"swN", 3}));
     CHECK_STRING(memory_at(map(STORES)), "swN3");
-    free_pages = 1; /* for the twin alone */
+    free_pages = 1; /* for the baseline alone */
     EXPECT_ERROR(memory_touch(memory, 0, true), E_NO_MEMORY);
     CHECK_EQUAL(free_pages, 1);
 }

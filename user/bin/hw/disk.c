@@ -176,7 +176,7 @@ static int refuse(const struct disk_row *row, err_t err)
 }
 
 /* It may be another path to the same disk. If not, the file server could take the one for the other. */
-static const struct disk_row *twin_with_data(const struct disk_row *row)
+static const struct disk_row *duplicate_with_data(const struct disk_row *row)
 {
     for (const struct disk_row *other = rows; row->serial[0] && other < rows + row_count; other++)
         if (other != row && other->in_use && other->partition_bytes[DISK_ROLE_DATA] &&
@@ -193,10 +193,10 @@ static int initialise(const char *word, bool confirmed, bool data_only)
     bool was_in_use = row->in_use;
     if (row->read_only || (row->in_use && row->content != DISK_CHECKING))
         return refuse(row, row->read_only ? E_READ_ONLY : E_BUSY);
-    const struct disk_row *twin = twin_with_data(row);
-    if (twin)
+    const struct disk_row *duplicate = duplicate_with_data(row);
+    if (duplicate)
         return fail("cannot initialise %s: it has the serial number of %s, which holds a part of /data",
-                    name_of(row).bytes, name_of(twin).bytes);
+                    name_of(row).bytes, name_of(duplicate).bytes);
     if (!confirmed && !isatty(STDIN_FILENO))
         return fail("nothing was erased; confirm at a terminal, or add --yes");
     if (!confirmed && !confirm(row))

@@ -98,8 +98,8 @@ static err_t list(struct vfs_xattr_call *call, struct span set)
 
 static err_t load(struct vfs_xattr_call *call, struct span set)
 {
-    for (struct attribute a, twin; set.bytes;) {
-        if (take_attribute(&set, &a) || find(set, a.name, &twin) != E_NOT_FOUND)
+    for (struct attribute a, duplicate; set.bytes;) {
+        if (take_attribute(&set, &a) || find(set, a.name, &duplicate) != E_NOT_FOUND)
             return E_INVALID;
         TRY(put_attribute(call, &a));
     }

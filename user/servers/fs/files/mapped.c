@@ -5,11 +5,12 @@
  *    that time, where commits, stat, quotas and locks find it.
  * 2. A block is admitted like a write before its first page is pinned, and holds its quota and its space until the
  *    last one is unpinned. A store that is refused does not happen.
- * 3. The twin has exactly the pinned pages, without the uncommitted stores. Only bytes that differ from the twin are
- *    committed, so stores do not undo what another node wrote to the same page.
- * 4. The twin changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it. The
- *    server itself repeats only a commit that lacked space: after any other failure, the writer may have a successor.
- *    If the commit may have taken effect, its bytes are *doubted*: they count as stores even if they equal the twin.
+ * 3. The baseline has exactly the pinned pages, without the uncommitted stores. Only bytes that differ from the
+ *    baseline are committed, so stores do not undo what another node wrote to the same page.
+ * 4. The baseline changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it.
+ *    The server itself repeats only a commit that lacked space: after any other failure, the writer may have a
+ *    successor. If the commit may have taken effect, its bytes are *doubted*: they count as stores even if they equal
+ *    the baseline.
  * 5. Stores are dropped if their lock was lost, if they could undo a successor's work, or if no program maps the file
  *    any more and they cannot be committed. That counts in file->failures.
  * 6. A mapping outlasts its server unless it had uncommitted stores or its file was locked. The notes show both in time
@@ -29,7 +30,7 @@
         if (page_bit(at) & (mask))
 
 struct page_pair {
-    uint8_t page[PAGE_BYTES], twin[PAGE_BYTES];
+    uint8_t page[PAGE_BYTES], baseline[PAGE_BYTES];
     const uint8_t *doubted; /* as in the block */
     size_t start;           /* within the block */
 };
@@ -93,7 +94,7 @@ static void put(struct host_pages *pages, uint64_t offset, struct slice data)
 static bool is_stored(const struct page_pair *pair, size_t i)
 {
     const size_t at = pair->start + i;
-    return pair->page[i] != pair->twin[i] || (pair->doubted && pair->doubted[at / 8] >> at % 8 & 1);
+    return pair->page[i] != pair->baseline[i] || (pair->doubted && pair->doubted[at / 8] >> at % 8 & 1);
 }
 
 /* Returns the first byte from `at` on that is no store. It passes whole words in which every byte has changed. */
@@ -102,7 +103,7 @@ static size_t end_of_stores(const struct page_pair *pair, size_t at, size_t byte
     const uint64_t ones = UINT64_MAX / UINT8_MAX;
     for (uint64_t now, before; at + sizeof now <= bytes; at += sizeof now) {
         __builtin_memcpy(&now, pair->page + at, sizeof now);
-        __builtin_memcpy(&before, pair->twin + at, sizeof before);
+        __builtin_memcpy(&before, pair->baseline + at, sizeof before);
         const uint64_t changes = now ^ before;
         const bool has_equal_byte = (changes - ones) & ~changes & ones << 7;
         if (has_equal_byte)
@@ -130,13 +131,13 @@ static void forget_stores(struct block *block)
 static bool get_pair(const struct file *file, uint64_t offset, size_t bytes, struct page_pair *pair)
 {
     get(file->mapping->cache, offset, pair->page, bytes);
-    get(file->mapping->twin, offset, pair->twin, bytes);
+    get(file->mapping->baseline, offset, pair->baseline, bytes);
     pair->doubted = blocks_find(file, offset / CHUNK_BYTES)->doubted;
     pair->start = offset % CHUNK_BYTES;
     for (size_t i = 0; pair->doubted && i < bytes; i++)
         if (is_stored(pair, i))
             return true;
-    return memcmp(pair->page, pair->twin, bytes) != 0;
+    return memcmp(pair->page, pair->baseline, bytes) != 0;
 }
 
 /* ---- from the file to the cache ---- */
@@ -147,7 +148,7 @@ static void show(const struct file *file, uint64_t offset, struct slice data)
     for (struct slice part; data.bytes; offset += part.bytes, data = slice_from(data, part.bytes)) {
         part = (struct slice){data.at, min64(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
         if (host_pages_write(file->mapping->cache, offset, part) && is_pinned(file, offset)) {
-            put(file->mapping->twin, offset, part);
+            put(file->mapping->baseline, offset, part);
             end_doubts(blocks_find(file, offset / CHUNK_BYTES), offset, part.bytes);
         }
     }
@@ -175,11 +176,11 @@ static err_t resize(struct file *file, uint64_t bytes)
     const uint64_t kept = min64(bytes, m->bytes);
     if (bytes == m->bytes)
         return E_OK;
-    if (bytes > m->bytes) /* the twin is never the shorter one */
-        TRY(host_pages_resize(m->twin, bytes));
+    if (bytes > m->bytes) /* the baseline is never the shorter one */
+        TRY(host_pages_resize(m->baseline, bytes));
     TRY(host_pages_resize(m->cache, bytes));
     if (bytes < m->bytes) {
-        (void)host_pages_resize(m->twin, bytes);
+        (void)host_pages_resize(m->baseline, bytes);
         forget_pages_from(file, bytes);
     }
     m->bytes = bytes;
@@ -197,15 +198,15 @@ static err_t update_page(struct file *file, uint64_t offset)
     struct page_pair old;
     TRY(file_read_range(file, offset, now, bytes));
     (void)get_pair(file, offset, bytes, &old);
-    if (memcmp(old.twin, now, bytes) == 0)
+    if (memcmp(old.baseline, now, bytes) == 0)
         return E_OK;
     for (size_t first = 0, end; first < bytes; first = end + 1) {
-        for (end = first; end < bytes && old.twin[end] != now[end] && !is_stored(&old, end);)
+        for (end = first; end < bytes && old.baseline[end] != now[end] && !is_stored(&old, end);)
             end++;
         if (end > first)
             put(m->cache, offset + first, (struct slice){now + first, end - first});
     }
-    put(m->twin, offset, (struct slice){now, bytes});
+    put(m->baseline, offset, (struct slice){now, bytes});
     return E_OK;
 }
 
@@ -334,7 +335,7 @@ void mapping_drop_stores(struct file *file, err_t cause)
     EACH (struct block, block, file->blocks) {
         EACH_PAGE (at, block, block->pinned) {
             if (get_pair(file, at, rest_of_page(m, at), &pair))
-                put(m->cache, at, (struct slice){pair.twin, rest_of_page(m, at)});
+                put(m->cache, at, (struct slice){pair.baseline, rest_of_page(m, at)});
         }
         forget_stores(block);
     }
@@ -407,15 +408,15 @@ void mapping_buffer_stores(struct file *file, struct block *block)
     }
 }
 
-/* The pages may have newer stores by now, so the twin takes the bytes from the block. */
+/* The pages may have newer stores by now, so the baseline takes the bytes from the block. */
 void mapping_end_stores(struct file *file, struct block *block)
 {
     const struct mapping *m = file->mapping;
-    uint8_t twin[PAGE_BYTES];
+    uint8_t baseline[PAGE_BYTES];
     EACH_PAGE (at, block, block->stored) {
-        get(m->twin, at, twin, PAGE_BYTES);
-        block_overlay(block, at % CHUNK_BYTES, twin, PAGE_BYTES);
-        put(m->twin, at, SLICE_OF(twin));
+        get(m->baseline, at, baseline, PAGE_BYTES);
+        block_overlay(block, at % CHUNK_BYTES, baseline, PAGE_BYTES);
+        put(m->baseline, at, SLICE_OF(baseline));
     }
     forget_stores(block);
 }
@@ -435,11 +436,11 @@ static void unpin_clean_pages(struct file *file)
     const struct mapping *m = file->mapping;
     EACH (struct block, block, file->blocks) {
         EACH_PAGE (at, block, block->pinned & ~block->stored) {
-            if (host_pages_unpin(m->cache, at) && host_pages_unpin(m->twin, at))
+            if (host_pages_unpin(m->cache, at) && host_pages_unpin(m->baseline, at))
                 block->pinned -= page_bit(at);
         }
     }
-    host_pages_evict(m->twin);
+    host_pages_evict(m->baseline);
     blocks_prune(file);
 }
 
@@ -505,10 +506,10 @@ static err_t pin_page(struct file *file, struct block *block, uint64_t offset)
         TRY(file_read_range(file, offset, page, data.bytes));
     if (!file->counts.pinned)
         file->mapping->basis = mapping_basis_now(file);
-    TRY(host_pages_supply(m->twin, offset, data, true));
+    TRY(host_pages_supply(m->baseline, offset, data, true));
     const err_t err = host_pages_supply(m->cache, offset, data, true);
     if (err)
-        (void)host_pages_unpin(m->twin, offset);
+        (void)host_pages_unpin(m->baseline, offset);
     else
         block_pin(file, block, page_bit(offset));
     return err;
@@ -600,7 +601,7 @@ static void destroy(struct file *file)
     if (file->mapping->claim)
         locks_release(file, file->mapping->claim);
     host_pages_destroy(file->mapping->cache);
-    host_pages_destroy(file->mapping->twin);
+    host_pages_destroy(file->mapping->baseline);
     release(file->mapping);
     file->mapping = NULL;
     file->fs->files.mappings--;
@@ -644,10 +645,10 @@ static err_t attach(struct file *file, struct mapping m)
 {
     struct fs *fs = file->fs;
     ASSERT(!file->mapping);
-    TRY(host_pages_create(NULL, &m.twin));
-    const err_t err = m.bytes == PAGE_BYTES ? E_OK : host_pages_resize(m.twin, m.bytes);
+    TRY(host_pages_create(NULL, &m.baseline));
+    const err_t err = m.bytes == PAGE_BYTES ? E_OK : host_pages_resize(m.baseline, m.bytes);
     if (err) {
-        host_pages_destroy(m.twin);
+        host_pages_destroy(m.baseline);
         return err;
     }
     m.cleaned_at = host_now();

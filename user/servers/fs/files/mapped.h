@@ -12,7 +12,7 @@ struct store_basis {
 };
 
 struct mapping {
-    struct host_pages *cache, *twin;
+    struct host_pages *cache, *baseline;
     uint64_t bytes;       /* of both: up to the end of the file */
     uint64_t low, high;   /* the range that was asked for, in whole pages */
     bool has_stores;      /* it was mapped writable */

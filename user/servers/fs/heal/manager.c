@@ -8,7 +8,7 @@
 #define REVIEW_INTERVAL (30 * SECOND)
 #define ABSENCE_LIMIT   (60 * SECOND)   /* after which a store's data is copied elsewhere */
 #define REBOOT_LIMIT    (1800 * SECOND) /* the same for a node that keeps its data */
-#define TWIN_LIMIT      (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
+#define PARTNER_LIMIT   (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
 
 struct absence {
     uint64_t store, since;
@@ -135,7 +135,7 @@ static bool track_absences(struct manager *m, const struct array *survey, bool *
         m->absences[i].announced |= survey_of_member(survey, member)->keeps_data;
         uint64_t limit = m->absences[i].announced ? REBOOT_LIMIT : ABSENCE_LIMIT;
         if (m->pair_was_up)
-            limit = TWIN_LIMIT;
+            limit = PARTNER_LIMIT;
         overdue[i] = host_now() - m->absences[i].since >= limit || (!up && !members_find(&ring->target, member->store));
         all_up &= up;
     }

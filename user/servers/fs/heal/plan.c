@@ -236,13 +236,13 @@ static bool is_mirrored(const struct plan *p, const struct member *member)
     return mirrored;
 }
 
-static bool twin_can_go_on(const struct plan *p, uint32_t index)
+static bool partner_can_go_on(const struct plan *p, uint32_t index)
 {
     const struct members *current = &p->next->current;
     if (!mirroring_is_pair(p->ring) || !is_mirrored(p, &current->at[index]))
         return false;
-    const struct report *twin = &survey_of_member(p->survey, &current->at[1 - index])->report;
-    return !(twin->flags & (REPORT_IN_DOUBT | REPORT_STUCK));
+    const struct report *partner = &survey_of_member(p->survey, &current->at[1 - index])->report;
+    return !(partner->flags & (REPORT_IN_DOUBT | REPORT_STUCK));
 }
 
 /* A lost store is abandoned without the operator only if nothing can be saved by waiting: it was in memory, or it was
@@ -257,7 +257,7 @@ static void update_current(const struct plan *p, const bool *overdue)
             member->node = (uint16_t)row->node.node;
         if (is_lost(p, member) && (p->ring->in_memory || is_mirrored(p, member)))
             member->abandoned = true;
-        if (overdue[i] && twin_can_go_on(p, i))
+        if (overdue[i] && partner_can_go_on(p, i))
             member->abandoned = true;
     }
     mirroring_follow_move(current, p->survey);

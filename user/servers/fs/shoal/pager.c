@@ -60,8 +60,8 @@ err_t pager_start(void)
         TRY(supervisor_lasting_budget(SUPERVISOR, &b->caches));
     if (!b->copies)
         TRY(os_create(os_budget(), OBJECT_BUDGET, mirrors_bytes_max(), 1, flags, &b->copies));
-    if (!b->twins) /* each of their pages stands for a pinned one too */
-        TRY(os_create(b->copies, OBJECT_BUDGET, mirrors_bytes_max() / 2, 1, flags, &b->twins));
+    if (!b->baselines) /* each of their pages stands for a pinned one too */
+        TRY(os_create(b->copies, OBJECT_BUDGET, mirrors_bytes_max() / 2, 1, flags, &b->baselines));
     TRY(fault_loop_start(&loop, b->caches));
     if (!is_tending)
         TRY(task_start(tend_task, NULL));

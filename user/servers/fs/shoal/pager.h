@@ -11,10 +11,10 @@ enum map_kind { MAP_KIND_PRIVATE, MAP_KIND_SHARED };
 
 /* ---- pager.c ---- */
 
-/* Copies and twins may not use the node's reserve. Caches may, so that a full node can still read them. */
+/* Copies and baselines may not use the node's reserve. Caches may, so that a full node can still read them. */
 extern struct map_budgets {
     handle_t caches; /* it outlives this server */
-    handle_t copies, twins;
+    handle_t copies, baselines;
 } map_budgets;
 
 void pager_resume(void); /* before the server answers anybody */

@@ -17,8 +17,8 @@ struct notes {
 };
 
 struct host_pages {
-    struct cache_entry cache; /* its key is the inode. A twin is in no table */
-    struct file *file;        /* NULL for a twin */
+    struct cache_entry cache; /* its key is the inode. A baseline is in no table */
+    struct file *file;        /* NULL for a baseline */
     bool is_detached;         /* then it has a reference to the file */
     handle_t noted;           /* HANDLE_NONE: it ends with this server */
     struct notes notes;
@@ -195,7 +195,7 @@ err_t host_pages_create(struct file *file, struct host_pages **pages)
     if (file && cache_table_count(&shared_maps) >= pager_files_max())
         return E_NO_MEMORY;
     TRY(pager_start());
-    TRY(os_cache_create(file ? map_budgets.caches : map_budgets.twins, PAGE_BYTES, MEMORY_FILE, &memory));
+    TRY(os_cache_create(file ? map_budgets.caches : map_budgets.baselines, PAGE_BYTES, MEMORY_FILE, &memory));
     struct host_pages *p = *pages = allocate(sizeof *p);
     *p = (struct host_pages){.cache.memory = memory, .file = file};
     if (!file)
