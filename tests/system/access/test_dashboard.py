@@ -168,6 +168,9 @@ def test_a_failed_batch_job_shows_its_cause_output_and_plot(cluster, page, logs)
     page.shows("#log", "solving turbine")
     page.shows("#usage", "1 CPU and 16 MiB")
     page.shows("#plot-task-memory", "MiB")
+    page.shows("#tasks", "slurm_script")
+    page.browser.execute_script("document.querySelector('#tasks code').textContent = ''")
+    page.shows("#tasks", "slurm_script")  # A refresh has now compared the panel with its new content.
     page.browser.save_screenshot(str(logs / "failed.png"))
     assert [line for line in page.browser.get_log("browser") if line["level"] == "SEVERE"] == []
     show_as(dave)

@@ -39,7 +39,8 @@ function warn(text) {
 
 // Changes only what differs, so that focus, selection and a click in progress survive a refresh.
 function update(parent, children) {
-  children.forEach((child, index) => {
+  children.forEach((given, index) => {
+    const child = given instanceof Node ? given : document.createTextNode(given);
     const old = parent.childNodes[index];
     if (!old) parent.append(child);
     else if (old.cloneNode().isEqualNode(child.cloneNode())) update(old, [...child.childNodes]);
