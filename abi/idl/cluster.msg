@@ -318,6 +318,11 @@ op rename 122 "Give a node another name. E_EXISTS: a member has it. E_NOT_SUPPOR
   in  string name[31]
   fail E_NOT_FOUND, E_EXISTS, E_INVALID, E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT
 
+op advise 123 "For the node server: give advice on the last question about the voters (empty: none), and wait for the next. Both records are private to an image: lib/node/include/node/advice.h"
+  in  bytes advice[1024]
+  lend out question
+  fail E_INVALID, E_NO_RIGHT
+
 op derive_key 90 "A key for one service, derived from the cluster key with this id (0: the one in use). E_NOT_FOUND once that key is dropped"
   in  u64 key_id
   in  string purpose[31]

@@ -85,6 +85,7 @@ enum phase {
     PHASE_QUEUED,   /* its lock */
     PHASE_FINDING,  /* another node's answer */
     PHASE_FOUND,    /* it is here: found_err, refs[0] */
+    PHASE_ADVISING, /* the leader's next question about the voters */
     PHASE_WAITING   /* something that is looked for in each round */
 };
 
@@ -210,6 +211,7 @@ void cluster_service_run(void);
 bool cluster_answer(struct request *r, err_t err, struct answer *a);
 void cluster_proposed(void *context, uint64_t token, const struct tables_result *result);
 void cluster_members_answered(void *context, uint64_t token, err_t err, const char *words);
+void cluster_consult(void *context, const struct members_question *question);
 bool cluster_sending(void *context, uint64_t token, bool sends);
 void cluster_readable(void *context, uint64_t token, err_t err);
 struct request *cluster_request(uint64_t token);

@@ -96,6 +96,7 @@ static void open_node(void)
                                             .sending = cluster_sending,
                                             .readable = cluster_readable,
                                             .members_answered = cluster_members_answered,
+                                            .consult = cluster_consult,
                                             .event = cluster_event,
                                             .replaced = cluster_replaced,
                                             .session_begin = hook_session_begin,

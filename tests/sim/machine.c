@@ -66,6 +66,24 @@ static void members_answered(void *machine, uint64_t token, err_t err, const cha
     say(machine, words);
 }
 
+/* The node server. In two seeds of five it takes time, and during the faults it also stalls and loses questions. */
+static void consult(void *machine, const struct members_question *question)
+{
+    struct machine *n = machine;
+    struct members_advice advice;
+    members_advise(question, &advice);
+    if (w.seed % 5 >= 2) {
+        node_advise(n->node, &advice, sizeof(advice));
+        return;
+    }
+    const bool faulty = w.formed && !w.calm && rng_chance(500000);
+    if (faulty && rng_chance(500000))
+        return;
+    void *copy = malloc(sizeof(advice));
+    memcpy(copy, &advice, sizeof(advice));
+    event_add(rng_below(faulty ? 3 * SECOND : MS), EVENT_ADVICE, n->number, n->life, copy, sizeof(advice));
+}
+
 static void event(void *machine, const struct tables_event *e) {}
 static void replaced(void *machine) {}
 static void session_begin(void *machine, uint32_t node, const uint64_t boot[2]) {}
@@ -125,6 +143,7 @@ void machine_start(struct machine *n)
                                      .proposed = clients_proposed,
                                      .readable = clients_readable,
                                      .members_answered = members_answered,
+                                     .consult = consult,
                                      .event = event,
                                      .replaced = replaced,
                                      .session_begin = session_begin,
@@ -266,6 +285,8 @@ void machine_event(struct machine *n, struct event *e)
             disk_done(n);
         else if (e->kind == EVENT_LATE_MESSAGE)
             probes_late_message(n, e);
+        else if (e->kind == EVENT_ADVICE)
+            node_advise(n->node, e->data, e->bytes);
         machine_round(n);
     }
     free(e->data);

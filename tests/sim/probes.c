@@ -7,7 +7,8 @@ PROBE(raft_start);
 PROBE(raft_update);
 PROBE(raft_receive);
 PROBE(tables_apply);
-PROBE(members_decide);
+PROBE(members_maintain);
+PROBE(members_permit);
 PROBE(lease_clock_begin);
 PROBE(node_raft_restore);
 PROBE(node_take_raft);
@@ -130,13 +131,26 @@ err_t probe_tables_apply(struct tables *t, uint64_t index, uint64_t term, const 
 }
 
 /* Simulated runs are shorter than the real hold-down times. */
-void probe_members_decide(const struct members_view *v, struct members_decision *decision)
+static void shorten_hold_down(void)
 {
-    running->node->members.view.hold_ns = 2 * SECOND;
-    running->node->members.view.rest_ns = SECOND;
-    real_members_decide(v, decision);
+    running->node->members.question.view.hold_ns = 2 * SECOND;
+    running->node->members.question.view.rest_ns = SECOND;
+}
+
+void probe_members_maintain(const struct members_view *v, struct members_decision *decision)
+{
+    shorten_hold_down();
+    real_members_maintain(v, decision);
     if (decision->change)
         ghost_rule(v, decision);
+}
+
+/* Advice must be right for the facts at its arrival, however late that is. */
+bool probe_members_permit(const struct members_view *v, const struct raft_conf_change *change)
+{
+    shorten_hold_down();
+    ghost_rule(v, &(struct members_decision){.change = true, .what = *change});
+    return real_members_permit(v, change);
 }
 
 /* If a change of leader stopped cluster time, frequent elections would keep the leases of dead nodes alive. */

@@ -48,6 +48,7 @@ ROWS = [
     ("user/lib/*/", PROGRAM),
     ("user/servers/access/", PROGRAM | {"bearssl"}),
     ("user/servers/fs/", PROGRAM | {"wire", "seal", "hashring", "paxos"}),
+    ("user/servers/node/", PROGRAM | {"node"}),
     ("user/servers/*/", PROGRAM | {"wire", "raft"}),
     ("user/bin/*/", PROGRAM | {"wire"}),
     ("user/", PROGRAM),

@@ -6,7 +6,7 @@ from pathlib import Path
 from conditionals import TOKEN
 
 BYTES_MAX = 800_000
-LINES_MAX = 45_294  # release 0.5 has 1,000 fewer
+LINES_MAX = 44_997
 ASSERTIONS = ("ASSERT", "assert", "_Static_assert")
 
 

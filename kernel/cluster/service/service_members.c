@@ -1,4 +1,6 @@
 /* What an operator asks of the members: the node asks the leader, and answers in words. */
+#include <node/advice.h>
+
 #include "service_private.h"
 
 static void begin_members(struct request *r)
@@ -22,6 +24,26 @@ void cluster_members_answered(void *context, uint64_t token, err_t err, const ch
         ANSWER(r, members, .result = (uint32_t)err, .words = words, .words_length = (uint32_t)strlen(words));
 }
 
+static void begin_advise(struct request *r)
+{
+    DECODE(advise, r)
+    if (in.question_length != sizeof(struct members_question) ||
+        (in.advice_length && (!cluster.node || node_advise(cluster.node, in.advice, in.advice_length))))
+        cluster_answer(r, E_INVALID, NULL);
+    else
+        r->phase = PHASE_ADVISING;
+}
+
+void cluster_consult(void *context, const struct members_question *question)
+{
+    list_for_each_safe(node, &cluster.requests)
+    {
+        struct request *r = container_of(node, struct request, node);
+        if (r->phase == PHASE_ADVISING)
+            cluster_answer(r, service_lend(r, 0, (struct tables_text){question, sizeof(*question)}), NULL);
+    }
+}
+
 static void begin_rename(struct request *r)
 {
     DECODE(rename, r)
@@ -30,4 +52,5 @@ static void begin_rename(struct request *r)
 }
 
 const struct service_op service_members_op = {.begin = begin_members};
+const struct service_op service_advise_op = {.begin = begin_advise};
 const struct service_op service_rename_op = {.begin = begin_rename};

@@ -1,4 +1,4 @@
-#include "members.h"
+#include "member_rules.h"
 
 #include <base/compare.h>
 #include <string.h>
@@ -41,19 +41,19 @@ uint32_t members_voters(const struct members_view *v, const struct raft_conf *co
     return count;
 }
 
-static uint32_t flags_of(const struct members_view *v, const struct members_log *log)
+uint32_t members_flags_of(const struct members_view *v, const struct members_log *log)
 {
     const struct raft_member *m = raft_conf_member(v->conf, log->id);
     return m ? m->flags : 0;
 }
 
-static bool is_voter(const struct members_view *v, const struct members_log *log)
+bool members_is_voter(const struct members_view *v, const struct members_log *log)
 {
-    return flags_of(v, log) & RAFT_VOTER;
+    return members_flags_of(v, log) & RAFT_VOTER;
 }
 
 /* More than half of each half is heard, not counting `without` (NULL: all count). */
-static bool has_quorum(const struct members_view *v, const struct raft_conf *conf, const struct members_log *without)
+bool members_has_quorum(const struct members_view *v, const struct raft_conf *conf, const struct members_log *without)
 {
     for (uint32_t half = RAFT_VOTER; half <= RAFT_VOTER_OLD; half <<= 1) {
         uint32_t heard, count = members_voters(v, conf, half, &heard);
@@ -66,10 +66,10 @@ static bool has_quorum(const struct members_view *v, const struct raft_conf *con
 }
 
 /* Whether all that are heard and vote know that the newest change is over: only then may the next one come. */
-static const struct members_log *unsettled(const struct members_view *v)
+const struct members_log *members_unsettled(const struct members_view *v)
 {
     for (uint32_t i = 0; i < v->count; i++) {
-        if (v->logs[i].heard && !v->logs[i].settled && is_voter(v, &v->logs[i]))
+        if (v->logs[i].heard && !v->logs[i].settled && members_is_voter(v, &v->logs[i]))
             return &v->logs[i];
     }
     return NULL;
@@ -77,7 +77,7 @@ static const struct members_log *unsettled(const struct members_view *v)
 
 /* ---- words ---- */
 
-static void put_node(struct text *t, const char *before, const struct members_log *log, const char *after)
+void members_put_node(struct text *t, const char *before, const struct members_log *log, const char *after)
 {
     text_put(t, before);
     if (log->number) {
@@ -88,27 +88,6 @@ static void put_node(struct text *t, const char *before, const struct members_lo
     text_put(t, after);
 }
 
-/* One or two of them, and what they do. */
-static void put_nodes(struct text *t, const struct members_log *const logs[2], uint32_t count, const char *one,
-                      const char *two)
-{
-    uint32_t a = logs[0]->number, b = logs[count - 1]->number;
-    if (count == 1) {
-        put_node(t, "", logs[0], one);
-        return;
-    }
-    text_format(t, "nodes %u and %u%s", a < b ? a : b, a < b ? b : a, two);
-}
-
-/* Whether it is not good yet; then *t says so. */
-static bool awaits(struct text *t, const struct members_log *log)
-{
-    if (log->good_since_ns != MEMBERS_NEVER)
-        return false;
-    put_node(t, "waiting for ", log, log->heard ? " to catch up" : " to come up");
-    return true;
-}
-
 static void put_seconds(struct text *t, uint64_t ns)
 {
     text_format(t, " in %llu s", (ns + MEMBERS_SECOND_NS - 1) / MEMBERS_SECOND_NS);
@@ -116,32 +95,32 @@ static void put_seconds(struct text *t, uint64_t ns)
 
 /* ---- making a change ---- */
 
-static void add(struct raft_conf_change *c, enum raft_change_op op, struct raft_id id)
+void members_add(struct raft_conf_change *c, enum raft_change_op op, struct raft_id id)
 {
     if (c->count < RAFT_CHANGES_MAX)
         c->changes[c->count++] = (struct raft_change){op, id};
 }
 
 /* All other logs of a node; of the learners alone, or of the voters too. */
-static void add_removals(const struct members_view *v, struct raft_conf_change *c, struct raft_id but, bool voters)
+void members_add_removals(const struct members_view *v, struct raft_conf_change *c, struct raft_id but, bool voters)
 {
     for (uint32_t i = 0; i < v->conf->count; i++) {
         const struct raft_member *m = &v->conf->members[i];
         if (m->id.node == but.node && m->id.log != but.log && (voters || m->flags == RAFT_LEARNER))
-            add(c, RAFT_REMOVE, m->id);
+            members_add(c, RAFT_REMOVE, m->id);
     }
 }
 
 /* Whether it may be made now. */
-static bool safe(const struct members_view *v, const struct raft_conf_change *c)
+bool members_safe(const struct members_view *v, const struct raft_conf_change *c)
 {
     struct raft_conf next;
-    return raft_conf_apply(v->conf, c, &next, NULL) == E_OK && has_quorum(v, &next, NULL);
+    return raft_conf_apply(v->conf, c, &next, NULL) == E_OK && members_has_quorum(v, &next, NULL);
 }
 
 /* The same for taking a vote away by hand. Who is lost right then must be known to be, or the rest may be no majority
  * for good: for a while one is still taken to be there, so all that count must have answered just now. */
-static bool safe_to_take(const struct members_view *v, const struct raft_conf_change *c)
+bool members_safe_to_take(const struct members_view *v, const struct raft_conf_change *c)
 {
     struct raft_conf next;
     if (raft_conf_apply(v->conf, c, &next, NULL) != E_OK)
@@ -158,186 +137,29 @@ static bool safe_to_take(const struct members_view *v, const struct raft_conf_ch
     return true;
 }
 
-static bool decided(struct members_decision *d, const struct raft_conf_change *c)
+bool members_decided(struct members_decision *d, const struct raft_conf_change *c)
 {
     d->change = true;
     d->what = *c;
     return true;
 }
 
-/* ---- who can have a vote ---- */
-
-static bool may_vote(const struct members_view *v, const struct members_log *log)
-{
-    return log->durable || v->disks < MEMBERS_DISKS;
-}
-
-/* A log that its node lost still has its vote: the new one may have that, and no other. */
-static bool has_voting_twin(const struct members_view *v, const struct members_log *log)
-{
-    for (uint32_t i = 0; i < v->conf->count; i++) {
-        const struct raft_member *m = &v->conf->members[i];
-        if (m->id.node == log->id.node && m->id.log != log->id.log && m->flags & RAFT_VOTER)
-            return true;
-    }
-    return false;
-}
-
-/* One on a disk before one in memory, then the lower number. */
-static bool goes_first(const struct members_log *a, const struct members_log *b)
-{
-    return a->durable != b->durable ? a->durable : a->number < b->number;
-}
-
-const struct members_log *members_substitute(const struct members_view *v, const struct members_log *leaving)
-{
-    const struct members_log *best = NULL;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct members_log *log = &v->logs[i];
-        bool wanted = log->wish == TABLES_WISH_NONE || log->wish == TABLES_WISH_VOTER;
-        if (flags_of(v, log) != RAFT_LEARNER || !wanted || !log->heard || !log->caught_up || !may_vote(v, log) ||
-            has_voting_twin(v, log) || (leaving->durable && !log->durable))
-            continue;
-        if (!best || goes_first(log, best))
-            best = log;
-    }
-    return best;
-}
-
-const struct members_log *members_successor(const struct members_view *v)
-{
-    const struct members_log *best = NULL;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct members_log *log = &v->logs[i];
-        bool wanted = log->wish == TABLES_WISH_NONE || log->wish == TABLES_WISH_VOTER;
-        if (!is_voter(v, log) || !wanted || !log->heard || !log->caught_up || raft_id_equal(log->id, v->self))
-            continue;
-        if (!best || goes_first(log, best))
-            best = log;
-    }
-    return best;
-}
-
-/* ---- what an operator wishes ---- */
-
-static struct raft_conf_change removal(const struct members_view *v, const struct members_log *log)
-{
-    struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
-    const struct members_log *substitute = is_voter(v, log) ? members_substitute(v, log) : NULL;
-    add(&c, RAFT_REMOVE, log->id);
-    add_removals(v, &c, log->id, true);
-    if (substitute)
-        add(&c, RAFT_ADD_VOTER, substitute->id);
-    if (!is_voter(v, log))
-        c.mode = RAFT_CHANGE_SIMPLE;
-    for (uint32_t i = 1; i < c.count; i++) { /* a former log of it that still counts as a voter */
-        const struct raft_member *m = raft_conf_member(v->conf, c.changes[i].id);
-        if (m && m->flags & RAFT_VOTER)
-            c.mode = RAFT_CHANGE_JOINT;
-    }
-    return c;
-}
-
-/* The vote goes to the substitute, or to nobody. */
-static struct raft_conf_change demotion(const struct members_view *v, const struct members_log *log)
-{
-    struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
-    const struct members_log *substitute = members_substitute(v, log);
-    if (substitute)
-        add(&c, RAFT_ADD_VOTER, substitute->id);
-    add(&c, log->lost ? RAFT_REMOVE : RAFT_ADD_LEARNER, log->id);
-    return c;
-}
-
-/* A leader that is to give up its vote first finds another, if there is one. */
-static bool hands_over(const struct members_view *v, const struct members_log *log, struct members_decision *d)
-{
-    struct text t = text_begin(d->why, sizeof(d->why));
-    if (!raft_id_equal(log->id, v->self) || !members_successor(v))
-        return false;
-    d->hand_over = true;
-    put_node(&t, "", log, " transfers its leadership before it gives up its vote");
-    return true;
-}
-
-static bool wish_away(const struct members_view *v, const struct members_log *log, struct members_decision *d)
-{
-    struct text t = text_begin(d->why, sizeof(d->why));
-    bool remove = log->wish == TABLES_WISH_REMOVED;
-    struct raft_conf_change c = remove ? removal(v, log) : demotion(v, log);
-    if (log->wish == TABLES_WISH_DRAINED && !members_substitute(v, log)) {
-        put_node(&t, "", log, " is drained and keeps its vote: there is no learner to replace it");
-        return false;
-    }
-    if (!safe_to_take(v, &c)) {
-        put_node(&t, "", log, remove ? " will be removed" : " will give up its vote");
-        text_put(&t, " once that leaves a quorum");
-        return false;
-    }
-    if (!remove && hands_over(v, log, d))
-        return false;
-    put_node(&t, "", log, remove ? " is being removed" : " gives up its vote");
-    return decided(d, &c);
-}
-
-static bool wish_promotion(const struct members_view *v, const struct members_log *log, struct members_decision *d)
-{
-    struct text t = text_begin(d->why, sizeof(d->why));
-    struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
-    if (!log->heard || !log->caught_up) {
-        put_node(&t, "waiting for ", log, log->heard ? " to catch up" : " to come up");
-        return false;
-    }
-    add(&c, RAFT_ADD_VOTER, log->id);
-    add_removals(v, &c, log->id, true);
-    if (!safe(v, &c)) {
-        put_node(&t, "", log, " will become a voter once that leaves a quorum");
-        return false;
-    }
-    put_node(&t, "", log, " becomes a voter");
-    return decided(d, &c);
-}
-
-/* False, and d->why is not empty: there is a wish that has to wait. */
-static bool by_wish(const struct members_view *v, struct members_decision *d)
-{
-    char waits[MEMBERS_WHY_BYTES] = "";
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct members_log *log = &v->logs[i];
-        uint32_t flags = flags_of(v, log);
-        bool made = false;
-        d->why[0] = 0;
-        if (log->wish == TABLES_WISH_REMOVED && flags)
-            made = wish_away(v, log, d);
-        else if ((log->wish == TABLES_WISH_LEARNER || log->wish == TABLES_WISH_DRAINED) && flags & RAFT_VOTER)
-            made = wish_away(v, log, d);
-        else if (log->wish == TABLES_WISH_VOTER && flags == RAFT_LEARNER && !log->lost)
-            made = wish_promotion(v, log, d);
-        if (made)
-            return true;
-        if (d->why[0] && !waits[0])
-            memcpy(waits, d->why, sizeof(waits));
-    }
-    memcpy(d->why, waits, sizeof(waits));
-    return false;
-}
-
 /* ---- by itself: taking in ---- */
 
-static bool take_in(const struct members_view *v, struct members_decision *d)
+bool members_take_in(const struct members_view *v, struct members_decision *d)
 {
     for (uint32_t i = 0; i < v->count; i++) {
         const struct members_log *log = &v->logs[i];
         struct raft_conf_change c = {.mode = RAFT_CHANGE_SIMPLE};
-        if (!log->heard || log->wish == TABLES_WISH_REMOVED || flags_of(v, log))
+        if (!log->heard || log->wish == TABLES_WISH_REMOVED || members_flags_of(v, log))
             continue;
-        add(&c, RAFT_ADD_LEARNER, log->id);
-        add_removals(v, &c, log->id, false); /* a voter's former log counts until it is replaced */
-        if (!safe(v, &c))
+        members_add(&c, RAFT_ADD_LEARNER, log->id);
+        members_add_removals(v, &c, log->id, false); /* a voter's former log counts until it is replaced */
+        if (!members_safe(v, &c))
             continue;
         struct text t = text_begin(d->why, sizeof(d->why));
-        put_node(&t, "", log, " is joining");
-        return decided(d, &c);
+        members_put_node(&t, "", log, " is joining");
+        return members_decided(d, &c);
     }
     return false;
 }
@@ -351,24 +173,26 @@ static const struct members_log *successor_log(const struct members_view *v, con
     for (uint32_t i = 0; i < v->count; i++) {
         const struct members_log *log = &v->logs[i];
         if (log->id.node == old->id.node && log != old && log->heard && !log->lost &&
-            flags_of(v, log) == RAFT_LEARNER && (log->wish == TABLES_WISH_NONE || log->wish == TABLES_WISH_VOTER))
+            members_flags_of(v, log) == RAFT_LEARNER &&
+            (log->wish == TABLES_WISH_NONE || log->wish == TABLES_WISH_VOTER))
             return log;
     }
     return NULL;
 }
 
 /* When it may vote: proved for long enough, and the last change long enough ago. */
-static uint64_t due(const struct members_view *v, const struct members_log *log)
+uint64_t members_due(const struct members_view *v, const struct members_log *log)
 {
     return larger(log->good_since_ns + v->hold_ns, v->changed_ns + v->rest_ns);
 }
 
 /* Decides on it, if its time has come and it is safe; else says what it waits for. */
-static bool when_due(const struct members_view *v, struct members_decision *d, struct text *t,
-                     const struct raft_conf_change *c, uint64_t at, bool is_safe)
+bool members_when_due(const struct members_view *v, struct members_decision *d, struct text *t,
+                      const struct raft_conf_change *c, uint64_t at, bool is_safe)
 {
+    d->timed = true;
     if (v->now_ns >= at && is_safe)
-        return decided(d, c);
+        return members_decided(d, c);
     if (v->now_ns < at)
         put_seconds(t, at - v->now_ns);
     else
@@ -376,307 +200,64 @@ static bool when_due(const struct members_view *v, struct members_decision *d, s
     return false;
 }
 
-static bool replace(const struct members_view *v, struct members_decision *d)
+bool members_replace(const struct members_view *v, struct members_decision *d)
 {
     for (uint32_t i = 0; i < v->count; i++) {
         const struct members_log *old = &v->logs[i];
-        const struct members_log *now = is_voter(v, old) && !old->heard ? successor_log(v, old) : NULL;
+        const struct members_log *now = members_is_voter(v, old) && !old->heard ? successor_log(v, old) : NULL;
         struct text t = text_begin(d->why, sizeof(d->why));
         struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
         if (!now)
             continue;
         if (now->good_since_ns == MEMBERS_NEVER) {
-            put_node(&t, "waiting for ", now, " to catch up and get its vote back");
+            members_put_node(&t, "waiting for ", now, " to catch up and get its vote back");
             return false;
         }
-        uint64_t at = larger(due(v, now), old->silent_since_ns + v->hold_ns);
-        add(&c, RAFT_ADD_VOTER, now->id);
-        add_removals(v, &c, now->id, true);
-        put_node(&t, "", now, " gets its vote back");
-        return when_due(v, d, &t, &c, at, safe(v, &c));
+        uint64_t at = larger(members_due(v, now), old->silent_since_ns + v->hold_ns);
+        members_add(&c, RAFT_ADD_VOTER, now->id);
+        members_add_removals(v, &c, now->id, true);
+        members_put_node(&t, "", now, " gets its vote back");
+        return members_when_due(v, d, &t, &c, at, members_safe(v, &c));
     }
     d->why[0] = 0;
     return false;
 }
 
-/* ---- by itself: growing ---- */
+/* ---- what the leader decides without advice ---- */
 
-static bool can_grow_by(const struct members_view *v, const struct members_log *log)
+bool members_changing(const struct members_view *v)
 {
-    return flags_of(v, log) == RAFT_LEARNER && log->wish == TABLES_WISH_NONE && log->durable && !log->lost &&
-           !has_voting_twin(v, log);
+    return v->busy || raft_conf_is_joint(v->conf);
 }
 
-/* Ready ones first, the longest ready of them first; then by number. */
-static bool goes_before(const struct members_log *a, const struct members_log *b)
+void members_maintain(const struct members_view *v, struct members_decision *d)
 {
-    if (a->good_since_ns != b->good_since_ns)
-        return a->good_since_ns < b->good_since_ns;
-    return a->number < b->number;
-}
-
-/* The best `wanted` (1 or 2) of those it can grow by; how many there are. */
-static uint32_t choose(const struct members_view *v, const struct members_log *best[2], uint32_t wanted)
-{
-    uint32_t found = 0;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct members_log *log = &v->logs[i];
-        if (!can_grow_by(v, log))
-            continue;
-        if (found < wanted)
-            best[found++] = log;
-        else if (goes_before(log, best[wanted - 1]))
-            best[wanted - 1] = log;
-        if (found == 2 && goes_before(best[1], best[0])) {
-            const struct members_log *first = best[1];
-            best[1] = best[0];
-            best[0] = first;
-        }
-    }
-    return found;
-}
-
-/* Voters come in odd numbers: an even one bears no more failures than the odd one below it. */
-static bool grow(const struct members_view *v, struct members_decision *d)
-{
-    const struct members_log *best[2] = {NULL, NULL};
-    struct text t = text_begin(d->why, sizeof(d->why));
-    struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
-    uint32_t voters = members_voters(v, v->conf, RAFT_VOTER, NULL), wanted = voters % 2 ? 2 : 1;
-    if (voters + wanted > MEMBERS_AIM)
-        return false;
-    uint32_t found = choose(v, best, wanted);
-    if (found < wanted) {
-        if (found)
-            put_node(&t, "", best[0], " stays a learner: an even number of voters tolerates no more failures");
-        return false;
-    }
-    const struct members_log *last = best[wanted - 1];
-    if (awaits(&t, last))
-        return false;
-    uint64_t at = due(v, last); /* the others are good for as long at least */
-    for (uint32_t i = 0; i < wanted; i++) {
-        add(&c, RAFT_ADD_VOTER, best[i]->id);
-        add_removals(v, &c, best[i]->id, false);
-    }
-    put_nodes(&t, best, wanted, " becomes a voter", " become voters");
-    return when_due(v, d, &t, &c, at, safe(v, &c));
-}
-
-/* ---- by itself: votes of nodes without disks ---- */
-
-/* One that nobody wished to vote, and not `but`; the leader last. */
-static const struct members_log *memory_voter(const struct members_view *v, const struct members_log *but)
-{
-    const struct members_log *found = NULL;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct members_log *log = &v->logs[i];
-        if (is_voter(v, log) && log->heard && !log->lost && !log->durable && log->wish == TABLES_WISH_NONE &&
-            log != but && (!found || raft_id_equal(found->id, v->self)))
-            found = log;
-    }
-    return found;
-}
-
-static uint32_t disk_voters(const struct members_view *v)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < v->count; i++)
-        count += is_voter(v, &v->logs[i]) && v->logs[i].durable;
-    return count;
-}
-
-/* Whether `log`, which is to give up its vote, leads and still tries to find another leader. */
-static bool leads_on(const struct members_view *v, const struct members_log *log, uint64_t at, bool is_safe,
-                     struct members_decision *d)
-{
-    return v->now_ns >= at && v->now_ns < at + v->hold_ns && is_safe && hands_over(v, log, d);
-}
-
-/* One with a disk takes the vote over. */
-static bool exchange(const struct members_view *v, struct members_decision *d, const struct members_log *old,
-                     const struct members_log *heir)
-{
-    struct text t = text_begin(d->why, sizeof(d->why));
-    struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
-    add(&c, RAFT_ADD_VOTER, heir->id);
-    add(&c, RAFT_ADD_LEARNER, old->id);
-    add_removals(v, &c, heir->id, false);
-    uint64_t at = due(v, heir);
-    if (leads_on(v, old, at, safe(v, &c), d))
-        return false;
-    put_node(&t, "", heir, " has a disk and takes over the vote of ");
-    put_node(&t, "", old, "");
-    return when_due(v, d, &t, &c, at, safe(v, &c));
-}
-
-/* The voter that is the last to have become good, or is not yet, without those. */
-static const struct members_log *last_of_rest(const struct members_view *v, const struct members_log *const old[2])
-{
-    const struct members_log *last = NULL;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct members_log *log = &v->logs[i];
-        if (is_voter(v, log) && log != old[0] && log != old[1] && (!last || log->good_since_ns > last->good_since_ns))
-            last = log;
-    }
-    return last;
-}
-
-/* The votes of one or two go, and nobody gets them: the rest is on its own from then on, so all of it must be good. */
-static bool give_up(const struct members_view *v, struct members_decision *d, const struct members_log *const old[2])
-{
-    const struct members_log *last = last_of_rest(v, old);
-    struct text t = text_begin(d->why, sizeof(d->why));
-    struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
-    uint32_t count = old[1] ? 2 : 1;
-    if (awaits(&t, last))
-        return false;
-    for (uint32_t i = 0; i < count; i++)
-        add(&c, RAFT_ADD_LEARNER, old[i]->id);
-    uint64_t at = due(v, last);
-    if (leads_on(v, old[count - 1], at, safe_to_take(v, &c), d))
-        return false;
-    put_nodes(&t, old, count, " has no disk and gives up its vote", " have no disks and give up their votes");
-    return when_due(v, d, &t, &c, at, safe_to_take(v, &c));
-}
-
-/* Where so many nodes have disks, those without do not vote. An even number of voters bears no more failures than the
- * odd one below it, so one vote can go; of an odd number one moves to a disk, or two go. A single one stays while no
- * disk can have it: without it one failure less would be borne. */
-static bool leave_memory(const struct members_view *v, struct members_decision *d)
-{
-    const struct members_log *heir[2] = {NULL, NULL}, *old[2] = {memory_voter(v, NULL), NULL};
-    struct text t = text_begin(d->why, sizeof(d->why));
-    if (!old[0] || v->disks < MEMBERS_DISKS)
-        return false;
-    bool enough = disk_voters(v) >= MEMBERS_DISKS, even = members_voters(v, v->conf, RAFT_VOTER, NULL) % 2 == 0;
-    bool spare = enough && even && last_of_rest(v, old)->good_since_ns != MEMBERS_NEVER;
-    if (!spare && choose(v, heir, 1) && heir[0]->good_since_ns != MEMBERS_NEVER)
-        return exchange(v, d, old[0], heir[0]);
-    old[1] = even ? NULL : memory_voter(v, old[0]);
-    if (enough && (even || old[1]))
-        return give_up(v, d, old);
-    if (enough)
-        put_node(&t, "", old[0], " has no disk and keeps its vote: an even number of voters tolerates fewer failures");
-    return false;
-}
-
-/* ---- the decision ---- */
-
-static void keep_first(char kept[MEMBERS_WHY_BYTES], struct members_decision *d)
-{
-    if (!kept[0])
-        memcpy(kept, d->why, MEMBERS_WHY_BYTES);
-    d->why[0] = 0;
-}
-
-void members_decide(const struct members_view *v, struct members_decision *d)
-{
-    char waits[MEMBERS_WHY_BYTES] = "";
     memset(d, 0, sizeof(*d));
-    struct text t = text_begin(d->why, sizeof(d->why));
-    if (v->busy || raft_conf_is_joint(v->conf)) {
-        text_put(&t, "a change is in progress");
-        return;
+    if (!members_changing(v) && !members_take_in(v, d) && !members_unsettled(v))
+        members_replace(v, d);
+}
+
+bool members_permit(const struct members_view *v, const struct raft_conf_change *c)
+{
+    struct raft_conf next;
+    if (members_changing(v) || members_unsettled(v) || c->mode == RAFT_CHANGE_JOINT_STAY ||
+        raft_conf_apply(v->conf, c, &next, NULL) != E_OK)
+        return false;
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct members_log *log = members_find(v, c->changes[i].id);
+        if (!log || (c->changes[i].op == RAFT_ADD_VOTER && !(log->heard && log->caught_up)))
+            return false;
     }
-    if (take_in(v, d))
-        return;
-    const struct members_log *late = unsettled(v);
-    if (late) {
-        put_node(&t, "waiting for ", late, " to apply the last change");
-        return;
-    }
-    bool (*const rules[])(const struct members_view *v, struct members_decision *d) = {by_wish, replace, leave_memory,
-                                                                                       grow};
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
-        if (rules[i](v, d))
-            return;
-        keep_first(waits, d);
-        if (d->hand_over && rules[i] == leave_memory)
-            break; /* the next leader goes on from here */
-    }
-    t = text_begin(d->why, sizeof(d->why));
-    text_put(&t, waits[0] ? waits : "no change pending");
+    const bool shrinks = members_voters(v, &next, RAFT_VOTER, NULL) < members_voters(v, v->conf, RAFT_VOTER, NULL);
+    return shrinks ? members_safe_to_take(v, c) : members_safe(v, c);
 }
 
 /* ---- may an operator wish that ---- */
 
-static err_t refuse(struct text *t, err_t err, const char *why)
+err_t members_refuse(struct text *t, err_t err, const char *why)
 {
     text_put(t, why);
     return err;
-}
-
-static err_t refuse_quorum(const struct members_view *v, struct text *t, const struct raft_conf *conf,
-                           const struct members_log *without)
-{
-    uint32_t heard, count = members_voters(v, conf, RAFT_VOTER, &heard);
-    bool memory = false;
-    const struct raft_member *self = raft_conf_member(conf, without->id);
-    heard -= self && self->flags & RAFT_VOTER && without->heard;
-    for (uint32_t i = 0; i < v->count; i++)
-        memory = memory || (is_voter(v, &v->logs[i]) && v->logs[i].heard && !v->logs[i].durable);
-    text_format(t, "that would leave no quorum%s: %u of %u voters %s, %u are needed",
-                memory ? " of diskless voters" : "", heard, count,
-                memory ? "with their log would be left" : "would be up", count / 2 + 1);
-    return E_CONFLICT;
-}
-
-/* Without that node, and with whoever takes its vote, more than half of the voters must still be heard. */
-static err_t check_away(const struct members_view *v, const struct members_log *log, enum tables_wish wish,
-                        struct text *t)
-{
-    struct raft_conf next = *v->conf, after;
-    struct raft_conf_change c = wish == TABLES_WISH_REMOVED ? removal(v, log) : demotion(v, log);
-    const struct raft_conf_change leave = {.mode = RAFT_CHANGE_LEAVE};
-    bool moves = wish != TABLES_WISH_DRAINED || members_substitute(v, log);
-    if (!flags_of(v, log) || (!is_voter(v, log) && wish != TABLES_WISH_REMOVED))
-        return E_OK;
-    const char *why;
-    if (moves && raft_conf_apply(v->conf, &c, &next, &why) != E_OK)
-        return refuse(t, E_CONFLICT, why);
-    if (raft_conf_is_joint(&next)) {
-        if (raft_conf_apply(&next, &leave, &after, NULL) != E_OK)
-            return refuse(t, E_CONFLICT, "a change is in progress");
-        next = after;
-    }
-    return has_quorum(v, &next, log) ? E_OK : refuse_quorum(v, t, &next, log);
-}
-
-static err_t check_promotion(const struct members_view *v, const struct members_log *log, struct text *t)
-{
-    if (is_voter(v, log))
-        return E_OK;
-    if (!log->heard)
-        return refuse(t, E_CONFLICT, "it is down or unreachable");
-    if (!log->durable && v->disks >= MEMBERS_DISKS)
-        return refuse(t, E_CONFLICT, "it has no disk, and three nodes with disks exist");
-    if (log->small)
-        return refuse(t, E_CONFLICT, "its log disk is too small for the tables");
-    if (!log->caught_up) {
-        text_format(t, "it has not caught up: %lu", log->behind);
-        return refuse(t, E_CONFLICT, " entries behind");
-    }
-    if (members_voters(v, v->conf, RAFT_VOTER, NULL) >= RAFT_VOTERS_MAX)
-        return refuse(t, E_CONFLICT, "the cluster has the maximum number of voters");
-    return E_OK;
-}
-
-err_t members_check(const struct members_view *v, uint32_t number, enum tables_wish wish, char why[MEMBERS_WHY_BYTES])
-{
-    struct text t = text_begin(why, MEMBERS_WHY_BYTES);
-    const struct members_log *log = members_of_node(v, number);
-    if (!log)
-        return refuse(&t, E_NOT_FOUND, "no such node; `nodes` lists the members");
-    if (v->busy || raft_conf_is_joint(v->conf))
-        return refuse(&t, E_BUSY, "a change is in progress");
-    if (log->wish == TABLES_WISH_REMOVED && wish != TABLES_WISH_NONE && wish != TABLES_WISH_REMOVED)
-        return refuse(&t, E_NOT_FOUND, "it was removed: run `nodes add` first");
-    if (log->wish == TABLES_WISH_DRAINED && wish == TABLES_WISH_VOTER)
-        return refuse(&t, E_CONFLICT, "it is drained: run `nodes undrain` first");
-    if (wish == TABLES_WISH_VOTER)
-        return check_promotion(v, log, &t);
-    return wish == TABLES_WISH_NONE ? E_OK : check_away(v, log, wish, &t);
 }
 
 err_t members_check_transfer(const struct members_view *v, uint32_t number, char why[MEMBERS_WHY_BYTES])
@@ -684,14 +265,14 @@ err_t members_check_transfer(const struct members_view *v, uint32_t number, char
     struct text t = text_begin(why, MEMBERS_WHY_BYTES);
     const struct members_log *log = members_of_node(v, number);
     if (!log || log->wish == TABLES_WISH_REMOVED)
-        return refuse(&t, E_NOT_FOUND, "no such node; `nodes` lists the members");
-    if (!is_voter(v, log))
-        return refuse(&t, E_CONFLICT, "it is not a voter");
+        return members_refuse(&t, E_NOT_FOUND, "no such node; `nodes` lists the members");
+    if (!members_is_voter(v, log))
+        return members_refuse(&t, E_CONFLICT, "it is not a voter");
     if (log->wish == TABLES_WISH_DRAINED)
-        return refuse(&t, E_CONFLICT, "it is drained");
+        return members_refuse(&t, E_CONFLICT, "it is drained");
     if (!log->heard)
-        return refuse(&t, E_CONFLICT, "it is down or unreachable");
+        return members_refuse(&t, E_CONFLICT, "it is down or unreachable");
     if (!log->caught_up)
-        return refuse(&t, E_CONFLICT, "it has not caught up");
+        return members_refuse(&t, E_CONFLICT, "it has not caught up");
     return E_OK;
 }

@@ -1,4 +1,4 @@
-/* Who takes part and who votes: what the leader knows of each log is put before the rule (members.h), and what that
+/* Who takes part and who votes: what the leader knows of each log is put before the rule (advice.h), and what that
  * decides is proposed; what an operator asks for is carried to the leader, checked there, recorded as a wish in the
  * tables, and answered when it has come true. */
 #include "../node_state.h"
@@ -12,6 +12,7 @@
 #define LEADER_WAITS_NS (25 * SECOND_NS) /* for a wish to come true */
 #define ASKER_WAITS_NS  (60 * SECOND_NS)
 #define BUSY_NS         (5 * SECOND_NS) /* for a change that is under way to be over */
+#define ADVICE_NS       (5 * SECOND_NS) /* without advice, before the status says so */
 #define NO_LEADER_NS    (10 * SECOND_NS)
 #define HAND_OVER_NS                                                                                                   \
     (5 * SECOND_NS) /* nothing is proposed while one is under way: who cannot lead must not be asked always */
@@ -70,7 +71,7 @@ static void describe_self(struct node *n, const struct raft_status *s, struct me
     log->heard = log->answers = log->caught_up = true;
     log->durable = n->durable;
     log->settled = s->stable >= n->members.settled_at;
-    log->good_since_ns = good_since(n, NULL, true, n->members.view.now_ns);
+    log->good_since_ns = good_since(n, NULL, true, n->members.question.view.now_ns);
 }
 
 /* It answers, but its log does not: it acknowledges nothing, and is no help to a majority. A leader's renewals come
@@ -93,7 +94,7 @@ static void describe_other(struct node *n, const struct raft_status *s, struct m
     const struct raft_peer *p = raft_peer(n->raft, log->id);
     const struct tables_node *row = row_of(n, log->id.node);
     bool linked = o && o->hello.log_id[0] == log->id.log;
-    uint64_t silent_ns = p ? n->now_ns - p->heard_ns : 0, now_ns = n->members.view.now_ns;
+    uint64_t silent_ns = p ? n->now_ns - p->heard_ns : 0, now_ns = n->members.question.view.now_ns;
     log->heard = linked && silent_ns < HEARD_NS && !(p && is_hung(n, s, p)) && !gives_no_vote(n, o, log->id);
     log->answers = silent_ns <= ANSWERS_IN * n->config.heartbeat_ns;
     log->durable = linked ? o->hello.durable : row && row->log_id[0] == log->id.log && row->durable;
@@ -109,14 +110,23 @@ static void describe_other(struct node *n, const struct raft_status *s, struct m
         log->good_since_ns = good_since(n, o, log->heard && log->caught_up, now_ns);
 }
 
+/* `behind` and `silent_since_ns` change all the time, and count only through the flags that follow from them. */
+static bool same_facts(const struct members_log *a, const struct members_log *b)
+{
+    return raft_id_equal(a->id, b->id) && a->number == b->number && a->wish == b->wish && a->heard == b->heard &&
+           a->answers == b->answers && a->lost == b->lost && a->durable == b->durable && a->small == b->small &&
+           a->caught_up == b->caught_up && a->settled == b->settled && a->good_since_ns == b->good_since_ns;
+}
+
 static void put_log(struct node *n, const struct raft_status *s, struct raft_id id)
 {
-    struct members_view *v = &n->members.view;
+    struct members_view *v = &n->members.question.view;
     const struct tables_node *row = row_of(n, id.node);
     const struct other *o = session_of(n, id.node);
     if (members_find(v, id) || v->count == MEMBERS_LOGS_MAX)
         return;
     struct members_log *log = &v->logs[v->count++];
+    const struct members_log before = *log;
     *log = (struct members_log){.id = id, .wish = row ? row->wish : TABLES_WISH_NONE};
     if (!row && o && node_other_is_removed(n, o))
         log->wish = TABLES_WISH_REMOVED;
@@ -126,6 +136,7 @@ static void put_log(struct node *n, const struct raft_status *s, struct raft_id 
         describe_self(n, s, log);
     else
         describe_other(n, s, log);
+    n->members.question.generation += !same_facts(&before, log);
 }
 
 /* ---- changes seen ---- */
@@ -149,14 +160,17 @@ static void note_changes(struct node *n, const struct raft_status *s)
     if (changes != n->members.changes_seen)
         n->members.settled_at = s->last + 1;
     if (voters != n->members.voters_seen)
-        n->members.changed_ns = n->members.view.now_ns;
+        n->members.changed_ns = n->members.question.view.now_ns;
+    n->members.question.generation += changes != n->members.changes_seen;
     n->members.changes_seen = changes;
     n->members.voters_seen = voters;
 }
 
 static void look(struct node *n, const struct raft_status *s)
 {
-    struct members_view *v = &n->members.view;
+    struct members_view *v = &n->members.question.view;
+    const uint32_t count = v->count, disks = v->disks;
+    const bool busy = v->busy;
     v->conf = raft_conf_now(n->raft);
     v->self = s->id;
     v->hold_ns = MEMBERS_HOLD_NS;
@@ -179,52 +193,7 @@ static void look(struct node *n, const struct raft_status *s)
             put_log(n, s, raft_id_of(row->node_id, row->log_id));
         v->disks += row && row->durable && row->wish != TABLES_WISH_REMOVED;
     }
-}
-
-/* ---- the leader carries out ---- */
-
-static void carry_out(struct node *n)
-{
-    const struct members_decision *d = &n->members.decision;
-    uint64_t index, term;
-    if (!d->change || !node_log_shared(n) || raft_propose_conf(n->raft, &d->what, &index, &term, NULL) != E_OK)
-        return;
-    n->members.proposed_at = index;
-    node_say(n, "cluster: ", d->why);
-}
-
-/* A leader that is not to lead, or to give up its vote, first finds another. */
-static void hand_over(struct node *n, const struct raft_status *s)
-{
-    const struct tables_node *row = node_own_row(n);
-    const struct members_log *to = members_successor(&n->members.view);
-    bool drained = row && row->wish == TABLES_WISH_DRAINED; /* also if it keeps its vote */
-    if ((!drained && !n->members.decision.hand_over) || !to || s->transferring ||
-        n->now_ns < n->members.hand_over_due_ns)
-        return;
-    n->members.hand_over_due_ns = n->now_ns + HAND_OVER_NS;
-    raft_transfer(n->raft, to->id);
-}
-
-void node_members_lead(struct node *n, bool begins)
-{
-    struct raft_status s;
-    if (begins) {
-        memset(n->members.good, 0, sizeof(n->members.good));
-        n->members.changes_seen = n->members.voters_seen = UINT64_MAX;
-        n->members.proposed_at = n->members.look_due_ns = n->members.hand_over_due_ns = 0;
-        n->members.ask.active = false;
-        n->members.lead_ns = n->now_ns;
-    }
-    if (n->now_ns < n->members.look_due_ns)
-        return;
-    n->members.look_due_ns = n->now_ns + LOOK_NS;
-    raft_status(n->raft, &s);
-    look(n, &s);
-    members_decide(&n->members.view, &n->members.decision);
-    hand_over(n, &s);
-    carry_out(n);
-    node_members_ask(n, &s);
+    n->members.question.generation += count != v->count || disks != v->disks || busy != v->busy;
 }
 
 /* ---- removed ---- */
@@ -384,70 +353,7 @@ static void take_ask(struct node *n, const struct members_ask *a)
     now->active = true;
     now->since_ns = n->now_ns;
     n->members.look_due_ns = 0;
-}
-
-/* Any log of that node, in either half. */
-static uint32_t flags_of_node(const struct node *n, uint32_t number)
-{
-    const struct members_view *v = &n->members.view;
-    uint32_t flags = 0;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct raft_member *m = v->logs[i].number == number ? raft_conf_member(v->conf, v->logs[i].id) : NULL;
-        flags |= m ? m->flags : 0;
-    }
-    return flags;
-}
-
-static bool all_settled(const struct members_view *v)
-{
-    for (uint32_t i = 0; i < v->count; i++) {
-        if (v->logs[i].heard && !v->logs[i].settled && raft_conf_is_voter(v->conf, v->logs[i].id))
-            return false;
-    }
-    return true;
-}
-
-/* The words for a wish that has come true; NULL: not yet. */
-static const char *came_true(const struct node *n, const struct members_log *log, enum tables_wish wish)
-{
-    const struct members_view *v = &n->members.view;
-    uint32_t flags = flags_of_node(n, log->number);
-    bool votes = flags & (RAFT_VOTER | RAFT_VOTER_OLD), leads = raft_id_equal(log->id, v->self);
-    if (v->busy || raft_conf_is_joint(v->conf) || !all_settled(v))
-        return NULL;
-    switch (wish) {
-    case TABLES_WISH_VOTER:
-        return votes ? "now a voter" : NULL;
-    case TABLES_WISH_LEARNER:
-        return votes ? NULL : "now a learner";
-    case TABLES_WISH_DRAINED:
-        if (leads || (votes && members_substitute(v, log)))
-            return NULL;
-        return votes ? "drained; it keeps its vote because there is no learner to replace it" : "drained";
-    case TABLES_WISH_REMOVED:
-        return flags ? NULL : "removed";
-    default:
-        return flags || !log->heard ? "in service" : NULL;
-    }
-}
-
-/* What an operator should know who takes votes away. */
-static const char *few_voters(const struct members_view *v)
-{
-    uint32_t voters = members_voters(v, v->conf, RAFT_VOTER, NULL);
-    return voters == 1   ? "; one voter is left: if it fails, the cluster loses its quorum"
-           : voters == 2 ? "; two voters are left: if one fails, the cluster loses its quorum"
-                         : "";
-}
-
-static void say_came_true(struct node *n, const struct raft_status *s, enum tables_wish wish, const char *what)
-{
-    char words[MEMBERS_WORDS_BYTES];
-    struct text t = text_begin(words, sizeof(words));
-    text_put(&t, what);
-    if (wish == TABLES_WISH_REMOVED || wish == TABLES_WISH_LEARNER)
-        text_put(&t, few_voters(&n->members.view));
-    finish(n, E_OK, s->applied, words);
+    n->members.question.generation++;
 }
 
 static void propose_wish(struct node *n, struct members_ask *a, enum tables_wish wish)
@@ -456,37 +362,18 @@ static void propose_wish(struct node *n, struct members_ask *a, enum tables_wish
     uint64_t index, term;
     size_t bytes = tables_encode(&op, n->record, TABLES_ENTRY_MAX);
     a->wished = raft_propose(n->raft, n->record, bytes, &index, &term) == E_OK;
-}
-
-static void ask_wish(struct node *n, const struct raft_status *s, struct members_ask *a)
-{
-    char why[MEMBERS_WHY_BYTES];
-    enum tables_wish wish = wish_of(a->action);
-    const struct members_log *log = members_of_node(&n->members.view, a->number);
-    if (a->wished || (log && log->wish == wish)) { /* asked for before, or by who led before */
-        const char *words = log && log->wish == wish ? came_true(n, log, wish) : NULL;
-        if (words)
-            say_came_true(n, s, wish, words);
-        return;
-    }
-    err_t err = members_check(&n->members.view, a->number, wish, why);
-    if (err == E_BUSY && n->now_ns - a->since_ns < BUSY_NS)
-        return;
-    if (err)
-        finish(n, err, 0, why);
-    else
-        propose_wish(n, a, wish);
+    n->members.question.generation++;
 }
 
 static void ask_transfer(struct node *n, const struct raft_status *s, struct members_ask *a)
 {
     char why[MEMBERS_WHY_BYTES];
-    const struct members_log *log = members_of_node(&n->members.view, a->number);
+    const struct members_log *log = members_of_node(&n->members.question.view, a->number);
     if (log && raft_id_equal(log->id, s->id)) {
         finish(n, E_OK, s->applied, "now the leader");
         return;
     }
-    err_t err = members_check_transfer(&n->members.view, a->number, why);
+    err_t err = members_check_transfer(&n->members.question.view, a->number, why);
     if (err)
         finish(n, err, 0, why);
     else if (!a->wished)
@@ -496,17 +383,15 @@ static void ask_transfer(struct node *n, const struct raft_status *s, struct mem
 }
 
 /* What is asked for goes on, or is answered. */
-void node_members_ask(struct node *n, const struct raft_status *s)
+static void node_members_ask(struct node *n, const struct raft_status *s)
 {
     struct members_ask *a = &n->members.ask;
     if (!a->active)
         return;
     if (n->now_ns - a->since_ns >= LEADER_WAITS_NS)
-        finish(n, E_TIMED_OUT, 0, n->members.decision.why);
+        finish(n, E_TIMED_OUT, 0, n->members.why);
     else if (a->action == CLUSTER_MEMBERS_TRANSFER)
         ask_transfer(n, s, a);
-    else
-        ask_wish(n, s, a);
 }
 
 void node_take_members(struct node *n, struct other *o, struct wire_reader *r)
@@ -527,6 +412,114 @@ void node_take_members_answer(struct node *n, struct wire_reader *r)
     const uint8_t *words = wire_take(r, left);
     if (words && wire_done(r) && err < E_COUNT)
         take_answer(n, id, err, index, (const char *)words, left);
+}
+
+/* ---- the leader carries out ---- */
+
+static void carry_out(struct node *n, const struct raft_conf_change *change, const char why[MEMBERS_WHY_BYTES])
+{
+    uint64_t index, term;
+    if (!node_log_shared(n) || raft_propose_conf(n->raft, change, &index, &term, NULL) != E_OK)
+        return;
+    n->members.proposed_at = index;
+    n->members.question.view.busy = true;
+    n->members.question.generation++;
+    node_say(n, "cluster: ", why);
+}
+
+/* A leader that is not to lead, or to give up its vote, first finds another. */
+static void hand_over(struct node *n, const struct raft_status *s, struct raft_id to)
+{
+    if (!to.log || s->transferring || n->now_ns < n->members.hand_over_due_ns)
+        return;
+    n->members.hand_over_due_ns = n->now_ns + HAND_OVER_NS;
+    raft_transfer(n->raft, to);
+}
+
+static bool is_wish(const struct members_ask *a)
+{
+    return a->active && a->action != CLUSTER_MEMBERS_TRANSFER;
+}
+
+static void consult(struct node *n)
+{
+    static const char unadvised[] = "waiting for the service `node` on the leader";
+    struct members *m = &n->members;
+    struct members_question *q = &m->question;
+    if (q->generation == m->closed_generation) {
+        m->advised_ns = n->now_ns;
+        return;
+    }
+    if (n->now_ns - m->advised_ns >= ADVICE_NS)
+        memcpy(m->why, unadvised, sizeof(unadvised));
+    q->asked = is_wish(&m->ask);
+    q->number = m->ask.number;
+    q->wish = wish_of(m->ask.action);
+    q->proposed = m->ask.wished;
+    q->conf_bytes = (uint32_t)raft_conf_encode(q->view.conf, q->conf);
+    q->view.conf = NULL; /* the server must learn no address of the kernel */
+    n->hooks.consult(n->hooks.context, q);
+    q->view.conf = raft_conf_now(n->raft);
+}
+
+static void follow(struct node *n, const struct raft_status *s, const struct members_advice *advice)
+{
+    struct members *m = &n->members;
+    struct raft_conf_change change;
+    m->advised_ns = n->now_ns;
+    m->closed_generation = advice->ask_again ? 0 : advice->generation;
+    memcpy(m->why, advice->why, sizeof(m->why));
+    hand_over(n, s, advice->successor);
+    if (raft_conf_change_decode(advice->change, advice->change_bytes, &change) == E_OK &&
+        members_permit(&m->question.view, &change))
+        carry_out(n, &change, advice->why);
+    if (!is_wish(&m->ask) || (advice->result == E_BUSY && n->now_ns - m->ask.since_ns < BUSY_NS))
+        return;
+    if (advice->step == MEMBERS_PROPOSE)
+        propose_wish(n, &m->ask, wish_of(m->ask.action));
+    else if (advice->step == MEMBERS_ANSWER)
+        finish(n, (err_t)advice->result, advice->result ? 0 : s->applied, advice->answer);
+}
+
+err_t node_advise(struct node *n, const void *advice, size_t bytes)
+{
+    struct members_advice *a = &n->members.advice;
+    if (bytes != sizeof(*a))
+        return E_INVALID;
+    memcpy(a, advice, bytes);
+    a->why[sizeof(a->why) - 1] = a->answer[sizeof(a->answer) - 1] = 0;
+    n->members.has_advice = a->change_bytes <= sizeof(a->change) && a->result < E_COUNT;
+    return n->members.has_advice ? E_OK : E_INVALID;
+}
+
+void node_members_lead(struct node *n, bool begins)
+{
+    struct members *m = &n->members;
+    struct members_decision decision;
+    struct raft_status s;
+    if (begins) {
+        memset(m->good, 0, sizeof(m->good));
+        m->changes_seen = m->voters_seen = UINT64_MAX; /* so the generation rises too */
+        m->proposed_at = m->look_due_ns = m->hand_over_due_ns = 0;
+        m->ask.active = false;
+        m->lead_ns = m->advised_ns = n->now_ns;
+        m->why[0] = 0;
+    }
+    if (n->now_ns < m->look_due_ns && !m->has_advice)
+        return;
+    raft_status(n->raft, &s);
+    look(n, &s);
+    if (n->now_ns >= m->look_due_ns) {
+        m->look_due_ns = n->now_ns + LOOK_NS;
+        members_maintain(&m->question.view, &decision);
+        if (decision.change)
+            carry_out(n, &decision.what, decision.why);
+        node_members_ask(n, &s);
+        consult(n);
+    }
+    if (m->has_advice && m->advice.generation == m->question.generation)
+        follow(n, &s, &m->advice);
+    m->has_advice = false;
 }
 
 /* ---- asking ---- */
@@ -627,7 +620,7 @@ uint64_t node_members_deadline(const struct node *n)
 
 void node_members_words(const struct node *n, struct wire_writer *w)
 {
-    wire_put_bytes(w, n->members.decision.why, n->lead.leading ? strlen(n->members.decision.why) : 0);
+    wire_put_bytes(w, n->members.why, n->lead.leading ? strlen(n->members.why) : 0);
 }
 
 static struct raft_id leader_of(const struct node *n)
@@ -656,7 +649,7 @@ void node_members_take_words(struct node *n, const struct other *o, struct wire_
 static const char *leader_words(const struct node *n)
 {
     if (n->lead.leading)
-        return n->members.decision.why;
+        return n->members.why;
     bool holds = n->members.said_ns && n->now_ns - n->members.said_ns < TOLD_NS &&
                  raft_id_equal(n->members.said_by, leader_of(n));
     return holds ? n->members.said : "";

@@ -1,12 +1,11 @@
 /* Membership changes. */
 #pragma once
 
+#include <node/advice.h>
 #include <node/node.h>
 #include <node/text.h>
 #include <raft/raft.h>
 #include <wire/wire.h>
-
-#include "members.h"
 
 struct other;
 
@@ -46,8 +45,12 @@ struct members {
     uint64_t said_ns;
     char said[MEMBERS_WHY_BYTES];
     /* the leader's */
-    struct members_view view;
-    struct members_decision decision;
+    struct members_question question;
+    struct members_advice advice;
+    bool has_advice;            /* it waits for the next round */
+    uint64_t closed_generation; /* this generation needs no further advice */
+    uint64_t advised_ns;        /* when advice last came, or none was needed */
+    char why[MEMBERS_WHY_BYTES];
     struct members_good good[LINK_PEERS_MAX + 1]; /* by link slot; the last: this node */
     uint64_t lead_ns;                             /* it began to lead */
     uint64_t look_due_ns, hand_over_due_ns, proposed_at, settled_at, changed_ns, changes_seen, voters_seen;
@@ -55,9 +58,8 @@ struct members {
 };
 
 void node_members_lead(struct node *n, bool begins); /* the leader's part of a round */
-void node_members_ask(struct node *n, const struct raft_status *s);
-void node_members_run(struct node *n); /* everybody's: requests of this node */
-void node_members_end(struct node *n); /* all are answered: nothing will be heard of them any more */
+void node_members_run(struct node *n);               /* everybody's: requests of this node */
+void node_members_end(struct node *n);               /* all are answered: nothing will be heard of them any more */
 uint64_t node_members_deadline(const struct node *n);
 void node_members_heard(struct node *n, struct other *o); /* it said hello */
 bool node_is_removed(const struct node *n);

@@ -98,6 +98,14 @@ static void members_answered(void *context, uint64_t token, err_t err, const cha
     snprintf(m->members.words, sizeof(m->members.words), "%s", words);
 }
 
+static void consult(void *context, const struct members_question *question)
+{
+    struct machine *m = context;
+    CHECK(!question->view.conf);
+    members_advise(question, &m->advice);
+    m->questions++;
+}
+
 static void event(void *context, const struct tables_event *e)
 {
     struct machine *m = context;
@@ -192,6 +200,7 @@ void lab_power_on(uint32_t index, bool genesis)
                                .sending = sending,
                                .readable = readable,
                                .members_answered = members_answered,
+                               .consult = consult,
                                .event = event,
                                .replaced = replaced,
                                .session_begin = session_begin,
@@ -359,7 +368,12 @@ static uint64_t run_machine(struct machine *m)
     struct link_address to;
     uint32_t count = 0;
     run_disk(m);
+    const uint32_t questions = m->questions;
     node_run(m->n, lab.now_ns);
+    if (m->questions != questions && !lab.no_advice) {
+        CHECK_EQUAL(node_advise(m->n, &m->advice, sizeof(m->advice)), E_OK);
+        node_run(m->n, lab.now_ns);
+    }
     while ((p.bytes = (uint32_t)node_output(m->n, lab.now_ns, &to, p.data))) {
         CHECK(++count < 10000);
         p.to = to.ipv4 == LINK_BROADCAST ? LAB_NODES : to.ipv4 - 1;

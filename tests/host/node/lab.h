@@ -2,6 +2,7 @@
 #pragma once
 
 #include "disk.h"
+#include <node/advice.h>
 #include <node/node.h>
 #include <test/check.h>
 #include <test/random.h>
@@ -68,6 +69,8 @@ struct machine {
     struct lab_answer answer;
     uint64_t given_up; /* token of a proposal that nobody waits for any more */
     struct lab_members members;
+    struct members_advice advice; /* on the newest question */
+    uint32_t questions;
     uint64_t read_token;
     err_t read_err;
     bool read_done;
@@ -79,6 +82,7 @@ struct lab {
     uint32_t voters;
     uint32_t loss_percent, delay_ms;
     uint32_t window_entries;
+    bool no_advice; /* the node servers are down */
     bool cut[LAB_NODES][LAB_NODES];
     char text[4000];                   /* of lab_recover */
     const uint8_t *secret;             /* 32 bytes that no memory may hold when it is given back; NULL: none */

@@ -1,5 +1,5 @@
 /* The rule by which voters change, alone: over random knowledge, and in a world that follows it. */
-#include "membership/members.h"
+#include "policy/voters.h"
 
 #include <test/check.h>
 #include <test/random.h>
@@ -215,6 +215,9 @@ static bool decides(bool wishes, struct raft_conf *next)
     CHECK(decision.why[0]);
     if (!decision.change)
         return false;
+    struct members_decision unadvised;
+    members_maintain(&view, &unadvised);
+    CHECK(unadvised.change || members_permit(&view, &decision.what));
     make(next);
     check_always(next);
     return true;

@@ -126,6 +126,17 @@ def votes_by_wish(five):
     five.done(1, "nodes add 5")
 
 
+def node_server_of_the_leader_stops(five):
+    """The cluster goes on writing, and the server's successor chooses the voters."""
+    leader = five.leader(1)
+    other = 5 if leader != 5 else 4
+    five.done(leader, "service stop node")
+    five.write(other, "unadvised")
+    assert "now a learner" in five.done(1, f"nodes demote {other}")
+    assert "now a voter" in five.done(1, f"nodes promote {other}")
+    five.done(1, f"nodes add {other}")
+
+
 def quorum_is_not_given_away(five):
     for node in (4, 5):
         five.cluster.kill(node)
@@ -141,7 +152,7 @@ def test_who_votes(start, logs):
     five = Five(start(nodes=5))
     try:
         for step in (grows, blank_disk_is_replaced, transfer, drain_of_the_leader, remove_and_add, votes_by_wish,
-                     quorum_is_not_given_away):
+                     node_server_of_the_leader_stops, quorum_is_not_given_away):
             print(step.__name__, flush=True)
             step(five)
     except BaseException:

@@ -94,6 +94,7 @@ int main(void)
         err = offer(server.endpoint, NODE_SERVERS_OFFER, BADGE_SERVER);
     if (!err) {
         thread_start(shutdown_thread);
+        thread_start(voters_thread);
         thread_start(clock_thread);
         thread_start(recorder_thread);
         thread_start(log_thread);

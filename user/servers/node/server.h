@@ -1,6 +1,7 @@
-/* The node server. Its first thread answers abi/idl/node.msg. Five more keep the clock (clock.c), store events
- * (recorder.c), follow the kernel log (log.c), read the disks' health (disk_health.c) and wait for a shutdown
- * (shutdown.c). While nothing happens, only the clock and syslog send frames: a few every two minutes. */
+/* The node server. Its first thread answers abi/idl/node.msg. Six more keep the clock (clock.c), store events
+ * (recorder.c), follow the kernel log (log.c), read the disks' health (disk_health.c), choose the voters (voters.c) and
+ * wait for a shutdown (shutdown.c). While nothing happens, only the clock and syslog send frames: a few every two
+ * minutes. */
 #pragma once
 
 #include <control/events.h>
@@ -88,6 +89,9 @@ err_t kept_handle_read(struct request *r, const struct node_last_lines_in *in, s
 bool syslog_send(const char *id, uint64_t time_ms, const char *text);
 void syslog_skip(void);       /* counts a message that could not be sent and will not be retried */
 void syslog_send_count(void); /* if it is due */
+
+/* voters.c */
+void voters_thread(void);
 
 /* shutdown.c */
 void shutdown_thread(void);

@@ -50,6 +50,8 @@ struct node_load {
     uint32_t running, busy_percent;
 };
 
+struct members_question;
+
 struct node_hooks {
     void *context;
     void *(*take)(void *context, size_t bytes); /* any size; zeroed or not; NULL: none */
@@ -66,6 +68,8 @@ struct node_hooks {
     void (*readable)(void *context, uint64_t token, err_t err);
     /* What an operator asked of the members, with node_members(), is done (E_OK), or not, and why. */
     void (*members_answered)(void *context, uint64_t token, err_t err, const char *words);
+    /* The leader asks who should vote (advice.h). node_advise() may follow within this hook, later, or never. */
+    void (*consult)(void *context, const struct members_question *question);
     void (*event)(void *context, const struct tables_event *event); /* of the tables */
     void (*replaced)(void *context); /* the tables were replaced by a snapshot: events were missed */
     /* Links for remote calls; `node` is a node number. A session that ends was begun. */
@@ -117,6 +121,8 @@ bool node_withdraw(struct node *n, uint64_t token);
 /* Asks the leader to change the members: enum cluster_members of node `number`. Answered once, through
  * hooks.members_answered. E_FULL, E_NOT_DELIVERED. */
 err_t node_members(struct node *n, uint64_t token, uint32_t action, uint32_t number);
+/* Takes a struct members_advice, on which node_run() acts. E_INVALID: it is malformed. */
+err_t node_advise(struct node *n, const void *advice, size_t bytes);
 
 struct tables *node_tables(struct node *n); /* NULL: there are none yet */
 uint32_t node_number(const struct node *n); /* 0: not known yet */

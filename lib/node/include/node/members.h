@@ -4,7 +4,7 @@
  * By itself it takes logs in as learners, lets voters grow 1 -> 3 -> 5 out of learners with disks, and puts a node's
  * new log into the place of the one that it lost. Where three nodes have disks, the votes of those without move to
  * disks, or go. Otherwise only what an operator wishes takes a vote away.
- * Every change leaves more than half of the voters heard. */
+ * Every change leaves more than half of the voters heard. advice.h says which of these rules the kernel runs. */
 #pragma once
 
 #include <raft/conf.h>
@@ -52,18 +52,17 @@ struct members_decision {
     bool change;
     struct raft_conf_change what; /* if change */
     bool hand_over;               /* this leader is to give up its vote: another leads first, and carries that out */
+    bool timed;                   /* the passing of time alone can alter this decision */
     char why[MEMBERS_WHY_BYTES];  /* what is done, or why nothing is */
 };
 
-void members_decide(const struct members_view *v, struct members_decision *out);
-
-/* May an operator wish that? E_OK; or E_NOT_FOUND, E_BUSY, E_CONFLICT with *why in words. */
-err_t members_check(const struct members_view *v, uint32_t number, enum tables_wish wish, char why[MEMBERS_WHY_BYTES]);
+/* The two rules on which the quorum depends: a new log joins, and it gets the vote of the log that its node lost. */
+void members_maintain(const struct members_view *v, struct members_decision *out);
+/* Whether a change is safe now, whoever chose it: the previous change is settled, every new voter has caught up, and a
+ * quorum stays reachable. */
+bool members_permit(const struct members_view *v, const struct raft_conf_change *c);
+/* Whether that node may become the leader: E_OK, or E_NOT_FOUND or E_CONFLICT with *why in words. */
 err_t members_check_transfer(const struct members_view *v, uint32_t number, char why[MEMBERS_WHY_BYTES]);
-/* A voter that could lead and that nobody wants away; with a disk if there is one. NULL: none but this one. */
-const struct members_log *members_successor(const struct members_view *v);
-/* A learner with a disk, or without where few have one, that can have the vote of `leaving` at once. NULL: none. */
-const struct members_log *members_substitute(const struct members_view *v, const struct members_log *leaving);
 
 const struct members_log *members_find(const struct members_view *v, struct raft_id id); /* NULL: not known */
 /* The log that node `number` has now, or had last. NULL: it is not known. */
