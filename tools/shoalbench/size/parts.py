@@ -5,6 +5,7 @@ from collections.abc import Callable, Container
 
 from . import iperf3, peer_files
 from .counter import Cost
+from .events import events
 from .machines import LIMIT_S, CountedCluster, Machines
 from .report import Row, number, show_cost, show_costs
 from .taps import Taps
@@ -283,5 +284,5 @@ def moosefs(bench: Bench) -> list[Row]:
 
 
 # In the order in which they run: the last three would add to what the repair copies.
-PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, losses, window, iperf,
+PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window, iperf,
                                           pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
