@@ -11,6 +11,7 @@
 #include <idl/socket.h>
 #include <idl/socket_view.h>
 #include <os/log.h>
+#include <os/ring_server.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -183,11 +184,14 @@ static void closed(struct server *server, uint64_t badge)
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct service services[] = {NET_SERVED_BY(&net_handlers), SOCKET_SERVED_BY(&socket_handlers),
-                                              FILE_SERVED_BY(&file_handlers), CAPTURE_SERVED_BY(&capture_handlers),
-                                              SOCKET_VIEW_SERVED_BY(&shared_memory_handlers)};
+    static const struct service services[] = {NET_SERVED_BY(&net_handlers),
+                                              SOCKET_SERVED_BY(&socket_handlers),
+                                              FILE_SERVED_BY(&file_handlers),
+                                              CAPTURE_SERVED_BY(&capture_handlers),
+                                              SOCKET_VIEW_SERVED_BY(&shared_memory_handlers),
+                                              RING_END_SERVED_BY(&ring_end_handlers)};
     static struct server server = {
-        .services = services, .service_count = 5, .notified = notified, .closed = closed, .after = after};
+        .services = services, .service_count = 6, .notified = notified, .closed = closed, .after = after};
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &net.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &net.notification) != E_OK)
         os_panic("net: no endpoint");

@@ -41,8 +41,8 @@ struct open_file {
     int32_t direct_credit;       /* see direct_read_credit */
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
-    struct epoll *epoll;                 /* if it is an epoll instance */
-    struct pipe_end pipe, socket_output; /* `pipe` also has a socket's input */
+    struct epoll *epoll;     /* if it is an epoll instance */
+    struct pipe_end ends[2]; /* of a pipe or socket: its input and its output */
     struct viewer viewer;
     uint32_t protocol;               /* of a socket, plus 1; 0: not asked yet */
     struct partial_datagram *unsent; /* what MSG_MORE has held back */

@@ -6,7 +6,8 @@
  *   - A set: this server's part of an epoll instance. It lasts while it has handles, and its watches while their files
  *     are open. A watch that fires joins the set's queue. file.collect tests the queued ones again and reports them, so
  *     its cost does not depend on how many files are watched.
- * A reported watch stays queued until the next collect, which drops it if it is edge-triggered or no longer ready. */
+ * A reported watch stays queued until the next collect, which drops it if it is edge-triggered or no longer ready.
+ * A watch that its program has claimed (abi/pipe_ring.h) is not queued and does not fire. */
 #include <abi/saved_watch.h>
 #include <abi/socket.h>
 #include <idl/capture.h>
@@ -14,6 +15,7 @@
 #include <os/capture.h>
 #include <os/log.h>
 #include <os/memory.h>
+#include <os/pipe_ring.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <os/watch.h>
@@ -36,6 +38,7 @@ struct subscriber {
     struct watch *queue, **queue_end;
     struct watch_source waiters; /* for the queue */
     struct view *view;
+    bool forbids_claims;
 };
 
 /* A place in a list that can be left in constant time. */
@@ -53,6 +56,7 @@ struct watch {
     uint32_t was_ready;
     bool reported; /* and it has not fired since */
     bool spent;    /* WATCH_ONCE */
+    bool claimed;
 };
 
 union node {
@@ -223,6 +227,7 @@ static bool make_room(bool lasting)
 
 static void fire(struct watch *w)
 {
+    OS_ASSERT(!w->claimed);
     w->reported = false;
     enqueue(w);
     watch_forget_all(&w->subscriber->waiters);
@@ -237,7 +242,7 @@ void watch_changed(struct watch_source *source, uint32_t fresh)
         w->was_ready = ready;
         if (w->subscriber->notification && wanted)
             watch_end(w);
-        else if ((wanted & edges) && !w->spent)
+        else if ((wanted & edges) && !w->spent && !w->claimed)
             fire(w);
     }
 }
@@ -291,6 +296,66 @@ err_t watch_poll(struct watch_source *source, struct request *r, const struct fi
     return E_OK;
 }
 
+/* ---- rings ---- */
+
+static uint32_t directions_of(const struct watch *w)
+{
+    return pipe_ring_directions(w->events) & (table.ops->directions ? table.ops->directions(w->badge) : UINT32_MAX);
+}
+
+bool watch_is_wanted(const struct watch_source *source, uint32_t direction)
+{
+    for (const struct watch *w = source->first; w; w = w->in[OF_SOURCE].next)
+        if (!w->claimed && !w->spent && (w->events & directions_of(w) & direction))
+            return true;
+    return false;
+}
+
+bool watch_claim(struct watch_source *source, uint64_t badge, uint64_t token, uint32_t directions,
+                 struct watch_event *subscription)
+{
+    const struct subscriber *set = *find(true, token);
+    struct watch *w = set && !set->forbids_claims ? watch_of(source, set, badge, subscription->key) : NULL;
+    if (!w || w->claimed || (w->events & WATCH_ONCE) || directions_of(w) != directions)
+        return false;
+    dequeue(w);
+    w->claimed = true;
+    subscription->events = w->events;
+    subscription->data = w->data;
+    return true;
+}
+
+void watch_take_back(struct watch_source *source, uint32_t direction,
+                     void (*claim_ended)(uint64_t badge, uint32_t events))
+{
+    for (struct watch *w = source->first, *next; w; w = next) {
+        next = w->in[OF_SOURCE].next;
+        if (!(pipe_ring_directions(w->events) & direction))
+            continue;
+        if (w->claimed)
+            claim_ended(w->badge, w->events);
+        w->claimed = false;
+        if (w->subscriber->notification)
+            watch_end(w);
+        else if (!w->spent)
+            fire(w);
+    }
+}
+
+static void end_claim(const struct watch *w)
+{
+    if (w->claimed)
+        table.ops->recall(w->badge);
+    OS_ASSERT(!w->claimed);
+}
+
+static void forbid_claims(struct subscriber *set)
+{
+    set->forbids_claims = true;
+    for (const struct watch *w = set->watches; w; w = w->in[OF_SUBSCRIBER].next)
+        end_claim(w);
+}
+
 /* ---- sets ---- */
 
 static struct subscriber *set_of(uint64_t badge)
@@ -329,6 +394,8 @@ err_t watch_serve(struct watch_source *source, struct request *r, const struct f
     struct watch *w = set ? watch_of(source, set, r->badge, in->key) : NULL;
     if (in->action == WATCH_ADD && set ? w != NULL : !w)
         return w ? E_EXISTS : E_NO_ENTRY;
+    if (w)
+        end_claim(w);
     if (in->action == WATCH_REMOVE) {
         watch_end(w);
         return E_OK;
@@ -389,6 +456,8 @@ static err_t set_collect(struct request *r, const struct file_collect_in *in, st
 {
     static struct watch_event events[WATCH_EVENTS_MAX];
     struct subscriber *set = set_of(r->badge);
+    if (in->bits & PIPE_RING_NO_CLAIMS && !set->forbids_claims)
+        forbid_claims(set);
     uint32_t count = take_events(set, events, in->most < WATCH_EVENTS_MAX ? in->most : WATCH_EVENTS_MAX, &out->more);
     const struct file_poll_in poll = {.bits = in->bits, .notification = in->notification};
     err_t err = count || out->more ? E_OK : watch_poll(&set->waiters, r, &poll);
@@ -454,6 +523,9 @@ static err_t set_save(struct request *r, const struct capture_save_in *in, struc
     const struct subscriber *set = set_of(r->badge);
     const struct saved_set saved = {set->name, set->server};
     close_view(set);
+    if (in->what == SAVED_SET && table.ops->recall) /* the queue is to have the edges that only rings know of */
+        for (const struct watch *w = set->watches; w; w = w->in[OF_SUBSCRIBER].next)
+            table.ops->recall(w->badge);
     for (const struct watch *w = set->watches; w && count < sizeof rows / sizeof *rows; w = w->in[OF_SUBSCRIBER].next)
         if (out->next++ >= in->index)
             rows[count++] = (struct saved_watch){w->badge,  w->data,  w->key,

@@ -66,13 +66,15 @@ static err_t handle_stat(struct request *r, const struct file_stat_in *in, struc
 
 static err_t handle_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
 {
-    struct sock *s = sock_called(r);
+    struct sock *s = sock_polled(r);
+    ring_server_expect(r->badge, in->events, in->notification != HANDLE_NONE);
     return s ? waiting_poll(s, r, in, &out->ready) : E_INVALID;
 }
 
 static err_t handle_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
-    struct sock *s = sock_called(r);
+    struct sock *s = sock_polled(r);
+    ring_server_expect(r->badge, in->events, true);
     return s ? watch_serve(&s->watchers, r, in, out) : E_NOT_SUPPORTED;
 }
 

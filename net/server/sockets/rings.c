@@ -2,12 +2,13 @@
  *   - SOCKET_MAY_SHARE takes the place of a ticket. A ring opens after enough traffic in which every send and receive
  *     of that direction had the flag.
  *   - It opens only while no input is queued, so it never holds bytes of another writer.
- *   - While a socket's input is in a ring, it has no view, no watchers and no timeouts.
- *   - A movable task shares none with others, whose mappings would keep it from being saved.
- *   - Any other use of either socket first takes the bytes back. A spare chunk ensures that this cannot fail. */
+ *   - A socket with a ring has no view, and that direction has no timeouts.
+ *   - A socket holds more than a ring, and a program may write all that before anybody reads. So a ring closes if it
+ *     is full and nothing is read for STALL_US.
+ *   - Any other use of either socket, except poll and epoll, first takes the bytes back. A spare chunk ensures that
+ *     this cannot fail. */
 #include "socket.h"
 
-#include <os/capture.h>
 #include <os/pipe_ring.h>
 #include <string.h>
 
@@ -15,14 +16,16 @@ enum {
     CAPACITY = 64 * 1024,
     CALL_TRAFFIC = 8 * 1024,    /* what a send counts for beside its bytes */
     LEAST_TRAFFIC = 512 * 1024, /* for the first ring; it doubles with each */
-    DOUBLINGS_MAX = 6
+    DOUBLINGS_MAX = 6,
+    STALL_US = 5000
 };
 
-struct shared_ring {
-    struct os_memory memory;
+struct socket_ring {
+    struct served_ring served; /* first */
+    struct sock *receiver, *sender;
     struct chunk *spare;
-    bool attached[2]; /* by direction */
-    uint64_t task;    /* of the end that has attached; 0 unless it is movable */
+    struct timer stall;
+    uint32_t taken; /* when the timer was set */
 };
 
 static struct sock *peer_of(const struct sock *s)
@@ -30,44 +33,68 @@ static struct sock *peer_of(const struct sock *s)
     return s->type == SOCKET_STREAM && s->peer_badge ? sock_of(s->peer_badge) : NULL;
 }
 
-static void recall(struct sock *receiver)
+static void recall(struct served_ring *served)
 {
-    struct shared_ring *ring = receiver->ring;
-    receiver->ring_traffic = 0;
-    if (!ring)
-        return;
-    uint32_t taken;
-    const uint32_t filled = pipe_ring_close(ring->memory.at, &taken);
-    ASSERT(!receiver->input);
-    if (filled && filled <= CAPACITY) {
-        const uint8_t *bytes = pipe_ring_bytes(ring->memory.at);
-        const uint32_t run = pipe_ring_run(CAPACITY, taken, filled);
-        memcpy(ring->spare->data, bytes + taken % CAPACITY, run);
-        memcpy(ring->spare->data + run, bytes, filled - run);
-        input_commit(receiver, ring->spare, filled);
+    struct socket_ring *ring = (struct socket_ring *)served;
+    const struct ring_rest rest = served_ring_close(served);
+    ASSERT(!ring->receiver->input);
+    ring->receiver->rings[INPUT] = ring->sender->rings[OUTPUT] = NULL;
+    if (rest.bytes[0]) {
+        memcpy(ring->spare->data, rest.at[0], rest.bytes[0]);
+        memcpy(ring->spare->data + rest.bytes[0], rest.at[1], rest.bytes[1]);
+        input_commit(ring->receiver, ring->spare, rest.bytes[0] + rest.bytes[1]);
     } else {
         heap_free(ring->spare);
     }
-    os_memory_destroy(&ring->memory);
+    timer_set(&ring->stall, TIMER_NEVER);
+    served_ring_free(served);
     heap_free(ring);
-    receiver->ring = NULL;
+}
+
+static void recall_input(struct sock *receiver)
+{
+    receiver->ring_traffic = 0;
+    if (receiver->rings[INPUT])
+        recall(receiver->rings[INPUT]);
 }
 
 void rings_recall(struct sock *s)
 {
     struct sock *peer = peer_of(s);
-    recall(s);
+    recall_input(s);
     if (peer)
-        recall(peer);
+        recall_input(peer);
+    ASSERT(!s->rings[OUTPUT]);
+}
+
+static void watch_stall(struct served_ring *served)
+{
+    struct socket_ring *ring = (struct socket_ring *)served;
+    if (ring->stall.link)
+        return;
+    pipe_ring_want_full(served->memory.at, false);
+    ring->taken = pipe_ring_position(served->memory.at, false);
+    timer_set(&ring->stall, timer_now_us() + STALL_US);
+}
+
+static void check_stall(struct timer *t)
+{
+    struct socket_ring *ring = (void *)((char *)t - offsetof(struct socket_ring, stall));
+    pipe_ring_want_full(ring->served.memory.at, true);
+    if (served_ring_is_ready(&ring->served, true))
+        return;
+    if (pipe_ring_position(ring->served.memory.at, false) == ring->taken)
+        recall(&ring->served);
+    else
+        watch_stall(&ring->served);
 }
 
 static bool may_open(const struct sock *sender, const struct sock *receiver)
 {
     if (!sender || sender->state != SOCKET_CONNECTED || sender->output_ended || sender->error ||
-        sender->waiting[OUTPUT] || sender->settings[SOCKET_SEND_MS])
+        sender->waiting[OUTPUT] || sender->settings[SOCKET_SEND_MS] || peer_of(sender) != receiver)
         return false;
-    if (receiver->input || receiver->input_ended || receiver->error || receiver->watchers.first ||
-        receiver->settings[SOCKET_RECEIVE_MS])
+    if (receiver->input || receiver->input_ended || receiver->error || receiver->settings[SOCKET_RECEIVE_MS])
         return false;
     for (const struct operation *op = receiver->waiting[INPUT]; op; op = op->next)
         if (!(op->flags & SOCKET_MAY_SHARE))
@@ -75,21 +102,27 @@ static bool may_open(const struct sock *sender, const struct sock *receiver)
     return true;
 }
 
-static bool open_ring(struct sock *receiver)
+static bool open_ring(struct sock *sender, struct sock *receiver)
 {
     receiver->ring_traffic = 0;
     receiver->ring_doublings += receiver->ring_doublings < DOUBLINGS_MAX;
-    struct shared_ring *ring = heap_allocate_zeroed(1, sizeof *ring);
+    struct socket_ring *ring = heap_allocate(sizeof *ring);
     if (!ring)
         return false;
-    ring->spare = input_reserve(receiver, CAPACITY, true);
-    if (!ring->spare || !shared_memory_create(SHARED_RING, PAGE_BYTES + CAPACITY, &ring->memory)) {
+    *ring = (struct socket_ring){.served.ends = {{.watchers = &receiver->watchers}, {.watchers = &sender->watchers}},
+                                 .receiver = receiver,
+                                 .sender = sender,
+                                 .spare = input_reserve(receiver, CAPACITY, true),
+                                 .stall.expired = check_stall};
+    if (!ring->spare || !shared_memory_create(SHARED_RING, PAGE_BYTES + CAPACITY, &ring->served.memory)) {
         heap_free(ring->spare);
         heap_free(ring);
         return false;
     }
     view_close(receiver->view);
-    receiver->ring = ring;
+    view_close(sender->view);
+    served_ring_open(&ring->served);
+    receiver->rings[INPUT] = sender->rings[OUTPUT] = &ring->served;
     sock_touch(receiver);
     return true;
 }
@@ -99,30 +132,32 @@ bool rings_divert(struct sock *s, enum direction direction, const struct operati
     struct sock *receiver = direction == INPUT ? s : peer_of(s);
     if (!receiver || !s->peer_badge)
         return false;
-    if (!(op->flags & SOCKET_MAY_SHARE) || (receiver->ring && receiver->ring->attached[direction])) {
-        recall(receiver);
+    const struct served_ring *ring = receiver->rings[INPUT];
+    if (!(op->flags & SOCKET_MAY_SHARE) || (ring && ring->ends[direction].is_attached)) {
+        recall_input(receiver);
         return false;
     }
-    if (receiver->ring)
+    if (ring)
         return true;
-    if (receiver->ring_traffic >= (uint32_t)LEAST_TRAFFIC << receiver->ring_doublings)
-        return may_open(peer_of(receiver), receiver) && open_ring(receiver);
-    receiver->ring_traffic += direction == OUTPUT ? CALL_TRAFFIC + op->bytes : 0;
-    return false;
+    if (receiver->ring_traffic < (uint32_t)LEAST_TRAFFIC << receiver->ring_doublings) {
+        receiver->ring_traffic += direction == OUTPUT ? CALL_TRAFFIC + op->bytes : 0;
+        return false;
+    }
+    struct sock *sender = peer_of(receiver);
+    view_settle(receiver);
+    return may_open(sender, receiver) && open_ring(sender, receiver);
 }
 
 err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, struct socket_view_ring_out *out)
 {
-    const struct sock *s = sock_of(r->badge), *receiver = s && in->writes ? peer_of(s) : s;
-    struct shared_ring *ring = receiver && shared_memory_is_allowed(r) ? receiver->ring : NULL;
-    const enum direction direction = in->writes ? OUTPUT : INPUT;
-    struct task_mark mark = {0};
-    (void)os_capture(r->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0);
-    if (!ring || ring->attached[direction] || (ring->attached[!direction] && ring->task != mark.task))
-        return E_NOT_FOUND;
-    ring->task = mark.task;
-    ring->attached[direction] = true;
-    out->capacity = CAPACITY;
     out->memory_give = true;
-    return shared_memory_give(&ring->memory, &out->memory);
+    return ring_server_attach(r, in->writes, 0, &out->memory, &out->capacity);
 }
+
+static struct served_ring *find(uint64_t badge, bool writes)
+{
+    const struct sock *s = sock_of(badge);
+    return s ? s->rings[writes ? OUTPUT : INPUT] : NULL;
+}
+
+const struct ring_server_ops rings_ops = {.find = find, .recall = recall, .full = watch_stall};

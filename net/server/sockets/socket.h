@@ -13,6 +13,7 @@
 #include <idl/socket.h>
 #include <idl/socket_view.h>
 #include <os/memory.h>
+#include <os/ring_server.h>
 #include <os/watch.h>
 #include <port/heap.h>
 #include <port/timer.h>
@@ -111,7 +112,7 @@ struct sock {
     struct report *reports;       /* UDP: ICMP errors, oldest first */
     struct watch_source watchers;
     struct view *view;
-    struct shared_ring *ring; /* that has its input */
+    struct served_ring *rings[2]; /* by direction */
     uint32_t ring_traffic, ring_doublings;
     uint32_t edges;                            /* POLL_* that count as new when the watchers are next told */
     struct parcel *parcels;                    /* being packed or unpacked */
@@ -134,6 +135,7 @@ static inline struct sock *sock_of_timer(struct timer *t)
 /* sockets.c */
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type); /* NULL: out of memory */
 struct sock *sock_of(uint64_t badge);
+struct sock *sock_polled(const struct request *r); /* the same, with its views withdrawn */
 struct sock *sock_called(const struct request *r); /* the same, with nothing of it left in shared memory */
 /* A socket is named while new peers can find it, by its port or by the hash of its Unix address. */
 void sock_name(struct sock *s, uint64_t hash);
@@ -173,10 +175,9 @@ void waiting_end(struct sock *s);
 /* shared_memory.c */
 enum shared_kind { SHARED_VIEW, SHARED_RING };
 bool shared_memory_create(enum shared_kind kind, uint64_t bytes, struct os_memory *memory_out);
-bool shared_memory_is_allowed(const struct request *r);
-err_t shared_memory_give(const struct os_memory *memory, handle_t *handle_out);
 
 /* rings.c */
+extern const struct ring_server_ops rings_ops;
 /* Before each operation. True: the caller is to use the ring. False: the server has the bytes of that direction. */
 bool rings_divert(struct sock *s, enum direction direction, const struct operation *op);
 void rings_recall(struct sock *s); /* of both directions */

@@ -16,14 +16,21 @@ struct sock *sock_of(uint64_t badge)
     return HASH_ITEM(hash_find(&all.table, badge), struct sock, by_badge);
 }
 
-struct sock *sock_called(const struct request *r)
+struct sock *sock_polled(const struct request *r)
 {
     struct sock *s = sock_of(r->badge);
     if (s) {
         views_withdraw(s);
         view_settle(s);
-        rings_recall(s);
     }
+    return s;
+}
+
+struct sock *sock_called(const struct request *r)
+{
+    struct sock *s = sock_polled(r);
+    if (s)
+        rings_recall(s);
     return s;
 }
 

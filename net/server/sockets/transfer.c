@@ -40,7 +40,7 @@ static err_t answer_receive(const struct sock *s, const struct operation *op, co
 
 static err_t may_receive(struct sock *s, const struct operation *op)
 {
-    if (s->ring) /* it has opened while the caller waited */
+    if (s->rings[INPUT]) /* it has opened while the caller waited */
         return E_BUSY;
     if (s->input) {
         bool wants_more =

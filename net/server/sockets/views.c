@@ -110,16 +110,18 @@ bool views_yield(void)
     return any;
 }
 
-/* Other senders fill the peer of a Unix datagram socket unnoticed. */
+/* Other senders fill the peer of a Unix datagram socket unnoticed, and rings change unnoticed too. */
 static bool may_have_view(const struct sock *s, uint64_t badge)
 {
-    return s ? s->family != SOCKET_UNIX || s->type != SOCKET_DATAGRAM : (badge & WATCH_SET_BADGE) != 0;
+    if (!s)
+        return (badge & WATCH_SET_BADGE) != 0;
+    return (s->family != SOCKET_UNIX || s->type != SOCKET_DATAGRAM) && !s->rings[INPUT] && !s->rings[OUTPUT];
 }
 
 err_t view_open(struct request *r, const struct socket_view_open_in *in, struct socket_view_open_out *out)
 {
-    struct sock *s = sock_called(r);
-    if (!shared_memory_is_allowed(r) || !may_have_view(s, r->badge))
+    struct sock *s = sock_polled(r);
+    if (!request_may_share(r) || !may_have_view(s, r->badge))
         return E_NOT_SUPPORTED;
     struct view *v = heap_allocate_zeroed(1, sizeof *v), **place = place_of(s, r->badge);
     if (!v || !shared_memory_create(SHARED_VIEW, PAGE_BYTES, &v->memory)) {
@@ -134,7 +136,7 @@ err_t view_open(struct request *r, const struct socket_view_open_in *in, struct 
     chain_join(&all, &v->in_all);
     withdraw(v);
     out->memory_give = true;
-    return shared_memory_give(&v->memory, &out->memory);
+    return shared_pages_give(&v->memory, &out->memory);
 }
 
 void views_start(void)

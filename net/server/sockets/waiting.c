@@ -95,7 +95,7 @@ err_t operation_run(struct request *r, enum direction direction, struct operatio
         return E_INVALID;
     views_withdraw(s);
     view_settle(s);
-    if (!shared_memory_is_allowed(r))
+    if (!request_may_share(r))
         op->flags &= ~(uint32_t)SOCKET_MAY_SHARE;
     if (rings_divert(s, direction, op))
         return E_BUSY;
@@ -174,14 +174,24 @@ void sockets_cancelled(void)
     search_cancelled(&timer);
 }
 
+static bool has_input(const struct sock *s)
+{
+    return s->rings[INPUT] ? served_ring_is_ready(s->rings[INPUT], false) : s->input != NULL;
+}
+
+static bool has_space(struct sock *s)
+{
+    return s->rings[OUTPUT] ? served_ring_is_ready(s->rings[OUTPUT], true) : s->protocol->writable(s);
+}
+
 static uint32_t readiness(struct sock *s)
 {
     uint32_t ready = s->error || s->reports ? SOCKET_POLL_ERROR : 0;
-    if (s->input || s->unaccepted_count > 0 || s->input_ended)
+    if (has_input(s) || s->unaccepted_count > 0 || s->input_ended)
         ready |= POLL_READABLE;
     if ((s->input_ended && s->output_ended) || (s->state == SOCKET_NEW && s->type != SOCKET_DATAGRAM))
         return ready | POLL_HANGUP | POLL_WRITABLE; /* a write would not wait: it fails */
-    if (s->state != SOCKET_LISTENING && s->state != SOCKET_CONNECTING && (s->output_ended || s->protocol->writable(s)))
+    if (s->state != SOCKET_LISTENING && s->state != SOCKET_CONNECTING && (s->output_ended || has_space(s)))
         ready |= POLL_WRITABLE;
     return ready;
 }
@@ -203,7 +213,8 @@ static void starved_for_watch(uint64_t badge)
     starve(sock_of(badge));
 }
 
-const struct watch_ops waiting_watch_ops = {.ready = ready_for_watch, .starved = starved_for_watch};
+const struct watch_ops waiting_watch_ops = {
+    .ready = ready_for_watch, .starved = starved_for_watch, .recall = ring_server_recall};
 
 err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in *in, uint32_t *ready_out)
 {
@@ -217,6 +228,8 @@ err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in 
 void waiting_serve(struct sock *s)
 {
     view_settle(s);
+    if (s->error || s->state == SOCKET_ENDED) /* a timeout has reset the connection */
+        rings_recall(s);
     serve_queue(s, &s->waiting[OUTPUT]);
     serve_queue(s, &s->waiting[INPUT]);
     if (s->input_ended && !s->end_told) /* unread input does not hide its end */

@@ -58,10 +58,11 @@ void write_file(const char *path, const char *text, mode_t mode)
 int main(int argc, char **argv)
 {
     static const struct test_case *const groups[] = {
-        process_cases, signal_cases,         terminal_cases, memory_cases,    thread_cases,      mapping_cases,
-        large_cases,   readiness_cases,      race_cases,     busy_pipe_cases, busy_socket_cases, direct_read_cases,
+        process_cases,     signal_cases,         terminal_cases,    memory_cases, thread_cases,
+        mapping_cases,     large_cases,          readiness_cases,   race_cases,   busy_pipe_cases,
+        busy_socket_cases, busy_event_cases,     direct_read_cases,
 #ifdef __shoal__
-        tree_cases,    fragmented_tmp_cases,
+        tree_cases,        fragmented_tmp_cases,
 #endif
     };
     char scratch[] = "/tmp/process-XXXXXX";

@@ -123,6 +123,8 @@ int act(int argc, char **argv)
         return store_when_full(argv[2]);
     if (strcmp(role, "--outlive-names") == 0)
         return outlive_names();
+    if (strcmp(role, "--converse") == 0)
+        return converse_until(argv[2]);
     if (strcmp(role, "--lines") == 0)
         return read_lines();
     if (strcmp(role, "--await") == 0)

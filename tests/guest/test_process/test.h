@@ -29,7 +29,7 @@ struct test_case {
 extern const struct test_case process_cases[], signal_cases[], terminal_cases[], memory_cases[], thread_cases[],
     tree_cases[];
 extern const struct test_case mapping_cases[], large_cases[], readiness_cases[], race_cases[], busy_pipe_cases[];
-extern const struct test_case busy_socket_cases[], direct_read_cases[], fragmented_tmp_cases[];
+extern const struct test_case busy_socket_cases[], busy_event_cases[], direct_read_cases[], fragmented_tmp_cases[];
 
 _Noreturn void check_failed(const char *what, const char *file, int line);
 #define CHECK(condition)   ((condition) ? (void)0 : check_failed(#condition, __FILE__, __LINE__))
@@ -46,6 +46,7 @@ void write_file(const char *path, const char *text, mode_t mode);
 int act(int argc, char **argv); /* `test_process --ROLE` */
 int report_leaks(long spawns);
 int outlive_names(void);
+int converse_until(const char *stop_path);
 int read_lines(void);
 int store_around(const char *command);
 int store_and_die(void);

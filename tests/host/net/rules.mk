@@ -5,8 +5,8 @@ NET_HOST_LDFLAGS := -Wl,--wrap=os_call,--wrap=os_serve,--wrap=heap_allocate,--wr
 NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(NET_SOURCES))
 NET_HOST_LWIP := $(patsubst %.c,$(NET_HOST)/%.o,$(LWIP_SOURCES))
 NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,machine.c nic.c path.c process.c) \
-  $(addprefix user/libos/,hosts.c serve.c setting.c stub.c watch.c) $(addprefix lib/base/,crc32c.c drbg.c format.c ring.c sha256.c) \
-  $(filter $(foreach name,net socket file capture,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
+  $(addprefix user/libos/,hosts.c ring_server.c serve.c setting.c stub.c watch.c) $(addprefix lib/base/,crc32c.c drbg.c format.c ring.c sha256.c) \
+  $(filter $(foreach name,net socket file capture ring_end,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
 
 $(NET_HOST_OWN) $(NET_HOST_LWIP): private NET_HOST_OPTIONS = $(FUZZ_COVERAGE) $(filter-out $(WHOLE),$(LWIP_FLAGS))

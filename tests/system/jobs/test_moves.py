@@ -188,6 +188,13 @@ def test_a_busy_pipeline_moves(sh):
     assert finish(sh, "busy") == "ready\nintact\n"
 
 
+def test_busy_non_blocking_pipes_and_sockets_move(sh):
+    start(sh, "events", "test_process --converse /data/events.stop")
+    for _ in range(3):
+        move_on(sh, "events")
+    assert finish(sh, "events") == "ready\nintact\n"
+
+
 @pytest.mark.parametrize("name, command, reason", [
     ("locked", "lock moves -- sh -c \"echo ready; WAIT\"", "cluster"),
     ("remote", "run --node 3 sh -c \"echo ready; WAIT\"", "cannot be interrupted|cannot save it"),

@@ -94,14 +94,13 @@ void file_release(struct open_file *file)
             epoll_free(file->epoll);
         if (file->signals)
             signalfd_free(file->signals);
-        pipe_end_detach(&file->pipe);
-        pipe_end_detach(&file->socket_output);
+        pipe_ends_close(file);
         viewer_end(&file->viewer);
         if (file->unsent)
             libc_free(file->unsent);
         os_handle_close(file->handle);
-        if (file->kind == FILE_SOCKET || !file->kind)
-            viewers_note_close();
+        if (file->kind == FILE_SOCKET || file->kind == FILE_PIPE || !file->kind)
+            trust_end_all();
         libc_free(file);
     }
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "files/io/joined_ring.h"
 #include "socket_private.h"
 
 enum { PIECES_MAX = 1024, SPARE_BUFFERS = 4 };
@@ -98,13 +99,13 @@ static ssize_t result_of(size_t done, int error)
 static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(struct transfer *, uint32_t *),
                        uint32_t *count_out)
 {
-    if (t->flags || t->parcel || t->address.family || t->message->msg_iovlen != 1 || !t->total || t->file->lacks_rings)
+    if (t->flags & ~(uint32_t)SOCKET_NO_WAIT || t->parcel || t->address.family || !t->total || t->file->lacks_rings)
         return by_message(t, count_out);
     err_t err = E_BUSY;
-    if (!socket_end(t->file, writes)->ring) {
-        t->flags = SOCKET_MAY_SHARE;
+    if (!t->file->ends[writes].ring) {
+        t->flags |= SOCKET_MAY_SHARE;
         err = by_message(t, count_out);
-        t->flags = 0;
+        t->flags &= ~(uint32_t)SOCKET_MAY_SHARE;
     }
     if (err == E_INVALID) { /* the server is of an older release */
         t->file->lacks_rings = true;
@@ -112,8 +113,9 @@ static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(stru
     }
     if (err != E_BUSY)
         return err;
-    const struct iovec rest = {(char *)t->message->msg_iov->iov_base + t->done, MIN(t->total - t->done, IPC_LENT_MAX)};
-    err = socket_ring_move(t->file, &rest, writes, count_out);
+    const struct ring_transfer rest = {t->message->msg_iov, t->done, MIN(t->total - t->done, IPC_LENT_MAX),
+                                       !(t->flags & SOCKET_NO_WAIT)};
+    err = socket_end_move(t->file, writes, &rest, count_out);
     return err == E_GONE ? by_message(t, count_out) : err;
 }
 

@@ -34,14 +34,6 @@ void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *messa
 
 ssize_t socket_receive_error(struct open_file *file, struct msghdr *message);
 
-static inline struct pipe_end *socket_end(struct open_file *file, bool writes)
-{
-    return writes ? &file->socket_output : &file->pipe;
-}
-
-/* Attaches to the ring of that direction if necessary. E_GONE: nothing was moved, and the server must be asked. */
-err_t socket_ring_move(struct open_file *file, const struct iovec *piece, bool writes, uint32_t *count_out);
-
 /* As readv, writev and ioctl(FIONREAD). The caller keeps its reference. */
 ssize_t socket_readv(struct open_file *file, const struct iovec *pieces, int count);
 ssize_t socket_writev(struct open_file *file, const struct iovec *pieces, int count);

@@ -8,16 +8,8 @@
 
 #include "libc.h"
 
-#define TRUST_TICKS (1ull << 28) /* 0.1 s at 2.7 GHz */
-#define BUSY_TICKS  (1ull << 32)
-#define BUSY_CALLS  32u
-
-static uint32_t closes;
-
-void viewers_note_close(void)
-{
-    __atomic_add_fetch(&closes, 1, __ATOMIC_SEQ_CST);
-}
+#define BUSY_TICKS (1ull << 32)
+#define BUSY_CALLS 32u
 
 /* Another thread may fork at any point, so the pointer goes first. */
 void viewer_end(struct viewer *v)
@@ -43,10 +35,9 @@ void viewer_note_answer(struct viewer *v, handle_t object, err_t err, bool could
 {
     if ((could_wait && !v->page) || (err != E_OK && err != E_AGAIN) || !os_mutex_try(&v->lock))
         return;
-    v->answered_at = __builtin_ia32_rdtsc();
-    v->closes_answered = v->closes_asked;
-    if (v->answered_at - v->counted_from > BUSY_TICKS) {
-        v->counted_from = v->answered_at;
+    trust_renew(&v->trust);
+    if (v->trust.answered_at - v->counted_from > BUSY_TICKS) {
+        v->counted_from = v->trust.answered_at;
         v->calls = 0;
     }
     if (!v->page && ++v->calls == BUSY_CALLS)
@@ -71,12 +62,6 @@ static bool enter(struct viewer *v, union socket_view_state *state_out)
     return (v->page && (state_out->flags & SOCKET_VIEW_VALID)) || leave(v, false);
 }
 
-static bool is_trusted(struct viewer *v)
-{
-    v->closes_asked = __atomic_load_n(&closes, __ATOMIC_SEQ_CST);
-    return v->closes_asked == v->closes_answered && __builtin_ia32_rdtsc() - v->answered_at < TRUST_TICKS;
-}
-
 static uint32_t readiness_of(union socket_view_state state)
 {
     return state.ready | (state.count ? POLL_READABLE : 0);
@@ -88,7 +73,7 @@ bool viewer_poll(struct viewer *v, uint32_t *ready_out)
     if (!enter(v, &state))
         return false;
     *ready_out = readiness_of(state);
-    return leave(v, is_trusted(v));
+    return leave(v, trust_holds(&v->trust));
 }
 
 bool viewer_receive(struct viewer *v, void *to, uint32_t bytes, uint32_t *count_out)
@@ -96,7 +81,7 @@ bool viewer_receive(struct viewer *v, void *to, uint32_t bytes, uint32_t *count_
     union socket_view_state state;
     if (!enter(v, &state))
         return false;
-    if (!is_trusted(v) || !(state.flags & SOCKET_VIEW_WHOLE) || state.count > SOCKET_VIEW_BYTES)
+    if (!trust_holds(&v->trust) || !(state.flags & SOCKET_VIEW_WHOLE) || state.count > SOCKET_VIEW_BYTES)
         return leave(v, false);
     *count_out = MIN(bytes, state.count);
     if (!*count_out)
@@ -128,7 +113,7 @@ bool viewer_collect(struct viewer *v, struct watch_event *events, uint32_t most,
     union socket_view_state state;
     if (!enter(v, &state))
         return false;
-    if (!is_trusted(v) || state.count > SOCKET_VIEW_WATCHES)
+    if (!trust_holds(&v->trust) || state.count > SOCKET_VIEW_WATCHES)
         return leave(v, false);
     *count_out = 0;
     for (uint32_t i = 0, ready; i < state.count; i++) {

@@ -4,13 +4,14 @@
 #include <abi/file.h>
 #include <os/sync.h>
 
-/* Times are in ticks of the TSC, which takes no system call to read. */
+#include "../files/readiness/trust.h"
+
 struct viewer {
     struct os_mutex lock; /* only tried: a second thread asks the server */
     uint32_t calls;       /* that a view could have spared, since `counted_from` */
     struct socket_view *page;
-    uint64_t counted_from, answered_at;
-    uint32_t closes_asked, closes_answered; /* the process's count of closed sockets */
+    uint64_t counted_from; /* by the TSC */
+    struct trust trust;
 };
 
 /* These three return false if the server must be asked. Signals are held. */
@@ -22,5 +23,3 @@ bool viewer_collect(struct viewer *v, struct watch_event *events, uint32_t most,
 /* After the server was asked instead. Frequent calls that do not wait get a view. */
 void viewer_note_answer(struct viewer *v, handle_t object, err_t err, bool could_wait);
 void viewer_end(struct viewer *v);
-/* The server learns of a closed socket later, but before the next call. Until then, no view is used. */
-void viewers_note_close(void);

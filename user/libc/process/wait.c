@@ -75,6 +75,8 @@ static int wait_for(pid_t which, int options, struct change *out)
         err = process_collect(server, DEADLINE_NEVER, which, (uint32_t)options | WAIT_TELL_DUMPED, &out->pid,
                               &out->cause, &out->code, &out->usage, sizeof out->usage, NULL);
     } while (blocking_end(err) || (err == E_GONE && libc_process_server() != server));
+    if (!err && out->pid)
+        trust_end_all();
     if (!err && !(options & WNOWAIT))
         add_usage(&out->usage);
     return libc_result(err == E_GONE ? E_NO_CHILD : err);

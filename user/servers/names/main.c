@@ -65,12 +65,13 @@ _Noreturn void os_main(const struct startup *startup)
         DIRECT_READ_SERVED_BY(&direct_read_handlers),  {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
-        {SCRATCH_SERVICE, spill_dispatch, NULL}};
+        {SCRATCH_SERVICE, spill_dispatch, NULL},       RING_END_SERVED_BY(&ring_end_handlers)};
     vfs_has_member = vfs_cluster_has_member;
     make_bundle();
     memory_init();
     disk_errors_init();
     devices_init();
+    ring_server_start(&rings_ops);
     add_services(startup);
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &names.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &names.notification) != E_OK)

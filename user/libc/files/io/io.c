@@ -134,10 +134,7 @@ static err_t move_once(struct open_file *file, uint64_t offset, void *data, size
             read_more_events(file, data, bytes, count_out);
         return err;
     }
-    if (!(file->flags & O_NONBLOCK) && file->kind == FILE_PIPE)
-        return pipe_end_move(file, data, bytes, writes, count_out);
-    if (file->kind == FILE_PIPE &&
-        (err = file_move_some(file, FILE_OFFSET_NO_WAIT, data, bytes, writes, count_out)) != E_INVALID)
+    if (file->kind == FILE_PIPE && (err = pipe_end_move(file, data, bytes, writes, count_out)) != E_INVALID)
         return err;
     if (file->kind == FILE_REGULAR)
         return move_regular(file, offset, data, bytes, writes, count_out);

@@ -3,7 +3,14 @@
  *
  * The descriptor is a counter that every instance watches. Adding a set writes to it, which makes waiting threads look
  * at the new set too. Set 0 often holds nothing else, and is then asked only before a wait or after such a write.
- * No server knows that one instance holds another: the outer one asks the inner one's sets. */
+ * No server knows that one instance holds another: the outer one asks the inner one's sets.
+ *
+ * The process that made an instance waits on a Notification of the instance, and so knows which sets are quiet:
+ *   - A set is *due*, or it has that Notification to signal, or it has signalled it.
+ *   - A thread takes the due and the signalled sets, and puts back those that it has not left the Notification with.
+ *   - If it leaves anything to be looked at while another thread waits, it wakes one.
+ * Only that process claims subscriptions (claims.h). While it has any, a call that may wait asks no quiet set. */
+#include <abi/pipe_ring.h>
 #include <abi/socket.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -15,12 +22,16 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "claims.h"
 #include "readiness.h"
 
-#define SETS_MAX   32u
-#define NESTED_BIT (1ull << SETS_MAX) /* the bits below stand for sets */
-#define DEPTH_MAX  4                  /* of the instances below one that is added */
-#define OWN_KEY    UINT32_MAX         /* other keys are descriptors */
+#define SETS_MAX    32u
+#define NESTED_BIT  (1ull << SETS_MAX) /* the bits below stand for sets */
+#define DEPTH_MAX   4                  /* of the instances below one that is added */
+#define OWN_KEY     UINT32_MAX         /* other keys are descriptors */
+#define SET_BITS    (NESTED_BIT - 1)
+#define CLAIM_AFTER 8u /* events of a subscription that has not changed */
+_Static_assert(CLAIM_FIRST_BIT > SETS_MAX && !(CLAIM_BITS & ~PIPE_RING_ALL_BITS), "the bits of the Notification");
 
 struct set {
     handle_t handle;
@@ -36,7 +47,7 @@ struct interest {
     handle_t file; /* HANDLE_NONE: there is none */
     uint32_t events;
     uint64_t instance; /* instead of `file`: the token of an epoll instance */
-    uint8_t set;
+    uint8_t set, reports;
     bool terminal; /* its server cannot tell its open files apart, so closing one does not end the subscription */
 };
 
@@ -54,12 +65,19 @@ struct epoll {
     struct set sets[SETS_MAX];
     struct interest *interests; /* by descriptor */
     uint32_t interest_count;
+    pid_t maker; /* only this process uses the rest */
+    handle_t notification;
+    uint64_t due;
+    bool claims_go_first; /* the sets have filled the last answer */
+    struct trust trust;   /* in quiet sets */
+    struct claims claims;
 };
 
 struct waiting {
     struct epoll *epoll;
     struct epoll_event *events;
     int most;
+    bool has_looked;
 };
 
 static const struct {
@@ -79,6 +97,11 @@ static uint32_t translate(uint32_t events, bool to_watch)
         if (events & (to_watch ? event_names[i].epoll : event_names[i].watch))
             result |= to_watch ? event_names[i].watch : event_names[i].epoll;
     return result;
+}
+
+static bool is_maker(const struct epoll *e)
+{
+    return e->maker == getpid();
 }
 
 /* After fork, the lock may belong to a thread that was not copied. */
@@ -117,6 +140,7 @@ static void wake_waiters(struct epoll *e)
         return;
     file_write(e->counter, DEADLINE_NEVER, FILE_OFFSET_OWN, &(uint64_t){1}, sizeof(uint64_t), NULL);
     __atomic_store_n(&e->woken, true, __ATOMIC_SEQ_CST);
+    os_signal(e->notification, NESTED_BIT);
 }
 
 static err_t add_set(struct epoll *e, handle_t file)
@@ -131,6 +155,7 @@ static err_t add_set(struct epoll *e, handle_t file)
     }
     e->sets[e->set_count] = set;
     __atomic_store_n(&e->set_count, e->set_count + 1, __ATOMIC_SEQ_CST);
+    __atomic_fetch_or(&e->due, 1ull << (e->set_count - 1), __ATOMIC_SEQ_CST);
     wake_waiters(e);
     return E_OK;
 }
@@ -289,6 +314,12 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
 
 void epoll_free(struct epoll *e)
 {
+    enter(e);
+    if (is_maker(e))
+        claims_end(&e->claims);
+    leave(e);
+    if (e->notification)
+        os_handle_close(e->notification);
     for (uint32_t i = 0; i < e->set_count; i++) {
         viewer_end(&e->sets[i].viewer);
         os_handle_close(e->sets[i].handle);
@@ -305,6 +336,10 @@ static err_t attach(struct open_file *file)
         return E_NO_MEMORY;
     e->counter = file->handle;
     e->forks = fork_count;
+    e->maker = getpid();
+    const err_t err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &e->notification);
+    if (err)
+        return err;
     /* Whoever knows the token can use the sets. Without entropy it is at least unique. */
     if (getrandom(&e->token, sizeof e->token, GRND_NONBLOCK) < 0)
         e->token = os_clock(CLOCK_ID_REALTIME_NS) ^ (uint64_t)getpid() << 32;
@@ -336,6 +371,8 @@ static int report_lost(struct epoll *e, uint32_t set, struct epoll_event *events
 {
     int count = 0;
     enter(e);
+    if (is_maker(e))
+        claims_end(&e->claims);
     for (uint32_t fd = 0; fd < e->interest_count && count < most; fd++) {
         struct interest *interest = &e->interests[fd];
         if (!interest->file || interest->set != set)
@@ -358,13 +395,34 @@ static uint32_t events_of(const struct epoll *e, const struct watch_event *found
     return translate(found->events, false) & (asked | ~optional);
 }
 
+static void try_claim(struct epoll *e, uint32_t fd)
+{
+    const struct interest *interest = &e->interests[fd];
+    struct open_file *file = is_maker(e) ? file_for_reading((int)fd) : NULL;
+    if (!file)
+        return;
+    const struct claim_request request = {
+        .token = e->token,
+        .notification = e->notification,
+        .fd = fd,
+        .events = translate(interest->events, true),
+        .names = {interest->events & (EPOLLIN | EPOLLRDNORM), interest->events & (EPOLLOUT | EPOLLWRNORM)}};
+    if (file->handle == interest->file)
+        claims_try(&e->claims, file, &request);
+    file_release(file);
+}
+
 static int report(struct epoll *e, const struct watch_event *found, uint32_t found_count, struct epoll_event *events)
 {
     int count = 0;
     enter(e);
-    for (const struct watch_event *f = found; f < found + found_count; f++)
-        if (f->key != OWN_KEY && !drop_closed_terminal(e, f->key))
-            events[count++] = (struct epoll_event){events_of(e, f), {.u64 = f->data}};
+    for (const struct watch_event *f = found; f < found + found_count; f++) {
+        if (f->key == OWN_KEY || drop_closed_terminal(e, f->key))
+            continue;
+        events[count++] = (struct epoll_event){events_of(e, f), {.u64 = f->data}};
+        if (f->key < e->interest_count && ++e->interests[f->key].reports % CLAIM_AFTER == 0)
+            try_claim(e, f->key);
+    }
     leave(e);
     return count;
 }
@@ -380,9 +438,10 @@ static int collect(struct epoll *e, uint32_t set, struct epoll_event *events, in
         if (count || !notification)
             return count;
     }
+    const uint64_t bits = 1ull << set | (is_maker(e) ? 0 : PIPE_RING_NO_CLAIMS);
     do { /* a set that answers with events has not taken the Notification */
-        err_t err = file_collect(e->sets[set].handle, DEADLINE_NEVER, (uint32_t)most, 1ull << set, notification, NULL,
-                                 found, sizeof found, &bytes);
+        err_t err = file_collect(e->sets[set].handle, DEADLINE_NEVER, (uint32_t)most, bits, notification, NULL, found,
+                                 sizeof found, &bytes);
         if (e->sets[set].has_sockets)
             viewer_note_answer(viewer, e->sets[set].handle, err, notification != HANDLE_NONE);
         if (err == E_GONE)
@@ -425,36 +484,113 @@ static bool holds_only_counter(const struct epoll *e)
     return !__atomic_load_n(&e->mixed, __ATOMIC_SEQ_CST) && e->forks == __atomic_load_n(&fork_count, __ATOMIC_SEQ_CST);
 }
 
-/* The sets take turns at being first, so that a busy one cannot fill every answer. */
-static int look(void *context, handle_t notification, uint64_t signalled)
+/* Asks the sets that have their bit in `asked`, and clears in *due those that will signal or have ended. The sets take
+ * turns at being first, so that a busy one cannot fill every answer. */
+static int ask_sets(const struct waiting *w, handle_t notification, uint64_t asked, uint64_t *due)
 {
-    const struct waiting *w = context;
     struct epoll *e = w->epoll;
     uint32_t first = __atomic_fetch_add(&e->turn, 1, __ATOMIC_RELAXED), known;
     int count = 0;
     do {
         known = __atomic_load_n(&e->set_count, __ATOMIC_ACQUIRE);
+        *due &= (1ull << known) - 1;
         for (uint32_t i = 0; i < known && count < w->most; i++) {
-            uint32_t set = (first + i) % known;
-            if (e->sets[set].gone || !(signalled & (1ull << set | 1))) /* set 0 tells of new sets */
+            const uint32_t set = (first + i) % known;
+            const uint64_t bit = 1ull << set;
+            const handle_t to_signal = count ? HANDLE_NONE : notification;
+            if (e->sets[set].gone)
+                *due &= ~bit;
+            if (e->sets[set].gone || !(asked & bit))
                 continue;
-            const bool may_wait = notification && !count;
-            if (set == 0 && !__atomic_exchange_n(&e->woken, false, __ATOMIC_SEQ_CST) && !may_wait &&
+            if (set == 0 && !__atomic_exchange_n(&e->woken, false, __ATOMIC_SEQ_CST) && !(to_signal && *due & bit) &&
                 holds_only_counter(e))
                 continue;
-            int found = collect(e, set, w->events + count, w->most - count, count ? HANDLE_NONE : notification);
+            const int found = collect(e, set, w->events + count, w->most - count, to_signal);
             if (found < 0)
                 return count ? count : -1;
+            if (!found && to_signal)
+                *due &= ~bit;
             count += found;
         }
     } while (!count && known != __atomic_load_n(&e->set_count, __ATOMIC_ACQUIRE));
-    return count + collect_nested(e, w->events + count, w->most - count, count ? HANDLE_NONE : notification);
+    return count;
+}
+
+static int add_nested(const struct waiting *w, int count, handle_t notification)
+{
+    if (count < 0 || !__atomic_load_n(&w->epoll->nests, __ATOMIC_ACQUIRE))
+        return count;
+    return count + collect_nested(w->epoll, w->events + count, w->most - count, count ? HANDLE_NONE : notification);
+}
+
+static int look_as_child(void *context, handle_t notification, uint64_t signalled)
+{
+    uint64_t due = signalled & 1 ? SET_BITS : signalled; /* set 0 tells of new sets */
+    return add_nested(context, ask_sets(context, notification, due, &due), notification);
+}
+
+/* `is_fresh`: no wait has just taken the Notification's bits. They are needed only if no wait follows either. */
+static int look_with_claims(const struct waiting *w, handle_t notification, bool is_fresh, uint64_t *due)
+{
+    struct epoll *e = w->epoll;
+    uint64_t asked = notification ? 0 : SET_BITS, bits;
+    int count = 0;
+    os_mutex_lock(&e->lock);
+    if (!trust_holds(&e->trust)) {
+        trust_renew(&e->trust);
+        claims_sweep(&e->claims);
+        asked = SET_BITS;
+    }
+    if (is_fresh && (asked || *due || e->nests || claims_are_ready(&e->claims)) &&
+        os_wait(e->notification, UINT64_MAX, DEADLINE_POLL, &bits) == E_OK)
+        *due |= bits;
+    if (*due & CLAIM_BITS)
+        claims_signalled(&e->claims, *due);
+    asked |= *due & SET_BITS;
+    const uint64_t made = e->claims.made;
+    if (e->claims_go_first && claims_are_ready(&e->claims)) {
+        *due |= asked;
+    } else if (asked) {
+        os_mutex_unlock(&e->lock);
+        count = ask_sets(w, notification, asked, due);
+        os_mutex_lock(&e->lock);
+    }
+    e->claims_go_first = count == w->most && e->claims.first;
+    if (count >= 0 && e->claims.first)
+        count += claims_collect(&e->claims, made, w->events + count, w->most - count);
+    os_mutex_unlock(&e->lock);
+    return count;
+}
+
+static int look_as_maker(void *context, handle_t notification, uint64_t signalled)
+{
+    struct waiting *w = context;
+    struct epoll *e = w->epoll;
+    const bool is_fresh = !w->has_looked || !notification;
+    uint64_t due = __atomic_exchange_n(&e->due, 0, __ATOMIC_SEQ_CST) | (is_fresh ? 0 : signalled);
+    int count;
+    w->has_looked = true;
+    if (__atomic_load_n(&e->claims.count, __ATOMIC_SEQ_CST))
+        count = look_with_claims(w, notification, is_fresh, &due);
+    else
+        count = ask_sets(w, notification, is_fresh ? SET_BITS : due, &due);
+    count = add_nested(w, count, notification);
+    due &= SET_BITS;
+    if (due)
+        __atomic_fetch_or(&e->due, due, __ATOMIC_SEQ_CST);
+    const bool returns = count || !notification;
+    if (returns && __atomic_load_n(&e->waiters, __ATOMIC_SEQ_CST) == 1)
+        return count;
+    if (due || __atomic_load_n(&e->claims.first, __ATOMIC_SEQ_CST) || (returns && e->nests))
+        os_signal(e->notification, NESTED_BIT);
+    return count;
 }
 
 static int await_events(struct waiting *w, const struct timespec *timeout, const sigset_t *mask)
 {
     __atomic_add_fetch(&w->epoll->waiters, 1, __ATOMIC_SEQ_CST);
-    int count = readiness_wait(look, w, timeout, mask);
+    const int count = is_maker(w->epoll) ? readiness_wait(look_as_maker, w, w->epoll->notification, timeout, mask)
+                                         : readiness_wait(look_as_child, w, HANDLE_NONE, timeout, mask);
     __atomic_sub_fetch(&w->epoll->waiters, 1, __ATOMIC_SEQ_CST);
     return count;
 }
@@ -464,8 +600,8 @@ int epoll_pwait2(int epoll, struct epoll_event *events, int most, const struct t
     struct open_file *file = most > 0 ? file_for_io(epoll) : NULL;
     if (!file)
         return most > 0 ? -1 : libc_fail(EINVAL);
-    int count =
-        file->epoll ? await_events(&(struct waiting){file->epoll, events, most}, timeout, mask) : libc_fail(EINVAL);
+    int count = file->epoll ? await_events(&(struct waiting){file->epoll, events, most, false}, timeout, mask)
+                            : libc_fail(EINVAL);
     file_release(file);
     return count;
 }
@@ -493,8 +629,8 @@ static bool is_ready(struct epoll *e, uint64_t bit, handle_t notification, int d
         bool more = false;
         uint32_t bytes;
         err_t err = e->sets[set].gone ? E_OK
-                                      : file_collect(e->sets[set].handle, DEADLINE_NEVER, 0, bit, notification, &more,
-                                                     NULL, 0, &bytes);
+                                      : file_collect(e->sets[set].handle, DEADLINE_NEVER, 0, bit | PIPE_RING_NO_CLAIMS,
+                                                     notification, &more, NULL, 0, &bytes);
         if (more || err == E_GONE)
             return true;
     }

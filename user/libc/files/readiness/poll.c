@@ -1,5 +1,5 @@
-/* poll and select: every descriptor's server is asked to signal one Notification, which is then waited for. epoll waits
- * in the same way. */
+/* poll and select: every descriptor's server, or the other end of its ring, is asked to signal one Notification, which
+ * is then waited for. epoll waits in the same way. */
 #include <abi/socket.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +24,7 @@
 /* One for each thread that has polled. */
 static __thread handle_t notification;
 static __thread uint64_t notification_owner; /* a forked child must not share its parent's */
+static __thread uint64_t recheck_at;         /* the deadline of many waits, which spares them the clock */
 
 static err_t notification_get(void)
 {
@@ -53,6 +54,15 @@ static err_t poll_socket(struct open_file *file, uint32_t events, uint64_t bit, 
     return err;
 }
 
+static err_t poll_file(struct open_file *file, uint32_t events, uint64_t bit, handle_t signal_to, uint32_t *ready_out)
+{
+    if (pipe_ends_poll(file, events, bit, signal_to, ready_out))
+        return E_OK;
+    if (file->kind == FILE_SOCKET)
+        return poll_socket(file, events, bit, signal_to, ready_out);
+    return file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, ready_out);
+}
+
 static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
 {
     uint32_t ready = 0, events = (p->events & READ_EVENTS ? POLL_READABLE : 0) |
@@ -69,10 +79,8 @@ static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
     err_t err = E_OK;
     if (file->epoll)
         ready = epoll_ready(file->epoll, bit, signal_to);
-    else if (file->kind == FILE_SOCKET)
-        err = poll_socket(file, events, bit, signal_to, &ready);
     else
-        err = file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, &ready);
+        err = poll_file(file, events, bit, signal_to, &ready);
     if (ready & POLL_HANGUP && file->kind == FILE_PIPE && (file->flags & O_ACCMODE) == O_WRONLY) /* no reader */
         ready = (ready & ~POLL_HANGUP) | SOCKET_POLL_ERROR;
     file_release(file);
@@ -106,20 +114,27 @@ static int look_all(void *context, handle_t signal_to, uint64_t signalled)
 }
 
 /* Runs between blocking_begin and blocking_end. Only the wait is interruptible: servers answer at once. */
-static err_t await_events(readiness_look *look_at, void *context, uint64_t deadline, int *ready_out)
+static err_t await_events(readiness_look *look_at, void *context, handle_t awaited, uint64_t deadline, int *ready_out)
 {
     volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
-    err_t err = deadline == DEADLINE_POLL ? E_OK : notification_get();
+    err_t err = E_OK;
+    if (!awaited && deadline != DEADLINE_POLL) {
+        err = notification_get();
+        awaited = notification;
+    }
     for (uint64_t bits = UINT64_MAX; err == E_OK;) {
         control->interrupt = INTERRUPT_NEVER;
-        *ready_out = look_at(context, deadline == DEADLINE_POLL ? HANDLE_NONE : notification, bits);
+        *ready_out = look_at(context, deadline == DEADLINE_POLL ? HANDLE_NONE : awaited, bits);
         control->interrupt = INTERRUPT_PARKED;
         if (*ready_out || deadline == DEADLINE_POLL)
             return *ready_out || !control->due ? E_OK : E_INTERRUPTED;
-        uint64_t until = MIN(deadline, os_deadline_ms(RECHECK_MS));
-        err = control->due ? E_INTERRUPTED : os_wait(notification, UINT64_MAX, until, &bits);
+        if (!recheck_at)
+            recheck_at = os_deadline_ms(RECHECK_MS);
+        uint64_t until = MIN(deadline, recheck_at);
+        err = control->due ? E_INTERRUPTED : os_wait(awaited, UINT64_MAX, until, &bits);
         if (err == E_TIMED_OUT) {
             deadline = until == deadline ? DEADLINE_POLL : deadline; /* one last look */
+            recheck_at = 0;
             bits = UINT64_MAX;
             err = E_OK;
         }
@@ -127,7 +142,8 @@ static err_t await_events(readiness_look *look_at, void *context, uint64_t deadl
     return err;
 }
 
-int readiness_wait(readiness_look *look_at, void *context, const struct timespec *timeout, const sigset_t *mask)
+int readiness_wait(readiness_look *look_at, void *context, handle_t awaited, const struct timespec *timeout,
+                   const sigset_t *mask)
 {
     if (timeout && (timeout->tv_sec < 0 || !timespec_valid(timeout)))
         return libc_fail(EINVAL);
@@ -139,7 +155,7 @@ int readiness_wait(readiness_look *look_at, void *context, const struct timespec
     do {
         blocking_begin();
         uint64_t before = mask ? signals_mask(UINT64_MAX, *mask & ~SIGNAL_BIT(SIGNAL_CANCEL)) : 0;
-        err = await_events(look_at, context, deadline, &ready);
+        err = await_events(look_at, context, awaited, deadline, &ready);
         blocking_end(err);
         if (mask)
             signals_mask(UINT64_MAX, before);
@@ -162,14 +178,14 @@ static int look_at_file(void *context, handle_t signal_to, uint64_t signalled)
 err_t file_await(struct open_file *file, uint32_t events)
 {
     int ready;
-    return await_events(look_at_file, &(struct file_request){file, events}, DEADLINE_NEVER, &ready);
+    return await_events(look_at_file, &(struct file_request){file, events}, HANDLE_NONE, DEADLINE_NEVER, &ready);
 }
 
 int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask)
 {
     if (count > limit_of(RLIMIT_NOFILE))
         return libc_fail(EINVAL);
-    return readiness_wait(look_all, &(struct poll_request){fds, count}, timeout, mask);
+    return readiness_wait(look_all, &(struct poll_request){fds, count}, HANDLE_NONE, timeout, mask);
 }
 
 int poll(struct pollfd *fds, nfds_t count, int timeout_ms)

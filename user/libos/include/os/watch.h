@@ -15,6 +15,9 @@ struct watch_source {
 struct watch_ops {
     uint32_t (*ready)(uint64_t badge); /* POLL_* that hold for the open file */
     void (*starved)(uint64_t badge);   /* its program is about to wait for input; may be NULL */
+    /* The rest is for files with shared rings, and may be NULL. */
+    uint32_t (*directions)(uint64_t badge); /* which of POLL_READABLE and POLL_WRITABLE can ever hold */
+    void (*recall)(uint64_t badge);         /* takes its rings back, with watch_take_back */
 };
 
 /* Before os_serve. Badges with WATCH_SET_BADGE then never reach the server's own handlers. */
@@ -31,3 +34,15 @@ void watch_changed(struct watch_source *source, uint32_t fresh);
 /* The open file has closed: ends its subscriptions, and wakes those who poll it. */
 void watch_forget(struct watch_source *source, uint64_t badge);
 void watch_forget_all(struct watch_source *source);
+
+/* ---- for os/ring_server.h. A direction is POLL_READABLE or POLL_WRITABLE. ---- */
+
+/* Whether a subscription that is not claimed asks for it. */
+bool watch_is_wanted(const struct watch_source *source, uint32_t direction);
+/* Fills in the subscription that has the key. False unless it depends on exactly these directions and may be claimed.
+ */
+bool watch_claim(struct watch_source *source, uint64_t badge, uint64_t token, uint32_t directions,
+                 struct watch_event *subscription);
+/* Ends the claims on a direction, and has its subscribers ask again. It does not test the readiness. */
+void watch_take_back(struct watch_source *source, uint32_t direction,
+                     void (*claim_ended)(uint64_t badge, uint32_t events));

@@ -131,7 +131,7 @@ static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint3
                         struct request *r)
 {
     uint32_t page = PAGE_REF_NONE;
-    if (offset == FILE_OFFSET_NO_WAIT)
+    if (offset_forbids_waiting(offset))
         return E_AGAIN;
     if (data && (page = take_page()) == PAGE_REF_NONE)
         return E_FULL;
@@ -390,15 +390,22 @@ err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offse
     return err;
 }
 
+static bool is_ready(const struct pipe_state *p, bool writes)
+{
+    if (ring_is_open(&p->ring))
+        return served_ring_is_ready(&p->ring.served, writes);
+    return writes ? can_write(p, PIPE_ATOMIC_BYTES) : can_read(p);
+}
+
 /* poll waits for the first writer of a named pipe. A read without waiting does not, and asks for POLL_HANGUP. */
 uint32_t pipes_ready(const struct open_file *file, uint32_t events)
 {
-    const struct pipe_state *p = pipe_of(file);
+    const struct pipe_state *p = &names.pipes[file->index];
     uint32_t ready = 0;
     if (file->flags & OPEN_READ && (p->had_writer || events & POLL_HANGUP))
-        ready |= (can_read(p) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
+        ready |= (is_ready(p, false) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
     if (file->flags & OPEN_WRITE)
-        ready |= (can_write(p, PIPE_ATOMIC_BYTES) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
+        ready |= (is_ready(p, true) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
     return ready & (events | POLL_HANGUP);
 }
 

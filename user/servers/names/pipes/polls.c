@@ -23,13 +23,21 @@ static uint32_t ready_for_watch(uint64_t badge)
     return pipe_filled(&names.pipes[file->index].pipe) ? ready : POLL_HANGUP;
 }
 
-const struct watch_ops polls_ops = {.ready = ready_for_watch};
+static uint32_t directions_of(uint64_t badge)
+{
+    const uint32_t flags = open_of_badge(badge)->flags;
+    return (flags & OPEN_READ ? POLL_READABLE : 0u) | (flags & OPEN_WRITE ? POLL_WRITABLE : 0u);
+}
+
+const struct watch_ops polls_ops = {
+    .ready = ready_for_watch, .directions = directions_of, .recall = ring_server_recall};
 
 err_t polls_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
 {
     struct open_file *file = open_of_badge(r->badge);
     if (!file)
         return E_BAD_HANDLE;
+    ring_server_expect(r->badge, in->events, in->notification != HANDLE_NONE);
     if (file->kind == OPEN_PIPE)
         out->ready = pipes_ready(file, in->events);
     else
@@ -40,6 +48,7 @@ err_t polls_poll(struct request *r, const struct file_poll_in *in, struct file_p
 err_t polls_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
     struct open_file *file = open_of_badge(r->badge);
+    ring_server_expect(r->badge, in->events, true);
     return !file ? E_BAD_HANDLE : source_of(file) ? watch_serve(source_of(file), r, in, out) : E_NOT_SUPPORTED;
 }
 

@@ -1,8 +1,7 @@
-/* While a pipe has a ring, it has no waiters and no watchers. It keeps pages for its whole capacity, so that taking the
+/* While a pipe has a ring, it has no waiters. It keeps pages for its whole capacity, so that taking the
  * bytes back cannot fail. */
 #include "names.h"
 
-#include <abi/paging.h>
 #include <abi/sizes.h>
 #include <os/log.h>
 #include <os/memory.h>
@@ -25,22 +24,17 @@ static uint64_t bytes_of_ring(const struct pipe_state *p)
 
 static void ring_free(struct pipe_state *p)
 {
-    os_memory_destroy(&(struct os_memory){p->ring.memory, p->ring.at, bytes_of_ring(p)});
+    served_ring_free(&p->ring.served);
     p->ring = (struct ring_state){.least_streak = p->ring.least_streak};
     pipe_trim(&p->pipe, &names.pages);
 }
 
-/* Every page is resident, so no end faults for lack of memory. */
 static bool ring_allocate(struct pipe_state *p)
 {
     const uint64_t bytes = bytes_of_ring(p);
-    uint64_t at;
-    if (ring_count == RINGS_MAX || ring_bytes + bytes > names.pages.limit / POOL_SHARE * PAGE_BYTES ||
-        os_create(names.contents_budget, OBJECT_MEMORY, bytes, MEMORY_SHARED, 0, &p->ring.memory) ||
-        os_vm_map(os_process(), p->ring.memory, 0, bytes, 0, VM_READ | VM_WRITE, &at))
-        return false;
-    p->ring.at = (struct pipe_ring *)at;
-    return os_pages_commit(p->ring.at, bytes) == E_OK && pipe_reserve(&p->pipe, &names.pages);
+    return ring_count < RINGS_MAX && ring_bytes + bytes <= names.pages.limit / POOL_SHARE * PAGE_BYTES &&
+           shared_pages_create(names.contents_budget, bytes, &p->ring.served.memory) &&
+           pipe_reserve(&p->pipe, &names.pages);
 }
 
 static bool ring_open(struct pipe_state *p)
@@ -51,12 +45,16 @@ static bool ring_open(struct pipe_state *p)
         ring_free(p);
         return false;
     }
+    struct pipe_ring *shared = p->ring.served.memory.at;
     for (uint32_t done = 0, part; done < pipe_filled(&p->pipe); done += part) {
         const void *from = pipe_peek(&p->pipe, &names.pages, done, &part);
-        memcpy(pipe_ring_bytes(p->ring.at) + done, from, part);
+        memcpy(pipe_ring_bytes(shared) + done, from, part);
     }
-    p->ring.at->written = pipe_filled(&p->pipe);
+    shared->written = pipe_filled(&p->pipe);
     p->pipe.written = p->pipe.taken;
+    for (int writes = 0; writes < 2; writes++)
+        p->ring.served.ends[writes] = (struct served_end){.watchers = &p->watchers, .ticket = p->ring.tickets[writes]};
+    served_ring_open(&p->ring.served);
     ring_count++;
     ring_bytes += bytes_of_ring(p);
     return true;
@@ -65,18 +63,12 @@ static bool ring_open(struct pipe_state *p)
 void rings_recall(struct pipe_state *p)
 {
     p->ring.tickets[0] = p->ring.tickets[1] = 0;
-    if (!p->ring.at)
+    if (!ring_is_open(&p->ring))
         return;
-    const uint8_t *bytes = pipe_ring_bytes(p->ring.at);
-    const uint32_t capacity = pipe_capacity(&p->pipe);
-    uint32_t taken;
-    const uint32_t filled = pipe_ring_close(p->ring.at, &taken);
-    if (filled <= capacity) {
-        const uint32_t run = pipe_ring_run(capacity, taken, filled);
-        pipe_put(&p->pipe, &names.pages, bytes + taken % capacity, run);
-        pipe_put(&p->pipe, &names.pages, bytes, filled - run);
-        OS_ASSERT(pipe_filled(&p->pipe) == filled);
-    }
+    const struct ring_rest rest = served_ring_close(&p->ring.served);
+    pipe_put(&p->pipe, &names.pages, rest.at[0], rest.bytes[0]);
+    pipe_put(&p->pipe, &names.pages, rest.at[1], rest.bytes[1]);
+    OS_ASSERT(pipe_filled(&p->pipe) == rest.bytes[0] + rest.bytes[1]);
     ring_count--;
     ring_bytes -= bytes_of_ring(p);
     ring_free(p);
@@ -86,7 +78,7 @@ bool rings_recall_all(void)
 {
     const bool had_any = ring_count > 0;
     for (uint32_t i = 0; ring_count > 0; i++)
-        if (names.pipes[i].ring.at)
+        if (ring_is_open(&names.pipes[i].ring))
             rings_recall(&names.pipes[i]);
     return had_any;
 }
@@ -94,7 +86,7 @@ bool rings_recall_all(void)
 static bool has_earned_ring(const struct pipe_state *p)
 {
     const struct ring_state *ring = &p->ring;
-    if (!ring->tickets[0] || !ring->tickets[1] || ring->streak < ring->least_streak || p->watchers.first ||
+    if (!ring->tickets[0] || !ring->tickets[1] || ring->streak < ring->least_streak ||
         p->pipe.taken < ring->foreign_end || pipe_filled(&p->pipe) > pipe_capacity(&p->pipe))
         return false;
     for (const struct waiter *w = p->first_waiter; w; w = w->next)
@@ -106,9 +98,9 @@ static bool has_earned_ring(const struct pipe_state *p)
 bool rings_divert(struct pipe_state *p, bool writes, uint64_t ticket)
 {
     struct ring_state *ring = &p->ring;
-    if (ring->at && ticket == ring->tickets[writes] && !ring->attached[writes])
+    if (ring_is_open(ring) && ticket == ring->tickets[writes] && !ring->served.ends[writes].is_attached)
         return true;
-    if (ring->at)
+    if (ring_is_open(ring))
         rings_recall(p);
     if (ticket != ring->tickets[writes]) {
         ring->tickets[writes] = ticket;
@@ -125,11 +117,27 @@ void rings_note_late_write(struct pipe_state *p, uint64_t ticket)
         p->ring.foreign_end = p->pipe.written;
 }
 
-/* NULL unless the caller may use a ring. A ring would bypass the fence of a cluster lock. */
+static struct served_ring *find(uint64_t badge, bool writes)
+{
+    const struct open_file *file = open_of_badge(badge);
+    if (!file || file->kind != OPEN_PIPE || !(file->flags & (writes ? OPEN_WRITE : OPEN_READ)))
+        return NULL;
+    struct ring_state *ring = &names.pipes[file->index].ring;
+    return ring_is_open(ring) ? &ring->served : NULL;
+}
+
+static void recall(struct served_ring *ring)
+{
+    rings_recall((struct pipe_state *)((char *)ring - offsetof(struct pipe_state, ring.served)));
+}
+
+const struct ring_server_ops rings_ops = {.find = find, .recall = recall};
+
+/* NULL unless the caller may use a ring. */
 static const struct open_file *end_of(const struct request *r)
 {
     const struct open_file *file = open_of_badge(r->badge);
-    if (!file || file->kind != OPEN_PIPE || r->remote || r->fence.value)
+    if (!file || file->kind != OPEN_PIPE || !request_may_share(r))
         return NULL;
     return file->flags & OPEN_READ && file->flags & OPEN_WRITE ? NULL : file;
 }
@@ -151,15 +159,8 @@ static err_t serve_attach(struct request *r, const struct pipe_ring_attach_in *i
     const struct open_file *file = end_of(r);
     if (!file)
         return E_NOT_FOUND;
-    struct pipe_state *p = &names.pipes[file->index];
-    const bool writes = file->flags & OPEN_WRITE;
-    if (!p->ring.at || p->ring.attached[writes] || in->ticket != p->ring.tickets[writes])
-        return E_NOT_FOUND;
-    p->ring.attached[writes] = true;
-    out->capacity = pipe_capacity(&p->pipe);
     out->memory_give = true;
-    return os_handle_dup(p->ring.memory, RIGHT_READ | RIGHT_WRITE | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER,
-                         &out->memory);
+    return ring_server_attach(r, file->flags & OPEN_WRITE, in->ticket, &out->memory, &out->capacity);
 }
 
 static err_t serve_read_ahead(struct request *r, const struct pipe_ring_read_ahead_in *in,

@@ -1,0 +1,2 @@
+HOST_FLAGS_rings := -iquote user/libc -Iuser/libos/include -Ilib/base/include -I$(GEN)
+HOST_NEEDS_rings := $(IDL_STAMP)
