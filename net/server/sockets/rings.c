@@ -1,7 +1,8 @@
 /* Lends one direction of a busy stream within the node to its two ends, as a ring of abi/pipe_ring.h.
  *   - SOCKET_MAY_SHARE takes the place of a ticket. A ring opens after enough traffic in which every send and receive
  *     of that direction had the flag.
- *   - It opens only while no input is queued, so it never holds bytes of another writer.
+ *   - It opens only while no input is queued, so it never holds bytes of another writer. A sender that is a
+ *     whole ring ahead is held back for up to STALL_US, so that the input can drain.
  *   - A socket with a ring has no view, and that direction has no timeouts.
  *   - A socket holds more than a ring, and a program may write all that before anybody reads. So a ring closes if it
  *     is full and nothing is read for STALL_US.
@@ -51,8 +52,17 @@ static void recall(struct served_ring *served)
     heap_free(ring);
 }
 
+static void end_hold(struct sock *sender)
+{
+    if (!sender || !sock_is_held(sender))
+        return;
+    timer_set(&sender->hold, TIMER_NEVER);
+    sock_touch(sender);
+}
+
 static void recall_input(struct sock *receiver)
 {
+    end_hold(peer_of(receiver));
     receiver->ring_traffic = 0;
     if (receiver->rings[INPUT])
         recall(receiver->rings[INPUT]);
@@ -64,7 +74,7 @@ void rings_recall(struct sock *s)
     recall_input(s);
     if (peer)
         recall_input(peer);
-    ASSERT(!s->rings[OUTPUT]);
+    ASSERT(!s->rings[OUTPUT] && !sock_is_held(s));
 }
 
 static void watch_stall(struct served_ring *served)
@@ -89,23 +99,48 @@ static void check_stall(struct timer *t)
         watch_stall(&ring->served);
 }
 
+static bool all_may_share(const struct operation *op)
+{
+    while (op && op->flags & SOCKET_MAY_SHARE)
+        op = op->next;
+    return !op;
+}
+
+/* Once the input is empty. */
 static bool may_open(const struct sock *sender, const struct sock *receiver)
 {
     if (!sender || sender->state != SOCKET_CONNECTED || sender->output_ended || sender->error ||
-        sender->waiting[OUTPUT] || sender->settings[SOCKET_SEND_MS] || peer_of(sender) != receiver)
+        sender->settings[SOCKET_SEND_MS] || peer_of(sender) != receiver)
         return false;
-    if (receiver->input || receiver->input_ended || receiver->error || receiver->settings[SOCKET_RECEIVE_MS])
+    if (receiver->input_ended || receiver->error || receiver->settings[SOCKET_RECEIVE_MS])
         return false;
-    for (const struct operation *op = receiver->waiting[INPUT]; op; op = op->next)
-        if (!(op->flags & SOCKET_MAY_SHARE))
-            return false;
-    return true;
+    return all_may_share(sender->waiting[OUTPUT]) && all_may_share(receiver->waiting[INPUT]);
+}
+
+static void back_off(struct sock *receiver)
+{
+    receiver->ring_traffic = 0;
+    receiver->ring_doublings += receiver->ring_doublings < DOUBLINGS_MAX;
+}
+
+static void hold_expired(struct timer *t)
+{
+    struct sock *sender = (void *)((char *)t - offsetof(struct sock, hold));
+    back_off(peer_of(sender));
+    sock_touch(sender);
+}
+
+static void begin_hold(struct sock *sender)
+{
+    sender->hold.expired = hold_expired;
+    timer_set(&sender->hold, timer_now_us() + STALL_US);
+    sock_touch(sender);
 }
 
 static bool open_ring(struct sock *sender, struct sock *receiver)
 {
-    receiver->ring_traffic = 0;
-    receiver->ring_doublings += receiver->ring_doublings < DOUBLINGS_MAX;
+    back_off(receiver);
+    end_hold(sender);
     struct socket_ring *ring = heap_allocate(sizeof *ring);
     if (!ring)
         return false;
@@ -124,6 +159,7 @@ static bool open_ring(struct sock *sender, struct sock *receiver)
     served_ring_open(&ring->served);
     receiver->rings[INPUT] = sender->rings[OUTPUT] = &ring->served;
     sock_touch(receiver);
+    sock_touch(sender);
     return true;
 }
 
@@ -145,7 +181,20 @@ bool rings_divert(struct sock *s, enum direction direction, const struct operati
     }
     struct sock *sender = peer_of(receiver);
     view_settle(receiver);
-    return may_open(sender, receiver) && open_ring(sender, receiver);
+    if (!may_open(sender, receiver))
+        return false;
+    if (receiver->input_bytes >= CAPACITY && !sock_is_held(sender))
+        begin_hold(sender);
+    return !receiver->input && open_ring(sender, receiver);
+}
+
+void rings_review(struct sock *s)
+{
+    if (s->error || s->state == SOCKET_ENDED) /* a timeout has reset the connection */
+        rings_recall(s);
+    struct sock *receiver = sock_is_held(s) ? peer_of(s) : NULL;
+    if (receiver && !receiver->input && may_open(s, receiver))
+        (void)open_ring(s, receiver);
 }
 
 err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, struct socket_view_ring_out *out)

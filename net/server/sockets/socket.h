@@ -114,6 +114,7 @@ struct sock {
     struct view *view;
     struct served_ring *rings[2]; /* by direction */
     uint32_t ring_traffic, ring_doublings;
+    struct timer hold;                         /* runs while its sends wait for a ring to open */
     uint32_t edges;                            /* POLL_* that count as new when the watchers are next told */
     struct parcel *parcels;                    /* being packed or unpacked */
     struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
@@ -130,6 +131,11 @@ static inline bool sock_is_tcp(const struct sock *s)
 static inline struct sock *sock_of_timer(struct timer *t)
 {
     return (void *)((char *)t - offsetof(struct sock, timer));
+}
+
+static inline bool sock_is_held(const struct sock *s)
+{
+    return s->hold.link != NULL;
 }
 
 /* sockets.c */
@@ -181,6 +187,7 @@ extern const struct ring_server_ops rings_ops;
 /* Before each operation. True: the caller is to use the ring. False: the server has the bytes of that direction. */
 bool rings_divert(struct sock *s, enum direction direction, const struct operation *op);
 void rings_recall(struct sock *s); /* of both directions */
+void rings_review(struct sock *s); /* after sock_touch */
 err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, struct socket_view_ring_out *out);
 
 /* views.c */

@@ -84,6 +84,10 @@ err_t attempt_receive(struct sock *s, struct operation *op)
 err_t attempt_send(struct sock *s, struct operation *op)
 {
     uint32_t sent = 0;
+    if (s->rings[OUTPUT]) /* it has opened while the caller waited */
+        return E_BUSY;
+    if (sock_is_held(s))
+        return E_AGAIN;
     if (s->error) /* the rest of a send leaves the error to the next call */
         return op->flags & SOCKET_RESUME ? s->error : sock_take_error(s);
     if ((op->flags & SOCKET_PARTIAL) && s->type != SOCKET_STREAM)

@@ -181,7 +181,8 @@ static bool has_input(const struct sock *s)
 
 static bool has_space(struct sock *s)
 {
-    return s->rings[OUTPUT] ? served_ring_is_ready(s->rings[OUTPUT], true) : s->protocol->writable(s);
+    return s->rings[OUTPUT] ? served_ring_is_ready(s->rings[OUTPUT], true)
+                            : !sock_is_held(s) && s->protocol->writable(s);
 }
 
 static uint32_t readiness(struct sock *s)
@@ -228,8 +229,7 @@ err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in 
 void waiting_serve(struct sock *s)
 {
     view_settle(s);
-    if (s->error || s->state == SOCKET_ENDED) /* a timeout has reset the connection */
-        rings_recall(s);
+    rings_review(s);
     serve_queue(s, &s->waiting[OUTPUT]);
     serve_queue(s, &s->waiting[INPUT]);
     if (s->input_ended && !s->end_told) /* unread input does not hide its end */
