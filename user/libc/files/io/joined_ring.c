@@ -28,7 +28,7 @@ struct joined_ring *ring_join(handle_t file, bool writes, uint64_t ticket)
 }
 
 /* No signal may cancel it, since a wake-up would be lost. */
-static err_t report(struct joined_ring *r, bool wakes, uint64_t bits)
+__attribute__((noinline)) static err_t report(struct joined_ring *r, bool wakes, uint64_t bits)
 {
     volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
     const uint32_t before = control->interrupt;
@@ -82,11 +82,11 @@ bool ring_listen(struct joined_ring *r, handle_t notification)
     return r->listens && r->own == notification;
 }
 
-static err_t await_change(struct joined_ring *r, const struct ring_move *m)
+static inline err_t await_change(struct joined_ring *r, const struct ring_side *side, const struct ring_move *m)
 {
     if (signal_control_of(os_ipc_buffer())->due)
         return E_INTERRUPTED;
-    const err_t err = pipe_ring_await(&r->side, m, r->idle_at);
+    const err_t err = pipe_ring_await(side, m, r->idle_at);
     if (err == E_OK || err == E_INTERRUPTED)
         return err;
     if (err != E_TIMED_OUT || !r->was_busy)
@@ -96,20 +96,21 @@ static err_t await_change(struct joined_ring *r, const struct ring_move *m)
     return E_OK;
 }
 
-static void copy(const struct ring_side *side, const struct ring_move *m, const struct ring_transfer *t)
+__attribute__((noinline)) static void copy_pieces(const struct ring_side *side, uint32_t counter, uint32_t count,
+                                                  const struct ring_transfer *t)
 {
     const struct iovec *piece = t->pieces;
     size_t skip = t->skip;
-    for (uint32_t done = 0; done < m->count; piece++) {
+    for (uint32_t done = 0; done < count; piece++) {
         const size_t skipped = MIN(skip, piece->iov_len);
-        const uint32_t part = (uint32_t)MIN(piece->iov_len - skipped, m->count - done);
-        pipe_ring_copy(side, m->own + done, (uint8_t *)piece->iov_base + skipped, part);
+        const uint32_t part = (uint32_t)MIN(piece->iov_len - skipped, count - done);
+        pipe_ring_copy(side, counter + done, (uint8_t *)piece->iov_base + skipped, part);
         skip -= skipped;
         done += part;
     }
 }
 
-static void wake(struct joined_ring *r, struct ring_duties duties)
+static inline void wake(struct joined_ring *r, struct ring_duties duties)
 {
     if (duties.bits && r->other) {
         os_signal(r->other, duties.bits);
@@ -120,24 +121,34 @@ static void wake(struct joined_ring *r, struct ring_duties duties)
         ring_leave(r);
 }
 
-err_t ring_move(struct joined_ring *r, const struct ring_transfer *t, uint32_t *count_out)
+__attribute__((always_inline)) static inline err_t move(struct joined_ring *r, bool writes,
+                                                        const struct ring_transfer *t, uint32_t *count_out)
 {
-    const struct ring_side side = r->side;
+    const struct ring_side side = {r->side.ring, r->side.capacity, writes};
     struct ring_move m;
     err_t err;
     r->was_busy = true;
     while ((err = pipe_ring_begin(&side, t->bytes, &m)) == E_AGAIN) {
         if (!t->waits)
             return ring_is_current(r) ? E_AGAIN : E_GONE;
-        if ((err = await_change(r, &m)))
+        if ((err = await_change(r, &side, &m)))
             return err;
     }
     if (err)
         return err;
-    copy(&side, &m, t);
+    if (t->skip + m.count <= t->pieces->iov_len)
+        pipe_ring_copy(&side, m.own, (uint8_t *)t->pieces->iov_base + t->skip, m.count);
+    else
+        copy_pieces(&r->side, m.own, m.count, t);
     if ((err = pipe_ring_commit(&side, &m)))
         return err;
     wake(r, pipe_ring_duties(&side, &m));
     *count_out = m.count;
     return E_OK;
+}
+
+/* The compiler makes a version for each direction. */
+err_t ring_move(struct joined_ring *r, const struct ring_transfer *t, uint32_t *count_out)
+{
+    return r->side.writes ? move(r, true, t, count_out) : move(r, false, t, count_out);
 }

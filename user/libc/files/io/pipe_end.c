@@ -14,7 +14,7 @@ uint32_t trust_epoch;
 static bool had_busy_ends;
 
 /* Another thread may fork at any point, so the pointer goes first. */
-static void detach(struct pipe_end *end)
+__attribute__((noinline)) static void detach(struct pipe_end *end)
 {
     struct joined_ring *ring = __atomic_exchange_n(&end->ring, NULL, __ATOMIC_SEQ_CST);
     signals_hold();
@@ -63,7 +63,7 @@ void pipe_ends_forked(void)
 /* ---- reads and writes ---- */
 
 /* With the lock. E_GONE: nothing was moved, and the end has no ring. */
-static err_t use_ring(struct open_file *file, bool writes, const struct ring_transfer *t, uint32_t *count_out)
+static inline err_t use_ring(struct open_file *file, bool writes, const struct ring_transfer *t, uint32_t *count_out)
 {
     struct pipe_end *end = &file->ends[writes];
     if (!end->ring) {

@@ -147,7 +147,7 @@ void claims_signalled(struct claims *all, uint64_t bits)
 }
 
 /* The events of the first queued claim. Without any it leaves the queue. */
-static inline uint32_t test_first(struct claims *all)
+__attribute__((always_inline)) static inline uint32_t test_first(struct claims *all)
 {
     const struct claim *c = all->first;
     uint32_t events = 0;

@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "claims.h"
-#include "readiness.h"
+#include "wait_loop.h"
 
 #define SETS_MAX    32u
 #define NESTED_BIT  (1ull << SETS_MAX) /* the bits below stand for sets */
@@ -464,7 +464,8 @@ static void spend_one_shot(struct epoll *e, uint32_t fd)
     leave(e);
 }
 
-static int collect_nested(struct epoll *e, struct epoll_event *events, int most, handle_t notification)
+__attribute__((noinline)) static int collect_nested(struct epoll *e, struct epoll_event *events, int most,
+                                                    handle_t notification)
 {
     struct interest interest;
     struct open_file *file;
@@ -523,7 +524,7 @@ static int add_nested(const struct waiting *w, int count, handle_t notification)
     return count + collect_nested(w->epoll, w->events + count, w->most - count, count ? HANDLE_NONE : notification);
 }
 
-static int look_as_child(void *context, handle_t notification, uint64_t signalled)
+__attribute__((noinline)) static int look_as_child(void *context, handle_t notification, uint64_t signalled)
 {
     uint64_t due = signalled & 1 ? SET_BITS : signalled; /* set 0 tells of new sets */
     return add_nested(context, ask_sets(context, notification, due, &due), notification);
@@ -536,7 +537,7 @@ static int look_with_claims(const struct waiting *w, handle_t notification, bool
     uint64_t asked = notification ? 0 : SET_BITS, bits;
     int count = 0;
     os_mutex_lock(&e->lock);
-    if (!trust_holds(&e->trust)) {
+    if ((is_fresh || *due & SET_BITS) && !trust_holds(&e->trust)) {
         trust_renew(&e->trust);
         claims_sweep(&e->claims);
         asked = SET_BITS;
@@ -562,7 +563,7 @@ static int look_with_claims(const struct waiting *w, handle_t notification, bool
     return count;
 }
 
-static int look_as_maker(void *context, handle_t notification, uint64_t signalled)
+__attribute__((always_inline)) static inline int look_as_maker(void *context, handle_t notification, uint64_t signalled)
 {
     struct waiting *w = context;
     struct epoll *e = w->epoll;

@@ -15,24 +15,26 @@
 #include <sys/select.h>
 #include <sys/time.h>
 
-#include "readiness.h"
+#include "wait_loop.h"
 
-#define RECHECK_MS   5000u /* a server that ends signals nobody */
 #define READ_EVENTS  (POLLIN | POLLRDNORM)
 #define WRITE_EVENTS (POLLOUT | POLLWRNORM)
 
 /* One for each thread that has polled. */
 static __thread handle_t notification;
 static __thread uint64_t notification_owner; /* a forked child must not share its parent's */
-static __thread uint64_t recheck_at;         /* the deadline of many waits, which spares them the clock */
+__thread uint64_t readiness_recheck_at;
 
-static err_t notification_get(void)
+err_t readiness_thread_notification(handle_t *notification_out)
 {
-    if (notification && notification_owner == os_startup()->process_id)
-        return E_OK;
-    notification = HANDLE_NONE;
-    notification_owner = os_startup()->process_id;
-    return os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &notification);
+    err_t err = E_OK;
+    if (!notification || notification_owner != os_startup()->process_id) {
+        notification = HANDLE_NONE;
+        notification_owner = os_startup()->process_id;
+        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &notification);
+    }
+    *notification_out = notification;
+    return err;
 }
 
 void poll_thread_ended(void)
@@ -113,56 +115,6 @@ static int look_all(void *context, handle_t signal_to, uint64_t signalled)
     return ready;
 }
 
-/* Runs between blocking_begin and blocking_end. Only the wait is interruptible: servers answer at once. */
-static err_t await_events(readiness_look *look_at, void *context, handle_t awaited, uint64_t deadline, int *ready_out)
-{
-    volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
-    err_t err = E_OK;
-    if (!awaited && deadline != DEADLINE_POLL) {
-        err = notification_get();
-        awaited = notification;
-    }
-    for (uint64_t bits = UINT64_MAX; err == E_OK;) {
-        control->interrupt = INTERRUPT_NEVER;
-        *ready_out = look_at(context, deadline == DEADLINE_POLL ? HANDLE_NONE : awaited, bits);
-        control->interrupt = INTERRUPT_PARKED;
-        if (*ready_out || deadline == DEADLINE_POLL)
-            return *ready_out || !control->due ? E_OK : E_INTERRUPTED;
-        if (!recheck_at)
-            recheck_at = os_deadline_ms(RECHECK_MS);
-        uint64_t until = MIN(deadline, recheck_at);
-        err = control->due ? E_INTERRUPTED : os_wait(awaited, UINT64_MAX, until, &bits);
-        if (err == E_TIMED_OUT) {
-            deadline = until == deadline ? DEADLINE_POLL : deadline; /* one last look */
-            recheck_at = 0;
-            bits = UINT64_MAX;
-            err = E_OK;
-        }
-    }
-    return err;
-}
-
-int readiness_wait(readiness_look *look_at, void *context, handle_t awaited, const struct timespec *timeout,
-                   const sigset_t *mask)
-{
-    if (timeout && (timeout->tv_sec < 0 || !timespec_valid(timeout)))
-        return libc_fail(EINVAL);
-    const uint64_t deadline = !timeout                              ? DEADLINE_NEVER
-                              : timeout->tv_sec || timeout->tv_nsec ? deadline_after(timeout)
-                                                                    : DEADLINE_POLL;
-    int ready = 0;
-    err_t err;
-    do {
-        blocking_begin();
-        uint64_t before = mask ? signals_mask(UINT64_MAX, *mask & ~SIGNAL_BIT(SIGNAL_CANCEL)) : 0;
-        err = await_events(look_at, context, awaited, deadline, &ready);
-        blocking_end(err);
-        if (mask)
-            signals_mask(UINT64_MAX, before);
-    } while (err == E_INTERRUPTED && !blocking_was_handled());
-    return err ? libc_result(err) : ready;
-}
-
 struct file_request {
     struct open_file *file;
     uint32_t events;
@@ -178,7 +130,7 @@ static int look_at_file(void *context, handle_t signal_to, uint64_t signalled)
 err_t file_await(struct open_file *file, uint32_t events)
 {
     int ready;
-    return await_events(look_at_file, &(struct file_request){file, events}, HANDLE_NONE, DEADLINE_NEVER, &ready);
+    return readiness_await(look_at_file, &(struct file_request){file, events}, HANDLE_NONE, DEADLINE_NEVER, &ready);
 }
 
 int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask)

@@ -83,8 +83,12 @@ static inline bool pipe_ring_is_full(uint32_t capacity, uint32_t written, uint32
 /* The end's own counter is read first. So if the answer is no, that was true when the other counter was read. */
 static inline bool pipe_ring_is_ready(const struct ring_side *s)
 {
-    const uint32_t own = pipe_ring_position(s->ring, s->writes), other = pipe_ring_position(s->ring, !s->writes);
-    return s->writes ? !pipe_ring_is_full(s->capacity, own, other) : own != other;
+    if (s->writes) {
+        const uint32_t written = pipe_ring_position(s->ring, true);
+        return !pipe_ring_is_full(s->capacity, written, pipe_ring_position(s->ring, false));
+    }
+    const uint32_t taken = pipe_ring_position(s->ring, false);
+    return pipe_ring_position(s->ring, true) != taken;
 }
 
 /* Asks for a signal at the next edge. Returns whether the end is ready already. */
