@@ -1,8 +1,8 @@
 /* Lends one direction of a busy stream within the node to its two ends, as a ring of abi/pipe_ring.h.
  *   - SOCKET_MAY_SHARE takes the place of a ticket. A ring opens after enough traffic in which every send and receive
  *     of that direction had the flag.
- *   - It opens only while no input is queued, so it never holds bytes of another writer. A sender that is a
- *     whole ring ahead is held back for up to STALL_US, so that the input can drain.
+ *   - It opens only while no input is queued, so it never holds bytes of another writer. If a receive finds the
+ *     sender a whole ring ahead, the sender is held back for up to STALL_US, so that the input can drain.
  *   - A socket with a ring has no view, and that direction has no timeouts.
  *   - A socket holds more than a ring, and a program may write all that before anybody reads. So a ring closes if it
  *     is full and nothing is read for STALL_US.
@@ -183,7 +183,7 @@ bool rings_divert(struct sock *s, enum direction direction, const struct operati
     view_settle(receiver);
     if (!may_open(sender, receiver))
         return false;
-    if (receiver->input_bytes >= CAPACITY && !sock_is_held(sender))
+    if (direction == INPUT && receiver->input_bytes >= CAPACITY && !sock_is_held(sender))
         begin_hold(sender);
     return !receiver->input && open_ring(sender, receiver);
 }
