@@ -206,7 +206,8 @@ err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, s
 static struct served_ring *find(uint64_t badge, bool writes)
 {
     const struct sock *s = sock_of(badge);
-    return s ? s->rings[writes ? OUTPUT : INPUT] : NULL;
+    const enum direction direction = writes ? OUTPUT : INPUT;
+    return s ? s->rings[direction] : NULL;
 }
 
 const struct ring_server_ops rings_ops = {.find = find, .recall = recall, .full = watch_stall};

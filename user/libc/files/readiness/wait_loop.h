@@ -50,9 +50,9 @@ __attribute__((always_inline)) static inline int readiness_wait(readiness_look *
 {
     if (timeout && (timeout->tv_sec < 0 || !timespec_valid(timeout)))
         return libc_fail(EINVAL);
-    const uint64_t deadline = !timeout                              ? DEADLINE_NEVER
-                              : timeout->tv_sec || timeout->tv_nsec ? deadline_after(timeout)
-                                                                    : DEADLINE_POLL;
+    uint64_t deadline = DEADLINE_NEVER;
+    if (timeout)
+        deadline = timeout->tv_sec || timeout->tv_nsec ? deadline_after(timeout) : DEADLINE_POLL;
     int ready = 0;
     err_t err;
     do {
