@@ -3,6 +3,7 @@
  *
  * mpi-rank --on-demand PROGRAM [ARG...] is for `srun`, whose programs need not use MPI. The rank joins the others only
  * when its program begins to use PMI. SIGURG says that another rank has ended, so one that needs it cannot finish. */
+#define _GNU_SOURCE
 #include "pmi.h"
 #include "pmix.h"
 #include "pmix_node.h"
@@ -12,6 +13,7 @@
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <shoal/mounts.h>
 #include <shoal/spawn.h>
@@ -111,31 +113,60 @@ static void set_handlers(void (*handler)(int))
         sigaction(stop_signals[i], &(struct sigaction){.sa_handler = handler, .sa_flags = SA_RESTART}, NULL);
 }
 
+static void interrupt_poll(int number) {}
+
+/* Most programs of `srun` use neither socket, and so need no threads. True: this one has ended without. */
+static bool ends_unserved(pid_t child, int socket, int listener, int *status_out)
+{
+    struct pollfd sockets[] = {{.fd = socket, .events = POLLIN}, {.fd = listener, .events = POLLIN}};
+    sigset_t ends, before;
+    pid_t ended;
+    sigemptyset(&ends);
+    sigaddset(&ends, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &ends, &before);
+    sigdelset(&before, SIGCHLD);
+    sigaction(SIGCHLD, &(struct sigaction){.sa_handler = interrupt_poll}, NULL);
+    while ((ended = waitpid(child, status_out, WNOHANG)) == 0 && ppoll(sockets, 2, NULL, &before) < 0 && errno == EINTR)
+        continue;
+    signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return ended == child;
+}
+
+static void start_threads(struct pmi *p, const char *program)
+{
+    pthread_t thread;
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &all); /* the threads begin with no signal */
+    if ((errno = pthread_create(&thread, NULL, pmi_thread, p)) ||
+        (errno = pthread_create(&thread, NULL, pmix_serve, NULL)) ||
+        (errno = pthread_create(&thread, NULL, signal_thread, NULL)))
+        err(126, "%s", program);
+    pthread_sigmask(SIG_SETMASK, &all, NULL);
+    mask_ended_rank(SIG_BLOCK);
+}
+
 /* Returns the program's wait status. */
 static int run_program(struct pmi *p, char **words)
 {
     int ends[2], status;
-    pthread_t thread;
-    sigset_t all;
     if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0 || fcntl(ends[0], F_SETFD, FD_CLOEXEC) != 0)
         err(126, "socketpair");
-    pmix_listen(p, words);
+    const int listener = pmix_listen(p, words);
     pid_t child = fork();
+    if (child < 0)
+        err(126, "%s", words[0]);
     if (child == 0)
         become_program(&p->world, ends[1], words);
-    close(ends[1]);
     p->socket = ends[0];
     set_handlers(note_signal);
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &all); /* the threads begin with no signal */
-    if (child < 0 || (errno = pthread_create(&thread, NULL, pmi_thread, p)) ||
-        (errno = pthread_create(&thread, NULL, pmix_serve, NULL)) ||
-        (errno = pthread_create(&thread, NULL, signal_thread, NULL)))
-        err(126, "%s", words[0]);
-    pthread_sigmask(SIG_SETMASK, &all, NULL);
-    mask_ended_rank(SIG_BLOCK);
-    if (waitpid(child, &status, 0) < 0)
-        err(125, "%s", words[0]);
+    if (p->world.has_joined || !ends_unserved(child, p->socket, listener, &status)) {
+        close(ends[1]); /* not before, or the program's end would look like a request */
+        start_threads(p, words[0]);
+        if (waitpid(child, &status, 0) < 0)
+            err(125, "%s", words[0]);
+    }
     set_handlers(SIG_DFL);
     return status;
 }

@@ -35,7 +35,7 @@ static struct sockaddr_in loopback(uint16_t port)
     return (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
 }
 
-void pmix_listen(struct pmi *p, char *const *words)
+int pmix_listen(struct pmi *p, char *const *words)
 {
     struct sockaddr_in address = loopback(0);
     socklen_t bytes = sizeof address;
@@ -46,6 +46,7 @@ void pmix_listen(struct pmi *p, char *const *words)
         getsockname(listener, (struct sockaddr *)&address, &bytes) != 0)
         err(126, "cannot listen for PMIx");
     own_port = ntohs(address.sin_port);
+    return listener;
 }
 
 bool pmix_set_variables(void)

@@ -9,8 +9,9 @@
 
 #include "pmi.h"
 
-/* Before the program starts. `words` is its command. */
-void pmix_listen(struct pmi *p, char *const *words);
+/* Before the program starts. `words` is its command. Returns the socket, which is readable once pmix_serve() has work.
+ */
+int pmix_listen(struct pmi *p, char *const *words);
 /* In the program's process. False: no memory. */
 bool pmix_set_variables(void);
 /* A thread's function. All signals must be blocked. */

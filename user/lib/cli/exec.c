@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <shoal/mounts.h>
 #include <shoal/runtime.h>
 #include <shoal/spawn.h>
 #include <stdio.h>
@@ -35,8 +36,8 @@ bool exec_set_mpi_defaults(void)
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
         if (setenv(defaults[i][0], defaults[i][1], 0) != 0)
             return false;
-    /* On one node, MPICH's mpirun starts its ranks without mpi-rank. */
-    return access("/usr/bin/mpiexec.hydra", F_OK) != 0 || exec_preload(EXEC_MPICH_LIBRARY);
+    /* On one node, MPICH's mpirun starts its ranks without mpi-rank. Only an image can have it. */
+    return !shoal_root() || access("/usr/bin/mpiexec.hydra", F_OK) != 0 || exec_preload(EXEC_MPICH_LIBRARY);
 }
 
 bool exec_preload(const char *library)
