@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <idl/control.h>
 #include <idl/process.h>
+#include <jobs/ending.h>
 #include <jobs/pattern.h>
 #include <jobs/store.h>
 #include <sched/indices.h>
@@ -24,7 +25,6 @@
 #include "slurm/submit/waiting.h"
 
 #define STATUS_NOT_STARTED 126
-#define SIGNAL_NO_STREAM   53 /* with which Slurm reports that it could not open a job's files */
 #define FIND_MS            10000u
 #define RETRY_US           50000u
 
@@ -131,13 +131,15 @@ static struct pattern_values values_of_task(const struct start *s)
     const uint32_t rank = (uint32_t)number_in("SHOAL_RANK");
     const uint64_t job = number_in("SHOAL_JOB");
     const char *name = s->title ? s->title : getenv("SHOAL_JOB_NAME");
+    const bool needs_names =
+        !s->is_step || s->streams[0] || s->streams[1] || s->streams[2]; /* each is a cluster call */
     return (struct pattern_values){.id = has_indices ? sched_task_id(job, rank) : job,
                                    .job = job,
                                    .index = has_indices ? (uint32_t)number_in("SHOAL_INDEX") : rank,
                                    .rank = has_indices ? 0 : rank,
                                    .name = name ? name : "",
-                                   .owner = slurm_user_name(slurm_own_user()),
-                                   .node = slurm_own_node_name()};
+                                   .owner = needs_names ? slurm_user_name(slurm_own_user()) : "",
+                                   .node = needs_names ? slurm_own_node_name() : ""};
 }
 
 static bool open_as(int target, const char *path, int flags)
@@ -193,6 +195,8 @@ static int write_notice(const struct start *s, const struct pattern_values *valu
     const bool has_file = pattern && pattern_expand(pattern, values, path, sizeof path) &&
                           open_as(STDOUT_FILENO, path, O_WRONLY | O_APPEND | O_NONBLOCK);
     char *end = getenv("SHOAL_END");
+    if (has_file) /* a write error must not reach the log either */
+        (void)dup2(STDOUT_FILENO, STDERR_FILENO);
     if (end && has_file) /* a job without space would wait until its log is stored */
         print_end(STDOUT_FILENO, values, "has failed", end);
     if (cause) /* without the file, the job's log gets it */

@@ -4,6 +4,7 @@
  * One thread takes the output that has been due for longest, and writes it with that of the job's other tasks in one
  * commit. Output leaves its buffer only once that has succeeded. While /data fails, a batch task waits.
  * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss.
+ * So does a script that could not open its files: it has never run, and its log has only that error.
  * If an account or the user role has no space left, that holds only for its own tasks.
  *
  * A failed write may have been stored in part or whole. The next one repeats it in a new segment, and readers skip the
@@ -11,11 +12,12 @@
  * not freed while this thread uses it without the lock. */
 #include <errno.h>
 #include <idl/quotas.h>
+#include <jobs/ending.h>
 #include <os/setting.h>
 #include <shoal/fd.h>
 #include <sys/statvfs.h>
 
-#include "runner.h"
+#include "steps.h"
 
 #define PATIENCE_MS      60000u /* for the file system to recover */
 #define FULL_PATIENCE_MS 10000u /* for space */
@@ -45,11 +47,18 @@ static bool is_failing(const struct output *o)
            (o->refused_at && now_ns() - o->refused_at >= FULL_PATIENCE_MS * 1000000ull);
 }
 
+static bool lacked_its_files(const struct task *task)
+{
+    return task->output.closed && task_is_slurms(task) && task->end.cause == EXIT_KILLED &&
+           ending_plain_code(task->end.cause, task->end.code) == SIGNAL_NO_STREAM;
+}
+
 bool archive_may_drop(const struct task *task)
 {
     bool is_to_stop = task->stop_cause || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
     return runner.store == STORE_ABSENT ||
-           (is_failing(&task->output) && (is_to_stop || task->job->spec.restart == JOB_RESTART_ALWAYS));
+           (is_failing(&task->output) &&
+            (is_to_stop || lacked_its_files(task) || task->job->spec.restart == JOB_RESTART_ALWAYS));
 }
 
 static void announce(struct task *task)

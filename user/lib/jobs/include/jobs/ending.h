@@ -32,3 +32,5 @@ static inline bool ending_needs_words(uint32_t cause, uint32_t code)
 /* These append to the text of the plain end, such as "out of memory". */
 void ending_append_limit(uint32_t cause, uint32_t code, char *text, size_t capacity);
 void ending_append_peak(uint32_t cause, uint64_t peak_bytes, char *text, size_t capacity);
+
+#define SIGNAL_NO_STREAM 53 /* with which Slurm reports that it could not open a job's files */
