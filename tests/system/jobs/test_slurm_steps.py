@@ -45,11 +45,16 @@ def steps(sh, job, fields="State,ExitCode"):
 def test_a_job_finishes_while_data_is_full_and_its_steps_follow(sh):
     """Comes first, so that no space returns by itself."""
     job = submit(sh, "-H -o /dev/null", "for i in $(seq 20); do srun true; done")
+    sh("touch /data/w/old")
+    writers = {submit(sh, f"-H -o {name}", "seq 99999"): code for name, code in (("old", "1:0"), ("new", "0:53"))}
     for size in "1M", "64k", "16k", "4k", "1k":  # A failed write leaves the space that was too small for it.
         assert "No space left" in sh(f"i=0; while dd if=/dev/zero of=/data/w/fill{size}$i bs={size} count=1 conv=fsync; "
                                      "do i=$((i+1)); done")
     sh(f"scontrol release {job}; job wait {job}")
     assert len(steps(sh, job)) < 20
+    for writer, code in writers.items():
+        assert "/data was full" in sh(f"scontrol release {writer}; ! job wait {writer}")
+        assert sh(f"sacct -nXP -j {writer} -o State,ExitCode") == f"FAILED|{code}\n"
     sh("rm /data/w/fill*")
     sh.until(lambda: steps(sh, job) == [f"{n}|COMPLETED|0:0" for n in range(20)], "the steps are stored")
 
@@ -86,6 +91,22 @@ def test_exclusive_steps_wait_for_cpus(sh):
     assert text.count("begin") == 5 and text.count("nested") == 2
     for node in "node2", "node3":
         assert re.fullmatch("(beginend)+", "".join(re.findall(f"(begin|end) {node}", text)))
+
+
+def test_many_steps_wait_on_another_node_than_their_table(sh):
+    """More than can queue for the turn."""
+    job = submit(sh, "-w node2", "srun --exact sh -c 'echo ready; sleep 999'; sleep 999")
+    await_text(sh, job, "ready")
+    sh.write("/data/w/run", f"for i in $(seq 20); do srun --jobid {job} --exact sh -c 'mkdir one && rmdir one' 2>>told & done\n"
+             "until [ $(grep -c disabled told) = 20 ]; do sleep 0.5; done\n"
+             f"srun -Q --jobid {job} --exact -I2 true; scancel {job}.0; wait")
+    assert "nodes are busy" in sh("cd /tmp; : >told; sh /data/w/run")
+    assert steps(sh, job, "State") == ["0|CANCELLED"] + [f"{n}|COMPLETED" for n in range(1, 21)]
+
+
+def test_each_of_many_tasks_has_its_own_variables_and_label(sh):
+    lines = sh("srun -Q -O -N3 -n30 -m cyclic -l sh -c 'echo $SLURM_PROCID $PMI_RANK $SLURM_NODEID'").splitlines()
+    assert sorted(lines) == [f"{rank:2}: {rank} {rank} {rank % 3}" for rank in range(30)]
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
@@ -210,9 +231,9 @@ def test_a_ranks_pmix_port_rejects_other_users(sh, tmp_path):
 
 def test_steps_move_and_survive_a_power_cut(sh):
     job = submit(sh, "-x node1", "#SHOAL --checkpoint 2s --cpu 0.5", "srun true",
-                 "for i in 1 2; do srun --exact sh -c 'echo ready; sleep 999' & done; wait")
+                 "for i in 1 2 3; do srun --exact sh -c 'echo ready; sleep 999' & done; wait")
     await_text(sh, job, "ready")
-    await_text(sh, job, "temporarily disabled")
+    await_text(sh, job, "temporarily disabled", 2)
     node = 5 - sh.running(job, 1)[0]
     sh(f"job move {job} {node}")
     lost = submit(sh, f"--no-requeue -w node{node}", "srun true; srun sleep 999")
@@ -225,6 +246,8 @@ def test_steps_move_and_survive_a_power_cut(sh):
         sh(f"scancel {job}.1")
         await_text(sh, job, "ready", 2)
         assert steps(sh, job, "State") == ["0|COMPLETED", "1|CANCELLED", "2|RUNNING"]
+        sh(f"scancel {job}.2")
+        await_text(sh, job, "ready", 3)
 
 
 def test_option_tmp_reserves_scratch_space(sh):
@@ -233,6 +256,14 @@ def test_option_tmp_reserves_scratch_space(sh):
                  "sbatch -QW -o inner --wrap 'echo $TMPDIR'; cat inner; squeue -hj $SLURM_JOB_ID -o '%d %Q'")
     assert re.match(r"ran\n/tmp\n2M 7\n", output(sh, job))
     assert "Invalid --tmp" in sh("sbatch --tmp lots --wrap true", status=1)
+
+
+@pytest.mark.parametrize("command, tasks", [
+    ("srun -Q --tmp 2M -w node2", 1), ("srun -Q --tmp 2M -N3", 3), ("salloc -Q --tmp 2M -N3 srun -n1 srun -N3 -n3", 3)])
+def test_option_tmp_gives_a_step_the_scratch_directory_of_each_node(sh, command, tasks):
+    paths = sh(f"{command} sh -c 'mkdir $TMPDIR/own && ls -d $SHOAL_SCRATCH/own'").split()
+    assert len(set(paths)) == tasks and all(path.startswith("/tmp/.jobs/") for path in paths)
+    assert sh(f"TMPDIR=/data/w {command} printenv TMPDIR") == "/data/w\n" * tasks
 
 
 @pytest.mark.parametrize("options, expected", [

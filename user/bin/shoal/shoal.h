@@ -83,7 +83,7 @@ int run_here(char **words, handle_t lock); /* on this node */
 
 /* Applies to every program started from now on. */
 struct start_options {
-    handle_t output, errors; /* instead of this program's own */
+    handle_t input, output, errors, names; /* instead of this program's own */
     uint64_t memory_bytes;
     uint32_t cpu_millis;
     bool leased;    /* its process tree is frozen while this node's lease is uncertain */
@@ -97,6 +97,16 @@ extern struct start_options start_options;
 err_t start_program(handle_t service, char **words, handle_t lock, struct spawned *spawned);
 int tell_start(const char *where, const char *name, err_t err);
 int tell_end(const char *where, const char *name, err_t err, const struct spawn_end *end);
+
+/* start_program() in two parts. The first copies the words, the variables and start_options, but not their handles. So
+ * the second, which blocks and frees the copies, can run while another thread prepares another program. */
+struct launch {
+    struct spawn spawn;
+    uint64_t task;
+    char path[1024], directory[1024];
+};
+err_t launch_prepare(struct launch *l, handle_t service, char **words, handle_t lock);
+err_t launch_run(struct launch *l, struct spawned *spawned);
 
 /* ephemeral.c */
 int run_while_key_exists(const char *key, char **words);

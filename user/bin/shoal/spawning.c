@@ -37,20 +37,47 @@ static handle_t permitted_names; /* likewise their name space */
 
 struct start_options start_options;
 
-static void fill_spawn(struct spawn *s, handle_t service, const char *path, char **words)
+/* The copy is one allocation. NULL: no memory. */
+static char **copy_words(char *const *words)
 {
-    static char cwd[1024];
+    size_t count = 0, bytes = 0;
+    for (; words[count]; count++)
+        bytes += strlen(words[count]) + 1;
+    char **copy = malloc((count + 1) * sizeof *copy + bytes);
+    if (!copy)
+        return NULL;
+    char *text = (char *)(copy + count + 1);
+    for (size_t i = 0; i < count; i++)
+        text = stpcpy(copy[i] = text, words[i]) + 1;
+    copy[count] = NULL;
+    return copy;
+}
+
+static void free_words(struct launch *l)
+{
+    free((void *)l->spawn.arguments);
+    free((void *)l->spawn.environment);
+}
+
+static void fill_spawn(struct launch *l, handle_t service, char **words)
+{
+    struct spawn *s = &l->spawn;
+    l->task = start_options.task;
     *s = (struct spawn){.service = service,
-                        .path = path,
-                        .arguments = words,
-                        .environment = environ,
-                        .directory = shoal_directory_name(cwd),
+                        .path = l->path,
+                        .arguments = copy_words(words),
+                        .environment = copy_words(environ),
+                        .directory = shoal_directory_name(l->directory),
                         .deadline = os_deadline_ms(START_MS)};
     s->handles[STARTUP_NAMES] = permitted_names ? permitted_names : os_startup_handle(STARTUP_NAMES);
     s->handles[STARTUP_CLUSTER] = permitted_handle;
     s->no_cluster = permitted_nothing;
     for (uint32_t fd = 0; fd < 3; fd++)
         os_spawn_fd(s, fd, os_startup_handle(STARTUP_STDIN + fd));
+    if (start_options.names)
+        s->handles[STARTUP_NAMES] = start_options.names;
+    if (start_options.input)
+        os_spawn_fd(s, 0, start_options.input);
     if (start_options.output)
         os_spawn_fd(s, 1, start_options.output);
     if (start_options.errors)
@@ -72,13 +99,13 @@ static bool program_path(const char *name, char *path, size_t room)
     return (size_t)snprintf(path, room, "%s%s%s", cwd, cwd[0] ? "/" : "", name) < room;
 }
 
-static err_t spawn_or_join(struct spawn *s, struct spawned *spawned)
+static err_t spawn_or_join(struct spawn *s, uint64_t task, struct spawned *spawned)
 {
-    s->held = start_options.task != 0;
+    s->held = task != 0;
     err_t err = os_spawn(s, spawned);
     if (err || !s->held)
         return err;
-    err = control_join(spawned->control, s->deadline, start_options.task);
+    err = control_join(spawned->control, s->deadline, task);
     if (!err)
         err = control_start(spawned->control, s->deadline);
     if (err) {
@@ -89,7 +116,7 @@ static err_t spawn_or_join(struct spawn *s, struct spawned *spawned)
 }
 
 /* A script without a #! line runs in the shell. */
-static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
+static err_t spawn_script(const struct spawn *program, uint64_t task, struct spawned *spawned)
 {
     struct spawn s = *program;
     size_t count = 0;
@@ -102,35 +129,49 @@ static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
     s.path = words[0] = "/bin/sh";
     words[1] = (char *)program->path;
     s.arguments = words;
-    err_t err = spawn_or_join(&s, spawned);
+    err_t err = spawn_or_join(&s, task, spawned);
     free(words);
+    return err;
+}
+
+err_t launch_prepare(struct launch *l, handle_t service, char **words, handle_t lock)
+{
+    image_hash hash;
+    const bool inherits_image = !start_options.command && image_current(hash);
+    char **command = image_command(inherits_image ? hash : NULL, IMAGE_INHERITED, NULL,
+                                   start_options.command ? start_options.command : words);
+    if (!command || !program_path(command[0], l->path, sizeof l->path)) {
+        free(command);
+        return command ? E_TOO_LONG : E_NO_MEMORY;
+    }
+    fill_spawn(l, service, command);
+    free(command);
+    if (inherits_image && !permitted_names) /* a program with another role gets a layer of its own */
+        l->spawn.handles[STARTUP_ROOT] = shoal_root();
+    l->spawn.handles[STARTUP_EXTRA] = lock;
+    l->spawn.contained |= lock != HANDLE_NONE;
+    if (l->spawn.arguments && l->spawn.environment)
+        return E_OK;
+    free_words(l);
+    return E_NO_MEMORY;
+}
+
+err_t launch_run(struct launch *l, struct spawned *spawned)
+{
+    err_t err = spawn_or_join(&l->spawn, l->task, spawned);
+    if (err == E_BAD_IMAGE)
+        err = spawn_script(&l->spawn, l->task, spawned);
+    if (!err)
+        shoal_spawn_forward(spawned);
+    free_words(l);
     return err;
 }
 
 err_t start_program(handle_t service, char **words, handle_t lock, struct spawned *spawned)
 {
-    char path[1024];
-    image_hash hash;
-    struct spawn s;
-    const bool inherits_image = !start_options.command && image_current(hash);
-    char **command = image_command(inherits_image ? hash : NULL, IMAGE_INHERITED, NULL,
-                                   start_options.command ? start_options.command : words);
-    if (!command || !program_path(command[0], path, sizeof path)) {
-        free(command);
-        return command ? E_TOO_LONG : E_NO_MEMORY;
-    }
-    fill_spawn(&s, service, path, command);
-    if (inherits_image && !permitted_names) /* a program with another role gets a layer of its own */
-        s.handles[STARTUP_ROOT] = shoal_root();
-    s.handles[STARTUP_EXTRA] = lock;
-    s.contained |= lock != HANDLE_NONE;
-    err_t err = spawn_or_join(&s, spawned);
-    if (err == E_BAD_IMAGE)
-        err = spawn_script(&s, spawned);
-    if (!err)
-        shoal_spawn_forward(spawned);
-    free(command);
-    return err;
+    struct launch l;
+    const err_t err = launch_prepare(&l, service, words, lock);
+    return err ? err : launch_run(&l, spawned);
 }
 
 int tell_start(const char *where, const char *name, err_t err)

@@ -9,11 +9,14 @@
 #include <stddef.h>
 #include <unistd.h>
 
-#define SLOTS_MAX  16384u
-#define GUARD_BYTE 0u
-#define TURN_BYTES (1ull << 32) /* the first of them */
-#define NO_PROCESS 1u           /* as the owner of a lock */
-#define RETRY_US   50000u
+#define SLOTS_MAX    16384u
+#define GUARD_BYTE   0u
+#define TURN_BYTES   (1ull << 32) /* the first of them */
+#define QUEUE_BYTES  (2ull << 32) /* the first of them */
+#define QUEUE_PLACES 16u
+#define NO_PROCESS   1u /* as the owner of a lock */
+#define RETRY_US     50000u
+#define RETRY_MAX_US 2000000u
 
 _Static_assert(offsetof(struct step_slot, record.magic) == 0, "step_table_end() clears a slot's first word");
 _Static_assert((SLOTS_MAX + 1) * sizeof(struct step_slot) < TURN_BYTES, "slots and turns lock different bytes");
@@ -49,7 +52,7 @@ err_t step_table_open(struct step_table *t, handle_t names, const char *scratch,
     t->slots = t->log = HANDLE_NONE;
     snprintf(path, sizeof path, "%s/" STEP_LOG_NAME, scratch);
     err_t err = open_file(t, names, path, flags & OPEN_WRITE ? flags | OPEN_APPEND : flags, &t->log);
-    snprintf(path, sizeof path, "%s/.step-table", scratch);
+    snprintf(path, sizeof path, "%s/" STEP_TABLE_NAME, scratch);
     if (err || (err = open_file(t, names, path, flags, &t->slots)))
         step_table_close(t);
     return err;
@@ -88,9 +91,27 @@ void step_table_release(const struct step_table *t)
     unlock(t, GUARD_BYTE);
 }
 
-bool step_table_take_turn(const struct step_table *t, uint32_t kind)
+/* Thousands may wait, but a node's queue for locks is limited. So only those that hold one of a few places block. */
+static err_t queue_for_turn(const struct step_table *t, uint64_t turn, uint64_t place, uint64_t until)
 {
-    return lock(t, TURN_BYTES + kind, false) != E_AGAIN;
+    if (lock(t, place, false))
+        return lock(t, turn, false);
+    const err_t err = file_lock(t->slots, until, FILE_LOCK_EXCLUSIVE, true, t->owner, turn, turn);
+    unlock(t, place);
+    return err ? lock(t, turn, false) : E_OK;
+}
+
+/* Any other error counts as the turn, since the caller meets it again at the guard. */
+bool step_table_await_turn(const struct step_table *t, uint32_t kind, uint64_t until)
+{
+    uint32_t pause_us = RETRY_US;
+    for (uint64_t i = t->owner; os_deadline_ms(0) < until; i++) {
+        if (queue_for_turn(t, TURN_BYTES + kind, QUEUE_BYTES + i % QUEUE_PLACES, until) != E_AGAIN)
+            return true;
+        usleep(pause_us);
+        pause_us += pause_us < RETRY_MAX_US ? pause_us / 4 : 0;
+    }
+    return false;
 }
 
 void step_table_end_turn(const struct step_table *t, uint32_t kind)

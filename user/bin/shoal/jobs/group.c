@@ -36,8 +36,8 @@ static struct {
     struct os_mutex lock;
     struct os_cond changed;
     struct member *closed;
-    uint32_t running, started;
-    handle_t newest;
+    _Atomic uint32_t running;
+    uint32_t started;
     FILE *next_files[2];
     _Atomic int output_error;
 } group;
@@ -133,31 +133,48 @@ void group_redirect(int fd, FILE *file)
     group.next_files[fd - 1] = file;
 }
 
-err_t group_start(uint32_t node, const char *label, char **words)
+void group_prepare(struct group_launch *l, const char *label, char **words)
 {
-    handle_t service;
     if (!group.endpoint)
         group_init();
-    err_t err = node ? node_processes(node, &service) : os_spawn_service(soon(), &service);
-    if (err)
-        return err;
-    struct member *m = resize(NULL, sizeof *m);
-    *m = (struct member){.streams = {{.member = m}, {.member = m}}, .node = node, .serial = ++group.started, .open = 2};
+    struct member *m = l->member = resize(NULL, sizeof *m);
+    *m = (struct member){
+        .streams = {{.member = m}, {.member = m}}, .node = l->node, .serial = l->position + 1, .open = 2};
     snprintf(m->label, sizeof m->label, "%s", label);
     for (int i = 0; i < 2; i++) {
         m->streams[i].own.out = group.next_files[i];
         group.next_files[i] = NULL;
+        if (sink_open(group.endpoint, (uint64_t)&m->streams[i], &l->streams[i]))
+            exit(fail("out of memory"));
     }
-    if (sink_open(group.endpoint, (uint64_t)&m->streams[0], &start_options.output) ||
-        sink_open(group.endpoint, (uint64_t)&m->streams[1], &start_options.errors))
-        exit(fail("out of memory"));
-    allocation_enter(node);
-    err = start_program(service, words, HANDLE_NONE, &m->process);
-    os_handle_close(start_options.output);
-    os_handle_close(start_options.errors);
-    os_handle_close(service);
+    start_options.output = l->streams[0];
+    start_options.errors = l->streams[1];
+    allocation_enter(l->node);
+    l->err = launch_prepare(&l->launch, l->service, words, HANDLE_NONE);
+}
+
+err_t group_launch(struct group_launch *l, handle_t *control_out)
+{
+    struct member *m = l->member;
+    const err_t err = l->err ? l->err : launch_run(&l->launch, &m->process);
+    *control_out = m->process.control;
     group.running += !err;
-    group.newest = m->process.control;
+    os_handle_close(l->streams[0]);
+    os_handle_close(l->streams[1]);
+    return err;
+}
+
+err_t group_start(uint32_t node, const char *label, char **words)
+{
+    struct group_launch l = {.node = node};
+    handle_t unused;
+    err_t err = node ? node_processes(node, &l.service) : os_spawn_service(soon(), &l.service);
+    if (err)
+        return err;
+    l.position = group.started++;
+    group_prepare(&l, label, words);
+    err = group_launch(&l, &unused);
+    os_handle_close(l.service);
     return err;
 }
 
@@ -177,9 +194,22 @@ static struct member *next_closed(void)
     return member;
 }
 
-handle_t group_newest(void)
+bool group_has_closed(void)
 {
-    return group.newest;
+    os_mutex_lock(&group.lock);
+    const bool has_closed = group.closed;
+    os_mutex_unlock(&group.lock);
+    return has_closed;
+}
+
+/* One round trip, unless the process server was lost or has restarted. */
+void group_measure(struct spawned *process, struct group_end *out)
+{
+    struct spawn_end *end = &out->end;
+    out->err = control_outcome(process->control, DEADLINE_NEVER, &end->cause, &end->code, &end->detail,
+                               &out->peak_bytes, &out->cpu_ns);
+    if (out->err && !(out->err = os_spawn_wait(process, DEADLINE_NEVER, end)))
+        (void)control_usage(process->control, soon(), NULL, &out->peak_bytes, &out->cpu_ns);
 }
 
 bool group_await(struct group_end *out, bool measures)
@@ -188,9 +218,10 @@ bool group_await(struct group_end *out, bool measures)
     while (!(member = next_closed())->process.control) /* it failed to start */
         free(member);
     *out = (struct group_end){.position = member->serial - 1, .node = member->node};
-    out->err = os_spawn_wait(&member->process, DEADLINE_NEVER, &out->end);
-    if (measures && !out->err)
-        (void)control_usage(member->process.control, soon(), NULL, &out->peak_bytes, &out->cpu_ns);
+    if (measures)
+        group_measure(&member->process, out);
+    else
+        out->err = os_spawn_wait(&member->process, DEADLINE_NEVER, &out->end);
     os_handle_close(member->process.control);
     free(member);
     group.running--;

@@ -135,18 +135,33 @@ char **as_command(char **words);
 
 /* group.c: programs that run at the same time, with their output merged by whole lines. */
 err_t group_start(uint32_t node, const char *label, char **words);
+/* The same in the two parts of struct launch. Set the first three fields before. The second part also returns an error
+ * of the first. Its control handle becomes invalid when the program is awaited, which must not happen before it
+ * returns. */
+struct group_launch {
+    uint32_t position, node;
+    handle_t service;
+    void *member;
+    handle_t streams[2];
+    struct launch launch;
+    err_t err;
+};
+void group_prepare(struct group_launch *l, const char *label, char **words);
+err_t group_launch(struct group_launch *l, handle_t *control_out);
 /* Sends descriptor 1 or 2 of the next program to a file of its own, which the group closes. */
 void group_redirect(int fd, FILE *file);
 uint32_t group_running(void);
-/* The control handle of the one that was started last. It becomes invalid when that one is awaited. */
-handle_t group_newest(void);
+/* Whether one has closed its streams and is still to be awaited. */
+bool group_has_closed(void);
 struct group_end {
-    uint32_t position; /* in the order of the starts, from 0 */
+    uint32_t position; /* group_start() counts from 0 */
     uint32_t node;
     err_t err;
     struct spawn_end end;
     uint64_t peak_bytes, cpu_ns; /* with `measures` */
 };
+/* Waits for a single program, and sets all but the position and the node. */
+void group_measure(struct spawned *process, struct group_end *out);
 /* Waits for one to end. False, with errno: some output could not be written. */
 bool group_await(struct group_end *out, bool measures);
 /* Waits for one to end, and returns its exit status. */

@@ -7,15 +7,13 @@
 #include <errno.h>
 #include <idl/process.h>
 #include <signal.h>
-#include <unistd.h>
 
 #define CALL_MS 10000u
-#define POLL_US 20000u
 
 /* ---- a job's table ---- */
 
 /* A node that has failed once is not asked again. */
-static err_t names_of(uint32_t node, handle_t *names_out)
+err_t slurm_names_of(uint32_t node, handle_t *names_out)
 {
     static handle_t names[NODES_MAX + 1];
     static err_t errors[NODES_MAX + 1];
@@ -29,11 +27,16 @@ static err_t names_of(uint32_t node, handle_t *names_out)
     return errors[node];
 }
 
-err_t slurm_open_steps(uint32_t node, const char *scratch, uint32_t flags, struct step_table *t)
+err_t slurm_open_steps(uint32_t node, const char *scratch, uint32_t flags, struct step_table *t,
+                       struct step_changes *changes_out)
 {
     handle_t names;
     t->owner = os_startup()->process_id;
-    const err_t err = names_of(node, &names);
+    const err_t err = slurm_names_of(node, &names);
+    if (changes_out) {
+        *changes_out = (struct step_changes){.names = names, .is_local = !node};
+        snprintf(changes_out->path, sizeof changes_out->path, "%s/" STEP_TABLE_NAME, scratch);
+    }
     return err ? err : step_table_open(t, names, scratch, flags);
 }
 
@@ -57,7 +60,8 @@ static void keep_started(const struct task_row *task, void *context)
     started.rows[started.count++] = *task;
 }
 
-static err_t open_table(const struct slurm_row *row, uint32_t flags, struct step_table *t)
+static err_t open_table(const struct slurm_row *row, uint32_t flags, struct step_table *t,
+                        struct step_changes *changes_out)
 {
     const uint64_t job = row->job->summary.row.id;
     *t = (struct step_table){.timeout_ms = CALL_MS};
@@ -71,7 +75,8 @@ static err_t open_table(const struct slurm_row *row, uint32_t flags, struct step
     for (size_t i = 0; i < started.count; i++)
         if (started.rows[i].rank == row->rank)
             return slurm_open_steps(started.rows[i].node,
-                                    slurm_scratch_of(&started.rows[i], row->job->brief.spec.movable), flags, t);
+                                    slurm_scratch_of(&started.rows[i], row->job->brief.spec.movable), flags, t,
+                                    changes_out);
     return E_NO_ENTRY;
 }
 
@@ -100,7 +105,7 @@ static err_t keep_running(const struct step_table *t, struct step_slot *slot, vo
 static void read_table(const struct slurm_row *row, bool only_running, struct listing *l)
 {
     struct step_table t;
-    err_t err = open_table(row, OPEN_READ, &t);
+    err_t err = open_table(row, OPEN_READ, &t, NULL);
     if (!err)
         err = step_table_header(&t, &l->header);
     if (!err)
@@ -216,7 +221,7 @@ static err_t find_step(const struct step_table *t, struct step_slot *slot, void 
 static err_t post(const struct slurm_row *row, struct step_slot *slot, uint32_t number)
 {
     struct step_table t;
-    err_t err = open_table(row, OPEN_WRITE, &t);
+    err_t err = open_table(row, OPEN_WRITE, &t, NULL);
     if (!err && !(err = step_table_guard(&t, true)) && !(err = step_table_each(&t, find_step, slot)))
         err = slot->record.magic ? step_table_signal(&t, slot, number, STEP_ALL_TASKS) : E_NO_ENTRY;
     step_table_close(&t);
@@ -229,12 +234,14 @@ err_t slurm_step_signal(const struct slurm_row *row, uint32_t id, uint32_t numbe
     const uint64_t deadline = os_deadline_ms(CALL_MS);
     struct step_slot slot = {.record.id = id};
     struct step_table t;
+    struct step_changes changes;
     const err_t err = post(row, &slot, number);
-    if (err || open_table(row, OPEN_READ, &t))
+    if (err || open_table(row, OPEN_READ, &t, &changes))
         return err;
     while (!step_table_reread(&t, &slot) && slot.record.id == id && slot.signals[number] &&
            os_deadline_ms(0) < deadline)
-        usleep(POLL_US);
+        step_changes_await(&changes, deadline);
+    step_changes_close(&changes);
     step_table_close(&t);
     return E_OK;
 }

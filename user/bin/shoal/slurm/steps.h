@@ -4,6 +4,7 @@
 #include <jobs/step_table.h>
 
 #include "slurm.h"
+#include "step_changes.h"
 
 struct slurm_step {
     uint32_t id;
@@ -24,6 +25,8 @@ void slurm_steps_each(const struct slurm_row *row, bool only_running, slurm_step
 /* SIGKILL cancels the step. E_NO_ENTRY: it does not run. */
 err_t slurm_step_signal(const struct slurm_row *row, uint32_t id, uint32_t number);
 
-/* For srun too. Node 0 is this one. */
-err_t slurm_open_steps(uint32_t node, const char *scratch, uint32_t flags, struct step_table *table);
+/* For srun too. Node 0 is this one. The caller does not close the name space, and `changes_out` may be NULL. */
+err_t slurm_names_of(uint32_t node, handle_t *names_out);
+err_t slurm_open_steps(uint32_t node, const char *scratch, uint32_t flags, struct step_table *table,
+                       struct step_changes *changes_out);
 const char *slurm_scratch_of(const struct task_row *task, bool is_movable); /* a brief_text() */

@@ -6,7 +6,10 @@
 #include <errno.h>
 #include <images/start.h>
 #include <pthread.h>
+#include <shoal/mounts.h>
 #include <unistd.h>
+
+#include "slurm/submit/submit.h"
 
 #define STATUS_BAD_OPTION 255
 #define STACK_BYTES       65536u
@@ -70,7 +73,7 @@ _Noreturn void srun_refuse(const char *cause)
     slurm_die("Unable to create step for job %s: %s", getenv("SLURM_JOB_ID"), cause);
 }
 
-void srun_start_thread(void *(*function)(void *))
+pthread_t srun_start_thread(void *(*function)(void *))
 {
     pthread_attr_t attributes;
     pthread_t thread;
@@ -78,6 +81,7 @@ void srun_start_thread(void *(*function)(void *))
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     if (pthread_create(&thread, &attributes, function, NULL) != 0)
         slurm_die("out of memory");
+    return thread;
 }
 
 static void choose_mpi(void)
@@ -145,6 +149,7 @@ static void join_job(const char *word)
                        !sched_item_next(&stored.spec, SCHED_CALLER, NULL);
     step.job_cpus = (stored.spec.millicores + 999) / 1000;
     step.is_unlisted = !sched_spec_note(&stored.spec, SCHED_NOTE_SLURM) || stored.spec.movable;
+    unsetenv(WANTS_SCRATCH_VARIABLE);
     set_variable(ALLOCATION_VARIABLE, "%llu", (unsigned long long)job.job);
     slurm_set_allocation_variables(job.job, nodes, layout_job_nodes(nodes));
 }
@@ -208,6 +213,7 @@ int srun_run(int argc, char **argv)
         request_allocate(program[0], name);
         request.nodes = request.node_list = NULL; /* it uses all of its allocation */
     }
+    step.has_scratch = (request.tmp || getenv(WANTS_SCRATCH_VARIABLE)) && !shoal_root();
     layout_choose_shape();
     if (srun.has_programs)
         programs_check();

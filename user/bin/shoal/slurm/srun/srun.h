@@ -1,6 +1,8 @@
 /* The parts of srun. It runs one step. */
 #pragma once
 
+#include <pthread.h>
+
 #include "slurm/steps.h"
 
 struct srun_options {
@@ -21,6 +23,7 @@ struct srun_step {
     uint32_t job_cpus;              /* on each node; 0: the variables say */
     bool serves_pmi, holds_cpus;
     bool joins_layer; /* srun runs outside the job, in the same image */
+    bool has_scratch; /* each task uses the scratch directory and the name space of its own node */
     bool is_unlisted; /* its job is not one of Slurm's commands */
 };
 extern struct srun_step step;
@@ -29,7 +32,7 @@ extern struct srun_step step;
 
 uint32_t srun_number_in(const char *name); /* 0: it is not set */
 _Noreturn void srun_refuse(const char *cause);
-void srun_start_thread(void *(*function)(void *));
+pthread_t srun_start_thread(void *(*function)(void *));
 
 /* ---- srun_layout.c ---- */
 
@@ -50,7 +53,7 @@ uint32_t layout_kind(void);
 void entry_begin(const char *name, bool is_script);
 /* For a child process. */
 void entry_close(void);
-/* Starts a thread that passes signals to the tasks, and enforces --time and --wait. */
+/* Starts the threads that pass signals to the tasks, and enforce --time and --wait. */
 void entry_watch(void);
 void entry_note_end(const struct group_end *task);
 void entry_end(int status);
@@ -68,8 +71,10 @@ char **files_add_options(char **at, uint32_t rank);
 /* Prepares a copy of the standard input for each task. False: there is one task, or it is a device such as a terminal.
  */
 bool input_share(void);
-/* As group_start(), with the task's copy if there is one. Call it in the order of ranks. */
-err_t input_start_task(uint32_t rank, uint32_t node, const char *label, char **words);
+/* The task's copy, which the caller closes. HANDLE_NONE: it gets srun's own. */
+handle_t input_of_task(uint32_t rank);
+/* Call it once all tasks have started. */
+void input_begin(void);
 
 /* ---- srun_interrupts.c ---- */
 

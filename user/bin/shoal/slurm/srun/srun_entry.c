@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <os/sync.h>
 #include <signal.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,14 +14,13 @@
 #define TICK_MS              200u
 #define TICK_MAX_MS          5000u /* a longer one was a suspension, which uses up no limit */
 #define REMINDER_MS          1000u /* a task that was still starting has missed the SIGURG for an ended one */
-#define POLL_MS              50u
-#define TURN_MAX_MS          2000u
-#define REAP_TRIES           100u
+#define REAP_MS              5000u
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
 
+static struct step_changes changes; /* only the thread for signals uses it, once that runs */
 static struct step_table table;
 static struct step_slot slot;
-static struct os_mutex lock; /* for all below, and for both above once the thread runs */
+static struct os_mutex lock; /* for all below, and for the table and the slot once the threads run */
 static bool has_ended_task;
 static const char *notice_start;
 
@@ -42,7 +42,7 @@ static err_t open_table(void)
     const char *scratch = first ? slurm_scratch_of(first, false) : getenv("SHOAL_SCRATCH");
     if (!scratch || step.is_unlisted)
         return E_NOT_SUPPORTED;
-    return slurm_open_steps(first ? first->node : 0, scratch, OPEN_WRITE | OPEN_CREATE, &table);
+    return slurm_open_steps(first ? first->node : 0, scratch, OPEN_WRITE | OPEN_CREATE, &table, &changes);
 }
 
 static err_t add_held(const struct step_table *t, struct step_slot *other, void *context)
@@ -71,30 +71,34 @@ static err_t try_to_begin(bool reaps)
     return err;
 }
 
-/* Thousands may wait, so they do not block on a lock: a node's queue for those is limited. */
+/* With the turn. E_BUSY: the deadline has passed. A killed srun writes nothing, so no event tells of it. */
+static err_t begin_when_free(uint64_t deadline)
+{
+    err_t err = E_BUSY;
+    for (uint64_t reap_at = os_deadline_ms(REAP_MS); err == E_BUSY && os_deadline_ms(0) < deadline;) {
+        step_changes_await(&changes, MIN(reap_at, deadline));
+        const bool reaps = os_deadline_ms(0) >= reap_at;
+        reap_at = reaps ? os_deadline_ms(REAP_MS) : reap_at;
+        err = try_to_begin(reaps);
+    }
+    step_changes_close(&changes);
+    return err;
+}
+
 static void await_cpus(void)
 {
     const uint64_t deadline = request.immediate_s ? os_deadline_ms(request.immediate_s * 1000ull) : DEADLINE_NEVER;
     const char *job = getenv("SLURM_JOB_ID");
     const uint32_t kind = layout_kind();
     const bool tells = !request.is_quiet && request.immediate_s != 1;
-    err_t err = E_BUSY;
     if (tells)
         fail("Job %s step creation temporarily disabled, retrying (Requested nodes are busy)", job);
-    for (uint32_t pause_ms = POLL_MS, tries = 1; err == E_BUSY; tries++) {
-        if (os_deadline_ms(0) >= deadline) {
-            slurm_error("Unable to create step for job %s: Requested nodes are busy", job);
-            exit(slurm_exit_status("SLURM_EXIT_IMMEDIATE"));
-        }
-        usleep(pause_ms * 1000);
-        if (step_table_take_turn(&table, kind)) {
-            pause_ms = POLL_MS;
-            err = try_to_begin(tries % REAP_TRIES == 0);
-        } else if (pause_ms < TURN_MAX_MS) {
-            pause_ms += pause_ms / 4;
-        }
-    }
+    const err_t err = step_table_await_turn(&table, kind, deadline) ? begin_when_free(deadline) : E_BUSY;
     step_table_end_turn(&table, kind);
+    if (err == E_BUSY) {
+        slurm_error("Unable to create step for job %s: Requested nodes are busy", job);
+        exit(slurm_exit_status("SLURM_EXIT_IMMEDIATE"));
+    }
     if (err)
         srun_refuse(err == E_FULL ? "its scratch directory is full" : os_error_text(err));
     if (tells)
@@ -148,7 +152,7 @@ static void stop(enum step_state state, int number)
 static void pass_signals(void)
 {
     struct step_slot now = {.index = slot.index};
-    if (!table.slots || step_table_reread(&table, &now))
+    if (step_table_reread(&table, &now))
         return;
     for (uint32_t number = 1; number < STEP_SIGNALS; number++) {
         if (!now.signals[number] || step_table_signal(&table, &slot, number, STEP_NO_TASK))
@@ -160,6 +164,20 @@ static void pass_signals(void)
     }
 }
 
+/* Each start and end of another step is a change too. The pause limits what those cost, and a short step never watches.
+ */
+static void *signals_thread(void *unused)
+{
+    for (;;) {
+        usleep(TICK_MS * 1000);
+        step_changes_await(&changes, DEADLINE_NEVER);
+        os_mutex_lock(&lock);
+        pass_signals();
+        os_mutex_unlock(&lock);
+    }
+    return NULL;
+}
+
 /* True once, when the time runs out. 0 is no limit. */
 static bool count_down(uint64_t *left_ms, uint64_t ms)
 {
@@ -168,7 +186,7 @@ static bool count_down(uint64_t *left_ms, uint64_t ms)
     return runs_out;
 }
 
-static void *watch_thread(void *unused)
+static void *timers_thread(void *unused)
 {
     uint64_t limit_ms = step.limit_minutes * 60000ull, kill_ms = limit_ms ? limit_ms + KILL_WAIT_S * 1000ull : 0;
     uint64_t wait_ms = step.wait_s * 1000ull, reminder_ms = REMINDER_MS, interval_ms = REMINDER_MS;
@@ -178,7 +196,6 @@ static void *watch_thread(void *unused)
                        ms = now_ms - before_ms < TICK_MAX_MS ? now_ms - before_ms : TICK_MS;
         before_ms = now_ms;
         os_mutex_lock(&lock);
-        pass_signals();
         if (count_down(&limit_ms, ms))
             stop(STEP_TIMED_OUT, SIGTERM);
         if (count_down(&kill_ms, ms))
@@ -202,7 +219,10 @@ void entry_watch(void)
     assert(!notice_start && step.node_count);
     notice_start = text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.id, node);
     interrupts_watch();
-    srun_start_thread(watch_thread);
+    if (table.slots)
+        srun_start_thread(signals_thread);
+    if (step.limit_minutes || step.tasks > 1)
+        srun_start_thread(timers_thread);
 }
 
 /* ---- ending ---- */

@@ -264,19 +264,16 @@ bool input_share(void)
     return true;
 }
 
-err_t input_start_task(uint32_t rank, uint32_t node, const char *label, char **words)
+handle_t input_of_task(uint32_t rank)
 {
-    const handle_t own = os_startup_handle(STARTUP_STDIN);
-    handle_t copy;
-    if (!input.endpoint || (input.is_file && rank == 0))
-        return group_start(node, label, words);
-    if (sink_open(input.endpoint, rank + 1, &copy))
-        return E_NO_MEMORY;
-    os_startup_set(STARTUP_STDIN, copy);
-    const err_t err = group_start(node, label, words);
-    os_startup_set(STARTUP_STDIN, own);
-    os_handle_close(copy);
-    if (!err && !input.is_file && rank == step.tasks - 1)
+    handle_t copy = HANDLE_NONE;
+    if (input.endpoint && !(input.is_file && rank == 0) && sink_open(input.endpoint, rank + 1, &copy))
+        slurm_die("out of memory");
+    return copy;
+}
+
+void input_begin(void)
+{
+    if (input.endpoint && !input.is_file)
         srun_start_thread(stream_thread);
-    return err;
 }

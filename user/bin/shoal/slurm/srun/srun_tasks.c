@@ -13,12 +13,15 @@
 #include <idl/control.h>
 #include <idl/process.h>
 #include <images/start.h>
+#include <os/sync.h>
 #include <shoal/mounts.h>
 #include <shoal/spawn.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "slurm/submit/submit.h"
 
 #define SIGNAL_MS     3000u
 #define WRAPPER_WORDS (6u + FILE_WORDS_MAX)
@@ -71,6 +74,19 @@ static const char *ranks_on(uint32_t position)
     return lists[position] = text_of("%s", collect_end(out));
 }
 
+/* A scratch directory is only in its own node's name space. */
+static void choose_scratch(uint32_t node)
+{
+    const struct control_allocation *allocation = allocation_current();
+    const char *scratch =
+        allocation ? slurm_scratch_of(control_allocation_rank(allocation, node), false) : getenv("SHOAL_SCRATCH");
+    const err_t err = allocation ? slurm_names_of(node, &start_options.names) : E_OK;
+    if (err)
+        slurm_die("cannot reach the scratch directory on %s: %s", node_text(node), os_error_text(err));
+    if (scratch)
+        slurm_use_scratch(scratch);
+}
+
 /* Returns the task's node. */
 static uint32_t set_task_variables(uint32_t rank)
 {
@@ -85,6 +101,8 @@ static uint32_t set_task_variables(uint32_t rank)
     set_variable("SHOAL_NODE", "%u", node);
     if (getenv("SHOAL_MPI_WORLD"))
         set_variable("SHOAL_RANK", "%u", rank);
+    if (step.has_scratch)
+        choose_scratch(node);
     return node;
 }
 
@@ -189,6 +207,62 @@ static void forward_all_to_child(void)
                       &(struct sigaction){.sa_sigaction = forward_to_child, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
 }
 
+/* ---- starting several: each node has a thread, so the time does not grow with the number of nodes ---- */
+
+static struct {
+    struct os_mutex lock; /* for this process's variables and start_options, which differ by task */
+    char **program;
+    _Atomic uint32_t next_position;
+    _Atomic int status; /* of the first failure, after which no thread starts another task */
+} starting;
+
+static err_t start_task(uint32_t rank, handle_t service)
+{
+    const int width = snprintf(NULL, 0, "%u", step.tasks - 1);
+    os_mutex_lock(&starting.lock);
+    struct group_launch l = {.position = rank, .node = set_task_variables(rank), .service = service};
+    const handle_t input = start_options.input = input_of_task(rank);
+    char **words = task_words(rank, starting.program);
+    choose_root(l.node, words);
+    group_prepare(&l, srun.labels ? brief_text("%*u", width, rank) : "", words);
+    os_mutex_unlock(&starting.lock);
+    free(words);
+    const err_t err = group_launch(&l, &controls[rank]);
+    os_handle_close(input);
+    return err;
+}
+
+static void *start_on_next_node(void *unused)
+{
+    const uint32_t position = starting.next_position++;
+    handle_t service = HANDLE_NONE;
+    assert(position < step.node_count);
+    err_t err = node_processes(step.nodes[position], &service);
+    for (uint32_t rank = 0; rank < step.tasks && !err && !starting.status; rank++)
+        if (step.places[rank].position == position)
+            err = start_task(rank, service);
+    os_handle_close(service);
+    os_mutex_lock(&starting.lock);
+    if (err && !starting.status)
+        starting.status = tell_start(node_text(step.nodes[position]), starting.program[0], err);
+    os_mutex_unlock(&starting.lock);
+    return NULL;
+}
+
+/* Returns srun's exit status, or 0 if all have started. */
+static int start_several(char **program)
+{
+    pthread_t threads[NODES_MAX];
+    const uint32_t others = step.node_count - 1;
+    starting.program = program;
+    for (uint32_t i = 0; i < others; i++)
+        threads[i] = srun_start_thread(start_on_next_node);
+    start_on_next_node(NULL);
+    for (uint32_t i = 0; i < others; i++)
+        pthread_join(threads[i], NULL);
+    return starting.status;
+}
+
 /* ---- running ---- */
 
 static int tell_task_end(const struct group_end *task)
@@ -286,30 +360,22 @@ static int run_one(char **program)
         sigaction(SIGQUIT, &action, NULL);
     }
     entry_watch();
-    if (!(ended.err = os_spawn_wait(&process, DEADLINE_NEVER, &ended.end)))
-        (void)control_usage(process.control, soon(), NULL, &ended.peak_bytes, &ended.cpu_ns);
+    group_measure(&process, &ended);
     entry_note_end(&ended);
     return tell_task_end(&ended);
 }
 
 static int run_several(char **program)
 {
-    const int width = snprintf(NULL, 0, "%u", step.tasks - 1);
-    int highest = 0;
-    for (uint32_t rank = 0; rank < step.tasks; rank++) {
-        const uint32_t node = set_task_variables(rank);
-        char **words = task_words(rank, program);
-        choose_root(node, words);
-        const err_t err = input_start_task(rank, node, srun.labels ? brief_text("%*u", width, rank) : "", words);
-        free(words);
-        if (err)
-            return tell_start(node_text(node), program[0], err);
-        controls[started++] = group_newest();
-    }
+    int highest = start_several(program);
+    if (highest)
+        return highest;
+    started = step.tasks;
+    input_begin();
     assert(group_running() == step.tasks);
     forward_signals();
     entry_watch();
-    for (bool is_killed = false; group_running();) {
+    for (bool is_killed = false, has_told = false; group_running();) {
         struct group_end ended;
         const bool has_output = group_await(&ended, true);
         entry_note_end(&ended);
@@ -320,7 +386,8 @@ static int run_several(char **program)
         if (!is_killed && (ended.err || (status && srun.kills_on_failure))) {
             is_killed = true;
             (void)tasks_signal(SIGKILL, STEP_ALL_TASKS);
-        } else if (step.serves_pmi && step.tasks > 1 && group_running() == step.tasks - 1) {
+        } else if (step.serves_pmi && !has_told && !group_has_closed()) { /* ended ranks need no message */
+            has_told = true;
             (void)tasks_signal(SIGURG, STEP_ALL_TASKS);
         }
     }

@@ -124,8 +124,10 @@ void request_translate(struct sched_draft *draft, const char *default_name, bool
     const struct slurm_shape shape = shape_choose(draft, slurm_partition_choose(draft, request.partition));
     add_shape(draft, &shape, is_interactive);
     slurm_set_request_variables(&shape, name, slurm_partition_of(&draft->spec), draft->spec.exclusive);
-    if (request.tmp && !is_interactive && !sched_draft_has(draft, "image"))
+    if (request.tmp && !sched_draft_has(draft, "image"))
         set_variable(WANTS_SCRATCH_VARIABLE, "1");
+    else
+        unsetenv(WANTS_SCRATCH_VARIABLE);
 }
 
 static bool has_waited;

@@ -25,8 +25,10 @@ bool export_names(const char *name);
 
 /* A submission sets these, and the start of its job removes them. */
 #define MIN_NODES_VARIABLE     "SLURM_SUBMIT_MIN_NODES" /* of a range: the other variables count with this many */
-#define WANTS_SCRATCH_VARIABLE "SLURM_SUBMIT_TMP"
+#define WANTS_SCRATCH_VARIABLE "SLURM_SUBMIT_TMP"       /* an interactive job keeps it for its steps */
 
+/* Sets SHOAL_SCRATCH, and TMPDIR too unless the user has chosen one. */
+void slurm_use_scratch(const char *scratch);
 void slurm_unset_variables(bool (*matches)(const char *name));
 /* Removes the variables that describe the job in which this process runs, unless --export names them. */
 void slurm_forget_enclosing_job(void);

@@ -167,13 +167,22 @@ static void correct_memory(void)
                  (unsigned long long)((budget.limit_bytes >> 20) / cpus));
 }
 
+void slurm_use_scratch(const char *scratch)
+{
+    const char *given = getenv("TMPDIR"), *before = getenv("SHOAL_SCRATCH");
+    if (!given || strcmp(given, "/tmp") == 0 || (before && strcmp(given, before) == 0))
+        set_variable("TMPDIR", "%s", scratch);
+    set_variable("SHOAL_SCRATCH", "%s", scratch);
+}
+
 /* An image's /tmp is in the scratch space, but a node's own is in memory. */
 static void set_temporary_directory(void)
 {
-    const char *given = getenv("TMPDIR");
     const char *scratch = getenv(WANTS_SCRATCH_VARIABLE) && !shoal_root() ? getenv("SHOAL_SCRATCH") : NULL;
-    if (!given || strcmp(given, "/tmp") == 0)
-        set_variable("TMPDIR", "%s", scratch ? scratch : "/tmp");
+    if (scratch)
+        slurm_use_scratch(scratch);
+    else if (!getenv("TMPDIR"))
+        set_variable("TMPDIR", "/tmp");
     unsetenv(WANTS_SCRATCH_VARIABLE);
 }
 

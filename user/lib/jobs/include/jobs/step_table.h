@@ -6,7 +6,9 @@
  *   - The log gets a record at each start and end. The runner copies it to /data, and empties it now and then.
  *   - Changes to both need the guard, which is one more lock. Readers take none: a slot is filled before the header
  *     counts its id, and cleared after the log has its end.
- *   - To signal a step, set the signal's byte in its slot. Its srun polls those bytes, and clears them.
+ *   - To signal a step, set the signal's byte in its slot. Its srun passes the signal on, and clears the byte.
+ *   - Whoever waits for a change gets a message from the names server at each write to the table. So a writer notifies
+ *     nobody, and may be of release 0.5.
  *
  * All functions block on the names server of the task's node. */
 #pragma once
@@ -14,8 +16,9 @@
 #include <abi/types.h>
 #include <jobs/step_history.h>
 
-#define STEP_SIGNALS  32u
-#define STEP_LOG_NAME ".step-log"
+#define STEP_SIGNALS    32u
+#define STEP_LOG_NAME   ".step-log"
+#define STEP_TABLE_NAME ".step-table"
 
 enum step_signal_scope { STEP_NO_TASK, STEP_ALL_TASKS, STEP_TASKS_OF_FIRST_NODE };
 
@@ -46,8 +49,8 @@ void step_table_close(struct step_table *t);
 err_t step_table_guard(const struct step_table *t, bool waits);
 void step_table_release(const struct step_table *t);
 
-/* Of the sruns that wait for the same, only the one that has this turn reads the table. */
-bool step_table_take_turn(const struct step_table *t, uint32_t kind);
+/* Of the sruns that wait for the same, only the one that has this turn reads the table. False: `until` has passed. */
+bool step_table_await_turn(const struct step_table *t, uint32_t kind, uint64_t until);
 void step_table_end_turn(const struct step_table *t, uint32_t kind);
 
 err_t step_table_header(const struct step_table *t, struct step_header *header_out);
