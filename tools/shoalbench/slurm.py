@@ -9,7 +9,7 @@ from . import linux_cluster, linux_image
 
 PACKAGES = ["slurmctld", "slurmd", "slurm-client", "slurm-wlm-basic-plugins", "munge"]
 LIBRARIES = r"lib(?:hwloc|munge|numa|json-c|yaml|dbus|lz4|pam0g|readline|gcrypt)\S*"
-PROGRAMS = ["slurmctld-wlm", "slurmd-wlm", "slurmstepd-wlm", "sbatch", "sinfo", "munged"]
+PROGRAMS = ["slurmctld-wlm", "slurmd-wlm", "slurmstepd-wlm", "sbatch", "salloc", "srun", "sinfo", "munged"]
 PLUGINS = "usr/lib/x86_64-linux-gnu/slurm-wlm"
 SOURCES = Path(paths.TOP, "tests/bench/slurm")
 SCRIPT = r"#!/bin/sh\necho element $SLURM_ARRAY_TASK_ID\n"
