@@ -1,6 +1,7 @@
 /* Concurrent clients under power cuts, garbled writes, failing transfers, pauses, partitions, message loss and ring
  * changes. Each seed adds one kind of lasting fault, of which three replicas must survive any number. */
 #include "linear.h"
+#include "quorum/handover.h"
 #include "sim.h"
 
 #define REGISTERS      2u
@@ -82,6 +83,8 @@ static void use_register(struct fs *fs)
     if (below(3)) {
         struct linear_op *op = invoke(which, LINEAR_CAS, record.number, ++last_number);
         record.number = op->b;
+        if (op->b % 4)
+            (void)handover_request(fs, value);
         complete(op, register_swap(fs, value, SLICE_OF(record), HOUSEKEEPING, NULL));
     }
     value_drop(value);

@@ -11,7 +11,7 @@
 
 #define NOT_CORRECT    129 /* as tools/check/mutants.py expects */
 #define CYCLE          150u
-#define DIRECTED_MAX   75u /* the first seeds of a cycle; rules.mk runs more than these */
+#define DIRECTED_MAX   76u /* the first seeds of a cycle; rules.mk runs more than these */
 #define SNAPSHOT_SEEDS 20u /* of each cycle */
 #define BACKUP_SEEDS   5u
 
@@ -95,7 +95,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"mirror choice", scenario_mirror_choice},
                                            {"scratch disks", scenario_scratch_disks},
                                            {"discards", scenario_discards},
-                                           {"mixed", scenario_mixed}};
+                                           {"mixed", scenario_mixed},
+                                           {"staged-renames", scenario_staged_renames}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */

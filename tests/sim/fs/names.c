@@ -1,7 +1,9 @@
 /* Operations on names: their flushes, who may make them while others rename, and their largest inode. */
+#include "quorum/handover.h"
 #include "sim.h"
 
-#define USER 65534u
+#define USER    65534u
+#define COUNTER 100u /* a register that no file has */
 
 static bool racing;
 
@@ -111,7 +113,58 @@ static void count_flushes_in_turn(void)
     }
     const double each = flushes_each(FILES);
     host_log(on(1), "%.2f flushes for a file that nodes create in turn", each);
-    EXPECT(each < 2.4);
+    EXPECT(each < 1.4);
+}
+
+enum { ELEMENTS = 150 };
+static uint32_t begun_elements, ended_elements;
+
+/* Each element first looks at its working directory, which leases it. */
+static void run_elements(struct fs *fs)
+{
+    for (; begun_elements < ELEMENTS; ended_elements++) {
+        struct name name;
+        struct file_attributes attributes;
+        snprintf(name.text, sizeof name.text, "array/slurm-1_%u.out", begun_elements++);
+        OK(path_describe(fs, "array", &attributes));
+        pause_for(below(SECOND / 5));
+        OK(write_file(fs, name.text, OPEN_APPEND, pattern(1, 10)));
+    }
+}
+
+static void count_flushes_of_array(void)
+{
+    struct array names = {0};
+    OK(make_directory(on(1), "array"));
+    flushes_each(1);
+    for (uint32_t node = 1; node <= world.count; node++)
+        host_spawn(on(node), run_elements);
+    while (ended_elements < ELEMENTS)
+        pause_for(SECOND);
+    const double each = flushes_each(ELEMENTS);
+    host_log(on(1), "%.2f flushes for an element of an array", each);
+    EXPECT(each < 2.6 && list_names(on(1), "array", &names) == ELEMENTS);
+}
+
+/* The calls of rsync -a, at the pace of a slow link. The directory splits on the way. */
+static void count_flushes_of_rsync(void)
+{
+    enum { FILES = 200 };
+    struct name from, to;
+    OK(make_directory(on(1), "copy"));
+    flushes_each(1);
+    for (uint32_t i = 0; i < FILES; i++) {
+        snprintf(from.text, sizeof from.text, "copy/.file%u.random", i);
+        snprintf(to.text, sizeof to.text, "copy/file%u", i);
+        OK(write_file(on(1), from.text, 0, pattern(i, 2000)));
+        OK(path_change(on(1), ADMIN, from.text, CHANGE_MODIFIED, &(struct file_attributes){.modified_ns = 1}));
+        OK(path_change(on(1), ADMIN, from.text, CHANGE_MODE, &(struct file_attributes){.mode = 0444}));
+        OK(path_rename(on(1), from.text, to.text));
+        pause_for(SECOND / 20);
+    }
+    const double each = flushes_each(FILES);
+    host_log(on(1), "%.2f flushes for a file of rsync", each);
+    EXPECT(each < 5.7);
 }
 
 static void count_flushes(void)
@@ -140,6 +193,35 @@ static void count_flushes(void)
     double unlink = flushes_each(FILES);
     host_log(on(1), "flushes on each replica: create %.2f, rename %.2f, unlink %.2f", create, rename, unlink);
     EXPECT(create < 2.5 && rename < 3 && unlink < 1.5);
+}
+
+static struct value *read_counter(uint32_t node)
+{
+    struct value *value;
+    OK(register_read(on(node), COUNTER, &value));
+    return value;
+}
+
+static err_t set_counter(uint32_t node, const struct value *expected)
+{
+    const uint8_t record[] = {RECORD_VERSION, RECORD_COUNTER, (uint8_t)node};
+    return register_swap(on(node), expected, SLICE_OF(record), HOUSEKEEPING, NULL);
+}
+
+/* Only one node gets node 1's promise, and a prepare phase still overtakes it. */
+static void hand_over_once(void)
+{
+    OK(set_counter(2, read_counter(2)));
+    OK(set_counter(1, read_counter(1)));
+    const struct value *first = read_counter(1), *second = read_counter(2), *third = read_counter(3);
+    OK(handover_request(on(2), second));
+    EXPECT_ERROR(handover_request(on(3), third), E_BUSY);
+    pause_for(SECOND);
+    OK(handover_request(on(3), third));
+    EXPECT(!first->promised && second->promised && !third->promised);
+    OK(set_counter(3, third));
+    EXPECT_ERROR(set_counter(2, second), E_CONFLICT);
+    EXPECT_ERROR(set_counter(1, first), E_CONFLICT);
 }
 
 static void describe_around_a_commit(void)
@@ -201,6 +283,8 @@ void scenario_names(void)
     world.keeps_order = true;
     count_flushes();
     count_flushes_in_turn();
+    count_flushes_of_array();
+    count_flushes_of_rsync();
     world.keeps_order = false;
     describe_around_a_commit();
     set_a_mode_again();
@@ -208,4 +292,5 @@ void scenario_names(void)
     open_during_renames();
     change_during_renames();
     rename_the_largest_inode();
+    hand_over_once();
 }

@@ -217,6 +217,7 @@ void scenario_names(void);
 void scenario_births(void);
 void scenario_doubt_during_eviction(void);
 void scenario_interrupted_renames(void);
+void scenario_staged_renames(void);
 void scenario_bad_sectors(void);
 void scenario_read_errors(void);
 void scenario_forgetting(void);

@@ -95,12 +95,14 @@ struct fs {
     struct {
         struct value *spare;  /* a pending record that no intent names */
         uint64_t spare_until; /* after which another server may have aborted it */
+        struct array staged;  /* struct record_write: the commits that go with the next change */
     } transactions;
 
     struct {
         struct array queue, shared; /* struct garbage; chunks that a snapshot may have */
         struct array postponed;     /* struct garbage for whose version there was no room */
         uint64_t queued, finished;
+        bool is_urgent; /* the queues have more than a few transactions, or somebody waits for them */
         struct event work, progress;
     } reaper;
 

@@ -17,6 +17,8 @@
 #define IN_BACKGROUND E_BUSY
 /* As the `err` of RPC_PUT: it is no repair. Release 0.5 lets a repair overwrite scratch files. */
 #define AS_GROWTH E_FULL
+/* As the `err` of an accept: its sender also waits for the accept before it. Release 0.5 ignores this. */
+#define IN_SAME_STEP E_EXISTS
 
 /* Each line: request body -> reply body. */
 enum rpc_op {
@@ -33,6 +35,7 @@ enum rpc_op {
     RPC_RECALL = 6,       /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,      /* not answered. `object`: the serial of a recall that was served */
     RPC_RECALL_LOANS = 8, /* struct loan_recall ... -> those whose states are lent; see files/loans.h */
+    RPC_HAND_OVER = 9,    /* struct handover -> nothing; see quorum/handover.c */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
      * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */
@@ -81,6 +84,11 @@ enum sweep_kind {
 struct PACKED leased_read {
     struct paxos_ballot known;
     uint64_t incarnation; /* of the reader */
+};
+
+struct PACKED handover {
+    struct paxos_ballot accepted; /* the caller wants the ballot after it */
+    uint64_t version;             /* of that value */
 };
 
 struct PACKED compared {

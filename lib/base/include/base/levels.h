@@ -46,6 +46,8 @@
 /* Not yet released. */
 #define LEVEL_SELF_SERVICE   7u /* credentials that an account has added itself, and dashboard links */
 #define LEVEL_MIRRORED_DISKS 7u /* ring 4: a single node keeps replicas on several of its disks */
+#define LEVEL_STAGED_RECORDS 7u /* transactions of /data in one step */
+#define LEVEL_HANDOVERS      7u /* a file server uses the ballot that another one was promised */
 #define LEVEL_PLANNING       7u /* licenses, maintenance windows, and the node lists and states of partitions */
 #define LEVEL_JOB_RANGES     7u /* a job has a range of nodes, or a minimum time limit */
 #define LEVEL_GROUPS         7u /* of accounts */

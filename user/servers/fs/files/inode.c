@@ -74,7 +74,8 @@ err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode)
 err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, struct value **result)
 {
     struct buffer *encoded = inode_encode(inode);
-    err_t err = register_swap(fs, inode->value, buffer_slice(encoded), terms, result);
+    err_t err =
+        record_swap(fs, (struct swap){inode->value, .payload = buffer_slice(encoded), .terms = terms}, NULL, result);
     buffer_drop(encoded);
     return err;
 }

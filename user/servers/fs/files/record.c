@@ -1,17 +1,31 @@
 /* Transactions. The server creates a pending transaction record, replaces each register's value with an intent that
- * holds both the old and the new value, and commits by swapping the transaction record. Deleting a pending record
+ * holds both the old and the new value, and commits by swapping the transaction record. Deleting the record before that
  * aborts. Whoever meets an intent can finish the work.
- *   - The record exists before any intent names it, because a missing record means an abort.
- *   - Below format level 4 a pending record names its registers too. Release 0.2 finishes only those that it first
- * read.
- *   - A committed record is deleted only when no intent names it.
- *   - The intents and the commit are on one side of each snapshot. Otherwise the transaction aborts.
- * A series of transactions takes two steps for each, since the commit also creates the next record. The server then
- * treats its cached intents as their outcome, and the reaper replaces those that no later change has. */
+ *
+ * 1. The record exists before any intent names it, because a missing record means an abort. A transaction therefore
+ *    creates a spare record for the next one.
+ * 2. Below format level 4 a pending record names its registers too. Release 0.2 finishes only those that it first read.
+ * 3. A committed record is deleted only when no intent depends on it.
+ * 4. The intents and the server's first swap of the record are on one side of each snapshot, or the transaction aborts.
+ * 5. After a success the server treats its cached intents as their outcome. The reaper replaces those that no later
+ *    change has.
+ *
+ * From format level 7 on, the server *stages* the record in the step that places the intents, as in CockroachDB's
+ * parallel commits. The transaction has succeeded once all those swaps have. The commit follows with a later change.
+ *
+ * 6. A staged record names the value that each intent replaces. Any server commits it if all intents are in place. It
+ *    aborts only if a register has neither its intent nor that value, and may change the register to bring that about.
+ * 7. So the intents of a successful transaction stay until the commit. A change before that *carries* the intent on: it
+ *    writes another one of the same transaction, whose two outcomes are the new payload.
+ * 8. A purge can make a register empty again, so a transaction that expects an empty one is not staged. */
 #include "files/record.h"
 #include "heal/heal.h"
 
-#define PENDING_PATIENCE (2 * SECOND) /* before another server's transaction is aborted */
+#define PENDING_PATIENCE  (2 * SECOND) /* before another server's transaction is aborted */
+#define CARRIED           UINT32_MAX   /* as `old_bytes`: only one payload follows */
+#define CARRIED_BYTES_MAX (BODY_BYTES_MAX / 2)
+
+enum state { PENDING, COMMITTED, STAGED, DELETED /* is not stored */ };
 
 /* Followed by the old payload and the new one. */
 struct PACKED intent {
@@ -20,36 +34,20 @@ struct PACKED intent {
     uint32_t old_bytes;
 };
 
-/* Followed by the ids of its registers, unless it is a spare. */
+/* Followed by the ids of its registers, unless it is a spare. If it is staged, the last operation in the history of
+ * each expected value follows those. */
 struct PACKED transaction {
     struct record_header header;
-    uint8_t committed;
+    uint8_t state;
 };
+
+static const struct transaction pending = {{RECORD_VERSION, RECORD_TRANSACTION}, PENDING};
 
 uint32_t record_type(const struct value *value)
 {
     struct record_header header;
     bool known = slice_get(value->payload, &header, sizeof header) && header.version == RECORD_VERSION;
     return known ? header.type : RECORD_NONE;
-}
-
-static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
-{
-    struct retry retry = retry_for(PATIENCE);
-    uint64_t abort_at = host_now() + PENDING_PATIENCE;
-    do {
-        struct value *value;
-        struct transaction record = {0};
-        TRY(register_read(fs, id, &value));
-        bool pending = slice_get(value->payload, &record, sizeof record) && !record.committed;
-        if (pending && host_now() >= abort_at)
-            register_swap(fs, value, NO_BYTES, HOUSEKEEPING, NULL); /* the next read tells who won */
-        value_drop(value);
-        *committed = record.committed;
-        if (!pending)
-            return E_OK;
-    } while (retry_again(&retry));
-    return E_IO;
 }
 
 /* 0 unless the value is an intent. */
@@ -65,6 +63,8 @@ static struct slice outcome_of_intent(const struct value *value, bool committed)
 {
     const struct intent *intent = value->stored.at;
     struct slice both = slice_from(value->stored, sizeof *intent);
+    if (intent->old_bytes == CARRIED)
+        return both;
     struct slice old = {both.at, min64(intent->old_bytes, both.bytes)};
     return committed ? slice_from(both, old.bytes) : old;
 }
@@ -72,6 +72,79 @@ static struct slice outcome_of_intent(const struct value *value, bool committed)
 struct slice record_if_committed(const struct value *value)
 {
     return transaction_of(value) ? outcome_of_intent(value, true) : value->payload;
+}
+
+static enum state state_of(const struct value *record)
+{
+    struct transaction head;
+    return slice_get(record->payload, &head, sizeof head) ? head.state : DELETED;
+}
+
+static struct slice targets_of(const struct value *record)
+{
+    struct slice ids = slice_from(record->payload, sizeof(struct transaction));
+    if (state_of(record) == STAGED)
+        ids.bytes /= 2;
+    return ids;
+}
+
+static struct buffer *encode_commit(const struct value *staged)
+{
+    const struct transaction head = {pending.header, COMMITTED};
+    return buffer_join(SLICE_OF(head), targets_of(staged));
+}
+
+/* ---- finding the outcome ---- */
+
+/* Gives the state that rule 6 allows. If the server is overdue, this keeps its missing intents from being placed. */
+static err_t judge_staged(struct fs *fs, const struct value *record, bool is_overdue, enum state *next)
+{
+    const struct slice targets = targets_of(record);
+    const struct packed_id *operation = slice_from(record->payload, sizeof pending + targets.bytes).at;
+    *next = COMMITTED;
+    EACH (const struct packed_id, target, targets) {
+        struct value *value;
+        TRY(register_read(fs, target->id, &value));
+        const bool is_expected = value->history.changes[0].operation == operation++->id;
+        if (transaction_of(value) != record->id)
+            *next = is_expected ? STAGED : DELETED;
+        if (is_expected && is_overdue) /* an expected intent is a committed one */
+            register_swap(fs, value, record_if_committed(value), UNSEEN, NULL);
+        value_drop(value);
+        if (*next != COMMITTED)
+            break;
+    }
+    return E_OK;
+}
+
+/* Tries to commit or abort, if the rules allow it. The next read tells who won. */
+static err_t try_to_decide(struct fs *fs, const struct value *record, bool is_overdue)
+{
+    enum state next = is_overdue ? DELETED : PENDING;
+    if (state_of(record) == STAGED)
+        TRY(judge_staged(fs, record, is_overdue, &next));
+    struct buffer *payload = next == COMMITTED ? encode_commit(record) : NULL;
+    if (next == COMMITTED || next == DELETED)
+        register_swap(fs, record, buffer_slice(payload), HOUSEKEEPING, NULL);
+    buffer_drop(payload);
+    return E_OK;
+}
+
+static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
+{
+    struct retry retry = retry_for(PATIENCE);
+    uint64_t abort_at = host_now() + PENDING_PATIENCE;
+    do {
+        struct value *record;
+        TRY(register_read(fs, id, &record));
+        *committed = state_of(record) == COMMITTED;
+        const bool is_decided = *committed || state_of(record) == DELETED;
+        const err_t err = is_decided ? E_OK : try_to_decide(fs, record, host_now() >= abort_at);
+        value_drop(record);
+        if (err || is_decided)
+            return err;
+    } while (retry_again(&retry));
+    return E_IO;
 }
 
 /* A conflict means that somebody else has replaced the intent. */
@@ -99,7 +172,98 @@ err_t record_read(struct fs *fs, uint64_t id, struct value **value)
     return E_IO;
 }
 
-static const struct transaction pending = {{RECORD_VERSION, RECORD_TRANSACTION}, false};
+/* ---- changes after a staged transaction ---- */
+
+/* Also commits this server's staged records, in the same step. Each gets one such attempt. */
+static void swap_and_commit(struct fs *fs, struct swap *swaps, size_t count)
+{
+    struct array staged = fs->transactions.staged;
+    const size_t commits = staged.bytes / sizeof(struct record_write);
+    if (!commits) {
+        register_swap_many(fs, swaps, count);
+        return;
+    }
+    fs->transactions.staged = (struct array){0};
+    struct swap *all = allocate((commits + count) * sizeof *all), *at = all + count;
+    EACH (const struct record_write, commit, staged) {
+        *at++ = (struct swap){.expected = commit->expected, .payload = buffer_slice(commit->payload)};
+    }
+    for (size_t i = 0; i < count; i++)
+        all[i] = swaps[i];
+    register_swap_many(fs, all, commits + count);
+    for (size_t i = 0; i < count; i++)
+        swaps[i] = all[i];
+    EACH (const struct record_write, commit, staged) {
+        value_drop((--at)->result);
+        value_drop(commit->expected);
+        buffer_drop(commit->payload);
+    }
+    release(all);
+    array_free(&staged);
+}
+
+static bool is_known_committed(struct fs *fs, uint64_t transaction)
+{
+    struct value *record = register_cached(fs, transaction);
+    const bool committed = record && state_of(record) == COMMITTED;
+    value_drop(record);
+    return committed;
+}
+
+/* For a transaction that has succeeded. If its record is gone, it was committed before. */
+static err_t require_commit(struct fs *fs, uint64_t transaction)
+{
+    bool committed;
+    if (!is_known_committed(fs, transaction))
+        swap_and_commit(fs, NULL, 0);
+    return is_known_committed(fs, transaction) ? E_OK : await_outcome(fs, transaction, &committed);
+}
+
+err_t record_settle(struct fs *fs, const struct value *value)
+{
+    return value->is_staged ? require_commit(fs, transaction_of(value)) : E_OK;
+}
+
+/* An intent is carried on only once, so that a busy register does not keep it. */
+static bool should_carry(struct fs *fs, const struct swap *swap)
+{
+    const struct value *old = swap->expected;
+    return old->is_staged && !is_known_committed(fs, transaction_of(old)) && swap->payload.bytes &&
+           swap->payload.bytes <= CARRIED_BYTES_MAX && ((const struct intent *)old->stored.at)->old_bytes != CARRIED;
+}
+
+static void show_outcome(struct value *intent, bool is_staged)
+{
+    intent->payload = outcome_of_intent(intent, true);
+    intent->is_staged = is_staged;
+}
+
+err_t record_swap(struct fs *fs, struct swap change, struct swap *creation, struct value **result)
+{
+    struct buffer *carried = NULL;
+    ASSERT(change.expected && (!creation || !creation->expected));
+    if (should_carry(fs, &change)) {
+        const struct intent head = {{RECORD_VERSION, RECORD_INTENT}, transaction_of(change.expected), CARRIED};
+        carried = buffer_join(SLICE_OF(head), change.payload);
+        change.payload = buffer_slice(carried);
+    } else {
+        TRY(record_settle(fs, change.expected));
+    }
+    struct swap swaps[] = {change, creation ? *creation : (struct swap){0}};
+    swap_and_commit(fs, swaps, creation ? 2 : 1);
+    if (carried && !swaps[0].err)
+        show_outcome(swaps[0].result, true);
+    buffer_drop(carried);
+    if (creation)
+        *creation = swaps[1];
+    if (result && !swaps[0].err)
+        *result = swaps[0].result;
+    else
+        value_drop(swaps[0].result);
+    return swaps[0].err;
+}
+
+/* ---- making a transaction ---- */
 
 static struct value *take(struct value **place)
 {
@@ -108,13 +272,18 @@ static struct value *take(struct value **place)
     return value;
 }
 
-static struct array encode_transaction(struct slice writes, bool committed)
+static struct array encode_transaction(struct slice writes, enum state state)
 {
-    struct transaction head = {pending.header, committed};
+    struct transaction head = {pending.header, (uint8_t)state};
     struct array payload = {0};
     array_add(&payload, SLICE_OF(head));
     EACH (const struct record_write, write, writes) {
         array_add(&payload, SLICE_OF(write->expected->id));
+    }
+    EACH (const struct record_write, write, writes) {
+        const uint64_t operation = write->expected->history.changes[0].operation;
+        if (state == STAGED)
+            array_add(&payload, SLICE_OF(operation));
     }
     return payload;
 }
@@ -125,39 +294,20 @@ static err_t begin_transaction(struct fs *fs, struct slice writes, struct terms 
         *record = take(&fs->transactions.spare);
         return E_OK;
     }
-    struct array payload = encode_transaction(writes, false);
+    struct array payload = encode_transaction(writes, PENDING);
     err_t err = register_create(fs, fs_take_ids(fs, 1), array_slice(&payload), terms, record);
     array_free(&payload);
     return err;
 }
 
-/* Sets intents[i] for each that was placed. An error other than a conflict comes first. */
-static err_t place_intents(struct fs *fs, uint64_t transaction, struct slice writes, struct terms terms,
-                           struct value **intents)
+static struct array encode_intent(uint64_t transaction, const struct record_write *write)
 {
-    struct array swaps = {0}, payloads = {0};
-    EACH (const struct record_write, write, writes) {
-        struct intent head = {{RECORD_VERSION, RECORD_INTENT}, transaction, (uint32_t)write->expected->payload.bytes};
-        struct array payload = {0};
-        array_add(&payload, SLICE_OF(head));
-        array_add(&payload, write->expected->payload);
-        array_add(&payload, buffer_slice(write->payload));
-        array_add(&payloads, SLICE_OF(payload));
-        struct swap swap = {.expected = write->expected, .payload = array_slice(&payload), .terms = terms};
-        array_add(&swaps, SLICE_OF(swap));
-    }
-    struct swap *swap = swaps.at;
-    register_swap_many(fs, swap, swaps.bytes / sizeof *swap);
-    err_t err = E_OK;
-    EACH (struct array, payload, payloads) {
-        err = swap->err && (!err || err == E_CONFLICT) ? swap->err : err;
-        *intents++ = swap->result;
-        swap++;
-        array_free(payload);
-    }
-    array_free(&payloads);
-    array_free(&swaps);
-    return err;
+    const struct intent head = {{RECORD_VERSION, RECORD_INTENT}, transaction, (uint32_t)write->expected->payload.bytes};
+    struct array payload = {0};
+    array_add(&payload, SLICE_OF(head));
+    array_add(&payload, write->expected->payload);
+    array_add(&payload, buffer_slice(write->payload));
+    return payload;
 }
 
 /* Takes the value. The reaper deletes a spare that stays unused. */
@@ -169,7 +319,7 @@ static void keep_spare(struct fs *fs, struct value *spare, uint64_t created_at)
         reaper_add(fs, (struct garbage){GARBAGE_REGISTER, fs->transactions.spare->id, 0});
     value_drop(fs->transactions.spare);
     fs->transactions.spare = spare;
-    fs->transactions.spare_until = created_at + PENDING_PATIENCE / 4;
+    fs->transactions.spare_until = created_at + PENDING_PATIENCE / 2;
     reaper_add(fs, (struct garbage){GARBAGE_SPARE, spare->id, 0});
 }
 
@@ -181,19 +331,44 @@ bool transaction_drop_spare(struct fs *fs, uint64_t id)
     return unused;
 }
 
-/* Also creates the record for the next transaction. */
-static err_t commit_transaction(struct fs *fs, struct slice writes, struct terms terms, const struct value *record)
+/* An error other than a conflict comes first. */
+static err_t first_error(const struct swap *swaps, size_t count)
 {
-    bool makes_spare = fs_has_level(fs, LEVEL_SPARES);
-    struct array payload = encode_transaction(writes, true);
-    struct swap swaps[] = {{.expected = record, .payload = array_slice(&payload), .terms = terms},
-                           {.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}}};
-    uint64_t started = host_now();
-    register_swap_many(fs, swaps, 1 + makes_spare);
-    keep_spare(fs, swaps[1].result, started);
-    value_drop(swaps[0].result);
-    array_free(&payload);
-    return swaps[0].err;
+    err_t err = E_OK;
+    for (size_t i = 0; i < count; i++)
+        err = swaps[i].err && (!err || err == E_CONFLICT) ? swaps[i].err : err;
+    return err;
+}
+
+/* Places the intents, gives the record that state, and creates a spare. `written` gets the intents and then the record,
+ * with NULL for each swap that has failed. */
+static err_t write_transaction(struct fs *fs, struct slice writes, struct terms terms, const struct value *record,
+                               enum state state, struct value **written)
+{
+    const struct record_write *write = writes.at;
+    const size_t count = writes.bytes / sizeof *write, early = state == STAGED ? 0 : count;
+    const bool makes_spare = fs_has_level(fs, LEVEL_SPARES);
+    struct array *payloads = allocate((count + 1) * sizeof *payloads);
+    struct swap *swaps = allocate((count + 2) * sizeof *swaps), *spare = &swaps[count + 1];
+    for (size_t i = 0; i <= count; i++) {
+        payloads[i] = i < count ? encode_intent(record->id, &write[i]) : encode_transaction(writes, state);
+        swaps[i] =
+            (struct swap){i < count ? write[i].expected : record, .payload = array_slice(&payloads[i]), .terms = terms};
+    }
+    *spare = (struct swap){.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}};
+    register_swap_many(fs, swaps, early);
+    const uint64_t started = host_now();
+    if (!first_error(swaps, early))
+        swap_and_commit(fs, swaps + early, count - early + 1 + makes_spare);
+    keep_spare(fs, spare->result, started);
+    const err_t err = first_error(swaps, count + 1);
+    for (size_t i = 0; i <= count; i++) {
+        written[i] = swaps[i].result;
+        array_free(&payloads[i]);
+    }
+    release(payloads);
+    release(swaps);
+    return err;
 }
 
 /* Skips NULL. E_OK: none of the intents is left. */
@@ -220,35 +395,54 @@ static err_t replace_intents(struct fs *fs, struct value *const *intents, size_t
     return err;
 }
 
+/* Whether a failed transaction can no longer commit. A swap that found a disk full may still take effect, unlike one
+ * that conflicted. Since the server will report no success, it may then delete the record in any state before the
+ * commit. */
+static bool ensure_abort(struct fs *fs, const struct value *record, err_t err)
+{
+    if (err == E_FULL)
+        return register_swap(fs, record, NO_BYTES, HOUSEKEEPING, NULL) == E_OK;
+    return err == E_CONFLICT;
+}
+
 err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
 {
     const struct record_write *first = writes.at;
     size_t count = writes.bytes / sizeof *first;
     if (count == 1)
-        return register_swap(fs, first->expected, buffer_slice(first->payload), terms, NULL);
+        return record_swap(fs, (struct swap){first->expected, .payload = buffer_slice(first->payload), .terms = terms},
+                           NULL, NULL);
+    bool stages = fs_has_level(fs, LEVEL_STAGED_RECORDS);
+    EACH (const struct record_write, write, writes) {
+        TRY(record_settle(fs, write->expected));
+        stages &= write->expected->payload.bytes > 0;
+    }
     struct value *record;
     TRY(begin_transaction(fs, writes, terms, &record));
     terms.has_cut = true;
     terms.cut = ring_cut(fs->ring);
-    struct value **intents = allocate(count * sizeof(struct value *));
-    err_t err = place_intents(fs, record->id, writes, terms, intents);
-    bool aborted = err == E_FULL;
-    if (!err)
-        err = commit_transaction(fs, writes, terms, record);
-    aborted |= err == E_CONFLICT; /* after other errors the outcome is unknown */
+    struct value **written = allocate((count + 1) * sizeof(struct value *));
+    const err_t err = write_transaction(fs, writes, terms, record, stages ? STAGED : COMMITTED, written);
+    const bool aborted = ensure_abort(fs, written[count] ? written[count] : record, err);
     if (!err)
         reaper_add(fs, (struct garbage){GARBAGE_TRANSACTION, record->id, 0});
-    else if (aborted && replace_intents(fs, intents, count, false) == E_OK)
+    else if (aborted && replace_intents(fs, written, count, false) == E_OK)
         reaper_add(fs, (struct garbage){GARBAGE_REGISTER, record->id, 0});
-    for (size_t i = 0; i < count; i++) {
-        if (!err)
-            intents[i]->payload = outcome_of_intent(intents[i], true);
-        value_drop(intents[i]);
+    if (!err && stages) {
+        const struct record_write commit = {value_hold(written[count]), encode_commit(written[count])};
+        array_add(&fs->transactions.staged, SLICE_OF(commit));
+    }
+    for (size_t i = 0; i <= count; i++) {
+        if (!err && i < count)
+            show_outcome(written[i], stages);
+        value_drop(written[i]);
     }
     value_drop(record);
-    release(intents);
+    release(written);
     return err;
 }
+
+/* ---- cleaning up ---- */
 
 /* Adds the registers that the records name, each once. */
 static err_t list_targets(struct fs *fs, struct slice transactions, struct array *targets)
@@ -257,7 +451,7 @@ static err_t list_targets(struct fs *fs, struct slice transactions, struct array
     struct value **records = allocate(count * sizeof(struct value *));
     err_t err = register_read_many(fs, transactions.at, count, records);
     for (size_t i = 0; i < count; i++) {
-        struct slice ids = err ? NO_BYTES : slice_from(records[i]->payload, sizeof(struct transaction));
+        struct slice ids = err ? NO_BYTES : targets_of(records[i]);
         EACH (const struct packed_id, target, ids) {
             if (!ids_contain(array_slice(targets), target->id))
                 array_add(targets, SLICE_OF(*target));
@@ -271,6 +465,9 @@ static err_t list_targets(struct fs *fs, struct slice transactions, struct array
 err_t transactions_finish(struct fs *fs, struct slice transactions)
 {
     struct array targets = {0};
+    EACH (const struct packed_id, transaction, transactions) {
+        TRY(require_commit(fs, transaction->id));
+    }
     TRY(list_targets(fs, transactions, &targets));
     size_t count = targets.bytes / sizeof(uint64_t);
     if (!count)

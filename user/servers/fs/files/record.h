@@ -31,11 +31,15 @@ uint32_t record_type(const struct value *value);
 struct slice record_if_committed(const struct value *value);
 /* As register_read, but never returns an intent. */
 err_t record_read(struct fs *fs, uint64_t id, struct value **value);
+/* As register_swap, for a register that transactions change. `creation` is NULL, or a first write for the same step. */
+err_t record_swap(struct fs *fs, struct swap change, struct swap *creation, struct value **result);
+/* Must succeed before such a register's value is replaced in any other way. */
+err_t record_settle(struct fs *fs, const struct value *value);
 /* Makes all writes, or none (E_CONFLICT). Needs reserved ids. */
 err_t records_swap(struct fs *fs, struct slice writes, struct terms terms);
 /* For a record that was made for a later transaction: true, and no transaction will use it, unless one already has. */
 bool transaction_drop_spare(struct fs *fs, uint64_t id);
 /* Finishes or aborts a transaction whose server may have died. */
 err_t transaction_recover(struct fs *fs, uint64_t id);
-/* Replaces the intents of committed transactions, whose records may then be deleted. */
+/* Replaces the intents of successful transactions, whose records may then be deleted. */
 err_t transactions_finish(struct fs *fs, struct slice transactions);

@@ -1,9 +1,11 @@
 /* Runs, validates and commits optimistic operations. */
 #include "files/view.h"
 #include "heal/heal.h"
+#include "quorum/handover.h"
 #include "snapshots/frozen.h"
 
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
+#define POLITE_ATTEMPTS   9u /* after which an operation overtakes other writers */
 
 struct view_item {
     struct inode inode;     /* first, so that it leads back to the item */
@@ -138,14 +140,19 @@ static err_t write_changes(const struct view *view, struct slice writes, struct 
     if (!other)
         return records_swap(view->fs, writes, (struct terms){.lease = view->lease});
     ASSERT(writes.bytes == sizeof *write);
-    struct swap swaps[] = {{.expected = write->expected,
-                            .payload = buffer_slice(write->payload),
-                            .terms = {.growth = other->terms.growth, .lease = view->lease}},
-                           *other};
-    register_swap_many(view->fs, swaps, 2);
-    value_drop(swaps[0].result);
-    *other = swaps[1];
-    return swaps[0].err;
+    const struct swap change = {.expected = write->expected,
+                                .payload = buffer_slice(write->payload),
+                                .terms = {.growth = other->terms.growth, .lease = view->lease}};
+    return record_swap(view->fs, change, other, NULL);
+}
+
+/* An attempt that ends here has cost no flush. */
+static err_t request_promises(struct view *view)
+{
+    for (struct view_item *item = view->items; item; item = item->next)
+        if (item->changed && handover_request(view->fs, item->inode.value) != E_OK && view->gives_way)
+            return E_CONFLICT;
+    return E_OK;
 }
 
 err_t view_commit(struct view *view)
@@ -158,6 +165,7 @@ err_t view_commit_beside(struct view *view, struct swap *other)
     struct array writes = {0};
     TRY(fs_reserve_ids(view->fs));
     TRY(view_validate(view));
+    TRY(request_promises(view));
     for (struct view_item *item = view->items; item; item = item->next) {
         if (item->changed) {
             struct record_write write = {item->inode.value, inode_encode(&item->inode)};
@@ -171,7 +179,7 @@ err_t view_commit_beside(struct view *view, struct swap *other)
     array_free(&writes);
     view->committed = err != E_CONFLICT;
     for (struct view_item *item = view->items; item && !err; item = item->next) {
-        if (item->touched && !item->changed) {
+        if (item->touched && !item->changed && handover_request(view->fs, item->inode.value) == E_OK) {
             inode_mark_modified(&item->inode);
             inode_swap(view->fs, &item->inode, HOUSEKEEPING, NULL);
         }
@@ -209,7 +217,8 @@ err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *c
     uint32_t lease = fs->lease.generation;
     struct retry retry = retry_for(CONTENTION_PATIENCE);
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {
-        struct view view = {.fs = fs, .lease = lease, .uncached = retry.attempts > 0};
+        struct view view = {
+            .fs = fs, .lease = lease, .uncached = retry.attempts > 0, .gives_way = retry.attempts < POLITE_ATTEMPTS};
         err_t err = confirm(&view, operation(&view, context));
         view_end(&view);
         if (err != E_CONFLICT && err != E_GONE)

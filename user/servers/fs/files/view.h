@@ -9,6 +9,7 @@ struct view {
     struct fs *fs;
     uint32_t lease; /* its generation when the operation began */
     bool uncached, committed;
+    bool gives_way; /* to a server that is changing the same inode */
     struct view_item *items;
     struct array buffers;
 };

@@ -11,7 +11,7 @@ enum garbage_kind {
     GARBAGE_CHUNKS,      /* detail: how many levels of the manifest below the chunk go with it */
     GARBAGE_LINK,        /* id: an inode; detail: a link that has no entry, or 0 */
     GARBAGE_REGISTER,    /* nothing refers to it */
-    GARBAGE_TRANSACTION, /* a committed transaction record, with the intents that name it */
+    GARBAGE_TRANSACTION, /* a successful transaction's record, with the intents that name it */
     GARBAGE_SPARE        /* a transaction record, unless a transaction has taken it by then */
 };
 

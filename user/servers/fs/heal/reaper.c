@@ -13,6 +13,8 @@
 
 #define BATCH_DELAY        (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
 #define RECHECK_DELAY      (5 * SECOND)        /* for unlinked files that are still open */
+#define SERIES_GAP         (SECOND / 2)        /* without a transaction, which ends a series */
+#define SERIES_DELAY       (5 * SECOND)        /* for which the garbage of a series may wait */
 #define BATCH_ITEMS        256u
 #define GROUP_REGISTERS    32u /* that are deleted with one flush */
 #define GROUP_TRANSACTIONS 16u
@@ -27,11 +29,20 @@ struct shared {
     struct superseded chunk;
 };
 
+static void hurry(struct fs *fs)
+{
+    fs->reaper.is_urgent = true;
+    host_wake(&fs->reaper.work);
+}
+
 void reaper_add(struct fs *fs, struct garbage garbage)
 {
     if (fs->reaper.queue.bytes >= QUEUE_ITEMS_MAX * sizeof garbage)
         return;
-    if (!fs->reaper.queue.bytes)
+    if ((garbage.kind != GARBAGE_TRANSACTION && garbage.kind != GARBAGE_SPARE) ||
+        fs->reaper.queue.bytes >= BATCH_ITEMS * sizeof garbage)
+        hurry(fs);
+    else if (!fs->reaper.queue.bytes)
         host_wake(&fs->reaper.work);
     array_add(&fs->reaper.queue, SLICE_OF(garbage));
     fs->reaper.queued++;
@@ -48,7 +59,7 @@ static void add_shared(struct fs *fs, const struct shared *shared)
         return;
     array_add(&fs->reaper.shared, SLICE_OF(*shared));
     fs->reaper.queued++;
-    host_wake(&fs->reaper.work);
+    hurry(fs);
 }
 
 void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_lent)
@@ -71,6 +82,8 @@ void reaper_resume(struct fs *fs)
 
 static void wait_for(struct fs *fs, uint64_t finished)
 {
+    if (fs->reaper.finished < finished && fs->reaper.queue.bytes)
+        hurry(fs);
     for (uint64_t deadline = host_now() + PATIENCE / 2; fs->reaper.finished < finished && host_now() < deadline;)
         host_wait(&fs->reaper.progress, deadline);
 }
@@ -149,7 +162,9 @@ static err_t delete_register(struct fs *fs, uint64_t id)
 {
     struct value *value;
     TRY(register_read(fs, id, &value));
-    err_t err = value->payload.bytes ? register_swap(fs, value, NO_BYTES, HOUSEKEEPING, NULL) : E_OK;
+    err_t err = record_settle(fs, value);
+    if (!err && value->payload.bytes)
+        err = register_swap(fs, value, NO_BYTES, HOUSEKEEPING, NULL);
     value_drop(value);
     if (!err)
         register_forget(fs, id);
@@ -195,7 +210,7 @@ static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
         ids[i] = items[i].id;
     err_t err = register_read_many(fs, ids, count, values);
     for (size_t i = 0; i < count && !err; i++) {
-        outcomes[i] = is_deletable(items[i], values[i], &inodes[i]) ? E_OK : E_CONFLICT;
+        outcomes[i] = is_deletable(items[i], values[i], &inodes[i]) ? record_settle(fs, values[i]) : E_CONFLICT;
         if (!outcomes[i] && items[i].kind == GARBAGE_LINK)
             outcomes[i] = confirm_unlinked(fs, items[i].id, items[i].detail);
         if (!outcomes[i] && values[i]->payload.bytes)
@@ -385,6 +400,17 @@ static void sort_out_shared(struct fs *fs, struct array *shared, struct array *q
     *shared = left;
 }
 
+/* A batch of transactions takes two flushes, however few they are, and frees almost no space. */
+static void await_end_of_series(struct fs *fs)
+{
+    const uint64_t deadline = host_now() + SERIES_DELAY;
+    for (uint64_t seen = 0; !fs->reaper.is_urgent && seen != fs->reaper.queued && host_now() < deadline;) {
+        seen = fs->reaper.queued;
+        host_wait(&fs->reaper.work, host_now() + SERIES_GAP);
+    }
+    fs->reaper.is_urgent = false;
+}
+
 void reaper_task(struct fs *fs)
 {
     struct array still_open = {0}, still_lent = {0};
@@ -400,6 +426,7 @@ void reaper_task(struct fs *fs)
             add_shared(fs, s);
         }
         array_free(&still_lent);
+        await_end_of_series(fs);
         struct array queue = fs->reaper.queue, shared = fs->reaper.shared;
         fs->reaper.queue = fs->reaper.shared = (struct array){0};
         pause_for(BATCH_DELAY);

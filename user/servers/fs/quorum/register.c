@@ -1,5 +1,7 @@
 /* The Paxos proposer. It runs a batch of proposals in step: all send a phase's requests before any waits for replies.
  *   - A server has one proposal at a time for each register, so it never uses a ballot for two values.
+ *   - The round of a new ballot is a multiple of OVERTAKE_ROUNDS, and that of a next ballot never is. So a new ballot
+ *     differs from all that other servers have derived from this one's (handover.c).
  *   - An accept needs a quorum's promise for its ballot, unless nobody else writes the id.
  *   - A first write that others may repeat is sent once, and they use higher ballots. So it cannot overwrite them.
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
@@ -11,8 +13,8 @@
 #include "snapshots/catalog.h"
 #include "snapshots/versions.h"
 
-/* A challenger skips this many rounds to overtake a proposer that keeps using its next ballot. */
-#define OVERTAKE_ROUNDS 256u
+/* A challenger skips at least this many rounds to overtake a proposer that keeps using its next ballot. */
+#define OVERTAKE_ROUNDS 4096u
 
 /* Marks a register for which this server is proposing. */
 struct claim {
@@ -38,6 +40,7 @@ struct proposal {
     struct terms terms;
     struct versioning versioning;
     bool unused_id, has_missed_cut;
+    bool follows;             /* another one in its batch */
     uint32_t sent;            /* accepts of the new value that a replica may have taken */
     struct paxos_ballot only; /* as in struct swap */
     err_t (*check)(void *);   /* as in register_create_again, or NULL */
@@ -51,6 +54,18 @@ struct proposal {
     struct fanout requests;
 };
 
+/* A read may bring back the value that this server has written meanwhile. */
+static void inherit_promise(struct fs *fs, struct value *value)
+{
+    struct value *cached = register_cached(fs, value->id);
+    if (cached && paxos_compare(cached->ballot, value->ballot) == 0) {
+        value->promised = cached->promised;
+        value->handed_over_at = cached->handed_over_at;
+        cached->promised = false;
+    }
+    value_drop(cached);
+}
+
 static err_t remember(struct fs *fs, uint64_t id, struct paxos_ballot ballot, struct slice encoded, struct value **out)
 {
     struct value *value = value_of_bytes(encoded);
@@ -61,6 +76,7 @@ static err_t remember(struct fs *fs, uint64_t id, struct paxos_ballot ballot, st
         value_drop(value);
         return E_CORRUPT;
     }
+    inherit_promise(fs, value);
     register_cache(fs, value);
     *out = value;
     return E_OK;
@@ -89,7 +105,7 @@ static struct slice value_in_reply(const struct fanout *f, uint32_t replica)
 
 struct paxos_ballot register_new_ballot(struct fs *fs)
 {
-    fs->registers.round += OVERTAKE_ROUNDS;
+    fs->registers.round = (fs->registers.round / OVERTAKE_ROUNDS + 2) * OVERTAKE_ROUNDS;
     return (struct paxos_ballot){fs->ring->epoch, fs->registers.round, fs->incarnation};
 }
 
@@ -100,6 +116,8 @@ static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, st
     p->phase = phase;
     p->ballot = ballot;
     fanout_begin(&p->requests, p->fs, op, p->id, buffer_join(SLICE_OF(ballot), encoded));
+    if (p->follows && phase == PHASE_ACCEPT)
+        p->requests.header.err = IN_SAME_STEP;
     fanout_send(&p->requests, fanout_all(&p->requests));
 }
 
@@ -160,7 +178,7 @@ static err_t finish_accept(struct proposal *p)
     if (!err)
         err = remember(p->fs, p->id, p->ballot, encoded, &p->chosen);
     if (!err)
-        p->chosen->promised = true;
+        p->chosen->promised = paxos_next(p->ballot).round % OVERTAKE_ROUNDS != 0;
     end_phase(p);
     return err;
 }
@@ -248,6 +266,11 @@ static struct claim **find_claim(struct fs *fs, uint64_t id)
     return link;
 }
 
+bool register_is_claimed(struct fs *fs, uint64_t id)
+{
+    return *find_claim(fs, id) != NULL;
+}
+
 static err_t check_lease(const struct proposal *p, bool always, uint64_t deadline)
 {
     uint32_t lease = p->terms.lease;
@@ -258,7 +281,7 @@ static err_t check_lease(const struct proposal *p, bool always, uint64_t deadlin
 static bool claim_all(struct fs *fs, struct proposal *batch, size_t count, uint64_t deadline)
 {
     for (size_t i = 0; i < count;) {
-        if (!*find_claim(fs, batch[i++].id))
+        if (!register_is_claimed(fs, batch[i++].id))
             continue;
         if (host_now() >= deadline)
             return false;
@@ -402,6 +425,7 @@ void register_swap_many(struct fs *fs, struct swap *swaps, size_t count)
         err = prepare_for_snapshots(fs, &swaps[i]);
     for (size_t i = 0; i < count; i++) {
         batch[i].err = err;
+        batch[i].follows = i > 0;
         if (!err && swaps[i].terms.has_cut && swaps[i].terms.cut != ring_cut(fs->ring))
             batch[i].err = E_CONFLICT;
         begin_change(fs, &swaps[i], &batch[i]);

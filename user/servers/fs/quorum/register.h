@@ -8,9 +8,11 @@
 /* A value that was chosen at some time. It is shared, and what it stands for never changes. */
 struct value {
     uint32_t refs;
-    bool promised; /* a quorum promised this server the ballot after `ballot`, and it is unused */
-    bool born;     /* for files/birth.c: the inode whose birth this shard records is known to exist */
-    bool used;     /* since the eviction hand last passed it */
+    bool promised;  /* a quorum promised the ballot after `ballot`, which is unused, and only this server may use it */
+    bool born;      /* for files/birth.c: the inode whose birth this shard records is known to exist */
+    bool is_staged; /* for files/record.c: `payload` is the outcome of a transaction whose commit may be to come */
+    bool used;      /* since the eviction hand last passed it */
+    uint64_t handed_over_at; /* when another server took that promise, or 0 */
     struct value *next_kept;
     struct value_lease lease;
     uint64_t id;
@@ -21,7 +23,7 @@ struct value {
     uint32_t stamp;
     struct slice versions; /* these two: see snapshots/versions.c */
     struct slice stored;   /* the payload as the replicas have it */
-    struct slice payload;  /* of an intent that this server has committed, its outcome; see files/record.c */
+    struct slice payload;  /* of an intent of this server's successful transaction, its outcome; see files/record.c */
 };
 
 /* The conditions of a change. */
@@ -57,6 +59,7 @@ void register_cache(struct fs *fs, struct value *value);
 /* Moves a cached register to the larger cache, from which a run of other registers does not evict it. */
 void register_keep(struct fs *fs, uint64_t id);
 void register_keep_leased(struct fs *fs, uint64_t id); /* the same, until it changes */
+bool register_is_claimed(struct fs *fs, uint64_t id);  /* this server is proposing for it */
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
 /* Also makes sure that no change from before the epoch takes effect later. */

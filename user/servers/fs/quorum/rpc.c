@@ -2,6 +2,7 @@
 #include "files/loans.h"
 #include "files/uses.h"
 #include "heal/heal.h"
+#include "quorum/handover.h"
 #include "store/replica.h"
 
 void rpc_send(struct fs *fs, struct envelope *envelope)
@@ -139,6 +140,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         leases_serve_recall(fs, request);
     } else if (request->header.op == RPC_RELEASE) {
         grantor_serve_release(fs, request);
+    } else if (request->header.op == RPC_HAND_OVER) {
+        err = handover_serve(fs, request);
     }
     rpc_make_reply(request, err, reply);
     rpc_send(fs, request);
@@ -151,7 +154,7 @@ void rpc_receive(struct fs *fs, struct envelope *envelope)
     if (envelope->header.op == RPC_REPLY)
         receive_reply(fs, envelope);
     else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT ||
-             (envelope->header.op >= RPC_LOW_SPACE && envelope->header.op <= RPC_RECALL_LOANS))
+             (envelope->header.op >= RPC_LOW_SPACE && envelope->header.op <= RPC_HAND_OVER))
         serve_node_request(fs, envelope);
     else
         replica_submit(fs, envelope);

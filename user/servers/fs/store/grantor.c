@@ -3,6 +3,7 @@
 
 #define SETS_SHARE  32u /* of the server's memory */
 #define SLOTS_MIN   16u
+#define CALLS_APART (1u << 24)      /* at most, to count as calls of one incarnation */
 #define IDLE_HOLDER (3600 * SECOND) /* after which it is forgotten */
 
 /* A hash set with linear probing, at most half full. 0 is a free slot. */
@@ -155,11 +156,11 @@ uint64_t grantor_grant(struct bay *bay, const struct envelope *read)
     return holder->serial;
 }
 
+/* The ballot may be another server's. The call tells the incarnation, since each numbers them from a random start. */
 static bool has_given_up(const struct holder *holder, const struct envelope *request)
 {
-    struct paxos_ballot ballot;
-    return request->header.op != RPC_ADOPT && slice_get(buffer_slice(request->body), &ballot, sizeof ballot) &&
-           ballot.proposer == holder->incarnation && request->header.call > holder->last_call;
+    const bool is_later_call = request->header.call - holder->last_call - 1 < CALLS_APART;
+    return request->header.op != RPC_ADOPT && request->node == holder->node && is_later_call;
 }
 
 static void drop_ended_recalls(struct array *recalls, uint64_t now)

@@ -6,7 +6,8 @@
  * 3. A store that the ring has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only after
  *    every member has verified all of its objects on all their replicas.
  * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns.
- * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it. */
+ * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
+ *    the later changes of its step, which are to share its flush. */
 #include "store/replica.h"
 #include "accounts/reserve.h"
 #include "heal/heal.h"
@@ -14,9 +15,10 @@
 #include "store/scratch.h"
 
 #define BATCH_REQUESTS   64u
-#define LINGER_TIME      (SECOND / 10) /* for which a batch waits for a request that was announced */
-#define BACKGROUND_MAX   32u           /* requests that wait */
-#define FOREGROUND_TURNS 4u            /* for each of the background */
+#define LINGER_TIME      (SECOND / 10)                /* for which a batch waits for a request that was announced */
+#define BACKGROUND_MAX   32u                          /* requests that wait */
+#define FOREGROUND_TURNS 4u                           /* for each of the background */
+#define STEP_CALLS       (2ull * PAXOS_ACCEPTORS_MAX) /* between those of two adjacent changes, at most */
 #define REMOUNT_DELAY    SECOND
 #define REMOVAL_DELAY    (SECOND / 2)
 
@@ -219,10 +221,20 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     }
 }
 
+static bool follows_deferred(const struct bay *bay, const struct envelope *request)
+{
+    const struct envelope *earlier = request->header.err == IN_SAME_STEP ? bay->replica.deferred.first : NULL;
+    while (earlier && (earlier->node != request->node || request->header.call - earlier->header.call > STEP_CALLS))
+        earlier = earlier->next;
+    return earlier != NULL;
+}
+
 /* Takes the request if it must wait. */
 static bool defer(struct bay *bay, struct envelope *request)
 {
-    const uint64_t until = grantor_make_way(bay, request);
+    uint64_t until = grantor_make_way(bay, request);
+    if (!until && follows_deferred(bay, request))
+        until = DEADLINE_NEVER; /* it is resumed with the earlier one */
     if (!until)
         return false;
     if (bay->replica.deferred.bytes > 2 * inbox_bytes_max()) {

@@ -1,0 +1,93 @@
+/* An accept leaves its proposer with a quorum's promise for the next ballot. The next writer can ask for that promise.
+ *
+ * 1. At most one server has the promise. It forgets the promise before it uses it or hands it over, so no ballot gets
+ *    two values. If the answer is lost, nobody has it.
+ * 2. The ballot still names its first proposer, which never chooses that round itself (register.c).
+ * 3. The promise may have been overtaken. The accept then fails, as it would for the first proposer. */
+#include "quorum/handover.h"
+
+/* NULL unless the cached value has that ballot. */
+static struct value *cached_under(struct fs *fs, uint64_t id, struct paxos_ballot ballot)
+{
+    struct value *cached = register_cached(fs, id);
+    if (cached && paxos_compare(cached->ballot, ballot) == 0)
+        return cached;
+    value_drop(cached);
+    return NULL;
+}
+
+static bool was_just_handed_over(const struct value *value)
+{
+    return value->handed_over_at && host_now() < value->handed_over_at + HEDGE_DELAY;
+}
+
+static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
+{
+    struct call call;
+    struct event answered = {0};
+    const struct handover request = {value->ballot, value->history.version};
+    struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
+    rpc_start(fs, &call, &answered, node, (struct rpc_header){.op = RPC_HAND_OVER, .object = value->id}, body);
+    const err_t err = rpc_wait(&call, host_now() + HEDGE_DELAY);
+    rpc_end(fs, &call);
+    buffer_drop(body);
+    fs->rpc.suspect[node % SUSPECT_SLOTS] |= err == E_TIMED_OUT;
+    return err;
+}
+
+/* Blocks while another task of this server proposes, as a swap would. */
+static bool is_overtaken_here(struct fs *fs, const struct value *value)
+{
+    const uint64_t deadline = host_now() + HEDGE_DELAY;
+    while (register_is_claimed(fs, value->id) && host_now() < deadline)
+        host_wait(&fs->registers.unclaimed, deadline);
+    struct value *cached = register_cached(fs, value->id);
+    const bool is_overtaken = cached && cached->history.version > value->history.version;
+    value_drop(cached);
+    return is_overtaken;
+}
+
+/* The only writer of a register has mostly finished long ago, so it is not asked. */
+err_t handover_request(struct fs *fs, const struct value *value)
+{
+    const uint32_t writer = value->history.changes[0].writer;
+    if (is_overtaken_here(fs, value))
+        return E_CONFLICT;
+    if (value->promised || value->history.count < 2 || value->ballot.epoch != fs->ring->epoch)
+        return E_OK;
+    if (writer == fs->node)
+        return was_just_handed_over(value) ? E_BUSY : E_OK;
+    if (fs->rpc.suspect[writer % SUSPECT_SLOTS] || !fs_has_level(fs, LEVEL_HANDOVERS))
+        return E_OK;
+    const err_t err = ask(fs, writer, value);
+    struct value *cached = err ? NULL : cached_under(fs, value->id, value->ballot);
+    if (cached)
+        cached->promised = true;
+    value_drop(cached);
+    return err == E_CONFLICT || err == E_BUSY ? err : E_OK;
+}
+
+static err_t hand_over(struct fs *fs, struct value *cached, struct handover request)
+{
+    if (cached->history.version > request.version)
+        return E_CONFLICT;
+    if (register_is_claimed(fs, cached->id) || was_just_handed_over(cached))
+        return E_BUSY;
+    if (!cached->promised || paxos_compare(cached->ballot, request.accepted) != 0)
+        return E_NOT_FOUND;
+    cached->promised = false;
+    cached->handed_over_at = host_now();
+    return E_OK;
+}
+
+err_t handover_serve(struct fs *fs, const struct envelope *request)
+{
+    struct handover body;
+    if (!slice_get(buffer_slice(request->body), &body, sizeof body))
+        return E_BAD_MESSAGE;
+    fs->rpc.suspect[request->node % SUSPECT_SLOTS] = false;
+    struct value *cached = register_cached(fs, request->header.object);
+    const err_t err = cached ? hand_over(fs, cached, body) : E_NOT_FOUND;
+    value_drop(cached);
+    return err;
+}
