@@ -3,7 +3,7 @@ import functools
 import json
 from collections.abc import Callable, Container
 
-from . import iperf3, peer_files
+from . import flushes, iperf3, peer_files
 from .counter import Cost
 from .events import events
 from .machines import LIMIT_S, CountedCluster, Machines
@@ -277,6 +277,11 @@ def stores(bench: Bench) -> list[Row]:
     return []
 
 
+def small(bench: Bench) -> list[Row]:
+    """flushes for rsync -a of small files, and for a job array with output files"""
+    return flushes.measure(bench.machines.profile)
+
+
 def moosefs(bench: Bench) -> list[Row]:
     """write, read, repair and tree on MooseFS; no target"""
     found = peer_files.measure(bench.machines, FILE_MIB, TREE_FILES) if bench.with_linux else {}
@@ -285,4 +290,4 @@ def moosefs(bench: Bench) -> list[Row]:
 
 # In the order in which they run: the last three would add to what the repair copies.
 PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window, iperf,
-                                          pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
+                                          small, pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
