@@ -96,11 +96,11 @@ static void delay_an_intent(void)
 {
     prepare();
     late_id = id_of(on(WRITER), below(2) ? "from" : "from/file");
-    lateness = below(RPC_PATIENCE - SECOND);
+    const bool dies = below(2);
+    lateness = dies && below(2) ? DEADLINE_NEVER : below(RPC_PATIENCE - SECOND);
     outcome = E_AGAIN;
     host_spawn(on(WRITER), rename_task);
     pause_for(SECOND / 2);
-    const bool dies = below(2);
     if (dies)
         restart_writer();
     const bool was_seen = id_of(on(2), "to/file");

@@ -2,9 +2,10 @@
 from pathlib import Path
 
 from .. import fleet, linux_image, slurm
+from ..row import Row
 from ..small_files import await_health, creating, disk_counter
 from .machines import CountedCluster, Machines
-from .report import Row, number, show_cost
+from .report import show_cost
 
 RSYNC = "/bin/ld-linux-x86-64.so.2 --library-path /bin /bin/rsync"
 FILES, FILE_BYTES = 200, 2000
@@ -37,8 +38,8 @@ def measure(profile: bool) -> list[Row]:
         copied = flushes_each(nodes, "file of rsync -a", f"{RSYNC} -a /tmp/tree /data", FILES)
         element = flushes_each(nodes, "array element, on one node", array(ELEMENTS, "out/slurm-%A_%a.out"), ELEMENTS)
         bare = flushes_each(nodes, "the same without an output file", array(ELEMENTS, "/dev/null"), ELEMENTS)
-        print(f"  {'flushes for an element without that file':44}{number(bare):>12}")
         assert int(nodes.run(2, "cat /data/tree/* | wc -c")) == FILES * FILE_BYTES
         assert int(nodes.run(2, "cat /data/out/* | sort -u | wc -l")) == ELEMENTS
     return [Row("Flushes for a file of rsync -a", copied, "at most", 5.5),
-            Row("Flushes for an array element with an output file", element, "at most", 2.5)]
+            Row("Flushes for an array element with an output file", element, "at most", 2.5),
+            Row("Flushes for an array element without one", bare)]

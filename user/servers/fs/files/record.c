@@ -361,7 +361,10 @@ static err_t write_transaction(struct fs *fs, struct slice writes, struct terms 
     if (!first_error(swaps, early))
         swap_and_commit(fs, swaps + early, count - early + 1 + makes_spare);
     keep_spare(fs, spare->result, started);
-    const err_t err = first_error(swaps, count + 1);
+    err_t err = first_error(swaps, count);
+    if (!err) /* after an intent's conflict, a reader may have deleted the record, whose swap then has no known outcome
+               */
+        err = swaps[count].err;
     for (size_t i = 0; i <= count; i++) {
         written[i] = swaps[i].result;
         array_free(&payloads[i]);
