@@ -13,8 +13,9 @@ static uint64_t mix(uint64_t x)
 uint64_t record_hash(uint64_t before, const uint8_t *record, size_t bytes)
 {
     uint64_t hash = before, word;
+#pragma GCC unroll 4
     for (; bytes >= sizeof(word); record += sizeof(word), bytes -= sizeof(word)) {
-        memcpy(&word, record, sizeof(word));
+        __builtin_memcpy(&word, record, sizeof(word));
         hash = mix(hash ^ word);
     }
     word = 0; /* how long the record is stands at its beginning */

@@ -88,9 +88,9 @@ static void changed(struct tables *t, struct key *key)
                 (struct tables_text){key->value, key->value_bytes + segments_bytes(t, key)}, key->session != 0);
 }
 
-void keys_set(struct tables *t, struct tables_text name, struct tables_text value, uint64_t session)
+/* `key` is the row of that name, or NULL if there is none. */
+static void set(struct tables *t, struct key *key, struct tables_text name, struct tables_text value, uint64_t session)
 {
-    struct key *key = find(t, name);
     if (key) {
         tables_changing(t, &t->keys, key);
         segments_remove(t, key);
@@ -107,6 +107,11 @@ void keys_set(struct tables *t, struct tables_text name, struct tables_text valu
     }
     if (key)
         changed(t, key);
+}
+
+void keys_set(struct tables *t, struct tables_text name, struct tables_text value, uint64_t session)
+{
+    set(t, find(t, name), name, value, session);
 }
 
 void keys_remove(struct tables *t, struct key *key)
@@ -148,15 +153,15 @@ err_t keys_check_session(const struct tables *t, uint64_t session, uint32_t node
     return !session || (s && owned_by(s->node, s->process_id, node, process_id)) ? E_OK : E_NO_SESSION;
 }
 
-static void put(struct tables *t, const struct tables_op *op, struct tables_text name, struct tables_result *result)
+static void put(struct tables *t, const struct tables_op *op, struct key *key, struct tables_text name,
+                struct tables_result *result)
 {
-    const struct key *key = find(t, name);
     result->err = check_put(t, key, name, op->key_put.value.bytes);
     if (!result->err)
         result->err = keys_check_session(t, op->key_put.session, op->node, op->key_put.process_id);
     if (result->err)
         return;
-    keys_set(t, name, op->key_put.value, op->key_put.session);
+    set(t, key, name, op->key_put.value, op->key_put.session);
     result->value = t->index;
 }
 
@@ -180,13 +185,13 @@ static void put_sequential(struct tables *t, const struct tables_op *op, struct 
         if (find(t, whole))
             result->err = E_EXISTS;
         else
-            put(t, op, whole, result);
+            put(t, op, NULL, whole, result);
     }
 }
 
 void keys_apply_put(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    const struct key *key = find(t, op->key_put.name);
+    struct key *key = find(t, op->key_put.name);
     uint64_t wanted = op->key_put.if_revision;
     if (op->key_put.sequential) {
         put_sequential(t, op, result);
@@ -194,7 +199,7 @@ void keys_apply_put(struct tables *t, const struct tables_op *op, struct tables_
         result->err = E_CONFLICT;
         result->value = key ? key->revision : 0;
     } else {
-        put(t, op, op->key_put.name, result);
+        put(t, op, key, op->key_put.name, result);
     }
 }
 

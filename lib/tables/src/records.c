@@ -4,13 +4,15 @@
 #include "snapshot.h"
 #include "state.h"
 
+#define INLINE static inline __attribute__((always_inline))
+
 static void put_text(struct wire_writer *w, const void *at, uint32_t bytes)
 {
     wire_put_u16(w, (uint16_t)bytes);
     wire_put_bytes(w, at, bytes);
 }
 
-static void put_head(const void *row, struct wire_writer *w)
+INLINE void put_head(const void *row, struct wire_writer *w)
 {
     const struct tables *t = row;
     wire_put_u32(w, SNAPSHOT_MAGIC);
@@ -31,7 +33,7 @@ static void put_head(const void *row, struct wire_writer *w)
     wire_put_u64(w, t->cluster_key.changes);
 }
 
-static void put_node(const void *row, struct wire_writer *w)
+INLINE void put_node(const void *row, struct wire_writer *w)
 {
     const struct tables_node *node = row;
     wire_put_u32(w, node->number);
@@ -48,8 +50,7 @@ static void put_node(const void *row, struct wire_writer *w)
     wire_put_u64(w, node->renewed_ns);
     wire_put_u64(w, node->renewal);
     wire_put_u64(w, node->sequence_floor);
-    for (size_t i = 0; i < TABLES_WINDOW / 64; i++)
-        wire_put_u64(w, node->sequence_bits[i]);
+    wire_put_bytes(w, node->sequence_bits, sizeof(node->sequence_bits));
     wire_put_id(w, node->log_key.low);
     wire_put_id(w, node->log_key.high);
     wire_put_u64(w, node->log_key.cluster_key);
@@ -163,7 +164,7 @@ static void put_end(const void *row, struct wire_writer *w)
     wire_put_u64(w, *(const uint64_t *)row);
 }
 
-size_t record_write(enum snapshot_part part, const void *row, uint8_t to[TABLES_RECORD_MAX])
+INLINE size_t write_part(enum snapshot_part part, const void *row, uint8_t to[TABLES_RECORD_MAX])
 {
     static void (*const puts[PART_DONE])(const void *row, struct wire_writer *w) = {
         [PART_HEAD] = put_head,       [PART_NODE] = put_node,       [PART_SESSION] = put_session,
@@ -177,4 +178,12 @@ size_t record_write(enum snapshot_part part, const void *row, uint8_t to[TABLES_
     ASSERT(!w.failed);
     wire_put_u32(&length, (uint32_t)w.used - 4);
     return w.used;
+}
+
+/* Every entry hashes the head and a node. With a constant part, the compiler checks their bounds. */
+size_t record_write(enum snapshot_part part, const void *row, uint8_t to[TABLES_RECORD_MAX])
+{
+    if (part == PART_HEAD)
+        return write_part(PART_HEAD, row, to);
+    return part == PART_NODE ? write_part(PART_NODE, row, to) : write_part(part, row, to);
 }

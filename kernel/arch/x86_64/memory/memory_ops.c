@@ -49,8 +49,9 @@ void *memmove(void *to, const void *from, size_t bytes)
 int memcmp(const void *a, const void *b, size_t bytes)
 {
     const uint8_t *x = a, *y = b;
-    for (; bytes >= 8 && *(const word *)x == *(const word *)y; bytes -= 8)
-        x += 8, y += 8;
+    for (; bytes >= 8; bytes -= 8, x += 8, y += 8)
+        if (*(const word *)x != *(const word *)y)
+            return __builtin_bswap64(*(const word *)x) < __builtin_bswap64(*(const word *)y) ? -1 : 1;
     for (size_t i = 0; i < bytes; i++)
         if (x[i] != y[i])
             return x[i] < y[i] ? -1 : 1;

@@ -225,3 +225,5 @@ bool tables_log_end_at(const struct tables_op *op, uint32_t i, struct tables_log
 size_t tables_encode(const struct tables_op *op, void *to, size_t room);
 /* Texts point into `from`. E_BAD_MESSAGE for anything that tables_encode() would not have written. */
 err_t tables_decode(const void *from, size_t bytes, struct tables_op *op_out);
+/* Checks and sets only the kind, node, boot and sequence. */
+err_t tables_decode_head(const void *from, size_t bytes, struct tables_op *op_out);

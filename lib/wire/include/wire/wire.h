@@ -9,6 +9,8 @@
 #include <stdint.h>
 #include <string.h>
 
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "numbers are copied as they lie in memory");
+
 struct wire_writer {
     uint8_t *to;
     size_t room, used;
@@ -65,19 +67,19 @@ static inline bool wire_done(const struct wire_reader *r)
     return !r->failed && r->used == r->bytes;
 }
 
-static inline void wire_put(struct wire_writer *w, uint64_t value, size_t bytes)
+static inline __attribute__((always_inline)) void wire_put(struct wire_writer *w, uint64_t value, size_t bytes)
 {
     uint8_t *at = wire_claim(w, bytes);
-    for (size_t i = 0; at && i < bytes; i++)
-        at[i] = (uint8_t)(value >> 8 * i);
+    if (at)
+        __builtin_memcpy(at, &value, bytes);
 }
 
-static inline uint64_t wire_get(struct wire_reader *r, size_t bytes)
+static inline __attribute__((always_inline)) uint64_t wire_get(struct wire_reader *r, size_t bytes)
 {
     const uint8_t *at = wire_take(r, bytes);
     uint64_t value = 0;
-    for (size_t i = 0; at && i < bytes; i++)
-        value |= (uint64_t)at[i] << 8 * i;
+    if (at)
+        __builtin_memcpy(&value, at, bytes);
     return value;
 }
 
