@@ -251,7 +251,6 @@ uint32_t node_number(const struct node *n)
 
 enum cluster_state node_state(const struct node *n)
 {
-    struct raft_status s;
     if (!n->raft_running) {
         if (!n->log.log_known || n->log.phase == LOG_PHASE_OPENING || n->log.phase == LOG_PHASE_SNAPSHOT ||
             n->log.phase == LOG_PHASE_RECORDS)
@@ -260,7 +259,7 @@ enum cluster_state node_state(const struct node *n)
             return CLUSTER_LINK;
         return n->config.genesis && n->config.voter ? CLUSTER_GENESIS : CLUSTER_JOIN;
     }
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     if (!node_listens(n) && s.role != RAFT_LEADER)
         return CLUSTER_LINK;
     if (n->proposals.applied_join && s.leader.log && s.applied >= s.commit)

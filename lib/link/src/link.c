@@ -221,8 +221,8 @@ static void take_frame(struct link *l, uint64_t now_ns, struct link_address from
 static void note_rejected(struct link *l, const struct seal_counters *before, struct link_address from)
 {
     uint64_t was[SEAL_COUNTERS], is[SEAL_COUNTERS];
-    memcpy(was, before, sizeof(was));
-    memcpy(is, &l->statistics.rejected, sizeof(is));
+    __builtin_memcpy(was, before, sizeof(was));
+    __builtin_memcpy(is, &l->statistics.rejected, sizeof(is));
     for (uint32_t i = 0; i < SEAL_COUNTERS; i++) {
         if (is[i] != was[i])
             l->statistics.rejected_from[i] = from;

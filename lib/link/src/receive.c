@@ -52,6 +52,7 @@ static void release_held(struct link *l, struct peer *p, uint32_t channel)
         if (!accept(l, p, channel, h->message_bytes, h->data, h->bytes))
             return;
         q->held[slot] = NULL;
+        q->held_count--;
         give(l, h, sizeof(*h) + h->bytes);
     }
 }
@@ -92,6 +93,7 @@ static void hold(struct link *l, struct receiving *q, uint32_t sequence, uint32_
     h->bytes = bytes;
     memcpy(h->data, data, bytes);
     *at = h;
+    q->held_count++;
 }
 
 /* Whatever memory is left, a message that was begun can go on. */
@@ -140,7 +142,7 @@ void receive_put_acks(struct session *s, struct wire_writer *w)
         uint64_t bits = 0;
         if (!q->ack_owed)
             continue;
-        for (uint32_t i = 0; i < 64; i++)
+        for (uint32_t i = 0; q->held_count && i < 64; i++)
             bits |= (uint64_t)(q->held[(q->next_sequence + 1 + i) % WINDOW] != NULL) << i;
         wire_put_u8(w, CHUNK_ACK);
         wire_put_u8(w, (uint8_t)c);

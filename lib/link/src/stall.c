@@ -4,11 +4,7 @@
 
 static bool has_begun(const struct receiving *q)
 {
-    for (uint32_t i = 0; i < WINDOW; i++) {
-        if (q->held[i])
-            return true;
-    }
-    return q->message != NULL;
+    return q->held_count || q->message;
 }
 
 static bool stands(struct progress *last, bool waits, uint32_t sequence)

@@ -63,7 +63,7 @@ struct held { /* a fragment that came before its turn */
 
 struct receiving {
     struct held *held[WINDOW]; /* by sequence */
-    uint32_t next_sequence;
+    uint32_t held_count, next_sequence;
     uint8_t *message; /* being put together; NULL: none */
     uint32_t message_bytes, message_have;
     bool ack_owed;

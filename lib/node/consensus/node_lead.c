@@ -219,8 +219,7 @@ static void place_one(struct node *n, const struct tables_job *job)
 /* One a time, so that each choice sees the one before. */
 static void place(struct node *n)
 {
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     if (s.applied < s.last)
         return;
     for (const struct tables_job *j = tables_job_next(n->tables, 0); j; j = tables_job_next(n->tables, j->job)) {
@@ -251,10 +250,9 @@ static void begin_leading(struct node *n)
 
 void node_lead_run(struct node *n)
 {
-    struct raft_status s;
     if (!n->raft_running)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     if (s.leader.log && s.term != n->lead.reported_term) { /* a new leader needs a recent report to renew this node */
         n->lead.reported_term = s.term;
         n->links.load_due_ns = 0;

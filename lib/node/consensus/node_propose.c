@@ -115,7 +115,7 @@ bool node_withdraw(struct node *n, uint64_t token)
 
 /* ---- sending ---- */
 
-static bool hand_over(struct node *n, const struct raft_status *s, const void *entry, size_t bytes)
+static bool hand_over(struct node *n, const struct raft_brief *s, const void *entry, size_t bytes)
 {
     uint64_t index, term;
     if (s->role == RAFT_LEADER)
@@ -126,8 +126,7 @@ static bool hand_over(struct node *n, const struct raft_status *s, const void *e
 
 bool node_propose_once(struct node *n, const struct tables_op *op)
 {
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     return hand_over(n, &s, n->record, tables_encode(op, n->record, TABLES_ENTRY_MAX));
 }
 
@@ -154,7 +153,7 @@ static bool waits_in_line(const struct node *n, const struct pending *p)
     return bytes > TABLES_LARGE_ENTRY_MAX;
 }
 
-static void send_pending(struct node *n, const struct raft_status *s)
+static void send_pending(struct node *n, const struct raft_brief *s)
 {
     for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
         struct pending *p = &n->proposals.pending[i];
@@ -183,7 +182,7 @@ static uint32_t wanted_number(const struct node *n)
 }
 
 /* Asks to take part with this boot, until the own row says so. */
-static void send_join(struct node *n, const struct raft_status *s)
+static void send_join(struct node *n, const struct raft_brief *s)
 {
     if (n->proposals.applied_join || n->now_ns < n->proposals.join_due_ns || !s->leader.log || node_is_removed(n))
         return;
@@ -203,10 +202,9 @@ static void send_join(struct node *n, const struct raft_status *s)
 
 void node_propose_run(struct node *n)
 {
-    struct raft_status s;
     if (!n->raft_running)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     n->proposals.large_ended = false;
     send_join(n, &s);
     if (n->proposals.applied_join && s.leader.log)
@@ -306,9 +304,9 @@ void node_tables_replaced(struct node *n)
 void node_applied(struct node *n, const struct raft_entry *entry, const struct tables_result *result)
 {
     struct tables_op op;
-    if (tables_decode(entry->data, entry->length, &op) != E_OK)
+    if (tables_decode_head(entry->data, entry->length, &op) != E_OK)
         return;
-    if (op.kind == TABLES_RENEW) {
+    if (op.kind == TABLES_RENEW && tables_decode(entry->data, entry->length, &op) == E_OK) {
         node_compare_renewed(n, entry->index);
         node_seen_renewal(n, &op);
     }

@@ -27,10 +27,9 @@ static void chunk_back(void *context, void *chunk)
 static void tell_soon(struct node *n, uint32_t number)
 {
     const struct other *o = n->lead.leading ? node_other_by_number(n, number) : NULL;
-    struct raft_status s;
     if (!o)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     raft_commit_wanted(n->raft, raft_id_of(o->node_id, o->hello.log_id), s.commit);
 }
 
@@ -274,9 +273,10 @@ static bool apply(struct node *n, const struct raft_apply *a)
 
 /* ---- a round ---- */
 
+/* Raft lists the newest first, and the kernel finds the oldest soonest. */
 static void answer_reads(struct node *n, const struct raft_update *u)
 {
-    for (uint32_t i = 0; i < u->read_count; i++) {
+    for (uint32_t i = u->read_count; i-- > 0;) {
         if (n->hooks.readable)
             n->hooks.readable(n->hooks.context, u->reads[i].token, u->reads[i].failed ? E_AGAIN : E_OK);
     }
@@ -321,8 +321,7 @@ static void note_role(struct node *n, enum raft_role role)
 
 static void note_changes(struct node *n)
 {
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     note_role(n, s.role);
     bool led = n->raft_running && s.leader.log;
     n->hello_changed |= led != n->consensus.was_led;

@@ -56,10 +56,9 @@ static uint64_t can_go(const struct node *n)
 
 void node_full_run(struct node *n)
 {
-    struct raft_status s;
     if (!n->space.full || n->log.ahead.count || n->snapshot.saving)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     if (can_go(n) > n->log.log_floor)
         node_log_compact(n, can_go(n));
     else if (s.applied > n->snapshot.saved_label.index && !n->space.snapshot_too_big)
@@ -136,8 +135,7 @@ static bool grows(const struct tables_op *op)
 /* Here, or where it would have to go. */
 bool node_full_refuses(struct node *n, const struct tables_op *op)
 {
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     const struct other *o = s.leader.log ? node_other_by_raft(n, s.leader.node) : NULL;
     bool full = n->space.full_said || n->space.snapshot_too_big || (o && o->heard && o->hello.trouble == TROUBLE_FULL);
     return full && grows(op);

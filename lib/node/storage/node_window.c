@@ -64,11 +64,10 @@ bool node_window_double(struct node *n)
 /* A leader with a larger window may send more uncommitted entries than this one has slots for. */
 static uint32_t wanted_scale(const struct node *n)
 {
-    struct raft_status s;
     uint64_t bytes = 2 * tables_snapshot_most(n->tables), scale = 1;
     if (bytes > n->config.snapshot_room / 2)
         bytes = n->config.snapshot_room / 2;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     uint64_t slots = s.role == RAFT_LEADER ? 0 : 2 * (s.last - s.commit);
     while (scale < SCALE_MAX &&
            (2 * scale * n->config.window_bytes <= bytes || scale * n->config.window_entries < slots))

@@ -410,6 +410,12 @@ void raft_receive(struct raft *r, const struct raft_message *m)
 
 /* ---- looking ---- */
 
+struct raft_brief raft_brief(const struct raft *r)
+{
+    const struct raft_id leader = r->role == RAFT_LEADER ? r->config.id : r->leader;
+    return (struct raft_brief){r->role, r->fault, leader, r->term, r->last, r->commit, r->applied, r->repair_index};
+}
+
 void raft_status(const struct raft *r, struct raft_status *status_out)
 {
     const struct raft_member *self = raft_conf_member(&r->conf, r->config.id);
@@ -417,7 +423,7 @@ void raft_status(const struct raft *r, struct raft_status *status_out)
         .role = r->role,
         .fault = r->fault,
         .id = r->config.id,
-        .leader = r->role == RAFT_LEADER ? r->config.id : r->leader,
+        .leader = raft_brief(r).leader,
         .vote = r->vote,
         .term = r->term,
         .first = r->base + 1,

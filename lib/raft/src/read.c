@@ -38,6 +38,19 @@ static bool has_room(const struct raft *r)
     return r->read_count < RAFT_READS_MAX && waiting + r->read_count < 2 * RAFT_READS_MAX;
 }
 
+/* Reads may share a question to the leader until it leaves this node: the answer is then newer than all of them.
+ * NULL: there is no room for a message. */
+static const struct raft_message *unsent_question(struct raft *r)
+{
+    struct raft_message *m = r->messages_given || r->message_count == 0 ? NULL : &r->messages[r->message_count - 1];
+    if (m != NULL && m->type == RAFT_MSG_READ && m->term == r->term)
+        return m;
+    m = raft_send(r, RAFT_MSG_READ, r->leader);
+    if (m != NULL)
+        m->context = ++r->read_request;
+    return m;
+}
+
 err_t raft_read(struct raft *r, uint64_t token)
 {
     ASSERT(r->started);
@@ -47,10 +60,10 @@ err_t raft_read(struct raft *r, uint64_t token)
         return E_FULL;
     struct raft_read_pending read = {.token = token, .since_ns = r->now_ns};
     if (r->role != RAFT_LEADER) {
-        struct raft_message *m = raft_send(r, RAFT_MSG_READ, r->leader);
+        const struct raft_message *m = unsent_question(r);
         if (m == NULL)
             return E_FULL;
-        m->context = read.context = ++r->read_request;
+        read.context = m->context;
     }
     r->reads[r->read_count++] = read;
     return E_OK;
@@ -69,7 +82,7 @@ void raft_on_read_reply(struct raft *r, const struct raft_message *m)
 {
     if (!raft_id_equal(m->from, r->leader))
         return;
-    for (uint32_t i = 0; i < r->read_count; i++) {
+    for (uint32_t i = r->read_count; i-- > 0;) {
         struct raft_read_pending *read = &r->reads[i];
         if (read->context != m->context || read->confirmed || raft_is_somebody(read->from))
             continue;
@@ -79,7 +92,6 @@ void raft_on_read_reply(struct raft *r, const struct raft_message *m)
             finish(r, read, true);
             drop(r, i);
         }
-        return;
     }
 }
 

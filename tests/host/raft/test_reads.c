@@ -43,6 +43,41 @@ static void test_follower_asks_the_leader(void)
     cluster_free(c);
 }
 
+/* The answer to a question that has left may be older than a later read. */
+static void test_reads_share_only_an_unsent_question(void)
+{
+    struct cluster *c = cluster_make(3);
+    cluster_elect(c, 1);
+    cluster_pass(c, HEARTBEAT_MS);
+    cluster_isolate(c, 2, true);
+    struct unit *u = c->units[2];
+    const uint64_t sent = raft_counters(u->r)->messages_out;
+    CHECK_EQUAL(raft_read(u->r, 1), E_OK);
+    CHECK_EQUAL(raft_read(u->r, 2), E_OK);
+    CHECK_EQUAL(raft_counters(u->r)->messages_out, sent + 1);
+    struct raft_message reply = {.type = RAFT_MSG_READ_REPLY,
+                                 .cluster = 77,
+                                 .from = c->units[1]->id,
+                                 .to = u->id,
+                                 .term = unit_status(c, 1).term,
+                                 .index = unit_status(c, 2).applied,
+                                 .context = u->r->read_request};
+    unit_work(c, 2);
+    CHECK_EQUAL(raft_read(u->r, 3), E_OK);
+    CHECK_EQUAL(raft_read(u->r, 4), E_OK);
+    raft_receive(u->r, &reply);
+    unit_work(c, 2);
+    CHECK_EQUAL(u->read_count, 2);
+    for (uint64_t token = 1; token <= 2; token++)
+        CHECK(read_at(c, 2, token).token == token && !read_at(c, 2, token).failed);
+    reply.context++;
+    reply.reject = true;
+    raft_receive(u->r, &reply);
+    unit_work(c, 2);
+    CHECK(read_at(c, 2, 3).failed && read_at(c, 2, 4).failed);
+    cluster_free(c);
+}
+
 /* A leader that was replaced without noticing answers nothing. */
 static void test_deposed_leader_fails_reads(void)
 {
@@ -206,6 +241,7 @@ int main(void)
 {
     RUN(test_leader_asks_a_quorum);
     RUN(test_follower_asks_the_leader);
+    RUN(test_reads_share_only_an_unsent_question);
     RUN(test_deposed_leader_fails_reads);
     RUN(test_old_answers_do_not_count);
     RUN(test_reads_wait_for_own_term);

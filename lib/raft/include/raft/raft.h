@@ -461,6 +461,16 @@ struct raft_status {
     bool quorum;        /* leader: a quorum was heard within election_ns; follower: the leader was */
 };
 void raft_status(const struct raft *r, struct raft_status *status_out);
+
+/* The part of the status that needs no walk through the members, for code that runs in every round. */
+struct raft_brief {
+    enum raft_role role;
+    enum raft_fault fault;
+    struct raft_id leader;
+    uint64_t term, last, commit, applied, repairing;
+};
+struct raft_brief raft_brief(const struct raft *r);
+
 const struct raft_conf *raft_conf_now(const struct raft *r);
 const struct raft_peer *raft_peer(const struct raft *r, struct raft_id id); /* leader only; NULL: not a member */
 const struct raft_counters *raft_counters(const struct raft *r);
