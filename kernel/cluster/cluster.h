@@ -57,6 +57,7 @@ struct inbox {
     struct channel peer_new, log_new; /* attached, not yet taken over */
     uint64_t log_state;
     bool woken;
+    bool writes_wait; /* the thread sleeps, and cluster_round_follows() */
     struct wait_queue sleep;
 };
 
@@ -116,7 +117,7 @@ struct request {
     struct msg in;                   /* the message as it came; handles are indices + 1 into refs */
     handle_t in_handles[IPC_HANDLES_MAX];
     struct handle_ref refs[IPC_HANDLES_MAX];
-    uint8_t bytes[IPC_BYTES_MAX];
+    uint8_t bytes[]; /* TAG_BYTES(in.tag) */
 };
 
 /* A lock held through a handle: an endpoint of its own. Kernel lock for all but node, token and session, which are the
@@ -171,7 +172,7 @@ struct cluster {
     uint64_t lease_until_ns; /* as the node said last; kernel lock */
     bool frozen;             /* processes that hold locks are, since the lease may be over. Kernel lock */
     bool held_since;         /* and another was granted since. Kernel lock */
-    uint64_t next_token;
+    uint64_t next_token, token_before_round;
     uint32_t own_number;
     uint64_t load_due_ns, idle_ns, idle_since_ns;
     uint64_t restart_ns; /* of this machine, since its log was given up; 0: no */
@@ -207,6 +208,7 @@ bool cluster_log_put(void *context, const struct log_message *request, const voi
 /* service.c */
 void cluster_service_init(void);
 void cluster_service_run(void);
+bool cluster_round_follows(void); /* kernel lock held */
 /* a NULL when err; r is gone afterwards. False: it did not reach the caller. */
 bool cluster_answer(struct request *r, err_t err, struct answer *a);
 void cluster_proposed(void *context, uint64_t token, const struct tables_result *result);

@@ -16,7 +16,7 @@ struct cluster cluster;
 static void *hook_take(void *context, size_t bytes)
 {
     uint64_t flags = cluster_enter();
-    void *block = kalloc(bytes);
+    void *block = kalloc_dirty(bytes);
     cluster_leave(flags);
     return block;
 }
@@ -199,9 +199,10 @@ static void sleep(void)
     due = cluster.restart_ns && cluster.restart_ns < due ? cluster.restart_ns : due;
     due = cluster.power.how && cluster.power.due_ns < due ? cluster.power.due_ns : due;
     uint64_t flags = cluster_enter();
+    cluster.inbox.writes_wait = cluster_round_follows();
     if (!cluster.inbox.woken && cluster_rings_quiet())
         wait_queue_block(&cluster.inbox.sleep, due ? due : 1);
-    cluster.inbox.woken = false;
+    cluster.inbox.woken = cluster.inbox.writes_wait = false;
     cluster_leave(flags);
 }
 

@@ -50,7 +50,7 @@ static void list_remove(struct slab *s)
 
 static struct slab *slab_new(uint32_t c)
 {
-    uint64_t phys = page_alloc_dirty(); /* small_alloc() clears what it gives */
+    uint64_t phys = page_alloc_dirty(); /* kalloc() clears what it gives */
     if (phys == PAGE_NONE)
         return NULL;
     struct slab *s = phys_to_virt(phys);
@@ -75,7 +75,6 @@ static void *small_alloc(uint32_t c)
     s->used++;
     if (!s->free)
         list_remove(s);
-    memset(object, 0, class_bytes[c]);
     return object;
 }
 
@@ -105,13 +104,19 @@ static void small_free(void *object, uint32_t c)
     page_free(virt_to_phys(s));
 }
 
-void *kalloc(size_t bytes)
+void *kalloc_dirty(size_t bytes)
 {
     assert(bytes > 0);
     if (bytes <= SMALL_MAX)
         return small_alloc(class_of(bytes));
     uint64_t phys = page_alloc_contiguous((bytes + PAGE_BYTES - 1) / PAGE_BYTES, 0);
     return phys == PAGE_NONE ? NULL : phys_to_virt(phys);
+}
+
+void *kalloc(size_t bytes)
+{
+    void *object = kalloc_dirty(bytes); /* runs of pages come cleared */
+    return object && bytes <= SMALL_MAX ? memset(object, 0, class_bytes[class_of(bytes)]) : object;
 }
 
 void kfree(void *object, size_t bytes)

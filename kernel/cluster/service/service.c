@@ -16,8 +16,8 @@ static void free_request(struct request *r)
     list_remove(&r->node);
     list_remove(&r->cancel_node);
     if (r->op == CLUSTER_OP_KEY)
-        memset(r->bytes, 0, sizeof(r->bytes)); /* also one that was refused as it came */
-    kfree(r, sizeof(*r));
+        memset(r->bytes, 0, TAG_BYTES(r->in.tag)); /* also one that was refused as it came */
+    kfree(r, sizeof(*r) + TAG_BYTES(r->in.tag));
 }
 
 /* All but the handles, which stay the caller's until nothing can refuse the call. */
@@ -41,6 +41,12 @@ static bool binds_to_process(uint32_t op)
            op == CLUSTER_OP_JOB_REPORT;
 }
 
+static bool is_write(uint32_t op)
+{
+    return op == CLUSTER_OP_PUT || op == CLUSTER_OP_PUT_OWNED || op == CLUSTER_OP_DEL || op == CLUSTER_OP_APPEND ||
+           op == CLUSTER_OP_TXN || op == CLUSTER_OP_LOCK || op == CLUSTER_OP_UNLOCK;
+}
+
 /* The check of permissions, the only one: what is refused here has done nothing. */
 static err_t check_request(struct request *r, struct call *c)
 {
@@ -59,7 +65,7 @@ static err_t call_came(struct endpoint *e, struct call *c)
         return E_GONE; /* no other node has a handle to this one's service: each has its own */
     if (!call_may_reach(c))
         return E_INTERRUPTED;
-    struct request *r = kalloc(sizeof(*r));
+    struct request *r = kalloc(sizeof(*r) + TAG_BYTES(c->tag));
     if (!r)
         return E_NO_MEMORY;
     list_init(&r->node);
@@ -80,14 +86,15 @@ static err_t call_came(struct endpoint *e, struct call *c)
         return E_OK;
     }
     list_append(&cluster.inbox.requests, &r->node);
-    cluster_wake();
+    if (!cluster.inbox.writes_wait || !is_write(r->op))
+        cluster_wake();
     return E_OK;
 }
 
 static bool call_gave_up(struct endpoint *e, struct call *c)
 {
     struct request *r = c->context;
-    bool begun = !r->unsent;
+    bool begun = r->taken ? !r->unsent : !is_write(r->op); /* a write in the inbox has done nothing */
     r->call = NULL;
     if (!r->taken) {
         free_request(r);
@@ -238,9 +245,21 @@ void cluster_readable(void *context, uint64_t token, err_t err)
 
 /* ---- a round ---- */
 
+/* This round has sent a write on its way, so the log disk, a peer or a link's timeout will soon cause another. Writes
+ * that arrive until then do not wake the thread. They share that round, its frames and its flush. */
+bool cluster_round_follows(void)
+{
+    if (list_empty(&cluster.requests))
+        return false;
+    const struct request *newest = container_of(cluster.requests.prev, struct request, node);
+    return newest->token > cluster.token_before_round && is_write(newest->op) && newest->phase == PHASE_PROPOSED &&
+           !newest->unsent;
+}
+
 void cluster_service_run(void)
 {
     struct request *r;
+    cluster.token_before_round = cluster.next_token;
     while ((r = next_cancelled()))
         cluster_cancel(r);
     while ((r = next_request()))

@@ -143,7 +143,7 @@ static void begin_key(struct request *r)
     }
     if (given)
         memcpy(secret, in.secret, NODE_KEY_BYTES);
-    seal_wipe(r->bytes, sizeof(r->bytes));
+    seal_wipe(r->bytes, TAG_BYTES(r->in.tag));
     if (!cluster.node && in.act != CLUSTER_KEY_ENTER)
         cluster_answer(r, E_NOT_DELIVERED, NULL);
     else

@@ -41,7 +41,8 @@ bool caches_shrink(void);                    /* false: they had no page to evict
 bool stocks_give_back(void);                 /* false: they had no pages */
 
 /* ---- kernel heap: size classes over pages; zeroed memory; 16-byte aligned. ---- */
-void *kalloc(size_t bytes); /* NULL when out */
+void *kalloc(size_t bytes);       /* NULL when out */
+void *kalloc_dirty(size_t bytes); /* may hold what others left there */
 void kfree(void *object, size_t bytes);
 
 /* Maps device memory into the kernel's own window (uncached), for ACPI tables and interrupt controllers. */
