@@ -4,6 +4,7 @@ import json
 from collections.abc import Callable, Container
 
 from . import flushes, iperf3, peer_files
+from .consensus import raft
 from .counter import Cost
 from .events import events
 from .machines import LIMIT_S, CountedCluster, Machines
@@ -290,4 +291,4 @@ def moosefs(bench: Bench) -> list[Row]:
 
 # In the order in which they run: the last three would add to what the repair copies.
 PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window, iperf,
-                                          small, pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
+                                          small, raft, pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
