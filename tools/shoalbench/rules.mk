@@ -132,7 +132,8 @@ $(BUILD)/bench-size/counter.so: tests/bench/size/counter.c $(wildcard tests/benc
 	@gcc $(SIZE_CFLAGS) -shared -fPIC $< -o $@
 $(BUILD)/bench-size/size-%: tests/bench/size/%.c $(wildcard tests/bench/size/*.h)
 	@mkdir -p $(@D)
-	@gcc $(SIZE_CFLAGS) -static -s $< -o $@
+	@gcc $(SIZE_CFLAGS) -static -s $(filter %.c,$^) -o $@
+$(BUILD)/bench-size/size-request: $(addprefix tests/bench/linux/,grpc.c grpc.h peer.h)
 
 BENCH_TARGETS += bench-size
 .PHONY: bench-size

@@ -9,6 +9,7 @@ from .counter import Cost
 from .events import events
 from .machines import LIMIT_S, CountedCluster, Machines
 from .report import Row, number, show_cost, show_costs
+from .requests import requests, servers
 from .taps import Taps
 from .wire import RECEIVER, SENDER, Stream, Wire
 
@@ -291,4 +292,5 @@ def moosefs(bench: Bench) -> list[Row]:
 
 # In the order in which they run: the last three would add to what the repair copies.
 PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window, iperf,
+                                          requests, servers,
                                           small, raft, pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
