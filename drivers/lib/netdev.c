@@ -112,12 +112,14 @@ static err_t take_client(struct os_memory *memory, handle_t to_client)
     struct ring_end rx, tx;
     if (memory->bytes < sizeof *shared)
         return E_INVALID;
-    const bool offloads = shared->version == NETDEV_VERSION_OFFLOADS;
-    const uint32_t capacity = offloads ? __atomic_load_n(&shared->rx.capacity, __ATOMIC_RELAXED) : NETDEV_RING_BYTES;
-    if ((!offloads && shared->version != 1) || capacity < NETDEV_RING_BYTES ||
-        memory->bytes < sizeof *shared + 2ull * capacity ||
-        ring_attach(&rx, &shared->rx, rings, capacity, false) != E_OK ||
-        ring_attach(&tx, &shared->tx, rings + capacity, capacity, true) != E_OK)
+    const uint32_t version = __atomic_load_n(&shared->version, __ATOMIC_RELAXED);
+    const bool offloads = version >= NETDEV_VERSION_OFFLOADS;
+    const uint32_t rx_bytes = offloads ? __atomic_load_n(&shared->rx.capacity, __ATOMIC_RELAXED) : NETDEV_RING_BYTES;
+    const uint32_t tx_bytes = offloads ? __atomic_load_n(&shared->tx.capacity, __ATOMIC_RELAXED) : NETDEV_RING_BYTES;
+    const uint64_t pool_at = sizeof *shared + rx_bytes + tx_bytes;
+    if (version < 1 || version > NETDEV_VERSION_POOL || lesser(rx_bytes, tx_bytes) < NETDEV_RING_BYTES ||
+        memory->bytes < pool_at || ring_attach(&rx, &shared->rx, rings, rx_bytes, false) != E_OK ||
+        ring_attach(&tx, &shared->tx, rings + rx_bytes, tx_bytes, true) != E_OK)
         return E_INVALID;
     detach();
     notified(NULL, 0); /* discards the frames that waited for the previous client */
@@ -126,6 +128,10 @@ static err_t take_client(struct os_memory *memory, handle_t to_client)
     card.rx = (struct receiver){.ring = rx, .offloads = offloads};
     card.tx =
         (struct sender){.ring = tx, .hardware = card.hardware, .dropped = &shared->tx_dropped, .offloads = offloads};
+    if (version == NETDEV_VERSION_POOL) {
+        card.tx.pool = (uint8_t *)shared + pool_at;
+        card.tx.pool_bytes = memory->bytes - pool_at;
+    }
     card.to_client = to_client;
     shared->link_up = card.hardware->link_up;
     sender_run(&card.tx, card.mtu);

@@ -1,5 +1,6 @@
 /* The driver of a virtio network card: one receive and one transmit queue, a vector each; and one for commands. */
 #include <driver/frame_buffers.h>
+#include <driver/send_queue.h>
 #include <driver/virtio.h>
 #include <os/log.h>
 
@@ -19,6 +20,7 @@
 enum { RX = 0, TX = 1, CONTROL = 2, CONFIG_VECTOR = 2 };
 enum { CLASS_RX = 0, RX_ALL = 0, RX_ALL_MULTICAST = 1 };
 enum { ENTRIES = 128, RX_ENTRIES = 256 };
+enum { TX_LAP_BYTES = NETDEV_QUEUED_BYTES_MAX, TX_ALIGN = 64 };
 enum { SUM_PARTIAL = 1, SUM_VERIFIED = 2, SEGMENT_IPV4 = 1, SEGMENT_IPV6 = 4, TCP_SUM_AT = 16 };
 enum { CONFIG_MAC = 0, CONFIG_STATUS = 6, CONFIG_MTU = 10, STATUS_LINK_UP = 1, MTU_LEAST = 576 };
 
@@ -40,12 +42,12 @@ struct command {
 
 static struct virtio virtio;
 static struct buffers commands;
-static struct frame_buffers rx, tx;
-static uintptr_t tx_free[ENTRIES]; /* a stack of buffer numbers, which are also the queues' cookies */
-static uint32_t tx_free_count, tx_queued_bytes;
-static struct {
-    uint32_t bytes, next; /* `next` is ENTRIES in a frame's last buffer */
-} tx_queued[ENTRIES];
+static struct frame_buffers rx;
+/* Frames to send follow each other in laps of TX_LAP_BYTES. The last of a lap goes beyond its end, and does not wrap.
+ */
+static struct buffers tx;
+static struct send_queue tx_queue;
+static bool tx_done[SEND_QUEUE_ENTRIES]; /* the device may finish frames in any order */
 static uint32_t header_bytes;
 static uint32_t parts_left; /* buffers of the arriving frame that are still to come */
 static uint32_t parts[NETDEV_PARTS_MAX], part_count;
@@ -61,9 +63,8 @@ static uint32_t pieces_of(uint32_t queue)
     return virtio.features & (VIRTIO_F_VERSION_1 | VIRTIO_F_ANY_LAYOUT | (queue == RX ? F_MERGE : 0)) ? 1 : 2;
 }
 
-static void add_buffer(uint32_t queue, const struct frame_buffers *buffers, uintptr_t n, uint32_t bytes)
+static void add_buffer(uint32_t queue, uint64_t bus, uintptr_t n, uint32_t bytes)
 {
-    const uint64_t bus = frame_buffer_bus(buffers, (uint32_t)n);
     const uint32_t count = pieces_of(queue);
     const struct virtqueue_piece pieces[] = {{bus, count == 1 ? bytes : header_bytes, queue == RX},
                                              {bus + header_bytes, bytes - header_bytes, queue == RX}};
@@ -72,7 +73,7 @@ static void add_buffer(uint32_t queue, const struct frame_buffers *buffers, uint
 
 static void post_receive(uintptr_t n)
 {
-    add_buffer(RX, &rx, n, rx.each_bytes);
+    add_buffer(RX, frame_buffer_bus(&rx, (uint32_t)n), n, rx.each_bytes);
 }
 
 static void begin_frame(const struct header *header)
@@ -140,52 +141,58 @@ static void reclaim(void)
     uint32_t length;
     void *cookie;
     while (virtqueue_take(&virtio.queues[TX], &cookie, &length) == E_OK)
-        for (uintptr_t n = (uintptr_t)cookie; n != ENTRIES; n = tx_queued[n].next) {
-            tx_free[tx_free_count++] = n;
-            tx_queued_bytes -= tx_queued[n].bytes;
-        }
+        tx_done[(uintptr_t)cookie] = true;
+    for (; tx_done[tx_queue.sent % SEND_QUEUE_ENTRIES]; tx_queue.sent++)
+        tx_done[tx_queue.sent % SEND_QUEUE_ENTRIES] = false;
 }
 
-static bool has_space(uint32_t buffers)
+static uint32_t span_of(uint32_t frame_bytes)
 {
-    return tx_free_count >= buffers && tx_queued_bytes < NETDEV_QUEUED_BYTES_MAX;
+    return (header_bytes + frame_bytes + TX_ALIGN - 1) / TX_ALIGN * TX_ALIGN;
+}
+
+static bool has_space(uint32_t frame_bytes)
+{
+    return send_queue_has_space(&tx_queue) && send_queue_bytes(&tx_queue) + span_of(frame_bytes) <= TX_LAP_BYTES &&
+           virtio.queues[TX].free_count >= pieces_of(TX);
 }
 
 /* After false, an interrupt follows. */
-static bool make_space(uint32_t buffers)
+static bool make_space(uint32_t frame_bytes)
 {
-    if (has_space(buffers))
+    if (has_space(frame_bytes))
         return true;
     reclaim();
-    if (!has_space(buffers)) {
+    if (!has_space(frame_bytes)) {
         virtqueue_interrupts(&virtio.queues[TX], true);
         reclaim();
     }
-    return has_space(buffers);
+    return has_space(frame_bytes);
 }
 
-static uint32_t use_buffer(uint32_t bytes, bool is_last)
+static uint8_t *next_buffer(void)
 {
-    const uint32_t n = (uint32_t)tx_free[--tx_free_count];
-    tx_queued[n].bytes = bytes;
-    tx_queued[n].next = is_last ? ENTRIES : (uint32_t)tx_free[tx_free_count - 1];
-    tx_queued_bytes += bytes;
-    return n;
+    return (uint8_t *)tx.memory.at + tx_queue.bytes_before[tx_queue.queued % SEND_QUEUE_ENTRIES] % TX_LAP_BYTES;
+}
+
+/* Returns where the frame belongs, or NULL. The frame overwrites a field that the device's header lacks. */
+static void *begin_sending(struct header header, uint32_t frame_bytes)
+{
+    if (!make_space(frame_bytes))
+        return NULL;
+    *(struct header *)next_buffer() = header;
+    return next_buffer() + header_bytes;
 }
 
 static void *send_room(void *context)
 {
-    return make_space(1) ? frame_buffer(&tx, (uint32_t)tx_free[tx_free_count - 1]) + header_bytes : NULL;
+    return begin_sending((struct header){0}, NETDEV_FRAME_BYTES(NETDEV_MTU_MAX));
 }
 
 static void send(void *context, uint32_t bytes)
 {
-    const uint32_t n = use_buffer(bytes, true);
-    struct header *header = (struct header *)frame_buffer(&tx, n);
-    __builtin_memset(header, 0, offsetof(struct header, buffer_count));
-    if (header_bytes == sizeof *header)
-        header->buffer_count = 0;
-    add_buffer(TX, &tx, n, header_bytes + bytes);
+    const uint64_t bus = bus_of(&tx, next_buffer());
+    add_buffer(TX, bus, send_queue_add(&tx_queue, span_of(bytes)) % SEND_QUEUE_ENTRIES, header_bytes + bytes);
 }
 
 static struct header header_for(const struct netdev_tcp *tcp)
@@ -201,23 +208,12 @@ static struct header header_for(const struct netdev_tcp *tcp)
 
 static err_t send_tcp(void *context, const struct netdev_tcp *tcp, const struct netdev_source *source)
 {
-    if (!make_space((header_bytes + tcp->bytes + tx.each_bytes - 1) / tx.each_bytes))
+    void *frame = begin_sending(header_for(tcp), tcp->bytes);
+    if (!frame)
         return E_FULL;
-    struct virtqueue_piece pieces[NETDEV_PARTS_MAX];
-    const uintptr_t first = tx_free[tx_free_count - 1];
-    uint32_t count = 0;
-    *(struct header *)frame_buffer(&tx, (uint32_t)first) = header_for(tcp);
-    for (uint32_t done = 0, start = header_bytes; done < tcp->bytes; start = 0) {
-        const bool is_last = tcp->bytes - done <= tx.each_bytes - start;
-        const uint32_t bytes = is_last ? tcp->bytes - done : tx.each_bytes - start, n = use_buffer(bytes, is_last);
-        const uint32_t apart = pieces_of(TX) == 1 ? 0 : start;
-        netdev_copy(source, done, frame_buffer(&tx, n) + start, bytes);
-        if (apart)
-            pieces[count++] = (struct virtqueue_piece){frame_buffer_bus(&tx, n), apart, false};
-        pieces[count++] = (struct virtqueue_piece){frame_buffer_bus(&tx, n) + apart, start + bytes - apart, false};
-        done += bytes;
-    }
-    return virtqueue_add(&virtio.queues[TX], pieces, count, (void *)first);
+    netdev_copy(source, 0, frame, tcp->bytes);
+    send(context, tcp->bytes);
+    return E_OK;
 }
 
 static void send_end(void *context)
@@ -280,6 +276,14 @@ static uint32_t entries_of(uint32_t queue)
     return queue == RX && (virtio.features & F_MERGE) ? RX_ENTRIES : ENTRIES;
 }
 
+/* Each buffer of a frame costs work, so a device that delivers frames of 64 KiB gets large ones if memory allows. */
+static err_t make_receive_buffers(struct driver *driver, uint32_t mtu)
+{
+    if ((virtio.features & F_RX_LARGE) && frame_buffers_fit(&rx, driver, entries_of(RX), NETDEV_MTU_MAX) == E_OK)
+        return E_OK;
+    return frame_buffers_fit(&rx, driver, entries_of(RX), virtio.features & F_MERGE ? NETDEV_MTU_DEFAULT : mtu);
+}
+
 static err_t start_queues(struct driver *driver, uint32_t mtu)
 {
     err_t err = virtio_queue(&virtio, RX, entries_of(RX), RX);
@@ -288,9 +292,9 @@ static err_t start_queues(struct driver *driver, uint32_t mtu)
     if (err == E_OK)
         err = virtio_config_interrupt(&virtio, CONFIG_VECTOR);
     if (err == E_OK)
-        err = frame_buffers_fit(&rx, driver, entries_of(RX), virtio.features & F_MERGE ? NETDEV_MTU_DEFAULT : mtu);
+        err = driver_dma(driver, TX_LAP_BYTES + span_of(NETDEV_LARGE_FRAME_MAX), &tx.memory, &tx.bus);
     if (err == E_OK)
-        err = frame_buffers_fit(&tx, driver, ENTRIES, mtu);
+        err = make_receive_buffers(driver, mtu);
     return err;
 }
 
@@ -304,11 +308,6 @@ static void read_mtu(struct netdev_hardware *hardware)
         hardware->mtu = mtu < NETDEV_MTU_MAX ? mtu : NETDEV_MTU_MAX;
     else if (virtio.features & F_MERGE)
         hardware->mtu_max = NETDEV_MTU_MAX;
-}
-
-static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
-{
-    return frame_buffers_fit(&tx, virtio.driver, ENTRIES, mtu);
 }
 
 static uint32_t buffers_of(uint32_t queue)
@@ -330,8 +329,7 @@ static err_t negotiate(struct driver *driver)
 
 static struct netdev_offloads offloads_with(uint64_t tso)
 {
-    return (struct netdev_offloads){virtio.features & F_TX_SUM,
-                                    virtio.features & tso ? tx_free_count / 2 * FRAME_BUFFER_SMALL : 0};
+    return (struct netdev_offloads){virtio.features & F_TX_SUM, virtio.features & tso ? NETDEV_LARGE_FRAME_MAX : 0};
 }
 
 static err_t start(struct driver *driver, struct netdev_hardware *hardware)
@@ -349,8 +347,6 @@ static err_t start(struct driver *driver, struct netdev_hardware *hardware)
         return err;
     for (uint32_t n = buffers_of(RX); n-- > 0;)
         post_receive(n);
-    for (uint32_t n = buffers_of(TX); n-- > 0;)
-        tx_free[tx_free_count++] = n;
     hardware->offloads[0] = offloads_with(F_TSO_IPV4);
     hardware->offloads[1] = offloads_with(F_TSO_IPV6);
     virtqueue_interrupts(&virtio.queues[TX], false);
@@ -369,7 +365,7 @@ const char driver_name[] = "virtio_net";
 err_t driver_main(struct driver *driver)
 {
     static struct netdev_hardware hardware = {.mtu = NETDEV_MTU_DEFAULT,
-                                              .configure = configure,
+
                                               .send_room = send_room,
                                               .send = send,
                                               .send_tcp = send_tcp,

@@ -1,20 +1,13 @@
 #include <base/ring.h>
 
-enum { RECORD_ALIGN = 8, LENGTH_BYTES = 4 };
-
 static uint64_t load(const uint64_t *shared)
 {
     return __atomic_load_n(shared, __ATOMIC_ACQUIRE);
 }
 
-static uint32_t record_span(uint32_t bytes)
-{
-    return (LENGTH_BYTES + bytes + RECORD_ALIGN - 1) & ~(uint32_t)(RECORD_ALIGN - 1);
-}
-
 static bool positions_possible(uint64_t head, uint64_t tail, uint32_t capacity)
 {
-    return head - tail <= capacity && head % RECORD_ALIGN == 0 && tail % RECORD_ALIGN == 0;
+    return head - tail <= capacity && head % RING_RECORD_ALIGN == 0 && tail % RING_RECORD_ALIGN == 0;
 }
 
 static bool capacity_possible(uint32_t capacity)
@@ -60,24 +53,25 @@ static err_t consumer_used(struct ring_end *end, uint32_t *used_out)
     return E_OK;
 }
 
+/* The usual case copies `bytes` as it is given, so that the compiler can inline the copy of a constant size. */
 static void copy_in(struct ring_end *end, uint64_t position, const void *from, uint32_t bytes)
 {
-    uint32_t at = (uint32_t)position & (end->capacity - 1);
-    uint32_t first = end->capacity - at < bytes ? end->capacity - at : bytes;
-    if (first > 0)
+    const uint32_t at = (uint32_t)position & (end->capacity - 1), first = end->capacity - at;
+    if (__builtin_expect(bytes > first, false)) {
         __builtin_memcpy(end->bytes + at, from, first);
-    if (bytes > first)
         __builtin_memcpy(end->bytes, (const uint8_t *)from + first, bytes - first);
+    } else if (bytes > 0)
+        __builtin_memcpy(end->bytes + at, from, bytes);
 }
 
 static void copy_out(const struct ring_end *end, uint64_t position, void *to, uint32_t bytes)
 {
-    uint32_t at = (uint32_t)position & (end->capacity - 1);
-    uint32_t first = end->capacity - at < bytes ? end->capacity - at : bytes;
-    if (first > 0)
+    const uint32_t at = (uint32_t)position & (end->capacity - 1), first = end->capacity - at;
+    if (__builtin_expect(bytes > first, false)) {
         __builtin_memcpy(to, end->bytes + at, first);
-    if (bytes > first)
         __builtin_memcpy((uint8_t *)to + first, end->bytes, bytes - first);
+    } else if (bytes > 0)
+        __builtin_memcpy(to, end->bytes + at, bytes);
 }
 
 err_t ring_reserve(struct ring_end *end, uint64_t bytes)
@@ -86,18 +80,18 @@ err_t ring_reserve(struct ring_end *end, uint64_t bytes)
     if (bytes > end->capacity / 4)
         return E_TOO_LONG;
     err_t err = producer_used(end, &used);
-    return err == E_OK && end->capacity - used < record_span((uint32_t)bytes) ? E_FULL : err;
+    return err == E_OK && end->capacity - used < ring_record_span((uint32_t)bytes) ? E_FULL : err;
 }
 
 void ring_write(struct ring_end *end, uint32_t offset, const void *from, uint32_t bytes)
 {
-    copy_in(end, end->position + LENGTH_BYTES + offset, from, bytes);
+    copy_in(end, end->position + RING_LENGTH_BYTES + offset, from, bytes);
 }
 
 void ring_commit(struct ring_end *end, uint32_t bytes)
 {
-    copy_in(end, end->position, &bytes, LENGTH_BYTES);
-    end->position += record_span(bytes);
+    __builtin_memcpy(end->bytes + (end->position & (end->capacity - 1)), &bytes, sizeof bytes); /* it never wraps */
+    end->position += ring_record_span(bytes);
     end->changed = 1;
     __atomic_store_n(&end->header->head, end->position, __ATOMIC_RELEASE);
 }
@@ -121,8 +115,8 @@ err_t ring_peek(struct ring_end *end, uint32_t *bytes_out)
         return err;
     if (used == 0)
         return E_AGAIN;
-    copy_out(end, end->position, &bytes, LENGTH_BYTES);
-    if (bytes > end->capacity / 4 || record_span(bytes) > used) {
+    bytes = *(const volatile uint32_t *)(end->bytes + (end->position & (end->capacity - 1)));
+    if (bytes > end->capacity / 4 || ring_record_span(bytes) > used) {
         end->broken = 1;
         return E_BAD_MESSAGE;
     }
@@ -132,12 +126,12 @@ err_t ring_peek(struct ring_end *end, uint32_t *bytes_out)
 
 void ring_copy(const struct ring_end *end, uint32_t offset, void *to, uint32_t bytes)
 {
-    copy_out(end, end->position + LENGTH_BYTES + offset, to, bytes);
+    copy_out(end, end->position + RING_LENGTH_BYTES + offset, to, bytes);
 }
 
 void ring_drop(struct ring_end *end, uint32_t bytes)
 {
-    end->position += record_span(bytes);
+    end->position += ring_record_span(bytes);
     end->changed = 1;
     __atomic_store_n(&end->header->tail, end->position, __ATOMIC_RELEASE);
 }
@@ -200,5 +194,5 @@ bool ring_producer_may_sleep(struct ring_end *producer, uint32_t bytes)
 {
     uint32_t used;
     set_flag(&producer->header->producer_waiting);
-    return producer_used(producer, &used) != E_OK || producer->capacity - used < record_span(bytes);
+    return producer_used(producer, &used) != E_OK || producer->capacity - used < ring_record_span(bytes);
 }

@@ -1,6 +1,5 @@
 /* A radix heap. A timer is in the list of the highest bit in which its time differs from that of the last run. When the
  * clock changes that bit, the timer expires or moves to a lower list. */
-#include <os/syscall.h>
 #include <port/timer.h>
 
 #include <stddef.h>
@@ -15,7 +14,7 @@ static uint64_t reading_us;         /* 0: none */
 uint64_t timer_now_us(void)
 {
     if (!reading_us)
-        reading_us = os_clock(CLOCK_ID_MONOTONIC_NS) / 1000;
+        reading_us = port_clock_ns() / 1000;
     return reading_us;
 }
 

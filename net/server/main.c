@@ -144,6 +144,13 @@ static void arm_timer(uint64_t now)
     os_control(net.notification, OP_NOTIFICATION_TIMER, at, BIT_TIMER, 0, 0);
 }
 
+static void deliver_own_packets(void)
+{
+    for (struct netif *netif = netif_list; netif; netif = netif->next)
+        if (netif->loop_first)
+            netif_poll(netif);
+}
+
 /* After every message: time passes, frames leave, the others are woken. This overwrites the IPC buffer, so a handler
  * whose answer has inline bytes sends it itself. */
 static void after(struct server *server)
@@ -152,7 +159,7 @@ static void after(struct server *server)
     timers_run(timer_now_us());
     peer_output();
     do
-        netif_poll_all();
+        deliver_own_packets();
     while (sockets_progress() || flows_send() || views_yield());
     views_show();
     card_flush();

@@ -33,8 +33,22 @@ struct netdev_frame {
     uint16_t segment_bytes;
 };
 
+/* Version 3 adds the pool to version 2. It is all of the Memory that follows the rings. The two rings may differ in
+ * capacity. */
+#define NETDEV_VERSION_POOL 3u
+
+/* To the driver, with NETDEV_TCP_SUM: the TCP data is in the pool, and stays there until the record is removed. The
+ * record still has the frame's full length, but only a struct netdev_pieces follows the TCP header. */
+#define NETDEV_IN_POOL 2u
+#define NETDEV_PIECES  4u
+
+/* The ranges of the pool that make up the data, in order. An unused one is empty. */
+struct netdev_pieces {
+    uint32_t offsets[NETDEV_PIECES], bytes[NETDEV_PIECES];
+};
+
 struct netdev_shared {
-    uint32_t version; /* 1, or NETDEV_VERSION_OFFLOADS */
+    uint32_t version; /* 1, NETDEV_VERSION_OFFLOADS or NETDEV_VERSION_POOL */
     uint32_t link_up;
     uint64_t rx_dropped, tx_dropped;
     uint8_t reserved[40];

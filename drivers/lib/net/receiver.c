@@ -162,15 +162,21 @@ static bool append(struct receiver *r, const struct arrival *frame, const struct
 {
     const uint8_t *headers = frame->parts[0].at, flags = headers[tcp->tcp_at + TCP_FLAGS];
     const uint32_t at = r->open.bytes ? r->open.bytes : tcp->data_at, data_bytes = tcp->bytes - tcp->data_at;
+    const bool is_last = flags != TCP_ACK || data_bytes == 0;
     if (ring_reserve(&r->ring, PREFIX_BYTES + at + data_bytes) != E_OK)
         return false;
+    if (is_last && !r->open.bytes) { /* nothing is merged, so the headers stay as they are */
+        write_range(r, PREFIX_BYTES, frame, 0, tcp->bytes);
+        commit(r, NETDEV_TCP_SUM, tcp->bytes);
+        return true;
+    }
     if (!r->open.bytes)
         open_record(r, headers, tcp);
     write_range(r, PREFIX_BYTES + at, frame, tcp->data_at, tcp->bytes);
     r->open.bytes = at + data_bytes;
     r->headers[tcp->tcp_at + TCP_FLAGS] = flags;
     tcp_frame_advance(r->headers, tcp, data_bytes);
-    if (flags != TCP_ACK || data_bytes == 0)
+    if (is_last)
         receiver_flush(r);
     return true;
 }

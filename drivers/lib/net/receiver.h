@@ -25,7 +25,7 @@ struct arrival {
 
 struct receiver {
     struct ring_end ring;
-    bool offloads;                       /* the ring has version 2 */
+    bool offloads;                       /* the ring has version 2 or 3 */
     struct netdev_tcp open;              /* `bytes` is 0 if no record is open */
     uint8_t headers[TCP_HEADERS_MAX];    /* of that record, but with the sequence number that follows it */
     uint8_t may_differ[TCP_HEADERS_MAX]; /* a mask over them */

@@ -20,6 +20,21 @@ static uint32_t data_left(const struct sender *s)
     return s->tcp.bytes - s->tcp.data_at - s->data_sent;
 }
 
+/* False unless they are within the pool, and are as long as the data. */
+static bool read_pieces(struct sender *s)
+{
+    uint64_t total = 0;
+    if (data_left(s) < sizeof s->pieces)
+        return false;
+    ring_copy(&s->ring, frame_at(s) + s->tcp.data_at, &s->pieces, sizeof s->pieces);
+    for (uint32_t n = 0; n < NETDEV_PIECES; n++) {
+        if ((uint64_t)s->pieces.offsets[n] + s->pieces.bytes[n] > s->pool_bytes)
+            return false;
+        total += s->pieces.bytes[n];
+    }
+    return total == data_left(s);
+}
+
 /* False if the NIC cannot send it. */
 static bool open_record(struct sender *s, uint32_t frame_max)
 {
@@ -35,6 +50,9 @@ static bool open_record(struct sender *s, uint32_t frame_max)
     if (!tcp_frame_parse(s->headers, present, bytes, &s->tcp))
         return false;
     s->data_sent = 0;
+    s->in_pool = s->pool && (wanted.flags & NETDEV_IN_POOL);
+    if (s->in_pool && !read_pieces(s))
+        return false;
     s->tcp.segment_bytes = lesser(wanted.segment_bytes ? wanted.segment_bytes : bytes, frame_max - s->tcp.data_at);
     return bytes <= (wanted.segment_bytes ? NETDEV_LARGE_FRAME_MAX : frame_max);
 }
@@ -51,10 +69,29 @@ static struct netdev_tcp next_headers(const struct sender *s, uint8_t *to, uint3
     return tcp_frame_cut(to, &s->tcp, s->data_sent, most, s->data_sent / s->tcp.segment_bytes);
 }
 
+static void copy_pieces(const struct sender *s, uint32_t offset, uint8_t *to, uint32_t bytes)
+{
+    for (uint32_t n = 0; bytes > 0; n++) {
+        if (offset >= s->pieces.bytes[n]) {
+            offset -= s->pieces.bytes[n];
+            continue;
+        }
+        const uint32_t part = lesser(bytes, s->pieces.bytes[n] - offset);
+        memcpy(to, s->pool + s->pieces.offsets[n] + offset, part);
+        to += part;
+        bytes -= part;
+        offset = 0;
+    }
+}
+
+/* `offset` is within the data that is left. */
 static void copy_data(const struct sender *s, uint32_t offset, void *to, uint32_t bytes)
 {
-    ASSERT(s->data_sent + offset + bytes <= s->tcp.bytes);
-    ring_copy(&s->ring, sizeof(struct netdev_frame) + s->data_sent + offset, to, bytes);
+    ASSERT(offset + bytes <= data_left(s));
+    if (s->in_pool)
+        copy_pieces(s, s->data_sent + offset, to, bytes);
+    else
+        ring_copy(&s->ring, sizeof(struct netdev_frame) + s->tcp.data_at + s->data_sent + offset, to, bytes);
 }
 
 static void note_sent(struct sender *s, const struct netdev_tcp *part)
@@ -67,9 +104,11 @@ static void note_sent(struct sender *s, const struct netdev_tcp *part)
 void netdev_copy(const struct netdev_source *source, uint32_t offset, void *to, uint32_t bytes)
 {
     const uint32_t data_at = source->sender->tcp.data_at;
-    copy_data(source->sender, offset, to, bytes);
-    if (offset < data_at)
-        memcpy(to, source->headers + offset, lesser(bytes, data_at - offset));
+    const uint32_t of_headers = offset < data_at ? lesser(bytes, data_at - offset) : 0;
+    if (of_headers)
+        memcpy(to, source->headers + offset, of_headers);
+    if (bytes > of_headers)
+        copy_data(source->sender, offset + of_headers - data_at, (uint8_t *)to + of_headers, bytes - of_headers);
 }
 
 static err_t send_offloaded(struct sender *s)
@@ -106,7 +145,7 @@ static bool send_next(struct sender *s)
     if (s->is_tcp) {
         const struct netdev_tcp part = next_headers(s, frame, s->tcp.segment_bytes);
         bytes = part.bytes;
-        copy_data(s, part.data_at, frame + part.data_at, bytes - part.data_at);
+        copy_data(s, 0, frame + part.data_at, bytes - part.data_at);
         tcp_frame_finish_sum(frame, &part);
         note_sent(s, &part);
     } else {

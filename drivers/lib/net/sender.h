@@ -1,7 +1,7 @@
 /* From the client's ring to the NIC. What the NIC cannot do of checksums and segmentation is done here.
  *
- * A record stays in the ring until its last segment is sent. The client can still write to it, so its length and
- * headers are read once. */
+ * A record stays in the ring until its last segment is sent. The client can still write to it, so its length,
+ * headers and pieces are read once. */
 #pragma once
 
 #include "tcp_frame.h"
@@ -12,9 +12,12 @@ struct sender {
     struct ring_end ring;
     struct netdev_hardware *hardware;
     uint64_t *dropped;
-    bool offloads;         /* the ring has version 2 */
+    const uint8_t *pool;
+    uint64_t pool_bytes;
+    bool offloads;         /* the ring has version 2 or 3 */
     uint32_t record_bytes; /* of the open record; 0: none */
-    bool is_tcp;
+    bool is_tcp, in_pool;
+    struct netdev_pieces pieces;
     struct netdev_tcp tcp;
     uint32_t data_sent;
     uint8_t headers[TCP_HEADERS_MAX];

@@ -5,7 +5,9 @@
 #include "../../peer/peer.h"
 #include "../tcp/flow.h"
 #include "frames.h"
+#include "loans.h"
 #include "nic_choice.h"
+#include "send_pool.h"
 
 #include <abi/netdev.h>
 #include <base/ring.h>
@@ -33,37 +35,51 @@ static struct {
     bool added;
 } card;
 
+static void free_rings(void)
+{
+    if (!card.memory.at)
+        return;
+    card.lost += card.shared->rx_dropped + card.shared->tx_dropped;
+    loans_end();
+    send_pool_end();
+    os_memory_destroy(&card.memory);
+}
+
 static void detach(void)
 {
     net.card = false;
     netif_set_link_down(&net.netif);
-    if (card.memory.at) {
-        card.lost += card.shared->rx_dropped + card.shared->tx_dropped;
-        os_memory_destroy(&card.memory);
-    }
+    free_rings();
     if (card.to_driver)
         os_handle_close(card.to_driver);
     if (card.driver)
         os_handle_close(card.driver);
     card.driver = card.to_driver = HANDLE_NONE;
-    card.memory.at = NULL;
 }
 
 static err_t make_rings(uint32_t version)
 {
-    const bool is_large = version == NETDEV_VERSION_OFFLOADS && heap_bytes() >= LARGE_HEAP_BYTES;
+    const bool is_large = version >= NETDEV_VERSION_OFFLOADS && heap_bytes() >= LARGE_HEAP_BYTES;
     const uint32_t capacity = is_large ? LARGE_RING_BYTES : NETDEV_RING_BYTES;
-    err_t err = os_memory_create(sizeof *card.shared + 2ull * capacity, 0, &card.memory);
+    uint32_t rx_bytes = capacity, pool_bytes = 0;
+    if (version == NETDEV_VERSION_POOL) { /* on a large node, a connection's whole window can be on loan */
+        rx_bytes = 2 * (is_large ? TCP_WND : capacity);
+        pool_bytes = send_pool_wanted_bytes();
+    }
+    err_t err = os_memory_create(sizeof *card.shared + rx_bytes + capacity + pool_bytes, 0, &card.memory);
     if (err != E_OK)
         return err;
     card.shared = card.memory.at;
     uint8_t *bytes = (uint8_t *)(card.shared + 1);
     card.shared->version = version;
-    net.offloads = version == NETDEV_VERSION_OFFLOADS;
-    ring_create(&card.shared->rx, capacity);
+    net.offloads = version >= NETDEV_VERSION_OFFLOADS;
+    memset(bytes, 0, rx_bytes); /* any traffic would touch all of these pages in time */
+    ring_create(&card.shared->rx, rx_bytes);
     ring_create(&card.shared->tx, capacity);
-    ring_attach(&card.rx, &card.shared->rx, bytes, capacity, true);
-    ring_attach(&card.tx, &card.shared->tx, bytes + capacity, capacity, false);
+    ring_attach(&card.rx, &card.shared->rx, bytes, rx_bytes, true);
+    ring_attach(&card.tx, &card.shared->tx, bytes + rx_bytes, capacity, false);
+    loans_start(&card.rx, rx_bytes - capacity);
+    send_pool_start(&card.tx, bytes + rx_bytes + capacity, pool_bytes);
     return E_OK;
 }
 
@@ -167,11 +183,10 @@ static err_t attach_version(handle_t driver, uint32_t version)
 static err_t attach(handle_t driver)
 {
     card.driver = driver;
-    err_t err = attach_version(driver, NETDEV_VERSION_OFFLOADS);
-    if (err == E_INVALID && card.memory.at) {
-        os_memory_destroy(&card.memory);
-        card.memory.at = NULL;
-        err = attach_version(driver, 1);
+    err_t err = E_INVALID;
+    for (uint32_t version = NETDEV_VERSION_POOL; version > 0 && (err == E_INVALID || err == E_NO_MEMORY); version--) {
+        free_rings();
+        err = attach_version(driver, version);
     }
     if (err != E_OK)
         detach();

@@ -3,6 +3,8 @@
 
 #include "../../peer/peer.h"
 #include "../server.h"
+#include "loans.h"
+#include "send_pool.h"
 
 #include <abi/netdev.h>
 #include <os/log.h>
@@ -10,6 +12,7 @@
 #include <string.h>
 
 enum { ADDRESS_BYTES = 2 * ETH_HWADDR_LEN, VLAN_ID_MASK = 0xfff };
+enum { LENT_BYTES_MIN = 4096, HEADERS_MAX = SIZEOF_ETH_HDR + 60 + 60 }; /* IPv4 and TCP with all options */
 
 /* The start of a record, if it has both optional parts: `offloads`, and the last two fields. */
 struct record_head {
@@ -66,18 +69,24 @@ err_t frame_put(struct ring_end *tx, const struct pbuf *p)
                                .tag = lwip_htons((uint16_t)net.vlan)};
     uint32_t at = sizeof head - omitted_bytes() - (net.vlan ? 0 : SIZEOF_VLAN_HDR);
     OS_ASSERT(p->len >= SIZEOF_ETH_HDR);
-    const err_t err = ring_reserve(tx, at + p->tot_len - ADDRESS_BYTES);
+    const uint32_t record_bytes = at + p->tot_len - ADDRESS_BYTES;
+    const err_t err = ring_reserve(tx, record_bytes);
     if (err != E_OK)
         return err;
     net.sent_frames++;
     net.sent_bytes += p->tot_len;
+    struct netdev_pieces pieces;
+    const bool in_pool = head.offloads.flags && send_pool_refer(p->next, &pieces);
+    head.offloads.flags |= in_pool ? NETDEV_IN_POOL : 0;
     memcpy(head.addresses, p->payload, ADDRESS_BYTES);
     ring_write(tx, 0, (uint8_t *)&head + omitted_bytes(), at);
-    for (uint32_t skipped = ADDRESS_BYTES; p; p = p->next, skipped = 0) {
+    for (uint32_t skipped = ADDRESS_BYTES; p; p = in_pool ? NULL : p->next, skipped = 0) {
         ring_write(tx, at, (const uint8_t *)p->payload + skipped, p->len - skipped);
         at += p->len - skipped;
     }
-    ring_commit(tx, at);
+    if (in_pool)
+        ring_write(tx, at, &pieces, sizeof pieces);
+    ring_commit(tx, record_bytes);
     return E_OK;
 }
 
@@ -97,6 +106,35 @@ static struct pbuf *copy_frame(const struct ring_end *rx, const struct record_he
     return p || !frame_is_vital(frame, bytes) ? p : peer_receive_buffer(frame, bytes);
 }
 
+static uint16_t tcp_data_at(const uint8_t frame[HEADERS_MAX])
+{
+    const uint8_t *ip = frame + SIZEOF_ETH_HDR;
+    const uint8_t *tcp =
+        ip + (read_u16(frame + ADDRESS_BYTES) == ETHTYPE_IP ? IPH_HL_BYTES((const struct ip_hdr *)ip) : IP6_HLEN);
+    return (uint16_t)(tcp - frame + LWIP_MAX(TCPH_HDRLEN_BYTES((const struct tcp_hdr *)tcp), TCP_HLEN));
+}
+
+/* A copy of the headers of a large TCP frame, followed by a loan of its data. NULL: the frame has to be copied. */
+static struct pbuf *borrow_frame(const struct ring_end *rx, const struct record_head *head, uint32_t rest, uint32_t end)
+{
+    const uint32_t bytes = ADDRESS_BYTES + end - rest;
+    if (bytes < LENT_BYTES_MIN || bytes > NETDEV_LARGE_FRAME_MAX || !(head->offloads.flags & NETDEV_TCP_SUM))
+        return NULL;
+    struct pbuf *p = copy_frame(rx, head, rest, rest + HEADERS_MAX - ADDRESS_BYTES), *data = NULL;
+    if (!p)
+        return NULL;
+    if (frame_is_tcp(p->payload, p->len)) {
+        p->tot_len = p->len = tcp_data_at(p->payload);
+        data = loan_take(rest + p->len - ADDRESS_BYTES, (uint16_t)(bytes - p->len));
+    }
+    if (!data) {
+        pbuf_free(p);
+        return NULL;
+    }
+    pbuf_cat(p, data);
+    return p;
+}
+
 /* A tag with id 0 carries only a priority, and counts as none. */
 bool frame_take(struct ring_end *rx, uint32_t bytes)
 {
@@ -106,8 +144,10 @@ bool frame_take(struct ring_end *rx, uint32_t bytes)
     const bool tagged = head.type == PP_HTONS(ETHTYPE_VLAN);
     const bool is_ours = (tagged ? lwip_ntohs(head.tag) & VLAN_ID_MASK : 0u) == net.vlan;
     const uint32_t rest = head_bytes - (tagged ? 0 : SIZEOF_VLAN_HDR);
-    struct pbuf *p = is_ours ? copy_frame(rx, &head, rest, bytes) : NULL;
-    ring_drop(rx, bytes);
+    struct pbuf *p = is_ours ? borrow_frame(rx, &head, rest, bytes) : NULL;
+    if (is_ours && !p)
+        p = copy_frame(rx, &head, rest, bytes);
+    loans_pass(bytes);
     if (!p)
         return !is_ours;
     net.received_frames++;

@@ -1,4 +1,5 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
+#include "../interface/loans.h"
 #include "../sockets/socket.h"
 
 enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255 };
@@ -56,8 +57,12 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         peer_finished(s);
         return ERR_OK;
     }
-    if (input_adopt(s, p)) {
+    struct pbuf *data = p->len ? p : p->next; /* the headers may have had a pbuf of their own */
+    if (data && input_adopt(s, data)) {
+        loan_follow(data, &s->input_last->data);
         flow_received(pcb, p->tot_len, s->input_bytes);
+        pbuf_ref(data);
+        pbuf_free(p);
         return ERR_OK;
     }
     const bool offered_again = pcb->state <= CLOSE_WAIT;

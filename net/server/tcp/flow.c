@@ -58,10 +58,8 @@ static void schedule(struct flow *f)
         join(f, &due);
 }
 
-bool flows_send(void)
+static __attribute__((noinline)) bool send_listed(void)
 {
-    if (!due.first && !waiting.first)
-        return false;
     const uint64_t now_us = timer_now_us();
     bool any = due.first != NULL;
     enum sending result;
@@ -83,6 +81,11 @@ bool flows_send(void)
             conclude(f, now_us);
     }
     return any;
+}
+
+bool flows_send(void)
+{
+    return (due.first || waiting.first) && send_listed();
 }
 
 bool flows_wait_for_nic(void)

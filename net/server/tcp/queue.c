@@ -1,13 +1,20 @@
 /* A connection's queue of bytes to send. They stay until they are acknowledged. */
+#include "../interface/send_pool.h"
 #include "state.h"
 
-enum { BLOCK_BYTES_MAX = 64 * 1024 };
+enum { BLOCK_BYTES_MAX = 64 * 1024, SHARED_BYTES_MIN = 16 * 1024 };
 
 struct queue_block {
     struct queue_block *next;
     uint32_t start, bytes, capacity;
-    uint8_t data[];
+    uint8_t *data; /* it follows the block, or is in the driver's pool */
 };
+
+static void free_block(struct queue_block *block)
+{
+    send_pool_return(block->data);
+    heap_free(block);
+}
 
 uint32_t flow_queued(const struct tcp_pcb *pcb)
 {
@@ -32,11 +39,14 @@ err_t flow_write(struct tcp_pcb *pcb, uint32_t bytes, flow_fill *fill, const voi
         block = heap_allocate(sizeof *block + capacity);
         if (!block)
             return E_FULL;
-        *block = (struct queue_block){.start = pcb->snd_lbb, .capacity = capacity};
+        *block = (struct queue_block){.start = pcb->snd_lbb, .capacity = capacity, .data = (uint8_t *)(block + 1)};
+        if (capacity >= SHARED_BYTES_MIN && sender_uses_nic(pcb))
+            send_pool_borrow(&block->data, capacity);
     }
     const err_t err = fill(context, block->data + block->bytes, bytes);
     if (err != E_OK) {
-        heap_free(block == q->last ? NULL : block);
+        if (block != q->last)
+            free_block(block);
         return err;
     }
     if (block != q->last) {
@@ -73,6 +83,6 @@ void queue_release(struct queue *q, struct share *payer, uint32_t sequence)
         if (q->last == block)
             q->last = NULL;
         share_refund(payer, sizeof *block + block->capacity);
-        heap_free(block);
+        free_block(block);
     }
 }

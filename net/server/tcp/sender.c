@@ -21,6 +21,11 @@ static struct path path_of(const struct tcp_pcb *pcb)
     return path;
 }
 
+bool sender_uses_nic(const struct tcp_pcb *pcb)
+{
+    return path_of(pcb).uses_nic;
+}
+
 static struct pbuf *refer_to(const struct tcp_pcb *pcb, uint32_t start, uint32_t end)
 {
     struct pbuf *chain = NULL;
@@ -88,15 +93,13 @@ static bool waits_for_more(const struct flow *f, uint32_t bytes, uint32_t mss)
     return bytes < mss && !(f->pcb->flags & (TF_NODELAY | TF_FIN)) && TCP_SEQ_GT(f->small_end, f->pcb->lastack);
 }
 
-enum sending sender_next(struct flow *f, bool others_wait, uint64_t now_us)
+static __attribute__((noinline)) enum sending send_frame(struct flow *f, bool others_wait, uint64_t now_us)
 {
     const struct tcp_pcb *pcb = f->pcb;
     struct run *lost = f->board.bytes[LOST] ? f->board.first : NULL;
     while (lost && lost->fate != LOST)
         lost = lost->next;
     const uint32_t start = lost ? lost->start : pcb->snd_nxt, waiting = (lost ? lost->end : pcb->snd_lbb) - start;
-    if (!waiting)
-        return SENT_NOTHING;
     const struct path path = path_of(pcb);
     const uint32_t allowed = recovery_allowance(f, now_us), offered = window_from(pcb, start);
     uint32_t bytes = LWIP_MIN(LWIP_MIN(waiting, path.frame_bytes), LWIP_MIN(allowed, offered));
@@ -109,6 +112,12 @@ enum sending sender_next(struct flow *f, bool others_wait, uint64_t now_us)
         return NIC_IS_BUSY;
     const bool sent = lost ? send_again(f, lost, bytes, &path, now_us) : send_new(f, bytes, &path, now_us);
     return sent ? SENT_FRAME : SENT_NOTHING;
+}
+
+enum sending sender_next(struct flow *f, bool others_wait, uint64_t now_us)
+{
+    const bool has_data = f->board.bytes[LOST] || f->pcb->snd_nxt != f->pcb->snd_lbb;
+    return has_data ? send_frame(f, others_wait, now_us) : SENT_NOTHING;
 }
 
 bool sender_probe(struct flow *f, uint64_t now_us)

@@ -59,6 +59,8 @@ struct datagram {
 extern struct nic {
     bool mirrors;          /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
     bool lacks_offloads;   /* a driver of release 0.4 */
+    bool lacks_pool;       /* a driver of release 0.5 */
+    uint64_t pool_bytes;   /* that it has sent from the pool */
     bool is_stalled;       /* it sends nothing */
     uint32_t credit_bytes; /* that it sends nevertheless */
     bool has_ended;        /* the driver, until the server attaches to its successor */
@@ -74,6 +76,7 @@ extern struct nic {
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */
 bool nic_transmit(void);
 void nic_set_link(bool up);
+void nic_erase_ring(void); /* the frames that the server has received */
 /* These queue a frame for the server. All but the first three add headers and checksums. */
 void nic_receive(const void *frame, uint32_t bytes);
 void nic_receive_packet(const uint8_t *ipv4, uint32_t bytes);

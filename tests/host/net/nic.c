@@ -22,7 +22,7 @@ static uint8_t last_headers[IPV4_BYTES + UDP_BYTES];
 
 static uint32_t head_bytes(void)
 {
-    return shared->version == NETDEV_VERSION_OFFLOADS ? sizeof(struct netdev_frame) : 0;
+    return shared->version >= NETDEV_VERSION_OFFLOADS ? sizeof(struct netdev_frame) : 0;
 }
 
 /* ---- what the server calls ---- */
@@ -68,7 +68,8 @@ err_t netdev_probe(handle_t service, uint64_t deadline, uint64_t *mac_out, uint3
 err_t netdev_attach(handle_t service, uint64_t deadline, handle_t rings, handle_t to_client, handle_t *to_driver_out,
                     uint64_t *mac_out, uint32_t *mtu_out)
 {
-    if (nic.lacks_offloads && ((struct netdev_shared *)memory_at(rings))->version != 1)
+    const uint32_t version = ((struct netdev_shared *)memory_at(rings))->version;
+    if ((nic.lacks_offloads && version != 1) || (nic.lacks_pool && version > NETDEV_VERSION_OFFLOADS))
         return E_INVALID;
     os_handle_close(memory);
     os_handle_close(to_server);
@@ -110,6 +111,11 @@ static void put_frame(const void *frame, uint32_t bytes, uint16_t flags)
     shared->rx_dropped += ring_put(&rx, &(struct netdev_frame){.flags = flags}, head_bytes(), frame, bytes) != E_OK;
     if (ring_must_wake_consumer(&rx))
         os_signal(to_server, NETDEV_BIT_DATA);
+}
+
+void nic_erase_ring(void)
+{
+    memset(rx.bytes, 0, rx.capacity);
 }
 
 void nic_receive(const void *frame, uint32_t bytes)
@@ -310,6 +316,20 @@ static void take_segments(const uint8_t *large, uint32_t bytes, uint32_t segment
     } while (at < bytes);
 }
 
+static void fill_from_pool(uint8_t *frame, uint32_t bytes)
+{
+    struct netdev_pieces pieces;
+    uint8_t *at =
+        frame + ETHERNET_BYTES + (get_big_endian(frame + ETHERNET_TYPE, 2) == TYPE_IPV4 ? IPV4_BYTES : IPV6_BYTES);
+    at += (size_t)(at[TCP_LENGTH] >> 4) * 4;
+    memcpy(&pieces, at, sizeof pieces);
+    for (uint32_t n = 0; n < NETDEV_PIECES; at += pieces.bytes[n++]) {
+        memcpy(at, tx.bytes + tx.capacity + pieces.offsets[n], pieces.bytes[n]);
+        nic.pool_bytes += pieces.bytes[n];
+    }
+    ASSERT(shared->version == NETDEV_VERSION_POOL && at == frame + bytes);
+}
+
 bool nic_transmit(void)
 {
     static uint8_t frame[NETDEV_LARGE_FRAME_MAX];
@@ -323,6 +343,8 @@ bool nic_transmit(void)
         struct netdev_frame head = {0};
         ring_copy(&tx, 0, &head, head_bytes());
         ring_copy(&tx, head_bytes(), frame, bytes - head_bytes());
+        if (head.flags & NETDEV_IN_POOL)
+            fill_from_pool(frame, bytes - head_bytes());
         ring_drop(&tx, bytes);
         if ((head.flags & NETDEV_TCP_SUM) && get_big_endian(frame + ETHERNET_TYPE, 2) == TYPE_IPV4)
             take_segments(frame, bytes - head_bytes(), head.segment_bytes);

@@ -2,9 +2,9 @@
 NET_HOST := $(HOST_OUT)/net/server
 NET_HOST_FLAGS := $(FAKE_KERNEL_FLAGS)
 NET_HOST_LDFLAGS := -Wl,--wrap=os_call,--wrap=os_serve,--wrap=heap_allocate,--wrap=heap_allocate_zeroed,--wrap=heap_free
-NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(NET_SOURCES))
+NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(filter-out net/port/clock.c,$(NET_SOURCES)))
 NET_HOST_LWIP := $(patsubst %.c,$(NET_HOST)/%.o,$(LWIP_SOURCES))
-NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,machine.c nic.c path.c process.c) \
+NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,clock.c machine.c nic.c path.c process.c) \
   $(addprefix user/libos/,hosts.c ring_server.c serve.c setting.c stub.c watch.c) $(addprefix lib/base/,crc32c.c drbg.c format.c ring.c sha256.c) \
   $(filter $(foreach name,net socket file capture ring_end,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)

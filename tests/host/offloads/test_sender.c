@@ -80,6 +80,22 @@ static void submit(uint16_t flags, uint32_t each, uint32_t bytes)
     }
 }
 
+static uint8_t pool[NETDEV_PIECES][NETDEV_LARGE_FRAME_MAX];
+
+static void move_to_pool(uint8_t *data, uint32_t bytes)
+{
+    struct netdev_pieces pieces;
+    sender.pool = (const uint8_t *)pool;
+    sender.pool_bytes = sizeof pool;
+    for (uint32_t n = 0, done = 0; n < NETDEV_PIECES; done += pieces.bytes[n++]) {
+        pieces.offsets[n] = n * sizeof *pool;
+        pieces.bytes[n] = n + 1 < NETDEV_PIECES ? below(2) * below(bytes - done + 1) : bytes - done;
+        memcpy(pool[n], data + done, pieces.bytes[n]);
+    }
+    memset(data, 0, bytes);
+    memcpy(data, &pieces, sizeof pieces);
+}
+
 static void test_sums_of_every_length_and_alignment(void)
 {
     for (uint32_t bytes = 0; bytes < 1200; bytes++)
@@ -104,7 +120,10 @@ static void test_segments_equal_the_oracles(void)
         rejects = below(10) == 0;
         const uint32_t bytes = oracle_build(&unsent, frame), id = unsent.id;
         frame[oracle_tcp_at(&unsent) + TCP_SUM] ^= 0x55;
-        submit(NETDEV_TCP_SUM, round % 10 < 2 ? 0 : segment_bytes, bytes);
+        const bool in_pool = unsent.data_bytes >= sizeof(struct netdev_pieces) && below(2);
+        if (in_pool)
+            move_to_pool(frame + oracle_data_at(&unsent), unsent.data_bytes);
+        submit(NETDEV_TCP_SUM | (in_pool ? NETDEV_IN_POOL : 0), round % 10 < 2 ? 0 : segment_bytes, bytes);
         CHECK(unsent.data_bytes == 0 && unsent.id != id);
     }
     CHECK(dropped == 0 && offloaded > 100);
@@ -132,6 +151,21 @@ static void test_impossible_records_are_counted(void)
     CHECK_EQUAL(dropped, 5);
 }
 
+static void test_impossible_pieces_are_counted(void)
+{
+    const struct segment s = {.data_bytes = 100};
+    const struct netdev_pieces wrong[] = {
+        {{0}, {99}}, {{0}, {100, 1}}, {{sizeof pool - 99}, {100}}, {{-50u}, {100}}, {{0}, {-1u, 101}}};
+    const uint32_t bytes = oracle_build(&s, frame);
+    start(true);
+    move_to_pool(frame + oracle_data_at(&s), s.data_bytes);
+    for (uint32_t n = 0; n < sizeof wrong / sizeof *wrong; n++) {
+        memcpy(frame + oracle_data_at(&s), &wrong[n], sizeof *wrong);
+        submit(NETDEV_TCP_SUM | NETDEV_IN_POOL, 0, bytes);
+        CHECK_EQUAL(dropped, n + 1);
+    }
+}
+
 static void test_a_queue_is_bounded_in_bytes_and_frames(void)
 {
     struct send_queue queue = {0};
@@ -150,6 +184,7 @@ int main(void)
     RUN(test_segments_equal_the_oracles);
     RUN(test_plain_frames_pass_in_both_versions);
     RUN(test_impossible_records_are_counted);
+    RUN(test_impossible_pieces_are_counted);
     RUN(test_a_queue_is_bounded_in_bytes_and_frames);
     return 0;
 }

@@ -10,11 +10,14 @@ struct send_queue {
     uint32_t bytes_before[SEND_QUEUE_ENTRIES]; /* a running count at each frame, up to the next one to be queued */
 };
 
+static inline uint32_t send_queue_bytes(const struct send_queue *q)
+{
+    return q->bytes_before[q->queued % SEND_QUEUE_ENTRIES] - q->bytes_before[q->sent % SEND_QUEUE_ENTRIES];
+}
+
 static inline bool send_queue_has_space(const struct send_queue *q)
 {
-    const uint32_t bytes =
-        q->bytes_before[q->queued % SEND_QUEUE_ENTRIES] - q->bytes_before[q->sent % SEND_QUEUE_ENTRIES];
-    return q->queued - q->sent < SEND_QUEUE_ENTRIES - 1 && bytes < NETDEV_QUEUED_BYTES_MAX;
+    return q->queued - q->sent < SEND_QUEUE_ENTRIES - 1 && send_queue_bytes(q) < NETDEV_QUEUED_BYTES_MAX;
 }
 
 /* Returns the frame's running number. */

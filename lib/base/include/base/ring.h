@@ -19,6 +19,13 @@ struct ring_end {
     uint64_t position; /* own: head of a producer, tail of a consumer */
 };
 
+enum { RING_RECORD_ALIGN = 8, RING_LENGTH_BYTES = 4 };
+
+static inline uint32_t ring_record_span(uint32_t bytes)
+{
+    return (RING_LENGTH_BYTES + bytes + RING_RECORD_ALIGN - 1) & ~(uint32_t)(RING_RECORD_ALIGN - 1);
+}
+
 /* Writes the header of a new, empty ring. capacity: a power of two, at least 64. */
 void ring_create(struct ring_header *header, uint32_t capacity);
 

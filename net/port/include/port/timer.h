@@ -18,3 +18,5 @@ void timer_forget_now(void);
 void timer_set(struct timer *t, uint64_t at_us);
 void timers_run(uint64_t now_us);
 uint64_t timers_next_us(void); /* no timer is due before */
+
+uint64_t port_clock_ns(void); /* what timer_now_us reads */
