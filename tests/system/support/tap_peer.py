@@ -44,7 +44,8 @@ def mean_frame_bytes(logs: Path, device: str, conf: str = "") -> tuple[float, fl
     """A guest fetches DATA and sends it back, over IPv4 and IPv6. Returns the mean size of its sent and its received frames."""
     build = Path(paths.build_folder())
     tap, listening, counters = open_namespace()
-    script = "; ".join(f"tcp_mirror {a} {PORT}" for a in ADDRESSES)
+    # The script must not end: the guest would power off while its last bytes are still queued.
+    script = "".join(f"tcp_mirror {a} {PORT}; " for a in ADDRESSES) + "while sleep 60; do true; done"
     with contextlib.ExitStack() as stack:
         stack.callback(os.close, tap)
         listener, statistics = stack.enter_context(socket.socket(fileno=listening)), stack.enter_context(open(counters))
