@@ -136,7 +136,7 @@ bool caches_shrink(void)
 static void move_hands(void)
 {
     static uint32_t pause; /* pages to be supplied until the aging hand moves again */
-    const uint64_t vacant = pages_free() - cached_pages - stocked_pages;
+    const uint64_t vacant = pages_free() - cached_pages - percpu_pages;
     if (vacant > cached_pages)
         return;
     pause = pause ? pause - 1 : 0;

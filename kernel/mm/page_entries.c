@@ -352,9 +352,9 @@ static uint64_t ready_view(const struct region *r, uint64_t page, bool stores)
     return phys != PAGE_NONE && memory_is_paged(m) && page_is_shared(phys) ? PAGE_NONE : phys;
 }
 
-static uint64_t copy_in_stock(const struct process *p, uint64_t phys)
+static uint64_t copy_to_percpu_page(const struct process *p, uint64_t phys)
 {
-    const uint64_t copy = stock_next(p);
+    const uint64_t copy = percpu_pages_next(p);
     if (copy == PAGE_NONE)
         return PAGE_NONE;
     if (phys == page_of_zeros)
@@ -368,18 +368,18 @@ static uint64_t copy_in_stock(const struct process *p, uint64_t phys)
 static bool fill_as_sharer(struct process *p, uint64_t page, bool write, bool exec)
 {
     const struct region *r = vm_region(p, page);
-    if (!r || !(r->flags & access_for(write, exec)) || (r->borrowed && p->lender) || !stock_serves(p) ||
+    if (!r || !(r->flags & access_for(write, exec)) || (r->borrowed && p->lender) || !percpu_pages_serves(p) ||
         !arch_aspace_is_vacant(&p->aspace, page) || continues_run(r, page))
         return false;
     const bool is_own = write && r->private;
     uint64_t phys = ready_view(r, page, write && !r->private);
     if (phys != PAGE_NONE && is_own)
-        phys = copy_in_stock(p, phys);
+        phys = copy_to_percpu_page(p, phys);
     if (phys == PAGE_NONE)
         return false;
     if (!arch_aspace_fill(&p->aspace, page, &phys, 1, flags_after_fault(r, is_own ? PAGE_OWN : 0, write)))
         return true; /* another CPU was faster */
-    stock_note_fault(p, is_own);
+    percpu_pages_note_fault(p, is_own);
     if (is_own)
         place_note_pages(thread_current(), 1);
     if (!write)
@@ -410,7 +410,7 @@ err_t vm_user_fault(uint64_t address, bool write, bool exec)
     if (err != E_OK)
         return err == E_RANGE && pager_await() ? E_OK : err;
     faults_count(p, 1, 0);
-    stock_refill();
+    percpu_pages_refill();
     return E_OK;
 }
 

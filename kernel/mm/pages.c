@@ -148,7 +148,7 @@ uint64_t page_alloc(void)
 uint64_t page_alloc_dirty(void)
 {
     if (!free_count && !caches_shrink())
-        stocks_give_back();
+        percpu_pages_give_back();
     const uint64_t page = first_free(&free_pages, 1);
     if (page == BITSET_NONE)
         return PAGE_NONE;
@@ -220,7 +220,7 @@ uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)
     uint64_t first;
     do
         first = pages <= free_count ? find_run(pages, limit) : BITSET_NONE;
-    while (first == BITSET_NONE && pages <= pages_free() && (stocks_give_back() || caches_shrink()));
+    while (first == BITSET_NONE && pages <= pages_free() && (percpu_pages_give_back() || caches_shrink()));
     if (first == BITSET_NONE)
         return PAGE_NONE;
     mark(first, first + pages, false);
@@ -252,7 +252,7 @@ void page_free(uint64_t phys)
 
 uint64_t pages_free(void)
 {
-    return free_count + stocked_pages + cached_pages;
+    return free_count + percpu_pages + cached_pages;
 }
 uint64_t pages_total(void)
 {

@@ -65,14 +65,14 @@ uint64_t entries_protect(struct region *r, uint64_t start, uint64_t end); /* aft
 err_t entries_move(struct region *to, uint64_t *at, uint64_t end, uint64_t distance, bool prepare);
 /* Gives a region of a child the private pages of `from` that it lacks. The caller flushes both. */
 err_t entries_inherit(struct region *r, struct process *from, uint64_t *at);
-/* Adds faults of user code to the counts of `p`, and charges the pages that they took from a stock. */
+/* Adds faults of user code to the counts of `p`, and charges the pages that they took from a CPU's list. */
 void faults_count(struct process *p, uint32_t faults, uint32_t unpaid_pages);
 
-/* ---- stock.c, for this CPU. All but the first are for sharers of the kernel lock. ---- */
-void stock_refill(void);
-bool stock_serves(const struct process *p);
-uint64_t stock_next(const struct process *p);             /* the page that `p` may take; PAGE_NONE: none */
-void stock_note_fault(struct process *p, bool took_page); /* that page */
+/* ---- percpu_pages.c, for this CPU. All but the first are for sharers of the kernel lock. ---- */
+void percpu_pages_refill(void);
+bool percpu_pages_serves(const struct process *p);
+uint64_t percpu_pages_next(const struct process *p);             /* the page that `p` may take; PAGE_NONE: none */
+void percpu_pages_note_fault(struct process *p, bool took_page); /* that page */
 
 /* ---- loan.c ---- */
 void loan_end(struct process *borrower);

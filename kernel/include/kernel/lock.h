@@ -27,7 +27,7 @@ static inline bool kernel_is_shared(void)
 }
 
 /* What a new holder does for the sharers before it. */
-void stock_settle(uint32_t cpu);
+void percpu_pages_settle(uint32_t cpu);
 void mail_settle(void);
 
 /* For a word that sharers on other CPUs read. They imply no order. */

@@ -30,15 +30,15 @@ uint64_t pages_free(void);
 void pages_free_by_node(uint64_t *counts_out); /* NUMA_NODES_MAX of them */
 uint64_t pages_total(void);
 
-/* Up to 64 dirty pages, for the stocks of mm/stock.c. */
+/* Up to 64 dirty pages, for the lists of mm/percpu_pages.c. */
 struct free_batch {
     uint64_t word, bits; /* page 64 * word + n, for each bit n */
 };
 uint32_t page_alloc_batch(struct free_batch *out); /* returns how many */
 void page_free_batch(const struct free_batch *batch);
-extern uint64_t stocked_pages, cached_pages; /* both count as free */
-bool caches_shrink(void);                    /* false: they had no page to evict */
-bool stocks_give_back(void);                 /* false: they had no pages */
+extern uint64_t percpu_pages, cached_pages; /* both count as free */
+bool caches_shrink(void);                   /* false: they had no page to evict */
+bool percpu_pages_give_back(void);          /* false: they had no pages */
 
 /* ---- kernel heap: size classes over pages; zeroed memory; 16-byte aligned. ---- */
 void *kalloc(size_t bytes);       /* NULL when out */

@@ -2,7 +2,7 @@
 SHARERS := $(HOST_OUT)/sharers/sharers
 SHARERS_SOURCES := $(wildcard tests/host/sharers/*.c) $(addprefix kernel/,object/budget.c arch/x86_64/cpu/lock.c \
   arch/x86_64/memory/aspace.c $(patsubst %,sched/%.c,futex mail place rewind sched share thread timer) \
-  $(patsubst %,mm/%.c,bitset cache grant heap memory page_entries pages region_tree stock vm) object/object.c)
+  $(patsubst %,mm/%.c,bitset cache grant heap memory page_entries pages percpu_pages region_tree vm) object/object.c)
 SHARERS_OBJECTS := $(SHARERS_SOURCES:%.c=$(HOST_OUT)/sharers/obj/%.o)
 SHARERS_CFLAGS = $(filter-out -fsanitize=%,$(HOST_CFLAGS)) -fsanitize=thread -fno-strict-aliasing -ffunction-sections -fdata-sections
 

@@ -79,7 +79,7 @@ static void act_as_holder(void)
     entries_release(&process, block, block + HUGE_BYTES);
     CHECK_EQUAL(thread_affinity(&threads[below(THREADS)], cpu_mask_widen(1 + below((1u << HOST_CPUS) - 1))), E_OK);
     if (!below(8))
-        stocks_give_back();
+        percpu_pages_give_back();
     uint32_t done = 0;
     for (uint32_t ring = 0; ring < RINGS; ring++)
         done += peek(turns[ring]) >= TURNS;

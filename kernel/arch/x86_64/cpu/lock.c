@@ -129,7 +129,7 @@ void lock_await_sharers(void)
     for (uint32_t i = 0; i < count; i++)
         await_flag(&machine_cpus[cpus[i]].cpu);
     for (uint32_t i = 0; i < count; i++)
-        stock_settle(cpus[i]);
+        percpu_pages_settle(cpus[i]);
     mail_settle();
 }
 

@@ -16,23 +16,23 @@
 #define BATCHES_MAX  16u
 #define MEMORY_SHARE 128u /* all lists together aim at no more than this part of memory */
 
-static struct stock {
+static struct percpu_list {
     _Alignas(64) struct process *user; /* the process that the next two count for; NULL if settled */
     uint32_t used_pages, faults;
     uint32_t pages, batch_count;
     struct free_batch batches[BATCHES_MAX]; /* none is empty */
-} stocks[CPUS_MAX];
+} lists[CPUS_MAX];
 
-uint64_t stocked_pages;
+uint64_t percpu_pages;
 
-static struct stock *stock_here(void)
+static struct percpu_list *list_here(void)
 {
-    return &stocks[cpu_this()->index];
+    return &lists[cpu_this()->index];
 }
 
-void stock_refill(void)
+void percpu_pages_refill(void)
 {
-    struct stock *s = stock_here();
+    struct percpu_list *s = list_here();
     const uint64_t wanted = smaller(HUGE_PAGES, pages_total() / MEMORY_SHARE / cpu_count());
     assert(kernel_lock_held() && !s->user);
     if (s->pages > wanted / 2)
@@ -43,41 +43,41 @@ void stock_refill(void)
             return;
         s->batch_count++;
         s->pages += pages;
-        stocked_pages += pages;
+        percpu_pages += pages;
     }
 }
 
-bool stocks_give_back(void)
+bool percpu_pages_give_back(void)
 {
-    const bool had_pages = stocked_pages > 0;
-    for (struct stock *s = stocks; stocked_pages; s++) {
-        assert(s < stocks + CPUS_MAX && !s->user);
+    const bool had_pages = percpu_pages > 0;
+    for (struct percpu_list *s = lists; percpu_pages; s++) {
+        assert(s < lists + CPUS_MAX && !s->user);
         for (; s->batch_count; s->batch_count--)
             page_free_batch(&s->batches[s->batch_count - 1]);
-        stocked_pages -= s->pages;
+        percpu_pages -= s->pages;
         s->pages = 0;
     }
     return had_pages;
 }
 
-bool stock_serves(const struct process *p)
+bool percpu_pages_serves(const struct process *p)
 {
-    return !stock_here()->user || stock_here()->user == p;
+    return !list_here()->user || list_here()->user == p;
 }
 
-uint64_t stock_next(const struct process *p)
+uint64_t percpu_pages_next(const struct process *p)
 {
-    const struct stock *s = stock_here();
+    const struct percpu_list *s = list_here();
     if (!s->pages || !budget_has_room(p->object.budget, (s->used_pages + 1ull) * cpu_count() * PAGE_BYTES))
         return PAGE_NONE;
     const struct free_batch *batch = &s->batches[s->batch_count - 1];
     return (batch->word * 64 + (uint64_t)__builtin_ctzll(batch->bits)) * PAGE_BYTES;
 }
 
-void stock_note_fault(struct process *p, bool took_page)
+void percpu_pages_note_fault(struct process *p, bool took_page)
 {
-    struct stock *s = stock_here();
-    assert(kernel_is_shared() && stock_serves(p));
+    struct percpu_list *s = list_here();
+    assert(kernel_is_shared() && percpu_pages_serves(p));
     s->user = p;
     s->faults++;
     if (!took_page)
@@ -89,14 +89,14 @@ void stock_note_fault(struct process *p, bool took_page)
     s->used_pages++;
 }
 
-void stock_settle(uint32_t cpu)
+void percpu_pages_settle(uint32_t cpu)
 {
-    struct stock *s = &stocks[cpu];
+    struct percpu_list *s = &lists[cpu];
     if (!s->user)
         return;
-    assert(s->used_pages <= stocked_pages);
+    assert(s->used_pages <= percpu_pages);
     faults_count(s->user, s->faults, s->used_pages);
-    stocked_pages -= s->used_pages;
+    percpu_pages -= s->used_pages;
     s->user = NULL;
     s->used_pages = s->faults = 0;
 }
