@@ -169,7 +169,7 @@ void scenario_deep_queue(void)
     expect_file(on(1), "second", pattern(2, 4 * MIB));
 }
 
-/* Copies for a repair are answered before they are written, so only the lanes hold their sender back. */
+/* Copies for a repair are answered before they are written, so only the I/O workers hold their sender back. */
 static void expect_few_bytes_before_a_flush(struct disk *disk)
 {
     const struct sweep s = sweep_begin(on(1)->bays);
@@ -338,7 +338,7 @@ static void expect_scrub_to_show_until_its_end(uint64_t bytes)
 {
     struct disk *disk = count_anew(3);
     disk->transfer_time = 50 * MILLISECOND;
-    store_of(3)->avoids_lanes_until = DEADLINE_NEVER;
+    store_of(3)->avoids_io_pool_until = DEADLINE_NEVER;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     pause_for(SECOND);
     power_off(2);
@@ -359,7 +359,7 @@ void scenario_long_scrub(void)
     EXPECT(mib_read_after_days_off(4) < FILE_MIB / 4);
     struct disk *disk = count_anew(3);
     disk->transfer_time = 50 * MILLISECOND;
-    store_of(3)->avoids_lanes_until = DEADLINE_NEVER;
+    store_of(3)->avoids_io_pool_until = DEADLINE_NEVER;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     while (disk->read_bytes < FILE_MIB * MIB * 2 / 3)
         pause_for(SECOND);

@@ -7,7 +7,7 @@
  *    only if it recurs after BAD_SECTOR_AT probes have succeeded.
  * 2. The store fails if the attempts run out before that, or if the driver has ended or does not answer.
  * 3. A flush is never repeated. If it fails, the store fails.
- * 4. A transfer or a discard first waits for the background transfers of its blocks (lanes.c), and a flush waits for
+ * 4. A transfer or a discard first waits for the background transfers of its blocks (io_pool.c), and a flush waits for
  *    all background writes.
  * 5. Once the store has failed, its transfers, discards and flushes return E_IO. */
 #include "store/store.h"
@@ -49,7 +49,7 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
     size_t bytes = blocks * BLOCK_BYTES;
     ASSERT((to == NULL) != (from == NULL));
     ASSERT(blocks && blocks <= TRANSFER_BLOCKS && offset + bytes <= s->bytes);
-    if (lanes_settle(s, block, blocks, to) || (from && lanes_write(s, block, blocks, from)))
+    if (io_pool_settle(s, block, blocks, to) || (from && io_pool_write(s, block, blocks, from)))
         return s->failed ? E_IO : E_OK;
     for (uint32_t attempt = 0, alone = 0; attempt < ATTEMPTS && !s->failed; attempt++) {
         err_t err = use_disk(s, offset, to, from, bytes);
@@ -90,7 +90,7 @@ err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
 err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks)
 {
     ASSERT(block >= SUPERBLOCKS && (block + blocks) * BLOCK_BYTES <= s->bytes);
-    lanes_settle(s, block, blocks, NULL);
+    io_pool_settle(s, block, blocks, NULL);
     if (s->failed)
         return E_IO;
     s->bay->replica.transfer_began = host_now();
@@ -116,7 +116,7 @@ void medium_probe(struct store *s)
 /* A flush is not retried, because a disk may drop the data that it failed to flush, and then report success. */
 err_t medium_flush(struct store *s)
 {
-    lanes_finish_writes(s);
+    io_pool_finish_writes(s);
     s->failed = s->failed || use_disk(s, 0, NULL, NULL, 0) != E_OK;
     return s->failed ? E_IO : E_OK;
 }

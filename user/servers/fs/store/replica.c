@@ -279,7 +279,7 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     uint32_t count = 0;
     for (; count < most && !s->failed && queue->first; count++) {
         struct buffer *reply = NULL;
-        lanes_read_ahead(s, queue->first);
+        io_pool_read_ahead(s, queue->first);
         envelope = queue_pop(queue);
         host_wake(&bay->replica.drained);
         if (envelope->header.store != s->id && bay_for_request(fs, &envelope->header) != bay) {
@@ -352,7 +352,7 @@ static void replica_task(struct bay *bay)
             bay->replica.background_count -= served;
         }
         if (!bay->replica.inbox.first && !bay->replica.background.first)
-            lanes_drop_reads(s);
+            io_pool_drop_reads(s);
         if (!s->failed)
             ledger_count_some(s);
         discards_serve(s);

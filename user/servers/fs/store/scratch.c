@@ -140,7 +140,7 @@ static void read_ahead(struct store *s, const struct scratch_transfer *t)
 {
     for (uint32_t i = 1; t && i < SCRATCH_IN_FLIGHT; i++, t = t->next)
         if (!t->writes && !t->is_abandoned && has_place(s, t->place))
-            lanes_start_read(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, t->place.bytes / BLOCK_BYTES);
+            io_pool_start_read(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, t->place.bytes / BLOCK_BYTES);
 }
 
 static void finish_first(struct store *s)
@@ -169,7 +169,7 @@ void scratch_serve(struct store *s)
             t->err = (t->writes ? write_slot : read_slot)(s, t);
         take_back(s);
     }
-    lanes_finish_writes(s);
+    io_pool_finish_writes(s);
     while (count--)
         finish_first(s);
 }

@@ -3,7 +3,7 @@
  * 1. A store lends what store/free_space.h permits, and takes nothing back before the borrower returns it.
  * 2. A block comes back as it was written, or with E_IO. Its checksum is in its place, which only the borrower has.
  * 3. A disk that is drained, stalled or not mounted gets no writes. They go to another one.
- * 4. The store's task does the transfers, in its lanes. Nobody waits longer than PATIENCE for it. */
+ * 4. The store's task does the transfers, in its I/O workers. Nobody waits longer than PATIENCE for it. */
 #pragma once
 
 #include "store/store.h"

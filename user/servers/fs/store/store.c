@@ -147,7 +147,7 @@ err_t store_mount(struct store *s)
 
 void store_close(struct store *s)
 {
-    lanes_settle(s, 0, UINT64_MAX, NULL);
+    io_pool_settle(s, 0, UINT64_MAX, NULL);
     if (s->format)
         s->format->close(s);
     ASSERT(!s->v2);

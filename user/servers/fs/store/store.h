@@ -91,7 +91,7 @@ struct format {
     struct usage (*usage)(struct store *s);
     void (*commit)(struct store *s);
     void (*close)(struct store *s);
-    void (*read_ahead)(struct store *s, uint64_t chunk); /* NULL: it uses no lanes */
+    void (*read_ahead)(struct store *s, uint64_t chunk); /* NULL: it uses no I/O workers */
 };
 
 /* The start of each superblock. The checksum covers the rest of the format's superblock. */
@@ -117,7 +117,7 @@ struct store {
     struct format2 *v2;
     struct store_state state;
     uint64_t durable_stamp;
-    uint64_t last_transfer; /* when it ended; lanes do not count */
+    uint64_t last_transfer; /* when it ended; I/O workers do not count */
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
     bool cannot_mark, is_drained;
@@ -129,9 +129,9 @@ struct store {
     bool urgent;                   /* replies must wait for that commit */
     struct register_state *states; /* see acceptor.c */
     size_t state_count;
-    struct lanes *lanes;   /* may be NULL */
-    struct buffer *source; /* what is written from here may take a lane; or NULL */
-    uint64_t avoids_lanes_until;
+    struct io_pool *io_pool; /* may be NULL */
+    struct buffer *source;   /* what is written from here may take an I/O worker; or NULL */
+    uint64_t avoids_io_pool_until;
     struct ledger *ledger;    /* may be NULL */
     struct array unconfirmed; /* ids of chunks that were answered before their commit */
     struct array bad_chunks;  /* ids of copies that were found bad, so that repair does not count them */
@@ -158,15 +158,15 @@ err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks); /* tries
 void medium_probe(struct store *s);                  /* only a transfer shows that an idle disk has failed */
 uint64_t medium_probe_due_at(const struct store *s); /* does not block */
 
-/* lanes.c; all but the last block. */
-/* Takes these blocks out of the lanes. True if one had read exactly those; `to`, unless NULL, then has them. */
-bool lanes_settle(struct store *s, uint64_t block, uint64_t count, void *to);
-void lanes_finish_writes(struct store *s);
-bool lanes_write(struct store *s, uint64_t block, uint64_t count, const void *from); /* false: the caller must */
-void lanes_start_read(struct store *s, uint64_t block, uint64_t count);              /* if a lane is free */
-void lanes_drop_reads(struct store *s);
-void lanes_read_ahead(struct store *s, struct envelope *first);   /* for the requests of a queue */
-void lanes_read(struct store *s, uint64_t block, uint64_t count); /* for the format's read_ahead */
+/* io_pool.c; all but the last block. */
+/* Takes these blocks out of the I/O workers. True if one had read exactly those; `to`, unless NULL, then has them. */
+bool io_pool_settle(struct store *s, uint64_t block, uint64_t count, void *to);
+void io_pool_finish_writes(struct store *s);
+bool io_pool_write(struct store *s, uint64_t block, uint64_t count, const void *from); /* false: the caller must */
+void io_pool_start_read(struct store *s, uint64_t block, uint64_t count);              /* if an I/O worker is free */
+void io_pool_drop_reads(struct store *s);
+void io_pool_read_ahead(struct store *s, struct envelope *first);   /* for the requests of a queue */
+void io_pool_read(struct store *s, uint64_t block, uint64_t count); /* for the format's read_ahead */
 
 /* store.c; these block. Mounting formats a blank partition. */
 err_t store_mount(struct store *s);

@@ -268,7 +268,7 @@ static void commit(struct store *s)
 
 static void read_run_ahead(struct format2 *v2, struct run run)
 {
-    lanes_read(v2->store, run.first, run.count);
+    io_pool_read(v2->store, run.first, run.count);
 }
 
 static void read_ahead(struct store *s, uint64_t chunk)
