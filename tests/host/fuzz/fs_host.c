@@ -39,26 +39,26 @@ void host_log(struct fs *fs, const char *format, ...) {}
 
 void host_wake(struct event *event) {}
 
-err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory)
+err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_memory)
 {
     *bytes = sizeof disk;
     *in_memory = true;
     return E_OK;
 }
 
-err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes)
 {
     slices_copy(pieces, count, disk + offset, writes);
     return E_OK;
 }
 
-err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
+err_t host_disk_discard(struct fs *fs, uint32_t drive, uint64_t offset, uint64_t bytes)
 {
     return E_NOT_SUPPORTED;
 }
 
-err_t host_disk_flush(struct fs *fs, uint32_t bay)
+err_t host_disk_flush(struct fs *fs, uint32_t drive)
 {
     return E_OK;
 }

@@ -37,9 +37,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct fs fs = {.mender.mends = true};
     struct input in = {data, bytes};
-    if (!fs.bay_count)
-        bay_add(&fs);
-    struct store s = {.fs = &fs, .bay = fs.bays};
+    if (!fs.drive_count)
+        drive_add(&fs);
+    struct store s = {.fs = &fs, .drive = fs.drives};
     MUST(store_erase(&s) == E_OK);
     while (in.left) {
         serve(&s, &in);

@@ -170,7 +170,7 @@ static void count_during_changes(void)
         array_free(&charges);
         OK(give(on(1), numbered("f", i).text, OWNER_USER_ROLE, 0));
         if (i > 100)
-            on(1)->bays[0].replica.store->doubts_raised++;
+            on(1)->drives[0].replica.store->doubts_raised++;
         if (i % 2)
             continue;
         (void)usage_read(on(1), (struct user_range){BOB, BOB}, 0, &charges);
@@ -183,7 +183,7 @@ static void count_during_changes(void)
 static void prolong_counting(struct fs *fs)
 {
     for (const uint64_t end = host_now() + 30 * SECOND; host_now() < end; pause_for(10 * MILLISECOND))
-        fs->bays[0].replica.store->doubts_raised++;
+        fs->drives[0].replica.store->doubts_raised++;
 }
 
 static void limit_after_a_restart(void)

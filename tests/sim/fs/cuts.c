@@ -74,7 +74,7 @@ void scenario_power_cuts(void)
             pause_for(SECOND);
         }
     }
-    EXPECT(on(1)->bays[0].replica.store->format->version == 2);
+    EXPECT(on(1)->drives[0].replica.store->format->version == 2);
     EXPECT(on(1)->ring->epoch == 1); /* it was never in doubt */
     expect_no_garbage(on(1), 0);
 }
@@ -89,14 +89,14 @@ void scenario_cut_formatting(void)
         blank_disk(1);
         world.nodes[1].disk.flushes_until_cut = 1 + round % FLUSHES;
         power_on(1);
-        replica_start(on(1)->bays);
+        replica_start(on(1)->drives);
         pause_for(SECOND);
         if (on(1))
             power_off(1);
         power_on(1);
-        replica_start(on(1)->bays);
+        replica_start(on(1)->drives);
         pause_for(SECOND);
-        const struct store *store = on(1)->bays[0].replica.store;
+        const struct store *store = on(1)->drives[0].replica.store;
         EXPECT(store->format && !store->state.doubt_count);
         power_off(1);
     }

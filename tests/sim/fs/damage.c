@@ -90,7 +90,7 @@ static void damage_same_object(uint32_t node, enum structure kind, uint64_t id, 
 static void repair_onto_bad_sectors(void)
 {
     struct place place;
-    struct format2 *v2 = on(3)->bays[0].replica.store->v2;
+    struct format2 *v2 = on(3)->drives[0].replica.store->v2;
     scrub();
     EXPECT(pick_structure(3, CHUNK_BODY, &place));
     damage_block(3, place.blocks[0], SECTOR_GARBLED);
@@ -107,7 +107,7 @@ static void repair_onto_bad_sectors(void)
 /* A checkpoint moves a register's value from the log, and the first free blocks are bad. */
 static void checkpoint_onto_bad_sectors(void)
 {
-    struct format2 *v2 = on(3)->bays[0].replica.store->v2;
+    struct format2 *v2 = on(3)->drives[0].replica.store->v2;
     scrub();
     OK(write_file(on(1), sample_name(1).text, OPEN_TRUNCATE, sample(1)));
     for (uint64_t block = 0, damaged = 0; damaged < 4; block++) {
@@ -134,13 +134,13 @@ static void restart_after_a_repair(void)
     pause_for(SECOND);
     restart(3);
     await_health(on(1));
-    EXPECT(block_is_used(on(3)->bays[0].replica.store->v2, place.blocks[0]));
+    EXPECT(block_is_used(on(3)->drives[0].replica.store->v2, place.blocks[0]));
 }
 
 /* The block for a page's second copy is bad. */
 static void page_onto_a_bad_sector(void)
 {
-    struct format2 *v2 = on(3)->bays[0].replica.store->v2;
+    struct format2 *v2 = on(3)->drives[0].replica.store->v2;
     struct array places = {0};
     scrub();
     OK(write_file(on(1), sample_name(0).text, OPEN_TRUNCATE, sample(0)));
@@ -390,7 +390,7 @@ static void forget_a_write_after_a_checkpoint(void)
     power_off(3);
     OK(register_swap(on(1), value, NO_BYTES, HOUSEKEEPING, &value));
     pause_for(10 * SECOND);
-    on(2)->bays[0].replica.store->v2->changed_bytes += 1u << 30;
+    on(2)->drives[0].replica.store->v2->changed_bytes += 1u << 30;
     OK(register_swap(on(1), value, SLICE_OF(counter), HOUSEKEEPING, &value));
     power_off(1);
     power_off(2);
@@ -526,7 +526,7 @@ void scenario_last_copy(void)
     start_with_samples(3);
     OK(write_file(on(1), "rare", 0, data));
     await_health(on(1));
-    uint64_t identity = on(3)->bays[0].replica.store->id;
+    uint64_t identity = on(3)->drives[0].replica.store->id;
     for (uint32_t node = 1; node <= 2; node++) {
         const struct disk *disk = &world.nodes[node].disk;
         const uint8_t *at = memmem(disk->medium, disk->bytes, data.at, 64);
@@ -544,7 +544,7 @@ void scenario_last_copy(void)
     scrub();
     pause_for(60 * SECOND);
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 3 && on(3)->bays[0].replica.store->id != identity);
+    EXPECT(on(1)->ring->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
     expect_all_copies();
     free(image);
 }
@@ -554,17 +554,17 @@ void scenario_late_erasing(void)
 {
     world.level = 3;
     start_with_samples(4);
-    uint64_t identity = on(4)->bays[0].replica.store->id;
+    uint64_t identity = on(4)->drives[0].replica.store->id;
     power_off(4);
     await_health(on(1));
     power_off(3);
     power_on(4);
     pause_for(40 * SECOND);
-    EXPECT(on(4)->bays[0].replica.store->id == identity);
+    EXPECT(on(4)->drives[0].replica.store->id == identity);
     power_on(3);
     pause_for(40 * SECOND);
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 4 && on(4)->bays[0].replica.store->id != identity);
+    EXPECT(on(1)->ring->current.count == 4 && on(4)->drives[0].replica.store->id != identity);
     expect_all_copies();
 }
 
@@ -577,21 +577,21 @@ void scenario_erased_spare(void)
     power_off(3);
     blank_disk(3);
     power_on(3);
-    while (!on(3)->bays[0].replica.store || !on(3)->bays[0].replica.store->state.volume)
+    while (!on(3)->drives[0].replica.store || !on(3)->drives[0].replica.store->state.volume)
         pause_for(MILLISECOND);
     pause_for(50 * MILLISECOND);
     world.nodes[3].disk.broken = true;
     while (on(1)->ring->current.count != 2)
         pause_for(SECOND);
-    uint64_t identity = on(3)->bays[0].replica.store->id;
+    uint64_t identity = on(3)->drives[0].replica.store->id;
     world.nodes[3].disk.broken = false;
-    while (!on(3)->bays[0].replica.store->format)
+    while (!on(3)->drives[0].replica.store->format)
         pause_for(SECOND / 10);
     for (uint64_t deadline = host_now() + 20 * SECOND; on(1)->ring->target.count == 2; pause_for(SECOND / 10)) {
         struct fs_status status = status_of(on(1), &sum);
         EXPECT(status.health != FS_HEALTHY && host_now() < deadline);
     }
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 3 && on(3)->bays[0].replica.store->id != identity);
+    EXPECT(on(1)->ring->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
     expect_all_copies();
 }

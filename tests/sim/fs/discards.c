@@ -90,23 +90,23 @@ static uint64_t scrub_after_restart(err_t scratch_held_error)
 
 static void refuse(err_t err, uint64_t later_attempts)
 {
-    const uint32_t mounts = on(1)->bays->replica.store->doubts_raised;
+    const uint32_t mounts = on(1)->drives->replica.store->doubts_raised;
     disk->discard_error = err;
     for (uint32_t round = 0; round < 2; round++) {
         write_and_remove(2 * MIB);
         await_discards();
         EXPECT(disk->discards == (round ? later_attempts : 1));
     }
-    EXPECT(on(1)->bays->replica.store->doubts_raised == mounts);
+    EXPECT(on(1)->drives->replica.store->doubts_raised == mounts);
 }
 
 static void break_while_idle(void)
 {
     pause_for(5 * MINUTE + below(MINUTE));
-    EXPECT(on(1)->bays->replica.store->format);
+    EXPECT(on(1)->drives->replica.store->format);
     disk->broken = true;
     pause_for(MINUTE + SECOND); /* with the retries */
-    EXPECT(!on(1)->bays->replica.store->format);
+    EXPECT(!on(1)->drives->replica.store->format);
 }
 
 void scenario_discards(void)

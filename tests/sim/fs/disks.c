@@ -9,10 +9,10 @@
 #define SECTOR            512u
 #define GARBAGE_BYTES_MAX (4u << 20)
 
-struct disk *disk_in(uint32_t node, uint32_t bay)
+struct disk *disk_in(uint32_t node, uint32_t drive)
 {
-    EXPECT(bay <= world.nodes[node].more_count);
-    return bay ? &world.nodes[node].more[bay - 1] : &world.nodes[node].disk;
+    EXPECT(drive <= world.nodes[node].more_count);
+    return drive ? &world.nodes[node].more[drive - 1] : &world.nodes[node].disk;
 }
 
 void add_disk(uint32_t node, uint64_t bytes)
@@ -28,17 +28,17 @@ err_t host_disk_count(struct fs *fs, uint32_t *count)
     return E_OK;
 }
 
-const char *host_disk_name(struct fs *fs, uint32_t bay)
+const char *host_disk_name(struct fs *fs, uint32_t drive)
 {
     static char name[16];
-    snprintf(name, sizeof name, "disk%u", bay);
+    snprintf(name, sizeof name, "disk%u", drive);
     return name;
 }
 
-err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory)
+err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_memory)
 {
-    *bytes = disk_in(fs->node, bay)->bytes;
-    *in_memory = disk_in(fs->node, bay)->in_memory;
+    *bytes = disk_in(fs->node, drive)->bytes;
+    *in_memory = disk_in(fs->node, drive)->in_memory;
     return E_OK;
 }
 
@@ -74,10 +74,10 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     return E_OK;
 }
 
-err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes)
 {
-    struct disk *disk = disk_in(fs->node, bay);
+    struct disk *disk = disk_in(fs->node, drive);
     const size_t bytes = slices_bytes(pieces, count);
     TRY(check_transfer(disk, offset, bytes, writes));
     slices_copy(pieces, count, disk->cache + offset, writes);
@@ -108,9 +108,9 @@ static void spoil(struct disk *disk, uint64_t offset, uint64_t bytes)
 }
 
 /* The blocks turn to garbage before any flush, even if the discard fails. So does what is written to them meanwhile. */
-err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
+err_t host_disk_discard(struct fs *fs, uint32_t drive, uint64_t offset, uint64_t bytes)
 {
-    struct disk *disk = disk_in(fs->node, bay);
+    struct disk *disk = disk_in(fs->node, drive);
     EXPECT((offset | bytes) % BLOCK_BYTES == 0 && bytes <= DISK_DISCARD_BYTES && offset + bytes <= disk->bytes);
     disk->discards++;
     spoil(disk, offset, bytes);
@@ -134,9 +134,9 @@ static void settle(struct disk *disk, uint64_t kept_percent, uint64_t garbled_pe
     disk->unflushed.bytes = 0;
 }
 
-err_t host_disk_flush(struct fs *fs, uint32_t bay)
+err_t host_disk_flush(struct fs *fs, uint32_t drive)
 {
-    struct disk *disk = disk_in(fs->node, bay);
+    struct disk *disk = disk_in(fs->node, drive);
     if (disk->flushes_until_cut && --disk->flushes_until_cut == 0)
         cut_power_soon(fs->node);
     pause_for(MILLISECOND + below(19 * MILLISECOND));

@@ -224,8 +224,8 @@ static void restore_everything(void)
     world.loss_percent = world.delay_percent = 0;
     for (uint32_t node = 1; node <= world.count; node++) {
         isolate(node, false);
-        for (uint32_t bay = 0; bay <= world.nodes[node].more_count; bay++) {
-            struct disk *disk = disk_in(node, bay);
+        for (uint32_t drive = 0; drive <= world.nodes[node].more_count; drive++) {
+            struct disk *disk = disk_in(node, drive);
             disk->broken = disk->stalled = false;
             disk->error_percent = disk->flushes_until_cut = 0;
         }

@@ -102,7 +102,7 @@ void fixture_check(void)
     }
     OK(volume_open(on(1)));
     pause_for(10 * SECOND);
-    EXPECT(on(1)->bays[0].replica.store->format->version == (world.level < LEVEL_STORE_FORMAT2 ? 1 : 2));
+    EXPECT(on(1)->drives[0].replica.store->format->version == (world.level < LEVEL_STORE_FORMAT2 ? 1 : 2));
     EXPECT(list_names(on(1), "split", &names) == SPLIT_FILES + 1);
     for (uint32_t i = 0; i < SPLIT_FILES; i++)
         expect_file(on(1), split_name(i).text, sample(i + 1));

@@ -11,7 +11,7 @@
 
 static struct store *store_of(uint32_t node)
 {
-    return on(node)->bays[0].replica.store;
+    return on(node)->drives[0].replica.store;
 }
 
 static struct disk *count_anew(uint32_t node)
@@ -172,7 +172,7 @@ void scenario_deep_queue(void)
 /* Copies for a repair are answered before they are written, so only the I/O workers hold their sender back. */
 static void expect_few_bytes_before_a_flush(struct disk *disk)
 {
-    const struct sweep s = sweep_begin(on(1)->bays);
+    const struct sweep s = sweep_begin(on(1)->drives);
     struct rpc_header put = {.op = RPC_PUT, .err = IN_BACKGROUND, .epoch = s.epoch, .store = s.store};
     disk->transfer_time = 100 * MILLISECOND;
     for (uint32_t i = 0; i < 160; i++) {
@@ -240,7 +240,7 @@ static const struct disk *replace_third_disk(void)
 
 static void await_repaired(uint32_t node, uint64_t count)
 {
-    while (on(node)->bays[0].sweep.progress.repaired < count)
+    while (on(node)->drives[0].sweep.progress.repaired < count)
         pause_for(MILLISECOND);
 }
 
@@ -265,7 +265,7 @@ void scenario_cut_repair(void)
 {
     fill_cluster(8);
     replace_third_disk();
-    await_repaired(1, on(1)->bays[0].sweep.progress.repaired + 20);
+    await_repaired(1, on(1)->drives[0].sweep.progress.repaired + 20);
     power_off(1);
     power_off(2);
     reboot(3);
@@ -281,7 +281,7 @@ void scenario_cut_repair(void)
 void scenario_long_absence(void)
 {
     fill_cluster(1);
-    struct fs_store_row *progress = &on(1)->bays[0].sweep.progress;
+    struct fs_store_row *progress = &on(1)->drives[0].sweep.progress;
     power_off(3);
     OK(write_file(on(1), "missed", 0, pattern(2, MIB)));
     pause_for(60 * MINUTE);
@@ -307,7 +307,7 @@ static void expect_background_to_yield(void)
     struct event answered = {0};
     struct place place;
     uint32_t waiting = 0, refused = 0;
-    const struct sweep s = sweep_begin(on(1)->bays);
+    const struct sweep s = sweep_begin(on(1)->drives);
     EXPECT(pick_structure(1, CHUNK_BODY, &place));
     const struct rpc_header verify = {
         .op = RPC_VERIFY, .err = IN_BACKGROUND, .epoch = s.epoch, .store = s.store, .object = place.id};
@@ -363,11 +363,11 @@ void scenario_long_scrub(void)
     OK(sweep_everywhere(on(1), FS_SCRUB));
     while (disk->read_bytes < FILE_MIB * MIB * 2 / 3)
         pause_for(SECOND);
-    const struct fs_store_row row = on(3)->bays[0].sweep.progress;
+    const struct fs_store_row row = on(3)->drives[0].sweep.progress;
     EXPECT(row.activity == FS_SCRUB && row.seconds_left > 5 && row.seconds_left < 40);
     OK(sweep_on_node(on(1), 3, SWEEP_SCRUB));
     pause_for(8 * SECOND);
-    EXPECT(on(3)->bays[0].sweep.progress.visited >= row.visited);
+    EXPECT(on(3)->drives[0].sweep.progress.visited >= row.visited);
     const uint64_t before = disk->read_bytes / MIB, rest = mib_read_after_days_off(0);
     EXPECT(before < FILE_MIB && before + rest >= FILE_MIB && rest < FILE_MIB / 2);
     expect_background_to_yield();

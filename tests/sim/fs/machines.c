@@ -109,8 +109,8 @@ void power_off(uint32_t node)
     end_tasks_of(n->fs);
     n->fs = NULL;
     expire_grants();
-    for (uint32_t bay = 0; bay <= n->more_count; bay++)
-        disk_lose_power(disk_in(node, bay));
+    for (uint32_t drive = 0; drive <= n->more_count; drive++)
+        disk_lose_power(disk_in(node, drive));
     if (n->disk.in_memory)
         blank_disk(node);
 }

@@ -53,7 +53,7 @@ static void grow_to(uint32_t disks)
 {
     while (world.nodes[node].more_count + 1 < disks)
         add_disk(node, DISK_BYTES);
-    OK(bays_scan(on(node)));
+    OK(drives_scan(on(node)));
 }
 
 static void writer_task(struct fs *unused)

@@ -21,7 +21,7 @@ static void take_daily(const char *name)
 /* A short block takes a whole slot, so this also makes the disks cheap to fill. */
 static void borrow_scratch(struct fs *fs)
 {
-    while (free_space_usable(free_space_of(fs->bays->replica.store), FOR_ADMIN) > UNLENT_BYTES) {
+    while (free_space_usable(free_space_of(fs->drives->replica.store), FOR_ADMIN) > UNLENT_BYTES) {
         struct scratch_place place = {0};
         OK(scratch_store(fs, &place, (struct slice){piece.at, BLOCK_BYTES}));
         array_add(&world.scratch_places, SLICE_OF(place));
@@ -48,7 +48,7 @@ void check_bystanders(void)
     if (large_snapshot_at && host_now() < large_snapshot_at + 10 * MINUTE)
         EXPECT(ring_snapshot_named(on(2)->ring, "large"));
     EACH (const struct scratch_place, place, world.scratch_places) {
-        if (place->store != on(1)->bays->replica.store->id)
+        if (place->store != on(1)->drives->replica.store->id)
             continue;
         OK(scratch_load(on(1), *place, data));
         EXPECT(memcmp(data, piece.at, BLOCK_BYTES) == 0);

@@ -92,7 +92,7 @@ static void restart(void)
 
 static uint64_t free_bytes(void)
 {
-    struct store *s = on(1)->bays->replica.store;
+    struct store *s = on(1)->drives->replica.store;
     return s->format->usage(s).free_bytes;
 }
 
@@ -167,11 +167,11 @@ static void start_with_two_disks(uint64_t bytes)
     await_stores(6);
 }
 
-static size_t count_in(uint32_t bay)
+static size_t count_in(uint32_t drive)
 {
     size_t count = 0;
     for (size_t block = 0; block < block_count(); block++)
-        count += place_of(block)->store == on(1)->bays[bay].replica.store->id;
+        count += place_of(block)->store == on(1)->drives[drive].replica.store->id;
     return count;
 }
 
@@ -199,7 +199,7 @@ static void miss_a_mount(void)
     EXPECT(count_lost() == 4 && !rewrite_all() && !count_lost());
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
-    EXPECT(!on(1)->bays->sweep.progress.corrupt);
+    EXPECT(!on(1)->drives->sweep.progress.corrupt);
 }
 
 /* /data grows after the slots were lent, so the repair must wait for them. */

@@ -55,13 +55,13 @@ static void start_with_disks(uint32_t nodes, uint32_t disks)
     await_stores(nodes * disks);
 }
 
-static void reboot_with_swapped(uint32_t node, uint32_t bay, uint32_t other_node, uint32_t other_bay)
+static void reboot_with_swapped(uint32_t node, uint32_t drive, uint32_t other_node, uint32_t other_drive)
 {
     power_off(node);
     power_off(other_node);
-    const struct disk first = *disk_in(node, bay);
-    *disk_in(node, bay) = *disk_in(other_node, other_bay);
-    *disk_in(other_node, other_bay) = first;
+    const struct disk first = *disk_in(node, drive);
+    *disk_in(node, drive) = *disk_in(other_node, other_drive);
+    *disk_in(other_node, other_drive) = first;
     power_on(node);
     if (other_node != node)
         power_on(other_node);
@@ -132,7 +132,7 @@ void scenario_drained_disk(void)
     write_more(5);
     reboot_with_swapped(2, 0, 2, 1);
     await_stores(5);
-    EXPECT(!ring_has_store(on(1)->ring, on(2)->bays[1].replica.store->id));
+    EXPECT(!ring_has_store(on(1)->ring, on(2)->drives[1].replica.store->id));
     OK(departure_drain_disk(on(3), 2, "disk1", true));
     await_stores(6);
     write_more(75);
@@ -184,7 +184,7 @@ void scenario_moved_disks(void)
     power_on(2);
     await_stores(count);
     EXPECT(on(1)->ring->epoch == epoch);
-    EXPECT(!on(2)->bays[0].replica.store->format != !on(2)->bays[2].replica.store->format);
+    EXPECT(!on(2)->drives[0].replica.store->format != !on(2)->drives[2].replica.store->format);
     power_off(2);
     world.nodes[2].more_count--;
     power_on(2);

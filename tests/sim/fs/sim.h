@@ -72,7 +72,7 @@ struct disk {
 
 struct node {
     struct fs *fs; /* NULL while it is off */
-    struct disk disk, more[BAYS_MAX - 1];
+    struct disk disk, more[DRIVES_MAX - 1];
     uint32_t more_count;
     bool isolated, drained;
     bool unaware; /* it is not told when its grants end */
@@ -126,7 +126,7 @@ struct fs *on(uint32_t node);
 err_t reach_raft(const struct fs *fs);
 
 /* disks.c */
-struct disk *disk_in(uint32_t node, uint32_t bay);
+struct disk *disk_in(uint32_t node, uint32_t drive);
 void add_disk(uint32_t node, uint64_t bytes);
 void erase_disk(struct disk *disk);
 void blank_disk(uint32_t node); /* its first */

@@ -99,7 +99,7 @@ void scenario_conversion(void)
     uint64_t fillers = 0;
     while (write_file(on(1), file_name("filler", fillers).text, 0, pattern(0, 300000)) == E_OK)
         fillers++;
-    for (uint32_t flushes = 1; on(1)->bays[0].replica.store->format->version == 1; flushes++) {
+    for (uint32_t flushes = 1; on(1)->drives[0].replica.store->format->version == 1; flushes++) {
         EXPECT(flushes < 10);
         world.level = TABLES_LEVEL_NOW;
         world.nodes[1].disk.flushes_until_cut = flushes;

@@ -22,7 +22,7 @@ void fs_init(struct fs *fs, uint32_t node, const char *domain)
     fs->incarnation = host_random() | 1;
     fs->last_token = host_random() >> 2;
     fs->lease.generation = 1;
-    bay_add(fs);
+    drive_add(fs);
     if (domain)
         strncpy(fs->domain, domain, sizeof fs->domain - 1);
 }
@@ -31,8 +31,8 @@ void fs_start_tasks(struct fs *fs)
 {
     host_spawn(fs, lease_task);
     host_spawn(fs, manager_task);
-    EACH_BAY (bay, fs) {
-        bay_spawn(bay, sweep_task);
+    EACH_DRIVE (drive, fs) {
+        drive_spawn(drive, sweep_task);
     }
     host_spawn(fs, reaper_task);
     host_spawn(fs, write_back_task);

@@ -4,7 +4,7 @@
 #include "quorum/read_leases.h"
 #include "quorum/ring.h"
 #include "quorum/rpc.h"
-#include "store/bays.h"
+#include "store/drives.h"
 
 #include <base/levels.h>
 
@@ -56,9 +56,9 @@ struct fs {
         bool missed_delete[SUSPECT_SLOTS];
     } rpc;
 
-    struct bay bays[BAYS_MAX];
-    uint32_t bay_count;
-    struct array starting; /* see bay_spawn */
+    struct drive drives[DRIVES_MAX];
+    uint32_t drive_count;
+    struct array starting; /* see drive_spawn */
 
     struct {
         uint64_t round;

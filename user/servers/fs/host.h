@@ -85,26 +85,26 @@ void host_pages_evict(struct host_pages *pages);                  /* all that ar
 /* For a restarted server, which may pass the latest notes to mapping_resume. */
 void host_pages_note(struct host_pages *pages, const struct mapping_notes *notes);
 
-const char *host_disk_name(struct fs *fs, uint32_t bay);
+const char *host_disk_name(struct fs *fs, uint32_t drive);
 /* These block. Transfers are whole 4 KiB blocks, DISK_TRANSFER_BYTES at most. */
-err_t host_disk_count(struct fs *fs, uint32_t *count); /* at most BAYS_MAX. E_AGAIN: more will follow */
-err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory);
+err_t host_disk_count(struct fs *fs, uint32_t *count); /* at most DRIVES_MAX. E_AGAIN: more will follow */
+err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_memory);
 /* The pieces follow each other on the disk. A read fills them. */
-err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes);
-err_t host_disk_flush(struct fs *fs, uint32_t bay);
-err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes); /* as block.discard */
+err_t host_disk_flush(struct fs *fs, uint32_t drive);
+err_t host_disk_discard(struct fs *fs, uint32_t drive, uint64_t offset, uint64_t bytes); /* as block.discard */
 /* Adds the store's slots that scratch files have, each a uint32_t; see store/scratch.h. */
 err_t host_scratch_held(struct fs *fs, uint64_t store, struct array *slots);
 
-static inline err_t host_disk_read(struct fs *fs, uint32_t bay, uint64_t offset, void *to, size_t bytes)
+static inline err_t host_disk_read(struct fs *fs, uint32_t drive, uint64_t offset, void *to, size_t bytes)
 {
-    return host_disk_transfer(fs, bay, offset, &(struct slice){to, bytes}, 1, false);
+    return host_disk_transfer(fs, drive, offset, &(struct slice){to, bytes}, 1, false);
 }
 
-static inline err_t host_disk_write(struct fs *fs, uint32_t bay, uint64_t offset, const void *from, size_t bytes)
+static inline err_t host_disk_write(struct fs *fs, uint32_t drive, uint64_t offset, const void *from, size_t bytes)
 {
-    return host_disk_transfer(fs, bay, offset, &(struct slice){from, bytes}, 1, true);
+    return host_disk_transfer(fs, drive, offset, &(struct slice){from, bytes}, 1, true);
 }
 
 /* The cluster's Raft service; these block. */

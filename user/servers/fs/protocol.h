@@ -30,7 +30,7 @@ enum rpc_op {
     RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
                       * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
     RPC_REPORT = 4,  /* the caller's ring -> struct report, what `epoch` names as an enum report_trailer. It is for the
-                      * named store, or else for the bay `object` */
+                      * named store, or else for the drive `object` */
     RPC_LOW_SPACE = 5,    /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
     RPC_RECALL = 6,       /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,      /* not answered. `object`: the serial of a recall that was served */
@@ -140,7 +140,7 @@ struct PACKED chunk_header {
 
 enum report_trailer { TRAILER_RING = 0 /* that is on its disk */, TRAILER_DISK = 1 /* name, 0, lent bytes */ };
 
-#define REPORT_MORE_BAYS_SHIFT 16 /* from this bit on, the flags count the node's other bays */
+#define REPORT_MORE_DRIVES_SHIFT 16 /* from this bit on, the flags count the node's other drives */
 
 enum report_flags {
     REPORT_MOUNTED = 1,

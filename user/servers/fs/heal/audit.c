@@ -41,73 +41,73 @@ static void start(struct audit *a, bool scrubs)
     a->position = (struct sweep_state){0};
     a->pace = pace_from(0);
     a->damaged = a->resumes_at = 0;
-    a->collected = a->bay->fs->bays[0].sweep.progress.collected;
-    a->bay->sweep.audit_at = DEADLINE_NEVER;
-    a->bay->sweep.wants_scrub &= !scrubs;
+    a->collected = a->drive->fs->drives[0].sweep.progress.collected;
+    a->drive->sweep.audit_at = DEADLINE_NEVER;
+    a->drive->sweep.wants_scrub &= !scrubs;
 }
 
 static void finish(struct audit *a)
 {
-    struct bay *bay = a->bay;
-    bay->sweep.progress.damaged = max64(a->damaged, a->scrubs ? 0 : bay->sweep.progress.damaged);
-    if (bay->sweep.progress.activity == FS_SCRUB)
-        bay->sweep.progress.activity = FS_IDLE;
-    bay->sweep.audited_at = host_now();
-    bay->sweep.audit_at = min64(bay->sweep.audit_at, host_now() + AUDIT_INTERVAL);
+    struct drive *drive = a->drive;
+    drive->sweep.progress.damaged = max64(a->damaged, a->scrubs ? 0 : drive->sweep.progress.damaged);
+    if (drive->sweep.progress.activity == FS_SCRUB)
+        drive->sweep.progress.activity = FS_IDLE;
+    drive->sweep.audited_at = host_now();
+    drive->sweep.audit_at = min64(drive->sweep.audit_at, host_now() + AUDIT_INTERVAL);
     if (a->scrubs) {
         a->scrubbed_at = host_calendar_time();
         a->scrub_at = host_now() + SCRUB_INTERVAL;
     }
-    if (a->after_restart && bay->fs->bays[0].sweep.progress.collected != a->collected)
-        sweep_broadcast(bay->fs, SWEEP_AUDIT); /* the other stores have more of it */
+    if (a->after_restart && drive->fs->drives[0].sweep.progress.collected != a->collected)
+        sweep_broadcast(drive->fs, SWEEP_AUDIT); /* the other stores have more of it */
     a->after_restart &= a->has_resumed;
     a->is_running = a->scrubs = a->has_resumed = false;
 }
 
 static void take_step(struct audit *a)
 {
-    struct bay *bay = a->bay;
-    struct sweep s = sweep_begin(bay);
+    struct drive *drive = a->drive;
+    struct sweep s = sweep_begin(drive);
     const uint64_t started = host_now();
     s.is_audit = true;
     s.scrubs = a->scrubs;
     s.collects_all = a->after_restart;
-    if (a->scrubs && !bay->sweep.progress.activity)
-        bay->sweep.progress.activity = FS_SCRUB;
+    if (a->scrubs && !drive->sweep.progress.activity)
+        drive->sweep.progress.activity = FS_SCRUB;
     if (s.store && pass_advance(&s, &a->position, &a->pace) != E_OK) {
         a->resumes_at = host_now() + SWEEP_RETRY_DELAY;
         return;
     }
     a->damaged += s.damaged - s.unreadable;
-    if (s.refused || (s.unreadable && !bay->sweep.unreadable))
-        sweep_request_in(bay, SWEEP_FULL);
+    if (s.refused || (s.unreadable && !drive->sweep.unreadable))
+        sweep_request_in(drive, SWEEP_FULL);
     a->resumes_at = a->scrubs ? 0 : host_now() + AUDIT_SLOWDOWN * (host_now() - started);
     if (!s.store || a->position.pass >= PASSES)
         finish(a);
 }
 
-struct audit audit_plan(struct bay *bay)
+struct audit audit_plan(struct drive *drive)
 {
-    bay->sweep.audit_at = host_now() + AUDIT_INTERVAL;
-    bay->sweep.may_be_scrubbing = true;
-    return (struct audit){.bay = bay, .scrub_at = host_now() + SCRUB_INTERVAL};
+    drive->sweep.audit_at = host_now() + AUDIT_INTERVAL;
+    drive->sweep.may_be_scrubbing = true;
+    return (struct audit){.drive = drive, .scrub_at = host_now() + SCRUB_INTERVAL};
 }
 
 uint64_t audit_run(struct audit *a)
 {
-    struct bay *bay = a->bay;
-    if (bay->replica.store && bay->replica.store->inherited) {
-        bay->replica.store->inherited = false;
-        bay->sweep.audit_at = min64(bay->sweep.audit_at, host_now() + FIRST_AUDIT);
+    struct drive *drive = a->drive;
+    if (drive->replica.store && drive->replica.store->inherited) {
+        drive->replica.store->inherited = false;
+        drive->sweep.audit_at = min64(drive->sweep.audit_at, host_now() + FIRST_AUDIT);
         a->after_restart = true;
     }
-    if (!a->scrubs && (bay->sweep.wants_scrub || host_now() >= a->scrub_at))
+    if (!a->scrubs && (drive->sweep.wants_scrub || host_now() >= a->scrub_at))
         start(a, true);
-    else if (!a->is_running && host_now() >= bay->sweep.audit_at)
+    else if (!a->is_running && host_now() >= drive->sweep.audit_at)
         start(a, false);
-    bay->sweep.may_be_scrubbing = a->scrubs;
+    drive->sweep.may_be_scrubbing = a->scrubs;
     if (!a->is_running)
-        return bay->sweep.audit_at;
+        return drive->sweep.audit_at;
     if (host_now() < a->resumes_at)
         return a->resumes_at;
     take_step(a);

@@ -52,7 +52,7 @@ static err_t collect_unless_referenced(struct fs *fs, struct reference reference
         return err;
     reaper_add(fs, garbage);
     reaper_throttle(fs);
-    fs->bays[0].sweep.progress.collected++;
+    fs->drives[0].sweep.progress.collected++;
     return E_OK;
 }
 

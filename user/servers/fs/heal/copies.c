@@ -139,7 +139,7 @@ static err_t check_owner(struct sweep *s, const struct chunk_header *chunk, bool
     if (err == E_IO)
         s->unreadable_owner = chunk->inode;
     if (*is_garbage) {
-        s->fs->bays[0].sweep.progress.collected++;
+        s->fs->drives[0].sweep.progress.collected++;
         s->incomplete += sweep_ask(s, RPC_DELETE, chunk->id, NO_BYTES, NULL) != E_OK;
     }
     return err;
@@ -163,7 +163,7 @@ static void judge_lost_chunk(struct sweep *s, const struct chunk_header *chunk)
 static void conclude(struct sweep *s, const struct copies *c)
 {
     const uint32_t target = c->config.target;
-    s->bay->sweep.progress.repaired += (uint64_t)__builtin_popcount(c->stored & c->good);
+    s->drive->sweep.progress.repaired += (uint64_t)__builtin_popcount(c->stored & c->good);
     if (c->source == E_CORRUPT) {
         judge_lost_chunk(s, c->chunk);
     } else if (!(target & ~c->good)) {

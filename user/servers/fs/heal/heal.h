@@ -55,9 +55,9 @@ err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owne
 
 /* ---- sweep.c, visit.c, recall.c: repair the objects of the local store ---- */
 
-void sweep_task(struct bay *bay);
+void sweep_task(struct drive *drive);
 void sweep_request(struct fs *fs, enum sweep_kind kind);
-void sweep_request_in(struct bay *bay, enum sweep_kind kind);
+void sweep_request_in(struct drive *drive, enum sweep_kind kind);
 void sweep_serve(struct fs *fs, const struct rpc_header *request);
 void sweep_note_damage(struct fs *fs, uint32_t table, uint64_t id); /* the local copy is bad */
 /* These block until the request is delivered. */
@@ -77,8 +77,8 @@ struct surveyed {
     uint64_t lent_bytes; /* to scratch files. The report counts them as free */
 };
 
-/* Fills `survey` with a struct surveyed for each node, or each of its bays. `newest_ring`, unless NULL, gets the newest
- * on any disk. */
+/* Fills `survey` with a struct surveyed for each node, or each of its drives. `newest_ring`, unless NULL, gets the
+ * newest on any disk. */
 err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring);
 const struct surveyed *survey_of_member(const struct array *survey, const struct member *member);
 struct free_space survey_space(const struct surveyed *row);
@@ -128,7 +128,7 @@ err_t departure_find_kept(struct fs *fs, struct array *survey);
 
 /* ---- upgrade.c ---- */
 
-void upgrade_task(struct bay *bay); /* ends once its store has format 2 */
+void upgrade_task(struct drive *drive); /* ends once its store has format 2 */
 
 /* ---- manager.c ---- */
 

@@ -10,15 +10,15 @@ struct pace pace_from(uint64_t visited)
     return (struct pace){.visited = visited, .first = visited, .since = host_now()};
 }
 
-static void pace_show(struct bay *bay, const struct pace *pace)
+static void pace_show(struct drive *drive, const struct pace *pace)
 {
-    struct store *store = bay->replica.store;
+    struct store *store = drive->replica.store;
     const struct usage usage =
         store && store->format && store->format->version > 1 ? store->format->usage(store) : (struct usage){0};
     const uint64_t total = max64(usage.registers + usage.chunks, pace->visited), done = pace->visited - pace->first;
     const uint64_t each_us = done ? (host_now() - pace->since) / 1000 / done : 0;
-    bay->sweep.progress.visited = pace->visited;
-    bay->sweep.progress.seconds_left = (uint32_t)min64((total - pace->visited) * each_us / 1000000, UINT32_MAX);
+    drive->sweep.progress.visited = pace->visited;
+    drive->sweep.progress.seconds_left = (uint32_t)min64((total - pace->visited) * each_us / 1000000, UINT32_MAX);
 }
 
 static uint32_t batch_size(const struct sweep *s, enum table table)
@@ -37,7 +37,7 @@ err_t pass_advance(struct sweep *s, struct sweep_state *position, struct pace *p
     const struct selection selection = {position->after,     0, UINT64_MAX, batch_size(s, table), (uint8_t)table,
                                         s->scrubs && leading};
     uint64_t last = 0;
-    pace_show(s->bay, pace);
+    pace_show(s->drive, pace);
     TRY(sweep_ask(s, RPC_LIST, 0, SLICE_OF(selection), &rows));
     const struct slice listed = buffer_slice(rows);
     EACH (const struct listed, object, listed) {

@@ -93,7 +93,7 @@ static err_t choose(struct sweep *s, const struct fanout *read, struct buffer *o
     *chosen = NULL;
     if (!self)
         return E_OK;
-    if (!certain && current & ~self && !s->bay->sweep.gives_up)
+    if (!certain && current & ~self && !s->drive->sweep.gives_up)
         return E_IO;
     if (!certain && buffer_slice(own).bytes > sizeof(struct paxos_acceptor))
         *chosen = own;
@@ -120,7 +120,7 @@ static err_t start_adoption(struct sweep *s, struct fanout *read, struct call *a
             struct buffer *body = buffer_join(SLICE_OF(ballot), value);
             rpc_start(s->fs, adoption, &read->answered, s->fs->node, header, body);
             buffer_drop(body);
-            s->bay->sweep.progress.repaired++;
+            s->drive->sweep.progress.repaired++;
         }
     }
     buffer_drop(own);
@@ -168,7 +168,7 @@ static err_t recall_chunk(struct sweep *s, uint64_t id)
 
 static err_t recall_objects(struct sweep *s, const struct batch *b)
 {
-    s->bay->sweep.progress.visited += b->ids.bytes / sizeof(uint64_t);
+    s->drive->sweep.progress.visited += b->ids.bytes / sizeof(uint64_t);
     if (b->range.table == TABLE_REGISTERS)
         return recall_registers(s, array_slice(&b->ids));
     EACH (const uint64_t, id, b->ids) {
@@ -180,11 +180,11 @@ static err_t recall_objects(struct sweep *s, const struct batch *b)
 /* Goes on past a batch that fails, unless all the others would fail too. */
 static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_raised)
 {
-    struct store *store = s->bay->replica.store;
+    struct store *store = s->drive->replica.store;
     for (;;) {
         struct batch b = {.range = range, .complete = true};
         list_batch(s, &b);
-        bool gives_up = s->bay->sweep.gives_up;
+        bool gives_up = s->drive->sweep.gives_up;
         err_t err = b.complete || gives_up ? recall_objects(s, &b) : E_IO;
         array_free(&b.ids);
         if (store->doubts_raised != doubts_raised || s->fs->ring->epoch != s->epoch)
@@ -199,20 +199,20 @@ static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_r
     }
 }
 
-err_t recall(struct bay *bay)
+err_t recall(struct drive *drive)
 {
-    struct fs *fs = bay->fs;
-    struct store *store = bay->replica.store;
+    struct fs *fs = drive->fs;
+    struct store *store = drive->replica.store;
     struct store_state state = store->state;
     uint32_t doubts_raised = store->doubts_raised;
-    bay->sweep.recall_stuck &= state.doubt_count > 0;
+    drive->sweep.recall_stuck &= state.doubt_count > 0;
     if (!state.doubt_count)
         return E_OK;
-    if (bay->sweep.fenced_doubts != doubts_raised &&
+    if (drive->sweep.fenced_doubts != doubts_raised &&
         doubt_overlaps(store, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
         TRY(lease_fence_others(fs));
-    bay->sweep.fenced_doubts = doubts_raised;
-    struct sweep s = sweep_begin(bay);
+    drive->sweep.fenced_doubts = doubts_raised;
+    struct sweep s = sweep_begin(drive);
     err_t err = E_OK;
     for (uint32_t i = 0; i < state.doubt_count && !err; i++)
         err = recall_range(&s, state.doubts[i], doubts_raised);
@@ -221,8 +221,8 @@ err_t recall(struct bay *bay)
         return err;
     if (!store->state.doubt_count)
         host_log(fs, "the store has fetched what it had lost, and votes again");
-    else if (!bay->sweep.recall_stuck)
+    else if (!drive->sweep.recall_stuck)
         host_log(fs, "the store has lost data and waits for the other replicas; see `fs status`");
-    bay->sweep.recall_stuck = store->state.doubt_count > 0;
-    return bay->sweep.recall_stuck ? E_IO : E_OK;
+    drive->sweep.recall_stuck = store->state.doubt_count > 0;
+    return drive->sweep.recall_stuck ? E_IO : E_OK;
 }

@@ -5,7 +5,7 @@
 struct question {
     struct call call;
     size_t row;
-    uint32_t bay;
+    uint32_t drive;
 };
 
 static void keep_newest(struct ring **newest, struct slice encoded)
@@ -37,18 +37,18 @@ static void take_report(struct fs *fs, const struct call *call, enum report_trai
         keep_newest(newest_ring, trailer);
 }
 
-static uint32_t bays_of(const struct report *report)
+static uint32_t drives_of(const struct report *report)
 {
-    return 1 + (report->flags >> REPORT_MORE_BAYS_SHIFT) % BAYS_MAX;
+    return 1 + (report->flags >> REPORT_MORE_DRIVES_SHIFT) % DRIVES_MAX;
 }
 
-static void ask_bays(struct fs *fs, struct array *questions, struct surveyed *rows, struct ring **newest_ring)
+static void ask_drives(struct fs *fs, struct array *questions, struct surveyed *rows, struct ring **newest_ring)
 {
     struct event answered = {0};
     const enum report_trailer kind = newest_ring ? TRAILER_RING : TRAILER_DISK;
     const uint64_t deadline = host_now() + RPC_PATIENCE;
     EACH (struct question, q, *questions) {
-        const struct rpc_header header = {.op = RPC_REPORT, .epoch = kind, .object = q->bay};
+        const struct rpc_header header = {.op = RPC_REPORT, .epoch = kind, .object = q->drive};
         rpc_start(fs, &q->call, &answered, rows[q->row].node.node, header, NULL);
     }
     EACH (struct question, q, *questions) {
@@ -84,17 +84,17 @@ err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring
             if (call->node == node->node)
                 take_report(fs, call, TRAILER_RING, &row, newest_ring);
         }
-        const uint32_t count = bays_of(&row.report);
+        const uint32_t count = drives_of(&row.report);
         row.has_siblings = count > 1;
-        for (uint32_t bay = 0; bay < count; bay++, row.report = (struct report){0}) {
-            const struct question q = {.row = survey->bytes / sizeof row, .bay = bay};
+        for (uint32_t drive = 0; drive < count; drive++, row.report = (struct report){0}) {
+            const struct question q = {.row = survey->bytes / sizeof row, .drive = drive};
             if (row.has_siblings || row.report.flags & REPORT_LENDS)
                 array_add(&questions, SLICE_OF(q));
             array_add(survey, SLICE_OF(row));
         }
     }
     rpc_broadcast_end(fs, &calls);
-    ask_bays(fs, &questions, survey->at, newest_ring);
+    ask_drives(fs, &questions, survey->at, newest_ring);
     if (fs->ring)
         mark_replacements(fs->ring, survey);
     array_free(&questions);

@@ -15,7 +15,7 @@
 #define COMPARISON_BATCH 256u
 
 struct schedule {
-    struct bay *bay;
+    struct drive *drive;
     uint64_t repair_at, retry_delay, follow_at;
     uint64_t followed_stamp; /* durable at the last catch-up in the background */
     uint64_t repair_visited; /* up to the saved position */
@@ -65,7 +65,7 @@ static err_t load_notes(struct schedule *plan, const struct sweep *s)
 static bool save_notes(struct schedule *plan)
 {
     struct pass_notes notes = {.version = NOTES_VERSION, .repair_visited = plan->repair_visited};
-    const struct sweep s = sweep_begin(plan->bay);
+    const struct sweep s = sweep_begin(plan->drive);
     audit_give_notes(&plan->audit, &notes);
     if (!s.store || s.store != plan->noted_store || slices_equal(SLICE_OF(notes), SLICE_OF(plan->noted)) ||
         !fs_has_level(s.fs, LEVEL_STORE_FORMAT3) || sweep_ask(&s, RPC_NOTES, 0, SLICE_OF(notes), NULL) != E_OK)
@@ -77,13 +77,13 @@ static bool save_notes(struct schedule *plan)
 /* What failed may succeed after the event that led to a new request. */
 static err_t check_progress(const struct sweep *s)
 {
-    return s->failed && s->bay->sweep.wanted ? E_AGAIN : sweep_check_epoch(s);
+    return s->failed && s->drive->sweep.wanted ? E_AGAIN : sweep_check_epoch(s);
 }
 
 /* The store saves its state with its next commit. A store that was mounted anew may have other records. */
 static void save(const struct sweep *s, struct sweep_state state, uint32_t doubts_raised)
 {
-    struct store *store = s->bay->replica.store;
+    struct store *store = s->drive->replica.store;
     if (!s->incomplete && store->doubts_raised == doubts_raised)
         store->state.sweep = state;
 }
@@ -91,11 +91,11 @@ static void save(const struct sweep *s, struct sweep_state state, uint32_t doubt
 static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_state *state)
 {
     struct fs *fs = s->fs;
-    struct bay *bay = s->bay;
-    const uint32_t doubts_raised = bay->replica.store->doubts_raised;
+    struct drive *drive = s->drive;
+    const uint32_t doubts_raised = drive->replica.store->doubts_raised;
     struct pace pace = pace_from(state->pass || state->after ? plan->repair_visited : 0);
     for (uint64_t save_at = host_now() + SAVE_INTERVAL; state->pass < PASSES;) {
-        bay->sweep.is_leading = state->pass <= LEADING_CHUNKS;
+        drive->sweep.is_leading = state->pass <= LEADING_CHUNKS;
         if (state->pass == OTHER_CHUNKS && !state->after && ring_changing(fs->ring))
             pass_await_leaders(s);
         TRY(pass_advance(s, state, &pace));
@@ -113,7 +113,7 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
 
 static err_t catch_up(struct sweep *s, struct sweep_state state, uint64_t until)
 {
-    uint32_t doubts_raised = s->bay->replica.store->doubts_raised;
+    uint32_t doubts_raised = s->drive->replica.store->doubts_raised;
     s->collects_registers = false;
     for (enum table table = TABLE_REGISTERS; table <= TABLE_CHUNKS; table++) {
         struct selection selection = {0, state.clean, until, COMPARISON_BATCH, (uint8_t)table, false};
@@ -142,17 +142,17 @@ static err_t open_epoch(struct sweep *s)
 static err_t repair_store(struct schedule *plan, struct sweep *s)
 {
     struct fs *fs = s->fs;
-    struct bay *bay = s->bay;
+    struct drive *drive = s->drive;
     TRY(open_epoch(s));
-    TRY(bay_of_store(fs, s->store) == bay ? E_OK : E_AGAIN);
+    TRY(drive_of_store(fs, s->store) == drive ? E_OK : E_AGAIN);
     TRY(load_notes(plan, s));
-    struct store *store = bay->replica.store;
-    TRY(recall(bay));
+    struct store *store = drive->replica.store;
+    TRY(recall(drive));
     TRY(sweep_check_epoch(s));
     uint32_t doubts_raised = store->doubts_raised;
-    if (store->state.sweep.members != members_digest(fs->ring) || bay->sweep.wants_full)
+    if (store->state.sweep.members != members_digest(fs->ring) || drive->sweep.wants_full)
         store->state.sweep = (struct sweep_state){members_digest(fs->ring), .clean = store->durable_stamp};
-    bay->sweep.wants_full = false;
+    drive->sweep.wants_full = false;
     struct sweep_state state = store->state.sweep;
     TRY(run_full_pass(plan, s, &state));
     TRY(catch_up(s, state, store->durable_stamp));
@@ -161,38 +161,38 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
 
 static void repair(struct schedule *plan)
 {
-    struct bay *bay = plan->bay;
-    struct sweep s = sweep_begin(bay);
-    if (bay->sweep.wanted) /* what made the delay grow may be over */
+    struct drive *drive = plan->drive;
+    struct sweep s = sweep_begin(drive);
+    if (drive->sweep.wanted) /* what made the delay grow may be over */
         plan->retry_delay = min64(plan->retry_delay, URGENT_RETRY_MAX);
-    bay->sweep.wanted = FS_IDLE;
-    bay->sweep.progress.activity = FS_REPAIR;
-    bay->sweep.progress.visited = bay->sweep.progress.seconds_left = 0;
-    bay->sweep.is_leading = true;
+    drive->sweep.wanted = FS_IDLE;
+    drive->sweep.progress.activity = FS_REPAIR;
+    drive->sweep.progress.visited = drive->sweep.progress.seconds_left = 0;
+    drive->sweep.is_leading = true;
     err_t err = s.store ? repair_store(plan, &s) : E_OK;
-    bay->sweep.is_leading = false;
+    drive->sweep.is_leading = false;
     if (!err) {
-        bay->sweep.swept_epoch = s.failed ? 0 : s.epoch;
-        bay->sweep.unreadable = s.unreadable > 0;
-        bay->sweep.gives_up = false;
-        bay->sweep.progress.incomplete = s.incomplete;
-        bay->sweep.progress.damaged = max64(s.damaged - s.unreadable, bay->sweep.progress.damaged);
+        drive->sweep.swept_epoch = s.failed ? 0 : s.epoch;
+        drive->sweep.unreadable = s.unreadable > 0;
+        drive->sweep.gives_up = false;
+        drive->sweep.progress.incomplete = s.incomplete;
+        drive->sweep.progress.damaged = max64(s.damaged - s.unreadable, drive->sweep.progress.damaged);
     }
     if (!err && !s.failed)
-        bay->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
+        drive->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
     bool clean = !err && !s.incomplete;
     plan->repair_at = clean ? DEADLINE_NEVER : host_now() + plan->retry_delay;
     uint64_t longest = err || s.failed ? URGENT_RETRY_MAX : AUDIT_INTERVAL;
-    plan->retry_delay = clean || bay->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
+    plan->retry_delay = clean || drive->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
 }
 
 /* Catches up in the background, so that little is left to compare after a failure. It keeps one interval behind, clear
  * of the writes in flight. */
 static void follow(struct schedule *plan)
 {
-    struct bay *bay = plan->bay;
-    const struct store *store = bay->replica.store;
-    struct sweep s = sweep_begin(bay);
+    struct drive *drive = plan->drive;
+    const struct store *store = drive->replica.store;
+    struct sweep s = sweep_begin(drive);
     uint64_t until = plan->followed_stamp;
     if (s.store && store && store->format && store->format->version > 1 && plan->repair_at == DEADLINE_NEVER) {
         plan->followed_stamp = store->durable_stamp;
@@ -214,12 +214,12 @@ static bool all_is_verified(const struct ring *ring, const struct array *survey)
     return !ring_changing(ring);
 }
 
-static void consider_erasing(struct bay *bay)
+static void consider_erasing(struct drive *drive)
 {
-    struct fs *fs = bay->fs;
+    struct fs *fs = drive->fs;
     struct array survey = {0};
-    if (bay->replica.awaits_erasing && survey_take(fs, &survey, NULL) == E_OK && all_is_verified(fs->ring, &survey))
-        bay->replica.erasable_epoch = fs->ring->epoch;
+    if (drive->replica.awaits_erasing && survey_take(fs, &survey, NULL) == E_OK && all_is_verified(fs->ring, &survey))
+        drive->replica.erasable_epoch = fs->ring->epoch;
     array_free(&survey);
 }
 
@@ -234,43 +234,43 @@ static void ask_for_audits(struct fs *fs)
     }
 }
 
-void sweep_task(struct bay *bay)
+void sweep_task(struct drive *drive)
 {
-    struct schedule plan = {.bay = bay, .retry_delay = SWEEP_RETRY_DELAY, .audit = audit_plan(bay)};
+    struct schedule plan = {.drive = drive, .retry_delay = SWEEP_RETRY_DELAY, .audit = audit_plan(drive)};
     for (;;) {
-        if (bay->sweep.wanted || host_now() >= plan.repair_at) {
+        if (drive->sweep.wanted || host_now() >= plan.repair_at) {
             repair(&plan);
         } else if (host_now() >= plan.follow_at) {
             save_notes(&plan);
             follow(&plan);
-            ask_for_audits(bay->fs);
-            consider_erasing(bay);
+            ask_for_audits(drive->fs);
+            consider_erasing(drive);
         } else {
             const uint64_t audit_at = audit_run(&plan.audit);
             if (audit_at)
-                host_wait(&bay->sweep.work, min64(audit_at, min64(plan.repair_at, plan.follow_at)));
+                host_wait(&drive->sweep.work, min64(audit_at, min64(plan.repair_at, plan.follow_at)));
         }
     }
 }
 
-void sweep_request_in(struct bay *bay, enum sweep_kind kind)
+void sweep_request_in(struct drive *drive, enum sweep_kind kind)
 {
     if (kind == SWEEP_AUDIT)
-        bay->sweep.audit_at =
-            min64(bay->sweep.audit_at, bay->sweep.audited_at ? bay->sweep.audited_at + AUDIT_REST : 0);
+        drive->sweep.audit_at =
+            min64(drive->sweep.audit_at, drive->sweep.audited_at ? drive->sweep.audited_at + AUDIT_REST : 0);
     else if (kind == SWEEP_SCRUB)
-        bay->sweep.wants_scrub = true;
+        drive->sweep.wants_scrub = true;
     else
-        bay->sweep.wanted = FS_REPAIR;
-    bay->sweep.wants_full |= kind == SWEEP_FULL || kind == SWEEP_GIVE_UP;
-    bay->sweep.gives_up |= kind == SWEEP_GIVE_UP;
-    host_wake(&bay->sweep.work);
+        drive->sweep.wanted = FS_REPAIR;
+    drive->sweep.wants_full |= kind == SWEEP_FULL || kind == SWEEP_GIVE_UP;
+    drive->sweep.gives_up |= kind == SWEEP_GIVE_UP;
+    host_wake(&drive->sweep.work);
 }
 
 void sweep_request(struct fs *fs, enum sweep_kind kind)
 {
-    EACH_BAY (bay, fs) {
-        sweep_request_in(bay, kind);
+    EACH_DRIVE (drive, fs) {
+        sweep_request_in(drive, kind);
     }
 }
 

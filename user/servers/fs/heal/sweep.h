@@ -27,7 +27,7 @@ struct pace {
 };
 
 struct audit {
-    struct bay *bay;
+    struct drive *drive;
     bool is_running, scrubs;
     bool after_restart; /* it looks for what this server meant to delete before it ended */
     bool has_resumed;   /* an earlier server began it */
@@ -41,7 +41,7 @@ struct audit {
 /* One run over objects of a store, in one epoch. */
 struct sweep {
     struct fs *fs;
-    struct bay *bay;
+    struct drive *drive;
     uint64_t store;
     uint32_t epoch;
     bool is_audit, scrubs;
@@ -57,7 +57,7 @@ struct sweep {
 };
 
 /* visit.c; the last three block. */
-struct sweep sweep_begin(struct bay *bay); /* `store` is 0 if the bay has no member of the ring */
+struct sweep sweep_begin(struct drive *drive); /* `store` is 0 if the drive has no member of the ring */
 /* This store as a mask of the object's replicas; 0 if it is none. */
 uint32_t sweep_own_replica(const struct sweep *s, uint64_t id);
 bool sweep_leads(const struct sweep *s, uint64_t id); /* it is the first of the replicas that stay */
@@ -76,7 +76,7 @@ err_t pass_advance(struct sweep *s, struct sweep_state *position, struct pace *p
 void pass_await_leaders(const struct sweep *s);
 
 /* audit.c */
-struct audit audit_plan(struct bay *bay);
+struct audit audit_plan(struct drive *drive);
 void audit_take_notes(struct audit *a, const struct pass_notes *notes);
 void audit_give_notes(const struct audit *a, struct pass_notes *notes);
 uint64_t audit_run(struct audit *a); /* blocks for a batch, if one is due. Returns when to call it again */
@@ -85,4 +85,4 @@ err_t audit_find_scrub(struct fs *fs, bool *is_scrubbing); /* blocks; as fs.scru
 err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind); /* sweep.c; blocks */
 
 /* recall.c; blocks. E_OK once the store has no doubts. */
-err_t recall(struct bay *bay);
+err_t recall(struct drive *drive);

@@ -11,26 +11,26 @@
 #define FAILURE_BACK_OFF 100u /* times the duration of a conversion that found no room */
 
 /* The node of such a member, or 0. */
-static uint32_t find_absent(const struct bay *bay, const struct array *survey, const struct members *members)
+static uint32_t find_absent(const struct drive *drive, const struct array *survey, const struct members *members)
 {
     for (const struct member *member = members->at; member < members->at + members->count; member++) {
-        bool votes = survey_state(survey, bay->fs->ring, member) == FS_STORE_UP &&
+        bool votes = survey_state(survey, drive->fs->ring, member) == FS_STORE_UP &&
                      !(survey_of_member(survey, member)->report.flags & REPORT_IN_DOUBT);
-        if (!votes && member->store != bay->replica.store->id)
+        if (!votes && member->store != drive->replica.store->id)
             return member->node;
     }
     return 0;
 }
 
 /* Blocks. `awaited` is the node that the log last named. */
-static bool others_are_up(struct bay *bay, uint32_t *awaited)
+static bool others_are_up(struct drive *drive, uint32_t *awaited)
 {
-    struct fs *fs = bay->fs;
+    struct fs *fs = drive->fs;
     struct array survey = {0};
     bool is_known = survey_take(fs, &survey, NULL) == E_OK && fs->ring;
-    uint32_t absent = is_known ? find_absent(bay, &survey, &fs->ring->current) : 0;
+    uint32_t absent = is_known ? find_absent(drive, &survey, &fs->ring->current) : 0;
     if (is_known && !absent)
-        absent = find_absent(bay, &survey, &fs->ring->target);
+        absent = find_absent(drive, &survey, &fs->ring->target);
     array_free(&survey);
     if (absent && absent != *awaited) {
         host_log(fs, "the data partition keeps format 1 until the store of node %u is up", absent);
@@ -39,10 +39,10 @@ static bool others_are_up(struct bay *bay, uint32_t *awaited)
     return is_known && !absent;
 }
 
-void upgrade_task(struct bay *bay)
+void upgrade_task(struct drive *drive)
 {
-    struct fs *fs = bay->fs;
-    const struct store *s = bay->replica.store;
+    struct fs *fs = drive->fs;
+    const struct store *s = drive->replica.store;
     struct lock_name name = fs_lock_name("convert", 0, 0);
     uint32_t awaited = 0;
     while (!s->format || s->format->version == 1) {
@@ -50,7 +50,7 @@ void upgrade_task(struct bay *bay)
         uint64_t duration = 0;
         if (s->format && !s->corrupt && fs_has_level(fs, LEVEL_STORE_FORMAT2) &&
             host_lock(fs, name, false, 0, &turn) == E_OK) {
-            if (others_are_up(bay, &awaited)) {
+            if (others_are_up(drive, &awaited)) {
                 uint64_t started = host_now();
                 replica_call(fs, (struct rpc_header){.op = RPC_UPGRADE, .store = s->id}, NO_BYTES, NULL);
                 duration = host_now() - started;

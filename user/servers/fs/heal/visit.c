@@ -8,7 +8,7 @@
 #define NOTED_MAX        1024u
 #define WORKERS_MIN      3u
 #define WORKERS_MAX      31u
-#define BYTES_PER_WORKER (16u << 20) /* of the bay's memory */
+#define BYTES_PER_WORKER (16u << 20) /* of the drive's memory */
 
 /* The tasks that help the sweep's own. */
 struct crew {
@@ -31,20 +31,20 @@ struct comparison {
     struct call call;
 };
 
-/* Until the bay has mounted, its store is a guess. A request to that makes it try. */
-static const struct member *member_in(const struct bay *bay, const struct members *members)
+/* Until the drive has mounted, its store is a guess. A request to that makes it try. */
+static const struct member *member_in(const struct drive *drive, const struct members *members)
 {
-    const struct store *store = bay->replica.store;
-    return store && store->id ? members_find(members, store->id) : bays_missing(bay->fs, members);
+    const struct store *store = drive->replica.store;
+    return store && store->id ? members_find(members, store->id) : drives_missing(drive->fs, members);
 }
 
-struct sweep sweep_begin(struct bay *bay)
+struct sweep sweep_begin(struct drive *drive)
 {
-    struct fs *fs = bay->fs;
-    const struct member *member = member_in(bay, &fs->ring->target);
-    member = member ? member : member_in(bay, &fs->ring->current);
+    struct fs *fs = drive->fs;
+    const struct member *member = member_in(drive, &fs->ring->target);
+    member = member ? member : member_in(drive, &fs->ring->current);
     const bool is_here = member && member->node == fs->node;
-    return (struct sweep){.fs = fs, .bay = bay, .store = is_here ? member->store : 0, .epoch = fs->ring->epoch};
+    return (struct sweep){.fs = fs, .drive = drive, .store = is_here ? member->store : 0, .epoch = fs->ring->epoch};
 }
 
 err_t sweep_check_epoch(const struct sweep *s)
@@ -79,8 +79,8 @@ static void note_unreadable_register(struct sweep *s, uint64_t id)
     struct paxos_ballot none = {0};
     s->damaged++;
     s->unreadable++;
-    if (s->bay->sweep.gives_up && sweep_ask(s, RPC_READ, id, SLICE_OF(none), NULL) == E_CORRUPT)
-        doubt_add(s->bay->replica.store, (struct doubt){TABLE_REGISTERS, id, id});
+    if (s->drive->sweep.gives_up && sweep_ask(s, RPC_READ, id, SLICE_OF(none), NULL) == E_CORRUPT)
+        doubt_add(s->drive->replica.store, (struct doubt){TABLE_REGISTERS, id, id});
 }
 
 static void visit_register(struct sweep *s, uint64_t id)
@@ -113,9 +113,9 @@ static void visit_registers(struct sweep *s, struct slice *left)
     }
 }
 
-static void worker_task(struct bay *bay)
+static void worker_task(struct drive *drive)
 {
-    for (struct crew *crew = bay->sweep.crew;; host_wait(&crew->work, DEADLINE_NEVER)) {
+    for (struct crew *crew = drive->sweep.crew;; host_wait(&crew->work, DEADLINE_NEVER)) {
         crew->busy++;
         visit_registers(crew->sweep, &crew->left);
         crew->busy--;
@@ -125,12 +125,12 @@ static void worker_task(struct bay *bay)
 
 static void share_registers(struct sweep *s, struct slice listed)
 {
-    struct crew *crew = s->bay->sweep.crew;
-    const uint64_t most = min64(max64(bay_memory_bytes(s->bay) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX);
+    struct crew *crew = s->drive->sweep.crew;
+    const uint64_t most = min64(max64(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX);
     if (!crew)
-        crew = s->bay->sweep.crew = allocate(sizeof *crew);
+        crew = s->drive->sweep.crew = allocate(sizeof *crew);
     for (; crew->workers < min64(most, listed.bytes / sizeof(struct listed) - 1); crew->workers++)
-        bay_spawn(s->bay, worker_task);
+        drive_spawn(s->drive, worker_task);
     crew->sweep = s;
     crew->left = listed;
     host_wake(&crew->work);
@@ -230,10 +230,10 @@ void visit_differing(struct sweep *s, enum table table, struct slice listed)
 /* A full pass does that. */
 static void report_unreadable(struct fs *fs, uint64_t id)
 {
-    EACH_BAY (bay, fs) {
-        const struct sweep s = sweep_begin(bay);
-        if (!bay->sweep.unreadable && sweep_own_replica(&s, id))
-            sweep_request_in(bay, SWEEP_FULL);
+    EACH_DRIVE (drive, fs) {
+        const struct sweep s = sweep_begin(drive);
+        if (!drive->sweep.unreadable && sweep_own_replica(&s, id))
+            sweep_request_in(drive, SWEEP_FULL);
     }
 }
 

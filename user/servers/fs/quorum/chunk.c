@@ -187,7 +187,7 @@ static struct buffer *good_reply(struct fanout *get)
         if (chunk_is_valid(get->calls[i].reply, get->header.object))
             return buffer_hold(get->calls[i].reply);
         get->calls[i].err = E_CORRUPT;
-        get->fs->bays[0].sweep.progress.corrupt++;
+        get->fs->drives[0].sweep.progress.corrupt++;
     }
     return NULL;
 }
@@ -200,7 +200,7 @@ static void rewrite(const struct fanout *get, uint32_t replicas, struct buffer *
             .op = RPC_PUT, .epoch = get->header.epoch, .store = replica->store, .object = id_of(chunk)};
         if (replicas >> i & 1) {
             rpc_notify(get->fs, replica->node, put, chunk);
-            get->fs->bays[0].sweep.progress.repaired++;
+            get->fs->drives[0].sweep.progress.repaired++;
         }
     }
 }

@@ -10,7 +10,7 @@
 #define EVERY_REGISTER  0u           /* as the id in a recall */
 #define OWN_WRITE_SLOTS 61u
 
-struct bay;
+struct drive;
 struct value;
 
 /* "When" is a result of fs_token in these structures, unless it is a clock's. */
@@ -47,10 +47,10 @@ void leases_give_up(struct fs *fs, uint64_t id); /* just before an accept is sen
 void leases_serve_recall(struct fs *fs, const struct envelope *recall);
 
 /* Just after the store has served an RPC_READ_LEASED. Returns the holder's serial, or 0 if it gets no lease. */
-uint64_t grantor_grant(struct bay *bay, const struct envelope *read);
+uint64_t grantor_grant(struct drive *drive, const struct envelope *read);
 /* Recalls the leases that are in the request's way. Returns the time until which it must wait unless they are
  * released, or 0. */
-uint64_t grantor_make_way(struct bay *bay, const struct envelope *request);
+uint64_t grantor_make_way(struct drive *drive, const struct envelope *request);
 void grantor_serve_release(struct fs *fs, const struct envelope *release);
 void grantor_recall_all(struct fs *fs);
-bool grantor_has_older_leases(const struct bay *bay); /* than the ring's epoch */
+bool grantor_has_older_leases(const struct drive *drive); /* than the ring's epoch */

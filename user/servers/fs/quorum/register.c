@@ -634,7 +634,7 @@ static bool restore_unreadable(const struct fanout *survey)
             fanout_send(&f, f.header.epoch == survey->header.epoch ? 1u << bad : 0);
             fanout_wait_responsive(&f, f.started + RPC_PATIENCE);
             restored |= fanout_with(&f, E_OK) != 0;
-            survey->fs->bays[0].sweep.progress.repaired += fanout_with(&f, E_OK) != 0;
+            survey->fs->drives[0].sweep.progress.repaired += fanout_with(&f, E_OK) != 0;
             fanout_end(&f);
             break;
         }
@@ -680,7 +680,7 @@ err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *co
     if (err != E_AGAIN)
         return err;
     TRY(settle(fs, id, host_now(), value));
-    fs->bays[0].sweep.progress.repaired++;
+    fs->drives[0].sweep.progress.repaired++;
     register_survey(fs, id, &f); /* a busy register may have moved on, so the replicas need not agree */
     *complete = !(f.placement.config.target & ~not_behind(&f, (*value)->ballot));
     fanout_end(&f);

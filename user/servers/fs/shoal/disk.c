@@ -1,5 +1,5 @@
 /* The data partitions. A node without one offers memory instead, which the ring uses only if no node has a disk.
- * A bay keeps its disk: by the serial number, or without one by its place in the node's list. */
+ * A drive keeps its disk: by the serial number, or without one by its place in the node's list. */
 #include "shoal/server.h"
 
 #include <abi/hardware.h>
@@ -21,34 +21,34 @@ struct disk {
     struct array idle[2]; /* struct os_memory, for transfers: those that can be lent, and larger ones */
 };
 
-static struct disk disks[BAYS_MAX];
+static struct disk disks[DRIVES_MAX];
 static uint32_t disk_count;
 static uint32_t recovery_ms; /* the longest of all drivers; see block.recovery */
 static bool is_checking;     /* a disk may show a data partition later */
 static uint8_t *memory;
 static uint64_t memory_bytes;
 
-/* Two paths to one disk show the same serial number, and get one bay. */
+/* Two paths to one disk show the same serial number, and count as one drive. */
 static void note_disk(uint32_t index, const struct disk_row *row, bool *is_seen)
 {
     struct disk found = {.index = index};
-    uint32_t bay = 0;
+    uint32_t drive = 0;
     if (row->serial[0])
         base_format(found.name, sizeof found.name, "%s", row->serial);
     else
         base_format(found.name, sizeof found.name, "disk%u", index);
-    while (bay < disk_count && strcmp(disks[bay].name, found.name) != 0)
-        bay++;
-    if (bay == BAYS_MAX || is_seen[bay])
+    while (drive < disk_count && strcmp(disks[drive].name, found.name) != 0)
+        drive++;
+    if (drive == DRIVES_MAX || is_seen[drive])
         return;
-    if (bay == disk_count)
+    if (drive == disk_count)
         disks[disk_count++] = found;
-    disks[bay].index = index;
-    is_seen[bay] = true;
+    disks[drive].index = index;
+    is_seen[drive] = true;
 }
 
 /* Opening the first partition makes the server claim a blank disk, and tells why there is none. */
-static err_t list_disks(handle_t server, bool is_seen[BAYS_MAX])
+static err_t list_disks(handle_t server, bool is_seen[DRIVES_MAX])
 {
     handle_t first;
     if (!disk_count) {
@@ -72,7 +72,7 @@ err_t host_disk_count(struct fs *fs, uint32_t *count)
 {
     handle_t server;
     TRY(UNLOCKED(os_lookup("disks", DISK_DEADLINE, &server)));
-    const err_t err = memory ? E_OK : list_disks(server, (bool[BAYS_MAX]){0});
+    const err_t err = memory ? E_OK : list_disks(server, (bool[DRIVES_MAX]){0});
     os_handle_close(server);
     *count = disk_count;
     if (!err && is_checking)
@@ -80,21 +80,21 @@ err_t host_disk_count(struct fs *fs, uint32_t *count)
     return err == E_NOT_FOUND ? E_OK : err;
 }
 
-const char *host_disk_name(struct fs *fs, uint32_t bay)
+const char *host_disk_name(struct fs *fs, uint32_t drive)
 {
-    return bay < disk_count ? disks[bay].name : "no disk";
+    return drive < disk_count ? disks[drive].name : "no disk";
 }
 
-static err_t open_partition(handle_t server, uint32_t bay, uint64_t *bytes)
+static err_t open_partition(handle_t server, uint32_t drive, uint64_t *bytes)
 {
-    struct disk *d = &disks[bay];
-    bool is_seen[BAYS_MAX] = {0};
+    struct disk *d = &disks[drive];
+    bool is_seen[DRIVES_MAX] = {0};
     if (d->partition)
         os_handle_close(d->partition);
     d->partition = HANDLE_NONE;
     TRY(list_disks(server, is_seen));
     const uint32_t index = d->index;
-    TRY(is_seen[bay] ? UNLOCKED(disks_open_data(server, DISK_DEADLINE, index, &d->partition)) : E_IO);
+    TRY(is_seen[drive] ? UNLOCKED(disks_open_data(server, DISK_DEADLINE, index, &d->partition)) : E_IO);
     TRY(UNLOCKED(block_info(d->partition, DISK_DEADLINE, bytes, NULL, NULL)));
     *bytes *= SECTOR;
     uint32_t extra_ms;
@@ -109,12 +109,12 @@ static err_t open_memory(void)
     return os_pages(memory_bytes, (void **)&memory);
 }
 
-err_t host_disk_open(struct fs *fs, uint32_t bay, uint64_t *bytes, bool *in_memory)
+err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_memory)
 {
     handle_t server = HANDLE_NONE;
     err_t err = memory ? E_OK : UNLOCKED(os_lookup("disks", DISK_DEADLINE, &server));
     if (!memory && !err) {
-        err = open_partition(server, bay, bytes);
+        err = open_partition(server, drive, bytes);
         os_handle_close(server);
     }
     if (err == E_NOT_FOUND && !disk_count)
@@ -141,7 +141,7 @@ static err_t transfer_through(handle_t partition, struct os_memory through, uint
     return E_OK;
 }
 
-err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const struct slice *pieces, size_t count,
+err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes)
 {
     const size_t bytes = slices_bytes(pieces, count);
@@ -151,7 +151,7 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
         slices_copy(pieces, count, memory + offset, writes);
         return E_OK;
     }
-    struct array *idle = &disks[bay].idle[bytes > IPC_LENT_MAX];
+    struct array *idle = &disks[drive].idle[bytes > IPC_LENT_MAX];
     struct os_memory through;
     if (idle->bytes) {
         idle->bytes -= sizeof through;
@@ -159,7 +159,8 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
     } else {
         TRY(os_memory_create(bytes > IPC_LENT_MAX ? DISK_TRANSFER_BYTES : IPC_LENT_MAX, 0, &through));
     }
-    const err_t err = UNLOCKED(transfer_through(disks[bay].partition, through, offset / SECTOR, pieces, count, writes));
+    const err_t err =
+        UNLOCKED(transfer_through(disks[drive].partition, through, offset / SECTOR, pieces, count, writes));
     if (err) /* the driver may still use it */
         os_memory_destroy(&through);
     else
@@ -167,15 +168,15 @@ err_t host_disk_transfer(struct fs *fs, uint32_t bay, uint64_t offset, const str
     return err;
 }
 
-err_t host_disk_flush(struct fs *fs, uint32_t bay)
+err_t host_disk_flush(struct fs *fs, uint32_t drive)
 {
-    return memory ? E_OK : UNLOCKED(block_flush(disks[bay].partition, DISK_DEADLINE));
+    return memory ? E_OK : UNLOCKED(block_flush(disks[drive].partition, DISK_DEADLINE));
 }
 
-err_t host_disk_discard(struct fs *fs, uint32_t bay, uint64_t offset, uint64_t bytes)
+err_t host_disk_discard(struct fs *fs, uint32_t drive, uint64_t offset, uint64_t bytes)
 {
     const char *setting = os_setting("discard");
     if (setting && strcmp(setting, "off") == 0)
         return E_NOT_SUPPORTED;
-    return UNLOCKED(block_discard(disks[bay].partition, DISK_DEADLINE, offset / SECTOR, (uint32_t)bytes));
+    return UNLOCKED(block_discard(disks[drive].partition, DISK_DEADLINE, offset / SECTOR, (uint32_t)bytes));
 }

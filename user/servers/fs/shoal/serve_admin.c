@@ -60,10 +60,10 @@ static err_t on_disks(struct request *r, const struct fs_disks_in *in, struct fs
 /* A server that has not yet opened its disks will find them all. */
 static err_t on_scan(struct request *r, const struct fs_scan_in *in, struct fs_scan_out *out)
 {
-    const struct store *first = the_fs.bays[0].replica.store;
+    const struct store *first = the_fs.drives[0].replica.store;
     if (!first)
         return E_OK;
-    const err_t err = first->in_memory ? E_BUSY : bays_scan(&the_fs);
+    const err_t err = first->in_memory ? E_BUSY : drives_scan(&the_fs);
     return err == E_AGAIN ? E_OK : err;
 }
 

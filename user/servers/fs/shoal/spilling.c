@@ -46,7 +46,7 @@ static err_t serve_order(handle_t names, struct os_memory data)
     struct scratch_order order;
     TRY(UNLOCKED(scratch_next(names, DEADLINE_NEVER, the_fs.incarnation, data.handle, 0, SCRATCH_SLOT_BYTES, &order,
                               sizeof order, NULL)));
-    if (++busy_tasks == tasks && order.place.bytes && tasks < SCRATCH_IN_FLIGHT * the_fs.bay_count)
+    if (++busy_tasks == tasks && order.place.bytes && tasks < SCRATCH_IN_FLIGHT * the_fs.drive_count)
         (void)spilling_add_task();
     const err_t err = carry_out(&order, data.at);
     const uint64_t free_slots = scratch_free_slots(&the_fs);

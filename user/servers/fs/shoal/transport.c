@@ -54,14 +54,14 @@ static void send_task(void *argument)
 }
 
 /* Waits briefly for a busy store, but not for a stalled one: replies share the connection. */
-static void apply_back_pressure(struct bay *bay)
+static void apply_back_pressure(struct drive *drive)
 {
-    if (bay->replica.inbox.bytes > inbox_bytes_max() && !bay->replica.is_congested) {
+    if (drive->replica.inbox.bytes > inbox_bytes_max() && !drive->replica.is_congested) {
         const uint64_t deadline = host_now() + SECOND;
-        while (bay->replica.inbox.bytes > inbox_bytes_max() && host_now() < deadline)
-            host_wait(&bay->replica.drained, deadline);
+        while (drive->replica.inbox.bytes > inbox_bytes_max() && host_now() < deadline)
+            host_wait(&drive->replica.drained, deadline);
     }
-    bay->replica.is_congested = bay->replica.inbox.bytes > inbox_bytes_max();
+    drive->replica.is_congested = drive->replica.inbox.bytes > inbox_bytes_max();
 }
 
 static void receive_until_closed(struct connection *c)
@@ -69,10 +69,10 @@ static void receive_until_closed(struct connection *c)
     struct envelope *envelope;
     c->sending = task_start(send_task, c) == E_OK;
     while (c->sending && !c->closed && channel_receive(&c->channel, DEADLINE_NEVER, &envelope) == E_OK) {
-        struct bay *bay = envelope->header.op == RPC_REPLY ? NULL : bay_for_request(&the_fs, &envelope->header);
+        struct drive *drive = envelope->header.op == RPC_REPLY ? NULL : drive_for_request(&the_fs, &envelope->header);
         serve_peer(envelope);
-        if (bay)
-            apply_back_pressure(bay);
+        if (drive)
+            apply_back_pressure(drive);
     }
     close_connection(c);
     while (c->sending)

@@ -79,12 +79,12 @@ static err_t release_listed(struct sweep *s, struct slice listed, bool only_lead
     return err == E_IO ? err : E_OK;
 }
 
-static bool release_in_bay(struct bay *bay, bool only_leading)
+static bool release_in_drive(struct drive *drive, bool only_leading)
 {
     struct selection selection = {VERSION_IDS, 0, UINT64_MAX, SCAN_BATCH, TABLE_CHUNKS, false};
     bool is_complete = true;
     for (size_t count = SCAN_BATCH; count == SCAN_BATCH;) {
-        struct sweep s = sweep_begin(bay);
+        struct sweep s = sweep_begin(drive);
         struct buffer *rows;
         if (!s.store || sweep_ask(&s, RPC_LIST, 0, SLICE_OF(selection), &rows) != E_OK)
             return !s.store;
@@ -101,8 +101,8 @@ static bool release_in_bay(struct bay *bay, bool only_leading)
 static bool release_pass(struct fs *fs, bool only_leading)
 {
     bool is_complete = true;
-    EACH_BAY (bay, fs) {
-        is_complete &= release_in_bay(bay, only_leading);
+    EACH_DRIVE (drive, fs) {
+        is_complete &= release_in_drive(drive, only_leading);
     }
     return is_complete;
 }

@@ -124,21 +124,21 @@ static struct holder *holder_of(struct fs *fs, uint32_t node)
 }
 
 /* Readers must not starve a writer. */
-static bool is_awaited(const struct bay *bay, uint64_t id)
+static bool is_awaited(const struct drive *drive, uint64_t id)
 {
-    const struct envelope *request = bay->replica.deferred.first;
+    const struct envelope *request = drive->replica.deferred.first;
     while (request && request->header.object != id)
         request = request->next;
     return request != NULL;
 }
 
-uint64_t grantor_grant(struct bay *bay, const struct envelope *read)
+uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
 {
-    struct fs *fs = bay->fs;
+    struct fs *fs = drive->fs;
     struct granted_leases *all = &fs->granted;
     struct leased_read body;
     if (!slice_get(buffer_slice(read->body), &body, sizeof body) || read->header.epoch != fs->ring->epoch ||
-        is_awaited(bay, read->header.object))
+        is_awaited(drive, read->header.object))
         return 0;
     limit_memory(fs);
     struct holder *holder = holder_of(fs, read->node);
@@ -173,16 +173,16 @@ static void drop_ended_recalls(struct array *recalls, uint64_t now)
     recalls->bytes = count * sizeof(struct recall);
 }
 
-uint64_t grantor_make_way(struct bay *bay, const struct envelope *request)
+uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
 {
-    struct fs *fs = bay->fs;
+    struct fs *fs = drive->fs;
     const enum rpc_op op = request->header.op;
-    if ((op == RPC_COMPARE || op == RPC_LIST) && host_now() < bay->replica.unknown_leases_until)
-        return bay->replica.unknown_leases_until; /* a repair would fail until then */
+    if ((op == RPC_COMPARE || op == RPC_LIST) && host_now() < drive->replica.unknown_leases_until)
+        return drive->replica.unknown_leases_until; /* a repair would fail until then */
     if (op != RPC_ACCEPT && op != RPC_ACCEPT_GROWTH && op != RPC_ADOPT)
         return 0;
     const uint64_t id = request->header.object, now = host_now();
-    uint64_t until = bay->replica.unknown_leases_until;
+    uint64_t until = drive->replica.unknown_leases_until;
     EACH (struct holder, holder, fs->granted.holders) {
         if (holder->leased.capacity && now > holder->until + IDLE_HOLDER) {
             set_clear(fs, &holder->leased);
@@ -206,17 +206,17 @@ void grantor_serve_release(struct fs *fs, const struct envelope *release)
             recall->until = 0;
     }
     drop_ended_recalls(&fs->granted.recalls, host_now());
-    EACH_BAY (bay, fs) {
-        if (bay->replica.deferred.first) {
-            bay->replica.deferred_until = 0;
-            host_wake(&bay->replica.arrived);
+    EACH_DRIVE (drive, fs) {
+        if (drive->replica.deferred.first) {
+            drive->replica.deferred_until = 0;
+            host_wake(&drive->replica.arrived);
         }
     }
 }
 
-bool grantor_has_older_leases(const struct bay *bay)
+bool grantor_has_older_leases(const struct drive *drive)
 {
-    const struct granted_leases *all = &bay->fs->granted;
-    const uint64_t until = all->epoch == bay->fs->ring->epoch ? all->older_until : all->until;
-    return host_now() < max64(until, bay->replica.unknown_leases_until);
+    const struct granted_leases *all = &drive->fs->granted;
+    const uint64_t until = all->epoch == drive->fs->ring->epoch ? all->older_until : all->until;
+    return host_now() < max64(until, drive->replica.unknown_leases_until);
 }

@@ -15,7 +15,7 @@
 
 #define WORKERS_MIN      3u
 #define WORKERS_MAX      31u        /* with the store's own transfer, as many as a driver takes */
-#define BYTES_PER_WORKER (8u << 20) /* of the bay's memory */
+#define BYTES_PER_WORKER (8u << 20) /* of the drive's memory */
 #define BYTES_PER_PIECE  (16u << 20)
 #define PIECES_MIN       2u /* that a worker can gather */
 #define PIECES_MAX       (DISK_TRANSFER_BYTES / CHUNK_BYTES)
@@ -46,7 +46,7 @@ struct io_pool {
 
 static uint64_t pieces_max(const struct store *s)
 {
-    return min64(max64(bay_memory_bytes(s->bay) / BYTES_PER_PIECE, PIECES_MIN), PIECES_MAX);
+    return min64(max64(drive_memory_bytes(s->drive) / BYTES_PER_PIECE, PIECES_MIN), PIECES_MAX);
 }
 
 static void drop_piece(struct io_pool *pool, struct io_worker *worker, uint32_t piece)
@@ -69,9 +69,9 @@ static void free_worker(struct io_pool *pool, struct io_worker *worker)
     ASSERT(worker->state == WORKER_FREE);
 }
 
-static void transfer(struct bay *bay, struct io_pool *pool, struct io_worker *worker)
+static void transfer(struct drive *drive, struct io_pool *pool, struct io_worker *worker)
 {
-    const err_t err = host_disk_transfer(bay->fs, bay->index, worker->block * BLOCK_BYTES, worker->pieces,
+    const err_t err = host_disk_transfer(drive->fs, drive->index, worker->block * BLOCK_BYTES, worker->pieces,
                                          worker->count, worker->writes);
     pool->has_failed |= err && worker->writes;
     if (err || worker->writes)
@@ -80,15 +80,15 @@ static void transfer(struct bay *bay, struct io_pool *pool, struct io_worker *wo
         worker->state = WORKER_HAS_READ;
 }
 
-static void worker_task(struct bay *bay)
+static void worker_task(struct drive *drive)
 {
-    struct io_pool *pool = bay->replica.store->io_pool;
+    struct io_pool *pool = drive->replica.store->io_pool;
     struct io_worker *worker = &pool->at[pool->spawned];
     pool->spawned++;
     for (;;) {
         while (worker->state != WORKER_STARTED)
             host_wait(&worker->work, DEADLINE_NEVER);
-        transfer(bay, pool, worker);
+        transfer(drive, pool, worker);
         host_wake(&pool->done);
     }
 }
@@ -112,9 +112,9 @@ static struct io_worker *find_free(struct store *s, bool writes)
     for (uint32_t i = 0; i < pool->count; i++)
         if (pool->at[i].state == WORKER_FREE)
             return &pool->at[i];
-    if (pool->count >= min64(max64(bay_memory_bytes(s->bay) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX))
+    if (pool->count >= min64(max64(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX))
         return NULL;
-    bay_spawn(s->bay, worker_task);
+    drive_spawn(s->drive, worker_task);
     return &pool->at[pool->count++];
 }
 
@@ -153,14 +153,14 @@ static void await(struct store *s, struct io_worker *worker)
 {
     if (worker->state == WORKER_FREE || worker->state == WORKER_HAS_READ)
         return;
-    s->bay->replica.transfer_began = host_now();
+    s->drive->replica.transfer_began = host_now();
     if (worker->state == WORKER_GATHERING) {
         s->io_pool->gathering[worker->writes] = NULL;
-        transfer(s->bay, s->io_pool, worker);
+        transfer(s->drive, s->io_pool, worker);
     }
     while (worker->state == WORKER_STARTED)
         host_wait(&s->io_pool->done, DEADLINE_NEVER);
-    s->bay->replica.transfer_began = 0;
+    s->drive->replica.transfer_began = 0;
 }
 
 static void note_failure(struct store *s)
@@ -247,12 +247,12 @@ bool io_pool_write(struct store *s, uint64_t block, uint64_t count, const void *
         return false;
     struct io_worker *worker = worker_for(s, block, true);
     while (!worker && s->io_pool->pieces[true]) {
-        if (!s->bay->replica.transfer_began)
-            s->bay->replica.transfer_began = host_now();
+        if (!s->drive->replica.transfer_began)
+            s->drive->replica.transfer_began = host_now();
         host_wait(&s->io_pool->done, DEADLINE_NEVER);
         worker = worker_for(s, block, true);
     }
-    s->bay->replica.transfer_began = 0;
+    s->drive->replica.transfer_began = 0;
     if (worker)
         add_piece(s, worker, buffer_hold(s->source), (struct slice){from, count * BLOCK_BYTES});
     return worker != NULL;

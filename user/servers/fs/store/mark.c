@@ -60,20 +60,20 @@ err_t mark_check(struct store *s)
     return put_mark(s) ? E_AGAIN : E_OK;
 }
 
-void mark_then_reply(struct bay *bay, struct envelope *reply)
+void mark_then_reply(struct drive *drive, struct envelope *reply)
 {
-    queue_push(&bay->replica.unmarked, reply);
-    host_wake(&bay->replica.committed);
-    host_wake(&bay->replica.mark_wanted);
+    queue_push(&drive->replica.unmarked, reply);
+    host_wake(&drive->replica.committed);
+    host_wake(&drive->replica.mark_wanted);
 }
 
 /* Blocks. `paid_until` is the time up to which earlier marks have used the allowance. */
 static void await_quiet(const struct store *s, uint64_t paid_until)
 {
     uint64_t deadline = host_now() + MARK_INTERVAL;
-    while (!s->bay->replica.unmarked.first) {
+    while (!s->drive->replica.unmarked.first) {
         uint64_t stamp = s->durable_stamp;
-        host_wait(&s->bay->replica.mark_wanted, host_now() + QUIET_TIME);
+        host_wait(&s->drive->replica.mark_wanted, host_now() + QUIET_TIME);
         if ((s->durable_stamp == stamp || host_now() >= deadline) && paid_until <= host_now() + MARK_BURST * MARK_COST)
             return;
     }
@@ -84,26 +84,26 @@ static bool needs_mark(const struct store *s, struct marked marked)
     return !s->in_memory && s->state.volume && (s->id != marked.store || s->durable_stamp != marked.stamp);
 }
 
-void mark_task(struct bay *bay)
+void mark_task(struct drive *drive)
 {
-    struct store *s = bay->replica.store;
+    struct store *s = drive->replica.store;
     struct marked marked = {0};
     for (uint64_t paid_until = 0;;) {
-        while (!bay->replica.unmarked.first && !(s->format && needs_mark(s, marked)))
-            host_wait(&bay->replica.committed, DEADLINE_NEVER);
+        while (!drive->replica.unmarked.first && !(s->format && needs_mark(s, marked)))
+            host_wait(&drive->replica.committed, DEADLINE_NEVER);
         await_quiet(s, paid_until);
-        struct queue replies = bay->replica.unmarked;
+        struct queue replies = drive->replica.unmarked;
         struct marked next = {s->id, s->durable_stamp};
-        bay->replica.unmarked = (struct queue){0};
+        drive->replica.unmarked = (struct queue){0};
         if (!replies.first)
-            paid_until = max64(paid_until, host_now()) + MARK_COST * bay->fs->bay_count;
+            paid_until = max64(paid_until, host_now()) + MARK_COST * drive->fs->drive_count;
         err_t err = needs_mark(s, marked) ? put_mark(s) : E_OK;
         if (!err)
             marked = next;
         for (struct envelope *reply = queue_pop(&replies); reply; reply = queue_pop(&replies)) {
             if (err)
                 rpc_make_reply(reply, E_AGAIN, NULL);
-            rpc_send(bay->fs, reply);
+            rpc_send(drive->fs, reply);
         }
     }
 }

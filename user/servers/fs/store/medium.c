@@ -21,14 +21,14 @@
 static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *from, size_t bytes)
 {
     err_t err;
-    s->bay->replica.transfer_began = host_now();
+    s->drive->replica.transfer_began = host_now();
     if (to)
-        err = host_disk_read(s->fs, s->bay->index, offset, to, bytes);
+        err = host_disk_read(s->fs, s->drive->index, offset, to, bytes);
     else if (from)
-        err = host_disk_write(s->fs, s->bay->index, offset, from, bytes);
+        err = host_disk_write(s->fs, s->drive->index, offset, from, bytes);
     else
-        err = host_disk_flush(s->fs, s->bay->index);
-    s->bay->replica.transfer_began = 0;
+        err = host_disk_flush(s->fs, s->drive->index);
+    s->drive->replica.transfer_began = 0;
     s->last_transfer = host_now();
     return err;
 }
@@ -93,9 +93,9 @@ err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks)
     io_pool_settle(s, block, blocks, NULL);
     if (s->failed)
         return E_IO;
-    s->bay->replica.transfer_began = host_now();
-    const err_t err = host_disk_discard(s->fs, s->bay->index, block * BLOCK_BYTES, blocks * BLOCK_BYTES);
-    s->bay->replica.transfer_began = 0;
+    s->drive->replica.transfer_began = host_now();
+    const err_t err = host_disk_discard(s->fs, s->drive->index, block * BLOCK_BYTES, blocks * BLOCK_BYTES);
+    s->drive->replica.transfer_began = 0;
     s->failed |= err && err != E_IO && err != E_NOT_SUPPORTED;
     return err;
 }

@@ -66,47 +66,47 @@ static bool needs_erasing(const struct store *s)
     if (is_left_out(s))
         return is_corrupt(s) || (s->format && s->format->version == 1);
     bool is_ours = ring && (!s->state.volume || (s->state.volume == ring->volume && s->state.epoch == ring->epoch));
-    return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !bays_missing(s->fs, &ring->current);
+    return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !drives_missing(s->fs, &ring->current);
 }
 
-/* A disk that the first attempt mounts has been here since its bay was added. */
+/* A disk that the first attempt mounts has been here since its drive was added. */
 static void await_unknown_leases(const struct store *s)
 {
-    struct bay *bay = s->bay;
+    struct drive *drive = s->drive;
     if (s->state.volume || s->state.doubt_count)
-        bay->replica.unknown_leases_until = (bay->replica.has_tried ? host_now() : bay->added_at) + LEASE_GRANTED;
+        drive->replica.unknown_leases_until = (drive->replica.has_tried ? host_now() : drive->added_at) + LEASE_GRANTED;
 }
 
 static void prepare_store(struct replica *r)
 {
     struct store *s = &r->store;
     struct fs *fs = s->fs;
-    struct bay *bay = s->bay;
+    struct drive *drive = s->drive;
     const uint64_t previous = s->id;
     if (host_now() < r->mount_after)
         return;
     err_t err = s->format ? E_OK : store_mount(s);
-    if (needs_erasing(s) && bay->replica.erasable_epoch == fs->ring->epoch) {
+    if (needs_erasing(s) && drive->replica.erasable_epoch == fs->ring->epoch) {
         host_log(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
     }
-    bay->replica.awaits_erasing = needs_erasing(s);
+    drive->replica.awaits_erasing = needs_erasing(s);
     if (s->format && s->id != r->last_mounted) {
         r->last_mounted = s->id;
         await_unknown_leases(s);
     }
-    bay->replica.has_tried = true;
+    drive->replica.has_tried = true;
     if (s->id != previous && fs->ring) {
-        bay->sweep.swept_epoch = 0;
-        sweep_request_in(bay, SWEEP_CATCH_UP);
+        drive->sweep.swept_epoch = 0;
+        sweep_request_in(drive, SWEEP_CATCH_UP);
     }
     if (err && err != E_AGAIN && err != r->mount_error)
-        host_log(fs, "cannot use the data partition: %s (%s)", explain(err), host_disk_name(fs, bay->index));
+        host_log(fs, "cannot use the data partition: %s (%s)", explain(err), host_disk_name(fs, drive->index));
     r->mount_error = err;
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
     if (!err && s->format->version == 1 && !r->upgrades) {
         r->upgrades = true;
-        bay_spawn(bay, upgrade_task);
+        drive_spawn(drive, upgrade_task);
     }
 }
 
@@ -221,58 +221,58 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     }
 }
 
-static bool follows_deferred(const struct bay *bay, const struct envelope *request)
+static bool follows_deferred(const struct drive *drive, const struct envelope *request)
 {
-    const struct envelope *earlier = request->header.err == IN_SAME_STEP ? bay->replica.deferred.first : NULL;
+    const struct envelope *earlier = request->header.err == IN_SAME_STEP ? drive->replica.deferred.first : NULL;
     while (earlier && (earlier->node != request->node || request->header.call - earlier->header.call > STEP_CALLS))
         earlier = earlier->next;
     return earlier != NULL;
 }
 
 /* Takes the request if it must wait. */
-static bool defer(struct bay *bay, struct envelope *request)
+static bool defer(struct drive *drive, struct envelope *request)
 {
-    uint64_t until = grantor_make_way(bay, request);
-    if (!until && follows_deferred(bay, request))
+    uint64_t until = grantor_make_way(drive, request);
+    if (!until && follows_deferred(drive, request))
         until = DEADLINE_NEVER; /* it is resumed with the earlier one */
     if (!until)
         return false;
-    if (bay->replica.deferred.bytes > 2 * inbox_bytes_max()) {
+    if (drive->replica.deferred.bytes > 2 * inbox_bytes_max()) {
         rpc_make_reply(request, E_IO, NULL);
-        rpc_send(bay->fs, request);
+        rpc_send(drive->fs, request);
         return true;
     }
-    bay->replica.deferred_until = bay->replica.deferred.first ? min64(bay->replica.deferred_until, until) : until;
-    queue_push(&bay->replica.deferred, request);
+    drive->replica.deferred_until = drive->replica.deferred.first ? min64(drive->replica.deferred_until, until) : until;
+    queue_push(&drive->replica.deferred, request);
     return true;
 }
 
-static uint64_t deferred_due_at(const struct bay *bay)
+static uint64_t deferred_due_at(const struct drive *drive)
 {
-    return bay->replica.deferred.first ? bay->replica.deferred_until : DEADLINE_NEVER;
+    return drive->replica.deferred.first ? drive->replica.deferred_until : DEADLINE_NEVER;
 }
 
 /* They go first, so that no reader takes a new lease before them. */
-static void resume_deferred(struct bay *bay)
+static void resume_deferred(struct drive *drive)
 {
-    if (!bay->replica.deferred.first || host_now() < bay->replica.deferred_until)
+    if (!drive->replica.deferred.first || host_now() < drive->replica.deferred_until)
         return;
-    struct queue waiting = bay->replica.deferred, ready = {0};
+    struct queue waiting = drive->replica.deferred, ready = {0};
     struct envelope *request;
-    bay->replica.deferred = (struct queue){0};
+    drive->replica.deferred = (struct queue){0};
     while ((request = queue_pop(&waiting)))
-        if (!defer(bay, request))
+        if (!defer(drive, request))
             queue_push(&ready, request);
-    while ((request = queue_pop(&bay->replica.inbox)))
+    while ((request = queue_pop(&drive->replica.inbox)))
         queue_push(&ready, request);
-    bay->replica.inbox = ready;
+    drive->replica.inbox = ready;
 }
 
 /* Returns how many it has served. */
 static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
 {
     struct fs *fs = s->fs;
-    struct bay *bay = s->bay;
+    struct drive *drive = s->drive;
     struct queue held = {0}, unmarked = {0};
     struct envelope *envelope;
     uint64_t deadline = host_now() + LINGER_TIME;
@@ -281,12 +281,12 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
         struct buffer *reply = NULL;
         io_pool_read_ahead(s, queue->first);
         envelope = queue_pop(queue);
-        host_wake(&bay->replica.drained);
-        if (envelope->header.store != s->id && bay_for_request(fs, &envelope->header) != bay) {
+        host_wake(&drive->replica.drained);
+        if (envelope->header.store != s->id && drive_for_request(fs, &envelope->header) != drive) {
             replica_submit(fs, envelope);
             continue;
         }
-        if (defer(bay, envelope))
+        if (defer(drive, envelope))
             continue;
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
         const bool expects_more = queue->first || lingers || envelope->header.err == IN_BACKGROUND;
@@ -294,9 +294,9 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
         err_t err = serve(s, envelope, &reply);
         s->source = NULL;
         if (envelope->header.op == RPC_READ_LEASED)
-            envelope->header.object = err ? 0 : grantor_grant(bay, envelope);
+            envelope->header.object = err ? 0 : grantor_grant(drive, envelope);
         if (err == E_FULL)
-            sweep_request_in(bay, SWEEP_AUDIT); /* it may find garbage */
+            sweep_request_in(drive, SWEEP_AUDIT); /* it may find garbage */
         bool awaits_mark = (envelope->header.op == RPC_MARK || envelope->header.op == RPC_COMPARE) && !err;
         rpc_make_reply(envelope, err, reply);
         if (awaits_mark)
@@ -305,8 +305,8 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
             queue_push(&held, envelope);
         else
             rpc_send(fs, envelope);
-        while (lingers && !err && !bay->replica.inbox.first && host_now() < deadline)
-            host_wait(&bay->replica.arrived, deadline);
+        while (lingers && !err && !drive->replica.inbox.first && host_now() < deadline)
+            host_wait(&drive->replica.arrived, deadline);
     }
     if (s->urgent)
         store_commit(s);
@@ -314,7 +314,7 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
         if (s->failed)
             queue_push(&held, envelope);
         else
-            mark_then_reply(bay, envelope);
+            mark_then_reply(drive, envelope);
     }
     while ((envelope = queue_pop(&held))) {
         if (s->failed)
@@ -324,34 +324,34 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     return count;
 }
 
-static void replica_task(struct bay *bay)
+static void replica_task(struct drive *drive)
 {
-    struct replica r = {.store = {.fs = bay->fs, .bay = bay}};
-    struct store *s = bay->replica.store = &r.store;
-    bay_spawn(bay, mark_task);
-    if (!bay->index)
-        bays_watch(bay->fs);
+    struct replica r = {.store = {.fs = drive->fs, .drive = drive}};
+    struct store *s = drive->replica.store = &r.store;
+    drive_spawn(drive, mark_task);
+    if (!drive->index)
+        drives_watch(drive->fs);
     for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at =
             min64(min64(commit_at, discards_due_at(s)), min64(ledger_due_at(s), medium_probe_due_at(s)));
-        while (!bay->replica.inbox.first && !bay->replica.background.first && !scratch_is_due(bay) &&
-               host_now() < min64(wake_at, deferred_due_at(bay)))
-            host_wait(&bay->replica.arrived, min64(wake_at, deferred_due_at(bay)));
+        while (!drive->replica.inbox.first && !drive->replica.background.first && !scratch_is_due(drive) &&
+               host_now() < min64(wake_at, deferred_due_at(drive)))
+            host_wait(&drive->replica.arrived, min64(wake_at, deferred_due_at(drive)));
         if (host_now() >= commit_at) {
             store_commit(s);
             commit_at = DEADLINE_NEVER;
         }
         prepare_store(&r);
-        if (scratch_is_due(bay))
+        if (scratch_is_due(drive))
             scratch_serve(s);
-        resume_deferred(bay);
-        const uint32_t turns = 1 + serve_batch(s, &bay->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
-        if (bay->replica.background.first) {
-            const uint32_t served = serve_batch(s, &bay->replica.background, turns);
-            bay->replica.background_count -= served;
+        resume_deferred(drive);
+        const uint32_t turns = 1 + serve_batch(s, &drive->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
+        if (drive->replica.background.first) {
+            const uint32_t served = serve_batch(s, &drive->replica.background, turns);
+            drive->replica.background_count -= served;
         }
-        if (!bay->replica.inbox.first && !bay->replica.background.first)
+        if (!drive->replica.inbox.first && !drive->replica.background.first)
             io_pool_drop_reads(s);
         if (!s->failed)
             ledger_count_some(s);
@@ -359,47 +359,48 @@ static void replica_task(struct bay *bay)
         if (!s->failed && host_now() >= medium_probe_due_at(s))
             medium_probe(s);
         if (s->failed) {
-            grantor_recall_all(bay->fs); /* the disk may turn up on another node */
+            grantor_recall_all(drive->fs); /* the disk may turn up on another node */
             store_close(s);
             r.mount_after = host_now() + REMOUNT_DELAY;
         }
         const uint64_t delay = s->unconfirmed.bytes ? PATIENCE : REMOVAL_DELAY;
         commit_at = s->changed ? min64(commit_at, host_now() + delay) : DEADLINE_NEVER;
         if (s->doubts_raised != doubts_raised && s->state.doubt_count)
-            sweep_request_in(bay, SWEEP_CATCH_UP);
+            sweep_request_in(drive, SWEEP_CATCH_UP);
     }
 }
 
-void replica_start(struct bay *bay)
+void replica_start(struct drive *drive)
 {
-    if (!bay->replica.started)
-        bay_spawn(bay, replica_task);
-    bay->replica.started = true;
+    if (!drive->replica.started)
+        drive_spawn(drive, replica_task);
+    drive->replica.started = true;
 }
 
-bool replica_is_stalled(const struct bay *bay)
+bool replica_is_stalled(const struct drive *drive)
 {
-    return bay->replica.transfer_began && host_now() - bay->replica.transfer_began > RPC_PATIENCE;
+    return drive->replica.transfer_began && host_now() - drive->replica.transfer_began > RPC_PATIENCE;
 }
 
 void replica_submit(struct fs *fs, struct envelope *request)
 {
-    struct bay *bay = bay_for_request(fs, &request->header);
-    if (request->header.op == RPC_REPORT && fs->bay_count > 1 && replica_is_stalled(bay)) {
-        rpc_make_reply(request, E_OK, report_stall(bay->replica.store, request->header.epoch));
+    struct drive *drive = drive_for_request(fs, &request->header);
+    if (request->header.op == RPC_REPORT && fs->drive_count > 1 && replica_is_stalled(drive)) {
+        rpc_make_reply(request, E_OK, report_stall(drive->replica.store, request->header.epoch));
         rpc_send(fs, request);
         return;
     }
     const bool yields = request->header.err == IN_BACKGROUND;
-    if (yields ? bay->replica.background_count >= BACKGROUND_MAX : bay->replica.inbox.bytes > 2 * inbox_bytes_max()) {
+    if (yields ? drive->replica.background_count >= BACKGROUND_MAX
+               : drive->replica.inbox.bytes > 2 * inbox_bytes_max()) {
         rpc_make_reply(request, yields ? E_AGAIN : E_IO, NULL);
         rpc_send(fs, request);
         return;
     }
-    replica_start(bay);
-    bay->replica.background_count += yields;
-    queue_push(yields ? &bay->replica.background : &bay->replica.inbox, request);
-    host_wake(&bay->replica.arrived);
+    replica_start(drive);
+    drive->replica.background_count += yields;
+    queue_push(yields ? &drive->replica.background : &drive->replica.inbox, request);
+    host_wake(&drive->replica.arrived);
 }
 
 err_t replica_call(struct fs *fs, struct rpc_header header, struct slice body, struct buffer **reply)

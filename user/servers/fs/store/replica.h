@@ -9,8 +9,8 @@ static inline size_t inbox_bytes_max(void)
     return 2ull * uploads_max() * CHUNK_BYTES;
 }
 
-void replica_start(struct bay *bay);
-bool replica_is_stalled(const struct bay *bay);
+void replica_start(struct drive *drive);
+bool replica_is_stalled(const struct drive *drive);
 /* Takes the request. The disk is not touched before the first one. */
 void replica_submit(struct fs *fs, struct envelope *request);
 /* Blocks. A request to a store of this node. `reply` may be NULL; it gets NULL after an error. */

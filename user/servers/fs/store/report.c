@@ -6,8 +6,8 @@
 static struct report identify(const struct store *s)
 {
     const struct fs *fs = s->fs;
-    struct report report = {s->id, s->state.volume, (fs->bay_count - 1) << REPORT_MORE_BAYS_SHIFT, 0,
-                            s->bay->sweep.progress};
+    struct report report = {s->id, s->state.volume, (fs->drive_count - 1) << REPORT_MORE_DRIVES_SHIFT, 0,
+                            s->drive->sweep.progress};
     report.flags |= (s->in_memory ? REPORT_IN_MEMORY : 0) | (s->is_drained ? REPORT_DRAINED : 0);
     report.row.node = fs->node;
     memcpy(report.row.domain, fs->domain, sizeof fs->domain);
@@ -16,7 +16,7 @@ static struct report identify(const struct store *s)
 
 static struct buffer *with_disk_name(const struct store *s, struct report report)
 {
-    const char *name = host_disk_name(s->fs, s->bay->index);
+    const char *name = host_disk_name(s->fs, s->drive->index);
     const uint64_t lent_bytes = scratch_lent_bytes(s);
     struct buffer *trailer = buffer_join((struct slice){name, strlen(name) + 1}, SLICE_OF(lent_bytes));
     struct buffer *reply = buffer_join(SLICE_OF(report), buffer_slice(trailer));
@@ -32,27 +32,27 @@ struct buffer *report_stall(const struct store *s, enum report_trailer trailer)
 
 static void add_activity(const struct store *s, struct report *report)
 {
-    const struct bay *bay = s->bay;
+    const struct drive *drive = s->drive;
     if (!report->row.activity)
         report->row.seconds_left = 0;
-    if (bay->sweep.wanted || s->fs->rpc.missed_write)
+    if (drive->sweep.wanted || s->fs->rpc.missed_write)
         report->row.activity = FS_REPAIR;
-    if (bay->sweep.wants_scrub && !report->row.activity)
+    if (drive->sweep.wants_scrub && !report->row.activity)
         report->row.activity = FS_SCRUB;
-    if (report->row.activity && !bay->sweep.progress.activity) /* it has not begun; the figure is an earlier pass's */
+    if (report->row.activity && !drive->sweep.progress.activity) /* it has not begun; the figure is an earlier pass's */
         report->row.visited = 0;
-    const bool awaits_leases = s->fs->ring && ring_changing(s->fs->ring) && grantor_has_older_leases(bay);
+    const bool awaits_leases = s->fs->ring && ring_changing(s->fs->ring) && grantor_has_older_leases(drive);
     if (!s->state.doubt_count && !awaits_leases)
-        report->swept_epoch = bay->sweep.swept_epoch;
+        report->swept_epoch = drive->sweep.swept_epoch;
     if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
         report->flags |= REPORT_IN_DOUBT;
-    if (bay->sweep.unreadable || (s->state.doubt_count && bay->sweep.recall_stuck))
+    if (drive->sweep.unreadable || (s->state.doubt_count && drive->sweep.recall_stuck))
         report->flags |= REPORT_STUCK;
     if (s->fs->snapshots.has_garbage || s->fs->snapshots.is_releasing)
         report->flags |= REPORT_RELEASING;
-    if (bay->sweep.is_leading)
+    if (drive->sweep.is_leading)
         report->flags |= REPORT_LEADING;
-    if (bay->sweep.wants_scrub || bay->sweep.may_be_scrubbing)
+    if (drive->sweep.wants_scrub || drive->sweep.may_be_scrubbing)
         report->flags |= REPORT_SCRUBBING;
 }
 

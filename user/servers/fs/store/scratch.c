@@ -46,7 +46,7 @@ static bool takes_writes(const struct store *s)
     if (!s || !s->v2 || !s->states || s->format->version == 1 || s->failed || s->in_memory)
         return false;
     const bool is_foreign = s->state.volume && s->fs->ring && s->state.volume != s->fs->ring->volume;
-    return !is_foreign && !s->is_drained && !replica_is_stalled(s->bay);
+    return !is_foreign && !s->is_drained && !replica_is_stalled(s->drive);
 }
 
 static uint64_t free_slots(struct store *s)
@@ -54,7 +54,7 @@ static uint64_t free_slots(struct store *s)
     if (!takes_writes(s) || s->v2->lent.lacks_slots)
         return 0;
     struct free_space space = free_space_of(s);
-    const uint64_t returned = s->bay->scratch.returned.bytes / sizeof(uint32_t);
+    const uint64_t returned = s->drive->scratch.returned.bytes / sizeof(uint32_t);
     space.lent_bytes -= min64(space.lent_bytes, returned * SCRATCH_SLOT_BYTES);
     space.repair_bytes = repair_bytes(s->fs, space.total_bytes - space.free_bytes);
     return free_space_usable(space, FOR_SCRATCH) / SCRATCH_SLOT_BYTES;
@@ -63,8 +63,8 @@ static uint64_t free_slots(struct store *s)
 uint64_t scratch_free_slots(struct fs *fs)
 {
     uint64_t sum = 0;
-    EACH_BAY (bay, fs) {
-        sum += free_slots(bay->replica.store);
+    EACH_DRIVE (drive, fs) {
+        sum += free_slots(drive->replica.store);
     }
     return sum;
 }
@@ -76,18 +76,18 @@ uint64_t scratch_lent_bytes(const struct store *s)
 
 void scratch_release(struct fs *fs, struct scratch_place place)
 {
-    struct bay *bay = bay_of_store(fs, place.store);
-    if (!bay)
+    struct drive *drive = drive_of_store(fs, place.store);
+    if (!drive)
         return;
-    array_add(&bay->scratch.returned, SLICE_OF(place.slot));
-    host_wake(&bay->replica.arrived);
+    array_add(&drive->scratch.returned, SLICE_OF(place.slot));
+    host_wake(&drive->replica.arrived);
 }
 
 void scratch_release_all(struct fs *fs)
 {
-    EACH_BAY (bay, fs) {
-        bay->scratch.returns_all = true;
-        host_wake(&bay->replica.arrived);
+    EACH_DRIVE (drive, fs) {
+        drive->scratch.returns_all = true;
+        host_wake(&drive->replica.arrived);
     }
 }
 
@@ -95,14 +95,14 @@ void scratch_release_all(struct fs *fs)
 
 static void take_back(struct store *s)
 {
-    EACH (const uint32_t, slot, s->bay->scratch.returned) {
+    EACH (const uint32_t, slot, s->drive->scratch.returned) {
         if (s->v2)
             slot_take_back(s->v2, *slot);
     }
-    if (s->v2 && s->bay->scratch.returns_all)
+    if (s->v2 && s->drive->scratch.returns_all)
         slots_take_back_all(s->v2);
-    array_free(&s->bay->scratch.returned);
-    s->bay->scratch.returns_all = false;
+    array_free(&s->drive->scratch.returned);
+    s->drive->scratch.returns_all = false;
 }
 
 /* A new slot with a bad sector stays lent, to nobody. */
@@ -118,7 +118,7 @@ static err_t write_slot(struct store *s, struct scratch_transfer *t)
         return E_FULL;
     t->place.store = s->id;
     t->has_new_slot = is_new;
-    s->source = s->bay->scratch.first->next ? t->buffer : NULL;
+    s->source = s->drive->scratch.first->next ? t->buffer : NULL;
     const err_t err = medium_write(s, (uint64_t)t->place.slot * TRANSFER_BLOCKS, buffer_slice(t->buffer));
     s->source = NULL;
     return err;
@@ -145,9 +145,9 @@ static void read_ahead(struct store *s, const struct scratch_transfer *t)
 
 static void finish_first(struct store *s)
 {
-    struct scratch_transfer *t = s->bay->scratch.first;
+    struct scratch_transfer *t = s->drive->scratch.first;
     ASSERT(t);
-    s->bay->scratch.first = t->next;
+    s->drive->scratch.first = t->next;
     t->is_done = true;
     if (t->writes && s->failed)
         t->err = E_IO;
@@ -163,7 +163,7 @@ void scratch_serve(struct store *s)
 {
     uint32_t count = 0;
     take_back(s);
-    for (struct scratch_transfer *t = s->bay->scratch.first; t && count < SCRATCH_IN_FLIGHT; t = t->next, count++) {
+    for (struct scratch_transfer *t = s->drive->scratch.first; t && count < SCRATCH_IN_FLIGHT; t = t->next, count++) {
         read_ahead(s, t->next);
         if (!t->is_abandoned)
             t->err = (t->writes ? write_slot : read_slot)(s, t);
@@ -177,19 +177,19 @@ void scratch_serve(struct store *s)
 /* ---- in the borrower's tasks ---- */
 
 /* Reads, or else writes and updates the place. */
-static err_t transfer(struct bay *bay, struct scratch_place *place, void *to, const void *from)
+static err_t transfer(struct drive *drive, struct scratch_place *place, void *to, const void *from)
 {
-    const uint64_t began = bay && bay->replica.transfer_began ? bay->replica.transfer_began : host_now();
-    if (!bay || host_now() >= began + PATIENCE)
+    const uint64_t began = drive && drive->replica.transfer_began ? drive->replica.transfer_began : host_now();
+    if (!drive || host_now() >= began + PATIENCE)
         return E_IO;
-    struct scratch_transfer *t = allocate(sizeof *t), **link = &bay->scratch.first;
+    struct scratch_transfer *t = allocate(sizeof *t), **link = &drive->scratch.first;
     *t = (struct scratch_transfer){.place = *place, .writes = !to, .buffer = buffer_new(place->bytes)};
     if (!to)
         memcpy(t->buffer->data, from, place->bytes);
     while (*link)
         link = &(*link)->next;
     *link = t;
-    host_wake(&bay->replica.arrived);
+    host_wake(&drive->replica.arrived);
     while (!t->is_done && host_now() < began + PATIENCE)
         host_wait(&t->done, began + PATIENCE);
     t->is_abandoned = !t->is_done;
@@ -207,23 +207,23 @@ static err_t transfer(struct bay *bay, struct scratch_place *place, void *to, co
 err_t scratch_await_disks(struct fs *fs)
 {
     struct retry retry = retry_for(PATIENCE);
-    replica_start(fs->bays);
-    EACH_BAY (bay, fs) {
-        while (!bay->replica.has_tried && !replica_is_stalled(bay) && retry_again(&retry)) {
+    replica_start(fs->drives);
+    EACH_DRIVE (drive, fs) {
+        while (!drive->replica.has_tried && !replica_is_stalled(drive) && retry_again(&retry)) {
         }
     }
-    return fs->bays->replica.store && fs->bays->replica.store->in_memory ? E_NO_DEVICE : E_OK;
+    return fs->drives->replica.store && fs->drives->replica.store->in_memory ? E_NO_DEVICE : E_OK;
 }
 
 /* The disks take turns. */
 static err_t write_anywhere(struct fs *fs, struct scratch_place *place, const void *from)
 {
-    const uint32_t first = fs->bays->scratch.turn++;
+    const uint32_t first = fs->drives->scratch.turn++;
     err_t result = E_FULL;
     place->store = 0;
-    for (uint32_t i = 0; i < fs->bay_count && result; i++) {
-        struct bay *bay = &fs->bays[(first + i) % fs->bay_count];
-        const err_t err = free_slots(bay->replica.store) ? transfer(bay, place, NULL, from) : E_FULL;
+    for (uint32_t i = 0; i < fs->drive_count && result; i++) {
+        struct drive *drive = &fs->drives[(first + i) % fs->drive_count];
+        const err_t err = free_slots(drive->replica.store) ? transfer(drive, place, NULL, from) : E_FULL;
         if (err != E_FULL)
             result = err ? E_IO : E_OK;
     }
@@ -235,8 +235,8 @@ err_t scratch_store(struct fs *fs, struct scratch_place *place, struct slice dat
     ASSERT(data.bytes && data.bytes <= SCRATCH_SLOT_BYTES && data.bytes % BLOCK_BYTES == 0);
     struct scratch_place fresh = {place->store, checksum(data, 0), place->slot, (uint32_t)data.bytes};
     TRY(scratch_await_disks(fs));
-    struct bay *bay = bay_of_store(fs, place->store);
-    if (!bay || !takes_writes(bay->replica.store) || transfer(bay, &fresh, NULL, data.at) != E_OK) {
+    struct drive *drive = drive_of_store(fs, place->store);
+    if (!drive || !takes_writes(drive->replica.store) || transfer(drive, &fresh, NULL, data.at) != E_OK) {
         TRY(write_anywhere(fs, &fresh, data.at));
         scratch_release(fs, *place);
     }
@@ -250,6 +250,6 @@ err_t scratch_load(struct fs *fs, struct scratch_place place, void *to)
     err_t err = E_IO;
     (void)scratch_await_disks(fs);
     for (struct retry retry = retry_for(REMOUNT_PATIENCE); err == E_IO && retry_again(&retry);)
-        err = transfer(bay_of_store(fs, place.store), &place, to, NULL);
+        err = transfer(drive_of_store(fs, place.store), &place, to, NULL);
     return err || checksum((struct slice){to, place.bytes}, 0) != place.checksum ? E_IO : E_OK;
 }

@@ -24,7 +24,7 @@ uint64_t scratch_lent_bytes(const struct store *s);
 void scratch_release(struct fs *fs, struct scratch_place place);
 void scratch_release_all(struct fs *fs);
 
-static inline bool scratch_is_due(const struct bay *bay)
+static inline bool scratch_is_due(const struct drive *drive)
 {
-    return bay->scratch.first || bay->scratch.returned.bytes || bay->scratch.returns_all;
+    return drive->scratch.first || drive->scratch.returned.bytes || drive->scratch.returns_all;
 }

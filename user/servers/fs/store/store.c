@@ -63,11 +63,11 @@ static err_t create(struct store *s)
     return write_durably(s, SUPERBLOCKS, (struct slice){zeros, BLOCK_BYTES});
 }
 
-static bool is_in_another_bay(const struct store *s, const uint8_t *blocks)
+static bool is_on_another_drive(const struct store *s, const uint8_t *blocks)
 {
     for (uint64_t i = 0; i < SUPERBLOCKS; i++) {
-        const struct bay *bay = bay_of_store(s->fs, ((const struct superblock *)(blocks + i * BLOCK_BYTES))->id);
-        if (bay && bay != s->bay)
+        const struct drive *drive = drive_of_store(s->fs, ((const struct superblock *)(blocks + i * BLOCK_BYTES))->id);
+        if (drive && drive != s->drive)
             return true;
     }
     return false;
@@ -91,7 +91,7 @@ static err_t load(struct store *s, uint8_t *blocks)
         return E_IO;
     if (is_blank || memcmp(blocks + SUPERBLOCKS * BLOCK_BYTES, formatting, sizeof formatting) == 0)
         return E_NOT_FOUND;
-    if (is_in_another_bay(s, blocks))
+    if (is_on_another_drive(s, blocks))
         return E_EXISTS;
     err_t err = format2_load(s, blocks);
     if (err == E_NOT_FOUND)
@@ -103,9 +103,9 @@ static err_t load(struct store *s, uint8_t *blocks)
 
 static err_t open_disk(struct store *s)
 {
-    s->bay->replica.transfer_began = host_now();
-    const err_t err = host_disk_open(s->fs, s->bay->index, &s->bytes, &s->in_memory);
-    s->bay->replica.transfer_began = 0;
+    s->drive->replica.transfer_began = host_now();
+    const err_t err = host_disk_open(s->fs, s->drive->index, &s->bytes, &s->in_memory);
+    s->drive->replica.transfer_began = 0;
     TRY(err);
     s->bytes -= s->bytes % BLOCK_BYTES;
     return s->bytes > SUPERBLOCKS * BLOCK_BYTES ? E_OK : E_RANGE;
@@ -118,7 +118,7 @@ static err_t finish_mount(struct store *s, err_t err)
         store_close(s);
         return err;
     }
-    s->state_count = 1 + min64(bay_memory_bytes(s->bay) / STATES_SHARE / sizeof *s->states, STATES_MAX);
+    s->state_count = 1 + min64(drive_memory_bytes(s->drive) / STATES_SHARE / sizeof *s->states, STATES_MAX);
     s->states = allocate(s->state_count * sizeof *s->states);
     s->durable_stamp = s->state.stamp;
     s->doubts_raised++;
@@ -214,7 +214,7 @@ void store_commit(struct store *s)
     if (s->failed)
         return;
     s->durable_stamp = s->state.stamp;
-    host_wake(&s->bay->replica.committed);
+    host_wake(&s->drive->replica.committed);
 }
 
 struct buffer *store_load_ring(struct store *s)

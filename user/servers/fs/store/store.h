@@ -110,7 +110,7 @@ struct register_state {
 
 struct store {
     struct fs *fs;
-    struct bay *bay;
+    struct drive *drive;
     uint64_t id, bytes;
     const struct format *format; /* NULL unless mounted */
     struct format1 *v1;
@@ -207,8 +207,8 @@ void ledger_drop(struct store *s);
 
 /* mark.c */
 err_t mark_check(struct store *s); /* blocks */
-void mark_task(struct bay *bay);
-void mark_then_reply(struct bay *bay, struct envelope *reply); /* takes the reply */
+void mark_task(struct drive *drive);
+void mark_then_reply(struct drive *drive, struct envelope *reply); /* takes the reply */
 
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply);

@@ -32,7 +32,7 @@ void bitmap_open(struct format2 *v2)
     b->summary = allocate(b->section_count * BLOCK_BYTES);
     b->pages = allocate(b->page_count * sizeof *b->pages);
     b->sections = allocate(b->section_count * sizeof *b->sections);
-    b->resident_max = max64(bay_memory_bytes(v2->store->bay) / RESIDENT_SHARE / BLOCK_BYTES, RESIDENT_MIN);
+    b->resident_max = max64(drive_memory_bytes(v2->store->drive) / RESIDENT_SHARE / BLOCK_BYTES, RESIDENT_MIN);
 }
 
 void bitmap_clear(struct bitmap *b)

@@ -44,7 +44,7 @@ err_t format2_open(struct store *s, const struct superblock2 *super)
     bitmap_open(v2);
     slots_open(v2);
     v2->cache_pages =
-        min64(max64(bay_memory_bytes(s->bay) / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
+        min64(max64(drive_memory_bytes(s->drive) / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
     v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
     return E_OK;
 }

@@ -7,7 +7,7 @@
 #define BATCH_DELAY (10 * SECOND)
 #define STEP_TIME   (10 * MILLISECOND) /* after which no further discard begins before a rest */
 #define REST_FACTOR 3u
-#define NOTES_SHARE 32u /* of the bay's memory; further notes are dropped */
+#define NOTES_SHARE 32u /* of the drive's memory; further notes are dropped */
 #define NOTES_BYTES (SLOTS_PER_PAGE / 8)
 
 _Static_assert(BITS_PER_PAGE <= DISK_DISCARD_BYTES / BLOCK_BYTES, "one discard can cover a page of the bitmap");
@@ -24,7 +24,7 @@ static void note_slot(struct format2 *v2, uint64_t slot)
         d->pages = allocate(v2->bitmap->page_count * sizeof *d->pages);
     uint8_t **bits = &d->pages[slot / SLOTS_PER_PAGE];
     if (!*bits) {
-        if (d->page_count * NOTES_BYTES > bay_memory_bytes(v2->store->bay) / NOTES_SHARE)
+        if (d->page_count * NOTES_BYTES > drive_memory_bytes(v2->store->drive) / NOTES_SHARE)
             return;
         *bits = allocate(NOTES_BYTES);
         d->page_count++;

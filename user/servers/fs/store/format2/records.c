@@ -115,7 +115,7 @@ bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
 {
     size_t count = (v2->changes[TABLE_REGISTERS].bytes + v2->changes[TABLE_CHUNKS].bytes) / sizeof(struct change);
     return count < CHANGES_MAX &&
-           v2->changed_bytes < max64(bay_memory_bytes(v2->store->bay) / CHANGED_SHARE, CHANGED_MIN) &&
+           v2->changed_bytes < max64(drive_memory_bytes(v2->store->drive) / CHANGED_SHARE, CHANGED_MIN) &&
            blocks_available(v2) >= v2->promised_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
 }
 

@@ -84,7 +84,7 @@ static void note_flaw(struct store *s, const struct node *node)
             return;
     }
     array_add(&s->v2->flaws, SLICE_OF(flaw));
-    s->bay->sweep.progress.corrupt++;
+    s->drive->sweep.progress.corrupt++;
     store_change_state(s); /* the commit mends it */
 }
 

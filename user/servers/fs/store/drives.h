@@ -1,11 +1,11 @@
-/* A bay is this server's place for one disk: the queues and tasks of its store and of that store's repair. */
+/* A drive is this server's state for one disk: the queues and tasks of its store and of that store's repair. */
 #pragma once
 
 #include "quorum/rpc.h"
 
-#define BAYS_MAX 32u
+#define DRIVES_MAX 32u
 
-struct bay {
+struct drive {
     struct fs *fs;
     uint32_t index;
     uint64_t added_at;
@@ -30,7 +30,7 @@ struct bay {
         struct scratch_transfer *first;
         struct array returned; /* slots */
         bool returns_all;
-        uint32_t turn; /* of the first bay: selects the one for a new block */
+        uint32_t turn; /* of the first drive: selects the one for a new block */
     } scratch;
 
     struct {
@@ -43,20 +43,20 @@ struct bay {
         bool recall_stuck, is_leading;
         struct crew *crew;            /* see heal/visit.c */
         bool unreadable;              /* some register has no quorum of readable copies */
-        struct fs_store_row progress; /* the first bay's also counts what the server does for no store */
+        struct fs_store_row progress; /* the first drive's also counts what the server does for no store */
         struct event work;
     } sweep;
 };
 
-#define EACH_BAY(item, fs) for (struct bay *item = (fs)->bays; item < (fs)->bays + (fs)->bay_count; item++)
+#define EACH_DRIVE(item, fs) for (struct drive *item = (fs)->drives; item < (fs)->drives + (fs)->drive_count; item++)
 
-void bay_add(struct fs *fs);
-void bay_spawn(struct bay *bay, void (*task)(struct bay *));
-struct bay *bay_of_store(struct fs *fs, uint64_t store); /* or NULL */
-struct bay *bay_for_request(struct fs *fs, const struct rpc_header *request);
-/* A member on this node that is in none of its bays, or NULL. */
-const struct member *bays_missing(struct fs *fs, const struct members *members);
-uint64_t bay_memory_bytes(const struct bay *bay); /* its share of the server's */
-/* These block. */
-err_t bays_scan(struct fs *fs); /* adds a bay for each new disk. E_NOT_SUPPORTED: the format level permits only one */
-void bays_watch(struct fs *fs); /* the same, now and whenever there is a reason */
+void drive_add(struct fs *fs);
+void drive_spawn(struct drive *drive, void (*task)(struct drive *));
+struct drive *drive_of_store(struct fs *fs, uint64_t store); /* or NULL */
+struct drive *drive_for_request(struct fs *fs, const struct rpc_header *request);
+/* A member on this node that is on none of its drives, or NULL. */
+const struct member *drives_missing(struct fs *fs, const struct members *members);
+uint64_t drive_memory_bytes(const struct drive *drive); /* its share of the server's */
+/* These block. The first adds a drive for each new disk. E_NOT_SUPPORTED: the format level permits only one. */
+err_t drives_scan(struct fs *fs);
+void drives_watch(struct fs *fs); /* the same, now and whenever there is a reason */
