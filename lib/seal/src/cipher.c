@@ -1,11 +1,9 @@
-/* GCM (NIST SP 800-38D) is composed here from BearSSL's AES key schedule and the loops of gcm_blocks.h. The nonce is
- * that of Noise's AESGCM: four zero bytes and the big-endian counter. */
+/* GCM (NIST SP 800-38D) is composed here from BearSSL's AES-CTR and GHASH, because its own GCM context points to the
+ * key and could not be copied. The nonce is that of Noise's AESGCM: four zero bytes and the big-endian counter. */
 #include <seal/cipher.h>
 
 #include <base/assert.h>
 #include <bearssl.h>
-
-#include "gcm_blocks.h"
 
 enum { TAG_BLOCK = 1, FIRST_TEXT_BLOCK = 2, TRIALS = 4, TRIAL_BYTES = 1024 };
 _Static_assert(sizeof(br_aes_x86ni_ctr_keys) == sizeof(((struct seal_key *)0)->schedule), "the schedule fits");
@@ -27,8 +25,8 @@ static void begin_aes(void)
 
 static void apply_stream(const struct seal_key *key, uint64_t counter, uint32_t block, void *text, size_t bytes)
 {
-    ASSERT(bytes <= UINT32_MAX); /* the number of a block does not overflow into the nonce */
-    gcm_stream(((const br_aes_x86ni_ctr_keys *)key->schedule)->skey.skni, counter, block, text, bytes);
+    const uint64_t nonce[2] = {0, __builtin_bswap64(counter)};
+    br_aes_x86ni_ctr_run((const void *)key->schedule, (const uint8_t *)nonce + 4, block, text, bytes);
 }
 
 static void make_tag(const struct seal_key *key, uint64_t counter, const void *bound, size_t bound_bytes,
@@ -36,9 +34,9 @@ static void make_tag(const struct seal_key *key, uint64_t counter, const void *b
 {
     const uint64_t bits[2] = {__builtin_bswap64(bound_bytes * 8), __builtin_bswap64(text_bytes * 8)};
     __builtin_memset(tag_out, 0, SEAL_TAG_BYTES);
-    gcm_hash(key, tag_out, bound, bound_bytes);
-    gcm_hash(key, tag_out, text, text_bytes);
-    gcm_hash(key, tag_out, (const uint8_t *)bits, sizeof bits);
+    br_ghash_pclmul(tag_out, key->secret, bound, bound_bytes);
+    br_ghash_pclmul(tag_out, key->secret, text, text_bytes);
+    br_ghash_pclmul(tag_out, key->secret, bits, sizeof bits);
     apply_stream(key, counter, TAG_BLOCK, tag_out, SEAL_TAG_BYTES);
 }
 
@@ -52,7 +50,6 @@ void seal_key_set(struct seal_key *key_out, enum seal_cipher cipher, const uint8
     begin_aes();
     br_aes_x86ni_ctr_init((void *)key_out->schedule, key, SEAL_KEY_BYTES);
     apply_stream(key_out, 0, 0, key_out->secret, SEAL_TAG_BYTES);
-    gcm_hash_prepare(key_out);
     seal_vector_unit->end();
 }
 

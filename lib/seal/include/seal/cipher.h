@@ -5,13 +5,11 @@
 #include <seal/primitives.h>
 
 enum seal_cipher { SEAL_CHACHA, SEAL_AES };
-enum { SEAL_HASH_POWERS = 8 };
 
 struct seal_key {
     enum seal_cipher cipher;
-    uint8_t secret[SEAL_KEY_BYTES];       /* ChaCha20's key, or that of GHASH */
-    uint64_t schedule[32];                /* AES's round keys */
-    uint64_t powers[SEAL_HASH_POWERS][2]; /* of GHASH's key, from the first on */
+    uint8_t secret[SEAL_KEY_BYTES]; /* ChaCha20's key, or that of GHASH */
+    uint64_t schedule[32];          /* AES's round keys */
 };
 
 bool seal_has_aes(void); /* the CPU has AES-NI and PCLMULQDQ, and the calling thread can use the vector unit */
