@@ -86,8 +86,8 @@ static void damage_same_object(uint32_t node, enum structure kind, uint64_t id, 
     array_free(&places);
 }
 
-/* The blocks that the repair writes to are bad as well. */
-static void repair_onto_bad_sectors(void)
+/* Damages a chunk on node 3, and the blocks that its repair will write to. Returns its id. */
+static uint64_t damage_chunk_and_free_blocks(void)
 {
     struct place place;
     struct format2 *v2 = on(3)->drives[0].replica.store->v2;
@@ -100,7 +100,25 @@ static void repair_onto_bad_sectors(void)
             damage_block(3, block, SECTOR_UNREADABLE);
         runs += starts_run;
     }
+    return place.id;
+}
+
+static void repair_onto_bad_sectors(void)
+{
+    damage_chunk_and_free_blocks();
     scrub();
+    expect_all_copies();
+}
+
+/* A read fails to replace a bad copy. Repair reads no chunks, and must still know of it. */
+static void rewrite_onto_bad_sectors(void)
+{
+    struct buffer *chunk;
+    OK(chunk_fetch(on(3), damage_chunk_and_free_blocks(), &chunk));
+    buffer_drop(chunk);
+    await_health(on(1));
+    OK(sweep_everywhere(on(1), FS_REPAIR));
+    await_health(on(1));
     expect_all_copies();
 }
 
@@ -166,6 +184,7 @@ void scenario_silent_sectors(void)
     restart_after_a_repair();
     checkpoint_onto_bad_sectors();
     page_onto_a_bad_sector();
+    rewrite_onto_bad_sectors();
     expect_no_garbage(on(1), 0);
 }
 

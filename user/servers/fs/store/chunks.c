@@ -47,14 +47,31 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
     return err;
 }
 
+/* The chunk counts as bad until its new copy is committed and read back. Repair does not read chunks, so it would
+ * otherwise miss a new copy on a bad sector, and an old one that returns when the store fails before the commit. */
+static err_t replace_bad(struct store *s, uint64_t id, const struct buffer *chunk)
+{
+    s->source = NULL; /* in the background, a write to a bad sector would fail the store */
+    TRY(store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), ROOM_RESERVE));
+    store_commit(s);
+    if (s->failed)
+        return E_IO;
+    if (s->format->version > 1)
+        return get(s, id, NULL);
+    set_bad(s, id, false); /* format 1 rewrites in place, so another repair could not avoid a bad sector */
+    return E_OK;
+}
+
 static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
 {
     if (!id || !chunk_data(chunk).bytes || chunk_data(chunk).bytes > CHUNK_BYTES)
         return E_BAD_MESSAGE;
     err_t old = get(s, id, NULL);
-    if (old != E_NOT_FOUND && old != E_CORRUPT)
+    if (old == E_CORRUPT)
+        return replace_bad(s, id, chunk);
+    if (old != E_NOT_FOUND)
         return old;
-    const bool is_needed = old == E_CORRUPT || ((const struct chunk_header *)chunk->data)->level == RESERVE_LEVEL;
+    const bool is_needed = ((const struct chunk_header *)chunk->data)->level == RESERVE_LEVEL;
     err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), is_needed ? ROOM_RESERVE : ROOM_ORDINARY);
     if (!err)
         set_bad(s, id, false);
