@@ -47,5 +47,6 @@ def requests(bench: "Bench") -> list[Row]:
 def servers(bench: "Bench") -> list[Row]:
     """a get from Debian's Redis, nginx and etcd"""
     with Machines(bench.machines.profile, files=stock_files()) as machines:
-        return [row(bench, machines, f"request to {name}", f"sh /bin/stock-server.sh {protocol}", protocol, TIMES_LINUX)
+        rows = [row(bench, machines, f"request to {name}", f"sh /bin/stock-server.sh {protocol}", protocol, TIMES_LINUX)
                 for name, protocol in PROTOCOLS.items()]
+    return rows
