@@ -213,8 +213,10 @@ err_t enrolment_add_link(struct control *c, const struct identity *who, char tok
     return is_asking(who) ? ask_for_change(c, who, SELF_ADD_LINK, "", token_out) : store_new_token(c, &link, token_out);
 }
 
-/* Revokes all that have this name, or are listed as this credential. One of the two is NULL. */
-static err_t revoke_all(struct control *c, const char *name, const char *credential)
+enum match { BY_NAME, BY_CREDENTIAL };
+
+/* Revokes all that have `text` as their name, or as their credential in a listing. */
+static err_t revoke_all(struct control *c, enum match match, const char *text)
 {
     struct shoal_keys keys;
     struct shoal_key key;
@@ -223,7 +225,7 @@ static err_t revoke_all(struct control *c, const char *name, const char *credent
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
     while (!err && !(err = enrolment_next(c, &keys, &key, &who))) {
         char shown[DIGEST_TEXT_BYTES];
-        if (name ? strcmp(who.name, name) != 0 : strcmp(enrolment_show(key.name, shown), credential) != 0)
+        if (strcmp(match == BY_NAME ? who.name : enrolment_show(key.name, shown), text) != 0)
             continue;
         found = true;
         err = shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, SHOAL_ANY_REVISION);
@@ -239,7 +241,7 @@ err_t enrolment_revoke(struct control *c, const struct identity *caller, const c
     if (is_asking(caller))
         return ask_for_change(c, caller, SELF_REVOKE, credential, (char[DIGEST_TEXT_BYTES]){0});
     const err_t err =
-        caller->is_self_service ? holdings_revoke(c, caller, credential) : revoke_all(c, NULL, credential);
+        caller->is_self_service ? holdings_revoke(c, caller, credential) : revoke_all(c, BY_CREDENTIAL, credential);
     return err == E_NOT_FOUND ? control_fail(c, err, "no such credential: '%.64s'; see `access list`", credential)
                               : err;
 }
@@ -252,7 +254,7 @@ err_t enrolment_remove(struct control *c, const char *name, bool stops)
     err_t err = account_find(c, name, &account);
     if (err || (account && (err = holdings_freeze(c, account)))) /* or it could add a key behind the revocation */
         return err;
-    err = revoke_all(c, name, NULL);
+    err = revoke_all(c, BY_NAME, name);
     if (err && err != E_NOT_FOUND)
         return err;
     const bool had_credentials = !err;
