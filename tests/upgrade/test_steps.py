@@ -1,0 +1,65 @@
+"""The steps of an allocation on nodes of a release and of this build. Run by `make test-upgrade`."""
+import concurrent.futures
+import pathlib
+import sys
+import tempfile
+
+import pytest
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
+
+from job_cluster import NODES, Shell  # noqa: E402
+from limits import HANG_S  # noqa: E402
+from shoalcluster.client import Cluster  # noqa: E402
+
+OLD, NEW = 1, 2
+
+
+@pytest.fixture(scope="module", params=["0.5"])
+def sh(request):
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        link = pathlib.Path(folder, "boot")
+        link.symlink_to(TOP / f"build/release-{request.param}/build")
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", boot="pvh", build=str(link))
+        try:
+            shell = Shell(cluster)
+            for node in NODES:
+                cluster.wait_shell(node, HANG_S)
+            shell.all_ready()
+            shell("cd /data; sbatch -W -J before --wrap 'srun true'")
+            link.unlink()
+            link.symlink_to(TOP / "build")
+            cluster.restart(NEW)
+            cluster.wait_shell(NEW, HANG_S)
+            shell.all_ready()
+            yield shell
+        finally:
+            cluster.down()
+
+
+def test_the_records_of_the_release_open(sh):
+    assert "true|COMPLETED" in sh("sacct -nP --name before -o JobName,State", NEW)
+
+
+@pytest.mark.parametrize("node", [OLD, NEW])
+def test_a_step_runs_on_both(sh, node):
+    assert sh("srun -Q -O -N3 -n6 printenv SLURM_PROCID | sort | xargs", node) == "0 1 2 3 4 5\n"
+
+
+@pytest.mark.parametrize("home, other", [(OLD, NEW), (NEW, OLD)])
+def test_steps_wait_for_each_other_and_take_signals(sh, home, other):
+    def await_text(name, text):
+        sh.until(lambda: text in sh(f"cat /data/{name}{job}; true", 3), f"{text!r} is printed")
+
+    step = '--exact sh -c "echo ready; sleep 999"'
+    job = int(sh(f"cd /data; sbatch --parsable -w node{home} -o first%j --wrap 'srun {step}; sleep 999'", home))
+    await_text("first", "ready")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        second = pool.submit(sh, f"srun --jobid {job} {step} >/data/second{job} 2>&1", other, 137)
+        await_text("second", "temporarily disabled")
+        sh(f"scancel {job}.0", home)
+        await_text("second", "ready")
+        sh(f"scancel {job}.1", home)
+        second.result()
+    sh(f"scancel {job}")
