@@ -26,7 +26,7 @@ bool exec_set_mpi_defaults(void)
         {"UCX_POSIX_USE_PROC_LINK", "n"},
         {"UCX_NET_DEVICES", "eth0"},
         {"UCX_ADAPTIVE_PROGRESS", "n"},
-        /* Open MPI 4 and 5. There is no process_vm_readv. */
+        /* Open MPI 4 and 5. Shared memory needs no server, unlike process_vm_readv. */
         {"OMPI_MCA_btl_vader_single_copy_mechanism", "none"},
         {"OMPI_MCA_smsc", "^cma"},
         /* A job owns no particular CPUs, so every mpirun on a node would bind its ranks to the first ones. */

@@ -83,7 +83,7 @@ static long duplicated(int from, int to)
     const struct note *note = note_of(from);
     if (!note || note->kind == NOTE_DIRECTORY)
         return to;
-    struct note copy = {.kind = note->kind, .proc_access = note->proc_access};
+    struct note copy = {.kind = note->kind, .proc_access = note->proc_access, .memory = note->memory};
     strcpy(copy.proc, note->proc);
     if (note_add(to, copy))
         return to;

@@ -37,11 +37,15 @@ int open_flags_to_linux(int flags);
 
 /* ---- descriptors.c ---- */
 
-/* What the runtime knows about a descriptor and the C library does not. dup copies the first three fields. */
+/* What the runtime knows about a descriptor and the C library does not. dup copies the first four fields. */
 struct note {
-    enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_PROC_FILE, NOTE_NETLINK } kind;
+    enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_PROC_FILE, NOTE_PROC_MEMORY, NOTE_NETLINK } kind;
     char proc[PROC_PATH_BYTES];
-    int proc_access;    /* O_ACCMODE */
+    int proc_access; /* O_ACCMODE */
+    struct noted_memory {
+        pid_t pid;
+        uint64_t program;
+    } memory;
     bool signals_input; /* O_ASYNC */
     pid_t input_owner;
     DIR *directory;
@@ -72,8 +76,9 @@ long directory_seek(struct note *note, off_t offset, int whence);
 /* While paths into /proc are refused, the first one makes it PROC_WAS_NEEDED. */
 extern __thread enum proc_use { PROC_ALLOWED, PROC_REFUSED, PROC_WAS_NEEDED } proc_use;
 long proc_refresh(int fd, const struct note *note); /* makes the text of an open file again */
-/* After libc has refused a write with EBADF. */
-long proc_write(int fd, const struct iovec *pieces, int count);
+/* After libc has refused a write with EBADF, and after it has read nothing. `offset` -1: the file's position. */
+long proc_write(int fd, const struct iovec *pieces, int count, off_t offset);
+long proc_read_at_end(int fd, const struct iovec *pieces, int count, off_t offset);
 /* The entry at or after *position, which starts at 0 and is moved on. False, with errno 0, after the last. */
 bool proc_list(const char *path, long *position, struct dirent *entry);
 

@@ -105,8 +105,8 @@ static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *node_ou
     } else if (file->is_link) {
         node_out->kind = FILE_SYMLINK;
         node_out->mode = 0777;
-    } else if (file->set && tree->numbers[0] == getpid()) {
-        node_out->mode = 0644;
+    } else if (file->is_memory || (file->set && tree->numbers[0] == getpid())) {
+        node_out->mode = file->is_memory ? 0600 : 0644;
         node_out->traits &= ~(uint32_t)VFS_READ_ONLY;
     }
     return E_OK;

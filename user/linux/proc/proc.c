@@ -71,8 +71,6 @@ static err_t advance(const char *path, bool follow, struct proc_stop *out)
 static int text_of(const struct proc_file *file, const struct proc_subject *s, char **text_out, size_t *bytes_out)
 {
     int error = 0;
-    if (file->is_private && s->pid != getpid())
-        return EACCES;
     *text_out = NULL;
     FILE *to = open_memstream(text_out, bytes_out);
     if (!to)
@@ -83,7 +81,7 @@ static int text_of(const struct proc_file *file, const struct proc_subject *s, c
         file->write(to, s->number);
     else if (file->of_part)
         file->of_part(to, s, file->part);
-    else
+    else if (file->of_process)
         error = file->of_process(to, s);
     const bool failed = ferror(to);
     if (fclose(to) == 0 && !failed && !error)
@@ -177,7 +175,11 @@ static int open_found(const struct found *f, uint32_t flags, bool close_on_exec)
     if (flags & OPEN_WRITE)
         note.proc_access = flags & OPEN_READ ? O_RDWR : O_WRONLY;
     node_path(&f->tree, f->place.node.id, note.proc);
-    const int error = is_directory || !(flags & OPEN_READ) ? 0 : fill_copy(shoal_fd_handle(fd), f, true);
+    int error = 0;
+    if (!is_directory && f->file->is_memory && (flags & (OPEN_READ | OPEN_WRITE)))
+        error = proc_memory_open(f->subject.pid, &note);
+    else if (!is_directory && (flags & OPEN_READ))
+        error = fill_copy(shoal_fd_handle(fd), f, true);
     if (!error && note_add(fd, note))
         return fd;
     close(fd);
@@ -204,7 +206,7 @@ long proc_refresh(int fd, const struct note *note)
     return find(note->proc, false, OPEN_READ, &f) ? -ESRCH : -fill_copy(shoal_fd_handle(fd), &f, false);
 }
 
-long proc_write(int fd, const struct iovec *pieces, int count)
+long proc_write(int fd, const struct iovec *pieces, int count, off_t offset)
 {
     char text[64] = "";
     size_t bytes = 0;
@@ -212,6 +214,8 @@ long proc_write(int fd, const struct iovec *pieces, int count)
     const struct note *note = note_of(fd);
     if (!note || note->proc_access == O_RDONLY)
         return -EBADF;
+    if (note->kind == NOTE_PROC_MEMORY)
+        return proc_memory_copy(fd, note, pieces, count, offset, true);
     const err_t err = find(note->proc, false, OPEN_WRITE, &f);
     if (err)
         return err == E_ACCESS ? -EACCES : -ESRCH;

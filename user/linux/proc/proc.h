@@ -22,7 +22,7 @@ typedef int process_setter(const struct proc_subject *subject, const char *text)
 /* Without a handle in the result, the link leads where its text says. */
 typedef err_t link_follower(const struct proc_subject *subject, struct linked_file *file_out);
 
-/* It has one of `text`, `write`, `of_process` and `of_part`. */
+/* It has one of `text`, `write`, `of_process`, `of_part` and `is_memory`. */
 struct proc_file {
     const char *path;
     const char *text;
@@ -33,7 +33,7 @@ struct proc_file {
     link_follower *follow;
     int part;
     bool is_link;
-    bool is_private; /* only the process itself can read it */
+    bool is_memory;
 };
 
 /* ---- proc.c ---- */
@@ -51,8 +51,15 @@ int proc_next_process(int least); /* 0 begins a new list */
 int proc_next_thread(pid_t pid, int least);
 size_t proc_count_processes(void);
 int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text);
-process_writer write_arguments, write_auxiliary, write_environment, write_limits, write_name, write_pages,
-    write_program, write_stat, write_status;
+process_writer write_arguments, write_environment, write_limits, write_name, write_pages, write_program, write_stat,
+    write_status;
+
+/* ---- proc_memory.c ---- */
+
+int proc_memory_open(pid_t pid, struct note *note); /* returns 0 or an errno value */
+long proc_memory_copy(int fd, const struct note *note, const struct iovec *pieces, int count, off_t offset,
+                      bool writes);
+process_writer write_auxiliary;
 
 /* ---- links.c ---- */
 

@@ -164,7 +164,7 @@ _Static_assert(CPU_MASK_BITS == 256, "kernel_max");
 
 /* clang-format off */
 #define PROCESS_FILES(in) \
-    {in "auxv", .of_process = write_auxiliary, .is_private = true}, \
+    {in "auxv", .of_process = write_auxiliary}, \
     {in "cgroup", .text = "0::/\n"}, \
     {in "cmdline", .of_process = write_arguments}, \
     {in "comm", .of_process = write_name, .set = set_thread_name}, \
@@ -177,6 +177,7 @@ _Static_assert(CPU_MASK_BITS == 256, "kernel_max");
     {in "fdinfo/#", .of_process = write_descriptor_state}, \
     {in "limits", .of_process = write_limits}, \
     {in "maps", .of_process = write_mappings}, \
+    {in "mem", .is_memory = true}, \
     {in "mountinfo", .write = write_mount_tree}, \
     {in "mounts", .write = write_mounts}, \
     {in "oom_score_adj", .of_process = write_oom_adjustment, .set = set_oom_adjustment}, \

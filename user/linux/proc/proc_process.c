@@ -14,6 +14,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "../ptrace/peek.h"
 #include "topology.h"
 
 _Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
@@ -34,8 +35,10 @@ void proc_publish(void)
     spans[PART_IDS] = (struct process_span){(uint64_t)shoal_inherited_user(), 2 * sizeof(struct shown_ids)};
     struct shown_files *files = (void *)((char *)parts + (SHOWN_FILES_VA - PROCESS_PARTS_VA));
     shoal_show_descriptors(files);
-    shoal_core_set_auxiliary((struct process_span){(uint64_t)layout.auxiliary, layout.auxiliary_bytes});
+    const struct process_span auxiliary = {(uint64_t)layout.auxiliary, layout.auxiliary_bytes};
+    shoal_core_set_auxiliary(auxiliary);
     files->mappings = (uint64_t)&mapped_files;
+    *SHOWN_PROGRAM = (struct shown_program){.id = __builtin_ia32_rdtsc(), .auxiliary = auxiliary};
     __atomic_store_n(&parts->magic, PROCESS_PARTS_MAGIC, __ATOMIC_RELEASE);
 }
 
@@ -102,11 +105,16 @@ static bool read_thread(pid_t pid, int least, struct thread_usage *out)
 int proc_next_thread(pid_t pid, int least)
 {
     struct thread_usage thread;
+    struct process_details process;
     int found = -1;
+    if (pid >= (pid_t)LATER_THREAD_IDS && !shoal_process_details(pid, &process))
+        pid = (pid_t)process.pid;
     if (pid != getpid() && least <= pid)
         return pid;
     if (pid != getpid())
-        return read_thread(pid, least, &thread) && thread.owner <= INT32_MAX ? (int)thread.owner : -1;
+        return read_thread(pid, MAX(least, (int)LATER_THREAD_IDS), &thread) && thread.owner <= INT32_MAX
+                   ? (int)thread.owner
+                   : -1;
     runtime_lock();
     for (const struct task *t = tasks; t; t = t->next)
         found = t->id >= least && (found < 0 || t->id < found) ? t->id : found;
@@ -135,8 +143,9 @@ static int describe(const struct proc_subject *s, struct process_details *d, pid
     struct thread_usage thread;
     if (shoal_process_details(s->pid, d))
         return errno;
-    *id_out = s->number ? s->number : (pid_t)d->pid;
-    if (s->pid == getpid()) {
+    const pid_t named = s->pid < (pid_t)LATER_THREAD_IDS ? (pid_t)d->pid : s->pid;
+    *id_out = s->number ? s->number : named;
+    if ((pid_t)d->pid == getpid()) {
         add_own_threads(*id_out, d);
         d->usage.runnable++; /* the caller was waiting for the answer */
     }
@@ -347,14 +356,5 @@ int write_limits(FILE *to, const struct proc_subject *s)
         write_limit(to, limits[l->native].rlim_max);
         fprintf(to, "%-10s\n", l->unit);
     }
-    return 0;
-}
-
-/* ---- what only the process itself knows ---- */
-
-int write_auxiliary(FILE *to, const struct proc_subject *s)
-{
-    if (can_read(layout.auxiliary, layout.auxiliary_bytes))
-        fwrite(layout.auxiliary, 1, layout.auxiliary_bytes, to);
     return 0;
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "../proc/proc.h"
+#include "../ptrace/peek.h"
 
 #define THREAD_FLAGS (CLONE_VM | CLONE_FS | CLONE_FILES | CLONE_SIGHAND | CLONE_THREAD)
 /* No process has a tracer or an I/O context. */

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../linux.h"
+#include "../ptrace/peek.h"
 
 #define PR_GET_TID_ADDRESS 40
 
@@ -43,6 +43,8 @@ LINUX_CALL(prctl, int option, uint64_t argument, uint64_t third, uint64_t fourth
         break;
     }
     const long value = shoal_prctl(option, argument, third, fourth | fifth);
+    if (!value && option == PR_SET_DUMPABLE)
+        OUT(SHOWN_PROGRAM)->is_secret = !argument;
     if (!value && option == PR_GET_PDEATHSIG)
         *(int *)argument = signal_to_linux(*(int *)argument);
     return value == -ENOSYS ? unsupported(EINVAL, "option", (unsigned)option) : value;

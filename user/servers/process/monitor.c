@@ -3,6 +3,7 @@
 #include "nominal_ids.h"
 
 #include <abi/terminal.h>
+#include <abi/traced.h>
 #include <os/process_read.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -32,6 +33,27 @@ struct child *child_shown(const struct request *r, uint32_t pid)
 {
     struct child *c = child_by_pid(child_calling(r), pid);
     return c && child_is_shown(c) ? c : NULL;
+}
+
+/* Programs choose the ids of their threads, and a task brings its own from another node. So the caller's own processes
+ * come first. */
+struct child *child_of_thread(const struct request *r, uint32_t id)
+{
+    const struct child *caller = child_calling(r);
+    struct child *found = NULL;
+    struct thread_usage thread;
+    if (id < LATER_THREAD_IDS)
+        return child_shown(r, id);
+    for_each_child(c)
+    {
+        if (c->state != CHILD_RUNNING || os_control(c->process, OP_PROCESS_THREAD, id, (uint64_t)&thread, 0, 0).err ||
+            thread.owner != id)
+            continue;
+        if (caller && c->user == caller->user && c->home == caller->home)
+            return c;
+        found = !found || c->user == caller_user(r) ? c : found;
+    }
+    return found;
 }
 
 err_t serve_pids(struct request *r, const struct process_pids_in *in, struct process_pids_out *out)
@@ -78,7 +100,7 @@ err_t serve_part(struct request *r, const struct process_part_in *in, struct pro
 {
     static uint8_t data[PROCESS_PART_DATA_MAX];
     struct process_span span;
-    const struct child *c = child_shown(r, in->pid);
+    const struct child *c = child_of_thread(r, in->pid);
     if (in->part >= PROCESS_PARTS)
         return E_INVALID;
     if (!c)
@@ -181,7 +203,7 @@ err_t serve_details(struct request *r, const struct process_details_in *in, stru
 {
     static struct process_details details;
     _Static_assert(sizeof details <= PROCESS_DETAILS_DETAILS_MAX, "process.details");
-    const struct child *c = child_shown(r, in->pid);
+    const struct child *c = child_of_thread(r, in->pid);
     out->details = &details;
     out->details_length = sizeof details;
     if (c)
@@ -192,7 +214,7 @@ err_t serve_details(struct request *r, const struct process_details_in *in, stru
 err_t serve_thread(struct request *r, const struct process_thread_in *in, struct process_thread_out *out)
 {
     static struct thread_usage usage;
-    const struct child *c = child_shown(r, in->pid);
+    const struct child *c = child_of_thread(r, in->pid);
     out->usage = &usage;
     out->usage_length = sizeof usage;
     return c && !os_control(c->process, OP_PROCESS_THREAD, in->least, (uint64_t)&usage, 0, 0).err ? E_OK : E_NOT_FOUND;

@@ -95,3 +95,25 @@ bool ids_allow_scheduling(const struct request *r, const struct child *c)
 {
     return ids_allow(r, c, false);
 }
+
+bool child_has_dropped_ids(const struct child *c)
+{
+    struct chosen_ids ids;
+    if (child_read(c, CHOSEN_IDS_VA, &ids, sizeof ids) && ids.is_restricted)
+        return true;
+    return child_ids(c, &ids) && ids.user.effective && ids.user.effective != given_id(c);
+}
+
+static bool all_are(const struct shown_ids *ids, uint32_t id)
+{
+    return ids->real == id && ids->effective == id && ids->saved == id;
+}
+
+bool ids_allow_examining(const struct child *examiner, const struct child *c)
+{
+    struct chosen_ids own, other;
+    if (!child_has_dropped_ids(examiner))
+        return true;
+    return child_ids(examiner, &own) && child_ids(c, &other) && child_has_dropped_ids(c) &&
+           all_are(&other.user, own.user.effective) && all_are(&other.group, own.group.effective);
+}

@@ -11,6 +11,8 @@ bool child_ids(const struct child *c, struct chosen_ids *ids_out);
 uint32_t child_real_user(const struct child *c);
 bool ids_allow_signal(const struct request *r, const struct child *c);
 bool ids_allow_scheduling(const struct request *r, const struct child *c);
+bool child_has_dropped_ids(const struct child *c);
+bool ids_allow_examining(const struct child *examiner, const struct child *c);
 
 /* monitor.c */
 bool child_find_part(const struct child *c, enum process_part part, struct process_span *span_out);

@@ -18,18 +18,23 @@ static const struct child *first_of_user(const struct child *c)
     return c;
 }
 
+bool children_share_login(const struct child *a, const struct child *b)
+{
+    return first_of_user(a) == first_of_user(b);
+}
+
 /* A descriptor has the rights of whoever opened it. Many people share the user role, and an admin may start a program
  * in that role with its own terminal and files. */
 static bool caller_may_take(const struct request *r, const struct child *c)
 {
     return caller_may_signal(r, c) && !r->remote &&
-           (caller_user(r) != OWNER_USER_ROLE || first_of_user(child_calling(r)) == first_of_user(c));
+           (caller_user(r) != OWNER_USER_ROLE || children_share_login(child_calling(r), c));
 }
 
 static err_t find_files(const struct request *r, uint32_t pid, const struct child **child_out, struct shown_files *out)
 {
     uint64_t magic;
-    const struct child *c = *child_out = child_shown(r, pid);
+    const struct child *c = *child_out = child_of_thread(r, pid);
     if (!c)
         return pid < PROCESS_SERIAL_FIRST ? E_NOT_SUPPORTED : E_NOT_FOUND;
     if (!caller_may_take(r, c))

@@ -83,6 +83,10 @@ struct child {
     struct child *core_partner; /* a crashed process and the writer of its core file point at each other */
     uint8_t crash_signal;
     bool dumped;
+
+    struct examination { /* the last one whose handles were found sufficient; see examiners.c */
+        uint64_t examiner, examiner_program, program;
+    } examined;
 };
 
 /* What `arguments` and `give` have told. */
@@ -238,6 +242,7 @@ void group_hang_up(const struct child *ended);
 PROCESS_HANDLER(descriptor);
 PROCESS_HANDLER(directory);
 PROCESS_HANDLER(region);
+bool children_share_login(const struct child *a, const struct child *b); /* or a task, or an `allow` command */
 
 /* monitor.c, activity.c, nice.c */
 bool child_read(const struct child *c, uint64_t address, void *to, uint64_t bytes);
@@ -249,6 +254,7 @@ PROCESS_HANDLER(activity);
 PROCESS_HANDLER(nice);
 bool child_is_shown(const struct child *c); /* it runs, or its parent has not waited for it yet */
 struct child *child_shown(const struct request *r, uint32_t pid);
+struct child *child_of_thread(const struct request *r, uint32_t id); /* as child_shown, for the id of any thread */
 uint32_t child_pid_for(const struct child *c, const struct child *viewer);
 void activity_sample(void); /* at the start, and at each BIT_SAMPLE */
 

@@ -1,0 +1,88 @@
+"""Reading and tracing another process: what the manual pages promise, and who is refused."""
+import contextlib
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from access_clients import Visitor, ok
+from clusters import booted
+from limits import HANG_S
+from sdk_build import image_with
+
+ROUTES = ["readv", "writev", "mem", "auxv"]
+
+
+@pytest.fixture(scope="module")
+def program(tmp_path_factory):
+    path = tmp_path_factory.mktemp("tracing") / "tracing-checks"
+    subprocess.run(["gcc", "-static", "-s", "-pthread", *Path(__file__).parent.glob("tracing_*.c"), "-o", path], check=True)
+    return path
+
+
+@pytest.fixture(scope="module")
+def cluster(program):
+    with booted("test_tracing", 2, smp="2", direct=True, build=image_with(program.parent, [program])) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def people(cluster, tmp_path_factory):
+    roles = {"alice": "account", "bob": "account", "guest": "user", "boss": "admin"}
+    visitors = {name: Visitor(cluster, tmp_path_factory.mktemp(name)) for name in roles}
+    for name, role in roles.items():
+        ok(cluster.ssh(1, f"access add-key {name} --role {role}", visitors[name].public))
+    return visitors
+
+
+@contextlib.contextmanager
+def holding(person, command):
+    """Runs a command, and yields its first line."""
+    with subprocess.Popen([*map(str, person.ssh), command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as ssh:
+        try:
+            yield ssh.stdout.readline().strip()
+        finally:
+            ssh.kill()
+
+
+def test_the_checks_pass_on_linux(program):
+    subprocess.run([program], cwd=program.parent, check=True, timeout=HANG_S)
+
+
+@pytest.mark.parametrize("name", ["boss", "alice", "guest"])
+def test_the_checks_pass_on_shoal(people, name):
+    said = people[name]("tracing-checks").stdout.decode()
+    assert re.fullmatch(r"[1-9]\d* tests, 0 failed\n", said), said
+
+
+@pytest.mark.parametrize("owner, owners_way, caller, callers_way, is_allowed", [
+    ("alice", "", "alice", "", True),
+    ("alice", "", "boss", "", True),
+    ("alice", "", "bob", "", False),
+    ("alice", "", "guest", "", False),
+    ("boss", "", "alice", "", False),
+    ("guest", "", "guest", "", False),
+    ("alice", "on 2", "alice", "on 2", True),
+    ("alice", "on 2", "bob", "on 2", False),
+    ("alice", "", "alice", "allow --", False),
+    ("alice", "", "alice", "allow read --", False),
+    ("alice", "allow read --", "alice", "", True),
+    ("alice", "allow read --under a/b --", "alice", "allow read --under a --", True),
+    ("alice", "allow read --under a --", "alice", "allow read --under a/b --", False),
+    ("alice", "", "boss", "allow admin --", False),
+    ("boss", "", "boss", "on 2 on 1", False),  # only the login can reach the supervisor
+])
+def test_a_caller_needs_all_rights_of_the_process(people, owner, owners_way, caller, callers_way, is_allowed):
+    with holding(people[owner], f"{owners_way} tracing-checks --hold") as pid:
+        assert ok(people[caller](f"{callers_way} tracing-checks --try {pid}")).split() == (ROUTES if is_allowed else [])
+
+
+def test_only_an_admin_reaches_a_process_that_is_not_dumpable(people):
+    with holding(people["alice"], "tracing-checks --hold secret") as pid:
+        assert ok(people["alice"](f"tracing-checks --try {pid}")) == ""
+        assert ok(people["boss"](f"tracing-checks --try {pid}")).split() == ROUTES
+
+
+def test_nobody_reaches_a_server_or_an_sdk_program(people):
+    assert ok(people["boss"]("tracing-checks --try 1 && tracing-checks --try $$ && true")) == ""

@@ -1,0 +1,130 @@
+/* tracing-checks [TEST] runs tests. `--hold` prints its pid and waits. `--try PID` prints the routes that reach it. */
+#include "tracing_checks.h"
+
+#include <stdarg.h>
+
+#define HANG_S 120
+
+static long held = 42; /* the program is linked at a fixed address */
+
+void failed(const char *text, const char *file, int line)
+{
+    printf("%s:%d: %s (errno %d)\n", file, line, text, errno);
+    _exit(1);
+}
+
+pid_t start(void (*prepare)(void), void (*body)(void))
+{
+    int ready[2];
+    CHECK(pipe(ready) == 0);
+    const pid_t pid = fork();
+    if (pid == 0 && prepare)
+        prepare();
+    close(ready[1]);
+    CHECK(pid == 0 || read(ready[0], &(char){0}, 1) == 0);
+    close(ready[0]);
+    if (pid)
+        return pid;
+    while (!body)
+        pause();
+    body();
+    _exit(0);
+}
+
+int status_of(pid_t id)
+{
+    int status;
+    CHECK(waitpid(id, &status, __WALL) == id);
+    return status;
+}
+
+int open_proc(pid_t id, const char *name, int flags)
+{
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%d/%s", id, name);
+    return open(path, flags);
+}
+
+bool status_has(pid_t id, const char *format, ...)
+{
+    char text[4096] = "", wanted[64];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(wanted, sizeof wanted, format, arguments);
+    va_end(arguments);
+    const int fd = open_proc(id, "status", O_RDONLY);
+    CHECK(fd >= 0 && read(fd, text, sizeof text - 1) > 0 && close(fd) == 0);
+    return strstr(text, wanted);
+}
+
+ssize_t read_from(pid_t pid, const volatile void *address, void *to, size_t bytes)
+{
+    return process_vm_readv(pid, &(struct iovec){to, bytes}, 1, &(struct iovec){(void *)address, bytes}, 1, 0);
+}
+
+ssize_t write_to(pid_t pid, const volatile void *address, const void *from, size_t bytes)
+{
+    return process_vm_writev(pid, &(struct iovec){(void *)from, bytes}, 1, &(struct iovec){(void *)address, bytes}, 1,
+                             0);
+}
+
+void drop_ids(void)
+{
+    CHECK(getuid() || (setgid(NOBODY) == 0 && setuid(NOBODY) == 0 && prctl(PR_SET_DUMPABLE, 1) == 0));
+}
+
+static void report(const char *route, long outcome, int refusal)
+{
+    CHECK(outcome >= 0 || errno == refusal);
+    if (outcome >= 0)
+        puts(route);
+}
+
+static int try_routes(pid_t pid)
+{
+    report("readv", read_from(pid, &held, &(long){0}, sizeof held), EPERM);
+    report("writev", write_to(pid, &held, &held, sizeof held), EPERM);
+    report("mem", open_proc(pid, "mem", O_RDONLY), EACCES);
+    report("auxv", open_proc(pid, "auxv", O_RDONLY), EACCES);
+    return 0;
+}
+
+static bool passes(const struct test *test)
+{
+    const pid_t pid = fork();
+    if (pid == 0) {
+        setpgid(0, 0);
+        alarm(HANG_S);
+        test->run();
+        _exit(0);
+    }
+    const int status = status_of(pid);
+    kill(-pid, SIGKILL);
+    if (status)
+        printf("%s failed with status %#x\n", test->name, status);
+    return !status;
+}
+
+int main(int argc, char **argv)
+{
+    const struct test *const tables[] = {memory_tests};
+    int count = 0, failures = 0;
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    if (argc == 2 && strcmp(argv[1], "--exit") == 0)
+        return 7;
+    if (argc == 3 && strcmp(argv[1], "--try") == 0)
+        return try_routes(atoi(argv[2]));
+    if (argc >= 2 && strcmp(argv[1], "--hold") == 0) {
+        prctl(PR_SET_DUMPABLE, argc == 2);
+        printf("%d\n", getpid());
+        return pause();
+    }
+    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++)
+        for (const struct test *test = tables[i]; test->name; test++)
+            if (argc == 1 || strcmp(argv[1], test->name) == 0) {
+                count++;
+                failures += !passes(test);
+            }
+    printf("%d tests, %d failed\n", count, failures);
+    return failures != 0;
+}
