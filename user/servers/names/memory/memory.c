@@ -15,7 +15,10 @@
 #define RAM_BYTES_PER_PIPE (256u << 10)
 #define PIPES_MIN          4096u
 #define FILES_PER_PIPE     4u
-#define TABLES_BYTES       (3u << 20) /* of the Budget, left for the server's own tables to grow into */
+/* Unless a node is very small, a process can fill its usual 16,384 descriptors with pipes, and leave some to others. */
+#define PIPES_ASSURED              (8192u + 1024u)
+#define RAM_BYTES_PER_ASSURED_PIPE (16u << 10)
+#define TABLES_BYTES               (3u << 20) /* of the Budget, left for the server's own tables to grow into */
 
 static uint32_t committed_pages;
 
@@ -44,13 +47,19 @@ static uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+static uint32_t larger(uint32_t a, uint32_t b)
+{
+    return a > b ? a : b;
+}
+
 /* A waiter and a mapped file each take one of the server's handles. */
 static void tables_init(uint64_t ram_bytes)
 {
     const uint32_t pipes =
         ram_bytes / RAM_BYTES_PER_PIPE > PIPES_MIN ? (uint32_t)(ram_bytes / RAM_BYTES_PER_PIPE) : PIPES_MIN;
-    open_init(FILES_PER_PIPE * pipes);
-    pipes_init(pipes, (uint32_t)smaller(pipes, HANDLES_BOUND / 2));
+    const uint32_t assured = (uint32_t)smaller(ram_bytes / RAM_BYTES_PER_ASSURED_PIPE, PIPES_ASSURED);
+    open_init(larger(FILES_PER_PIPE * pipes, 2 * assured));
+    pipes_init(larger(pipes, assured), (uint32_t)smaller(pipes, HANDLES_BOUND / 2));
     locks_init((uint32_t)smaller(pipes, HANDLES_BOUND / 8));
     names.memories_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 4);
 }
