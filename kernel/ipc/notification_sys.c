@@ -7,9 +7,12 @@ err_t sys_signal(struct trap_frame *f)
 {
     struct notification *n;
     err_t err = handle_object(thread_current()->process, f->rdi, OBJECT_NOTIFICATION, RIGHT_SIGNAL, &n);
-    if (err == E_OK)
-        notification_signal(n, f->rsi);
-    return err;
+    if (err != E_OK)
+        return err;
+    const struct thread *t = list_empty(&n->waiters) ? NULL : container_of(n->waiters.next, struct thread, wait_node);
+    f->rdx = t && t->wait_mask & f->rsi && !t->pending; /* the longest waiter takes bits, and will run */
+    notification_signal(n, f->rsi);
+    return E_OK;
 }
 
 err_t sys_wait(struct trap_frame *f)

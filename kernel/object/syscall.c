@@ -9,8 +9,6 @@
 #include <kernel/system.h>
 
 static err_t (*const plain_calls[SYS_COUNT + 1])(struct trap_frame *f) = {
-    [SYS_signal] = sys_signal,
-    [SYS_wait] = sys_wait,
     [SYS_handle_dup] = sys_handle_dup,
     [SYS_handle_close] = sys_handle_close,
     [SYS_handle_mint] = sys_handle_mint,
@@ -61,6 +59,10 @@ void syscall_dispatch(struct trap_frame *f)
         sys_call(f);
     else if (number == SYS_reply_recv)
         sys_reply_recv(f);
+    else if (number == SYS_signal) /* these two take no pointer and no memory, so they are never repeated */
+        f->rax = sys_signal(f);
+    else if (number == SYS_wait)
+        f->rax = sys_wait(f);
     else if (number == SYS_recv)
         sys_recv(f);
     else if (number == SYS_reply)
