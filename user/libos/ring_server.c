@@ -9,6 +9,7 @@
 #define NOTIFICATIONS_MAX (HANDLES_BOUND / 16)
 
 static const struct ring_server_ops *ops;
+static struct served_ring *open_rings;
 static uint32_t notification_count;
 static uint64_t last_serial;
 
@@ -65,6 +66,11 @@ void served_ring_open(struct served_ring *ring)
 {
     OS_ASSERT(ring->memory.at && !ring->serial && capacity_of(ring) >= PIPE_ATOMIC_BYTES);
     ring->serial = ++last_serial;
+    ring->link = &open_rings;
+    ring->next = open_rings;
+    if (open_rings)
+        open_rings->link = &ring->next;
+    open_rings = ring;
     show_watchers(ring, false);
     show_watchers(ring, true);
     pipe_ring_want_full(ring->memory.at, ops->full != NULL);
@@ -73,6 +79,23 @@ void served_ring_open(struct served_ring *ring)
 bool served_ring_is_ready(const struct served_ring *ring, bool writes)
 {
     return pipe_ring_is_ready(&(struct ring_side){ring->memory.at, capacity_of(ring), writes});
+}
+
+uint32_t served_ring_write(struct served_ring *ring, uint8_t *data, uint32_t least, uint32_t most)
+{
+    const struct ring_side side = {ring->memory.at, capacity_of(ring), true};
+    struct ring_move m;
+    OS_ASSERT(ring->refill && least > 0 && least <= most);
+    if (pipe_ring_begin(&side, most, &m) != E_OK || m.count < least)
+        return 0;
+    pipe_ring_copy(&side, m.own, data, m.count);
+    if (pipe_ring_commit(&side, &m) != E_OK)
+        return 0;
+    ring->ends[1].reported = (m.own + m.count) & PIPE_RING_POSITION;
+    const uint64_t bits = pipe_ring_duties(&side, &m).bits;
+    if (bits && ring->ends[0].notification)
+        os_signal(ring->ends[0].notification, bits);
+    return m.count;
 }
 
 /* A claim may cover the other direction too, whose ring then has to report to the server again. */
@@ -90,6 +113,9 @@ struct ring_rest served_ring_close(struct served_ring *ring)
     const uint8_t *bytes = pipe_ring_bytes(ring->memory.at);
     const uint32_t capacity = capacity_of(ring);
     uint32_t taken, filled = pipe_ring_close(ring->memory.at, &taken);
+    *ring->link = ring->next;
+    if (ring->next)
+        ring->next->link = ring->link;
     for (int writes = 0; writes < 2; writes++) {
         const struct served_end *end = &ring->ends[writes];
         watch_take_back(end->watchers, pipe_ring_event(writes), claim_ended);
@@ -123,8 +149,26 @@ void ring_server_recall(uint64_t badge)
 
 static void note_if_full(struct served_ring *ring)
 {
-    if (ops->full && !served_ring_is_ready(ring, true))
+    if (ops->full && !ring->refill && !served_ring_is_ready(ring, true))
         ops->full(ring);
+}
+
+/* This end has read or written. */
+static void tell_watchers(struct served_ring *ring, bool writes)
+{
+    ring->ends[writes].reported = pipe_ring_position(ring->memory.at, writes);
+    watch_changed(ring->ends[!writes].watchers, pipe_ring_event(!writes));
+}
+
+bool ring_server_audit(void)
+{
+    for (struct served_ring *ring = open_rings; ring; ring = ring->next) {
+        note_if_full(ring);
+        for (int writes = 0; writes < 2; writes++)
+            if (ring->ends[writes].reported != pipe_ring_position(ring->memory.at, writes))
+                tell_watchers(ring, writes);
+    }
+    return open_rings != NULL;
 }
 
 void ring_server_expect(uint64_t badge, uint32_t events, bool subscribes)
@@ -168,7 +212,7 @@ err_t ring_server_attach(struct request *r, bool writes, uint64_t ticket, handle
 {
     struct served_ring *ring = ops->find(r->badge, writes);
     struct ring_end_join_out out;
-    if (!ring || ring->ends[!writes].notification || is_watched(ring, false) || is_watched(ring, true))
+    if (!ring || ring->refill || ring->ends[!writes].notification || is_watched(ring, false) || is_watched(ring, true))
         return E_NOT_FOUND;
     const err_t err = serve_join(r, &(struct ring_end_join_in){.writes = writes, .ticket = ticket}, &out);
     if (err)
@@ -194,10 +238,14 @@ static err_t serve_report(struct request *r, const struct ring_end_report_in *in
         ops->recall(ring);
         return E_NOT_FOUND;
     }
+    if (ring->refill) {
+        ring->refill(ring);
+        return E_OK;
+    }
     const struct served_end *other = &ring->ends[!in->writes];
     note_if_full(ring);
     if (in->wakes) {
-        watch_changed(other->watchers, pipe_ring_event(!in->writes));
+        tell_watchers(ring, in->writes);
         show_watchers(ring, !in->writes);
     }
     if (!in->bits || !other->notification)

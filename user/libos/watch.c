@@ -7,9 +7,12 @@
  *     are open. A watch that fires joins the set's queue. file.collect tests the queued ones again and reports them, so
  *     its cost does not depend on how many files are watched.
  * A reported watch stays queued until the next collect, which drops it if it is edge-triggered or no longer ready.
- * A watch that its program has claimed (abi/pipe_ring.h) is not queued and does not fire. */
+ * A watch that its program has claimed (abi/pipe_ring.h) is not queued and does not fire.
+ * Exclusive watches fire in the order of their subscription, until one has woken a thread that collects from its set.
+ */
 #include <abi/saved_watch.h>
 #include <abi/socket.h>
+#include <abi/watch_flags.h>
 #include <idl/capture.h>
 #include <idl/socket_view.h>
 #include <os/capture.h>
@@ -171,23 +174,22 @@ static void subscriber_free(struct subscriber *s)
     node_free(s);
 }
 
-static struct watch *watch_new(struct watch_source *source, struct subscriber *s, uint64_t badge)
+static struct watch *watch_new(struct watch **in_source, struct subscriber *s, uint64_t badge)
 {
     struct watch *w = &node_take()->watch;
     w->subscriber = s;
     w->badge = badge;
-    join(&source->first, w, OF_SOURCE);
+    join(in_source, w, OF_SOURCE);
     join(&s->watches, w, OF_SUBSCRIBER);
     table.lasting += !s->notification;
     return w;
 }
 
-/* A listener is signalled, and ends with its last watch. */
-static void watch_end(struct watch *w)
+/* A listener is signalled, and ends with its last watch. Returns whether a thread has woken. */
+static bool watch_end(struct watch *w)
 {
     struct subscriber *s = w->subscriber;
-    if (s->notification)
-        os_signal(s->notification, w->data);
+    const bool has_woken = s->notification && watch_signal(s->notification, w->data);
     table.lasting -= !s->notification;
     dequeue(w);
     leave(w, OF_SOURCE);
@@ -195,6 +197,7 @@ static void watch_end(struct watch *w)
     node_free(w);
     if (s->notification && !s->watches)
         subscriber_free(s);
+    return has_woken;
 }
 
 static void evict_listener(void)
@@ -225,25 +228,35 @@ static bool make_room(bool lasting)
 
 /* ---- sources ---- */
 
-static void fire(struct watch *w)
+/* Returns whether it has woken a thread that will collect. A caller that forbids claims has left its thread's own
+ * Notification, on which it may wait for something else by now. */
+static bool fire(struct watch *w)
 {
+    bool is_taken = false;
     OS_ASSERT(!w->claimed);
     w->reported = false;
     enqueue(w);
-    watch_forget_all(&w->subscriber->waiters);
+    for (struct watch *waiter; (waiter = w->subscriber->waiters.first);) {
+        const bool collects = !(waiter->data & PIPE_RING_NO_CLAIMS);
+        is_taken |= watch_end(waiter) && collects;
+    }
+    return is_taken;
 }
 
 void watch_changed(struct watch_source *source, uint32_t fresh)
 {
+    uint32_t taken = 0; /* by exclusive watches */
     for (struct watch *w = source->first, *next; w; w = next) {
         uint32_t ready = table.ops->ready(w->badge), wanted = ready & (w->events | ALWAYS_REPORTED);
-        uint32_t edges = fresh | ~w->was_ready;
+        const bool is_exclusive =
+            w->events & WATCH_EXCLUSIVE && !(fresh & WATCH_SEVERAL) && !(ready & (ALWAYS_REPORTED | POLL_INPUT_ENDED));
+        uint32_t edges = (fresh | ~w->was_ready) & ~(is_exclusive ? taken : 0);
         next = w->in[OF_SOURCE].next;
         w->was_ready = ready;
         if (w->subscriber->notification && wanted)
             watch_end(w);
-        else if ((wanted & edges) && !w->spent && !w->claimed)
-            fire(w);
+        else if ((wanted & edges) && !w->spent && !w->claimed && fire(w) && is_exclusive)
+            taken |= wanted;
     }
 }
 
@@ -290,7 +303,7 @@ err_t watch_poll(struct watch_source *source, struct request *r, const struct fi
         table.listeners++;
     }
     struct watch *w = watch_of(source, *link, r->badge, 0);
-    w = w ? w : watch_new(source, *link, r->badge);
+    w = w ? w : watch_new(&source->first, *link, r->badge);
     w->events |= in->events;
     w->data |= in->bits;
     return E_OK;
@@ -316,7 +329,7 @@ bool watch_claim(struct watch_source *source, uint64_t badge, uint64_t token, ui
 {
     const struct subscriber *set = *find(true, token);
     struct watch *w = set && !set->forbids_claims ? watch_of(source, set, badge, subscription->key) : NULL;
-    if (!w || w->claimed || (w->events & WATCH_ONCE) || directions_of(w) != directions)
+    if (!w || w->claimed || (w->events & (WATCH_ONCE | WATCH_EXCLUSIVE)) || directions_of(w) != directions)
         return false;
     dequeue(w);
     w->claimed = true;
@@ -382,6 +395,14 @@ static err_t open_set(struct request *r, uint64_t token, struct file_watch_out *
     return err;
 }
 
+static struct watch **place_for(struct watch_source *source, uint32_t events)
+{
+    struct watch **link = &source->first;
+    while (*link && events & WATCH_EXCLUSIVE)
+        link = &(*link)->in[OF_SOURCE].next;
+    return link;
+}
+
 err_t watch_serve(struct watch_source *source, struct request *r, const struct file_watch_in *in,
                   struct file_watch_out *out)
 {
@@ -402,7 +423,7 @@ err_t watch_serve(struct watch_source *source, struct request *r, const struct f
     }
     if (!w && !make_room(true))
         return E_FULL;
-    w = w ? w : watch_new(source, set, r->badge);
+    w = w ? w : watch_new(place_for(source, in->events), set, r->badge);
     withdraw_view(set);
     w->key = in->key;
     w->events = in->events;

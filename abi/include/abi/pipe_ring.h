@@ -25,7 +25,14 @@
  *   changes that subscription, or anybody else asks its set, the server closes the rings.
  * - When the server takes a ring back, it ends the claims, has all watchers tested again, and signals
  *   PIPE_RING_ALL_BITS to both ends. That makes up for any wake-up that a stopped or killed end still owes.
- * - An end of release 0.5 knows only blocked calls. Its ring is taken back before anybody waits in another way. */
+ * - An end that is killed after its commit reports nothing, and its file may stay open in another process. So about
+ *   once a second the server tells its watchers of every counter that has moved without a report.
+ * - An end of release 0.5 knows only blocked calls. Its ring is taken back before anybody waits in another way.
+ *
+ * For the input of a connection to another machine, the server itself is the writer:
+ * - What does not fit waits in the server, which then asks for the reader's edges.
+ * - The server sets `server_wants_wait` before the commit to which it applies.
+ * - A reader of release 0.5 reports no edges, so it cannot join. */
 #pragma once
 
 #include <abi/types.h>
@@ -55,5 +62,6 @@ struct pipe_ring_waiters {
     uint64_t bits;
     uint32_t server_wants_edges;
     uint32_t server_wants_full; /* the writer is to report a commit that leaves it not ready */
-    uint32_t padding[28];
+    uint32_t server_wants_wait; /* the reader is to send a report before it waits */
+    uint32_t padding[27];
 };

@@ -3,9 +3,8 @@
  * - The server keeps all state, and a view is a copy. Whatever a view does not show is asked by message.
  * - Before anything changes, and so before any caller can learn of that, the server *withdraws* the view: it exchanges
  *   the state for one without SOCKET_VIEW_VALID. When it has served its callers, it shows a new sequence number.
- * - A reader copies input first, and then takes it by a compare-and-swap that lowers `count`. It holds no lock, so it
- *   can be stopped or killed anywhere. The server learns what was taken when it next withdraws the view.
- * - The server reads only `count`, and believes no more than it has offered.
+ * - The server never reads a view, and puts no input there: bytes travel in rings (abi/pipe_ring.h). A server of
+ *   release 0.5 also showed `count` bytes of input. Its programs ask by message for any input that is not shown.
  * - Each socket_view.open makes a new page, so no process sees or changes what an unrelated one reads.
  * - The server closes a view at any time, and always before a checkpoint. A closed view never opens again.
  * - A server that ends leaves its views as they were. So a program trusts one only shortly after an answer. */

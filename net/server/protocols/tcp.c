@@ -58,6 +58,12 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         return ERR_OK;
     }
     struct pbuf *data = p->len ? p : p->next; /* the headers may have had a pbuf of their own */
+    if (data && !data->next && feed_write(s, data->payload, data->len)) {
+        flow_received(pcb, p->tot_len, 0);
+        flow_read(pcb, p->tot_len, 0);
+        pbuf_free(p);
+        return ERR_OK;
+    }
     if (data && input_adopt(s, data)) {
         loan_follow(data, &s->input_last->data);
         flow_received(pcb, p->tot_len, s->input_bytes);
@@ -296,10 +302,16 @@ static void consumed(struct sock *s, uint32_t bytes)
     }
 }
 
+bool tcp_delays_ack(const struct sock *s)
+{
+    return s->state == SOCKET_CONNECTED && (s->tcp->flags & (TF_ACK_DELAY | TF_ACK_NOW)) == TF_ACK_DELAY &&
+           !s->settings[SOCKET_LATE_ACK];
+}
+
 /* The program wants more and has not answered, so a delayed ACK would only stall a peer that uses Nagle's algorithm. */
 static void starved(struct sock *s)
 {
-    if (s->state == SOCKET_CONNECTED && (s->tcp->flags & TF_ACK_DELAY) && !s->settings[SOCKET_LATE_ACK]) {
+    if (tcp_delays_ack(s)) {
         tcp_ack_now(s->tcp);
         tcp_output(s->tcp);
     }
@@ -331,6 +343,8 @@ static err_t send_stream(struct sock *s, struct operation *op, uint32_t *sent_ou
     if (space < op->bytes && !writable(s))
         return E_AGAIN;
     *sent_out = LWIP_MIN(op->bytes, space);
+    if (!flow_queued(s->tcp)) /* nothing holds this data back */
+        feed_note_ack(s);
     const err_t err = flow_write(s->tcp, *sent_out, fill, op);
     if (err != E_FULL)
         return err;

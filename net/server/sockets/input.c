@@ -36,8 +36,16 @@ void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes)
     }
     chunk->end += bytes;
     s->input_bytes += bytes;
-    s->edges |= POLL_READABLE;
-    sock_touch(s);
+    sock_note_input(s);
+}
+
+void input_prepend(struct sock *s, struct chunk *chunk, uint32_t bytes)
+{
+    struct chunk *first = s->input, *last = s->input_last;
+    s->input = s->input_last = NULL;
+    input_commit(s, chunk, bytes);
+    chunk->next = first;
+    s->input_last = last ? last : chunk;
 }
 
 /* Its block can be three times as large, so this ends when memory is short. */

@@ -7,26 +7,18 @@
  *   - A socket holds more than a ring, and a program may write all that before anybody reads. So a ring closes if it
  *     is full and nothing is read for STALL_US.
  *   - Any other use of either socket, except poll and epoll, first takes the bytes back. A spare chunk ensures that
- *     this cannot fail. */
-#include "socket.h"
+ *     this cannot fail.
+ * feeds.c adds the rules for a connection to another machine. */
+#include "socket_ring.h"
 
 #include <os/pipe_ring.h>
 #include <string.h>
 
 enum {
-    CAPACITY = 64 * 1024,
-    CALL_TRAFFIC = 8 * 1024,    /* what a send counts for beside its bytes */
+    CALL_TRAFFIC = 8 * 1024,    /* what a call counts for beside its bytes */
     LEAST_TRAFFIC = 512 * 1024, /* for the first ring; it doubles with each */
     DOUBLINGS_MAX = 6,
     STALL_US = 5000
-};
-
-struct socket_ring {
-    struct served_ring served; /* first */
-    struct sock *receiver, *sender;
-    struct chunk *spare;
-    struct timer stall;
-    uint32_t taken; /* when the timer was set */
 };
 
 static struct sock *peer_of(const struct sock *s)
@@ -38,12 +30,14 @@ static void recall(struct served_ring *served)
 {
     struct socket_ring *ring = (struct socket_ring *)served;
     const struct ring_rest rest = served_ring_close(served);
-    ASSERT(!ring->receiver->input);
-    ring->receiver->rings[INPUT] = ring->sender->rings[OUTPUT] = NULL;
+    ASSERT(!ring->sender || !ring->receiver->input);
+    ring->receiver->rings[INPUT] = NULL;
+    if (ring->sender)
+        ring->sender->rings[OUTPUT] = NULL;
     if (rest.bytes[0]) {
         memcpy(ring->spare->data, rest.at[0], rest.bytes[0]);
         memcpy(ring->spare->data + rest.bytes[0], rest.at[1], rest.bytes[1]);
-        input_commit(ring->receiver, ring->spare, rest.bytes[0] + rest.bytes[1]);
+        input_prepend(ring->receiver, ring->spare, rest.bytes[0] + rest.bytes[1]);
     } else {
         heap_free(ring->spare);
     }
@@ -89,7 +83,7 @@ static void watch_stall(struct served_ring *served)
 
 static void check_stall(struct timer *t)
 {
-    struct socket_ring *ring = (void *)((char *)t - offsetof(struct socket_ring, stall));
+    struct socket_ring *ring = ring_of_timer(t);
     pipe_ring_want_full(ring->served.memory.at, true);
     if (served_ring_is_ready(&ring->served, true))
         return;
@@ -106,15 +100,19 @@ static bool all_may_share(const struct operation *op)
     return !op;
 }
 
+bool ring_may_receive(const struct sock *receiver)
+{
+    return !receiver->input_ended && !receiver->error && !receiver->settings[SOCKET_RECEIVE_MS] &&
+           all_may_share(receiver->waiting[INPUT]);
+}
+
 /* Once the input is empty. */
 static bool may_open(const struct sock *sender, const struct sock *receiver)
 {
     if (!sender || sender->state != SOCKET_CONNECTED || sender->output_ended || sender->error ||
         sender->settings[SOCKET_SEND_MS] || peer_of(sender) != receiver)
         return false;
-    if (receiver->input_ended || receiver->error || receiver->settings[SOCKET_RECEIVE_MS])
-        return false;
-    return all_may_share(sender->waiting[OUTPUT]) && all_may_share(receiver->waiting[INPUT]);
+    return all_may_share(sender->waiting[OUTPUT]) && ring_may_receive(receiver);
 }
 
 static void back_off(struct sock *receiver)
@@ -137,36 +135,66 @@ static void begin_hold(struct sock *sender)
     sock_touch(sender);
 }
 
-static bool open_ring(struct sock *sender, struct sock *receiver)
+static void audit(struct timer *t)
 {
+    if (ring_server_audit())
+        timer_set(t, timer_now_us() + RING_AUDIT_MS * 1000ull);
+}
+
+static void add_sender(struct socket_ring *ring, struct sock *sender)
+{
+    static struct timer audit_timer = {.expired = audit};
+    if (!audit_timer.link)
+        timer_set(&audit_timer, timer_now_us() + RING_AUDIT_MS * 1000ull);
+    ring->sender = sender;
+    ring->served.ends[1].watchers = &sender->watchers;
+    ring->stall.expired = check_stall;
+    view_close(sender->view);
+    sender->rings[OUTPUT] = &ring->served;
+    sock_touch(sender);
+}
+
+struct socket_ring *ring_open(struct sock *sender, struct sock *receiver, uint32_t capacity)
+{
+    static struct watch_source nobody;
     back_off(receiver);
     end_hold(sender);
     struct socket_ring *ring = heap_allocate(sizeof *ring);
     if (!ring)
-        return false;
-    *ring = (struct socket_ring){.served.ends = {{.watchers = &receiver->watchers}, {.watchers = &sender->watchers}},
+        return NULL;
+    *ring = (struct socket_ring){.served.ends = {{.watchers = &receiver->watchers}, {.watchers = &nobody}},
                                  .receiver = receiver,
-                                 .sender = sender,
-                                 .spare = input_reserve(receiver, CAPACITY, true),
-                                 .stall.expired = check_stall};
-    if (!ring->spare || !shared_memory_create(SHARED_RING, PAGE_BYTES + CAPACITY, &ring->served.memory)) {
+                                 .spare = input_reserve(receiver, capacity, true)};
+    if (!ring->spare ||
+        !shared_memory_create(sender ? SHARED_RING : SHARED_FEED, PAGE_BYTES + capacity, &ring->served.memory)) {
         heap_free(ring->spare);
         heap_free(ring);
-        return false;
+        return NULL;
     }
+    if (sender)
+        add_sender(ring, sender);
+    else
+        ring->served.refill = feed_refill;
     view_close(receiver->view);
-    view_close(sender->view);
     served_ring_open(&ring->served);
-    receiver->rings[INPUT] = sender->rings[OUTPUT] = &ring->served;
+    receiver->rings[INPUT] = &ring->served;
     sock_touch(receiver);
-    sock_touch(sender);
-    return true;
+    return ring;
+}
+
+bool ring_is_earned(struct sock *receiver, bool counts, uint32_t bytes)
+{
+    if (receiver->ring_traffic >= (uint32_t)LEAST_TRAFFIC << receiver->ring_doublings)
+        return true;
+    receiver->ring_traffic += counts ? CALL_TRAFFIC + bytes : 0;
+    return false;
 }
 
 bool rings_divert(struct sock *s, enum direction direction, const struct operation *op)
 {
     struct sock *receiver = direction == INPUT ? s : peer_of(s);
-    if (!receiver || !s->peer_badge)
+    const bool is_remote = s->protocol == &tcp_protocol;
+    if (!receiver || !(s->peer_badge || is_remote))
         return false;
     const struct served_ring *ring = receiver->rings[INPUT];
     if (!(op->flags & SOCKET_MAY_SHARE) || (ring && ring->ends[direction].is_attached)) {
@@ -175,26 +203,27 @@ bool rings_divert(struct sock *s, enum direction direction, const struct operati
     }
     if (ring)
         return true;
-    if (receiver->ring_traffic < (uint32_t)LEAST_TRAFFIC << receiver->ring_doublings) {
-        receiver->ring_traffic += direction == OUTPUT ? CALL_TRAFFIC + op->bytes : 0;
+    if (is_remote)
+        return feed_try_open(s, op);
+    if (!ring_is_earned(receiver, direction == OUTPUT, op->bytes))
         return false;
-    }
     struct sock *sender = peer_of(receiver);
-    view_settle(receiver);
     if (!may_open(sender, receiver))
         return false;
-    if (direction == INPUT && receiver->input_bytes >= CAPACITY && !sock_is_held(sender))
+    if (direction == INPUT && receiver->input_bytes >= RING_CAPACITY && !sock_is_held(sender))
         begin_hold(sender);
-    return !receiver->input && open_ring(sender, receiver);
+    return !receiver->input && ring_open(sender, receiver, RING_CAPACITY);
 }
 
 void rings_review(struct sock *s)
 {
     if (s->error || s->state == SOCKET_ENDED) /* a timeout has reset the connection */
         rings_recall(s);
+    if (s->rings[INPUT] && s->rings[INPUT]->refill)
+        feed_review(s);
     struct sock *receiver = sock_is_held(s) ? peer_of(s) : NULL;
     if (receiver && !receiver->input && may_open(s, receiver))
-        (void)open_ring(s, receiver);
+        (void)ring_open(s, receiver, RING_CAPACITY);
 }
 
 err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, struct socket_view_ring_out *out)

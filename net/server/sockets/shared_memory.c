@@ -9,7 +9,9 @@
 static struct {
     uint32_t heap_share, bytes_max; /* the latter bounds the handles */
     handle_t budget;
-} kinds[] = {[SHARED_VIEW] = {64, 32 << 20, HANDLE_NONE}, [SHARED_RING] = {16, 256 << 20, HANDLE_NONE}};
+} kinds[] = {[SHARED_VIEW] = {64, 32 << 20, HANDLE_NONE},
+             [SHARED_RING] = {16, 256 << 20, HANDLE_NONE},
+             [SHARED_FEED] = {32, 96 << 20, HANDLE_NONE}};
 
 err_t shared_memory_start(void)
 {

@@ -114,6 +114,7 @@ struct sock {
     struct view *view;
     struct served_ring *rings[2]; /* by direction */
     uint32_t ring_traffic, ring_doublings;
+    bool has_bulk_input;                       /* it needs a large feed */
     struct timer hold;                         /* runs while its sends wait for a ring to open */
     uint32_t edges;                            /* POLL_* that count as new when the watchers are next told */
     struct parcel *parcels;                    /* being packed or unpacked */
@@ -150,6 +151,7 @@ struct sock *sock_next_named(uint64_t hash, const struct sock *after); /* from N
 void sock_close(struct sock *s);
 err_t sock_mint(uint64_t badge, handle_t *handle_out);
 void sock_touch(struct sock *s);
+void sock_note_input(struct sock *s); /* touches it for new data or a new connection */
 err_t sock_take_error(struct sock *s);
 struct sock *sock_add_connection(struct sock *listener); /* NULL: out of memory */
 void sock_queue_connection(struct sock *listener, struct sock *s);
@@ -159,6 +161,7 @@ struct sock *sock_take_connection(struct sock *listener);
 /* Returns a chunk with space for `bytes` at its end, or NULL. Follow with input_commit or input_abandon. */
 struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate);
 void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes);
+void input_prepend(struct sock *s, struct chunk *chunk, uint32_t bytes); /* commits a separate chunk as the first */
 void input_abandon(struct sock *s, struct chunk *chunk);
 /* Takes the buffer of a large segment instead of copying it. False if it does not. */
 bool input_adopt(struct sock *s, struct pbuf *frame);
@@ -179,7 +182,7 @@ void waiting_serve(struct sock *s);
 void waiting_end(struct sock *s);
 
 /* shared_memory.c */
-enum shared_kind { SHARED_VIEW, SHARED_RING };
+enum shared_kind { SHARED_VIEW, SHARED_RING, SHARED_FEED };
 bool shared_memory_create(enum shared_kind kind, uint64_t bytes, struct os_memory *memory_out);
 
 /* rings.c */
@@ -190,11 +193,14 @@ void rings_recall(struct sock *s); /* of both directions */
 void rings_review(struct sock *s); /* after sock_touch */
 err_t ring_attach_end(struct request *r, const struct socket_view_ring_in *in, struct socket_view_ring_out *out);
 
+/* feeds.c: for sockets of tcp_protocol */
+bool feed_write(struct sock *s, uint8_t *data, uint32_t bytes); /* all, or else none: they have to be queued */
+void feed_note_ack(struct sock *s);                             /* the delayed acknowledgement is about to leave */
+
 /* views.c */
 err_t view_open(struct request *r, const struct socket_view_open_in *in, struct socket_view_open_out *out);
 void views_withdraw(struct sock *s); /* its own, and those of the sets that watch it */
-void view_settle(struct sock *s);
-void view_close(struct view *v); /* or NULL */
+void view_close(struct view *v);     /* or NULL */
 
 /* transfer.c: the `attempt` functions */
 err_t attempt_receive(struct sock *s, struct operation *op);
@@ -249,7 +255,8 @@ err_t icmp_errors_start(void); /* may be repeated */
 err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
 
 /* tcp.c */
-void tcp_end(struct sock *s); /* the connection, or the attempt to make one, is over */
+bool tcp_delays_ack(const struct sock *s); /* until the program answers or waits */
+void tcp_end(struct sock *s);              /* the connection, or the attempt to make one, is over */
 
 /* tcp_status.c */
 struct socket_tcp_status tcp_status(const struct sock *s);

@@ -19,10 +19,8 @@ struct sock *sock_of(uint64_t badge)
 struct sock *sock_polled(const struct request *r)
 {
     struct sock *s = sock_of(r->badge);
-    if (s) {
+    if (s)
         views_withdraw(s);
-        view_settle(s);
-    }
     return s;
 }
 
@@ -173,6 +171,12 @@ void sock_touch(struct sock *s)
     chain_join(&touched, &s->in_touched);
 }
 
+void sock_note_input(struct sock *s)
+{
+    s->edges |= s->edges & POLL_READABLE ? WATCH_SEVERAL : POLL_READABLE;
+    sock_touch(s);
+}
+
 bool sockets_progress(void)
 {
     bool any = false;
@@ -206,8 +210,7 @@ void sock_queue_connection(struct sock *listener, struct sock *s)
 {
     (listener->unaccepted_count++ ? listener->unaccepted_last : listener)->unaccepted = s;
     listener->unaccepted_last = s;
-    listener->edges |= POLL_READABLE;
-    sock_touch(listener);
+    sock_note_input(listener);
 }
 
 struct sock *sock_take_connection(struct sock *listener)

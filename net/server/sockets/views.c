@@ -1,8 +1,4 @@
-/* The server's side of abi/socket_view.h.
- *
- * Withdrawing only notes what readers have taken, so lwIP's callbacks may do it. *Settling* also consumes that input,
- * and precedes whatever looks at a socket's input. Taken input counts as queued until then, so a view offers none
- * while that could hold back a sender. */
+/* The server's side of abi/socket_view.h. Withdrawing changes no socket, so lwIP's callbacks may do it. */
 #include "socket.h"
 
 #include <os/watch_view.h>
@@ -15,7 +11,7 @@ struct view {
     struct os_memory memory;
     struct sock *sock; /* NULL: it shows a set */
     uint64_t badge;
-    uint32_t sequence, offered, taken;
+    uint32_t sequence;
 };
 
 static struct chain all, withdrawn;
@@ -24,9 +20,7 @@ static void withdraw(struct view *v)
 {
     if (v->in_withdrawn.next)
         return;
-    const union socket_view_state was = {__atomic_exchange_n(&v->page->state, 0, __ATOMIC_SEQ_CST)};
-    v->taken = was.count < v->offered ? v->offered - was.count : 0;
-    v->offered = 0;
+    __atomic_store_n(&v->page->state, 0, __ATOMIC_SEQ_CST);
     chain_join(&withdrawn, &v->in_withdrawn);
 }
 
@@ -35,17 +29,6 @@ void views_withdraw(struct sock *s)
     if (s->view)
         withdraw(s->view);
     watch_views_withdraw(&s->watchers);
-}
-
-void view_settle(struct sock *s)
-{
-    if (!s->view)
-        return;
-    withdraw(s->view);
-    const uint32_t taken = s->view->taken;
-    s->view->taken = 0;
-    if (taken)
-        input_consume(s, taken);
 }
 
 static struct view **place_of(struct sock *s, uint64_t badge)
@@ -57,8 +40,6 @@ void view_close(struct view *v)
 {
     if (!v)
         return;
-    if (v->sock)
-        view_settle(v->sock);
     __atomic_store_n(&v->page->state, (union socket_view_state){.flags = SOCKET_VIEW_CLOSED}.word, __ATOMIC_SEQ_CST);
     *place_of(v->sock, v->badge) = NULL;
     chain_leave(&v->in_all);
@@ -67,28 +48,11 @@ void view_close(struct view *v)
     heap_free(v);
 }
 
-static bool can_show_all_input(const struct sock *s)
+static void describe_socket(struct sock *s, union socket_view_state *state)
 {
-    if (s->error || s->input_ended || (s->state != SOCKET_CONNECTED && s->type != SOCKET_DATAGRAM))
-        return false;
-    if (!s->input)
-        return true;
-    return s->type == SOCKET_STREAM && s->input_bytes <= SOCKET_VIEW_BYTES && !s->waiting[INPUT] && !s->input->parcel &&
-           input_span(s, s->input_bytes) == s->input_bytes && input_space(s) > 0;
-}
-
-static void describe_socket(struct view *v, union socket_view_state *state)
-{
-    struct sock *s = v->sock;
-    ASSERT(!v->taken);
     state->ready = (uint8_t)waiting_readiness(s);
-    if (!can_show_all_input(s))
-        return;
-    v->offered = s->input_bytes;
-    (void)input_copy(s, v->page->input + SOCKET_VIEW_BYTES - v->offered, HANDLE_NONE, v->offered);
-    state->count = (uint16_t)v->offered;
-    state->ready &= ~POLL_READABLE;
-    state->flags |= SOCKET_VIEW_WHOLE;
+    if (!s->input && !s->error && !s->input_ended && (s->state == SOCKET_CONNECTED || s->type == SOCKET_DATAGRAM))
+        state->flags |= SOCKET_VIEW_WHOLE;
 }
 
 void views_show(void)
@@ -96,7 +60,7 @@ void views_show(void)
     for (struct view *v; (v = CHAIN_TAKE(&withdrawn, struct view, in_withdrawn));) {
         union socket_view_state state = {.sequence = ++v->sequence, .flags = SOCKET_VIEW_VALID};
         if (v->sock)
-            describe_socket(v, &state);
+            describe_socket(v->sock, &state);
         if (v->sock || watch_view_fill(v->badge, v->page->queue, &state.count))
             __atomic_store_n(&v->page->state, state.word, __ATOMIC_RELEASE);
     }

@@ -94,7 +94,6 @@ err_t operation_run(struct request *r, enum direction direction, struct operatio
     if (!s || op->flags & ~(uint32_t)(SOCKET_FLAGS_ALL | SOCKET_IF_FITS | SOCKET_MAY_SHARE))
         return E_INVALID;
     views_withdraw(s);
-    view_settle(s);
     if (!request_may_share(r))
         op->flags &= ~(uint32_t)SOCKET_MAY_SHARE;
     if (rings_divert(s, direction, op))
@@ -176,7 +175,7 @@ void sockets_cancelled(void)
 
 static bool has_input(const struct sock *s)
 {
-    return s->rings[INPUT] ? served_ring_is_ready(s->rings[INPUT], false) : s->input != NULL;
+    return s->input || (s->rings[INPUT] && served_ring_is_ready(s->rings[INPUT], false));
 }
 
 static bool has_space(struct sock *s)
@@ -204,9 +203,7 @@ uint32_t waiting_readiness(struct sock *s)
 
 static uint32_t ready_for_watch(uint64_t badge)
 {
-    struct sock *s = sock_of(badge);
-    view_settle(s);
-    return waiting_readiness(s);
+    return waiting_readiness(sock_of(badge));
 }
 
 static void starved_for_watch(uint64_t badge)
@@ -228,7 +225,6 @@ err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in 
 
 void waiting_serve(struct sock *s)
 {
-    view_settle(s);
     rings_review(s);
     serve_queue(s, &s->waiting[OUTPUT]);
     serve_queue(s, &s->waiting[INPUT]);

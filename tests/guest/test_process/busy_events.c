@@ -298,15 +298,29 @@ static void busy_events_carry_pieces(void)
 }
 
 #ifdef __shoal__
+static struct pipe_ring *find_ring(void)
+{
+    struct region_info r = {0};
+    do
+        CHECK(os_control(os_process(), OP_PROCESS_REGION, r.end, (uint64_t)&r, 0, 0).err == E_OK);
+    while (r.end - r.start != PAGE_BYTES + 64 * 1024 || r.memory_flags != MEMORY_SHARED);
+    return (void *)r.start;
+}
+
+/* A writer that is killed after its commit leaves just this. An exclusive subscription is never claimed. */
+static void unreported_commit_wakes_epoll(void)
+{
+    begin(PIPE, EPOLLIN | EPOLLEXCLUSIVE);
+    CHECK(!events_within(0));
+    find_ring()->written++;
+    take_byte();
+}
+
 static void claimed_rings_spare_the_server(void)
 {
     for (enum kind kind = PIPE; kind < KINDS; kind++) {
-        struct region_info r = {0};
         begin(kind, EPOLLIN | EPOLLET);
-        do
-            CHECK(os_control(os_process(), OP_PROCESS_REGION, r.end, (uint64_t)&r, 0, 0).err == E_OK);
-        while (r.end - r.start != PAGE_BYTES + 64 * 1024 || r.memory_flags != MEMORY_SHARED);
-        struct pipe_ring *ring = (void *)r.start;
+        struct pipe_ring *ring = find_ring();
         const struct pipe_ring_waiters *waiters = pipe_ring_waiters(ring, false);
         CHECK(!pipe_ring_is_closed(ring) && ring->taken > WARM / 4 && waiters->bits && !waiters->server_wants_edges);
         put_byte();
@@ -326,5 +340,6 @@ const struct test_case busy_event_cases[] = {CASE(busy_events_follow_their_subsc
                                              CASE(busy_events_carry_pieces),
 #ifdef __shoal__
                                              CASE(claimed_rings_spare_the_server),
+                                             CASE(unreported_commit_wakes_epoll),
 #endif
                                              {0}};

@@ -286,9 +286,10 @@ static void socket_view_spares_the_server(void)
     volatile union socket_view_state *state = find_shared(PAGE_BYTES);
     set = epoll_create1(0);
     subscribe(EPOLL_CTL_ADD, EPOLLIN, 1);
-    put(SOCKET_VIEW_BYTES);
-    while (received < sent)
-        CHECK(collected() == 1 && polled() == POLLIN && take(1, MSG_DONTWAIT) == 1);
+    put(1);
+    for (uint32_t i = 0; i < SOCKET_VIEW_BYTES; i++)
+        CHECK(collected() == 1 && polled() == POLLIN);
+    CHECK(take(1, MSG_DONTWAIT) == 1);
     for (uint32_t i = 0; i < SOCKET_VIEW_BYTES; i++)
         CHECK(!collected() && !polled() && take(1, MSG_DONTWAIT) < 0);
     union socket_view_state shown;

@@ -51,6 +51,10 @@ static void epoll_levels_edges_and_one_shots(void)
     CHECK(change(once, EPOLL_CTL_MOD, ends[0], EPOLLIN | EPOLLONESHOT) == 0 && events_of(once, ends[0], 0) == EPOLLIN);
     CHECK(read(ends[0], &byte, 1) == 1 && !events_of(edge, ends[0], 0) && read(ends[0], &byte, 1) == 1);
     CHECK(!events_of(level, ends[0], 0) && close(ends[1]) == 0 && events_of(edge, ends[0], FOREVER) == EPOLLHUP);
+#ifdef __shoal__ /* programs of the SDK may rely on POLLIN */
+    struct pollfd end = {ends[0], POLLIN, 0};
+    CHECK(poll(&end, 1, 0) == 1 && end.revents == (POLLIN | POLLHUP));
+#endif
 }
 
 static void epoll_refuses_and_forgets(void)
@@ -254,6 +258,48 @@ static void epoll_is_interrupted_by_a_signal(void)
     CHECK(seen[SIGALRM] == 1);
 }
 
+static int contested, wake_count;
+
+/* Returns non-null if the instance has reported `contested`. */
+static void *await_contested(void *epoll)
+{
+    struct epoll_event events[2] = {0};
+    CHECK(epoll_wait(*(int *)epoll, events, 2, FOREVER) > 0 && eventfd_write(wake_count, 1) == 0);
+    return events[0].data.fd == contested || events[1].data.fd == contested ? epoll : NULL;
+}
+
+/* The first instance has given up waiting, and must not use up the event. */
+static int count_exclusive_wake_ups(int head_start_ms)
+{
+    enum { WAITERS = 3 };
+    pthread_t threads[WAITERS];
+    int ends[2], epolls[WAITERS], count = 0;
+    CHECK(pipe(ends) == 0);
+    contested = ends[0];
+    wake_count = eventfd(0, 0);
+    const int absent = watching(contested, EPOLLIN | EPOLLEXCLUSIVE), plain = watching(contested, EPOLLIN);
+    for (int i = 0; i < WAITERS; i++) {
+        epolls[i] = watching(contested, EPOLLIN | EPOLLEXCLUSIVE);
+        CHECK(!change(epolls[i], EPOLL_CTL_ADD, wake_count, EPOLLIN));
+        CHECK(!pthread_create(&threads[i], NULL, await_contested, &epolls[i]));
+    }
+    CHECK(!events_of(absent, contested, head_start_ms) && write(ends[1], "x", 1) == 1);
+    for (int i = 0; i < WAITERS; i++) {
+        void *reported;
+        CHECK(!pthread_join(threads[i], &reported));
+        count += reported != NULL;
+    }
+    CHECK(count > 0 && events_of(plain, contested, 0) == EPOLLIN);
+    return count;
+}
+
+/* An instance gets the event too if its thread has not begun to wait, which the test cannot see. */
+static void epoll_wakes_one_exclusive_waiter(void)
+{
+    for (int head_start_ms = 1; count_exclusive_wake_ups(head_start_ms) > 1; head_start_ms *= 2)
+        CHECK(head_start_ms < 10000);
+}
+
 const struct test_case readiness_cases[] = {
     CASE(epoll_levels_edges_and_one_shots),
     CASE(epoll_refuses_and_forgets),
@@ -265,6 +311,7 @@ const struct test_case readiness_cases[] = {
     CASE(epoll_wakes_for_what_another_thread_adds),
     CASE(epoll_is_fair_to_many_descriptors),
     CASE(epoll_watches_a_terminal),
+    CASE(epoll_wakes_one_exclusive_waiter),
     CASE(epoll_is_interrupted_by_a_signal),
     CASE(epoll_sees_what_a_child_adds),
     CASE(epoll_is_not_ready_after_an_empty_wait),

@@ -34,6 +34,9 @@ struct peer_shared *machine_peer_rings(void);
 
 extern handle_t process_endpoint;
 
+/* The server believes that a signal with this bit wakes a thread. */
+#define AWAITED_BIT (1ull << 20)
+
 uint32_t process_heap_blocks(void);
 
 /* ---- nic.c: addresses are in host byte order ---- */

@@ -5,6 +5,7 @@
 #include <os/log.h>
 #include <os/serve.h>
 #include <os/thread.h>
+#include <os/watch.h>
 #include <sanitizer/asan_interface.h>
 #include <sanitizer/lsan_interface.h>
 #include <stdlib.h>
@@ -39,6 +40,11 @@ err_t __wrap_os_serve(struct server *s)
     servers_after = s->after;
     s->after = after;
     return __real_os_serve(s);
+}
+
+bool watch_signal(handle_t notification, uint64_t bits)
+{
+    return os_signal(notification, bits) == E_OK && bits & AWAITED_BIT;
 }
 
 /* ---- memory ---- */

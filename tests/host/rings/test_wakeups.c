@@ -203,6 +203,14 @@ void ring_leave(struct joined_ring *r)
 {
     r->has_left = true;
 }
+void ring_report_wait(struct joined_ring *r)
+{
+    pipe_ring_want_wait(shared, false);
+}
+void os_panic(const char *format, ...)
+{
+    abort();
+}
 void ring_release(struct joined_ring *r)
 {
     r->refs--;
@@ -280,6 +288,8 @@ static err_t move_some(void)
     if (err)
         return err;
     pipe_ring_copy(side, m.own, (side->writes ? stream : received) + self->moved, m.count);
+    if (side->writes && !below(4)) /* as a server that is the writer */
+        pipe_ring_want_wait(shared, true);
     if ((err = pipe_ring_commit(side, &m)))
         return err;
     self->moved += m.count;
@@ -394,8 +404,27 @@ static void test_no_wake_up_and_no_byte_is_lost(void)
         CHECK(sleeps[READER][style] > seeds / 20 && sleeps[WRITER][style] > seeds / 20);
 }
 
+static void test_a_sweep_ends_only_idle_claims(void)
+{
+    struct actor *reader = &actors[READER];
+    struct open_file file = {.ends[0].ring = &reader->joined};
+    set_up(1);
+    self = reader;
+    switch_odds = UINT32_MAX;
+    claims_try(&reader->claims, &file, &(struct claim_request){.events = subscribed_events(), .names = {EPOLLIN}});
+    claims_sweep(&reader->claims, SWEEP_NS);
+    shared->written = ++shared->taken;
+    claims_sweep(&reader->claims, 2 * SWEEP_NS);
+    claims_sweep(&reader->claims, 3 * SWEEP_NS - 1);
+    CHECK(!reader->joined.has_left);
+    claims_sweep(&reader->claims, 3 * SWEEP_NS);
+    CHECK(reader->joined.has_left);
+    claims_end(&reader->claims);
+}
+
 int main(void)
 {
     RUN(test_no_wake_up_and_no_byte_is_lost);
+    RUN(test_a_sweep_ends_only_idle_claims);
     return 0;
 }

@@ -222,6 +222,17 @@ def test_a_crowded_node_gives_a_task_to_an_idle_one(sh):
     finish(sh, "crowd")
 
 
+def test_force_resets_a_connection_that_has_a_ring(sh):
+    reader = "{ head -c 4000000 > /dev/null; echo busy; cat > /dev/null; }"
+    endless = "cd $SHOAL_SCRATCH; mkfifo input; exec <> input"
+    node = start(sh, "sink", f"'{endless}; echo ready; nc -l 7001 | {reader}; echo ended; {waiting('sink')}'")
+    send = f"cat /dev/zero | nc node{node} 7001"
+    sh(f"run --job --name source --node {node % 3 + 1} 'until job logs sink | grep -q busy; do {send}; done'")
+    await_output(sh, "sink", "busy")
+    move_on(sh, "sink", "--force")
+    assert finish(sh, "sink").endswith("ended\n")
+
+
 def test_force_resets_a_connection(sh):
     endless = "cd $SHOAL_SCRATCH; mkfifo input; exec <> input"
     node = start(sh, "server", f"'{endless}; echo ready; while :; do nc -l 7000; echo ended; done'")

@@ -1,5 +1,4 @@
 /* Sending and receiving on sockets. Short data travels inline; longer data through a lent Memory. */
-#include <abi/socket_view.h>
 #include <errno.h>
 #include <idl/socket.h>
 #include <netinet/in.h>
@@ -271,26 +270,12 @@ static err_t receive_by_message(struct transfer *t, uint32_t *whole_out)
     return err;
 }
 
-/* False: the server must be asked. */
-static bool receive_from_view(struct transfer *t, uint32_t bytes, uint32_t *whole_out)
-{
-    char data[SOCKET_VIEW_BYTES];
-    uint32_t count;
-    if (!bytes || (t->flags & SOCKET_PEEK) || !viewer_receive(&t->file->viewer, data, bytes, &count))
-        return false;
-    copy_pieces(t, data, count, SCATTER);
-    *whole_out = count;
-    return count || (t->flags & SOCKET_NO_WAIT);
-}
-
 static err_t receive_once(struct transfer *t, uint32_t *whole_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
-    err_t err;
-    if (receive_from_view(t, bytes, whole_out))
-        err = *whole_out ? E_OK : E_AGAIN;
-    else
-        err = move_once(t, false, receive_by_message, whole_out);
+    if (bytes && t->flags & SOCKET_NO_WAIT && viewer_lacks_input(&t->file->viewer))
+        return E_AGAIN;
+    const err_t err = move_once(t, false, receive_by_message, whole_out);
     if (err == E_OK)
         t->done += MIN(*whole_out, bytes);
     return err;

@@ -3,8 +3,6 @@
 #include <idl/socket_view.h>
 #include <os/startup.h>
 #include <os/syscall.h>
-#include <string.h>
-#include <sys/param.h>
 
 #include "libc.h"
 
@@ -76,21 +74,10 @@ bool viewer_poll(struct viewer *v, uint32_t *ready_out)
     return leave(v, trust_holds(&v->trust));
 }
 
-bool viewer_receive(struct viewer *v, void *to, uint32_t bytes, uint32_t *count_out)
+bool viewer_lacks_input(struct viewer *v)
 {
     union socket_view_state state;
-    if (!enter(v, &state))
-        return false;
-    if (!trust_holds(&v->trust) || !(state.flags & SOCKET_VIEW_WHOLE) || state.count > SOCKET_VIEW_BYTES)
-        return leave(v, false);
-    *count_out = MIN(bytes, state.count);
-    if (!*count_out)
-        return leave(v, true);
-    memcpy(to, v->page->input + SOCKET_VIEW_BYTES - state.count, *count_out);
-    uint64_t seen = state.word;
-    state.count -= *count_out;
-    return leave(
-        v, __atomic_compare_exchange_n(&v->page->state, &seen, state.word, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST));
+    return enter(v, &state) && leave(v, trust_holds(&v->trust) && state.flags & SOCKET_VIEW_WHOLE && !state.count);
 }
 
 /* The key is a descriptor, which may have been closed or reused. The trust in the set covers its sockets. */

@@ -16,8 +16,7 @@ struct viewer {
 
 /* These three return false if the server must be asked. Signals are held. */
 bool viewer_poll(struct viewer *v, uint32_t *ready_out);
-/* A count of 0: a receive would wait. */
-bool viewer_receive(struct viewer *v, void *to, uint32_t bytes, uint32_t *count_out);
+bool viewer_lacks_input(struct viewer *v); /* a receive would wait */
 bool viewer_collect(struct viewer *v, struct watch_event *events, uint32_t most, uint32_t *count_out);
 
 /* After the server was asked instead. Frequent calls that do not wait get a view. */

@@ -1,4 +1,5 @@
 /* poll and select. Their structures and events are the same on both sides. */
+#include <abi/watch_flags.h>
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/select.h>
@@ -6,6 +7,8 @@
 #include <unistd.h>
 
 #include "../linux.h"
+
+uint32_t shoal_poll_flags = POLL_BARE_HANGUP; /* see libc's poll.c */
 
 /* Linux leaves the remaining time in the timeout, also for a call that it restarts. */
 static uint64_t deadline_of(const struct timespec *timeout)

@@ -20,6 +20,7 @@ static void on_notified(struct server *s, uint64_t bits)
     }
     if (bits & BIT_TIMERS) {
         counters_alarm();
+        rings_alarm();
         parked_alarm();
         windows_review();
         mapped_review();

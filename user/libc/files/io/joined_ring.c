@@ -41,6 +41,11 @@ __attribute__((noinline)) static err_t report(struct joined_ring *r, bool wakes,
     return err;
 }
 
+void ring_report_wait(struct joined_ring *r)
+{
+    (void)report(r, false, 0);
+}
+
 void ring_leave(struct joined_ring *r)
 {
     uint32_t taken;
@@ -84,6 +89,8 @@ bool ring_listen(struct joined_ring *r, handle_t notification)
 
 static inline err_t await_change(struct joined_ring *r, const struct ring_side *side, const struct ring_move *m)
 {
+    if (!side->writes)
+        ring_before_wait(r);
     if (signal_control_of(os_ipc_buffer())->due)
         return E_INTERRUPTED;
     const err_t err = pipe_ring_await(side, m, r->idle_at);

@@ -37,6 +37,14 @@ void ring_release(struct joined_ring *r);
 /* Ignores the references, and leaves the ring open. */
 void ring_free(struct joined_ring *r);
 
+void ring_report_wait(struct joined_ring *r);
+/* The end is not ready, and the program is about to wait for it. */
+static inline void ring_before_wait(struct joined_ring *r)
+{
+    if (pipe_ring_wants_wait(r->side.ring))
+        ring_report_wait(r);
+}
+
 /* These three need the lock. After an error nothing was moved, and E_GONE means that the caller has to leave. */
 err_t ring_move(struct joined_ring *r, const struct ring_transfer *t, uint32_t *count_out);
 /* Whether the ring still tells the end's readiness. It may ask the server. */

@@ -161,6 +161,8 @@ static bool poll_end(struct pipe_end *end, uint32_t event, uint64_t bits, handle
         return false;
     if (event && pipe_ring_arm(&ring->side, bits))
         *ready |= event;
+    else
+        ring_before_wait(ring);
     return true;
 }
 

@@ -1,16 +1,18 @@
 /* - A claim is queued, or else all its rings were armed and the next edge signals the bit of its group.
  * - A level-triggered claim stays queued while it is ready. An edge-triggered one leaves when it is reported.
+ *   If its server wants to know when the program waits, it stays until the next call instead, without events.
  * - A claim ends with the first of its rings, and closes the other. The server then reports the subscription again. */
 #include "claims.h"
 
 #include <idl/ring_end.h>
+#include <os/log.h>
 #include <sys/epoll.h>
 
 #include "files/io/joined_ring.h"
 #include "libc.h"
 
-#define CLAIMS_MAX  1024u        /* bounds the search of a group */
-#define SWEEP_TICKS (1ull << 33) /* 3 s at 2.7 GHz */
+#define CLAIMS_MAX 1024u /* bounds the search of a group */
+#define SWEEP_NS   3000000000ull
 
 struct claim {
     struct claim *next_in_group, *next_queued;
@@ -22,6 +24,7 @@ struct claim {
     uint32_t fd;
     uint32_t progress; /* at the last sweep */
     bool is_queued, is_edge_triggered;
+    bool is_reported; /* edge-triggered, and there has been no edge since */
 };
 
 static void enqueue(struct claims *all, struct claim *c)
@@ -37,6 +40,7 @@ static void enqueue(struct claims *all, struct claim *c)
 static struct claim *dequeue(struct claims *all)
 {
     struct claim *c = all->first;
+    OS_ASSERT(c->is_queued);
     all->first = c->next_queued;
     c->is_queued = false;
     return c;
@@ -59,8 +63,9 @@ static void claim_free(struct claim *c)
 __attribute__((noinline)) static void claim_end(struct claims *all, struct claim *c)
 {
     struct claim **link = &all->groups[c->number % CLAIM_GROUPS];
-    while (*link != c)
+    while (*link && *link != c)
         link = &(*link)->next_in_group;
+    OS_ASSERT(*link && all->count > 0 && !c->is_queued);
     *link = c->next_in_group;
     all->count--;
     leave_rings(c);
@@ -120,6 +125,7 @@ void claims_try(struct claims *all, struct open_file *file, const struct claim_r
         claim_free(c);
         return;
     }
+    OS_ASSERT(c->end - c->rings == __builtin_popcount(directions));
     c->number = all->made++;
     c->bit = 1ull << (CLAIM_FIRST_BIT + c->number % CLAIM_GROUPS);
     c->next_in_group = all->groups[c->number % CLAIM_GROUPS];
@@ -142,8 +148,10 @@ void claims_signalled(struct claims *all, uint64_t bits)
 {
     for (uint64_t groups = (bits & CLAIM_BITS) >> CLAIM_FIRST_BIT; groups; groups &= groups - 1)
         for (struct claim *c = all->groups[__builtin_ctzll(groups)]; c; c = c->next_in_group)
-            if (has_changed(c))
+            if (has_changed(c)) {
+                c->is_reported = false;
                 enqueue(all, c);
+            }
 }
 
 /* The events of the first queued claim. Without any it leaves the queue. */
@@ -157,11 +165,13 @@ __attribute__((always_inline)) static inline uint32_t test_first(struct claims *
             claim_end(all, dequeue(all));
             return 0;
         }
-        if (r->events && ((!c->is_edge_triggered && pipe_ring_is_ready(&side)) || pipe_ring_arm(&side, c->bit)))
+        if (!r->events || c->is_reported)
+            continue;
+        if ((!c->is_edge_triggered && pipe_ring_is_ready(&side)) || pipe_ring_arm(&side, c->bit))
             events |= r->events;
     }
     if (!events)
-        dequeue(all);
+        ring_before_wait(dequeue(all)->rings->ring);
     return events;
 }
 
@@ -185,7 +195,8 @@ int claims_collect(struct claims *all, uint64_t made, struct epoll_event *events
         struct claim *c = dequeue(all);
         if (c->number < made) {
             events[count++] = (struct epoll_event){ready, {.u64 = c->data}};
-            if (c->is_edge_triggered)
+            c->is_reported = c->is_edge_triggered;
+            if (c->is_reported && !pipe_ring_wants_wait(c->rings->ring->side.ring))
                 continue;
         }
         enqueue(all, c);
@@ -196,11 +207,27 @@ int claims_collect(struct claims *all, uint64_t made, struct epoll_event *events
 
 /* ---- ending ---- */
 
-void claims_sweep(struct claims *all)
+/* The rules that this process alone keeps. Whether a ring is armed is up to the other end too. */
+static void assert_rules(const struct claims *all)
 {
-    if (__builtin_ia32_rdtsc() - all->swept_at < SWEEP_TICKS)
+    uint32_t count = 0, queued = 0;
+    for (uint32_t group = 0; group < CLAIM_GROUPS; group++) {
+        for (const struct claim *c = all->groups[group]; c; c = c->next_in_group, count++) {
+            OS_ASSERT(c->bit == 1ull << (CLAIM_FIRST_BIT + group) && (c->is_edge_triggered || !c->is_reported));
+            queued += c->is_queued;
+        }
+    }
+    for (const struct claim *c = all->first; c; c = c->next_queued, queued--)
+        OS_ASSERT(queued > 0 && c->is_queued && (c->next_queued || c == all->last));
+    OS_ASSERT(count == all->count && count <= CLAIMS_MAX && !queued);
+}
+
+void claims_sweep(struct claims *all, uint64_t now_ns)
+{
+    if (now_ns - all->swept_ns < SWEEP_NS)
         return;
-    all->swept_at = __builtin_ia32_rdtsc();
+    all->swept_ns = now_ns;
+    assert_rules(all);
     for (uint32_t group = 0; group < CLAIM_GROUPS; group++) {
         for (struct claim *c = all->groups[group]; c; c = c->next_in_group) {
             uint32_t progress = 1; /* a new claim has 0 */
@@ -217,7 +244,9 @@ void claims_sweep(struct claims *all)
 
 void claims_end(struct claims *all)
 {
-    all->first = NULL;
+    assert_rules(all);
+    while (all->first)
+        dequeue(all);
     for (uint32_t group = 0; group < CLAIM_GROUPS; group++)
         while (all->groups[group])
             claim_end(all, all->groups[group]);

@@ -16,8 +16,8 @@ struct claims {
     struct claim *groups[CLAIM_GROUPS];
     struct claim *first, *last; /* the queue */
     uint32_t count;
-    uint64_t made;     /* how many there have been */
-    uint64_t swept_at; /* by the TSC */
+    uint64_t made; /* how many there have been */
+    uint64_t swept_ns;
 };
 
 struct claim_request {
@@ -37,5 +37,5 @@ bool claims_are_ready(struct claims *all);
 /* Leaves out those after the first `made`, whose servers may have reported them in the same call. */
 int claims_collect(struct claims *all, uint64_t made, struct epoll_event *events, int most);
 /* Every few seconds, closes the rings that have been idle since the last time. */
-void claims_sweep(struct claims *all);
+void claims_sweep(struct claims *all, uint64_t now_ns);
 void claims_end(struct claims *all);

@@ -12,6 +12,7 @@
  * Only that process claims subscriptions (claims.h). While it has any, a call that may wait asks no quiet set. */
 #include <abi/pipe_ring.h>
 #include <abi/socket.h>
+#include <abi/watch_flags.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <os/service.h>
@@ -30,7 +31,8 @@
 #define DEPTH_MAX   4                  /* of the instances below one that is added */
 #define OWN_KEY     UINT32_MAX         /* other keys are descriptors */
 #define SET_BITS    (NESTED_BIT - 1)
-#define CLAIM_AFTER 8u /* events of a subscription that has not changed */
+#define CLAIM_AFTER 8u  /* events of a subscription that has not changed */
+#define SCANNED_MAX 64u /* claims that a call which does not wait tests one by one, to stay out of the kernel */
 _Static_assert(CLAIM_FIRST_BIT > SETS_MAX && !(CLAIM_BITS & ~PIPE_RING_ALL_BITS), "the bits of the Notification");
 
 struct set {
@@ -88,6 +90,7 @@ static const struct {
                    {EPOLLERR, SOCKET_POLL_ERROR},
                    {EPOLLRDHUP, POLL_INPUT_ENDED},
                    {EPOLLET, WATCH_EDGE},
+                   {EPOLLEXCLUSIVE, WATCH_EXCLUSIVE},
                    {EPOLLONESHOT, WATCH_ONCE}};
 
 static uint32_t translate(uint32_t events, bool to_watch)
@@ -539,11 +542,13 @@ static int look_with_claims(const struct waiting *w, handle_t notification, bool
     os_mutex_lock(&e->lock);
     if ((is_fresh || *due & SET_BITS) && !trust_holds(&e->trust)) {
         trust_renew(&e->trust);
-        claims_sweep(&e->claims);
+        claims_sweep(&e->claims, os_clock(CLOCK_ID_MONOTONIC_NS));
         asked = SET_BITS;
     }
-    if (is_fresh && (asked || *due || e->nests || claims_are_ready(&e->claims)) &&
-        os_wait(e->notification, UINT64_MAX, DEADLINE_POLL, &bits) == E_OK)
+    if (!notification && e->claims.count <= SCANNED_MAX)
+        *due |= CLAIM_BITS;
+    else if (is_fresh && (asked || *due || e->nests || claims_are_ready(&e->claims)) &&
+             os_wait(e->notification, UINT64_MAX, DEADLINE_POLL, &bits) == E_OK)
         *due |= bits;
     if (*due & CLAIM_BITS)
         claims_signalled(&e->claims, *due);

@@ -20,6 +20,9 @@
 #define READ_EVENTS  (POLLIN | POLLRDNORM)
 #define WRITE_EVENTS (POLLOUT | POLLWRNORM)
 
+/* Flags for file.poll. Programs of the SDK may rely on POLLIN at the end of a pipe; user/linux defines its own. */
+__attribute__((weak)) uint32_t shoal_poll_flags;
+
 /* One for each thread that has polled. */
 static __thread handle_t notification;
 static __thread uint64_t notification_owner; /* a forked child must not share its parent's */
@@ -62,7 +65,7 @@ static err_t poll_file(struct open_file *file, uint32_t events, uint64_t bit, ha
         return E_OK;
     if (file->kind == FILE_SOCKET)
         return poll_socket(file, events, bit, signal_to, ready_out);
-    return file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, ready_out);
+    return file_poll(file->handle, DEADLINE_NEVER, events | shoal_poll_flags, bit, signal_to, ready_out);
 }
 
 static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)

@@ -115,6 +115,16 @@ static inline void pipe_ring_want_full(struct pipe_ring *ring, bool wanted)
     __atomic_store_n(&pipe_ring_waiters(ring, true)->server_wants_full, wanted, __ATOMIC_SEQ_CST);
 }
 
+static inline void pipe_ring_want_wait(struct pipe_ring *ring, bool wanted)
+{
+    __atomic_store_n(&pipe_ring_waiters(ring, false)->server_wants_wait, wanted, __ATOMIC_RELEASE);
+}
+
+static inline bool pipe_ring_wants_wait(struct pipe_ring *ring)
+{
+    return __atomic_load_n(&pipe_ring_waiters(ring, false)->server_wants_wait, __ATOMIC_ACQUIRE);
+}
+
 /* ---- moving bytes ---- */
 
 /* E_AGAIN: the end has to wait. E_GONE: the ring is closed or corrupt. */

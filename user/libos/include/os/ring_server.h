@@ -12,8 +12,11 @@ struct served_ring {
         struct watch_source *watchers;
         uint64_t ticket;
         handle_t notification;
+        uint32_t reported; /* its position when the watchers of the other end were last told */
         bool is_attached;
-    } ends[2]; /* the reader is first */
+    } ends[2];                                /* the reader is first */
+    struct served_ring *next, **link;         /* among the open rings */
+    void (*refill)(struct served_ring *ring); /* set if the server is the writer: the reader has sent a report */
     uint64_t serial;
     uint64_t task;  /* of the ends that have attached; 0 unless it is movable */
     bool is_silent; /* an end is of release 0.5, and wakes nobody but a blocked call */
@@ -29,6 +32,10 @@ extern const struct ring_end_server ring_end_handlers;
 void ring_server_start(const struct ring_server_ops *ops);
 /* Before file.poll or file.watch tests the readiness. `subscribes`: the caller may become a watcher. */
 void ring_server_expect(uint64_t badge, uint32_t events, bool subscribes);
+/* Makes up for the reports of killed ends. While it returns true, rings are open, and it is due again in RING_AUDIT_MS.
+ */
+bool ring_server_audit(void);
+#define RING_AUDIT_MS 1000u
 /* Of both directions. */
 void ring_server_recall(uint64_t badge);
 /* ring_end.join for a program of release 0.5. */
@@ -43,9 +50,12 @@ static inline bool request_may_share(const struct request *r)
     return !r->remote && !r->fence.value;
 }
 
-/* The server has set `memory`, and the `watchers` and `ticket` of each end. The rest is zero. */
+/* The server has set `memory`, `refill`, and the `watchers` and `ticket` of each end. The rest is zero. */
 void served_ring_open(struct served_ring *ring);
 bool served_ring_is_ready(const struct served_ring *ring, bool writes);
+/* For a server that is the writer. Writes `least` to `most` bytes or none, wakes the reader, and returns the count.
+ * The server has to tell its own watchers. */
+uint32_t served_ring_write(struct served_ring *ring, uint8_t *data, uint32_t least, uint32_t most);
 
 /* The bytes of a closed ring, in order. A corrupt ring has none. */
 struct ring_rest {

@@ -29,11 +29,15 @@ err_t watch_poll(struct watch_source *source, struct request *r, const struct fi
 err_t watch_serve(struct watch_source *source, struct request *r, const struct file_watch_in *in,
                   struct file_watch_out *out);
 
-/* `fresh`: POLL_* that are an edge even if they held before, as when more input arrives. */
+/* `fresh`: POLL_* that are an edge even if they held before, as when more input arrives. WATCH_SEVERAL
+ * may be added: there is more than one event, so no subscription is exclusive. */
 void watch_changed(struct watch_source *source, uint32_t fresh);
+#define WATCH_SEVERAL (1u << 31)
 /* The open file has closed: ends its subscriptions, and wakes those who poll it. */
 void watch_forget(struct watch_source *source, uint64_t badge);
 void watch_forget_all(struct watch_source *source);
+/* As os_signal. Returns whether that has woken a thread of this node. */
+bool watch_signal(handle_t notification, uint64_t bits);
 
 /* ---- for os/ring_server.h. A direction is POLL_READABLE or POLL_WRITABLE. ---- */
 

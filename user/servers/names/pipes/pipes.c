@@ -1,6 +1,7 @@
 /* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
 #include "events/memory_events.h"
 
+#include <abi/watch_flags.h>
 #include <os/pipe_ring.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -406,6 +407,8 @@ uint32_t pipes_ready(const struct open_file *file, uint32_t events)
         ready |= (is_ready(p, false) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
     if (file->flags & OPEN_WRITE)
         ready |= (is_ready(p, true) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
+    if (events & POLL_BARE_HANGUP && !p->writers && !pipe_filled(&p->pipe) && !p->has_gap)
+        ready &= ~(uint32_t)POLL_READABLE;
     return ready & (events | POLL_HANGUP);
 }
 

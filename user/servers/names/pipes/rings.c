@@ -6,6 +6,7 @@
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/pipe_ring.h>
+#include <os/service.h>
 #include <os/startup.h>
 #include <string.h>
 
@@ -16,6 +17,16 @@
 
 static uint32_t ring_count;
 static uint64_t ring_bytes;
+static uint64_t audit_ns;
+
+void rings_alarm(void)
+{
+    if (!ring_count)
+        return;
+    if (os_clock(CLOCK_ID_MONOTONIC_NS) >= audit_ns && ring_server_audit())
+        audit_ns = os_deadline_ms(RING_AUDIT_MS);
+    counters_alarm_by(audit_ns);
+}
 
 static uint64_t bytes_of_ring(const struct pipe_state *p)
 {
@@ -55,7 +66,10 @@ static bool ring_open(struct pipe_state *p)
     for (int writes = 0; writes < 2; writes++)
         p->ring.served.ends[writes] = (struct served_end){.watchers = &p->watchers, .ticket = p->ring.tickets[writes]};
     served_ring_open(&p->ring.served);
-    ring_count++;
+    if (!ring_count++) {
+        audit_ns = os_deadline_ms(RING_AUDIT_MS);
+        counters_alarm_by(audit_ns);
+    }
     ring_bytes += bytes_of_ring(p);
     return true;
 }

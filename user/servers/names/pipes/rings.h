@@ -43,3 +43,4 @@ void rings_note_late_write(struct pipe_state *p, uint64_t ticket);
 void rings_recall(struct pipe_state *p);
 /* Frees the memory of all rings. False: there was none. */
 bool rings_recall_all(void);
+void rings_alarm(void); /* at BIT_TIMERS */

@@ -143,6 +143,16 @@ GROUP(path_copies)
     P(vmsplice(ends[0], &(struct iovec){&offset, 4}, 1, 0) == 4 && !memcmp(&offset, "1234", 4));
 }
 
+GROUP(many_pipes)
+{
+    enum { USUAL_LIMIT = 16384 };
+    int ends[2];
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){USUAL_LIMIT, USUAL_LIMIT}); /* the host's may be lower */
+    while (pipe(ends) == 0)
+        continue;
+    P(pipe(ends));
+}
+
 GROUP(pipes)
 {
     int ends[2];
@@ -165,7 +175,8 @@ GROUP(pipes)
     close(ends[1]);
     P(events_of(ends[0]));
     P(read(ends[0], buffer, sizeof buffer));
-    FIXED(17, events_of(ends[0])); /* POLLHUP, and also POLLIN */
+    LINUX(events_of(ends[0]));
+    P(events_of(ends[0]) & ~POLLIN);
     pipe(ends);
     close(ends[0]);
     P(events_of(ends[1]));
