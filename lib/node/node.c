@@ -174,7 +174,7 @@ void node_load(struct node *n, const struct node_load *load)
     n->load = *load;
 }
 
-void node_datagram(struct node *n, uint64_t now_ns, struct link_address from, const void *bytes, size_t count)
+void node_datagram(struct node *n, uint64_t now_ns, struct link_address from, void *bytes, size_t count)
 {
     n->now_ns = now_ns;
     link_input(n->link, now_ns, from, bytes, count);

@@ -200,10 +200,10 @@ static bool within_rate(struct link *l, uint64_t now_ns, struct link_address fro
 }
 
 static void take_frame(struct link *l, uint64_t now_ns, struct link_address from, const struct seal_header *header,
-                       size_t bytes)
+                       uint8_t *frame, size_t bytes)
 {
     if (header->kind == SEAL_DATA)
-        session_take_frame(l, now_ns, from, header->session, l->scratch, bytes);
+        session_take_frame(l, now_ns, from, header->session, frame, bytes);
     else if (header->kind < SEAL_HELLO || header->kind > SEAL_DATA)
         l->statistics.rejected.damaged++;
     else if (header->kind == SEAL_SECOND && !greet_awaits(l, header->session))
@@ -211,11 +211,11 @@ static void take_frame(struct link *l, uint64_t now_ns, struct link_address from
     else if (!within_rate(l, now_ns, from, header))
         return;
     else if (header->kind == SEAL_HELLO)
-        greet_take_hello(l, now_ns, from, header, l->scratch, bytes);
+        greet_take_hello(l, now_ns, from, header, frame, bytes);
     else if (header->kind == SEAL_FIRST)
-        greet_take_first(l, now_ns, from, header, l->scratch, bytes);
+        greet_take_first(l, now_ns, from, header, frame, bytes);
     else
-        greet_take_second(l, now_ns, from, header->session, l->scratch, bytes);
+        greet_take_second(l, now_ns, from, header->session, frame, bytes);
 }
 
 static void note_rejected(struct link *l, const struct seal_counters *before, struct link_address from)
@@ -229,18 +229,16 @@ static void note_rejected(struct link *l, const struct seal_counters *before, st
     }
 }
 
-void link_input(struct link *l, uint64_t now_ns, struct link_address from, const void *datagram, size_t bytes)
+void link_input(struct link *l, uint64_t now_ns, struct link_address from, void *datagram, size_t bytes)
 {
     struct seal_header header;
     struct seal_counters before = l->statistics.rejected;
     l->burst = 0;
     l->statistics.frames_in++;
     l->statistics.bytes_in += bytes;
-    if (seal_header_read(&l->cluster, datagram, bytes, &header, &l->statistics.rejected)) {
-        memcpy(l->scratch, datagram, bytes); /* opened in place */
-        take_frame(l, now_ns, from, &header, bytes);
-        memset(l->scratch, 0, bytes); /* it may be a key */
-    }
+    if (seal_header_read(&l->cluster, datagram, bytes, &header, &l->statistics.rejected))
+        take_frame(l, now_ns, from, &header, datagram, bytes);
+    seal_wipe(datagram, bytes); /* it may be a key */
     note_rejected(l, &before, from);
 }
 

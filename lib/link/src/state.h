@@ -203,7 +203,6 @@ struct link {
     uint32_t event_first, event_count;
     uint8_t *reserve; /* LINK_MESSAGE_MAX bytes, see take_message() */
     bool reserve_used;
-    uint8_t scratch[SEAL_FRAME_MAX];
 };
 
 /* memory.c */

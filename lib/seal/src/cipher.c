@@ -33,11 +33,12 @@ static void make_tag(const struct seal_key *key, uint64_t counter, const void *b
                      const uint8_t *text, size_t text_bytes, uint8_t tag_out[SEAL_TAG_BYTES])
 {
     const uint64_t bits[2] = {__builtin_bswap64(bound_bytes * 8), __builtin_bswap64(text_bytes * 8)};
-    __builtin_memset(tag_out, 0, SEAL_TAG_BYTES);
-    br_ghash_pclmul(tag_out, key->secret, bound, bound_bytes);
-    br_ghash_pclmul(tag_out, key->secret, text, text_bytes);
-    br_ghash_pclmul(tag_out, key->secret, bits, sizeof bits);
-    apply_stream(key, counter, TAG_BLOCK, tag_out, SEAL_TAG_BYTES);
+    uint8_t blocks[64] = {0}; /* BearSSL handles anything shorter byte by byte */
+    br_ghash_pclmul(blocks, key->secret, bound, bound_bytes);
+    br_ghash_pclmul(blocks, key->secret, text, text_bytes);
+    br_ghash_pclmul(blocks, key->secret, bits, sizeof bits);
+    apply_stream(key, counter, TAG_BLOCK, blocks, sizeof blocks);
+    __builtin_memcpy(tag_out, blocks, SEAL_TAG_BYTES);
 }
 
 void seal_key_set(struct seal_key *key_out, enum seal_cipher cipher, const uint8_t key[32])

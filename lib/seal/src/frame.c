@@ -72,10 +72,10 @@ void seal_secret_drop(struct seal_cluster *c, uint64_t id)
 
 static uint32_t checksum(const uint8_t *frame, size_t bytes)
 {
-    static const uint8_t zero[4];
-    uint32_t crc = crc32c(0, frame, 12);
-    crc = crc32c(crc, zero, 4);
-    return crc32c(crc, frame + SEAL_HEADER_BYTES, bytes - SEAL_HEADER_BYTES);
+    uint8_t header[SEAL_HEADER_BYTES] = {0};
+    __builtin_memcpy(header, frame, 12);
+    const uint32_t crc = crc32c(0, header, sizeof header);
+    return bytes > sizeof header ? crc32c(crc, frame + sizeof header, bytes - sizeof header) : crc;
 }
 
 void seal_header_write(const struct seal_cluster *c, struct seal_header header, uint8_t *frame, size_t bytes)

@@ -20,11 +20,6 @@ void seal_session_begin(struct seal_session *s, const struct seal_keys *keys, en
     seal_key_derive(&s->receive_key[0], cipher, keys->receive);
 }
 
-void seal_session_end(struct seal_session *s)
-{
-    seal_wipe(s, sizeof(*s));
-}
-
 uint64_t seal_send(struct seal_session *s, const void *bound, size_t bound_bytes, uint8_t *text, size_t text_bytes)
 {
     uint64_t counter = s->send_counter++;

@@ -222,6 +222,14 @@ static void keep_for(uint32_t to, const struct packet *p)
         net.transit[at].due_ns += 50 * MS;
 }
 
+void input_copy(struct link *l, uint64_t now_ns, struct link_address from, const void *datagram, size_t bytes)
+{
+    uint8_t *exact = malloc(bytes); /* so that reading beyond it is seen */
+    memcpy(exact, datagram, bytes);
+    link_input(l, now_ns, from, exact, bytes);
+    free(exact);
+}
+
 static void deliver(const struct packet *p)
 {
     for (uint32_t to = 0; to < net.node_count; to++) {
@@ -231,10 +239,7 @@ static void deliver(const struct packet *p)
             keep_for(to, p);
             continue;
         }
-        uint8_t *exact = malloc(p->bytes); /* so that reading beyond it is seen */
-        memcpy(exact, p->data, p->bytes);
-        link_input(net.nodes[to].l, clock_at(&net.nodes[to], net.now_ns), address_of(p->from), exact, p->bytes);
-        free(exact);
+        input_copy(net.nodes[to].l, clock_at(&net.nodes[to], net.now_ns), address_of(p->from), p->data, p->bytes);
         take_events(&net.nodes[to]);
     }
 }

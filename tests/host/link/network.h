@@ -76,3 +76,6 @@ void network_run(uint64_t ms);
 bool network_linked(uint32_t a, uint32_t b);
 void network_inject(uint32_t from, uint32_t to, const void *data, uint32_t bytes);
 err_t network_send(uint32_t from, uint32_t to, uint32_t channel, const void *data, size_t bytes, uint32_t *number);
+
+/* Like link_input(), but the datagram stays as it is. */
+void input_copy(struct link *l, uint64_t now_ns, struct link_address from, const void *datagram, size_t bytes);

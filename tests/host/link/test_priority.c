@@ -25,7 +25,7 @@ static void check_overtakes(uint32_t to, uint32_t frames_before)
         CHECK(link_output(net.nodes[0].l, net.now_ns, &address, frame) > 1000);
     CHECK_EQUAL(network_send(0, to, LINK_RAFT, "vote", 4, &number), E_OK);
     const size_t bytes = link_output(net.nodes[0].l, net.now_ns, &address, frame);
-    link_input(net.nodes[to].l, net.now_ns, (struct link_address){1, 7447}, frame, bytes);
+    input_copy(net.nodes[to].l, net.now_ns, (struct link_address){1, 7447}, frame, bytes);
     network_round(to);
     CHECK_EQUAL(consensus_messages, 1);
     network_stop();

@@ -148,7 +148,7 @@ static void play_old_hello_first(struct packet *p)
 {
     for (uint32_t i = 0; i < kept_count && p->data[0] == SEAL_HELLO && p->from == 1; i++) {
         if (kept[i].data[0] == SEAL_HELLO && kept[i].from == 1) {
-            link_input(net.nodes[0].l, net.now_ns, (struct link_address){2, 7447}, kept[i].data, kept[i].bytes);
+            input_copy(net.nodes[0].l, net.now_ns, (struct link_address){2, 7447}, kept[i].data, kept[i].bytes);
             return;
         }
     }
@@ -170,7 +170,7 @@ static void play_hellos_from(uint32_t address)
 {
     for (uint32_t i = 0; i < kept_count; i++) {
         if (kept[i].data[0] == SEAL_HELLO && kept[i].from < 2)
-            link_input(net.nodes[1 - kept[i].from].l, net.now_ns, (struct link_address){address, 7447}, kept[i].data,
+            input_copy(net.nodes[1 - kept[i].from].l, net.now_ns, (struct link_address){address, 7447}, kept[i].data,
                        kept[i].bytes);
     }
 }
@@ -222,7 +222,7 @@ static void test_greetings_are_no_sign_of_life(void)
         struct link *l = net.nodes[1 - kept[i].from % 2].l;
         uint32_t peer = net.nodes[1 - kept[i].from % 2].peer[kept[i].from % 2];
         CHECK(link_peer(l, peer, &before) && before.heard_ns);
-        link_input(l, net.now_ns, (struct link_address){3, 7447}, kept[i].data, kept[i].bytes);
+        input_copy(l, net.now_ns, (struct link_address){3, 7447}, kept[i].data, kept[i].bytes);
         CHECK(link_peer(l, peer, &after));
         CHECK_EQUAL(after.heard_ns, before.heard_ns);
         CHECK_EQUAL(after.address.ipv4, before.address.ipv4);
@@ -269,7 +269,7 @@ static void test_answers_are_not_led_astray(void)
         uint8_t frame[SEAL_FRAME_MAX];
         bool there = false;
         for (uint32_t i = 0; i < 3; i++)
-            link_input(net.nodes[1].l, net.now_ns, (struct link_address){i == genuine ? 1 : 3, 7447}, first->data,
+            input_copy(net.nodes[1].l, net.now_ns, (struct link_address){i == genuine ? 1 : 3, 7447}, first->data,
                        first->bytes);
         while (link_output(net.nodes[1].l, net.now_ns, &to, frame))
             there |= frame[0] == SEAL_SECOND && (to.ipv4 == 1 || to.ipv4 == LINK_BROADCAST);
@@ -396,7 +396,7 @@ static void send_junk(uint32_t to, uint32_t address)
     memset(frame, 3, sizeof(frame));
     struct seal_header header = {SEAL_HELLO, 0, (uint16_t)link_key_id(net.nodes[0].l, frame)};
     seal_header_write(&cluster, header, frame, sizeof(frame));
-    link_input(net.nodes[to].l, net.now_ns, (struct link_address){address, 7447}, frame, sizeof(frame));
+    input_copy(net.nodes[to].l, net.now_ns, (struct link_address){address, 7447}, frame, sizeof(frame));
 }
 
 /* A thousand a second, to both nodes, from the other's address; or ten thousand from as many addresses. */

@@ -173,7 +173,7 @@ static void test_hostile_frames(void)
         struct seal_header header = {random_below(&net.random, 6), sessions[i % 2], 0};
         if (i % 4)
             seal_header_write(&cluster, header, frame, bytes);
-        link_input(net.nodes[1 - i % 2].l, net.now_ns, (struct link_address){3 + i, 1}, frame, bytes);
+        input_copy(net.nodes[1 - i % 2].l, net.now_ns, (struct link_address){3 + i, 1}, frame, bytes);
     }
     network_run(100);
     CHECK(network_linked(0, 1) && net.nodes[0].downs == 0 && net.nodes[1].downs == 0);

@@ -288,8 +288,10 @@ static void deliver_due(void)
         lab.transit[i] = lab.transit[--lab.transit_count];
         for (uint32_t to = 0; to < LAB_NODES; to++) {
             bool there = to != p.from && (p.to == LAB_NODES || p.to == to) && !lab.cut[p.from][to];
-            if (there && lab.machines[to].n)
-                node_datagram(lab.machines[to].n, lab.now_ns, (struct link_address){1 + p.from, 7447}, p.data, p.bytes);
+            if (!there || !lab.machines[to].n)
+                continue;
+            struct lab_packet copy = p;
+            node_datagram(lab.machines[to].n, lab.now_ns, (struct link_address){1 + p.from, 7447}, copy.data, p.bytes);
         }
     }
 }

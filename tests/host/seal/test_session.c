@@ -325,7 +325,7 @@ static void test_jump_beyond_the_window(void)
     CHECK_EQUAL(take_packet(&b, newest), E_OK);
     CHECK_EQUAL(take_packet(&b, newest), E_EXISTS);
     CHECK_EQUAL(take_packet(&b, old), E_EXISTS); /* too old to tell */
-    seal_session_end(&b);
+    seal_wipe(&b, sizeof(b));
     static const struct seal_session wiped;
     CHECK(!memcmp(&b, &wiped, sizeof(b)));
 }

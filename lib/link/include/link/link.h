@@ -157,7 +157,8 @@ void link_seek(struct link *l, bool quickly);
 void link_stretch(struct link *l, uint32_t factor);
 void link_greet(struct link *l); /* begins a round of hellos now: the network has just come */
 
-void link_input(struct link *l, uint64_t now_ns, struct link_address from, const void *datagram, size_t bytes);
+/* Decrypts the datagram in place and then wipes it. Nobody else may be able to write to it meanwhile. */
+void link_input(struct link *l, uint64_t now_ns, struct link_address from, void *datagram, size_t bytes);
 /* The next datagram to be sent; 0: none now. frame_out: SEAL_FRAME_MAX bytes. */
 size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to_out, uint8_t *frame_out);
 /* When the next round is due at the latest if nothing else happens. UINT64_MAX: never. */

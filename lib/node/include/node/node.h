@@ -97,7 +97,8 @@ void node_log_detach(struct node *n);
 /* False: an answer that makes no sense; the log is detached. */
 bool node_log_answer(struct node *n, const struct log_message *answer, const uint8_t *data);
 
-void node_datagram(struct node *n, uint64_t now_ns, struct link_address from, const void *bytes, size_t count);
+void node_datagram(struct node *n, uint64_t now_ns, struct link_address from, void *bytes,
+                   size_t count); /* wipes them */
 void node_load(struct node *n, const struct node_load *load);
 void node_run(struct node *n, uint64_t now_ns);
 size_t node_output(struct node *n, uint64_t now_ns, struct link_address *to_out, uint8_t *frame_out);

@@ -19,7 +19,6 @@ struct seal_session {
 };
 
 void seal_session_begin(struct seal_session *s, const struct seal_keys *keys, enum seal_cipher cipher);
-void seal_session_end(struct seal_session *s); /* wipes it */
 
 /* Seals in place (the tag goes behind the text) and returns the counter that must travel with it. */
 uint64_t seal_send(struct seal_session *s, const void *bound, size_t bound_bytes, uint8_t *text, size_t text_bytes);
