@@ -37,7 +37,8 @@ KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process kernel/o
 KERNEL_WARM := kernel/cluster/mount kernel/cluster/service/% lib/node/% lib/raft/% lib/tables/% bearssl/ec/% \
   $(addprefix kernel/object/,control_capture control_power control_restore control_system device)
 # Of that code, every put, get or lock runs this part, while a whole batch of them shares one write and one round trip.
-KERNEL_HOT := $(addprefix lib/tables/src/,codec hash records tree) lib/raft/src/wire
+KERNEL_HOT := $(addprefix lib/tables/src/,codec hash records tree) $(addprefix lib/raft/src/,read update wire) \
+  $(addprefix kernel/cluster/service/,service service_keys)
 kernel_objects = $(filter $(1:%=$(KERNEL_OUT)/%.o),$(KERNEL_OBJS))
 $(call kernel_objects,$(KERNEL_WARM)): KERNEL_CFLAGS += -Os
 $(call kernel_objects,$(KERNEL_HOT)): KERNEL_CFLAGS += -O2

@@ -56,15 +56,14 @@ static bool compacted(struct tables_position asked, struct tables_position begin
 
 static void look_for_change(struct request *r)
 {
-    DECODE(watch_next, r)
     const struct tables *t = cluster.node ? node_tables(cluster.node) : NULL;
+    if (!t || r->position.revision > tables_applied_index(t))
+        return;
+    DECODE(watch_next, r)
     struct tables_text prefix = text_of(in.prefix, in.prefix_length);
-    struct tables_position next = r->position, begin;
+    struct tables_position next = r->position, begin = tables_history_begin(t);
     struct tables_change change;
     uint32_t used = 0;
-    if (!t)
-        return;
-    begin = tables_history_begin(t);
     if (compacted(next, begin)) {
         ANSWER(r, watch_next, .oldest = begin.revision + (begin.part != 0), .changes = service_rows);
         return;

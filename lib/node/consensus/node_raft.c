@@ -27,10 +27,8 @@ static void chunk_back(void *context, void *chunk)
 static void tell_soon(struct node *n, uint32_t number)
 {
     const struct other *o = n->lead.leading ? node_other_by_number(n, number) : NULL;
-    if (!o)
-        return;
-    const struct raft_brief s = raft_brief(n->raft);
-    raft_commit_wanted(n->raft, raft_id_of(o->node_id, o->hello.log_id), s.commit);
+    if (o)
+        raft_commit_wanted(n->raft, raft_id_of(o->node_id, o->hello.log_id), raft_brief(n->raft).commit);
 }
 
 static void tables_event(void *context, const struct tables_event *event)
@@ -83,6 +81,7 @@ static struct raft_config make_config(const struct node *n)
                             .election_ns = n->config.election_ns,
                             .stall_ns = 4 * n->config.election_ns,
                             .commit_notice_ns = COMMIT_NOTICE_NS,
+                            .read_retry_ns = n->config.heartbeat_ns / 10,
                             .message_bytes = MESSAGE_BYTES,
                             .inflight_messages = 8,
                             .inflight_bytes = 4 * MESSAGE_BYTES,

@@ -280,10 +280,9 @@ static void deliver(struct node *n)
 {
     const struct tables_cluster_key *k = decided(n);
     const struct node_key *next = find(n, k->next_id);
-    struct raft_status s;
     if (!next || k->leaked || n->now_ns < n->keys.deliver_due_ns)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     n->keys.deliver_due_ns = n->now_ns + ASK_AGAIN_NS;
     for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];

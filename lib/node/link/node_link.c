@@ -41,16 +41,12 @@ bool node_send_control(struct node *n, const struct other *o, enum control kind,
 /* By which a recovery by hand knows the best log. */
 static void put_log_end(const struct node *n, struct wire_writer *w)
 {
-    struct raft_status s = {.last = 0};
-    uint64_t term = 0;
-    if (n->raft_running) {
-        raft_status(n->raft, &s);
-        if (!raft_term_at(n->raft, s.last, &term))
-            term = 0;
-    }
+    uint64_t last = n->raft_running ? raft_brief(n->raft).last : 0, term;
+    if (!n->raft_running || !raft_term_at(n->raft, last, &term))
+        term = 0;
     wire_put_u64(w, n->epoch);
     wire_put_u64(w, term);
-    wire_put_u64(w, s.last);
+    wire_put_u64(w, last);
 }
 
 static void send_hello(struct node *n, const struct other *o)
@@ -235,10 +231,7 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
 /* What this log will have for ever. */
 static uint64_t applied(const struct node *n)
 {
-    struct raft_status s = {.applied = 0};
-    if (n->raft_running)
-        raft_status(n->raft, &s);
-    return s.applied;
+    return n->raft_running ? raft_brief(n->raft).applied : 0;
 }
 
 /* In a large cluster a follower reports to the other followers in turn, so its idle traffic does not grow. Leases rest

@@ -543,7 +543,7 @@ err_t node_members(struct node *n, uint64_t token, uint32_t action, uint32_t num
     return E_FULL;
 }
 
-static void ask_leader(struct node *n, const struct raft_status *s, struct members_request *r)
+static void ask_leader(struct node *n, const struct raft_brief *s, struct members_request *r)
 {
     struct members_ask a = {.id = r->id, .action = r->action, .number = r->number, .own = true};
     const struct other *o = s->leader.log ? node_other_by_raft(n, s->leader.node) : NULL;
@@ -574,10 +574,9 @@ static void end_request(struct node *n, struct members_request *r, err_t err, co
 
 void node_members_run(struct node *n)
 {
-    struct raft_status s;
     if (!n->raft_running)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     for (uint32_t i = 0; i < NODE_ASKS_MAX; i++) {
         struct members_request *r = &n->members.requests[i];
         if (!r->id)
@@ -625,10 +624,7 @@ void node_members_words(const struct node *n, struct wire_writer *w)
 
 static struct raft_id leader_of(const struct node *n)
 {
-    struct raft_status s = {.leader = {0, 0}};
-    if (n->raft_running)
-        raft_status(n->raft, &s);
-    return s.leader;
+    return n->raft_running ? raft_brief(n->raft).leader : (struct raft_id){0, 0};
 }
 
 /* Only those of who leads here count. */
@@ -723,8 +719,7 @@ bool node_put_lost_majority(const struct node *n, struct text *t)
 {
     const struct raft_conf *conf = raft_conf_now(n->raft);
     uint32_t voters = 0, lost = 0;
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     for (uint32_t i = 0; i < conf->count; i++) {
         bool votes = conf->members[i].flags & RAFT_VOTER;
         voters += votes;

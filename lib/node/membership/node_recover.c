@@ -106,8 +106,7 @@ static uint64_t silence_of(const struct node *n, uint64_t raft_node)
 
 static void own_end(const struct node *n, struct recover_member *m)
 {
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     m->durable = n->durable;
     m->harmed = s.repairing != 0;
     m->last_index = s.last;
@@ -282,8 +281,7 @@ static void put_harm(struct node *n, struct text *t)
 
 static void put_risk(struct node *n, struct text *t)
 {
-    struct raft_status s;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     text_format(t, "All entries of this log are kept: applied up to %lu, the last is %lu", s.applied, s.last);
     text_put(t, n->durable ? ".\n" : ". The recovered log is in memory only.\n");
 }
@@ -361,10 +359,9 @@ static void leave_links(struct node *n)
 
 static bool apply_rest(struct node *n)
 {
-    struct raft_status s;
     struct raft_entry e;
     struct tables_result result;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     for (uint64_t i = tables_applied_index(n->tables) + 1; i <= s.last; i++) {
         bool there = raft_entry_at(n->raft, i, &e), data = there && e.type == RAFT_ENTRY_DATA;
         if (!there || tables_apply(n->tables, i, e.term, data ? e.data : NULL, data ? e.length : 0, &result) != E_OK)

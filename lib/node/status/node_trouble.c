@@ -3,11 +3,7 @@
 
 uint64_t node_repairing(const struct node *n)
 {
-    struct raft_status s;
-    if (!n->raft)
-        return 0;
-    raft_status(n->raft, &s);
-    return s.repairing;
+    return n->raft ? raft_brief(n->raft).repairing : 0;
 }
 
 enum trouble node_trouble(const struct node *n)

@@ -109,13 +109,12 @@ void node_seen_check(struct node *n, const struct other *o)
 void node_take_older(struct node *n, struct wire_reader *r)
 {
     uint64_t log_id[2], last_term;
-    struct raft_status s;
     for (int i = 0; i < 2; i++)
         log_id[i] = wire_get_u64(r);
     uint64_t index = wire_get_u64(r), term = wire_get_u64(r);
     if (!wire_done(r) || !n->raft_running || !n->durable || !same_id(log_id, n->log_id) || node_repairing(n))
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     if (s.last < index || (raft_term_at(n->raft, s.last, &last_term) && last_term < term))
         node_fail_as(n, TROUBLE_OLDER, "the log on the disk lacks entries that it acknowledged: it is an older image");
 }

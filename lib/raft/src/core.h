@@ -3,6 +3,7 @@
 #pragma once
 
 #include <base/assert.h>
+#include <base/compare.h>
 #include <raft/raft.h>
 
 #include "bytes.h"
@@ -46,6 +47,7 @@ void raft_acknowledge(struct raft *r); /* sends what is owed and durable */
 /* ---- replicate.c ---- */
 void raft_become_leader(struct raft *r);
 void raft_replicate(struct raft *r); /* sends to every peer what it may have */
+void raft_send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t context);
 void raft_heartbeats(struct raft *r);
 void raft_leader_time(struct raft *r);
 void raft_maybe_commit(struct raft *r);
@@ -64,8 +66,10 @@ bool raft_persist_due(const struct raft *r);
 /* ---- read.c ---- */
 void raft_reads_fail(struct raft *r);
 void raft_reads_time(struct raft *r);
-void raft_reads_ask(struct raft *r);     /* leader: gives new ones a context */
-void raft_reads_confirm(struct raft *r); /* leader: a quorum may have answered */
+void raft_reads_ask(struct raft *r); /* leader: gives new ones a context */
+/* The newest context that a quorum has answered, if `asker` counts as having answered all. */
+uint64_t raft_reads_answered(const struct raft *r, struct raft_id asker);
+bool raft_reads_confirm(struct raft *r); /* leader: a quorum may have answered. False: a read still waits */
 void raft_reads_finish(struct raft *r);  /* applied may have reached them */
 void raft_on_read(struct raft *r, const struct raft_message *m);
 void raft_on_read_reply(struct raft *r, const struct raft_message *m);

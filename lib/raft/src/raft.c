@@ -1,6 +1,5 @@
 /* Life, time, and what happens to a message first. */
 #include "core.h"
-#include <base/compare.h>
 
 static bool config_usable(const struct raft_config *c)
 {

@@ -1,5 +1,11 @@
 /* Linearizable reads. A leader notes the commit index, then asks a quorum whether it still leads, with a context that
- * no earlier question had; only answers to that or a later question count. Followers ask the leader for the index. */
+ * no earlier question had; only answers to that or a later question count. Followers ask the leader for the index.
+ *
+ * A follower's question counts as its own answer, because it shows that the follower was still in the leader's term
+ * after its read began. It says nothing about any other read.
+ *
+ * The leader first asks only the voters whose answers it needed last time, and brings its next heartbeat to all members
+ * forward until the reads are confirmed. Whom it asks affects only the delay of a read. */
 #include "core.h"
 
 static void finish(struct raft *r, const struct raft_read_pending *read, bool failed)
@@ -130,6 +136,20 @@ static bool commit_is_current(const struct raft *r)
     return r->role == RAFT_LEADER && r->commit >= r->term_start;
 }
 
+static void ask_prompt_voters(struct raft *r)
+{
+    if (r->config.read_retry_ns == 0) {
+        raft_heartbeats(r);
+        return;
+    }
+    r->heartbeat_due_ns = smaller(r->heartbeat_due_ns, r->now_ns + r->config.read_retry_ns);
+    for (uint32_t i = 0; i < r->conf.count; i++) {
+        const bool votes = r->conf.members[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD);
+        if (votes && !r->peers[i].answered_late && !raft_id_equal(r->peers[i].id, r->config.id))
+            raft_send_heartbeat(r, &r->peers[i], r->read_context);
+    }
+}
+
 void raft_reads_ask(struct raft *r)
 {
     if (r->read_count == 0 || !commit_is_current(r))
@@ -146,28 +166,41 @@ void raft_reads_ask(struct raft *r)
     if (!asked)
         return;
     r->read_context++;
-    raft_heartbeats(r);
-    raft_reads_confirm(r); /* one voter needs nobody's answer */
+    if (!raft_reads_confirm(r))
+        ask_prompt_voters(r);
 }
 
-void raft_reads_confirm(struct raft *r)
+uint64_t raft_reads_answered(const struct raft *r, struct raft_id asker)
 {
-    if (r->read_count == 0)
-        return;
     uint64_t values[RAFT_MEMBERS_MAX];
-    for (uint32_t i = 0; i < r->conf.count; i++)
-        values[i] = raft_id_equal(r->peers[i].id, r->config.id) ? r->read_context : r->peers[i].read_context;
-    uint64_t answered = raft_conf_quorum_value(&r->conf, values);
+    for (uint32_t i = 0; i < r->conf.count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+        const bool agrees = raft_id_equal(p->id, r->config.id) || raft_id_equal(p->id, asker);
+        values[i] = agrees ? r->read_context : p->read_context;
+    }
+    return raft_conf_quorum_value(&r->conf, values);
+}
+
+bool raft_reads_confirm(struct raft *r)
+{
+    const uint64_t answered = raft_reads_answered(r, RAFT_NOBODY);
+    bool all = true;
     for (uint32_t i = r->read_count; i-- > 0;) {
         struct raft_read_pending *read = &r->reads[i];
-        if (read->context == 0 || read->confirmed || read->context > answered)
+        if (read->context == 0 || read->confirmed)
             continue;
-        read->confirmed = true;
-        if (raft_is_somebody(read->from)) {
+        const bool forwarded = raft_is_somebody(read->from);
+        read->confirmed = read->context <= (forwarded ? raft_reads_answered(r, read->from) : answered);
+        all &= read->confirmed;
+        if (read->confirmed && forwarded) {
+            raft_commit_wanted(r, read->from, read->index);
             answer(r, read, false);
             drop(r, i);
         }
     }
+    if (all)
+        r->heartbeat_due_ns = r->regular_heartbeat_ns;
+    return all;
 }
 
 void raft_reads_finish(struct raft *r)

@@ -98,7 +98,6 @@ void raft_become_leader(struct raft *r)
     r->full_ns = 0;
     raft_prevote_forget(r);
     r->read_context = 1;
-    r->read_round_owed = false;
     for (uint32_t i = 0; i < r->conf.count; i++) {
         struct raft_peer *p = &r->peers[i];
         *p = (struct raft_peer){.id = r->conf.members[i].id, .next = r->last + 1, .heard_ns = r->now_ns};
@@ -108,7 +107,7 @@ void raft_become_leader(struct raft *r)
         }
     }
     r->term_start = r->conf_barrier = r->last + 1;
-    r->heartbeat_due_ns = r->now_ns + r->config.heartbeat_ns;
+    r->heartbeat_due_ns = r->regular_heartbeat_ns = r->now_ns + r->config.heartbeat_ns;
     raft_maybe_commit(r);
 }
 
@@ -192,7 +191,7 @@ static void send_snapshot_instead(struct raft *r, struct raft_peer *p)
     r->counters.snapshots_sent++;
 }
 
-static void send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t context)
+void raft_send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t context)
 {
     struct raft_message *m = raft_send(r, RAFT_MSG_HEARTBEAT, p->id);
     if (m == NULL)
@@ -215,7 +214,7 @@ static void tell_commit(struct raft *r, struct raft_peer *p)
     bool wanted = p->wanted_first <= commit && p->commit_told < p->wanted_last;
     if (!wanted && r->now_ns < p->notice_due_ns)
         return;
-    send_heartbeat(r, p, 0);
+    raft_send_heartbeat(r, p, 0);
     p->notice_due_ns = 0;
 }
 
@@ -224,7 +223,8 @@ void raft_commit_wanted(struct raft *r, struct raft_id to, uint64_t index)
     struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer_of(r, to) : NULL;
     if (p == NULL)
         return;
-    if (p->wanted_last <= p->commit_told) /* what was wanted before has been told */
+    /* What was wanted before has been told, or comes after this. */
+    if (p->wanted_last <= p->commit_told || (index > p->commit_told && index < p->wanted_first))
         p->wanted_first = index;
     if (index > p->wanted_last)
         p->wanted_last = index;
@@ -287,11 +287,11 @@ void raft_replicate(struct raft *r)
 
 void raft_heartbeats(struct raft *r)
 {
-    r->heartbeat_due_ns = r->now_ns + r->config.heartbeat_ns;
+    r->heartbeat_due_ns = r->regular_heartbeat_ns = r->now_ns + r->config.heartbeat_ns;
     r->timeout_now_sent = false;
     for (uint32_t i = 0; i < r->conf.count; i++)
         if (!is_self(r, &r->peers[i]))
-            send_heartbeat(r, &r->peers[i], r->read_context);
+            raft_send_heartbeat(r, &r->peers[i], r->read_context);
 }
 
 /* ---- time ---- */
@@ -411,6 +411,7 @@ void raft_on_heartbeat_reply(struct raft *r, struct raft_peer *p, const struct r
         inflight_drop_first(p);
     p->nudge = p->match < r->last;
     if (m->context > p->read_context) {
+        p->answered_late = m->context <= raft_reads_answered(r, RAFT_NOBODY);
         p->read_context = m->context;
         raft_reads_confirm(r);
     }

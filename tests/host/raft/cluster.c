@@ -10,6 +10,7 @@ static struct raft_config config_of(const struct cluster *c, const struct unit *
                                 .heartbeat_ns = HEARTBEAT_MS * MS,
                                 .election_ns = ELECTION_MS * MS,
                                 .commit_notice_ns = c->commit_notice_ns,
+                                .read_retry_ns = c->commit_notice_ns,
                                 .message_bytes = c->message_bytes,
                                 .inflight_messages = 4,
                                 .inflight_bytes = 4096,

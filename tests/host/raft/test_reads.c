@@ -237,6 +237,91 @@ static void test_reads_fail_as_soon_as_another_leads(void)
     cluster_free(c);
 }
 
+enum { NOTICE_MS = 3 };
+
+/* Unit 1 leads, has confirmed one read, and has just sent its regular heartbeat. */
+static struct cluster *after_first_read(uint32_t voters)
+{
+    struct cluster *c = cluster_make(voters);
+    c->commit_notice_ns = NOTICE_MS * MS;
+    for (uint32_t i = 1; i <= voters; i++) {
+        unit_crash(c, i);
+        unit_restart(c, i);
+    }
+    cluster_elect(c, 1);
+    CHECK_EQUAL(raft_read(c->units[1]->r, 100), E_OK);
+    cluster_settle(c);
+    cluster_pass(c, HEARTBEAT_MS);
+    return c;
+}
+
+static bool succeeded(struct cluster *c, uint32_t unit, uint64_t token)
+{
+    return read_at(c, unit, token).token == token && !read_at(c, unit, token).failed;
+}
+
+static bool reads_at_once(struct cluster *c, uint32_t unit, uint64_t token)
+{
+    CHECK_EQUAL(raft_read(c->units[unit]->r, token), E_OK);
+    cluster_settle(c);
+    return succeeded(c, unit, token);
+}
+
+static uint64_t sent_by_leader(struct cluster *c)
+{
+    return raft_counters(c->units[1]->r)->messages_out;
+}
+
+static void test_leader_asks_no_more_than_a_quorum(void)
+{
+    for (uint32_t voters = 3; voters <= 5; voters++) {
+        struct cluster *c = after_first_read(voters);
+        const uint64_t sent = sent_by_leader(c);
+        CHECK(reads_at_once(c, 1, 1));
+        cluster_pass(c, NOTICE_MS);
+        CHECK_EQUAL(sent_by_leader(c), sent + voters / 2);
+        cluster_free(c);
+    }
+}
+
+static void test_lost_voter_delays_one_read(void)
+{
+    struct cluster *c = after_first_read(3);
+    cluster_isolate(c, raft_peer(c->units[1]->r, c->units[2]->id)->answered_late ? 3 : 2, true);
+    CHECK(!reads_at_once(c, 1, 1));
+    cluster_pass(c, NOTICE_MS);
+    CHECK(succeeded(c, 1, 1));
+    CHECK(reads_at_once(c, 1, 2));
+    cluster_free(c);
+}
+
+static void test_reads_do_not_postpone_heartbeats(void)
+{
+    struct cluster *c = after_first_read(3);
+    for (uint64_t token = 1; token <= 3 * HEARTBEAT_MS; token++) {
+        CHECK(reads_at_once(c, 1, token));
+        cluster_pass(c, 1);
+    }
+    for (uint32_t unit = 2; unit <= 3; unit++)
+        CHECK(c->now_ns - c->units[unit]->r->leader_heard_ns <= HEARTBEAT_MS * MS);
+    cluster_free(c);
+}
+
+/* With more than three voters, the asker and the leader are no quorum. */
+static void test_question_counts_for_its_own_read_only(void)
+{
+    for (uint32_t voters = 3; voters <= 5; voters++) {
+        struct cluster *c = after_first_read(voters);
+        unit_propose_ok(c, 1, "x");
+        c->drop_types = 1ull << RAFT_MSG_HEARTBEAT_REPLY;
+        CHECK(!reads_at_once(c, 1, 1));
+        CHECK_EQUAL(reads_at_once(c, 2, 2), voters == 3);
+        CHECK_EQUAL(reads_at_once(c, 3, 3), voters == 3);
+        CHECK(!succeeded(c, 1, 1));
+        cluster_free(c);
+    }
+}
+
 int main(void)
 {
     RUN(test_leader_asks_a_quorum);
@@ -250,5 +335,9 @@ int main(void)
     RUN(test_too_many_reads);
     RUN(test_given_up);
     RUN(test_reads_fail_as_soon_as_another_leads);
+    RUN(test_leader_asks_no_more_than_a_quorum);
+    RUN(test_lost_voter_delays_one_read);
+    RUN(test_reads_do_not_postpone_heartbeats);
+    RUN(test_question_counts_for_its_own_read_only);
     return 0;
 }

@@ -44,6 +44,7 @@ struct raft_config {
     uint64_t stall_ns; /* a log write slower than this ends leadership and forbids campaigning; 0: 2 * election_ns */
     uint64_t commit_notice_ns;  /* so long a follower's news of the commit index waits for an append to ride on, unless
                                    raft_commit_wanted() */
+    uint64_t read_retry_ns;     /* a read waits this long for the last quorum before all members are asked */
     uint32_t message_bytes;     /* payload of one append; at least one entry is always sent */
     uint32_t inflight_messages; /* window to one peer, 1..RAFT_INFLIGHT_MAX */
     uint64_t inflight_bytes;    /* the same in payload bytes */
@@ -212,6 +213,7 @@ struct raft_peer {
     uint32_t state;        /* enum raft_peer_state */
     bool paused;           /* PROBE: one append is out */
     bool nudge;            /* REPLICATE: an append may be lost; send one more to find out */
+    bool answered_late;    /* a quorum had answered read_context before this peer did */
     uint64_t commit_told;
     uint64_t wanted_first, wanted_last; /* somebody there waits for these: told at once */
     uint64_t notice_due_ns;             /* when it is told in a message of its own; 0: nothing to tell */
@@ -322,7 +324,7 @@ struct raft {
 
     /* reads */
     uint64_t read_context, read_request;
-    bool read_round_owed;
+    uint64_t regular_heartbeat_ns; /* heartbeat_due_ns when no read waits for a quorum */
     uint32_t read_count, read_done_count;
     struct raft_read_pending reads[RAFT_READS_MAX];
     struct raft_read_state reads_done[2 * RAFT_READS_MAX];
@@ -334,7 +336,7 @@ struct raft {
     uint32_t full_turn;            /* leader: the peer behind this place is the next to be offered the lead for that */
     struct raft_snapshot incoming; /* being received; index 0: none */
     uint64_t incoming_offset;
-    bool incoming_chunk, incoming_complete, install_given, snapshot_needed;
+    bool incoming_chunk, incoming_complete, install_given;
     uint32_t incoming_chunk_bytes;
     const uint8_t *incoming_data;
     struct raft_id incoming_from;
