@@ -247,15 +247,17 @@ void watch_changed(struct watch_source *source, uint32_t fresh)
 {
     uint32_t taken = 0; /* by exclusive watches */
     for (struct watch *w = source->first, *next; w; w = next) {
+        next = w->in[OF_SOURCE].next;
+        if (w->claimed)
+            continue;
         uint32_t ready = table.ops->ready(w->badge), wanted = ready & (w->events | ALWAYS_REPORTED);
         const bool is_exclusive =
             w->events & WATCH_EXCLUSIVE && !(fresh & WATCH_SEVERAL) && !(ready & (ALWAYS_REPORTED | POLL_INPUT_ENDED));
         uint32_t edges = (fresh | ~w->was_ready) & ~(is_exclusive ? taken : 0);
-        next = w->in[OF_SOURCE].next;
         w->was_ready = ready;
         if (w->subscriber->notification && wanted)
             watch_end(w);
-        else if ((wanted & edges) && !w->spent && !w->claimed && fire(w) && is_exclusive)
+        else if ((wanted & edges) && !w->spent && fire(w) && is_exclusive)
             taken |= wanted;
     }
 }
@@ -333,6 +335,7 @@ bool watch_claim(struct watch_source *source, uint64_t badge, uint64_t token, ui
         return false;
     dequeue(w);
     w->claimed = true;
+    w->was_ready = 0; /* nobody keeps it up to date during the claim */
     subscription->events = w->events;
     subscription->data = w->data;
     return true;

@@ -273,7 +273,7 @@ static err_t receive_by_message(struct transfer *t, uint32_t *whole_out)
 static err_t receive_once(struct transfer *t, uint32_t *whole_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
-    if (bytes && t->flags & SOCKET_NO_WAIT && viewer_lacks_input(&t->file->viewer))
+    if (t->file->viewer.page && bytes && t->flags & SOCKET_NO_WAIT && viewer_lacks_input(&t->file->viewer))
         return E_AGAIN;
     const err_t err = move_once(t, false, receive_by_message, whole_out);
     if (err == E_OK)

@@ -27,16 +27,16 @@ static struct epoll_event *guest_events(struct epoll_event *events, int most)
     return writable(events, (size_t)most * sizeof *events);
 }
 
+LINUX_CALL(epoll_wait, int epoll, struct epoll_event *events, int most, int timeout_ms)
+{
+    return never_restarted(result(epoll_wait(epoll, guest_events(events, most), most, timeout_ms)));
+}
+
 LINUX_CALL(epoll_pwait, int epoll, struct epoll_event *events, int most, int timeout_ms, const uint64_t *mask,
            size_t mask_bytes)
 {
     signals_mask_while_waiting(mask, mask_bytes);
-    return never_restarted(result(epoll_wait(epoll, guest_events(events, most), most, timeout_ms)));
-}
-
-LINUX_CALL(epoll_wait, int epoll, struct epoll_event *events, int most, int timeout_ms)
-{
-    return linux_epoll_pwait(epoll, events, most, timeout_ms, NULL, 0);
+    return linux_epoll_wait(epoll, events, most, timeout_ms);
 }
 
 LINUX_CALL(epoll_pwait2, int epoll, struct epoll_event *events, int most, const struct timespec *timeout,

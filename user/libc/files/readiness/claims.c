@@ -192,14 +192,18 @@ int claims_collect(struct claims *all, uint64_t made, struct epoll_event *events
         const uint32_t ready = test_first(all);
         if (!ready)
             continue;
-        struct claim *c = dequeue(all);
+        struct claim *c = all->first;
         if (c->number < made) {
             events[count++] = (struct epoll_event){ready, {.u64 = c->data}};
             c->is_reported = c->is_edge_triggered;
-            if (c->is_reported && !pipe_ring_wants_wait(c->rings->ring->side.ring))
+            if (c->is_reported && !pipe_ring_wants_wait(c->rings->ring->side.ring)) {
+                dequeue(all);
                 continue;
+            }
         }
-        enqueue(all, c);
+        if (c == all->last)
+            break;
+        enqueue(all, dequeue(all));
         first_kept = first_kept ? first_kept : c;
     }
     return count;

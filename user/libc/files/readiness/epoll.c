@@ -534,7 +534,8 @@ __attribute__((noinline)) static int look_as_child(void *context, handle_t notif
 }
 
 /* `is_fresh`: no wait has just taken the Notification's bits. They are needed only if no wait follows either. */
-static int look_with_claims(const struct waiting *w, handle_t notification, bool is_fresh, uint64_t *due)
+__attribute__((always_inline)) static inline int look_with_claims(const struct waiting *w, handle_t notification,
+                                                                  bool is_fresh, uint64_t *due)
 {
     struct epoll *e = w->epoll;
     uint64_t asked = notification ? 0 : SET_BITS, bits;
@@ -614,8 +615,10 @@ int epoll_pwait2(int epoll, struct epoll_event *events, int most, const struct t
 
 int epoll_pwait(int epoll, struct epoll_event *events, int most, int timeout_ms, const sigset_t *mask)
 {
+    if (timeout_ms < 0)
+        return epoll_pwait2(epoll, events, most, NULL, mask);
     const struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
-    return epoll_pwait2(epoll, events, most, timeout_ms < 0 ? NULL : &timeout, mask);
+    return epoll_pwait2(epoll, events, most, &timeout, mask);
 }
 
 int epoll_wait(int epoll, struct epoll_event *events, int most, int timeout_ms)
