@@ -101,6 +101,48 @@ static void depose(void)
     revoke_grants("node/1");
 }
 
+/* Node 1 gets no lock for its lease, and buffers a write. */
+static void write_without_lock(struct opener *o, struct slice data)
+{
+    world.nodes[1].unaware = false;
+    world.has_full_lock_table = true;
+    revoke_grants("node/1");
+    while (!on(1)->lease.unavailable)
+        pause_for(SECOND);
+    OK(write_file(on(1), "file", 0, pattern(2, 100)));
+    OK(opener_open(on(1), "file", OPEN_WRITE, 0, NO_FENCE, o));
+    OK(opener_write(o, 0, data, NO_ORIGIN));
+}
+
+static void free_lock_table(void)
+{
+    world.has_full_lock_table = false;
+    while (!on(1)->lease.grant.fence)
+        pause_for(SECOND);
+}
+
+static void succeed_with_full_lock_table(void)
+{
+    struct slice buffered = pattern(1, 100), fresh = pattern(3, 100);
+    struct opener o;
+    for (uint32_t gets_lock = 0; gets_lock < 2; gets_lock++) {
+        write_without_lock(&o, buffered);
+        isolate(1, true);
+        OK(lease_fence_others(on(2)));
+        OK(write_file(on(2), "file", 0, fresh));
+        isolate(1, false);
+        if (gets_lock)
+            free_lock_table();
+        const err_t err = opener_close(&o);
+        expect_file(on(3), "file", fresh);
+        EXPECT_ERROR(err, E_IO);
+    }
+    write_without_lock(&o, buffered); /* without a successor, nothing fails */
+    free_lock_table();
+    OK(opener_close(&o));
+    expect_file(on(3), "file", buffered);
+}
+
 void scenario_succession(void)
 {
     struct slice stale = pattern(1, 100), committed = pattern(2, 100), fresh = pattern(3, 100);
@@ -130,4 +172,6 @@ void scenario_succession(void)
     expect_file(on(2), "file", committed);
     EXPECT_ERROR(path_rename(on(1), "file", "other"), E_IO);
     EXPECT_ERROR(path_describe(on(3), "other", &attributes), E_NO_ENTRY);
+
+    succeed_with_full_lock_table();
 }

@@ -75,6 +75,8 @@ err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t dead
 {
     for (;; pause_for(POLL)) {
         TRY(reach_raft(fs));
+        if (world.has_full_lock_table)
+            return E_FULL;
         const struct holder *other = newest_holder(name);
         if (!other || (shared && other->shared))
             break;

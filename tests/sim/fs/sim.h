@@ -100,6 +100,7 @@ struct world {
     uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
     uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
+    bool has_full_lock_table;
     bool trace;
 };
 

@@ -42,7 +42,7 @@ struct fs {
 
     struct {
         struct grant grant;
-        bool unavailable;    /* the lock table is full; changes go on unfenced, so that files can be deleted */
+        bool unavailable;    /* the lock table is full; see rule 4 in quorum/lease.c */
         uint32_t generation; /* rises when the lease is lost */
         uint32_t epoch;      /* the lease was confirmed after this epoch began */
         struct event changed;

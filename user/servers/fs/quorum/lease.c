@@ -10,9 +10,10 @@
  * 2. A successor begins a new epoch before it acts, so the old holder must confirm again, and fails. lease.h says
  *    what protects a successor that begins none.
  * 3. The generation rises when the lease is lost. A change that began in an earlier generation is never proposed.
- *
- * There is one exception to the first two rules. While the lock table is too full to grant the lock, the lease is
- * *unavailable*, and changes go ahead without a confirmation. */
+ * 4. While the lock table is too full to grant the lock, the lease is *unavailable*. The refusal then counts as a
+ *    confirmation, so that /data stays writable. The server cannot learn whether it has lost such a lease, so it
+ *    assumes that at each new epoch, and when the lock service does not answer. A successor that begins no epoch is
+ *    protected only while the old holder cannot reach that service. */
 #include "quorum/lease.h"
 
 static struct lock_name lease_name(const struct fs *fs)
@@ -29,16 +30,41 @@ static void note_loss(struct fs *fs, uint64_t fence)
     fs->lease.generation++;
 }
 
+void lease_end_if_unavailable(struct fs *fs)
+{
+    if (!fs->lease.unavailable)
+        return;
+    fs->lease.unavailable = false;
+    fs->lease.generation++;
+    host_wake(&fs->lease.changed);
+}
+
+/* A grant continues the generation of an unavailable lease only if no epoch has begun unnoticed. */
+static err_t request_lock(struct fs *fs, struct grant *grant)
+{
+    const uint32_t epoch = fs->ring->epoch;
+    const err_t err = host_lock(fs, lease_name(fs), false, host_now() + PATIENCE, grant);
+    if (fs->lease.unavailable && err != E_FULL && (err || ring_refresh(fs) != E_OK))
+        lease_end_if_unavailable(fs);
+    fs->lease.unavailable = err == E_FULL && epoch == fs->ring->epoch;
+    host_wake(&fs->lease.changed);
+    return err;
+}
+
 void lease_task(struct fs *fs)
 {
-    for (;;) {
+    for (bool was_full = false;;) {
         struct grant grant;
         ASSERT(!fs->lease.grant.fence && !fs->lease.epoch); /* rule 1 */
-        err_t err = host_lock(fs, lease_name(fs), false, host_now() + PATIENCE, &grant);
-        fs->lease.unavailable = err == E_FULL;
-        host_wake(&fs->lease.changed);
+        const err_t err = request_lock(fs, &grant);
+        if (err == E_FULL && !was_full)
+            host_log(fs, "the cluster's lock table is full, so this node's writes are only partly fenced, and a "
+                         "snapshot or the loss of any node fails those in flight; release locks or delete keys");
+        if (!err && was_full)
+            host_log(fs, "this node's writes are fully fenced again");
+        was_full = err == E_FULL || (err && was_full);
         if (err) {
-            pause_for(err == E_FULL ? 5 * SECOND : SECOND / 5);
+            host_wait(&fs->lease.changed, host_now() + (fs->lease.unavailable ? 5 * SECOND : SECOND / 5));
             continue;
         }
         fs->lease.grant = grant;
@@ -60,9 +86,10 @@ err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
     while (generation == fs->lease.generation && retry_again(&retry)) {
         uint64_t held = fs->lease.grant.fence, newest;
         uint32_t epoch = fs->ring->epoch;
-        if (fs->lease.unavailable)
-            return E_OK;
-        if (!held) {
+        if (fs->lease.unavailable) {
+            if (ring_refresh(fs) == E_OK && lease_is_confirmed(fs, generation))
+                return E_OK;
+        } else if (!held) {
             host_wait(&fs->lease.changed, deadline);
         } else if (host_lock_newest(fs, lease_name(fs), &newest) != E_OK) {
             continue;

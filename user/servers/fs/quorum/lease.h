@@ -4,7 +4,7 @@
  * every replica that it has used rejects the old holder. A change to a value that another node wrote also needs a
  * confirmation of its own, which covers successors that start no epoch.
  *
- * All but lease_is_confirmed block. */
+ * All but lease_is_confirmed and lease_end_if_unavailable block. */
 #pragma once
 
 #include "fs.h"
@@ -14,5 +14,7 @@ void lease_task(struct fs *fs);
 /* Asks the lock service. E_IO: the lease of this generation has ended, or cannot be confirmed by the deadline. */
 err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline);
 bool lease_is_confirmed(const struct fs *fs, uint32_t generation);
+/* For each new epoch. A server without the lock must assume that its own successor has begun it. */
+void lease_end_if_unavailable(struct fs *fs);
 /* Starts a new epoch with the same members. */
 err_t lease_fence_others(struct fs *fs);

@@ -5,6 +5,7 @@
  * 3. The current members change only to a target that has all their data on a quorum (heal/plan.c). Until then every
  *    quorum is a majority of both. */
 #include "heal/heal.h"
+#include "quorum/lease.h"
 
 #define RING_VERSION        1u
 #define RING_WITH_SNAPSHOTS 2u /* the version from the first snapshot or schedule on */
@@ -249,6 +250,7 @@ void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
     if (!ring)
         return;
     fs->ring = ring;
+    lease_end_if_unavailable(fs);
     sweep_request(fs, SWEEP_CATCH_UP);
     manager_request_review(fs);
     if (!old)
