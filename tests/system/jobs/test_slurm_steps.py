@@ -94,7 +94,6 @@ def test_exclusive_steps_wait_for_cpus(sh):
 
 
 def test_many_steps_wait_on_another_node_than_their_table(sh):
-    """More than can queue for the turn."""
     job = submit(sh, "-w node2", "srun --exact sh -c 'echo ready; sleep 999'; sleep 999")
     await_text(sh, job, "ready")
     sh.write("/data/w/run", f"for i in $(seq 20); do srun --jobid {job} --exact sh -c 'mkdir one && rmdir one' 2>>told & done\n"
@@ -102,6 +101,14 @@ def test_many_steps_wait_on_another_node_than_their_table(sh):
              f"srun -Q --jobid {job} --exact -I2 true; scancel {job}.0; wait")
     assert "nodes are busy" in sh("cd /tmp; : >told; sh /data/w/run")
     assert steps(sh, job, "State") == ["0|CANCELLED"] + [f"{n}|COMPLETED" for n in range(1, 21)]
+
+
+def test_waiting_steps_keep_their_order_and_pass_a_killed_one(sh):
+    job = submit(sh, "", "srun --exact sh -c 'touch up; sleep 999' & holder=$!; until [ -e up ]; do sleep 0.2; done",
+                 "last() { ls -i $SHOAL_SCRATCH/.step-table.queue-* 2>/dev/null; }",
+                 "for i in 1 2 3 4; do before=$(last); srun -Q --exact echo step $i & first=${first:-$!}",
+                 'until now=$(last) && [ "$now" != "$before" ]; do sleep 0.2; done; done', "kill -9 $first $holder; wait")
+    assert re.findall(r"step (\d)", output(sh, job)) == ["2", "3", "4"]
 
 
 def test_each_of_many_tasks_has_its_own_variables_and_label(sh):
@@ -350,3 +357,25 @@ def test_an_attached_step_shares_tmp(sh, tmp_path):
         job = submit(sh, place, "#SHOAL --image login", "srun sh -c 'echo half >/tmp/progress'; echo ready; exec sleep 999")
         await_text(sh, job, "ready")
         assert set(sh(f"on 1 --image login sh -c 'srun --jobid {job} --overlap cat /tmp/progress'").split()) == {"half"}
+
+
+def test_records_follow_events_and_outlast_a_server(sh):
+    """Comes last, because the logins of node 3 lose their name space."""
+    def await_records(job, count):
+        sh.until(lambda: sh(f"cat /data/.jobs/logs/{job}-*.steps 2>/dev/null | tr -cd a-z").count("sleep") == count, "the step is stored")
+
+    for server in "jobs", "names", None:
+        late = submit(sh, "--no-requeue -w node3", "echo ready; until [ -e go$SLURM_JOB_ID ]; do sleep 0.2; done",
+                      "srun sleep 999 & while [ -e go$SLURM_JOB_ID ]; do sleep 0.2; done; kill -9 $!; sleep 999")
+        await_text(sh, late, "ready")
+        await_records(submit(sh, "--no-requeue -w node3", "srun sleep 999"), 1)  # so the runner has found `late` without steps
+        sh(f"touch /data/w/go{late}")
+        await_records(late, 1)
+        sh(f"rm /data/w/go{late}")
+        await_records(late, 2)
+        if server:
+            sh.cluster.type(3, f"service stop {server}\n")
+        else:
+            sh(f"scancel {late}")
+        output(sh, late)
+        assert steps(sh, late) == ["0|CANCELLED|0:9"]

@@ -9,17 +9,12 @@
 #include <stddef.h>
 #include <unistd.h>
 
-#define SLOTS_MAX    16384u
-#define GUARD_BYTE   0u
-#define TURN_BYTES   (1ull << 32) /* the first of them */
-#define QUEUE_BYTES  (2ull << 32) /* the first of them */
-#define QUEUE_PLACES 16u
-#define NO_PROCESS   1u /* as the owner of a lock */
-#define RETRY_US     50000u
-#define RETRY_MAX_US 2000000u
+#define SLOTS_MAX  16384u
+#define GUARD_BYTE 0u
+#define NO_PROCESS 1u /* as the owner of a lock */
+#define RETRY_US   50000u
 
 _Static_assert(offsetof(struct step_slot, record.magic) == 0, "step_table_end() clears a slot's first word");
-_Static_assert((SLOTS_MAX + 1) * sizeof(struct step_slot) < TURN_BYTES, "slots and turns lock different bytes");
 
 static uint64_t deadline(const struct step_table *t)
 {
@@ -89,34 +84,6 @@ err_t step_table_guard(const struct step_table *t, bool waits)
 void step_table_release(const struct step_table *t)
 {
     unlock(t, GUARD_BYTE);
-}
-
-/* Thousands may wait, but a node's queue for locks is limited. So only those that hold one of a few places block. */
-static err_t queue_for_turn(const struct step_table *t, uint64_t turn, uint64_t place, uint64_t until)
-{
-    if (lock(t, place, false))
-        return lock(t, turn, false);
-    const err_t err = file_lock(t->slots, until, FILE_LOCK_EXCLUSIVE, true, t->owner, turn, turn);
-    unlock(t, place);
-    return err ? lock(t, turn, false) : E_OK;
-}
-
-/* Any other error counts as the turn, since the caller meets it again at the guard. */
-bool step_table_await_turn(const struct step_table *t, uint32_t kind, uint64_t until)
-{
-    uint32_t pause_us = RETRY_US;
-    for (uint64_t i = t->owner; os_deadline_ms(0) < until; i++) {
-        if (queue_for_turn(t, TURN_BYTES + kind, QUEUE_BYTES + i % QUEUE_PLACES, until) != E_AGAIN)
-            return true;
-        usleep(pause_us);
-        pause_us += pause_us < RETRY_MAX_US ? pause_us / 4 : 0;
-    }
-    return false;
-}
-
-void step_table_end_turn(const struct step_table *t, uint32_t kind)
-{
-    unlock(t, TURN_BYTES + kind);
 }
 
 bool step_is_abandoned(const struct step_table *t, const struct step_slot *slot)

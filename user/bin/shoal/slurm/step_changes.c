@@ -28,9 +28,10 @@ static int open_queue(const struct step_changes *c)
 static int open_watch(const struct step_changes *c)
 {
     uint32_t watch;
+    const uint32_t mask = IN_MODIFY | IN_DELETE_SELF | (c->includes_closes ? IN_CLOSE_WRITE : 0);
     const int queue = open_queue(c);
-    if (queue < 0 || !inotify_watch_at(c->names, os_deadline_ms(CALL_MS), IN_MODIFY | IN_DELETE_SELF, 0, false, c->path,
-                                       c->names, shoal_fd_handle(queue), &watch))
+    if (queue < 0 || !inotify_watch_at(c->names, os_deadline_ms(CALL_MS), mask, 0, false, c->path, c->names,
+                                       shoal_fd_handle(queue), &watch))
         return queue;
     close(queue);
     return -1;
@@ -39,7 +40,7 @@ static int open_watch(const struct step_changes *c)
 /* E_AGAIN: there are none. The server merges equal events, so they are few. */
 static err_t take_events(int queue)
 {
-    char events[8 * sizeof(struct inotify_event)];
+    char events[128 * sizeof(struct inotify_event)];
     uint32_t bytes;
     return file_read(shoal_fd_handle(queue), os_deadline_ms(CALL_MS), 0, sizeof events, events, sizeof events, &bytes);
 }

@@ -10,7 +10,8 @@
 struct step_changes {
     handle_t names; /* borrowed */
     bool is_local, is_open;
-    int queue; /* a descriptor while it is open; -1: the server cannot watch */
+    bool includes_closes; /* by writers, which is all that a killed srun does */
+    int queue;            /* a descriptor while it is open; -1: the server cannot watch */
     char path[96];
 };
 

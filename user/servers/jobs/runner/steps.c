@@ -9,11 +9,9 @@
 
 #include <abi/file.h>
 #include <errno.h>
-#include <idl/control.h>
 #include <jobs/step_table.h>
 #include <unistd.h>
 
-#define STORE_MS        2000u
 #define CALL_MS         10000u
 #define BATCH_RECORDS   128u /* also the size from which a stored log is emptied */
 #define BACKLOG_RECORDS 16384u
@@ -32,7 +30,7 @@ static struct {
     size_t records; /* its thread runs while this is not 0 */
 } backlog;
 
-static bool may_have_table(const struct task *task)
+bool task_may_have_steps(const struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
     return task->scratch[0] && task_is_slurms(task) && !(spec->allocation && task->row.rank);
@@ -44,7 +42,7 @@ static bool open_table(const struct task *task, uint32_t flags, struct step_tabl
     struct spawn role = {.deadline = DEADLINE_NEVER, .handles[STARTUP_CLUSTER] = task->job->cluster};
     *t = (struct step_table){.owner = LOCK_OWNER, .timeout_ms = CALL_MS};
     snprintf(path, sizeof path, "%s/" STEP_LOG_NAME, task->scratch);
-    if (!may_have_table(task) || access(path, F_OK) != 0)
+    if (!task_may_have_steps(task) || access(path, F_OK) != 0)
         return false;
     const bool is_open = !os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN)) &&
                          !step_table_open(t, role.handles[STARTUP_NAMES], task->scratch, flags);
@@ -70,7 +68,7 @@ static void backlog_thread(void)
         backlog.batches = b->next;
         os_mutex_unlock(&backlog.lock);
         while (!store(b))
-            pause_ms(STORE_MS);
+            pause_ms(STEPS_STORE_MS);
         free(b->list.records);
         os_mutex_lock(&backlog.lock);
         backlog.records -= b->list.capacity;
@@ -139,25 +137,18 @@ static void tidy(struct task *task, bool empties)
     step_table_close(&t);
 }
 
-/* It leaves a restart of the process server to measure_until_end(), since the new one tells an end only once. */
-static bool runs_on(const struct task *task)
-{
-    struct spawn_end end;
-    const err_t err = control_wait(task->process.control, os_deadline_ms(STORE_MS), &end.cause, &end.code, &end.detail);
-    return err == E_TIMED_OUT || err == E_UNKNOWN;
-}
-
-void steps_watch(struct task *task)
+/* Only the next review shows whether tidy() has succeeded. */
+bool steps_review(struct task *task)
 {
     struct step_table t;
-    while (may_have_table(task) && runs_on(task)) {
-        if (!open_table(task, OPEN_READ, &t))
-            continue;
-        const bool empties = !store_log(task, &t) && task->stored_steps >= BATCH_RECORDS;
-        if (empties || step_table_each(&t, find_abandoned, NULL) == E_EXISTS)
-            tidy(task, empties);
-        step_table_close(&t);
-    }
+    if (!open_table(task, OPEN_READ, &t))
+        return false;
+    const bool is_stored = !store_log(task, &t), empties = is_stored && task->stored_steps >= BATCH_RECORDS;
+    const bool is_tidy = !empties && step_table_each(&t, find_abandoned, NULL) != E_EXISTS;
+    if (!is_tidy)
+        tidy(task, empties);
+    step_table_close(&t);
+    return is_stored && is_tidy;
 }
 
 void steps_finish(struct task *task)
@@ -167,7 +158,7 @@ void steps_finish(struct task *task)
         return;
     while (store_log(task, &t) && !task->keeping.has_left && !runner.leaving &&
            !__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
-        pause_ms(STORE_MS);
+        pause_ms(STEPS_STORE_MS);
     step_table_close(&t);
 }
 

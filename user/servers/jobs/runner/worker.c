@@ -84,14 +84,16 @@ static struct spawn_end execute(struct task *task, const char *item)
     if (spec->movable)
         keeper_start(task);
     enter_phase(task, PHASE_RUNNING);
+    struct steps_watch steps;
+    steps_watch(&steps, task);
     if (sched_spec_health(spec))
         health_watch(task, item);
-    steps_watch(task);
     while ((err = measure_until_end(task, &end)) == E_FULL)
         pause_ms(RETRY_MS);
     await_descendants(task);
     if (spec->movable)
         keeper_stop(task);
+    steps_unwatch(&steps);
     if (task->keeping.has_left)
         return (struct spawn_end){.cause = TASK_MOVED};
     if (err)

@@ -58,6 +58,11 @@ void entry_watch(void);
 void entry_note_end(const struct group_end *task);
 void entry_end(int status);
 
+/* ---- srun_queue.c ---- */
+
+/* Blocks until this step is the first of its layout_kind(). Closing the result passes the turn on. */
+handle_t queue_await_turn(const struct step_table *table, handle_t names, const char *table_path);
+
 /* ---- srun_files.c ---- */
 
 #define FILE_WORDS_MAX 6u

@@ -14,7 +14,7 @@
 #define TICK_MS              200u
 #define TICK_MAX_MS          5000u /* a longer one was a suspension, which uses up no limit */
 #define REMINDER_MS          1000u /* a task that was still starting has missed the SIGURG for an ended one */
-#define REAP_MS              5000u
+#define REAP_MS              1000u
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
 
 static struct step_changes changes; /* only the thread for signals uses it, once that runs */
@@ -22,6 +22,7 @@ static struct step_table table;
 static struct step_slot slot;
 static struct os_mutex lock; /* for all below, and for the table and the slot once the threads run */
 static bool has_ended_task;
+static struct os_cond task_ended;
 static const char *notice_start;
 
 /* ---- beginning ---- */
@@ -71,30 +72,34 @@ static err_t try_to_begin(bool reaps)
     return err;
 }
 
-/* With the turn. E_BUSY: the deadline has passed. A killed srun writes nothing, so no event tells of it. */
+/* E_BUSY: the deadline has passed. Any change may be the close of a killed srun. Reaping takes a call for each step, so
+ * it is done once for all changes within REAP_MS. */
 static err_t begin_when_free(uint64_t deadline)
 {
+    struct step_changes ends = changes;
     err_t err = E_BUSY;
-    for (uint64_t reap_at = os_deadline_ms(REAP_MS); err == E_BUSY && os_deadline_ms(0) < deadline;) {
-        step_changes_await(&changes, MIN(reap_at, deadline));
+    ends.includes_closes = true;
+    for (uint64_t reap_at = DEADLINE_NEVER; err == E_BUSY && os_deadline_ms(0) < deadline;) {
+        step_changes_await(&ends, MIN(reap_at, deadline));
         const bool reaps = os_deadline_ms(0) >= reap_at;
-        reap_at = reaps ? os_deadline_ms(REAP_MS) : reap_at;
+        reap_at = reaps ? DEADLINE_NEVER : MIN(reap_at, os_deadline_ms(REAP_MS));
         err = try_to_begin(reaps);
     }
-    step_changes_close(&changes);
+    step_changes_close(&ends);
     return err;
 }
 
+/* A step with --immediate does not queue, since it would leave a gap when it gives up. */
 static void await_cpus(void)
 {
     const uint64_t deadline = request.immediate_s ? os_deadline_ms(request.immediate_s * 1000ull) : DEADLINE_NEVER;
     const char *job = getenv("SLURM_JOB_ID");
-    const uint32_t kind = layout_kind();
     const bool tells = !request.is_quiet && request.immediate_s != 1;
     if (tells)
         fail("Job %s step creation temporarily disabled, retrying (Requested nodes are busy)", job);
-    const err_t err = step_table_await_turn(&table, kind, deadline) ? begin_when_free(deadline) : E_BUSY;
-    step_table_end_turn(&table, kind);
+    const handle_t turn = request.immediate_s ? HANDLE_NONE : queue_await_turn(&table, changes.names, changes.path);
+    const err_t err = begin_when_free(deadline);
+    os_handle_close(turn);
     if (err == E_BUSY) {
         slurm_error("Unable to create step for job %s: Requested nodes are busy", job);
         exit(slurm_exit_status("SLURM_EXIT_IMMEDIATE"));
@@ -190,6 +195,10 @@ static void *timers_thread(void *unused)
 {
     uint64_t limit_ms = step.limit_minutes * 60000ull, kill_ms = limit_ms ? limit_ms + KILL_WAIT_S * 1000ull : 0;
     uint64_t wait_ms = step.wait_s * 1000ull, reminder_ms = REMINDER_MS, interval_ms = REMINDER_MS;
+    os_mutex_lock(&lock);
+    while (!limit_ms && !(has_ended_task && (wait_ms || step.serves_pmi)))
+        (void)os_cond_wait(&task_ended, &lock, DEADLINE_NEVER);
+    os_mutex_unlock(&lock);
     for (uint64_t before_ms = os_deadline_ms(0) / 1000000;;) {
         usleep(TICK_MS * 1000);
         const uint64_t now_ms = os_deadline_ms(0) / 1000000,
@@ -232,6 +241,8 @@ void entry_note_end(const struct group_end *task)
     struct step_record *r = &slot.record;
     assert(task->position < step.tasks);
     os_mutex_lock(&lock);
+    if (!has_ended_task)
+        os_cond_signal(&task_ended);
     has_ended_task = true;
     r->cpu_ms += task->cpu_ns / 1000000;
     r->peak_bytes = task->peak_bytes > r->peak_bytes ? task->peak_bytes : r->peak_bytes;

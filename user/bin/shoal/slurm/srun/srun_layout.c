@@ -3,6 +3,7 @@
 
 #include <base/crc32c.h>
 #include <os/log.h>
+#include <sched/step.h>
 
 static struct {
     uint32_t nodes[NODES_MAX], count; /* that the step may use */
@@ -177,37 +178,37 @@ static uint32_t job_cpus(uint32_t position)
     return cpus && cpus <= UINT16_MAX ? (uint32_t)cpus : 1;
 }
 
-/* No step needs more than the job has, so each can start once it is alone. */
-static uint32_t needed_cpus(uint32_t tasks, uint32_t capacity)
+/* UINT64_MAX: all that the job has on the node. */
+static uint64_t wanted_cpus(uint32_t tasks)
 {
-    const uint64_t cpus = (uint64_t)(request.overcommits ? 1 : tasks) * usable.cpus_per_task;
-    const bool is_exact = !srun.is_whole && (srun.is_exact || request.cpus_per_task);
-    return is_exact && cpus < capacity ? (uint32_t)cpus : capacity;
+    if (srun.is_whole || !(srun.is_exact || request.cpus_per_task))
+        return UINT64_MAX;
+    return (uint64_t)(request.overcommits || !tasks ? 1 : tasks) * usable.cpus_per_task;
 }
 
-/* Steps begin their search at different nodes, so that parallel ones spread. */
 bool layout_choose_nodes(const uint32_t held[NODES_MAX], struct step_slot *slot)
 {
-    uint32_t all[NODES_MAX], chosen = 0;
-    const uint32_t count = layout_job_nodes(all), shift = step.node_count < usable.count ? step.id : 0;
+    uint32_t all[NODES_MAX];
+    const uint32_t count = layout_job_nodes(all);
+    struct sched_step wanted = {
+        .node_count = usable.count, .fixed = usable.fixed, .id = step.id, .parts = step.node_count};
+    struct sched_step_part parts[NODES_MAX];
+    for (uint32_t i = 0; i < usable.count; i++) {
+        const uint32_t position = position_in(all, count, usable.nodes[i]);
+        wanted.nodes[i] = (struct sched_step_node){usable.nodes[i], job_cpus(position), held[position]};
+        wanted.cpus[i] = wanted_cpus(step.node_tasks[i]);
+    }
+    if (!sched_place_step(&wanted, parts))
+        return false;
     memset(slot->held_cpus, 0, sizeof slot->held_cpus);
     slot->record.nodes = slot->record.cpus = 0;
-    for (uint32_t i = 0; i < usable.count && chosen < step.node_count; i++) {
-        const uint32_t node =
-            usable.nodes[i < usable.fixed ? i
-                                          : usable.fixed + (i - usable.fixed + shift) % (usable.count - usable.fixed)];
-        const uint32_t position = position_in(all, count, node), capacity = job_cpus(position);
-        const uint32_t cpus = needed_cpus(step.node_tasks[chosen], capacity);
-        if (held[position] + cpus <= capacity) {
-            step.nodes[chosen++] = node;
-            slot->held_cpus[position] = step.holds_cpus ? (uint16_t)cpus : 0;
-            slot->record.cpus += cpus;
-            slot->record.nodes |= sched_node_bit(node);
-        } else if (i < usable.fixed) {
-            return false;
-        }
+    for (uint32_t i = 0; i < step.node_count; i++) {
+        step.nodes[i] = parts[i].node;
+        slot->held_cpus[position_in(all, count, parts[i].node)] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
+        slot->record.cpus += parts[i].cpus;
+        slot->record.nodes |= sched_node_bit(parts[i].node);
     }
-    return chosen == step.node_count;
+    return true;
 }
 
 uint32_t layout_kind(void)

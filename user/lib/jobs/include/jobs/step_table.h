@@ -49,10 +49,6 @@ void step_table_close(struct step_table *t);
 err_t step_table_guard(const struct step_table *t, bool waits);
 void step_table_release(const struct step_table *t);
 
-/* Of the sruns that wait for the same, only the one that has this turn reads the table. False: `until` has passed. */
-bool step_table_await_turn(const struct step_table *t, uint32_t kind, uint64_t until);
-void step_table_end_turn(const struct step_table *t, uint32_t kind);
-
 err_t step_table_header(const struct step_table *t, struct step_header *header_out);
 typedef err_t step_slot_visit(const struct step_table *t, struct step_slot *slot, void *context);
 /* Visits the used slots in their order, until an error. */

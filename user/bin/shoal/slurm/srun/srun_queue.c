@@ -1,0 +1,47 @@
+/* The queue of the steps that wait for the same CPUs. Only the first watches the table, so a change wakes one of them.
+ *
+ * 1. Each waiter holds a named pipe open, and reads that of the waiter before it. The read returns when that waiter has
+ *    begun its step or was killed, or when the node of either is lost.
+ * 2. The pipe of the last waiter has the queue's name. A new waiter replaces it under the table's guard.
+ * 3. A pipe keeps a name while it is open, since a checkpoint needs one.
+ * 4. The queue only saves work, and the guard decides who gets CPUs. So a waiter that meets an error counts as first,
+ *    as does one behind a killed waiter. An srun of release 0.5 does not use the queue. */
+#include "srun.h"
+
+#include <abi/file.h>
+#include <idl/file.h>
+#include <idl/names.h>
+
+static handle_t open_pipe(handle_t names, const char *path, uint32_t flags)
+{
+    handle_t end;
+    return names_open(names, DEADLINE_NEVER, flags | OPEN_NO_WAIT, 0, path, &end, NULL, NULL) ? HANDLE_NONE : end;
+}
+
+static void await_close(handle_t names, const char *path)
+{
+    char byte;
+    uint32_t count;
+    const handle_t end = open_pipe(names, path, OPEN_READ);
+    while (end && file_read(end, DEADLINE_NEVER, FILE_OFFSET_OWN, 1, &byte, 1, &count) == E_INTERRUPTED)
+        continue;
+    os_handle_close(end);
+    (void)names_unlink(names, DEADLINE_NEVER, false, path);
+}
+
+handle_t queue_await_turn(const struct step_table *table, handle_t names, const char *table_path)
+{
+    char last[STORE_PATH_MAX], before[STORE_PATH_MAX];
+    handle_t own = HANDLE_NONE;
+    snprintf(last, sizeof last, "%s.queue-%x", table_path, layout_kind());
+    snprintf(before, sizeof before, "%s.before-%llx", table_path, (unsigned long long)table->owner);
+    if (step_table_guard(table, true))
+        return HANDLE_NONE;
+    const bool follows = names_rename(names, DEADLINE_NEVER, last, before) == E_OK;
+    if (names_mknod(names, DEADLINE_NEVER, FILE_PIPE, 0600, last, HANDLE_NONE) == E_OK)
+        own = open_pipe(names, last, OPEN_READ | OPEN_WRITE);
+    step_table_release(table);
+    if (follows)
+        await_close(names, before);
+    return own;
+}
