@@ -167,6 +167,7 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     struct tenure tenure;
     TRY(naming_create(&r->change, &slot, &inode, &tenure));
     TRY(naming_record(&r->change));
+    TRY(view_take_turn(view, slot.shard));
     TRY(fs_reserve_ids(view->fs));
     uint64_t id = fs_take_ids(view->fs, 1);
     struct link link = directory_set(view, &slot, id, inode.fields.header.type, naming_link_id(view->fs, &r->change));

@@ -10,7 +10,7 @@
 struct view_item {
     struct inode inode;     /* first, so that it leads back to the item */
     struct view_item *next; /* ordered by id, so that transactions rarely abort each other */
-    bool validated, changed, touched;
+    bool validated, changed, touched, has_turn;
 };
 
 static bool needs_validation(const struct view_item *item)
@@ -146,12 +146,21 @@ static err_t write_changes(const struct view *view, struct slice writes, struct 
     return record_swap(view->fs, change, other, NULL);
 }
 
+err_t view_take_turn(struct view *view, struct inode *inode)
+{
+    struct view_item *item = (struct view_item *)inode;
+    const bool is_shared = inode->fields.header.type == RECORD_SHARD || inode->fields.header.type == FILE_DIRECTORY;
+    if (!item->has_turn)
+        item->has_turn = handover_request(view->fs, inode->value, is_shared) == E_OK || !view->gives_way;
+    return item->has_turn ? E_OK : E_CONFLICT;
+}
+
 /* An attempt that ends here has cost no flush. */
 static err_t request_promises(struct view *view)
 {
     for (struct view_item *item = view->items; item; item = item->next)
-        if (item->changed && handover_request(view->fs, item->inode.value) != E_OK && view->gives_way)
-            return E_CONFLICT;
+        if (item->changed)
+            TRY(view_take_turn(view, &item->inode));
     return E_OK;
 }
 
@@ -179,7 +188,7 @@ err_t view_commit_beside(struct view *view, struct swap *other)
     array_free(&writes);
     view->committed = err != E_CONFLICT;
     for (struct view_item *item = view->items; item && !err; item = item->next) {
-        if (item->touched && !item->changed && handover_request(view->fs, item->inode.value) == E_OK) {
+        if (item->touched && !item->changed && handover_request(view->fs, item->inode.value, true) == E_OK) {
             inode_mark_modified(&item->inode);
             inode_swap(view->fs, &item->inode, HOUSEKEEPING, NULL);
         }

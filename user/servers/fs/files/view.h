@@ -27,6 +27,9 @@ void view_mark_changed(struct inode *inode);
 void view_delete(struct inode *inode);
 /* Updates the inode's times after the commit, at most once a second and not atomically. */
 void view_touch_later(struct inode *inode);
+/* Blocks. E_CONFLICT: another server changes the inode first. A commit asks anyway, so this is for an operation that
+ * would leave garbage by then. */
+err_t view_take_turn(struct view *view, struct inode *inode);
 /* Replaces `removed`, which lies in `part`, with `inserted`. */
 void view_splice(struct view *view, struct slice *part, struct slice removed, struct slice inserted);
 err_t view_validate(struct view *view);

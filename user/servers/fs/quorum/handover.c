@@ -3,7 +3,9 @@
  * 1. At most one server has the promise. It forgets the promise before it uses it or hands it over, so no ballot gets
  *    two values. If the answer is lost, nobody has it.
  * 2. The ballot still names its first proposer, which never chooses that round itself (register.c).
- * 3. The promise may have been overtaken. The accept then fails, as it would for the first proposer. */
+ * 3. The promise may have been overtaken. The accept then fails, as it would for the first proposer.
+ * 4. The last writer gives one server at a time the *turn*, with or without a promise. Otherwise the losers of one
+ *    conflict would keep overtaking each other. A turn lasts for HEDGE_DELAY, and safety does not depend on it. */
 #include "quorum/handover.h"
 
 /* NULL unless the cached value has that ballot. */
@@ -16,9 +18,9 @@ static struct value *cached_under(struct fs *fs, uint64_t id, struct paxos_ballo
     return NULL;
 }
 
-static bool was_just_handed_over(const struct value *value)
+static bool is_turn_of_another(const struct value *value, uint32_t node)
 {
-    return value->handed_over_at && host_now() < value->handed_over_at + HEDGE_DELAY;
+    return value->turn.given_at && value->turn.node != node && host_now() < value->turn.given_at + HEDGE_DELAY;
 }
 
 static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
@@ -47,16 +49,15 @@ static bool is_overtaken_here(struct fs *fs, const struct value *value)
     return is_overtaken;
 }
 
-/* The only writer of a register has mostly finished long ago, so it is not asked. */
-err_t handover_request(struct fs *fs, const struct value *value)
+err_t handover_request(struct fs *fs, const struct value *value, bool is_shared)
 {
     const uint32_t writer = value->history.changes[0].writer;
     if (is_overtaken_here(fs, value))
         return E_CONFLICT;
-    if (value->promised || value->history.count < 2 || value->ballot.epoch != fs->ring->epoch)
+    if (value->history.count < (is_shared ? 1 : 2) || value->ballot.epoch != fs->ring->epoch)
         return E_OK;
     if (writer == fs->node)
-        return was_just_handed_over(value) ? E_BUSY : E_OK;
+        return is_turn_of_another(value, fs->node) ? E_BUSY : E_OK;
     if (fs->rpc.suspect[writer % SUSPECT_SLOTS] || !fs_has_level(fs, LEVEL_HANDOVERS))
         return E_OK;
     const err_t err = ask(fs, writer, value);
@@ -67,16 +68,16 @@ err_t handover_request(struct fs *fs, const struct value *value)
     return err == E_CONFLICT || err == E_BUSY ? err : E_OK;
 }
 
-static err_t hand_over(struct fs *fs, struct value *cached, struct handover request)
+static err_t hand_over(struct fs *fs, struct value *cached, uint32_t node, struct handover request)
 {
     if (cached->history.version > request.version)
         return E_CONFLICT;
-    if (register_is_claimed(fs, cached->id) || was_just_handed_over(cached))
+    if (register_is_claimed(fs, cached->id) || is_turn_of_another(cached, node))
         return E_BUSY;
+    cached->turn = (struct turn){host_now(), node};
     if (!cached->promised || paxos_compare(cached->ballot, request.accepted) != 0)
         return E_NOT_FOUND;
     cached->promised = false;
-    cached->handed_over_at = host_now();
     return E_OK;
 }
 
@@ -87,7 +88,7 @@ err_t handover_serve(struct fs *fs, const struct envelope *request)
         return E_BAD_MESSAGE;
     fs->rpc.suspect[request->node % SUSPECT_SLOTS] = false;
     struct value *cached = register_cached(fs, request->header.object);
-    const err_t err = cached ? hand_over(fs, cached, body) : E_NOT_FOUND;
+    const err_t err = cached ? hand_over(fs, cached, request->node, body) : E_NOT_FOUND;
     value_drop(cached);
     return err;
 }

@@ -60,9 +60,10 @@ static void inherit_promise(struct fs *fs, struct value *value)
     struct value *cached = register_cached(fs, value->id);
     if (cached && paxos_compare(cached->ballot, value->ballot) == 0) {
         value->promised = cached->promised;
-        value->handed_over_at = cached->handed_over_at;
         cached->promised = false;
     }
+    if (cached && value_same(cached, value))
+        value->turn = cached->turn;
     value_drop(cached);
 }
 

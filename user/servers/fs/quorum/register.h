@@ -12,7 +12,10 @@ struct value {
     bool born;      /* for files/birth.c: the inode whose birth this shard records is known to exist */
     bool is_staged; /* for files/record.c: `payload` is the outcome of a transaction whose commit may be to come */
     bool used;      /* since the eviction hand last passed it */
-    uint64_t handed_over_at; /* when another server took that promise, or 0 */
+    struct turn {
+        uint64_t given_at; /* 0: never */
+        uint32_t node;
+    } turn; /* to replace this value; see handover.c */
     struct value *next_kept;
     struct value_lease lease;
     uint64_t id;
