@@ -55,6 +55,7 @@ static void change_during_renames(void)
         struct fs *fs = on(1 + i % 2);
         uint32_t flags = OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE;
         err_t err;
+        pause_for(below(2 * MILLISECOND)); /* a refusal takes no time either */
         if (i % 3 == 0)
             err = (path_remove)(fs, &user, "f", false);
         else if (i % 3 == 1)

@@ -20,6 +20,7 @@
  * 8. A purge can make a register empty again, so a transaction that expects an empty one is not staged. */
 #include "files/record.h"
 #include "heal/heal.h"
+#include "quorum/handover.h"
 
 #define PENDING_PATIENCE  (2 * SECOND) /* before another server's transaction is aborted */
 #define CARRIED           UINT32_MAX   /* as `old_bytes`: only one payload follows */
@@ -123,6 +124,8 @@ static err_t try_to_decide(struct fs *fs, const struct value *record, bool is_ov
     enum state next = is_overdue ? DELETED : PENDING;
     if (state_of(record) == STAGED)
         TRY(judge_staged(fs, record, is_overdue, &next));
+    if (next == COMMITTED && !is_overdue && handover_request(fs, record, true) != E_OK)
+        return E_OK;
     struct buffer *payload = next == COMMITTED ? encode_commit(record) : NULL;
     if (next == COMMITTED || next == DELETED)
         register_swap(fs, record, buffer_slice(payload), HOUSEKEEPING, NULL);
@@ -147,27 +150,33 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
     return E_IO;
 }
 
-/* A conflict means that somebody else has replaced the intent. */
-static err_t resolve(struct fs *fs, const struct value *intent)
+/* A conflict means that somebody else has replaced the intent. E_BUSY: somebody else is about to. */
+static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
 {
     bool committed;
     if (!transaction_of(intent))
         return E_CORRUPT;
     TRY(await_outcome(fs, transaction_of(intent), &committed));
+    if (gives_way && handover_request(fs, intent, true) != E_OK)
+        return E_BUSY;
     err_t err = register_swap(fs, intent, outcome_of_intent(intent, committed), HOUSEKEEPING, NULL);
     return err == E_CONFLICT ? E_OK : err;
 }
 
 err_t record_read(struct fs *fs, uint64_t id, struct value **value)
 {
+    struct retry polite = retry_for(HEDGE_DELAY);
     for (uint64_t deadline = host_now() + CONTENTION_PATIENCE; host_now() < deadline;) {
         TRY(register_read(fs, id, value));
         if (record_type(*value) != RECORD_INTENT)
             return E_OK;
-        err_t err = resolve(fs, *value);
+        err_t err = resolve(fs, *value, host_now() < polite.deadline);
         value_drop(*value);
         *value = NULL;
-        TRY(err);
+        if (err == E_BUSY)
+            (void)retry_again(&polite);
+        else
+            TRY(err);
     }
     return E_IO;
 }
