@@ -362,7 +362,8 @@ def test_an_attached_step_shares_tmp(sh, tmp_path):
 def test_records_follow_events_and_outlast_a_server(sh):
     """Comes last, because the logins of node 3 lose their name space."""
     def await_records(job, count):
-        sh.until(lambda: sh(f"cat /data/.jobs/logs/{job}-*.steps 2>/dev/null | tr -cd a-z").count("sleep") == count, "the step is stored")
+        sh.until(lambda: sh(f"cat /data/.jobs/logs/{job}-*.steps 2>/dev/null | tr -cd a-z").count("sleep") == count,
+                 "the step is stored")
 
     for server in "jobs", "names", None:
         late = submit(sh, "--no-requeue -w node3", "echo ready; until [ -e go$SLURM_JOB_ID ]; do sleep 0.2; done",
