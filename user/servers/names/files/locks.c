@@ -42,8 +42,11 @@ void locks_advance(void)
     }
 }
 
+/* Any thread may release the lock of an open file, so such an owner never counts as waiting. */
 static const struct range_lock *awaited_by(uint64_t owner)
 {
+    if (vfs_lock_is_open_files(owner))
+        return NULL;
     for (uint32_t i = 0; i < queued; i++)
         if (queue[i].wanted.lock.owner == owner)
             return ranges_conflict(&table, &queue[i].wanted);
