@@ -124,6 +124,7 @@ int main(int argc, char **argv)
     mover.is_exact = strchr(argv[7], 'e');
     mover.has_reached_outside = strchr(argv[7], 'w');
     mover.has_level_6 = strchr(argv[7], '6');
+    mover.has_level_7 = strchr(argv[7], '7');
     mover.version = strchr(argv[7], '2') ? CHECKPOINT_VERSION : 1;
     if (strchr(argv[7], 'a'))
         mover.undo = SCHED_UNDO_ALWAYS;

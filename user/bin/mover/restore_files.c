@@ -1,6 +1,7 @@
 /* Restores a task's layers, its files in /tmp and /dev/shm, and its open files. Every file is created and opened with
  * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed. */
 #include <abi/directory.h>
+#include <abi/file_seals.h>
 #include <abi/mounts.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
@@ -156,13 +157,16 @@ static bool is_owners(const struct saved_node *node)
     return mover.owner == OWNER_ADMIN || !map_get(&inputs, node->id, 0) || node->attributes.user == mover.owner;
 }
 
-static err_t mark_node(const struct saved_node *node, uint32_t user, uint32_t group)
+/* Until it is finished, a file belongs to the task's owner and has no seals, so that it can be opened and mapped. */
+static err_t mark_node(const struct saved_node *node, bool is_finished)
 {
     struct saved_node here = {0};
     memcpy(&here, node, offsetof(struct saved_node, path));
     path_of(node, here.path);
-    here.attributes.user = user;
-    here.attributes.group = group;
+    if (!is_finished)
+        here.attributes.user = here.attributes.group = mover.owner;
+    if (!is_finished && here.attributes.kind == FILE_REGULAR)
+        here.reference &= ~SAVED_SEALS_MASK;
     return server_load(names(), SAVED_NODE, mover.task, &here, sizeof here, HANDLE_NONE, NULL, NULL);
 }
 
@@ -210,7 +214,7 @@ static void restore_node(size_t index)
         map_set(&kept_directories, node->id, 0, true);
         return;
     }
-    must_for(err || !is_owners(node) ? err : mark_node(node, mover.owner, mover.owner), path);
+    must_for(err || !is_owners(node) ? err : mark_node(node, false), path);
 }
 
 static int depth_of(const char *path)
@@ -319,7 +323,7 @@ void nodes_finish(void)
         restore_xattrs(nodes[i]->id, path);
         must_for(names_change(names(), DEADLINE_NEVER, which, a->mode, 0, 0, a->accessed_ns, a->modified_ns, path),
                  path);
-        must_for(mark_node(nodes[i], a->user, a->group), path);
+        must_for(mark_node(nodes[i], true), path);
     }
     for (size_t i = node_count; i-- > 0;) {
         if (is_temporary(path_of(nodes[i], path)))

@@ -1,5 +1,6 @@
 /* Saves what servers keep for a frozen task. An Endpoint that is of no kind named here refuses the checkpoint. */
 #include <abi/directory.h>
+#include <abi/file_seals.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <idl/file.h>
@@ -147,6 +148,14 @@ static void save_xattrs(const struct saved_node *node, handle_t file)
         image_add(RECORD_XATTRS, ID_NODE + node->id, set, bytes);
 }
 
+/* Release 0.5 has no seals. A file that only allows them moves as it did there. */
+static void omit_seals(struct saved_node *node)
+{
+    if (node->reference >> SAVED_SEALS_SHIFT & SEALS_ALL)
+        refuse("has a file with seals, which needs format level 7");
+    node->reference &= ~SAVED_SEALS_MASK;
+}
+
 /* The new node holds a direct move's files in memory until the restore. */
 static void check_spilled(const struct saved_node *node, uint64_t *total)
 {
@@ -164,12 +173,14 @@ void nodes_save(bool with_records, bool with_contents)
     uint64_t spilled_bytes = 0;
     map_clear(&saved);
     for (struct answer a = {0}; server_save(server_for(TO_NAMES, OWNER_ADMIN), SAVED_NODE, mover.task, a.next, &a);) {
-        const struct saved_node *node = (const void *)a.record;
+        struct saved_node *node = (void *)a.record;
         const uint64_t id = ID_NODE + node->id;
         char target[SAVED_PATH_BYTES];
         uint32_t length;
         if (!is_readable(&node->attributes))
             refuse("has a file of another user, %.80s, that its owner may not read", node->path);
+        if (!mover.has_level_7 && node->attributes.kind == FILE_REGULAR)
+            omit_seals(node);
         if (mover.stream && !capture.final && !map_get(&saved, id, 0))
             check_spilled(node, &spilled_bytes);
         if (with_records)

@@ -89,8 +89,10 @@ static int map_shared(struct mapping *m, int fd, struct open_file *file, struct 
     if (status.st_dev == FILE_DEVICE_DATA)
         return libc_result(view_map(m, file, &status, c->memory));
     os_control(c->memory, OP_MEMORY_INFO, (uint64_t)&info, 0, 0, 0);
-    return libc_result(info.flags & MEMORY_FILE ? mapping_place(m, c->memory, c->offset, m->bytes)
-                                                : place_fixed_contents(m, c));
+    if (!(info.flags & MEMORY_FILE))
+        return libc_result(place_fixed_contents(m, c));
+    err = mapping_place(m, c->memory, c->offset, m->bytes);
+    return libc_result(err == E_ACCESS ? E_NOT_PERMITTED : err); /* the open file may store, so a seal forbids it */
 }
 
 int map_file(struct mapping *m, int fd)

@@ -2,8 +2,10 @@
 #define _GNU_SOURCE
 #include <base/format.h>
 #include <fcntl.h>
+#include <idl/sealing.h>
 #include <limits.h>
 #include <semaphore.h>
+#include <shoal/fd.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,6 +52,8 @@ int memfd_create(const char *name, unsigned flags)
     int fd = mkostemp(path, flags & MFD_CLOEXEC ? O_CLOEXEC : 0);
     if (fd >= 0 && !unlink(path))
         (void)fchmod(fd, 0777);
+    if (fd >= 0 && (flags & MFD_ALLOW_SEALING)) /* a server without seals refuses them when they are added */
+        (void)sealing_allow(shoal_fd_handle(fd), DEADLINE_NEVER);
     return fd;
 }
 

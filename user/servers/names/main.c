@@ -1,5 +1,6 @@
 /* The names server: files of the boot bundle, /tmp in memory, endpoints under paths, pipes. */
 #include "events/memory_events.h"
+#include "files/seals.h"
 #include "paths/proxies.h"
 #include "spill/spill.h"
 
@@ -66,7 +67,8 @@ _Noreturn void os_main(const struct startup *startup)
         DIRECT_READ_SERVED_BY(&direct_read_handlers),  {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
-        {SCRATCH_SERVICE, spill_dispatch, NULL},       RING_END_SERVED_BY(&ring_end_handlers)};
+        {SCRATCH_SERVICE, spill_dispatch, NULL},       RING_END_SERVED_BY(&ring_end_handlers),
+        SEALING_SERVED_BY(&sealing_handlers)};
     vfs_has_member = vfs_cluster_has_member;
     make_bundle();
     memory_init();

@@ -1,5 +1,6 @@
 /* file.allocate. Each function takes one step, and sets *next to the offset at which the caller continues. */
 #include "events/memory_events.h"
+#include "seals.h"
 #include "spill/spill.h"
 
 #include <os/syscall.h>
@@ -91,6 +92,8 @@ err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struc
     out->done = in->bytes;
     if (err || a.action == ALLOCATE_CHECK)
         return err ? err : park_if_waiting(r, check_space(r, file->index, &a));
+    if (a.action == ALLOCATE_PUNCH ? seals_forbid_stores(node) : seals_forbid_growth(node, a.end))
+        return E_NOT_PERMITTED;
     attributes_before_write(file->index, file->user);
     node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
     if (a.offset < end && a.action == ALLOCATE_PUNCH)

@@ -1,5 +1,6 @@
 /* Open files: the file service. */
 #include "events/memory_events.h"
+#include "seals.h"
 #include "spill/spill.h"
 
 #include <base/format.h>
@@ -195,10 +196,12 @@ static err_t write_moving(struct request *r, struct open_file *file, uint64_t of
     bool own = offset == FILE_OFFSET_OWN;
     if (own && file->flags & OPEN_APPEND)
         file->position = names.fs.nodes[file->index].bytes;
-    if (count)
-        attributes_before_write(file->index, file->user);
     struct memfs_node *node = &names.fs.nodes[file->index];
     offset = own ? file->position : offset;
+    if (seals_forbid_stores(node) || seals_forbid_growth(node, offset + count))
+        return E_NOT_PERMITTED;
+    if (count)
+        attributes_before_write(file->index, file->user);
     const err_t err = (node->area ? spill_write : file_write_in_memory)(r, node, offset, from, count, written_out);
     if (!err && own)
         file->position += *written_out;
@@ -394,6 +397,8 @@ static err_t file_handle_truncate(struct request *r, const struct file_truncate_
         return err;
     if (file->kind != OPEN_MEMORY)
         return E_INVALID;
+    if (seals_forbid_length(&names.fs.nodes[file->index], in->bytes))
+        return E_NOT_PERMITTED;
     attributes_before_write(file->index, file->user);
     views_note_truncate(file->index, in->bytes);
     if (!(err = memfs_truncate(&names.fs, file->index, in->bytes, now_ns())))

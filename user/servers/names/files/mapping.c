@@ -5,6 +5,7 @@
  *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
  *     the file continues in a copy before it changes or is shared. A clone is such a user, and has no pages in its
  *     quota until it has a copy of its own. */
+#include "seals.h"
 #include "spill/spill.h"
 
 #include <abi/mounts.h>
@@ -358,7 +359,7 @@ bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
 
 err_t mapping_widen(struct memfs_node *node)
 {
-    err_t err = memory_of_node(node, true);
+    err_t err = node->seals ? E_NOT_PERMITTED : memory_of_node(node, true);
     if (!err && !(err = resize(node->memory, node->bytes > WIDENED_BYTES ? node->bytes : WIDENED_BYTES)))
         node->widened = true;
     return err;
@@ -381,7 +382,7 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     }
     struct memfs_node *node = &names.fs.nodes[file->index];
     bool shared = in->flags & FILE_MAP_SHARED;
-    bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
+    bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE && !seals_forbid_stores(node);
     handle_t window = HANDLE_NONE;
     err_t err = node->area ? spill_before_mapping(r, node, in, &window) : E_OK;
     if (!err && !window)

@@ -59,6 +59,7 @@ struct memfs_node {
     struct memfs_users users;
     uint8_t view;   /* enum memfs_view */
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
+    uint8_t seals;  /* enum file_seal */
     uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
     struct area *area;              /* or NULL. spill/spill.h has the rules for the next six */

@@ -1,6 +1,7 @@
 /* Requests for paths. /tmp, /dev, /svc and /usr are nodes in memory, everything else is the boot bundle. No other
  * request runs between the library's checks and the change. */
 #include "events/memory_events.h"
+#include "files/seals.h"
 #include "spill/spill.h"
 
 #include <os/log.h>
@@ -139,6 +140,8 @@ static err_t open_memory(struct request *r, uint32_t name, uint32_t flags, struc
             (void)users_note(n, USE_READS);
         return node->kind == FILE_PIPE ? pipes_open_named(n, flags, r, out) : devices_open(node, flags, out);
     }
+    if ((flags & OPEN_TRUNCATE) && seals_forbid_length(node, 0))
+        return E_NOT_PERMITTED;
     const err_t err = open_make(OPEN_MEMORY, n, flags, &out->file, &file);
     if (err)
         return err;

@@ -3,6 +3,7 @@
  *
  * users.c decides which files are a task's. A task that has written to any other file cannot be saved. */
 #include "events/memory_events.h"
+#include "files/seals.h"
 #include "paths/proxies.h"
 
 #include <abi/saved.h>
@@ -77,7 +78,7 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
     if (content->window)
         saved.memory = info_of(content->window).serial;
     if (content->kind == FILE_REGULAR)
-        saved.reference = content->origin;
+        saved.reference = content->origin | (uint64_t)content->seals << SAVED_SEALS_SHIFT;
     if (!copy_path(n, saved.path) && (names.fs.nodes[n].linked || content->kind != FILE_REGULAR))
         return CAPTURE_REFUSE(out, "has a directory or named pipe in /tmp that was removed, or too long a path there");
     if (content->kind == FILE_ENDPOINT || content->widened)
@@ -217,8 +218,10 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
     users_restore(r, content->content, task);
     content->user = saved->attributes.user;
     content->group = saved->attributes.group;
-    if (content->kind == FILE_REGULAR && saved->reference <= ORIGIN_APPENDED)
+    if (content->kind == FILE_REGULAR && (saved->reference & ~SAVED_SEALS_MASK) <= ORIGIN_APPENDED) {
         content->origin = (uint8_t)saved->reference;
+        content->seals |= (uint8_t)(saved->reference >> SAVED_SEALS_SHIFT);
+    }
     if (saved->attributes.inode & PORTABLE_INODE)
         content->inode = saved->attributes.inode;
     if (node->next == MEMFS_NONE &&
