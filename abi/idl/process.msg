@@ -202,6 +202,13 @@ op thread 73 "struct thread_usage of the thread with the lowest id from `least` 
   out bytes usage[64]
   fail E_NOT_FOUND
 
+op switches 110 "How often that thread was woken and preempted: the low and the high half of the value of PROCESS_THREAD"
+  in  u32 pid
+  in  u32 least
+  out u32 wakeups
+  out u32 preemptions
+  fail E_NOT_FOUND
+
 op activity 74 "struct node_activity, and struct cpu_times from `first_cpu` on"
   in  u32 first_cpu
   out bytes activity[128]

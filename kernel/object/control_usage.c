@@ -76,6 +76,7 @@ err_t control_PROCESS_THREAD(struct control *c)
             .host_ns = host_ns(t), .affinity = cpu_mask_fold(&t->affinity), .owner = owner, .cpu = t->cpu};
         out.cpu_ns = t->earlier_cpu_ns + sched_thread_ns(t);
         out.runnable = is_runnable(t);
+        c->value = (uint64_t)t->preemptions << 32 | t->wakeups; /* the record has no space for them */
     }
     return out.owner ? copy_to_user(c->b, &out, sizeof out) : E_NOT_FOUND;
 }

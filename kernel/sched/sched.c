@@ -425,6 +425,7 @@ static void give_way(struct cpu *c, struct thread *t, bool slice_over)
         slice_time(c, t);
         return;
     }
+    t->preemptions++;
     if (online_count > 1 && !kernel_is_shared()) {
         dequeue(t);
         const uint32_t cpu = choose_cpu(t, slice_over);
@@ -658,6 +659,7 @@ void sched_rest_switch(uint64_t deadline_ns, struct thread *next, err_t next_res
 
 void sched_wake(struct thread *t, err_t result)
 {
+    t->wakeups++;
     wait_end(t, result);
     make_ready(t);
 }

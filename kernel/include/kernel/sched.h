@@ -82,6 +82,7 @@ struct thread {
     struct list grant_node;
     uint64_t missed_page; /* its address, for pager_await(); 0: none */
     bool missed_store;
+    uint32_t wakeups, preemptions; /* a direct switch between a caller and its server is neither */
 };
 
 static inline struct thread *thread_current(void)

@@ -211,6 +211,18 @@ err_t serve_details(struct request *r, const struct process_details_in *in, stru
     return c ? E_OK : describe_server(in->pid, &details);
 }
 
+err_t serve_switches(struct request *r, const struct process_switches_in *in, struct process_switches_out *out)
+{
+    struct thread_usage usage;
+    const struct child *c = child_of_thread(r, in->pid);
+    if (!c)
+        return E_NOT_FOUND;
+    const struct sys_result counts = os_control(c->process, OP_PROCESS_THREAD, in->least, (uint64_t)&usage, 0, 0);
+    *out =
+        (struct process_switches_out){.wakeups = (uint32_t)counts.value, .preemptions = (uint32_t)(counts.value >> 32)};
+    return counts.err ? E_NOT_FOUND : E_OK;
+}
+
 err_t serve_thread(struct request *r, const struct process_thread_in *in, struct process_thread_out *out)
 {
     static struct thread_usage usage;

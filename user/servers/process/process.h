@@ -250,6 +250,7 @@ PROCESS_HANDLER(pids);
 PROCESS_HANDLER(details);
 PROCESS_HANDLER(part);
 PROCESS_HANDLER(thread);
+PROCESS_HANDLER(switches);
 PROCESS_HANDLER(activity);
 PROCESS_HANDLER(nice);
 bool child_is_shown(const struct child *c); /* it runs, or its parent has not waited for it yet */

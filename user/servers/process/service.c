@@ -260,6 +260,7 @@ const struct process_server process_handlers = {
     .directory = serve_directory,
     .region = serve_region,
     .thread = serve_thread,
+    .switches = serve_switches,
     .activity = serve_activity,
     .collect = serve_collect,
     .option = serve_option,
