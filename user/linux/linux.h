@@ -233,11 +233,19 @@ struct linux_siginfo {
                 int status;
             };
         };
+        struct {
+            long band;
+            int fd;
+        } poll;
         uint64_t address;
         uint8_t padding[112];
     };
 };
 _Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
+
+/* sigio.c: the reason of a signal that F_SETSIG has chosen, and what its value means. */
+enum { SIGNAL_OWN_INPUT = SIGNAL_OWN_REASONS - 1 };
+struct linux_siginfo sigio_describe(int number, uint64_t value);
 
 void signals_begin(void);
 void signals_clear_handlers(void); /* in a process with one thread */

@@ -19,6 +19,7 @@ BUILDS = {"glibc-static": ["gcc", "-static", *CALLS],
           "glibc-dynamic": ["gcc", *IN_BIN, *CALLS],
           "musl-static": ["musl-gcc", "-static", *CALLS],
           "musl-dynamic": ["musl-gcc", "-Wl,--dynamic-linker=/bin/ld-musl-x86_64.so.1", *CALLS],
+          "extensions": ["gcc", "-static", *CALLS, CALLS[0].with_name("extensions.c")],
           "no-interpreter": ["gcc", *CALLS]}
 
 
@@ -68,15 +69,15 @@ def test_it_runs_wherever_an_sdk_program_does(cluster, way):
     assert "1 tests, 0 failed" in sh(cluster, way.format("glibc-dynamic clocks"))
 
 
-def hold(cluster, kind):
+def hold(cluster, kind, command=None):
     """Starts a movable task, and returns the node on which it does not run."""
-    sh(cluster, f"run --job --name {kind} --movable musl-static --hold {kind} /data/{kind}.stop")
+    sh(cluster, f"run --job --name {kind} --movable " + (command or f"musl-static --hold {kind} /data/{kind}.stop"))
     cluster.wait_until(lambda: sh(cluster, f"job logs {kind}"), "the task to begin", HANG_S)
     return 3 - json.loads(sh(cluster, f"job show --json {kind}"))["tasks"][0]["node"]
 
 
-def release(cluster, kind):
-    assert sh(cluster, f"touch /data/{kind}.stop; job wait {kind} > /dev/null; job logs {kind}") == "ready\n"
+def release(cluster, kind, output=""):
+    assert sh(cluster, f"touch /data/{kind}.stop; job wait {kind} > /dev/null; job logs {kind}") == "ready\n" + output
     assert json.loads(sh(cluster, f"job show --json {kind}"))["state"] == "succeeded"
 
 
@@ -84,6 +85,21 @@ def test_pidfds_semaphores_queues_and_proc_files_move(cluster):
     other = hold(cluster, "own")
     sh(cluster, f"job move own {other} && job move own {3 - other}")
     release(cluster, "own")
+
+
+def test_the_extensions_pass_on_linux(programs, tmp_path):
+    subprocess.run([programs / "extensions"], check=True, timeout=HANG_S, env={"TMPDIR": str(tmp_path)})
+
+
+@pytest.mark.parametrize("folder", ["/tmp", "/data"])
+def test_the_extensions_pass_on_shoal(cluster, folder):
+    assert re.fullmatch(r"[1-9]\d+ tests, 0 failed\n", sh(cluster, f"TMPDIR={folder} extensions"))
+
+
+def test_the_state_of_extensions_moves(cluster):
+    other = hold(cluster, "lasting", "env STOP=/data/lasting.stop extensions lasting_state")
+    sh(cluster, f"job move lasting {other} && job suspend lasting && job resume lasting")
+    release(cluster, "lasting", "1 tests, 0 failed\n")
 
 
 def test_a_changed_root_moves(cluster):

@@ -191,7 +191,8 @@ static void survey_name(const char *name, void *context)
     s->count++;
 }
 
-int sysv_survey(const char *family, void (*visit)(int id, const struct stat *status, void *context), void *context)
+int shoal_sysv_survey(const char *family, void (*visit)(int id, const struct stat *status, void *context),
+                      void *context)
 {
     struct survey s = {.visit = visit, .context = context};
     struct opening o = {.flags = OPEN_READ | OPEN_DIRECTORY};
@@ -216,7 +217,7 @@ static void count_down(int id, const struct stat *status, void *context)
 int sysv_id_at(const char *family, int index)
 {
     struct search search = {MAX(index, -1), -1};
-    if (sysv_survey(family, count_down, &search) < 0)
+    if (shoal_sysv_survey(family, count_down, &search) < 0)
         return -1;
     return search.id < 0 ? libc_fail(EINVAL) : search.id;
 }

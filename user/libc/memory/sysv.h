@@ -15,6 +15,7 @@
 
 #include <abi/held_locks.h>
 #include <shoal/runtime.h>
+#include <shoal/sysv_survey.h>
 #include <sys/ipc.h>
 
 #include "memory/mapping.h"
@@ -37,8 +38,6 @@ struct sysv_contents {
 /* The id of the object that has the key in `contents`, or of a new one. */
 int sysv_get(const char *family, int flags, const struct sysv_contents *contents, bool *is_new_out);
 int sysv_remove(const char *family, int id, key_t key);
-/* Calls `visit` for each object, in the order of their indexes, and returns their count. */
-int sysv_survey(const char *family, void (*visit)(int id, const struct stat *status, void *context), void *context);
 int sysv_id_at(const char *family, int index);
 
 /* ---- sets and queues. These return 0 or an errno value. ---- */

@@ -12,7 +12,7 @@
 
 #include "memory/sysv.h"
 
-#define FAMILY            "msg-"
+#define FAMILY            SYSV_QUEUES
 #define MESSAGE_BYTES_MAX 8192u
 #define QUEUE_BYTES_MAX   16384u
 #define AREA_BYTES        32000u /* the rest is for the headers, so a queue of tiny messages is full sooner than on Linux */
@@ -399,7 +399,7 @@ static int describe_all(struct msginfo *to)
 {
     *to =
         (struct msginfo){.msgmax = MESSAGE_BYTES_MAX, .msgmnb = QUEUE_BYTES_MAX, .msgmni = INT32_MAX / QUEUE_BYTES_MAX};
-    to->msgpool = sysv_survey(FAMILY, add_queue, to);
+    to->msgpool = shoal_sysv_survey(FAMILY, add_queue, to);
     return to->msgpool < 0 ? -1 : MAX(to->msgpool - 1, 0);
 }
 

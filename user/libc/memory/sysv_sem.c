@@ -16,7 +16,7 @@
 
 #include "memory/sysv.h"
 
-#define FAMILY         "sem-"
+#define FAMILY         SYSV_SETS
 #define SEMAPHORES_MAX 32000
 #define OPERATIONS_MAX 250
 #define VALUE_MAX      32767
@@ -586,7 +586,7 @@ static void add_semaphores(int id, const struct stat *status, void *sum)
 static int describe_all(int command, struct seminfo *to)
 {
     int semaphores = 0;
-    const int sets = sysv_survey(FAMILY, add_semaphores, &semaphores);
+    const int sets = shoal_sysv_survey(FAMILY, add_semaphores, &semaphores);
     if (sets < 0)
         return -1;
     *to = (struct seminfo){.semmni = INT32_MAX / SEMAPHORES_MAX,

@@ -11,7 +11,7 @@
 #include "memory/page_marks.h"
 #include "memory/sysv.h"
 
-#define FAMILY ""
+#define FAMILY SYSV_SEGMENTS
 
 /* Where shmat has mapped segments, since a region does not tell one from another file. After munmap, an entry stays
  * until its address is mapped again. Under libc_lock. */
@@ -230,7 +230,7 @@ static int describe_all(int command, void *to)
 {
     struct shm_info sum = {0};
     struct statvfs space;
-    if (sysv_survey(FAMILY, add_segment, &sum) < 0 || statvfs(MOUNT_SHARED_MEMORY, &space))
+    if (shoal_sysv_survey(FAMILY, add_segment, &sum) < 0 || statvfs(MOUNT_SHARED_MEMORY, &space))
         return -1;
     if (command == SHM_INFO)
         *(struct shm_info *)to = sum;

@@ -1,6 +1,7 @@
 /* Duplicating, closing and locking descriptors, their flags, and the runtime's notes about them. */
 #include <abi/file.h>
 #include <fcntl.h>
+#include <idl/sealing.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
@@ -48,10 +49,11 @@ struct note *note_add(int fd, struct note note)
     return added;
 }
 
-pid_t note_input_owner(int fd)
+pid_t note_input_owner(int fd, int *signal_out)
 {
     runtime_lock();
     const pid_t owner = fd < note_capacity && notes[fd] && notes[fd]->signals_input ? notes[fd]->input_owner : 0;
+    *signal_out = owner ? notes[fd]->input_signal : 0;
     runtime_unlock();
     return owner;
 }
@@ -93,12 +95,20 @@ static long duplicated(int from, int to)
 
 /* ---- duplicating and closing ---- */
 
-LINUX_CALL(close, int fd)
+long descriptor_copy(int fd, int lowest)
 {
-    if (trace_owns(fd))
-        return -EBADF;
+    return duplicated(fd, fcntl(fd, F_DUPFD_CLOEXEC, (long)lowest));
+}
+
+long descriptor_close(int fd)
+{
     note_remove(fd);
     return result(close(fd));
+}
+
+LINUX_CALL(close, int fd)
+{
+    return trace_owns(fd) ? -EBADF : descriptor_close(fd);
 }
 
 LINUX_CALL(close_range, unsigned first, unsigned last, unsigned flags)
@@ -202,10 +212,19 @@ static long set_owner(int fd, const struct linux_owner *owner)
     return sigio_set_owner(fd, owner->type == OWNER_GROUP ? -owner->id : owner->id);
 }
 
-/* No descriptor has a lease, or a signal other than SIGIO. */
+/* No descriptor has a lease. */
 static long control_notices(int fd, int command, uint64_t argument)
 {
-    enum { SETOWN = 8, GETOWN = 9, GETSIG = 11, SETOWN_EX = 15, GETOWN_EX = 16, GETLEASE = 1025, NO_LEASE = 2 };
+    enum {
+        SETOWN = 8,
+        GETOWN = 9,
+        SETSIG = 10,
+        GETSIG = 11,
+        SETOWN_EX = 15,
+        GETOWN_EX = 16,
+        GETLEASE = 1025,
+        NO_LEASE = 2
+    };
     const struct note *note = note_of(fd);
     const pid_t owner = note ? note->input_owner : 0;
     switch (command) {
@@ -219,8 +238,10 @@ static long control_notices(int fd, int command, uint64_t argument)
         *OUT((struct linux_owner *)argument) =
             (struct linux_owner){owner < 0 ? OWNER_GROUP : OWNER_PROCESS, abs(owner)};
         return 0;
+    case SETSIG:
+        return sigio_set_signal(fd, (int)argument);
     case GETSIG:
-        return 0;
+        return note ? note->input_signal : 0;
     case GETLEASE:
         return NO_LEASE;
     default:
@@ -228,9 +249,23 @@ static long control_notices(int fd, int command, uint64_t argument)
     }
 }
 
+static long control_seals(int fd, bool adds, uint32_t added)
+{
+    uint32_t seals = 0;
+    if (!shoal_fd_allows(fd, F_OK))
+        return -EBADF;
+    if (adds && !shoal_fd_allows(fd, W_OK))
+        return -EPERM;
+    const handle_t file = shoal_fd_handle(fd);
+    const err_t err = adds ? sealing_add(file, DEADLINE_NEVER, added) : sealing_get(file, DEADLINE_NEVER, &seals);
+    if (err == E_NOT_PERMITTED || err == E_BUSY)
+        return -shoal_errno(err);
+    return err ? -EINVAL : (long)seals;
+}
+
 LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
 {
-    enum { GETLK = 5, SETLK = 6, SETLKW = 7, DUPFD_CLOEXEC = 1030 };
+    enum { GETLK = 5, SETLK = 6, SETLKW = 7, DUPFD_CLOEXEC = 1030, ADD_SEALS = 1033, GET_SEALS = 1034 };
     switch (command) {
     case F_DUPFD:
     case DUPFD_CLOEXEC:
@@ -244,6 +279,9 @@ LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
         return get_status_flags(fd);
     case F_SETFL:
         return set_status_flags(fd, argument);
+    case ADD_SEALS:
+    case GET_SEALS:
+        return control_seals(fd, command == ADD_SEALS, (uint32_t)argument);
     case GETLK:
     case SETLK:
     case SETLKW:

@@ -34,6 +34,11 @@ struct place {
 struct place place_at(int directory, const char *path, unsigned flags);
 int open_flags_from_linux(unsigned flags);
 int open_flags_to_linux(int flags);
+long open_at(int directory, const char *path, int native, mode_t mode); /* the call, with this C library's flags */
+
+/* ---- status.c ---- */
+
+long status_of_descriptor(int fd, struct stat *status);
 
 /* ---- descriptors.c ---- */
 
@@ -48,15 +53,19 @@ struct note {
     } memory;
     bool signals_input; /* O_ASYNC */
     pid_t input_owner;
+    int input_signal; /* F_SETSIG, with Linux's number */
     DIR *directory;
     struct dirent *unread; /* did not fit the guest's buffer */
     long position;
 };
 struct note *note_of(int fd);                    /* NULL: it has none */
 struct note *note_add(int fd, struct note note); /* or the one it has; NULL: out of memory */
-pid_t note_input_owner(int fd);                  /* 0 unless it signals input */
+pid_t note_input_owner(int fd, int *signal_out); /* 0 unless it signals input */
 /* A new handle to the open file, which the guest cannot close. HANDLE_NONE: no room. */
 handle_t descriptor_handle(int fd);
+/* F_DUPFD_CLOEXEC and close, with the note. They return a call's result. */
+long descriptor_copy(int fd, int lowest);
+long descriptor_close(int fd);
 
 /* ---- signalfd.c, sigio.c ---- */
 
@@ -64,7 +73,14 @@ handle_t descriptor_handle(int fd);
 long signalfd_translate(int fd, void *data, long bytes);
 long sigio_enable(int fd, bool on);
 long sigio_set_owner(int fd, pid_t owner);
+long sigio_set_signal(int fd, int signal);
 void sigio_forked(void);
+
+/* ---- aio.c ---- */
+
+#define AIO_EVENTS_MAX 65536 /* of all contexts of a process */
+unsigned aio_reserved_events(void);
+void aio_forked(void);
 
 /* ---- directories.c ---- */
 

@@ -84,14 +84,18 @@ __attribute__((noinline)) static long open_name_only(struct place place, int fla
     return result(openat(place.directory, place.path, flags | O_PATH));
 }
 
-LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
+long open_at(int directory, const char *path, int native, mode_t mode)
 {
-    const int native = open_flags_from_linux(flags);
     const struct place place = place_at(directory, path, native & O_NOFOLLOW ? LINUX_AT_SYMLINK_NOFOLLOW : 0);
     if (native & O_PATH)
         return open_name_only(place, native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     const long fd = result(openat(place.directory, place.path, native, mode));
     return fd == -EAGAIN && strcmp(path, "/dev/ptmx") == 0 ? -ENOSPC : fd;
+}
+
+LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
+{
+    return open_at(directory, path, open_flags_from_linux(flags), mode);
 }
 
 LINUX_CALL(open, const char *path, unsigned flags, mode_t mode)

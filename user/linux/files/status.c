@@ -46,7 +46,7 @@ static int path_flags(unsigned flags)
 
 /* ---- reading ---- */
 
-static long status_of_descriptor(int fd, struct stat *status)
+long status_of_descriptor(int fd, struct stat *status)
 {
     const struct note *note = note_of(fd);
     return note && note->proc[0] && !lstat(note->proc, status) ? 0 : result(fstat(fd, status));
@@ -148,10 +148,19 @@ LINUX_CALL(fchmod, int fd, mode_t mode)
     return result(fchmod(fd, mode));
 }
 
+LINUX_CALL(fchmodat2, int directory, const char *path, mode_t mode, unsigned flags)
+{
+    struct stat status;
+    const int native = path_flags(flags);
+    const struct place place = place_at(directory, path, flags);
+    if (flags && !status_at(directory, path, flags, &status) && S_ISLNK(status.st_mode))
+        return -EOPNOTSUPP;
+    return result(fchmodat(place.directory, place.path, mode, native));
+}
+
 LINUX_CALL(fchmodat, int directory, const char *path, mode_t mode)
 {
-    const struct place place = place_at(directory, path, 0);
-    return result(fchmodat(place.directory, place.path, mode, 0));
+    return linux_fchmodat2(directory, path, mode, 0);
 }
 
 LINUX_CALL(chmod, const char *path, mode_t mode)

@@ -89,6 +89,11 @@ void mapped_file_at(uint64_t address, uint64_t *offset_out, struct shown_name *n
 #define SOCKET_TABLE(family, type) ((family) << 8 | (type)) /* a part; the type of Unix sockets is 0 */
 part_writer write_sockets;
 
+/* ---- sysvipc.c ---- */
+
+process_writer write_queues, write_segments, write_set_limits, write_sets;
+part_writer write_queue_limit, write_segment_limit; /* the part is an offset in struct msginfo or shminfo */
+
 /* ---- settings.c ---- */
 
 process_setter set_dump_filter, set_oom_adjustment, set_thread_name;

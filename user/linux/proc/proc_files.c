@@ -7,8 +7,11 @@
 #include <os/syscall.h>
 #include <shoal/mounts.h>
 #include <shoal/network.h>
+#include <shoal/process_state.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/msg.h>
+#include <sys/shm.h>
 #include <unistd.h>
 
 #include "mounts.h"
@@ -152,6 +155,16 @@ static void write_cpu_quota(FILE *to, int unused)
         fputs("max 100000\n", to);
 }
 
+static void write_constant(FILE *to, const struct proc_subject *unused, int value)
+{
+    fprintf(to, "%d\n", value);
+}
+
+static void write_aio_events(FILE *to, int unused)
+{
+    fprintf(to, "%u\n", aio_reserved_events());
+}
+
 #define CONTROLLERS                                                                                                    \
     "#subsys_name\thierarchy\tnum_"                                                                                    \
     "cgroups\tenabled\ncpuset\t0\t1\t1\ncpu\t0\t1\t1\ncpuacct\t0\t1\t1\nmemory\t0\t1\t1\n"
@@ -191,6 +204,7 @@ _Static_assert(CPU_MASK_BITS == 256, "kernel_max");
 
 const struct proc_file proc_files[] = {
     {"/proc/cgroups", .text = CONTROLLERS},
+    {"/proc/cmdline", .text = "\n"},
     {"/proc/cpuinfo", .write = write_cpus},
     {"/proc/filesystems", .text = "nodev\tproc\nnodev\tsysfs\nnodev\ttmpfs\nnodev\tshoal\n"},
     {"/proc/loadavg", .write = write_load},
@@ -206,19 +220,36 @@ const struct proc_file proc_files[] = {
     {"/proc/self", .write = write_own_pid, .is_link = true},
     {"/proc/stat", .write = write_cpu_times},
     {"/proc/swaps", .text = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"},
+    {"/proc/sys/fs/aio-max-nr", .of_part = write_constant, .part = AIO_EVENTS_MAX},
+    {"/proc/sys/fs/aio-nr", .write = write_aio_events},
     {"/proc/sys/fs/inotify/max_queued_events", .text = "16384\n"},
+    {"/proc/sys/fs/mqueue/msg_default", .text = "10\n"},
+    {"/proc/sys/fs/mqueue/msg_max", .text = "1024\n"},
+    {"/proc/sys/fs/mqueue/msgsize_default", .text = "8192\n"},
+    {"/proc/sys/fs/mqueue/msgsize_max", .text = "1048576\n"},
     {"/proc/sys/fs/nr_open", .text = "65536\n"},
     {"/proc/sys/fs/pipe-max-size", .text = "1048576\n"},
     {"/proc/sys/kernel/cap_last_cap", .text = "40\n"},
     {"/proc/sys/kernel/core_pattern", .text = "core.%p\n"},
     {"/proc/sys/kernel/hostname", .write = write_host_name},
+    {"/proc/sys/kernel/msgmax", .of_part = write_queue_limit, .part = offsetof(struct msginfo, msgmax)},
+    {"/proc/sys/kernel/msgmnb", .of_part = write_queue_limit, .part = offsetof(struct msginfo, msgmnb)},
+    {"/proc/sys/kernel/msgmni", .of_part = write_queue_limit, .part = offsetof(struct msginfo, msgmni)},
+    {"/proc/sys/kernel/ngroups_max", .of_part = write_constant, .part = SHOAL_GROUPS_MAX},
     {"/proc/sys/kernel/osrelease", .text = LINUX_RELEASE "\n"},
     {"/proc/sys/kernel/ostype", .text = "Linux\n"},
     {"/proc/sys/kernel/pid_max", .text = "650000000\n"},
     {"/proc/sys/kernel/random/boot_id", .write = write_boot_id},
     {"/proc/sys/kernel/random/uuid", .write = write_random_uuid},
+    {"/proc/sys/kernel/sem", .of_process = write_set_limits},
+    {"/proc/sys/kernel/shmall", .of_part = write_segment_limit, .part = offsetof(struct shminfo, shmall)},
+    {"/proc/sys/kernel/shmmax", .of_part = write_segment_limit, .part = offsetof(struct shminfo, shmmax)},
+    {"/proc/sys/kernel/shmmni", .of_part = write_segment_limit, .part = offsetof(struct shminfo, shmmni)},
     {"/proc/sys/net/core/somaxconn", .text = "4096\n"},
     {"/proc/sys/vm/overcommit_memory", .text = "0\n"},
+    {"/proc/sysvipc/msg", .of_process = write_queues},
+    {"/proc/sysvipc/sem", .of_process = write_sets},
+    {"/proc/sysvipc/shm", .of_process = write_segments},
     {"/proc/thread-self", .write = write_own_thread, .is_link = true},
     {"/proc/tty/drivers", .text = "pty_slave            /dev/pts      136 0-1048575 pty:slave\n"},
     {"/proc/uptime", .write = write_uptime},

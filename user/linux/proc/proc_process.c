@@ -239,6 +239,15 @@ static void write_affinity(FILE *to, const struct proc_subject *s)
     write_ranges(to, &mask, shoal_cpu_count());
 }
 
+/* Monitors require these lines of every process. As in `stat`, what is not measured is 0. */
+static void write_switches(FILE *to, pid_t pid, pid_t thread)
+{
+    uint32_t wakeups = 0, preemptions = 0;
+    const uint32_t least = thread < (pid_t)LATER_THREAD_IDS ? 0 : (uint32_t)thread;
+    (void)process_switches(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, least, &wakeups, &preemptions);
+    fprintf(to, "voluntary_ctxt_switches:\t%u\nnonvoluntary_ctxt_switches:\t%u\n", wakeups, preemptions);
+}
+
 static void write_groups(FILE *to)
 {
     const int capacity = getgroups(0, NULL);
@@ -277,6 +286,7 @@ int write_status(FILE *to, const struct proc_subject *s)
             c.permitted, c.effective, c.bounding, c.ambient);
     fprintf(to, "NoNewPrivs:\t%u\nSeccomp:\t0\n", own ? shoal_inherited_rights()->no_new_privileges : 0);
     write_affinity(to, s);
+    write_switches(to, s->pid, id);
     return 0;
 }
 

@@ -36,6 +36,7 @@ static long create_process(const struct clone_request *request)
     *task.guest = state;
     task_forked();
     sigio_forked();
+    aio_forked();
     task_apply(request);
     if (request->flags & CLONE_CLEAR_SIGHAND)
         signals_clear_handlers();

@@ -1,12 +1,16 @@
 /* O_ASYNC: a thread sends SIGIO to a descriptor's owner when it has input, and again at intervals until that is read.
- * The setting belongs to this descriptor in this process, not to the open file. */
+ * The setting belongs to this descriptor in this process, not to the open file.
+ *
+ * A signal that F_SETSIG has chosen names the descriptor. Only a signal to the process itself has space for that. */
 #include <abi/file.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <poll.h>
 #include <shoal/fd.h>
+#include <unistd.h>
 
 #include "../files/files.h"
 
@@ -14,15 +18,37 @@
 
 static handle_t changed; /* signalled by the servers and after every setting */
 
+/* It is merged with one that is pending, so that repetitions do not fill the queue of real-time signals. */
+static void send_chosen(int signal, int fd, bool has_hung_up)
+{
+    const uint64_t detail = signal_own_detail(SIGNAL_OWN_INPUT, (uint64_t)fd << 1 | has_hung_up);
+    if (os_control(os_process(), OP_PROCESS_SIGNAL, (uint64_t)signal_from_linux(signal), detail, SIGNAL_MERGE, 0).err ==
+        E_FULL)
+        (void)shoal_signal_send(getpid(), SIGIO, 0);
+}
+
+struct linux_siginfo sigio_describe(int number, uint64_t value)
+{
+    enum { CODE_INPUT = 1, CODE_HANGUP = 6 };
+    const bool has_hung_up = value & 1;
+    return (struct linux_siginfo){.number = signal_to_linux(number),
+                                  .code = has_hung_up ? CODE_HANGUP : CODE_INPUT,
+                                  .poll = {has_hung_up ? POLLHUP | POLLERR : POLLIN | POLLRDNORM, (int)(value >> 1)}};
+}
+
 /* Returns whether it has input. If not, its server signals `changed` when it has. */
 static bool report_input(int fd)
 {
-    const pid_t owner = note_input_owner(fd);
+    int signal;
+    const pid_t owner = note_input_owner(fd, &signal);
     uint32_t ready = 0;
     if (!owner || file_poll(shoal_fd_handle(fd), DEADLINE_NEVER, POLL_READABLE, 1, changed, &ready) != E_OK ||
         !(ready & (POLL_READABLE | POLL_HANGUP)))
         return false;
-    (void)shoal_signal_send(owner, SIGIO, 0);
+    if (signal && owner == getpid())
+        send_chosen(signal, fd, (ready & POLL_HANGUP) && shoal_fd_kind(fd) == FILE_SOCKET);
+    else
+        (void)shoal_signal_send(owner, signal ? signal_from_linux(signal) : SIGIO, 0);
     return true;
 }
 
@@ -76,6 +102,14 @@ long sigio_set_owner(int fd, pid_t owner)
         return -ESRCH;
     note->input_owner = owner;
     return !note->signals_input || start_reporting() ? 0 : -ENOMEM;
+}
+
+long sigio_set_signal(int fd, int signal)
+{
+    if (signal < 0 || signal >= SIGNAL_COUNT)
+        return -EINVAL;
+    note_for(fd)->input_signal = signal;
+    return 0;
 }
 
 long sigio_enable(int fd, bool on)

@@ -25,6 +25,11 @@ long signalfd_translate(int fd, void *data, long bytes)
         record.ssi_signo = (uint32_t)info.number;
         record.ssi_code = info.code;
         record.ssi_status = info.code > 0 ? info.status : 0;
+        if (signal_is_own(record.__detail) && signal_own_reason(record.__detail) == SIGNAL_OWN_INPUT)
+            record = (struct signalfd_siginfo){.ssi_signo = record.ssi_signo,
+                                               .ssi_code = info.code,
+                                               .ssi_fd = info.poll.fd,
+                                               .ssi_band = (uint32_t)info.poll.band};
         record.__detail = 0;
         memcpy(at, &record, sizeof record);
     }

@@ -212,6 +212,8 @@ struct linux_siginfo signal_describe_linux(int number, uint64_t detail)
     shoal_signal_describe(&info, number, detail);
     if (!signal_is_own(detail))
         return siginfo_to_linux(&info);
+    if (signal_own_reason(detail) == SIGNAL_OWN_INPUT)
+        return sigio_describe(number, signal_own_value(detail));
     struct linux_siginfo out = {.number = signal_to_linux(number),
                                 .code = -(int)signal_own_reason(detail),
                                 .pid = getpid(),
@@ -273,7 +275,7 @@ LINUX_CALL(tkill, pid_t thread, int signal)
 /* A value that goes to another process keeps its low 32 bits. */
 static uint64_t detail_of(pid_t pid, const struct linux_siginfo *info)
 {
-    if (pid == getpid() && info->code < 0 && info->code != LINUX_SI_TIMER && -info->code < SIGNAL_OWN_REASONS)
+    if (pid == getpid() && info->code < 0 && info->code != LINUX_SI_TIMER && -info->code < SIGNAL_OWN_INPUT)
         return signal_own_detail((uint32_t)-info->code, info->value);
     if (pid != getpid() && (info->code >= 0 || info->code == LINUX_SI_TKILL))
         call_fail(EPERM);

@@ -679,7 +679,9 @@ static int run, failed;
 
 static void run_selected(const struct test *test, char **argv)
 {
-    for (; test->name; test++) {
+    if (extension_tests && test != extension_tests)
+        return;
+    for (; test && test->name; test++) {
         if (!selected(test->name, argv))
             continue;
         const pid_t child = fork();
@@ -717,6 +719,7 @@ int main(int argc, char **argv)
         return strlen(argv[argc - 1]) == strlen(argv[2]) ? argc / 100 : 0;
     if (argc > 2 && strcmp(argv[1], "--hold") == 0)
         return strcmp(argv[2], "root") == 0 ? hold_root(argv[3]) : hold_objects(argv[2], argv[3]);
+    run_selected(extension_tests, argv);
     run_selected(tests, argv);
     run_selected(process_tests, argv);
     run_selected(proc_tests, argv);

@@ -29,3 +29,6 @@ extern int failures;
 extern char *own_path;
 void check(bool good, const char *text, const char *file, int line);
 int status_of(pid_t child);
+void await_file(const char *path, int pidfd);
+/* A program that is linked with extensions.c runs only these. */
+extern const struct test extension_tests[] __attribute__((weak));

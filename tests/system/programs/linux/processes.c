@@ -502,7 +502,7 @@ static void shmdt_detaches_only_segments(void)
 
 enum { FOREIGN_KEY = 0x5e4a };
 
-static void await_file(const char *path, int pidfd)
+void await_file(const char *path, int pidfd)
 {
     CHECK(puts("ready") >= 0 && fflush(stdout) == 0);
     while (access(path, F_OK) != 0)
