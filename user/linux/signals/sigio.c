@@ -23,7 +23,7 @@ static void send_chosen(int signal, int fd, bool has_hung_up)
 {
     const uint64_t detail = signal_own_detail(SIGNAL_OWN_INPUT, (uint64_t)fd << 1 | has_hung_up);
     if (os_control(os_process(), OP_PROCESS_SIGNAL, (uint64_t)signal_from_linux(signal), detail, SIGNAL_MERGE, 0).err ==
-        E_FULL)
+        E_AGAIN)
         (void)shoal_signal_send(getpid(), SIGIO, 0);
 }
 

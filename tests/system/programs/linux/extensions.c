@@ -406,8 +406,9 @@ static void context_switches(void)
     CPU_SET(sched_getcpu(), &one);
     CHECK(sched_setaffinity(0, sizeof one, &one) == 0);
     const pid_t busy = fork();
-    while (busy == 0)
-        continue;
+    if (busy == 0)
+        for (;;)
+            continue;
     const long before = switches_of(getpid(), waits);
     for (int i = 0; i < 100; i++)
         usleep(5000);
