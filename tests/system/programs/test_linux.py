@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusters import booted
+from images import add_image
 from limits import HANG_S
 from sdk_build import TOP, image_with
 
@@ -94,6 +95,13 @@ def test_the_extensions_pass_on_linux(programs, tmp_path):
 @pytest.mark.parametrize("folder", ["/tmp", "/data"])
 def test_the_extensions_pass_on_shoal(cluster, folder):
     assert re.fullmatch(r"[1-9]\d+ tests, 0 failed\n", sh(cluster, f"TMPDIR={folder} extensions"))
+
+
+def test_the_extensions_pass_in_an_image(cluster, tmp_path):
+    (tmp_path / "var").mkdir()
+    (tmp_path / "bin").symlink_to("/shoal/bin")
+    add_image(cluster, "box", tmp_path)
+    assert re.fullmatch(r"[1-9]\d+ tests, 0 failed\n", sh(cluster, "image run box env TMPDIR=/var extensions"))
 
 
 def test_the_state_of_extensions_moves(cluster):

@@ -35,9 +35,11 @@ struct walk {
     } trail[DEPTH_MAX]; /* by depth */
 };
 
+/* Only directories count, because a file that was written in an image has the device that stores it. */
 static bool crosses_mount(const struct walk *w, const struct stat *status)
 {
-    return (w->restrictions & NO_XDEV) && w->directory >= 0 && status->st_dev != w->trail[0].device;
+    return (w->restrictions & NO_XDEV) && w->directory >= 0 && S_ISDIR(status->st_mode) &&
+           status->st_dev != w->trail[0].device;
 }
 
 static void replace_directory(struct walk *w, int fd)
