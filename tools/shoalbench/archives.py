@@ -4,19 +4,17 @@ import contextlib
 import io
 import random
 import statistics
-import subprocess
 import sys
 import tarfile
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from shoalcluster import paths
-
 from . import fleet, harness
 from .row import Row
-from .size.counter import BUILD, FILES, Counter
-from .size.machines import CLUSTER_CONFIGURATION, LIMIT_S, CountedCluster
+from .size.any_release import RELEASE_0_5, counted
+from .size.counter import BUILD
+from .size.machines import CountedCluster
 
 INSTRUCTIONS_RATIO, MEMORY_RATIO, GROWTH_MB = 1.05, 1.1, 1.0
 ROUNDS = 7
@@ -48,17 +46,8 @@ def running(build: Path) -> Iterator[CountedCluster]:
         work = Path(folder)
         for scale in (1, 10):
             write_tree(work / f"tree{scale}.tgz", scale)
-        files = [f"--file=bin/{path.name}={path}" for path in (FILES / "size-mark", *work.glob("*.tgz"))]
-        subprocess.run([sys.executable, Path(paths.TOP, "tools/build/mkimage.py"), "-o", work / "shoal.img",
-                        "--base", build / "shoal.img", *files], check=True)
-        (work / "kernel.elf").symlink_to(build.resolve() / "kernel.elf")
-        counter = Counter(work / "counts.json", "any release", profile=False)
-        with fleet.Fleet("archives", nodes=1, boot="pvh", mem=512, build=folder,
-                         node_settings={"1": {"extra": counter.arguments}},
-                         conf=[[0, line] for line in CLUSTER_CONFIGURATION]) as cluster:
-            cluster.wait_shell(1, LIMIT_S)
-            cluster.wait_quorum([1], LIMIT_S)
-            yield CountedCluster(cluster, {1: counter})
+        with counted(build, [1], work.glob("*.tgz")) as node:
+            yield node
 
 
 def instructions(node: CountedCluster) -> dict[str, float]:
@@ -94,7 +83,7 @@ def compare(release: Path) -> Iterator[Row]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--release", type=Path, default=BUILD / "release-0.5/build", help="the build folder of release 0.5")
+    parser.add_argument("--release", type=Path, default=RELEASE_0_5, help="the build folder of release 0.5")
     options = parser.parse_args()
     return harness.run("archives", {"all": lambda: compare(options.release)})
 

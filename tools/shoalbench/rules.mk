@@ -145,3 +145,5 @@ BENCH_TARGETS += bench-archives
 .PHONY: bench-archives
 bench-archives: setup-bench build $(SIZE_FILES) $(BUILD)/release-0.5.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.archives
+
+bench-jobs: $(SIZE_FILES) $(BUILD)/release-0.5.stamp
