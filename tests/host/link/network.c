@@ -23,7 +23,7 @@ static void give(void *context, void *block, size_t bytes)
 /* A node's clock when the world's is at `at`, and the first moment of the world's at which it is at `at`. */
 static uint64_t clock_at(const struct node *n, uint64_t at)
 {
-    return at + (uint64_t)((int64_t)(at / 1000) * n->clock_ppm / 1000);
+    return at + (uint64_t)((int64_t)at * n->clock_ppm / 1000000); /* rounded once, so it never steps back */
 }
 
 static uint64_t world_at(const struct node *n, uint64_t at)
