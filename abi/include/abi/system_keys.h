@@ -6,6 +6,9 @@
 
 #define SYSTEM_KEY_PREFIX ".shoal/"
 
+/* Each file server fences its writes with one lock under this prefix, so a full lock table still grants those. */
+#define FILE_LEASE_PREFIX SYSTEM_KEY_PREFIX "fs/node/"
+
 /* A name that contains this, a user id and a slash is hidden from all other users but admins. It need not begin the
  * name, so that a handle with a prefix has such names too. */
 #define PRIVATE_KEY_MARK ".shoal-user/"

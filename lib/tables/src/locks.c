@@ -1,5 +1,7 @@
 /* Locks, semaphores, elections and barriers: first come first served, each grant with a fence that is higher than every
  * earlier one. */
+#include <abi/system_keys.h>
+
 #include "state.h"
 
 _Static_assert(TABLES_REQUESTS_MAX <= 1u << FENCE_INDEX_SHIFT, "one entry can grant every request that waits");
@@ -269,6 +271,16 @@ static struct lock lock_for(const struct lock *lock, const struct tables_op *op)
     return now;
 }
 
+static bool has_room(const struct tables *t, bool is_new, struct tables_text name, const struct request *like)
+{
+    const size_t prefix = sizeof FILE_LEASE_PREFIX - 1;
+    if (t->level >= LEVEL_LEASE_RESERVE && !like->delay_ns && name.bytes > prefix &&
+        memcmp(name.at, FILE_LEASE_PREFIX, prefix) == 0)
+        return tables_can_store(t, t->room);
+    return (!is_new || t->locks.count < room_for_locks(t, TABLES_LOCKS_MAX)) &&
+           t->requests.count < room_for_locks(t, TABLES_REQUESTS_MAX) && owners_have_room(t, like) && !room_is_used(t);
+}
+
 static err_t check_lock(const struct tables *t, const struct lock *lock, const struct tables_op *op,
                         const struct request *like)
 {
@@ -281,10 +293,8 @@ static err_t check_lock(const struct tables *t, const struct lock *lock, const s
     bool passes = can_hold(&now, mode, 1) && (mode == TABLES_PARTY || !now.waiters);
     if (op->lock.try_only && !passes)
         return E_BUSY;
-    if ((!lock && t->locks.count >= room_for_locks(t, TABLES_LOCKS_MAX)) ||
-        t->requests.count >= room_for_locks(t, TABLES_REQUESTS_MAX) ||
-        now.holders + now.waiters >= TABLES_REQUESTS_MAX || (!passes && t->waiters >= TABLES_REQUESTS_MAX) ||
-        !owners_have_room(t, like) || room_is_used(t))
+    if (now.holders + now.waiters >= TABLES_REQUESTS_MAX || (!passes && t->waiters >= TABLES_REQUESTS_MAX) ||
+        !has_room(t, !lock, op->lock.name, like))
         return E_FULL;
     return E_OK;
 }

@@ -147,6 +147,23 @@ static void test_locks(void)
     CHECK(tables_lock_next(r.t, text(""), &view) && tables_lock_next(r.t, text("l"), &view));
 }
 
+static void test_a_full_table_grants_file_leases_from_level_7(void)
+{
+    char name[32];
+    for (uint32_t level = 6; level <= 7; level++) {
+        replica_open(&r);
+        tables_begin_at_level(r.t, level);
+        join(&r, 1, 1);
+        for (uint32_t i = 0; i < TABLES_REQUESTS_MAX; i++) {
+            snprintf(name, sizeof(name), "m%u", i % TABLES_LOCKS_MAX);
+            CHECK_EQUAL(share(100 + i / TABLES_OWNER_MAX, name, 0), E_OK);
+        }
+        CHECK_EQUAL(share(9, ".shoal/fs/flock/7/1", 0), E_FULL);
+        CHECK_EQUAL(share(100, ".shoal/fs/node/1", 0), level == 7 ? E_OK : E_FULL);
+        replica_close(&r);
+    }
+}
+
 /* What one process, or all together, may ask for: nobody fills the table for the others. */
 static void test_no_process_takes_all_locks(void)
 {
@@ -549,6 +566,7 @@ int main(void)
     FRESH(test_entries_out_of_form);
     FRESH(test_steps_out_of_form);
     FRESH(test_an_empty_value_is_compared);
+    RUN(test_a_full_table_grants_file_leases_from_level_7);
     RUN(test_memory_ends_anywhere);
     return 0;
 }

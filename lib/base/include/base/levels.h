@@ -54,3 +54,4 @@
 #define LEVEL_SEALS          7u /* of files in checkpoints */
 #define LEVEL_LARGE_JOBS     7u /* specifications in parts, in the tables and the history */
 #define LEVEL_TASK_STARTS    7u /* the record of a task has the time at which it started */
+#define LEVEL_LEASE_RESERVE  7u /* a full lock table still grants the leases of file servers */

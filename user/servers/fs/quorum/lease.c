@@ -13,7 +13,8 @@
  * 4. While the lock table is too full to grant the lock, the lease is *unavailable*. The refusal then counts as a
  *    confirmation, so that /data stays writable. The server cannot learn whether it has lost such a lease, so it
  *    assumes that at each new epoch, and when the lock service does not answer. A successor that begins no epoch is
- *    protected only while the old holder cannot reach that service. */
+ *    protected only while the old holder cannot reach that service. From format level 7 on, the tables keep a
+ *    reserve for these locks (FILE_LEASE_PREFIX). */
 #include "quorum/lease.h"
 
 static struct lock_name lease_name(const struct fs *fs)
