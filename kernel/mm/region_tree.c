@@ -1,11 +1,10 @@
 /* The regions of a process, by address: a list to step through them, and an AVL tree to search them. Each node knows
  * the room below it and the widest such room in its subtree, so finding free addresses takes logarithmic time too. */
+#include <abi/address_space.h>
 #include <kernel/debug.h>
 
 #include "vm_local.h"
 
-#define MAP_FIRST  0x0000100000000000ull /* where the kernel places what has no address of its own */
-#define MAP_END    0x0000700000000000ull
 #define HEIGHT_MAX 52 /* of an AVL tree with a region for every page */
 
 static int height(const struct region *r)
@@ -16,8 +15,8 @@ static int height(const struct region *r)
 /* The first address that the kernel would choose above a node of the list. */
 static uint64_t free_above(const struct process *p, const struct list *node)
 {
-    return node == &p->regions ? MAP_FIRST
-                               : larger(MAP_FIRST, container_of(node, struct region, node)->end + PAGE_BYTES);
+    return node == &p->regions ? LOW_MAPS_VA
+                               : larger(LOW_MAPS_VA, container_of(node, struct region, node)->end + PAGE_BYTES);
 }
 
 static void measure_room(struct region *r, const struct list *below)
@@ -124,16 +123,29 @@ void region_remove(struct region *r)
     list_remove(&r->node);
 }
 
-static const struct region *lowest_with_room(const struct region *r, uint64_t bytes)
+/* Only addresses from `first` on count. */
+static const struct region *lowest_with_room(const struct region *r, uint64_t first, uint64_t bytes)
 {
-    while (r && (widest(r->child[0]) > bytes || r->room <= bytes))
-        r = r->child[widest(r->child[0]) <= bytes];
-    return r;
+    for (; widest(r) > bytes; r = r->child[1]) {
+        if (r->start <= first + bytes)
+            continue;
+        const struct region *lower = lowest_with_room(r->child[0], first, bytes);
+        if (lower || r->room > bytes)
+            return lower ? lower : r;
+    }
+    return NULL;
+}
+
+static uint64_t room_between(const struct process *p, uint64_t first, uint64_t end, uint64_t bytes)
+{
+    const struct region *r = lowest_with_room(p->region_tree, first, bytes);
+    const uint64_t at = larger(first, free_above(p, r ? r->node.prev : p->regions.prev));
+    return at + bytes < end ? at : 0;
 }
 
 uint64_t region_room(const struct process *p, uint64_t bytes)
 {
-    const struct region *r = lowest_with_room(p->region_tree, bytes);
-    const uint64_t at = free_above(p, r ? r->node.prev : p->regions.prev);
-    return at + bytes < MAP_END ? at : 0;
+    const bool maps_high = p->region_tree && container_of(p->regions.prev, struct region, node)->start >= HIGH_MAPS_VA;
+    const uint64_t at = maps_high ? room_between(p, HIGH_MAPS_VA, USER_END, bytes) : 0;
+    return at ? at : room_between(p, LOW_MAPS_VA, STARTUP_VA, bytes);
 }

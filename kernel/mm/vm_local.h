@@ -45,7 +45,7 @@ static inline uint32_t age_of(uint64_t slot)
 /* ---- region_tree.c. A region's addresses change only while it is removed. ---- */
 void region_insert(struct region *r);
 void region_remove(struct region *r);
-/* The lowest free addresses for `bytes`, with an unmapped page on both sides; 0: none. */
+/* Free addresses for `bytes` by the rule of abi/address_space.h, with an unmapped page on both sides; 0: none. */
 uint64_t region_room(const struct process *p, uint64_t bytes);
 
 static inline struct region *region_next(const struct region *r)

@@ -1,4 +1,6 @@
 /* From the first instruction to os_main. */
+#include <abi/address_space.h>
+#include <abi/paging.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -36,11 +38,23 @@ uint32_t os_level(void)
     return the_startup->level;
 }
 
+/* A program whose link defines this symbol gets all its mappings from HIGH_MAPS_VA on. */
+extern const char os_maps_high[] __attribute__((weak));
+
+static err_t map_first_high_region(void)
+{
+    uint64_t at;
+    return os_vm_map(os_process(), HANDLE_NONE, 0, PAGE_BYTES, HIGH_MAPS_VA, VM_PRIVATE | VM_CHANGEABLE | VM_FIXED,
+                     &at);
+}
+
 _Noreturn void os_start(const struct startup *startup)
 {
     if (startup->magic != STARTUP_MAGIC)
         os_exit(1, 127); /* nothing to report it with: whoever made this process got the contract wrong */
     the_startup = startup;
+    if (os_maps_high && map_first_high_region() != E_OK)
+        os_exit(1, 127);
     thread_first(startup);
     os_main(startup);
 }

@@ -1,5 +1,6 @@
 /* Threads and thread-local storage. The area of a thread, from low to high: guard page, stack, TLS block, struct
  * os_thread (variant II of the TLS ABI: the block ends where the thread pointer points). */
+#include <abi/address_space.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -74,9 +75,10 @@ static err_t thread_area(uint64_t stack_bytes, struct os_memory *area_out)
 
 /* Where IPC buffers are put: a region of its own, slots used in turn, so that a new buffer does not meet what the
  * kernel placed, nor one whose thread is just ending. The region doubles when it is crowded. */
-#define IPC_REGION      0x0000060000000000ull
 #define IPC_SLOTS_FIRST 4096u
-#define IPC_SLOTS_MAX   (1u << 24)
+#define IPC_SLOTS_MAX   (1u << 21)
+#define IPC_SLOT_BYTES  (4 * PAGE_BYTES)
+_Static_assert(IPC_BUFFERS_VA + IPC_SLOTS_MAX * IPC_SLOT_BYTES <= HEAP_VA, "the heap follows");
 
 static err_t thread_object(struct os_thread *thread, uint32_t priority)
 {
@@ -84,7 +86,7 @@ static err_t thread_object(struct os_thread *thread, uint32_t priority)
     for (uint32_t slots = __atomic_load_n(&slot_count, __ATOMIC_RELAXED);; slots *= 2) {
         for (uint32_t tries = 0; tries < slots / 2; tries++) {
             uint64_t slot = __atomic_fetch_add(&next_slot, 1, __ATOMIC_RELAXED) % slots;
-            uint64_t at = IPC_REGION + slot * 4 * PAGE_BYTES;
+            uint64_t at = IPC_BUFFERS_VA + slot * IPC_SLOT_BYTES;
             err_t err = os_create(os_budget(), OBJECT_THREAD, os_process(), at, priority, &thread->handle);
             if (err != E_EXISTS) {
                 thread->ipc = (struct ipc_buffer *)at;

@@ -203,6 +203,7 @@ void proc_publish(void); /* tells monitors where the layout's parts are */
 /* ---- memory.c, vdso.c ---- */
 
 void break_begin(uint64_t address);
+bool meets_runtime_area(uint64_t at, uint64_t bytes);
 const void *vdso_image(void);
 void vdso_refresh(void);
 

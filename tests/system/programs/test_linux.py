@@ -13,7 +13,7 @@ from images import add_image
 from limits import HANG_S
 from sdk_build import TOP, image_with
 
-CALLS = [TOP / "tests/system/programs/linux" / name for name in ("calls.c", "processes.c", "proc.c")]
+CALLS = [TOP / "tests/system/programs/linux" / name for name in ("calls.c", "processes.c", "proc.c", "mappings.c")]
 GLIBC = ["ld-linux-x86-64.so.2", "libc.so.6", "libgcc_s.so.1"]
 IN_BIN = ["-Wl,--dynamic-linker=/bin/ld-linux-x86-64.so.2,-rpath,/bin,--disable-new-dtags"]
 BUILDS = {"glibc-static": ["gcc", "-static", *CALLS],

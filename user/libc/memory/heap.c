@@ -1,5 +1,6 @@
 /* sbrk: one region that grows upward. The steps grow with the heap, so that a large one needs few.
  */
+#include <abi/address_space.h>
 #include <abi/paging.h>
 #include <errno.h>
 #include <malloc.h>
@@ -13,20 +14,25 @@
 
 #include "memory/mapping.h"
 
-#define STEP_BYTES   (256ull * 1024)
-#define MAPPINGS_END 0x0000700000000000ull
+#define STEP_BYTES (256ull * 1024)
 
 static uint64_t heap_end = HEAP_VA;    /* what the program has */
 static uint64_t heap_mapped = HEAP_VA; /* what is mapped */
 
-/* The heap, and the mappings that the kernel placed. */
-static uint64_t counted_bytes(bool only_data)
+static uint64_t mapped_bytes(uint64_t start, uint64_t end, bool only_data)
 {
-    uint64_t total = heap_end - HEAP_VA;
-    for (struct region_info r = {.end = HEAP_VA + HEAP_BYTES}; region_next(r.end, MAPPINGS_END, &r);)
+    uint64_t total = 0;
+    for (struct region_info r = {.end = start}; region_next(r.end, end, &r);)
         if (!only_data || ((r.flags & VM_WRITE) && (r.flags & VM_PRIVATE)))
             total += r.end - r.start;
     return total;
+}
+
+/* The heap, and the mappings that the kernel placed. */
+static uint64_t counted_bytes(bool only_data)
+{
+    return heap_end - HEAP_VA + mapped_bytes(LOW_MAPS_VA, STARTUP_VA, only_data) +
+           mapped_bytes(HIGH_MAPS_VA, UINT64_MAX, only_data);
 }
 
 static bool within_limit(int resource, uint64_t bytes)

@@ -1,4 +1,5 @@
 /* fork: the process server provides a pid and a Budget, and the kernel copies the process onto it. */
+#include <abi/address_space.h>
 #include <abi/clone.h>
 #include <fcntl.h>
 #include <idl/process.h>

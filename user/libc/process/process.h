@@ -101,9 +101,6 @@ void limits_save_more(struct inherited_more *to);
 void limits_apply(handle_t process);
 
 /* --- heap.c --- */
-/* Below what the kernel chooses from when it places mappings, so that growth never meets one. */
-#define HEAP_VA    0x0000080000000000ull
-#define HEAP_BYTES 0x0000040000000000ull
 /* May that much more be mapped? `needs_pages`: it is meant to be written, so the process will pay for it. */
 bool memory_may_grow(uint64_t bytes, bool needs_pages);
 bool data_may_grow(uint64_t bytes); /* only RLIMIT_DATA */

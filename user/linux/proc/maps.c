@@ -22,8 +22,11 @@ static err_t next_region(pid_t pid, struct region *r)
     if (pid != getpid())
         return proc_error(process_region(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, address, &r->offset,
                                          &r->info, sizeof r->info, NULL, &r->name, sizeof r->name, NULL));
-    if (os_control(os_process(), OP_PROCESS_REGION, address, (uint64_t)&r->info, 0, 0).err)
-        return E_NO_ENTRY;
+    r->info.end = address;
+    do {
+        if (os_control(os_process(), OP_PROCESS_REGION, r->info.end, (uint64_t)&r->info, 0, 0).err)
+            return E_NO_ENTRY;
+    } while (meets_runtime_area(r->info.start, PAGE_BYTES));
     mapped_file_at(r->info.start, &r->offset, &r->name);
     return E_OK;
 }

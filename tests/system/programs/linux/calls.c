@@ -723,6 +723,7 @@ int main(int argc, char **argv)
     run_selected(tests, argv);
     run_selected(process_tests, argv);
     run_selected(proc_tests, argv);
+    run_selected(mapping_tests, argv);
     printf("%d tests, %d failed\n", run, failed);
     return failed != 0;
 }

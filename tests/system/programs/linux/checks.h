@@ -1,4 +1,4 @@
-/* Between calls.c, processes.c and proc.c, which are one program. */
+/* Between calls.c, processes.c, proc.c and mappings.c, which are one program. */
 #pragma once
 
 #include <errno.h>
@@ -20,7 +20,7 @@ struct test {
     {                                                                                                                  \
 #function, function                                                                                            \
     }
-extern const struct test process_tests[], proc_tests[];
+extern const struct test process_tests[], proc_tests[], mapping_tests[];
 /* Prints "ready", and holds objects of a kind until the file `argument` exists. */
 int hold_objects(const char *kind, const char *argument);
 int hold_root(const char *stop);
