@@ -1,4 +1,8 @@
 /* Operations of Processes. */
+#include <abi/residence.h>
+#include <base/compare.h>
+#include <kernel/mm.h>
+
 #include "control_local.h"
 
 static struct process *process_of(struct control *c)
@@ -167,6 +171,32 @@ err_t control_PROCESS_REGION(struct control *c)
         info.memory_flags = r->memory->flags;
     }
     return copy_to_user(c->b, &info, sizeof(info));
+}
+
+static uint8_t residence_of(const struct region *r, uint64_t page)
+{
+    const struct page_entry e = arch_aspace_lookup(&r->process->aspace, page);
+    if (e.flags & PAGE_PRIVATE)
+        return page_is_shared(e.phys) ? RESIDENCE_INHERITED : RESIDENCE_OWN;
+    if (e.flags)
+        return r->memory ? RESIDENCE_VIEWED : RESIDENCE_LOADED;
+    const uint64_t index = (r->offset + (page - r->start)) / PAGE_BYTES;
+    return r->memory && memory_resident_frame(r->memory, index) != PAGE_NONE ? RESIDENCE_LOADED : RESIDENCE_ABSENT;
+}
+
+/* One call covers one page table, or all the zeros that a missing table would show. */
+err_t control_PROCESS_RESIDENCE(struct control *c)
+{
+    uint8_t states[RESIDENCE_PAGES] = {0};
+    const struct region *r = process_of(c)->ending ? NULL : vm_region(process_of(c), c->a);
+    if (!r || c->a % PAGE_BYTES || !c->b)
+        return r ? E_INVALID : E_NOT_FOUND;
+    const uint32_t missing = r->memory ? 0 : arch_aspace_tables_needed(&r->process->aspace, c->a);
+    const uint64_t span = PAGE_BYTES << 9 * larger(missing, 1);
+    c->value = smaller(c->b, smaller(r->end - c->a, span - c->a % span) / PAGE_BYTES);
+    for (uint64_t i = 0; !missing && i < c->value; i++)
+        states[i] = residence_of(r, c->a + i * PAGE_BYTES);
+    return copy_to_user(c->c, states, smaller(c->value, sizeof states));
 }
 
 err_t control_PROCESS_REMAP(struct control *c)

@@ -1,6 +1,5 @@
 /* Memory mappings. The kernel's regions are the only record of what is mapped. */
 #include <stdarg.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "memory/mapping.h"
@@ -238,13 +237,4 @@ int msync(void *at, size_t bytes, int flags)
     if ((flags & MS_INVALIDATE) && marked_bytes(MARK_LOCKED, (uint64_t)at, bytes))
         return libc_fail(EBUSY);
     return libc_result(views_sync((uint64_t)at, pages_up(bytes)));
-}
-
-/* Nothing is ever paged out, so no mapped page has to be read from a disk. */
-int mincore(void *at, size_t bytes, unsigned char *resident)
-{
-    if (pages_apply(at, bytes, PAGES_CHECK))
-        return -1;
-    memset(resident, 1, pages_up(bytes) / PAGE_BYTES);
-    return 0;
 }

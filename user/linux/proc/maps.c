@@ -3,6 +3,7 @@
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/page_counts.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -63,24 +64,50 @@ int write_mappings(FILE *to, const struct proc_subject *s)
     return after_last(err);
 }
 
-static void write_resident(FILE *to, uint64_t pages)
+/* In pages. */
+struct sizes {
+    uint64_t shared_clean, shared_dirty, private_dirty, anonymous, locked;
+};
+
+static struct sizes all_private(uint64_t pages)
 {
-    static const struct {
+    return (struct sizes){.private_dirty = pages, .anonymous = pages};
+}
+
+/* False: only the sum for the whole process is known. */
+static bool add_sizes(pid_t pid, const struct region_info *i, struct sizes *sum)
+{
+    struct shoal_page_counts c;
+    if (pid != getpid() || !shoal_count_pages(i->start, i->end, &c))
+        return false;
+    const bool stores_to_memory = (i->flags & (VM_WRITE | VM_PRIVATE)) == VM_WRITE;
+    *(stores_to_memory ? &sum->shared_dirty : &sum->shared_clean) += c.pages[RESIDENCE_VIEWED];
+    sum->shared_dirty += c.pages[RESIDENCE_INHERITED];
+    sum->private_dirty += c.pages[RESIDENCE_OWN];
+    sum->anonymous += c.pages[RESIDENCE_INHERITED] + c.pages[RESIDENCE_OWN];
+    sum->locked += c.locked_pages;
+    return true;
+}
+
+static void write_resident(FILE *to, struct sizes s)
+{
+    const uint64_t resident = s.shared_clean + s.shared_dirty + s.private_dirty;
+    const struct {
         const char *name;
-        bool counts;
-    } rows[] = {{"Rss:", true},
-                {"Pss:", true},
-                {"Shared_Clean:", false},
-                {"Shared_Dirty:", false},
-                {"Private_Clean:", false},
-                {"Private_Dirty:", true},
-                {"Referenced:", true},
-                {"Anonymous:", true},
-                {"Swap:", false},
-                {"SwapPss:", false},
-                {"Locked:", false}};
+        uint64_t pages;
+    } rows[] = {{"Rss:", resident},
+                {"Pss:", resident},
+                {"Shared_Clean:", s.shared_clean},
+                {"Shared_Dirty:", s.shared_dirty},
+                {"Private_Clean:", 0},
+                {"Private_Dirty:", s.private_dirty},
+                {"Referenced:", resident},
+                {"Anonymous:", s.anonymous},
+                {"Swap:", 0},
+                {"SwapPss:", 0},
+                {"Locked:", s.locked}};
     for (size_t i = 0; i < COUNT_OF(rows); i++)
-        fprintf(to, "%-16s%8llu kB\n", rows[i].name, rows[i].counts ? pages * PAGE_BYTES / 1024 : 0);
+        fprintf(to, "%-16s%8llu kB\n", rows[i].name, rows[i].pages * PAGE_BYTES / 1024);
 }
 
 static uint64_t usable_pages(const struct region_info *i)
@@ -88,7 +115,7 @@ static uint64_t usable_pages(const struct region_info *i)
     return i->flags & VM_READ ? (i->end - i->start) / PAGE_BYTES : 0;
 }
 
-/* The kernel counts resident pages for a whole process. They are divided by size, so only their sum is exact. */
+/* Where only the sum of the resident pages is known, it is divided by size. */
 int write_mapping_sizes(FILE *to, const struct proc_subject *s)
 {
     struct process_details d;
@@ -108,7 +135,8 @@ int write_mapping_sizes(FILE *to, const struct proc_subject *s)
         write_region(to, s->pid, &r);
         fprintf(to, "Size:           %8lu kB\nKernelPageSize:        4 kB\nMMUPageSize:           4 kB\n",
                 (r.info.end - r.info.start) / 1024);
-        write_resident(to, share);
+        struct sizes sizes = {0};
+        write_resident(to, add_sizes(s->pid, &r.info, &sizes) ? sizes : all_private(share));
         fprintf(to, "VmFlags: %s%s%s\n", r.info.flags & VM_READ ? "rd " : "", r.info.flags & VM_WRITE ? "wr " : "",
                 r.info.flags & VM_EXEC ? "ex " : "");
     }
@@ -120,7 +148,11 @@ int write_mapping_sums(FILE *to, const struct proc_subject *s)
     struct process_details d;
     if (shoal_process_details(s->pid, &d))
         return errno;
+    struct sizes sum = {0};
+    bool is_counted = s->pid == getpid();
+    for (struct region r = {0}; is_counted && !next_region(s->pid, &r);)
+        is_counted = add_sizes(s->pid, &r.info, &sum);
     fputs("00000000-7ffffffff000 ---p 00000000 00:00 0 [rollup]\n", to);
-    write_resident(to, d.usage.resident_bytes / PAGE_BYTES);
+    write_resident(to, is_counted ? sum : all_private(d.usage.resident_bytes / PAGE_BYTES));
     return 0;
 }
