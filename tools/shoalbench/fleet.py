@@ -99,3 +99,7 @@ def wait_leadership(cluster, asked=1):
 
 def leader_of(cluster, asked=1):
     return wait_leadership(cluster, asked)[0]
+
+
+def scheduler_of(cluster: Cluster) -> int:
+    return int(re.findall(r"\((\d+)\.", run(cluster, 1, "elect .shoal/jobs/scheduler"))[0])

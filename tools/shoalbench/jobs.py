@@ -4,7 +4,6 @@ import contextlib
 import functools
 import json
 import os
-import re
 import statistics
 import sys
 import time
@@ -15,7 +14,7 @@ from shoalcluster import paths
 from shoalcluster.client import Cluster
 
 from . import harness, job_costs, slurm, steps
-from .fleet import MACHINE, NODES, Fleet, log, run
+from .fleet import MACHINE, NODES, Fleet, log, run, scheduler_of
 from .row import Row
 
 LEASE_S = 5.0
@@ -54,7 +53,7 @@ def task_rate(cluster: Cluster, tasks: int) -> float:
 
 def roles(cluster: Cluster) -> dict[int, str]:
     leader = next(row["node"] for row in json.loads(shell(cluster, "nodes --json")) if row["leader"])
-    scheduler = int(re.findall(r"\((\d+)\.", shell(cluster, "elect .shoal/jobs/scheduler"))[0])
+    scheduler = scheduler_of(cluster)
     return {node: " and ".join(["leader"] * (node == leader) + ["scheduler"] * (node == scheduler)) or "follower"
             for node in NODES}
 
