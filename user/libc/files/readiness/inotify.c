@@ -1,10 +1,9 @@
 /* inotify: a queue in the names server of this node. A watch is added through the server of its path. */
 #include <base/levels.h>
 #include <fcntl.h>
-#include <idl/cluster.h>
 #include <idl/inotify.h>
-#include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/format_level.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
@@ -19,14 +18,6 @@ struct watching {
     uint32_t mask, watch;
 };
 
-static bool checkpoints_lack_queues(void)
-{
-    uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
-    uint32_t level;
-    return !cluster_versions(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &level, rows, sizeof rows, NULL) &&
-           level < LEVEL_SPECIAL_FILES;
-}
-
 /* During an upgrade, a movable task goes without inotify as before, so that it stays movable. */
 int inotify_init1(int flags)
 {
@@ -37,7 +28,7 @@ int inotify_init1(int flags)
     const err_t err = inotify_create(mount_local_names(), DEADLINE_NEVER, &is_movable, &queue);
     if (err)
         return err == E_FULL ? libc_fail(ENFILE) : libc_result(err);
-    if (is_movable && checkpoints_lack_queues()) {
+    if (is_movable && shoal_level_is_below(LEVEL_SPECIAL_FILES)) {
         os_handle_close(queue);
         return libc_fail(ENOSYS);
     }
