@@ -11,6 +11,6 @@ enum file_seal {
     SEALS_ALLOWED = 128 /* stored with the seals of a file that takes them */
 };
 
-/* From LEVEL_SEALS on, saved_node.reference of a regular file has the stored seals in its second byte. */
+/* From LEVEL_LINUX_STATE on, saved_node.reference of a regular file has the stored seals in its second byte. */
 #define SAVED_SEALS_SHIFT 8
 #define SAVED_SEALS_MASK  0xff00ull

@@ -3,6 +3,7 @@
 #include <abi/directory.h>
 #include <abi/file_seals.h>
 #include <abi/mounts.h>
+#include <abi/pipe_packets.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <errno.h>
@@ -401,11 +402,18 @@ static handle_t open_pipe(const struct saved_file *saved)
                                     record_of(bytes)->bytes - done, &written),
                          path);
         }
+        IMAGE_EACH (const struct pipe_packet, list, RECORD_PACKETS, ID_PIPE + saved->pipe)
+            must_for(server_load(write_end, (enum saved_kind)SAVED_PACKETS, mover.task, list, record_of(list)->bytes,
+                                 HANDLE_NONE, NULL, NULL),
+                     path);
         map_set(&pipes, saved->pipe, 0, ends = (uint64_t)write_end << 32 | read_end);
     }
+    handle_t end = (handle_t)(saved->flags & OPEN_READ ? ends : ends >> 32);
     if (saved->node)
-        return open_named_pipe(saved, saved->flags);
-    return (handle_t)(saved->flags & OPEN_READ ? ends : ends >> 32);
+        end = open_named_pipe(saved, saved->flags & ~OPEN_DIRECT);
+    if (saved->flags & OPEN_DIRECT)
+        must_for(file_flags(end, DEADLINE_NEVER, OPEN_DIRECT, OPEN_DIRECT, NULL), path);
+    return end;
 }
 
 /* A timer has expired as often as it would have without the pause. */

@@ -1,6 +1,7 @@
 /* Saves what servers keep for a frozen task. An Endpoint that is of no kind named here refuses the checkpoint. */
 #include <abi/directory.h>
 #include <abi/file_seals.h>
+#include <abi/pipe_packets.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <idl/file.h>
@@ -49,6 +50,12 @@ static void save_pipe(const struct object *o, const struct saved_file *file)
         try_again("has a pipe that is overfull");
     if (!found)
         save_all(o, SAVED_BYTES, RECORD_BYTES, ID_PIPE + file->pipe);
+    struct answer packets;
+    const bool has_packets = !found && server_save(o->copy, (enum saved_kind)SAVED_PACKETS, mover.task, 0, &packets);
+    if (!mover.has_level_7 && (has_packets || file->flags & OPEN_DIRECT))
+        refuse("has a packet pipe, which needs format level 7");
+    if (has_packets)
+        image_add(RECORD_PACKETS, ID_PIPE + file->pipe, packets.record, packets.bytes);
     map_set(&pipe_ends, file->pipe, 0, file->ends);
     map_set(&pipe_ends_found, file->pipe, 0, found + 1);
 }

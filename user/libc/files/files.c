@@ -155,6 +155,8 @@ static int adopt(const struct opening *o, uint32_t device, int flags)
     int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
     if (o->kind == FILE_SOCKET && !(flags & O_PATH))
         error = ENXIO;
+    if (o->kind == FILE_PIPE && flags & O_DIRECT) /* as on Linux, only fcntl can set it */
+        error = EINVAL;
     if (!error && flags & O_DIRECT && file_set_direct(file, true))
         error = errno;
     if (flags & (O_CREAT | O_TRUNC))
@@ -288,16 +290,22 @@ int creat(const char *path, mode_t mode)
 int pipe2(int ends[2], int flags)
 {
     handle_t read_end, write_end;
-    if (flags & ~(O_CLOEXEC | O_NONBLOCK))
+    if (flags & ~(O_CLOEXEC | O_NONBLOCK | O_DIRECT))
         return libc_fail(EINVAL);
     err_t err = names_pipe(mount_local_names(), DEADLINE_NEVER, &read_end, &write_end);
     if (err)
         return err == E_FULL ? libc_fail(ENFILE) : libc_result(err);
-    int reader = fd_open(read_end, FILE_PIPE, O_RDONLY | flags, 0);
-    int writer = fd_open(write_end, FILE_PIPE, O_WRONLY | flags, 0);
+    int reader = fd_open(read_end, FILE_PIPE, O_RDONLY | (flags & ~O_DIRECT), 0);
+    int writer = fd_open(write_end, FILE_PIPE, O_WRONLY | (flags & ~O_DIRECT), 0);
     if (reader < 0 || writer < 0) {
         close(reader < 0 ? writer : reader);
         return libc_fail(EMFILE);
+    }
+    if (flags & O_DIRECT && fcntl(writer, F_SETFL, flags)) {
+        const int error = errno;
+        close(reader);
+        close(writer);
+        return libc_fail(error);
     }
     ends[0] = reader;
     ends[1] = writer;

@@ -67,7 +67,7 @@ bool files_may_have_record_locks(void);
 int file_pipe_capacity(struct open_file *file, uint32_t wanted);
 /* Tells the server about a change of O_APPEND. */
 int file_set_append(struct open_file *file, bool append);
-/* The same for O_DIRECT, which only regular files take. */
+/* The same for O_DIRECT, which only regular files and pipes take. */
 int file_set_direct(struct open_file *file, bool direct);
 /* After data was written or the length changed. */
 err_t file_modified(struct open_file *file);

@@ -7,9 +7,10 @@
 #include <sys/param.h>
 
 #include "files/io/joined_ring.h"
+#include "files/io/spare_buffers.h"
 #include "socket_private.h"
 
-enum { PIECES_MAX = 1024, SPARE_BUFFERS = 4 };
+enum { PIECES_MAX = 1024 };
 /* MSG_CONFIRM is a hint, and so is MSG_MORE except for UDP. A send that may wait always waits for all. */
 #define SEND_FLAGS    (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_EOR | MSG_MORE | MSG_CONFIRM | MSG_WAITALL)
 #define RECEIVE_FLAGS (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_PEEK | MSG_WAITALL | MSG_TRUNC | MSG_CMSG_CLOEXEC | MSG_MORE)
@@ -22,35 +23,6 @@ struct transfer {
     uint32_t flags, parcel;
     struct socket_address address;
 };
-
-static struct os_mutex spare_lock;
-static struct os_memory spare[SPARE_BUFFERS];
-static unsigned spare_count;
-
-/* Never waits for the lock, whose holder may not exist after fork. */
-static err_t buffer_take(struct os_memory *buffer_out)
-{
-    buffer_out->at = NULL;
-    if (os_mutex_try(&spare_lock)) {
-        if (spare_count > 0)
-            *buffer_out = spare[--spare_count];
-        os_mutex_unlock(&spare_lock);
-    }
-    return buffer_out->at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, buffer_out);
-}
-
-static void buffer_return(struct os_memory *buffer)
-{
-    bool kept = false;
-    if (os_mutex_try(&spare_lock)) {
-        kept = spare_count < SPARE_BUFFERS;
-        if (kept)
-            spare[spare_count++] = *buffer;
-        os_mutex_unlock(&spare_lock);
-    }
-    if (!kept)
-        os_memory_destroy(buffer);
-}
 
 enum copy { GATHER, SCATTER };
 
@@ -130,13 +102,13 @@ static err_t send_by_message(struct transfer *t, uint32_t *sent_out)
         return socket_send(t->file->handle, DEADLINE_NEVER, flags, t->parcel, &t->address, address_bytes, data, bytes,
                            sent_out);
     }
-    err_t err = buffer_take(&buffer);
+    err_t err = libc_buffer_take(&buffer);
     if (err != E_OK)
         return err;
     copy_pieces(t, buffer.at, bytes, GATHER);
     err = socket_send_bulk(t->file->handle, DEADLINE_NEVER, flags, t->parcel, &t->address, address_bytes, buffer.handle,
                            0, bytes, sent_out);
-    buffer_return(&buffer);
+    libc_buffer_return(&buffer);
     return err;
 }
 
@@ -241,7 +213,7 @@ static err_t receive_inline(struct transfer *t, uint32_t flags, uint32_t bytes, 
 static err_t receive_lent(struct transfer *t, uint32_t bytes, uint32_t *whole_out)
 {
     struct os_memory buffer;
-    err_t err = buffer_take(&buffer);
+    err_t err = libc_buffer_take(&buffer);
     if (err != E_OK)
         return err;
     err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags | partial_flag(t), buffer.handle, 0, bytes,
@@ -251,7 +223,7 @@ static err_t receive_lent(struct transfer *t, uint32_t bytes, uint32_t *whole_ou
         if (!(t->flags & SOCKET_PEEK))
             t->file->short_input = *whole_out <= SOCKET_RECEIVE_DATA_MAX / 2;
     }
-    buffer_return(&buffer);
+    libc_buffer_return(&buffer);
     return err;
 }
 

@@ -144,7 +144,8 @@ LINUX_CALL(dup3, int from, int to, int flags)
 
 LINUX_CALL(pipe2, int *ends, int flags)
 {
-    return result(pipe2(writable(ends, 2 * sizeof *ends), descriptor_flags(flags)));
+    const int native = descriptor_flags(flags & ~LINUX_O_DIRECT) | (flags & LINUX_O_DIRECT ? O_DIRECT : 0);
+    return result(pipe2(writable(ends, 2 * sizeof *ends), native));
 }
 
 LINUX_CALL(pipe, int *ends)
@@ -256,7 +257,7 @@ static long control_seals(int fd, bool adds, uint32_t added)
     uint32_t seals = 0;
     if (!shoal_fd_allows(fd, F_OK))
         return -EBADF;
-    if (shoal_level_is_below(LEVEL_SEALS))
+    if (shoal_level_is_below(LEVEL_LINUX_STATE))
         return -EINVAL;
     if (adds && !shoal_fd_allows(fd, W_OK))
         return -EPERM;

@@ -9,6 +9,8 @@
 
 #include "../linux.h"
 
+#define LINUX_O_DIRECT 0x4000
+
 enum {
     LINUX_AT_FDCWD = -100,
     LINUX_AT_SYMLINK_NOFOLLOW = 0x100,

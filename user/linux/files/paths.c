@@ -7,7 +7,7 @@
 
 #include "files.h"
 
-enum { LINUX_O_DIRECT = 0x4000, LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
+enum { LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
 
 static const struct flag_pair open_flags[] = {{1, O_WRONLY},
                                               {2, O_RDWR},

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "paths/nodes.h"
-#include "pipes/pipe.h"
+#include "pipes/packets.h"
 #include "pipes/rings.h"
 #include "table.h"
 #include <bundle/tree.h>
@@ -64,7 +64,8 @@ struct pipe_state {
     bool has_gap; /* bytes that were read ahead are lost, and no reader has been told */
     bool written; /* since its watchers were last told */
     struct watch_source watchers;
-    uint32_t node; /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
+    uint32_t node;        /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
+    uint32_t packet_page; /* holds its struct packets, once an end has had OPEN_DIRECT */
     struct pipe pipe;
     struct ring_state ring;
 };
@@ -74,6 +75,7 @@ enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, W
 
 struct waiter {
     uint8_t op;
+    bool writes_packet;
     uint32_t pipe, count;
     struct open_file *end; /* of WAITER_READ_BULK, if it reads ahead and is still open */
     uint32_t page;         /* WAITER_WRITE: the data */
@@ -264,6 +266,8 @@ void open_closed(uint64_t badge);
 
 /* pipes.c */
 void pipes_init(uint32_t pipes, uint32_t waiters);
+struct packets *pipes_packets(const struct pipe_state *p); /* NULL until pipes_allow_packets */
+err_t pipes_allow_packets(struct pipe_state *p);
 /* The pipe of an end, with its bytes taken back from a ring. */
 struct pipe_state *pipe_of(const struct open_file *file);
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out);

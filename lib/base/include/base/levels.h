@@ -51,7 +51,7 @@
 #define LEVEL_PLANNING       7u /* licenses, maintenance windows, and the node lists and states of partitions */
 #define LEVEL_JOB_RANGES     7u /* a job has a range of nodes, or a minimum time limit */
 #define LEVEL_GROUPS         7u /* of accounts */
-#define LEVEL_SEALS          7u /* of files in checkpoints */
+#define LEVEL_LINUX_STATE    7u /* in checkpoints: file seals, packets in pipes, and senders on Unix sockets */
 #define LEVEL_LARGE_JOBS     7u /* specifications in parts, in the tables and the history */
 #define LEVEL_TASK_STARTS    7u /* the record of a task has the time at which it started */
 #define LEVEL_LEASE_RESERVE  7u /* a full lock table still grants the leases of file servers */

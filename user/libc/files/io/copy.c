@@ -1,10 +1,12 @@
 /* Moving data between two descriptors through a buffer: sendfile, copy_file_range, splice and its kin. Input
  * that cannot be written is not consumed, wherever its source allows that. */
 #define _GNU_SOURCE
+#include <abi/directory.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <limits.h>
 #include <os/memory.h>
+#include <os/pipe_ring.h>
 #include <poll.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
@@ -120,10 +122,18 @@ ssize_t copy_file_range(int from, off_t *from_offset, int to, off_t *to_offset, 
 
 /* ---- splice and tee ---- */
 
+static bool may_hold_packets(int pipe)
+{
+    uint32_t flags = 0;
+    return !file_flags(shoal_fd_handle(pipe), DEADLINE_NEVER, 0, 0, &flags) && flags & OPEN_DIRECT;
+}
+
 /* A pipe's size is what it holds. More than fits could wait for a reader that is the caller itself. */
 static size_t pipe_space(int fd)
 {
     struct stat status = {0};
+    if (fcntl(fd, F_GETFL) & O_DIRECT) /* a writable pipe may have space for only one packet */
+        return PIPE_ATOMIC_BYTES;
     (void)fstat(fd, &status);
     const off_t space = fcntl(fd, F_GETPIPE_SZ) - status.st_size;
     return (size_t)MAX(space, 1);
@@ -154,12 +164,15 @@ static size_t finish_writing(struct place to, const char *from, size_t bytes)
     return done;
 }
 
+/* It reads a packet whole and gives the rest back, because a short read would discard that. */
 static ssize_t move_stream(int from, bool from_pipe, struct place to, size_t bytes)
 {
     struct os_memory buffer;
-    if (os_memory_create(bytes, 0, &buffer))
+    const size_t asked = from_pipe && bytes < PIPE_ATOMIC_BYTES && may_hold_packets(from) ? PIPE_ATOMIC_BYTES : bytes;
+    if (os_memory_create(asked, 0, &buffer))
         return libc_fail(ENOMEM);
-    const ssize_t got = read(from, buffer.at, bytes), written = got > 0 ? put(to, buffer.at, (size_t)got) : got;
+    const ssize_t got = read(from, buffer.at, asked);
+    const ssize_t written = got > 0 ? put(to, buffer.at, MIN((size_t)got, bytes)) : got;
     const int error = errno;
     size_t done = written > 0 ? (size_t)written : 0;
     const uint32_t rest = got > 0 ? (uint32_t)((size_t)got - done) : 0;

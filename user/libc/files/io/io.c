@@ -18,6 +18,7 @@
 #include "direct_read.h"
 #include "net/socket_private.h"
 #include "process/process.h"
+#include "spare_buffers.h"
 
 static struct os_mutex transfer_lock;
 static struct os_memory transfer;
@@ -33,26 +34,33 @@ static bool transfer_take(void)
     return false;
 }
 
-static err_t read_bulk(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint32_t *count_out)
+static err_t read_bulk(const struct os_memory *memory, struct open_file *file, uint64_t offset, void *to, size_t bytes,
+                       uint32_t *count_out)
 {
     bytes = bytes < IPC_LENT_MAX ? bytes : IPC_LENT_MAX;
-    err_t err = file_read_bulk(file->handle, DEADLINE_NEVER, offset, transfer.handle, 0, bytes, count_out);
+    err_t err = file_read_bulk(file->handle, DEADLINE_NEVER, offset, memory->handle, 0, bytes, count_out);
     if (err == E_OK && *count_out > bytes)
         err = E_BAD_MESSAGE;
     if (err == E_OK)
-        memcpy(to, transfer.at, *count_out);
-    os_mutex_unlock(&transfer_lock);
+        memcpy(to, memory->at, *count_out);
     return err;
 }
 
+/* The server of a pipe must know how much of a packet the caller can take, also while the transfer Memory is busy. */
 static err_t read_some(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint32_t *count_out)
 {
     uint32_t inline_bytes = bytes < FILE_READ_DATA_MAX ? (uint32_t)bytes : FILE_READ_DATA_MAX;
+    struct os_memory spare;
+    err_t err = E_BAD_SYSCALL;
     if (bytes > FILE_READ_DATA_MAX && file->kind != FILE_COUNTER && transfer_take()) {
-        err_t err = read_bulk(file, offset, to, bytes, count_out);
-        if (err != E_BAD_SYSCALL) /* a small server may have only the inline call */
-            return err;
+        err = read_bulk(&transfer, file, offset, to, bytes, count_out);
+        os_mutex_unlock(&transfer_lock);
+    } else if (bytes >= FILE_READ_DATA_MAX && file->kind == FILE_PIPE && libc_buffer_take(&spare) == E_OK) {
+        err = read_bulk(&spare, file, offset, to, bytes < PIPE_ATOMIC_BYTES ? bytes : PIPE_ATOMIC_BYTES, count_out);
+        libc_buffer_return(&spare);
     }
+    if (err != E_BAD_SYSCALL) /* a small server may have only the inline call */
+        return err;
     return file_read(file->handle, DEADLINE_NEVER, offset, inline_bytes, to, inline_bytes, count_out);
 }
 
@@ -75,6 +83,8 @@ static err_t write_some(struct open_file *file, uint64_t offset, const void *fro
     bytes = bytes < IPC_LENT_MAX ? bytes : IPC_LENT_MAX;
     if (bytes <= FILE_WRITE_DATA_MAX)
         return file_write(file->handle, DEADLINE_NEVER, offset, from, (uint32_t)bytes, count_out);
+    if (file->flags & O_DIRECT && file->kind == FILE_PIPE && bytes > PIPE_ATOMIC_BYTES)
+        bytes = PIPE_ATOMIC_BYTES;
     if (transfer_take()) {
         err = write_through(&transfer, file, offset, from, bytes, count_out);
         os_mutex_unlock(&transfer_lock);

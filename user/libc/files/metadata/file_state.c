@@ -1,10 +1,12 @@
 /* State of an open file that its server keeps: length, locks, the append flag and uncommitted data. */
 #include <abi/directory.h>
+#include <base/levels.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <os/startup.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
+#include <shoal/format_level.h>
 #include <shoal/runtime_files.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -197,9 +199,22 @@ int file_set_append(struct open_file *file, bool append)
     return libc_result(file_flags(file->handle, DEADLINE_NEVER, OPEN_APPEND, append ? OPEN_APPEND : 0, NULL));
 }
 
+static int set_packets(const struct open_file *pipe, bool on)
+{
+    uint32_t flags = 0;
+    if (shoal_level_is_below(LEVEL_LINUX_STATE))
+        return libc_fail(EINVAL);
+    const err_t err = file_flags(pipe->handle, DEADLINE_NEVER, OPEN_DIRECT, on ? OPEN_DIRECT : 0, &flags);
+    if (err || (on && !(flags & OPEN_DIRECT)))
+        return libc_fail(err == E_NO_MEMORY ? ENOMEM : EINVAL);
+    return 0;
+}
+
 /* Files in memory have no cache to bypass, and their servers answer E_INVALID. */
 int file_set_direct(struct open_file *file, bool direct)
 {
+    if (file_kind(file) == FILE_PIPE)
+        return set_packets(file, direct);
     if (file_kind(file) != FILE_REGULAR)
         return libc_fail(EINVAL);
     const err_t err = file_flags(file->handle, DEADLINE_NEVER, OPEN_DIRECT, direct ? OPEN_DIRECT : 0, NULL);

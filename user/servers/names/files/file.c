@@ -315,9 +315,13 @@ static err_t file_handle_flags(struct request *r, const struct file_flags_in *in
     struct open_file *file = open_of_badge(r->badge);
     if (!file)
         return E_BAD_HANDLE;
-    if (in->mask & ~(uint32_t)OPEN_APPEND)
+    if (in->mask & ~(OPEN_APPEND | (is_pipe(file) ? OPEN_DIRECT : 0)))
         return E_INVALID;
+    if (in->mask & in->value & OPEN_DIRECT && pipes_allow_packets(pipe_of(file)))
+        return E_NO_MEMORY;
     out->flags = file->flags = (uint16_t)((file->flags & ~in->mask) | (in->value & in->mask));
+    if (is_pipe(file) && pipes_packets(&names.pipes[file->index]))
+        out->flags |= OPEN_DIRECT;
     return E_OK;
 }
 

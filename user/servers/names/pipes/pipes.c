@@ -1,6 +1,7 @@
 /* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
 #include "events/memory_events.h"
 
+#include <abi/directory.h>
 #include <abi/watch_flags.h>
 #include <os/pipe_ring.h>
 #include <os/syscall.h>
@@ -128,15 +129,20 @@ static uint32_t take_page(void)
     return page == PAGE_REF_NONE && rings_recall_all() ? pages_take(&names.pages) : page;
 }
 
-static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint32_t count, const void *data,
-                        struct request *r)
+static bool writes_packets(const struct open_file *file)
+{
+    return file->flags & OPEN_DIRECT && pipes_packets(&names.pipes[file->index]);
+}
+
+static err_t waiter_add(enum waiter_op op, const struct open_file *file, uint64_t offset, uint32_t count,
+                        const void *data, struct request *r)
 {
     uint32_t page = PAGE_REF_NONE;
     if (offset_forbids_waiting(offset))
         return E_AGAIN;
     if (data && (page = take_page()) == PAGE_REF_NONE)
         return E_FULL;
-    struct waiter *w = waiter_make(op, pipe, r);
+    struct waiter *w = waiter_make(op, file->index, r);
     if (!w) {
         if (data)
             pages_give(&names.pages, page);
@@ -146,6 +152,7 @@ static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint3
         memcpy(pages_at(&names.pages, page), data, count);
     w->count = count;
     w->page = page;
+    w->writes_packet = writes_packets(file);
     w->ticket = ticket_of(offset);
     return REPLY_LATER;
 }
@@ -161,7 +168,46 @@ void pipes_drop_cancelled(void)
     }
 }
 
+/* ---- packets ---- */
+
+struct packets *pipes_packets(const struct pipe_state *p)
+{
+    return p->packet_page == PAGE_REF_NONE ? NULL : pages_at(&names.pages, p->packet_page);
+}
+
+err_t pipes_allow_packets(struct pipe_state *p)
+{
+    if (p->packet_page == PAGE_REF_NONE)
+        p->packet_page = take_page();
+    return p->packet_page == PAGE_REF_NONE ? E_FULL : E_OK;
+}
+
+static uint32_t packet_count(const struct pipe_state *p)
+{
+    const struct packets *packets = pipes_packets(p);
+    return packets ? packets->count : 0;
+}
+
+/* A packet is stored whole or not at all. */
+static void finish_packet(struct pipe_state *p, uint32_t count, uint32_t *written)
+{
+    if (*written == count) {
+        packets_add(pipes_packets(p), &p->pipe, count);
+        return;
+    }
+    p->pipe.written -= *written;
+    pipe_trim(&p->pipe, &names.pages);
+    *written = 0;
+}
+
 /* ---- moving bytes ---- */
+
+static uint32_t take_bytes(struct pipe_state *p, void *to, uint32_t count, bool is_inline)
+{
+    struct packets *packets = pipes_packets(p);
+    return packets ? packets_take(packets, &p->pipe, &names.pages, to, count, is_inline && count == FILE_READ_DATA_MAX)
+                   : pipe_take(&p->pipe, &names.pages, to, count);
+}
 
 static bool can_read(const struct pipe_state *p)
 {
@@ -177,31 +223,33 @@ static err_t report_gap(struct pipe_state *p)
 static bool can_write(const struct pipe_state *p, uint32_t count)
 {
     uint32_t needed = count <= PIPE_ATOMIC_BYTES ? count : 1;
-    return pipe_room(&p->pipe) >= needed || !p->readers;
+    return (pipe_room(&p->pipe) >= needed && packet_count(p) < pipe_capacity(&p->pipe) / PAGE_BYTES) || !p->readers;
 }
 
-static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, uint32_t *written_out)
+static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, bool is_packet, uint32_t *written_out)
 {
     if (!p->readers)
         return E_PIPE;
     *written_out = pipe_put(&p->pipe, &names.pages, from, count);
     if (*written_out < count && pipe_room(&p->pipe) > 0 && rings_recall_all())
         *written_out += pipe_put(&p->pipe, &names.pages, (const uint8_t *)from + *written_out, count - *written_out);
+    if (is_packet && count)
+        finish_packet(p, count, written_out);
     p->written |= *written_out > 0;
     return *written_out == 0 && count > 0 ? E_FULL : E_OK; /* there was room: the page pool is used up */
 }
 
-static err_t put_lent(struct pipe_state *p, handle_t reply, uint32_t count, uint32_t *written_out)
+static err_t put_lent(struct pipe_state *p, handle_t reply, uint32_t count, bool is_packet, uint32_t *written_out)
 {
     uint32_t room = pipe_room(&p->pipe);
     count = count < room ? count : room;
     err_t err = p->readers ? lent_read(reply, 0, names_bulk, count) : E_PIPE;
-    return err ? err : put_bytes(p, names_bulk, count, written_out);
+    return err ? err : put_bytes(p, names_bulk, count, is_packet, written_out);
 }
 
 static err_t take_lent(struct pipe_state *p, handle_t reply, uint32_t count, uint32_t *count_out)
 {
-    *count_out = pipe_take(&p->pipe, &names.pages, names_bulk, count);
+    *count_out = take_bytes(p, names_bulk, count, false);
     return lent_write(reply, 0, names_bulk, *count_out);
 }
 
@@ -209,7 +257,7 @@ static void answer_reader(struct pipe_state *p, struct waiter *w)
 {
     if (w->op == WAITER_READ) {
         struct file_read_out out = {.data = names_bulk};
-        out.data_length = pipe_take(&p->pipe, &names.pages, names_bulk, w->count);
+        out.data_length = take_bytes(p, names_bulk, w->count, true);
         file_read_reply(w->reply, E_OK, &out);
     } else {
         struct file_read_bulk_out out;
@@ -224,11 +272,11 @@ static void answer_writer(struct pipe_state *p, struct waiter *w)
 {
     if (w->op == WAITER_WRITE) {
         struct file_write_out out = {0};
-        err_t err = put_bytes(p, pages_at(&names.pages, w->page), w->count, &out.written);
+        err_t err = put_bytes(p, pages_at(&names.pages, w->page), w->count, w->writes_packet, &out.written);
         file_write_reply(w->reply, err, &out);
     } else {
         struct file_write_bulk_out out = {0};
-        err_t err = put_lent(p, w->reply, w->count, &out.written);
+        err_t err = put_lent(p, w->reply, w->count, w->writes_packet, &out.written);
         file_write_bulk_reply(w->reply, err, &out);
     }
     rings_note_late_write(p, w->ticket);
@@ -289,10 +337,10 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
     if (refusal)
         return refusal;
     if (!can_read(p) || waiter_first(file->index, true))
-        return waiter_add(WAITER_READ, file->index, in->offset, count, NULL, r);
+        return waiter_add(WAITER_READ, file, in->offset, count, NULL, r);
     static uint8_t data[FILE_READ_DATA_MAX]; /* not names_bulk: advance uses that */
     out->data = data;
-    out->data_length = pipe_take(&p->pipe, &names.pages, data, count);
+    out->data_length = take_bytes(p, data, count, true);
     advance(file->index);
     return E_OK;
 }
@@ -305,7 +353,7 @@ err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset
     if (refusal)
         return refusal;
     if (!can_read(p) || waiter_first(file->index, true)) {
-        const err_t outcome = waiter_add(WAITER_READ_BULK, file->index, offset, (uint32_t)length, NULL, r);
+        const err_t outcome = waiter_add(WAITER_READ_BULK, file, offset, (uint32_t)length, NULL, r);
         if (outcome == REPLY_LATER && file->reads_ahead)
             p->last_waiter->end = file;
         return outcome;
@@ -318,9 +366,12 @@ err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset
 
 err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
 {
+    struct pipe_state *p = pipe_of(file);
+    struct packets *packets = pipes_packets(p);
     err_t err = count ? lent_read(r->reply, 0, names_bulk, count) : E_OK;
     if (!err)
-        err = pipe_untake(&pipe_of(file)->pipe, &names.pages, names_bulk, count);
+        err = packets ? packets_untake(packets, &p->pipe, &names.pages, names_bulk, count)
+                      : pipe_untake(&p->pipe, &names.pages, names_bulk, count);
     if (!err)
         file->holds_input = false;
     advance(file->index);
@@ -332,6 +383,9 @@ err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uin
     if (pipe_of(file)->has_gap)
         return report_gap(pipe_of(file));
     const struct pipe *p = &pipe_of(file)->pipe;
+    const struct packets *packets = pipes_packets(pipe_of(file));
+    if (packets && length > packets_span(packets))
+        length = packets_span(packets);
     const uint32_t count = length < pipe_filled(p) ? (uint32_t)length : pipe_filled(p);
     err_t err = E_OK;
     for (uint32_t done = 0, part; !err && done < count; done += part) {
@@ -355,7 +409,8 @@ err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_ou
     const uint64_t others = extra_pages - extra_pages_of(pipe_capacity(p));
     if (capacity > pipe_capacity(p) && others + extra_pages_of(capacity) > names.pages.limit / EXTRA_SHARE)
         return E_NOT_PERMITTED;
-    const err_t err = pipe_resize(p, &names.pages, capacity);
+    const err_t err =
+        packet_count(pipe_of(file)) > capacity / PAGE_BYTES ? E_BUSY : pipe_resize(p, &names.pages, capacity);
     if (err)
         return err;
     extra_pages = others + extra_pages_of(capacity);
@@ -371,8 +426,8 @@ err_t pipes_write(struct open_file *file, struct request *r, const struct file_w
     if (refusal)
         return refusal;
     if (!can_write(p, in->data_length) || waiter_first(file->index, false))
-        return waiter_add(WAITER_WRITE, file->index, in->offset, in->data_length, in->data, r);
-    err_t err = put_bytes(p, in->data, in->data_length, &out->written);
+        return waiter_add(WAITER_WRITE, file, in->offset, in->data_length, in->data, r);
+    err_t err = put_bytes(p, in->data, in->data_length, writes_packets(file), &out->written);
     advance(file->index);
     return err;
 }
@@ -384,9 +439,11 @@ err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offse
     const err_t refusal = admit(p, true, offset);
     if (refusal)
         return refusal;
+    if (writes_packets(file) && length > PIPE_ATOMIC_BYTES)
+        length = PIPE_ATOMIC_BYTES;
     if (!can_write(p, (uint32_t)length) || waiter_first(file->index, false))
-        return waiter_add(WAITER_WRITE_BULK, file->index, offset, (uint32_t)length, NULL, r);
-    err_t err = put_lent(p, r->reply, (uint32_t)length, written_out);
+        return waiter_add(WAITER_WRITE_BULK, file, offset, (uint32_t)length, NULL, r);
+    err_t err = put_lent(p, r->reply, (uint32_t)length, writes_packets(file), written_out);
     advance(file->index);
     return err;
 }
@@ -426,6 +483,8 @@ void pipes_end_closed(struct open_file *file)
         return;
     extra_pages -= extra_pages_of(pipe_capacity(&p->pipe));
     pipe_clear(&p->pipe, &names.pages);
+    if (p->packet_page != PAGE_REF_NONE)
+        pages_give(&names.pages, p->packet_page);
     table_give(&names.pipe_table, file->index);
     if (p->node != MEMFS_NONE) {
         names.fs.nodes[p->node].tag = 0;

@@ -100,7 +100,7 @@ bool rings_recall_all(void)
 static bool has_earned_ring(const struct pipe_state *p)
 {
     const struct ring_state *ring = &p->ring;
-    if (!ring->tickets[0] || !ring->tickets[1] || ring->streak < ring->least_streak ||
+    if (!ring->tickets[0] || !ring->tickets[1] || ring->streak < ring->least_streak || pipes_packets(p) ||
         p->pipe.taken < ring->foreign_end || pipe_filled(&p->pipe) > pipe_capacity(&p->pipe))
         return false;
     for (const struct waiter *w = p->first_waiter; w; w = w->next)
@@ -181,7 +181,7 @@ static err_t serve_read_ahead(struct request *r, const struct pipe_ring_read_ahe
                               struct pipe_ring_read_ahead_out *out)
 {
     const struct open_file *file = open_of_badge(r->badge);
-    if (!file || file->kind != OPEN_PIPE || !(file->flags & OPEN_READ))
+    if (!file || file->kind != OPEN_PIPE || !(file->flags & OPEN_READ) || pipes_packets(&names.pipes[file->index]))
         return E_NOT_SUPPORTED;
     out->end_give = true;
     return pipes_open_ahead(file, &out->end);

@@ -163,6 +163,16 @@ static err_t save_bytes(const struct pipe *pipe, uint64_t offset, struct capture
     return E_OK;
 }
 
+static err_t save_packets(const struct packets *packets, struct capture_save_out *out)
+{
+    _Static_assert(sizeof packets->list <= CAPTURE_SAVE_RECORD_MAX, "one record holds them");
+    if (!packets || !packets->count)
+        return E_NOT_FOUND;
+    out->record = (const void *)packets->list;
+    out->record_length = packets->count * (uint32_t)sizeof *packets->list;
+    return E_OK;
+}
+
 static err_t save_lock(uint64_t badge, uint64_t index, struct capture_save_out *out)
 {
     static struct saved_lock saved;
@@ -197,6 +207,8 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return proxies_save(file, in->subject, out);
     if (in->what == SAVED_BYTES && file && file->kind == OPEN_PIPE)
         return save_bytes(&pipe_of(file)->pipe, in->index, out);
+    if (in->what == SAVED_PACKETS && file && file->kind == OPEN_PIPE)
+        return save_packets(pipes_packets(pipe_of(file)), out);
     return in->what == SAVED_LOCK && file ? save_lock(r->badge, in->index, out) : E_BAD_MESSAGE;
 }
 
@@ -242,6 +254,13 @@ static err_t load_directory(uint64_t task, const char *path)
     return E_OK;
 }
 
+static err_t load_packets(struct pipe_state *p, const struct capture_load_in *in)
+{
+    const uint32_t count = in->record_length / sizeof(struct pipe_packet);
+    const err_t err = pipes_allow_packets(p);
+    return err ? err : packets_load(pipes_packets(p), &p->pipe, in->record, count);
+}
+
 static err_t check_leftover(const char *path, uint64_t *share_out)
 {
     uint32_t n;
@@ -272,6 +291,8 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         return load_node(r, in->subject, in->record);
     if (in->what == SAVED_DIRECTORY && memchr(in->record, 0, in->record_length))
         return load_directory(in->subject, in->record);
+    if (in->what == SAVED_PACKETS && file && file->kind == OPEN_PIPE)
+        return load_packets(pipe_of(file), in);
     if (in->what == SAVED_REMOVAL)
         users_remove_files(in->subject);
     else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&

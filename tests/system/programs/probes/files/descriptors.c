@@ -159,7 +159,7 @@ GROUP(pipes)
     signal(SIGPIPE, SIG_IGN);
     LINUX(RAW(pipe, bad));
     P(pipe2(ends, O_APPEND));
-    FIXED(EINVAL, pipe2(ends, O_DIRECT));
+    P(pipe2(ends, O_DIRECT));
     P(pipe2(ends, O_NONBLOCK | O_CLOEXEC));
     P(write(ends[1], buffer, sizeof buffer));
     P(write(ends[1], buffer, 1));
