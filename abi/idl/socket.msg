@@ -152,3 +152,27 @@ op peer 51 "Who is at the other end of a Unix socket. `user` and `group` are `ow
   out u32 group
   out u32 owner
   fail E_NOT_CONNECTED
+
+op send_signed 52 "As send_bulk on a Unix socket, with credentials. `proof` is the caller's own handle to this server, which proves its owner"
+  in  u32 flags
+  in  u32 parcel
+  in  u32 count
+  in  u32 pid
+  in  u32 user
+  in  u32 group
+  in  handle proof
+  in  bytes address[120]
+  lend in data
+  out u32 sent
+  fail E_AGAIN, E_PIPE, E_TOO_LONG, E_NOT_CONNECTED, E_NO_ENTRY, E_FULL, E_NOT_PERMITTED
+
+op receive_signed 53 "As receive_bulk, with a struct socket_sender. With SOCKET_PARTIAL, data of another sender than `earlier` gives E_SOCKET_SIGNED"
+  in  u32 flags
+  in  u32 count
+  in  bytes earlier[16]
+  lend out data
+  out u32 whole
+  out u32 parcel
+  out bytes address[120]
+  out bytes sender[16]
+  fail E_AGAIN, E_NOT_CONNECTED, E_CONN_RESET, E_NO_SESSION

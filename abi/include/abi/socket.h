@@ -36,6 +36,18 @@ struct socket_address {
 };
 _Static_assert(sizeof(struct socket_address) == 120, "socket_address");
 
+/* Who has sent data on a Unix socket, as in socket.peer. With a pid of 0, that is not known. */
+struct socket_sender {
+    uint32_t pid, user, group, owner;
+};
+
+/* As enum saved_kind: the sender of the piece of input that the subject counts, if it is known. */
+#define SAVED_SENDER 113u
+struct saved_sender {
+    uint64_t piece;
+    struct socket_sender sender;
+};
+
 /* An ICMP error about a datagram that the socket sent. */
 struct socket_report {
     struct socket_address destination, offender;
@@ -74,7 +86,8 @@ enum socket_flags {
     SOCKET_PARTIAL = 16,   /* send: only a part, which is an error except on a stream. Receive: keep any error */
     SOCKET_FLAGS_ALL = 31, /* those above */
     SOCKET_IF_FITS = 32,   /* receive: if more than the count is waiting, take nothing and fail with E_TOO_LONG */
-    SOCKET_MAY_SHARE = 64  /* send and receive: the caller can use a ring instead; see socket_view.ring */
+    SOCKET_MAY_SHARE = 64, /* send and receive: the caller can use a ring instead; see socket_view.ring */
+    SOCKET_MAY_SIGN = 128  /* send and receive: fail with E_SOCKET_SIGNED if the socket passes credentials */
 };
 
 enum socket_setting {
@@ -101,6 +114,7 @@ enum socket_setting {
     SOCKET_REPORT_CLASS = 21,
     SOCKET_USER_TIMEOUT_MS = 22, /* TCP ends when its peer has not answered for so long; 0: lwIP's own limits */
     SOCKET_DEFER_ACCEPT_S = 23,  /* a hint */
+    SOCKET_PASS_SENDER = 24,     /* Unix: data carries the credentials of its sender */
     /* Read-only. */
     SOCKET_ERROR = 64, /* an err_t; reading clears it */
     SOCKET_TYPE = 65,
@@ -118,4 +132,5 @@ enum socket_setting {
 #define E_SOCKET_CONNECTED      E_EXISTS
 #define E_SOCKET_NOT_LOCAL      E_NOT_FOUND
 #define E_SOCKET_NO_DESTINATION E_NO_ENTRY
+#define E_SOCKET_SIGNED         E_NO_SESSION /* use send_signed or receive_signed */
 #define E_SOCKET_FAMILY         E_RANGE

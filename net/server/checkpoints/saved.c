@@ -41,7 +41,7 @@ void saved_describe(const struct sock *s, struct saved_socket *saved)
                               .was_connection = is_connection};
     memcpy(saved->settings, s->settings, sizeof s->settings);
     if (is_unix) {
-        const struct credentials *c = saved->listens ? &s->own : &s->other;
+        const struct socket_sender *c = saved->listens ? &s->own : &s->other;
         memcpy(saved->settings + SAVED_PID, (uint32_t[]){c->pid, c->user, c->group, c->owner + 1},
                4 * sizeof(uint32_t));
     }
@@ -62,12 +62,29 @@ static err_t save_socket(const struct sock *s, struct capture_save_out *out)
     return E_OK;
 }
 
+static struct chunk *piece_of(const struct sock *s, uint64_t number)
+{
+    struct chunk *chunk = s->input;
+    for (; chunk && number; number--)
+        chunk = chunk->next;
+    return chunk;
+}
+
+static err_t save_sender(const struct sock *s, uint64_t number, struct capture_save_out *out)
+{
+    static struct saved_sender saved;
+    const struct chunk *chunk = piece_of(s, number);
+    if (!chunk || !chunk->sender.pid)
+        return E_NOT_FOUND;
+    saved = (struct saved_sender){number, chunk->sender};
+    CAPTURE_RECORD(out, &saved);
+    return E_OK;
+}
+
 static err_t save_message(const struct sock *s, uint64_t number, uint64_t offset, struct capture_save_out *out)
 {
     static struct saved_message saved;
-    const struct chunk *chunk = s->input;
-    for (; chunk && number; number--)
-        chunk = chunk->next;
+    const struct chunk *chunk = piece_of(s, number);
     if (!chunk || (offset && offset >= chunk->end - chunk->start))
         return E_NOT_FOUND;
     saved = (struct saved_message){.offset = (uint32_t)offset, .bytes = chunk->end - chunk->start};
@@ -94,6 +111,8 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         err = saved_tcp_describe(s, in->subject, out);
     else if (!err && in->what == SAVED_STREAM)
         err = saved_tcp_read(s, in->subject, in->index, out);
+    else if (!err && in->what == SAVED_SENDER)
+        err = save_sender(s, in->subject, out);
     else if (!err)
         err = in->what == SAVED_SOCKET ? save_socket(s, out) : save_message(s, in->subject, in->index, out);
     capture_save_reply(request_keep(r), err, out);
@@ -115,7 +134,7 @@ static void load_socket(struct sock *s, const struct saved_socket *saved, handle
     if (s->protocol == &unix_protocol) {
         const uint32_t *kept = saved->settings, owner = kept[SAVED_OWNER] ? kept[SAVED_OWNER] - 1 : s->user;
         *(saved->listens ? &s->own : &s->other) =
-            (struct credentials){kept[SAVED_PID], kept[SAVED_USER], kept[SAVED_GROUP], owner};
+            (struct socket_sender){kept[SAVED_PID], kept[SAVED_USER], kept[SAVED_GROUP], owner};
     }
     s->error = saved->error;
     s->input_ended = saved->input_ended;
@@ -149,6 +168,15 @@ static err_t load_message(struct sock *s, const struct saved_message *saved, uin
     return E_OK;
 }
 
+static err_t load_sender(const struct sock *s, const struct saved_sender *saved, uint32_t bytes)
+{
+    struct chunk *chunk = bytes == sizeof *saved ? piece_of(s, saved->piece) : NULL;
+    if (!chunk)
+        return E_BAD_MESSAGE;
+    chunk->sender = saved->sender;
+    return E_OK;
+}
+
 static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
 {
     const uint32_t head = offsetof(struct saved_message, data);
@@ -157,6 +185,8 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         return E_NO_RIGHT;
     if (in->what == SAVED_MESSAGE && in->record_length >= head)
         return load_message(s, in->record, in->record_length - head);
+    if (in->what == SAVED_SENDER)
+        return load_sender(s, in->record, in->record_length);
     if (in->what != SAVED_SOCKET)
         return saved_tcp_load(s, in);
     if (in->record_length != sizeof(struct saved_socket))

@@ -1,7 +1,10 @@
 /* Unix-domain sockets. A sender writes straight into the receiver's input queue.
  *
  * The server knows nothing of paths. The C library stores a reference to the socket under the path; whoever can open
- * that path can ask the reference for the socket's random token, and names the socket by it. */
+ * that path can ask the reference for the socket's random token, and names the socket by it.
+ *
+ * Of credentials, the server knows the owner; the rest is what the program says. A socket can be passed on, so each
+ * signed send proves its owner anew. */
 #include "../sockets/socket.h"
 
 #include <abi/roles.h>
@@ -87,10 +90,22 @@ err_t unix_introduce(struct request *r, const struct socket_introduce_in *in, st
     if (!s || s->family != SOCKET_UNIX)
         return E_NOT_SUPPORTED;
     struct sock *peer = sock_of(s->peer_badge);
-    s->own = (struct credentials){in->pid, in->user, in->group, s->user};
+    s->own = (struct socket_sender){in->pid, in->user, in->group, s->user};
     if (peer && peer->peer_badge == s->badge && peer->user == s->user && !s->other.pid && !peer->other.pid) /* a pair */
         s->other = peer->other = s->own;
     return E_OK;
+}
+
+static struct socket_sender believed_by(const struct sock *s, struct socket_sender said)
+{
+    if (!said.pid || (said.owner != OWNER_ADMIN && said.owner != s->user))
+        said.user = said.group = said.owner;
+    return said;
+}
+
+struct socket_sender unix_next_sender(const struct sock *s)
+{
+    return believed_by(s, s->input->sender);
 }
 
 err_t unix_peer(struct request *r, const struct socket_peer_in *in, struct socket_peer_out *out)
@@ -99,10 +114,10 @@ err_t unix_peer(struct request *r, const struct socket_peer_in *in, struct socke
     if (!s || s->family != SOCKET_UNIX || (s->state != SOCKET_CONNECTED && s->state != SOCKET_LISTENING) ||
         (s->type == SOCKET_DATAGRAM && !s->other.pid))
         return E_NOT_CONNECTED;
-    const struct credentials *c = s->state == SOCKET_LISTENING ? &s->own : &s->other;
+    const struct socket_sender *c = s->state == SOCKET_LISTENING ? &s->own : &s->other;
     const uint32_t owner = s->state == SOCKET_LISTENING ? s->user : c->owner;
-    const bool believed = c->pid && (owner == OWNER_ADMIN || owner == s->user);
-    *out = (struct socket_peer_out){c->pid, believed ? c->user : owner, believed ? c->group : owner, owner};
+    const struct socket_sender peer = believed_by(s, (struct socket_sender){c->pid, c->user, c->group, owner});
+    *out = (struct socket_peer_out){peer.pid, peer.user, peer.group, owner};
     return E_OK;
 }
 
@@ -164,6 +179,20 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     return E_OK;
 }
 
+/* As on Linux, a socket that passes credentials gets an abstract name of five digits if it has none. */
+static err_t bind_automatically(struct sock *s)
+{
+    enum { DIGITS = 5, TRIES = 64 };
+    err_t err = E_OK;
+    for (int tries = 0; s->settings[SOCKET_PASS_SENDER] && !s->bound && tries < TRIES; tries++) {
+        struct socket_address address = {.family = SOCKET_UNIX, .length = 1 + DIGITS, .name = ""};
+        for (int i = 1; i <= DIGITS; i++)
+            address.name[i] = "0123456789abcdef"[port_random() % 16];
+        err = bind_socket(s, &address);
+    }
+    return err;
+}
+
 static err_t listen_socket(struct sock *s)
 {
     return s->bound ? E_OK : E_INVALID;
@@ -195,6 +224,8 @@ static err_t connect_socket(struct sock *s, struct operation *op)
         return E_OK;
     }
     err_t err = find_destination(s, op->to, &other);
+    if (err == E_OK)
+        err = bind_automatically(s);
     if (err != E_OK)
         return err;
     if (s->type != SOCKET_DATAGRAM)
@@ -203,9 +234,13 @@ static err_t connect_socket(struct sock *s, struct operation *op)
     return E_OK;
 }
 
+/* A server may ask for credentials only after its accept. Unsigned data until then counts as sent by who connected. */
 static err_t deliver(struct sock *s, struct sock *to, struct operation *op, uint32_t bytes)
 {
-    struct chunk *chunk = input_reserve(to, bytes, op->parcel != 0);
+    const bool is_early = to->is_queued && !op->sender.pid && !to->settings[SOCKET_PASS_SENDER];
+    const struct socket_sender sender = is_early ? to->other : op->sender;
+    const bool follows_another = to->input_last && senders_differ(to->input_last->sender, sender);
+    struct chunk *chunk = input_reserve(to, bytes, op->parcel || follows_another);
     if (!chunk)
         return E_FULL;
     err_t err = operation_data(op, chunk->data + chunk->end, bytes);
@@ -215,6 +250,7 @@ static err_t deliver(struct sock *s, struct sock *to, struct operation *op, uint
     }
     if (chunk->from)
         *chunk->from = s->local;
+    chunk->sender = sender;
     chunk->origin = clients_origin(s);
     chunk->parcel = parcel_take(s, op->parcel);
     input_commit(to, chunk, bytes);
@@ -227,6 +263,8 @@ static err_t send_data(struct sock *s, struct operation *op, uint32_t *sent_out)
     err_t err = to ? E_OK : E_CONN_REFUSED;
     if (op->to && s->type == SOCKET_DATAGRAM)
         err = find_destination(s, op->to, &to);
+    if (err == E_OK && s->type == SOCKET_DATAGRAM)
+        err = bind_automatically(s);
     if (err != E_OK)
         return err;
     if (to->peer_badge && to->peer_badge != s->badge)
@@ -236,6 +274,8 @@ static err_t send_data(struct sock *s, struct operation *op, uint32_t *sent_out)
     uint32_t space = input_space(to);
     if (space == 0)
         return wait_for(s, to);
+    if (op->flags & SOCKET_MAY_SIGN && (s->settings[SOCKET_PASS_SENDER] || to->settings[SOCKET_PASS_SENDER]))
+        return E_SOCKET_SIGNED;
     *sent_out = s->type == SOCKET_STREAM ? LWIP_MIN(op->bytes, LWIP_MAX(space, PAGE_BYTES)) : op->bytes;
     return deliver(s, to, op, *sent_out);
 }

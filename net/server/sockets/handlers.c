@@ -220,6 +220,30 @@ static err_t handle_receive_bulk(struct request *r, const struct socket_receive_
     return run_receive(r, in->flags, in->data_length);
 }
 
+static err_t handle_send_signed(struct request *r, const struct socket_send_signed_in *in,
+                                struct socket_send_signed_out *out)
+{
+    const struct sock *s = sock_of(r->badge);
+    struct operation op = {.flags = in->flags,
+                           .parcel = in->parcel,
+                           .bytes = in->count,
+                           .to = address_in(in->address, in->address_length),
+                           .sender = {in->pid, in->user, in->group, 0}};
+    if (!s || s->family != SOCKET_UNIX || in->count > in->data_length || (!op.to && in->address_length))
+        return E_INVALID;
+    return sockets_user_of(in->proof, &op.sender.owner) ? run_send(r, op) : E_NOT_PERMITTED;
+}
+
+static err_t handle_receive_signed(struct request *r, const struct socket_receive_signed_in *in,
+                                   struct socket_receive_signed_out *out)
+{
+    struct operation op = {attempt_receive, .flags = in->flags, .bytes = in->count};
+    if (in->count > in->data_length || in->earlier_length != sizeof op.sender)
+        return E_INVALID;
+    op.sender = *(const struct socket_sender *)(const void *)in->earlier;
+    return operation_run(r, INPUT, &op);
+}
+
 static err_t handle_address_of(struct request *r, const struct socket_address_of_in *in,
                                struct socket_address_of_out *out)
 {
@@ -312,6 +336,8 @@ const struct socket_server socket_handlers = {.bind = handle_bind,
                                               .accept_from = handle_accept_from,
                                               .send = handle_send,
                                               .send_bulk = handle_send_bulk,
+                                              .send_signed = handle_send_signed,
+                                              .receive_signed = handle_receive_signed,
                                               .receive = handle_receive,
                                               .receive_bulk = handle_receive_bulk,
                                               .address_of = handle_address_of,

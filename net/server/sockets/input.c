@@ -80,6 +80,8 @@ uint32_t input_span(const struct sock *s, uint32_t count)
     for (const struct chunk *chunk = s->input; chunk; chunk = chunk->next) {
         if (chunk->parcel && chunk != s->input)
             break;
+        if (s->settings[SOCKET_PASS_SENDER] && senders_differ(chunk->sender, s->input->sender))
+            break;
         bytes += chunk->end - chunk->start;
         if (s->type != SOCKET_STREAM)
             return bytes;

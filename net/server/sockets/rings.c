@@ -3,7 +3,7 @@
  *     of that direction had the flag.
  *   - It opens only while no input is queued, so it never holds bytes of another writer. If a receive finds the
  *     sender a whole ring ahead, the sender is held back for up to STALL_US, so that the input can drain.
- *   - A socket with a ring has no view, and that direction has no timeouts.
+ *   - A socket with a ring has no view, and that direction has no timeouts and passes no credentials.
  *   - A socket holds more than a ring, and a program may write all that before anybody reads. So a ring closes if it
  *     is full and nothing is read for STALL_US.
  *   - Any other use of either socket, except poll and epoll, first takes the bytes back. A spare chunk ensures that
@@ -111,6 +111,8 @@ static bool may_open(const struct sock *sender, const struct sock *receiver)
 {
     if (!sender || sender->state != SOCKET_CONNECTED || sender->output_ended || sender->error ||
         sender->settings[SOCKET_SEND_MS] || peer_of(sender) != receiver)
+        return false;
+    if (sender->settings[SOCKET_PASS_SENDER] || receiver->settings[SOCKET_PASS_SENDER])
         return false;
     return all_may_share(sender->waiting[OUTPUT]) && ring_may_receive(receiver);
 }

@@ -1,7 +1,7 @@
 /* Socket options: defaults, ranges and which sockets have them. */
 #include "socket.h"
 
-enum scope { ANY_SOCKET, IP_SOCKET, IPV6_SOCKET, TCP_SOCKET };
+enum scope { ANY_SOCKET, IP_SOCKET, IPV6_SOCKET, TCP_SOCKET, UNIX_SOCKET };
 
 static const struct rule {
     enum scope scope;
@@ -30,6 +30,7 @@ static const struct rule {
     [SOCKET_REPORT_CLASS] = {IP_SOCKET, 0, 0, 1, true},
     [SOCKET_USER_TIMEOUT_MS] = {TCP_SOCKET, 0, 0, INT32_MAX, false},
     [SOCKET_DEFER_ACCEPT_S] = {TCP_SOCKET, 0, 0, INT32_MAX, true},
+    [SOCKET_PASS_SENDER] = {UNIX_SOCKET, 0, 0, 1, true},
     [SOCKET_IPV6_ONLY] = {IPV6_SOCKET, 0, 0, 1, true},
 };
 
@@ -46,7 +47,8 @@ static bool applies(const struct sock *s, uint32_t which)
     const bool in_scope[] = {[ANY_SOCKET] = true,
                              [IP_SOCKET] = s->family != SOCKET_UNIX,
                              [IPV6_SOCKET] = s->family == SOCKET_IPV6,
-                             [TCP_SOCKET] = sock_is_tcp(s)};
+                             [TCP_SOCKET] = sock_is_tcp(s),
+                             [UNIX_SOCKET] = s->family == SOCKET_UNIX};
     return in_scope[rules[which].scope];
 }
 

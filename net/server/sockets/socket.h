@@ -18,7 +18,7 @@
 #include <port/heap.h>
 #include <port/timer.h>
 
-#define SOCKET_SETTINGS    (SOCKET_DEFER_ACCEPT_S + 1)
+#define SOCKET_SETTINGS    (SOCKET_PASS_SENDER + 1)
 #define SOCKET_BACKLOG_MAX 4096u
 
 enum socket_state { SOCKET_NEW, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_LISTENING, SOCKET_ENDED };
@@ -29,6 +29,7 @@ struct chunk {
     struct parcel *parcel;       /* descriptors sent with the first byte */
     struct socket_address *from; /* messages only; stored in the same block */
     uint64_t origin;             /* datagrams only; see clients.c. 0: it comes from a checkpoint */
+    struct socket_sender sender; /* Unix sockets only */
     uint32_t start, end, capacity;
     struct pbuf *frame; /* holds the data; NULL if that follows in the same block */
     uint8_t *data;
@@ -46,6 +47,7 @@ struct operation {
     const struct socket_address *to; /* or NULL */
     bool started;                    /* this call began a TCP handshake */
     handle_t reply;
+    struct socket_sender sender; /* of a signed send, or the earlier one of a signed receive */
     struct sock *sock;
     struct operation *next;
 };
@@ -69,11 +71,6 @@ struct protocol {
 
 extern const struct protocol tcp_protocol, tcp_pair_protocol, udp_protocol, unix_protocol;
 
-/* Who uses a Unix socket. The server knows `owner`; the rest is what the program says. */
-struct credentials {
-    uint32_t pid, user, group, owner;
-};
-
 struct sock {
     const struct protocol *protocol;
     uint64_t badge;
@@ -88,11 +85,12 @@ struct sock {
     err_t error; /* pending; reported once */
     bool is_named, bound, input_ended, output_ended, end_told;
     bool outlives_handle; /* the mover has put it into a listener's queue, and has yet to close its own handle */
+    bool is_queued;       /* it is not accepted yet */
     bool serves;          /* datagrams: it gets requests, and not only answers */
     uint64_t sender;      /* the origin of what it sends; 0: it has not connected or sent yet */
     uint64_t origin;      /* of a connection that is not accepted yet, as in struct chunk */
     struct socket_address local, peer;
-    struct credentials own, other; /* Unix sockets: a pid of 0 means that nobody has introduced itself */
+    struct socket_sender own, other; /* Unix sockets: a pid of 0 means that nobody has introduced itself */
     uint32_t settings[SOCKET_SETTINGS];
     union {
         struct tcp_pcb *tcp;
@@ -134,6 +132,11 @@ static inline struct sock *sock_of_timer(struct timer *t)
     return (void *)((char *)t - offsetof(struct sock, timer));
 }
 
+static inline bool senders_differ(struct socket_sender a, struct socket_sender b)
+{
+    return a.pid != b.pid || a.user != b.user || a.group != b.group || a.owner != b.owner;
+}
+
 static inline bool sock_is_held(const struct sock *s)
 {
     return s->hold.link != NULL;
@@ -150,6 +153,8 @@ void sock_unname(struct sock *s);
 struct sock *sock_next_named(uint64_t hash, const struct sock *after); /* from NULL to NULL */
 void sock_close(struct sock *s);
 err_t sock_mint(uint64_t badge, handle_t *handle_out);
+/* False unless the handle is one with which a program creates sockets here. */
+bool sockets_user_of(handle_t service, uint32_t *user_out);
 void sock_touch(struct sock *s);
 void sock_note_input(struct sock *s); /* touches it for new data or a new connection */
 err_t sock_take_error(struct sock *s);
@@ -287,6 +292,7 @@ err_t saved_tcp_read(const struct sock *holder, uint64_t place, uint64_t offset,
 err_t saved_tcp_load(struct sock *s, const struct capture_load_in *in);
 
 /* unix.c */
+struct socket_sender unix_next_sender(const struct sock *s); /* of its input, as far as it is believed */
 void unix_join(struct sock *a, struct sock *b);
 err_t unix_reference(struct sock *s, handle_t *reference_out);
 err_t unix_token(uint64_t reference_badge, uint64_t *token_out);

@@ -120,6 +120,16 @@ void sockets_closed(uint64_t badge)
         sock_close(s);
 }
 
+bool sockets_user_of(handle_t service, uint32_t *user_out)
+{
+    struct handle_info given, own;
+    if (os_handle_info(service, &given) || os_handle_info(net.endpoint, &own) || given.remote ||
+        given.serial != own.serial || !(given.rights & RIGHT_CALL))
+        return false;
+    *user_out = badge_user(given.badge);
+    return !given.badge || given.badge & BADGE_USER_ROLE;
+}
+
 err_t sock_mint(uint64_t badge, handle_t *handle_out)
 {
     return os_handle_mint(net.endpoint, badge, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
@@ -210,6 +220,7 @@ void sock_queue_connection(struct sock *listener, struct sock *s)
 {
     (listener->unaccepted_count++ ? listener->unaccepted_last : listener)->unaccepted = s;
     listener->unaccepted_last = s;
+    s->is_queued = true;
     sock_note_input(listener);
 }
 
@@ -218,6 +229,7 @@ struct sock *sock_take_connection(struct sock *listener)
     struct sock *s = listener->unaccepted;
     listener->unaccepted = s->unaccepted;
     listener->unaccepted_count--;
+    s->is_queued = false;
     s->unaccepted = NULL;
     return s;
 }

@@ -30,6 +30,16 @@ static err_t answer_receive(const struct sock *s, const struct operation *op, co
                                          .data_length = bytes};
         return socket_receive_reply(op->reply, E_OK, &out);
     }
+    case SOCKET_OP_RECEIVE_SIGNED: {
+        const struct socket_sender sender = s->input ? unix_next_sender(s) : op->sender;
+        struct socket_receive_signed_out out = {.whole = whole,
+                                                .parcel = parcel,
+                                                .address = (const void *)from,
+                                                .address_length = from_bytes,
+                                                .sender = (const void *)&sender,
+                                                .sender_length = sizeof sender};
+        return socket_receive_signed_reply(op->reply, E_OK, &out);
+    }
     default: {
         struct socket_receive_bulk_out out = {
             .whole = whole, .parcel = parcel, .address = (const void *)from, .address_length = from_bytes};
@@ -43,6 +53,11 @@ static err_t may_receive(struct sock *s, const struct operation *op)
     if (s->rings[INPUT]) /* it has opened while the caller waited */
         return E_BUSY;
     if (s->input) {
+        if (op->flags & SOCKET_MAY_SIGN && s->settings[SOCKET_PASS_SENDER])
+            return E_SOCKET_SIGNED;
+        if (op->message == SOCKET_OP_RECEIVE_SIGNED && op->flags & SOCKET_PARTIAL &&
+            senders_differ(op->sender, unix_next_sender(s)))
+            return E_SOCKET_SIGNED;
         bool wants_more =
             (op->flags & (SOCKET_WAIT_ALL | SOCKET_NO_WAIT)) == SOCKET_WAIT_ALL && s->input_bytes < op->bytes;
         return wants_more && s->type == SOCKET_STREAM && !s->input_ended ? E_AGAIN : E_OK;
@@ -57,7 +72,8 @@ static err_t may_receive(struct sock *s, const struct operation *op)
 err_t attempt_receive(struct sock *s, struct operation *op)
 {
     static uint8_t data[FILE_READ_DATA_MAX];
-    const bool lent = op->message == FILE_OP_READ_BULK || op->message == SOCKET_OP_RECEIVE_BULK;
+    const bool is_bulk = op->message == SOCKET_OP_RECEIVE_BULK || op->message == SOCKET_OP_RECEIVE_SIGNED;
+    const bool lent = op->message == FILE_OP_READ_BULK || is_bulk;
     const uint32_t whole = input_span(s, op->bytes);
     err_t err = may_receive(s, op);
     if (err == E_OK && (op->flags & SOCKET_IF_FITS) && input_span(s, op->bytes + 1) > op->bytes)
@@ -73,7 +89,7 @@ err_t attempt_receive(struct sock *s, struct operation *op)
     if (answer_receive(s, op, data, whole, parcel ? parcel_number(parcel) : 0) != E_OK || !consumes)
         return E_OK;
     s->input->parcel = NULL;
-    if (parcel && (op->message == SOCKET_OP_RECEIVE || op->message == SOCKET_OP_RECEIVE_BULK))
+    if (parcel && (op->message == SOCKET_OP_RECEIVE || is_bulk))
         parcel_give(s, parcel);
     else
         parcels_free(parcel);

@@ -91,7 +91,7 @@ static void starve(struct sock *s)
 err_t operation_run(struct request *r, enum direction direction, struct operation *op)
 {
     struct sock *s = sock_of(r->badge);
-    if (!s || op->flags & ~(uint32_t)(SOCKET_FLAGS_ALL | SOCKET_IF_FITS | SOCKET_MAY_SHARE))
+    if (!s || op->flags & ~(uint32_t)(SOCKET_FLAGS_ALL | SOCKET_IF_FITS | SOCKET_MAY_SHARE | SOCKET_MAY_SIGN))
         return E_INVALID;
     views_withdraw(s);
     if (!request_may_share(r))

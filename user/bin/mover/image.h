@@ -47,6 +47,7 @@ enum record_kind {
     RECORD_QUEUE_WATCH, /* level 6. Of an inotify queue: the used part of a struct saved_queue_watch */
     RECORD_PROXY,       /* level 6. Of an open file or a socket: struct file_attributes of its name in /data */
     RECORD_PACKETS,     /* level 7. Of a pipe: all its struct pipe_packet */
+    RECORD_SENDER,      /* level 7. Of a socket: struct saved_sender */
     RECORD_KINDS
 };
 

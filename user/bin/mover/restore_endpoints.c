@@ -84,6 +84,10 @@ static void restore_socket(const struct saved_socket *s)
     IMAGE_EACH (const struct saved_message, m, RECORD_MESSAGE, id)
         must(server_load(socket, SAVED_MESSAGE, 0, m, record_of(m)->bytes, HANDLE_NONE, NULL, NULL),
              "restore a socket's input");
+    IMAGE_EACH (const struct saved_sender, sender, RECORD_SENDER, id)
+        must(server_load(socket, (enum saved_kind)SAVED_SENDER, 0, sender, record_of(sender)->bytes, HANDLE_NONE, NULL,
+                         NULL),
+             "restore the senders of a socket's input");
 }
 
 void sockets_note_pause(void)

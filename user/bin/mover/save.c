@@ -221,7 +221,8 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
         return op == PROCESS_OP_WAIT || op == PROCESS_OP_COLLECT || op == CONTROL_OP_WAIT || op == CONTROL_OP_OUTCOME;
     if (server == TO_NET)
         return moves_bytes || op == SOCKET_OP_ACCEPT || op == SOCKET_OP_ACCEPT_FROM || op == SOCKET_OP_RECEIVE_FROM ||
-               (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK);
+               (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK) || op == SOCKET_OP_SEND_SIGNED ||
+               op == SOCKET_OP_RECEIVE_SIGNED;
     if (server == TO_NAMES)
         return (moves_bytes && !waits_for_disk()) || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT ||
                op == SPECIAL_OP_OPEN || op == FILE_OP_LOCK;

@@ -242,10 +242,13 @@ static void save_socket(const struct object *o)
     IMAGE_ADD(RECORD_SOCKET, o->id, s);
     if (s->bound && s->family == SOCKET_UNIX)
         save_proxy(o, server_for(TO_NAMES, OWNER_ADMIN), o->info.endpoint.badge);
-    for (uint64_t number = 0; server_save(o->copy, SAVED_MESSAGE, number, 0, &message); number++)
+    for (uint64_t number = 0; server_save(o->copy, SAVED_MESSAGE, number, 0, &message); number++) {
         do
             image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);
         while (server_save(o->copy, SAVED_MESSAGE, number, message.next, &message));
+        if (mover.has_level_7 && server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
+            image_add(RECORD_SENDER, o->id, message.record, message.bytes);
+    }
 }
 
 static void save_set(const struct object *o)

@@ -3,8 +3,10 @@
 #include <idl/socket.h>
 #include <netinet/in.h>
 #include <os/memory.h>
+#include <os/syscall.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "files/io/joined_ring.h"
 #include "files/io/spare_buffers.h"
@@ -22,6 +24,9 @@ struct transfer {
     size_t done, total;
     uint32_t flags, parcel;
     struct socket_address address;
+    uint32_t sign_flag; /* SOCKET_MAY_SIGN, unless the server is too old or the call has no use for credentials */
+    bool is_signed;
+    struct socket_sender sender;
 };
 
 enum copy { GATHER, SCATTER };
@@ -66,16 +71,26 @@ static ssize_t result_of(size_t done, int error)
     return -1;
 }
 
+/* A server of an older release rejects SOCKET_MAY_SIGN. */
+static err_t ask_server(struct transfer *t, err_t (*by_message)(struct transfer *, uint32_t *), uint32_t *count_out)
+{
+    const err_t err = by_message(t, count_out);
+    if (err != E_INVALID || !t->sign_flag)
+        return err;
+    t->sign_flag = 0;
+    return by_message(t, count_out);
+}
+
 /* Tries `by_message` only when there is no ring for this call. */
 static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(struct transfer *, uint32_t *),
                        uint32_t *count_out)
 {
     if (t->flags & ~(uint32_t)SOCKET_NO_WAIT || t->parcel || t->address.family || !t->total || t->file->lacks_rings)
-        return by_message(t, count_out);
+        return ask_server(t, by_message, count_out);
     err_t err = E_BUSY;
     if (!t->file->ends[writes].ring) {
         t->flags |= SOCKET_MAY_SHARE;
-        err = by_message(t, count_out);
+        err = ask_server(t, by_message, count_out);
         t->flags &= ~(uint32_t)SOCKET_MAY_SHARE;
     }
     if (err == E_INVALID) { /* the server is of an older release */
@@ -87,14 +102,19 @@ static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(stru
     const struct ring_transfer rest = {t->message->msg_iov, t->done, MIN(t->total - t->done, IPC_LENT_MAX),
                                        !(t->flags & SOCKET_NO_WAIT)};
     err = socket_end_move(t->file, writes, &rest, count_out);
-    return err == E_GONE ? by_message(t, count_out) : err;
+    return err == E_GONE ? ask_server(t, by_message, count_out) : err;
+}
+
+static uint32_t send_flags(const struct transfer *t, uint32_t bytes)
+{
+    return t->flags | (bytes < t->total ? SOCKET_PARTIAL : 0) | (t->done ? SOCKET_RESUME : 0);
 }
 
 static err_t send_by_message(struct transfer *t, uint32_t *sent_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
     const uint32_t address_bytes = t->address.family ? sizeof t->address : 0;
-    const uint32_t flags = t->flags | (bytes < t->total ? SOCKET_PARTIAL : 0) | (t->done ? SOCKET_RESUME : 0);
+    const uint32_t flags = send_flags(t, bytes) | t->sign_flag;
     struct os_memory buffer;
     if (bytes <= SOCKET_SEND_DATA_MAX) {
         char data[SOCKET_SEND_DATA_MAX];
@@ -109,6 +129,28 @@ static err_t send_by_message(struct transfer *t, uint32_t *sent_out)
     err = socket_send_bulk(t->file->handle, DEADLINE_NEVER, flags, t->parcel, &t->address, address_bytes, buffer.handle,
                            0, bytes, sent_out);
     libc_buffer_return(&buffer);
+    return err;
+}
+
+/* Without a proof of its owner, the data has no known sender. */
+__attribute__((noinline)) static err_t send_signed(struct transfer *t, handle_t proof, uint32_t *sent_out)
+{
+    const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
+    const struct socket_sender as =
+        t->sender.pid ? t->sender : (struct socket_sender){(uint32_t)getpid(), getuid(), getgid(), 0};
+    struct os_memory buffer;
+    t->sign_flag = 0;
+    if (!proof)
+        return t->sender.pid ? E_NOT_PERMITTED : send_by_message(t, sent_out);
+    err_t err = libc_buffer_take(&buffer);
+    if (err == E_OK) {
+        copy_pieces(t, buffer.at, bytes, GATHER);
+        err = socket_send_signed(t->file->handle, DEADLINE_NEVER, send_flags(t, bytes), t->parcel, bytes, as.pid,
+                                 as.user, as.group, proof, &t->address, t->address.family ? sizeof t->address : 0,
+                                 buffer.handle, 0, MAX(bytes, 1), sent_out);
+        libc_buffer_return(&buffer);
+    }
+    os_handle_close(proof);
     return err;
 }
 
@@ -162,12 +204,15 @@ __attribute__((noinline)) static err_t add_to_datagram(struct transfer *t, bool 
 
 static ssize_t send_message(struct open_file *file, const struct msghdr *message, int flags)
 {
-    struct transfer t = {.file = file, .message = message};
+    struct transfer t = {.file = file, .message = message, .sign_flag = SOCKET_MAY_SIGN};
     int error = begin(&t, flags, SEND_FLAGS);
     if (!error && message->msg_name && message->msg_namelen)
         error = socket_destination(message->msg_name, message->msg_namelen, &t.address);
     if (!error && message->msg_controllen)
         error = socket_details_import(file, message, &t.address);
+    if (!error && message->msg_controllen)
+        error = socket_sender_import(message, &t.sender);
+    t.is_signed = t.sender.pid != 0;
     if (!error && (file->unsent || (flags & MSG_MORE && is_udp(file)))) {
         error = socket_errno(add_to_datagram(&t, flags & MSG_MORE));
         return result_of(error ? 0 : t.total, error);
@@ -177,13 +222,15 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
         error = t.done == 0 ? socket_pack(file, message, &t.parcel) : 0;
         if (error)
             break;
+        const handle_t proof = t.is_signed ? socket_proof_of_owner(file) : HANDLE_NONE;
         blocking_begin();
-        err_t err = move_once(&t, true, send_by_message, &sent);
+        err_t err = t.is_signed ? send_signed(&t, proof, &sent) : move_once(&t, true, send_by_message, &sent);
         if (err != E_OK)
-            socket_unpack(file, t.parcel, &(struct msghdr){0}, 0);
+            socket_unpack(file, t.parcel, &(struct msghdr){0}, 0, 0);
         t.parcel = 0;
         t.done += sent;
-        if (blocking_end(err))
+        t.is_signed |= err == E_SOCKET_SIGNED;
+        if (blocking_end(err) || (err == E_SOCKET_SIGNED && t.sign_flag))
             continue;
         error = socket_errno(err);
         if (t.done >= t.total)
@@ -203,8 +250,8 @@ static uint32_t partial_flag(const struct transfer *t)
 static err_t receive_inline(struct transfer *t, uint32_t flags, uint32_t bytes, uint32_t *whole_out)
 {
     char data[SOCKET_RECEIVE_DATA_MAX];
-    err_t err = socket_receive(t->file->handle, DEADLINE_NEVER, flags | partial_flag(t), bytes, whole_out, &t->parcel,
-                               &t->address, sizeof t->address, NULL, data, bytes, NULL);
+    err_t err = socket_receive(t->file->handle, DEADLINE_NEVER, flags | partial_flag(t) | t->sign_flag, bytes,
+                               whole_out, &t->parcel, &t->address, sizeof t->address, NULL, data, bytes, NULL);
     if (err == E_OK)
         copy_pieces(t, data, MIN(*whole_out, bytes), SCATTER);
     return err;
@@ -216,8 +263,13 @@ static err_t receive_lent(struct transfer *t, uint32_t bytes, uint32_t *whole_ou
     err_t err = libc_buffer_take(&buffer);
     if (err != E_OK)
         return err;
-    err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags | partial_flag(t), buffer.handle, 0, bytes,
-                              whole_out, &t->parcel, &t->address, sizeof t->address, NULL);
+    if (t->is_signed)
+        err = socket_receive_signed(t->file->handle, DEADLINE_NEVER, t->flags | partial_flag(t), bytes, &t->sender,
+                                    sizeof t->sender, buffer.handle, 0, MAX(bytes, 1), whole_out, &t->parcel,
+                                    &t->address, sizeof t->address, NULL, &t->sender, sizeof t->sender, NULL);
+    else
+        err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags | partial_flag(t) | t->sign_flag,
+                                  buffer.handle, 0, bytes, whole_out, &t->parcel, &t->address, sizeof t->address, NULL);
     if (err == E_OK) {
         copy_pieces(t, buffer.at, MIN(*whole_out, bytes), SCATTER);
         if (!(t->flags & SOCKET_PEEK))
@@ -247,15 +299,29 @@ static err_t receive_once(struct transfer *t, uint32_t *whole_out)
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
     if (t->file->viewer.page && bytes && t->flags & SOCKET_NO_WAIT && viewer_lacks_input(&t->file->viewer))
         return E_AGAIN;
-    const err_t err = move_once(t, false, receive_by_message, whole_out);
+    err_t err = t->is_signed ? E_SOCKET_SIGNED : move_once(t, false, receive_by_message, whole_out);
+    if (err == E_SOCKET_SIGNED) {
+        t->is_signed = true;
+        err = receive_lent(t, bytes, whole_out);
+    }
     if (err == E_OK)
         t->done += MIN(*whole_out, bytes);
     return err;
 }
 
+static void export_control(const struct transfer *t, struct msghdr *message, int flags)
+{
+    const socklen_t capacity = message->msg_controllen;
+    message->msg_controllen = 0;
+    if (t->is_signed)
+        socket_sender_export(&t->sender, message, capacity);
+    if (t->parcel)
+        socket_unpack(t->file, t->parcel, message, capacity, flags);
+}
+
 static ssize_t receive_message(struct open_file *file, struct msghdr *message, int flags)
 {
-    struct transfer t = {.file = file, .message = message};
+    struct transfer t = {.file = file, .message = message, .sign_flag = message->msg_controllen ? SOCKET_MAY_SIGN : 0};
     const bool fill = (flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL;
     uint32_t whole = 0;
     int error = begin(&t, flags, RECEIVE_FLAGS);
@@ -276,7 +342,7 @@ static ssize_t receive_message(struct open_file *file, struct msghdr *message, i
     if (t.address.family == SOCKET_IPV4 || t.address.family == SOCKET_IPV6)
         socket_details_export(&t.address, message);
     else
-        socket_unpack(file, t.parcel, message, flags);
+        export_control(&t, message, flags);
     return flags & message->msg_flags & MSG_TRUNC ? whole : (ssize_t)t.done;
 }
 

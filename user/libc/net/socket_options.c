@@ -1,17 +1,16 @@
 /* getsockopt and setsockopt: a table from POSIX options to the network server's settings. */
 #define _GNU_SOURCE
-#include <abi/roles.h>
+#include <base/levels.h>
 #include <errno.h>
 #include <idl/socket.h>
 #include <netinet/in.h>
 #include <netinet/ip.h>
 #include <netinet/tcp.h>
-#include <shoal/runtime.h>
+#include <shoal/format_level.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/time.h>
 
-#include "process/ids.h"
 #include "socket_private.h"
 
 enum format { NUMBER, TIME, LINGER, ERROR_NUMBER, CONSTANT /* `setting` is its only value */ };
@@ -24,6 +23,7 @@ static const struct socket_option {
     {SOL_SOCKET, SO_KEEPALIVE, SOCKET_KEEP_ALIVE, NUMBER},
     {SOL_SOCKET, SO_REUSEADDR, SOCKET_REUSE_ADDRESS, NUMBER},
     {SOL_SOCKET, SO_REUSEPORT, SOCKET_REUSE_PORT, NUMBER},
+    {SOL_SOCKET, SO_PASSCRED, SOCKET_PASS_SENDER, NUMBER},
     {SOL_SOCKET, SO_BROADCAST, SOCKET_BROADCAST, NUMBER},
     {SOL_SOCKET, SO_RCVTIMEO, SOCKET_RECEIVE_MS, TIME},
     {SOL_SOCKET, SO_SNDTIMEO, SOCKET_SEND_MS, TIME},
@@ -136,15 +136,6 @@ static int get(const struct open_file *file, const struct socket_option *option,
     return 0;
 }
 
-/* Another account's word counts only if that process is its own. */
-static pid_t checked_pid(uint32_t pid, uint32_t owner)
-{
-    struct process_details details;
-    if (owner == OWNER_ADMIN || owner == ids_owner())
-        return (pid_t)pid;
-    return !shoal_process_details((pid_t)pid, &details) && details.owner == owner ? (pid_t)pid : 0;
-}
-
 static int get_peer(const struct open_file *file, void *to, socklen_t *length)
 {
     struct ucred peer = {0, (uid_t)-1, (gid_t)-1}; /* what Linux gives without a peer */
@@ -155,7 +146,7 @@ static int get_peer(const struct open_file *file, void *to, socklen_t *length)
     if (err && err != E_NOT_CONNECTED)
         return err == E_BAD_SYSCALL ? ENOPROTOOPT : socket_errno(err);
     if (!err)
-        peer = (struct ucred){checked_pid(pid, owner), user, group};
+        peer = (struct ucred){socket_checked_pid(pid, owner), user, group};
     *length = MIN(*length, sizeof peer);
     memcpy(to, &peer, *length);
     return 0;
@@ -167,6 +158,8 @@ int setsockopt(int fd, int level, int option, const void *value, socklen_t lengt
     struct open_file *file = socket_of(fd);
     if (!file)
         return -1;
+    if (level == SOL_SOCKET && option == SO_PASSCRED && shoal_level_is_below(LEVEL_LINUX_STATE))
+        known = NULL;
     return socket_finish(file, known ? set(file, known, value, length) : ENOPROTOOPT);
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/socket.h>
+#include <shoal/socket_credentials.h>
 #include <sys/socket.h>
 
 #include "libc.h"
@@ -30,7 +31,14 @@ void socket_add_control(struct msghdr *message, socklen_t capacity, int level, i
 
 /* SCM_RIGHTS. socket_pack returns 0 or an errno value; socket_unpack closes what does not fit into the message. */
 int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *parcel_out);
-void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *message, int flags);
+void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *message, socklen_t capacity, int flags);
+
+/* SCM_CREDENTIALS. The import returns 0 or an errno value, and leaves the sender as it is if the message names none. */
+int socket_sender_import(const struct msghdr *message, struct socket_sender *sender_out);
+void socket_sender_export(const struct socket_sender *sender, struct msghdr *message, socklen_t capacity);
+pid_t socket_checked_pid(uint32_t pid, uint32_t owner);
+/* For socket.send_signed; the caller closes it. HANDLE_NONE: the socket is not of this process's network server. */
+handle_t socket_proof_of_owner(const struct open_file *file);
 
 ssize_t socket_receive_error(struct open_file *file, struct msghdr *message);
 

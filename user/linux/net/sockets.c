@@ -1,5 +1,6 @@
 /* Sockets. Families, types and the addresses behind their first two bytes are the same on both sides. */
 #include <netinet/in.h>
+#include <shoal/socket_credentials.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -140,27 +141,17 @@ enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4 };
 /* The options of the other levels have Linux's numbers. */
 static void translate_option(int *level, int *name)
 {
-    static const struct flag_pair options[] = {{1, SO_DEBUG},
-                                               {2, SO_REUSEADDR},
-                                               {3, SO_TYPE},
-                                               {LINUX_SO_ERROR, SO_ERROR},
-                                               {5, SO_DONTROUTE},
-                                               {6, SO_BROADCAST},
-                                               {7, SO_SNDBUF},
-                                               {8, SO_RCVBUF},
-                                               {9, SO_KEEPALIVE},
-                                               {10, SO_OOBINLINE},
-                                               {13, SO_LINGER},
-                                               {18, SO_RCVLOWAT},
-                                               {19, SO_SNDLOWAT},
-                                               {20, SO_RCVTIMEO},
-                                               {21, SO_SNDTIMEO},
-                                               {30, SO_ACCEPTCONN},
-                                               {15, SO_REUSEPORT},
-                                               {38, SO_PROTOCOL},
-                                               {39, SO_DOMAIN},
-                                               {17, SO_PEERCRED},
-                                               {0}};
+    static const struct flag_pair options[] = {{1, SO_DEBUG},      {2, SO_REUSEADDR},
+                                               {3, SO_TYPE},       {LINUX_SO_ERROR, SO_ERROR},
+                                               {5, SO_DONTROUTE},  {6, SO_BROADCAST},
+                                               {7, SO_SNDBUF},     {8, SO_RCVBUF},
+                                               {9, SO_KEEPALIVE},  {10, SO_OOBINLINE},
+                                               {13, SO_LINGER},    {18, SO_RCVLOWAT},
+                                               {19, SO_SNDLOWAT},  {20, SO_RCVTIMEO},
+                                               {21, SO_SNDTIMEO},  {30, SO_ACCEPTCONN},
+                                               {15, SO_REUSEPORT}, {38, SO_PROTOCOL},
+                                               {39, SO_DOMAIN},    {16, SO_PASSCRED},
+                                               {17, SO_PEERCRED},  {0}};
     const struct flag_pair *option = options;
     if (*level != LINUX_SOL_SOCKET)
         return;
@@ -202,6 +193,8 @@ LINUX_CALL(setsockopt, int fd, int level, int option, const void *value, int byt
     if (is_extra_tcp_option(level, option))
         return extra_tcp_option_set(fd, option, value, bytes);
     translate_option(&native_level, &native);
+    if (native_level == SOL_SOCKET && native == SO_PASSCRED && is_netlink(fd)) /* its answers come from this process */
+        return -ENOPROTOOPT;
     return option_result(setsockopt(fd, native_level, native, readable(value, (size_t)bytes), (socklen_t)bytes), fd,
                          level, option, false);
 }
@@ -265,7 +258,8 @@ static socklen_t control_from_linux(const struct linux_message *message, uint8_t
         const struct linux_control c = *(struct linux_control *)(to + at);
         if (c.bytes < CMSG_LEN(0) || c.bytes > bytes - at)
             call_fail(EINVAL);
-        if (c.level == LINUX_SOL_SOCKET ? c.type != SCM_RIGHTS : c.level != IPPROTO_IP && c.level != IPPROTO_IPV6)
+        if (c.level == LINUX_SOL_SOCKET ? c.type != SCM_RIGHTS && c.type != SCM_CREDENTIALS
+                                        : c.level != IPPROTO_IP && c.level != IPPROTO_IPV6)
             call_fail((int)-unsupported(EINVAL, "control message", (unsigned)c.type));
         *(struct cmsghdr *)(to + at) =
             (struct cmsghdr){(socklen_t)c.bytes, c.level == LINUX_SOL_SOCKET ? SOL_SOCKET : c.level, c.type};
