@@ -6,6 +6,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "../proc/io_counts.h"
 #include "files.h"
 
 #define TRANSFER_BYTES_MAX 0x7ffff000u /* of one call, as on Linux */
@@ -52,13 +53,13 @@ static size_t to_write(int fd, const void *from, size_t bytes)
 
 LINUX_CALL(read, int fd, void *to, size_t bytes)
 {
-    const long count = result(read(fd, to, to_read(fd, to, bytes, -1)));
+    const long count = counted(false, result(read(fd, to, to_read(fd, to, bytes, -1))));
     return count ? signalfd_translate(fd, to, count) : proc_read_at_end(fd, &(struct iovec){to, bytes}, 1, -1);
 }
 
 LINUX_CALL(write, int fd, const void *from, size_t bytes)
 {
-    const long written = result(write(fd, from, to_write(fd, from, bytes)));
+    const long written = counted(true, result(write(fd, from, to_write(fd, from, bytes))));
     return written == -EBADF ? proc_write(fd, &(struct iovec){(void *)from, limited(bytes)}, 1, -1) : written;
 }
 
@@ -66,13 +67,13 @@ LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
 {
     const struct note *note = offset ? NULL : note_of(fd);
     const long error = note && note->kind == NOTE_PROC_FILE ? proc_refresh(fd, note) : 0;
-    const long count = error ? error : result(pread(fd, to, to_read(fd, to, bytes, offset), offset));
+    const long count = error ? error : counted(false, result(pread(fd, to, to_read(fd, to, bytes, offset), offset)));
     return count ? count : proc_read_at_end(fd, &(struct iovec){to, bytes}, 1, offset);
 }
 
 LINUX_CALL(pwrite64, int fd, const void *from, size_t bytes, off_t offset)
 {
-    const long written = result(pwrite(fd, from, to_write(fd, from, bytes), offset));
+    const long written = counted(true, result(pwrite(fd, from, to_write(fd, from, bytes), offset)));
     return written == -EBADF ? proc_write(fd, &(struct iovec){(void *)from, limited(bytes)}, 1, offset) : written;
 }
 
@@ -83,7 +84,7 @@ LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
     guest_pieces(pieces, count, true);
     if (count && shoal_is_signalfd(fd))
         return linux_read(fd, pieces->iov_base, pieces->iov_len);
-    const long bytes = result(readv(fd, pieces, count));
+    const long bytes = counted(false, result(readv(fd, pieces, count)));
     return bytes ? bytes : proc_read_at_end(fd, pieces, count, -1);
 }
 
@@ -91,19 +92,19 @@ LINUX_CALL(writev, int fd, const struct iovec *pieces, int count)
 {
     if (!can_read(pieces, sizeof *pieces))
         require(fd, W_OK);
-    const long written = result(writev(fd, guest_pieces(pieces, count, false), count));
+    const long written = counted(true, result(writev(fd, guest_pieces(pieces, count, false), count)));
     return written == -EBADF ? proc_write(fd, pieces, count, -1) : written;
 }
 
 LINUX_CALL(preadv, int fd, const struct iovec *pieces, int count, off_t offset)
 {
-    const long bytes = result(preadv(fd, guest_pieces(pieces, count, true), count, offset));
+    const long bytes = counted(false, result(preadv(fd, guest_pieces(pieces, count, true), count, offset)));
     return bytes ? bytes : proc_read_at_end(fd, pieces, count, offset);
 }
 
 LINUX_CALL(pwritev, int fd, const struct iovec *pieces, int count, off_t offset)
 {
-    const long written = result(pwritev(fd, guest_pieces(pieces, count, false), count, offset));
+    const long written = counted(true, result(pwritev(fd, guest_pieces(pieces, count, false), count, offset)));
     return written == -EBADF ? proc_write(fd, pieces, count, offset) : written;
 }
 
@@ -116,19 +117,21 @@ LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset,
 {
     if (offset == -1 && !flags)
         return linux_readv(fd, pieces, count);
-    const long bytes = flags_result(preadv2(fd, guest_pieces(pieces, count, true), count, offset, flags), flags);
+    const long bytes =
+        counted(false, flags_result(preadv2(fd, guest_pieces(pieces, count, true), count, offset, flags), flags));
     return bytes ? bytes : proc_read_at_end(fd, pieces, count, offset);
 }
 
 LINUX_CALL(pwritev2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, int flags)
 {
-    const long written = flags_result(pwritev2(fd, guest_pieces(pieces, count, false), count, offset, flags), flags);
+    const long written =
+        counted(true, flags_result(pwritev2(fd, guest_pieces(pieces, count, false), count, offset, flags), flags));
     return written == -EBADF ? proc_write(fd, pieces, count, offset) : written;
 }
 
 LINUX_CALL(sendfile, int to, int from, off_t *offset, size_t bytes)
 {
-    return result(sendfile(to, from, OUT_OPTIONAL(offset), bytes));
+    return counted(false, counted(true, result(sendfile(to, from, OUT_OPTIONAL(offset), bytes))));
 }
 
 LINUX_CALL(splice, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
@@ -148,7 +151,8 @@ LINUX_CALL(vmsplice, int fd, const struct iovec *pieces, size_t count, unsigned 
 
 LINUX_CALL(copy_file_range, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
 {
-    return result(copy_file_range(from, OUT_OPTIONAL(from_offset), to, OUT_OPTIONAL(to_offset), bytes, flags));
+    return counted(false, counted(true, result(copy_file_range(from, OUT_OPTIONAL(from_offset), to,
+                                                               OUT_OPTIONAL(to_offset), bytes, flags))));
 }
 
 LINUX_CALL(lseek, int fd, off_t offset, int whence)

@@ -107,3 +107,6 @@ struct linux_limit {
 };
 extern const struct linux_limit linux_limits[RLIM_NLIMITS]; /* by Linux's numbers */
 struct node_activity activity_now(void);
+
+/* io_counts.c */
+int write_io_counts(FILE *to, const struct proc_subject *s);

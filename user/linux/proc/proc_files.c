@@ -5,6 +5,7 @@
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/file_counts.h>
 #include <shoal/mounts.h>
 #include <shoal/network.h>
 #include <shoal/process_state.h>
@@ -160,6 +161,18 @@ static void write_constant(FILE *to, const struct proc_subject *unused, int valu
     fprintf(to, "%d\n", value);
 }
 
+enum { FILE_MAX, FILE_NR, WATCH_MAX };
+
+static void write_file_limit(FILE *to, const struct proc_subject *unused, int which)
+{
+    struct file_limits limits;
+    if (shoal_file_limits(&limits)) /* the task has moved to a node of an older release */
+        return;
+    if (which == FILE_NR)
+        fprintf(to, "%u\t0\t", limits.files);
+    fprintf(to, "%u\n", which == WATCH_MAX ? limits.watches_max : limits.files_max);
+}
+
 static void write_aio_events(FILE *to, int unused)
 {
     fprintf(to, "%u\n", aio_reserved_events());
@@ -222,7 +235,10 @@ const struct proc_file proc_files[] = {
     {"/proc/swaps", .text = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"},
     {"/proc/sys/fs/aio-max-nr", .of_part = write_constant, .part = AIO_EVENTS_MAX},
     {"/proc/sys/fs/aio-nr", .write = write_aio_events},
+    {"/proc/sys/fs/file-max", .of_part = write_file_limit, .part = FILE_MAX},
+    {"/proc/sys/fs/file-nr", .of_part = write_file_limit, .part = FILE_NR},
     {"/proc/sys/fs/inotify/max_queued_events", .text = "16384\n"},
+    {"/proc/sys/fs/inotify/max_user_watches", .of_part = write_file_limit, .part = WATCH_MAX},
     {"/proc/sys/fs/mqueue/msg_default", .text = "10\n"},
     {"/proc/sys/fs/mqueue/msg_max", .text = "1024\n"},
     {"/proc/sys/fs/mqueue/msgsize_default", .text = "8192\n"},
@@ -246,6 +262,7 @@ const struct proc_file proc_files[] = {
     {"/proc/sys/kernel/shmmax", .of_part = write_segment_limit, .part = offsetof(struct shminfo, shmmax)},
     {"/proc/sys/kernel/shmmni", .of_part = write_segment_limit, .part = offsetof(struct shminfo, shmmni)},
     {"/proc/sys/net/core/somaxconn", .text = "4096\n"},
+    {"/proc/sys/net/ipv4/ip_local_port_range", .text = "49152\t65535\n"},
     {"/proc/sys/vm/overcommit_memory", .text = "0\n"},
     {"/proc/sysvipc/msg", .of_process = write_queues},
     {"/proc/sysvipc/sem", .of_process = write_sets},
@@ -255,6 +272,7 @@ const struct proc_file proc_files[] = {
     {"/proc/uptime", .write = write_uptime},
     {"/proc/version", .text = "Linux version " LINUX_RELEASE " (Shoal)\n"},
     {"/proc/vmstat", .write = write_paging},
+    {"/proc/%/io", .of_process = write_io_counts},
     PROCESS_FILES("/proc/%/"),
     PROCESS_FILES("/proc/%/task/#/"),
     {"/sys/class/net/eth0", .text = "../../devices/virtual/net/eth0", .is_link = true},

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "../ptrace/peek.h"
+#include "io_counts.h"
 #include "topology.h"
 
 _Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
@@ -39,6 +40,7 @@ void proc_publish(void)
     shoal_core_set_auxiliary(auxiliary);
     files->mappings = (uint64_t)&mapped_files;
     *SHOWN_PROGRAM = (struct shown_program){.id = __builtin_ia32_rdtsc(), .auxiliary = auxiliary};
+    io_counts_publish();
     __atomic_store_n(&parts->magic, PROCESS_PARTS_MAGIC, __ATOMIC_RELEASE);
 }
 

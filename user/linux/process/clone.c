@@ -2,6 +2,7 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
+#include "../proc/io_counts.h"
 #include "../proc/proc.h"
 #include "../ptrace/peek.h"
 
@@ -37,6 +38,7 @@ static long create_process(const struct clone_request *request)
     task_forked();
     sigio_forked();
     aio_forked();
+    io_counts = (struct io_counts){0};
     task_apply(request);
     if (request->flags & CLONE_CLEAR_SIGHAND)
         signals_clear_handlers();

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../proc/io_counts.h"
 #include "../proc/proc.h"
 
 /* ---- exec and exit ---- */
@@ -72,6 +73,7 @@ LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, ch
     const struct place place = place_at(directory, path, flags);
     arguments = *guest_vector(arguments) ? arguments : unnamed;
     environment = guest_vector(environment);
+    io_counts_before_exec();
     if (place.fd >= 0)
         return execute_open_file(place.fd, arguments, environment);
     path = place.path;

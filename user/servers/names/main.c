@@ -68,7 +68,7 @@ _Noreturn void os_main(const struct startup *startup)
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
         {SCRATCH_SERVICE, spill_dispatch, NULL},       RING_END_SERVED_BY(&ring_end_handlers),
-        SEALING_SERVED_BY(&sealing_handlers)};
+        SEALING_SERVED_BY(&sealing_handlers),          NAME_LIMITS_SERVED_BY(&limits_handlers)};
     vfs_has_member = vfs_cluster_has_member;
     make_bundle();
     memory_init();

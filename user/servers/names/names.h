@@ -10,6 +10,7 @@
 #include <idl/capture.h>
 #include <idl/direct_read.h>
 #include <idl/file.h>
+#include <idl/name_limits.h>
 #include <idl/names.h>
 #include <os/owners.h>
 #include <os/serve.h>
@@ -258,6 +259,7 @@ void locks_advance(void);
 
 /* open.c */
 void open_init(uint32_t files);
+extern const struct name_limits_server limits_handlers;
 struct open_file *open_of_badge(uint64_t badge);
 /* A new open file and the handle to give away for it. */
 err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *handle_out, struct open_file **file_out);

@@ -6,6 +6,8 @@
 
 #define FILES_RATIONED 1024u
 
+static uint32_t open_count;
+
 static bool is_open(uint32_t index)
 {
     return names.files[index].kind != OPEN_NONE;
@@ -33,6 +35,7 @@ err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *h
         table_give(&names.file_table, i);
         return err;
     }
+    open_count++;
     names.files[i] =
         (struct open_file){.kind = (uint8_t)kind, .flags = (uint16_t)flags, .user = names.user, .index = index};
     if (kind == OPEN_MEMORY)
@@ -57,5 +60,15 @@ void open_closed(uint64_t badge)
     if (file->kind == OPEN_PIPE)
         pipes_end_closed(file);
     file->kind = OPEN_NONE;
+    open_count--;
     table_give(&names.file_table, (uint32_t)badge - 1);
 }
+
+static err_t serve_limits(struct request *r, const struct name_limits_read_in *in, struct name_limits_read_out *out)
+{
+    const struct ration *last = &names.file_table.ration;
+    *out = (struct name_limits_read_out){open_count, last->first + last->count, queues_watch_limit()};
+    return E_OK;
+}
+
+const struct name_limits_server limits_handlers = {.read = serve_limits};

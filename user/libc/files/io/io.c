@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <os/memory.h>
 #include <os/pipe_ring.h>
+#include <shoal/file_counts.h>
 #include <shoal/files.h>
 #include <shoal/runtime_files.h>
 #include <stdlib.h>
@@ -200,6 +201,19 @@ static void shield_regular(const struct open_file *file)
         signal_control_of(os_ipc_buffer())->interrupt = INTERRUPT_NEVER;
 }
 
+uint64_t *shoal_data_bytes;
+
+static void count_data_bytes(struct open_file *file, bool writes, size_t bytes)
+{
+    struct file_attributes attributes;
+    if (file->kind != FILE_REGULAR || !shoal_data_bytes || !bytes)
+        return;
+    if (!file->device && handle_attributes(file->handle, DEADLINE_NEVER, &attributes) == E_OK)
+        file->device = attributes.device;
+    if (file->device == FILE_DEVICE_DATA)
+        __atomic_fetch_add(&shoal_data_bytes[writes], bytes, __ATOMIC_RELAXED);
+}
+
 static err_t read_once(int fd, uint64_t offset, void *to, size_t bytes, size_t *done)
 {
     struct open_file *file = file_for_reading(fd);
@@ -216,6 +230,7 @@ static err_t read_once(int fd, uint64_t offset, void *to, size_t bytes, size_t *
         err = read_all(file, offset, to, bytes, done);
     else if (err == E_TIMED_OUT)
         err = E_OK;
+    count_data_bytes(file, false, *done);
     file->read_in_a_row += (uint32_t)*done;
     file_release(file);
     return err;
@@ -264,7 +279,9 @@ static err_t write_once(int fd, uint64_t offset, const void *from, size_t bytes,
     if (!file)
         return E_BAD_HANDLE;
     shield_regular(file);
+    const size_t before = *done;
     err_t err = (file->flags & O_ACCMODE) == O_RDONLY ? E_ACCESS : write_all(file, offset, from, bytes, done);
+    count_data_bytes(file, true, *done > before ? *done - before : 0);
     file_release(file);
     return err;
 }

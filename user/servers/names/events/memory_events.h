@@ -42,3 +42,5 @@ static inline void events_of_file(const struct open_file *file, uint32_t mask)
     if (events_are_wanted() && file->kind == OPEN_MEMORY && file->name && !(file->flags & OPEN_NAME_ONLY))
         events_report_use(file->index, file->name, mask);
 }
+
+uint32_t queues_watch_limit(void);

@@ -32,7 +32,7 @@ static err_t start(void)
 {
     static const struct vfs_events_ops ops = {take_page, give_page, wake_readers};
     const struct ration *files = &names.file_table.ration;
-    const uint32_t watches = names.fs.node_limit > WATCHES_MIN ? names.fs.node_limit : WATCHES_MIN;
+    const uint32_t watches = queues_watch_limit();
     void *storage;
     if (os_pages(VFS_EVENTS_BYTES(watches) + (files->first + files->count) * sizeof *queues, &storage))
         return E_FULL;
@@ -234,4 +234,9 @@ err_t queues_load(struct vfs_queue *q, const struct capture_load_in *in)
         vfs_queue_add(events, q, head, head.len ? name : "");
     }
     return E_OK;
+}
+
+uint32_t queues_watch_limit(void)
+{
+    return names.fs.node_limit > WATCHES_MIN ? names.fs.node_limit : WATCHES_MIN;
 }
