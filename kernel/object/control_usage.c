@@ -50,10 +50,12 @@ err_t control_PROCESS_USAGE(struct control *c)
                                 .nice = p->nice,
                                 .replaced = p->replaced,
                                 .threads = p->live_threads};
+    c->value = p->ended_switches;
     list_for_each(node, &p->threads)
     {
         const struct thread *t = container_of(node, struct thread, process_node);
         out.host_ns += host_ns(t);
+        c->value += (uint64_t)t->preemptions << 32 | t->wakeups;
         out.runnable += is_runnable(t);
         out.cpu = node == p->threads.next ? t->cpu : out.cpu;
     }

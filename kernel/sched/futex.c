@@ -1,4 +1,5 @@
 /* Futexes: threads that wait for a word of their process's memory, in buckets by process and address. */
+#include <abi/futex_requeue.h>
 #include <abi/held_locks.h>
 #include <kernel/init.h>
 #include <kernel/lock.h>
@@ -40,29 +41,35 @@ static struct bucket *bucket_of(struct futex_key key)
     return &buckets[mixed(mixed(key.serial) ^ key.place) >> (64 - bucket_bits)];
 }
 
-static err_t join_waiters(struct thread *t, uint64_t address, uint32_t expected, uint64_t deadline)
+/* A rewound wait is repeated at its first address, where a moved thread would miss its wake-up. So that thread gets
+ * GOLDEN as its expected value, which no word matches. */
+static void enqueue(struct thread *t, struct bucket *b, struct futex_key key, uint64_t expected)
+{
+    t->wait = WAIT_QUEUE;
+    t->entry_rdx = expected;
+    t->futex_serial = key.serial;
+    t->wait_mask = key.place;
+    list_append(&b->waiters, &t->wait_node);
+}
+
+static err_t join_waiters(struct thread *t, uint64_t address, uint64_t expected, uint64_t deadline)
 {
     const struct futex_key key = key_of(t->process, address);
     struct bucket *b = bucket_of(key);
     uint32_t value;
     leaf_lock(&b->lock);
     err_t err = copy_from_user(&value, address, sizeof(value));
-    if (err == E_OK && value != expected)
+    if (err == E_OK && (value != (uint32_t)expected || expected == GOLDEN))
         err = E_AGAIN;
     if (err == E_OK)
         err = deadline == DEADLINE_POLL ? E_TIMED_OUT : sched_pending(t);
-    if (err == E_OK) {
-        t->wait = WAIT_QUEUE;
-        t->entry_rdx = expected;
-        t->futex_serial = key.serial;
-        t->wait_mask = key.place;
-        list_append(&b->waiters, &t->wait_node);
-    }
+    if (err == E_OK)
+        enqueue(t, b, key, expected);
     leaf_unlock(&b->lock);
     return err;
 }
 
-static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
+static err_t futex_wait(uint64_t address, uint64_t expected, uint64_t deadline)
 {
     err_t err;
     while ((err = join_waiters(thread_current(), address, expected, deadline)) == E_BAD_POINTER &&
@@ -73,7 +80,8 @@ static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
     sched_rest(deadline);
 }
 
-static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
+/* Only the holder of the kernel lock may give a word `to`, for which the chosen threads wait instead of waking. */
+static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count, const struct futex_key *to)
 {
     struct futex_key key = key_of(p, address);
     struct bucket *b = bucket_of(key);
@@ -93,8 +101,23 @@ static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
     }
     leaf_unlock(&b->lock);
     for (struct list *node; (node = list_pop(&chosen));)
-        mail_wake(container_of(node, struct thread, wait_node));
+        if (to)
+            enqueue(container_of(node, struct thread, wait_node), bucket_of(*to), *to, GOLDEN);
+        else
+            mail_wake(container_of(node, struct thread, wait_node));
     return woken;
+}
+
+static err_t futex_requeue(struct process *p, struct trap_frame *f, uint64_t to_wake)
+{
+    uint32_t value;
+    kernel_upgrade();
+    if (copy_from_user(&value, f->rsi, sizeof value) || (f->r9 <= UINT32_MAX && value != f->r9))
+        return E_AGAIN;
+    const struct futex_key to = key_of(p, f->r8);
+    f->rdx = futex_wake(p, f->rsi, to_wake, NULL);
+    f->rdx += futex_wake(p, f->rsi, f->r10, &to);
+    return E_OK;
 }
 
 static err_t read_paged(void *to, uint64_t from, size_t bytes)
@@ -115,7 +138,7 @@ static void release_lock(uint64_t address, uint32_t owner)
     const uint32_t abandoned = (word & HELD_WAITERS) | HELD_OWNER_DIED;
     while ((word & HELD_OWNER_MASK) == owner && copy_to_user(address, &abandoned, sizeof word) && pager_await())
         continue;
-    futex_wake(thread_current()->process, address, UINT64_MAX);
+    futex_wake(thread_current()->process, address, UINT64_MAX, NULL);
 }
 
 void futex_release_held(void)
@@ -147,9 +170,11 @@ err_t sys_futex(struct trap_frame *f)
     if (address >= USER_END)
         return E_BAD_POINTER;
     if (op == FUTEX_OP_WAIT)
-        return futex_wait(address, (uint32_t)argument, f->r10);
+        return futex_wait(address, argument, f->r10);
     if (op == FUTEX_OP_WAKE)
-        f->rdx = futex_wake(thread_current()->process, address, argument);
+        f->rdx = futex_wake(thread_current()->process, address, argument, NULL);
+    else if (op == FUTEX_OP_REQUEUE && f->r8 < USER_END && f->r8 % sizeof(uint32_t) == 0)
+        return futex_requeue(thread_current()->process, f, argument);
     else if (op == FUTEX_OP_RELEASE_HELD)
         futex_release_held();
     else

@@ -114,6 +114,7 @@ void thread_release(struct thread *t)
     list_remove(&t->process_node);
     p->thread_count--;
     thread_end_hosting(t, p);
+    p->ended_switches += (uint64_t)t->preemptions << 32 | t->wakeups;
     p->ended_cpu_ns += sched_thread_ns(t);
     p->object.budget->ended_cpu_ns += sched_thread_ns(t);
     timer_disarm(&t->signals.retry);

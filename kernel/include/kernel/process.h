@@ -55,6 +55,7 @@ struct process {
     uint64_t note[PROCESS_NOTE_WORDS];
     uint64_t ended_host_ns, page_faults, peak_pages; /* abi/usage.h; the most private pages after a fault */
     bool replaced;
+    uint64_t ended_switches; /* as the value of PROCESS_THREAD */
     char name[PROCESS_NAME_MAX + 1];
 };
 

@@ -186,11 +186,14 @@ int getrusage(int who, struct rusage *usage)
     }
     if (who != RUSAGE_SELF && who != RUSAGE_THREAD)
         return libc_fail(EINVAL);
-    const struct process_usage own = process_own_usage(true);
+    struct process_usage own = {0};
+    uint64_t switches = os_control(os_process(), OP_PROCESS_USAGE, (uint64_t)&own, true, 0, 0).value;
     struct thread_usage times = {.cpu_ns = own.cpu_ns, .host_ns = own.host_ns};
     if (who == RUSAGE_THREAD)
-        os_control(os_process(), OP_PROCESS_THREAD, shoal_thread_id(), (uint64_t)&times, 0, 0);
+        switches = os_control(os_process(), OP_PROCESS_THREAD, shoal_thread_id(), (uint64_t)&times, 0, 0).value;
     usage_fill(usage, &(struct ended_usage){times.cpu_ns, times.host_ns, own.faults, own.peak_bytes});
+    usage->ru_nvcsw = (uint32_t)switches;
+    usage->ru_nivcsw = (long)(switches >> 32);
     return 0;
 }
 

@@ -1,5 +1,6 @@
-/* Futexes. The kernel only waits and wakes. Every user of a futex must tolerate a spurious wake-up, so the operations
- * that requeue or select waiters wake them all. Locks with priority inheritance exclude, but lend no priority. */
+/* Futexes. Every user of a futex must tolerate a spurious wake-up, so a wake that selects waiters by bits wakes them
+ * all. Locks with priority inheritance exclude, but lend no priority. */
+#include <abi/futex_requeue.h>
 #include <abi/held_locks.h>
 #include <os/syscall.h>
 #include <os/thread.h>
@@ -42,11 +43,16 @@ static long wake(const uint32_t *word, uint32_t count)
     return os_futex_wake(word, (int)count > 0 ? count : 1);
 }
 
-static long requeue(const uint32_t *word, uint32_t to_wake, uint32_t to_move, bool is_unchanged)
+/* If the kernel cannot move the waiters, as that of release 0.5 cannot, they are woken. */
+static long requeue(const uint32_t *word, uint32_t to_wake, uint32_t to_move, const uint32_t *other, uint64_t expected)
 {
     if ((int)to_wake < 0 || (int)to_move < 0)
         return -EINVAL;
-    return is_unchanged ? (long)os_futex_wake(word, to_wake + to_move) : -EAGAIN;
+    const struct sys_result done =
+        os_syscall(SYS_futex, FUTEX_OP_REQUEUE, (uint64_t)word, to_wake, to_move, (uint64_t)other, expected);
+    if (!done.err)
+        return (long)done.value;
+    return expected > UINT32_MAX || *IN(word) == expected ? (long)os_futex_wake(word, to_wake + to_move) : -EAGAIN;
 }
 
 static long wake_and_change(const uint32_t *word, uint32_t count, uint32_t *other, uint32_t other_count, uint32_t code)
@@ -135,7 +141,7 @@ LINUX_CALL(futex, uint32_t *word, unsigned operation, int value, const struct ti
         return wake(word, third == UINT32_MAX ? first : INT32_MAX);
     case REQUEUE:
     case CMP_REQUEUE:
-        return requeue(word, first, second, command == REQUEUE || *IN(word) == third);
+        return requeue(word, first, second, other, command == REQUEUE ? UINT64_MAX : third);
     case WAKE_OP:
         return wake_and_change(word, first, other, second, third);
     case LOCK_PI:
