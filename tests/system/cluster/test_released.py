@@ -8,6 +8,7 @@ import time
 import pytest
 from access_clients import TOP, Api, ok, run, shell
 from limits import HANG_S
+from sdk_build import image_with
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 from shoalpxe import protocol
@@ -192,6 +193,25 @@ def test_named_pipes_and_saved_watches_wait_for_their_level(recorded, answers, m
         if level(cluster) >= 4:
             shell(cluster, "! run --job --wait --movable --name watcher event_oracle /tmp/watched 1 0")
             assert "not implemented" in shell(cluster, "job logs --stderr watcher")
+    finally:
+        cluster.down()
+
+
+@pytest.mark.parametrize("release", ["0.5"], indirect=True)
+def test_a_task_that_tries_new_linux_calls_stays_movable(recorded, answers, machines, logs, tmp_path):
+    sources = [TOP / f"tests/system/programs/linux/{name}.c" for name in ("calls", "processes", "proc", "mappings", "extensions")]
+    subprocess.run(["gcc", "-static", "-w", "-s", "-pthread", *sources, "-o", tmp_path / "extensions"], check=True)
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
+                         cpu=answers.get("cpu", "max"), build=image_with(tmp_path, [tmp_path / "extensions"]))
+    try:
+        wait_ready(cluster)
+        shell(cluster, "run --job --movable --name sealer env STOP=/data/sealer.stop extensions before_level_7")
+        cluster.wait_until(lambda: shell(cluster, "job logs sealer"), "the task to begin", HANG_S)
+        node = json.loads(shell(cluster, "job show --json sealer"))["tasks"][0]["node"]
+        shell(cluster, f"job move sealer {2 if node == 1 else 1}")
+        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        said = shell(cluster, "touch /data/sealer.stop; job wait sealer > /dev/null; job logs sealer")
+        assert said == "ready\n1 tests, 0 failed\n"
     finally:
         cluster.down()
 

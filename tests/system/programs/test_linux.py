@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from access_clients import Visitor, ok
 from clusters import booted
 from images import add_image
 from limits import HANG_S
@@ -108,6 +109,21 @@ def test_the_state_of_extensions_moves(cluster):
     other = hold(cluster, "lasting", "env STOP=/data/lasting.stop extensions lasting_state")
     sh(cluster, f"job move lasting {other} && job suspend lasting && job resume lasting")
     release(cluster, "lasting", "1 tests, 0 failed\n")
+
+
+def test_packets_senders_and_requeued_waiters_move(cluster):
+    other = hold(cluster, "messages", "env STOP=/data/messages.stop extensions lasting_messages")
+    sh(cluster, f"job move messages {other} && job suspend messages && job resume messages")
+    release(cluster, "messages", "1 tests, 0 failed\n")
+
+
+def test_a_user_does_not_pass_for_root_on_a_socket_of_the_admin(programs, tmp_path):
+    with booted("test_linux_senders", 1, direct=True, build=image_with(tmp_path, [programs / "extensions"])) as alone:
+        guest = Visitor(alone, tmp_path)
+        ok(alone.ssh(1, "access add-key guest --role user", guest.public))
+        sh(alone, "run --job --name server env SIDE=server extensions foreign_sender")
+        alone.wait_until(lambda: sh(alone, "job logs server"), "the server to listen", HANG_S)
+        release(alone, "server", ok(guest("SIDE=client extensions foreign_sender")))
 
 
 def test_a_changed_root_moves(cluster):

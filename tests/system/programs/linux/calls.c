@@ -679,7 +679,7 @@ static int run, failed;
 
 static void run_selected(const struct test *test, char **argv)
 {
-    if (extension_tests && test != extension_tests)
+    if (extension_tests && test != extension_tests && test != staged_tests)
         return;
     for (; test && test->name; test++) {
         if (!selected(test->name, argv))
@@ -719,6 +719,12 @@ int main(int argc, char **argv)
         return strlen(argv[argc - 1]) == strlen(argv[2]) ? argc / 100 : 0;
     if (argc > 2 && strcmp(argv[1], "--hold") == 0)
         return strcmp(argv[2], "root") == 0 ? hold_root(argv[3]) : hold_objects(argv[2], argv[3]);
+    if (argc > 2 && strcmp(argv[1], "--await") == 0) {
+        await_file(argv[2], -1);
+        return failures;
+    }
+    if (argc > 1)
+        run_selected(staged_tests, argv);
     run_selected(extension_tests, argv);
     run_selected(tests, argv);
     run_selected(process_tests, argv);

@@ -32,3 +32,5 @@ int status_of(pid_t child);
 void await_file(const char *path, int pidfd);
 /* A program that is linked with extensions.c runs only these. */
 extern const struct test extension_tests[] __attribute__((weak));
+/* These need a prepared cluster, and run only if they are named. */
+extern const struct test staged_tests[] __attribute__((weak));

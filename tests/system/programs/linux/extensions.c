@@ -4,6 +4,7 @@
 #include <linux/aio_abi.h>
 #include <linux/futex.h>
 #include <linux/openat2.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdint.h>
@@ -13,13 +14,16 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/msg.h>
+#include <sys/resource.h>
 #include <sys/sem.h>
 #include <sys/shm.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/uio.h>
+#include <sys/un.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -446,7 +450,293 @@ static void system_v_tables(void)
     CHECK(atoi(text_of("/proc/sys/kernel/ngroups_max")) == 65536 && access("/proc/cmdline", F_OK) == 0);
 }
 
+static void *sleep_often(void *unused)
+{
+    for (int i = 0; i < 100; i++)
+        usleep(5000);
+    return NULL;
+}
+
+static void switches_in_usage(void)
+{
+    struct rusage process, own;
+    pthread_t thread;
+    CHECK(!pthread_create(&thread, NULL, sleep_often, NULL) && !pthread_join(thread, NULL));
+    CHECK(!getrusage(RUSAGE_THREAD, &own) && !getrusage(RUSAGE_SELF, &process));
+    CHECK(own.ru_nvcsw > 0 && process.ru_nvcsw >= own.ru_nvcsw + 50);
+}
+
+static long io_of(pid_t pid, const char *label)
+{
+    char path[32];
+    sprintf(path, "/proc/%d/io", pid);
+    return atol(strstr(text_of(path), label) + strlen(label));
+}
+
+static char block[3 * PAGE];
+
+static void io_counters(void)
+{
+    int output[2];
+    enter_new_directory();
+    const int file = new_file("counted");
+    CHECK(write(file, block, PAGE) == PAGE && pwritev(file, &(struct iovec){block, 5}, 1, 0) == 5);
+    CHECK(pread(file, block, 100, 0) == 100 && io_of(getpid(), "rchar:") == 100);
+    CHECK(io_of(getpid(), "wchar:") == PAGE + 5 && io_of(getpid(), "syscw:") == 2);
+    if (getenv("TMPDIR") && strcmp(getenv("TMPDIR"), "/data") == 0)
+        CHECK(io_of(getpid(), "write_bytes:") == PAGE + 5 && io_of(getpid(), "read_bytes:") == 100);
+    CHECK(pipe(output) == 0);
+    const pid_t child = fork();
+    if (child == 0 && write(file, block, 1000) == 1000 && dup2(output[1], 1) == 1)
+        _exit(execl("/proc/self/exe", own_path, "--await", "absent", NULL));
+    CHECK(read(output[0], block, PAGE) == 6);
+    while (io_of(child, "wchar:") % 1000 == 0) /* until its write has returned */
+        sched_yield();
+    CHECK(io_of(child, "wchar:") == 1006 && kill(child, SIGKILL) == 0 && status_of(child) == SIGKILL);
+}
+
+static void file_limits(void)
+{
+    long open_files, most;
+    int ends[2], low, high;
+    for (int i = 0; i < 200; i++)
+        CHECK(pipe(ends) == 0);
+    CHECK(sscanf(text_of("/proc/sys/fs/file-nr"), "%ld 0 %ld", &open_files, &most) == 2);
+    CHECK(open_files >= 300 && open_files <= most && most == atol(text_of("/proc/sys/fs/file-max")));
+    CHECK(atol(text_of("/proc/sys/fs/inotify/max_user_watches")) >= 8192);
+    struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(!bind(fd, (void *)&own, sizeof own) && !getsockname(fd, (void *)&own, &(socklen_t){sizeof own}));
+    CHECK(sscanf(text_of("/proc/sys/net/ipv4/ip_local_port_range"), "%d %d", &low, &high) == 2);
+    CHECK(ntohs(own.sin_port) >= low && ntohs(own.sin_port) <= high);
+}
+
+/* ---- requeueing ---- */
+
+static long requeue(uint32_t *from, long to_wake, long to_move, uint32_t *to)
+{
+    return syscall(SYS_futex, from, FUTEX_CMP_REQUEUE, to_wake, to_move, to, 0);
+}
+
+/* It begins to wait for the first word, and is moved to the second. */
+static pid_t requeued_waiter(uint32_t *words)
+{
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(syscall(SYS_futex, words, FUTEX_WAIT, 0, NULL) && errno != EAGAIN);
+    while (requeue(words, 0, 1, words + 1) == 0)
+        usleep(1000);
+    return child;
+}
+
+static void futex_requeue(void)
+{
+    uint32_t *words = (uint32_t *)map_page(-1, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS);
+    pid_t waiters[4];
+    for (int i = 0; i < 4; i++)
+        waiters[i] = requeued_waiter(words);
+    FAILS(syscall(SYS_futex, words + 1, FUTEX_CMP_REQUEUE, 1, 1L, words, 7), EAGAIN);
+    CHECK(syscall(SYS_futex, words, FUTEX_WAKE, 9) == 0 && requeue(words + 1, 0, 9, words + 1) == 4);
+    CHECK(requeue(words + 1, 1, 2, words + 2) == 3 && syscall(SYS_futex, words + 2, FUTEX_WAKE, 9) == 2);
+    CHECK(syscall(SYS_futex, words + 1, FUTEX_REQUEUE, 0, 9L, words, 7) == 1);
+    CHECK(syscall(SYS_futex, words, FUTEX_WAKE, 9) == 1);
+    for (int i = 0; i < 4; i++)
+        CHECK(status_of(waiters[i]) == 0);
+}
+
+/* ---- packet pipes ---- */
+
+static bool reads(int fd, size_t bytes, const char *text)
+{
+    return read(fd, block, bytes) == (ssize_t)strlen(text) && memcmp(block, text, strlen(text)) == 0;
+}
+
+static void write_two(int fd)
+{
+    CHECK(write(fd, "one", 3) == 3 && write(fd, "four", 4) == 4);
+}
+
+static void packet_pipes(void)
+{
+    int p[2], other[2], count = 0;
+    CHECK(!pipe2(p, O_DIRECT | O_NONBLOCK) && !pipe2(other, O_DIRECT) && fcntl(p[1], F_GETFL) & O_DIRECT);
+    write_two(p[1]);
+    CHECK(reads(p[0], 0, "") && reads(p[0], 2, "on") && reads(p[0], PAGE, "four"));
+    CHECK(write(p[1], block, 2 * PAGE + 1) == 2 * PAGE + 1 && read(p[0], block, sizeof block) == PAGE);
+    CHECK(read(p[0], block, 4000) == 4000 && read(p[0], block, PAGE) == 1);
+    write_two(p[1]);
+    CHECK(tee(p[0], other[1], 3, 0) == 3 && splice(p[0], NULL, other[1], NULL, 1, 0) == 1);
+    CHECK(reads(other[0], 9, "one") && reads(other[0], 9, "o") && reads(p[0], 9, "ne") && reads(p[0], 9, "four"));
+    while (write(p[1], "x", 1) == 1)
+        count++;
+    CHECK(errno == EAGAIN && count == 16 && poll(&(struct pollfd){p[1], POLLOUT, 0}, 1, 0) == 0);
+    FAILS(fcntl(p[1], F_SETPIPE_SZ, PAGE), EBUSY);
+    CHECK(write(other[1], "x", 1) == 1 && fcntl(other[1], F_SETFL, 0) == 0);
+    write_two(other[1]);
+    CHECK(reads(other[0], 9, "x") && reads(other[0], 9, "onefour"));
+}
+
+static void *read_forever(void *unused)
+{
+    char data[PAGE];
+    int p[2];
+    CHECK(pipe(p) == 0 && read(p[0], data, PAGE) < 0);
+    return NULL;
+}
+
+/* The pipe is busy enough for a ring before it gets packets, and another thread waits in a long read. */
+static void busy_packet_pipe(void)
+{
+    enum { ROUNDS = 600 };
+    int p[2];
+    CHECK(pipe(p) == 0 && pthread_create(&(pthread_t){0}, NULL, read_forever, NULL) == 0);
+    for (int i = 0; i < ROUNDS; i++)
+        CHECK(write(p[1], block, PAGE) == PAGE && read(p[0], block, PAGE) == PAGE);
+    CHECK(fcntl(p[1], F_SETFL, O_DIRECT) == 0);
+    const pid_t writer = fork();
+    int good = 0;
+    for (int i = 0; i < ROUNDS; i++)
+        good += (writer ? read(p[0], block, sizeof block) : write(p[1], block, PAGE - i)) == PAGE - i;
+    if (writer == 0)
+        _exit(good != ROUNDS);
+    CHECK(good == ROUNDS && status_of(writer) == 0);
+}
+
+/* ---- credentials ---- */
+
+static int pass_credentials(int fd)
+{
+    return setsockopt(fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int));
+}
+
+static ssize_t send_control(int fd, int type, const void *data, size_t bytes)
+{
+    struct cmsghdr control[2] = {{CMSG_LEN(bytes), SOL_SOCKET, type}};
+    memcpy(control + 1, data, bytes);
+    return sendmsg(fd, &(struct msghdr){NULL, 0, &(struct iovec){"c", 1}, 1, control, CMSG_SPACE(bytes), 0}, 0);
+}
+
+static int received_fd;
+
+static struct ucred sender_of(int fd, ssize_t bytes, int flags)
+{
+    struct cmsghdr control[4] = {0};
+    struct msghdr message = {NULL, 0, &(struct iovec){block, sizeof block}, 1, control, sizeof control, 0};
+    struct ucred sender;
+    CHECK(recvmsg(fd, &message, flags) == bytes && !message.msg_flags && control->cmsg_type == SCM_CREDENTIALS);
+    memcpy(&sender, control + 1, sizeof sender);
+    if (control[2].cmsg_type == SCM_RIGHTS)
+        memcpy(&received_fd, control + 3, sizeof received_fd);
+    return sender;
+}
+
+static void check_senders(int type)
+{
+    const struct ucred own = {getpid(), getuid(), getgid()};
+    int s[2];
+    CHECK(socketpair(AF_UNIX, type, 0, s) == 0 && pass_credentials(s[0]) == 0 && write(s[1], "ab", 2) == 2);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(write(s[1], block, 5000) != 5000);
+    CHECK(status_of(child) == 0 && sender_of(s[0], 2, MSG_PEEK).pid == own.pid);
+    CHECK(sender_of(s[0], 2, MSG_WAITALL).pid == own.pid && sender_of(s[0], 5000, 0).pid == child);
+    CHECK(send_control(s[1], SCM_CREDENTIALS, &own, sizeof own) == 1 && sender_of(s[0], 1, 0).uid == own.uid);
+    received_fd = -1;
+    CHECK(send_control(s[1], SCM_RIGHTS, &s[1], sizeof(int)) == 1 && sender_of(s[0], 1, 0).gid == own.gid);
+    for (int i = 0; i < 100; i++) /* enough for a ring */
+        CHECK(write(received_fd, block, PAGE) == PAGE && sender_of(s[0], PAGE, 0).pid == own.pid);
+    if (type != SOCK_STREAM)
+        CHECK(send(s[1], "", 0, 0) == 0 && sender_of(s[0], 0, 0).pid == own.pid);
+    FAILS(send_control(s[1], SCM_CREDENTIALS, &own, 8), EINVAL);
+    FAILS(send_control(s[1], SCM_CREDENTIALS, &(struct ucred){own.pid, 0, own.gid}, sizeof own), EPERM);
+    FAILS(send_control(s[1], SCM_CREDENTIALS, &(struct ucred){getppid(), own.uid, own.gid}, sizeof own), EPERM);
+}
+
+static void credentials(void)
+{
+    CHECK(getuid() || (setgid(77) == 0 && setuid(66) == 0));
+    check_senders(SOCK_STREAM);
+    check_senders(SOCK_DGRAM);
+    check_senders(SOCK_SEQPACKET);
+}
+
+static void late_credentials(void)
+{
+    struct sockaddr_un name = {AF_UNIX, "socket"};
+    socklen_t bytes = sizeof name;
+    const int listener = socket(AF_UNIX, SOCK_STREAM, 0), client = socket(AF_UNIX, SOCK_STREAM, 0);
+    enter_new_directory();
+    CHECK(!bind(listener, (void *)&name, bytes) && !listen(listener, 2) && !connect(client, (void *)&name, bytes));
+    CHECK(write(client, "early", 5) == 5);
+    const int server = accept(listener, NULL, NULL), named = socket(AF_UNIX, SOCK_STREAM, 0);
+    CHECK(write(client, "x", 1) == 1 && pass_credentials(server) == 0);
+    CHECK(sender_of(server, 5, 0).pid == getpid() && sender_of(server, 1, 0).uid == 65534);
+    CHECK(!pass_credentials(named) && !connect(named, (void *)&name, bytes));
+    CHECK(!getsockname(named, (void *)&name, &bytes) && bytes == sizeof name.sun_family + 6 && !name.sun_path[0]);
+}
+
+/* With $SIDE, two users run it. The server gives the client one end of its own pair, and prints who wrote to that. */
+static void foreign_sender(void)
+{
+    const struct sockaddr_un name = {AF_UNIX, "\0foreign-sender"};
+    const int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+    int s[2];
+    if (strcmp(getenv("SIDE"), "client") == 0) {
+        CHECK(!pass_credentials(fd) && !connect(fd, (void *)&name, sizeof name) && sender_of(fd, 1, 0).uid == 0);
+        CHECK(write(received_fd, "x", 1) == 1 && read(fd, block, 1) == 0);
+        dprintf(1, "%d\n", getpid());
+        return;
+    }
+    CHECK(!bind(fd, (void *)&name, sizeof name) && !listen(fd, 1) && !socketpair(AF_UNIX, SOCK_STREAM, 0, s));
+    dprintf(1, "ready\n");
+    CHECK(!pass_credentials(s[0]) && send_control(accept(fd, NULL, NULL), SCM_RIGHTS, &s[1], sizeof(int)) == 1);
+    const struct ucred sender = sender_of(s[0], 1, 0);
+    CHECK(sender.uid != 0 && sender.gid != 0);
+    dprintf(1, "%d\n", sender.pid);
+}
+
 /* ---- moves ---- */
+
+/* As lasting_state. */
+static void lasting_messages(void)
+{
+    uint32_t *words = (uint32_t *)map_page(-1, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS);
+    const pid_t waiter = requeued_waiter(words);
+    int p[2], s[2];
+    enter_new_directory();
+    CHECK(!mkfifo("named", 0600) && !pipe2(p, O_DIRECT) && !socketpair(AF_UNIX, SOCK_STREAM, 0, s));
+    const int named = open("named", O_RDWR);
+    CHECK(!fcntl(named, F_SETFL, O_DIRECT) && !pass_credentials(s[0]) && write(s[1], "ab", 2) == 2);
+    write_two(p[1]);
+    write_two(named);
+    const pid_t sender = fork();
+    if (sender == 0)
+        for (;;)
+            CHECK(write(s[1], block, PAGE) == PAGE);
+    if (getenv("STOP"))
+        await_file(getenv("STOP"), -1);
+    CHECK(io_of(getpid(), "syscw:") >= 5 && sender_of(s[0], 2, 0).pid == getpid());
+    for (int i = 0; i < 40; i++)
+        CHECK(sender_of(s[0], sizeof block, MSG_WAITALL).pid == sender);
+    write_two(p[1]);
+    write_two(named);
+    for (int i = 0; i < 2; i++)
+        CHECK(reads(p[0], 9, "one") && reads(p[0], 9, "four") && reads(named, 9, "one") && reads(named, 9, "four"));
+    CHECK(kill(sender, SIGKILL) == 0 && status_of(sender) == SIGKILL);
+    CHECK(syscall(SYS_futex, words + 1, FUTEX_WAKE, 1) >= 0 && status_of(waiter) == 0);
+}
+
+/* What a checkpoint cannot hold below format level 7 is refused as in release 0.5, until $STOP exists. */
+static void before_level_7(void)
+{
+    const int file = memfd_create("sealed", MFD_ALLOW_SEALING), fd = socket(AF_UNIX, SOCK_STREAM, 0);
+    int p[2];
+    FAILS(fcntl(file, F_ADD_SEALS, F_SEAL_GROW), EINVAL);
+    FAILS(pipe2(p, O_DIRECT), EINVAL);
+    FAILS(pass_credentials(fd), ENOPROTOOPT);
+    await_file(getenv("STOP"), -1);
+    CHECK(write(file, "x", 1) == 1 && sealed_page(F_SEAL_GROW) >= 0 && !pipe2(p, O_DIRECT) && !pass_credentials(fd));
+}
 
 /* With $STOP, it prints "ready" halfway and waits for that file. */
 static void lasting_state(void)
@@ -471,10 +761,27 @@ static void lasting_state(void)
     wake_waiter(&words[2], waiter);
 }
 
-const struct test extension_tests[] = {TEST(mixed_locks),      TEST(modes),
-                                       TEST(open_arguments),   TEST(restricted_paths),
-                                       TEST(length_seals),     TEST(write_seals),
-                                       TEST(aio_requests),     TEST(aio_contexts),
-                                       TEST(futex_vectors),    TEST(chosen_signals),
-                                       TEST(context_switches), TEST(system_v_tables),
-                                       TEST(lasting_state),    {0}};
+const struct test extension_tests[] = {TEST(mixed_locks),
+                                       TEST(modes),
+                                       TEST(open_arguments),
+                                       TEST(restricted_paths),
+                                       TEST(length_seals),
+                                       TEST(write_seals),
+                                       TEST(aio_requests),
+                                       TEST(aio_contexts),
+                                       TEST(futex_vectors),
+                                       TEST(chosen_signals),
+                                       TEST(context_switches),
+                                       TEST(system_v_tables),
+                                       TEST(lasting_state),
+                                       TEST(switches_in_usage),
+                                       TEST(io_counters),
+                                       TEST(file_limits),
+                                       TEST(futex_requeue),
+                                       TEST(packet_pipes),
+                                       TEST(busy_packet_pipe),
+                                       TEST(credentials),
+                                       TEST(late_credentials),
+                                       TEST(lasting_messages),
+                                       {0}};
+const struct test staged_tests[] = {TEST(foreign_sender), TEST(before_level_7), {0}};
