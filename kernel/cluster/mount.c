@@ -23,9 +23,7 @@ static void *hook_take(void *context, size_t bytes)
 
 static void hook_give(void *context, void *block, size_t bytes)
 {
-    uint64_t flags = cluster_enter();
-    kfree(block, bytes);
-    cluster_leave(flags);
+    cluster_free(block, bytes);
 }
 
 /* ---- remote calls ---- */

@@ -8,7 +8,6 @@
 #define KERNEL_OFFSET 0xffffffff80000000ull
 #define KERNEL_VIRT   0xffffffff80200000ull /* linker.ld */
 
-#define PHYSMAP_BYTES_MAX (64ull << 40)
 #define DEVICE_WINDOW     0xffffc00000000000ull
 #define DEVICE_WINDOW_END 0xffffc08000000000ull /* one top-level entry */
 #define STACK_WINDOW      0xffffd00000000000ull

@@ -47,9 +47,6 @@ struct arch_thread {
     uint64_t host_ip, host_sp, host_fs_base; /* where its `enter` returns to */
 };
 
-/* Pages that arch may take for a thread (kernel stack, extended state), charged by the caller when it makes one. */
-#define ARCH_THREAD_PAGES (KERNEL_STACK_BYTES / PAGE_BYTES + 1)
-
 /* ---- processors ---- */
 
 /* Per-CPU data. `arch` hides the machine's own part behind it. */

@@ -19,7 +19,6 @@
 #define EVENTS_MAX    256u
 #define DATAGRAMS_MAX 16u
 
-#define CHUNK_ACK_BYTES      14u
 #define CHUNK_FRAGMENT_BYTES 12u
 #define CHUNK_DATAGRAM_BYTES 3u
 

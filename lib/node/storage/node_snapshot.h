@@ -5,8 +5,7 @@
 #include <raft/raft.h>
 #include <seal/primitives.h>
 
-#define PIECE_BYTES         32768u                     /* a snapshot lies in pieces of this size */
-#define SNAPSHOT_CONF_BYTES (4u + RAFT_CONF_BYTES_MAX) /* before the tables' bytes: u32 length, configuration */
+#define PIECE_BYTES 32768u /* a snapshot lies in pieces of this size */
 
 struct pieces {
     uint8_t **piece;

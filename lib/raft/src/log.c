@@ -37,7 +37,6 @@ void raft_log_append(struct raft *r, uint64_t term, uint32_t type, const void *d
     r->bytes_head = start + length;
     if (type == RAFT_ENTRY_CONF)
         r->conf_last = r->last;
-    r->counters.entries_appended++;
 }
 
 /* After a truncation: the newest entry left that is not applied and changes the configuration. */

@@ -144,8 +144,6 @@ void raft_become_follower(struct raft *r, uint64_t term, struct raft_id leader)
 {
     ASSERT(term >= r->term);
     bool new_term = term > r->term, new_leader = !raft_id_equal(leader, r->leader);
-    if (r->role == RAFT_LEADER)
-        r->counters.step_downs++;
     if (new_term) {
         r->term = term;
         r->vote = RAFT_NOBODY;
@@ -187,7 +185,6 @@ void raft_commit_to(struct raft *r, uint64_t index)
     if (index <= r->commit)
         return;
     ASSERT(index <= r->last);
-    r->counters.entries_committed += index - r->commit;
     if (r->conf_last > r->commit)
         r->conf_committed = last_conf_up_to(r, index);
     r->commit = index;
@@ -385,7 +382,6 @@ void raft_receive(struct raft *r, const struct raft_message *m)
     ASSERT(r->started);
     if (r->fault != RAFT_FAULT_NONE)
         return;
-    r->counters.messages_in++;
     if (!acceptable(r, m)) {
         raft_refuse(r);
         return;

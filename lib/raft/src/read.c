@@ -17,9 +17,7 @@ static void finish(struct raft *r, const struct raft_read_pending *read, bool fa
     ASSERT(r->read_done_count < 2 * RAFT_READS_MAX);
     r->reads_done[r->read_done_count++] =
         (struct raft_read_state){.token = read->token, .index = read->index, .failed = failed};
-    if (failed)
-        r->counters.reads_failed++;
-    else
+    if (!failed)
         r->counters.reads_done++;
 }
 

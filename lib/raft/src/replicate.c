@@ -93,7 +93,6 @@ void raft_become_leader(struct raft *r)
     r->role = RAFT_LEADER;
     r->leader = r->config.id;
     r->role_changed = true;
-    r->counters.terms_led++;
     r->transferee = RAFT_NOBODY;
     r->full_ns = 0;
     raft_prevote_forget(r);
@@ -188,7 +187,6 @@ static void send_snapshot_instead(struct raft *r, struct raft_peer *p)
     raft_peer_probe(p);
     p->state = RAFT_SNAPSHOT;
     p->snapshot_index = r->saved.index;
-    r->counters.snapshots_sent++;
 }
 
 void raft_send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t context)

@@ -72,7 +72,7 @@ static bool wait_arrived(const struct machine_cpu *m, uint64_t us)
 {
     uint64_t end = time_now_ns() + us * 1000;
     while (m->start == START_ASKED && time_now_ns() < end)
-        cpu_relax();
+        arch_relax();
     return m->start == START_ARRIVED;
 }
 
@@ -109,7 +109,7 @@ static bool wake(struct machine_cpu *m, uint64_t page)
     }
     while (!m->online) { /* it is here, and has a few steps to go */
         tsc_sync_answer();
-        cpu_relax();
+        arch_relax();
     }
     return true;
 }

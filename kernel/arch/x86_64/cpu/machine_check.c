@@ -72,6 +72,6 @@ void machine_check_panic(const struct trap_frame *frame)
             panic_trap(frame, "machine check: %s", text);
     /* The exception may be broadcast. Let the CPU that has the record report it. */
     for (uint64_t start = rdtsc(); rdtsc() - start < BROADCAST_WAIT_TICKS;)
-        cpu_relax();
+        arch_relax();
     panic_trap(frame, "machine check: no bank of this CPU names the cause");
 }

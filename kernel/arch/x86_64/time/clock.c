@@ -89,7 +89,7 @@ static called_rarely void course_renew(void)
 {
     uint64_t flags = arch_irq_save(), tsc = 0;
     while (__atomic_exchange_n(&reading, 1, __ATOMIC_ACQUIRE) && !panic_in_progress())
-        cpu_relax();
+        arch_relax();
     if (!course_counts(&course, rdtsc())) { /* else another CPU was faster */
         uint64_t ns = hpet_now(&tsc);
         pace_learn(&pace, tsc, ns);
@@ -200,5 +200,5 @@ uint64_t clock_apic_hz(void)
 void clock_spin_us(uint64_t us)
 {
     for (uint64_t end = time_now_ns() + us * 1000; time_now_ns() < end;)
-        cpu_relax();
+        arch_relax();
 }

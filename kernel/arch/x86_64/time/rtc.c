@@ -34,7 +34,7 @@ static uint8_t cmos(uint8_t reg)
 static struct civil read_raw(void)
 {
     for (uint32_t i = 0; (cmos(STATUS_A) & UPDATING) && i < POLLS_MAX; i++)
-        cpu_relax();
+        arch_relax();
     return (struct civil){cmos(SECONDS), cmos(MINUTES), cmos(HOURS), cmos(DAY), cmos(MONTH), cmos(YEAR)};
 }
 

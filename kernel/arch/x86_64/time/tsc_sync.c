@@ -34,7 +34,7 @@ static int64_t measure_lag(void)
     for (uint32_t round = 0; round < (features.hypervisor ? 1 : ROUNDS); round++) {
         uint64_t before = ordered_tsc();
         for (mailbox = ASKED; mailbox == ASKED;)
-            cpu_relax();
+            arch_relax();
         uint64_t span = ordered_tsc() - before, answer = mailbox - before;
         if (span < quickest) {
             quickest = span;

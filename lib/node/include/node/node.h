@@ -17,8 +17,6 @@
 
 #define NODE_VOTERS_MAX   9u
 #define NODE_REQUESTS_MAX 256u /* proposals of this node under way */
-#define NODE_READS_MAX    256u
-#define NODE_CALL_MAX     (72u * 1024u)
 #define NODE_KEY_BYTES    32u
 
 struct node_config {

@@ -251,10 +251,9 @@ struct raft_persist_record {
 };
 
 struct raft_counters {
-    uint64_t elections, pre_elections, terms_led, step_downs, stalls;
-    uint64_t messages_out, messages_lost, messages_in, messages_refused; /* refused: foreign, stale id, malformed */
-    uint64_t entries_appended, entries_committed, entries_truncated;
-    uint64_t rejects, snapshots_sent, snapshots_installed, reads_done, reads_failed, conf_changes;
+    uint64_t elections, pre_elections, stalls;
+    uint64_t messages_out, messages_lost, messages_refused; /* refused: foreign, stale id, malformed */
+    uint64_t entries_truncated, rejects, snapshots_installed, reads_done, conf_changes;
 };
 
 /* About 150 KiB; zero or not before raft_init(). Everything is private: use the functions below. */

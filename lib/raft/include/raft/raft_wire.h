@@ -8,7 +8,6 @@
 #define RAFT_WIRE_OLDEST  1u
 /* A message is at most this plus its entries' payloads (and 16 a entry), or its chunk. */
 #define RAFT_WIRE_HEADER_MAX (160u + RAFT_CONF_BYTES_MAX)
-#define RAFT_WIRE_ENTRY_MAX  16u
 
 /* Encodes an outgoing message of the last update; entries are taken from the log window. For SNAPSHOT, `chunk` gives
  * the chunk_bytes bytes at `offset` of the snapshot labelled message->snapshot; else NULL. E_FULL: not enough room. */

@@ -17,7 +17,6 @@
 #define SEAL_FRAME_MAX     1432u
 #define SEAL_HELLO_BYTES   (SEAL_HEADER_BYTES + 32u + SEAL_IDENTITY_BYTES + SEAL_TAG_BYTES)
 #define SEAL_DATA_OVERHEAD (SEAL_HEADER_BYTES + 8u + SEAL_TAG_BYTES)
-#define SEAL_DATA_MAX      (SEAL_FRAME_MAX - SEAL_DATA_OVERHEAD) /* bytes in one data frame */
 
 enum seal_frame_kind {
     SEAL_HELLO =
