@@ -10,6 +10,7 @@
 #include "send_pool.h"
 
 #include <abi/netdev.h>
+#include <abi/paging.h>
 #include <base/ring.h>
 #include <idl/netdev.h>
 #include <os/log.h>
@@ -66,7 +67,8 @@ static err_t make_rings(uint32_t version)
         rx_bytes = 2 * (is_large ? TCP_WND : capacity);
         pool_bytes = send_pool_wanted_bytes();
     }
-    err_t err = os_memory_create(sizeof *card.shared + rx_bytes + capacity + pool_bytes, 0, &card.memory);
+    /* Shared memory outlives this server's Budget, so the driver does not fault when this server ends. */
+    err_t err = os_memory_create(sizeof *card.shared + rx_bytes + capacity + pool_bytes, MEMORY_SHARED, &card.memory);
     if (err != E_OK)
         return err;
     card.shared = card.memory.at;

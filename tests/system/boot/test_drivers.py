@@ -272,6 +272,22 @@ def test_a_killed_network_server_refuses_honestly_and_comes_back(pair):
     assert status != 0 and "refused" in text
 
 
+def test_a_driver_that_receives_frames_outlives_the_network_server(nodes):
+    with socket.socket(type=socket.SOCK_DGRAM) as wire:
+        wire.bind(("127.0.0.1", 0))
+        port = free_port(socket.SOCK_DGRAM)
+        node = nodes("one", "address = 10.0.0.1/24",
+                     *card(f"socket,udp=127.0.0.1:{wire.getsockname()[1]},localaddr=127.0.0.1:{port}", 1))
+        node.until("ifconfig", "link up")
+        node.start("service stop net >/dev/null; until service | grep -E '^net +running +[0-9.]+ +1 .*link up'; do :; done")
+        end = time.monotonic() + HANG_S
+        while not node.has_output(0.005):
+            assert time.monotonic() < end
+            wire.sendto(b"\xff" * 60, ("127.0.0.1", port))
+        assert node.finish()[0] == 0
+        assert re.search(r"virtio_net0 +running +[\d.]+ +0\b", node.run("service")[1])
+
+
 def test_a_killed_disk_driver_is_found_again(nodes, tmp_path):
     image = tmp_path / "disk.img"
     with open(image, "wb") as f:
