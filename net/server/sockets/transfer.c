@@ -94,6 +94,9 @@ err_t attempt_receive(struct sock *s, struct operation *op)
     else
         parcels_free(parcel);
     input_consume(s, whole);
+    /* The program may have asked for more than one message holds. With EPOLLET it may wait after that short read. */
+    if (s->input && whole == IPC_LENT_MAX)
+        sock_note_input(s);
     return E_OK;
 }
 

@@ -300,8 +300,24 @@ static void epoll_wakes_one_exclusive_waiter(void)
         CHECK(head_start_ms < 10000);
 }
 
+static void epoll_reports_what_a_short_read_leaves(void)
+{
+    static char data[256 * 1024];
+    int ends[2];
+    ssize_t left = sizeof data - 1;
+    CHECK(pipe(ends) == 0 && fcntl(ends[1], F_SETPIPE_SZ, (int)sizeof data) > 0);
+    const int epoll = watching(ends[0], EPOLLIN | EPOLLET);
+    CHECK(write(ends[1], data, (size_t)left) == left);
+    for (ssize_t count; left > 0; left -= count) {
+        CHECK(events_of(epoll, ends[0], 0) == EPOLLIN);
+        count = read(ends[0], data, sizeof data);
+        CHECK(count > 0);
+    }
+}
+
 const struct test_case readiness_cases[] = {
     CASE(epoll_levels_edges_and_one_shots),
+    CASE(epoll_reports_what_a_short_read_leaves),
     CASE(epoll_refuses_and_forgets),
     CASE(epoll_holds_other_instances),
     CASE(epoll_sees_each_write_to_an_eventfd),

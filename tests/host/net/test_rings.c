@@ -209,6 +209,8 @@ static void test_a_program_of_release_0_5_returns_to_messages(void)
     streams_finish(&s, 1);
 }
 
+static handle_t newest_set;
+
 /* Returns the Notification of a new epoll set that has found no event. */
 static handle_t await_events(handle_t socket, uint32_t events, uint64_t bits)
 {
@@ -221,7 +223,32 @@ static handle_t await_events(handle_t socket, uint32_t events, uint64_t bits)
     OK(file_watch(socket, WAIT, WATCH_ADD, token, 0, events, 0, NULL, NULL));
     OK(file_collect(set, WAIT, 1, bits, notification, NULL, &event, sizeof event, &bytes));
     CHECK_EQUAL(bytes, 0);
+    newest_set = set;
     return notification;
+}
+
+static bool take_event(void)
+{
+    struct watch_event event;
+    uint32_t bytes;
+    OK(file_collect(newest_set, WAIT, 1, 0, HANDLE_NONE, NULL, &event, sizeof event, &bytes));
+    return bytes > 0;
+}
+
+static void test_input_beyond_the_largest_receive_is_a_new_edge(void)
+{
+    struct os_memory lent;
+    uint32_t count;
+    connect_to(OWN_IPV4);
+    await_events(s.to, POLL_READABLE | WATCH_EDGE, 1);
+    put(IPC_LENT_MAX + 2);
+    CHECK(s.sent == s.total && take_event());
+    OK(os_memory_create(IPC_LENT_MAX, 0, &lent));
+    OK(file_read_bulk(s.to, WAIT, 0, lent.handle, 0, 1, &count));
+    CHECK(!take_event());
+    OK(file_read_bulk(s.to, WAIT, 0, lent.handle, 0, IPC_LENT_MAX, &count));
+    CHECK(count == IPC_LENT_MAX && take_event());
+    os_memory_destroy(&lent);
 }
 
 static void test_a_feed_wakes_its_reader_and_other_watchers(void)
@@ -275,6 +302,7 @@ int main(void)
     RUN_APART(test_a_waiting_reader_releases_a_peer_with_nagles_algorithm);
     RUN_APART(test_a_program_of_release_0_5_returns_to_messages);
     RUN_APART(test_a_feed_wakes_its_reader_and_other_watchers);
+    RUN_APART(test_input_beyond_the_largest_receive_is_a_new_edge);
     RUN_APART(test_a_commit_without_a_report_wakes_epoll);
     RUN_APART(test_each_connection_wakes_an_exclusive_waiter);
     for (seed = 1; seed <= seeds; seed++)

@@ -329,6 +329,13 @@ static err_t admit(struct pipe_state *p, bool writes, uint64_t offset)
     return E_BUSY;
 }
 
+/* After a read that has filled its message. The program may have asked for more, and with EPOLLET it may wait now. */
+static void announce_rest(struct pipe_state *p)
+{
+    if (pipe_filled(&p->pipe))
+        watch_changed(&p->watchers, POLL_READABLE);
+}
+
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
     struct pipe_state *p = &names.pipes[file->index];
@@ -342,6 +349,8 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
     out->data = data;
     out->data_length = take_bytes(p, data, count, true);
     advance(file->index);
+    if (out->data_length == FILE_READ_DATA_MAX)
+        announce_rest(p);
     return E_OK;
 }
 
@@ -361,6 +370,8 @@ err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset
     err_t err = take_lent(p, r->reply, (uint32_t)length, count_out);
     file->holds_input = file->reads_ahead && *count_out > 0;
     advance(file->index);
+    if (*count_out == IPC_LENT_MAX)
+        announce_rest(p);
     return err;
 }
 
