@@ -206,6 +206,7 @@ static err_t copy_thread(const struct clone *c)
     c->thread->signals.mask = self->signals.mask;
     (void)thread_affinity(c->thread, self->affinity);
     *signal_control_of(c->thread->ipc) = *signal_control_of(self->ipc);
+    *host_control_of(c->thread->ipc) = *host_control_of(self->ipc);
     thread_registers_get(self, &registers);
     registers.rax = E_OK;
     registers.rdx = 0;

@@ -1,4 +1,5 @@
 /* The operations of abi/traced_ops.def. */
+#include <abi/held_locks.h>
 #include <kernel/mm.h>
 
 #include "../mm/vm_local.h"
@@ -17,4 +18,18 @@ err_t control_PROCESS_WRITE(struct control *c)
         return E_BAD_POINTER;
     __builtin_memcpy((uint8_t *)phys_to_virt(arch_aspace_lookup(&p->aspace, page).phys) + offset, copy, c->value);
     return E_OK;
+}
+
+err_t control_PROCESS_HOST(struct control *c)
+{
+    list_for_each(node, &object_process(c->object)->threads)
+    {
+        struct thread *t = container_of(node, struct thread, process_node);
+        if (t->state == THREAD_ENDED || !t->ipc || held_locks_of(t->ipc)->owner != c->a)
+            continue;
+        __atomic_or_fetch(&host_control_of(t->ipc)->is_summoned, c->b == HOST_SUMMON, __ATOMIC_SEQ_CST);
+        if ((c->value = host_control_of(t->ipc)->name))
+            return c->b == HOST_FIND ? E_OK : signal_host(t, c->b, c->c, c->d);
+    }
+    return E_NOT_FOUND;
 }

@@ -1,4 +1,5 @@
 /* Processes: what holds an address space, handles and threads together, and the record of how it ended. */
+#include <abi/core.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/ipc.h>
@@ -66,14 +67,17 @@ void process_kill(struct process *p, uint32_t cause, uint32_t code)
 
 void process_update_frozen(struct process *p)
 {
-    bool frozen = p->cloning || p->lease_frozen || p->signals.stop_signal;
+    bool frozen = p->cloning || p->lease_frozen || signal_is_crash(p->signals.stop_signal);
     for (const struct budget *b = p->object.budget; b; b = b->parent)
         frozen |= b->frozen != 0;
-    if (p->frozen == frozen || p->ending)
+    if (!(p->frozen || frozen || p->signals.stop_signal) || p->ending)
         return;
-    p->frozen = frozen;
-    void (*apply)(struct thread * t) = frozen ? thread_freeze : thread_thaw;
-    list_for_each(node, &p->threads) apply(container_of(node, struct thread, process_node));
+    p->frozen = frozen || p->signals.stop_signal;
+    list_for_each(node, &p->threads)
+    {
+        struct thread *t = container_of(node, struct thread, process_node);
+        (frozen || (p->frozen && !host_is_traced(t->ipc)) ? thread_freeze : thread_thaw)(t);
+    }
 }
 
 void process_freeze(struct process *p)

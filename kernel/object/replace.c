@@ -43,6 +43,8 @@ static err_t take_over(struct thread *self, struct process *image, const struct 
     p->replaced = true;
     thread_end_hosting(self, p);
     *signal_control_of(self->ipc) = (struct signal_control){0};
+    volatile struct host_control *host = host_control_of(self->ipc);
+    *host = (struct host_control){.is_summoned = host->is_traced || host->is_summoned};
     signal_set_actions(p, p->signals.ignored, 0);
     return thread_registers_set(
         self, &(struct thread_registers){.rip = request->entry, .rsp = request->stack, .rdi = request->argument});

@@ -19,9 +19,19 @@ static uint64_t pending_for(const struct thread *t)
     return t->signals.pending | t->process->signals.pending;
 }
 
+static uint64_t caught_by(const struct thread *t)
+{
+    return host_is_traced(t->ipc) ? ~SIGNAL_BIT(SIGNAL_KILL) : t->process->signals.caught;
+}
+
+static bool is_summoned(const struct thread *t)
+{
+    return host_is_traced(t->ipc) && host_control_of(t->ipc)->is_summoned;
+}
+
 static uint64_t deliverable(const struct thread *t)
 {
-    return pending_for(t) & ~t->signals.mask & t->process->signals.caught;
+    return pending_for(t) & ~t->signals.mask & caught_by(t);
 }
 
 /* ---- default actions ---- */
@@ -85,7 +95,7 @@ static bool interruptible(struct thread *t)
 static void try_interrupt(struct timer *timer)
 {
     struct thread *t = container_of(timer, struct thread, signals.retry);
-    if (!deliverable(t))
+    if (!deliverable(t) && !is_summoned(t))
         return;
     t->pending |= THREAD_SIGNALLED;
     if (interruptible(t))
@@ -104,13 +114,12 @@ void signal_review(struct process *p)
             continue;
         if ((pending_for(t) & t->signals.awaited) && t->state == THREAD_WAITING)
             sched_cancel(t, E_OK);
-        for (uint64_t set, detail;
-             (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | p->signals.caught));) {
+        for (uint64_t set, detail; (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | caught_by(t)));) {
             act_by_default(t, signal_dequeue(t, set, &detail));
             if (p->ending)
                 return;
         }
-        if (deliverable(t) & (t->signals.pending | ~assigned)) {
+        if ((deliverable(t) & (t->signals.pending | ~assigned)) || is_summoned(t)) {
             t->signals.retry_ns = RETRY_FIRST_NS;
             try_interrupt(&t->signals.retry);
         }
@@ -136,6 +145,19 @@ err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t
     return err;
 }
 
+err_t signal_host(struct thread *t, uint64_t action, uint64_t number, uint64_t detail)
+{
+    if (action == HOST_SIGNAL && number && number < SIGNAL_COUNT)
+        return signal_send(t->process, t, (uint32_t)number, detail, false);
+    if (action == HOST_STOP && number < SIGNAL_COUNT && (!number || (SIGNAL_BIT(number) & STOPPING)))
+        set_stopped(t->process, (uint32_t)number);
+    else if (action > HOST_REVIEW)
+        return E_INVALID;
+    process_update_frozen(t->process);
+    signal_review(t->process);
+    return E_OK;
+}
+
 void signal_set_mask(struct thread *t, uint64_t mask)
 {
     t->signals.mask = mask & ~UNCATCHABLE;
@@ -158,7 +180,7 @@ err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint
     err_t err = E_OK;
     wait_queue_init(&alone);
     t->entry_rdx = set;
-    t->signals.awaited = set & ~UNCATCHABLE;
+    t->signals.awaited = set & (set == SIGNAL_BIT(SIGNAL_STOP) ? caught_by(t) : ~UNCATCHABLE);
     while (err == E_OK && !(pending_for(t) & t->signals.awaited))
         err = deadline_ns == DEADLINE_POLL ? E_TIMED_OUT : wait_queue_block(&alone, deadline_ns);
     if (err == E_OK)
@@ -211,13 +233,14 @@ void signal_deliver(struct thread *t)
     volatile struct signal_control *control = signal_control_of(t->ipc);
     bool stack_good = !t->signals.resume_from || leave_handler(t);
     t->pending &= ~(uint32_t)THREAD_SIGNALLED;
-    if (deliverable(t) && (control->held || t->in_guest)) {
+    const uint64_t set = deliverable(t);
+    if ((set || is_summoned(t)) && (control->held || t->in_guest)) {
         control->due = true;
         if (t->in_guest)
             guest_interrupt(t);
-    } else if (deliverable(t) && stack_good) {
+    } else if (set && stack_good) {
         uint64_t detail;
-        uint32_t number = signal_dequeue(t, deliverable(t), &detail);
+        uint32_t number = signal_dequeue(t, set, &detail);
         stack_good = enter_handler(t, number, 0, detail);
     }
     if (!stack_good)
@@ -240,7 +263,8 @@ bool signal_fault(enum fault_kind kind, uint64_t address)
     uint32_t number = signal_of_fault(kind);
     if (skip_probe(t))
         return true;
-    if (!(t->process->signals.caught & ~t->signals.mask & SIGNAL_BIT(number)))
+    if (!(t->process->signals.caught & ~t->signals.mask & SIGNAL_BIT(number)) &&
+        !(t->in_guest && host_is_traced(t->ipc)))
         return false;
     if (!t->in_guest)
         return enter_handler(t, number, kind, address);

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "linux.h"
+#include "ptrace/tracee.h"
 
 _Static_assert(SYS_enter == 21, "guest.S");
 
@@ -91,12 +91,12 @@ static __attribute__((noinline)) void finish_slowly(long value)
         trace_call(name_of(task.call_number), call_of(task.call_number), r, &value);
     if (value != -NO_RESULT && !interrupted)
         r->rax = (uint64_t)(value < 0 && value > -4096 ? -linux_errno((int)-value) : value);
-    if (interrupted) {
+    if (task.is_watched)
+        tracee_leave_call(value);
+    else if (interrupted)
         signals_deliver((int)-value);
-    } else if (task.mask_is_temporary) {
-        task.mask_is_temporary = false;
-        signals_set_mask(task.mask_before_wait);
-    }
+    else if (task.mask_is_temporary)
+        signals_end_wait();
 }
 
 /* These may not return, so they are also shown before they run. */
@@ -108,18 +108,49 @@ static __attribute__((noinline)) void trace_early(long number)
         trace_call(name_of(number), call, &task.guest->registers, NULL);
 }
 
-static inline void serve_call(struct thread_registers *r)
+static inline __attribute__((always_inline)) long make_call(long number, const struct thread_registers *r)
 {
-    const long number = task.call_number = (int)r->rax;
-    const struct call *call = call_of(number);
+    const struct call *call = call_of(task.call_number = number);
     if (tracing)
         trace_early(number);
-    const long value = call ? ((call_function *)call->function)(r->rdi, r->rsi, r->rdx, r->r10, r->r8, r->r9)
-                            : unsupported(ENOSYS, "system call", (unsigned long)number);
+    return call ? ((call_function *)call->function)(r->rdi, r->rsi, r->rdx, r->r10, r->r8, r->r9)
+                : unsupported(ENOSYS, "system call", (unsigned long)number);
+}
+
+static inline void serve_call(struct thread_registers *r)
+{
+    const long value = make_call((int)r->rax, r);
     if (value < 0 || tracing || task.mask_is_temporary)
         finish_slowly(value);
     else
         r->rax = (uint64_t)value;
+}
+
+uint64_t guest_continue(void)
+{
+    const struct sys_result stop = guest_run(task.xmm);
+    if (stop.err) /* it was to continue at an address that no process can have */
+        signal_die(SIGSEGV);
+    return stop.value;
+}
+
+static void serve_signal(uint64_t stop)
+{
+    if (stop == GUEST_FAULT)
+        signals_deliver_fault();
+    else
+        signals_deliver(0);
+}
+
+static __attribute__((noinline)) void serve_watched(void)
+{
+    const uint64_t stop = tracee_run();
+    if (stop != GUEST_CALL) {
+        serve_signal(stop);
+        return;
+    }
+    const long number = tracee_enter_call();
+    finish_slowly(number == -1 ? -NO_RESULT : tracee_complete_call(make_call(number, &task.guest->registers)));
 }
 
 _Noreturn void calls_serve(void)
@@ -127,16 +158,16 @@ _Noreturn void calls_serve(void)
     const int error = setjmp(task.call_failed);
     if (error)
         finish_slowly(-error);
+    else if (task.id == getpid())
+        tracee_begin_program();
     for (;;) {
-        const struct sys_result stop = guest_run(task.xmm);
-        if (stop.err) /* it was to continue at an address that no process can have */
-            signal_die(SIGSEGV);
-        if (stop.value == GUEST_CALL)
+        while (task.is_watched)
+            serve_watched();
+        const uint64_t stop = guest_continue();
+        if (stop == GUEST_CALL)
             serve_call(&task.guest->registers);
-        else if (stop.value == GUEST_FAULT)
-            signals_deliver_fault();
         else
-            signals_deliver(0);
+            serve_signal(stop);
     }
 }
 

@@ -73,6 +73,7 @@ long unsupported(int error, const char *what, unsigned long value);
 /* option_names.c. False: the call takes no named options, or this one is unknown. Only socket options have a level. */
 #define OPTION_NAME_BYTES 40
 bool option_name(const char *call, int level, int number, char name[OPTION_NAME_BYTES]);
+uint64_t guest_continue(void); /* until its next enum guest_stop */
 /* Runs the guest on this thread. */
 _Noreturn void calls_serve(void);
 
@@ -96,6 +97,8 @@ struct task {
     uint64_t mask;             /* of signals, with this system's numbers */
     uint64_t mask_before_wait; /* valid if `mask_is_temporary` */
     bool mask_is_temporary;
+    bool is_watched;   /* its calls go through tracee.c */
+    bool is_companion; /* see companion.c */
     struct alternate_stack alternate_stack;
     uint32_t *clear_id; /* zeroed and woken when the thread ends */
     int policy;         /* of scheduling, with Linux's number */
@@ -126,6 +129,7 @@ enum {
     CLONE_FILES = 0x400,
     CLONE_SIGHAND = 0x800,
     CLONE_PIDFD = 0x1000,
+    CLONE_PTRACE = 0x2000,
     CLONE_VFORK = 0x4000,
     CLONE_THREAD = 0x10000,
     CLONE_SYSVSEM = 0x40000,
@@ -139,6 +143,16 @@ enum {
 long task_create(const struct clone_request *request);
 /* In the new thread or process: applies the stack, thread pointer and id addresses. */
 void task_apply(const struct clone_request *request);
+void task_clear_id(void); /* when the thread ends */
+
+/* ---- companion.c ---- */
+
+long companion_create(const struct clone_request *request);
+void companion_forget(void);
+void companion_refuse(void); /* ends the current call if a companion has made it */
+_Noreturn void companion_exit(int status);
+bool is_companion(pid_t pid);
+long companion_wait(int *status_out, bool blocks); /* as wait4 */
 
 /* ---- pointers.c ---- */
 
@@ -248,6 +262,12 @@ _Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
 enum { SIGNAL_OWN_INPUT = SIGNAL_OWN_REASONS - 1 };
 struct linux_siginfo sigio_describe(int number, uint64_t value);
 
+/* By their default actions. */
+#define SIGNALS_HARMLESS                                                                                               \
+    (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) | SIGNAL_BIT(SIGCONT) | SIGNAL_BIT(SIGNAL_CANCEL))
+#define SIGNALS_STOPPING (SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
+
+struct process_state signals_state(void);
 void signals_begin(void);
 void signals_clear_handlers(void); /* in a process with one thread */
 /* For a signal without a handler. If it was caught only for `trace`, prints it and leaves the next one to the kernel.
@@ -258,6 +278,7 @@ uint64_t guest_signal_set(const uint64_t *linux_set, size_t set_bytes);
 void signals_set_mask(uint64_t mask);
 /* For calls that wait with a mask of their own; NULL: none. The old mask returns after the call and its handler. */
 void signals_mask_while_waiting(const uint64_t *linux_set, size_t set_bytes);
+void signals_end_wait(void);
 /* The action for a signal that is being delivered. Applies SA_RESETHAND. */
 struct linux_action signal_action_take(int number);
 struct linux_siginfo signal_describe_linux(int number, uint64_t detail);
@@ -270,7 +291,7 @@ void signals_deliver_fault(void);
 /* ---- vfork.c, processes.c, time.c, system.c ---- */
 
 /* Forks under the runtime's lock. The parent of a vfork blocks until the child has called exec or has ended. */
-pid_t fork_and_wait(bool lends);
+pid_t fork_and_wait(uint64_t clone_flags);
 void vfork_child_exits(void);
 void vfork_forget(void);
 _Noreturn void process_exit(int status);

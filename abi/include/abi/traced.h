@@ -1,6 +1,7 @@
 /* What a program provides so that debuggers can examine it. They do so through the process server (idl/tracing.msg). */
 #pragma once
 
+#include <abi/ipc.h>
 #include <abi/monitor.h>
 #include <abi/posix.h>
 
@@ -22,3 +23,60 @@ struct shown_program {
     uint32_t borrows;   /* it is the child of a vfork, so a debugger expects it to share its parent's code */
 };
 #define SHOWN_PROGRAM_VA (PROCESS_PARTS_VA + 3072)
+
+/* ---- between a host (abi/guest.h) and the kernel ----
+ *
+ * The host of a traced thread reports to the tracer itself, so the kernel leaves these things to it:
+ * - The thread catches every signal but SIGNAL_KILL. THREAD_TAKE_SIGNAL gives SIGNAL_STOP if the set has no other.
+ * - Each fault of its guest ends `enter`, even if the signal is blocked.
+ * - It keeps running while a signal has stopped its process. Every other reason to freeze applies to it. */
+
+/* In the reserved part of a thread's IPC buffer. PROCESS_CLONE copies it. PROCESS_REPLACE clears it, but leaves a
+ * thread summoned if it was traced or summoned. */
+struct host_control {
+    uint64_t name; /* the address of HOST_NAME_BYTES; 0: the thread answers no summons, and is not traced */
+    uint32_t is_traced;
+    uint32_t is_summoned; /* interrupts the thread as a caught signal does, until the host clears it */
+    /* For the C library: the deadline of its last relative timeout, and unless 0 the one to use instead. */
+    uint64_t last_deadline, resumed_deadline;
+};
+#define HOST_CONTROL_OFFSET 2112u
+#define HOST_NAME_BYTES     16u
+
+static inline volatile struct host_control *host_control_of(struct ipc_buffer *ipc)
+{
+    return (volatile struct host_control *)((uint8_t *)ipc + HOST_CONTROL_OFFSET);
+}
+
+static inline bool host_is_traced(struct ipc_buffer *ipc)
+{
+    return ipc && (host_control_of(ipc)->is_summoned || host_control_of(ipc)->is_traced) && host_control_of(ipc)->name;
+}
+
+enum host_action {
+    HOST_FIND,
+    HOST_SUMMON, /* sets is_summoned before it reads `name` */
+    HOST_REVIEW, /* after the host has cleared is_traced */
+    HOST_SIGNAL, /* sends the signal to the thread */
+    HOST_STOP    /* stops the process with that stop signal, or with 0 continues it */
+};
+
+/* ---- between a host, its tracer and the process server ---- */
+
+/* Settings of a trace. The server only passes on the other bits. */
+#define TRACE_ENDS_WITH_TRACER (1u << 20)
+#define TRACE_SEIZED           (1u << 31) /* it begins without a stop, and the tracer can interrupt it */
+
+enum trace_mode {
+    TRACE_DETACH,
+    TRACE_RUN,
+    TRACE_CALLS, /* stop before and after each system call */
+    TRACE_STEP,
+    TRACE_LISTEN /* stay stopped, and report when the process continues */
+};
+
+enum trace_requests { TRACE_WANTS_STOP = 1 /* as for SIGNAL_STOP */, TRACE_WANTS_INTERRUPT = 2 };
+enum check_occasion { CHECK_NOW, CHECK_AWAIT_NEWS, CHECK_BEFORE_EXEC, CHECK_AFTER_EXEC };
+
+/* process.collect adds this to the code of a tracing.stop. */
+#define CODE_TRACED 0x20000u

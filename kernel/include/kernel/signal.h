@@ -3,6 +3,7 @@
 #pragma once
 
 #include <abi/signal.h>
+#include <abi/traced.h>
 #include <kernel/object.h>
 
 struct thread;
@@ -29,6 +30,7 @@ struct thread_signals {
 
 /* `t` NULL: for any thread of the process. E_AGAIN: the queue is full. `merge`: see SIGNAL_MERGE. */
 err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge);
+err_t signal_host(struct thread *t, uint64_t action, uint64_t number, uint64_t detail); /* enum host_action */
 /* Acts on pending signals after a mask, an action or the set of threads has changed. */
 void signal_review(struct process *p);
 void signal_set_mask(struct thread *t, uint64_t mask);

@@ -11,7 +11,7 @@ from clusters import booted
 from limits import HANG_S
 from sdk_build import image_with
 
-ROUTES = ["readv", "writev", "mem", "auxv"]
+ROUTES = ["readv", "writev", "mem", "auxv", "attach", "poke", "detach", "seize"]
 
 
 @pytest.fixture(scope="module")
@@ -86,3 +86,38 @@ def test_only_an_admin_reaches_a_process_that_is_not_dumpable(people):
 
 def test_nobody_reaches_a_server_or_an_sdk_program(people):
     assert ok(people["boss"]("tracing-checks --try 1 && tracing-checks --try $$ && true")) == ""
+
+
+def test_a_trace_ends_when_the_tracee_has_more_rights_than_its_tracer(people):
+    assert ok(people["boss"]("tracing-checks --lose-rights")) == ""
+
+
+def test_a_traced_task_moves_only_after_its_tracer_has_ended(cluster, people):
+    alice = people["alice"]
+    ok(alice("run --job --name traced --movable tracing-checks --await /data/traced.stop"))
+    cluster.wait_until(lambda: ok(alice("job logs traced")), "the task to begin", HANG_S)
+    pid = int(ok(alice("job logs traced")))
+    node = pid // 10_000_000
+    for _ in "at home", "after a move":
+        with holding(alice, f"on {node} tracing-checks --stop {pid}") as said:
+            assert said == "stopped"
+            assert "is being traced" in alice(f"job move traced {3 - node}").stderr.decode()
+        node = 3 - node
+        cluster.wait_until(lambda to=node: alice(f"job move traced {to}").returncode == 0, "the move", HANG_S)
+        pid = node * 10_000_000 + int(re.findall(rf"{node}\.(\d+) .*tracing-checks", ok(alice(f"on {node} ps")))[-1])
+    ok(alice("touch /data/traced.stop; job wait traced"))
+
+
+def test_a_restart_of_the_process_server_frees_the_tracee(cluster, people):
+    start = "setsid nohup tracing-checks {} > /tmp/{} 2>&1 &"
+
+    def line_of(name):
+        cluster.wait_until(lambda: cluster.ssh(1, f"cat /tmp/{name}").stdout, f"the {name} to begin", HANG_S)
+        return ok(cluster.ssh(1, f"cat /tmp/{name}")).strip()
+    ok(people["alice"](start.format("--await /tmp/freed", "tracee")))
+    ok(people["alice"](start.format(f"--stop {line_of('tracee')}", "tracer")))
+    assert line_of("tracer") == "stopped"
+    ok(people["alice"]("touch /tmp/freed"))
+    ok(people["alice"]("test -e /tmp/freed"))
+    cluster.exec(1, "service stop process", HANG_S)
+    cluster.wait_until(lambda: cluster.ssh(1, "test ! -e /tmp/freed").returncode == 0, "the tracee to continue", HANG_S)

@@ -1,4 +1,5 @@
-/* tracing-checks [TEST] runs tests. `--hold` prints its pid and waits. `--try PID` prints the routes that reach it. */
+/* tracing-checks [TEST] runs tests. `--hold` prints its pid and waits. `--try PID` prints the routes that reach it.
+ * `--await FILE` prints its pid, and removes the file once it exists. `--stop PID` keeps a process stopped. */
 #include "tracing_checks.h"
 
 #include <stdarg.h>
@@ -86,7 +87,40 @@ static int try_routes(pid_t pid)
     report("writev", write_to(pid, &held, &held, sizeof held), EPERM);
     report("mem", open_proc(pid, "mem", O_RDONLY), EACCES);
     report("auxv", open_proc(pid, "auxv", O_RDONLY), EACCES);
+    const long attached = ptrace(PTRACE_ATTACH, pid, 0, 0);
+    report("attach", attached, EPERM);
+    CHECK(attached || WIFSTOPPED(status_of(pid)));
+    report("poke", ptrace(PTRACE_POKEDATA, pid, &held, held), ESRCH);
+    report("detach", ptrace(PTRACE_DETACH, pid, 0, 0), ESRCH);
+    report("seize", ptrace(PTRACE_SEIZE, pid, 0, 0), EPERM);
     return 0;
+}
+
+static int keep_stopped(pid_t pid)
+{
+    CHECK(ptrace(PTRACE_ATTACH, pid, 0, 0) == 0 && WIFSTOPPED(status_of(pid)) && tgkill(pid, pid, SIGSTOP) == 0);
+    puts("stopped");
+    return pause();
+}
+
+/* Linux checks only when a trace begins or a file is opened. */
+static int lose_rights(void)
+{
+    const pid_t pid = start(NULL, NULL);
+    const int memory = open_proc(pid, "mem", O_RDONLY);
+    CHECK(memory >= 0 && ptrace(PTRACE_ATTACH, pid, 0, 0) == 0 && WIFSTOPPED(status_of(pid)) && seteuid(NOBODY) == 0);
+    FAILS(pread(memory, &(char){0}, 1, (off_t)&held), EPERM);
+    FAILS(ptrace(PTRACE_PEEKUSER, pid, 0, 0), EPERM);
+    CHECK(seteuid(0) == 0 && kill(pid, SIGTERM) == 0 && status_of(pid) == SIGTERM);
+    return 0;
+}
+
+static int await_file(const char *path)
+{
+    printf("%d\n", getpid());
+    while (access(path, F_OK))
+        CHECK(usleep(20000) == 0);
+    return unlink(path);
 }
 
 static bool passes(const struct test *test)
@@ -107,13 +141,19 @@ static bool passes(const struct test *test)
 
 int main(int argc, char **argv)
 {
-    const struct test *const tables[] = {memory_tests};
+    const struct test *const tables[] = {memory_tests, ptrace_tests};
     int count = 0, failures = 0;
     setvbuf(stdout, NULL, _IOLBF, 0);
     if (argc == 2 && strcmp(argv[1], "--exit") == 0)
         return 7;
     if (argc == 3 && strcmp(argv[1], "--try") == 0)
         return try_routes(atoi(argv[2]));
+    if (argc == 3 && strcmp(argv[1], "--stop") == 0)
+        return keep_stopped(atoi(argv[2]));
+    if (argc == 3 && strcmp(argv[1], "--await") == 0)
+        return await_file(argv[2]);
+    if (argc == 2 && strcmp(argv[1], "--lose-rights") == 0)
+        return lose_rights();
     if (argc >= 2 && strcmp(argv[1], "--hold") == 0) {
         prctl(PR_SET_DUMPABLE, argc == 2);
         printf("%d\n", getpid());

@@ -108,6 +108,7 @@ static void threads(void)
             continue;
         count++;
         CHECK(status_has(id, "\nTgid:\t%d\n", pid) && status_has(id, "\nPid:\t%d\n", id));
+        CHECK(status_has(id, "Name:\tsecond\n") == (id != pid));
         CHECK(read_from(id, text, &(char){0}, 1) == 1);
     }
     CHECK(count == 2 && closedir(list) == 0);

@@ -1,5 +1,6 @@
 /* Clocks and sleeping. */
 #define _GNU_SOURCE
+#include <abi/traced.h>
 #include <errno.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -118,7 +119,9 @@ uint64_t deadline_of(clockid_t clock, const struct timespec *until)
 uint64_t deadline_after(const struct timespec *span)
 {
     uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), length = deadline_of(CLOCK_MONOTONIC, span);
-    return length > UINT64_MAX - now ? DEADLINE_NEVER : now + length;
+    volatile struct host_control *host = host_control_of(os_ipc_buffer());
+    const uint64_t deadline = length > UINT64_MAX - now ? DEADLINE_NEVER : now + length;
+    return host->last_deadline = host->resumed_deadline ? host->resumed_deadline : deadline;
 }
 
 uint64_t shoal_deadline_at(clockid_t clock, const struct timespec *time)

@@ -16,7 +16,7 @@ struct region {
 };
 
 /* Moves on from the region, which is zero at first. E_NO_ENTRY after the last. */
-static err_t next_region(pid_t pid, struct region *r)
+static err_t next_whole_region(pid_t pid, struct region *r)
 {
     const uint64_t address = r->info.end;
     memset(r, 0, sizeof *r);
@@ -30,6 +30,16 @@ static err_t next_region(pid_t pid, struct region *r)
     } while (meets_runtime_area(r->info.start, PAGE_BYTES));
     mapped_file_at(r->info.start, &r->offset, &r->name);
     return E_OK;
+}
+
+/* A debugger looks for a mapping that begins with the vDSO, which lies among the runtime's constants. */
+static err_t next_region(pid_t pid, struct region *r)
+{
+    const uint64_t address = r->info.end, vdso = (uint64_t)vdso_image();
+    const err_t err = next_whole_region(pid, r);
+    if (!err && r->info.start < vdso && vdso < r->info.end)
+        *(address < vdso ? &r->info.end : &r->info.start) = vdso;
+    return err;
 }
 
 static void write_region(FILE *to, pid_t pid, struct region *r)
@@ -72,6 +82,14 @@ struct sizes {
 static struct sizes all_private(uint64_t pages)
 {
     return (struct sizes){.private_dirty = pages, .anonymous = pages};
+}
+
+/* gdb's gcore omits a mapped file without anonymous pages, so private data always has one. */
+static struct sizes estimate(const struct region_info *i, uint64_t pages)
+{
+    struct sizes sizes = all_private(pages);
+    sizes.anonymous += !pages && (i->flags & (VM_PRIVATE | VM_READ | VM_EXEC)) == (VM_PRIVATE | VM_READ);
+    return sizes;
 }
 
 /* False: only the sum for the whole process is known. */
@@ -136,8 +154,8 @@ int write_mapping_sizes(FILE *to, const struct proc_subject *s)
         fprintf(to, "Size:           %8lu kB\nKernelPageSize:        4 kB\nMMUPageSize:           4 kB\n",
                 (r.info.end - r.info.start) / 1024);
         struct sizes sizes = {0};
-        write_resident(to, add_sizes(s->pid, &r.info, &sizes) ? sizes : all_private(share));
-        fprintf(to, "VmFlags: %s%s%s\n", r.info.flags & VM_READ ? "rd " : "", r.info.flags & VM_WRITE ? "wr " : "",
+        write_resident(to, add_sizes(s->pid, &r.info, &sizes) ? sizes : estimate(&r.info, share));
+        fprintf(to, "VmFlags: %s%s%s\n", r.info.flags & VM_READ ? "rd " : "dd ", r.info.flags & VM_WRITE ? "wr " : "",
                 r.info.flags & VM_EXEC ? "ex " : "");
     }
     return after_last(err);

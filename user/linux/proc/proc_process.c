@@ -14,8 +14,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "../ptrace/peek.h"
 #include "io_counts.h"
+#include "../ptrace/tracee.h"
 #include "topology.h"
 
 _Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
@@ -126,7 +126,7 @@ int proc_next_thread(pid_t pid, int least)
 
 /* ---- figures ---- */
 
-/* The runtime's own threads do not count, and only it knows the names of threads. */
+/* The runtime's own threads do not count. */
 static void add_own_threads(pid_t id, struct process_details *d)
 {
     d->usage.threads = 0;
@@ -140,13 +140,15 @@ static void add_own_threads(pid_t id, struct process_details *d)
 }
 
 /* Of the process, or with the id and the figures of one thread. */
-static int describe(const struct proc_subject *s, struct process_details *d, pid_t *id_out)
+static int describe(const struct proc_subject *s, struct process_details *d, pid_t *id_out, struct thread_view *view)
 {
     struct thread_usage thread;
     if (shoal_process_details(s->pid, d))
         return errno;
     const pid_t named = s->pid < (pid_t)LATER_THREAD_IDS ? (pid_t)d->pid : s->pid;
     *id_out = s->number ? s->number : named;
+    if (thread_view((pid_t)d->pid, *id_out, view) && *id_out != (pid_t)d->pid)
+        strcpy(d->name, view->name);
     if ((pid_t)d->pid == getpid()) {
         add_own_threads(*id_out, d);
         d->usage.runnable++; /* the caller was waiting for the answer */
@@ -161,10 +163,12 @@ static int describe(const struct proc_subject *s, struct process_details *d, pid
     return 0;
 }
 
-static const char *state_of(const struct process_details *d)
+static const char *state_of(const struct process_details *d, const struct thread_view *view)
 {
-    if (d->ended)
+    if (d->ended || view->has_ended)
         return "Z (zombie)";
+    if (view->is_stopped || (d->stopped && view->tracer))
+        return "t (tracing stop)";
     if (d->stopped)
         return "T (stopped)";
     return d->usage.runnable ? "R (running)" : "S (sleeping)";
@@ -173,8 +177,9 @@ static const char *state_of(const struct process_details *d)
 int write_name(FILE *to, const struct proc_subject *s)
 {
     struct process_details d;
+    struct thread_view view;
     pid_t id;
-    const int error = describe(s, &d, &id);
+    const int error = describe(s, &d, &id, &view);
     if (!error)
         fprintf(to, "%s\n", d.name);
     return error;
@@ -193,14 +198,16 @@ int write_stat(FILE *to, const struct proc_subject *s)
     static const struct layout hidden;
     const struct layout *l = s->pid == getpid() ? &layout : &hidden;
     struct process_details d;
+    struct thread_view view;
     pid_t id;
-    const int error = describe(s, &d, &id);
+    const int error = describe(s, &d, &id, &view);
     if (error)
         return error;
     const uint32_t device = d.terminal ? device_of_terminal(d.terminal - 1) : 0, minor = DEVICE_MINOR(device);
-    fprintf(to, "%d (%s) %c %u %u %u %u %d %u %lu %lu 0 0", id, d.name, *state_of(&d), d.parent, d.group, d.session,
-            DEVICE_MAJOR(device) << 8 | (minor & 0xff) | (minor & ~0xffu) << 12, d.terminal ? (int)d.foreground : -1,
-            d.is_server ? (unsigned)KERNEL_THREAD : 0u, d.usage.faults, d.children.faults);
+    fprintf(to, "%d (%s) %c %u %u %u %u %d %u %lu %lu 0 0", id, d.name, *state_of(&d, &view), d.parent, d.group,
+            d.session, DEVICE_MAJOR(device) << 8 | (minor & 0xff) | (minor & ~0xffu) << 12,
+            d.terminal ? (int)d.foreground : -1, d.is_server ? (unsigned)KERNEL_THREAD : 0u, d.usage.faults,
+            d.children.faults);
     write_times(to, d.usage.cpu_ns, d.usage.host_ns);
     write_times(to, d.children.cpu_ns, d.children.host_ns);
     fprintf(to, " %u %u %u 0 %llu %lu %llu %lu %lu %lu %lu 0 0", PRIO_MAX + d.usage.nice, d.usage.nice, d.usage.threads,
@@ -263,12 +270,13 @@ int write_status(FILE *to, const struct proc_subject *s)
 {
     const bool own = s->pid == getpid();
     struct process_details d;
+    struct thread_view view;
     pid_t id;
-    const int error = describe(s, &d, &id);
+    const int error = describe(s, &d, &id, &view);
     if (error)
         return error;
-    fprintf(to, "Name:\t%s\nState:\t%s\nTgid:\t%u\nPid:\t%d\nPPid:\t%u\nTracerPid:\t0\n", d.name, state_of(&d), d.pid,
-            id, d.parent);
+    fprintf(to, "Name:\t%s\nState:\t%s\nTgid:\t%u\nPid:\t%d\nPPid:\t%u\nTracerPid:\t%u\n", d.name, state_of(&d, &view),
+            d.pid, id, d.parent, view.tracer);
     write_ids(to, "Uid", &d.user);
     write_ids(to, "Gid", &d.user_group);
     fputs("Groups:\t", to);

@@ -4,14 +4,13 @@
 
 #include "../proc/io_counts.h"
 #include "../proc/proc.h"
-#include "../ptrace/peek.h"
+#include "../ptrace/tracee.h"
 
 #define THREAD_FLAGS (CLONE_VM | CLONE_FS | CLONE_FILES | CLONE_SIGHAND | CLONE_THREAD)
-/* No process has a tracer or an I/O context. */
+/* No process has an I/O context. */
 #define COMMON_FLAGS                                                                                                   \
     (CLONE_EXIT_SIGNAL | CLONE_SYSVSEM | CLONE_SETTLS | CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_DETACHED |  \
      CLONE_UNTRACED | CLONE_CHILD_SETTID | CLONE_PTRACE | CLONE_IO)
-#define CLONE_PTRACE        0x2000ull
 #define CLONE_IO            0x80000000ull
 #define CLONE_CLEAR_SIGHAND 0x100000000ull
 #define LINUX_SIGCHLD       17
@@ -29,9 +28,13 @@ static pid_t fork_locked(void)
 static long create_process(const struct clone_request *request)
 {
     const struct guest_state state = *task.guest; /* fork does not copy the IPC buffer */
-    const pid_t pid = request->flags & CLONE_VFORK ? fork_and_wait(request->flags & CLONE_VM) : fork_locked();
+    const pid_t creator = task.id;
+    companion_refuse();
+    const pid_t pid = request->flags & CLONE_VFORK ? fork_and_wait(request->flags) : fork_locked();
     if (pid > 0 && (request->flags & CLONE_PARENT_SETTID))
         *request->parent_id = pid;
+    if (pid > 0 && !(request->flags & CLONE_VFORK))
+        tracee_created(request->flags, pid);
     if (pid != 0)
         return result(pid);
     *task.guest = state;
@@ -39,6 +42,10 @@ static long create_process(const struct clone_request *request)
     sigio_forked();
     aio_forked();
     io_counts = (struct io_counts){0};
+    companion_forget();
+    if (task.is_watched && can_write(SHOWN_PROGRAM, sizeof *SHOWN_PROGRAM))
+        SHOWN_PROGRAM->borrows = (request->flags & CLONE_VM) != 0;
+    tracee_begin(creator, tracee_is_followed(request->flags));
     task_apply(request);
     if (request->flags & CLONE_CLEAR_SIGHAND)
         signals_clear_handlers();
@@ -69,6 +76,8 @@ static long create(const struct clone_request *request, int *pidfd)
         OUT(request->parent_id);
     if (kind == THREAD_FLAGS)
         return task_create(request);
+    if (kind == (CLONE_VM | CLONE_FS | CLONE_FILES) && !(flags & CLONE_EXIT_SIGNAL))
+        return companion_create(request);
     if ((way && (way & ~(uint64_t)CLONE_VM) != CLONE_VFORK) || (flags & CLONE_EXIT_SIGNAL) != LINUX_SIGCHLD)
         return unsupported(EINVAL, "flags", flags);
     if (flags & CLONE_SYSVSEM)

@@ -8,6 +8,7 @@
 #include "../ptrace/peek.h"
 
 #define PR_GET_TID_ADDRESS 40
+#define PR_SET_PTRACER     0x59616d61
 
 static long set_name(const char *name)
 {
@@ -22,7 +23,10 @@ static long set_name(const char *name)
 
 LINUX_CALL(prctl, int option, uint64_t argument, uint64_t third, uint64_t fourth, uint64_t fifth)
 {
+    companion_refuse();
     switch (option) {
+    case PR_SET_PTRACER: /* as on a Linux without Yama, where a tracer needs no invitation */
+        return -EINVAL;
     case PR_SET_NAME:
         return set_name((const char *)argument);
     case PR_GET_NAME:

@@ -9,6 +9,7 @@
 
 #include "../proc/io_counts.h"
 #include "../proc/proc.h"
+#include "../ptrace/tracee.h"
 
 /* ---- exec and exit ---- */
 
@@ -74,6 +75,8 @@ LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, ch
     arguments = *guest_vector(arguments) ? arguments : unnamed;
     environment = guest_vector(environment);
     io_counts_before_exec();
+    companion_refuse();
+    tracee_before_exec();
     if (place.fd >= 0)
         return execute_open_file(place.fd, arguments, environment);
     path = place.path;
@@ -102,6 +105,9 @@ _Noreturn void process_exit(int status)
 
 LINUX_CALL(exit_group, int status)
 {
+    if (task.is_companion)
+        companion_exit(status);
+    tracee_ends((status & 0xff) << 8, true);
     process_exit(status);
 }
 
@@ -122,11 +128,12 @@ static int wait_options(unsigned flags)
     return options;
 }
 
+/* The stop of a tracee has its event above the signal. */
 static int status_to_linux(int status)
 {
     if (WIFCONTINUED(status) || WIFEXITED(status))
         return status;
-    return WIFSTOPPED(status) ? signal_to_linux(WSTOPSIG(status)) << 8 | 0x7f
+    return WIFSTOPPED(status) ? (status & 0xff0000) | signal_to_linux(WSTOPSIG(status)) << 8 | 0x7f
                               : signal_to_linux(WTERMSIG(status)) | WCOREDUMP(status);
 }
 
@@ -134,6 +141,8 @@ LINUX_CALL(wait4, pid_t pid, int *status, unsigned flags, struct rusage *usage)
 {
     int native = 0;
     status = OUT_OPTIONAL(status);
+    if (is_companion(pid))
+        return companion_wait(status, !(flags & WNOHANG));
     const pid_t child = wait4(pid, &native, wait_options(flags), OUT_OPTIONAL(usage));
     if (child > 0 && status)
         *status = status_to_linux(native);
@@ -177,12 +186,12 @@ LINUX_CALL(pidfd_send_signal, int fd, int number, const struct linux_siginfo *in
 
 LINUX_CALL(getpid, void)
 {
-    return getpid();
+    return task.is_companion ? task.id : getpid();
 }
 
 LINUX_CALL(getppid, void)
 {
-    return getppid();
+    return task.is_companion ? getpid() : getppid();
 }
 
 LINUX_CALL(getpgrp, void)

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../linux.h"
+#include "../ptrace/tracee.h"
 
 #define USER_END 0x00007ffffffff000ull
 
@@ -45,6 +45,8 @@ static void begin(const char *name)
     task.thread = os_self()->handle;
     task.mask = os_control(task.thread, OP_THREAD_MASK, 0, 0, 0, 0).value;
     strlcpy(task.name, name, sizeof task.name);
+    if (task.is_companion)
+        return;
     runtime_lock();
     task.next = tasks;
     tasks = &task;
@@ -84,6 +86,7 @@ struct birth {
     const struct task *creator;
     uint32_t mxcsr;
     uint16_t x87_control;
+    bool is_followed;
     uint32_t id;
 };
 
@@ -94,7 +97,10 @@ static void thread_main(void *argument)
     struct cpu_mask affinity;
     if (os_control(creator->thread, OP_THREAD_CPUS, (uint64_t)&affinity, false, 0, 0).err == E_OK)
         os_control(os_self()->handle, OP_THREAD_CPUS, (uint64_t)&affinity, true, 0, 0);
+    task.is_companion = !(birth->request->flags & CLONE_THREAD);
     begin(creator->name);
+    if (!task.is_companion)
+        birth->is_followed = tracee_begin(creator->id, birth->is_followed);
     task.policy = creator->policy & ~POLICY_RESET_ON_FORK;
     task.guest->registers = creator->guest->registers;
     memcpy(task.xmm, creator->xmm, sizeof task.xmm);
@@ -112,18 +118,33 @@ static void thread_main(void *argument)
 long task_create(const struct clone_request *request)
 {
     struct birth birth = {.request = request, .creator = &task};
+    companion_refuse();
+    birth.is_followed = (request->flags & CLONE_THREAD) && tracee_is_followed(request->flags);
     __asm__ volatile("stmxcsr %0; fnstcw %1" : "=m"(birth.mxcsr), "=m"(birth.x87_control));
     if (shoal_thread_start(thread_main, &birth))
         return -EAGAIN;
     while (!__atomic_load_n(&birth.id, __ATOMIC_ACQUIRE))
         os_futex_wait(&birth.id, 0, DEADLINE_NEVER);
+    if (birth.is_followed)
+        tracee_created(request->flags, (pid_t)birth.id);
     return birth.id;
+}
+
+void task_clear_id(void)
+{
+    if (task.clear_id && can_write(task.clear_id, sizeof *task.clear_id)) {
+        __atomic_store_n(task.clear_id, 0, __ATOMIC_RELEASE);
+        os_futex_wake(task.clear_id, 1);
+    }
 }
 
 LINUX_CALL(exit, int status)
 {
     static int first_status; /* the process reports its first thread's */
+    if (task.is_companion)
+        companion_exit(status);
     signals_set_mask(UINT64_MAX);
+    tracee_ends((status & 0xff) << 8, false);
     shoal_release_held_locks(); /* before a joiner frees their list */
     runtime_lock();
     struct task **link = &tasks;
@@ -133,10 +154,7 @@ LINUX_CALL(exit, int status)
     first_status = task.id == getpid() ? status : first_status;
     const bool last = !tasks;
     runtime_unlock();
-    if (task.clear_id && can_write(task.clear_id, sizeof *task.clear_id)) {
-        __atomic_store_n(task.clear_id, 0, __ATOMIC_RELEASE);
-        os_futex_wake(task.clear_id, 1);
-    }
+    task_clear_id();
     if (last)
         process_exit(first_status);
     shoal_thread_exit();

@@ -77,7 +77,7 @@ enum { DT_VERSYM = 0x6ffffff0, DT_VERDEF = 0x6ffffffc, DT_VERDEFNUM = 0x6ffffffd
 enum { SYMBOLS = 4, GLOBAL_FUNCTION = 0x12 };
 
 struct names {
-    char none[1], library[16], version[10], clock_gettime[21], gettimeofday[20], time[12];
+    char none[1], library[16], version[10], clock_gettime[21], gettimeofday[20], time[12], text[6];
 };
 
 struct symbol {
@@ -85,6 +85,18 @@ struct symbol {
     uint8_t info, other;
     uint16_t section;
     uint64_t value, bytes;
+};
+
+/* With these sections a debugger finds where the functions begin, and so can unwind their frames. */
+enum { SECTION_TEXT = 1, SECTION_SYMBOLS, SECTION_NAMES, SECTIONS };
+enum { SHT_STRTAB = 3, SHT_NOBITS = 8, SHT_DYNSYM = 11, SHF_CODE = 6, TEXT_BYTES_MAX = 4 << 20 };
+extern const char program_start[];
+
+struct section {
+    uint32_t name, type;
+    uint64_t flags, address, offset, bytes;
+    uint32_t link, info;
+    uint64_t alignment, entry_bytes;
 };
 
 /* A version definition with its one name. Go does not start without them. */
@@ -99,7 +111,7 @@ struct version {
     }
 #define SYMBOL(name)                                                                                                   \
     {                                                                                                                  \
-        offsetof(struct names, name), GLOBAL_FUNCTION, 0, 1, (uint64_t)vdso_##name, 0                                  \
+        offsetof(struct names, name), GLOBAL_FUNCTION, 0, SECTION_TEXT, (uint64_t)vdso_##name, 0                       \
     }
 
 static const struct image {
@@ -113,6 +125,7 @@ static const struct image {
     struct version versions[2];
     uint16_t symbol_versions[SYMBOLS];
     struct names names;
+    struct section sections[SECTIONS];
 } image __attribute__((aligned(4096))) = {
     .header = {.ident = {0x7f, 'E', 'L', 'F', 2, 1, 1},
                .type = ELF_SHARED,
@@ -121,7 +134,11 @@ static const struct image {
                .program_offset = offsetof(struct image, segments),
                .header_bytes = sizeof image.header,
                .program_entry_bytes = sizeof image.segments[0],
-               .program_count = 2},
+               .program_count = 2,
+               .section_offset = offsetof(struct image, sections),
+               .section_entry_bytes = sizeof image.sections[0],
+               .section_count = SECTIONS,
+               .names_index = SECTION_NAMES},
     .segments = {{ELF_LOAD, ELF_R | ELF_X, 0, (uint64_t)&image, 0, sizeof image, sizeof image, PAGE_BYTES},
                  {ELF_DYNAMIC, ELF_R, offsetof(struct image, dynamic), (uint64_t)image.dynamic, 0, sizeof image.dynamic,
                   sizeof image.dynamic, 8}},
@@ -138,7 +155,18 @@ static const struct image {
     .hash = {1, SYMBOLS, 1, {0, 2, 3, 0}}, /* one chain of all symbols */
     .versions = {VERSION(1, library, 0x0deebfa1, sizeof(struct version)), VERSION(2, version, 0x03ae75f6, 0)},
     .symbol_versions = {0, 2, 2, 2},
-    .names = {"", "linux-vdso.so.1", "LINUX_2.6", "__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"}};
+    .names = {"", "linux-vdso.so.1", "LINUX_2.6", "__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time",
+              ".text"},
+    .sections = {
+        [SECTION_TEXT] = {offsetof(struct names, text), SHT_NOBITS, SHF_CODE, (uint64_t)program_start,
+                          .bytes = TEXT_BYTES_MAX},
+        [SECTION_SYMBOLS] = {.type = SHT_DYNSYM,
+                             .offset = offsetof(struct image, symbols),
+                             .bytes = sizeof image.symbols,
+                             .link = SECTION_NAMES,
+                             .info = 1,
+                             .entry_bytes = sizeof image.symbols[0]},
+        [SECTION_NAMES] = {.type = SHT_STRTAB, .offset = offsetof(struct image, names), .bytes = sizeof image.names}}};
 
 const void *vdso_image(void)
 {

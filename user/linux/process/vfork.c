@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "../files/files.h"
+#include "../ptrace/tracee.h"
 
 #define WINDOW_BYTES 3968u /* above the parent's stack pointer; fits one message */
 #define RETRY_US     1000
@@ -56,8 +57,9 @@ static void await_child(handle_t from_child, uint8_t *stack, const uint8_t *befo
 }
 
 /* The lock also keeps another thread's fork from inheriting the pipe. */
-pid_t fork_and_wait(bool lends)
+pid_t fork_and_wait(uint64_t clone_flags)
 {
+    const bool lends = clone_flags & CLONE_VM;
     uint8_t before[WINDOW_BYTES], *stack = (uint8_t *)task.guest->registers.rsp;
     const uint32_t in_page = (uint32_t)(PAGE_BYTES - (uint64_t)stack % PAGE_BYTES);
     const uint32_t bytes = can_write(stack, WINDOW_BYTES) ? WINDOW_BYTES : in_page;
@@ -82,8 +84,11 @@ pid_t fork_and_wait(bool lends)
         os_handle_close(writer);
     }
     runtime_unlock();
-    if (pid > 0)
+    if (pid > 0) {
+        tracee_created(clone_flags, pid);
         await_child(reader, stack, before, bytes);
+        tracee_vfork_done(clone_flags, pid);
+    }
     os_handle_close(reader);
     return pid;
 }

@@ -1,4 +1,6 @@
 /* Signal frames: entering the guest's handlers, returning from them, and the alternate stack. */
+#include "frames.h"
+
 #include <abi/paging.h>
 #include <cpuid.h>
 #include <os/startup.h>
@@ -7,7 +9,7 @@
 #include <signal.h>
 #include <string.h>
 
-#include "../linux.h"
+#include "../ptrace/tracee.h"
 
 #define RED_ZONE_BYTES    128
 #define FLAG_DIRECTION    0x400u
@@ -17,26 +19,6 @@
 #define SS_AUTODISARM     0x80000000u
 
 /* ---- floating-point and vector registers ---- */
-
-#define VECTOR_BYTES_MAX 2688u /* up to AVX-512, which is all that the kernel enables */
-#define LEGACY_BYTES     512u
-#define XSAVE_MAGIC      0x46505853u
-#define XSAVE_END_MAGIC  0x46505845u
-#define COMPONENT_SSE    2u
-#define MXCSR_DEFAULT    0x1f80u
-
-/* The area of XSAVE, with Linux's description of it in the part that the processor leaves to software. */
-struct vectors {
-    uint8_t x87_control[24];
-    uint32_t mxcsr, mxcsr_mask;
-    uint8_t x87[128], xmm[256], unused[48];
-    uint32_t magic, bytes_with_end;
-    uint64_t enabled;
-    uint32_t bytes, padding[7];
-    uint64_t present, reserved[7];
-    uint8_t extended[VECTOR_BYTES_MAX - LEGACY_BYTES - 64];
-};
-_Static_assert(offsetof(struct vectors, present) == LEGACY_BYTES, "the XSAVE header");
 
 static uint32_t xsave_components; /* 0: the processor has only FXSAVE */
 
@@ -56,7 +38,7 @@ static uint32_t vector_bytes(void)
     return b;
 }
 
-static void vectors_save(struct vectors *to)
+void vectors_save(struct vectors *to)
 {
     static const uint32_t end = XSAVE_END_MAGIC;
     if (xsave_components) {
@@ -75,7 +57,7 @@ static void vectors_save(struct vectors *to)
 }
 
 /* The guest may have changed the area, and the processor faults on reserved bits. */
-static bool vectors_load(const struct vectors *from)
+bool vectors_load(const struct vectors *from)
 {
     _Alignas(64) struct vectors copy;
     if (!probe_copy(&copy, from, LEGACY_BYTES))
@@ -139,10 +121,6 @@ LINUX_CALL(sigaltstack, const struct alternate_stack *stack, struct alternate_st
 
 /* ---- frames ---- */
 
-/* clang-format off */
-#define FOR_EACH_REGISTER(X) \
-    X(r8) X(r9) X(r10) X(r11) X(r12) X(r13) X(r14) X(r15) X(rdi) X(rsi) X(rbp) X(rbx) X(rdx) X(rax) X(rcx) X(rsp) X(rip) X(rflags)
-/* clang-format on */
 #define DECLARE(name) uint64_t name;
 #define COPY(name)    to->name = from->name;
 
@@ -210,20 +188,15 @@ static bool enter_handler(int number, const struct linux_action *action, const s
     r->rsi = (uint64_t)&frame->info;
     r->rdx = (uint64_t)&frame->context;
     r->rax = 0;
-    r->rflags &= ~(uint64_t)FLAG_DIRECTION;
+    r->rflags &= ~(uint64_t)(FLAG_DIRECTION | FLAG_TRAP);
     task.mask_is_temporary = false;
     signals_set_mask(task.mask | signal_set_from_linux(action->mask) |
                      (action->flags & LINUX_SA_NODEFER ? 0 : SIGNAL_BIT(number)));
     return true;
 }
 
-static bool has_handler(const struct linux_action *action)
-{
-    return action->handler > (uint64_t)SIG_IGN;
-}
-
 /* Without room for a frame the process gets SIGSEGV, whose handler may have a stack of its own. */
-static void enter_or_fault(int number, const struct linux_action *action, const struct linux_siginfo *info)
+void enter_or_fault(int number, const struct linux_action *action, const struct linux_siginfo *info)
 {
     enum { CODE_KERNEL = 0x80 };
     if (enter_handler(number, action, info))
@@ -240,6 +213,10 @@ void signals_deliver(int interrupted)
     struct thread_registers *r = &task.guest->registers;
     uint64_t detail = 0;
     signal_control_of(os_ipc_buffer())->due = false;
+    if (tracee_is_wanted()) {
+        tracee_deliver(interrupted);
+        return;
+    }
     const int number = shoal_signal_take(~task.mask, DEADLINE_POLL, &detail);
     const struct linux_action action = number > 0 ? signal_action_take(number) : (struct linux_action){0};
     if (interrupted && (!has_handler(&action) || (interrupted == EINTR && (action.flags & LINUX_SA_RESTART))))
@@ -256,9 +233,7 @@ void signals_deliver(int interrupted)
         signal_trace_fatal(number, &action, &info);
         os_control(task.thread, OP_THREAD_SIGNAL, (uint64_t)number, detail, 0, 0);
     }
-    if (task.mask_is_temporary)
-        signals_set_mask(task.mask_before_wait);
-    task.mask_is_temporary = false;
+    signals_end_wait();
 }
 
 /* The first exception that has occurred and is not masked. */
@@ -282,7 +257,7 @@ static struct linux_siginfo describe_fault(int number, const struct guest_state 
             !os_control(os_process(), OP_PROCESS_PAGES, page_down(g->fault_address), PAGE_BYTES, PAGES_CHECK, 0).err;
         info.code = mapped ? SECOND_CODE : FIRST_CODE;
         info.address = g->fault_address;
-    } else if (number == SIGILL) { /* ILL_ILLOPN */
+    } else if (number == SIGILL || g->fault_vector == VECTOR_DEBUG) { /* ILL_ILLOPN, TRAP_TRACE */
         info.code = SECOND_CODE;
         info.address = g->registers.rip;
     } else if (number == SIGFPE) { /* FPE_INTDIV */
@@ -298,8 +273,12 @@ static struct linux_siginfo describe_fault(int number, const struct guest_state 
 void signals_deliver_fault(void)
 {
     const int number = (int)signal_of_fault(task.guest->fault_kind);
-    const struct linux_action action = signal_action_take(number);
     const struct linux_siginfo info = describe_fault(number, task.guest);
+    if (tracee_is_wanted()) {
+        tracee_deliver_fault(info);
+        return;
+    }
+    const struct linux_action action = signal_action_take(number);
     if (has_handler(&action))
         enter_or_fault(number, &action, &info);
     else

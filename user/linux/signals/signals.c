@@ -1,4 +1,5 @@
 /* Signal actions and masks, sending signals and waiting for them. frames.c enters and leaves the handlers. */
+#include <idl/tracing.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -8,12 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../linux.h"
+#include "../ptrace/tracee.h"
 
 #define UNBLOCKABLE (SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGSTOP))
-#define NOT_FATAL                                                                                                      \
-    (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) | SIGNAL_BIT(SIGCONT) |                           \
-     SIGNAL_BIT(SIGNAL_CANCEL) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
 
 #define KNOWN_FLAGS                                                                                                    \
     (LINUX_SA_NOCLDSTOP | LINUX_SA_NOCLDWAIT | LINUX_SA_SIGINFO | LINUX_SA_RESTORER | LINUX_SA_ONSTACK |               \
@@ -22,7 +20,7 @@
 enum { LINUX_SIG_DFL = 0, LINUX_SIG_IGN = 1 };
 enum { LINUX_SIG_BLOCK = 0, LINUX_SIG_UNBLOCK = 1, LINUX_SIG_SETMASK = 2 };
 enum { LINUX_SI_USER = 0, LINUX_SI_KERNEL = 0x80, LINUX_SI_QUEUE = -1, LINUX_SI_TIMER = -2, LINUX_SI_TKILL = -6 };
-enum { LINUX_CLD_EXITED = 1 };
+enum { LINUX_CLD_EXITED = 1, LINUX_CLD_TRAPPED = 4 };
 
 _Static_assert(SIGNAL_OWN_TIMER == -LINUX_SI_TIMER && SIGNAL_OWN_QUEUE == -LINUX_SI_QUEUE,
                "the reason of an own signal is its negated si_code");
@@ -34,7 +32,7 @@ static bool is_signal(int number)
     return number > 0 && number < SIGNAL_COUNT;
 }
 
-static struct process_state own_state(void)
+struct process_state signals_state(void)
 {
     struct process_state state = {0};
     os_control(os_process(), OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
@@ -68,7 +66,8 @@ static void runtime_fault(int number, siginfo_t *info, void *context)
 /* Under `trace` the runtime catches the signals that would end the process, in order to print them. */
 static bool is_caught_for_trace(int number, const struct linux_action *action)
 {
-    return tracing && action->handler == LINUX_SIG_DFL && !(SIGNAL_BIT(number) & (UNBLOCKABLE | NOT_FATAL));
+    return tracing && action->handler == LINUX_SIG_DFL &&
+           !(SIGNAL_BIT(number) & (UNBLOCKABLE | SIGNALS_HARMLESS | SIGNALS_STOPPING));
 }
 
 static void set_action(int number, const struct linux_action *action)
@@ -84,7 +83,7 @@ static void set_action(int number, const struct linux_action *action)
 
 void signals_begin(void)
 {
-    for (uint64_t ignored = own_state().ignored; ignored; ignored &= ~SIGNAL_BIT(signal_lowest(ignored)))
+    for (uint64_t ignored = signals_state().ignored; ignored; ignored &= ~SIGNAL_BIT(signal_lowest(ignored)))
         actions[signal_lowest(ignored)].handler = LINUX_SIG_IGN;
     for (int number = 1; tracing && number < SIGNAL_COUNT; number++)
         if (is_caught_for_trace(number, &actions[number]))
@@ -119,6 +118,7 @@ struct linux_action signal_action_take(int number)
 LINUX_CALL(rt_sigaction, int signal, const struct linux_action *action, struct linux_action *before, size_t set_bytes)
 {
     const int number = signal_from_linux(signal);
+    companion_refuse();
     if (set_bytes != sizeof action->mask || !is_signal(number) || (action && (SIGNAL_BIT(number) & UNBLOCKABLE)))
         return -EINVAL;
     struct linux_action wanted = action ? *IN(action) : (struct linux_action){0};
@@ -138,6 +138,7 @@ _Noreturn void signal_die(int number)
 {
     if (tracing)
         trace_note("killed by signal %d", signal_to_linux(number));
+    tracee_ends(signal_to_linux(number), true);
     shoal_signal_die(number);
 }
 
@@ -146,7 +147,7 @@ _Noreturn void signal_die(int number)
 void signals_set_mask(uint64_t mask)
 {
     mask &= ~UNBLOCKABLE;
-    if (mask != task.mask)
+    if (mask != task.mask && !task.is_companion)
         os_control(task.thread, OP_THREAD_MASK, UINT64_MAX, mask, 0, 0);
     task.mask = mask;
 }
@@ -159,6 +160,13 @@ void signals_mask_while_waiting(const uint64_t *linux_set, size_t set_bytes)
     task.mask_before_wait = task.mask;
     task.mask_is_temporary = true;
     signals_set_mask(mask);
+}
+
+void signals_end_wait(void)
+{
+    if (task.mask_is_temporary)
+        signals_set_mask(task.mask_before_wait);
+    task.mask_is_temporary = false;
 }
 
 static uint64_t changed_mask(uint64_t old, int how, uint64_t set)
@@ -194,7 +202,10 @@ LINUX_CALL(rt_sigpending, uint64_t *set, size_t set_bytes)
 struct linux_siginfo siginfo_to_linux(const siginfo_t *info)
 {
     struct linux_siginfo out = {.number = signal_to_linux(info->si_signo), .pid = info->si_pid, .uid = getuid()};
-    if (info->si_signo == SIGCHLD && info->si_code >= CLD_EXITED) {
+    if (info->si_signo == SIGCHLD && info->si_code == CLD_STOPPED && (info->si_status & CODE_TRACED)) {
+        out.code = LINUX_CLD_TRAPPED;
+        out.status = (info->si_status & 0xff00) | signal_to_linux(info->si_status & 0xff);
+    } else if (info->si_signo == SIGCHLD && info->si_code >= CLD_EXITED) {
         out.code = LINUX_CLD_EXITED + info->si_code - CLD_EXITED;
         out.status = info->si_code == CLD_EXITED ? info->si_status : signal_to_linux(info->si_status);
     } else if (info->si_code == SI_QUEUE) {
@@ -230,13 +241,25 @@ struct linux_siginfo signal_describe_linux(int number, uint64_t detail)
 
 /* ---- sending ---- */
 
+/* `process` may be `id`. Signal 0 shows the caller's ids to the process server. A program that is not a Linux program
+ * of this node gets its first thread's signals as a whole. */
+static long send_to_other(pid_t process, pid_t id, int number, uint64_t detail)
+{
+    struct thread_view view;
+    long sent = thread_view(process, id, &view) ? result(shoal_signal_send((pid_t)view.process, 0, 0)) : -ESRCH;
+    if (!sent)
+        sent = tracing_result(tracing_signal(shoal_process_server(), DEADLINE_NEVER, view.process, (uint32_t)id,
+                                             (uint32_t)number, detail));
+    return sent == -ESRCH && process == id ? result(shoal_signal_send(id, number, detail)) : sent;
+}
+
 static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
 {
     const int number = signal_from_linux(signal);
     if (process <= 0 || id <= 0 || (number && !is_signal(number)))
         return -EINVAL;
-    if (process != getpid()) /* only the first thread of another process has an id that leads to it */
-        return process == id ? result(shoal_signal_send(id, number, detail)) : -ESRCH;
+    if (process != getpid())
+        return send_to_other(process, id, number, detail);
     runtime_lock();
     const struct task *target = task_find(id);
     long outcome = 0;

@@ -348,6 +348,7 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     c->start_reply = HANDLE_NONE;
     jobs_report(c, 3);
     waiters_tell(c);
+    tracees_process_ended(c);
     family_ended(c);
     references_update();
     c->members--;

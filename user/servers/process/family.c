@@ -148,7 +148,9 @@ static void mark_reported(struct child *c, struct child *parent)
 static err_t collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out,
                      struct ended_usage *usage_out)
 {
-    err_t err = E_NO_CHILD;
+    err_t err = tracees_collect(parent, in, out);
+    if (!err)
+        return E_OK;
     for_each_child(c)
     {
         if (!is_meant(c, parent, in->which))
@@ -240,7 +242,7 @@ void family_check_stop(struct child *c)
         return;
     c->stop_changes = state.stop_changes;
     c->stop_signal = state.stop_signal;
-    c->change_unreported = true;
+    c->change_unreported = !tracees_stop_changed(c);
     if (c->stops && c->stop_signal && !c->stop_ordered)
         os_signal(c->stops, SIGNAL_BIT(c->stop_signal));
     tell_parent(c);

@@ -34,6 +34,8 @@ bool child_is_departing(const struct child *c)
 
 static err_t deliver(const struct child *c, uint32_t number, uint64_t detail)
 {
+    if (number == SIGNAL_CONT)
+        tracees_continued(c);
     return number && c->state == CHILD_RUNNING ? os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, 0).err
                                                : E_OK;
 }
@@ -50,7 +52,7 @@ bool caller_may_signal(const struct request *r, const struct child *c)
     return caller_may_disturb(r, c) && (!child_is_service(c) || (sender && same_session(sender, c)));
 }
 
-static bool may_send(const struct request *r, const struct child *c, uint32_t number)
+bool caller_may_send(const struct request *r, const struct child *c, uint32_t number)
 {
     return caller_may_signal(r, c) &&
            (ids_allow_signal(r, c) || (number == SIGNAL_CONT && same_session(child_calling(r), c)));
@@ -68,7 +70,7 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
         err_t err = absent((uint32_t)in->which);
         return err == E_NOT_FOUND && PID_SERIAL(in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
     }
-    if (!may_send(r, c, in->number))
+    if (!caller_may_send(r, c, in->number))
         return E_ACCESS;
     if (in->number && child_is_departing(c))
         return E_AGAIN;
@@ -92,7 +94,7 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
         bool meant = in->which == -1 ? c != sender && !child_is_service(c) : child_is_in_group(c, group, sender);
         if (!meant || !child_is_wanted(c))
             continue;
-        if (may_send(r, c, in->number)) {
+        if (caller_may_send(r, c, in->number)) {
             if (in->number && child_is_departing(c))
                 has_missed = true;
             else

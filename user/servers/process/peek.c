@@ -107,6 +107,3 @@ TRACING_HANDLER(write)
     }
     return err;
 }
-
-const struct tracing_server tracing_handlers = {
-    .open = serve_tracing_open, .read = serve_tracing_read, .write = serve_tracing_write};

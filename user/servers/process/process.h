@@ -87,6 +87,8 @@ struct child {
     struct examination { /* the last one whose handles were found sufficient; see examiners.c */
         uint64_t examiner, examiner_program, program;
     } examined;
+    bool was_followed;    /* by tracing.follow */
+    uint32_t exec_thread; /* the tracee that has last begun an exec */
 };
 
 /* What `arguments` and `give` have told. */
@@ -233,6 +235,7 @@ PROCESS_HANDLER(set_terminal);
 PROCESS_HANDLER(terminal);
 bool child_is_in_group(const struct child *c, uint32_t group, const struct child *viewer); /* `viewer` may be NULL */
 bool caller_may_signal(const struct request *r, const struct child *c);
+bool caller_may_send(const struct request *r, const struct child *c, uint32_t number); /* also by its nominal ids */
 bool child_is_departing(const struct child *c); /* its task is in the pause of a move, and takes no signals */
 void child_signal(const struct child *c, uint32_t number, uint64_t detail);
 void group_listen(struct child *c); /* subscribes it to the terminal signals of its group */
@@ -258,6 +261,16 @@ struct child *child_shown(const struct request *r, uint32_t pid);
 struct child *child_of_thread(const struct request *r, uint32_t id); /* as child_shown, for the id of any thread */
 uint32_t child_pid_for(const struct child *c, const struct child *viewer);
 void activity_sample(void); /* at the start, and at each BIT_SAMPLE */
+
+/* tracees.c */
+/* A stop or an end for process.collect. E_AGAIN: a tracee that is meant has none yet. E_NO_CHILD: none is meant. */
+err_t tracees_collect(const struct child *tracer, const struct process_wait_in *in, struct process_wait_out *out);
+/* It has stopped or continued. True: its parent learns that as its tracer. */
+bool tracees_stop_changed(const struct child *c);
+void tracees_continued(const struct child *c); /* SIGCONT cancels a tracer's SIGSTOP too */
+void tracees_process_ended(const struct child *c);
+enum trace_part { IS_UNINVOLVED, IS_TRACEE, IS_TRACER };
+enum trace_part child_part_in_trace(const struct child *c);
 
 /* topology.c */
 PROCESS_HANDLER(topology);

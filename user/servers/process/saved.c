@@ -86,6 +86,10 @@ static err_t save_member(const struct child *first, uint64_t index, struct captu
         return E_NOT_FOUND;
     if (c->state == CHILD_PREPARING || c->start_reply || c->terminating || c->core_partner)
         return E_AGAIN;
+    if (child_part_in_trace(c) == IS_TRACEE)
+        return CAPTURE_REFUSE(out, "is being traced by a debugger");
+    if (child_part_in_trace(c) == IS_TRACER)
+        return CAPTURE_REFUSE(out, "traces a process");
     if (c->terminal || c->signals)
         return CAPTURE_REFUSE(out, "uses a terminal");
     if (c->stops || child_is_watched(c))

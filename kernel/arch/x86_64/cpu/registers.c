@@ -47,8 +47,8 @@ bool thread_registers_load(struct thread *t, const struct thread_registers *r)
     __builtin_memcpy_inline(f, r, GENERAL_BYTES);
     f->rip = rip;
     f->rsp = rsp;
-    f->rflags = RFLAGS_FIXED | RFLAGS_IF | (r->rflags & USER_FLAGS);
-    if (f->rcx != rip || f->r11 != f->rflags) /* sysret would overwrite these two */
+    f->rflags = RFLAGS_FIXED | RFLAGS_IF | (r->rflags & (USER_FLAGS | RFLAGS_TF));
+    if (f->rcx != rip || f->r11 != f->rflags || (f->r11 & RFLAGS_TF)) /* sysret overwrites both, and traps at once */
         f->vector = 0;
     arch_thread_set_fs_base(&t->arch, fs_base);
     return true;

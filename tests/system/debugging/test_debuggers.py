@@ -1,0 +1,100 @@
+"""An account uses Debian's gdb and strace over SSH."""
+import re
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from access_clients import Visitor, ok
+from clusters import booted
+from images import SHELL, add_image, debian_image
+from limits import HANG_S
+
+PROGRAM = "/data/debugged"
+RELEASE = "set var 'debugged.c'::busy = 0"
+IN_IMAGE = "image run debug"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_debuggers", 2, smp="2", mem=768, direct=True) as running:
+        add_image(running, "debug", debian_image((*SHELL, "strace", "gdb")))
+        yield running
+
+
+def account(cluster, folder, name):
+    visitor = Visitor(cluster, folder)
+    ok(cluster.ssh(1, f"access add-key {name} --role account", visitor.public))
+    return visitor
+
+
+@pytest.fixture(scope="module")
+def alice(cluster, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("alice")
+    subprocess.run(["gcc", "-g", "-pthread", Path(__file__).with_name("debugged.c"), "-o", folder / "debugged"], check=True)
+    visitor = account(cluster, folder, "alice")
+    ok(visitor.copy(folder / "debugged", PROGRAM))
+    return visitor
+
+
+def said(person, command):
+    text = person(f"{command} 2>&1").stdout.decode()
+    print(text)
+    return text
+
+
+def gdb(target, *commands):
+    return f"gdb -q -batch {shlex.join(f'-ex={command}' for command in commands)} {target}"
+
+
+def has_in_order(text, *parts):
+    return re.search(".*".join(map(re.escape, parts)), text, re.S)
+
+
+def test_gdb_runs_a_program_with_breakpoints_and_steps(alice):
+    commands = ["break scale", "run", "bt", "info threads", "p own_number", "set can-use-hw-watchpoints 0", "watch doubled",
+                "continue", "p doubled", "delete", "p scale(4)", "set var doubled = 7", "stepi", "next", "finish", "break execve",
+                "continue"]
+    text = said(alice, f"{IN_IMAGE} {gdb(PROGRAM, *commands)}")
+    assert has_in_order(text, "hit Breakpoint 1, scale (value=1.25)", "in worker (", '"reader"', "$1 = 17", "$2 = 2.5", "$3 = 8",
+                        "Value returned is $4 = 7", "scaled 7", "read 1", "from a child", "exited normally")
+
+
+def test_strace_follows_threads_and_children(alice):
+    text = said(alice, f"{IN_IMAGE} strace -f {PROGRAM} > /dev/null 2> calls; cat calls")
+    assert has_in_order(text, f'execve("{PROGRAM}"', "CLONE_THREAD", r'write(1, "scaled 2.5\n", 11', 'execve("/bin/echo"',
+                        "--- SIGCHLD")
+    assert text.count("+++ exited with 0 +++") == text.count(" attached") + 1 >= 4
+
+
+def test_the_owner_attaches_to_a_job_on_another_node(cluster, alice, tmp_path):
+    ok(alice(f"run --job --name busy --require node!=1 --mem 256M --image debug {PROGRAM} busy"))
+    cluster.wait_until(lambda: ok(alice("job logs busy")), "the job to begin", HANG_S)
+    pid = int(ok(alice("job logs busy")))
+    bob = account(cluster, tmp_path, "bob")
+    assert "Operation not permitted" in said(bob, f"on 2 {IN_IMAGE} {gdb(f'-p {pid}')}")
+    assert "Operation not permitted" in said(bob, f"on 2 {IN_IMAGE} strace -p {pid}")
+
+    script = f"strace -f -o /tmp/seen -p {pid} & until grep -s 'read(3' /tmp/seen; do sleep 0.2; done; kill $!; wait"
+    text = said(alice, f"job exec busy sh -c {shlex.quote(script)}")
+    assert has_in_order(text, "attached with 3 threads", "read(3") and text.count("detached") == 3
+
+    stacks, functions = "thread apply all -ascending bt", [" main (", " reader (", " worker ("]
+    into_vdso = ["break *'time@plt'", "continue", "stepi 8"]
+    text = said(alice, f"on 2 {IN_IMAGE} " + gdb(f"{PROGRAM} -p {pid}", *into_vdso, stacks, "gcore /data/core"))
+    assert has_in_order(text, "in __vdso_time", *functions, "Saved corefile", "detached") and "read failed" not in text
+    text = said(alice, "job exec busy " + gdb(f"-p {pid}", "bt", RELEASE))
+    assert " main (" in text
+    assert ok(alice("job wait busy > /dev/null && job logs busy")) == f"{pid}\nscaled 2.5\nread 1\nfrom a child\n"
+    text = said(alice, f"on 2 {IN_IMAGE} " + gdb(f"{PROGRAM} /data/core", stacks, "p 'debugged.c'::busy"))
+    assert all(function in text for function in functions) and "$1 = 1" in text
+
+
+def test_ctrl_c_interrupts_the_program_on_a_terminal(alice):
+    command = f"{IN_IMAGE} " + gdb(PROGRAM, "run busy", RELEASE, "continue")
+    words = ["timeout", str(HANG_S), *map(str, alice.ssh), "-tt", command]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as ssh:
+        assert any(line.strip().isdigit() for line in ssh.stdout)
+        text = ssh.communicate("\x03")[0]
+    assert has_in_order(text, "received signal SIGINT", "read 1", "exited normally"), text
