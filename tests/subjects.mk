@@ -61,6 +61,7 @@ TESTS_BY_PATH := \
   user/servers/access/%,user/bin/login/%,tests/system/access/%=units,access \
   user/servers/images/%,user/lib/images/%,user/bin/image/%,tools/shoalimages/%=host,images,image-build \
   user/bin/tar/%,user/lib/tar/%,user/ports/libarchive/%,tools/patches/libarchive/%=backup,releases \
+  user/stack/%,user/lib/stacks/%,user/ports/elfutils/%=units,debugging \
   user/bin/mpi-rank/%=units,mpi \
   user/servers/node/%=units,operations,cluster \
   tests/system/programs/linux/debian.sh=debian \

@@ -99,3 +99,11 @@ op samples 71 "The struct usage_series (jobs/usage_series.h) of a task that has 
   in  handle authority
   out bytes series[2048]
   fail E_NOT_FOUND, E_NO_RIGHT
+
+op stacks 90 "Start STACK_PROGRAM (abi/sampling.h) for this node's tasks of a job. It writes to the pipe `report`, and ends with `control`"
+  in  u64 job
+  in  bool shows_all
+  in  handle authority
+  out handle control
+  out handle report
+  fail E_NOT_FOUND, E_NO_RIGHT, E_FULL, E_NO_MEMORY

@@ -46,10 +46,9 @@ err_t control_BUDGET_DESTROY(struct control *c)
 
 err_t control_BUDGET_CPU(struct control *c)
 {
-    if (c->a >> 32)
+    if (c->a >> 32 || (!c->a && c->b > 1000000000))
         return E_RANGE;
-    if (c->a)
-        tree_limit_cpu(budget_of(c), (uint32_t)c->a);
+    tree_limit_cpu(budget_of(c), (uint32_t)c->a, c->a ? 0 : c->b);
     c->value = tree_cpu_ns(budget_of(c));
     return E_OK;
 }

@@ -96,14 +96,20 @@ static void sample_cpu(struct timer *timer)
     b->credit_ns = b->credit_ns < most ? b->credit_ns : most;
     b->sampled_ns = now;
     b->sampled_cpu_ns = used;
-    tree_freeze(b, FREEZE_CPU, b->credit_ns < 0);
+    tree_freeze(b, FREEZE_CPU, b->cpu_millis && b->credit_ns < 0);
+    if (!b->cpu_millis) /* a pause has ended */
+        return;
     int64_t wait = b->credit_ns < 0 ? -b->credit_ns / b->cpu_millis * MILLIS : b->credit_ns / cpu_count();
     timer_arm(timer, now + (uint64_t)(wait + SAMPLE_MIN_NS), sample_cpu);
 }
 
-void tree_limit_cpu(struct budget *b, uint32_t millis)
+void tree_limit_cpu(struct budget *b, uint32_t millis, uint64_t pause_ns)
 {
-    if (millis >= cpu_count() * MILLIS || (b->cpu_millis && b->cpu_millis <= millis))
+    if (pause_ns) {
+        tree_freeze(b, FREEZE_CPU, true);
+        timer_arm(&b->cpu_timer, time_now_ns() + pause_ns, sample_cpu);
+    }
+    if (!millis || millis >= cpu_count() * MILLIS || (b->cpu_millis && b->cpu_millis <= millis))
         return;
     if (!b->cpu_millis) {
         b->sampled_ns = time_now_ns();

@@ -18,7 +18,8 @@ OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables"
           "hashring": "hashring", "paxos": "paxos",
           "driver": "driver", "lwip": "lwip", "netif": "lwip", "arch": "lwip", "bearssl.h": "bearssl", "cli": "userlib",
           "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib",
-          "sched": "sched", "jobs": "userlib", "images": "userlib", "vfs": "userlib", "pager": "userlib"}
+          "sched": "sched", "jobs": "userlib", "images": "userlib", "vfs": "userlib", "pager": "userlib",
+          "stacks": "userlib"}
 # The functions on bytes that every environment has; lib/base/freestanding has them for the kernel.
 BYTES = "string.h"
 

@@ -13,7 +13,7 @@ from typing import Any
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import harness, job_costs, slurm, steps
+from . import harness, job_costs, slurm, stacks, steps
 from .fleet import MACHINE, NODES, Fleet, log, run, scheduler_of
 from .row import Row
 
@@ -195,7 +195,7 @@ def main() -> int:
     alone = {part.__name__: part for part in (array, latency, speedup, login, restart, listing, squeue)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--tasks", type=int, default=10000, help="size of the large array; the other work scales with it")
-    parser.add_argument("--only", choices=[*alone, "release", "slurm", "srun", "instructions"], action="append")
+    parser.add_argument("--only", choices=[*alone, "release", "slurm", "srun", "instructions", "stack"], action="append")
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
     options = parser.parse_args()
@@ -205,6 +205,7 @@ def main() -> int:
     parts |= {"release": lambda: against_release(options.release, options.tasks), "slurm": lambda: against_slurm(options.tasks)}
     parts["srun"] = steps.against_slurm
     parts["instructions"] = job_costs.against_release
+    parts["stack"] = stacks.stack
     return harness.run("jobs", parts, options.only)
 
 

@@ -11,6 +11,8 @@
 #include <os/startup.h>
 #include <stdio.h>
 
+#include "reading.h"
+
 struct core_ids {
     int32_t pid, parent, group, session;
 };
@@ -33,15 +35,11 @@ static inline struct sys_result capture(enum capture_op op, handle_t subject, ui
 }
 
 /* main.c */
-bool peek(uint64_t address, void *to, uint64_t bytes);
 /* Removes the file, tells the user and exits. */
 _Noreturn void fail(const char *reason);
-void require(err_t err);
-/* Returns the array, with capacity for one element more than `count`. */
-void *grow(void *array, size_t count, size_t element_bytes);
 
 /* notes.c */
-void threads_read(void);
+bool is_linux(void);
 void notes_write(FILE *to);
 
 /* memory.c */

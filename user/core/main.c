@@ -26,6 +26,11 @@ bool peek(uint64_t address, void *to, uint64_t bytes)
     return os_process_read(crashed.process, address, to, bytes);
 }
 
+err_t peek_thread(size_t index, struct captured_thread *out)
+{
+    return capture(OP_CAPTURE_THREAD, crashed.process, index, out, 0).err;
+}
+
 static handle_t copy_handle(handle_t its)
 {
     const struct sys_result r = os_control(crashed.process, OP_PROCESS_GRANT, its, RIGHTS_ALL, 1, 0);
@@ -57,15 +62,6 @@ void require(err_t err)
 {
     if (err)
         fail(err == E_GONE ? "the process was killed" : os_error_text(err));
-}
-
-void *grow(void *array, size_t count, size_t element_bytes)
-{
-    if (count & (count - 1))
-        return array;
-    array = reallocarray(array, count ? 2 * count : 1, element_bytes);
-    require(array ? E_OK : E_NO_MEMORY);
-    return array;
 }
 
 /* False: it wants no core file. */
@@ -135,7 +131,7 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     take_rights();
     enter_directory();
-    threads_read();
+    require(threads_read(is_linux(), &crashed.threads, &crashed.thread_count));
     FILE *stream = open_memstream(&notes, &notes_bytes);
     require(stream ? E_OK : E_NO_MEMORY);
     notes_write(stream);

@@ -1,6 +1,4 @@
 /* The notes: threads, the signal, the command, the auxiliary vector and the mapped files. */
-#include <abi/guest.h>
-#include <abi/held_locks.h>
 #include <shoal/proc_mount.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -13,9 +11,7 @@
 enum { NT_PRSTATUS = 1, NT_FPREGSET = 2, NT_PRPSINFO = 3, NT_AUXV = 6, NT_SIGINFO = 0x53494749, NT_FILE = 0x46494c45 };
 enum { LINUX_SIGBUS = 7, LINUX_SIGSYS = 31, LINUX_CS = 0x33, LINUX_SS = 0x2b, FXSAVE_BYTES = 512 };
 
-#define MAPPINGS_MAX   65536u
-#define SETTLE_POLLS   200
-#define SETTLE_POLL_US 5000
+#define MAPPINGS_MAX 65536u
 
 struct status_note {
     int32_t signal, code, error, current_signal;
@@ -41,7 +37,7 @@ struct signal_note {
 };
 _Static_assert(sizeof(struct signal_note) == 128, "siginfo_t");
 
-static bool is_linux(void)
+bool is_linux(void)
 {
     return crashed.settings.auxiliary.bytes != 0;
 }
@@ -54,25 +50,6 @@ static int linux_signal(void)
     return crashed.signal == SIGSYS ? LINUX_SIGSYS : (int)crashed.signal;
 }
 
-/* A busy thread may not have left its CPU yet. If it stays busy, it waits in the kernel and its registers are saved. */
-void threads_read(void)
-{
-    struct captured_thread t;
-    err_t err;
-    for (int polls = 0;
-         (err = capture(OP_CAPTURE_THREAD, crashed.process, crashed.thread_count, &t, 0).err) != E_NOT_FOUND;) {
-        require(err);
-        if (t.position == THREAD_IS_BUSY && polls++ < SETTLE_POLLS) {
-            usleep(SETTLE_POLL_US);
-            continue;
-        }
-        if (is_linux() && t.host_ip && !t.in_guest)
-            (void)peek(t.ipc_address + GUEST_STATE_OFFSET, &t.registers, sizeof t.registers);
-        crashed.threads = grow(crashed.threads, crashed.thread_count, sizeof t);
-        crashed.threads[crashed.thread_count++] = t;
-    }
-}
-
 static void note(FILE *to, uint32_t type, const void *data, size_t bytes)
 {
     const struct {
@@ -82,16 +59,6 @@ static void note(FILE *to, uint32_t type, const void *data, size_t bytes)
     fwrite(&head, sizeof head, 1, to);
     fwrite(data, 1, bytes, to);
     fwrite("\0\0", 1, -bytes % 4, to);
-}
-
-/* A thread of an SDK program gets its id only when it needs one. */
-static int32_t thread_id(size_t index)
-{
-    struct held_locks held = {0};
-    (void)peek(crashed.threads[index].ipc_address + HELD_LOCKS_OFFSET, &held, sizeof held);
-    if (held.owner)
-        return (int32_t)held.owner;
-    return index ? (int32_t)index : crashed.ids.pid;
 }
 
 static void note_thread(FILE *to, size_t index)
@@ -110,7 +77,7 @@ static void note_thread(FILE *to, size_t index)
                                  .ss = LINUX_SS,
                                  .fs_base = r->fs_base,
                                  .has_vectors = t->has_vectors};
-    status.ids.pid = thread_id(index);
+    status.ids.pid = (int32_t)thread_id(crashed.threads, index, (uint32_t)crashed.ids.pid);
     memcpy(status.general, r, sizeof status.general);
     note(to, NT_PRSTATUS, &status, sizeof status);
     if (t->has_vectors &&
@@ -208,6 +175,6 @@ void notes_write(FILE *to)
         note_files(to);
     }
     for (size_t i = 0; i < crashed.thread_count; i++)
-        if (i != first && (is_linux() ? crashed.threads[i].host_ip : crashed.threads[i].has_registers))
+        if (i != first && thread_is_programs(&crashed.threads[i], is_linux()))
             note_thread(to, i);
 }

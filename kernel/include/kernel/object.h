@@ -134,7 +134,7 @@ void tree_end(struct budget *b);
 void tree_freeze(struct budget *b, enum freeze_reason reason, bool frozen);
 void tree_freeze_between(struct budget *b, uint64_t deadline_ns, uint64_t thaw_ns);
 void tree_kill(struct budget *b, uint32_t cause, uint32_t code);
-void tree_limit_cpu(struct budget *b, uint32_t millis);
+void tree_limit_cpu(struct budget *b, uint32_t millis, uint64_t pause_ns); /* either may be 0 */
 uint64_t tree_cpu_ns(struct budget *b);
 bool trees_leased(void); /* is there a BUDGET_LEASED one? */
 void trees_lease_uncertain(bool uncertain);

@@ -118,6 +118,11 @@ static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struc
     return reply_may_reach(r->reply, REACH_WORK, 0) ? runner_exec(classes_of(in->authority), in, out) : E_INTERRUPTED;
 }
 
+static err_t handle_stacks(struct request *r, const struct jobs_stacks_in *in, struct jobs_stacks_out *out)
+{
+    return runner_stacks(classes_of(in->authority), in, out);
+}
+
 static err_t handle_ending(struct request *r, const struct jobs_ending_in *in, struct jobs_ending_out *out)
 {
     const uint32_t classes = classes_of(in->authority);
@@ -157,6 +162,7 @@ int main(void)
                                                 .signal = handle_signal,
                                                 .layer = handle_layer,
                                                 .exec = handle_exec,
+                                                .stacks = handle_stacks,
                                                 .receive = handle_receive};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/traced.h>
+#include <idl/sampling.h>
 #include <idl/tracing.h>
 
 #include "process.h"
@@ -9,6 +10,7 @@
 #define TRACING_HANDLER(op)                                                                                            \
     err_t serve_tracing_##op(struct request *r, const struct tracing_##op##_in *in, struct tracing_##op##_out *out)
 
+extern const struct sampling_server sampling_handlers;
 extern const struct tracing_server tracing_handlers;
 
 /* examiners.c */

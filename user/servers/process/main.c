@@ -72,10 +72,10 @@ static uint32_t table_capacity(void)
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct service services[] = {PROCESS_SERVED_BY(&process_handlers),
-                                              CONTROL_SERVED_BY(&control_handlers),
-                                              CAPTURE_SERVED_BY(&capture_handlers), FILE_SERVED_BY(&reference_handlers),
-                                              TRACING_SERVED_BY(&tracing_handlers)};
+    static const struct service services[] = {
+        PROCESS_SERVED_BY(&process_handlers), CONTROL_SERVED_BY(&control_handlers),
+        CAPTURE_SERVED_BY(&capture_handlers), FILE_SERVED_BY(&reference_handlers),
+        TRACING_SERVED_BY(&tracing_handlers), SAMPLING_SERVED_BY(&sampling_handlers)};
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
     server_state.next_serial = first_serial(startup);
     server_state.restarted = server_state.next_serial > PROCESS_SERIAL_FIRST;

@@ -14,6 +14,7 @@ static const struct subcommand {
     {"logs", job_logs, 1, 1,
      "[-f|--follow] [--label] [--all] [--stdout|--stderr] [--tail-bytes COUNT] [--rank RANK] JOB"},
     {"attempts", job_attempts, 1, 1, "[--rank RANK] JOB"},
+    {"stack", job_stack, 1, 1, "[--all] JOB"},
     {"wait", job_wait, 1, CLI_ANY, "JOB... | --node NODE"},
     {"stop", job_stop, 1, CLI_ANY, "[--no-wait] [--rank RANK] JOB..."},
     {"retry", job_retry, 1, 1, "JOB"},

@@ -60,6 +60,9 @@ int job_restart(const struct job_flags *flags, char **words);
 /* exec.c. Likewise. */
 int job_exec(char **words);
 
+/* stack.c */
+int job_stack(const struct job_flags *flags, char **words);
+
 /* show.c */
 int job_attempts(const struct job_flags *flags, char **words);
 int job_list(const struct job_flags *flags, char **words);

@@ -1,0 +1,14 @@
+/* The readers of a job's stacks, one on each of its nodes. */
+#pragma once
+
+#include <control/jobs.h>
+
+struct control_stack_reader {
+    uint32_t node;
+    handle_t control, report;       /* as of jobs.stacks; the caller closes them */
+    char error[CONTROL_TEXT_BYTES]; /* empty if it has started */
+};
+
+/* Fails if no task runs, or the caller may not read the job. */
+err_t control_stack_readers_start(struct control *c, const struct job_row *job, bool shows_all,
+                                  struct control_stack_reader readers_out[NODES_MAX], uint32_t *count_out);

@@ -1,0 +1,58 @@
+#include <control/stacks.h>
+
+#include "../private.h"
+
+#include <control/processes.h>
+#include <idl/jobs.h>
+
+static void add_node(const struct task_row *task, void *nodes)
+{
+    if (task->state != TASK_WAITING && task->state != TASK_ENDED)
+        *(uint64_t *)nodes |= sched_node_bit(task->node);
+}
+
+static err_t start(struct control *c, uint64_t job, bool shows_all, struct control_stack_reader *r)
+{
+    handle_t server;
+    err_t err = cluster_jobs_server(c->cluster, deadline_in(c, CALL_MS), r->node, &server);
+    if (err)
+        return err;
+    err = jobs_stacks(server, deadline_in(c, PATIENCE_MS), job, shows_all, c->cluster, &r->control, &r->report);
+    os_handle_close(server);
+    return err;
+}
+
+static const char *refusal_text(struct control *c, uint32_t node, err_t err, char text[CONTROL_TEXT_BYTES])
+{
+    if (err == E_BAD_SYSCALL)
+        return "the node runs an older release";
+    if (err == E_NOT_FOUND)
+        return "its tasks are starting, moving or ending";
+    if (err == E_UNKNOWN || err == E_TIMED_OUT)
+        return "the node does not answer";
+    return control_node_error_text(c, node, err, text);
+}
+
+err_t control_stack_readers_start(struct control *c, const struct job_row *job, bool shows_all,
+                                  struct control_stack_reader readers_out[NODES_MAX], uint32_t *count_out)
+{
+    char text[CONTROL_TEXT_BYTES];
+    uint64_t nodes = 0;
+    bool has_started = false;
+    err_t err = table_tasks_each(c, job->id, add_node, &nodes);
+    if (err && err != E_NOT_FOUND)
+        return err;
+    for (*count_out = 0; nodes; nodes &= nodes - 1) {
+        struct control_stack_reader *r = &readers_out[(*count_out)++];
+        *r = (struct control_stack_reader){.node = (uint32_t)__builtin_ctzll(nodes) + 1};
+        err = start(c, job->id, shows_all, r);
+        if (err == E_NO_RIGHT && !has_started)
+            return control_fail(
+                c, err, "%s: only its owner or an admin, with all of the job's permissions, may read its stacks",
+                job->name);
+        if (err)
+            strlcpy(r->error, refusal_text(c, r->node, err, text), sizeof r->error);
+        has_started |= !err;
+    }
+    return *count_out ? E_OK : nothing_runs(c, job, CONTROL_ALL_RANKS);
+}

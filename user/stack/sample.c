@@ -1,0 +1,146 @@
+/* Copies what changes quickly while the process is paused: registers, the inner end of each stack, and mappings. */
+#include <abi/monitor.h>
+#include <idl/sampling.h>
+#include <os/memory.h>
+#include <shoal/volumes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "stack.h"
+
+#define STACK_BYTES      (128u << 10)
+#define ALL_STACKS_BYTES (16u << 20)
+#define RED_ZONE_BYTES   128u
+#define TURN_POLL_US     5000
+
+struct sample sample;
+
+static const struct copied_thread *unwound;
+
+static handle_t server(void)
+{
+    return os_startup_handle(STARTUP_CONTROL);
+}
+
+/* Returns how many bytes it could read. */
+static uint64_t peek_some(uint64_t address, void *to, uint64_t bytes)
+{
+    static struct os_memory buffer;
+    uint64_t done = 0;
+    if (!buffer.at)
+        require(os_memory_create(STACK_BYTES, 0, &buffer));
+    for (uint32_t count = STACK_BYTES; done < bytes && count == STACK_BYTES; done += count) {
+        if (sampling_read(server(), DEADLINE_NEVER, sample.process.pid, address + done, buffer.handle, 0,
+                          MIN(bytes - done, STACK_BYTES), &count))
+            break;
+        memcpy((char *)to + done, buffer.at, count);
+    }
+    return done;
+}
+
+bool peek(uint64_t address, void *to, uint64_t bytes)
+{
+    return peek_some(address, to, bytes) == bytes;
+}
+
+err_t peek_thread(size_t index, struct captured_thread *out)
+{
+    const err_t err =
+        sampling_thread(server(), DEADLINE_NEVER, sample.process.pid, (uint32_t)index, out, sizeof *out, NULL);
+    return err == E_NO_ENTRY ? E_NOT_FOUND : err;
+}
+
+static err_t copy_strings(void)
+{
+    struct startup s;
+    if (!peek(STARTUP_VA, &s, sizeof s))
+        return E_NOT_FOUND;
+    if (s.argv_offset > s.envv_offset || s.envv_offset > s.cwd_offset || s.cwd_offset > 2 * STARTUP_ARGUMENTS_MAX)
+        return E_CORRUPT;
+    if (!(sample.strings = calloc(s.cwd_offset + PATH_MAX + 1, 1)))
+        return E_NO_MEMORY;
+    (void)peek_some(STARTUP_VA, sample.strings, s.cwd_offset + PATH_MAX);
+    sample.first_argument = sample.strings + s.argv_offset;
+    sample.directory = sample.strings + s.cwd_offset;
+    sample.variables = (struct variables){sample.strings + s.envv_offset, sample.directory};
+    return E_OK;
+}
+
+static err_t copy_thread(const struct thread_registers *registers, uint32_t id, uint64_t bytes)
+{
+    struct copied_thread t = {*registers, id, registers->rsp - RED_ZONE_BYTES, .stack = malloc(bytes)};
+    if (!t.stack)
+        return E_NO_MEMORY;
+    t.bytes = peek_some(t.start, t.stack, bytes);
+    sample.threads = grow(sample.threads, sample.thread_count, sizeof t);
+    sample.threads[sample.thread_count++] = t;
+    return E_OK;
+}
+
+/* E_AGAIN: the Linux runtime is still loading the program. */
+static err_t copy_threads(void)
+{
+    struct captured_thread *threads;
+    size_t count;
+    uint64_t magic;
+    sample.is_linux = peek(PROCESS_PARTS_VA, &magic, sizeof magic) && magic == PROCESS_PARTS_MAGIC;
+    err_t err = threads_read(sample.is_linux, &threads, &count);
+    sample.is_linux |= count && threads->registers.rip >= RUNTIME_START && threads->registers.rip < RUNTIME_END;
+    for (size_t i = 0; i < count && !err; i++)
+        if (thread_is_programs(&threads[i], sample.is_linux))
+            err = copy_thread(&threads[i].registers, thread_id(threads, i, sample.process.pid),
+                              MIN(STACK_BYTES, ALL_STACKS_BYTES / count));
+    free(threads);
+    if (err || sample.thread_count)
+        return err;
+    return count ? E_AGAIN : E_NOT_FOUND;
+}
+
+/* Frames beyond the copy belong to outer functions, which seldom return. They are read from the running process. */
+static bool read_word(uint64_t address, uint64_t *word_out)
+{
+    const uint64_t offset = address - unwound->start;
+    if (offset >= unwound->bytes || unwound->bytes - offset < sizeof *word_out)
+        return peek(address, word_out, sizeof *word_out);
+    memcpy(word_out, unwound->stack + offset, sizeof *word_out);
+    return true;
+}
+
+err_t sample_take(void)
+{
+    static struct address_space space = {
+        .hidden_start = RUNTIME_START, .hidden_end = RUNTIME_END, .read = read_word, .open = object_open};
+    handle_t root = HANDLE_NONE;
+    err_t err;
+    while ((err = sampling_pause(server(), DEADLINE_NEVER, sample.process.pid, &root)) == E_AGAIN)
+        usleep(TURN_POLL_US); /* another `job stack` is reading it */
+    if (err)
+        return err;
+    if (!(err = copy_strings()) && !(err = copy_threads()))
+        objects_list(&space);
+    const err_t resumed = sampling_resume(server(), DEADLINE_NEVER, sample.process.pid);
+    shoal_root_join(root);
+    if (err)
+        return err;
+    unwinder_enter(&space);
+    if (resumed != E_TIMED_OUT)
+        return resumed;
+    complain("it continued before its stacks were copied, so they may be wrong");
+    return E_OK;
+}
+
+size_t sample_unwind(const struct copied_thread *thread, struct stack_frame frames[FRAMES_MAX])
+{
+    unwound = thread;
+    return unwind(&thread->registers, frames);
+}
+
+void sample_free(void)
+{
+    for (size_t i = 0; i < sample.thread_count; i++)
+        free(sample.threads[i].stack);
+    free(sample.threads);
+    free(sample.strings);
+}
