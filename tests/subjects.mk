@@ -41,6 +41,7 @@ SUBJECTS := $(subjects)
 # tests/host selects its area.
 TESTS_BY_PATH := \
   docs/guide/recipes.md=recipes \
+  docs/guide/debugging.md=debugging \
   README.md,docs/guide/%,docs/programming/%=manual \
   %.md,docs/%,LICENSE= \
   lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,releases \
