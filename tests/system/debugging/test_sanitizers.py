@@ -21,7 +21,7 @@ BUILDS = list(itertools.product(["gcc", "clang"], BUGS, ["pie", "no-pie"]))
 LARGEST = [("gcc-address-pie", "heap"), ("gcc-thread-pie", "race")]  # they reserve 20 TiB and over 120 TiB
 # addr2line replaces clang's llvm-symbolizer, whose libraries take over 100 MiB.
 SYMBOLIZER = "external_symbolizer_path=/bin/addr2line"
-OPTIONS = f"env ASAN_OPTIONS=detect_leaks=0:{SYMBOLIZER} TSAN_OPTIONS={SYMBOLIZER}"
+OPTIONS = f"env ASAN_OPTIONS={SYMBOLIZER} TSAN_OPTIONS={SYMBOLIZER}"
 
 
 @pytest.fixture(scope="module")
