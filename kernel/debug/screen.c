@@ -1,5 +1,6 @@
 /* Text on the framebuffer. It is never read back (that is slow): the characters are kept here, and at the bottom half a
  * screen is drawn again, so that a line costs little on average. */
+#include <base/compare.h>
 #include <base/font.h>
 #include <base/mem.h>
 #include <kernel/arch.h>
@@ -76,11 +77,6 @@ void console_screen_write(const char *text, size_t length)
     }
 }
 
-static uint32_t at_most(uint32_t value, uint32_t limit)
-{
-    return value < limit ? value : limit;
-}
-
 void console_screen_init(const struct boot_info *info)
 {
     uint32_t width = info->framebuffer.width, height = info->framebuffer.height;
@@ -89,8 +85,8 @@ void console_screen_init(const struct boot_info *info)
         return;
     screen.stride = info->framebuffer.stride_bytes;
     screen.scale = width >= WIDE_SCREEN ? 2 : 1;
-    screen.columns = at_most(width / cell_width(), COLUMNS_MAX);
-    screen.lines = at_most(height / cell_height(), LINES_MAX);
+    screen.columns = (uint32_t)smaller(width / cell_width(), COLUMNS_MAX);
+    screen.lines = (uint32_t)smaller(height / cell_height(), LINES_MAX);
     memset(screen.text, ' ', sizeof screen.text);
     screen.pixels = kmap_framebuffer(info->framebuffer.base, (uint64_t)screen.stride * height);
     draw_all();

@@ -7,7 +7,7 @@
 inlined_at_link bool sched_can_hand_over(const struct cpu *c, const struct thread *next)
 {
     return likely(next->rest == REST_UNTIMED) && is_next(c, next) && likely(!next->pending) &&
-           likely(arch_can_deliver(&next->arch));
+           likely(arch_is_in_syscall(&next->arch));
 }
 
 inlined_at_link void sched_hand_over(struct cpu *c, struct thread *t, enum thread_wait wait, struct thread *next)

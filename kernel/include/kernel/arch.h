@@ -106,8 +106,7 @@ void arch_unlocked_open(struct cpu *cpu); /* gives this closed CPU its section_i
 /* Ends the section, having changed nothing, and runs the system call under the lock. */
 _Noreturn void arch_unlocked_abandon(void);
 /* Ends the section as arch_rest() does, but goes straight to user mode: `to`, which rests, gets E_OK and the tag and
- * words in the frame of `from`. */
-bool arch_can_deliver(const struct arch_thread *to);
+ * words in the frame of `from`. It must be in a system call. */
 _Noreturn void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *from, struct arch_thread *to,
                                      struct arch_aspace *as);
 

@@ -143,11 +143,6 @@ void arch_rest(struct arch_thread *from, struct arch_thread *to, struct arch_asp
     load_stack(to->kernel_sp);
 }
 
-inlined_at_link bool arch_can_deliver(const struct arch_thread *to)
-{
-    return to->frame->vector == VECTOR_SYSCALL;
-}
-
 inlined_at_link void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *from, struct arch_thread *to,
                                            struct arch_aspace *as)
 {
@@ -158,7 +153,7 @@ inlined_at_link void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *
     syscall_deliver(to->frame, from->frame);
 }
 
-bool arch_is_in_syscall(const struct arch_thread *t)
+inlined_at_link bool arch_is_in_syscall(const struct arch_thread *t)
 {
     return t->frame->vector == VECTOR_SYSCALL;
 }
