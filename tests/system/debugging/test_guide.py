@@ -40,7 +40,8 @@ def alice(cluster, tmp_path_factory):
 def shows(person, command, shown):
     """Returns the match of the command's output. A command that the page interrupts is read only until it matches."""
     parts = re.split("…\n?", shown.removesuffix(INTERRUPT))
-    pattern = re.compile(".*".join(map(re.escape, parts)).replace(SHOWN_PID, r"(?P<pid>\d+)"), re.S)
+    source = ".*".join(map(re.escape, parts)).replace(SHOWN_PID, r"(?P<pid>\d+)")
+    pattern = re.compile(source.replace(re.escape("node 2:"), r"node (?P<node>\d):"), re.S)
     text = ""
     with subprocess.Popen(["timeout", str(HANG_S), *map(str, person.ssh), f"{command} 2>&1"], stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, text=True) as ssh:
@@ -62,5 +63,7 @@ def test_a_program_that_ends(alice, section):
 def test_a_hang(cluster, alice):
     submit, stack, *rest = STEP.findall(SECTIONS["A hang"])
     assert shows(alice, *submit)
-    pid = cluster.wait_until(lambda: shows(alice, *stack), "the ranks to hang", HANG_S, 1)["pid"]
-    assert rest and all(shows(alice, command.replace(SHOWN_PID, pid), shown) for command, shown in rest)
+    found = cluster.wait_until(lambda: shows(alice, *stack), "the ranks to hang", HANG_S, 1)
+    node, pid = found["node"], found["pid"]
+    afar = f"on {3 - int(node)} on {node} "  # the debugger is started from another node, wherever the rank runs
+    assert rest and all(shows(alice, command.replace("on 2 ", afar).replace(SHOWN_PID, pid), shown) for command, shown in rest)
