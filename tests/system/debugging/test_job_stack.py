@@ -194,7 +194,8 @@ def test_the_rank_that_mpi_ranks_wait_for(shell, alice, library, launcher, scope
     assert late["scope"] == waiting["scope"] == scope and functions(late) == ["pause", "main"]
     text = ok(alice(f"job stack {job}"))
     print(text)
-    assert re.search(rf"\n{scope}, ranks 0-1,3 on nodes \S+: world\n    P?MPI_Allreduce in libmpi\S+\n    main at mpi_world.c:", text)
+    assert re.search(rf"\n{scope}, ranks 0-1,3 on nodes \S+: world\n"
+                     r"    P?MPI_Allreduce in libmpi\S+\n    main at mpi_world.c:", text)
     assert launcher not in {group["program"] for group in rest}
     assert launcher in {group["program"] for group in groups_of(alice, job, "--all")}
 

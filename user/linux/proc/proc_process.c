@@ -14,8 +14,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "io_counts.h"
 #include "../ptrace/tracee.h"
+#include "io_counts.h"
 #include "topology.h"
 
 _Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
