@@ -20,7 +20,8 @@ HANG_S = 600
 def longest_gap_s(cluster: Cluster, job: int, ranks: int, turn: int) -> float:
     """Waits for each rank's line with this number."""
     def gaps() -> list[float]:
-        found = [float(line.split()[1]) for line in run(cluster, 1, f"job logs {job}").splitlines() if line.startswith(f"{turn} ")]
+        lines = run(cluster, 1, f"job logs {job}").splitlines()
+        found = [float(line.split()[1]) for line in lines if line.startswith(f"{turn} ")]
         return found if len(found) == ranks else []
 
     if turn:
