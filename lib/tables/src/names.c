@@ -1,8 +1,9 @@
 /* Names of services: which export of which node answers. */
 #include "state.h"
 
-static bool view_name(const struct tables *t, const struct tree_node *node, struct tables_name_view *view)
+bool tables_name(const struct tables *t, struct tables_text text, struct tables_name_view *view)
 {
+    const struct tree_node *node = tree_find(&t->names, text);
     if (!node)
         return false;
     const struct name *name = TABLES_ROW(node, const struct name);
@@ -13,16 +14,6 @@ static bool view_name(const struct tables *t, const struct tree_node *node, stru
                                       .export_id = name->export_id};
     memcpy(view->boot, t->nodes[name->node - 1].boot_id, sizeof(view->boot));
     return true;
-}
-
-bool tables_name(const struct tables *t, struct tables_text name, struct tables_name_view *view)
-{
-    return view_name(t, tree_find(&t->names, name), view);
-}
-
-bool tables_name_next(const struct tables *t, struct tables_text after, struct tables_name_view *view)
-{
-    return view_name(t, tree_above(&t->names, after.bytes ? &after : NULL), view);
 }
 
 struct name *names_add(struct tables *t, struct tables_text text, uint32_t node, uint64_t process_id,

@@ -90,8 +90,7 @@ static void test_names(void)
     CHECK_EQUAL(put_name("b"), E_OK);
     CHECK(tables_name(r.t, text("b"), &view) && view.node == 1 && view.process_id == 7 && view.export_id == 3);
     CHECK(!tables_name(r.t, text("a"), &view));
-    CHECK(tables_name_next(r.t, text(""), &view) && view.name_bytes == 1 && view.name[0] == 'b');
-    CHECK(!tables_name_next(r.t, text("b"), &view));
+    CHECK(tables_name(r.t, text("b"), &view) && view.name_bytes == 1 && view.name[0] == 'b');
     for (uint32_t i = 1; i < TABLES_NAMES_MAX; i++) {
         snprintf(name, sizeof(name), "n%u", i);
         CHECK_EQUAL(put_name(name), E_OK);

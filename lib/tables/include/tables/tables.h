@@ -299,7 +299,6 @@ bool tables_change_next(const struct tables *t, enum tables_watched watched, str
                         struct tables_position *position, struct tables_change *change_out);
 
 bool tables_name(const struct tables *t, struct tables_text name, struct tables_name_view *view_out);
-bool tables_name_next(const struct tables *t, struct tables_text after, struct tables_name_view *view_out);
 
 bool tables_lock(const struct tables *t, struct tables_text name, struct tables_lock_view *view_out);
 bool tables_lock_next(const struct tables *t, struct tables_text after, struct tables_lock_view *view_out);
