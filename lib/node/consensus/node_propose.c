@@ -239,6 +239,8 @@ void node_take_propose(struct node *n, const struct other *o, const uint8_t *ent
 {
     uint64_t index, term;
     struct tables_op op;
+    if (n->raft_running)
+        raft_follower_heard(n->raft, raft_id_of(o->node_id, o->hello.log_id));
     if (n->raft_running && tables_decode(entry, bytes, &op) == E_OK &&
         (op.kind != TABLES_NODE_JOIN || may_join(n, o, &op)) &&
         raft_propose(n->raft, entry, bytes, &index, &term) == E_OK)

@@ -294,6 +294,13 @@ void raft_heartbeats(struct raft *r)
 
 /* ---- time ---- */
 
+void raft_follower_heard(struct raft *r, struct raft_id from)
+{
+    struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer_of(r, from) : NULL;
+    if (p != NULL)
+        p->heard_ns = r->now_ns;
+}
+
 bool raft_quorum_heard(const struct raft *r)
 {
     uint64_t values[RAFT_MEMBERS_MAX];

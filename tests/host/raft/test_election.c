@@ -145,6 +145,21 @@ static void test_deaf_leader_steps_down(void)
     cluster_free(c);
 }
 
+static void test_leader_stays_while_a_follower_forwards_proposals(void)
+{
+    struct cluster *c = cluster_make(3);
+    cluster_elect(c, 1);
+    c->cut[2][1] = c->cut[3][1] = true;
+    for (uint32_t ms = 0; ms < 3 * ELECTION_MS; ms += HEARTBEAT_MS) {
+        raft_follower_heard(c->units[1]->r, unit_status(c, 2).id);
+        cluster_pass(c, HEARTBEAT_MS);
+    }
+    CHECK_EQUAL(unit_status(c, 1).role, RAFT_LEADER);
+    cluster_pass(c, ELECTION_MS + HEARTBEAT_MS);
+    CHECK(unit_status(c, 1).role != RAFT_LEADER);
+    cluster_free(c);
+}
+
 static void test_stalled_disk_ends_leadership(void)
 {
     struct cluster *c = cluster_make(3);
@@ -515,6 +530,7 @@ int main(void)
     RUN(test_partial_partition);
     RUN(test_leader_without_quorum_steps_down);
     RUN(test_deaf_leader_steps_down);
+    RUN(test_leader_stays_while_a_follower_forwards_proposals);
     RUN(test_stalled_disk_ends_leadership);
     RUN(test_vote_needs_the_newer_log);
     RUN(test_sticky_to_a_living_leader);

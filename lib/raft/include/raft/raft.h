@@ -382,6 +382,9 @@ uint64_t raft_deadline(const struct raft *r);
 
 /* A decoded message. Dropped when foreign, stale or not fitting. */
 void raft_receive(struct raft *r, const struct raft_message *message);
+/* That member has forwarded a proposal, so it still follows this node. On a slow link its answers may wait behind its
+ * proposals for longer than an election timeout. This only delays a leader's resignation, and confirms no read. */
+void raft_follower_heard(struct raft *r, struct raft_id from);
 
 /* Write `id` and all before it are durable. */
 void raft_persisted(struct raft *r, uint64_t id);
