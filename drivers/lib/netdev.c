@@ -117,7 +117,7 @@ static err_t take_client(struct os_memory *memory, handle_t to_client)
     const uint32_t rx_bytes = offloads ? __atomic_load_n(&shared->rx.capacity, __ATOMIC_RELAXED) : NETDEV_RING_BYTES;
     const uint32_t tx_bytes = offloads ? __atomic_load_n(&shared->tx.capacity, __ATOMIC_RELAXED) : NETDEV_RING_BYTES;
     const uint64_t pool_at = sizeof *shared + rx_bytes + tx_bytes;
-    if (version < 1 || version > NETDEV_VERSION_POOL || lesser(rx_bytes, tx_bytes) < NETDEV_RING_BYTES ||
+    if (version < 1 || version > NETDEV_VERSION_POOL || smaller(rx_bytes, tx_bytes) < NETDEV_RING_BYTES ||
         memory->bytes < pool_at || ring_attach(&rx, &shared->rx, rings, rx_bytes, false) != E_OK ||
         ring_attach(&tx, &shared->tx, rings + rx_bytes, tx_bytes, true) != E_OK)
         return E_INVALID;

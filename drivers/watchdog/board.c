@@ -1,5 +1,6 @@
 #include "board.h"
 
+#include <base/assert.h>
 #include <base/acpi.h>
 #include <base/format.h>
 #include <driver/driver.h>
@@ -41,7 +42,7 @@ static uint32_t take_step(struct board_register r, bool writes, uint32_t mask, u
 
 uint32_t board_read(struct board_register r)
 {
-    OS_ASSERT(!is_recording);
+    ASSERT(!is_recording);
     return take_step(r, false, 0, 0);
 }
 
@@ -68,7 +69,7 @@ bool board_await(struct board_register r, uint32_t mask, uint32_t value)
 
 void board_record_final_steps(void (*steps)(void))
 {
-    OS_ASSERT(recorded == 0);
+    ASSERT(recorded == 0);
     is_recording = true;
     steps();
     is_recording = false;

@@ -9,6 +9,7 @@
 #include "board.h"
 #include "watchdog.h"
 
+#include <base/assert.h>
 #include <abi/topology.h>
 #include <base/format.h>
 #include <driver/driver.h>
@@ -28,7 +29,7 @@ static const struct watchdog *choose(void)
     /* WDAT comes first, because firmware that offers it may have started that timer. */
     static const struct watchdog *const kinds[] = {&wdat_watchdog, &ipmi_watchdog, &tco_watchdog, NULL};
     const char *wanted = os_setting("watchdog"), *missing = "ACPI WDAT, IPMI KCS or Intel TCO";
-    OS_ASSERT(wanted);
+    ASSERT(wanted);
     for (const struct watchdog *const *kind = kinds; *kind; kind++) {
         const bool is_named = strcmp(wanted, (*kind)->name) == 0;
         if ((is_named || strcmp(wanted, "auto") == 0) && (*kind)->find())
@@ -89,7 +90,7 @@ err_t driver_main(struct driver *driver)
             os_log("%s: the previous boot ended in a reset by the %s watchdog", driver->name, w->description);
         if (!fault && !was_armed) {
             const err_t err = os_control(driver->device, OP_DEVICE_CONFINE, 0, 0, 0, 0).err;
-            OS_ASSERT(err == E_OK);
+            ASSERT(err == E_OK);
         }
         report(w, seconds, fault);
         is_armed = !fault;

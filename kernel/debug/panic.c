@@ -153,7 +153,6 @@ void panic_trap(const struct trap_frame *frame, const char *format, ...)
 }
 
 /* lib/'s invariants are the kernel's too. */
-_Noreturn void base_assert_failed(const char *condition, const char *file, int line);
 void base_assert_failed(const char *condition, const char *file, int line)
 {
     panic("assertion failed: %s (%s:%d)", condition, file, line);

@@ -54,7 +54,7 @@ uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end, uint32
     for (uint64_t i = 0; i < stop - index; i++) {
         if (!(slot[i] & SLOT_CACHED) || age_of(slot[i]) < least_age || frame_of(slot[i]) == frame_in_copy)
             continue;
-        assert(!(slot[i] & SLOT_DIRTY));
+        ASSERT(!(slot[i] & SLOT_DIRTY));
         if (m->cached == before) /* one flush serves the rest of the leaf */
             memory_hide(m, index + i, stop - index - i);
         frame_release(m, &slot[i]);
@@ -87,14 +87,14 @@ static uint32_t review_next_leaf(struct hand *h, uint32_t step)
     const uint64_t pages = h->end - h->index;
     bool accessed[MEMORY_LEAF_PAGES] = {0};
     uint32_t found = 0;
-    assert(pages <= MEMORY_LEAF_PAGES && cache_at(h)->cached <= cache_at(h)->resident);
+    ASSERT(pages <= MEMORY_LEAF_PAGES && cache_at(h)->cached <= cache_at(h)->resident);
     memory_clear_views(cache_at(h), h->index, pages, accessed);
     for (uint64_t i = 0; i < pages; i++) {
         if (!(slots[i] & SLOT_CACHED))
             continue;
         const uint64_t old = age_of(slots[i]);
         const uint64_t age = accessed[i] || (slots[i] & SLOT_USED) ? 0 : smaller(old + step, SLOT_AGES - 1);
-        assert(pages_of_age[old]);
+        ASSERT(pages_of_age[old]);
         pages_of_age[old]--;
         pages_of_age[age]++;
         slots[i] = (slots[i] & ~(uint64_t)SLOT_USED) + (age - old) * SLOT_AGE_UNIT;
@@ -109,7 +109,7 @@ static uint32_t old_age(void)
 {
     uint32_t age = SLOT_AGES;
     for (uint64_t pages = 0; pages * GENERATIONS < cached_pages; age--) {
-        assert(age > 0);
+        ASSERT(age > 0);
         pages += pages_of_age[age - 1];
     }
     return age;
@@ -148,7 +148,7 @@ static void move_hands(void)
 
 void cache_unlist(struct memory *m)
 {
-    assert(!m->cached);
+    ASSERT(!m->cached);
     if (aging.cache == &m->cache_node)
         aging = (struct hand){.cache = m->cache_node.next};
     if (evicting.cache == &m->cache_node)
@@ -158,7 +158,7 @@ void cache_unlist(struct memory *m)
 
 static void count_cached(struct memory *m, uint64_t *slot)
 {
-    assert(*slot == frame_of(*slot) + SLOT_RESIDENT);
+    ASSERT(*slot == frame_of(*slot) + SLOT_RESIDENT);
     *slot |= SLOT_CACHED | SLOT_USED;
     m->cached++;
     cached_pages++;
@@ -167,7 +167,7 @@ static void count_cached(struct memory *m, uint64_t *slot)
 
 err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins)
 {
-    assert(m->pager && index < m->pages);
+    ASSERT(m->pager && index < m->pages);
     move_hands();
     const uint64_t phys = bytes < PAGE_BYTES ? page_alloc() : page_alloc_dirty();
     if (phys == PAGE_NONE)

@@ -19,7 +19,7 @@
 static err_t inherit_piece(struct process *child, struct process *from, bool borrowed, uint64_t *at)
 {
     err_t err = E_OK;
-    assert(child != from && from->has_aspace && *at <= USER_END);
+    ASSERT(child != from && from->has_aspace && *at <= USER_END);
     struct region *r = region_above(child, *at);
     for (; r && err == E_OK; r = *at < r->end ? r : region_next(r)) {
         *at = larger(*at, r->start);
@@ -51,7 +51,7 @@ err_t vm_inherit(struct process *child, struct process *from)
 
 void vm_lend(struct process *from, struct process *child)
 {
-    assert(!from->lender && !child->lender && !child->settled_end);
+    ASSERT(!from->lender && !child->lender && !child->settled_end);
     child->lender = from;
     list_append(&from->borrowers, &child->borrower_node);
 }
@@ -83,7 +83,7 @@ bool loans_settle_piece(struct process *lender)
     if (list_empty(&lender->borrowers))
         return false;
     struct process *borrower = container_of(lender->borrowers.next, struct process, borrower_node);
-    assert(borrower->lender == lender);
+    ASSERT(borrower->lender == lender);
     settle_piece(borrower);
     return true;
 }

@@ -293,13 +293,13 @@ static bool fill_ahead(struct process *p, uint64_t block)
     for (uint64_t at = 0; at < HUGE_BYTES; at += PAGE_BYTES)
         memset(phys_to_virt(phys + at), 0, PAGE_BYTES);
     sched_step_in();
-    assert(p->has_aspace); /* this thread keeps it, even if the process has been killed meanwhile */
+    ASSERT(p->has_aspace); /* this thread keeps it, even if the process has been killed meanwhile */
     const struct region *r = region_ahead(p, block);
     if (!r || budget_charge(p->object.budget, HUGE_BYTES) != E_OK) {
         page_free_contiguous(phys, HUGE_PAGES);
         return false;
     }
-    assert(r->start <= block && block + HUGE_BYTES <= r->end);
+    ASSERT(r->start <= block && block + HUGE_BYTES <= r->end);
     count_own(p, HUGE_PAGES);
     place_note_pages(thread_current(), HUGE_PAGES);
     arch_aspace_map(&p->aspace, block, phys, entry_flags(r, PAGE_OWN, true) | PAGE_HUGE);
@@ -391,7 +391,7 @@ void faults_count(struct process *p, uint32_t faults, uint32_t unpaid_pages)
 {
     if (unpaid_pages) {
         const err_t err = budget_charge(p->object.budget, unpaid_pages * PAGE_BYTES);
-        assert(err == E_OK);
+        ASSERT(err == E_OK);
         count_own(p, unpaid_pages);
         p->gather_credit += unpaid_pages;
     }
@@ -453,7 +453,7 @@ static bool visit_protect(struct page_entry *e, void *region)
 
 uint64_t entries_protect(struct region *r, uint64_t start, uint64_t end)
 {
-    assert(r->start <= start && end <= r->end);
+    ASSERT(r->start <= start && end <= r->end);
     end = arch_aspace_visit(&r->process->aspace, start, end, way_for(r), visit_protect, r);
     arch_aspace_flush(&r->process->aspace, start, end - start);
     return end;
@@ -486,7 +486,7 @@ err_t entries_move(struct region *to, uint64_t *at, uint64_t end, uint64_t dista
     struct walk w = {.to = to, .distance = distance};
     const uint32_t way = way_for(to) | VISIT_PRIVATE | (distance % HUGE_BYTES ? VISIT_SMALL : 0);
     const uint64_t start = *at;
-    assert(to->private && to->start <= start + distance && end + distance <= to->end);
+    ASSERT(to->private && to->start <= start + distance && end + distance <= to->end);
     *at = arch_aspace_visit(&p->aspace, start, end, way, prepare ? visit_prepare_move : visit_move, &w);
     if (!prepare)
         arch_aspace_flush(&p->aspace, start, *at - start);
@@ -523,7 +523,7 @@ static bool visit_inherit(struct page_entry *e, void *context)
 err_t entries_inherit(struct region *r, struct process *from, uint64_t *at)
 {
     struct walk w = {.to = r, .from = from};
-    assert(r->private && r->start <= *at);
+    ASSERT(r->private && r->start <= *at);
     const bool singly = r->borrowed || !r->process->cow_payer;
     *at = arch_aspace_visit(&from->aspace, *at, r->end, way_for(r) | VISIT_PRIVATE | (singly ? VISIT_SMALL : 0),
                             visit_inherit, &w);

@@ -47,7 +47,7 @@ bool pager_await(void)
     t->call.fault = true; /* only the thread's end interrupts the wait */
     const err_t err = sched_block(clock_from_node(t->process->object.budget, time_now_ns() + patience_s * 1000000000));
     t->call.fault = false;
-    assert(list_empty(&f.thread.threads)); /* nothing may point into this stack frame */
+    ASSERT(list_empty(&f.thread.threads)); /* nothing may point into this stack frame */
     list_remove(&f.node);
     return err != E_TIMED_OUT && !f.has_failed;
 }

@@ -34,7 +34,7 @@ void percpu_pages_refill(void)
 {
     struct percpu_list *s = list_here();
     const uint64_t wanted = smaller(HUGE_PAGES, pages_total() / MEMORY_SHARE / cpu_count());
-    assert(kernel_lock_held() && !s->user);
+    ASSERT(kernel_lock_held() && !s->user);
     if (s->pages > wanted / 2)
         return;
     while (s->pages < wanted && s->batch_count < BATCHES_MAX) {
@@ -51,7 +51,7 @@ bool percpu_pages_give_back(void)
 {
     const bool had_pages = percpu_pages > 0;
     for (struct percpu_list *s = lists; percpu_pages; s++) {
-        assert(s < lists + CPUS_MAX && !s->user);
+        ASSERT(s < lists + CPUS_MAX && !s->user);
         for (; s->batch_count; s->batch_count--)
             page_free_batch(&s->batches[s->batch_count - 1]);
         percpu_pages -= s->pages;
@@ -77,7 +77,7 @@ uint64_t percpu_pages_next(const struct process *p)
 void percpu_pages_note_fault(struct process *p, bool took_page)
 {
     struct percpu_list *s = list_here();
-    assert(kernel_is_shared() && percpu_pages_serves(p));
+    ASSERT(kernel_is_shared() && percpu_pages_serves(p));
     s->user = p;
     s->faults++;
     if (!took_page)
@@ -94,7 +94,7 @@ void percpu_pages_settle(uint32_t cpu)
     struct percpu_list *s = &lists[cpu];
     if (!s->user)
         return;
-    assert(s->used_pages <= percpu_pages);
+    ASSERT(s->used_pages <= percpu_pages);
     faults_count(s->user, s->faults, s->used_pages);
     percpu_pages -= s->used_pages;
     s->user = NULL;

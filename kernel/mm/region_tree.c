@@ -92,7 +92,7 @@ void region_insert(struct region *r)
     struct region **path[HEIGHT_MAX], **link = &p->region_tree, *next = NULL;
     size_t depth = 0;
     for (struct region *top; (top = *link); link = &top->child[r->start > top->start]) {
-        assert(depth < HEIGHT_MAX);
+        ASSERT(depth < HEIGHT_MAX);
         path[depth++] = link;
         if (r->start < top->start)
             next = top;

@@ -11,7 +11,7 @@ static struct cpu_marks mailed;
 void mail_send(uint32_t cpu, struct thread *t)
 {
     struct mailbox *box = &mailboxes[cpu];
-    assert(kernel_is_shared() && cpu != cpu_this()->index && t != thread_current());
+    ASSERT(kernel_is_shared() && cpu != cpu_this()->index && t != thread_current());
     leaf_lock(&box->lock);
     const bool is_first = !box->has_mail;
     if (is_first)
@@ -35,7 +35,7 @@ static struct thread *mail_take(struct mailbox *box)
 
 void mail_read(uint32_t cpu)
 {
-    assert(cpu == cpu_this()->index || kernel_lock_held());
+    ASSERT(cpu == cpu_this()->index || kernel_lock_held());
     while (peek(mailboxes[cpu].has_mail)) {
         struct thread *t = mail_take(&mailboxes[cpu]);
         t->cpu = cpu;

@@ -1,5 +1,5 @@
 /* A slab allocator. Each slab holds blocks of one size; slabs that stay empty go back to the kernel. */
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -34,7 +34,7 @@ void heap_start(void)
 {
     struct budget_info budget = {0};
     os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
-    OS_ASSERT(budget.limit_bytes > OUTSIDE_HEAP_BYTES);
+    ASSERT(budget.limit_bytes > OUTSIDE_HEAP_BYTES);
     /* A quarter is left for the kernel's records of handles and badges. */
     slabs_limit = (budget.limit_bytes - OUTSIDE_HEAP_BYTES) / 4 * 3 / SLAB_BYTES;
 }

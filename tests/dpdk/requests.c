@@ -1,7 +1,7 @@
 /* A DPDK driver for QEMU's "edu" device. It asks of the adapter what only the drivers without an emulator ask. */
+#include <base/assert.h>
 #include <bus_pci_driver.h>
 #include <eal_firmware.h>
-#include <os/log.h>
 #include <rte_alarm.h>
 #include <rte_bus.h>
 #include <rte_cycles.h>
@@ -35,8 +35,8 @@ static void expect(const char *wanted)
     struct timespec end = {.tv_sec = time(NULL) + HANG_S};
     pthread_mutex_lock(&lock);
     while (strlen(events) < strlen(wanted))
-        OS_ASSERT(pthread_cond_timedwait(&changed, &lock, &end) == 0);
-    OS_ASSERT(strcmp(events, wanted) == 0);
+        ASSERT(pthread_cond_timedwait(&changed, &lock, &end) == 0);
+    ASSERT(strcmp(events, wanted) == 0);
     events[0] = 0;
     pthread_mutex_unlock(&lock);
 }
@@ -45,11 +45,11 @@ static void expect(const char *wanted)
 static void set_alarms(void *unused)
 {
     static char cancelled[] = "x";
-    OS_ASSERT(rte_eal_alarm_set(1, note, "a") == 0);
-    OS_ASSERT(rte_eal_alarm_set(1, note, cancelled) == 0 && rte_eal_alarm_set(2, note, cancelled) == 0);
-    OS_ASSERT(rte_eal_alarm_set(20000, note, "b") == 0);
-    OS_ASSERT(rte_eal_alarm_cancel(note, cancelled) == 2);
-    OS_ASSERT(rte_eal_alarm_cancel(set_alarms, NULL) == 0);
+    ASSERT(rte_eal_alarm_set(1, note, "a") == 0);
+    ASSERT(rte_eal_alarm_set(1, note, cancelled) == 0 && rte_eal_alarm_set(2, note, cancelled) == 0);
+    ASSERT(rte_eal_alarm_set(20000, note, "b") == 0);
+    ASSERT(rte_eal_alarm_cancel(note, cancelled) == 2);
+    ASSERT(rte_eal_alarm_cancel(set_alarms, NULL) == 0);
 }
 
 static void on_timer(struct rte_timer *timer, void *count)
@@ -59,12 +59,12 @@ static void on_timer(struct rte_timer *timer, void *count)
 
 static void check_time(void)
 {
-    OS_ASSERT(rte_eal_alarm_set(1, set_alarms, NULL) == 0);
+    ASSERT(rte_eal_alarm_set(1, set_alarms, NULL) == 0);
     expect("ab");
     struct rte_timer timer;
     int count = 0;
     rte_timer_init(&timer);
-    OS_ASSERT(rte_timer_reset(&timer, rte_get_timer_hz() / 100, PERIODICAL, rte_lcore_id(), on_timer, &count) == 0);
+    ASSERT(rte_timer_reset(&timer, rte_get_timer_hz() / 100, PERIODICAL, rte_lcore_id(), on_timer, &count) == 0);
     while (count < 2) {
         rte_delay_ms(1);
         rte_timer_manage();
@@ -75,17 +75,17 @@ static void check_time(void)
 static void check_memory(void)
 {
     const struct rte_memzone *zone = rte_memzone_reserve_aligned("aligned", 100, SOCKET_ID_ANY, 0, RTE_PGSIZE_2M);
-    OS_ASSERT(zone && zone->iova % RTE_PGSIZE_2M == 0 && rte_memzone_lookup("aligned") == zone);
-    OS_ASSERT(!rte_memzone_reserve("aligned", 100, SOCKET_ID_ANY, 0) && rte_errno == EEXIST);
-    OS_ASSERT(rte_memzone_free(zone) == 0 && !rte_memzone_lookup("aligned"));
+    ASSERT(zone && zone->iova % RTE_PGSIZE_2M == 0 && rte_memzone_lookup("aligned") == zone);
+    ASSERT(!rte_memzone_reserve("aligned", 100, SOCKET_ID_ANY, 0) && rte_errno == EEXIST);
+    ASSERT(rte_memzone_free(zone) == 0 && !rte_memzone_lookup("aligned"));
     for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
         zone = rte_memzone_reserve_bounded(name, 40000, SOCKET_ID_ANY, 0, 4096, 65536);
-        OS_ASSERT(zone && zone->iova / 65536 == (zone->iova + 39999) / 65536 && (uintptr_t)zone->addr % 4096 == 0);
+        ASSERT(zone && zone->iova / 65536 == (zone->iova + 39999) / 65536 && (uintptr_t)zone->addr % 4096 == 0);
     }
-    OS_ASSERT(!rte_malloc(NULL, 1ull << 30, 0) && rte_errno == ENOMEM);
+    ASSERT(!rte_malloc(NULL, 1ull << 30, 0) && rte_errno == ENOMEM);
     for (size_t bytes = 1 << 20; bytes > 0; bytes -= 4096) { /* in sum more than the machine has */
         uint8_t *block = rte_zmalloc(NULL, bytes, 0);
-        OS_ASSERT(block && block[0] == 0 && block[bytes - 1] == 0);
+        ASSERT(block && block[0] == 0 && block[bytes - 1] == 0);
         memset(block, 1, bytes);
         rte_free(block);
     }
@@ -96,8 +96,8 @@ static void check_hash_table(void)
 {
     struct rte_hash *table = rte_hash_create(&(struct rte_hash_parameters){
         .name = "table", .entries = 16384, .key_len = 4, .extra_flag = RTE_HASH_EXTRA_FLAGS_EXT_TABLE});
-    OS_ASSERT(table && rte_hash_add_key(table, "key") == rte_hash_lookup(table, "key"));
-    OS_ASSERT(rte_hash_lookup(table, "not") == -ENOENT);
+    ASSERT(table && rte_hash_add_key(table, "key") == rte_hash_lookup(table, "key"));
+    ASSERT(rte_hash_lookup(table, "not") == -ENOENT);
     rte_hash_free(table);
 }
 
@@ -125,11 +125,11 @@ static void check_dma(struct rte_pci_device *device, const void *text, size_t by
     char *source = rte_malloc(NULL, bytes + 3, 0);
     const struct rte_memzone *target = rte_memzone_reserve("target", bytes + 1, 0, RTE_MEMZONE_IOVA_CONTIG);
     memcpy(source + 3, text, bytes);
-    OS_ASSERT(rte_intr_callback_register(device->intr_handle, on_interrupt, device->intr_handle) == 0);
-    OS_ASSERT(rte_intr_enable(device->intr_handle) == 0);
+    ASSERT(rte_intr_callback_register(device->intr_handle, on_interrupt, device->intr_handle) == 0);
+    ASSERT(rte_intr_enable(device->intr_handle) == 0);
     device_copy(rte_malloc_virt2iova(source + 3), DEVICE_BUFFER, bytes, 0);
     device_copy(DEVICE_BUFFER, target->iova, bytes, DMA_TO_MEMORY);
-    OS_ASSERT(rte_intr_callback_unregister(device->intr_handle, on_interrupt, device->intr_handle) == 1);
+    ASSERT(rte_intr_callback_unregister(device->intr_handle, on_interrupt, device->intr_handle) == 1);
     RTE_LOG(ERR, PMD, "the device returned '%s'\n", (char *)target->addr);
 }
 
@@ -141,8 +141,8 @@ static int probe(struct rte_pci_driver *driver, struct rte_pci_device *device)
     if (rte_firmware_read("/lib/firmware/edu.bin", &firmware, &bytes) != 0)
         return -ENOENT;
     registers = device->mem_resource[0].addr;
-    OS_ASSERT(rte_pci_read_config(device, &id, sizeof id, 2) == sizeof id && id == device->id.device_id);
-    OS_ASSERT(rte_pci_write_config(device, &id, sizeof id, 0xa8) < 0);
+    ASSERT(rte_pci_read_config(device, &id, sizeof id, 2) == sizeof id && id == device->id.device_id);
+    ASSERT(rte_pci_write_config(device, &id, sizeof id, 0xa8) < 0);
     check_time();
     check_memory();
     check_hash_table();

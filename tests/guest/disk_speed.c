@@ -1,9 +1,9 @@
 /* disk_speed MIB: writes and reads the end of the data partition in 64 KiB requests, and prints both rates.
  * It destroys what is stored there. Used by `make bench-drivers`. */
+#include <base/assert.h>
 #include <abi/hardware.h>
 #include <idl/block.h>
 #include <idl/disks.h>
-#include <os/log.h>
 #include <os/memory.h>
 #include <os/service.h>
 #include <os/syscall.h>
@@ -21,7 +21,7 @@ static unsigned long kib_per_second(bool write, uint64_t first, uint64_t end)
     for (uint64_t sector = first; sector < end; sector += REQUEST_SECTORS) {
         *last_word = write ? sector : 0;
         err_t err = (write ? block_write : block_read)(block, DEADLINE_NEVER, sector, buffer.handle, 0, REQUEST_BYTES);
-        OS_ASSERT(err == E_OK && *last_word == sector);
+        ASSERT(err == E_OK && *last_word == sector);
     }
     return (end - first) / 2 * 1000000000 / (os_clock(CLOCK_ID_MONOTONIC_NS) - began);
 }

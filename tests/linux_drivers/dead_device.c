@@ -2,7 +2,7 @@
  * each wait. The last argument is `dead.device=VVVVDDDDFF`: the ids, and the byte that the registers first hold. */
 #include "../../drivers/linux/process/linux_process.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/startup.h>
 #include <string.h>
 
@@ -59,7 +59,7 @@ uint64_t host_bar_bytes(uint32_t bar)
 void *host_bar_map(uint32_t bar)
 {
     void *registers;
-    OS_ASSERT(os_pages(BAR_BYTES, &registers) == E_OK);
+    ASSERT(os_pages(BAR_BYTES, &registers) == E_OK);
     return memset(registers, filling, BAR_BYTES);
 }
 

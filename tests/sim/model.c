@@ -1,4 +1,6 @@
 /* The model's nodes, leases and settings, and the step from one entry to the next. */
+#include <base/compare.h>
+
 #include "model.h"
 
 struct model model;
@@ -25,11 +27,6 @@ void model_copy_name(char to[MODEL_NAME_BYTES], struct tables_text name)
 bool model_is_full(uint32_t eighths)
 {
     return model.room != 0 && model.size >= model.room / 8 * eighths;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 static uint64_t first_fence_of(uint64_t index)
@@ -93,7 +90,7 @@ static struct tables_result rename_node(const struct tables_op *op)
 
 static struct tables_result renew(const struct tables_op *op)
 {
-    model.now_ns = higher(model.now_ns, op->renew.now_ns);
+    model.now_ns = larger(model.now_ns, op->renew.now_ns);
     MUST(!w.good_clocks || model.now_ns <= w.now_ns + w.now_ns / 100, "cluster time outruns the clocks");
     for (uint32_t i = 1; i <= w.p.nodes; i++)
         if (model.nodes[i].live && op->renew.nodes >> (i - 1) & 1)
@@ -109,7 +106,7 @@ static struct tables_result expire(const struct tables_op *op)
     if (!node->live)
         return refuse(E_NOT_FOUND);
     if (node->boot != op->expire.boot_id[0] || node->renewal != op->expire.renewal || op->expire.term != model.term ||
-        model.now_ns < higher(node->renewed_ns + model.lease_ns, model.lease_grace_ns))
+        model.now_ns < larger(node->renewed_ns + model.lease_ns, model.lease_grace_ns))
         return refuse(E_CONFLICT);
     MUST(!w.good_clocks || n->life != node->boot || machine_local_time(n) >= node_lease_until(n->node),
          "the lease of node %u ends while it relies on it", n->number);
@@ -119,7 +116,7 @@ static struct tables_result expire(const struct tables_op *op)
 
 static uint64_t end_of_all_leases(void)
 {
-    return higher(model.now_ns + model.lease_ns, model.lease_grace_ns);
+    return larger(model.now_ns + model.lease_ns, model.lease_grace_ns);
 }
 
 static struct tables_result set_role(const struct tables_op *op)
@@ -189,8 +186,8 @@ static struct tables_result raise_counters(const struct tables_op *op)
 {
     while (first_fence_of(model.index + 1) <= op->counters.fence)
         model.fence_offset += 1 << 12;
-    model.last_sequence = higher(model.last_sequence, op->counters.sequence);
-    model.last_job = higher(model.last_job, op->counters.job);
+    model.last_sequence = larger(model.last_sequence, op->counters.sequence);
+    model.last_job = larger(model.last_job, op->counters.job);
     return succeed(0);
 }
 

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """make check: what can be said about the source without running it.
 
-    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy conditionals python types
-                                          shell javascript docs size (all)
+    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy conditionals idioms python
+                                          types shell javascript docs size (all)
     check.py changed                      the part `static` for changed C files only, in limited time
     check.py --write                      mends what can be mended: formats the source, renews the golden ABI file
 """
@@ -156,6 +156,7 @@ def check_docs(top: str) -> list[str]:
 PARTS = {"format": check_format, "includes": check_includes, "static": check_static, "abi": check_abi,
          "tidy": lambda top: lint.lint_c(top, sources(top, ".c", ".h")),
          "conditionals": lambda top: lint.lint_conditionals(top, sources(top, ".c", ".h")),
+         "idioms": lambda top: lint.lint_idioms(top, sources(top, ".c", ".h")),
          "python": lambda top: lint.lint_python(top, sources(top, "")),
          "types": lambda top: lint.check_types(top, sources(top, "")),
          "shell": lambda top: lint.lint_shell(top, sources(top, "")), "javascript": lint.lint_javascript,

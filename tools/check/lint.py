@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import conditionals
+import idioms
 from tidy import Tidy
 
 EXEMPT = frozenset(Path(__file__).with_name("lint_exempt.txt").read_text().splitlines())
@@ -16,6 +17,7 @@ MODULE_FOLDERS = "tools:tools/build:tools/check"
 PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|fshort-wchar|m(sse|ssse|aes|pclmul|avx))")
 HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-idirafter", "user/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
               "-Iuser/bin/bench", "-Ibuild/gen", "-Itests/system/programs/probes"]
+BUILT_FOR_LINUX = ("tests/", "user/bin/mpi-rank/server/")  # programs here may have only Linux's C library
 SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
@@ -72,6 +74,11 @@ def lint_javascript(top: str) -> list[str]:
 def lint_conditionals(top: str, names: list[str]) -> list[str]:
     return [f"{name}:{line}: nested conditional expression; use `if` statements or name the inner value"
             for name in names if name not in EXEMPT for line in conditionals.nested_lines(Path(top, name).read_text())]
+
+
+def lint_idioms(top: str, names: list[str]) -> list[str]:
+    return [f"{name}:{line}: {advice}" for name in names if name not in EXEMPT and not name.startswith(BUILT_FOR_LINUX)
+            for line, advice in idioms.findings(name, Path(top, name).read_text())]
 
 
 def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:

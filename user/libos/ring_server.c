@@ -1,7 +1,7 @@
+#include <base/assert.h>
 #include <abi/paging.h>
 #include <abi/sizes.h>
 #include <os/capture.h>
-#include <os/log.h>
 #include <os/pipe_ring.h>
 #include <os/ring_server.h>
 #include <os/startup.h>
@@ -64,7 +64,7 @@ static void show_watchers(struct served_ring *ring, bool writes)
 
 void served_ring_open(struct served_ring *ring)
 {
-    OS_ASSERT(ring->memory.at && !ring->serial && capacity_of(ring) >= PIPE_ATOMIC_BYTES);
+    ASSERT(ring->memory.at && !ring->serial && capacity_of(ring) >= PIPE_ATOMIC_BYTES);
     ring->serial = ++last_serial;
     ring->link = &open_rings;
     ring->next = open_rings;
@@ -85,7 +85,7 @@ uint32_t served_ring_write(struct served_ring *ring, uint8_t *data, uint32_t lea
 {
     const struct ring_side side = {ring->memory.at, capacity_of(ring), true};
     struct ring_move m;
-    OS_ASSERT(ring->refill && least > 0 && least <= most);
+    ASSERT(ring->refill && least > 0 && least <= most);
     if (pipe_ring_begin(&side, most, &m) != E_OK || m.count < least)
         return 0;
     pipe_ring_copy(&side, m.own, data, m.count);

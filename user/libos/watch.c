@@ -10,13 +10,13 @@
  * A watch that its program has claimed (abi/pipe_ring.h) is not queued and does not fire.
  * Exclusive watches fire in the order of their subscription, until one has woken a thread that collects from its set.
  */
+#include <base/assert.h>
 #include <abi/saved_watch.h>
 #include <abi/socket.h>
 #include <abi/watch_flags.h>
 #include <idl/capture.h>
 #include <idl/socket_view.h>
 #include <os/capture.h>
-#include <os/log.h>
 #include <os/memory.h>
 #include <os/pipe_ring.h>
 #include <os/startup.h>
@@ -233,7 +233,7 @@ static bool make_room(bool lasting)
 static bool fire(struct watch *w)
 {
     bool is_taken = false;
-    OS_ASSERT(!w->claimed);
+    ASSERT(!w->claimed);
     w->reported = false;
     enqueue(w);
     for (struct watch *waiter; (waiter = w->subscriber->waiters.first);) {
@@ -362,7 +362,7 @@ static void end_claim(const struct watch *w)
 {
     if (w->claimed)
         table.ops->recall(w->badge);
-    OS_ASSERT(!w->claimed);
+    ASSERT(!w->claimed);
 }
 
 static void forbid_claims(struct subscriber *set)

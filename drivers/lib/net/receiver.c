@@ -17,7 +17,7 @@ static struct arrival_part span_at(const struct arrival *frame, struct cursor *c
         cursor->start += frame->parts[cursor->part++].bytes;
     const struct arrival_part *part = &frame->parts[cursor->part];
     return (struct arrival_part){part->at + (offset - cursor->start),
-                                 lesser(end, cursor->start + part->bytes) - offset};
+                                 smaller(end, cursor->start + part->bytes) - offset};
 }
 
 static __attribute__((noinline)) uint32_t sum_parts(const struct arrival *frame, uint32_t start, uint32_t end)

@@ -41,7 +41,7 @@ static bool open_record(struct sender *s, uint32_t frame_max)
     struct netdev_frame wanted = {0};
     if (s->record_bytes < frame_at(s) + ETHERNET_BYTES)
         return false;
-    const uint32_t bytes = s->record_bytes - frame_at(s), present = lesser(bytes, sizeof s->headers);
+    const uint32_t bytes = s->record_bytes - frame_at(s), present = smaller(bytes, sizeof s->headers);
     ring_copy(&s->ring, 0, &wanted, frame_at(s));
     s->is_tcp = wanted.flags & NETDEV_TCP_SUM;
     if (!s->is_tcp)
@@ -53,7 +53,7 @@ static bool open_record(struct sender *s, uint32_t frame_max)
     s->in_pool = s->pool && (wanted.flags & NETDEV_IN_POOL);
     if (s->in_pool && !read_pieces(s))
         return false;
-    s->tcp.segment_bytes = lesser(wanted.segment_bytes ? wanted.segment_bytes : bytes, frame_max - s->tcp.data_at);
+    s->tcp.segment_bytes = smaller(wanted.segment_bytes ? wanted.segment_bytes : bytes, frame_max - s->tcp.data_at);
     return bytes <= (wanted.segment_bytes ? NETDEV_LARGE_FRAME_MAX : frame_max);
 }
 
@@ -76,7 +76,7 @@ static void copy_pieces(const struct sender *s, uint32_t offset, uint8_t *to, ui
             offset -= s->pieces.bytes[n];
             continue;
         }
-        const uint32_t part = lesser(bytes, s->pieces.bytes[n] - offset);
+        const uint32_t part = smaller(bytes, s->pieces.bytes[n] - offset);
         memcpy(to, s->pool + s->pieces.offsets[n] + offset, part);
         to += part;
         bytes -= part;
@@ -104,7 +104,7 @@ static void note_sent(struct sender *s, const struct netdev_tcp *part)
 void netdev_copy(const struct netdev_source *source, uint32_t offset, void *to, uint32_t bytes)
 {
     const uint32_t data_at = source->sender->tcp.data_at;
-    const uint32_t of_headers = offset < data_at ? lesser(bytes, data_at - offset) : 0;
+    const uint32_t of_headers = offset < data_at ? smaller(bytes, data_at - offset) : 0;
     if (of_headers)
         memcpy(to, source->headers + offset, of_headers);
     if (bytes > of_headers)
@@ -115,7 +115,7 @@ static err_t send_offloaded(struct sender *s)
 {
     struct netdev_offloads *offloads = &s->hardware->offloads[s->tcp.is_ipv6];
     const uint32_t each = s->tcp.segment_bytes;
-    if (!offloads->checksum || lesser(each, data_left(s)) < OFFLOAD_DATA_MIN)
+    if (!offloads->checksum || smaller(each, data_left(s)) < OFFLOAD_DATA_MIN)
         return E_NOT_SUPPORTED;
     uint32_t most = offloads->tso_bytes > s->tcp.data_at + each ? offloads->tso_bytes - s->tcp.data_at : each;
     if (most < data_left(s))

@@ -72,7 +72,7 @@ struct netdev_tcp tcp_frame_cut(uint8_t *frame, const struct netdev_tcp *whole, 
                                 uint32_t number)
 {
     struct netdev_tcp part = *whole;
-    part.bytes = lesser(whole->bytes - offset, whole->data_at + most);
+    part.bytes = smaller(whole->bytes - offset, whole->data_at + most);
     if (part.bytes + offset < whole->bytes)
         frame[part.tcp_at + TCP_FLAGS] &= (uint8_t) ~(TCP_FIN | TCP_PSH);
     if (!part.is_ipv6)

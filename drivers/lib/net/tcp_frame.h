@@ -1,6 +1,7 @@
 /* The headers of an Ethernet frame that holds TCP. */
 #pragma once
 
+#include <base/compare.h>
 #include <driver/netdev.h>
 
 enum { ETHERNET_BYTES = 14, TCP_HEADERS_MAX = 18 + 40 + 60 };
@@ -10,11 +11,6 @@ enum { TCP_FIN = 1, TCP_PSH = 8, TCP_ACK = 16 };
 
 typedef uint16_t __attribute__((may_alias, aligned(1))) field16;
 typedef uint32_t __attribute__((may_alias, aligned(1))) field32;
-
-static inline uint32_t lesser(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
 
 /* False unless the first `present` of the frame's `bytes` have all headers of a whole TCP packet, without IP options or
  * extension headers. Checksums are not verified. */

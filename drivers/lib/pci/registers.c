@@ -1,6 +1,6 @@
 /* Register access through a mapped BAR. */
+#include <base/assert.h>
 #include <driver/registers.h>
-#include <os/log.h>
 
 enum { PCI_BAR0 = 0x10, BAR_PAGE_OFFSET = 0xff0 };
 
@@ -20,7 +20,7 @@ err_t registers_map(struct driver *driver, uint32_t bar, struct registers *regis
 
 uint32_t reg_read(const struct registers *r, uint32_t offset)
 {
-    OS_ASSERT(offset < r->bytes);
+    ASSERT(offset < r->bytes);
     uint32_t value = *(volatile uint32_t *)(r->base + offset);
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
     return value;
@@ -28,7 +28,7 @@ uint32_t reg_read(const struct registers *r, uint32_t offset)
 
 void reg_write(const struct registers *r, uint32_t offset, uint32_t value)
 {
-    OS_ASSERT(offset < r->bytes);
+    ASSERT(offset < r->bytes);
     __atomic_thread_fence(__ATOMIC_RELEASE);
     *(volatile uint32_t *)(r->base + offset) = value;
 }

@@ -2,8 +2,8 @@
 /* Starts Linux, and lets it find the device. write_manifest.py writes the arguments: CLASS SECONDS MIB PARAMETER... */
 #include "linux_process.h"
 
+#include <base/assert.h>
 #include <base/format.h>
-#include <os/log.h>
 #include <os/startup.h>
 #include <string.h>
 
@@ -15,7 +15,7 @@ struct driver *the_driver;
 static const char *argument(uint32_t index)
 {
     const char *word = (const char *)os_startup() + os_startup()->argv_offset;
-    OS_ASSERT(index < os_startup()->argc);
+    ASSERT(index < os_startup()->argc);
     while (index-- > 0)
         word += strlen(word) + 1;
     return word;

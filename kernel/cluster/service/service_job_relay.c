@@ -103,7 +103,7 @@ static void look_for_request(struct request *server)
     struct answer a = service_answer_begin();
     a.msg.handles = a.handles;
     err_t err = decode(r, &out);
-    assert(err == E_OK); /* begin_relayed() has checked it */
+    ASSERT(err == E_OK); /* begin_relayed() has checked it */
     r->fetched = cluster_answer(server, cluster_job_relay_out_encode(&out, &a.msg), &a);
     r->give_up_ns = time_now_ns() + PATIENCE_NS;
 }

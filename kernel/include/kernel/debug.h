@@ -2,10 +2,11 @@
 #pragma once
 
 #include <abi/types.h>
+#include <base/assert.h>
 #include <stdarg.h>
 
-/* States an invariant of ours; stays on in release builds. Never for input from outside. */
-#define assert(cond) ((cond) ? (void)0 : panic("assertion failed: %s (%s:%d)", #cond, __FILE__, __LINE__))
+/* The files of release 0.1 use this name. Other files use ASSERT. */
+#define assert(cond) ASSERT(cond)
 
 /* Ends this node: stops the other CPUs, prints the cause, registers, a backtrace with names and the last trace events,
  * keeps the text for the next boot, then restarts (or halts, or leaves the emulator, as configured). */

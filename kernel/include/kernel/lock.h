@@ -47,7 +47,7 @@ struct leaf_lock {
 static inline void leaf_lock(struct leaf_lock *lock)
 {
     struct cpu *cpu = cpu_this();
-    assert(cpu->lock_depth != LOCK_NONE && !cpu->has_leaf_lock);
+    ASSERT(cpu->lock_depth != LOCK_NONE && !cpu->has_leaf_lock);
     cpu->has_leaf_lock = true;
     while (peek(lock->held) || __atomic_exchange_n(&lock->held, true, __ATOMIC_ACQUIRE))
         arch_relax();

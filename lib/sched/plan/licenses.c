@@ -8,6 +8,7 @@
  *   - The first job of a pass that needs a license and cannot start *claims* it. As in backfill.c, a later job gets the
  *     license only if it ends before the first could have all its licenses, or leaves enough for it. The claim
  *     lasts while the job waits for nodes, so it cannot lose licenses and nodes alternately. */
+#include <base/compare.h>
 #include <sched/licenses.h>
 
 #include "../state/stored.h"
@@ -41,16 +42,6 @@ static struct needs needs_of(const struct sched *s, const struct sched_job *job)
     for (uint32_t i = 0; i < list.count; i++)
         needs.each[i] = (struct need){index_of(s, list.needs[i].name), list.needs[i].count};
     return needs;
-}
-
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 static uint64_t left_of(uint64_t count, uint64_t taken)
@@ -114,7 +105,7 @@ static uint64_t unused_holders(const struct sched *s, const struct needs *needs)
     uint64_t most = UINT32_MAX;
     EACH_NEED(need, needs)
     {
-        most = lower(most, left_of(s->licenses[need->index].count, s->licenses[need->index].used) / need->count);
+        most = smaller(most, left_of(s->licenses[need->index].count, s->licenses[need->index].used) / need->count);
     }
     return most;
 }
@@ -134,7 +125,7 @@ static uint64_t available_to(const struct sched *s, const struct sched_license *
 {
     const uint64_t available = left_of(license->count, license->used + license->pass.kept);
     const bool is_behind = license->pass.claimant != job->id && outlasts_claim(s, license, job_next_spec(job));
-    return is_behind ? lower(available, license->pass.spare) : available;
+    return is_behind ? smaller(available, license->pass.spare) : available;
 }
 
 uint32_t licenses_allow(const struct sched *s, const struct sched_job *job)
@@ -143,9 +134,9 @@ uint32_t licenses_allow(const struct sched *s, const struct sched_job *job)
     uint64_t most = UINT32_MAX;
     EACH_NEED(need, &needs)
     {
-        most = lower(most, available_to(s, &s->licenses[need->index], job) / need->count);
+        most = smaller(most, available_to(s, &s->licenses[need->index], job) / need->count);
     }
-    most = higher(most, lower(keepers(job), unused_holders(s, &needs)));
+    most = larger(most, smaller(keepers(job), unused_holders(s, &needs)));
     return job->spec.mpi && (most || job->allocated) ? UINT32_MAX : (uint32_t)most;
 }
 
@@ -176,9 +167,9 @@ static void outlook_add(struct outlook *outlook, const struct sched *s, const st
         const uint64_t end_ms = task_is_allocated(task) ? task_latest_end(s, task) : 0;
         remaining += end_ms > at_ms;
         if (end_ms > at_ms)
-            outlook->next_ms = lower(outlook->next_ms, end_ms);
+            outlook->next_ms = smaller(outlook->next_ms, end_ms);
         else
-            outlook->previous_ms = higher(outlook->previous_ms, end_ms);
+            outlook->previous_ms = larger(outlook->previous_ms, end_ms);
     }
     outlook->held += holders(job, remaining) * need;
 }
@@ -229,7 +220,7 @@ void licenses_claim(struct sched *s, struct sched_job *job)
         return;
     EACH_NEED(need, &needs)
     {
-        until_ms = higher(until_ms, free_from(s, need));
+        until_ms = larger(until_ms, free_from(s, need));
     }
     if (until_ms == NEVER_MS) /* it waits for a task without a time limit, which may end at any moment */
         until_ms = s->now_ms;
@@ -334,7 +325,7 @@ bool license_load(struct sched *s, uint64_t id, const void *value, uint32_t byte
     char name[JOB_LICENSE_NAME_MAX + 1] = "";
     const uint32_t version = wire_get_u8(&r);
     const uint32_t count = wire_get_u32(&r);
-    wire_get_bytes(&r, name, lower(wire_left(&r), JOB_LICENSE_NAME_MAX));
+    wire_get_bytes(&r, name, smaller(wire_left(&r), JOB_LICENSE_NAME_MAX));
     if (version != RECORD_VERSION || !wire_done(&r) || !sched_license_name_is_valid(name) || id > JOB_LICENSES_MAX)
         return false;
     define(s, (uint32_t)id - 1, name, count);

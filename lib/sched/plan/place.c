@@ -1,4 +1,5 @@
 /* Placement: filter the nodes, then rank them. */
+#include <base/compare.h>
 #include <base/assert.h>
 #include <base/format.h>
 #include <sched/place.h>
@@ -83,11 +84,6 @@ enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_d
     return demand->cpu_in_use & sched_node_bit(node->node) ? SCHED_CPU_IN_USE : SCHED_FITS;
 }
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint32_t sched_room(const struct sched_node *node, const struct sched_demand *demand)
 {
     const struct sched_spec *spec = demand->spec;
@@ -98,15 +94,15 @@ uint32_t sched_room(const struct sched_node *node, const struct sched_demand *de
     const uint32_t i = node->node - 1;
     uint64_t room = (node->memory_bytes - node->memory_reserved) / memory_on(node, spec);
     if (spec->millicores)
-        room = lower(room, (node->millicores - node->millicores_reserved) / spec->millicores);
+        room = smaller(room, (node->millicores - node->millicores_reserved) / spec->millicores);
     else
-        room = lower(room, node->slots + demand->extra_slots[i] - node->slots_used);
+        room = smaller(room, node->slots + demand->extra_slots[i] - node->slots_used);
     if (spec->scratch_mib)
-        room = lower(room, (node->scratch.mib - node->scratch_reserved_mib) / spec->scratch_mib);
+        room = smaller(room, (node->scratch.mib - node->scratch_reserved_mib) / spec->scratch_mib);
     if (spec->per_node)
-        room = lower(room, spec->per_node - demand->own[i]);
+        room = smaller(room, spec->per_node - demand->own[i]);
     if (demand->limited & sched_node_bit(node->node))
-        room = lower(room, demand->most[i] - demand->own[i]);
+        room = smaller(room, demand->most[i] - demand->own[i]);
     return (uint32_t)room;
 }
 
@@ -150,7 +146,7 @@ static uint32_t gap_score(const struct sched_node *node, const struct sched_dema
 {
     const uint64_t free_tenths = (node->millicores - node->millicores_reserved) / 100;
     return (uint32_t)(UINT16_MAX - demand->busy_minutes[node->node - 1]) << 16 |
-           (uint32_t)lower(free_tenths, UINT16_MAX);
+           (uint32_t)smaller(free_tenths, UINT16_MAX);
 }
 
 /* Lower is better. Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per

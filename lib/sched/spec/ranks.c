@@ -1,3 +1,4 @@
+#include <base/compare.h>
 #include <base/format.h>
 #include <sched/large.h>
 #include <sched/ranks.h>
@@ -60,11 +61,6 @@ uint64_t sched_rank_value(const struct sched_spec *spec, enum job_rank_setting s
     return value_at(&(struct sched_run_reader){.rest = sched_runs_of(spec, setting)}, rank);
 }
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct sched_rank_walk sched_rank_walk(const struct sched_spec *spec)
 {
     struct sched_rank_walk walk = {.spec = spec};
@@ -80,8 +76,8 @@ struct sched_spec sched_rank_walk_to(struct sched_rank_walk *walk, uint32_t rank
     struct sched_spec own = *spec;
     const uint64_t timeout_ms = value_at(&walk->settings[JOB_RANK_TIMEOUT], rank);
     const uint64_t memory_bytes = value_at(&walk->settings[JOB_RANK_MEMORY], rank);
-    own.hold = (uint32_t)higher(spec->hold, value_at(&walk->settings[JOB_RANK_HOLD], rank));
-    own.begin_s = (uint32_t)higher(spec->begin_s, value_at(&walk->settings[JOB_RANK_BEGIN], rank));
+    own.hold = (uint32_t)larger(spec->hold, value_at(&walk->settings[JOB_RANK_HOLD], rank));
+    own.begin_s = (uint32_t)larger(spec->begin_s, value_at(&walk->settings[JOB_RANK_BEGIN], rank));
     own.timeout_ms = timeout_ms ? timeout_ms : spec->timeout_ms;
     own.memory_bytes = memory_bytes ? memory_bytes : spec->memory_bytes;
     return own;
@@ -161,7 +157,7 @@ static uint32_t write_runs(struct writer w, const struct sched_rank_change *chan
     struct sched_run_reader named = {.rest = change->ranks, .run.value = 1};
     for (uint32_t rank = 0; rank < change->count; rank++) {
         const bool is_named = !change->ranks[0] || value_at(&named, rank);
-        const uint64_t value = is_named ? change->value : higher(value_at(&old, rank), change->least);
+        const uint64_t value = is_named ? change->value : larger(value_at(&old, rank), change->least);
         if (value)
             write_rank(&w, rank, value);
     }

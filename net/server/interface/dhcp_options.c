@@ -5,7 +5,7 @@
  * accepts the reply as a lease, and last until the next lease or the loss of the address. */
 #include "../server.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <port/hooks.h>
 #include <string.h>
 
@@ -82,7 +82,7 @@ static void receive(void *context, struct udp_pcb *pcb, struct pbuf *p, const ip
     if (!reply.is_malformed)
         lwip_receive(context, pcb, pbuf_alloced_custom(PBUF_RAW, sizeof bytes, PBUF_REF, &copy, bytes, sizeof bytes),
                      from, port);
-    OS_ASSERT(copy.pbuf.ref == 0);
+    ASSERT(copy.pbuf.ref == 0);
     reply.packet = NULL;
     pbuf_free(p);
 }
@@ -98,7 +98,7 @@ void options_dhcp_bind(struct netif *netif, const ip4_addr_t *address, const ip4
 {
     static uint8_t value[VALUE_MAX];
     if (!ip4_addr_isany(address)) {
-        OS_ASSERT(reply.packet);
+        ASSERT(reply.packet);
         mtu_from_dhcp(read_option(DHCP_OPTION_MTU, value, 2) == 2 ? (uint32_t)value[0] << 8 | value[1] : 0);
         search_dhcp_domain(value, read_option(OPTION_DOMAIN, value, sizeof value));
         search_dhcp_list(value, read_option(OPTION_SEARCH_LIST, value, sizeof value));
@@ -118,8 +118,8 @@ void options_dhcp_request(struct dhcp_msg *message, uint8_t type, uint16_t *opti
         return;
     while (option + 2 + option[1] < end)
         option += 2 + option[1];
-    OS_ASSERT(option[0] == DHCP_OPTION_PARAMETER_REQUEST_LIST && *options_bytes + sizeof wanted < DHCP_OPTIONS_LEN);
-    OS_ASSERT(option[3] == DHCP_OPTION_ROUTER);
+    ASSERT(option[0] == DHCP_OPTION_PARAMETER_REQUEST_LIST && *options_bytes + sizeof wanted < DHCP_OPTIONS_LEN);
+    ASSERT(option[3] == DHCP_OPTION_ROUTER);
     memcpy(end, wanted, sizeof wanted);
     memmove(option + 4, option + 3, option[1] - 1u);
     option[3] = OPTION_ROUTES;

@@ -6,8 +6,8 @@
 #include "loans.h"
 #include "send_pool.h"
 
+#include <base/assert.h>
 #include <abi/netdev.h>
-#include <os/log.h>
 
 #include <string.h>
 
@@ -68,7 +68,7 @@ err_t frame_put(struct ring_end *tx, const struct pbuf *p)
                                .type = PP_HTONS(ETHTYPE_VLAN),
                                .tag = lwip_htons((uint16_t)net.vlan)};
     uint32_t at = sizeof head - omitted_bytes() - (net.vlan ? 0 : SIZEOF_VLAN_HDR);
-    OS_ASSERT(p->len >= SIZEOF_ETH_HDR);
+    ASSERT(p->len >= SIZEOF_ETH_HDR);
     const uint32_t record_bytes = at + p->tot_len - ADDRESS_BYTES;
     const err_t err = ring_reserve(tx, record_bytes);
     if (err != E_OK)

@@ -5,8 +5,8 @@
  *   - Headers are never lent. The driver can change a loan's data, but it could have forged that data anyway. */
 #include "loans.h"
 
+#include <base/assert.h>
 #include <base/ring_in_place.h>
-#include <os/log.h>
 #include <port/heap.h>
 
 #include <string.h>
@@ -42,7 +42,7 @@ static void move_oldest(void)
 {
     struct loan *loan = oldest;
     struct pbuf *p = &loan->custom.pbuf;
-    OS_ASSERT(loan->link == &oldest && (!loan->follower || *loan->follower == p->payload));
+    ASSERT(loan->link == &oldest && (!loan->follower || *loan->follower == p->payload));
     p->payload = memcpy(loan->home, p->payload, p->len);
     if (loan->follower)
         *loan->follower = loan->home;
@@ -51,7 +51,7 @@ static void move_oldest(void)
 
 void loans_start(struct ring_end *rx, uint32_t bytes)
 {
-    OS_ASSERT(!oldest);
+    ASSERT(!oldest);
     ring = rx;
     kept_bytes = bytes;
     ring_keep(ring, kept_bytes);
@@ -86,7 +86,7 @@ void loans_pass(uint32_t record_bytes)
 
 void loan_follow(struct pbuf *p, uint8_t **copy)
 {
-    OS_ASSERT(*copy == p->payload);
+    ASSERT(*copy == p->payload);
     if ((p->flags & PBUF_FLAG_IS_CUSTOM) && ((struct pbuf_custom *)p)->custom_free_function == free_loan)
         ((struct loan *)p)->follower = copy;
 }

@@ -5,7 +5,7 @@
  *   - The driver can read and change the pool, so it holds only data that is to pass through the driver. */
 #include "send_pool.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <port/heap.h>
 
 #include <string.h>
@@ -40,7 +40,7 @@ uint32_t send_pool_wanted_bytes(void)
 
 void send_pool_start(struct ring_end *tx, uint8_t *at, uint32_t bytes)
 {
-    OS_ASSERT(!pool.bytes && bytes <= SLOTS_MAX * SLOT_BYTES);
+    ASSERT(!pool.bytes && bytes <= SLOTS_MAX * SLOT_BYTES);
     pool.ring = tx;
     pool.at = at;
     pool.bytes = bytes;
@@ -72,7 +72,7 @@ void send_pool_return(const uint8_t *buffer)
     struct slot *slot = slot_at(buffer);
     if (!slot)
         return;
-    OS_ASSERT(slot->buffer);
+    ASSERT(slot->buffer);
     slot->buffer = NULL;
     slot->next_free = pool.free;
     pool.free = slot;

@@ -1,7 +1,7 @@
 /* A socket's queue of received bytes. */
 #include "socket.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <string.h>
 
 enum { STREAM_CHUNK_BYTES = 23 * TCP_USUAL_MSS, CHUNK_OVERHEAD = 256, ADOPTED_BYTES_MIN = 20 * 1024 };
@@ -27,7 +27,7 @@ struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate)
 
 void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes)
 {
-    OS_ASSERT(bytes <= chunk->capacity - chunk->end);
+    ASSERT(bytes <= chunk->capacity - chunk->end);
     if (chunk != s->input_last) {
         *(s->input ? &s->input_last->next : &s->input) = chunk;
         s->input_last = chunk;
@@ -123,7 +123,7 @@ static void drop_first(struct sock *s)
 void input_consume(struct sock *s, uint32_t bytes)
 {
     uint32_t left = bytes;
-    OS_ASSERT(s->input && bytes <= s->input_bytes);
+    ASSERT(s->input && bytes <= s->input_bytes);
     do {
         uint32_t part = LWIP_MIN(left, s->input->end - s->input->start);
         s->input->start += part;

@@ -1,8 +1,8 @@
 /* See shares.h. */
 #include "shares.h"
 
+#include <base/assert.h>
 #include <abi/roles.h>
-#include <os/log.h>
 #include <port/heap.h>
 
 static struct share *shares;
@@ -34,7 +34,7 @@ void share_charge(struct share *share, size_t bytes)
 
 void share_refund(struct share *share, size_t bytes)
 {
-    OS_ASSERT(bytes <= share->bytes);
+    ASSERT(bytes <= share->bytes);
     share->bytes -= bytes;
     if (share->bytes)
         return;

@@ -2,6 +2,7 @@
  * The numbers in the header are in host byte order. */
 #include "state.h"
 
+#include <base/assert.h>
 #include <string.h>
 
 enum { OPTION_SACK = 5, OPTION_HEAD_BYTES = 2 };
@@ -15,7 +16,7 @@ static void take_sacks(const struct tcp_pcb *pcb, const uint8_t *at, uint32_t co
 {
     const struct range old = {a->acknowledged - 2 * TCP_WND, a->acknowledged}, sent = {pcb->lastack, pcb->snd_nxt};
     struct range blocks[LWIP_ARRAYSIZE(a->sacks)] = {0};
-    OS_ASSERT(count <= LWIP_ARRAYSIZE(blocks)); /* a header has space for no more */
+    ASSERT(count <= LWIP_ARRAYSIZE(blocks)); /* a header has space for no more */
     memcpy(blocks, at, count * sizeof *blocks);
     for (uint32_t i = 0; i < count; i++)
         blocks[i] = (struct range){lwip_ntohl(blocks[i].start), lwip_ntohl(blocks[i].end)};

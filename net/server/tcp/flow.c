@@ -5,6 +5,7 @@
  *   - Flows that find the NIC busy take turns, a frame each. Their acknowledgements do not wait. */
 #include "state.h"
 
+#include <base/assert.h>
 #include <port/hooks.h>
 
 enum { ACK_DELAY_US = 40000 };
@@ -29,7 +30,7 @@ static void leave(struct flow *f)
 
 static void join(struct flow *f, struct flow_list *list)
 {
-    OS_ASSERT(!f->list);
+    ASSERT(!f->list);
     f->list = list;
     f->next = NULL;
     f->link = list->end;
@@ -150,7 +151,7 @@ static bool prepare_handshake(struct tcp_pcb *pcb)
 void flow_establish(struct tcp_pcb *pcb, struct share *payer)
 {
     struct flow *f = flow_of(pcb);
-    OS_ASSERT(!f->established && pcb->snd_nxt == pcb->snd_lbb);
+    ASSERT(!f->established && pcb->snd_nxt == pcb->snd_lbb);
     f->established = true;
     f->payer = payer;
     share_charge(payer, sizeof *f + sizeof *pcb);

@@ -1,4 +1,6 @@
 /* A connection's queue of bytes to send. They stay until they are acknowledged. */
+#include <base/assert.h>
+
 #include "../interface/send_pool.h"
 #include "state.h"
 
@@ -33,7 +35,7 @@ err_t flow_write(struct tcp_pcb *pcb, uint32_t bytes, flow_fill *fill, const voi
 {
     struct queue *q = &flow_of(pcb)->queue;
     struct queue_block *block = q->last;
-    OS_ASSERT(bytes > 0 && !(pcb->flags & TF_FIN));
+    ASSERT(bytes > 0 && !(pcb->flags & TF_FIN));
     if (!block || block->capacity - block->bytes < bytes) { /* blocks grow with the backlog */
         const uint32_t capacity = LWIP_MAX(bytes, LWIP_MIN(2 * flow_queued(pcb), BLOCK_BYTES_MAX));
         block = heap_allocate(sizeof *block + capacity);

@@ -1,5 +1,7 @@
 /* The list of runs. Its length is limited, since the peer's SACKs decide how it is cut. Half of the limit is kept for
  * cuts, which retransmissions need. */
+#include <base/assert.h>
+
 #include "state.h"
 
 static uint32_t run_limit(void)
@@ -22,7 +24,7 @@ static struct run *insert(struct scoreboard *b, struct run *after, struct run va
 
 struct run *scoreboard_append(struct scoreboard *b, uint32_t start, uint32_t end)
 {
-    OS_ASSERT(TCP_SEQ_LT(start, end) && (!b->last || b->last->end == start));
+    ASSERT(TCP_SEQ_LT(start, end) && (!b->last || b->last->end == start));
     if (b->count >= run_limit() / 2)
         return NULL;
     struct run *run = insert(b, b->last, (struct run){.start = start, .end = end, .fate = IN_FLIGHT});
@@ -33,7 +35,7 @@ struct run *scoreboard_append(struct scoreboard *b, uint32_t start, uint32_t end
 
 bool scoreboard_cut(struct scoreboard *b, struct run *run, uint32_t end)
 {
-    OS_ASSERT(TCP_SEQ_LT(run->start, end));
+    ASSERT(TCP_SEQ_LT(run->start, end));
     if (TCP_SEQ_LEQ(run->end, end))
         return true;
     if (b->count >= run_limit() || !insert(b, run, *run))
@@ -44,7 +46,7 @@ bool scoreboard_cut(struct scoreboard *b, struct run *run, uint32_t end)
 
 void scoreboard_mark(struct scoreboard *b, struct run *run, enum fate fate)
 {
-    OS_ASSERT(b->bytes[run->fate] >= run->end - run->start);
+    ASSERT(b->bytes[run->fate] >= run->end - run->start);
     b->bytes[run->fate] -= run->end - run->start;
     b->bytes[fate] += run->end - run->start;
     run->fate = fate;
@@ -76,6 +78,6 @@ void scoreboard_release(struct scoreboard *b, uint32_t sequence)
         b->first->start = sequence;
         return;
     }
-    OS_ASSERT(!b->count && !b->bytes[IN_FLIGHT] && !b->bytes[LOST] && !b->bytes[SACKED]);
+    ASSERT(!b->count && !b->bytes[IN_FLIGHT] && !b->bytes[LOST] && !b->bytes[SACKED]);
     b->last = NULL;
 }

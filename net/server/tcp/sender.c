@@ -1,5 +1,7 @@
 /* Chooses the next bytes to send, lost ones first, and makes a frame of them. The driver cuts it into segments.
  * A frame that cannot leave, for lack of a route or of memory, counts as sent and lost on the way. */
+#include <base/assert.h>
+
 #include "../server.h"
 #include "state.h"
 
@@ -32,7 +34,7 @@ static struct pbuf *refer_to(const struct tcp_pcb *pcb, uint32_t start, uint32_t
     while (start != end) {
         const uint8_t *data = NULL;
         const uint32_t adjacent = flow_peek(pcb, start, &data);
-        OS_ASSERT(adjacent > 0);
+        ASSERT(adjacent > 0);
         struct pbuf *part = pbuf_alloc_reference((void *)data, (u16_t)LWIP_MIN(adjacent, end - start), PBUF_REF);
         if (!part)
             break;

@@ -5,6 +5,7 @@
  * offered to the peer of a program that does not read is taken back. The peer then waits, and loses nothing. */
 #include "state.h"
 
+#include <base/assert.h>
 #include <port/hooks.h>
 
 enum { ROUND_LEAST_US = 4000, HEAP_SHARE = 8, LEAST_SEGMENTS = 2 };
@@ -79,7 +80,7 @@ void window_before_input(struct flow *f)
 void flow_received(struct tcp_pcb *pcb, uint32_t bytes, uint32_t unread)
 {
     struct flow *f = flow_of(pcb);
-    OS_ASSERT(bytes <= f->window.offered);
+    ASSERT(bytes <= f->window.offered);
     f->window.offered -= bytes;
     f->window.unread = unread;
     open_window(f);

@@ -2,6 +2,7 @@
  * All rings of a Thor share one doorbell, which memory cannot queue, so their positions come from the driver. */
 #include "model.h"
 
+#include <base/assert.h>
 #include <bnxt.h>
 #include <bnxt_hwrm.h>
 #include <bnxt_ring.h>
@@ -94,7 +95,7 @@ static void answer_query(uint32_t type, void *out)
 
 static uint16_t add_ring(const struct hwrm_ring_alloc_input *in)
 {
-    OS_ASSERT(ring_count < RINGS);
+    ASSERT(ring_count < RINGS);
     rings[ring_count] =
         (struct ring){model_dma(0, in->page_tbl_addr), in->length, .vector = in->logical_id,
                       .done = &rings[in->cmpl_ring_id % RINGS], .notices = &rings[in->nq_ring_id % RINGS]};
@@ -183,7 +184,7 @@ static void read_doorbell(void)
     const uint64_t value = __atomic_exchange_n((uint64_t *)(model_bars[DOORBELL_BAR] + offset), 0, __ATOMIC_ACQUIRE);
     if (!value)
         return;
-    OS_ASSERT(is_thor == (value >> 32 != 0));
+    ASSERT(is_thor == (value >> 32 != 0));
     if (!is_thor)
         rx->done->is_armed = !(value & DB_IRQ_DIS);
     else if (value >> 60 == ARM_COMPLETIONS)
@@ -207,7 +208,7 @@ static void receive(const void *frame, uint32_t bytes)
         return;
     const struct rx_prod_pkt_bd *d = next_entry(rx);
     struct ring *source = rx->done;
-    OS_ASSERT(bytes <= d->len);
+    ASSERT(bytes <= d->len);
     memcpy(model_dma(0, d->address), frame, bytes);
     complete(source, bytes << 16 | CMPL_BASE_TYPE_RX_L2, d->opaque);
     complete(source, 0, 0);
@@ -216,7 +217,7 @@ static void receive(const void *frame, uint32_t bytes)
     source->is_armed = false;
     if (is_thor) {
         source = source->notices;
-        OS_ASSERT(source->head - driver_state()->rxtx_nq_ring->cp_raw_cons <= 1);
+        ASSERT(source->head - driver_state()->rxtx_nq_ring->cp_raw_cons <= 1);
         complete(source, CMPL_BASE_TYPE_CQ_NOTIFICATION, 0);
     }
     model_interrupt(source->vector);

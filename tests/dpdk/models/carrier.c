@@ -2,8 +2,8 @@
 
 #include "../../../drivers/dpdk/adapter.h"
 
+#include <base/assert.h>
 #include <driver/intel_nic.h>
-#include <os/log.h>
 #include <string.h>
 
 enum { SLOTS = 64, SLOT_BYTES = 16384, DONE = 1, END_WITH_CRC = 3 };
@@ -39,13 +39,13 @@ void carrier_start(uint8_t *mac_out)
 {
     struct os_memory memory;
     uint64_t bus;
-    OS_ASSERT(real_bar(dpdk_driver, 0, &memory) == E_OK);
+    ASSERT(real_bar(dpdk_driver, 0, &memory) == E_OK);
     registers = memory.at;
     REG(CTRL) = CTRL_RESET;
     REG(RCTL) = REG(TCTL) = 0; /* QEMU 7.2 keeps these through a reset */
     const uint32_t address[] = {REG(ADDRESS), REG(ADDRESS + 4)};
     memcpy(mac_out, address, 6);
-    OS_ASSERT(real_dma(dpdk_driver, sizeof *dma, &memory, &bus) == E_OK);
+    ASSERT(real_dma(dpdk_driver, sizeof *dma, &memory, &bus) == E_OK);
     dma = memory.at;
     for (uint32_t i = 0; i < SLOTS; i++) {
         dma->rx[i].bus = bus + offsetof(struct dma, in[i]);
@@ -62,7 +62,7 @@ void carrier_start(uint8_t *mac_out)
 void carrier_interrupt(uint32_t vector)
 {
     const uint32_t cause = vector ? CAUSE_1 : CAUSE_0;
-    OS_ASSERT(vector < 2);
+    ASSERT(vector < 2);
     REG(ICR) = cause;
     REG(IMS) = cause;
     REG(ICS) = cause;
@@ -71,7 +71,7 @@ void carrier_interrupt(uint32_t vector)
 /* QEMU sends during the write to the tail. */
 void carrier_send(const void *frame, uint32_t bytes)
 {
-    OS_ASSERT(bytes <= NETDEV_FRAME_BYTES(NETDEV_MTU_MAX));
+    ASSERT(bytes <= NETDEV_FRAME_BYTES(NETDEV_MTU_MAX));
     memcpy(dma->out[tx_next], frame, bytes);
     dma->tx[tx_next].bytes = (uint16_t)bytes;
     dma->tx[tx_next].command = END_WITH_CRC;

@@ -1,6 +1,7 @@
 /* An Amazon ENA that completes IPv4 checksums. It has the BAR of the low-latency queues, but does not offer them. */
 #include "model.h"
 
+#include <base/assert.h>
 #include <ena_com.h>
 
 enum {
@@ -78,7 +79,7 @@ static void get_feature(uint32_t id, struct ena_admin_get_feat_resp *r)
 
 static struct queue *add_queue(struct ena_common_mem_addr address, uint16_t depth, uint32_t registers)
 {
-    OS_ASSERT(queue_count < RTE_DIM(queues));
+    ASSERT(queue_count < RTE_DIM(queues));
     queues[queue_count] = (struct queue){model_dma(address.mem_addr_high, address.mem_addr_low), depth,
                                          .control_register = registers + 4 * queue_count};
     return &queues[queue_count++];
@@ -202,7 +203,7 @@ static void receive(const void *frame, uint32_t bytes)
     const struct ena_eth_io_rx_desc *d = (struct ena_eth_io_rx_desc *)rx->at + rx->head++ % rx->depth;
     struct queue *q = rx->done;
     volatile struct ena_eth_io_rx_cdesc_base *done = (struct ena_eth_io_rx_cdesc_base *)q->at + q->head % q->depth;
-    OS_ASSERT(bytes <= d->length);
+    ASSERT(bytes <= d->length);
     memcpy(model_dma(d->buff_addr_hi, d->buff_addr_lo), frame, bytes);
     done->length = (uint16_t)bytes;
     done->req_id = d->req_id;

@@ -2,6 +2,7 @@
  * ice.pkg is not free software, so the driver runs in its safe mode, but offers the usual offloads. */
 #include "intel.h"
 
+#include <base/assert.h>
 #include <ice_ethdev.h>
 
 enum { QUEUE = 1, LAYERS = 9, FIRST_NODES = 3, DESCRIPTOR_FORMATS = 32 };
@@ -56,7 +57,7 @@ static void *buffer_of(const struct ice_aq_desc *d)
 
 static uint32_t add_node(node added)
 {
-    OS_ASSERT(node_count < RTE_DIM(nodes));
+    ASSERT(node_count < RTE_DIM(nodes));
     added.node_teid = node_count;
     nodes[node_count] = added;
     return node_count++;

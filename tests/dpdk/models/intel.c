@@ -1,5 +1,6 @@
 #include "intel.h"
 
+#include <base/assert.h>
 #include <rte_ethdev.h>
 #include <rte_memzone.h>
 
@@ -33,7 +34,7 @@ static void send_frame(uint64_t command, uint32_t segment_bytes)
     const uint32_t ip_type = bits(command, 9, 2), l4_type = bits(command, 12, 2);
     const uint32_t mac_bytes = 2 * bits(command, 16, 7), ip_bytes = 4 * bits(command, 23, 7);
     const uint32_t tcp_bytes = 4 * bits(command, 30, 4);
-    OS_ASSERT(!segment_bytes || ip_type != IPV4_WITHOUT_SUM);
+    ASSERT(!segment_bytes || ip_type != IPV4_WITHOUT_SUM);
     model_send(&(struct model_request){.checksum = l4_type == L4_TCP,
                                        .adds_to_pseudo_sum = true,
                                        .segment_bytes = segment_bytes,

@@ -3,6 +3,7 @@
 #include "../../../drivers/lib/net/tcp_frame.h"
 #include "carrier.h"
 
+#include <base/assert.h>
 #include <os/setting.h>
 #include <os/sync.h>
 #include <os/thread.h>
@@ -62,7 +63,7 @@ void model_interrupt(uint32_t vector)
 
 void model_add_piece(const void *piece, uint32_t bytes)
 {
-    OS_ASSERT(frame_bytes + bytes <= sizeof frame);
+    ASSERT(frame_bytes + bytes <= sizeof frame);
     memcpy(frame + frame_bytes, piece, bytes);
     frame_bytes += bytes;
 }
@@ -70,13 +71,13 @@ void model_add_piece(const void *piece, uint32_t bytes)
 /* For segmentation, the pseudo-header's sum leaves the length out. */
 static void check_request(const struct model_request *request, struct netdev_tcp tcp)
 {
-    OS_ASSERT(tcp.bytes == frame_bytes);
-    OS_ASSERT(!request->tcp_at || request->tcp_at == tcp.tcp_at);
-    OS_ASSERT(!request->data_at || request->data_at == tcp.data_at);
+    ASSERT(tcp.bytes == frame_bytes);
+    ASSERT(!request->tcp_at || request->tcp_at == tcp.tcp_at);
+    ASSERT(!request->data_at || request->data_at == tcp.data_at);
     if (request->segment_bytes)
         tcp.bytes = tcp.tcp_at;
     if (request->adds_to_pseudo_sum)
-        OS_ASSERT(*(field16 *)(frame + tcp.tcp_at + TCP_SUM) == tcp_frame_pseudo_sum(frame, &tcp));
+        ASSERT(*(field16 *)(frame + tcp.tcp_at + TCP_SUM) == tcp_frame_pseudo_sum(frame, &tcp));
 }
 
 static void send_segments(const struct model_request *request)
@@ -84,7 +85,7 @@ static void send_segments(const struct model_request *request)
     static uint8_t segment[sizeof frame];
     static uint32_t counts[2];
     struct netdev_tcp tcp;
-    OS_ASSERT(tcp_frame_parse(frame, frame_bytes, frame_bytes, &tcp));
+    ASSERT(tcp_frame_parse(frame, frame_bytes, frame_bytes, &tcp));
     check_request(request, tcp);
     if (counts[request->segment_bytes != 0]++ == 0)
         os_log("model: uses %s offload", request->segment_bytes ? "segmentation" : "checksum");
@@ -163,7 +164,7 @@ err_t map_combining(struct driver *driver, uint32_t bar, struct os_memory *memor
 
 err_t allocate_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    OS_ASSERT(real_dma(driver, bytes, memory_out, bus_out) == E_OK && chunk_count < RTE_DIM(chunks));
+    ASSERT(real_dma(driver, bytes, memory_out, bus_out) == E_OK && chunk_count < RTE_DIM(chunks));
     os_mutex_lock(&lock);
     chunks[chunk_count++] = (struct chunk){memory_out->at, *bus_out, memory_out->bytes};
     os_mutex_unlock(&lock);
@@ -199,12 +200,12 @@ int probe(void)
     memset(info->bar_bytes, 0, sizeof info->bar_bytes);
     model.describe(info);
     for (uint32_t bar = 0; bar < DEVICE_BARS; bar++) {
-        OS_ASSERT(!info->bar_bytes[bar] || os_memory_create(info->bar_bytes[bar], 0, &bar_memory[bar]) == E_OK);
+        ASSERT(!info->bar_bytes[bar] || os_memory_create(info->bar_bytes[bar], 0, &bar_memory[bar]) == E_OK);
         model_bars[bar] = bar_memory[bar].at;
     }
     rte_delay_us = delay;
     step(false);
-    OS_ASSERT(os_thread_create(model_thread, NULL, 0, PRIORITY, &thread) == E_OK);
+    ASSERT(os_thread_create(model_thread, NULL, 0, PRIORITY, &thread) == E_OK);
     const int result = real_probe();
     if (result == 0 && model.probed)
         model.probed(&rte_eth_devices[0]);

@@ -442,7 +442,7 @@ static void run_until_loss(void)
     if (company != SHARING)
         cut_at = host_now() + below(below(2) ? SECOND / 4 : 3 * SECOND);
     while (is_running && host_now() < cut_at)
-        pause_for(min64(cut_at - host_now(), MILLISECOND));
+        pause_for(smaller(cut_at - host_now(), MILLISECOND));
     end_tasks_of(on(home));
     others_run = false;
     power_off(home);

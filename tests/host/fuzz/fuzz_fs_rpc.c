@@ -9,7 +9,7 @@ static void serve(struct store *s, struct input *in)
     struct buffer *reply = NULL;
     size_t padding = input_byte(in);
     uint8_t *body = input_piece(in, &bytes);
-    padding = padding < 128 ? 0 : min64((padding - 128) * 520, BODY_BYTES_MAX - min64(bytes, BODY_BYTES_MAX));
+    padding = padding < 128 ? 0 : smaller((padding - 128) * 520, BODY_BYTES_MAX - smaller(bytes, BODY_BYTES_MAX));
     request.body = buffer_new(bytes + padding);
     memset((uint8_t *)memcpy(request.body->data, body, bytes) + bytes, 0x5a, padding);
     (request.header.op < RPC_PUT ? acceptor_serve : chunks_serve)(s, &request, &reply);

@@ -70,7 +70,7 @@ static struct arrival next_frame(struct input *in, struct segment *stream)
         arrival.sum.start = input_byte(in);
         arrival.sum.offset = input_byte(in);
     }
-    const uint32_t first = how & TWO_PARTS ? lesser(input_byte(in), bytes) : bytes;
+    const uint32_t first = how & TWO_PARTS ? smaller(input_byte(in), bytes) : bytes;
     add_part(&arrival, frame, first);
     if (how & TWO_PARTS)
         add_part(&arrival, frame + first, bytes - first);

@@ -23,7 +23,7 @@ static bool arrive_with(uint32_t bytes, struct netdev_sum sum)
 {
     struct arrival arrival = {.sum = sum};
     for (uint32_t at = 0; at < bytes; at += PART_BYTES)
-        arrival_add(&arrival, frame + at, lesser(PART_BYTES, bytes - at));
+        arrival_add(&arrival, frame + at, smaller(PART_BYTES, bytes - at));
     return receiver_take(&receiver, &arrival, MTU);
 }
 

@@ -48,7 +48,7 @@ static err_t send_tcp(void *context, const struct netdev_tcp *tcp, const struct 
     CHECK_EQUAL(tcp->bytes, oracle_build(&next, frame));
     oracle_put16(frame + tcp->tcp_at + TCP_SUM, oracle_pseudo_sum(&next, frame));
     for (uint32_t at = 0, step = 1 + below(200); at < tcp->bytes; at += step)
-        netdev_copy(source, at, copy + at, lesser(step, tcp->bytes - at));
+        netdev_copy(source, at, copy + at, smaller(step, tcp->bytes - at));
     CHECK(memcmp(copy, frame, tcp->bytes) == 0);
     space--;
     offloaded++;

@@ -9,6 +9,7 @@ import pytest
 import changed
 import check
 import conditionals
+import idioms
 import kernel_size
 import tidy
 
@@ -153,6 +154,7 @@ def test_javascript_type_errors_count(tmp_path):
     ("types", "tools/new.py", "tests/test_new.py", "def f(x):\n    return x\n"),
     ("tidy", "tests/new.c", "lib/base/ring.c", "int f(int x) { return x > 1 && x > 1; }\n"),
     ("conditionals", "tests/new.c", "lib/base/ring.c", "int x = a ? 1 : b ? 2 : 3;\n"),
+    ("idioms", "lib/base/new.c", "lib/base/ring.c", "void f(int x) { OS_ASSERT(x); }\n"),
     ("docs", "tools/page.md", "tools/page.txt", "[a link](nowhere.md)\n")], ids=lambda value: value.split()[0])
 def test_only_new_files_are_linted(tree, part, new, exempt, text):
     shutil.copy(TOP / ".clang-tidy", tree)
@@ -228,3 +230,13 @@ def test_a_pass_counts_in_another_checkout_until_an_input_changes(tmp_path: path
     (second / name).write_text(text)
     assert run(second, "tidy")[0] == status
     assert (second / "analysed").exists() == bool(status)
+
+
+@pytest.mark.parametrize("source, lines", [
+    ("ASSERT(a);\n_Static_assert(1, \"\");\nstatic_assert(1);\n", []),
+    ("ASSERT(a);\nassert(a);\nOS_ASSERT(a);\n", [2, 3]),
+    ("\nstatic int least(int x, int y)\n{\n    return x < y ? x : y;\n}\n", [2]),
+    ("static int most(int x, int y)\n{\n    return (int)(x > y ? x : y);\n}\n", [1]),
+    ("static int excess(int x, int y)\n{\n    return x > y ? x - y : 0;\n}\n", [])])
+def test_second_implementations(source, lines):
+    assert [line for line, _ in idioms.findings("user/new.c", source)] == lines

@@ -38,7 +38,7 @@ static struct slice bytes_of(const struct transfer_entry *e)
 /* The entries are never freed. */
 static err_t visit_entries(struct fs *fs, struct comparison c, visitor *visit)
 {
-    c.rows_bytes_max = max64(20000, 16000 + below(50000));
+    c.rows_bytes_max = larger(20000, 16000 + below(50000));
     do {
         c.rows = (struct array){0};
         TRY(export_entries(fs, &c));

@@ -31,7 +31,7 @@ void history_create(struct modeled_file *file, const char *path, uint64_t span_b
     static const struct change hole = {.kind = BY_PUNCH};
     file->path = path;
     for (uint64_t at = 0, cuts = 0; at < span_bytes; file->starts[++file->cells] = at) {
-        const uint64_t page_end = min64(span_bytes, at - at % PAGE_BYTES + PAGE_BYTES);
+        const uint64_t page_end = smaller(span_bytes, at - at % PAGE_BYTES + PAGE_BYTES);
         const uint64_t cut = at + 1 + below(below(8) ? 2 * span_bytes / RANDOM_CUTS : 8);
         at = cut < page_end && cuts++ < 2ull * RANDOM_CUTS ? cut : page_end;
         EXPECT(file->cells < CELLS_MAX);
@@ -53,7 +53,7 @@ uint8_t history_recent_value(const struct modeled_file *file, uint32_t cell)
 {
     const struct change *all = file->changes[cell].at;
     const size_t count = count_changes(file, cell);
-    return all[count - 1 - below(min64(count, 3))].value;
+    return all[count - 1 - below(smaller(count, 3))].value;
 }
 
 /* A store that repeats a value can cancel the uncommitted stores under it, so rule 4 covers those too. */
@@ -72,14 +72,14 @@ void history_begin(const struct actor *a, enum change_method kind, uint32_t cell
 static void confirm(struct change *c)
 {
     c->confirmed = history_tick();
-    c->over = min64(c->over, c->confirmed);
+    c->over = smaller(c->over, c->confirmed);
 }
 
 static void report_loss(struct change *c)
 {
     c->has_failed = true;
     if (c->kind != BY_STORE)
-        c->over = min64(c->over, history_tick());
+        c->over = smaller(c->over, history_tick());
 }
 
 void history_return(const struct actor *a, err_t result)
@@ -131,7 +131,7 @@ void history_fence(struct modeled_file *file, const struct fs *server)
     const bool has_ended = on(server->node) != server;
     EACH_CHANGE (c, file) {
         if (c->by.server == server && (has_ended || c->returned != NEVER))
-            c->over = min64(c->over, history_tick());
+            c->over = smaller(c->over, history_tick());
     }
 }
 

@@ -300,7 +300,7 @@ static void destroy_all(uint32_t node, enum structure kind, size_t first, size_t
     struct array places = {0};
     size_t count = find_structures(node, kind, &places);
     EXPECT(count > spared);
-    for (size_t i = min64(first, count - 1); i < count - spared; i++)
+    for (size_t i = smaller(first, count - 1); i < count - spared; i++)
         destroy_structure(node, ((const struct place *)places.at)[i]);
     array_free(&places);
 }

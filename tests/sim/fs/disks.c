@@ -48,8 +48,8 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
            offset + bytes <= disk->bytes);
     world.transfers++;
     disk->transfers++;
-    disk->most_bytes_in_flight = max64(disk->most_bytes_in_flight, disk->bytes_in_flight += bytes);
-    disk->most_in_flight = (uint32_t)max64(disk->most_in_flight, ++disk->in_flight);
+    disk->most_bytes_in_flight = larger(disk->most_bytes_in_flight, disk->bytes_in_flight += bytes);
+    disk->most_in_flight = (uint32_t)larger(disk->most_in_flight, ++disk->in_flight);
     pause_for(disk->transfer_time + below(MILLISECOND / 4));
     if (disk->has_stragglers && bytes >= CHUNK_BYTES && !below(4))
         pause_for(below(300 * MILLISECOND));

@@ -166,7 +166,7 @@ static void count_under_lock(struct fs *fs)
         if (!opener_write(&o, 0, SLICE_OF(count), NO_ORIGIN) && !opener_sync(&o)) {
             EXPECT(!counted[count]);
             counted[count] = true;
-            highest_count = max64(highest_count, count);
+            highest_count = larger(highest_count, count);
         }
     }
     opener_close(&o);

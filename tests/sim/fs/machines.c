@@ -63,7 +63,7 @@ void host_send(struct fs *fs, struct envelope *envelope)
     uint64_t arrives_at = host_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
     if (world.keeps_order)
         arrives_at = host_now() + MILLISECOND / 2;
-    arrives_at += delay + max64(world.nodes[to].resumes_at, host_now()) - host_now();
+    arrives_at += delay + larger(world.nodes[to].resumes_at, host_now()) - host_now();
     struct packet *packet = allocate(sizeof *packet), **link = &packets;
     while (*link && (*link)->arrives_at <= arrives_at)
         link = &(*link)->next;

@@ -101,7 +101,7 @@ err_t host_pages_supply(struct host_pages *pages, uint64_t offset, struct slice 
             continue;
         free_page(page);
         page->state = pins ? PINNED : CACHED;
-        page->bytes = memcpy(allocate(PAGE_BYTES), data.at, min64(data.bytes, PAGE_BYTES));
+        page->bytes = memcpy(allocate(PAGE_BYTES), data.at, smaller(data.bytes, PAGE_BYTES));
     }
     return E_OK;
 }
@@ -211,7 +211,7 @@ static err_t touch(const struct mapper *m, uint64_t offset, enum page_state need
 err_t map_load(const struct mapper *m, uint64_t offset, void *to, size_t bytes)
 {
     for (size_t done = 0, part; done < bytes; done += part) {
-        part = min64(bytes - done, PAGE_BYTES - (offset + done) % PAGE_BYTES);
+        part = smaller(bytes - done, PAGE_BYTES - (offset + done) % PAGE_BYTES);
         TRY(touch(m, offset + done, CACHED));
         EXPECT(host_pages_read(m->pages, offset + done, (uint8_t *)to + done, part));
     }
@@ -222,7 +222,7 @@ err_t map_store(const struct mapper *m, uint64_t offset, struct slice data)
 {
     EXPECT(is_writable(m));
     for (size_t part; data.bytes; offset += part, data = slice_from(data, part)) {
-        part = min64(data.bytes, PAGE_BYTES - offset % PAGE_BYTES);
+        part = smaller(data.bytes, PAGE_BYTES - offset % PAGE_BYTES);
         TRY(touch(m, offset, PINNED));
         EXPECT(host_pages_write(m->pages, offset, (struct slice){data.at, part}));
         page_at(m->pages, offset)->state = DIRTY;

@@ -111,7 +111,7 @@ void scenario_mirrored_disks(void)
     OK(write_more(5));
     take_snapshot(on(1), "s");
     EACH (const uint32_t, disks, SLICE_OF(sizes)) {
-        const uint32_t replicas = (uint32_t)min64(*disks, 3);
+        const uint32_t replicas = (uint32_t)smaller(*disks, 3);
         grow_to(*disks);
         pause_for(below(3 * SECOND));
         cut_power_under_writes();

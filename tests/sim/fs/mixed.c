@@ -124,7 +124,7 @@ static void hide_an_outcome(uint32_t node)
     deaf_until = 0;
     world.delay_of = lose_replies;
     pause_for(3 * SECOND);
-    pause_for(max64(deaf_until, host_now()) - host_now());
+    pause_for(larger(deaf_until, host_now()) - host_now());
     world.delay_of = NULL;
 }
 

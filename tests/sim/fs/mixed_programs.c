@@ -298,7 +298,7 @@ static const struct program_call *choose_call(const struct program *p)
 static void choose_cells(struct program *p)
 {
     const uint32_t count = p->actor.file->cells, first = (uint32_t)below(below(2) ? count : 1 + count / 8);
-    p->cells = (struct cells){first, first + 1 + (uint32_t)below(min64(count - first, below(3) ? 4 : count))};
+    p->cells = (struct cells){first, first + 1 + (uint32_t)below(smaller(count - first, below(3) ? 4 : count))};
 }
 
 /* A server must not satisfy the model by failing without a cause. */

@@ -32,7 +32,7 @@ static uint64_t random_offset(void)
     static const uint64_t edges[] = {0,       0,        0,         INLINE_BYTES_MAX, CHUNK_BYTES, 2ull * CHUNK_BYTES,
                                      4 << 20, 32 << 20, 2ull << 30};
     uint64_t edge = edges[below(sizeof edges / sizeof *edges)], spread = below(3) ? 2000 : 2;
-    return edge - min64(edge, spread) + below(2 * spread);
+    return edge - smaller(edge, spread) + below(2 * spread);
 }
 
 static bool agree(const char *what, const char *path, err_t err, long host_result)
@@ -63,7 +63,7 @@ static void allocate_or_punch(struct opener *o, int fd, uint64_t offset)
     const uint64_t bytes = 1 + (action == ALLOCATE_PUNCH ? random_offset() : below(most));
     OK(allocate_range(o, action, offset, bytes));
     EXPECT(fallocate(fd, modes[action], (off_t)offset, (off_t)bytes) == 0);
-    compare_read(o, fd, offset - min64(offset, 100));
+    compare_read(o, fd, offset - smaller(offset, 100));
 }
 
 /* The host's file system may have none. */

@@ -157,7 +157,7 @@ static void read_in_parts(struct fs *fs, const char *path, struct slice expected
     OK(opener_open(fs, path, OPEN_READ, 0, NO_FENCE, &o));
     for (uint32_t count; expected.bytes; expected = slice_from(expected, count)) {
         OK(opener_read(&o, FILE_OFFSET_OWN, part, sizeof part, &count));
-        EXPECT(count == min64(sizeof part, expected.bytes) && !memcmp(part, expected.at, count));
+        EXPECT(count == smaller(sizeof part, expected.bytes) && !memcmp(part, expected.at, count));
         world.nodes[fs->node].disk.broken = expected.bytes < 1 << 20;
     }
     world.nodes[fs->node].disk.broken = false;

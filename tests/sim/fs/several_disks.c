@@ -163,7 +163,7 @@ void scenario_few_nodes(void)
     world.level = LEVEL_SEVERAL_DISKS;
     await_stores(2 * nodes);
     const struct fs_status status = status_of(on(1), &sum);
-    EXPECT(status.replicas == min64(nodes, 3) && status.total_bytes > 70 * MIB);
+    EXPECT(status.replicas == smaller(nodes, 3) && status.total_bytes > 70 * MIB);
     write_more(200);
     if (nodes > 1) {
         power_off(2);

@@ -64,7 +64,7 @@ static err_t read_old(struct fs *fs, uint64_t number, const char *name, uint64_t
     uint32_t count = 0;
     snprintf(path, sizeof path, ".snapshots/%lu/%s", number, name);
     TRY(opener_open(fs, path, OPEN_READ, 0, NO_FENCE, &o));
-    array_grow(data, max64(o.file->inode.fields.bytes, from + 1) - from);
+    array_grow(data, larger(o.file->inode.fields.bytes, from + 1) - from);
     const err_t err = opener_read(&o, from, data->at, (uint32_t)data->bytes, &count);
     opener_close(&o);
     data->bytes = count;
@@ -91,9 +91,9 @@ static err_t check_ledgers(struct fs *fs, uint64_t number, struct array *data, u
             if (slice_get(slot, &seed, sizeof seed) && seed) {
                 EXPECT(seed == i + 1 && slot.bytes >= SLOT_BYTES);
                 expect_pattern(slot.at, SLOT_BYTES);
-                last_began = max64(last_began, changes[i].began);
+                last_began = larger(last_began, changes[i].began);
             } else if (changes[i].ended) {
-                first_missing = min64(first_missing, changes[i].ended);
+                first_missing = smaller(first_missing, changes[i].ended);
             }
         }
     }

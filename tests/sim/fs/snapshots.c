@@ -102,7 +102,7 @@ static void keep_each_state(void)
             OK(opener_sync(&o));
         }
         if (!below(6))
-            OK(opener_truncate(&o, now.bytes = min64(now.bytes, below(200000)), NO_ORIGIN));
+            OK(opener_truncate(&o, now.bytes = smaller(now.bytes, below(200000)), NO_ORIGIN));
         pause_for(SWEEPS_PASS);
         if (!below(6))
             OK(sweep_everywhere(on(1), FS_REPAIR));

@@ -47,7 +47,7 @@ struct host_clocks host_clocks(struct fs *fs)
 
 void pause_node(uint32_t node, uint64_t duration)
 {
-    world.nodes[node].resumes_at = max64(world.nodes[node].resumes_at, now) + duration;
+    world.nodes[node].resumes_at = larger(world.nodes[node].resumes_at, now) + duration;
     world.nodes[node].paused_time += duration;
 }
 
@@ -105,7 +105,7 @@ static struct sleeper *next_to_wake(void)
         for (struct sleeper *sleeper = all; sleeper < end; sleeper++)
             next = sleeper->wake_at < next->wake_at ? sleeper : next;
         const uint64_t resumes_at = next->task->fs ? world.nodes[next->task->fs->node].resumes_at : 0;
-        if (resumes_at <= max64(now, next->wake_at))
+        if (resumes_at <= larger(now, next->wake_at))
             return next;
         next->wake_at = resumes_at;
     }
@@ -115,7 +115,7 @@ static void run_next_task(void)
 {
     struct task *waiter = current;
     struct sleeper *all = sleepers.at, *last = all + sleepers.bytes / sizeof *all - 1, *next = next_to_wake();
-    now = max64(now, next->wake_at);
+    now = larger(now, next->wake_at);
     EXPECT(now < TIME_LIMIT);
     current = next->task;
     *next = *last;
@@ -156,7 +156,7 @@ void host_wake(struct event *event)
     event->waiters = 0;
     EACH (struct sleeper, sleeper, sleepers) {
         if (sleeper->awaited == event)
-            sleeper->wake_at = min64(sleeper->wake_at, now + below(50000));
+            sleeper->wake_at = smaller(sleeper->wake_at, now + below(50000));
     }
 }
 

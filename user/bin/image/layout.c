@@ -2,12 +2,12 @@
  * itself is kept as pieces in memory. */
 #include "saving.h"
 
+#include <base/assert.h>
 #include <erofs/block_list.h>
 #include <erofs/cache.h>
 #include <erofs/inode.h>
 #include <erofs/print.h>
 #include <erofs/xattr.h>
-#include <os/log.h>
 #include <stdarg.h>
 
 #define BLOCK_BITS 12u
@@ -65,7 +65,7 @@ ssize_t erofs_io_fallocate(struct erofs_vfile *vf, u64 offset, size_t len, bool 
 /* Reports the blocks of a file. `srcoff` is its i_ino[1]. */
 void tarerofs_blocklist_write(erofs_blk_t blkaddr, erofs_blk_t nblocks, erofs_off_t srcoff, unsigned int zeroedlen)
 {
-    OS_ASSERT(srcoff < layout.count && layout.pieces[srcoff].path);
+    ASSERT(srcoff < layout.count && layout.pieces[srcoff].path);
     layout.pieces[srcoff].position = (uint64_t)blkaddr << BLOCK_BITS;
 }
 
@@ -107,7 +107,7 @@ static void check_size(uint64_t bytes)
 static void add_name(struct erofs_inode *parent, const char *path, struct erofs_inode *file)
 {
     struct erofs_dentry *entry = erofs_d_alloc(parent, strrchr(path, '/') + 1);
-    OS_ASSERT(!IS_ERR(entry));
+    ASSERT(!IS_ERR(entry));
     entry->inode = file;
     entry->type = erofs_mode_to_ftype(file->i_mode);
 }
@@ -127,7 +127,7 @@ struct erofs_inode *layout_add(struct erofs_inode *parent, const char *path, con
 {
     static const umode_t types[] = {
         [FILE_REGULAR] = S_IFREG, [FILE_DIRECTORY] = S_IFDIR, [FILE_SYMLINK] = S_IFLNK, [FILE_PIPE] = S_IFIFO};
-    OS_ASSERT(attributes->kind < sizeof types / sizeof *types && types[attributes->kind]);
+    ASSERT(attributes->kind < sizeof types / sizeof *types && types[attributes->kind]);
     struct erofs_inode *file = erofs_new_inode(&super);
     file->i_parent = parent ? parent : file;
     file->i_srcpath = allocated(strdup(path));
@@ -173,7 +173,7 @@ struct layout layout_finish(struct erofs_inode *top)
     arc4random_buf(super.uuid, sizeof super.uuid); /* no two builds have the same hash */
     super.bmgr = erofs_buffer_init(&super, 0);
     struct erofs_buffer_head *superblock = erofs_reserve_sb(super.bmgr);
-    OS_ASSERT(!IS_ERR(superblock));
+    ASSERT(!IS_ERR(superblock));
     check(erofs_rebuild_dump_tree(top, false));
     check(erofs_bflush(super.bmgr, NULL));
     check(erofs_writesb(&super, superblock, &blocks));
@@ -181,6 +181,6 @@ struct layout layout_finish(struct erofs_inode *top)
     check_size(layout.bytes);
     qsort(layout.pieces, layout.count, sizeof *layout.pieces, by_position);
     for (const struct piece *p = layout.pieces, *end = p + layout.count; p < end; p++)
-        OS_ASSERT(p->position + p->bytes <= (p + 1 < end ? p[1].position : layout.bytes));
+        ASSERT(p->position + p->bytes <= (p + 1 < end ? p[1].position : layout.bytes));
     return layout;
 }

@@ -1,8 +1,8 @@
 /* Writes an image file (images/file.h) from the pieces of its file system. */
 #include "saving.h"
 
+#include <base/assert.h>
 #include <libdeflate.h>
-#include <os/log.h>
 #include <sys/param.h>
 
 #define COMPRESSION_LEVEL 4
@@ -39,7 +39,7 @@ static void write_blocks(handle_t root, const struct layout *layout, struct imag
         fill_block(root, layout, &next, start, block);
         const size_t bytes = libdeflate_zlib_compress(compressor, block, MIN(layout->bytes - start, IMAGE_BLOCK_BYTES),
                                                       packed + used, IMAGE_PACKED_BYTES_MAX);
-        OS_ASSERT(bytes > 0);
+        ASSERT(bytes > 0);
         used += bytes;
         *ends++ = index->file_bytes += bytes;
         if (used >= BUFFER_BYTES) {
@@ -47,7 +47,7 @@ static void write_blocks(handle_t root, const struct layout *layout, struct imag
             used = 0;
         }
     }
-    OS_ASSERT(next == layout->count);
+    ASSERT(next == layout->count);
     adding_write(out, packed, used);
     libdeflate_free_compressor(compressor);
     free(packed);
@@ -84,7 +84,7 @@ struct image_header pack_image(handle_t root, const struct layout *layout, const
     adding_write(out, index, image_index_bytes(index));
     write_blocks(root, layout, index, out);
     index->index_crc = image_index_crc(index);
-    OS_ASSERT(image_index_check(index) == E_OK);
+    ASSERT(image_index_check(index) == E_OK);
     compute_hash(index, out);
     adding_check(lseek(out, 0, SEEK_SET) < 0 ? errno : 0);
     adding_write(out, index, image_index_bytes(index));

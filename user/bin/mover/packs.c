@@ -5,6 +5,7 @@
  *     a uint32_t: the number of blocks
  *
  * Nothing here has a checksum, because the image has the hash of each page. */
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -50,7 +51,7 @@ static void write_bytes(const void *bytes, size_t count)
 
 static void write_block(const uint8_t *pages, uint32_t bytes)
 {
-    OS_ASSERT(bytes && bytes <= BLOCK_BYTES);
+    ASSERT(bytes && bytes <= BLOCK_BYTES);
     const int length = LZ4_compress_default((const char *)pages, packed, (int)bytes, (int)(bytes - bytes / 16));
     write_bytes(length ? (const void *)packed : pages, length ? (uint32_t)length : bytes);
     let_task_run();
@@ -61,7 +62,7 @@ static void write_block(const uint8_t *pages, uint32_t bytes)
 
 static uint8_t *unwritten_page(uint32_t index)
 {
-    OS_ASSERT(index / CHUNK_PAGES < own.chunk_count);
+    ASSERT(index / CHUNK_PAGES < own.chunk_count);
     return own.chunks[index / CHUNK_PAGES] + index % CHUNK_PAGES * PAGE_BYTES;
 }
 

@@ -2,6 +2,7 @@
  *
  * The hash is NH, as in UMAC, on 64-bit words. With a random key, two different pages have the same one with a
  * probability of 2^-64. It is also the page's checksum. Images store it, so it is part of their format. */
+#include <base/assert.h>
 #include <abi/paging.h>
 #include <base/sha256.h>
 #include <errno.h>
@@ -129,7 +130,7 @@ void pages_begin_saving(void)
     if (has_base)
         adopt_packs(header.packs);
     memcpy(header.key, mover.header.key, sizeof header.key);
-    OS_ASSERT(own_pack < CHECKPOINT_PACKS);
+    ASSERT(own_pack < CHECKPOINT_PACKS);
     header.packs[own_pack] = mover.number;
     header.pack_count = own_pack + 1;
     mover.header = header;

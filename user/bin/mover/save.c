@@ -16,6 +16,7 @@
  *   - A task that is to leave stays frozen from then on. In particular it gets no slice, whose stop would end by
  * itself.
  *   - Only a direct move throttles the task. */
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <errno.h>
 #include <idl/capture.h>
@@ -75,7 +76,7 @@ static uint64_t task_cpu_ns(void)
  * that other programs have taken is repeated, or the task would see two stops as one. */
 static void give_slice(void)
 {
-    OS_ASSERT(mover.stream && !capture.final);
+    ASSERT(mover.stream && !capture.final);
     const uint64_t enough_ns = task_cpu_ns() + throttle->run_ns / 2, tries_until = os_deadline_ms(SLICE_TRIES_MS);
     do {
         const uint64_t end = now_ns() + throttle->run_ns;
@@ -304,7 +305,7 @@ static void note_moment(void)
 {
     struct task_mark mark;
     struct answer output;
-    OS_ASSERT(is_frozen && capture.final);
+    ASSERT(is_frozen && capture.final);
     must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, false, 0).err, "read the task's clock");
     (void)server_save(server_for(TO_OUTPUT, 0), SAVED_OUTPUT, 0, 0, &output);
     mover.header.output_bytes = output.next;
@@ -358,7 +359,7 @@ static void thaw(void)
 
 static void copy_early(void)
 {
-    OS_ASSERT(!is_frozen && !capture.final);
+    ASSERT(!is_frozen && !capture.final);
     EACH_OBJECT (o)
         if (o->info.type == OBJECT_MEMORY && o->role == MEMORY_OWN && o->copy)
             pages_save_memory(o->copy, 0, o->info.memory.bytes, o->id);
@@ -432,7 +433,7 @@ void task_save(uint64_t ran_ms)
     pack_hold(false);
     objects_save_fixed();
     objects_clear();
-    OS_ASSERT(is_frozen == mover.stays_frozen);
+    ASSERT(is_frozen == mover.stays_frozen);
     if (mover.stream) {
         send_rest(&rounds);
     } else {

@@ -8,6 +8,7 @@
  *   - Reading a private page clears its mark of change, so each page that is read is sent, or the move fails.
  *   - A copy holds what was last sent for its address. The final round updates none, so no round follows it.
  *   - An object's pages are visited in rising order, and lie within its place. */
+#include <base/assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -215,7 +216,7 @@ static void send_object_page(uint64_t at, const void *bytes)
     struct page page = {.at = at};
     if (at >= s->capacity) /* a file has grown since it was measured */
         return;
-    OS_ASSERT(!s->count || s->pages[s->count - 1].at < at);
+    ASSERT(!s->count || s->pages[s->count - 1].at < at);
     page_hash(bytes, page.hash);
     drop_old_pages_below(at);
     const bool was_there = current.next_old < current.old_count && current.old[current.next_old].at == at;
@@ -275,7 +276,7 @@ void send_fixed(const struct object *o, uint64_t offset, uint64_t end)
 
 uint64_t send_end_round(void)
 {
-    OS_ASSERT(!capture.final);
+    ASSERT(!capture.final);
     for (struct sent *s = all; s < all + all_count; s++) {
         if (!s->round || s->round == this_round)
             continue;
@@ -294,7 +295,7 @@ uint64_t send_end_round(void)
 
 uint64_t send_finish(void)
 {
-    OS_ASSERT(capture.final);
+    ASSERT(capture.final);
     for (const struct sent *s = all; s < all + all_count; s++)
         if (s->round == this_round && s->count)
             put((struct part){PART_EXTENT, s->id, s->base, s->base + s->capacity}, NULL, 0);

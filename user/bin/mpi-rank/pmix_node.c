@@ -2,8 +2,8 @@
 
 #include "server/channel.h"
 
+#include <base/assert.h>
 #include <abi/mounts.h>
-#include <assert.h>
 #include <cli/exec.h>
 #include <err.h>
 #include <errno.h>
@@ -72,7 +72,7 @@ static void add_node(uint32_t node)
     for (uint32_t i = 0; i < server.node_count; i++)
         if (server.nodes[i] == node)
             return;
-    assert(server.node_count < NODES_MAX);
+    ASSERT(server.node_count < NODES_MAX);
     server.nodes[server.node_count++] = node;
 }
 

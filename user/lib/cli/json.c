@@ -1,5 +1,5 @@
 /* Streaming JSON writer. */
-#include <assert.h>
+#include <base/assert.h>
 #include <cli/json.h>
 #include <cli/lines.h>
 #include <string.h>
@@ -29,7 +29,7 @@ static void write_quoted(FILE *out, const uint8_t *at, size_t left)
 
 static void begin_value(struct json *j, const char *key)
 {
-    assert((key != NULL) == (j->depth > 0 && j->closers[j->depth - 1] == '}'));
+    ASSERT((key != NULL) == (j->depth > 0 && j->closers[j->depth - 1] == '}'));
     if (j->needs_comma)
         fputc(',', j->out);
     if (key) {
@@ -47,7 +47,7 @@ static void end_value(struct json *j)
 
 static void open_container(struct json *j, const char *key, const char brackets[2])
 {
-    assert(j->depth < JSON_DEPTH_MAX);
+    ASSERT(j->depth < JSON_DEPTH_MAX);
     begin_value(j, key);
     fputc(brackets[0], j->out);
     j->closers[j->depth++] = brackets[1];
@@ -73,7 +73,7 @@ void json_array(struct json *j, const char *key)
 
 void json_end(struct json *j)
 {
-    assert(j->depth > 0);
+    ASSERT(j->depth > 0);
     fputc(j->closers[--j->depth], j->out);
     end_value(j);
 }

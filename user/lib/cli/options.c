@@ -1,4 +1,4 @@
-#include <assert.h>
+#include <base/assert.h>
 #include <cli/options.h>
 #include <err.h>
 #include <stdarg.h>
@@ -103,7 +103,7 @@ static bool store(struct cli_parser *p, const struct cli_option *o, const char *
         *o->flag = true;
         return true;
     }
-    assert(value && (o->text || o->number));
+    ASSERT(value && (o->text || o->number));
     if (o->number)
         return cli_number(p, p->option, value, o->min, o->max, o->number);
     *o->text = value;
@@ -200,7 +200,7 @@ bool cli_parse(struct cli_parser *p, const struct cli_option *options, char *con
 {
     static const struct cli_option none = CLI_END;
     size_t total = 0;
-    assert(p->min <= p->max);
+    ASSERT(p->min <= p->max);
     while (words[total])
         total++;
     p->count = 0;

@@ -1,5 +1,5 @@
+#include <base/assert.h>
 #include <abi/file.h>
-#include <assert.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <jobs/step_table.h>
@@ -64,7 +64,7 @@ void step_table_close(struct step_table *t)
 
 static err_t lock(const struct step_table *t, uint64_t byte, bool waits)
 {
-    assert(t->slots && t->owner != NO_PROCESS);
+    ASSERT(t->slots && t->owner != NO_PROCESS);
     return file_lock(t->slots, deadline(t), FILE_LOCK_EXCLUSIVE, waits, t->owner, byte, byte);
 }
 
@@ -166,7 +166,7 @@ static err_t skip_used(const struct step_table *t, struct step_slot *slot, void 
 err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
 {
     struct step_header header;
-    assert(slot->record.state == STEP_RUNNING);
+    ASSERT(slot->record.state == STEP_RUNNING);
     slot->index = 0;
     err_t err = step_table_header(t, &header);
     if (err || (err = step_table_each(t, skip_used, &slot->index)))
@@ -186,7 +186,7 @@ err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
 /* The slot becomes free even if the log is full, since other steps may wait for it. */
 err_t step_table_end(const struct step_table *t, struct step_slot *slot)
 {
-    assert(slot->record.magic == STEP_MAGIC && slot->record.state != STEP_RUNNING);
+    ASSERT(slot->record.magic == STEP_MAGIC && slot->record.state != STEP_RUNNING);
     slot->record.ended_ms = unix_ms();
     const err_t of_log = write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
     unlock(t, offset_of(slot->index));

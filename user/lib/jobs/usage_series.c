@@ -1,3 +1,4 @@
+#include <base/compare.h>
 #include <base/crc32c.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -7,11 +8,6 @@
 #include <unistd.h>
 
 #define INTERVAL_MAX_MS (1ull << 40)
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 bool series_is_valid(const struct usage_series *s)
 {

@@ -1,4 +1,4 @@
-#include <assert.h>
+#include <base/assert.h>
 #include <err.h>
 #include <tar/tar_writer.h>
 
@@ -58,13 +58,13 @@ void tar_writer_header(struct tar_writer *w)
 static void advance(struct tar_writer *w, const void *at, size_t bytes)
 {
     const size_t count = checked(w, archive_write_data(w->archive, at, bytes));
-    assert(count > 0);
+    ASSERT(count > 0);
     w->offset += count;
 }
 
 void tar_writer_data(struct tar_writer *w, uint64_t offset, const void *at, size_t bytes)
 {
-    assert(offset >= w->offset);
+    ASSERT(offset >= w->offset);
     while (w->offset < offset) /* libarchive counts the bytes of a hole, but does not read them */
         advance(w, at, offset - w->offset);
     while (w->offset < offset + bytes)

@@ -4,9 +4,9 @@
  *   Linux's layout, and no number in it is trusted.
  * - A request reserves its place in the ring before it starts.
  * - The runtime's lock guards the contexts. A call holds a reference while it works or waits without the lock. */
+#include <base/assert.h>
 #include <abi/file.h>
 #include <limits.h>
-#include <os/log.h>
 #include <os/syscall.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -92,7 +92,7 @@ static struct context *hold(struct aio_ring *ring)
 static void release(struct context *c)
 {
     runtime_lock();
-    OS_ASSERT(c->references);
+    ASSERT(c->references);
     const bool is_last = !--c->references && c->is_destroyed;
     runtime_unlock();
     if (!is_last)
@@ -248,7 +248,7 @@ static bool reserve_event(struct context *c)
 static void post_event(struct context *c, struct aio_event event)
 {
     runtime_lock();
-    OS_ASSERT(c->in_flight);
+    ASSERT(c->in_flight);
     c->in_flight--;
     c->ring->events[c->tail] = event;
     c->tail = (c->tail + 1) % c->slots;

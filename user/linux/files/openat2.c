@@ -6,9 +6,9 @@
  *   If a rename has changed that, the call fails with EAGAIN.
  * - A *magic* link is one in /proc/PID. It leads to an open file, and every restriction forbids it.
  * The functions return a call's result. */
+#include <base/assert.h>
 #include <ctype.h>
 #include <fcntl.h>
-#include <os/log.h>
 #include <shoal/files.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,7 +52,7 @@ static void replace_directory(struct walk *w, int fd)
 static long enter(struct walk *w, int from, const char *name)
 {
     struct stat status;
-    OS_ASSERT(w->depth < DEPTH_MAX);
+    ASSERT(w->depth < DEPTH_MAX);
     const int fd = openat(from, name, O_PATH | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return -errno;

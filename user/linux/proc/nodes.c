@@ -2,7 +2,7 @@
  * length of the beginning of its pattern that is the node's. A directory has the first row that lies in it. */
 #include "proc_nodes.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -62,7 +62,7 @@ void node_path(const struct proc_tree *tree, uint64_t id, char path_out[PROC_PAT
             used += (size_t)snprintf(path_out + used, PROC_PATH_BYTES - used, "%d", *number++);
         else
             path_out[used++] = node_file(id)->path[i];
-        OS_ASSERT(used < PROC_PATH_BYTES);
+        ASSERT(used < PROC_PATH_BYTES);
     }
     path_out[used] = 0;
 }
@@ -129,7 +129,7 @@ static err_t take_number(struct proc_tree *tree, uint64_t directory, uint64_t id
     size_t before = 0;
     for (size_t i = 0; i < bytes_of(directory); i++)
         before += is_wildcard(node_file(id)->path[i]);
-    OS_ASSERT(before < COUNT_OF(tree->numbers));
+    ASSERT(before < COUNT_OF(tree->numbers));
     tree->numbers[before] = number;
     if (tree->is_checked)
         return E_OK;
@@ -219,7 +219,7 @@ bool proc_list(const char *path, long *position, struct dirent *entry)
     if (*position < 2)
         return name_entry(entry, "..", (size_t)++ * position, 0, DT_DIR);
     const err_t err = vfs_find(&v, &(struct vfs_path){.text = path}, &place);
-    OS_ASSERT(!err);
+    ASSERT(!err);
     const uint64_t directory = place.node.id;
     for (const struct proc_file *file = node_file(directory); lies_in(file, directory); file++) {
         const char *name = file->path + bytes_of(directory) + 1;

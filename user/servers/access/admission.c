@@ -1,5 +1,6 @@
 #include "admission.h"
 
+#include <base/assert.h>
 #include <os/log.h>
 #include <shoal/deadline.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static struct visitor *find_visitor(struct admission *a, uint32_t address)
         if (!v->open && (!idle || v->arrivals.paid_until_ns < idle->arrivals.paid_until_ns))
             idle = v;
     }
-    OS_ASSERT(idle);
+    ASSERT(idle);
     *idle = (struct visitor){.address = address, .arrivals = a->per_address};
     return idle;
 }
@@ -51,7 +52,7 @@ static struct visitor *enter(struct admission *a, uint32_t peer)
 static void leave(struct admission *a, struct visitor *v)
 {
     pthread_mutex_lock(&a->lock);
-    OS_ASSERT(v->open > 0 && v->open <= a->open);
+    ASSERT(v->open > 0 && v->open <= a->open);
     a->open--;
     v->open--;
     pthread_mutex_unlock(&a->lock);

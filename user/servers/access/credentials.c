@@ -1,6 +1,7 @@
 /* Finds who a public key or token belongs to, in the node's configuration and in the cluster's keys. */
 #include "credentials.h"
 
+#include <base/assert.h>
 #include <fcntl.h>
 #include <idl/cluster.h>
 #include <mbedtls/md.h>
@@ -38,7 +39,7 @@ err_t secret_read(const char *cluster_key, char text[SECRET_BYTES])
 
 static void temporary_path(const char *cluster_key, char path[PATH_BYTES])
 {
-    OS_ASSERT(strncmp(cluster_key, ACCESS_PREFIX, strlen(ACCESS_PREFIX)) == 0);
+    ASSERT(strncmp(cluster_key, ACCESS_PREFIX, strlen(ACCESS_PREFIX)) == 0);
     snprintf(path, PATH_BYTES, TEMPORARY_PREFIX "%s", cluster_key + strlen(ACCESS_PREFIX));
 }
 
@@ -152,7 +153,7 @@ void text_digest(const char *text, char digest[DIGEST_TEXT_BYTES])
     unsigned char hash[DIGEST_BYTES];
     int error =
         mbedtls_md(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), (const unsigned char *)text, strlen(text), hash);
-    OS_ASSERT(error == 0);
+    ASSERT(error == 0);
     to_hex(hash, digest);
 }
 

@@ -4,8 +4,8 @@
 #include "holdings.h"
 #include "self_service.h"
 
+#include <base/assert.h>
 #include <os/account.h>
-#include <os/log.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -116,7 +116,7 @@ static err_t store(struct control *c, const char *kind, const char *digest, cons
 {
     char key[SHOAL_KEY_MAX + 1], record[ACCOUNT_NAME_MAX + 48];
     uint32_t account = 0;
-    OS_ASSERT(who->role != ROLE_NONE && who->name[0]);
+    ASSERT(who->role != ROLE_NONE && who->name[0]);
     if (who->is_self_service && strcmp(kind, "ssh") == 0)
         snprintf(key, sizeof key, CREDENTIAL_PREFIX "ssh/%s/%s", digest, who->name);
     else

@@ -6,6 +6,7 @@
 #include "holdings.h"
 #include "access.h"
 
+#include <base/assert.h>
 #include <base/levels.h>
 #include <control/cluster.h>
 #include <control/events.h>
@@ -191,7 +192,7 @@ err_t holdings_add(struct control *c, const struct identity *who, const char *ke
 
 err_t holdings_revoke(struct control *c, const struct identity *who, const char *credential)
 {
-    OS_ASSERT(who->is_self_service);
+    ASSERT(who->is_self_service);
     return apply(c, &(struct change){.who = who, .shown = credential});
 }
 

@@ -6,6 +6,7 @@
 #include "accounts.h"
 #include "credentials.h"
 
+#include <base/assert.h>
 #include <abi/signal.h>
 #include <base/levels.h>
 #include <control/cluster.h>
@@ -13,7 +14,6 @@
 #include <control/processes.h>
 #include <idl/process.h>
 #include <os/account.h>
-#include <os/log.h>
 #include <os/syscall.h>
 #include <shoal/nodes.h>
 #include <signal.h>
@@ -97,7 +97,7 @@ static err_t kill_processes(struct removal *r)
     err_t err = shoal_nodes(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), members, NODES_MAX, &count);
     if (err || (err = role_open(&r->who)))
         return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
-    OS_ASSERT(user_is_account(r->who.account));
+    ASSERT(user_is_account(r->who.account));
     for (const struct cluster_node *m = members; m < members + count; m++) {
         if (m->state == MEMBER_REMOVED)
             continue;

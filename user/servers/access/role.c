@@ -1,7 +1,7 @@
 /* Maps roles to capability handles. The kernel enforces the difference; the servers do not filter commands. */
 #include "role.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -29,7 +29,7 @@ enum role role_parse(const char *name)
 
 err_t role_open(struct identity *who)
 {
-    OS_ASSERT(who->role != ROLE_NONE && (who->role == ROLE_ACCOUNT) == user_is_account(who->account));
+    ASSERT(who->role != ROLE_NONE && (who->role == ROLE_ACCOUNT) == user_is_account(who->account));
     if (who->role == ROLE_ACCOUNT)
         return shoal_cluster_narrow(shoal_cluster(), DEADLINE_NEVER, USER_CLASSES | who->account << ACCOUNT_SHIFT, "",
                                     &who->cluster);
@@ -73,7 +73,7 @@ err_t role_spawn(const struct identity *who, struct spawn *spawn, struct spawned
 {
     enum role role = who->role;
     const bool has_admin_handle = who->cluster && who->cluster == os_startup_handle(STARTUP_CLUSTER);
-    OS_ASSERT(role != ROLE_NONE && (role == ROLE_ADMIN || !has_admin_handle));
+    ASSERT(role != ROLE_NONE && (role == ROLE_ADMIN || !has_admin_handle));
     uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | (role == ROLE_ADMIN ? RIGHT_LOG | RIGHT_POWER : 0);
     spawn->path = spawn->path ? spawn->path : spawn->arguments[0];
     spawn->environment = spawn->environment ? spawn->environment : environ;

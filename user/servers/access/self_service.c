@@ -1,8 +1,8 @@
 /* Checks and carries out an account's request. Only the user id is trusted. */
 #include "self_service.h"
 
+#include <base/assert.h>
 #include <os/account.h>
-#include <os/log.h>
 #include <string.h>
 
 struct page {
@@ -56,7 +56,7 @@ void self_service_answer(handle_t cluster, uint32_t account, const struct self_r
 {
     struct identity who = {.role = ROLE_ACCOUNT, .account = account, .is_self_service = true};
     struct control c;
-    OS_ASSERT(user_is_account(account));
+    ASSERT(user_is_account(account));
     memset(answer_out, 0, sizeof *answer_out);
     control_open(&c, cluster, DEADLINE_NEVER);
     err_t err = check(&c, request, &who);

@@ -1,6 +1,7 @@
 /* Disk access through a block driver. */
 #include "medium.h"
 
+#include <base/assert.h>
 #include <idl/block.h>
 #include <os/log.h>
 #include <os/memory.h>
@@ -32,7 +33,7 @@ err_t medium_read(const struct medium *m, uint64_t offset, void *to, uint32_t by
 
 err_t medium_write(const struct medium *m, uint64_t offset, const void *from, uint32_t bytes)
 {
-    OS_ASSERT(bytes <= MEDIUM_IO_MAX);
+    ASSERT(bytes <= MEDIUM_IO_MAX);
     memcpy(buffer()->at, from, bytes);
     return block_write(m->block, os_deadline_ms(TIMEOUT_MS + m->recovery_ms), offset / BLOCK_SECTOR, buffer()->handle,
                        0, bytes);

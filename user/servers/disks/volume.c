@@ -3,6 +3,7 @@
 
 #include "signature.h"
 
+#include <base/compare.h>
 #include <string.h>
 
 #define LOG_BYTES_WANTED (162 * MIB)
@@ -17,11 +18,6 @@ static const char log_magic[8] = "SHOALLOG";
 static const char partitioning_mark[] = "Shoal is partitioning this disk";
 
 static uint64_t buffer[MEDIUM_IO_MAX / sizeof(uint64_t)];
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static bool buffer_is_zero(uint32_t bytes)
 {

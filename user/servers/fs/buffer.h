@@ -1,6 +1,7 @@
 /* Byte strings: borrowed slices, shared buffers and growing arrays. Allocation never fails; see host_resize. */
 #pragma once
 
+#include <base/compare.h>
 #include <abi/types.h>
 #include <base/assert.h>
 #include <string.h>
@@ -38,16 +39,6 @@ struct array {
     void *at;
     size_t bytes, capacity;
 };
-
-static inline uint64_t min64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t max64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static inline struct slice slice_from(struct slice whole, size_t offset)
 {

@@ -75,7 +75,7 @@ static err_t claim_id_range(struct fs *fs)
     struct id_ranges ranges = {{RECORD_VERSION, RECORD_COUNTER}, 0};
     TRY(register_read(fs, ID_RANGES_REGISTER, &value));
     slice_get(value->payload, &ranges, sizeof ranges);
-    ranges.last = max64(ranges.last + 1, least_range(fs->ring));
+    ranges.last = larger(ranges.last + 1, least_range(fs->ring));
     err_t err = register_swap(fs, value, SLICE_OF(ranges), UNSEEN, NULL);
     value_drop(value);
     if (!err) {
@@ -92,7 +92,7 @@ err_t fs_last_id_range(struct fs *fs, uint32_t *range)
     TRY(register_read(fs, ID_RANGES_REGISTER, &value));
     slice_get(value->payload, &ranges, sizeof ranges);
     value_drop(value);
-    *range = (uint32_t)max64(ranges.last, least_range(fs->ring));
+    *range = (uint32_t)larger(ranges.last, least_range(fs->ring));
     return E_OK;
 }
 
@@ -160,6 +160,6 @@ struct retry retry_for(uint64_t duration)
 bool retry_again(struct retry *retry)
 {
     if (retry->attempts++)
-        pause_for(host_random() % (MILLISECOND << min64(retry->attempts, 9)));
+        pause_for(host_random() % (MILLISECOND << smaller(retry->attempts, 9)));
     return host_now() < retry->deadline;
 }

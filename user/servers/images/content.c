@@ -4,6 +4,7 @@
  * `pinning` comes before it. An image is freed only when it has no users or mapped files, and is not `being_pinned`. */
 #include "content.h"
 
+#include <base/assert.h>
 #include <abi/paging.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -151,7 +152,7 @@ static void pin_thread(void *unused)
 /* Blocks. The content is in no list. */
 static void content_free(struct content *c)
 {
-    OS_ASSERT(!c->users && !c->mapped_files);
+    ASSERT(!c->users && !c->mapped_files);
     if (c->fd >= 0)
         close(c->fd);
     if (c->pin >= 0)
@@ -308,7 +309,7 @@ err_t content_open(const char *hash, uint32_t user, struct content **content_out
 void content_close(struct content *c)
 {
     os_mutex_lock(&lock);
-    OS_ASSERT(c->users > 0);
+    ASSERT(c->users > 0);
     c->users--;
     c->unused_since_ns = now_ns();
     os_mutex_unlock(&lock);

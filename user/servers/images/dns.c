@@ -5,6 +5,7 @@
 #include "dns.h"
 #include "server.h"
 
+#include <base/assert.h>
 #include <arpa/inet.h>
 #include <errno.h>
 #include <os/log.h>
@@ -71,7 +72,7 @@ static void keep_one_waiting(struct port *port)
 static void begin_work(struct port *port)
 {
     os_mutex_lock(&lock);
-    OS_ASSERT(port->waiting > 0);
+    ASSERT(port->waiting > 0);
     port->waiting--;
     keep_one_waiting(port);
     os_mutex_unlock(&lock);

@@ -8,9 +8,9 @@
  * and would shorten its timeout to 250 ms after a few fast answers. */
 #include "dns.h"
 
+#include <base/assert.h>
 #include <ares.h>
 #include <arpa/inet.h>
-#include <assert.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/param.h>
@@ -56,7 +56,7 @@ static void write_answer(struct dns_exchange *x, const ares_dns_record_t *answer
     const ares_dns_rr_t *copy = ares_dns_record_rr_get_const(answer, ARES_SECTION_ADDITIONAL, last);
     size_t length;
     const uint8_t *bytes = ares_dns_rr_get_bin(copy, ARES_RR_RAW_RR_DATA, &length);
-    assert(bytes && length > sizeof(uint16_t));
+    ASSERT(bytes && length > sizeof(uint16_t));
     x->length = MIN(length, x->capacity);
     memcpy(x->bytes + sizeof(uint16_t), bytes + sizeof(uint16_t), x->length - sizeof(uint16_t));
 }

@@ -10,10 +10,10 @@
  * any layer, and only its holder may take two of those. Environments are never freed. */
 #include "server.h"
 
+#include <base/assert.h>
 #include <abi/saved.h>
 #include <base/format.h>
 #include <images/login_root.h>
-#include <os/log.h>
 #include <os/startup.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,7 +75,7 @@ static void tidy_and_unlock(struct environment *v)
             layer_suspend(l);
         os_mutex_unlock(&l->mutex);
         if (has_ended) {
-            OS_ASSERT(l != present_layer(v));
+            ASSERT(l != present_layer(v));
             *link = l->earlier;
             layer_destroy(l);
         } else {
@@ -156,7 +156,7 @@ static err_t add_layer(struct environment *v, struct content *content, handle_t 
 static err_t open_root(struct environment *v, handle_t *root_out)
 {
     struct layer *l = present_layer(v);
-    OS_ASSERT(l);
+    ASSERT(l);
     v->notices &= ~(uint32_t)IMAGE_NOTICE_INCOMPLETE;
     os_mutex_lock(&l->mutex);
     for (struct layer *old = l->earlier; old && !old->is_discarded; old = old->earlier) {

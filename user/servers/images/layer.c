@@ -1,9 +1,9 @@
 /* The tree of a layer's entries. */
 #include "layer.h"
 
+#include <base/assert.h>
 #include <abi/mounts.h>
 #include <base/crc32c.h>
-#include <os/log.h>
 #include <os/syscall.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +45,7 @@ static void grow_table(struct layer *l, size_t bucket_count)
 
 static void attach(struct layer *l, struct entry *e, struct entry *directory)
 {
-    OS_ASSERT(!e->parent && e != directory);
+    ASSERT(!e->parent && e != directory);
     if (l->entries.count >= l->entries.bucket_count)
         grow_table(l, 2 * l->entries.bucket_count);
     e->parent = directory;
@@ -59,7 +59,7 @@ static void attach(struct layer *l, struct entry *e, struct entry *directory)
 
 static void detach(struct layer *l, struct entry *e)
 {
-    OS_ASSERT(e->parent);
+    ASSERT(e->parent);
     hash_remove(&l->entries, &e->link);
     *(e->previous ? &e->previous->next : &e->parent->first) = e->next;
     *(e->next ? &e->next->previous : &e->parent->last) = e->previous;
@@ -68,7 +68,7 @@ static void detach(struct layer *l, struct entry *e)
 
 static void entry_free(struct entry *e)
 {
-    OS_ASSERT(!e->opens);
+    ASSERT(!e->opens);
     __atomic_sub_fetch(&all_entries, 1, __ATOMIC_RELAXED);
     free(e->name);
     free(e);
@@ -77,7 +77,7 @@ static void entry_free(struct entry *e)
 /* An open entry is freed when it is closed. */
 static void discard(struct layer *l, struct entry *e)
 {
-    OS_ASSERT(!e->first);
+    ASSERT(!e->first);
     detach(l, e);
     if (!e->opens)
         entry_free(e);
@@ -85,7 +85,7 @@ static void discard(struct layer *l, struct entry *e)
 
 void entry_close(struct entry *e)
 {
-    OS_ASSERT(e->opens > 0);
+    ASSERT(e->opens > 0);
     if (--e->opens == 0 && !e->parent && e->name)
         entry_free(e);
 }
@@ -235,7 +235,7 @@ static void count_link(struct entry *directory, const struct entry *child, int c
 static void place(struct layer *l, struct entry *e, struct entry *directory)
 {
     struct entry *hiding = entry_known(l, directory, e->name);
-    OS_ASSERT(!hiding || hiding->removed);
+    ASSERT(!hiding || hiding->removed);
     e->shadows = hiding && hiding->shadows;
     e->hides_ns = hiding ? hiding->hides_ns : 0;
     e->generated_ns = 0;
@@ -276,7 +276,7 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
 
 void entry_withdraw(struct layer *l, struct entry *e)
 {
-    OS_ASSERT(!e->opens && e->attributes.kind != FILE_DIRECTORY);
+    ASSERT(!e->opens && e->attributes.kind != FILE_DIRECTORY);
     stored_drop_copy(l, e);
     e->attributes = (struct file_attributes){0};
     e->removed = true;
@@ -348,7 +348,7 @@ err_t entry_remove(struct layer *l, struct entry *e)
 err_t entry_forget(struct layer *l, struct entry *e)
 {
     struct entry *hiding;
-    OS_ASSERT(e->offered && !e->first);
+    ASSERT(e->offered && !e->first);
     e->hides_ns = 0;
     const err_t err = prepare_leaving(e, &hiding);
     if (err)
@@ -381,7 +381,7 @@ void entry_revert(struct layer *l, struct entry *e)
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name)
 {
     struct entry *hiding, *replaced;
-    OS_ASSERT(entry_known(l, directory, name) != e);
+    ASSERT(entry_known(l, directory, name) != e);
     char *new_name = strdup(name);
     err_t err = prepare_leaving(e, &hiding);
     if (!err)
@@ -440,7 +440,7 @@ void layer_clear(struct layer *l)
 
 void layer_suspend(struct layer *l)
 {
-    OS_ASSERT(!l->badges && l->content);
+    ASSERT(!l->badges && l->content);
     const struct entry *tmp = entry_known(l, l->root, "tmp");
     for (struct entry *e = tmp ? tmp->first : NULL, *next; e; e = next) {
         next = e->next;
@@ -502,7 +502,7 @@ err_t layer_create_for(struct environment *environment, struct content *content,
 
 void layer_destroy(struct layer *l)
 {
-    OS_ASSERT(!l->badges);
+    ASSERT(!l->badges);
     stored_end(l);
     release_forgotten(l);
     for (struct entry *e = entry_of(hash_after(&l->entries, NULL)), *next; e; e = next) {

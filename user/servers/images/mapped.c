@@ -1,7 +1,7 @@
 /* The mapped files of images. Each is a sealed cache that all roots share, and that faults fill.
  *
  * `lock` guards the table and its entries, and is never held while /data is read. A listed file holds its image. */
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/pager.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -30,7 +30,7 @@ static handle_t budget;
 static err_t supply(const struct mapped_file *file, uint64_t offset)
 {
     uint64_t position;
-    OS_ASSERT(file->cache.holds && offset % PAGE_BYTES == 0 && offset < file->data.bytes);
+    ASSERT(file->cache.holds && offset % PAGE_BYTES == 0 && offset < file->data.bytes);
     if (os_cache_read(file->cache.memory, offset, &position, 1) == E_OK)
         return E_OK;
     erofs_extent(&file->data, offset, &position);

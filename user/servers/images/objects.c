@@ -5,7 +5,7 @@
  * object, so a worker that finds an object under `lock` can add its own. */
 #include "layer_events.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <stdlib.h>
 
 #define OPEN_FILES_MAX 16384u /* of one root */
@@ -106,7 +106,7 @@ void object_release(struct object *o)
     if (__atomic_sub_fetch(&o->holds, 1, __ATOMIC_ACQ_REL))
         return;
     os_mutex_lock(&l->mutex);
-    OS_ASSERT(l->badges > 0);
+    ASSERT(l->badges > 0);
     events_of_object(o, IN_CLOSE_NOWRITE);
     if (o->entry)
         entry_close(o->entry);

@@ -9,9 +9,9 @@
  * - The node's files are only read, with the rights of the layer's user. */
 #include "layer_events.h"
 
+#include <base/assert.h>
 #include <abi/saved.h>
 #include <base/format.h>
-#include <os/log.h>
 #include <string.h>
 
 /* A file in the node's /tmp. */
@@ -86,7 +86,7 @@ static err_t visit_sources(struct layer *l, struct entry *directory, name_visito
     char buffer[LAYER_PATH_BYTES], answer[FILE_READDIR_ENTRIES_MAX];
     handle_t opened;
     const char *path = entry_path(l, directory, buffer);
-    OS_ASSERT(path);
+    ASSERT(path);
     err_t err = names_open(l->names, DEADLINE_NEVER, OPEN_READ | OPEN_DIRECTORY, 0, path, &opened, NULL, NULL);
     if (err)
         return is_absent(err) ? E_OK : err;

@@ -2,6 +2,7 @@
  * are made with its creator's handle, so its files belong to that user, and nothing in it can act for the admin. */
 #include "layer.h"
 
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <abi/saved.h>
 #include <base/format.h>
@@ -10,7 +11,6 @@
 #include <idl/file.h>
 #include <idl/names.h>
 #include <idl/scratch.h>
-#include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -236,7 +236,7 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
 
 void stored_drop_copy(struct layer *l, struct entry *e)
 {
-    OS_ASSERT(e->stored);
+    ASSERT(e->stored);
     stored_unlink(l, e->stored);
     e->stored = 0;
 }

@@ -2,6 +2,7 @@
  *
  * A thread answers cluster.job_submit, job_list and job_kill, the job messages of release 0.1, which the kernel relays.
  * It acts as a client of the scheduler with each caller's permissions. Rows have that release's states and causes. */
+#include <base/assert.h>
 #include <abi/info.h>
 #include <control/submit.h>
 #include <jobs/ending.h>
@@ -39,7 +40,7 @@ static err_t submit(struct control *c, const struct question *q, struct answer *
     bool fits = sched_draft_add(&draft, SCHED_NAME, NAME) && sched_draft_add(&draft, SCHED_ARG, "sh") &&
                 sched_draft_add(&draft, SCHED_ARG, "-c") && sched_draft_add(&draft, SCHED_ARG, q->command) &&
                 sched_draft_add(&draft, SCHED_DIRECTORY, "/tmp");
-    OS_ASSERT(fits);
+    ASSERT(fits);
     err_t err = control_submission_verbatim(c, &draft, &s);
     if (!err)
         err = control_submit(c, s, &a->submitted);
@@ -217,7 +218,7 @@ err_t released_output(uint32_t classes, const struct jobs_output_in *in, struct 
              at < (const char *)part.runs + part.runs_length && query.offset >= part.start;) {
             struct log_run run = log_run_read(at);
             uint64_t skip = query.offset - part.start,
-                     count = earlier(run.bytes - skip, sizeof data - out->data_length);
+                     count = smaller(run.bytes - skip, sizeof data - out->data_length);
             memcpy(data + out->data_length, at + LOG_RUN_HEADER + skip, count);
             out->data_length += (uint32_t)count;
             query.offset += count;

@@ -6,6 +6,7 @@
  * threads of watch.c and standing.c only signal events. Events can merge, so their receiver reads the current state. */
 #pragma once
 
+#include <base/compare.h>
 #include <abi/cluster.h>
 #include <abi/roles.h>
 #include <idl/capture.h>
@@ -61,11 +62,6 @@ _Noreturn void server_restart(const char *why);
 static inline uint64_t now_ns(void)
 {
     return os_clock(CLOCK_ID_MONOTONIC_NS);
-}
-
-static inline uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* An account's environment and output are its own and the admins'. An account sees nobody else's. */

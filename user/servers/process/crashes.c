@@ -4,6 +4,7 @@
  * get its Process, and where the crashed program's memory limit does not apply. */
 #include "process.h"
 
+#include <base/assert.h>
 #include <abi/core.h>
 #include <base/format.h>
 #include <os/log.h>
@@ -74,7 +75,7 @@ void crash_noticed(struct child *c, uint32_t signal)
 void crash_partner_ended(struct child *ended)
 {
     struct child *other = ended->core_partner;
-    OS_ASSERT(other->core_partner == ended);
+    ASSERT(other->core_partner == ended);
     ended->core_partner = other->core_partner = NULL;
     if (ended->crash_signal) {
         os_control(other->process, OP_PROCESS_ALARM, os_deadline_ms(CLEAN_UP_MS), 0, 0, 0);

@@ -10,7 +10,7 @@
  * 5. The end of a first thread is reported when its process has ended, and after the ends of the other threads. */
 #include "debuggers.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/syscall.h>
 
 #define TRACEES_MAX         8192u
@@ -94,7 +94,7 @@ static void summon(struct tracee *t, uint32_t requests)
 
 static void resume(struct tracee *t, uint32_t mode, uint32_t signal)
 {
-    OS_ASSERT(t->state == TRACEE_STOPPED);
+    ASSERT(t->state == TRACEE_STOPPED);
     tracing_stop_reply(t->reply, E_OK,
                        &(struct tracing_stop_out){.settings = t->settings, .mode = mode, .signal = signal});
     t->reply = HANDLE_NONE;

@@ -1,4 +1,4 @@
-/* Invariants of lib/. They stay on in every build: a broken one means that the state can no longer be trusted, and
+/* Invariants of all of Shoal's code. They stay on in every build: a broken one means that the state can no longer be trusted, and
  * stopping is the one failure that consensus is built to survive. Never for input from outside. */
 #pragma once
 

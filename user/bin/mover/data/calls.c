@@ -1,4 +1,5 @@
 /* Small helpers for calls to the file server. */
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <abi/transfer.h>
 #include <stdarg.h>
@@ -118,7 +119,7 @@ void data_list(handle_t directory, bool (*visit)(const char *name, uint64_t inod
             uint32_t head[2]; /* its kind, and the length of its name */
             uint64_t inode;
             memcpy(head, at, sizeof head);
-            OS_ASSERT(head[1] < sizeof name);
+            ASSERT(head[1] < sizeof name);
             memcpy(name, at + sizeof head, head[1]);
             at += sizeof head + ((head[1] + 3) & ~3u);
             memcpy(&inode, at, sizeof inode);

@@ -1,5 +1,6 @@
 /* An undo touches no file that another program has locked, or has open to write or to lock. Neither changes the file,
  * so its token does not tell. The guards are parked locks, whose anchor is the directory JOURNAL.locks. */
+#include <base/assert.h>
 #include <abi/roles.h>
 
 #include "data.h"
@@ -30,7 +31,7 @@ void guards_begin(uint64_t journal)
 
 void guards_add(uint64_t inode, uint64_t token, enum touch touch)
 {
-    OS_ASSERT(anchor_path[0]); /* guards_begin() comes first */
+    ASSERT(anchor_path[0]); /* guards_begin() comes first */
     if (map_get(&guarded, inode, 0) > touch)
         return;
     map_set(&guarded, inode, 0, touch + 1);

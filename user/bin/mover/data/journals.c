@@ -2,6 +2,7 @@
  *
  * An undo has two parts. The first seals the journals and checks everything, and the second makes the changes. That one
  * is recorded in the task's next journal like any change of names, so it can be interrupted and repeated. */
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <base/crc32c.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ static void write_record(const char *path, uint32_t flags, struct change_record 
 {
     _Alignas(8) uint8_t bytes[sizeof record + STORE_PATH_MAX] = {0};
     handle_t file;
-    OS_ASSERT(record.bytes <= STORE_PATH_MAX);
+    ASSERT(record.bytes <= STORE_PATH_MAX);
     record.version = CHANGES_VERSION;
     record.checksum = crc32c(crc32c(0, &record.version, sizeof record - sizeof record.checksum), body, record.bytes);
     memcpy(bytes, &record, sizeof record);

@@ -1,5 +1,6 @@
 /* The folder that gets what an undo takes back: UNDONE_ROOT/JOB/rankRANK.N, with the paths of /data below it. Its
  * directories are the admin's, so nobody else can redirect a name in it. */
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <idl/quotas.h>
 #include <os/account_groups.h>
@@ -105,7 +106,7 @@ static uint64_t choose_path(const char *path, uint64_t inode, const char *suffix
 {
     struct file_attributes a;
     uint64_t directory = 0;
-    OS_ASSERT(folder[0]); /* or the path would be that of the original */
+    ASSERT(folder[0]); /* or the path would be that of the original */
     if (path[0] && strlen(folder) + strlen(path) + SUFFIX_BYTES_MAX < STORE_PATH_MAX &&
         strlen(strrchr(path, '/')) + SUFFIX_BYTES_MAX < NAME_BYTES) {
         snprintf(whole, STORE_PATH_MAX, "%s%s%s", folder, path, suffix);

@@ -1,6 +1,7 @@
 /* Reads the records of abi/changes.h into the plan. It keeps no file's bytes in memory, only where they are.
  *
  * Indexes are made here and never read from a journal. Each `earlier` is less than its own index, so all lists end. */
+#include <base/assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,7 +42,7 @@ static size_t chain_of(const struct change_name *change)
 static void read_name(uint64_t inode, const struct change_name *change)
 {
     const size_t index = chain_of(change);
-    OS_ASSERT(index < plan.chain_count);
+    ASSERT(index < plan.chain_count);
     struct chain *chain = &plan.chains[index];
     chain->inode = inode;
     if (!change->to.link) {
@@ -103,7 +104,7 @@ static void read_known_names(const struct change_record *r)
 static struct claimed *settled_file(uint64_t inode)
 {
     struct claimed *file = file_of(inode);
-    OS_ASSERT(file->settled_claim <= file->last_claim && file->last_claim <= plan.claim_count);
+    ASSERT(file->settled_claim <= file->last_claim && file->last_claim <= plan.claim_count);
     for (size_t at = file->last_claim; at > file->settled_claim; at = plan.claims[at - 1].earlier)
         if (!plan.claims[at - 1].has_failed)
             lower(file, plan.claims[at - 1].before.bytes);

@@ -5,6 +5,7 @@
  *   - Nothing is copied before the space is checked and the files are guarded.
  *   - Nothing is changed before the copies and the record CHANGE_UNDOING are durable.
  *   - A pending file has a claim to go back to, and a pending chain has a name that exists. */
+#include <base/assert.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <stdlib.h>
@@ -36,7 +37,7 @@ static void must_restore(err_t err)
 
 static const struct piece *piece_at(size_t index)
 {
-    OS_ASSERT(index <= plan.piece_count);
+    ASSERT(index <= plan.piece_count);
     return index ? &plan.pieces[index - 1] : NULL;
 }
 
@@ -109,7 +110,7 @@ static void restore_xattrs(const struct change_claim *before, handle_t handle)
     _Static_assert(offsetof(struct claim, before) == 0, "the cast");
     const struct piece *stored = &((const struct claim *)before)->xattrs;
     char set[XATTR_SET_MAX] = "";
-    OS_ASSERT(stored->bytes <= sizeof set);
+    ASSERT(stored->bytes <= sizeof set);
     if (stored->bytes)
         data_read(stored->journal, stored->stored_at, set, stored->bytes, "read a journal");
     must_restore(
@@ -118,12 +119,12 @@ static void restore_xattrs(const struct change_claim *before, handle_t handle)
 
 static void each_file(bool restores)
 {
-    OS_ASSERT(stage == (restores ? STAGE_CHANGING : STAGE_RESERVED));
+    ASSERT(stage == (restores ? STAGE_CHANGING : STAGE_RESERVED));
     EACH_FILE (file) {
         struct data_inode now;
         if (!file->is_pending || !data_describe(file->inode, !restores, &now))
             continue;
-        OS_ASSERT(file->first);
+        ASSERT(file->first);
         const handle_t handle = open_file(file);
         const bool is_regular = now.attributes.kind == FILE_REGULAR;
         if (is_regular && !restores)
@@ -184,8 +185,8 @@ static bool is_second_name(const struct chain *chain)
 /* False: another move has to come first. */
 static bool try_step(struct chain *chain)
 {
-    OS_ASSERT(stage == STAGE_CHANGING);
-    OS_ASSERT(chain->present && chain->present <= plan.name_count && chain->origin <= plan.name_count);
+    ASSERT(stage == STAGE_CHANGING);
+    ASSERT(chain->present && chain->present <= plan.name_count && chain->origin <= plan.name_count);
     err_t err = E_OK;
     if (chain->origin)
         err = move(chain, plan.names[chain->origin - 1].place.directory, plan.names[chain->origin - 1].text);

@@ -57,7 +57,7 @@ static struct archive_entry *own_entry(struct tar_writer *to, const char *name, 
 {
     struct archive_entry *entry = tar_writer_entry(to, name);
     archive_entry_set_mode(entry, mode);
-    archive_entry_set_mtime(entry, (time_t)least(writer.created_s, USTAR_TIME_MAX), 0);
+    archive_entry_set_mtime(entry, (time_t)smaller(writer.created_s, USTAR_TIME_MAX), 0);
     return entry;
 }
 
@@ -211,8 +211,8 @@ void archive_read(void *to, size_t bytes)
 static void skip(uint64_t bytes)
 {
     uint8_t block[4096];
-    for (; bytes; bytes -= least(bytes, sizeof block))
-        archive_read(block, least(bytes, sizeof block));
+    for (; bytes; bytes -= smaller(bytes, sizeof block))
+        archive_read(block, smaller(bytes, sizeof block));
 }
 
 static void get_index(void)

@@ -75,7 +75,7 @@ static uint32_t read_block(handle_t file, uint64_t offset, uint64_t bytes, struc
 /* Reads the start of the extent into `block`, and removes it from the extent. */
 static uint32_t take_block(handle_t file, struct transfer_extent *extent)
 {
-    const uint32_t wanted = (uint32_t)least(extent->bytes, BLOCK_BYTES);
+    const uint32_t wanted = (uint32_t)smaller(extent->bytes, BLOCK_BYTES);
     uint32_t count = read_block(file, extent->offset, wanted, &block);
     ASSERT(count <= wanted);
     if (!count) {
@@ -168,8 +168,8 @@ static void pack_differences(uint64_t inode, uint64_t offset, size_t bytes, size
 {
     const uint8_t *now = block.at, *before = old_block.at;
     for (size_t first = 0, end; first < bytes; first = end + GRAIN_BYTES) {
-        for (end = first; end < bytes; end = least(end + GRAIN_BYTES, bytes)) {
-            const size_t grain = least(GRAIN_BYTES, bytes - end);
+        for (end = first; end < bytes; end = smaller(end + GRAIN_BYTES, bytes)) {
+            const size_t grain = smaller(GRAIN_BYTES, bytes - end);
             if (end + grain <= old_bytes && memcmp(now + end, before + end, grain) == 0)
                 break;
         }

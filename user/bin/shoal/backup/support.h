@@ -3,6 +3,7 @@
 
 #include "../shoal.h"
 
+#include <base/compare.h>
 #include <abi/file.h>
 #include <abi/transfer.h>
 #include <base/hash_table.h>
@@ -14,11 +15,6 @@
 #define DIE(...)    exit(fail(__VA_ARGS__))
 #define DATA_CALL   data_server(), DEADLINE_NEVER
 #define BLOCK_BYTES 65536u
-
-static inline uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 struct bytes {
     uint8_t *at;

@@ -67,7 +67,7 @@ static void read_range(const struct record *r)
     if (stages && r->kind == RECORD_CUT)
         staging_cut(range.inode, range.offset);
     for (uint64_t done = 0; done < range.bytes; done += BLOCK_BYTES) {
-        const size_t bytes = least(range.bytes - done, BLOCK_BYTES);
+        const size_t bytes = smaller(range.bytes - done, BLOCK_BYTES);
         if (r->kind == RECORD_EXTENT)
             archive_read(block.at, bytes);
         else
@@ -89,7 +89,7 @@ static void read_record(const struct record *r)
     uint64_t checksum;
     switch (r->kind) {
     case RECORD_KEY:
-        archive_require(memchr(r + 1, 0, least(r->bytes, SHOAL_KEY_MAX + 1)));
+        archive_require(memchr(r + 1, 0, smaller(r->bytes, SHOAL_KEY_MAX + 1)));
         if (stages)
             item_set(&keys, archive_checksum(r + 1, r->bytes, label.volume), r + 1, r->bytes);
         break;

@@ -1,6 +1,6 @@
 #include "step_changes.h"
 
-#include <assert.h>
+#include <base/assert.h>
 #include <idl/file.h>
 #include <idl/inotify.h>
 #include <limits.h>
@@ -47,7 +47,7 @@ static err_t take_events(int queue)
 
 void step_changes_await(struct step_changes *c, uint64_t deadline)
 {
-    assert(c->names && c->path[0]);
+    ASSERT(c->names && c->path[0]);
     if (!c->is_open) {
         c->queue = open_watch(c);
         c->is_open = true;

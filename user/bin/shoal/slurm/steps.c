@@ -1,9 +1,9 @@
 /* Lists and signals steps. Those of a running job are in its table, and the earlier ones in /data. */
 #include "steps.h"
 
+#include <base/assert.h>
 #include <abi/file.h>
 #include <abi/mounts.h>
-#include <assert.h>
 #include <errno.h>
 #include <idl/process.h>
 #include <signal.h>
@@ -18,7 +18,7 @@ err_t slurm_names_of(uint32_t node, handle_t *names_out)
     static handle_t names[NODES_MAX + 1];
     static err_t errors[NODES_MAX + 1];
     handle_t service;
-    assert(node <= NODES_MAX);
+    ASSERT(node <= NODES_MAX);
     if (!names[node] && !errors[node] && !(errors[node] = node_processes(node, &service))) {
         errors[node] = process_names(service, os_deadline_ms(CALL_MS), &names[node]);
         os_handle_close(service);
@@ -157,7 +157,7 @@ static struct slurm_step step_of(const struct slurm_row *row, const struct step_
     static const enum slurm_state states[STEP_STATES] = {STATE_RUNNING,      STATE_COMPLETED, STATE_FAILED,
                                                          STATE_CANCELLED,    STATE_TIMEOUT,   STATE_NODE_FAIL,
                                                          STATE_OUT_OF_MEMORY};
-    assert(r->state < STEP_STATES);
+    ASSERT(r->state < STEP_STATES);
     struct slurm_step s = {.id = r->id,
                            .name = r->name,
                            .state = states[r->state],
@@ -196,7 +196,7 @@ void slurm_steps_each(const struct slurm_row *row, bool only_running, slurm_step
         add(&l.all, l.running.records[i]);
     step_list_merge(&l.all);
     for (size_t i = 0, next = 0; i < l.all.count && (!l.has_table || l.all.records[i].id < l.header.next_id); i++) {
-        assert(i == 0 || l.all.records[i - 1].id < l.all.records[i].id);
+        ASSERT(i == 0 || l.all.records[i - 1].id < l.all.records[i].id);
         const bool runs = next < l.running.count && l.running.records[next].id == l.all.records[i].id;
         const struct slurm_step step =
             runs ? step_of(row, &l.running.records[next++], false)

@@ -7,6 +7,7 @@ void os_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Says why and where (addresses for the symbol table), then ends the process. For our own bugs only. */
 _Noreturn void os_panic(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* The SDK has released this macro. Shoal's own code uses ASSERT of <base/assert.h>. */
 #define OS_ASSERT(condition)                                                                                           \
     do {                                                                                                               \
         if (!(condition))                                                                                              \

@@ -2,11 +2,11 @@
 #include "access.h"
 #include "http.h"
 
+#include <base/assert.h>
 #include <abi/system_keys.h>
 #include <cJSON.h>
 #include <ctype.h>
 #include <errno.h>
-#include <os/log.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 bool refuse(struct exchange *x, int status, const char *format, ...)
 {
     va_list arguments;
-    OS_ASSERT(status >= 400);
+    ASSERT(status >= 400);
     va_start(arguments, format);
     vsnprintf(x->error, sizeof x->error, format, arguments);
     va_end(arguments);

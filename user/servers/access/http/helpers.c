@@ -2,7 +2,7 @@
  * the other. A pool points into the holders' exchanges, so each must release its place before it ends. */
 #include "http.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <pthread.h>
 
 enum { POOL = 16 };
@@ -17,7 +17,7 @@ bool helper_reserve(struct exchange *x)
     uint32_t own = 0, most = is_admin ? POOL : POOL / 2;
     pthread_mutex_lock(&lock);
     for (uint32_t i = 0; i < POOL; i++) {
-        OS_ASSERT(pool[i] != &x->who);
+        ASSERT(pool[i] != &x->who);
         unused = pool[i] ? unused : &pool[i];
         own += pool[i] && pool[i]->account == x->who.account;
     }

@@ -1,8 +1,8 @@
 /* Feeds http-parser and enforces the limits on a request's size and time. */
 #include "request.h"
 
+#include <base/assert.h>
 #include <limits.h>
-#include <os/log.h>
 #include <string.h>
 
 #define IDLE_LIMIT_MS 75000u /* longer than Prometheus's default scrape interval */
@@ -51,7 +51,7 @@ static int on_header_value(http_parser *parser, const char *at, size_t bytes)
 static int on_body(http_parser *parser, const char *at, size_t bytes)
 {
     struct incoming *request = &((struct connection *)parser->data)->request;
-    OS_ASSERT(request->part && request->part_bytes + bytes <= PART_BYTES);
+    ASSERT(request->part && request->part_bytes + bytes <= PART_BYTES);
     memcpy(request->part + request->part_bytes, at, bytes);
     request->part_bytes += bytes;
     return 0;

@@ -2,7 +2,7 @@
  * it then fails, the connection is closed before the last chunk, which clients report as an error. */
 #include "request.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,7 +39,7 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
 {
     char head[1024], framing[48] = "", extra[sizeof x->missing + 32];
     struct outgoing *out = &c->response;
-    OS_ASSERT(!out->has_head);
+    ASSERT(!out->has_head);
     out->has_head = true;
     out->chunked = !length && c->parser.http_minor > 0;
     out->keep = c->request.complete && http_should_keep_alive(&c->parser) && (length || out->chunked);
@@ -50,7 +50,7 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
                  x->status, http_status_str((enum http_status)x->status), x->type,
                  out->chunked ? "Transfer-Encoding: chunked\r\n" : framing, out->keep ? "keep-alive" : "close",
                  extra_header(x, extra, sizeof extra));
-    OS_ASSERT(bytes < (int)sizeof head);
+    ASSERT(bytes < (int)sizeof head);
     metrics_count_response(x->status);
     transmit(c, head, (size_t)bytes);
 }
@@ -58,7 +58,7 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
 static bool send_part(struct connection *c, const char *bytes, size_t count)
 {
     char size[24];
-    OS_ASSERT(c->response.has_head);
+    ASSERT(c->response.has_head);
     if (!count || c->parser.method == HTTP_HEAD)
         return !c->response.broken;
     c->response.sent_bytes += count;

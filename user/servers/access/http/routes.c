@@ -3,6 +3,7 @@
 #include "connection.h"
 #include "http.h"
 #include "rate.h"
+#include <base/assert.h>
 #include <control/events.h>
 
 #include <os/log.h>
@@ -168,7 +169,7 @@ static bool matches(const char *pattern, const char *path)
 
 void route_handle(struct exchange *x, uint32_t route_index)
 {
-    OS_ASSERT(route_index < COUNT_OF(routes));
+    ASSERT(route_index < COUNT_OF(routes));
     x->method = routes[route_index].method; /* a worker has no other */
     control_open(&x->control, x->cluster, shoal_in_ms(CONTROL_LIMIT_MS));
     routes[route_index].handle(x);
@@ -221,7 +222,7 @@ static void follow(struct exchange *x, const struct route *r)
         (r->needs & TOKEN && !authenticate(x)) || (may_be_large && !body_collect(x, JOB_BODY_BYTES_MAX)) ||
         !query_check(x, r->parameters) || !decode_name(x, r))
         return;
-    OS_ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
+    ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
     if (x->who.expires_s && !serves_dashboard(r))
         refuse(x, 403, "a dashboard link does not allow this; create a token with `access add-token`");
     else if ((r->needs & QUORUM) == QUORUM && !has_quorum())

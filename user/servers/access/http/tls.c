@@ -2,10 +2,10 @@
 #include "tls.h"
 #include "certificate.h"
 
+#include <base/assert.h>
 #include <abi/file.h>
 #include <idl/file.h>
 #include <idl/socket.h>
-#include <os/log.h>
 #include <os/syscall.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -28,7 +28,7 @@ static struct tls_identity *current;
 /* The caller holds the lock. `current` counts as a user. */
 static void identity_release(struct tls_identity *identity)
 {
-    OS_ASSERT(!identity || identity->users > 0);
+    ASSERT(!identity || identity->users > 0);
     if (!identity || --identity->users)
         return;
     mbedtls_ssl_config_free(&identity->configuration);

@@ -10,7 +10,7 @@
 #include "access.h"
 #include "http.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/syscall.h>
 #include <poll.h>
 #include <shoal/fd.h>
@@ -141,7 +141,7 @@ void worker_run(struct exchange *x, uint32_t route_index)
 {
     struct worker w = {.to = -1, .from = -1};
     struct order order = {route_index, (uint32_t)(x->query - x->url), (uint32_t)x->body_bytes, "", ""};
-    OS_ASSERT(order.query_at <= URL_BYTES_MAX && x->body_bytes <= JOB_BODY_BYTES_MAX);
+    ASSERT(order.query_at <= URL_BYTES_MAX && x->body_bytes <= JOB_BODY_BYTES_MAX);
     memcpy(order.url, x->url, sizeof order.url);
     memcpy(order.name, x->name, sizeof order.name);
     if (helper_reserve(x) && succeeded(x, start(&w, &x->who))) {

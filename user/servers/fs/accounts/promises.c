@@ -25,7 +25,7 @@
 
 static uint64_t minus(uint64_t a, uint64_t b)
 {
-    return a - min64(a, b);
+    return a - smaller(a, b);
 }
 
 static bool has_promises(const struct fs *fs)
@@ -45,10 +45,10 @@ static uint64_t square_root(uint64_t square)
  * but at random, so a store can get more than its share. At worst it gets all. */
 static uint64_t bytes_until_full(const struct fs_store_row *row, uint64_t total_bytes)
 {
-    const double share = (double)row->total_bytes / (double)max64(total_bytes, row->total_bytes);
+    const double share = (double)row->total_bytes / (double)larger(total_bytes, row->total_bytes);
     const uint64_t variance = (uint64_t)((1 - share) * (double)row->free_bytes / CHUNK_BYTES);
     const uint64_t margin = DEVIATIONS * (square_root(variance) + 1) * CHUNK_BYTES;
-    return max64(row->free_bytes, (uint64_t)((double)minus(row->free_bytes, margin) / share));
+    return larger(row->free_bytes, (uint64_t)((double)minus(row->free_bytes, margin) / share));
 }
 
 /* The fullest store decides. */
@@ -62,8 +62,8 @@ static void read_space(struct fs *fs)
         if (row->state != FS_STORE_UP || !row->total_bytes)
             continue;
         const double free_part = (double)row->free_bytes / (double)row->total_bytes;
-        status.free_bytes = min64(status.free_bytes, (uint64_t)(free_part * (double)status.total_bytes));
-        status.free_bytes = min64(status.free_bytes, bytes_until_full(row, status.total_bytes));
+        status.free_bytes = smaller(status.free_bytes, (uint64_t)(free_part * (double)status.total_bytes));
+        status.free_bytes = smaller(status.free_bytes, bytes_until_full(row, status.total_bytes));
     }
     array_free(&rows);
     uint64_t taken = unsettled + fs->files.pinned_blocks * CHUNK_BYTES;
@@ -142,7 +142,7 @@ err_t promise_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_l
     const err_t of_quota = is_limited ? quota_admit_bytes(file, more) : E_OK;
     mutex_unlock(&fs->space.promising);
     TRY(of_quota ? of_quota : of_space);
-    fs->space.spent_bytes = max64(fs->space.spent_bytes, more); /* a reading may have missed it meanwhile */
+    fs->space.spent_bytes = larger(fs->space.spent_bytes, more); /* a reading may have missed it meanwhile */
     fs->space.promising_files += !file->promise.opener;
     file->promise.opener = opener;
     file->promise.allocated_bytes = file_allocated_bytes(file) + bytes;

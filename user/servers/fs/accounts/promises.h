@@ -16,5 +16,5 @@ void promise_end(struct file *file);
 static inline uint64_t promise_left(const struct file *file)
 {
     const uint64_t target = file->promise.allocated_bytes;
-    return target ? target - min64(target, file_allocated_bytes(file)) : 0;
+    return target ? target - smaller(target, file_allocated_bytes(file)) : 0;
 }

@@ -104,7 +104,7 @@ static bool pays_for(const struct payer *p, const struct file *file)
 static uint64_t uncounted_bytes(const struct file *file)
 {
     const uint64_t counted = inode_attributes(&file->inode).allocated_bytes + file->swapping_bytes;
-    return max64(file_allocated_bytes(file) + promise_left(file), counted) - counted;
+    return larger(file_allocated_bytes(file) + promise_left(file), counted) - counted;
 }
 
 static void read_usage(struct fs *fs, struct payer *p)
@@ -145,8 +145,8 @@ static bool renew_share(struct fs *fs, struct payer *p, const uint64_t wanted[QU
     for (read_usage(fs, p); !p->is_known && may_wait(fs); read_usage(fs, p))
         pause_for(FIRST_POLL);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
-        const uint64_t left = p->limits[i] - min64(p->limits[i], p->used[i]);
-        p->share[i] = min64(left, max64(wanted[i], left / (members_hosts(&fs->ring->current) + 1)));
+        const uint64_t left = p->limits[i] - smaller(p->limits[i], p->used[i]);
+        p->share[i] = smaller(left, larger(wanted[i], left / (members_hosts(&fs->ring->current) + 1)));
     }
     p->share_until = host_now() + SHARE_LIFETIME;
     return covers(p->share, wanted);

@@ -39,7 +39,7 @@ void charges_add(struct array *charges, struct charge more)
         return;
     }
     array_insert(charges, at * sizeof more, SLICE_OF(more));
-    charges->bytes = min64(charges->bytes, CHARGES_MAX * sizeof more);
+    charges->bytes = smaller(charges->bytes, CHARGES_MAX * sizeof more);
 }
 
 static bool can_do_without(const struct members *members, struct slice absent)
@@ -47,7 +47,7 @@ static bool can_do_without(const struct members *members, struct slice absent)
     bool marked[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < members->count; i++)
         marked[i] = ids_contain(absent, members->at[i].store);
-    return members_overlap(members, marked) < min64(members_replicas(members), 2);
+    return members_overlap(members, marked) < smaller(members_replicas(members), 2);
 }
 
 struct question {

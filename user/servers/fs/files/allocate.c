@@ -46,7 +46,7 @@ static err_t measure(struct file *file, void *context)
         holes -= holes && block->fills_hole && first <= block->index && block->index <= last;
     }
     need->bytes =
-        file_allocated_with(file, max64(file->inode.fields.bytes, range->end), holes) - file_allocated_bytes(file);
+        file_allocated_with(file, larger(file->inode.fields.bytes, range->end), holes) - file_allocated_bytes(file);
     return E_OK;
 }
 
@@ -59,7 +59,7 @@ static err_t begin(const struct opener *o, const struct vfs_allocation *range)
     if (range->offset >= file->promise.end)
         need.bytes += promise_left(file);
     TRY(promise_make(file, o->id, need.bytes, o->is_limited));
-    file->promise.end = max64(file->promise.end, range->end);
+    file->promise.end = larger(file->promise.end, range->end);
     file->allocation =
         (struct allocation){o->id, range->offset, range->end, file->inode.fields.bytes, file->inode.fields.modified_ns};
     return E_OK;
@@ -93,7 +93,7 @@ static void end_filling(const struct opener *o, const struct step *s, err_t err,
 
 static err_t choose_filled(struct file *file, struct step *s, uint64_t offset, uint64_t end)
 {
-    s->next = end = min64(end, offset - offset % CHUNK_BYTES + VFS_ALLOCATE_STEP);
+    s->next = end = smaller(end, offset - offset % CHUNK_BYTES + VFS_ALLOCATE_STEP);
     if (s->is_limited)
         TRY(quota_admit_write(file, offset, end - offset));
     for (uint64_t index = offset / CHUNK_BYTES, chunk; index * CHUNK_BYTES < end; index++) {
@@ -113,11 +113,11 @@ static err_t choose_punched(struct file *file, struct step *s, uint64_t offset, 
             s->next = s->range->end;
             break;
         }
-        const uint64_t start = index * CHUNK_BYTES, from = max64(offset, start);
-        s->next = min64(end, start + CHUNK_BYTES);
+        const uint64_t start = index * CHUNK_BYTES, from = larger(offset, start);
+        s->next = smaller(end, start + CHUNK_BYTES);
         s->cleared[s->cleared_count].offset = from;
         s->cleared[s->cleared_count++].bytes = s->next - from;
-        if (from == start && s->next == min64(file->inode.fields.bytes, start + CHUNK_BYTES) && !file->inode.data.bytes)
+        if (from == start && s->next == smaller(file->inode.fields.bytes, start + CHUNK_BYTES) && !file->inode.data.bytes)
             blocks_get(file, index)->fate = BLOCK_PUNCHED;
         else
             TRY(blocks_write(file, from, (struct slice){s->zeros, s->next - from}, false));

@@ -108,8 +108,8 @@ void blocks_committed(struct file *file)
 
 uint64_t file_allocated_with(const struct file *file, uint64_t size, uint64_t chunks)
 {
-    return max64(inode_attributes(&file->inode).allocated_bytes + file->appended.bytes,
-                 min64(size, (file->inode.fields.chunks + file->counts.holes + chunks) * CHUNK_BYTES));
+    return larger(inode_attributes(&file->inode).allocated_bytes + file->appended.bytes,
+                 smaller(size, (file->inode.fields.chunks + file->counts.holes + chunks) * CHUNK_BYTES));
 }
 
 uint64_t file_allocated_bytes(const struct file *file)
@@ -124,7 +124,7 @@ uint64_t file_growth(const struct file *file, uint64_t offset, size_t bytes)
     uint64_t holes = 0;
     for (uint64_t index = offset / CHUNK_BYTES; index * CHUNK_BYTES < offset + bytes; index++)
         holes += !blocks_find(file, index) && is_hole(file, index);
-    const uint64_t size = max64(file_size(file, &file->inode), offset + bytes);
+    const uint64_t size = larger(file_size(file, &file->inode), offset + bytes);
     return file_allocated_with(file, size, holes) - file_allocated_bytes(file);
 }
 
@@ -143,8 +143,8 @@ static struct byte_range fill(struct block *block, uint32_t start, struct slice 
         end--;
     size_t first = end;
     for (; first > 0 && ranges[first - 1].end >= start; first--)
-        merged = (struct byte_range){(uint32_t)min64(ranges[first - 1].start, merged.start),
-                                     (uint32_t)max64(ranges[first - 1].end, merged.end)};
+        merged = (struct byte_range){(uint32_t)smaller(ranges[first - 1].start, merged.start),
+                                     (uint32_t)larger(ranges[first - 1].end, merged.end)};
     if (first < end)
         memmove(ranges + first, ranges + end, (count - end) * sizeof merged);
     block->ranges.bytes -= (end - first) * sizeof merged;
@@ -155,7 +155,7 @@ static struct byte_range fill(struct block *block, uint32_t start, struct slice 
 void block_fill(struct file *file, struct block *block, uint64_t offset, struct slice data)
 {
     ASSERT(!block->chunk && offset / CHUNK_BYTES == block->index);
-    file->end = max64(file->end, offset + data.bytes);
+    file->end = larger(file->end, offset + data.bytes);
     fill(mark_changed(file, block), offset % CHUNK_BYTES, data);
 }
 
@@ -207,11 +207,11 @@ err_t blocks_upload_again(struct file *file)
 
 err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload)
 {
-    file->end = max64(file->end, offset + data.bytes);
+    file->end = larger(file->end, offset + data.bytes);
     while (data.bytes) {
         struct block *block = mark_changed(file, blocks_enter(file, offset / CHUNK_BYTES));
         uint32_t start = offset % CHUNK_BYTES;
-        struct slice part = {data.at, min64(data.bytes, CHUNK_BYTES - start)};
+        struct slice part = {data.at, smaller(data.bytes, CHUNK_BYTES - start)};
         if (block->chunk)
             TRY(take_back(file, block));
         if (upload && part.bytes == CHUNK_BYTES)
@@ -243,7 +243,7 @@ void block_overlay(const struct block *block, size_t start, uint8_t *to, size_t 
 {
     const struct slice ranges = ranges_from(block, start);
     EACH (const struct byte_range, range, ranges) {
-        size_t from = max64(range->start, start), end = min64(range->end, start + bytes);
+        size_t from = larger(range->start, start), end = smaller(range->end, start + bytes);
         if (from >= end)
             break;
         memcpy(to + (from - start), (const uint8_t *)block->data.at + from, end - from);
@@ -269,7 +269,7 @@ static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t
         return err;
     }
     struct slice base = slice_from(!chunk && index == 0 ? file->inode.data : chunk_data(chunk), start);
-    size_t present = min64(base.bytes, bytes);
+    size_t present = smaller(base.bytes, bytes);
     memcpy(to, base.at, present);
     memset(to + present, 0, bytes - present);
     patches_apply(delta_patches(delta), offset, to, bytes);
@@ -285,7 +285,7 @@ static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t
 err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
 {
     for (size_t part; bytes; bytes -= part, offset += part, to += part) {
-        part = min64(bytes, CHUNK_BYTES - offset % CHUNK_BYTES);
+        part = smaller(bytes, CHUNK_BYTES - offset % CHUNK_BYTES);
         TRY(read_block(file, offset / CHUNK_BYTES, offset % CHUNK_BYTES, to, part));
     }
     return E_OK;
@@ -301,7 +301,7 @@ static void adapt_read_ahead(struct file *file)
 {
     const uint64_t now = host_now();
     const uint64_t wanted = now - file->ahead_at < READ_AHEAD_TIME ? 2 * file->ahead : file->ahead / 2;
-    file->ahead = max64(min64(wanted, uploads_max() / 2), READ_AHEAD_MIN);
+    file->ahead = larger(smaller(wanted, uploads_max() / 2), READ_AHEAD_MIN);
     file->ahead_at = now;
 }
 
@@ -311,7 +311,7 @@ void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes)
     bool sequential = offset && offset == file->read_end && offset + bytes > CHUNK_BYTES / 2;
     file->read_end = offset + bytes;
     uint64_t next = (file->read_end + CHUNK_BYTES - 1) / CHUNK_BYTES, id;
-    file->prefetched_end = sequential ? max64(file->prefetched_end, next) : 0;
+    file->prefetched_end = sequential ? larger(file->prefetched_end, next) : 0;
     if (!sequential)
         file->ahead = 0;
     if (!sequential || file->prefetched_end > next + file->ahead / 2)
@@ -353,7 +353,7 @@ err_t blocks_skip_holes(const struct file *file, uint64_t *index)
     uint64_t found = leaf.chunk ? leaf.index : UINT64_MAX;
     for (uint64_t at; patches_next(&patches, &at, &data);)
         if (at / CHUNK_BYTES >= *index)
-            found = min64(found, at / CHUNK_BYTES);
+            found = smaller(found, at / CHUNK_BYTES);
     *index = found;
     return E_OK;
 }

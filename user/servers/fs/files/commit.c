@@ -60,7 +60,7 @@ static err_t check_fences(const struct file *file, const struct commit *commit, 
 static err_t swap_contents(struct file *file, const struct inode *next, struct terms terms)
 {
     const uint64_t before = inode_attributes(&file->inode).allocated_bytes;
-    file->swapping_bytes = max64(inode_attributes(next).allocated_bytes, before) - before;
+    file->swapping_bytes = larger(inode_attributes(next).allocated_bytes, before) - before;
     const err_t err = file_swap(file, next, terms);
     file->swapping_bytes = 0;
     if (!err)

@@ -117,7 +117,7 @@ err_t file_refresh(struct file *file)
 
 uint64_t file_size(const struct file *file, const struct inode *committed)
 {
-    return max64(committed->fields.bytes + file->appended.bytes, file->end);
+    return larger(committed->fields.bytes + file->appended.bytes, file->end);
 }
 
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context)

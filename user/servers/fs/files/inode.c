@@ -157,7 +157,7 @@ struct file_attributes inode_attributes(const struct inode *inode)
                                     .inode = inode->value->id,
                                     .bytes = f->bytes,
                                     .allocated_bytes = inode->data.bytes +
-                                                       min64(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
+                                                       smaller(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
                                     .accessed_ns = f->accessed_ns,
                                     .modified_ns = f->modified_ns,
                                     .changed_ns = f->changed_ns};

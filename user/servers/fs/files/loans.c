@@ -245,7 +245,7 @@ struct buffer *loans_answer(struct fs *fs, struct slice recalls)
         for (struct loan *loan = fs->files.loans; loan; loan = loan->next) {
             if (loan->file->id != recall->inode)
                 continue;
-            loan->recalled_below = max64(loan->recalled_below, recall->below_version);
+            loan->recalled_below = larger(loan->recalled_below, recall->below_version);
             is_lent |= loan->state.inode.value->history.version < recall->below_version;
         }
         if (is_lent)

@@ -284,7 +284,7 @@ err_t locks_set(struct file *file, struct range_lock lock, uint64_t task)
     EACH (const struct range_lock, held, file->locks) {
         carve(&change.kept, *held, &change.wanted);
     }
-    size_t foreign = file->inode.locks.bytes - min64(file->inode.locks.bytes, file->locks.bytes);
+    size_t foreign = file->inode.locks.bytes - smaller(file->inode.locks.bytes, file->locks.bytes);
     if (change.kept.bytes <= file->locks.bytes || lock.type != FILE_UNLOCKED ||
         foreign + change.kept.bytes <= LOCKS_MAX * sizeof lock)
         return publish(file, &change);
@@ -375,8 +375,8 @@ static err_t try_save(struct file *file, void *context)
         count.first = UINT64_MAX;
     EACH (const struct range_lock, own, file->locks) {
         if (own->opener == s->opener) {
-            count.first = min64(count.first, own->first);
-            count.last = max64(count.last, own->last);
+            count.first = smaller(count.first, own->first);
+            count.last = larger(count.last, own->last);
         }
     }
     if (count.task != s->task)

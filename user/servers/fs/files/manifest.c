@@ -52,7 +52,7 @@ static err_t make_delta(struct file *file, const struct block *block, size_t blo
     for (uint64_t at; patches_next(&rest, &at, &data);)
         if (at / CHUNK_BYTES == block->index)
             patches_add(&patches, at, data);
-    if (add_writes(block, &patches, min64(DELTA_BYTES_MAX - sizeof base, block_bytes / 4))) {
+    if (add_writes(block, &patches, smaller(DELTA_BYTES_MAX - sizeof base, block_bytes / 4))) {
         array_add(delta, SLICE_OF(base));
         array_add(delta, array_slice(&patches));
     }
@@ -71,7 +71,7 @@ static err_t add_leaf(struct file *file, const struct block *block, bool may_pat
         array_add(&change->leaves, SLICE_OF(leaf));
         return E_OK;
     }
-    size_t bytes = min64(change->inode->fields.bytes - offset, CHUNK_BYTES);
+    size_t bytes = smaller(change->inode->fields.bytes - offset, CHUNK_BYTES);
     const struct byte_range whole = {0, CHUNK_BYTES};
     if (slices_equal(array_slice(&block->ranges), SLICE_OF(whole))) /* the old chunk need not be read */
         leaf.chunk = tree_change_upload(change, 0, block->index, array_slice(&block->data));

@@ -70,7 +70,7 @@ static uint16_t page_bit(uint64_t offset)
 /* From the offset to the end of its page or of the file. */
 static size_t rest_of_page(const struct mapping *m, uint64_t offset)
 {
-    return min64(m->bytes - offset, PAGE_BYTES - offset % PAGE_BYTES);
+    return smaller(m->bytes - offset, PAGE_BYTES - offset % PAGE_BYTES);
 }
 
 static bool is_pinned(const struct file *file, uint64_t offset)
@@ -146,7 +146,7 @@ static bool get_pair(const struct file *file, uint64_t offset, size_t bytes, str
 static void show(const struct file *file, uint64_t offset, struct slice data)
 {
     for (struct slice part; data.bytes; offset += part.bytes, data = slice_from(data, part.bytes)) {
-        part = (struct slice){data.at, min64(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
+        part = (struct slice){data.at, smaller(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
         if (host_pages_write(file->mapping->cache, offset, part) && is_pinned(file, offset)) {
             put(file->mapping->baseline, offset, part);
             end_doubts(blocks_find(file, offset / CHUNK_BYTES), offset, part.bytes);
@@ -173,7 +173,7 @@ static void forget_pages_from(struct file *file, uint64_t offset)
 static err_t resize(struct file *file, uint64_t bytes)
 {
     struct mapping *m = file->mapping;
-    const uint64_t kept = min64(bytes, m->bytes);
+    const uint64_t kept = smaller(bytes, m->bytes);
     if (bytes == m->bytes)
         return E_OK;
     if (bytes > m->bytes) /* the baseline is never the shorter one */
@@ -223,7 +223,7 @@ static err_t update_pages(struct file *file)
 
 static uint64_t mappable_bytes(const struct file *file)
 {
-    return min64(file_size(file, &file->inode), MEMORY_BYTES_BOUND);
+    return smaller(file_size(file, &file->inode), MEMORY_BYTES_BOUND);
 }
 
 /* A truncation that arrives from elsewhere may be older than the stores that it cuts off, so their writers are told. */
@@ -252,7 +252,7 @@ err_t mapping_catch_up(struct file *file)
         TRY(follow_size(file));
         const err_t err = m->seen != changes || m->bytes > before ? update_pages(file) : E_OK;
         if (err) {
-            (void)resize(file, min64(before, m->bytes)); /* what was not loaded must not read as zero */
+            (void)resize(file, smaller(before, m->bytes)); /* what was not loaded must not read as zero */
             return err;
         }
         m->seen = changes;
@@ -269,9 +269,9 @@ void mapping_written(struct file *file, uint64_t offset, struct slice data)
     const struct mapping *m = file->mapping;
     if (!m)
         return;
-    (void)resize(file, max64(m->bytes, min64(offset + data.bytes, MEMORY_BYTES_BOUND)));
+    (void)resize(file, larger(m->bytes, smaller(offset + data.bytes, MEMORY_BYTES_BOUND)));
     if (offset < m->bytes)
-        show(file, offset, (struct slice){data.at, min64(data.bytes, m->bytes - offset)});
+        show(file, offset, (struct slice){data.at, smaller(data.bytes, m->bytes - offset)});
 }
 
 void mapping_resized(struct file *file, bool is_truncation)
@@ -288,9 +288,9 @@ void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, s
     const struct mapping *m = file->mapping;
     if (!file->counts.pinned)
         return;
-    for (uint64_t at = offset, end = min64(offset + bytes, m->bytes), part; at < end; at += part) {
+    for (uint64_t at = offset, end = smaller(offset + bytes, m->bytes), part; at < end; at += part) {
         struct page_pair pair;
-        part = min64(end - at, rest_of_page(m, at));
+        part = smaller(end - at, rest_of_page(m, at));
         if (!is_pinned(file, at) || !get_pair(file, at, part, &pair))
             continue;
         for (size_t i = 0; i < part; i++)
@@ -304,7 +304,7 @@ bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t las
     struct page_pair pair;
     EACH (const struct block, block, file->blocks) {
         EACH_PAGE (at, block, block->pinned) {
-            const uint64_t from = max64(at, first), to = min64(at + rest_of_page(file->mapping, at) - 1, last);
+            const uint64_t from = larger(at, first), to = smaller(at + rest_of_page(file->mapping, at) - 1, last);
             if (from <= to && get_pair(file, from, to - from + 1, &pair))
                 return true;
         }
@@ -486,7 +486,7 @@ static void clean_if_due(struct file *file)
 static err_t supply_block(struct file *file, uint64_t offset)
 {
     const struct mapping *m = file->mapping;
-    const uint64_t start = offset - offset % CHUNK_BYTES, bytes = min64(m->bytes - start, CHUNK_BYTES);
+    const uint64_t start = offset - offset % CHUNK_BYTES, bytes = smaller(m->bytes - start, CHUNK_BYTES);
     void *block = host_resize(NULL, bytes);
     err_t err = file_read_range(file, start, block, bytes);
     if (!err)
@@ -716,8 +716,8 @@ err_t mapping_open(const struct opener *o, const struct mapping_request *request
         TRY(set_origin(file, request->origin, is_used && !request->is_alone));
     if (request->stores || (o->flags & OPEN_WRITE && !m->has_stores))
         m->is_limited = o->is_limited;
-    m->low = is_used ? min64(request->low, m->low) : request->low;
-    m->high = is_used ? max64(request->high, m->high) : request->high;
+    m->low = is_used ? smaller(request->low, m->low) : request->low;
+    m->high = is_used ? larger(request->high, m->high) : request->high;
     m->has_stores |= request->stores;
     mapping_note(file, false);
     return E_OK;

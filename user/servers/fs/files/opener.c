@@ -123,7 +123,7 @@ static err_t try_read(struct file *file, void *context)
     if (locks_lost(file))
         return E_STALE_FENCE;
     uint64_t size = file_size(file, &file->inode);
-    r->count = r->offset < size ? (uint32_t)min64(r->bytes, size - r->offset) : 0;
+    r->count = r->offset < size ? (uint32_t)smaller(r->bytes, size - r->offset) : 0;
     return blocks_read(file, r->offset, r->to, r->count);
 }
 
@@ -227,14 +227,14 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
 {
     struct file_attributes attributes = inode_attributes(inode);
     if (file && file->commit_at) {
-        attributes.bytes = max64(attributes.bytes, file_size(file, &file->inode));
+        attributes.bytes = larger(attributes.bytes, file_size(file, &file->inode));
         attributes.modified_ns = attributes.changed_ns = file->written_ns;
         if (file->origin.clears_set_ids)
             attributes.mode = vfs_without_set_ids(attributes.mode);
     }
     if (file && (file->commit_at || file->blocks.bytes))
         attributes.allocated_bytes =
-            min64(max64(attributes.allocated_bytes, file_allocated_bytes(file)), attributes.bytes);
+            smaller(larger(attributes.allocated_bytes, file_allocated_bytes(file)), attributes.bytes);
     if (attributes.kind == FILE_DIRECTORY)
         attributes.links = directory_count_links(fs, inode);
     return attributes;

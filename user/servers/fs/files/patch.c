@@ -40,7 +40,7 @@ void patches_apply(struct slice patches, uint64_t offset, uint8_t *to, size_t by
 {
     struct slice data;
     for (uint64_t at; patches_next(&patches, &at, &data);) {
-        uint64_t from = max64(at, offset), end = min64(at + data.bytes, offset + bytes);
+        uint64_t from = larger(at, offset), end = smaller(at + data.bytes, offset + bytes);
         if (from < end)
             memcpy(to + (from - offset), (const uint8_t *)data.at + (from - at), end - from);
     }

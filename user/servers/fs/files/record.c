@@ -66,7 +66,7 @@ static struct slice outcome_of_intent(const struct value *value, bool committed)
     struct slice both = slice_from(value->stored, sizeof *intent);
     if (intent->old_bytes == CARRIED)
         return both;
-    struct slice old = {both.at, min64(intent->old_bytes, both.bytes)};
+    struct slice old = {both.at, smaller(intent->old_bytes, both.bytes)};
     return committed ? slice_from(both, old.bytes) : old;
 }
 

@@ -140,7 +140,7 @@ err_t tree_change_apply(struct tree_change *change)
     TRY(rewrite_ids(change, &change->roots, inode->fields.level, 0, &leaves));
     ASSERT(!leaves.bytes);
     inode->roots = array_slice(&change->roots);
-    inode->fields.chunks = min64(inode->fields.chunks, change->cut);
+    inode->fields.chunks = smaller(inode->fields.chunks, change->cut);
     if (!inode->roots.bytes)
         inode->fields.chunks = inode->fields.level = 0;
     return uploads_wait(change->fs, &change->uploads);

@@ -28,7 +28,7 @@ static err_t try_xattr(struct file *file, void *context)
         return E_OK;
     if (!fs_has_level(file->fs, LEVEL_XATTRS))
         return E_NOT_SUPPORTED;
-    const size_t growth = next.xattrs.bytes - min64(next.xattrs.bytes, file->inode.xattrs.bytes);
+    const size_t growth = next.xattrs.bytes - smaller(next.xattrs.bytes, file->inode.xattrs.bytes);
     if (growth && r->opener->is_limited)
         TRY(quota_admit_bytes(file, growth));
     next.fields.changed_ns = host_calendar_time();

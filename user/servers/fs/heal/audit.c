@@ -13,8 +13,8 @@
 void audit_take_notes(struct audit *a, const struct pass_notes *notes)
 {
     const uint64_t now = host_calendar_time();
-    a->scrubbed_at = notes->scrubbed_at ? min64(notes->scrubbed_at, now) : now;
-    a->scrub_at = host_now() + max64(SCRUB_INTERVAL - min64(now - a->scrubbed_at, SCRUB_INTERVAL), FIRST_AUDIT);
+    a->scrubbed_at = notes->scrubbed_at ? smaller(notes->scrubbed_at, now) : now;
+    a->scrub_at = host_now() + larger(SCRUB_INTERVAL - smaller(now - a->scrubbed_at, SCRUB_INTERVAL), FIRST_AUDIT);
     if (!notes->is_scrubbing)
         return;
     a->is_running = a->scrubs = a->has_resumed = true;
@@ -49,11 +49,11 @@ static void start(struct audit *a, bool scrubs)
 static void finish(struct audit *a)
 {
     struct drive *drive = a->drive;
-    drive->sweep.progress.damaged = max64(a->damaged, a->scrubs ? 0 : drive->sweep.progress.damaged);
+    drive->sweep.progress.damaged = larger(a->damaged, a->scrubs ? 0 : drive->sweep.progress.damaged);
     if (drive->sweep.progress.activity == FS_SCRUB)
         drive->sweep.progress.activity = FS_IDLE;
     drive->sweep.audited_at = host_now();
-    drive->sweep.audit_at = min64(drive->sweep.audit_at, host_now() + AUDIT_INTERVAL);
+    drive->sweep.audit_at = smaller(drive->sweep.audit_at, host_now() + AUDIT_INTERVAL);
     if (a->scrubs) {
         a->scrubbed_at = host_calendar_time();
         a->scrub_at = host_now() + SCRUB_INTERVAL;
@@ -98,7 +98,7 @@ uint64_t audit_run(struct audit *a)
     struct drive *drive = a->drive;
     if (drive->replica.store && drive->replica.store->inherited) {
         drive->replica.store->inherited = false;
-        drive->sweep.audit_at = min64(drive->sweep.audit_at, host_now() + FIRST_AUDIT);
+        drive->sweep.audit_at = smaller(drive->sweep.audit_at, host_now() + FIRST_AUDIT);
         a->after_restart = true;
     }
     if (!a->scrubs && (drive->sweep.wants_scrub || host_now() >= a->scrub_at))

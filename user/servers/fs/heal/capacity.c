@@ -68,6 +68,6 @@ void capacity_assume_freed(const struct ring *ring, struct array *survey, uint64
     EACH (struct surveyed, row, *survey) {
         const struct member *member = members_find(&ring->current, row->report.store);
         const uint64_t share = member ? bytes / SAMPLES * shares.held[member - ring->current.at] : 0;
-        row->report.row.free_bytes = min64(row->report.row.free_bytes + share, row->report.row.total_bytes);
+        row->report.row.free_bytes = smaller(row->report.row.free_bytes + share, row->report.row.total_bytes);
     }
 }

@@ -67,7 +67,7 @@ static void finish_question(struct sweep *s, struct question *q, uint64_t *answe
 {
     struct fanout *f = &q->fanout;
     for (struct retry retry = retry_for(PATIENCE); q->copies;) {
-        f->started = max64(f->started, *answered_at);
+        f->started = larger(f->started, *answered_at);
         fanout_wait_all(f);
         if (!(fanout_pending(f) & q->copies->config.target))
             *answered_at = host_now();

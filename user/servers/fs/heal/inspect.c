@@ -57,8 +57,8 @@ static uint64_t usable_bytes(const uint64_t *bytes, uint32_t count, uint32_t rep
     for (uint64_t step = 1ull << 56; step; step >>= 1) {
         uint64_t sum = 0;
         for (uint32_t i = 0; i < count; i++)
-            sum += min64(bytes[i], usable + step);
-        usable += count && sum >= (usable + step) * min64(replicas, count) ? step : 0;
+            sum += smaller(bytes[i], usable + step);
+        usable += count && sum >= (usable + step) * smaller(replicas, count) ? step : 0;
     }
     return usable;
 }
@@ -168,7 +168,7 @@ err_t inspect_holders(struct fs *fs, const struct inode *inode, struct array *ho
         if (id & CHUNK_DELTA)
             TRY(chunk_base(fs, id, &id));
         if (id)
-            credit(fs, holders, id, min64(stride, bytes - offset));
+            credit(fs, holders, id, smaller(stride, bytes - offset));
     }
     return E_OK;
 }

@@ -52,12 +52,12 @@ bool mirroring_refuses(const struct ring *ring, const struct array *survey, cons
         if (survey_state(survey, ring, member) != FS_STORE_UP)
             continue;
         const struct free_space space = survey_space(survey_of_member(survey, member));
-        used_bytes = max64(used_bytes, space.total_bytes - space.free_bytes);
+        used_bytes = larger(used_bytes, space.total_bytes - space.free_bytes);
         has_room &= free_space_left(space, FOR_NEW_SNAPSHOT) > 0;
         working++;
     }
     const uint64_t bytes = row->report.row.total_bytes;
-    const struct free_space filled = {.total_bytes = bytes, .free_bytes = bytes - min64(bytes, used_bytes)};
+    const struct free_space filled = {.total_bytes = bytes, .free_bytes = bytes - smaller(bytes, used_bytes)};
     return working < HASHRING_REPLICAS &&
            (bytes < used_bytes || (has_room && free_space_left(filled, FOR_NEW_SNAPSHOT) <= 0));
 }
@@ -70,8 +70,8 @@ uint64_t mirroring_bottleneck(const struct ring *ring, const struct array *surve
         return 0;
     for (const struct member *member = target->at; member < target->at + target->count; member++) {
         const uint64_t bytes = survey_of_member(survey, member)->report.row.total_bytes;
-        least = min64(least, bytes);
-        most = max64(most, bytes);
+        least = smaller(least, bytes);
+        most = larger(most, bytes);
     }
     return least <= most / 2 ? least : 0;
 }

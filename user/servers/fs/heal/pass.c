@@ -15,10 +15,10 @@ static void pace_show(struct drive *drive, const struct pace *pace)
     struct store *store = drive->replica.store;
     const struct usage usage =
         store && store->format && store->format->version > 1 ? store->format->usage(store) : (struct usage){0};
-    const uint64_t total = max64(usage.registers + usage.chunks, pace->visited), done = pace->visited - pace->first;
+    const uint64_t total = larger(usage.registers + usage.chunks, pace->visited), done = pace->visited - pace->first;
     const uint64_t each_us = done ? (host_now() - pace->since) / 1000 / done : 0;
     drive->sweep.progress.visited = pace->visited;
-    drive->sweep.progress.seconds_left = (uint32_t)min64((total - pace->visited) * each_us / 1000000, UINT32_MAX);
+    drive->sweep.progress.seconds_left = (uint32_t)smaller((total - pace->visited) * each_us / 1000000, UINT32_MAX);
 }
 
 static uint32_t batch_size(const struct sweep *s, enum table table)
@@ -75,6 +75,6 @@ void pass_await_leaders(const struct sweep *s)
             return;
         if (visited > most_visited)
             deadline = host_now() + PATIENCE;
-        most_visited = max64(most_visited, visited);
+        most_visited = larger(most_visited, visited);
     }
 }

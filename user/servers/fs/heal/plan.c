@@ -105,7 +105,7 @@ static void add_store(const struct plan *p, const struct surveyed *row)
     struct slice domain = {report->row.domain, strlen(report->row.domain)};
     struct member member = {.store = report->store, .node = (uint16_t)row->node.node};
     member.position = known ? known->position : new_position(p, member.node);
-    member.weight = (uint32_t)min64(max64(report->row.total_bytes / WEIGHT_UNIT, 1), HASHRING_WEIGHT_MAX);
+    member.weight = (uint32_t)smaller(larger(report->row.total_bytes / WEIGHT_UNIT, 1), HASHRING_WEIGHT_MAX);
     member.domain = domain.bytes ? (uint32_t)checksum(domain, 0) | NAMED_DOMAIN : member.node;
     add_member(p, member);
 }

@@ -95,7 +95,7 @@ void reaper_flush(struct fs *fs)
 
 void reaper_throttle(struct fs *fs)
 {
-    wait_for(fs, fs->reaper.queued - min64(fs->reaper.queued, BACKLOG_ITEMS));
+    wait_for(fs, fs->reaper.queued - smaller(fs->reaper.queued, BACKLOG_ITEMS));
 }
 
 /* `written` is the deleted inode's register. */
@@ -287,7 +287,7 @@ static void leave_to_audits(struct fs *fs, err_t err)
 static void finish_transactions(struct fs *fs, struct slice ids, struct array *finished)
 {
     for (err_t err = E_OK; ids.bytes && err != E_IO; ids = slice_from(ids, GROUP_TRANSACTIONS * sizeof(uint64_t))) {
-        struct slice group = {ids.at, min64(ids.bytes, GROUP_TRANSACTIONS * sizeof(uint64_t))};
+        struct slice group = {ids.at, smaller(ids.bytes, GROUP_TRANSACTIONS * sizeof(uint64_t))};
         if (!(err = transactions_finish(fs, group)))
             array_add(finished, group);
         leave_to_audits(fs, err);
@@ -432,7 +432,7 @@ void reaper_task(struct fs *fs)
         pause_for(BATCH_DELAY);
         sort_out_shared(fs, &shared, &queue, &still_lent);
         for (struct slice rest = array_slice(&queue); rest.bytes;) {
-            struct slice batch = {rest.at, min64(rest.bytes, BATCH_ITEMS * sizeof(struct garbage))};
+            struct slice batch = {rest.at, smaller(rest.bytes, BATCH_ITEMS * sizeof(struct garbage))};
             reap_batch(fs, batch, &still_open);
             fs->reaper.finished += batch.bytes / sizeof(struct garbage);
             host_wake(&fs->reaper.progress);

@@ -36,7 +36,7 @@ static void add_list(struct batch *b, struct slice list, size_t row_bytes, size_
     for (size_t at = 0; slice_get(slice_from(list, at + id_offset), &id, sizeof id); at += row_bytes)
         add_id(&b->ids, id);
     if (list.bytes >= SCAN_BATCH * row_bytes)
-        b->range.last = min64(b->range.last, id);
+        b->range.last = smaller(b->range.last, id);
 }
 
 static void list_member(struct sweep *s, const struct member *member, struct batch *b)

@@ -28,7 +28,7 @@ static void take_report(struct fs *fs, const struct call *call, enum report_trai
     row->report.row.domain[sizeof row->report.row.domain - 1] = 0;
     if (kind == TRAILER_DISK) {
         const size_t name_bytes = strnlen(trailer.at, trailer.bytes);
-        memcpy(row->disk, trailer.at, row->has_siblings ? min64(name_bytes, sizeof row->disk - 1) : 0);
+        memcpy(row->disk, trailer.at, row->has_siblings ? smaller(name_bytes, sizeof row->disk - 1) : 0);
         (void)slice_get(slice_from(trailer, name_bytes + 1), &row->lent_bytes, sizeof row->lent_bytes);
         return;
     }

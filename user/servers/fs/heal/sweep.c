@@ -164,7 +164,7 @@ static void repair(struct schedule *plan)
     struct drive *drive = plan->drive;
     struct sweep s = sweep_begin(drive);
     if (drive->sweep.wanted) /* what made the delay grow may be over */
-        plan->retry_delay = min64(plan->retry_delay, URGENT_RETRY_MAX);
+        plan->retry_delay = smaller(plan->retry_delay, URGENT_RETRY_MAX);
     drive->sweep.wanted = FS_IDLE;
     drive->sweep.progress.activity = FS_REPAIR;
     drive->sweep.progress.visited = drive->sweep.progress.seconds_left = 0;
@@ -176,14 +176,14 @@ static void repair(struct schedule *plan)
         drive->sweep.unreadable = s.unreadable > 0;
         drive->sweep.gives_up = false;
         drive->sweep.progress.incomplete = s.incomplete;
-        drive->sweep.progress.damaged = max64(s.damaged - s.unreadable, drive->sweep.progress.damaged);
+        drive->sweep.progress.damaged = larger(s.damaged - s.unreadable, drive->sweep.progress.damaged);
     }
     if (!err && !s.failed)
         drive->sweep.progress.activity = plan->audit.scrubs ? FS_SCRUB : FS_IDLE;
     bool clean = !err && !s.incomplete;
     plan->repair_at = clean ? DEADLINE_NEVER : host_now() + plan->retry_delay;
     uint64_t longest = err || s.failed ? URGENT_RETRY_MAX : AUDIT_INTERVAL;
-    plan->retry_delay = clean || drive->sweep.wanted ? SWEEP_RETRY_DELAY : min64(2 * plan->retry_delay, longest);
+    plan->retry_delay = clean || drive->sweep.wanted ? SWEEP_RETRY_DELAY : smaller(2 * plan->retry_delay, longest);
 }
 
 /* Catches up in the background, so that little is left to compare after a failure. It keeps one interval behind, clear
@@ -248,7 +248,7 @@ void sweep_task(struct drive *drive)
         } else {
             const uint64_t audit_at = audit_run(&plan.audit);
             if (audit_at)
-                host_wait(&drive->sweep.work, min64(audit_at, min64(plan.repair_at, plan.follow_at)));
+                host_wait(&drive->sweep.work, smaller(audit_at, smaller(plan.repair_at, plan.follow_at)));
         }
     }
 }
@@ -257,7 +257,7 @@ void sweep_request_in(struct drive *drive, enum sweep_kind kind)
 {
     if (kind == SWEEP_AUDIT)
         drive->sweep.audit_at =
-            min64(drive->sweep.audit_at, drive->sweep.audited_at ? drive->sweep.audited_at + AUDIT_REST : 0);
+            smaller(drive->sweep.audit_at, drive->sweep.audited_at ? drive->sweep.audited_at + AUDIT_REST : 0);
     else if (kind == SWEEP_SCRUB)
         drive->sweep.wants_scrub = true;
     else

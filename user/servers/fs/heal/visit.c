@@ -126,10 +126,10 @@ static void worker_task(struct drive *drive)
 static void share_registers(struct sweep *s, struct slice listed)
 {
     struct crew *crew = s->drive->sweep.crew;
-    const uint64_t most = min64(max64(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX);
+    const uint64_t most = smaller(larger(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX);
     if (!crew)
         crew = s->drive->sweep.crew = allocate(sizeof *crew);
-    for (; crew->workers < min64(most, listed.bytes / sizeof(struct listed) - 1); crew->workers++)
+    for (; crew->workers < smaller(most, listed.bytes / sizeof(struct listed) - 1); crew->workers++)
         drive_spawn(s->drive, worker_task);
     crew->sweep = s;
     crew->left = listed;

@@ -72,13 +72,13 @@ static uint32_t pieces_to_save(const struct file *file, const struct block *bloc
     const uint64_t start = block->index * CHUNK_BYTES;
     if (start >= tenure->base)
         return 0;
-    const uint32_t limit = (uint32_t)min64(tenure->base - start, CHUNK_BYTES);
+    const uint32_t limit = (uint32_t)smaller(tenure->base - start, CHUNK_BYTES);
     const struct byte_range whole = {0, CHUNK_BYTES};
     const struct slice ranges =
         block->chunk || block->fate == BLOCK_PUNCHED ? SLICE_OF(whole) : array_slice(&block->ranges);
     uint32_t pieces = 0;
     EACH (const struct byte_range, range, ranges) {
-        for (uint32_t at = range->start; at < min64(range->end, limit); at += PIECE_BYTES - at % PIECE_BYTES)
+        for (uint32_t at = range->start; at < smaller(range->end, limit); at += PIECE_BYTES - at % PIECE_BYTES)
             pieces |= 1u << at / PIECE_BYTES;
     }
     if (saved && saved->token == tenure->token && saved->slots[block->index % SAVED_SLOTS].block == block->index)
@@ -103,7 +103,7 @@ static void save_overwritten(struct batch *b, const struct file *file, const str
         for (uint64_t first = 0, end; first < PIECES; first = end + 1) {
             for (end = first; pieces >> end & 1;)
                 end++;
-            save_bytes(b, file, start + first * PIECE_BYTES, min64(start + end * PIECE_BYTES, tenure->base));
+            save_bytes(b, file, start + first * PIECE_BYTES, smaller(start + end * PIECE_BYTES, tenure->base));
         }
     }
 }
@@ -133,7 +133,7 @@ static void save_cut(struct batch *b, const struct file *file, uint64_t from, ui
         b->err = blocks_skip_holes(file, &index);
         if (index > from / CHUNK_BYTES)
             break;
-        save_bytes(b, file, max64(to, index * CHUNK_BYTES), min64(from, (index + 1) * CHUNK_BYTES));
+        save_bytes(b, file, larger(to, index * CHUNK_BYTES), smaller(from, (index + 1) * CHUNK_BYTES));
     }
     batch_add(b, CHANGE_CUT, file->id, SLICE_OF(to), NO_BYTES);
 }
@@ -145,7 +145,7 @@ static err_t record(struct journal *j, struct file *file, uint64_t bytes, bool w
 {
     const bool cuts = bytes < tenure->base;
     const uint64_t overwritten = writes ? overwritten_bytes(file, tenure) : 0;
-    const uint64_t cut = cuts ? min64(tenure->base - bytes, inode_attributes(&file->inode).allocated_bytes) : 0;
+    const uint64_t cut = cuts ? smaller(tenure->base - bytes, inode_attributes(&file->inode).allocated_bytes) : 0;
     if (!claim.bytes && !overwritten && !cuts)
         return E_OK;
     TRY(journal_watch_space(j->fs, (struct writer){j->task, j->number, 0}, 0, overwritten + cut));
@@ -190,7 +190,7 @@ static err_t record_attempt(struct journal *j, struct file *file, const struct i
     const err_t err = record(j, file, next->fields.bytes, writes, array_slice(&claim), &tenure);
     array_free(&claim);
     TRY(err);
-    tenure.base = min64(tenure.base, next->fields.bytes);
+    tenure.base = smaller(tenure.base, next->fields.bytes);
     *attempts = (struct claim_attempts){digest, tenure, attempts->count + 1};
     return E_OK;
 }

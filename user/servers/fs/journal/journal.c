@@ -49,7 +49,7 @@ static uint64_t forget_old(struct fs *fs, uint64_t task)
     uint32_t count = 0;
     for (struct journal **link = &fs->journals, *j; (j = *link);) {
         if (j->task == task)
-            kept_bytes = max64(kept_bytes, j->kept_bytes);
+            kept_bytes = larger(kept_bytes, j->kept_bytes);
         if (j->users || (j->task != task && ++count < JOURNALS_KEPT)) {
             link = &j->next;
             continue;
@@ -339,7 +339,7 @@ static bool is_in_the_way(struct journal *j, uint64_t more_bytes)
     j->allowance = s.free_bytes / 4;
     if (err || !s.total_bytes)
         return false;
-    const uint64_t left = s.free_bytes - min64(s.free_bytes, more_bytes);
+    const uint64_t left = s.free_bytes - smaller(s.free_bytes, more_bytes);
     return left < s.total_bytes / LOW_SPACE_SHARE && left < j->kept_bytes + j->kept_before + more_bytes;
 }
 
@@ -348,7 +348,7 @@ err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_
     struct journal *j = writer.journal ? find(fs, writer) : NULL;
     if (!j || j->state != JOURNAL_RECORDS || j->kept_bytes + j->kept_before + kept_bytes < NOTICEABLE_BYTES)
         return E_OK;
-    j->allowance -= min64(j->allowance, written_bytes + kept_bytes);
+    j->allowance -= smaller(j->allowance, written_bytes + kept_bytes);
     if (j->allowance && host_now() < j->checked_at + SECOND)
         return E_OK;
     j->users++;

@@ -58,7 +58,7 @@ static err_t checksum_of(struct file *file, uint64_t offset, uint64_t end, uint3
     uint8_t *bytes = allocate(CHUNK_BYTES);
     err_t err = E_OK;
     for (size_t part; !err && offset < end; offset += part) {
-        part = min64(end - offset, CHUNK_BYTES - offset % CHUNK_BYTES);
+        part = smaller(end - offset, CHUNK_BYTES - offset % CHUNK_BYTES);
         err = blocks_read(file, offset, bytes, part);
         *crc = crc32c(*crc, bytes, part);
     }

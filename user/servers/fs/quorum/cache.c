@@ -36,7 +36,7 @@ bool value_same(const struct value *a, const struct value *b)
 static struct value **recent_slot(struct fs *fs, uint64_t id)
 {
     if (!fs->registers.recent) {
-        fs->registers.recent_count = max64(min64(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
+        fs->registers.recent_count = larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
         fs->registers.recent = allocate(fs->registers.recent_count * sizeof(struct value *));
     }
     return &fs->registers.recent[id % fs->registers.recent_count];
@@ -44,7 +44,7 @@ static struct value **recent_slot(struct fs *fs, uint64_t id)
 
 static void grow(struct value_table *table)
 {
-    const size_t count = max64(2 * table->bucket_count + 1, BUCKETS_MIN);
+    const size_t count = larger(2 * table->bucket_count + 1, BUCKETS_MIN);
     struct value **buckets = allocate(count * sizeof(struct value *));
     for (size_t i = 0; i < table->bucket_count; i++) {
         for (struct value *value = table->buckets[i], *next; value; value = next) {

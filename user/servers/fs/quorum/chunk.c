@@ -139,7 +139,7 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
 
 uint32_t uploads_max(void)
 {
-    return (uint32_t)min64(max64(host_memory_bytes() / BYTES_PER_UPLOAD, UPLOADS_MIN), UPLOADS_MAX);
+    return (uint32_t)smaller(larger(host_memory_bytes() / BYTES_PER_UPLOAD, UPLOADS_MIN), UPLOADS_MAX);
 }
 
 /* Other requests queue behind the uploads. So more may be in flight only while each is done within UPLOAD_TIME. */
@@ -344,7 +344,7 @@ static void delete_chunks(struct fs *fs, struct slice ids)
     struct fanout *deletes = allocate(SCAN_BATCH * sizeof *deletes);
     const struct packed_id *next = ids.at;
     for (size_t left = ids.bytes / sizeof *next, count; left; left -= count, next += count) {
-        count = min64(left, SCAN_BATCH);
+        count = smaller(left, SCAN_BATCH);
         for (size_t i = 0; i < count; i++) {
             fanout_begin(&deletes[i], fs, RPC_DELETE, chunk_id(next[i].id), NULL);
             fanout_send(&deletes[i], next[i].id ? fanout_all(&deletes[i]) : 0);

@@ -102,7 +102,7 @@ err_t fanout_wait_quorum(struct fanout *f)
         if (!paxos_is_quorum(config, good | fanout_pending(f)))
             break;
         if (fanout_with(f, E_CONFLICT) || fanout_with(f, E_STALE_FENCE)) /* a retry may not need the silent one */
-            deadline = min64(deadline, host_now() + HEDGE_DELAY);
+            deadline = smaller(deadline, host_now() + HEDGE_DELAY);
     } while (fanout_wait(f, deadline));
     return fanout_with(f, E_FULL) && !fanout_with(f, E_CONFLICT) ? E_FULL : E_AGAIN;
 }

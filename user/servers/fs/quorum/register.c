@@ -92,7 +92,7 @@ static struct paxos_votes count_votes(const struct fanout *f)
         struct paxos_acceptor acceptor;
         if (!((granted | rejected) >> i & 1) || !slice_get(buffer_slice(f->calls[i].reply), &acceptor, sizeof acceptor))
             continue;
-        f->fs->registers.round = max64(f->fs->registers.round, acceptor.promised.round);
+        f->fs->registers.round = larger(f->fs->registers.round, acceptor.promised.round);
         votes.voters |= granted & 1u << i;
         votes.accepted[i] = acceptor.accepted;
     }
@@ -143,7 +143,7 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
         return E_AGAIN;
     ASSERT(!own || !misses_cut(p));
     p->sent += own;
-    p->fs->registers.round = max64(p->fs->registers.round, paxos_next(ballot).round);
+    p->fs->registers.round = larger(p->fs->registers.round, paxos_next(ballot).round);
     leases_give_up(p->fs, p->id);
     begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
     return E_OK;
@@ -466,7 +466,7 @@ err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(voi
 {
     struct proposal p = {.check = check, .context = context};
     struct value *result = NULL;
-    fs->registers.round = max64(fs->registers.round, first.only.round);
+    fs->registers.round = larger(fs->registers.round, first.only.round);
     first.only = (struct paxos_ballot){0};
     first.terms.is_unseen = true; /* the first attempt may have come before a snapshot */
     begin_change(fs, &first, &p);

@@ -140,7 +140,7 @@ uint32_t members_hosts(const struct members *members)
 
 uint32_t members_replicas(const struct members *members)
 {
-    return (uint32_t)min64(members_stand_alone(members) ? members->count : members_hosts(members), HASHRING_REPLICAS);
+    return (uint32_t)smaller(members_stand_alone(members) ? members->count : members_hosts(members), HASHRING_REPLICAS);
 }
 
 uint32_t members_overlap(const struct members *members, const bool marked[FS_MEMBERS_MAX])

@@ -88,7 +88,7 @@ static err_t flush(struct channel *c)
 {
     struct direction *d = &c->out;
     for (uint32_t sent; d->start < d->end; d->start += sent) {
-        size_t bytes = min64(d->end - d->start, IPC_LENT_MAX);
+        size_t bytes = smaller(d->end - d->start, IPC_LENT_MAX);
         TRY(socket_send_bulk(c->socket, host_now() + PATIENCE, 0, 0, "", 0, d->memory.handle, d->start, bytes, &sent));
     }
     d->start = d->end = 0;
@@ -106,7 +106,7 @@ static err_t take(struct channel *c, size_t bytes, uint64_t deadline, uint8_t **
     }
     for (uint32_t received, length; d->end - d->start < bytes; d->end += received) {
         uint8_t address[SOCKET_RECEIVE_BULK_ADDRESS_MAX];
-        size_t capacity = min64(BUFFER_BYTES - d->end, IPC_LENT_MAX);
+        size_t capacity = smaller(BUFFER_BYTES - d->end, IPC_LENT_MAX);
         TRY(UNLOCKED(socket_receive_bulk(c->socket, deadline, 0, d->memory.handle, d->end, capacity, &received, NULL,
                                          address, sizeof address, &length)));
         if (!received || received > capacity)

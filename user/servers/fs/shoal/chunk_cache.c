@@ -14,7 +14,7 @@ static handle_t cache;
 
 static uint64_t slot_count(void)
 {
-    return min64(host_memory_bytes() * SPREAD, MEMORY_BYTES_BOUND / 2) / SLOT_BYTES | 1;
+    return smaller(host_memory_bytes() * SPREAD, MEMORY_BYTES_BOUND / 2) / SLOT_BYTES | 1;
 }
 
 static uint64_t slot_of(uint64_t id)

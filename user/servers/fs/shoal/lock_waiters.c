@@ -117,7 +117,7 @@ static void watch_task(void *unused)
 /* A flock waits inside opener_lock. A byte range is tried again at growing intervals. */
 static err_t acquire(struct waiter *w)
 {
-    for (uint64_t delay = 10 * MILLISECOND; reply_wanted(w->reply); delay = min64(2 * delay, POLL_MAX)) {
+    for (uint64_t delay = 10 * MILLISECOND; reply_wanted(w->reply); delay = smaller(2 * delay, POLL_MAX)) {
         struct opener *o = badge_opener(w->badge);
         const err_t err = opener_lock(o, &w->lock, LOCK_QUEUE, w->task);
         const bool awaits_room = err == E_FULL && !w->is_alone && o->file->inode.locks.bytes;
@@ -159,7 +159,7 @@ static bool holds_a_range(const struct opener *o, uint64_t owner)
 err_t lock_waiters_add(struct request *r, struct range_lock lock, uint64_t task)
 {
     watching = watching || task_start(watch_task, NULL) == E_OK;
-    if (!watching || waiter_count >= min64(host_memory_bytes() / BYTES_FOR_A_WAITER, HANDLES_BOUND / 4))
+    if (!watching || waiter_count >= smaller(host_memory_bytes() / BYTES_FOR_A_WAITER, HANDLES_BOUND / 4))
         return E_FULL;
     const struct opener *o = badge_opener(r->badge);
     struct waiter *w = allocate(sizeof *w), **end = &waiters;

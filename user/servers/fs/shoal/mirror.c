@@ -16,7 +16,7 @@ static err_t prepare(const struct opener *o, const struct file_memory_in *in, st
     if (low >= MEMORY_BYTES_BOUND || (in->length > MEMORY_BYTES_BOUND - in->first && size > MEMORY_BYTES_BOUND))
         return E_TOO_BIG;
     uint64_t high =
-        min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_BOUND) + PAGE_BYTES - 1), MEMORY_BYTES_BOUND);
+        smaller(page_floor(in->first + smaller(in->length, MEMORY_BYTES_BOUND) + PAGE_BYTES - 1), MEMORY_BYTES_BOUND);
     if (!(in->flags & FILE_MAP_SHARED))
         return private_map(file, low, high, out);
     const bool writable = (o->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;

@@ -24,7 +24,7 @@ static bool is_tending;
 
 size_t pager_files_max(void)
 {
-    return min64(max64(mirrors_bytes_max() / BYTES_PER_FILE, FILES_MIN), FILES_MAX);
+    return smaller(larger(mirrors_bytes_max() / BYTES_PER_FILE, FILES_MIN), FILES_MAX);
 }
 
 err_t pager_open_volume(uint64_t volume)
@@ -74,7 +74,7 @@ err_t pager_start(void)
 static err_t copy_notes(handle_t noted, uint64_t offset, struct slice bytes, uint32_t direction)
 {
     for (uint64_t at = 0, done; at < bytes.bytes; at += done)
-        TRY(os_memory_rw(noted, offset + at, (char *)bytes.at + at, min64(bytes.bytes - at, IPC_LENT_MAX), direction,
+        TRY(os_memory_rw(noted, offset + at, (char *)bytes.at + at, smaller(bytes.bytes - at, IPC_LENT_MAX), direction,
                          &done));
     return E_OK;
 }

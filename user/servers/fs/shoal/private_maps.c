@@ -48,10 +48,10 @@ static err_t load_copy(const struct private_map *m)
     uint8_t *block = allocate(CHUNK_BYTES);
     err_t err = os_control(m->cache.memory, OP_MEMORY_RESIZE, m->high, 0, 0, 0).err;
     for (uint64_t offset = m->low, bytes; !err && offset < m->high; offset += bytes) {
-        bytes = min64(m->high - offset, CHUNK_BYTES - offset % CHUNK_BYTES);
+        bytes = smaller(m->high - offset, CHUNK_BYTES - offset % CHUNK_BYTES);
         err = file_read_range(m->copied, offset, block, bytes);
         for (uint64_t at = 0, done; !err && at < bytes; at += PAGE_BYTES) {
-            const size_t part = min64(bytes - at, PAGE_BYTES);
+            const size_t part = smaller(bytes - at, PAGE_BYTES);
             if (memcmp(block + at, zeros, part) != 0)
                 err = os_memory_rw(m->cache.memory, offset + at, block + at, part, IPC_LEND_OUT, &done);
         }
@@ -67,7 +67,7 @@ static err_t furnish_copy(struct private_map *m, struct file *file)
         return E_NO_MEMORY;
     if (file->appended.bytes)
         file_commit(file);
-    m->high = min64(m->high, file_size(file, &file->inode));
+    m->high = smaller(m->high, file_size(file, &file->inode));
     m->seen = changes_of(file);
     m->copied = file;
     file->refs++;
@@ -104,7 +104,7 @@ static err_t supply_block(struct private_map *m, uint64_t start, bool pins)
 {
     ASSERT(start % CHUNK_BYTES == 0 && start < m->high);
     TRY(pager_open_volume(m->volume));
-    const uint64_t bytes = min64(m->high - start, CHUNK_BYTES);
+    const uint64_t bytes = smaller(m->high - start, CHUNK_BYTES);
     void *block = host_resize(NULL, bytes);
     err_t err = loan_read(&m->loan, start, block, bytes);
     if (!err)
@@ -179,7 +179,7 @@ static err_t furnish_lent(struct private_map *m, struct file *file)
     }
     m->volume = the_fs.ring->volume;
     m->low -= m->low % CHUNK_BYTES;
-    m->high = min64(m->high, m->loan.state.inode.fields.bytes);
+    m->high = smaller(m->high, m->loan.state.inode.fields.bytes);
     if (m->high <= m->low)
         return E_NOT_SUPPORTED;
     TRY(pager_start());
@@ -266,7 +266,7 @@ static struct private_map *find(const struct file *file, uint64_t low, uint64_t 
 err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out)
 {
     TRY(file_commit_stores(file));
-    const uint64_t end = min64(high, file_size(file, &file->inode));
+    const uint64_t end = smaller(high, file_size(file, &file->inode));
     struct private_map *m = find(file, low, end);
     if (!m) {
         const err_t err = end >= low + LEAST_BYTES ? create(file, low, high, true, &m) : E_NOT_SUPPORTED;

@@ -33,8 +33,8 @@ static void answer_task(void *user)
 {
     struct refused_user *u = user;
     for (;;) {
-        const uint64_t gap = min64(max64(READINGS_IN_A_GAP * the_fs.accounts.reading_time, GAP_MIN), GAP_MAX);
-        pause_for(min64(gap, QUEUE_TIME / (1 + u->replies.bytes / sizeof(handle_t))));
+        const uint64_t gap = smaller(larger(READINGS_IN_A_GAP * the_fs.accounts.reading_time, GAP_MIN), GAP_MAX);
+        pause_for(smaller(gap, QUEUE_TIME / (1 + u->replies.bytes / sizeof(handle_t))));
         if (!u->replies.bytes)
             break;
         u->replies.bytes -= sizeof(handle_t);

@@ -38,7 +38,7 @@ static err_t on_status(struct request *r, const struct fs_status_in *in, struct 
     err_t err = inspect_status(&the_fs, &status, &report);
     array_insert(&report, 0, SLICE_OF(status));
     if (!err)
-        err = lent_write(r->reply, 0, report.at, min64(report.bytes, in->report_length));
+        err = lent_write(r->reply, 0, report.at, smaller(report.bytes, in->report_length));
     array_free(&report);
     return err;
 }
@@ -51,7 +51,7 @@ static err_t on_disks(struct request *r, const struct fs_disks_in *in, struct fs
     struct buffer *report =
         buffer_join(SLICE_OF(status), slice_from(array_slice(&rows), in->first * sizeof(struct fs_disk_row)));
     if (!err)
-        err = lent_write(r->reply, 0, report->data, min64(report->bytes, in->report_length));
+        err = lent_write(r->reply, 0, report->data, smaller(report->bytes, in->report_length));
     buffer_drop(report);
     array_free(&rows);
     return err;

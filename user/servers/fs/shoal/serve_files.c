@@ -28,7 +28,7 @@ static struct event closed;
 static struct badge **find(uint64_t badge)
 {
     if (!badges) {
-        bucket_count = max64(host_memory_bytes() / BYTES_FOR_A_FILE, OPEN_FILES_MIN) / FILES_IN_A_BUCKET;
+        bucket_count = larger(host_memory_bytes() / BYTES_FOR_A_FILE, OPEN_FILES_MIN) / FILES_IN_A_BUCKET;
         badges = memset(allocate(bucket_count * sizeof *badges), 0, bucket_count * sizeof *badges);
     }
     struct badge **link = &badges[badge % bucket_count];
@@ -169,12 +169,12 @@ static err_t write_slice(struct request *r, uint64_t offset, struct slice data)
 static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
     out->data = request_scratch(r);
-    return read_to_scratch(r, in->offset, min64(in->count, FILE_READ_DATA_MAX), &out->data_length);
+    return read_to_scratch(r, in->offset, smaller(in->count, FILE_READ_DATA_MAX), &out->data_length);
 }
 
 static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
 {
-    TRY(read_to_scratch(r, in->offset, min64(in->data_length, IPC_LENT_MAX), &out->count));
+    TRY(read_to_scratch(r, in->offset, smaller(in->data_length, IPC_LENT_MAX), &out->count));
     return lent_write(r->reply, 0, request_scratch(r), out->count);
 }
 
@@ -186,7 +186,7 @@ static err_t on_write(struct request *r, const struct file_write_in *in, struct 
 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
-    out->written = (uint32_t)min64(in->data_length, IPC_LENT_MAX);
+    out->written = (uint32_t)smaller(in->data_length, IPC_LENT_MAX);
     TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
     return write_slice(r, in->offset, (struct slice){request_scratch(r), out->written});
 }

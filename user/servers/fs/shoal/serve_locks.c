@@ -107,7 +107,7 @@ static err_t try_after_closes(struct opener *o, struct range_lock lock, uint64_t
 static struct range_lock make_lock(uint32_t type, uint64_t owner, uint64_t first, uint64_t last)
 {
     return (struct range_lock){
-        .owner = owner, .first = first, .last = last, .type = (uint8_t)min64(vfs_lock_type(type), UINT8_MAX)};
+        .owner = owner, .first = first, .last = last, .type = (uint8_t)smaller(vfs_lock_type(type), UINT8_MAX)};
 }
 
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)

@@ -141,7 +141,7 @@ static err_t on_skip_holes(struct request *r, const struct recovery_skip_holes_i
     mutex_lock(&o->file->mutex);
     const err_t err = blocks_skip_holes(o->file, &index);
     mutex_unlock(&o->file->mutex);
-    out->data_offset = index == UINT64_MAX ? UINT64_MAX : max64(in->offset, index * CHUNK_BYTES);
+    out->data_offset = index == UINT64_MAX ? UINT64_MAX : larger(in->offset, index * CHUNK_BYTES);
     return err == E_NOT_FOUND ? E_IO : err;
 }
 

@@ -26,7 +26,7 @@ static err_t on_list(struct request *r, const struct transfer_list_in *in, struc
                            in->base,
                            in->directory,
                            in->position,
-                           min64(in->entries_length, IPC_LENT_MAX),
+                           smaller(in->entries_length, IPC_LENT_MAX),
                            .only_added = in->only_added};
     TRY(admit(in->authority));
     err_t err = export_entries(&the_fs, &c);

@@ -290,7 +290,7 @@ static uint64_t refresh_all(bool only_new)
         if (w && refresh(w, only_new) != E_OK)
             w->has_gap |= !w->is_known;
         else
-            worked += min64(host_now() - start, ROUND_PAUSE);
+            worked += smaller(host_now() - start, ROUND_PAUSE);
     }
     array_free(&ids);
     return worked;
@@ -299,7 +299,7 @@ static uint64_t refresh_all(bool only_new)
 static void rounds_task(void *unused)
 {
     for (uint64_t worked = 0; watched_inodes.count; worked = refresh_all(false)) {
-        pause_for(max64(ROUND_PAUSE, IDLE_FACTOR * worked));
+        pause_for(larger(ROUND_PAUSE, IDLE_FACTOR * worked));
         copy_masks();
         forget_unwatched();
     }

@@ -172,13 +172,13 @@ static err_t compare_block(struct comparison *c, const struct file *now, const s
     uint64_t index = c->next / CHUNK_BYTES, old_index = index, id, old_id;
     TRY(blocks_skip_holes(now, &index));
     TRY(blocks_skip_holes(before, &old_index));
-    c->next = min64(bytes, min64(min64(index, old_index), bytes / CHUNK_BYTES + 1) * CHUNK_BYTES);
+    c->next = smaller(bytes, smaller(smaller(index, old_index), bytes / CHUNK_BYTES + 1) * CHUNK_BYTES);
     c->is_cut = old_index < index && c->next < bytes;
     if (c->is_cut || c->next == bytes)
         return E_OK;
     TRY(tree_find(now->fs, &now->inode, 0, index, &id));
     TRY(tree_find(now->fs, &before->inode, 0, index, &old_id));
-    const struct transfer_extent block = {c->next, min64(CHUNK_BYTES, bytes - c->next)};
+    const struct transfer_extent block = {c->next, smaller(CHUNK_BYTES, bytes - c->next)};
     if (id != old_id || is_inline(&now->inode, index) || is_inline(&before->inode, index))
         add_extent(&c->rows, block);
     c->next += block.bytes;

@@ -137,7 +137,7 @@ static err_t walk_trees(struct walk *w, struct subtrees trees)
         if (reference->id & CHUNK_DELTA || (at.level && !trees.is_shallow))
             err = walk_below(w, &at);
         else if (w->measured)
-            w->bytes += min64(w->measured->fields.bytes - at.index * CHUNK_BYTES, CHUNK_BYTES);
+            w->bytes += smaller(w->measured->fields.bytes - at.index * CHUNK_BYTES, CHUNK_BYTES);
         if (!err)
             array_add(&unheld, SLICE_OF(at.id));
     }

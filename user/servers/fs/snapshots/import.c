@@ -55,7 +55,7 @@ static void set_attributes(struct inode *inode, const struct transfer_entry *e)
     inode->tenure = marks && marks->has_tenure ? SLICE_OF(marks->tenure) : NO_BYTES;
     inode->lock_count = marks && marks->has_lock_count ? SLICE_OF(marks->lock_count) : NO_BYTES;
     inode->xattrs = slice_from(bytes, sizeof *marks);
-    inode->xattrs.bytes = marks ? min64(inode->xattrs.bytes, min64(marks->xattrs_bytes, XATTR_SET_MAX)) : 0;
+    inode->xattrs.bytes = marks ? smaller(inode->xattrs.bytes, smaller(marks->xattrs_bytes, XATTR_SET_MAX)) : 0;
     inode->locks = slice_from(bytes, sizeof *marks + inode->xattrs.bytes);
 }
 

@@ -50,7 +50,7 @@ static bool is_enough(const struct search *s, uint64_t freed_bytes)
     array_add(&assumed, array_slice(s->survey));
     capacity_assume_freed(s->fs->ring, &assumed, freed_bytes);
     EACH (struct surveyed, row, assumed) {
-        row->lent_bytes += min64(row->report.row.total_bytes / SPARE_SHARE, SPARE_MAX); /* which nobody may take */
+        row->lent_bytes += smaller(row->report.row.total_bytes / SPARE_SHARE, SPARE_MAX); /* which nobody may take */
     }
     const bool remains = is_short(s->fs->ring, &assumed, s->kind);
     array_free(&assumed);

@@ -162,7 +162,7 @@ static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct
     for (uint32_t i = 0; i < count; i++) {
         const struct slice rows = is_silent[i] ? NO_BYTES : buffer_slice(calls[i].reply);
         if (rows.bytes == SCAN_BATCH * sizeof(struct chunk_header))
-            *last = min64(*last, ((const struct chunk_header *)rows.at)[SCAN_BATCH - 1].id);
+            *last = smaller(*last, ((const struct chunk_header *)rows.at)[SCAN_BATCH - 1].id);
         EACH (const struct chunk_header, header, rows) {
             if (chunk_is_version(header) && !ids_contain(array_slice(&ids), header->id)) {
                 array_add(&ids, SLICE_OF(header->id));
@@ -202,7 +202,7 @@ static err_t try_measure(struct fs *fs, uint32_t first, uint64_t *position, stru
 {
     struct array headers = {0};
     uint64_t last = UINT64_MAX;
-    err_t err = list_versions(fs, max64(*position, VERSION_IDS), &last, &headers);
+    err_t err = list_versions(fs, larger(*position, VERSION_IDS), &last, &headers);
     spaces->bytes = 0;
     EACH (const struct chunk_header, header, headers) {
         const struct version version = version_of_chunk(header);

@@ -85,7 +85,7 @@ struct versioning versions_plan(struct fs *fs, const struct swap *swap)
     if (!plan.cut)
         return plan;
     if (is_seen || is_first)
-        prefix.stamp = (uint32_t)max64(old->stamp, plan.cut);
+        prefix.stamp = (uint32_t)larger(old->stamp, plan.cut);
     EACH (const struct version, version, old->versions) {
         if (version_keeper(fs->ring, *version))
             array_add(&plan.prefix, SLICE_OF(*version));

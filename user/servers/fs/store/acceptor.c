@@ -157,7 +157,7 @@ static err_t scan(struct store *s, uint64_t after, struct slice body, struct buf
     EACH (const struct listed, row, rows) {
         array_add(&ids, SLICE_OF(row->id));
         if (ids.bytes == SCAN_BATCH * sizeof row->id)
-            last = min64(last, row->id);
+            last = smaller(last, row->id);
     }
     *reply = buffer_join(array_slice(&ids), NO_BYTES);
     array_free(&rows);

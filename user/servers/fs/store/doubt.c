@@ -9,7 +9,7 @@ static bool overlap(struct doubt a, struct doubt b)
 
 static struct doubt span(struct doubt a, struct doubt b)
 {
-    return (struct doubt){a.table, min64(a.first, b.first), max64(a.last, b.last)};
+    return (struct doubt){a.table, smaller(a.first, b.first), larger(a.last, b.last)};
 }
 
 bool doubt_overlaps(const struct store *s, struct doubt range)
@@ -26,7 +26,7 @@ void doubt_add(struct store *s, struct doubt doubt)
     struct store_state *state = &s->state;
     bool full = state->doubt_count >= DOUBTS_MAX - 1;
     uint8_t kept = 0;
-    doubt.first = max64(doubt.first, 1); /* 0 is no id */
+    doubt.first = larger(doubt.first, 1); /* 0 is no id */
     if (doubt.table == TABLE_RING || doubt.first > doubt.last)
         return;
     for (uint32_t i = 0; i < state->doubt_count; i++) {

@@ -43,7 +43,7 @@ static void set_clear(struct fs *fs, struct id_set *set)
 
 static void set_grow(struct fs *fs, struct id_set *set)
 {
-    const size_t capacity = max64(2 * set->capacity, SLOTS_MIN);
+    const size_t capacity = larger(2 * set->capacity, SLOTS_MIN);
     const struct id_set larger = {allocate(capacity * sizeof *set->slots), capacity, set->count};
     for (size_t i = 0; i < set->capacity; i++)
         if (set->slots[i])
@@ -148,7 +148,7 @@ uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
         holder->last_call = 0;
     }
     set_add(fs, &holder->leased, read->header.object);
-    holder->last_call = max64(holder->last_call, read->header.call);
+    holder->last_call = larger(holder->last_call, read->header.call);
     if (all->epoch != fs->ring->epoch)
         all->older_until = all->until;
     all->epoch = fs->ring->epoch;
@@ -194,7 +194,7 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
     drop_ended_recalls(&fs->granted.recalls, now);
     EACH (const struct recall, recall, fs->granted.recalls) {
         if (recall->id == id || recall->id == EVERY_REGISTER)
-            until = max64(until, recall->until);
+            until = larger(until, recall->until);
     }
     return now < until ? until : 0;
 }
@@ -218,5 +218,5 @@ bool grantor_has_older_leases(const struct drive *drive)
 {
     const struct granted_leases *all = &drive->fs->granted;
     const uint64_t until = all->epoch == drive->fs->ring->epoch ? all->older_until : all->until;
-    return host_now() < max64(until, drive->replica.unknown_leases_until);
+    return host_now() < larger(until, drive->replica.unknown_leases_until);
 }

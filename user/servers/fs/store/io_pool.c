@@ -46,7 +46,7 @@ struct io_pool {
 
 static uint64_t pieces_max(const struct store *s)
 {
-    return min64(max64(drive_memory_bytes(s->drive) / BYTES_PER_PIECE, PIECES_MIN), PIECES_MAX);
+    return smaller(larger(drive_memory_bytes(s->drive) / BYTES_PER_PIECE, PIECES_MIN), PIECES_MAX);
 }
 
 static void drop_piece(struct io_pool *pool, struct io_worker *worker, uint32_t piece)
@@ -112,7 +112,7 @@ static struct io_worker *find_free(struct store *s, bool writes)
     for (uint32_t i = 0; i < pool->count; i++)
         if (pool->at[i].state == WORKER_FREE)
             return &pool->at[i];
-    if (pool->count >= min64(max64(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX))
+    if (pool->count >= smaller(larger(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX))
         return NULL;
     drive_spawn(s->drive, worker_task);
     return &pool->at[pool->count++];

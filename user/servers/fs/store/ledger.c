@@ -172,7 +172,7 @@ void ledger_count_some(struct store *s)
     }
     if (rows.bytes < SCAN_BATCH * sizeof(struct listed))
         l->counted = UINT64_MAX;
-    l->step_at = host_now() + max64(host_now() - started, MILLISECOND);
+    l->step_at = host_now() + larger(host_now() - started, MILLISECOND);
     array_free(&rows);
 }
 

@@ -46,12 +46,12 @@ err_t mark_check(struct store *s)
         return E_AGAIN;
     if (err && !s->state.volume)
         return E_OK;
-    mark = max64(mark, s->durable_stamp); /* of this server's last mount */
+    mark = larger(mark, s->durable_stamp); /* of this server's last mount */
     if (s->state.stamp < mark) {
         host_log(s->fs, "the data partition has lost acknowledged writes; was it restored from an older image?");
         doubt_everything(s);
     }
-    s->state.stamp = ((max64(s->state.stamp, mark) >> SERIES_BITS) + 1) << SERIES_BITS;
+    s->state.stamp = ((larger(s->state.stamp, mark) >> SERIES_BITS) + 1) << SERIES_BITS;
     store_change_state(s);
     store_commit(s);
     if (s->failed)
@@ -96,7 +96,7 @@ void mark_task(struct drive *drive)
         struct marked next = {s->id, s->durable_stamp};
         drive->replica.unmarked = (struct queue){0};
         if (!replies.first)
-            paid_until = max64(paid_until, host_now()) + MARK_COST * drive->fs->drive_count;
+            paid_until = larger(paid_until, host_now()) + MARK_COST * drive->fs->drive_count;
         err_t err = needs_mark(s, marked) ? put_mark(s) : E_OK;
         if (!err)
             marked = next;

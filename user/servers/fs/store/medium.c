@@ -70,14 +70,14 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
 err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks)
 {
     for (size_t done = 0; done < blocks; done += TRANSFER_BLOCKS)
-        TRY(transfer(s, block + done, (uint8_t *)to + done * BLOCK_BYTES, NULL, min64(blocks - done, TRANSFER_BLOCKS)));
+        TRY(transfer(s, block + done, (uint8_t *)to + done * BLOCK_BYTES, NULL, smaller(blocks - done, TRANSFER_BLOCKS)));
     return E_OK;
 }
 
 err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
 {
     for (; bytes.bytes; block += TRANSFER_BLOCKS, bytes = slice_from(bytes, CHUNK_BYTES)) {
-        size_t part = min64(bytes.bytes, CHUNK_BYTES), blocks = blocks_for(part);
+        size_t part = smaller(bytes.bytes, CHUNK_BYTES), blocks = blocks_for(part);
         void *padded = part % BLOCK_BYTES ? memcpy(allocate(blocks * BLOCK_BYTES), bytes.at, part) : NULL;
         err_t err = transfer(s, block, NULL, padded ? padded : bytes.at, blocks);
         release(padded);

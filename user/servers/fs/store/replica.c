@@ -242,7 +242,7 @@ static bool defer(struct drive *drive, struct envelope *request)
         rpc_send(drive->fs, request);
         return true;
     }
-    drive->replica.deferred_until = drive->replica.deferred.first ? min64(drive->replica.deferred_until, until) : until;
+    drive->replica.deferred_until = drive->replica.deferred.first ? smaller(drive->replica.deferred_until, until) : until;
     queue_push(&drive->replica.deferred, request);
     return true;
 }
@@ -334,10 +334,10 @@ static void replica_task(struct drive *drive)
     for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at =
-            min64(min64(commit_at, discards_due_at(s)), min64(ledger_due_at(s), medium_probe_due_at(s)));
+            smaller(smaller(commit_at, discards_due_at(s)), smaller(ledger_due_at(s), medium_probe_due_at(s)));
         while (!drive->replica.inbox.first && !drive->replica.background.first && !scratch_is_due(drive) &&
-               host_now() < min64(wake_at, deferred_due_at(drive)))
-            host_wait(&drive->replica.arrived, min64(wake_at, deferred_due_at(drive)));
+               host_now() < smaller(wake_at, deferred_due_at(drive)))
+            host_wait(&drive->replica.arrived, smaller(wake_at, deferred_due_at(drive)));
         if (host_now() >= commit_at) {
             store_commit(s);
             commit_at = DEADLINE_NEVER;
@@ -364,7 +364,7 @@ static void replica_task(struct drive *drive)
             r.mount_after = host_now() + REMOUNT_DELAY;
         }
         const uint64_t delay = s->unconfirmed.bytes ? PATIENCE : REMOVAL_DELAY;
-        commit_at = s->changed ? min64(commit_at, host_now() + delay) : DEADLINE_NEVER;
+        commit_at = s->changed ? smaller(commit_at, host_now() + delay) : DEADLINE_NEVER;
         if (s->doubts_raised != doubts_raised && s->state.doubt_count)
             sweep_request_in(drive, SWEEP_CATCH_UP);
     }

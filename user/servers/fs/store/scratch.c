@@ -55,7 +55,7 @@ static uint64_t free_slots(struct store *s)
         return 0;
     struct free_space space = free_space_of(s);
     const uint64_t returned = s->drive->scratch.returned.bytes / sizeof(uint32_t);
-    space.lent_bytes -= min64(space.lent_bytes, returned * SCRATCH_SLOT_BYTES);
+    space.lent_bytes -= smaller(space.lent_bytes, returned * SCRATCH_SLOT_BYTES);
     space.repair_bytes = repair_bytes(s->fs, space.total_bytes - space.free_bytes);
     return free_space_usable(space, FOR_SCRATCH) / SCRATCH_SLOT_BYTES;
 }

@@ -118,7 +118,7 @@ static err_t finish_mount(struct store *s, err_t err)
         store_close(s);
         return err;
     }
-    s->state_count = 1 + min64(drive_memory_bytes(s->drive) / STATES_SHARE / sizeof *s->states, STATES_MAX);
+    s->state_count = 1 + smaller(drive_memory_bytes(s->drive) / STATES_SHARE / sizeof *s->states, STATES_MAX);
     s->states = allocate(s->state_count * sizeof *s->states);
     s->durable_stamp = s->state.stamp;
     s->doubts_raised++;

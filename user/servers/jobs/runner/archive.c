@@ -10,6 +10,7 @@
  * A failed write may have been stored in part or whole. The next one repeats it in a new segment, and readers skip the
  * duplicates by their offsets. A task in a batch has `due_at` set. Its worker then waits for `settled`, so the task is
  * not freed while this thread uses it without the lock. */
+#include <base/assert.h>
 #include <errno.h>
 #include <idl/quotas.h>
 #include <jobs/ending.h>
@@ -33,7 +34,7 @@ static uint64_t failing_since, failed_at; /* 0: the last write succeeded */
 void archive_by(struct output *o, uint64_t deadline)
 {
     ASSERT_LOCKED();
-    OS_ASSERT(deadline && !o->settled);
+    ASSERT(deadline && !o->settled);
     const bool pauses = (o->has_failed || runner.store != STORE_WORKS) && !o->closed;
     if (o->due_at && (o->due_at <= deadline || pauses))
         return;
@@ -72,7 +73,7 @@ void archive_log(struct task *task)
 {
     struct output *o = &task->output;
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(task->phase == PHASE_STORING && !o->closed);
+    ASSERT(task->phase == PHASE_STORING && !o->closed);
     o->closed = true;
     if (o->waits)
         announce(task);
@@ -177,7 +178,7 @@ static uint64_t service_log_bytes(void)
     if (setting)
         return strtoull(setting, NULL, 10) << 20;
     if (now_ns() >= until && statvfs(STORE_MOUNT, &space) == 0 && space.f_blocks) {
-        known = earlier((uint64_t)space.f_blocks * space.f_frsize / SERVICE_SHARE, SERVICE_LOG_MAX);
+        known = smaller((uint64_t)space.f_blocks * space.f_frsize / SERVICE_SHARE, SERVICE_LOG_MAX);
         until = os_deadline_ms(PATIENCE_MS);
     }
     if (!known)
@@ -243,7 +244,7 @@ static void set_waiting(struct task *task, bool waits)
 
 static void settle(struct output *o)
 {
-    OS_ASSERT(o->closed && !o->settled);
+    ASSERT(o->closed && !o->settled);
     output_release(o, o->end);
     o->due_at = 0;
     o->settled = true;
@@ -254,7 +255,7 @@ static void stored(struct task *task)
 {
     struct output *o = &task->output;
     set_waiting(task, false);
-    OS_ASSERT(o->due_at && o->sent <= o->end);
+    ASSERT(o->due_at && o->sent <= o->end);
     output_release(o, o->sent);
     o->due_at = 0;
     o->has_failed = false;

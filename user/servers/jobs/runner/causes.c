@@ -6,6 +6,7 @@
  *   - A task that has failed after a write found no space keeps its status, and names that space.
  *
  * Only a failure costs a call to the file servers. */
+#include <base/assert.h>
 #include <abi/quotas.h>
 #include <idl/control.h>
 #include <idl/quotas.h>
@@ -106,7 +107,7 @@ static uint32_t untaken, unanswered;
 static void answer_thread(void)
 {
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(untaken && untaken <= unanswered);
+    ASSERT(untaken && untaken <= unanswered);
     const struct question q = questions[--untaken];
     os_mutex_unlock(&runner.lock);
     const struct spawn_end end = conclude(q.finding);

@@ -41,7 +41,7 @@ enum detail { NOTHING, FAILURE, FAILURE_AND_OUTPUT };
 static bool await_check(const struct task *task, struct spawned *process, struct spawn_end *end_out)
 {
     for (uint32_t left = sched_health_of(&task->job->spec).timeout_ms, ms; left; left -= ms) {
-        ms = (uint32_t)earlier(left, STOP_POLL_MS);
+        ms = (uint32_t)smaller(left, STOP_POLL_MS);
         if (has_ended(process, ms, end_out))
             return true;
         if (__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
@@ -131,6 +131,6 @@ void health_watch(struct task *task, const char *item)
         publish(task, has_passed ? !failures : is_waived, gives_up);
         interval_ms = has_passed || is_waived
                           ? health.interval_ms
-                          : (uint32_t)earlier(interval_ms + FIRST_INTERVAL_MS, SCHED_HEALTH_INTERVAL_MS);
+                          : (uint32_t)smaller(interval_ms + FIRST_INTERVAL_MS, SCHED_HEALTH_INTERVAL_MS);
     }
 }

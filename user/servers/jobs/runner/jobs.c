@@ -1,4 +1,5 @@
 /* The specifications and input files of the jobs that have tasks on this node. */
+#include <base/assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -79,7 +80,7 @@ err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *
 
 void job_release(struct local_job *job)
 {
-    OS_ASSERT(job->users);
+    ASSERT(job->users);
     job->users--;
     job->expires = job->directory[0] && job->spec.count > 1 ? os_deadline_ms(KEEP_INPUTS_MS) : 0;
 }

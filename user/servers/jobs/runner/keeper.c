@@ -4,6 +4,7 @@
  * A checkpoint is announced to the scheduler only once it and the output before it are durable. The worker stops the
  * keeper before the task leaves PHASE_RUNNING, so the process's handle stays valid. Saving and leaving block, and run
  * without the lock. */
+#include <base/assert.h>
 #include <idl/control.h>
 #include <signal.h>
 
@@ -160,7 +161,7 @@ static uint64_t back_off(uint32_t *failures)
 {
     const uint64_t ms = (uint64_t)AGAIN_MS << *failures;
     *failures += ms < AGAIN_MAX_MS;
-    return os_deadline_ms(earlier(ms, AGAIN_MAX_MS));
+    return os_deadline_ms(smaller(ms, AGAIN_MAX_MS));
 }
 
 /* Holds the lock except while it waits or saves. A new request of the scheduler is tried at once. */
@@ -176,7 +177,7 @@ static void keep(struct task *task)
         const bool has_to = must_leave(task), is_asked = task->row.flags & TASK_LEAVING;
         leave_at = requests == k->requests ? leave_at : 0;
         requests = k->requests;
-        uint64_t due = earlier(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
+        uint64_t due = smaller(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
         if (k->has_left || task->terminate_at)
             due = DEADLINE_NEVER;
         else if (has_to)
@@ -209,7 +210,7 @@ static void keeper_thread(void)
     struct task *task = runner.tasks;
     while (task && task->keeping.keeper != KEEPER_WANTED)
         task = task->next;
-    OS_ASSERT(task); /* each thread was started for one, whose worker waits for it */
+    ASSERT(task); /* each thread was started for one, whose worker waits for it */
     task->keeping.keeper = KEEPER_RUNS;
     if (task->keeping.ran_ms) {
         os_mutex_unlock(&runner.lock);
@@ -235,7 +236,7 @@ void keeper_start(struct task *task)
 {
     struct move_row row;
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(task->keeping.keeper == KEEPER_NONE && task->job->spec.movable);
+    ASSERT(task->keeping.keeper == KEEPER_NONE && task->job->spec.movable);
     const bool runs = keeper_ensure(task);
     os_mutex_unlock(&runner.lock);
     if (!runs)

@@ -1,4 +1,5 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
+#include <base/assert.h>
 #include <abi/launch.h>
 #include <abi/mounts.h>
 #include <abi/posix.h>
@@ -50,7 +51,7 @@ __attribute__((format(printf, 2, 3))) static void add(struct words *w, const cha
     *w->next++ = w->text;
     w->text += base_vformat(w->text, (size_t)(w->end - w->text), format, arguments) + 1;
     va_end(arguments);
-    OS_ASSERT(w->text <= w->end);
+    ASSERT(w->text <= w->end);
 }
 
 static char **make_arguments(struct words *w, const struct task *task)
@@ -86,7 +87,7 @@ static void add_binds(struct words *w, const struct task *task)
     {
         char *end = w->text - 1;
         w->text += base_format(end, (size_t)(w->end - end), "%s\n%s%s\n", path, task->scratch, strrchr(path, '/'));
-        OS_ASSERT(w->text <= w->end);
+        ASSERT(w->text <= w->end);
     }
 }
 

@@ -3,6 +3,7 @@
  *
  * The buffer holds whole runs of <jobs/log.h>, whose text is the output from `start` to `end`. Only the last run grows,
  * and not after the archive has copied it, so what was stored always ends between two runs. */
+#include <base/assert.h>
 #include <fcntl.h>
 #include <os/capture.h>
 #include <stdarg.h>
@@ -61,14 +62,14 @@ void output_release(struct output *o, uint64_t offset)
 {
     uint32_t count = find_run(o, offset, &o->start);
     ASSERT_LOCKED();
-    OS_ASSERT(count <= o->used && o->start <= o->end && (count == o->used) == (o->start == o->end));
+    ASSERT(count <= o->used && o->start <= o->end && (count == o->used) == (o->start == o->end));
     o->used -= count;
     o->open_run = 0;
     if (o->used) {
         memmove(o->runs, o->runs + count, o->used);
         return;
     }
-    OS_ASSERT(node_bytes >= o->capacity);
+    ASSERT(node_bytes >= o->capacity);
     node_bytes -= o->capacity;
     free(o->runs);
     o->runs = NULL;
@@ -99,7 +100,7 @@ static err_t append(struct task *task, enum log_stream stream, const char *bytes
         }
         part = count < LOG_RUN_MAX - run.bytes ? count : LOG_RUN_MAX - run.bytes;
         run.bytes += part;
-        OS_ASSERT(o->used + part <= o->capacity);
+        ASSERT(o->used + part <= o->capacity);
         log_run_write(o->runs + o->open_run - 1, run);
         memcpy(o->runs + o->used, bytes, part);
         o->used += part;

@@ -6,6 +6,7 @@
  *     flight reports, and becomes `acknowledged` only with its answer, since the task may change meanwhile.
  *   - It returns the allocations that changed after `position`. After any error the position is 0 again, so the next
  *     exchange returns all of them. An allocation that is already in the list starts no second task. */
+#include <base/assert.h>
 #include <idl/control.h>
 #include <jobs/checkpoint.h>
 #include <os/fence.h>
@@ -95,7 +96,7 @@ static void acknowledge_reports(void)
             link = &task->next;
             continue;
         }
-        OS_ASSERT(task->phase == PHASE_DONE && !task->output.due_at && !task->keeping.keeper);
+        ASSERT(task->phase == PHASE_DONE && !task->output.due_at && !task->keeping.keeper);
         *link = task->next;
         job_release(task->job);
         output_release(&task->output, task->output.end);
@@ -155,7 +156,7 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
     task->output.is_held = arrival;
     task->badge = last_badge += BADGE_STEP;
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(!*end);
+    ASSERT(!*end);
     *end = task;
     worker_assign(task);
     os_mutex_unlock(&runner.lock);
@@ -291,10 +292,10 @@ static uint64_t supervise(struct task *task, uint64_t now)
         terminate(task);
     }
     if (task->owes_stop_signal)
-        return earlier(task->kill_at, os_deadline_ms(RETRY_MS));
+        return smaller(task->kill_at, os_deadline_ms(RETRY_MS));
     if (task->terminate_at)
         return task->kill_at ? task->kill_at : task->terminate_at;
-    return earlier(task_timeout_at(task), task_warn(task, now));
+    return smaller(task_timeout_at(task), task_warn(task, now));
 }
 
 /* Returns the tasks' next deadline, and sets when to send their reports. */
@@ -305,14 +306,14 @@ static uint64_t review_tasks(uint64_t *report_at_out)
     os_mutex_lock(&runner.lock);
     uint64_t next = shutdown_review(now);
     for (struct task *task = runner.tasks; task; task = task->next) {
-        oldest = has_news(task) ? earlier(oldest, task->changed_at) : oldest;
+        oldest = has_news(task) ? smaller(oldest, task->changed_at) : oldest;
         newest = task->changed_at > newest ? task->changed_at : newest;
         all_done &= task->phase == PHASE_DONE;
         starting |= task->phase <= PHASE_STARTING;
         if (task->phase == PHASE_RUNNING && (!keeper_ensure(task) || !task_follow_freeze(task, now)))
-            next = earlier(next, os_deadline_ms(RETRY_MS));
+            next = smaller(next, os_deadline_ms(RETRY_MS));
         if (task->phase == PHASE_RUNNING && !task->frozen_at)
-            next = earlier(next, supervise(task, now));
+            next = smaller(next, supervise(task, now));
     }
     os_mutex_unlock(&runner.lock);
     uint64_t quiet_at = newest + LINGER_MS * 1000000ull;
@@ -321,7 +322,7 @@ static uint64_t review_tasks(uint64_t *report_at_out)
     else if (starting)
         quiet_at = DEADLINE_NEVER;
     bool reports = oldest != DEADLINE_NEVER && scheduler;
-    *report_at_out = reports ? earlier(quiet_at, oldest + LINGER_MAX_MS * 1000000ull) : DEADLINE_NEVER;
+    *report_at_out = reports ? smaller(quiet_at, oldest + LINGER_MAX_MS * 1000000ull) : DEADLINE_NEVER;
     return next;
 }
 
@@ -336,7 +337,7 @@ static void register_node(void)
 {
     struct system_info system = {0};
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
-    uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
+    uint64_t kept = smaller(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
     registered = (struct registration){
         REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0, checkpoint_cpu_features(), {0}};
     runner.node_bytes = registered.memory_bytes;
@@ -385,18 +386,18 @@ void runner_thread(void)
     for (uint64_t sync_at = 0;;) {
         bool load_changed;
         const bool takes_tasks = node_takes_tasks();
-        const uint64_t announce_at = earlier(announce(takes_tasks), takes_tasks ? offer_scratch() : DEADLINE_NEVER);
+        const uint64_t announce_at = smaller(announce(takes_tasks), takes_tasks ? offer_scratch() : DEADLINE_NEVER);
         if (takes_tasks && has_put_off) {
             has_put_off = false;
             position = sync_at = 0;
         }
         accept_arrivals();
-        uint64_t events = 0, report_at, deadline = earlier(measure_tasks(&load, &load_changed), jobs_expire());
-        deadline = earlier(earlier(deadline, announce_at), review_tasks(&report_at));
+        uint64_t events = 0, report_at, deadline = smaller(measure_tasks(&load, &load_changed), jobs_expire());
+        deadline = smaller(smaller(deadline, announce_at), review_tasks(&report_at));
         if (takes_tasks != node_takes_tasks()) /* an evacuation has run out meanwhile */
             continue;
-        uint64_t due = load_changed && scheduler ? 0 : earlier(sync_at, report_at);
-        if (os_wait(job_server.runner_events, UINT32_MAX, earlier(deadline, due), &events))
+        uint64_t due = load_changed && scheduler ? 0 : smaller(sync_at, report_at);
+        if (os_wait(job_server.runner_events, UINT32_MAX, smaller(deadline, due), &events))
             events = 0;
         if (events & RUNNER_NEW_SCHEDULER)
             disconnect();

@@ -7,6 +7,7 @@
  * not run: it ends as TASK_UNRESTORABLE, and its restart policy decides.
  *
  * All functions that take a task block, and run in its worker or its keeper without the lock. */
+#include <base/assert.h>
 #include <abi/loss.h>
 #include <abi/saved.h>
 #include <abi/share.h>
@@ -128,7 +129,7 @@ int mover_run(const struct task *task, const char *action, uint64_t number, uint
                          all_options, (char *)task->scratch, NULL};
     handle_t read_end = HANDLE_NONE, write_end = HANDLE_NONE;
     struct spawned mover;
-    OS_ASSERT(task->process.control && task->job->spec.undo < sizeof undo_options);
+    ASSERT(task->process.control && task->job->spec.undo < sizeof undo_options);
     snprintf(all_options, sizeof all_options, "%s%c%c%s%s", options, undo_options[task->job->spec.undo],
              format_level() >= LEVEL_RECOVERY ? '2' : '1', format_level() >= LEVEL_XATTRS ? "6" : "",
              format_level() >= LEVEL_LINUX_STATE ? "7" : "");
@@ -177,7 +178,7 @@ static err_t set_mark(struct task *task, uint64_t journal)
 /* The task gets its mark before its first instruction. */
 static err_t prepare(struct task *task, const char *item)
 {
-    OS_ASSERT(!task->process.control); /* an earlier restore was abandoned */
+    ASSERT(!task->process.control); /* an earlier restore was abandoned */
     err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
     if (!err)
         err = set_mark(task, task->job->spec.checkpoint_ms ? first_journal(task) : 0);

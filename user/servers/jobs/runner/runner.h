@@ -13,6 +13,7 @@
  * end, because every write of a task needs it. No other lock of the runner is taken under it. */
 #pragma once
 
+#include <base/assert.h>
 #include <abi/move.h>
 #include <jobs/checkpoint.h>
 #include <jobs/log.h>
@@ -153,7 +154,7 @@ struct runner {
 extern struct runner runner;
 
 /* A mutex does not record its holder, so this only shows that some thread has it. */
-#define ASSERT_LOCKED() OS_ASSERT(__atomic_load_n(&runner.lock.state, __ATOMIC_RELAXED))
+#define ASSERT_LOCKED() ASSERT(__atomic_load_n(&runner.lock.state, __ATOMIC_RELAXED))
 
 /* jobs.c: for the runner's thread, except job_stage(), which returns an errno value. job_acquire() blocks on the
  * scheduler, and job_stage() on /data. */

@@ -1,5 +1,6 @@
 /* Each task's use over time. No task waits for its series or fails because of it: a thread stores copies, and drops
  * those for which memory or /data has no space. A running task's is stored now and then, in case its node is lost. */
+#include <base/assert.h>
 #include <jobs/ending.h>
 #include <sys/statvfs.h>
 
@@ -39,7 +40,7 @@ static void store_thread(void)
         waiting = copy->next;
         waiting_count--;
     }
-    OS_ASSERT(!waiting_count);
+    ASSERT(!waiting_count);
     waiting_end = &waiting;
     os_mutex_unlock(&runner.lock);
 }
@@ -74,7 +75,7 @@ void samples_begin(struct task *task)
 static void add(struct task *task, uint64_t memory_bytes)
 {
     ASSERT_LOCKED();
-    OS_ASSERT(series_is_valid(&task->series));
+    ASSERT(series_is_valid(&task->series));
     series_add(&task->series, (now_ns() - task->sampled_from) / 1000000, task->usage.cpu_ms * 1000, memory_bytes,
                task->usage.peak_bytes);
 }
@@ -85,7 +86,7 @@ void samples_add(struct task *task, uint64_t memory_bytes)
     const uint64_t elapsed_ms = task->series.elapsed_ms;
     if (elapsed_ms < task->series_due_ms || task->row.rank >= SERIES_RANKS)
         return;
-    task->series_due_ms = elapsed_ms + earlier(elapsed_ms, GAP_MAX_MS);
+    task->series_due_ms = elapsed_ms + smaller(elapsed_ms, GAP_MAX_MS);
     store_later(task);
 }
 

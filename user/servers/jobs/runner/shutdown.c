@@ -8,6 +8,8 @@
  *      their ends are not reported, and they count as lost with the node.
  *
  * runner.lock guards all of this file's state. */
+#include <base/assert.h>
+
 #include "direct.h"
 
 #define ASKING_MS    20000u /* within which a command asks again */
@@ -69,7 +71,7 @@ bool evacuation_begin_save(const struct task *task)
 void evacuation_end_save(const struct task *task, const char *obstacle)
 {
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(evacuation.is_saving);
+    ASSERT(evacuation.is_saving);
     evacuation.is_saving = false;
     if (obstacle && is_evacuating())
         refuse(task, obstacle);
@@ -119,7 +121,7 @@ static uint64_t interruption_time(void)
     for (const struct task *task = runner.tasks; task; task = task->next)
         if (may_finish(task) && task_grace_ms(task) > wait_ms)
             wait_ms = task_grace_ms(task);
-    return leaving_at + earlier(wait_ms, FINISHING_MS) * 1000000;
+    return leaving_at + smaller(wait_ms, FINISHING_MS) * 1000000;
 }
 
 uint64_t shutdown_review(uint64_t now)
@@ -139,7 +141,7 @@ uint64_t shutdown_review(uint64_t now)
             task->terminate_at = now;
         }
     }
-    return earlier(now < interrupt_at ? interrupt_at : DEADLINE_NEVER, evacuates ? evacuation.until : DEADLINE_NEVER);
+    return smaller(now < interrupt_at ? interrupt_at : DEADLINE_NEVER, evacuates ? evacuation.until : DEADLINE_NEVER);
 }
 
 uint32_t runner_shut_down(bool *is_patient_out)

@@ -45,14 +45,14 @@ uint64_t effective_limit_ms(const struct task *task)
         return task->limit_ms;
     const uint64_t began_ms = (os_clock(CLOCK_ID_REALTIME_NS) - now_ns() + task->running_at) / NS_PER_MS;
     const uint64_t most_ms = task->ran_before_ms + (cutoff_ms > began_ms ? cutoff_ms - began_ms : 1);
-    return task->limit_ms ? earlier(task->limit_ms, most_ms) : most_ms;
+    return task->limit_ms ? smaller(task->limit_ms, most_ms) : most_ms;
 }
 
 /* `before_ms` before the task has used up its time limit, but not before it began to run here. */
 static uint64_t limit_deadline(const struct task *task, uint64_t before_ms)
 {
     const uint64_t limit_ms = effective_limit_ms(task);
-    const uint64_t left_ms = limit_ms - earlier(limit_ms, task->ran_before_ms + before_ms);
+    const uint64_t left_ms = limit_ms - smaller(limit_ms, task->ran_before_ms + before_ms);
     if (!limit_ms || left_ms >= (DEADLINE_NEVER - task->running_at) / NS_PER_MS)
         return DEADLINE_NEVER;
     return task->running_at + left_ms * NS_PER_MS;

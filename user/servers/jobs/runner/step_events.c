@@ -7,6 +7,7 @@
  * 4. A review waits for /data and for files that the job controls, so each has its own thread. */
 #include "steps.h"
 
+#include <base/assert.h>
 #include <abi/file.h>
 #include <abi/inotify.h>
 #include <idl/file.h>
@@ -105,7 +106,7 @@ static void review_thread(void)
     struct steps_watch *w = watches;
     while (w && w->review != REVIEW_WANTED)
         w = w->next;
-    OS_ASSERT(w);
+    ASSERT(w);
     w->review = REVIEW_RUNS;
     os_mutex_unlock(&lock);
     const bool is_done = steps_review(w->task);
@@ -138,7 +139,7 @@ static void events_thread(void)
             drop_queue();
         wakes_at = DEADLINE_NEVER;
         for (const struct steps_watch *w = watches; w; w = w->next)
-            wakes_at = earlier(wakes_at, due_at(w));
+            wakes_at = smaller(wakes_at, due_at(w));
         os_mutex_unlock(&lock);
     }
 }

@@ -7,6 +7,7 @@
  * Once the backlog is full, the task waits as it does for its output. */
 #include "steps.h"
 
+#include <base/assert.h>
 #include <abi/file.h>
 #include <errno.h>
 #include <jobs/step_table.h>
@@ -73,7 +74,7 @@ static void backlog_thread(void)
         os_mutex_lock(&backlog.lock);
         backlog.records -= b->list.capacity;
     }
-    OS_ASSERT(!backlog.records);
+    ASSERT(!backlog.records);
     os_mutex_unlock(&backlog.lock);
 }
 

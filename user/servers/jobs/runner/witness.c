@@ -3,6 +3,7 @@
  * The kernel holds such a task, and signals this thread. The task is released only after the scheduler has committed
  * the fact, so no loss of the node comes between an effect and its record. The keeper cannot do this, since a save can
  * take minutes. A task stays in the list while `is_witnessed` is set. */
+#include <base/assert.h>
 #include <os/capture.h>
 
 #include "runner.h"
@@ -58,7 +59,7 @@ static err_t ensure_thread(void)
 err_t witness_add(struct task *task, handle_t budget)
 {
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(!task->keeping.budget);
+    ASSERT(!task->keeping.budget);
     const err_t err = ensure_thread();
     if (!err)
         task->keeping.budget = budget;

@@ -1,4 +1,5 @@
 /* Worker threads. Each runs one task at a time, and exits after a while without one. */
+#include <base/assert.h>
 #include <errno.h>
 #include <idl/control.h>
 #include <idl/fs.h>
@@ -27,7 +28,7 @@ static uint64_t unix_ms(void)
 static void enter_phase(struct task *task, enum phase phase)
 {
     os_mutex_lock(&runner.lock);
-    OS_ASSERT(task->phase >= PHASE_STARTING && task->phase < phase);
+    ASSERT(task->phase >= PHASE_STARTING && task->phase < phase);
     task->phase = phase;
     task->changed_at = now_ns();
     os_mutex_unlock(&runner.lock);
@@ -187,7 +188,7 @@ static void worker_thread(void)
         run(task);
         os_mutex_lock(&runner.lock);
     }
-    OS_ASSERT(available);
+    ASSERT(available);
     available--;
     os_mutex_unlock(&runner.lock);
 }
@@ -195,7 +196,7 @@ static void worker_thread(void)
 void worker_assign(struct task *task)
 {
     ASSERT_LOCKED();
-    OS_ASSERT(task->phase == PHASE_QUEUED);
+    ASSERT(task->phase == PHASE_QUEUED);
     if (available) {
         available--;
         os_cond_signal(&queued);

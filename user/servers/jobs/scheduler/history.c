@@ -7,6 +7,7 @@
  * A removal voids the job's records in both batches, or a later write would bring the job back.
  *
  * shared.lock is held only briefly. The writer blocks on /data under history_files, and never holds both. */
+#include <base/assert.h>
 #include <errno.h>
 #include <jobs/history.h>
 
@@ -193,7 +194,7 @@ static void begin_round(void)
 {
     sched_archive_begin(sched);
     os_mutex_lock(&shared.lock);
-    OS_ASSERT(rounds_begun == rounds_ended && !shared.writing && !shared.batch.used);
+    ASSERT(rounds_begun == rounds_ended && !shared.writing && !shared.batch.used);
     struct history_batch empty = shared.batch;
     shared.batch = queue;
     shared.writing = true;
@@ -210,7 +211,7 @@ uint64_t history_run(void)
 {
     if (!has_news())
         return UINT64_MAX;
-    due_ms = earlier(due_ms, sched->now_ms + DELAY_MS);
+    due_ms = smaller(due_ms, sched->now_ms + DELAY_MS);
     if (rounds_begun != rounds_ended)
         return UINT64_MAX;
     if (sched->now_ms >= due_ms || flush_count || queue.used >= BATCH_BYTES / 2 || sched->unarchived >= MANY_ROWS)
@@ -225,7 +226,7 @@ void history_written(void)
     os_mutex_unlock(&shared.lock);
     if (ended) {
         rounds_ended++;
-        OS_ASSERT(rounds_ended == rounds_begun && change_is_open());
+        ASSERT(rounds_ended == rounds_begun && change_is_open());
         sched_archive_end(sched);
     }
     for (uint32_t i = flush_count; i--;) {
@@ -257,7 +258,7 @@ bool history_can_remove(void)
 
 err_t history_remove_later(struct request *r, uint64_t id, const struct job_summary *job)
 {
-    OS_ASSERT(history_can_remove());
+    ASSERT(history_can_remove());
     if (job)
         history_forget(&queue, id);
     os_mutex_lock(&shared.lock);

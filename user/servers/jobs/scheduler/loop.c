@@ -1,4 +1,5 @@
 /* The scheduler's thread: election, the event loop, timers, and clients that wait for a job. */
+#include <base/assert.h>
 #include <abi/node.h>
 #include <idl/node.h>
 
@@ -74,7 +75,7 @@ static bool labelled_node_is_absent(void)
 static void set_timer(void)
 {
     uint64_t due_ms = sweep_run(); /* first, so that it knows of the dates that the history is about to get */
-    due_ms = earlier(due_ms, history_run());
+    due_ms = smaller(due_ms, history_run());
     if ((sched->queue_count || sched->has_windows || labelled_node_is_absent()) && members_due_ms < due_ms)
         due_ms = members_due_ms;
     if (sched->due_ms < due_ms)
@@ -96,7 +97,7 @@ bool change_is_open(void)
 
 void change_begin(void)
 {
-    OS_ASSERT(!is_changing);
+    ASSERT(!is_changing);
     is_changing = true;
     read_clocks();
     if (sched->now_ms >= members_due_ms) {
@@ -126,7 +127,7 @@ static void recover(err_t cause)
 
 err_t change_end(void)
 {
-    OS_ASSERT(is_changing);
+    ASSERT(is_changing);
     err_t err = sched_plan(sched);
     if (err)
         recover(err);

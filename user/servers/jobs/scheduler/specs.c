@@ -3,6 +3,8 @@
  * A client sends a large one in parts, which are *staged* in memory. Nothing is committed before the request that uses
  * it, so a lost client or scheduler leaves nothing in the tables. One user can take half of the staging capacity. What
  * a client has abandoned goes when another upload begins. */
+#include <base/assert.h>
+
 #include "scheduler.h"
 
 #define UPLOADS_MAX 64u
@@ -92,7 +94,7 @@ err_t spec_receive(const struct request *r, const void *encoded, uint32_t bytes,
 static uint32_t copy_visible(const struct request *r, const struct sched_version *version, uint32_t start, uint32_t end)
 {
     const uint8_t *encoded = version->encoded;
-    OS_ASSERT(start <= end && end <= version->bytes && end - start <= sizeof answer);
+    ASSERT(start <= end && end <= version->bytes && end - start <= sizeof answer);
     if (may_look_into((uint32_t)r->badge, version->spec.classes)) {
         memcpy(answer, encoded + start, end - start);
         return end - start;

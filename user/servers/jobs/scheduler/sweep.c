@@ -5,6 +5,7 @@
  * `snapshot` belongs to the sweep's thread while `running` is set, and to the scheduler's otherwise. Whatever is newer
  * than the snapshot counts as used. The sweep's thread blocks on /data, and takes history_files to change the history.
  */
+#include <base/assert.h>
 #include <errno.h>
 #include <images/store.h>
 #include <jobs/checkpoint.h>
@@ -51,7 +52,7 @@ bool upload_begin(void)
 void upload_end(void)
 {
     const int before = uploads--;
-    OS_ASSERT(before > 0);
+    ASSERT(before > 0);
 }
 
 static int compare(const void *a, const void *b)
@@ -215,7 +216,7 @@ static int sweep_inputs(void)
         error = store_sweep_inputs(input_is_used, NULL);
         (void)image_sweep(OWNER_ADMIN, image_is_used, NULL); /* `image remove` reports what is wrong with that store */
     }
-    OS_ASSERT(uploads == SWEEPING);
+    ASSERT(uploads == SWEEPING);
     uploads = 0;
     return error;
 }
@@ -251,7 +252,7 @@ static bool note_movables(void)
         snapshot.movables[snapshot.movable_count++] =
             (struct movable){checkpoint_task(job->id, JOB_TASKS_MAX), job->allocations};
     }
-    OS_ASSERT(snapshot.movable_count < count);
+    ASSERT(snapshot.movable_count < count);
     return snapshot.movables;
 }
 
@@ -307,7 +308,7 @@ static bool take_snapshot(void)
         if (!job->finished && job->spec.restart == JOB_RESTART_ALWAYS && job->allocations > job->count)
             snapshot.services[snapshot.service_count++] = (struct service_name){job->id, job->spec.token};
     }
-    OS_ASSERT(snapshot.count <= most_used && snapshot.service_count <= sched->queue_count);
+    ASSERT(snapshot.count <= most_used && snapshot.service_count <= sched->queue_count);
     return true;
 }
 
@@ -342,5 +343,5 @@ uint64_t sweep_run(void)
     garbage_seen = sched->garbage;
     if (sched->now_ms >= due_ms)
         due_ms = sweep_start() ? UINT64_MAX : sched->now_ms + SWEEP_DELAY_MS;
-    return expiry_due_ms ? earlier(due_ms, expiry_due_ms) : due_ms;
+    return expiry_due_ms ? smaller(due_ms, expiry_due_ms) : due_ms;
 }

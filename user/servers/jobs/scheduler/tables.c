@@ -1,4 +1,5 @@
 /* The scheduler's reads and writes of the kernel's replicated tables. */
+#include <base/assert.h>
 #include <abi/transaction.h>
 #include <jobs/nodes.h>
 
@@ -31,8 +32,8 @@ err_t tables_commit(void *fence, const struct sched_record *records, uint32_t co
     uint32_t used = put_step(steps, check, SCHEDULER_ELECTION, ""), held = 0;
     uint64_t revision;
     err_t err;
-    OS_ASSERT(change_is_open());
-    OS_ASSERT(count && count <= SCHED_BATCH_RECORDS && strcmp(records[count - 1].key, SCHED_HEAD_KEY) == 0);
+    ASSERT(change_is_open());
+    ASSERT(count && count <= SCHED_BATCH_RECORDS && strcmp(records[count - 1].key, SCHED_HEAD_KEY) == 0);
     for (const struct sched_record *r = records; r < records + count; r++) {
         struct txn_step step = {
             .section = TXN_THEN, .kind = r->bytes ? TXN_PUT : TXN_DELETE, .value_bytes = (uint16_t)r->bytes};

@@ -1,8 +1,8 @@
 /* srun's part in <jobs/step_table.h>. Without a table, the step runs unlisted and waits for nothing. */
 #include "srun.h"
 
+#include <base/assert.h>
 #include <abi/file.h>
-#include <assert.h>
 #include <os/sync.h>
 #include <signal.h>
 #include <sys/param.h>
@@ -112,7 +112,7 @@ static void await_cpus(void)
 
 void entry_begin(const char *name, bool is_script)
 {
-    assert(step.tasks && !table.slots);
+    ASSERT(step.tasks && !table.slots);
     slot = (struct step_slot){.record = {.tasks = step.tasks, .limit_minutes = step.limit_minutes},
                               .is_script = is_script};
     strlcpy(slot.record.name, name, sizeof slot.record.name);
@@ -144,7 +144,7 @@ static void stop(enum step_state state, int number)
 {
     char date[SLURM_VALUE_BYTES];
     const time_t now = time(NULL);
-    assert(state == STEP_CANCELLED || state == STEP_TIMED_OUT);
+    ASSERT(state == STEP_CANCELLED || state == STEP_TIMED_OUT);
     strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", localtime_r(&now, &(struct tm){0}));
     (void)tasks_signal(number, STEP_ALL_TASKS);
     if (slot.record.state != STEP_RUNNING)
@@ -225,7 +225,7 @@ static void *timers_thread(void *unused)
 void entry_watch(void)
 {
     const char *node = control_node_name_text(control(), step.nodes[0]);
-    assert(!notice_start && step.node_count);
+    ASSERT(!notice_start && step.node_count);
     notice_start = text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.id, node);
     interrupts_watch();
     if (table.slots)
@@ -239,7 +239,7 @@ void entry_watch(void)
 void entry_note_end(const struct group_end *task)
 {
     struct step_record *r = &slot.record;
-    assert(task->position < step.tasks);
+    ASSERT(task->position < step.tasks);
     os_mutex_lock(&lock);
     if (!has_ended_task)
         os_cond_signal(&task_ended);

@@ -7,8 +7,8 @@
  *     PATIENCE_MS are left behind, and get an error if they read later. */
 #include "srun.h"
 
+#include <base/assert.h>
 #include <abi/file.h>
-#include <assert.h>
 #include <errno.h>
 #include <jobs/sink.h>
 #include <os/serve.h>
@@ -67,7 +67,7 @@ static err_t peek(uint32_t rank, const char **bytes_out, uint32_t *count)
         *count = (uint32_t)MAX(got, 0);
         return got < 0 ? E_IO : E_OK;
     }
-    assert(position <= input.end && input.end - position <= RING_BYTES);
+    ASSERT(position <= input.end && input.end - position <= RING_BYTES);
     const uint64_t unread = MIN(input.end - position, RING_BYTES - position % RING_BYTES);
     *bytes_out = input.ring + position % RING_BYTES;
     *count = (uint32_t)MIN(*count, unread);

@@ -1,8 +1,8 @@
 /* Which nodes of its job a step uses, and which tasks run on each. */
 #include "srun.h"
 
+#include <base/assert.h>
 #include <base/crc32c.h>
-#include <os/log.h>
 #include <sched/step.h>
 
 static struct {
@@ -89,7 +89,7 @@ void layout_read_distribution(void)
 
 static void place(uint32_t rank, uint32_t position)
 {
-    OS_ASSERT(rank < step.tasks && position < step.node_count);
+    ASSERT(rank < step.tasks && position < step.node_count);
     step.places[rank] = (struct step_place){position, step.node_tasks[position]++};
 }
 

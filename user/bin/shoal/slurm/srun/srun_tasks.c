@@ -5,9 +5,9 @@
  * srun, so it has all of the script's descriptors and can be saved with it. */
 #include "srun.h"
 
+#include <base/assert.h>
 #include <abi/monitor.h>
 #include <abi/mounts.h>
-#include <assert.h>
 #include <cli/exec.h>
 #include <errno.h>
 #include <idl/control.h>
@@ -90,7 +90,7 @@ static void choose_scratch(uint32_t node)
 /* Returns the task's node. */
 static uint32_t set_task_variables(uint32_t rank)
 {
-    assert(rank < step.tasks && step.places[rank].position < step.node_count);
+    ASSERT(rank < step.tasks && step.places[rank].position < step.node_count);
     const uint32_t position = step.places[rank].position, node = step.nodes[position];
     set_variable("SLURM_GTIDS", "%s", ranks_on(position));
     set_variable("SLURM_PROCID", "%u", rank);
@@ -123,7 +123,7 @@ static char **task_words(uint32_t rank, char **program)
     *at++ = "--append";
     at = files_add_options(at, rank);
     *at++ = "--";
-    assert(at <= words + WRAPPER_WORDS);
+    ASSERT(at <= words + WRAPPER_WORDS);
     memcpy(at, program, (count + 1) * sizeof *at);
     return words;
 }
@@ -157,7 +157,7 @@ static err_t signal_task(handle_t task, int number)
 bool tasks_signal(int number, enum step_signal_scope scope)
 {
     uint64_t silent = 0;
-    assert(started <= step.tasks && !(child_target && started));
+    ASSERT(started <= step.tasks && !(child_target && started));
     if (child_target)
         (void)kill(child_target, number);
     for (uint32_t rank = 0; rank < started; rank++) {
@@ -236,7 +236,7 @@ static void *start_on_next_node(void *unused)
 {
     const uint32_t position = starting.next_position++;
     handle_t service = HANDLE_NONE;
-    assert(position < step.node_count);
+    ASSERT(position < step.node_count);
     err_t err = node_processes(step.nodes[position], &service);
     for (uint32_t rank = 0; rank < step.tasks && !err && !starting.status; rank++)
         if (step.places[rank].position == position)
@@ -372,7 +372,7 @@ static int run_several(char **program)
         return highest;
     started = step.tasks;
     input_begin();
-    assert(group_running() == step.tasks);
+    ASSERT(group_running() == step.tasks);
     forward_signals();
     entry_watch();
     for (bool is_killed = false, has_told = false; group_running();) {

@@ -40,7 +40,7 @@ static err_t write_bytes(struct store *s, uint64_t offset, struct slice bytes)
             TRY(medium_read(s, p->window_offset / BLOCK_BYTES, p->window, 1));
     }
     while (bytes.bytes) {
-        size_t part = min64(bytes.bytes, WINDOW_BYTES - p->window_bytes);
+        size_t part = smaller(bytes.bytes, WINDOW_BYTES - p->window_bytes);
         memcpy(p->window + p->window_bytes, bytes.at, part);
         p->window_bytes += part;
         p->window_dirty = true;
@@ -117,7 +117,7 @@ static err_t write_page(struct store *s, const void *page, int64_t offset)
 {
     uint64_t sum = page_checksum(page, offset), at = space_index_start(s) + (uint64_t)offset;
     TRY(write_bytes(s, at, (struct slice){page, PAGE_BODY_BYTES}));
-    s->v1->partition.index_bytes = max64(s->v1->partition.index_bytes, (uint64_t)offset + BLOCK_BYTES);
+    s->v1->partition.index_bytes = larger(s->v1->partition.index_bytes, (uint64_t)offset + BLOCK_BYTES);
     return write_bytes(s, at + PAGE_BODY_BYTES, SLICE_OF(sum));
 }
 

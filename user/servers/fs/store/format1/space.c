@@ -45,7 +45,7 @@ static bool gap_is_at_least(struct store *s, uint64_t bytes)
 bool space_index_has_room(struct store *s, bool use_reserve)
 {
     uint64_t needed = use_reserve ? MARGIN_BYTES : reserve_bytes(s);
-    return gap_is_at_least(s, needed) || gap_is_at_least(s, needed - min64(needed, pragma_bytes(s, SQL_FREE_PAGES)));
+    return gap_is_at_least(s, needed) || gap_is_at_least(s, needed - smaller(needed, pragma_bytes(s, SQL_FREE_PAGES)));
 }
 
 uint64_t space_total(const struct store *s)
@@ -56,8 +56,8 @@ uint64_t space_total(const struct store *s)
 
 uint64_t space_free(const struct store *s)
 {
-    uint64_t index_excess = max64(s->v1->partition.index_bytes, s->bytes / INDEX_FRACTION) - s->bytes / INDEX_FRACTION;
-    return space_total(s) - min64(space_total(s), s->v1->totals.used_blocks * BLOCK_BYTES + index_excess);
+    uint64_t index_excess = larger(s->v1->partition.index_bytes, s->bytes / INDEX_FRACTION) - s->bytes / INDEX_FRACTION;
+    return space_total(s) - smaller(space_total(s), s->v1->totals.used_blocks * BLOCK_BYTES + index_excess);
 }
 
 uint64_t space_offset(const struct store *s, uint64_t block)

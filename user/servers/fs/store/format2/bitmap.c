@@ -32,7 +32,7 @@ void bitmap_open(struct format2 *v2)
     b->summary = allocate(b->section_count * BLOCK_BYTES);
     b->pages = allocate(b->page_count * sizeof *b->pages);
     b->sections = allocate(b->section_count * sizeof *b->sections);
-    b->resident_max = max64(drive_memory_bytes(v2->store->drive) / RESIDENT_SHARE / BLOCK_BYTES, RESIDENT_MIN);
+    b->resident_max = larger(drive_memory_bytes(v2->store->drive) / RESIDENT_SHARE / BLOCK_BYTES, RESIDENT_MIN);
 }
 
 void bitmap_clear(struct bitmap *b)
@@ -167,7 +167,7 @@ static void read_both_copies(struct format2 *v2, uint64_t first, uint64_t count,
     uint8_t *blocks = host_resize(NULL, CHUNK_BYTES);
     for (uint32_t copy = 0; copy < COPIES; copy++) {
         for (uint64_t at = 0; at < count; at += TRANSFER_BLOCKS) {
-            const uint64_t part = min64(count - at, TRANSFER_BLOCKS);
+            const uint64_t part = smaller(count - at, TRANSFER_BLOCKS);
             const err_t err = medium_read(v2->store, first + copy * count + at, blocks, part);
             for (uint64_t i = 0; !err && i < part; i++)
                 take(v2, copy, at + i, blocks + i * BLOCK_BYTES);
@@ -250,7 +250,7 @@ static void save_section(struct format2 *v2, uint64_t index)
     struct section *section = &b->sections[index];
     const uint64_t first = index * PAGES_PER_SECTION, copy = current_copy(v2);
     if (!section->checksum) {
-        for (uint64_t page = first; page < min64(first + PAGES_PER_SECTION, b->page_count); page++)
+        for (uint64_t page = first; page < smaller(first + PAGES_PER_SECTION, b->page_count); page++)
             save_page(v2, page);
         section->checksum = checksum_of(b->summary + first, index);
     }

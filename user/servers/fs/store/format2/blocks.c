@@ -89,9 +89,9 @@ void blocks_release(struct format2 *v2, struct run run)
 
 void cursors_include(struct format2 *v2, struct run run)
 {
-    v2->cursors[LOWEST_BLOCK] = min64(v2->cursors[LOWEST_BLOCK], run.first);
-    v2->cursors[LOWEST_RUN] = min64(v2->cursors[LOWEST_RUN], run.first - run.first % TRANSFER_BLOCKS);
-    v2->cursors[HIGHEST_END] = max64(v2->cursors[HIGHEST_END], run.first + run.count);
+    v2->cursors[LOWEST_BLOCK] = smaller(v2->cursors[LOWEST_BLOCK], run.first);
+    v2->cursors[LOWEST_RUN] = smaller(v2->cursors[LOWEST_RUN], run.first - run.first % TRANSFER_BLOCKS);
+    v2->cursors[HIGHEST_END] = larger(v2->cursors[HIGHEST_END], run.first + run.count);
     v2->lent.lacks_slots = false;
 }
 
@@ -193,8 +193,8 @@ size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placin
             s->failed = true;
             break;
         }
-        struct extent extent = allocate_extent(s->v2, min64(blocks_for(bytes.bytes), TRANSFER_BLOCKS), placing);
-        struct slice part = {bytes.at, min64(bytes.bytes, (uint64_t)extent.count * BLOCK_BYTES)};
+        struct extent extent = allocate_extent(s->v2, smaller(blocks_for(bytes.bytes), TRANSFER_BLOCKS), placing);
+        struct slice part = {bytes.at, smaller(bytes.bytes, (uint64_t)extent.count * BLOCK_BYTES)};
         if (medium_write(s, extent.first, part) == E_OK) {
             extents[count++] = extent;
             bytes = slice_from(bytes, part.bytes);
@@ -241,7 +241,7 @@ static void write_verified(struct store *s, struct slice bytes, enum placing pla
         struct buffer *read = buffer_new(run.count * BLOCK_BYTES);
         blocks_read_run(s, run, read->data);
         for (uint64_t at = 0; at < run.count; at++, blocks++) {
-            struct slice part = {bytes.at, min64(bytes.bytes, BLOCK_BYTES)};
+            struct slice part = {bytes.at, smaller(bytes.bytes, BLOCK_BYTES)};
             *blocks = run.first + at;
             if (memcmp(read->data + at * BLOCK_BYTES, part.at, part.bytes) != 0)
                 write_verified(s, part, placing, blocks, attempts - 1);

@@ -61,7 +61,7 @@ static struct slice part_in_blocks(enum table table, struct slice record)
 {
     struct slice data = slice_from(record, head_bytes(table));
     size_t rest = data.bytes % BLOCK_BYTES;
-    bool has_tail = data.bytes > BLOCK_BYTES && BLOCK_BYTES - rest > max64(PADDING_BYTES, data.bytes / PADDING_SHARE);
+    bool has_tail = data.bytes > BLOCK_BYTES && BLOCK_BYTES - rest > larger(PADDING_BYTES, data.bytes / PADDING_SHARE);
     return (struct slice){data.at, data.bytes - (has_tail ? rest : 0)};
 }
 

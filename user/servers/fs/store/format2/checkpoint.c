@@ -26,7 +26,7 @@
 struct superblock2 format2_layout(const struct store *s)
 {
     uint32_t least = s->bytes < SMALL_DISK ? LOG_BLOCKS_MIN / 2 : LOG_BLOCKS_MIN;
-    uint32_t log_blocks = (uint32_t)min64(max64(s->bytes / BLOCK_BYTES / LOG_SHARE, least), LOG_BLOCKS_MAX);
+    uint32_t log_blocks = (uint32_t)smaller(larger(s->bytes / BLOCK_BYTES / LOG_SHARE, least), LOG_BLOCKS_MAX);
     return (struct superblock2){.common.version = format2.version,
                                 .log_blocks = log_blocks,
                                 .log_first = {SUPERBLOCKS, SUPERBLOCKS + log_blocks}};
@@ -44,7 +44,7 @@ err_t format2_open(struct store *s, const struct superblock2 *super)
     bitmap_open(v2);
     slots_open(v2);
     v2->cache_pages =
-        min64(max64(drive_memory_bytes(s->drive) / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
+        smaller(larger(drive_memory_bytes(s->drive) / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
     v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
     return E_OK;
 }
@@ -223,7 +223,7 @@ err_t format2_load_third(struct store *s, const uint8_t *blocks)
     struct superblock2 *third = allocate(BLOCK_BYTES);
     bool found = false;
     for (uint32_t version = FORMAT_WITH_SUMMARY; version >= format2.version && !found; version--) {
-        const uint64_t last = min64(s->bytes / BLOCK_BYTES, bitmap_capacity(version)) - 1;
+        const uint64_t last = smaller(s->bytes / BLOCK_BYTES, bitmap_capacity(version)) - 1;
         found = medium_read(s, last, third, 1) == E_OK && is_superblock(third) && third->third_superblock == last;
     }
     err_t err = E_CORRUPT;

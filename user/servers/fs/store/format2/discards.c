@@ -35,7 +35,7 @@ static void note_slot(struct format2 *v2, uint64_t slot)
 
 void discards_note(struct format2 *v2, struct run run)
 {
-    const uint64_t end = min64(run.first + run.count, v2->blocks - v2->blocks % TRANSFER_BLOCKS);
+    const uint64_t end = smaller(run.first + run.count, v2->blocks - v2->blocks % TRANSFER_BLOCKS);
     for (uint64_t slot = run.first / TRANSFER_BLOCKS; is_wanted(v2) && slot * TRANSFER_BLOCKS < end; slot++)
         note_slot(v2, slot);
 }
@@ -92,7 +92,7 @@ static bool find_notes(struct format2 *v2)
     struct discards *d = &v2->discards;
     for (uint64_t page = d->cursor / SLOTS_PER_PAGE; (d->noted || d->pages_to_note) && page < v2->bitmap->page_count;
          page++) {
-        d->cursor = max64(d->cursor, page * SLOTS_PER_PAGE);
+        d->cursor = larger(d->cursor, page * SLOTS_PER_PAGE);
         if (page + d->pages_to_note == v2->bitmap->page_count) {
             discards_note(v2, (struct run){page * BITS_PER_PAGE, BITS_PER_PAGE});
             d->pages_to_note--;
@@ -134,7 +134,7 @@ void discards_serve(struct store *s)
     struct discards *d = &s->v2->discards;
     if (d->due_at && host_now() >= d->due_at)
         discard_some(s);
-    const uint64_t waiting = max64(d->noted, s->v2->released_blocks / TRANSFER_BLOCKS);
+    const uint64_t waiting = larger(d->noted, s->v2->released_blocks / TRANSFER_BLOCKS);
     if (!d->due_at && is_wanted(s->v2) && (waiting >= BATCH_SLOTS || d->pages_to_note))
         d->due_at = host_now() + BATCH_DELAY;
 }

@@ -158,7 +158,7 @@ struct format2 {
 /* The free blocks that are not lent to scratch files. */
 static inline uint64_t blocks_available(const struct format2 *v2)
 {
-    return v2->free_blocks - min64(v2->free_blocks, v2->lent.blocks);
+    return v2->free_blocks - smaller(v2->free_blocks, v2->lent.blocks);
 }
 
 static inline struct slice cell_slice(const struct cell *cell)

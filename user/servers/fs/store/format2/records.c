@@ -65,8 +65,8 @@ static struct buffer *find_cell(struct store *s, enum table table, uint64_t id)
  * blocks are for its own tail and for padding. */
 static uint64_t path_blocks(const struct format2 *v2)
 {
-    uint64_t height = max64(v2->super.trees[TABLE_REGISTERS].height, v2->super.trees[TABLE_CHUNKS].height);
-    return 2ull * COPIES * max64(height, 1) + LEAF_TAIL_BLOCKS * 4 / 3 + 3;
+    uint64_t height = larger(v2->super.trees[TABLE_REGISTERS].height, v2->super.trees[TABLE_CHUNKS].height);
+    return 2ull * COPIES * larger(height, 1) + LEAF_TAIL_BLOCKS * 4 / 3 + 3;
 }
 
 static uint64_t unplaced_blocks(const struct buffer *cell)
@@ -115,7 +115,7 @@ bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
 {
     size_t count = (v2->changes[TABLE_REGISTERS].bytes + v2->changes[TABLE_CHUNKS].bytes) / sizeof(struct change);
     return count < CHANGES_MAX &&
-           v2->changed_bytes < max64(drive_memory_bytes(v2->store->drive) / CHANGED_SHARE, CHANGED_MIN) &&
+           v2->changed_bytes < larger(drive_memory_bytes(v2->store->drive) / CHANGED_SHARE, CHANGED_MIN) &&
            blocks_available(v2) >= v2->promised_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
 }
 
@@ -248,7 +248,7 @@ static struct usage usage(struct store *s)
     uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
                      bitmap_blocks(v2) - kept;
     int64_t free_bytes = ((int64_t)unused - (int64_t)kept) * BLOCK_BYTES - v2->growth_bytes;
-    return (struct usage){total * BLOCK_BYTES, free_bytes < 0 ? 0 : min64((uint64_t)free_bytes, total * BLOCK_BYTES),
+    return (struct usage){total * BLOCK_BYTES, free_bytes < 0 ? 0 : smaller((uint64_t)free_bytes, total * BLOCK_BYTES),
                           record_count(v2, TABLE_REGISTERS), record_count(v2, TABLE_CHUNKS)};
 }
 

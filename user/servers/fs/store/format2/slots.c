@@ -3,7 +3,7 @@
 
 static uint64_t slot_count(const struct format2 *v2)
 {
-    return min64(v2->blocks / TRANSFER_BLOCKS, UINT32_MAX);
+    return smaller(v2->blocks / TRANSFER_BLOCKS, UINT32_MAX);
 }
 
 /* The store fills the disk from both ends, so the search for slots begins in the middle. */
@@ -81,7 +81,7 @@ void slot_take_back(struct format2 *v2, uint64_t slot)
     if (slot >= slot_count(v2))
         return;
     set_lent(v2, slot, false);
-    v2->lent.next_rank = min64(v2->lent.next_rank, rank_of(v2, slot));
+    v2->lent.next_rank = smaller(v2->lent.next_rank, rank_of(v2, slot));
     cursors_include(v2, (struct run){slot * TRANSFER_BLOCKS, TRANSFER_BLOCKS});
 }
 

@@ -21,7 +21,7 @@ static struct piece piece_of(enum table table, const struct cell *cell, uint32_t
 {
     if (cell->kind != CELL_SHARED)
         return (struct piece){0};
-    size_t bytes = cell_tail_bytes(table, cell), first = min64(bytes, BLOCK_BYTES - shared_of(cell)->offset);
+    size_t bytes = cell_tail_bytes(table, cell), first = smaller(bytes, BLOCK_BYTES - shared_of(cell)->offset);
     return index ? (struct piece){0, bytes - first} : (struct piece){shared_of(cell)->offset, first};
 }
 
@@ -140,7 +140,7 @@ size_t cells_weight(enum table table, struct slice cells)
     EACH_CELL(cell, cells)
     {
         size_t tail = cell_tail_bytes(table, cell);
-        weight += max64(cell_bytes_before_tail(table, cell) + (tail ? sizeof(struct shared_tail) : 0),
+        weight += larger(cell_bytes_before_tail(table, cell) + (tail ? sizeof(struct shared_tail) : 0),
                         (tail + LEAF_TAIL_BLOCKS - 1) / LEAF_TAIL_BLOCKS);
     }
     return weight;

@@ -207,7 +207,7 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
     EACH_CELL(cell, cells)
     {
         ASSERT(cell == cells.at || cell->id > reference.id);
-        reference.stamp = max64(reference.stamp, cell->stamp);
+        reference.stamp = larger(reference.stamp, cell->stamp);
         child.records += cell->kind == CELL_CHILD ? ((const struct child *)cell->payload)->records : 1;
     }
     child.checksum = checksum(buffer_slice(page), 0);
@@ -228,7 +228,7 @@ static void write_pages(struct store *s, enum table table, struct array *cells, 
 {
     struct slice rest = array_slice(cells);
     for (size_t left = cells_weight(table, rest); rest.bytes;) {
-        size_t room = left <= PAGE_ROOM ? left : min64(PAGE_ROOM, left - REMAINDER_MIN), taken = 0;
+        size_t room = left <= PAGE_ROOM ? left : smaller(PAGE_ROOM, left - REMAINDER_MIN), taken = 0;
         struct array stored = {0};
         EACH_CELL(cell, rest)
         {
