@@ -44,14 +44,10 @@ err_t endpoint_mint(struct endpoint *e, uint64_t badge, uint32_t rights, struct 
 {
     if (e->object.dead)
         return E_GONE;
-    err_t err = object_charge(&e->object, sizeof(struct gate));
+    struct gate *g;
+    err_t err = object_alloc(&e->object, sizeof(*g), &g);
     if (err != E_OK)
         return err;
-    struct gate *g = kalloc(sizeof(*g));
-    if (!g) {
-        object_uncharge(&e->object, sizeof(*g));
-        return E_NO_MEMORY;
-    }
     g->endpoint = e;
     g->badge = badge;
     list_init(&g->closed_node);
@@ -64,8 +60,7 @@ static void gate_free(struct gate *g)
 {
     list_remove(&g->node);
     list_remove(&g->closed_node);
-    object_uncharge(&g->endpoint->object, sizeof(*g));
-    kfree(g, sizeof(*g));
+    object_dealloc(&g->endpoint->object, g, sizeof(*g));
 }
 
 void gate_handle_removed(struct gate *g)
@@ -157,10 +152,8 @@ static void endpoint_free(struct object *o)
 {
     struct endpoint *e = container_of(o, struct endpoint, object);
     assert(list_empty(&e->gates));
-    if (e->guard) {
-        kfree(e->guard, sizeof(*e->guard));
-        object_uncharge(o, sizeof(*e->guard));
-    }
+    if (e->guard)
+        object_dealloc(o, e->guard, sizeof(*e->guard));
     object_shell_free(o, sizeof(struct endpoint));
 }
 

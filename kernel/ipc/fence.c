@@ -27,14 +27,10 @@ err_t endpoint_guard(struct endpoint *e, const struct endpoint_guard *guard)
         return E_WRONG_TYPE;
     if (e->guard)
         return guard_join(e->guard, guard);
-    err_t err = object_charge(&e->object, sizeof(*guard));
+    struct endpoint_guard *own;
+    err_t err = object_alloc(&e->object, sizeof(*own), &own);
     if (err != E_OK)
         return err;
-    struct endpoint_guard *own = kalloc(sizeof(*own));
-    if (!own) {
-        object_uncharge(&e->object, sizeof(*own));
-        return E_NO_MEMORY;
-    }
     *own = *guard;
     e->guard = own;
     return E_OK;

@@ -55,16 +55,10 @@ static bool owns_memory(const struct region *r)
 /* An unlinked copy of `like`, paid for by its process. */
 static err_t region_new(const struct region *like, struct region **out)
 {
-    err_t err = object_charge(&like->process->object, sizeof(struct region));
-    if (err != E_OK)
-        return err;
-    *out = kalloc(sizeof(struct region));
-    if (!*out) {
-        object_uncharge(&like->process->object, sizeof(struct region));
-        return E_NO_MEMORY;
-    }
-    **out = *like;
-    return E_OK;
+    const err_t err = object_alloc(&like->process->object, sizeof(struct region), out);
+    if (err == E_OK)
+        **out = *like;
+    return err;
 }
 
 static void link_region(struct region *r)
@@ -79,12 +73,6 @@ static void link_region(struct region *r)
     r->process->maps_shared |= (m->flags & MEMORY_SHARED) && !m->sealed && !r->private;
 }
 
-static void region_delete(struct region *r)
-{
-    object_uncharge(&r->process->object, sizeof(*r));
-    kfree(r, sizeof(*r));
-}
-
 /* Leaves the page tables as they are. */
 static void region_free(struct region *r)
 {
@@ -94,7 +82,7 @@ static void region_free(struct region *r)
         m->writable_regions -= writes_memory(r);
         list_remove(&r->memory_node);
     }
-    region_delete(r);
+    object_dealloc(&r->process->object, r, sizeof(*r));
     if (m)
         object_put(&m->object);
 }
@@ -348,7 +336,7 @@ static err_t replace_piece(struct region *rest)
     if (err != E_OK)
         return err;
     if ((err = unmap_piece(r->process, &rest->start, rest->end, true)) != E_OK) {
-        region_delete(r);
+        object_dealloc(&r->process->object, r, sizeof(*r));
         return err;
     }
     r->end = rest->start;

@@ -123,6 +123,24 @@ void object_uncharge(struct object *o, uint64_t bytes)
     budget_uncharge(o->budget, bytes);
 }
 
+err_t object_alloc(struct object *o, size_t bytes, void *block_out)
+{
+    const err_t err = object_charge(o, bytes);
+    if (err != E_OK)
+        return err;
+    void *block = kalloc(bytes);
+    *(void **)block_out = block;
+    if (!block)
+        object_uncharge(o, bytes);
+    return block ? E_OK : E_NO_MEMORY;
+}
+
+void object_dealloc(struct object *o, void *block, size_t bytes)
+{
+    kfree(block, bytes);
+    object_uncharge(o, bytes);
+}
+
 /* ---- loose handles ---- */
 
 void object_handle_added(struct object *o, uint32_t rights)

@@ -198,14 +198,10 @@ INIT_HOOK(INIT_OBJECTS, process_type_init);
 
 err_t watch_add(struct list *subject_watches, struct notification *n, uint64_t bits)
 {
-    err_t err = object_charge(&n->object, sizeof(struct watch));
+    struct watch *w;
+    err_t err = object_alloc(&n->object, sizeof(*w), &w);
     if (err != E_OK)
         return err;
-    struct watch *w = kalloc(sizeof(*w));
-    if (!w) {
-        object_uncharge(&n->object, sizeof(*w));
-        return E_NO_MEMORY;
-    }
     w->notification = n;
     w->bits = bits;
     list_append(subject_watches, &w->subject_node);
@@ -218,8 +214,7 @@ void watch_free(struct watch *w)
     struct notification *n = w->notification;
     list_remove(&w->subject_node);
     list_remove(&w->notification_node);
-    kfree(w, sizeof(*w));
-    object_uncharge(&n->object, sizeof(*w));
+    object_dealloc(&n->object, w, sizeof(*w));
 }
 
 void watch_fire_all(struct list *subject_watches)

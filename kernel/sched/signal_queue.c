@@ -21,8 +21,7 @@ static void entry_free(struct process *p, struct queued_signal **link)
 {
     struct queued_signal *entry = *link;
     *link = entry->next;
-    kfree(entry, sizeof *entry);
-    object_uncharge(&p->object, sizeof *entry);
+    object_dealloc(&p->object, entry, sizeof *entry);
 }
 
 err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge)
@@ -37,12 +36,8 @@ err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint6
         for (; *link; link = &(*link)->next, length++)
             if (merge && (*link)->number == number && (*link)->detail == detail)
                 return E_EXISTS;
-        if (length == SIGNAL_QUEUE_MAX || object_charge(&p->object, sizeof **link) != E_OK)
+        if (length == SIGNAL_QUEUE_MAX || object_alloc(&p->object, sizeof **link, link) != E_OK)
             return E_AGAIN;
-        if (!(*link = kalloc(sizeof **link))) {
-            object_uncharge(&p->object, sizeof **link);
-            return E_AGAIN;
-        }
         **link = (struct queued_signal){NULL, t, detail, number};
     }
     *pending_of(p, t) |= SIGNAL_BIT(number);

@@ -2,7 +2,7 @@
 #include <base/mem.h>
 #include <base/numa.h>
 
-#include "bytes.h"
+#include <base/little_endian.h>
 
 #define SRAT_ENTRIES 48u
 #define SLIT_ENTRIES 44u
@@ -64,18 +64,18 @@ static void read_entries(struct decoder *d, const uint8_t *srat, uint32_t length
         const uint32_t domain_bits = srat[8] < 2 ? UINT8_MAX : UINT32_MAX;
         if (e[1] < 2 || at + e[1] > length)
             d->failed = true;
-        else if (of_memory && e[0] == SRAT_MEMORY && e[1] >= 40 && e[28] & ENABLED && read64(e + 16))
-            place_memory(d, read64(e + 8), read32(e + 2) & domain_bits);
+        else if (of_memory && e[0] == SRAT_MEMORY && e[1] >= 40 && e[28] & ENABLED && get_le64(e + 16))
+            place_memory(d, get_le64(e + 8), get_le32(e + 2) & domain_bits);
         else if (!of_memory && e[0] == SRAT_APIC && e[1] >= 16 && e[4] & ENABLED)
-            place_cpu(d, e[3], (read32(e + 8) >> 8 << 8 | e[2]) & domain_bits);
+            place_cpu(d, e[3], (get_le32(e + 8) >> 8 << 8 | e[2]) & domain_bits);
         else if (!of_memory && e[0] == SRAT_X2APIC && e[1] >= 24 && e[12] & ENABLED)
-            place_cpu(d, read32(e + 8), read32(e + 4));
+            place_cpu(d, get_le32(e + 8), get_le32(e + 4));
     }
 }
 
 static uint8_t distance(const uint8_t *slit, uint32_t length, uint32_t from, uint32_t to)
 {
-    const uint64_t count = length >= SLIT_ENTRIES ? read32(slit + ACPI_HEADER_BYTES) : 0;
+    const uint64_t count = length >= SLIT_ENTRIES ? get_le32(slit + ACPI_HEADER_BYTES) : 0;
     const uint64_t at = SLIT_ENTRIES + from * count + to;
     if (from == to)
         return NUMA_LOCAL;

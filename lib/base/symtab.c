@@ -1,7 +1,7 @@
 #include <base/mem.h>
 #include <base/symtab.h>
 
-#include "bytes.h"
+#include <base/little_endian.h>
 
 #define HEADER_BYTES 16u
 #define PAIR_BYTES   8u
@@ -20,13 +20,13 @@ const char *symtab_find(const void *table, size_t bytes, uint64_t address, uint6
     const uint8_t *t = table;
     if (bytes < HEADER_BYTES || memcmp(t, "SYM1", 4) != 0)
         return NULL;
-    uint64_t count = read32(t + 4), base = read64(t + 8), key = address - base;
+    uint64_t count = get_le32(t + 4), base = get_le64(t + 8), key = address - base;
     if (count > (bytes - HEADER_BYTES) / PAIR_BYTES || address < base || key > UINT32_MAX)
         return NULL;
     uint64_t low = 0, high = count;
     while (low < high) {
         uint64_t middle = low + (high - low) / 2;
-        if (read32(t + HEADER_BYTES + middle * PAIR_BYTES) <= key)
+        if (get_le32(t + HEADER_BYTES + middle * PAIR_BYTES) <= key)
             low = middle + 1;
         else
             high = middle;
@@ -34,6 +34,6 @@ const char *symtab_find(const void *table, size_t bytes, uint64_t address, uint6
     if (low == 0)
         return NULL;
     const uint8_t *pair = t + HEADER_BYTES + (low - 1) * PAIR_BYTES;
-    *offset_out = key - read32(pair);
-    return name_at(t, bytes, HEADER_BYTES + count * PAIR_BYTES + read32(pair + 4));
+    *offset_out = key - get_le32(pair);
+    return name_at(t, bytes, HEADER_BYTES + count * PAIR_BYTES + get_le32(pair + 4));
 }

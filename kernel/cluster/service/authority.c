@@ -71,8 +71,7 @@ void authority_unused(struct endpoint *e)
         received_count[a->from]--;
     }
     e->context = NULL; /* a call that it came by may still hold the endpoint */
-    object_uncharge(&e->object, sizeof(*a));
-    kfree(a, sizeof(*a));
+    object_dealloc(&e->object, a, sizeof(*a));
     endpoint_drop(e);
 }
 

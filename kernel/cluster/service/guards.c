@@ -32,13 +32,9 @@ static uint32_t count_of(uint64_t serial)
 /* Charged to the endpoint, like its guard. */
 static struct guarded *add(struct endpoint *e, uint64_t serial, struct tables_text name)
 {
-    if (object_charge(&e->object, sizeof(struct guarded)) != E_OK)
+    struct guarded *g;
+    if (object_alloc(&e->object, sizeof(*g), &g) != E_OK)
         return NULL;
-    struct guarded *g = kalloc(sizeof(*g));
-    if (!g) {
-        object_uncharge(&e->object, sizeof(*g));
-        return NULL;
-    }
     object_get(&e->object);
     g->endpoint = e;
     g->serial = serial;

@@ -65,6 +65,9 @@ void object_kill(struct object *o);
 /* More, or less, memory that belongs to an object. */
 err_t object_charge(struct object *o, uint64_t bytes);
 void object_uncharge(struct object *o, uint64_t bytes);
+/* A zeroed block of the heap that is charged to an object. `block_out` is the address of a pointer. */
+err_t object_alloc(struct object *o, size_t bytes, void *block_out);
+void object_dealloc(struct object *o, void *block, size_t bytes);
 uint64_t object_count(enum object_type type);
 uint32_t object_rights(enum object_type type); /* all rights that mean something for the type */
 

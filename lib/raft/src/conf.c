@@ -1,7 +1,7 @@
 #include <base/assert.h>
 #include <raft/conf.h>
 
-#include "bytes.h"
+#include <base/little_endian.h>
 
 #define MEMBER_BYTES 20u
 #define CHANGE_BYTES 20u

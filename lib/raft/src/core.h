@@ -6,7 +6,7 @@
 #include <base/compare.h>
 #include <raft/raft.h>
 
-#include "bytes.h"
+#include <base/little_endian.h>
 #include "log.h"
 
 #define RAFT_NOBODY ((struct raft_id){0, 0})

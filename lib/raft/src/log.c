@@ -2,7 +2,7 @@
 
 #include <base/assert.h>
 
-#include "bytes.h"
+#include <base/little_endian.h>
 
 static uint64_t tail(const struct raft *r)
 {

@@ -2,7 +2,7 @@
 
 #include <base/assert.h>
 
-#include "bytes.h"
+#include <base/little_endian.h>
 
 /* version, type, flags, 0; cluster; from; to; term; then the fields of the type. */
 enum { FLAG_REJECT = 1, FLAG_TRANSFER = 2, FLAG_LOST = 4 };
