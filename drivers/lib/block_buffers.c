@@ -26,7 +26,8 @@ err_t block_buffers_make(struct driver *driver, uint32_t units, uint32_t *slots)
         each = BLOCK_SLOTS;
     *slots = make(driver, small, smaller(smaller(each * units, BLOCK_SLOTS_MAX), *slots), BLOCK_SLOT_BYTES);
     const uint32_t useful = smaller((uint64_t)units * LARGE_PER_UNIT, LARGE_MAX);
-    large_count = make(driver, large, smaller(limit / LARGE_SHARE / BLOCK_TRANSFER_BYTES, useful), BLOCK_TRANSFER_BYTES);
+    large_count =
+        make(driver, large, smaller(limit / LARGE_SHARE / BLOCK_TRANSFER_BYTES, useful), BLOCK_TRANSFER_BYTES);
     return *slots ? E_OK : E_NO_MEMORY;
 }
 

@@ -1,7 +1,7 @@
 #include "board.h"
 
-#include <base/assert.h>
 #include <base/acpi.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <driver/driver.h>
 #include <os/log.h>

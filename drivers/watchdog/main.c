@@ -9,8 +9,8 @@
 #include "board.h"
 #include "watchdog.h"
 
-#include <base/assert.h>
 #include <abi/topology.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <driver/driver.h>
 #include <os/log.h>

@@ -32,12 +32,6 @@ err_t endpoint_create_kernel(struct budget *b, const struct endpoint_handler *ha
     return E_OK;
 }
 
-void endpoint_drop(struct endpoint *e)
-{
-    object_kill(&e->object);
-    object_put(&e->object);
-}
-
 /* ---- badges ---- */
 
 err_t endpoint_mint(struct endpoint *e, uint64_t badge, uint32_t rights, struct handle_ref *out)

@@ -30,12 +30,6 @@ err_t notification_create_kernel(struct budget *b, const struct notification_han
     return E_OK;
 }
 
-void notification_drop(struct notification *n)
-{
-    object_kill(&n->object);
-    object_put(&n->object);
-}
-
 static void give_to_waiters(struct notification *n)
 {
     list_for_each_safe(node, &n->waiters)

@@ -13,11 +13,13 @@
  * Whenever the kernel lock is dropped, own_pages and cow_pages count the entries of their kinds, and no CPU has a
  * translation to a freed page. Only vm_user_fault() drops it here. Functions for ranges return, and their callers do.
  */
+#include <abi/page_policy.h>
 #include <base/mem.h>
 #include <kernel/debug.h>
 #include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
+#include <kernel/topology.h>
 
 #include "vm_local.h"
 
@@ -239,6 +241,18 @@ err_t entry_fill(struct region *r, uint64_t page, bool write)
     return E_OK;
 }
 
+/* The NUMA nodes that the page policy prefers for a new page there. */
+static uint32_t nodes_for(const struct region *r, uint64_t page)
+{
+    const uint64_t policy = r->policy || !thread_current()->ipc ? r->policy : *page_policy_of(thread_current()->ipc);
+    uint32_t nodes = (uint32_t)policy;
+    if (!nodes || !(policy & POLICY_INTERLEAVES))
+        return nodes;
+    for (uint64_t turn = page / HUGE_BYTES % (uint64_t)__builtin_popcount(nodes); turn; turn--)
+        nodes &= nodes - 1;
+    return nodes & -nodes;
+}
+
 /* ---- making huge pages ---- */
 
 static bool may_become_huge(const struct region *r, uint64_t block)
@@ -255,16 +269,18 @@ static bool is_ripe(const struct region *r, uint64_t page)
 err_t entry_touch(struct region *r, uint64_t page, bool write)
 {
     struct process *p = r->process;
+    pages_preferred_nodes = nodes_for(r, page);
     const err_t err = entry_fill(r, page, write);
-    if (err != E_OK || !write || ++p->gather_credit < GATHER_FAULTS || !is_ripe(r, page))
-        return err;
-    const uint64_t phys = page_alloc_huge();
+    p->gather_credit += err == E_OK && write;
+    const bool gathers = err == E_OK && write && p->gather_credit >= GATHER_FAULTS && is_ripe(r, page);
+    const uint64_t phys = gathers ? page_alloc_huge() : PAGE_NONE;
+    pages_preferred_nodes = 0;
     if (phys != PAGE_NONE) {
         arch_aspace_gather(&p->aspace, page & -HUGE_BYTES, phys, entry_flags(r, PAGE_OWN, true));
         p->gather_credit -= GATHER_FAULTS;
         sched_spend(EFFORT_MAX);
     }
-    return E_OK;
+    return err;
 }
 
 /* Whether `page` is the first of a block that follows a huge page. */
@@ -286,7 +302,10 @@ static struct region *region_ahead(struct process *p, uint64_t page)
 /* The page is cleared without the kernel lock, so the second look decides. */
 static bool fill_ahead(struct process *p, uint64_t block)
 {
-    const uint64_t phys = region_ahead(p, block) ? page_alloc_huge() : PAGE_NONE;
+    const struct region *r = region_ahead(p, block);
+    pages_preferred_nodes = r ? nodes_for(r, block) : 0;
+    const uint64_t phys = r ? page_alloc_huge() : PAGE_NONE;
+    pages_preferred_nodes = 0;
     if (phys == PAGE_NONE)
         return false;
     sched_step_out();
@@ -294,7 +313,7 @@ static bool fill_ahead(struct process *p, uint64_t block)
         memset(phys_to_virt(phys + at), 0, PAGE_BYTES);
     sched_step_in();
     ASSERT(p->has_aspace); /* this thread keeps it, even if the process has been killed meanwhile */
-    const struct region *r = region_ahead(p, block);
+    r = region_ahead(p, block);
     if (!r || budget_charge(p->object.budget, HUGE_BYTES) != E_OK) {
         page_free_contiguous(phys, HUGE_PAGES);
         return false;
@@ -372,6 +391,9 @@ static bool fill_as_sharer(struct process *p, uint64_t page, bool write, bool ex
         !arch_aspace_is_vacant(&p->aspace, page) || continues_run(r, page))
         return false;
     const bool is_own = write && r->private;
+    const uint32_t nodes = is_own ? nodes_for(r, page) : 0;
+    if (nodes && !(nodes >> topology.numa_node_of[cpu_this()->index] & 1)) /* this CPU's list has near pages */
+        return false;
     uint64_t phys = ready_view(r, page, write && !r->private);
     if (phys != PAGE_NONE && is_own)
         phys = copy_to_percpu_page(p, phys);

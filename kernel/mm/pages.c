@@ -25,6 +25,7 @@ static struct zone {
     uint32_t node;
 } zones[NUMA_RANGES_MAX];
 static uint32_t zone_count = 1;
+uint32_t pages_preferred_nodes;
 
 static struct zone *zone_of(uint64_t page)
 {
@@ -40,15 +41,26 @@ static void count_free(uint64_t page, int64_t change)
     free_count += (uint64_t)change;
 }
 
+uint32_t page_numa_node(uint64_t phys)
+{
+    return phys / PAGE_BYTES < page_limit ? zone_of(phys / PAGE_BYTES)->node : NUMA_NODES_MAX;
+}
+
+/* Every preferred node counts as nearer than all others. */
+static uint32_t distance_to(const struct zone *z)
+{
+    const uint32_t penalty = pages_preferred_nodes >> z->node & 1 ? 0 : UINT8_MAX + 1;
+    return penalty + topology.distances[topology.numa_node_of[cpu_this()->index]][z->node];
+}
+
 /* The first free page or block for this CPU, or BITSET_NONE. Near small pages go before a distant block. */
 static uint64_t first_free(const struct bitset *set, uint64_t pages_each)
 {
     if (zone_count == 1)
         return bitset_first(set);
-    const uint8_t *distances = topology.distances[topology.numa_node_of[cpu_this()->index]];
     const struct zone *best = zones;
     for (const struct zone *z = zones + 1; z < zones + zone_count; z++)
-        if (z->free_count && (!best->free_count || distances[z->node] < distances[best->node]))
+        if (z->free_count && (!best->free_count || distance_to(z) < distance_to(best)))
             best = z;
     const uint64_t found = bitset_next(set, best->first / pages_each);
     return found < best->end / pages_each ? found : BITSET_NONE;

@@ -136,7 +136,8 @@ static void join(struct process *p, uint64_t at)
     struct region *r = vm_region(p, at - 1), *upper = r && r->end == at ? region_next(r) : NULL;
     if (!upper || upper->start != at || upper->memory != r->memory || upper->flags != r->flags ||
         upper->allowed != r->allowed || upper->private != r->private || upper->borrowed != r->borrowed ||
-        upper->small != r->small || (r->memory && upper->offset != r->offset + (at - r->start)))
+        upper->small != r->small || upper->policy != r->policy ||
+        (r->memory && upper->offset != r->offset + (at - r->start)))
         return;
     uint64_t end = upper->end;
     region_free(upper);
@@ -589,25 +590,27 @@ static uint64_t discard(struct region *r, uint64_t start, uint64_t end)
 }
 
 /* For the part of the region at *at that lies below `end`. Advances *at. */
-static err_t keep_small(struct region *r, uint64_t *at, uint64_t end, bool small)
+static err_t set_placement(struct region *r, uint64_t *at, uint64_t end, bool small, uint64_t policy)
 {
     struct process *p = r->process;
     const uint64_t start = *at;
     *at = end;
-    if (r->memory || r->small == small)
+    if (r->small == small && r->policy == policy)
         return E_OK;
     const err_t err = split_both(p, start, end);
-    if (err == E_OK)
+    if (err == E_OK) {
         vm_region(p, start)->small = small;
+        vm_region(p, start)->policy = policy;
+    }
     join(p, start);
     join(p, end);
     sched_spend(REGION_EFFORT);
     return err;
 }
 
-err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action)
+err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action, uint64_t policy)
 {
-    if (!range_ok(address, bytes) || action < PAGES_COMMIT || action > PAGES_HUGE)
+    if (!range_ok(address, bytes) || action < PAGES_COMMIT || action > PAGES_POLICY)
         return E_INVALID;
     if (action == PAGES_DISCARD)
         (void)vm_settle(p);
@@ -623,8 +626,10 @@ err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t act
             address = discard(r, address, stop);
         else if (action == PAGES_COMMIT && !r->pinned)
             err = commit(r, &address, stop);
-        else if (action == PAGES_SMALL || action == PAGES_HUGE)
-            err = keep_small(r, &address, stop, action == PAGES_SMALL);
+        else if ((action == PAGES_SMALL || action == PAGES_HUGE) && !r->memory)
+            err = set_placement(r, &address, stop, action == PAGES_SMALL, r->policy);
+        else if (action == PAGES_POLICY && !r->pinned)
+            err = set_placement(r, &address, stop, r->small, policy);
         else
             address = stop;
         if (err != E_OK || address == end)

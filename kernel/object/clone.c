@@ -3,6 +3,7 @@
  *
  * It breathes. The caller's other threads are frozen meanwhile, so that the copy shows one moment, and nobody can get
  * at the copy. Calls that are in flight can still change regions and handles, and either process can be killed. */
+#include <abi/page_policy.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
@@ -207,6 +208,7 @@ static err_t copy_thread(const struct clone *c)
     (void)thread_affinity(c->thread, self->affinity);
     *signal_control_of(c->thread->ipc) = *signal_control_of(self->ipc);
     *host_control_of(c->thread->ipc) = *host_control_of(self->ipc);
+    *page_policy_of(c->thread->ipc) = *page_policy_of(self->ipc);
     thread_registers_get(self, &registers);
     registers.rax = E_OK;
     registers.rdx = 0;

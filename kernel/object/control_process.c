@@ -1,5 +1,5 @@
 /* Operations of Processes. */
-#include <abi/residence.h>
+#include <abi/page_policy.h>
 #include <base/compare.h>
 #include <kernel/mm.h>
 
@@ -207,5 +207,15 @@ err_t control_PROCESS_REMAP(struct control *c)
 
 err_t control_PROCESS_PAGES(struct control *c)
 {
-    return vm_pages(process_of(c), c->a, c->b, c->c);
+    return vm_pages(process_of(c), c->a, c->b, c->c, c->d);
+}
+
+err_t control_PROCESS_PLACE(struct control *c)
+{
+    const struct region *r = process_of(c)->ending ? NULL : vm_region(process_of(c), c->a);
+    if (!r)
+        return E_NOT_FOUND;
+    const struct page_entry e = arch_aspace_lookup(&r->process->aspace, c->a & -PAGE_BYTES);
+    const struct page_place place = {r->policy, e.flags ? page_numa_node(e.phys) : NUMA_NODES_MAX};
+    return copy_to_user(c->b, &place, sizeof place);
 }

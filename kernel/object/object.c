@@ -108,6 +108,12 @@ void object_put(struct object *o)
         object_shell_free(o, ops_of(o)->shell_bytes);
 }
 
+void object_drop(struct object *o)
+{
+    object_kill(o);
+    object_put(o);
+}
+
 err_t object_charge(struct object *o, uint64_t bytes)
 {
     err_t err = budget_charge(o->budget, bytes);

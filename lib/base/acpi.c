@@ -1,7 +1,6 @@
 #include <base/acpi.h>
-#include <base/mem.h>
-
 #include <base/little_endian.h>
+#include <base/mem.h>
 
 static bool sum_is_zero(const uint8_t *p, size_t length)
 {

@@ -1,8 +1,7 @@
 #include <base/acpi.h>
+#include <base/little_endian.h>
 #include <base/mem.h>
 #include <base/numa.h>
-
-#include <base/little_endian.h>
 
 #define SRAT_ENTRIES 48u
 #define SLIT_ENTRIES 44u

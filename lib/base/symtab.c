@@ -1,7 +1,6 @@
+#include <base/little_endian.h>
 #include <base/mem.h>
 #include <base/symtab.h>
-
-#include <base/little_endian.h>
 
 #define HEADER_BYTES 16u
 #define PAIR_BYTES   8u

@@ -1,7 +1,7 @@
 /* disk_speed MIB: writes and reads the end of the data partition in 64 KiB requests, and prints both rates.
  * It destroys what is stored there. Used by `make bench-drivers`. */
-#include <base/assert.h>
 #include <abi/hardware.h>
+#include <base/assert.h>
 #include <idl/block.h>
 #include <idl/disks.h>
 #include <os/memory.h>

@@ -1,6 +1,6 @@
-#include <base/assert.h>
 #include <abi/paging.h>
 #include <abi/sizes.h>
+#include <base/assert.h>
 #include <os/capture.h>
 #include <os/pipe_ring.h>
 #include <os/ring_server.h>

@@ -10,10 +10,10 @@
  * A watch that its program has claimed (abi/pipe_ring.h) is not queued and does not fire.
  * Exclusive watches fire in the order of their subscription, until one has woken a thread that collects from its set.
  */
-#include <base/assert.h>
 #include <abi/saved_watch.h>
 #include <abi/socket.h>
 #include <abi/watch_flags.h>
+#include <base/assert.h>
 #include <idl/capture.h>
 #include <idl/socket_view.h>
 #include <os/capture.h>

@@ -50,7 +50,8 @@ enum pages_action {
     PAGES_READABLE = 4, /* also its permissions: E_NO_RIGHT */
     PAGES_WRITABLE = 5,
     PAGES_SMALL = 6, /* the range gets no new huge pages; a checkpoint does not keep this */
-    PAGES_HUGE = 7   /* undoes that */
+    PAGES_HUGE = 7,  /* undoes that */
+    PAGES_POLICY = 8 /* the fourth argument becomes the range's page policy (abi/page_policy.h) */
 };
 
 #define HANDLES_BY_USE_MAX 20480u /* replaces HANDLES_MAX on a BUDGET_BY_USE Budget */

@@ -39,7 +39,7 @@ static void stand_in_unused(struct endpoint *e)
     e->context = NULL;
     if (i) {
         import_end(i);
-        endpoint_drop(e);
+        object_drop(&e->object);
     }
 }
 
@@ -74,7 +74,7 @@ static void stand_in_notification_unused(struct notification *n)
     n->context = NULL;
     if (i) {
         import_end(i);
-        notification_drop(n);
+        object_drop(&n->object);
     }
 }
 
@@ -205,16 +205,11 @@ void remote_imports_clear(struct remote_peer *p)
     for (struct remote_import *i; (i = remote_map_next(&p->imports, NULL));) {
         struct object *o = i->object;
         i->passings = 0;
-        if (i->type == OBJECT_ENDPOINT) {
-            struct endpoint *e = container_of(o, struct endpoint, object);
-            e->context = NULL;
-            import_end(i);
-            endpoint_drop(e);
-        } else {
-            struct notification *notification = container_of(o, struct notification, object);
-            notification->context = NULL;
-            import_end(i);
-            notification_drop(notification);
-        }
+        if (i->type == OBJECT_ENDPOINT)
+            container_of(o, struct endpoint, object)->context = NULL;
+        else
+            container_of(o, struct notification, object)->context = NULL;
+        import_end(i);
+        object_drop(o);
     }
 }

@@ -44,7 +44,7 @@ struct remote_export {
 /* A stand-in for an object of the peer. */
 struct remote_import {
     struct remote_entry entry; /* by target */
-    struct object *object;     /* the reference that endpoint_drop / notification_drop gives back */
+    struct object *object;     /* the reference that object_drop gives back */
     struct remote_peer *peer;
     uint64_t target;
     uint32_t passings;

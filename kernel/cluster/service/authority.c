@@ -42,19 +42,17 @@ static struct handle_ref handle_to(const struct authority *a)
  */
 static err_t make(struct budget *payer, const struct permissions *permitted, struct authority **out)
 {
-    struct authority *a = kalloc(sizeof(*a));
-    if (!a)
-        return E_NO_MEMORY;
-    err_t err = endpoint_create_kernel(payer, handler, a, false, &a->endpoint);
-    if (err == E_OK) {
-        err = object_charge(&a->endpoint->object, sizeof(*a));
-        if (err != E_OK)
-            endpoint_drop(a->endpoint);
-    }
-    if (err != E_OK) {
-        kfree(a, sizeof(*a));
+    struct endpoint *e;
+    struct authority *a;
+    err_t err = endpoint_create_kernel(payer, handler, NULL, false, &e);
+    if (err != E_OK)
+        return err;
+    if ((err = object_alloc(&e->object, sizeof(*a), &a)) != E_OK) {
+        object_drop(&e->object);
         return err;
     }
+    e->context = a;
+    a->endpoint = e;
     a->permitted = *permitted;
     list_init(&a->node);
     *out = a;
@@ -72,7 +70,7 @@ void authority_unused(struct endpoint *e)
     }
     e->context = NULL; /* a call that it came by may still hold the endpoint */
     object_dealloc(&e->object, a, sizeof(*a));
-    endpoint_drop(e);
+    object_drop(&e->object);
 }
 
 const struct permissions *authority_permissions(const struct object *o)

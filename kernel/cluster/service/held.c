@@ -48,7 +48,7 @@ static void held_closed(struct endpoint *e)
     while ((node = list_pop(&h->waiters))) /* calls outlive the handles they came by */
         call_fail(container_of(node, struct call, node), E_GONE);
     list_remove(&h->all);
-    endpoint_drop(e);
+    object_drop(&e->object);
     /* What is over needs no release. What an ending process holds was not let go of on purpose: the tables delay it. */
     if (h->over || (h->serial && cluster_process_ending(h->serial))) {
         kfree(h, sizeof(*h));

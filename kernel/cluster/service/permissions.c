@@ -141,23 +141,19 @@ err_t permissions_check(const struct permissions *p, uint32_t op, const struct m
 #define NEEDS(op, OP, classes)                                                                                         \
     case CLUSTER_OP_##OP:                                                                                              \
         return has(p, classes);
+#define NEEDS_ALSO(op, OP, classes, verdict)                                                                           \
+    case CLUSTER_OP_##OP: {                                                                                            \
+        struct cluster_##op##_in in;                                                                                   \
+        err_t err = has(p, classes);                                                                                   \
+        if (err == E_OK)                                                                                               \
+            err = cluster_##op##_in_decode(m, &in);                                                                    \
+        return err ? err : (verdict);                                                                                  \
+    }
 #define NEEDS_NAME(op, OP, classes, field)                                                                             \
-    case CLUSTER_OP_##OP: {                                                                                            \
-        struct cluster_##op##_in in;                                                                                   \
-        err_t err = has(p, classes);                                                                                   \
-        if (err == E_OK)                                                                                               \
-            err = cluster_##op##_in_decode(m, &in);                                                                    \
-        return err ? err : may_use(p, classes, in.field, in.field##_length) ? E_OK : E_NO_RIGHT;                       \
-    }
-#define NEEDS_STEPS(op, OP, classes, field)                                                                            \
-    case CLUSTER_OP_##OP: {                                                                                            \
-        struct cluster_##op##_in in;                                                                                   \
-        err_t err = has(p, classes);                                                                                   \
-        if (err == E_OK)                                                                                               \
-            err = cluster_##op##_in_decode(m, &in);                                                                    \
-        return err ? err : covers_steps(p, in.field, in.field##_length);                                               \
-    }
+    NEEDS_ALSO(op, OP, classes, may_use(p, classes, in.field, in.field##_length) ? E_OK : E_NO_RIGHT)
+#define NEEDS_STEPS(op, OP, classes, field) NEEDS_ALSO(op, OP, classes, covers_steps(p, in.field, in.field##_length))
 #include "permissions.def"
+#undef NEEDS_ALSO
 #undef NEEDS_STEPS
 #undef NEEDS
 #undef NEEDS_NAME

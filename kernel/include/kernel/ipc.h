@@ -97,7 +97,7 @@ struct endpoint_handler {
     /* Optional. Fails the call with E_INTERRUPTED, now or later, if that loses nothing. */
     void (*interrupt)(struct call *c);
     void (*closed)(struct endpoint *e, uint64_t badge); /* no handle of one handle_mint is left */
-    void (*unused)(struct endpoint *e); /* no handle at all is left: endpoint_drop() it if nobody can name it again */
+    void (*unused)(struct endpoint *e); /* no handle at all is left: object_drop() it if nobody can name it again */
     /* NULL unless the endpoint is the handle of a lock: by what right calls under it are made. E_STALE_FENCE: it is not
      * held any more. */
     err_t (*fence)(struct endpoint *e, struct ipc_fence *fence_out);
@@ -138,8 +138,6 @@ err_t endpoint_create(struct budget *b, struct endpoint **out);
 /* One reference is returned. Handles are made with handle_ref_make / endpoint_mint. `remote`: a stand-in. */
 err_t endpoint_create_kernel(struct budget *b, const struct endpoint_handler *handler, void *context, bool remote,
                              struct endpoint **out);
-/* The kernel handler lets go: its reference is dropped, callers get E_GONE from now on. */
-void endpoint_drop(struct endpoint *e);
 /* A loose handle with `badge`. E_NO_MEMORY, E_GONE. */
 err_t endpoint_mint(struct endpoint *e, uint64_t badge, uint32_t rights, struct handle_ref *out);
 void endpoint_revoke(struct endpoint *e, uint64_t badge);
@@ -189,7 +187,7 @@ struct call *reply_use(struct handle_ref *r);
 
 struct notification_handler {
     void (*signal)(struct notification *n, uint64_t bits);
-    void (*unused)(struct notification *n); /* no handle is left: notification_drop() it */
+    void (*unused)(struct notification *n); /* no handle is left: object_drop() it */
 };
 
 struct notification {
@@ -206,7 +204,6 @@ struct notification {
 err_t notification_create(struct budget *b, struct notification **out);
 err_t notification_create_kernel(struct budget *b, const struct notification_handler *handler, void *context,
                                  bool remote, struct notification **out);
-void notification_drop(struct notification *n);
 void notification_signal(struct notification *n, uint64_t bits);
 err_t notification_timer(struct notification *n, uint64_t deadline_ns, uint64_t bits);
 /* The current thread waits for any of `mask` and takes what is set of it. */

@@ -43,6 +43,7 @@ struct region {
     struct memory *memory; /* NULL: zeros, and the region is private */
     uint64_t start, end;   /* addresses */
     uint64_t offset;       /* of `start` in the Memory */
+    uint64_t policy;       /* for its new pages (abi/page_policy.h) */
     uint32_t flags;        /* VM_READ | VM_WRITE | VM_EXEC */
     uint8_t allowed;       /* what vm_protect may grant to a VM_CHANGEABLE region, else 0 */
     bool pinned;           /* an IPC buffer: stays as long as its thread */
@@ -136,7 +137,7 @@ err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t f
 uint64_t vm_readable_frame(struct process *p, uint64_t page);           /* brings it in; PAGE_NONE: it cannot be read */
 struct region *vm_region(struct process *p, uint64_t address);          /* NULL: not mapped */
 struct region *region_above(const struct process *p, uint64_t address); /* the first that ends above it, or NULL */
-err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action);
+err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action, uint64_t policy);
 /* For PROCESS_CLONE. The first gives `p` a region without pages. The second gives `child` the pages of `from` in all
  * its private regions but the borrowed ones, and the third lends it those. */
 err_t vm_add_region(struct process *p, const struct region *like);

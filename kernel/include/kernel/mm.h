@@ -29,6 +29,10 @@ uint32_t huge_release(uint64_t phys);
 uint64_t pages_free(void);
 void pages_free_by_node(uint64_t *counts_out); /* NUMA_NODES_MAX of them */
 uint64_t pages_total(void);
+uint32_t page_numa_node(uint64_t phys);
+/* The set of NUMA nodes whose pages go first. Only the holder of the kernel lock sets it, and it is empty between
+ * holds. */
+extern uint32_t pages_preferred_nodes;
 
 /* Up to 64 dirty pages, for the lists of mm/percpu_pages.c. */
 struct free_batch {

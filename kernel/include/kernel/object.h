@@ -62,6 +62,8 @@ static inline void object_get(struct object *o)
 void object_put(struct object *o);
 /* Ends it for all holders, as when its Budget is destroyed. */
 void object_kill(struct object *o);
+/* Ends it, and releases the caller's reference. A kernel handler does that when it is done with its object. */
+void object_drop(struct object *o);
 /* More, or less, memory that belongs to an object. */
 err_t object_charge(struct object *o, uint64_t bytes);
 void object_uncharge(struct object *o, uint64_t bytes);

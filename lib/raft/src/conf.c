@@ -1,7 +1,6 @@
 #include <base/assert.h>
-#include <raft/conf.h>
-
 #include <base/little_endian.h>
+#include <raft/conf.h>
 
 #define MEMBER_BYTES 20u
 #define CHANGE_BYTES 20u

@@ -4,9 +4,9 @@
 
 #include <base/assert.h>
 #include <base/compare.h>
+#include <base/little_endian.h>
 #include <raft/raft.h>
 
-#include <base/little_endian.h>
 #include "log.h"
 
 #define RAFT_NOBODY ((struct raft_id){0, 0})

@@ -1,7 +1,6 @@
 #include "log.h"
 
 #include <base/assert.h>
-
 #include <base/little_endian.h>
 
 static uint64_t tail(const struct raft *r)

@@ -1,7 +1,6 @@
 #include <raft/raft_wire.h>
 
 #include <base/assert.h>
-
 #include <base/little_endian.h>
 
 /* version, type, flags, 0; cluster; from; to; term; then the fields of the type. */

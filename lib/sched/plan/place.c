@@ -1,6 +1,6 @@
 /* Placement: filter the nodes, then rank them. */
-#include <base/compare.h>
 #include <base/assert.h>
+#include <base/compare.h>
 #include <base/format.h>
 #include <sched/place.h>
 

@@ -6,8 +6,8 @@
 #include "loans.h"
 #include "send_pool.h"
 
-#include <base/assert.h>
 #include <abi/netdev.h>
+#include <base/assert.h>
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* See shares.h. */
 #include "shares.h"
 
-#include <base/assert.h>
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <port/heap.h>
 
 static struct share *shares;

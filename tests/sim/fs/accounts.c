@@ -43,8 +43,8 @@ static err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t o
     TRY((opener_open)(fs, AS(user), path, OPEN_WRITE | creates | (appends ? OPEN_APPEND : 0), 0666, NO_FENCE, &o));
     err_t err = E_OK;
     for (uint64_t at = 0; at < bytes && !err; at += PIECE)
-        err =
-            opener_write(&o, appends ? offset : offset + at, (struct slice){data, smaller(PIECE, bytes - at)}, NO_ORIGIN);
+        err = opener_write(&o, appends ? offset : offset + at, (struct slice){data, smaller(PIECE, bytes - at)},
+                           NO_ORIGIN);
     return opener_close(&o) ? E_IO : err;
 }
 

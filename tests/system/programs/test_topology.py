@@ -45,8 +45,8 @@ MACHINES = {"intel": (INTEL, "8,sockets=2,threads=2", numa((256, "0-3"), (256, "
 def root():
     """Linux's root folder, and Shoal's image."""
     folder = linux_image.new_root("topology", LINUX_START, [])
-    tools = linux_image.unpack("topology", ["util-linux", "libsmartcols1", "hwloc-nox", "libhwloc15"])
-    linux_image.add_programs(tools, folder, ["lscpu", "lstopo-no-graphics"])
+    tools = linux_image.unpack("topology", ["util-linux", "libsmartcols1", "hwloc-nox", "libhwloc15", "numactl", "libnuma1"])
+    linux_image.add_programs(tools, folder, ["lscpu", "lstopo-no-graphics", "numactl"])
     shutil.copy(SOURCES / "topology.sh", folder / "bin")
     subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", folder / "bin/placement", SOURCES / "placement.c"],
                    check=True)
@@ -128,6 +128,23 @@ def test_memory_comes_from_the_own_numa_node(sh, node, kind):
 def test_a_full_numa_node_borrows_from_the_other(sh):
     _, other, own = taken(sh, 5, "private", 320)
     assert own > 200 and other > 48
+
+
+@pytest.mark.parametrize(("policy", "expected"), [("--membind=1", [0, 96]), ("--preferred=1", [0, 96]),
+                                                  ("--interleave=all", [48, 48]), ("--localalloc", [96, 0])])
+def test_numactl_places_memory(sh, policy, expected):
+    _, *mib = map(int, sh(f"{RUN} numactl --cpunodebind=0 {policy} sh -c 'placement private 96; true'").split())
+    assert mib == pytest.approx(expected, abs=8)
+
+
+@pytest.mark.parametrize("kind", ["private", "shared"])
+def test_mbind_places_a_range(sh, kind):
+    assert taken(sh, 1, f"bind-{kind}", 64) == [48, 16]
+
+
+def test_a_full_bound_node_borrows_from_the_other(sh):
+    _, other, bound = map(int, sh(f"{RUN} numactl --cpunodebind=0 --membind=1 placement private 320").split())
+    assert bound > 200 and other > 48
 
 
 def test_an_idle_core_goes_before_an_idle_sibling(sh):

@@ -5,8 +5,8 @@
  *     a uint32_t: the number of blocks
  *
  * Nothing here has a checksum, because the image has the hash of each page. */
-#include <base/assert.h>
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/quotas.h>

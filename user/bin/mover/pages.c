@@ -2,8 +2,8 @@
  *
  * The hash is NH, as in UMAC, on 64-bit words. With a random key, two different pages have the same one with a
  * probability of 2^-64. It is also the page's checksum. Images store it, so it is part of their format. */
-#include <base/assert.h>
 #include <abi/paging.h>
+#include <base/assert.h>
 #include <base/sha256.h>
 #include <errno.h>
 #include <string.h>

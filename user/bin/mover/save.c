@@ -16,8 +16,8 @@
  *   - A task that is to leave stays frozen from then on. In particular it gets no slice, whose stop would end by
  * itself.
  *   - Only a direct move throttles the task. */
-#include <base/assert.h>
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <idl/capture.h>
 #include <idl/control.h>

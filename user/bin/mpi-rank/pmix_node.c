@@ -2,8 +2,8 @@
 
 #include "server/channel.h"
 
-#include <base/assert.h>
 #include <abi/mounts.h>
+#include <base/assert.h>
 #include <cli/exec.h>
 #include <err.h>
 #include <errno.h>

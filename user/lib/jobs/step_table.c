@@ -1,5 +1,5 @@
-#include <base/assert.h>
 #include <abi/file.h>
+#include <base/assert.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <jobs/step_table.h>

@@ -4,8 +4,8 @@
  *   Linux's layout, and no number in it is trusted.
  * - A request reserves its place in the ring before it starts.
  * - The runtime's lock guards the contexts. A call holds a reference while it works or waits without the lock. */
-#include <base/assert.h>
 #include <abi/file.h>
+#include <base/assert.h>
 #include <limits.h>
 #include <os/syscall.h>
 #include <stdlib.h>

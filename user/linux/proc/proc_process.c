@@ -246,6 +246,11 @@ static void write_affinity(FILE *to, const struct proc_subject *s)
     write_bitmap(to, &mask, shoal_cpu_count());
     fputs("Cpus_allowed_list:\t", to);
     write_ranges(to, &mask, shoal_cpu_count());
+    mask = (struct cpu_mask){{nodes_with_memory()}};
+    fputs("Mems_allowed:\t", to);
+    write_bitmap(to, &mask, NUMA_NODES_MAX);
+    fputs("Mems_allowed_list:\t", to);
+    write_ranges(to, &mask, NUMA_NODES_MAX);
 }
 
 /* Monitors require these lines of every process. As in `stat`, what is not measured is 0. */

@@ -19,6 +19,15 @@ uint32_t numa_node_of(uint32_t cpu)
     return t.numa_node_of[cpu];
 }
 
+uint32_t nodes_with_memory(void)
+{
+    const struct topology t = topology_now();
+    uint32_t nodes = 0;
+    for (uint32_t node = 0; node < t.numa_nodes; node++)
+        nodes |= (uint32_t)(t.total_pages[node] > 0) << node;
+    return nodes ? nodes : 1;
+}
+
 int topology_next_number(const char *pattern, size_t length, int outer, int least)
 {
     if (strncmp(pattern, SYS_CPU "cpu#", length) == 0)

@@ -15,6 +15,7 @@ enum group { OF_CORE, OF_DIE, OF_SOCKET, OF_CACHE, OF_NODE, ALL_CPUS, ALL_NODES,
 
 struct topology topology_now(void);
 uint32_t numa_node_of(uint32_t cpu);
+uint32_t nodes_with_memory(void); /* a bit for each NUMA node */
 /* The lowest number from `least` on for the # at the end of the pattern, or -1. `outer` is the number before it. */
 int topology_next_number(const char *pattern, size_t length, int outer, int least);
 /* The first `count` bits in Linux's two formats, each as a line. */

@@ -1,4 +1,5 @@
 /* The guest's threads. Each runs on a thread of the runtime, which has its own small stack and thread pointer. */
+#include <abi/page_policy.h>
 #include <abi/topology.h>
 #include <os/startup.h>
 #include <os/sync.h>
@@ -102,6 +103,7 @@ static void thread_main(void *argument)
     if (!task.is_companion)
         birth->is_followed = tracee_begin(creator->id, birth->is_followed);
     task.policy = creator->policy & ~POLICY_RESET_ON_FORK;
+    *page_policy_of(task.ipc) = *page_policy_of(creator->ipc);
     task.guest->registers = creator->guest->registers;
     memcpy(task.xmm, creator->xmm, sizeof task.xmm);
     __asm__ volatile("ldmxcsr %0; fldcw %1" : : "m"(birth->mxcsr), "m"(birth->x87_control));

@@ -6,8 +6,8 @@
 #include "accounts.h"
 #include "credentials.h"
 
-#include <base/assert.h>
 #include <abi/signal.h>
+#include <base/assert.h>
 #include <base/levels.h>
 #include <control/cluster.h>
 #include <control/jobs.h>

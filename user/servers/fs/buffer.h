@@ -1,9 +1,9 @@
 /* Byte strings: borrowed slices, shared buffers and growing arrays. Allocation never fails; see host_resize. */
 #pragma once
 
-#include <base/compare.h>
 #include <abi/types.h>
 #include <base/assert.h>
+#include <base/compare.h>
 #include <string.h>
 
 /* Packed structures are stored and sent as they are, little-endian. */

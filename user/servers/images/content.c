@@ -4,8 +4,8 @@
  * `pinning` comes before it. An image is freed only when it has no users or mapped files, and is not `being_pinned`. */
 #include "content.h"
 
-#include <base/assert.h>
 #include <abi/paging.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <os/log.h>

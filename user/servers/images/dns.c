@@ -5,8 +5,8 @@
 #include "dns.h"
 #include "server.h"
 
-#include <base/assert.h>
 #include <arpa/inet.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <os/log.h>
 #include <os/thread.h>

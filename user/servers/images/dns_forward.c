@@ -8,9 +8,9 @@
  * and would shorten its timeout to 250 ms after a few fast answers. */
 #include "dns.h"
 
-#include <base/assert.h>
 #include <ares.h>
 #include <arpa/inet.h>
+#include <base/assert.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/param.h>

@@ -10,8 +10,8 @@
  * any layer, and only its holder may take two of those. Environments are never freed. */
 #include "server.h"
 
-#include <base/assert.h>
 #include <abi/saved.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <images/login_root.h>
 #include <os/startup.h>

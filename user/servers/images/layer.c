@@ -1,8 +1,8 @@
 /* The tree of a layer's entries. */
 #include "layer.h"
 
-#include <base/assert.h>
 #include <abi/mounts.h>
+#include <base/assert.h>
 #include <base/crc32c.h>
 #include <os/syscall.h>
 #include <stdlib.h>

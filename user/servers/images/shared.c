@@ -9,8 +9,8 @@
  * - The node's files are only read, with the rights of the layer's user. */
 #include "layer_events.h"
 
-#include <base/assert.h>
 #include <abi/saved.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <string.h>
 

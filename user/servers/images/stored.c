@@ -2,9 +2,9 @@
  * are made with its creator's handle, so its files belong to that user, and nothing in it can act for the admin. */
 #include "layer.h"
 
-#include <base/assert.h>
 #include <abi/roles.h>
 #include <abi/saved.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <dirent.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
  *
  * A thread answers cluster.job_submit, job_list and job_kill, the job messages of release 0.1, which the kernel relays.
  * It acts as a client of the scheduler with each caller's permissions. Rows have that release's states and causes. */
-#include <base/assert.h>
 #include <abi/info.h>
+#include <base/assert.h>
 #include <control/submit.h>
 #include <jobs/ending.h>
 #include <jobs/log.h>

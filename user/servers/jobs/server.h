@@ -6,9 +6,9 @@
  * threads of watch.c and standing.c only signal events. Events can merge, so their receiver reads the current state. */
 #pragma once
 
-#include <base/compare.h>
 #include <abi/cluster.h>
 #include <abi/roles.h>
+#include <base/compare.h>
 #include <idl/capture.h>
 #include <idl/cluster.h>
 #include <idl/jobs.h>

@@ -4,8 +4,8 @@
  * get its Process, and where the crashed program's memory limit does not apply. */
 #include "process.h"
 
-#include <base/assert.h>
 #include <abi/core.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <os/log.h>
 #include <os/service.h>

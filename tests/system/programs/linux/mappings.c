@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "checks.h"
@@ -116,5 +117,92 @@ static void mapping_sizes(void)
     CHECK(status_of(child) == 0);
 }
 
-const struct test mapping_tests[] = {
-    TEST(free_addresses), TEST(large_reservations), TEST(resident_pages), TEST(mapping_sizes), {0}};
+enum { DEFAULT, PREFERRED, BIND, INTERLEAVE, LOCAL, STATIC_NODES = 1 << 15, RELATIVE_NODES = 1 << 14 };
+enum { OF_NODE = 1, OF_ADDRESS = 2, ALLOWED = 4, STRICT = 1, MASK_WORDS = 16, MASK_BITS = 64 * MASK_WORDS };
+
+/* The policy of the address, or with NULL of the thread. */
+static bool has_policy(const char *at, int mode, unsigned long nodes)
+{
+    unsigned long mask[MASK_WORDS] = {-1ul, -1ul};
+    int seen = -1;
+    return syscall(SYS_get_mempolicy, &seen, mask, MASK_BITS, at, at ? OF_ADDRESS : 0) == 0 && seen == mode &&
+           mask[0] == nodes && mask[1] == 0;
+}
+
+static void *check_interleaves(void *node)
+{
+    CHECK(has_policy(NULL, INTERLEAVE, *(unsigned long *)node));
+    CHECK(syscall(SYS_set_mempolicy, DEFAULT, NULL, 0) == 0);
+    return NULL;
+}
+
+/* The mask of one NUMA node with memory. It is 0 on a Linux host that lacks these calls or forbids them. */
+static unsigned long usable_node(void)
+{
+    unsigned long mask[MASK_WORDS] = {0};
+    char version[256] = "";
+    FILE *file = fopen("/proc/version", "r");
+    CHECK(file && fgets(version, sizeof version, file) && fclose(file) == 0);
+    CHECK(syscall(SYS_get_mempolicy, NULL, mask, MASK_BITS, NULL, ALLOWED) == 0 ? mask[0] : !strstr(version, "Shoal"));
+    return mask[0] & -mask[0];
+}
+
+static void thread_policies(void)
+{
+    unsigned long node = usable_node(), none = 0, absent = 1ul << 62;
+    pthread_t thread;
+    if (!node)
+        return;
+    CHECK(has_policy(NULL, DEFAULT, 0));
+    FAILS(syscall(SYS_set_mempolicy, 99, &node, 64), EINVAL);
+    FAILS(syscall(SYS_set_mempolicy, DEFAULT, &node, 64), EINVAL);
+    FAILS(syscall(SYS_set_mempolicy, BIND, &none, 64), EINVAL);
+    FAILS(syscall(SYS_set_mempolicy, BIND, &absent, 64), EINVAL);
+    FAILS(syscall(SYS_set_mempolicy, BIND | STATIC_NODES | RELATIVE_NODES, &node, 64), EINVAL);
+    FAILS(syscall(SYS_set_mempolicy, BIND, 8l, 64), EFAULT);
+    FAILS(syscall(SYS_get_mempolicy, NULL, NULL, 0, NULL, OF_NODE), EINVAL);
+    FAILS(syscall(SYS_get_mempolicy, NULL, NULL, 0, &node, 0), EINVAL);
+    CHECK(syscall(SYS_set_mempolicy, PREFERRED, &none, 64) == 0 && has_policy(NULL, LOCAL, 0));
+    CHECK(syscall(SYS_set_mempolicy, BIND | STATIC_NODES, &node, 64) == 0 &&
+          has_policy(NULL, BIND | STATIC_NODES, node));
+    CHECK(syscall(SYS_set_mempolicy, INTERLEAVE, &(unsigned long){node | absent}, 64) == 0);
+    CHECK(pthread_create(&thread, NULL, check_interleaves, &node) == 0 && pthread_join(thread, NULL) == 0);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(!has_policy(NULL, INTERLEAVE, node));
+    CHECK(status_of(child) == 0 && has_policy(NULL, INTERLEAVE, node));
+}
+
+static void range_policies(void)
+{
+    const unsigned long node = usable_node();
+    char *at = map_zeros(NULL, 4 * PAGE, PROT_READ | PROT_WRITE, 0);
+    int number = -1, states[3];
+    if (!node)
+        return;
+    CHECK(munmap(at + 3 * PAGE, PAGE) == 0);
+    FAILS(syscall(SYS_mbind, at + 1, PAGE, BIND, &node, 64, 0), EINVAL);
+    FAILS(syscall(SYS_mbind, at, 4 * PAGE, BIND, &node, 64, 0), EFAULT);
+    FAILS(syscall(SYS_get_mempolicy, NULL, NULL, 0, at + 3 * PAGE, OF_ADDRESS), EFAULT);
+    CHECK(syscall(SYS_mbind, at + PAGE, 1l, BIND, &node, 64, STRICT) == 0);
+    CHECK(has_policy(at, DEFAULT, 0) && has_policy(at + PAGE, BIND, node) && has_policy(at + 2 * PAGE, DEFAULT, 0));
+    at[PAGE] = 1;
+    CHECK(syscall(SYS_get_mempolicy, &number, NULL, 0, at + PAGE, OF_NODE | OF_ADDRESS) == 0 && 1ul << number == node);
+    CHECK(syscall(SYS_move_pages, 0, 3l, (char *[]){at + PAGE, at, at + 3 * PAGE}, NULL, states, 0) == 0);
+    CHECK(states[0] == number && (states[1] == -ENOENT || states[1] == -EFAULT) && states[2] == -EFAULT);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(!has_policy(at + PAGE, BIND, node));
+    CHECK(status_of(child) == 0);
+    char *moved = mremap(at + PAGE, PAGE, 8 * PAGE, MREMAP_MAYMOVE);
+    CHECK(*moved == 1 && has_policy(moved + 7 * PAGE, BIND, node));
+    CHECK(map_zeros(moved, PAGE, PROT_READ | PROT_WRITE, MAP_FIXED) == moved && has_policy(moved, DEFAULT, 0));
+}
+
+const struct test mapping_tests[] = {TEST(free_addresses),
+                                     TEST(large_reservations),
+                                     TEST(resident_pages),
+                                     TEST(mapping_sizes),
+                                     TEST(thread_policies),
+                                     TEST(range_policies),
+                                     {0}};

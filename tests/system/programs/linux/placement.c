@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define CHECK(condition) ((condition) ? (void)0 : err(1, "line %d: %s", __LINE__, #condition))
@@ -80,6 +81,23 @@ static void fill(long mib, int sharing)
     printf("%u %ld %ld\n", node, before[0] - free_mib(0), before[1] - free_mib(1));
 }
 
+/* Binds the first quarter of a mapping to node 1, and prints how many of its MiB are on nodes 0 and 1. */
+static void bind_range(long mib, int sharing)
+{
+    enum { BIND = 2, STRICT = 1 };
+    long counts[2] = {0};
+    char *memory = mmap(NULL, (size_t)(mib * MIB), PROT_READ | PROT_WRITE, sharing | MAP_ANONYMOUS, -1, 0);
+    CHECK(memory != MAP_FAILED && syscall(SYS_mbind, memory, mib / 4 * MIB, BIND, &(long){2}, 64l, 0) == 0);
+    memset(memory, 1, (size_t)(mib * MIB));
+    for (char *page = memory; page < memory + mib * MIB; page += 4096) {
+        int node = -1;
+        CHECK(syscall(SYS_move_pages, 0, 1l, &page, NULL, &node, 0) == 0 && (node == 0 || node == 1));
+        counts[node] += 4096;
+    }
+    CHECK(syscall(SYS_mbind, memory, MIB, BIND, &(long){1}, 64l, STRICT) == -1 && errno == EIO);
+    printf("%ld %ld\n", counts[0] / MIB, counts[1] / MIB);
+}
+
 static void *spin(void *started)
 {
     for (*(_Atomic int *)started = 1;;)
@@ -134,6 +152,8 @@ int main(int count, char **words)
         wake_beside(number);
     else if (strcmp(words[1], "home") == 0)
         wake_near_memory(number);
+    else if (strncmp(words[1], "bind-", strlen("bind-")) == 0)
+        bind_range(number, strcmp(words[1], "bind-shared") == 0 ? MAP_SHARED : MAP_PRIVATE);
     else
         fill(number, strcmp(words[1], "shared") == 0 ? MAP_SHARED : MAP_PRIVATE);
     return 0;

@@ -1,7 +1,7 @@
 /* Small helpers for calls to the file server. */
-#include <base/assert.h>
 #include <abi/roles.h>
 #include <abi/transfer.h>
+#include <base/assert.h>
 #include <stdarg.h>
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* An undo touches no file that another program has locked, or has open to write or to lock. Neither changes the file,
  * so its token does not tell. The guards are parked locks, whose anchor is the directory JOURNAL.locks. */
-#include <base/assert.h>
 #include <abi/roles.h>
+#include <base/assert.h>
 
 #include "data.h"
 

@@ -2,8 +2,8 @@
  *
  * An undo has two parts. The first seals the journals and checks everything, and the second makes the changes. That one
  * is recorded in the task's next journal like any change of names, so it can be interrupted and repeated. */
-#include <base/assert.h>
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <base/crc32c.h>
 #include <stdlib.h>
 #include <string.h>

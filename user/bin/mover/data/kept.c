@@ -1,7 +1,7 @@
 /* The folder that gets what an undo takes back: UNDONE_ROOT/JOB/rankRANK.N, with the paths of /data below it. Its
  * directories are the admin's, so nobody else can redirect a name in it. */
-#include <base/assert.h>
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <idl/quotas.h>
 #include <os/account_groups.h>
 #include <os/owners.h>

@@ -5,9 +5,9 @@
  *   - Nothing is copied before the space is checked and the files are guarded.
  *   - Nothing is changed before the copies and the record CHANGE_UNDOING are durable.
  *   - A pending file has a claim to go back to, and a pending chain has a name that exists. */
-#include <base/assert.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
+#include <base/assert.h>
 #include <stdlib.h>
 #include <string.h>
 

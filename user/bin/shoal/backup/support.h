@@ -3,9 +3,9 @@
 
 #include "../shoal.h"
 
-#include <base/compare.h>
 #include <abi/file.h>
 #include <abi/transfer.h>
+#include <base/compare.h>
 #include <base/hash_table.h>
 #include <idl/transfer.h>
 #include <os/memory.h>

@@ -1,9 +1,9 @@
 /* Lists and signals steps. Those of a running job are in its table, and the earlier ones in /data. */
 #include "steps.h"
 
-#include <base/assert.h>
 #include <abi/file.h>
 #include <abi/mounts.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <idl/process.h>
 #include <signal.h>

@@ -2,8 +2,8 @@
 #include "access.h"
 #include "http.h"
 
-#include <base/assert.h>
 #include <abi/system_keys.h>
+#include <base/assert.h>
 #include <cJSON.h>
 #include <ctype.h>
 #include <errno.h>

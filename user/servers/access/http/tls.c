@@ -2,8 +2,8 @@
 #include "tls.h"
 #include "certificate.h"
 
-#include <base/assert.h>
 #include <abi/file.h>
+#include <base/assert.h>
 #include <idl/file.h>
 #include <idl/socket.h>
 #include <os/syscall.h>

@@ -117,7 +117,8 @@ static err_t choose_punched(struct file *file, struct step *s, uint64_t offset, 
         s->next = smaller(end, start + CHUNK_BYTES);
         s->cleared[s->cleared_count].offset = from;
         s->cleared[s->cleared_count++].bytes = s->next - from;
-        if (from == start && s->next == smaller(file->inode.fields.bytes, start + CHUNK_BYTES) && !file->inode.data.bytes)
+        if (from == start && s->next == smaller(file->inode.fields.bytes, start + CHUNK_BYTES) &&
+            !file->inode.data.bytes)
             blocks_get(file, index)->fate = BLOCK_PUNCHED;
         else
             TRY(blocks_write(file, from, (struct slice){s->zeros, s->next - from}, false));

@@ -109,7 +109,7 @@ void blocks_committed(struct file *file)
 uint64_t file_allocated_with(const struct file *file, uint64_t size, uint64_t chunks)
 {
     return larger(inode_attributes(&file->inode).allocated_bytes + file->appended.bytes,
-                 smaller(size, (file->inode.fields.chunks + file->counts.holes + chunks) * CHUNK_BYTES));
+                  smaller(size, (file->inode.fields.chunks + file->counts.holes + chunks) * CHUNK_BYTES));
 }
 
 uint64_t file_allocated_bytes(const struct file *file)

@@ -148,19 +148,19 @@ bool inode_is_removed(const struct inode *inode)
 struct file_attributes inode_attributes(const struct inode *inode)
 {
     const struct inode_fields *f = &inode->fields;
-    return (struct file_attributes){.kind = f->header.type,
-                                    .mode = f->mode,
-                                    .links = f->header.type == FILE_DIRECTORY ? 1 : inode_visible_links(inode),
-                                    .user = f->user,
-                                    .group = f->group,
-                                    .device = FILE_DEVICE_DATA,
-                                    .inode = inode->value->id,
-                                    .bytes = f->bytes,
-                                    .allocated_bytes = inode->data.bytes +
-                                                       smaller(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
-                                    .accessed_ns = f->accessed_ns,
-                                    .modified_ns = f->modified_ns,
-                                    .changed_ns = f->changed_ns};
+    return (struct file_attributes){
+        .kind = f->header.type,
+        .mode = f->mode,
+        .links = f->header.type == FILE_DIRECTORY ? 1 : inode_visible_links(inode),
+        .user = f->user,
+        .group = f->group,
+        .device = FILE_DEVICE_DATA,
+        .inode = inode->value->id,
+        .bytes = f->bytes,
+        .allocated_bytes = inode->data.bytes + smaller(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
+        .accessed_ns = f->accessed_ns,
+        .modified_ns = f->modified_ns,
+        .changed_ns = f->changed_ns};
 }
 
 bool inode_has_contents_of(const struct inode *inode, const struct inode *other)

@@ -36,7 +36,8 @@ bool value_same(const struct value *a, const struct value *b)
 static struct value **recent_slot(struct fs *fs, uint64_t id)
 {
     if (!fs->registers.recent) {
-        fs->registers.recent_count = larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
+        fs->registers.recent_count =
+            larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
         fs->registers.recent = allocate(fs->registers.recent_count * sizeof(struct value *));
     }
     return &fs->registers.recent[id % fs->registers.recent_count];

@@ -70,7 +70,8 @@ static err_t transfer(struct store *s, uint64_t block, void *to, const void *fro
 err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks)
 {
     for (size_t done = 0; done < blocks; done += TRANSFER_BLOCKS)
-        TRY(transfer(s, block + done, (uint8_t *)to + done * BLOCK_BYTES, NULL, smaller(blocks - done, TRANSFER_BLOCKS)));
+        TRY(transfer(s, block + done, (uint8_t *)to + done * BLOCK_BYTES, NULL,
+                     smaller(blocks - done, TRANSFER_BLOCKS)));
     return E_OK;
 }
 

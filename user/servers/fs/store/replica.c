@@ -242,7 +242,8 @@ static bool defer(struct drive *drive, struct envelope *request)
         rpc_send(drive->fs, request);
         return true;
     }
-    drive->replica.deferred_until = drive->replica.deferred.first ? smaller(drive->replica.deferred_until, until) : until;
+    drive->replica.deferred_until =
+        drive->replica.deferred.first ? smaller(drive->replica.deferred_until, until) : until;
     queue_push(&drive->replica.deferred, request);
     return true;
 }

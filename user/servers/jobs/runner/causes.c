@@ -6,8 +6,8 @@
  *   - A task that has failed after a write found no space keeps its status, and names that space.
  *
  * Only a failure costs a call to the file servers. */
-#include <base/assert.h>
 #include <abi/quotas.h>
+#include <base/assert.h>
 #include <idl/control.h>
 #include <idl/quotas.h>
 #include <idl/scratch.h>

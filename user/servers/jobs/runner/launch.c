@@ -1,8 +1,8 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
-#include <base/assert.h>
 #include <abi/launch.h>
 #include <abi/mounts.h>
 #include <abi/posix.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <idl/control.h>
 #include <images/start.h>

@@ -7,10 +7,10 @@
  * not run: it ends as TASK_UNRESTORABLE, and its restart policy decides.
  *
  * All functions that take a task block, and run in its worker or its keeper without the lock. */
-#include <base/assert.h>
 #include <abi/loss.h>
 #include <abi/saved.h>
 #include <abi/share.h>
+#include <base/assert.h>
 #include <idl/control.h>
 #include <idl/file.h>
 #include <idl/moves.h>

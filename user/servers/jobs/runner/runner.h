@@ -13,8 +13,8 @@
  * end, because every write of a task needs it. No other lock of the runner is taken under it. */
 #pragma once
 
-#include <base/assert.h>
 #include <abi/move.h>
+#include <base/assert.h>
 #include <jobs/checkpoint.h>
 #include <jobs/log.h>
 #include <jobs/store.h>

@@ -7,9 +7,9 @@
  * 4. A review waits for /data and for files that the job controls, so each has its own thread. */
 #include "steps.h"
 
-#include <base/assert.h>
 #include <abi/file.h>
 #include <abi/inotify.h>
+#include <base/assert.h>
 #include <idl/file.h>
 #include <idl/inotify.h>
 #include <jobs/step_table.h>

@@ -7,8 +7,8 @@
  * Once the backlog is full, the task waits as it does for its output. */
 #include "steps.h"
 
-#include <base/assert.h>
 #include <abi/file.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <jobs/step_table.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
 /* The scheduler's thread: election, the event loop, timers, and clients that wait for a job. */
-#include <base/assert.h>
 #include <abi/node.h>
+#include <base/assert.h>
 #include <idl/node.h>
 
 #include "scheduler.h"

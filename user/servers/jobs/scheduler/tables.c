@@ -1,6 +1,6 @@
 /* The scheduler's reads and writes of the kernel's replicated tables. */
-#include <base/assert.h>
 #include <abi/transaction.h>
+#include <base/assert.h>
 #include <jobs/nodes.h>
 
 #include "scheduler.h"

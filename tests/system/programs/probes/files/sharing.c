@@ -109,9 +109,7 @@ GROUP(socket_limits)
 GROUP(linux_test_frameworks)
 {
     char folder[] = "workXXXXXX";
-    const char *const settings[] = {
-
-        "kernel/pid_max", "net/core/somaxconn"};
+    const char *const settings[] = {"kernel/pid_max", "kernel/threads-max", "net/core/somaxconn", "vm/max_map_count"};
     P(chown(mkdtemp(folder), -1, getgid()) || chmod(folder, 0777) || chdir(folder));
     const int fd = make_file("results");
     P(ftruncate(fd, 4096));

@@ -1,8 +1,8 @@
 /* srun's part in <jobs/step_table.h>. Without a table, the step runs unlisted and waits for nothing. */
 #include "srun.h"
 
-#include <base/assert.h>
 #include <abi/file.h>
+#include <base/assert.h>
 #include <os/sync.h>
 #include <signal.h>
 #include <sys/param.h>

@@ -7,8 +7,8 @@
  *     PATIENCE_MS are left behind, and get an error if they read later. */
 #include "srun.h"
 
-#include <base/assert.h>
 #include <abi/file.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <jobs/sink.h>
 #include <os/serve.h>

@@ -5,9 +5,9 @@
  * srun, so it has all of the script's descriptors and can be saved with it. */
 #include "srun.h"
 
-#include <base/assert.h>
 #include <abi/monitor.h>
 #include <abi/mounts.h>
+#include <base/assert.h>
 #include <cli/exec.h>
 #include <errno.h>
 #include <idl/control.h>

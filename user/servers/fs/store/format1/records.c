@@ -209,7 +209,8 @@ err_t format1_load(struct store *s, const uint8_t *blocks)
     if (!index_get(s, SQL_META_GET, META_TOTALS, &s->v1->totals, sizeof s->v1->totals))
         return s->failed && !s->corrupt ? E_IO : E_CORRUPT;
     s->v1->committed_totals = s->v1->totals;
-    s->v1->partition.index_bytes = smaller(s->v1->partition.index_bytes, space_index_used_end(s) - space_index_start(s));
+    s->v1->partition.index_bytes =
+        smaller(s->v1->partition.index_bytes, space_index_used_end(s) - space_index_start(s));
     index_restart_log(s);
     index_get(s, SQL_META_GET, META_STATE, &s->state, sizeof s->state);
     struct buffer *encoded = store_load_ring(s);

@@ -141,7 +141,7 @@ size_t cells_weight(enum table table, struct slice cells)
     {
         size_t tail = cell_tail_bytes(table, cell);
         weight += larger(cell_bytes_before_tail(table, cell) + (tail ? sizeof(struct shared_tail) : 0),
-                        (tail + LEAF_TAIL_BLOCKS - 1) / LEAF_TAIL_BLOCKS);
+                         (tail + LEAF_TAIL_BLOCKS - 1) / LEAF_TAIL_BLOCKS);
     }
     return weight;
 }
