@@ -1,6 +1,6 @@
 # The kernel code that runs on several CPUs at once, under ThreadSanitizer.
 SHARERS := $(HOST_OUT)/sharers/sharers
-SHARERS_SOURCES := $(wildcard tests/host/sharers/*.c) $(addprefix kernel/,object/budget.c arch/x86_64/cpu/lock.c \
+SHARERS_SOURCES := $(wildcard tests/host/sharers/*.c) tests/host/lib/base_assert.c $(addprefix kernel/,object/budget.c arch/x86_64/cpu/lock.c \
   arch/x86_64/memory/aspace.c $(patsubst %,sched/%.c,futex mail place rewind sched share thread timer) \
   $(patsubst %,mm/%.c,bitset cache grant heap memory page_entries pages percpu_pages region_tree vm) object/object.c)
 SHARERS_OBJECTS := $(SHARERS_SOURCES:%.c=$(HOST_OUT)/sharers/obj/%.o)
