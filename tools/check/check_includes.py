@@ -57,6 +57,8 @@ ROWS = [
     ("tests/guest/", PROGRAM | {"testlib"}),
     ("tests/", None),
 ]
+# Each folder NAME of these components is a module. Its public headers are NAME.h and those that NAME.h includes.
+MODULAR = {"user/servers/names/"}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 
 
@@ -84,6 +86,21 @@ def owner_of(name):
     return OWNERS.get(first, BYTES if name == BYTES else "libc")
 
 
+def private_fault(top: str, path: str, header: str) -> str | None:
+    """Returns the fault if `path` includes a header that another module keeps to itself."""
+    module, name = os.path.split(header)
+    if os.path.dirname(module) + "/" not in MODULAR or module == os.path.dirname(path):
+        return None
+    public = os.path.join(module, os.path.basename(module) + ".h")
+    if header == public:
+        return None
+    if os.path.exists(os.path.join(top, public)):
+        with open(os.path.join(top, public)) as stream:
+            if any(match and match.groups() == ('"', name) for match in map(INCLUDE.match, stream)):
+                return None
+    return f"{header} is private to its module; include {public}"
+
+
 def quoted_fault(top, path, name, component, allowed):
     """A quoted include names a file of the same component, or one of the contract's lists."""
     beside = os.path.normpath(os.path.join(os.path.dirname(path), name))
@@ -91,7 +108,7 @@ def quoted_fault(top, path, name, component, allowed):
     for candidate in (beside, inside):
         if os.path.exists(os.path.join(top, candidate)):
             if component_of(candidate)[0] == component:
-                return None
+                return private_fault(top, path, candidate)
             if candidate.startswith("abi/") and candidate.endswith(".def") and "abi" in allowed:
                 return None
             return f'"{name}" belongs to {component_of(candidate)[0] or os.path.dirname(candidate)}, not to {component}'

@@ -94,6 +94,20 @@ def test_include_upwards(tree, line):
     assert status == 1 and "lib/base/small.c:9:" in text
 
 
+@pytest.mark.parametrize("source, header, is_allowed", [
+    ("files/file.c", "pipes/pipes.h", True), ("files/file.c", "pipes/part.h", True), ("pipes/rings.c", "private.h", True),
+    ("files/file.c", "pipes/private.h", False), ("files/file.c", "../pipes/private.h", False), ("main.c", "pipes/private.h", False)])
+def test_a_module_keeps_its_private_headers(tree: pathlib.Path, source: str, header: str, is_allowed: bool) -> None:
+    files = {"pipes/pipes.h": '#include "part.h"\n', "pipes/part.h": "", "pipes/private.h": "", source: f'#include "{header}"\n'}
+    for name, content in files.items():
+        path = tree / "user/servers/names" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(content)
+    status, text = run(tree, "includes")
+    assert status == (0 if is_allowed else 1)
+    assert is_allowed or f"{source}:1: user/servers/names/pipes/private.h is private" in text
+
+
 def test_kernel_may_not_include_its_cluster(tree):
     (tree / "kernel/other.c").write_text('#include "cluster/inner.h"\n')
     status, text = run(tree, "includes")

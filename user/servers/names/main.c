@@ -1,17 +1,16 @@
 /* The names server: files of the boot bundle, /tmp in memory, endpoints under paths, pipes. */
-#include "events/memory_events.h"
-#include "files/seals.h"
-#include "paths/proxies.h"
+#include "counters/counters.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "pipes/pipes.h"
 #include "spill/spill.h"
+#include "tasks/tasks.h"
 
 #include <os/log.h>
-#include <os/memory.h>
 #include <os/service.h>
 #include <os/startup.h>
-#include <os/syscall.h>
-#include <string.h>
-
-struct names names;
 
 static void on_notified(struct server *s, uint64_t bits)
 {
@@ -20,11 +19,10 @@ static void on_notified(struct server *s, uint64_t bits)
         locks_advance();
     }
     if (bits & BIT_TIMERS) {
+        names_alarm_fired();
         counters_alarm();
         rings_alarm();
-        parked_alarm();
-        windows_review();
-        mapped_review();
+        spill_alarm();
     }
 }
 
@@ -32,29 +30,6 @@ static void on_closed(struct server *s, uint64_t badge)
 {
     parked_forget(badge);
     open_closed(badge);
-}
-
-static void make_bundle(void)
-{
-    struct os_memory memory;
-    if (os_memory_attach(os_startup_handle(STARTUP_BUNDLE), VM_READ, &memory) != E_OK ||
-        bundle_tree_init(&names.bundle, memory.at, memory.bytes) != E_OK)
-        os_panic("names: the boot bundle cannot be read");
-}
-
-/* Arguments: PATH=SERVICE for each service that programs may reach by a path. */
-static void add_services(const struct startup *startup)
-{
-    const char *word = (const char *)startup + startup->argv_offset;
-    for (uint32_t i = 0; i < startup->argc; i++, word += strlen(word) + 1) {
-        const char *equals = strchr(word, '=');
-        char text[64];
-        if (!equals || (size_t)(equals - word) >= sizeof text)
-            continue;
-        memcpy(text, word, (size_t)(equals - word));
-        text[equals - word] = 0;
-        devices_add_service(text, equals + 1);
-    }
 }
 
 _Noreturn void os_main(const struct startup *startup)
@@ -69,16 +44,13 @@ _Noreturn void os_main(const struct startup *startup)
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
         {SCRATCH_SERVICE, spill_dispatch, NULL},       RING_END_SERVED_BY(&ring_end_handlers),
         SEALING_SERVED_BY(&sealing_handlers),          NAME_LIMITS_SERVED_BY(&limits_handlers)};
-    vfs_has_member = vfs_cluster_has_member;
-    make_bundle();
+    names_init();
+    files_init();
+    pipes_init();
     memory_init();
-    disk_errors_init();
-    devices_init();
-    ring_server_start(&rings_ops);
-    add_services(startup);
-    if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &names.endpoint) != E_OK ||
-        os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &names.notification) != E_OK)
-        os_panic("names: no endpoint");
+    spill_init();
+    tasks_init();
+    paths_init(startup);
     struct server server = {.endpoint = names.endpoint,
                             .services = services,
                             .service_count = sizeof services / sizeof *services,

@@ -1,5 +1,6 @@
 #include "table.h"
 
+#include <base/assert.h>
 #include <os/log.h>
 #include <os/memory.h>
 
@@ -32,6 +33,7 @@ bool table_take(struct table *t, uint32_t *index_out)
 
 void table_give(struct table *t, uint32_t index)
 {
+    ASSERT(index < t->end && t->freed_count < t->end);
     if (index < t->ration.first)
         t->freed[t->freed_count++] = index;
 }

@@ -2,16 +2,24 @@
  *
  * A layer's stored file is read and written here, but has its real name in the image server. While that layer has
  * watches, a *label* holds the name. */
-#include "memory_events.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "private.h"
 
+#include <base/assert.h>
 #include <os/memory.h>
 #include <string.h>
 
 static struct file_name *labels; /* by node */
 
+static bool events_are_wanted(void)
+{
+    return events && events->by_file.count;
+}
+
 static struct file_key key_of(uint32_t n)
 {
-    const struct memfs_node *node = &names.fs.nodes[n];
+    const struct memfs_node *node = &memfs.nodes[n];
     return node->is_proxy ? (struct file_key){SPACE_DATA, node->inode} : (struct file_key){SPACE_NAMES, node->content};
 }
 
@@ -23,7 +31,7 @@ static void set_name(struct file_name *name, struct file_key directory, const ch
 
 static struct file_event event_of_name(uint32_t name, uint32_t mask)
 {
-    const struct memfs_node *node = &names.fs.nodes[name];
+    const struct memfs_node *node = &memfs.nodes[name];
     struct file_event e = {.mask = mask | vfs_mask_of_kind(node->kind), .file = key_of(name)};
     set_name(&e.name, key_of(node->parent), node->name);
     return e;
@@ -35,10 +43,10 @@ err_t events_label(struct request *r, const struct inotify_label_in *in, struct 
     const err_t err = in->space < SPACE_LAYERS ? E_INVALID : tree_find_node(in->path, E_NO_ENTRY, &n);
     if (err)
         return err;
-    if (!labels && os_pages(names.fs.node_limit * sizeof *labels, (void **)&labels))
+    if (!labels && os_pages(memfs.node_limit * sizeof *labels, (void **)&labels))
         return E_FULL;
     set_name(&labels[n], (struct file_key){in->space, in->directory}, in->name);
-    names.fs.nodes[n].has_label = true;
+    memfs.nodes[n].has_label = true;
     if (events)
         vfs_watches_move(events, (struct file_key){in->space, in->original}, key_of(n));
     out->id = key_of(n).id;
@@ -46,10 +54,11 @@ err_t events_label(struct request *r, const struct inotify_label_in *in, struct 
 }
 
 /* The name may have been removed since the file was opened. */
-void events_report_use(uint32_t content, uint32_t name, uint32_t mask)
+static void report_use(uint32_t content, uint32_t name, uint32_t mask)
 {
-    const struct memfs_node *file = &names.fs.nodes[content], *link = &names.fs.nodes[name];
+    const struct memfs_node *file = &memfs.nodes[content], *link = &memfs.nodes[name];
     struct file_key directory = {0};
+    ASSERT(labels || !link->has_label);
     if (link->linked && link->content == content)
         directory = link->has_label ? labels[name].directory : key_of(link->parent);
     if (!vfs_is_watched(events, directory) && !vfs_is_watched(events, key_of(content)))
@@ -58,6 +67,24 @@ void events_report_use(uint32_t content, uint32_t name, uint32_t mask)
                            .file = key_of(content)};
     set_name(&e.name, directory, link->has_label ? labels[name].text : link->name);
     vfs_report(events, &e);
+}
+
+void events_of_node(uint32_t name, uint32_t mask)
+{
+    if (events_are_wanted() && name != MEMFS_NONE)
+        report_use(memfs_content(&memfs, name), name, mask);
+}
+
+void events_of_file(const struct open_file *file, uint32_t mask)
+{
+    if (events_are_wanted() && file->kind == OPEN_MEMORY && file->name && !(file->flags & OPEN_NAME_ONLY))
+        report_use(file->index, file->name, mask);
+}
+
+void events_of_xattrs(const struct open_file *file)
+{
+    if (events_are_wanted() && file->name)
+        report_use(file->index, file->name, IN_ATTRIB);
 }
 
 void events_created(uint32_t name)
@@ -70,9 +97,9 @@ void events_created(uint32_t name)
 
 void events_removing(uint32_t name)
 {
-    if (!events_are_wanted() || names.fs.nodes[name].first_child != MEMFS_NONE)
+    if (!events_are_wanted() || memfs.nodes[name].first_child != MEMFS_NONE)
         return;
-    const struct memfs_node *file = &names.fs.nodes[memfs_content(&names.fs, name)];
+    const struct memfs_node *file = &memfs.nodes[memfs_content(&memfs, name)];
     const struct file_event e =
         event_of_name(name, IN_DELETE | (file->links == 1 && !file->holds ? IN_DELETE_SELF : 0));
     vfs_report(events, &e);
@@ -80,7 +107,7 @@ void events_removing(uint32_t name)
 
 void events_renaming(uint32_t name, const struct vfs_place *to, uint32_t replaced)
 {
-    if (!events_are_wanted() || (replaced != MEMFS_NONE && names.fs.nodes[replaced].first_child != MEMFS_NONE))
+    if (!events_are_wanted() || (replaced != MEMFS_NONE && memfs.nodes[replaced].first_child != MEMFS_NONE))
         return;
     struct file_event e = event_of_name(name, IN_MOVE);
     set_name(&e.new_name, key_of((uint32_t)to->directory.id), to->name);
@@ -89,10 +116,8 @@ void events_renaming(uint32_t name, const struct vfs_place *to, uint32_t replace
     vfs_report(events, &e);
 }
 
-/* No watch outlasts its node, whose number is used again. */
 void events_freed(const struct memfs_node *node)
 {
     if (events_are_wanted())
-        vfs_report(events,
-                   &(struct file_event){IN_DELETE_SELF, .file = {SPACE_NAMES, (uint64_t)(node - names.fs.nodes)}});
+        vfs_report(events, &(struct file_event){IN_DELETE_SELF, .file = {SPACE_NAMES, (uint64_t)(node - memfs.nodes)}});
 }

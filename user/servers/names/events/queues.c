@@ -1,7 +1,12 @@
-/* inotify.msg: the queues and watches of all file systems of the node. They live here so that fork and exec share
- * them, and so that they outlast the server of /data. */
-#include "memory_events.h"
+/* Serves inotify.msg, and stores the queues and watches. events.h has the rules. */
+#include "counters/counters.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "private.h"
+#include "tasks/tasks.h"
 
+#include <base/assert.h>
 #include <os/capture.h>
 #include <os/memory.h>
 #include <string.h>
@@ -10,42 +15,53 @@
 #define POOL_SHARE  16u /* unread events take at most this fraction of the page pool */
 
 struct vfs_events *events;
-static struct vfs_queue *queues; /* by open file */
+static struct vfs_queue *queues; /* by the badge of their open file, minus 1 */
 
 static void *take_page(void)
 {
-    const uint32_t page = pages_take_leaving(&names.pages, names.fs.memory_pages + names.fs.reserve / 2);
-    return page == PAGE_REF_NONE ? NULL : pages_at(&names.pages, page);
+    const uint32_t page = pages_take_leaving(&page_pool, memfs.memory_pages + memfs.reserve / 2);
+    return page == PAGE_REF_NONE ? NULL : pages_at(&page_pool, page);
 }
 
 static void give_page(void *page)
 {
-    pages_give(&names.pages, (uint32_t)((size_t)((uint8_t *)page - names.pages.base) / PAGE_BYTES));
+    pages_give(&page_pool, (uint32_t)((size_t)((uint8_t *)page - page_pool.base) / PAGE_BYTES));
 }
 
 static void wake_readers(struct vfs_queue *q)
 {
-    watch_changed(&names.files[q - queues].counter.watchers, POLL_READABLE);
+    struct open_file *file = open_of_badge((uint64_t)(q - queues) + 1);
+    ASSERT(counters_is_queue(file));
+    watch_changed(counters_watchers(file), POLL_READABLE);
 }
 
 static err_t start(void)
 {
     static const struct vfs_events_ops ops = {take_page, give_page, wake_readers};
-    const struct ration *files = &names.file_table.ration;
     const uint32_t watches = queues_watch_limit();
     void *storage;
-    if (os_pages(VFS_EVENTS_BYTES(watches) + (files->first + files->count) * sizeof *queues, &storage))
+    if (os_pages(VFS_EVENTS_BYTES(watches) + open_badge_max() * sizeof *queues, &storage))
         return E_FULL;
     events = storage;
     queues = (void *)((uint8_t *)storage + VFS_EVENTS_BYTES(watches));
-    vfs_events_init(events, &ops, watches, names.pages.limit / POOL_SHARE);
+    vfs_events_init(events, &ops, watches, page_pool.limit / POOL_SHARE);
     return E_OK;
 }
 
-struct vfs_queue *queue_of(const struct open_file *file)
+static struct vfs_queue *queue_of(const struct open_file *file)
 {
-    return file && file->kind == OPEN_COUNTER && file->counter.type == COUNTER_INOTIFY ? &queues[file - names.files]
-                                                                                       : NULL;
+    ASSERT(counters_is_queue(file));
+    return &queues[open_badge(file) - 1];
+}
+
+bool queues_have_events(const struct open_file *file)
+{
+    return vfs_queue_bytes(queue_of(file)) > 0;
+}
+
+void queues_closed(const struct open_file *file)
+{
+    vfs_queue_close(events, queue_of(file));
 }
 
 /* ---- for programs ---- */
@@ -54,10 +70,9 @@ static err_t serve_create(struct request *r, const struct inotify_create_in *in,
 {
     struct open_file *file;
     err_t err = events ? E_OK : start();
-    if (err || (err = open_make(OPEN_COUNTER, 0, OPEN_READ, &out->queue, &file)))
+    if (err || (err = counters_open_queue(&out->queue, &file)))
         return err;
-    file->counter = (struct counter){.type = COUNTER_INOTIFY, .deadline_ns = DEADLINE_NEVER};
-    queues[file - names.files] = (struct vfs_queue){.user = names.user};
+    *queue_of(file) = (struct vfs_queue){.user = names.user};
     out->is_movable = request_mark(r).task != 0;
     out->queue_give = true;
     return E_OK;
@@ -69,28 +84,26 @@ static err_t add_watch(handle_t queue, struct file_key file, uint32_t mask, uint
     struct handle_info given, own;
     if (os_handle_info(queue, &given) || os_handle_info(names.endpoint, &own) || given.remote)
         return E_NOT_SUPPORTED;
-    struct vfs_queue *q =
-        given.serial == own.serial && given.rights & RIGHT_CALL ? queue_of(open_of_badge(given.badge)) : NULL;
-    if (!q || !file.space)
+    const struct open_file *opened =
+        given.serial == own.serial && given.rights & RIGHT_CALL ? open_of_badge(given.badge) : NULL;
+    if (!counters_is_queue(opened) || !file.space)
         return E_INVALID;
+    struct vfs_queue *q = queue_of(opened);
     if (file.space != SPACE_NAMES)
         return vfs_watch_add(events, q, file, mask, number);
-    const struct vfs_node node = nodes_describe(&names.nodes, file.id);
+    const struct vfs_node node = nodes_describe(&name_space, file.id);
     const err_t err = vfs_watch_check(names.user ? names.user : q->user, &node, &mask);
     return err ? err : vfs_watch_add(events, q, file, mask, number);
 }
 
 static err_t serve_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
 {
-    const struct vfs v = {.ops = &nodes_ops, .tree = &names.nodes, .user = names.user};
-    struct vfs_path path;
     struct vfs_place p;
-    err_t err = vfs_path_of(r, in->directory, in->path, in->follow, &path);
-    path.use = VIEW_LOOK;
-    if (err || (err = vfs_find(&v, &path, &p)))
+    const err_t err = tree_look(r, in->directory, in->path, in->follow, &p);
+    if (err)
         return err;
     if (node_is_in_memory(p.node.id))
-        p.node.id = views_scratch(memfs_content(&names.fs, (uint32_t)p.node.id));
+        p.node.id = views_scratch(memfs_content(&memfs, (uint32_t)p.node.id));
     out->watch = in->wanted;
     return add_watch(in->queue, (struct file_key){SPACE_NAMES, p.node.id}, in->mask, &out->watch);
 }
@@ -114,7 +127,7 @@ err_t queues_read(struct open_file *file, uint32_t bytes, struct file_read_out *
     if (!out->data_length)
         return vfs_queue_bytes(q) ? E_INVALID : E_AGAIN;
     vfs_queue_drop(events, q, out->data_length);
-    watch_changed(&file->counter.watchers, 0);
+    watch_changed(counters_watchers(file), 0);
     return E_OK;
 }
 
@@ -122,7 +135,7 @@ err_t queues_read(struct open_file *file, uint32_t bytes, struct file_read_out *
 
 static err_t serve_attach(struct request *r, const struct inotify_attach_in *in, struct inotify_attach_out *out)
 {
-    if (in->space == SPACE_NAMES && (in->id >= names.fs.next_new || !names.fs.nodes[in->id].kind))
+    if (in->space == SPACE_NAMES && (in->id >= memfs.next_new || !memfs.nodes[in->id].kind))
         return E_NO_ENTRY;
     out->watch = in->wanted;
     return add_watch(in->queue, (struct file_key){in->space, in->id}, in->mask, &out->watch);
@@ -169,7 +182,7 @@ err_t queues_dispatch(const void *service, struct request *r)
     const struct service *inner = service;
     const uint32_t op = TAG_OP(r->in.tag);
     if (op == INOTIFY_OP_REMOVE || op == INOTIFY_OP_PENDING)
-        return queue_of(open_of_badge(r->badge)) ? inner->dispatch(inner->handlers, r) : E_INVALID;
+        return counters_is_queue(open_of_badge(r->badge)) ? inner->dispatch(inner->handlers, r) : E_INVALID;
     return op >= INOTIFY_OP_ATTACH && r->badge ? E_NO_RIGHT : tree_dispatch(service, r);
 }
 
@@ -181,21 +194,27 @@ static void locate(struct saved_queue_watch *saved, uint64_t task)
     const uint32_t content = (uint32_t)saved->file.id;
     uint32_t name = content;
     if (!node_is_in_memory(saved->file.id)) {
-        (void)nodes_in_bundle(&names.nodes, saved->file.id, saved->path);
+        (void)nodes_in_bundle(&name_space, saved->file.id, saved->path);
         return;
     }
-    for (uint32_t n = 0; !names.fs.nodes[name].linked && n < names.fs.next_new; n++)
-        if (names.fs.nodes[n].linked && memfs_content(&names.fs, n) == content)
+    for (uint32_t n = 0; !memfs.nodes[name].linked && n < memfs.next_new; n++)
+        if (memfs.nodes[n].linked && memfs_content(&memfs, n) == content)
             name = n;
-    const char *path = memfs_path(&names.fs, name, (char *)names_bulk);
+    const char *path = memfs_path(&memfs, name, (char *)names_bulk);
     if (path && strlen(path) < sizeof saved->path)
         strcpy(saved->path, path);
     saved->is_tasks = users_is_tasks(name, task);
 }
 
-err_t queues_save(const struct vfs_queue *q, const struct capture_save_in *in, struct capture_save_out *out)
+uint32_t queues_last_watch(const struct open_file *file)
+{
+    return queue_of(file)->last_number;
+}
+
+err_t queues_save(const struct open_file *file, const struct capture_save_in *in, struct capture_save_out *out)
 {
     static struct saved_queue_watch saved;
+    const struct vfs_queue *q = queue_of(file);
     if (in->what == SAVED_QUEUE) {
         out->record = names_bulk;
         out->record_length = vfs_queue_peek(q, (uint32_t)in->index, names_bulk, CAPTURE_SAVE_RECORD_MAX);
@@ -216,8 +235,9 @@ err_t queues_save(const struct vfs_queue *q, const struct capture_save_in *in, s
     return E_NOT_FOUND;
 }
 
-err_t queues_load(struct vfs_queue *q, const struct capture_load_in *in)
+err_t queues_load(const struct open_file *file, const struct capture_load_in *in)
 {
+    struct vfs_queue *q = queue_of(file);
     struct inotify_event head;
     if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file)) {
         q->last_number = ((const struct saved_file *)in->record)->count & INT32_MAX;
@@ -238,5 +258,5 @@ err_t queues_load(struct vfs_queue *q, const struct capture_load_in *in)
 
 uint32_t queues_watch_limit(void)
 {
-    return names.fs.node_limit > WATCHES_MIN ? names.fs.node_limit : WATCHES_MIN;
+    return memfs.node_limit > WATCHES_MIN ? memfs.node_limit : WATCHES_MIN;
 }

@@ -1,7 +1,9 @@
 /* Attributes of files in memory, in the boot bundle and of pipes. */
-#include "names.h"
+#include "files.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "pipes/pipes.h"
 
-#include <abi/devices.h>
 #include <abi/roles.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -21,10 +23,10 @@ static uint32_t directory_links(uint32_t subdirectories)
 static uint32_t count_subdirectories(const char *path)
 {
     struct bundle_tree_entry entry;
-    uint32_t count = path[1] ? 0 : names.fs.nodes[MEMFS_ROOT].subdirectories;
-    for (uint64_t position = 0; bundle_tree_entry(&names.bundle, path, &position, &entry);)
+    uint32_t count = path[1] ? 0 : memfs.nodes[MEMFS_ROOT].subdirectories;
+    for (uint64_t position = 0; bundle_tree_entry(name_space.bundle, path, &position, &entry);)
         count += entry.directory &&
-                 (path[1] || memfs_child(&names.fs, MEMFS_ROOT, entry.name, strlen(entry.name)) == MEMFS_NONE);
+                 (path[1] || memfs_child(&memfs, MEMFS_ROOT, entry.name, strlen(entry.name)) == MEMFS_NONE);
     return count;
 }
 
@@ -35,7 +37,7 @@ static uint32_t bundle_subdirectories(const char *path)
         uint64_t key;
         uint32_t count;
     } known[61];
-    const uint64_t key = bundle_tree_inode(&names.bundle, path) + 1;
+    const uint64_t key = bundle_tree_inode(name_space.bundle, path) + 1;
     struct known *entry = &known[key % (sizeof known / sizeof *known)];
     if (entry->key != key)
         *entry = (struct known){key, count_subdirectories(path)};
@@ -49,16 +51,9 @@ static uint32_t links_of(uint32_t n, const struct memfs_node *node)
     return directory_links(n == MEMFS_ROOT ? bundle_subdirectories("/") : node->subdirectories);
 }
 
-static uint64_t inode_of(const struct memfs_node *node)
-{
-    static const uint32_t devices[] = {DEVICE_NULL, DEVICE_ZERO, DEVICE_FULL, DEVICE_RANDOM, DEVICE_URANDOM};
-    const bool is_device = node->kind == FILE_ENDPOINT && node->tag >= TAG_NULL_DEVICE;
-    return is_device ? DEVICE_INODES + devices[node->tag - TAG_NULL_DEVICE] : node->inode;
-}
-
 struct file_attributes attributes_of_node(uint32_t n)
 {
-    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, n)];
     uint64_t data_pages = (node->bytes + PAGE_BYTES - 1) / PAGE_BYTES; /* page_count includes index pages */
     mapping_note_stores(node);
     const uint64_t stored_pages = node->page_count < data_pages ? node->page_count : data_pages;
@@ -68,7 +63,7 @@ struct file_attributes attributes_of_node(uint32_t n)
                                     .user = node->user,
                                     .group = node->group,
                                     .device = node->is_proxy ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY,
-                                    .inode = inode_of(node),
+                                    .inode = devices_inode(node),
                                     .bytes = node->bytes,
                                     .allocated_bytes =
                                         (node->memory ? mapping_resident_bytes(node) : stored_pages * PAGE_BYTES) +
@@ -80,7 +75,7 @@ struct file_attributes attributes_of_node(uint32_t n)
 
 struct file_attributes attributes_seen_by(uint32_t user, uint32_t n)
 {
-    const struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    const struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, n)];
     struct file_attributes a = attributes_of_node(n);
     if (memfs_is_nominal(node, user)) {
         a.user = node->nominal_user;
@@ -95,7 +90,7 @@ struct file_attributes attributes_of_part(const struct bundle_part *part)
                                     .mode = part->mode,
                                     .links = 1,
                                     .device = FILE_DEVICE_BUNDLE,
-                                    .inode = PART_INODES + (uint64_t)(part - names.bundle.parts),
+                                    .inode = PART_INODES + (uint64_t)(part - name_space.bundle->parts),
                                     .bytes = part->bytes,
                                     .allocated_bytes = part->bytes};
 }
@@ -106,13 +101,13 @@ struct file_attributes attributes_of_bundle_directory(const char *path)
                                     .mode = 0555,
                                     .links = directory_links(bundle_subdirectories(path)),
                                     .device = FILE_DEVICE_BUNDLE,
-                                    .inode = bundle_tree_inode(&names.bundle, path)};
+                                    .inode = bundle_tree_inode(name_space.bundle, path)};
 }
 
 struct file_attributes attributes_of_file(const struct open_file *file)
 {
     if (file->kind == OPEN_PART)
-        return attributes_of_part(&names.bundle.parts[file->index]);
+        return attributes_of_part(&name_space.bundle->parts[file->index]);
     if (file->kind == OPEN_BUNDLE_LIST)
         return attributes_of_bundle_directory(file->path);
     if (file->kind == OPEN_COUNTER)
@@ -120,28 +115,27 @@ struct file_attributes attributes_of_file(const struct open_file *file)
                                         .mode = 0600,
                                         .links = 1,
                                         .device = FILE_DEVICE_PIPES,
-                                        .inode = COUNTER_INODES + (uint64_t)(file - names.files)};
+                                        .inode = COUNTER_INODES + open_badge(file) - 1};
     if (file->kind != OPEN_PIPE)
         return attributes_of_node(file->index);
-    const struct pipe_state *pipe = pipe_of(file);
     struct file_attributes attributes = {
         .kind = FILE_PIPE, .mode = 0666, .links = 1, .device = FILE_DEVICE_PIPES, .inode = PIPE_INODES + file->index};
-    if (pipe->node != MEMFS_NONE)
-        attributes = attributes_of_node(pipe->node);
-    attributes.bytes = pipe_filled(&pipe->pipe);
+    if (pipes_node(file) != MEMFS_NONE)
+        attributes = attributes_of_node(pipes_node(file));
+    attributes.bytes = pipes_filled(file);
     return attributes;
 }
 
 void attributes_before_write(uint32_t content, uint32_t user)
 {
-    struct memfs_node *node = &names.fs.nodes[content];
+    struct memfs_node *node = &memfs.nodes[content];
     if (user && !memfs_is_nominal(node, user))
         node->mode = (uint16_t)vfs_without_set_ids(node->mode);
 }
 
 err_t attributes_change(uint32_t n, uint32_t which, const struct file_attributes *values, uint32_t user)
 {
-    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, n)];
     const bool is_nominal = memfs_is_nominal(node, user);
     /* This notes stores, which would later overwrite a time that is set. */
     struct file_attributes a = attributes_seen_by(user, n);

@@ -1,14 +1,14 @@
 /* Open files: the file service. */
-#include "events/memory_events.h"
-#include "seals.h"
+#include "counters/counters.h"
+#include "events/events.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "pipes/pipes.h"
+#include "private.h"
 #include "spill/spill.h"
 
-#include <base/format.h>
-#include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
-
-uint8_t names_bulk[IPC_LENT_MAX];
 
 static uint64_t now_ns(void)
 {
@@ -22,13 +22,13 @@ static bool is_pipe(const struct open_file *file)
 
 static bool has_blocks(const struct open_file *file)
 {
-    return file->kind == OPEN_MEMORY && names.fs.nodes[file->index].blocks;
+    return file->kind == OPEN_MEMORY && memfs.nodes[file->index].blocks;
 }
 
 static bool is_directory(const struct open_file *file)
 {
     return file->kind == OPEN_BUNDLE_LIST ||
-           (file->kind == OPEN_MEMORY && names.fs.nodes[file->index].kind == FILE_DIRECTORY);
+           (file->kind == OPEN_MEMORY && memfs.nodes[file->index].kind == FILE_DIRECTORY);
 }
 
 /* The open file behind a request, if it may be used like that. */
@@ -42,19 +42,6 @@ static err_t file_for(struct request *r, uint32_t needs, struct open_file **out)
 
 /* ---- reading ---- */
 
-static err_t read_device(uint32_t tag, uint8_t *to, uint32_t count, uint32_t *done_out)
-{
-    enum { RANDOM_BYTES_MAX = 256 };
-    err_t err = E_OK;
-    *done_out = tag == TAG_NULL_DEVICE ? 0 : count;
-    memset(to, 0, *done_out);
-    for (uint32_t at = 0; tag >= TAG_RANDOM_DEVICE && !err && at < count; at += RANDOM_BYTES_MAX) {
-        uint32_t bytes = count - at < RANDOM_BYTES_MAX ? count - at : RANDOM_BYTES_MAX;
-        err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)(to + at), bytes, 0, 0).err;
-    }
-    return err;
-}
-
 /* What kinds of files have in common: count bytes at offset, 0 at the end. */
 static err_t read_at(const struct open_file *file, uint64_t offset, void *to, uint32_t count, uint32_t *done_out)
 {
@@ -62,16 +49,16 @@ static err_t read_at(const struct open_file *file, uint64_t offset, void *to, ui
     if (is_directory(file))
         return E_IS_DIRECTORY;
     if (file->kind == OPEN_DEVICE)
-        return read_device(names.fs.nodes[file->index].tag, to, count, done_out);
+        return devices_read(file, to, count, done_out);
     if (has_blocks(file))
-        return spill_read(&names.fs.nodes[file->index], offset, to, count, done_out);
+        return spill_read(&memfs.nodes[file->index], offset, to, count, done_out);
     if (file->kind == OPEN_MEMORY) {
-        *done_out = memfs_read(&names.fs, file->index, offset, to, count);
+        *done_out = memfs_read(&memfs, file->index, offset, to, count);
     } else if (file->kind == OPEN_PART) {
-        const struct bundle_part *part = &names.bundle.parts[file->index];
+        const struct bundle_part *part = &name_space.bundle->parts[file->index];
         uint64_t left = offset < part->bytes ? part->bytes - offset : 0;
         *done_out = count < left ? count : (uint32_t)left;
-        memcpy(to, (const uint8_t *)bundle_tree_bytes(&names.bundle, part) + offset, *done_out);
+        memcpy(to, (const uint8_t *)bundle_tree_bytes(name_space.bundle, part) + offset, *done_out);
     }
     return E_OK;
 }
@@ -114,7 +101,7 @@ static err_t read_lent(const struct open_file *file, uint64_t offset, handle_t r
     err_t err = E_OK;
     for (int i = 0; file->kind == OPEN_MEMORY && !has_blocks(file) && !err && done < count && i < RUNS_MAX; i++) {
         uint32_t run = count - done;
-        const void *from = memfs_peek(&names.fs, file->index, offset + done, &run);
+        const void *from = memfs_peek(&memfs, file->index, offset + done, &run);
         err = lent_write(reply, done, from, run);
         done += run;
     }
@@ -172,31 +159,19 @@ static err_t file_handle_unread(struct request *r, const struct file_unread_in *
 
 /* ---- writing ---- */
 
-err_t file_write_in_memory(const struct request *r, struct memfs_node *node, uint64_t offset, const void *from,
-                           uint32_t count, uint32_t *written_out)
-{
-    const uint32_t pages_before = node->page_count;
-    tasks_before_write(r, node->content, count);
-    err_t err = memfs_write(&names.fs, node->content, offset, from, count, now_ns(), written_out);
-    mapping_note_growth(node, pages_before);
-    if (err != E_TOO_BIG && *written_out < count && mapping_demote(node))
-        err = memfs_write(&names.fs, node->content, offset, from, count, now_ns(), written_out);
-    return err;
-}
-
 static err_t write_moving(struct request *r, struct open_file *file, uint64_t offset, const void *from, uint32_t count,
                           uint32_t *written_out)
 {
     if (file->kind == OPEN_DEVICE) {
         *written_out = count;
-        return names.fs.nodes[file->index].tag == TAG_FULL_DEVICE ? E_FULL : E_OK;
+        return devices_write(file);
     }
     if (file->kind != OPEN_MEMORY)
         return E_READ_ONLY;
     bool own = offset == FILE_OFFSET_OWN;
     if (own && file->flags & OPEN_APPEND)
-        file->position = names.fs.nodes[file->index].bytes;
-    struct memfs_node *node = &names.fs.nodes[file->index];
+        file->position = memfs.nodes[file->index].bytes;
+    struct memfs_node *node = &memfs.nodes[file->index];
     offset = own ? file->position : offset;
     if (seals_forbid_stores(node) || seals_forbid_growth(node, offset + count))
         return E_NOT_PERMITTED;
@@ -293,7 +268,7 @@ static err_t file_handle_change(struct request *r, const struct file_change_in *
         return E_READ_ONLY;
     if (file->kind == OPEN_COUNTER)
         return E_INVALID;
-    uint32_t node = is_pipe(file) ? names.pipes[file->index].node : file->index;
+    uint32_t node = is_pipe(file) ? pipes_node(file) : file->index;
     const err_t err =
         node == MEMFS_NONE ? E_INVALID : attributes_change(node, in->which, &VFS_VALUES_OF(in), file->user);
     if (!err)
@@ -317,10 +292,10 @@ static err_t file_handle_flags(struct request *r, const struct file_flags_in *in
         return E_BAD_HANDLE;
     if (in->mask & ~(OPEN_APPEND | (is_pipe(file) ? OPEN_DIRECT : 0)))
         return E_INVALID;
-    if (in->mask & in->value & OPEN_DIRECT && pipes_allow_packets(pipe_of(file)))
+    if (in->mask & in->value & OPEN_DIRECT && pipes_allow_packets(file))
         return E_NO_MEMORY;
     out->flags = file->flags = (uint16_t)((file->flags & ~in->mask) | (in->value & in->mask));
-    if (is_pipe(file) && pipes_packets(&names.pipes[file->index]))
+    if (is_pipe(file) && pipes_are_packets_allowed(file))
         out->flags |= OPEN_DIRECT;
     return E_OK;
 }
@@ -330,7 +305,7 @@ static err_t file_handle_path(struct request *r, const struct file_path_in *in, 
     const struct open_file *file = open_of_badge(r->badge);
     if (!file || !is_directory(file))
         return E_NOT_DIRECTORY;
-    out->path = file->kind == OPEN_MEMORY ? memfs_path(&names.fs, file->index, (char *)names_bulk) : file->path;
+    out->path = file->kind == OPEN_MEMORY ? memfs_path(&memfs, file->index, (char *)names_bulk) : file->path;
     if (!out->path)
         return E_NO_ENTRY;
     out->path_length = (uint32_t)strlen(out->path);
@@ -343,15 +318,15 @@ static const char *path_of_file(const struct open_file *file)
     if (file->kind == OPEN_BUNDLE_LIST)
         return file->path;
     if (file->kind == OPEN_PART) {
-        nodes_in_bundle(&names.nodes, nodes_of_part(&names.nodes, file->index), buffer);
+        nodes_in_bundle(&name_space, nodes_of_part(&name_space, file->index), buffer);
         return buffer;
     }
     if (is_pipe(file))
-        return pipe_of(file)->node == MEMFS_NONE ? NULL : memfs_path(&names.fs, pipe_of(file)->node, buffer);
-    const struct memfs_node *name = file->kind == OPEN_MEMORY && file->name ? &names.fs.nodes[file->name] : NULL;
+        return pipes_node(file) == MEMFS_NONE ? NULL : memfs_path(&memfs, pipes_node(file), buffer);
+    const struct memfs_node *name = file->kind == OPEN_MEMORY && file->name ? &memfs.nodes[file->name] : NULL;
     if (name && name->kind && name->linked && name->content == file->index) /* the hard link that was opened */
-        return memfs_path(&names.fs, file->name, buffer);
-    return file->kind == OPEN_MEMORY || file->kind == OPEN_DEVICE ? memfs_path(&names.fs, file->index, buffer) : NULL;
+        return memfs_path(&memfs, file->name, buffer);
+    return file->kind == OPEN_MEMORY || file->kind == OPEN_DEVICE ? memfs_path(&memfs, file->index, buffer) : NULL;
 }
 
 static err_t file_handle_name(struct request *r, const struct file_name_in *in, struct file_name_out *out)
@@ -369,8 +344,8 @@ static err_t file_handle_name(struct request *r, const struct file_name_in *in, 
 static uint64_t file_bytes(const struct open_file *file)
 {
     if (file->kind == OPEN_MEMORY)
-        return names.fs.nodes[file->index].bytes;
-    return file->kind == OPEN_PART ? names.bundle.parts[file->index].bytes : 0;
+        return memfs.nodes[file->index].bytes;
+    return file->kind == OPEN_PART ? name_space.bundle->parts[file->index].bytes : 0;
 }
 
 static err_t file_handle_seek(struct request *r, const struct file_seek_in *in, struct file_seek_out *out)
@@ -401,101 +376,16 @@ static err_t file_handle_truncate(struct request *r, const struct file_truncate_
         return err;
     if (file->kind != OPEN_MEMORY)
         return E_INVALID;
-    if (seals_forbid_length(&names.fs.nodes[file->index], in->bytes))
+    if (seals_forbid_length(&memfs.nodes[file->index], in->bytes))
         return E_NOT_PERMITTED;
     attributes_before_write(file->index, file->user);
     views_note_truncate(file->index, in->bytes);
-    if (!(err = memfs_truncate(&names.fs, file->index, in->bytes, now_ns())))
+    if (!(err = memfs_truncate(&memfs, file->index, in->bytes, now_ns())))
         events_of_file(file, IN_MODIFY);
     return err;
 }
 
 /* ---- directories ---- */
-
-/* The answer to readdir or list, in names_bulk. */
-struct listing {
-    uint64_t position;
-    uint32_t used;
-    bool with_inodes;
-};
-
-/* False if it does not fit. */
-static bool add_entry(struct listing *l, enum file_kind kind, const char *name, uint64_t inode)
-{
-    const uint32_t head[2] = {kind, (uint32_t)strlen(name)}, padded = (head[1] + 3) & ~3u;
-    const uint32_t inode_bytes = l->with_inodes ? sizeof inode : 0;
-    uint8_t *to = (uint8_t *)names_bulk + l->used;
-    if (l->used + sizeof head + padded + inode_bytes > FILE_READDIR_ENTRIES_MAX)
-        return false;
-    memcpy(to, head, sizeof head);
-    memset(to + sizeof head, 0, padded);
-    memcpy(to + sizeof head, name, head[1]);
-    memcpy(to + sizeof head + padded, &inode, inode_bytes);
-    l->used += (uint32_t)sizeof head + padded + inode_bytes;
-    return true;
-}
-
-/* False if not all fit. */
-static bool list_memory(uint32_t dir, uint64_t base, struct listing *l)
-{
-    const struct memfs_node *nodes = names.fs.nodes;
-    for (uint32_t n = memfs_entry(&names.fs, dir, l->position - base); n != MEMFS_NONE; n = nodes[n].next) {
-        const uint32_t shown = nodes[dir].view == VIEW_BESIDE ? views_listed(dir, n) : n;
-        if (shown != MEMFS_NONE &&
-            !add_entry(l, nodes[shown].kind, nodes[shown].name, nodes[memfs_content(&names.fs, shown)].inode))
-            return false;
-        l->position = base + nodes[n].sequence + 1;
-    }
-    return true;
-}
-
-/* A view lists its scratch directory, then its names in /tmp. */
-#define VIEW_TMP_BASE (1ull << 48)
-
-static void list_directory(uint32_t dir, struct listing *l)
-{
-    const uint32_t scratch = views_scratch(dir);
-    if (scratch == dir) {
-        list_memory(dir, 0, l);
-        return;
-    }
-    if (l->position < VIEW_TMP_BASE && list_memory(scratch, 0, l))
-        l->position = VIEW_TMP_BASE;
-    if (l->position >= VIEW_TMP_BASE)
-        list_memory(dir, VIEW_TMP_BASE, l);
-}
-
-/* The root lists the bundle's directories, then those in memory. */
-#define ROOT_MEMORY_BASE (1ull << 32)
-
-static uint64_t bundle_inode(const char *directory, const char *name)
-{
-    char path[2 * BUNDLE_NAME_MAX + 2];
-    base_format(path, sizeof path, "%s/%s", directory[1] ? directory : "", name);
-    const struct bundle_part *part = bundle_tree_find(&names.bundle, path);
-    return (part ? attributes_of_part(part) : attributes_of_bundle_directory(path)).inode;
-}
-
-static void list_bundle(const struct open_file *file, struct listing *l)
-{
-    struct bundle_tree_entry entry;
-    while (l->position < ROOT_MEMORY_BASE) {
-        uint64_t next = l->position;
-        if (!bundle_tree_entry(&names.bundle, file->path, &next, &entry))
-            break;
-        bool hidden =
-            file->path[1] == 0 && memfs_child(&names.fs, MEMFS_ROOT, entry.name, strlen(entry.name)) != MEMFS_NONE;
-        if (!hidden && !add_entry(l, entry.directory ? FILE_DIRECTORY : FILE_REGULAR, entry.name,
-                                  bundle_inode(file->path, entry.name)))
-            return;
-        l->position = next;
-    }
-    if (file->path[1] != 0)
-        return;
-    if (l->position < ROOT_MEMORY_BASE)
-        l->position = ROOT_MEMORY_BASE;
-    list_memory(MEMFS_ROOT, ROOT_MEMORY_BASE, l);
-}
 
 static err_t list(struct request *r, struct listing *l)
 {
@@ -507,10 +397,7 @@ static err_t list(struct request *r, struct listing *l)
         return E_NOT_DIRECTORY;
     if (file->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
-    if (file->kind == OPEN_MEMORY)
-        list_directory(file->index, l);
-    else
-        list_bundle(file, l);
+    listing_fill(file, l);
     events_of_file(file, IN_ACCESS);
     return E_OK;
 }

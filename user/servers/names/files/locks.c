@@ -1,7 +1,9 @@
 /* Record locks and flock: the requests, the queue of waiting callers, and deadlock detection. */
-#include "names.h"
+#include "private.h"
 #include "ranges.h"
 
+#include <abi/saved.h>
+#include <os/capture.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/syscall.h>
@@ -118,10 +120,22 @@ void locks_file_closed(uint32_t badge)
         locks_advance();
 }
 
-const struct range_lock *locks_of_file(uint32_t badge, uint64_t *index)
+static const struct range_lock *next_of_file(uint32_t badge, uint64_t *index)
 {
     while (*index < table.count)
         if (table.held[(*index)++].lock.file == badge)
             return &table.held[*index - 1];
     return NULL;
+}
+
+err_t locks_save(uint64_t badge, uint64_t index, struct capture_save_out *out)
+{
+    static struct saved_lock saved;
+    const struct range_lock *held = next_of_file((uint32_t)badge, &index);
+    if (!held)
+        return E_NOT_FOUND;
+    saved = (struct saved_lock){held->lock.owner, held->lock.first, held->lock.last, held->lock.type};
+    CAPTURE_RECORD(out, &saved);
+    out->next = index;
+    return E_OK;
 }

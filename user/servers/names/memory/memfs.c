@@ -1,6 +1,7 @@
 #include "memfs.h"
 
 #include <base/assert.h>
+#include <base/compare.h>
 #include <base/crc32c.h>
 #include <string.h>
 
@@ -304,19 +305,14 @@ uint64_t memfs_next_page(const struct memfs *fs, uint32_t n, uint64_t offset)
     return index * PAGE_BYTES;
 }
 
-static uint32_t min_u32(uint64_t a, uint64_t b)
-{
-    return (uint32_t)(a < b ? a : b);
-}
-
 uint32_t memfs_pages_left(const struct memfs *fs, uint32_t n)
 {
     const uint32_t left = pages_left(fs->pages);
     const struct area *area = fs->nodes[n].area;
-    uint32_t available = left - min_u32(left, memfs_withheld(fs));
+    uint32_t available = left - smaller(left, memfs_withheld(fs));
     if (area && area->is_lasting)
-        available = min_u32(available, area_lasting_left(area->memory_pages, available, fs->pages->limit));
-    return min_u32(available, quota_left(fs, n));
+        available = smaller(available, area_lasting_left(area->memory_pages, available, fs->pages->limit));
+    return smaller(available, quota_left(fs, n));
 }
 
 uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *to, uint32_t count)
@@ -324,14 +320,14 @@ uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *t
     const struct memfs_node *node = &fs->nodes[n];
     if (offset >= node->bytes)
         return 0;
-    count = min_u32(count, node->bytes - offset);
+    count = smaller(count, node->bytes - offset);
     if (node->memory) {
         fs->memory_ops->read(node, offset, to, count);
         return count;
     }
     for (uint32_t done = 0; done < count;) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
-        uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);
+        uint32_t part = smaller(count - done, PAGE_BYTES - in_page);
         uint32_t page = page_of(fs, n, (offset + done) / PAGE_BYTES);
         if (page == PAGE_REF_NONE)
             memset((uint8_t *)to + done, 0, part);
@@ -347,11 +343,11 @@ const void *memfs_peek(const struct memfs *fs, uint32_t n, uint64_t offset, uint
     const struct memfs_node *node = &fs->nodes[n];
     const uint64_t index = offset / PAGE_BYTES, in_page = offset % PAGE_BYTES;
     const uint32_t first = offset < node->bytes && !node->memory ? page_of(fs, n, index) : PAGE_REF_NONE;
-    const uint32_t most = first == PAGE_REF_NONE ? 0 : min_u32(*count, node->bytes - offset);
+    const uint32_t most = first == PAGE_REF_NONE ? 0 : smaller(*count, node->bytes - offset);
     uint32_t pages = 1;
     while (pages * PAGE_BYTES - in_page < most && page_of(fs, n, index + pages) == first + pages)
         pages++;
-    *count = min_u32(most, pages * PAGE_BYTES - in_page);
+    *count = smaller(most, pages * PAGE_BYTES - in_page);
     return (const uint8_t *)pages_at(fs->pages, first) + in_page;
 }
 
@@ -368,7 +364,7 @@ uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const 
     uint32_t done = 0, used_before = fs->pages->used, allowed = node->memory ? UINT32_MAX : memfs_pages_left(fs, n);
     while (done < count) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
-        uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);
+        uint32_t part = smaller(count - done, PAGE_BYTES - in_page);
         if (fs->pages->used - used_before >= allowed && page_of(fs, n, (offset + done) / PAGE_BYTES) == PAGE_REF_NONE)
             break;
         uint64_t span;
@@ -446,7 +442,7 @@ err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_
     if (bytes > MEMFS_FILE_MAX)
         return E_TOO_BIG;
     err_t err = node->memory ? fs->memory_ops->truncate(node, bytes) : E_OK;
-    if (!err && (node->blocks || node->window))
+    if (!err && (node->blocks || node->page_cache))
         err = fs->memory_ops->truncate_spilled(node, bytes);
     if (err)
         return err;

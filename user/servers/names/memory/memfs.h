@@ -67,7 +67,7 @@ struct memfs_node {
     uint32_t covered;               /* the index below which it has moved to blocks */
     uint32_t mapped_entry;          /* see spill/mapped.c */
     uint32_t clone;                 /* a node that has the same contents, for private mappings; or 0 */
-    handle_t window;
+    handle_t page_cache;
     struct hash_link by_name;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
@@ -93,7 +93,7 @@ struct memfs_memory_ops {
                       uint32_t count); /* returns how much */
     err_t (*truncate)(struct memfs_node *node, uint64_t bytes);
     void (*close)(struct memfs_node *node);
-    err_t (*truncate_spilled)(struct memfs_node *node, uint64_t bytes); /* for one with blocks or a window */
+    err_t (*truncate_spilled)(struct memfs_node *node, uint64_t bytes); /* for one with blocks or a page cache */
 };
 
 struct memfs {

@@ -3,11 +3,15 @@
  *
  * A proxy lasts while it is open or has a socket. Any node may remove a socket's name, and nobody reports that a socket
  * has closed. So closed sockets are collected whenever the number of bound ones has doubled. */
-#include "proxies.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "pipes/pipes.h"
+#include "private.h"
 
 #include <abi/saved.h>
 #include <idl/socket.h>
 #include <os/capture.h>
+#include <os/ration.h>
 #include <os/service.h>
 #include <string.h>
 
@@ -34,7 +38,7 @@ static void unbind(struct memfs_node *node)
     os_handle_close(node->tag);
     node->tag = HANDLE_NONE;
     sockets--;
-    memfs_release(&names.fs, node->content);
+    memfs_release(&memfs, node->content);
 }
 
 static void collect_sockets(void)
@@ -64,7 +68,7 @@ static bool is_reference(handle_t endpoint)
 
 static void bind(struct memfs_node *node, handle_t reference)
 {
-    memfs_hold(&names.fs, node->content);
+    memfs_hold(&memfs, node->content);
     if (is_bound(node))
         unbind(node);
     if (sockets >= 2 * sockets_kept + SOCKETS_MIN)
@@ -79,12 +83,12 @@ static struct memfs_node *hold_proxy(const struct file_attributes *a)
     struct memfs_node *node = HASH_ITEM(hash_find(&proxies, a->inode), struct memfs_node, by_name);
     uint32_t n;
     if (node) {
-        memfs_hold(&names.fs, node->content);
+        memfs_hold(&memfs, node->content);
         return node;
     }
-    if (memfs_create_unnamed(&names.fs, MEMFS_ROOT, 0, 0, &n))
+    if (memfs_create_unnamed(&memfs, MEMFS_ROOT, 0, 0, &n))
         return NULL;
-    node = &names.fs.nodes[n];
+    node = &memfs.nodes[n];
     node->kind = (uint8_t)a->kind;
     node->is_proxy = true;
     node->inode = a->inode;
@@ -95,7 +99,7 @@ static struct memfs_node *hold_proxy(const struct file_attributes *a)
 void proxies_freed(const struct memfs_node *node)
 {
     if (node->is_proxy)
-        hash_remove(&proxies, &names.fs.nodes[node->content].by_name);
+        hash_remove(&proxies, &memfs.nodes[node->content].by_name);
 }
 
 static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, struct special_proxy_out *out)
@@ -121,7 +125,7 @@ static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, s
     names.user = in->user;
     out->proxy_give = true;
     const err_t err = open_make(OPEN_MEMORY, node->content, OPEN_NAME_ONLY, &out->proxy, NULL);
-    memfs_release(&names.fs, node->content);
+    memfs_release(&memfs, node->content);
     return err;
 }
 
@@ -133,14 +137,14 @@ static err_t serve_open(struct request *r, const struct special_open_in *in, str
     struct directory_open_at_out opened = {0};
     if (!file || file->kind != OPEN_MEMORY)
         return E_INVALID;
-    const struct vfs_node node = nodes_describe(&names.nodes, file->index);
+    const struct vfs_node node = nodes_describe(&name_space, file->index);
     if (node.kind != FILE_PIPE && node.kind != FILE_SOCKET)
         return E_INVALID;
     if (!vfs_may_open(file->user, &node, flags))
         return E_ACCESS;
     names.user = file->user;
     const err_t err = node.kind == FILE_PIPE ? pipes_open_named(file->index, flags, r, &opened)
-                                             : devices_open(&names.fs.nodes[file->index], flags, &opened);
+                                             : devices_open(&memfs.nodes[file->index], flags, &opened);
     *out = (struct special_open_out){.file = opened.file, .file_give = opened.file_give, .kind = opened.kind};
     return err;
 }
@@ -153,8 +157,8 @@ static const struct memfs_node *proxy_of_file(const struct open_file *file)
 {
     if (file->kind != OPEN_PIPE && file->kind != OPEN_MEMORY)
         return NULL;
-    const uint32_t n = file->kind == OPEN_PIPE ? names.pipes[file->index].node : file->index;
-    return n != MEMFS_NONE && names.fs.nodes[n].is_proxy ? &names.fs.nodes[n] : NULL;
+    const uint32_t n = file->kind == OPEN_PIPE ? pipes_node(file) : file->index;
+    return n != MEMFS_NONE && memfs.nodes[n].is_proxy ? &memfs.nodes[n] : NULL;
 }
 
 static const struct memfs_node *proxy_of_socket(uint64_t badge)

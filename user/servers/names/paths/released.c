@@ -7,7 +7,9 @@
  *   - What the program writes while the lock is held is dropped.
  *   - Another program's round may set a checksum in between. The read that follows gets E_BAD_SYSCALL, which ends the
  *     round as a success. */
-#include "names.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "private.h"
 
 #include <os/syscall.h>
 #include <string.h>
@@ -29,19 +31,19 @@ bool old_shm_redirect(struct vfs_step *step)
         step->name += PREFIX;
         step->bytes = bytes;
     }
-    *step->directory = nodes_describe(&names.nodes, names.shared_memory);
-    names.uses_old_name = true;
+    *step->directory = nodes_describe(&name_space, paths.shared_memory);
+    paths.uses_old_name = true;
     return true;
 }
 
 /* The Memory is always writable, so the caller's user must have the file open for writing. */
 err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, struct names_old_memory_out *out)
 {
-    for (const struct open_file *file = names.files; !r->remote && file < names.files + names.file_table.end; file++) {
+    for (const struct open_file *file = open_next(NULL); !r->remote && file; file = open_next(file)) {
         if (file->kind != OPEN_MEMORY || !file->by_old_name || file->user != names.user ||
             (file->flags & (OPEN_READ | OPEN_WRITE | OPEN_APPEND)) != (OPEN_READ | OPEN_WRITE))
             continue;
-        struct memfs_node *node = &names.fs.nodes[file->index];
+        struct memfs_node *node = &memfs.nodes[file->index];
         if (node->inode != in->inode || node->kind != FILE_REGULAR)
             continue;
         const err_t err = mapping_widen(node);
@@ -53,7 +55,7 @@ err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, st
 
 static const struct memfs_node *widened_node(const struct open_file *file)
 {
-    return file->by_old_name && names.fs.nodes[file->index].widened ? &names.fs.nodes[file->index] : NULL;
+    return file->by_old_name && memfs.nodes[file->index].widened ? &memfs.nodes[file->index] : NULL;
 }
 
 void old_shm_spoil_sums(const struct open_file *file)

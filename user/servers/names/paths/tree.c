@@ -1,15 +1,21 @@
 /* Requests for paths. /tmp, /dev, /svc and /usr are nodes in memory, everything else is the boot bundle. No other
  * request runs between the library's checks and the change. */
-#include "events/memory_events.h"
-#include "files/seals.h"
+#include "counters/counters.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "pipes/pipes.h"
+#include "private.h"
 #include "spill/spill.h"
+#include "tasks/tasks.h"
 
-#include <os/log.h>
+#include <base/assert.h>
+#include <os/ration.h>
 #include <os/service.h>
 #include <os/syscall.h>
 #include <string.h>
 
-static struct vfs vfs = {.ops = &nodes_ops, .tree = &names.nodes}; /* for the request at hand */
+static struct vfs vfs = {.ops = &nodes_ops, .tree = (void *)&name_space}; /* for the request at hand */
 
 static uint64_t now_ns(void)
 {
@@ -25,7 +31,7 @@ err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_o
         *id_out = NODE_BUNDLE | file->index;
         return file->index ? E_OK : E_SYMLINK; /* the root has mount points */
     }
-    if (!file || file->kind != OPEN_MEMORY || names.fs.nodes[file->index].kind != FILE_DIRECTORY)
+    if (!file || file->kind != OPEN_MEMORY || memfs.nodes[file->index].kind != FILE_DIRECTORY)
         return E_NOT_DIRECTORY;
     *id_out = file->index;
     return E_OK;
@@ -41,15 +47,15 @@ static err_t take_path(const struct request *r, handle_t directory, const char *
 
 bool tree_redirect(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step)
 {
-    const bool is_view = step->directory->id != names.tmp && path->use != VIEW_IGNORED;
+    const bool is_view = step->directory->id != paths.tmp && path->use != VIEW_IGNORED;
     if (is_view)
-        *step->directory = nodes_describe(&names.nodes, views_redirect(path, step));
-    return (step->directory->id == names.tmp && old_shm_redirect(step)) || is_view;
+        *step->directory = nodes_describe(&name_space, views_redirect(path, step));
+    return (step->directory->id == paths.tmp && old_shm_redirect(step)) || is_view;
 }
 
 err_t tree_find_node(const char *text, err_t in_bundle, uint32_t *node_out)
 {
-    const struct vfs as_admin = {.ops = &nodes_ops, .tree = &names.nodes};
+    const struct vfs as_admin = {.ops = &nodes_ops, .tree = (void *)&name_space};
     struct vfs_place p;
     const err_t err = text[0] == '/' ? vfs_find(&as_admin, &(struct vfs_path){.text = text}, &p) : E_INVALID;
     if (err)
@@ -62,13 +68,13 @@ err_t tree_find_node(const char *text, err_t in_bundle, uint32_t *node_out)
 
 err_t tree_store(const struct vfs_place *p, uint32_t *node_out)
 {
-    OS_ASSERT(p->directory.id < NODE_BUNDLE);
+    ASSERT(p->directory.id < NODE_BUNDLE);
     const err_t err =
-        memfs_create(&names.fs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, now_ns(), node_out);
+        memfs_create(&memfs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, now_ns(), node_out);
     if (err)
         return err;
-    names.fs.nodes[*node_out].user = p->node.user;
-    names.fs.nodes[*node_out].group = p->node.group;
+    memfs.nodes[*node_out].user = p->node.user;
+    memfs.nodes[*node_out].group = p->node.group;
     saved_note_creation(*node_out);
     events_created(*node_out);
     return E_OK;
@@ -77,7 +83,7 @@ err_t tree_store(const struct vfs_place *p, uint32_t *node_out)
 err_t tree_store_target(uint32_t link, const char *target)
 {
     uint32_t written;
-    const err_t err = memfs_write(&names.fs, link, 0, target, (uint32_t)strlen(target), now_ns(), &written);
+    const err_t err = memfs_write(&memfs, link, 0, target, (uint32_t)strlen(target), now_ns(), &written);
     if (err)
         tree_unlink(link);
     return err;
@@ -100,7 +106,7 @@ static err_t tree_make(struct request *r, const struct directory_make_at_in *in,
         (err = vfs_create(&vfs, &path, in->kind, in->mode, &p)) || (err = tree_store(&p, &n)))
         return err;
     if (in->kind == FILE_SOCKET)
-        names.fs.nodes[n].tag = request_take(r, in->endpoint);
+        memfs.nodes[n].tag = request_take(r, in->endpoint);
     return in->kind == FILE_SYMLINK ? tree_store_target(n, in->target) : E_OK;
 }
 
@@ -110,8 +116,9 @@ static err_t open_bundle(uint64_t id, uint32_t flags, struct directory_open_at_o
 {
     char path[BUNDLE_NAME_MAX + 1];
     struct open_file *file;
-    const struct bundle_part *part = nodes_in_bundle(&names.nodes, id, path);
-    const uint32_t index = part ? (uint32_t)(part - names.bundle.parts) : (uint32_t)id;
+    ASSERT(!node_is_in_memory(id));
+    const struct bundle_part *part = nodes_in_bundle(&name_space, id, path);
+    const uint32_t index = part ? (uint32_t)(part - name_space.bundle->parts) : (uint32_t)id;
     const err_t err = open_make(part ? OPEN_PART : OPEN_BUNDLE_LIST, index, flags, &out->file, &file);
     if (err)
         return err;
@@ -132,8 +139,8 @@ static enum file_use use_of(uint32_t flags)
 
 static err_t open_memory(struct request *r, uint32_t name, uint32_t flags, struct directory_open_at_out *out)
 {
-    const uint32_t n = memfs_content(&names.fs, name);
-    const struct memfs_node *node = &names.fs.nodes[n];
+    const uint32_t n = memfs_content(&memfs, name);
+    const struct memfs_node *node = &memfs.nodes[n];
     struct open_file *file;
     if (!(flags & OPEN_NAME_ONLY) && node->kind != FILE_DIRECTORY && node->kind != FILE_REGULAR) {
         if (node->kind == FILE_PIPE || node->kind == FILE_SOCKET)
@@ -147,11 +154,11 @@ static err_t open_memory(struct request *r, uint32_t name, uint32_t flags, struc
         return err;
     file->name = name;
     events_of_file(file, IN_OPEN);
-    file->by_old_name = names.uses_old_name;
+    file->by_old_name = paths.uses_old_name;
     file->opener = users_note(n, use_of(flags));
     views_note_open(n, flags, false);
     if (flags & OPEN_TRUNCATE)
-        memfs_truncate(&names.fs, n, 0, now_ns());
+        memfs_truncate(&memfs, n, 0, now_ns());
     out->file_give = true;
     out->kind = node->kind;
     out->bytes = node->bytes;
@@ -162,14 +169,14 @@ static err_t open_unnamed(struct request *r, const struct vfs_place *p, uint32_t
                           struct directory_open_at_out *out)
 {
     uint32_t n;
-    err_t err = memfs_create_unnamed(&names.fs, views_scratch((uint32_t)p->directory.id), p->node.mode, now_ns(), &n);
+    err_t err = memfs_create_unnamed(&memfs, views_scratch((uint32_t)p->directory.id), p->node.mode, now_ns(), &n);
     if (err)
         return err;
-    names.fs.nodes[n].user = p->node.user;
-    names.fs.nodes[n].group = p->node.group;
+    memfs.nodes[n].user = p->node.user;
+    memfs.nodes[n].group = p->node.group;
     saved_note_creation(n);
     err = open_memory(r, n, flags, out);
-    memfs_release(&names.fs, n);
+    memfs_release(&memfs, n);
     return err;
 }
 
@@ -181,7 +188,7 @@ static err_t open_existing(struct request *r, const struct vfs_node *node, uint3
     if (!node_is_in_memory(node->id))
         return open_bundle(node->id, flags, out);
     if (truncates)
-        attributes_before_write(memfs_content(&names.fs, n), names.user);
+        attributes_before_write(memfs_content(&memfs, n), names.user);
     const err_t err = open_memory(r, n, flags, out);
     if (!err && truncates)
         events_of_node(n, IN_MODIFY);
@@ -213,7 +220,7 @@ static err_t tree_reopen(struct request *r, const struct directory_reopen_in *in
     const struct open_file *file = open_of_badge(vfs_badge_of(r, in->opened));
     if (!file || attributes_of_file(file).kind != FILE_REGULAR)
         return file ? E_NOT_SUPPORTED : E_SYMLINK;
-    const uint64_t id = file->kind == OPEN_PART ? nodes_of_part(&names.nodes, file->index) : file->index;
+    const uint64_t id = file->kind == OPEN_PART ? nodes_of_part(&name_space, file->index) : file->index;
     err_t err = vfs_open(&vfs, &(struct vfs_path){.start = id, .text = ""}, in->flags, 0, &p);
     if (!err)
         err = open_existing(r, &p.node, in->flags, &anew);
@@ -248,12 +255,18 @@ static err_t find(const struct request *r, handle_t directory, const char *text,
     return err ? err : vfs_find(&vfs, &path, p);
 }
 
+err_t tree_look(const struct request *r, handle_t directory, const char *text, bool follow, struct vfs_place *p)
+{
+    ASSERT(r == names.request && vfs.user == names.user);
+    return find(r, directory, text, follow, VIEW_LOOK, p);
+}
+
 static struct file_attributes attributes_of(uint64_t id)
 {
     char path[BUNDLE_NAME_MAX + 1];
     if (node_is_in_memory(id))
         return attributes_seen_by(names.user, (uint32_t)id);
-    const struct bundle_part *part = nodes_in_bundle(&names.nodes, id, path);
+    const struct bundle_part *part = nodes_in_bundle(&name_space, id, path);
     return part ? attributes_of_part(part) : attributes_of_bundle_directory(path);
 }
 
@@ -310,14 +323,14 @@ static err_t tree_space(struct request *r, const struct names_space_in *in, stru
         return err;
     if (!node_is_in_memory(p.node.id))
         *out = (struct names_space_out){
-            .total_bytes = names.bundle.bytes, .total_files = names.bundle.count, .read_only = true};
+            .total_bytes = name_space.bundle->bytes, .total_files = name_space.bundle->count, .read_only = true};
     else
-        *out = (struct names_space_out){.total_bytes = (names.pages.limit - names.fs.reserve) * PAGE_BYTES,
-                                        .free_bytes = memory_free_bytes(memfs_content(&names.fs, (uint32_t)p.node.id)),
-                                        .total_files = names.fs.node_limit,
-                                        .free_files = names.fs.node_limit - names.fs.node_count};
-    if (node_is_in_memory(p.node.id) && names.fs.nodes[p.node.id].area)
-        return park_if_waiting(r, spill_space(&names.fs.nodes[p.node.id], out));
+        *out = (struct names_space_out){.total_bytes = (page_pool.limit - memfs.reserve) * PAGE_BYTES,
+                                        .free_bytes = memory_free_bytes(memfs_content(&memfs, (uint32_t)p.node.id)),
+                                        .total_files = memfs.node_limit,
+                                        .free_files = memfs.node_limit - memfs.node_count};
+    if (node_is_in_memory(p.node.id) && memfs.nodes[p.node.id].area)
+        return park_if_waiting(r, spill_space(&memfs.nodes[p.node.id], out));
     return E_OK;
 }
 
@@ -326,7 +339,7 @@ static err_t tree_space(struct request *r, const struct names_space_in *in, stru
 err_t tree_unlink(uint32_t node)
 {
     events_removing(node);
-    return memfs_unlink(&names.fs, node, now_ns());
+    return memfs_unlink(&memfs, node, now_ns());
 }
 
 static err_t tree_remove(struct request *r, const struct directory_remove_at_in *in,
@@ -344,11 +357,11 @@ static err_t tree_remove(struct request *r, const struct directory_remove_at_in 
 
 static err_t add_link(uint32_t n, const struct vfs_place *to)
 {
-    const err_t err = memfs_link(&names.fs, n, (uint32_t)to->directory.id, to->name, now_ns());
+    const err_t err = memfs_link(&memfs, n, (uint32_t)to->directory.id, to->name, now_ns());
     if (err)
         return err;
     (void)users_note(n, USE_RENAMES);
-    events_created(names.fs.nodes[to->directory.id].last_child);
+    events_created(memfs.nodes[to->directory.id].last_child);
     return E_OK;
 }
 
@@ -372,8 +385,8 @@ static err_t tree_link_file(struct request *r, const struct directory_link_file_
     err_t err = take_path(r, in->directory, in->path, false, VIEW_SECOND_NEW, &path);
     if (err || !file || file->kind != OPEN_MEMORY)
         return err ? err : vfs_link_foreign(&vfs, &path);
-    const struct vfs_node node = nodes_describe(&names.nodes, file->index);
-    err = vfs_link_file(&vfs, &node, names.fs.nodes[file->index].links, file->flags, &path, &to);
+    const struct vfs_node node = nodes_describe(&name_space, file->index);
+    err = vfs_link_file(&vfs, &node, memfs.nodes[file->index].links, file->flags, &path, &to);
     if (!err && !(err = add_link(file->index, &to)))
         file->flags &= (uint16_t)~OPEN_UNNAMED;
     return err;
@@ -381,7 +394,7 @@ static err_t tree_link_file(struct request *r, const struct directory_link_file_
 
 static void note_renamed(uint32_t n, enum memfs_origin origin)
 {
-    names.fs.nodes[memfs_content(&names.fs, n)].origin = origin;
+    memfs.nodes[memfs_content(&memfs, n)].origin = origin;
     (void)users_note(n, USE_RENAMES);
 }
 
@@ -401,9 +414,9 @@ static err_t tree_rename(struct request *r, const struct directory_rename_at_in 
     events_renaming(n, &pair.to, replaces ? (uint32_t)pair.to.node.id : MEMFS_NONE);
     if (in->flags & RENAME_FLAG_EXCHANGE) {
         events_renaming((uint32_t)pair.to.node.id, &pair.from, MEMFS_NONE);
-        memfs_exchange(&names.fs, n, (uint32_t)pair.to.node.id, now_ns());
+        memfs_exchange(&memfs, n, (uint32_t)pair.to.node.id, now_ns());
         note_renamed((uint32_t)pair.to.node.id, views_origin_after(n));
-    } else if ((err = memfs_rename(&names.fs, n, (uint32_t)pair.to.directory.id, pair.to.name, now_ns()))) {
+    } else if ((err = memfs_rename(&memfs, n, (uint32_t)pair.to.directory.id, pair.to.name, now_ns()))) {
         return err;
     }
     note_renamed(n, origin);
@@ -430,7 +443,7 @@ err_t tree_dispatch(const void *service, struct request *r)
     ration_serves(r);
     vfs.user = vfs.owner = names.user = badge_user(r->badge);
     names.request = r;
-    names.uses_old_name = false;
+    paths.uses_old_name = false;
     if (r->badge && !names.user) /* an open file */
         return E_ACCESS;
     if (names.user && is_for_job_server(TAG_OP(r->in.tag)))

@@ -15,9 +15,11 @@
  *
  * The walk needs the permission to search both the view and the directory that has the name.
  * `rmdir` ends a view, whatever it lists. */
-#include "names.h"
+#include "memory/memory.h"
+#include "private.h"
 
 #include <abi/mounts.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <os/capture.h>
 #include <string.h>
@@ -35,31 +37,31 @@ static struct detour detours[2];
 
 static uint32_t child(uint32_t dir, const char *name)
 {
-    return dir == MEMFS_NONE ? MEMFS_NONE : memfs_child(&names.fs, dir, name, strlen(name));
+    return dir == MEMFS_NONE ? MEMFS_NONE : memfs_child(&memfs, dir, name, strlen(name));
 }
 
 static uint32_t in_tmp(const char *name)
 {
-    return child(names.tmp, name);
+    return child(paths.tmp, name);
 }
 
 static struct memfs_node *content_of(uint32_t n)
 {
-    return &names.fs.nodes[memfs_content(&names.fs, n)];
+    return &memfs.nodes[memfs_content(&memfs, n)];
 }
 
 uint32_t views_scratch(uint32_t view)
 {
-    const struct memfs_node *node = &names.fs.nodes[view];
+    const struct memfs_node *node = &memfs.nodes[view];
     if (node->view != VIEW_BESIDE || !node->linked || node->name_bytes <= strlen(VIEW_SUFFIX))
         return view;
-    const uint32_t scratch = memfs_child(&names.fs, node->parent, node->name, node->name_bytes - strlen(VIEW_SUFFIX));
-    return scratch != MEMFS_NONE && names.fs.nodes[scratch].kind == FILE_DIRECTORY ? scratch : view;
+    const uint32_t scratch = memfs_child(&memfs, node->parent, node->name, node->name_bytes - strlen(VIEW_SUFFIX));
+    return scratch != MEMFS_NONE && memfs.nodes[scratch].kind == FILE_DIRECTORY ? scratch : view;
 }
 
 uint32_t views_listed(uint32_t view, uint32_t record)
 {
-    const char *name = names.fs.nodes[record].name;
+    const char *name = memfs.nodes[record].name;
     return child(views_scratch(view), name) == MEMFS_NONE ? in_tmp(name) : MEMFS_NONE;
 }
 
@@ -72,14 +74,14 @@ static bool leads_to_tmp(uint32_t view, const char *name, enum view_use use)
         return false;
     if (use >= VIEW_SECOND) /* a file of /tmp stays there */
         return true;
-    if (names.fs.nodes[view].view == VIEW_ITSELF) /* the mover's requests have no mark */
+    if (memfs.nodes[view].view == VIEW_ITSELF) /* the mover's requests have no mark */
         return use <= VIEW_READ && shared != MEMFS_NONE && !content_of(shared)->job && request_mark(names.request).task;
     if (use == VIEW_SHARE || child(view, name) != MEMFS_NONE)
         return true;
     if (use == VIEW_CREATE || shared == MEMFS_NONE)
         return false;
     const uint64_t left_by = content_of(shared)->job;
-    return use == VIEW_CREATE_NEW ? !left_by : left_by != names.fs.nodes[view].job;
+    return use == VIEW_CREATE_NEW ? !left_by : left_by != memfs.nodes[view].job;
 }
 
 uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step)
@@ -87,6 +89,7 @@ uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step
     const uint32_t view = (uint32_t)step->directory->id;
     enum view_use use = path->use;
     struct detour *d = &detours[use >= VIEW_SECOND];
+    ASSERT(memfs.nodes[view].view != VIEW_NONE && step->bytes < sizeof d->name);
     if (use >= VIEW_SECOND && detours[0].view == MEMFS_ROOT)
         use = use == VIEW_SECOND ? VIEW_CREATE : VIEW_CREATE_NEW;
     if (!step->is_last && use > VIEW_READ) /* all in a directory is where the directory is */
@@ -97,7 +100,7 @@ uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step
         return views_scratch(view);
     d->view = view;
     d->is_recorded = use != VIEW_LOOK && use != VIEW_CHANGE && use != VIEW_CREATE_NEW;
-    return names.tmp;
+    return paths.tmp;
 }
 
 enum view_use views_use_of_open(uint32_t flags)
@@ -117,15 +120,15 @@ void views_after(void)
     for (struct detour *d = detours; d < detours + 2; d++) {
         const uint32_t view = d->view;
         d->view = MEMFS_ROOT;
-        if (view == MEMFS_ROOT || names.fs.nodes[view].view != VIEW_BESIDE)
+        if (view == MEMFS_ROOT || memfs.nodes[view].view != VIEW_BESIDE)
             continue;
-        const uint64_t unchanged_ns = names.fs.nodes[view].modified_ns;
+        const uint64_t unchanged_ns = memfs.nodes[view].modified_ns;
         const bool exists = in_tmp(d->name) != MEMFS_NONE;
         uint32_t record = child(view, d->name);
         if (exists && d->is_recorded && record == MEMFS_NONE)
-            (void)memfs_create(&names.fs, view, d->name, FILE_REGULAR, 0, unchanged_ns, &record);
+            (void)memfs_create(&memfs, view, d->name, FILE_REGULAR, 0, unchanged_ns, &record);
         else if (!exists && record != MEMFS_NONE)
-            (void)memfs_unlink(&names.fs, record, unchanged_ns);
+            (void)memfs_unlink(&memfs, record, unchanged_ns);
     }
 }
 
@@ -139,32 +142,32 @@ err_t views_make(struct request *r, const struct names_view_in *in, struct names
     err_t err = tree_find_node(in->path, E_INVALID, &n);
     if (err)
         return err;
-    const struct memfs_node *scratch = &names.fs.nodes[n];
+    const struct memfs_node *scratch = &memfs.nodes[n];
     if (scratch->kind != FILE_DIRECTORY || tree_find_node(MOUNT_JOBS, E_INVALID, &jobs) || scratch->parent != jobs ||
         strlen(MOUNT_JOBS "/" VIEW_SUFFIX) + scratch->name_bytes > NAMES_VIEW_DIRECTORY_MAX)
         return E_INVALID;
     base_format(name, sizeof name, "%s" VIEW_SUFFIX, scratch->name);
-    err = in->movable ? E_OK
-                      : memfs_create(&names.fs, jobs, name, FILE_DIRECTORY, scratch->mode, scratch->modified_ns, &n);
+    err =
+        in->movable ? E_OK : memfs_create(&memfs, jobs, name, FILE_DIRECTORY, scratch->mode, scratch->modified_ns, &n);
     if (err)
         return err;
-    struct memfs_node *view = &names.fs.nodes[n];
+    struct memfs_node *view = &memfs.nodes[n];
     view->view = in->movable ? VIEW_ITSELF : VIEW_BESIDE;
     view->traits |= VFS_REDIRECTS;
     view->job = in->job;
     view->user = scratch->user;
     view->group = scratch->group;
     view->inode = scratch->inode; /* it is the ".." of the scratch directory's subdirectories */
-    out->directory = memfs_path(&names.fs, n, buffer);
+    out->directory = memfs_path(&memfs, n, buffer);
     out->directory_length = (uint32_t)strlen(out->directory);
     return E_OK;
 }
 
 void views_before_rmdir(uint32_t dir)
 {
-    const struct memfs_node *view = &names.fs.nodes[dir];
+    const struct memfs_node *view = &memfs.nodes[dir];
     while (view->view == VIEW_BESIDE && view->first_child != MEMFS_NONE)
-        if (memfs_unlink(&names.fs, view->first_child, view->modified_ns))
+        if (memfs_unlink(&memfs, view->first_child, view->modified_ns))
             break;
 }
 
@@ -186,7 +189,7 @@ void views_note_truncate(uint32_t n, uint64_t bytes)
 
 void views_note_open(uint32_t n, uint32_t flags, bool is_new)
 {
-    struct memfs_node *node = &names.fs.nodes[n];
+    struct memfs_node *node = &memfs.nodes[n];
     if (flags & (OPEN_TRUNCATE | OPEN_EXCLUSIVE)) {
         node->origin = views_origin_after(n);
         node->job = 0;
@@ -203,7 +206,7 @@ err_t views_origin(struct request *r, const struct names_origin_in *in, struct n
         return err;
     out->only_opened = content_of(n)->origin != ORIGIN_WRITTEN;
     while (n != MEMFS_ROOT && !content_of(n)->job)
-        n = names.fs.nodes[n].parent;
+        n = memfs.nodes[n].parent;
     out->left = n != MEMFS_ROOT;
     return E_OK;
 }

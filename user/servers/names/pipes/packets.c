@@ -1,6 +1,6 @@
 #include "packets.h"
 
-#include <os/log.h>
+#include <base/assert.h>
 #include <os/pipe_ring.h>
 #include <string.h>
 
@@ -13,7 +13,7 @@ uint32_t packets_span(const struct packets *all)
 
 void packets_add(struct packets *all, const struct pipe *p, uint32_t count)
 {
-    OS_ASSERT(all->count < PACKETS_MAX && count && count <= PIPE_ATOMIC_BYTES && count <= pipe_filled(p));
+    ASSERT(all->count < PACKETS_MAX && count && count <= PIPE_ATOMIC_BYTES && count <= pipe_filled(p));
     all->list[all->count++] = (struct pipe_packet){pipe_filled(p) - count, count};
 }
 

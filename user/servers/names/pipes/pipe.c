@@ -1,12 +1,7 @@
 #include "pipe.h"
 
+#include <base/compare.h>
 #include <string.h>
-
-static uint32_t smallest(uint32_t a, uint32_t b, uint32_t c)
-{
-    uint32_t m = a < b ? a : b;
-    return m < c ? m : c;
-}
 
 _Static_assert(PIPE_LARGE_RING_PAGES * sizeof(uint32_t) <= PAGE_BYTES, "a large ring fits a page");
 
@@ -34,7 +29,7 @@ uint32_t pipe_put(struct pipe *p, struct pages *pool, const void *from, uint32_t
         uint32_t in_page = (uint32_t)(p->written % PAGE_BYTES);
         if (*page == PAGE_REF_NONE && (*page = pages_take(pool)) == PAGE_REF_NONE)
             break;
-        uint32_t part = smallest(count - done, (uint32_t)PAGE_BYTES - in_page, pipe_room(p));
+        uint32_t part = smaller(smaller(count - done, PAGE_BYTES - in_page), pipe_room(p));
         memcpy((uint8_t *)pages_at(pool, *page) + in_page, (const uint8_t *)from + done, part);
         p->written += part;
         done += part;
@@ -48,7 +43,7 @@ uint32_t pipe_take(struct pipe *p, struct pages *pool, void *to, uint32_t count)
     while (done < count && pipe_filled(p) > 0) {
         uint32_t *page = ring_at(p, pool, p->taken);
         uint32_t in_page = (uint32_t)(p->taken % PAGE_BYTES);
-        uint32_t part = smallest(count - done, (uint32_t)PAGE_BYTES - in_page, pipe_filled(p));
+        uint32_t part = smaller(smaller(count - done, PAGE_BYTES - in_page), pipe_filled(p));
         memcpy((uint8_t *)to + done, (uint8_t *)pages_at(pool, *page) + in_page, part);
         p->taken += part;
         done += part;

@@ -1,8 +1,14 @@
 /* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
-#include "events/memory_events.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "private.h"
+#include "table.h"
 
 #include <abi/directory.h>
+#include <abi/socket.h>
 #include <abi/watch_flags.h>
+#include <base/assert.h>
 #include <os/pipe_ring.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -13,6 +19,10 @@
 #define EXTRA_SHARE 16u
 static uint64_t extra_pages;
 
+struct pipe_state *pipe_states;
+static struct waiter *waiters;
+static struct table pipe_table, waiter_table;
+
 static uint32_t extra_pages_of(uint32_t capacity)
 {
     return capacity > PIPE_BYTES ? capacity / PAGE_BYTES - PIPE_PAGES : 0;
@@ -20,24 +30,41 @@ static uint32_t extra_pages_of(uint32_t capacity)
 
 struct pipe_state *pipe_of(const struct open_file *file)
 {
-    rings_recall(&names.pipes[file->index]);
-    return &names.pipes[file->index];
+    ASSERT(file->kind == OPEN_PIPE);
+    rings_recall(&pipe_states[file->index]);
+    return &pipe_states[file->index];
 }
 
 static bool pipe_is_used(uint32_t index)
 {
-    return names.pipes[index].readers || names.pipes[index].writers;
+    return pipe_states[index].readers || pipe_states[index].writers;
 }
 
 static bool waiter_is_used(uint32_t index)
 {
-    return names.waiters[index].op != WAITER_NONE;
+    return waiters[index].op != WAITER_NONE;
 }
 
-void pipes_init(uint32_t pipes, uint32_t waiters)
+void pipes_init(void)
 {
-    names.pipes = table_init(&names.pipe_table, sizeof *names.pipes, pipes, PIPES_RATIONED, pipe_is_used);
-    names.waiters = table_init(&names.waiter_table, sizeof *names.waiters, waiters, PIPES_RATIONED, waiter_is_used);
+    pipe_states = table_init(&pipe_table, sizeof *pipe_states, names.pipes_max, PIPES_RATIONED, pipe_is_used);
+    waiters = table_init(&waiter_table, sizeof *waiters, names.waiters_max, PIPES_RATIONED, waiter_is_used);
+    ring_server_start(&rings_ops);
+}
+
+uint32_t pipes_node(const struct open_file *file)
+{
+    return pipe_states[file->index].node;
+}
+
+uint32_t pipes_filled(const struct open_file *file)
+{
+    return pipe_filled(&pipe_of(file)->pipe);
+}
+
+struct watch_source *pipes_watchers(const struct open_file *file)
+{
+    return &pipe_states[file->index].watchers;
 }
 
 static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
@@ -45,21 +72,21 @@ static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
     err_t err = open_make(OPEN_PIPE, pipe, flags, end_out, NULL);
     if (err)
         return err;
-    names.pipes[pipe].readers += (flags & OPEN_READ) != 0;
-    names.pipes[pipe].writers += (flags & OPEN_WRITE) != 0;
-    names.pipes[pipe].had_writer |= (flags & OPEN_WRITE) != 0;
+    pipe_states[pipe].readers += (flags & OPEN_READ) != 0;
+    pipe_states[pipe].writers += (flags & OPEN_WRITE) != 0;
+    pipe_states[pipe].had_writer |= (flags & OPEN_WRITE) != 0;
     return E_OK;
 }
 
 /* A new pipe with its first end. */
 static err_t open_new(uint32_t flags, uint32_t *pipe_out, handle_t *end_out)
 {
-    if (!table_take(&names.pipe_table, pipe_out))
+    if (!table_take(&pipe_table, pipe_out))
         return E_FULL;
-    names.pipes[*pipe_out] = (struct pipe_state){.node = MEMFS_NONE};
+    pipe_states[*pipe_out] = (struct pipe_state){.node = MEMFS_NONE};
     err_t err = open_end(*pipe_out, flags, end_out);
     if (err)
-        table_give(&names.pipe_table, *pipe_out);
+        table_give(&pipe_table, *pipe_out);
     return err;
 }
 
@@ -91,7 +118,7 @@ err_t pipes_open_ahead(const struct open_file *file, handle_t *end_out)
 /* The longest waiting reader or writer of a pipe. */
 static struct waiter *waiter_first(uint32_t pipe, bool reader)
 {
-    struct waiter *w = names.pipes[pipe].first_waiter;
+    struct waiter *w = pipe_states[pipe].first_waiter;
     while (w && (w->op == WAITER_OPEN || waiter_reads(w) != reader))
         w = w->next;
     return w;
@@ -100,23 +127,23 @@ static struct waiter *waiter_first(uint32_t pipe, bool reader)
 static void waiter_free(struct waiter *w)
 {
     if (w->page != PAGE_REF_NONE)
-        pages_give(&names.pages, w->page);
+        pages_give(&page_pool, w->page);
     if (w->file)
         os_handle_close(w->file);
     w->op = WAITER_NONE;
-    struct pipe_state *p = &names.pipes[w->pipe];
+    struct pipe_state *p = &pipe_states[w->pipe];
     *(w->previous ? &w->previous->next : &p->first_waiter) = w->next;
     *(w->next ? &w->next->previous : &p->last_waiter) = w->previous;
-    table_give(&names.waiter_table, (uint32_t)(w - names.waiters));
+    table_give(&waiter_table, (uint32_t)(w - waiters));
 }
 
 static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct request *r)
 {
-    struct pipe_state *p = &names.pipes[pipe];
+    struct pipe_state *p = &pipe_states[pipe];
     uint32_t i;
-    if (!table_take(&names.waiter_table, &i))
+    if (!table_take(&waiter_table, &i))
         return NULL;
-    struct waiter *w = &names.waiters[i];
+    struct waiter *w = &waiters[i];
     *w = (struct waiter){.op = (uint8_t)op, .pipe = pipe, .reply = request_keep(r), .previous = p->last_waiter};
     *(w->previous ? &w->previous->next : &p->first_waiter) = w;
     p->last_waiter = w;
@@ -125,13 +152,13 @@ static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct reque
 
 static uint32_t take_page(void)
 {
-    const uint32_t page = pages_take(&names.pages);
-    return page == PAGE_REF_NONE && rings_recall_all() ? pages_take(&names.pages) : page;
+    const uint32_t page = pages_take(&page_pool);
+    return page == PAGE_REF_NONE && rings_recall_all() ? pages_take(&page_pool) : page;
 }
 
 static bool writes_packets(const struct open_file *file)
 {
-    return file->flags & OPEN_DIRECT && pipes_packets(&names.pipes[file->index]);
+    return file->flags & OPEN_DIRECT && pipes_packets(&pipe_states[file->index]);
 }
 
 static err_t waiter_add(enum waiter_op op, const struct open_file *file, uint64_t offset, uint32_t count,
@@ -140,16 +167,17 @@ static err_t waiter_add(enum waiter_op op, const struct open_file *file, uint64_
     uint32_t page = PAGE_REF_NONE;
     if (offset_forbids_waiting(offset))
         return E_AGAIN;
+    ASSERT(!ring_is_open(&pipe_states[file->index].ring));
     if (data && (page = take_page()) == PAGE_REF_NONE)
         return E_FULL;
     struct waiter *w = waiter_make(op, file->index, r);
     if (!w) {
         if (data)
-            pages_give(&names.pages, page);
+            pages_give(&page_pool, page);
         return E_FULL;
     }
     if (data)
-        memcpy(pages_at(&names.pages, page), data, count);
+        memcpy(pages_at(&page_pool, page), data, count);
     w->count = count;
     w->page = page;
     w->writes_packet = writes_packets(file);
@@ -159,8 +187,8 @@ static err_t waiter_add(enum waiter_op op, const struct open_file *file, uint64_
 
 void pipes_drop_cancelled(void)
 {
-    for (uint32_t i = 0; i < names.waiter_table.end; i++) {
-        struct waiter *w = &names.waiters[i];
+    for (uint32_t i = 0; i < waiter_table.end; i++) {
+        struct waiter *w = &waiters[i];
         if (w->op == WAITER_NONE || reply_wanted(w->reply))
             continue;
         os_handle_close(w->reply);
@@ -172,11 +200,17 @@ void pipes_drop_cancelled(void)
 
 struct packets *pipes_packets(const struct pipe_state *p)
 {
-    return p->packet_page == PAGE_REF_NONE ? NULL : pages_at(&names.pages, p->packet_page);
+    return p->packet_page == PAGE_REF_NONE ? NULL : pages_at(&page_pool, p->packet_page);
 }
 
-err_t pipes_allow_packets(struct pipe_state *p)
+bool pipes_are_packets_allowed(const struct open_file *file)
 {
+    return pipes_packets(&pipe_states[file->index]) != NULL;
+}
+
+err_t pipes_allow_packets(const struct open_file *file)
+{
+    struct pipe_state *p = pipe_of(file);
     if (p->packet_page == PAGE_REF_NONE)
         p->packet_page = take_page();
     return p->packet_page == PAGE_REF_NONE ? E_FULL : E_OK;
@@ -196,7 +230,7 @@ static void finish_packet(struct pipe_state *p, uint32_t count, uint32_t *writte
         return;
     }
     p->pipe.written -= *written;
-    pipe_trim(&p->pipe, &names.pages);
+    pipe_trim(&p->pipe, &page_pool);
     *written = 0;
 }
 
@@ -205,8 +239,8 @@ static void finish_packet(struct pipe_state *p, uint32_t count, uint32_t *writte
 static uint32_t take_bytes(struct pipe_state *p, void *to, uint32_t count, bool is_inline)
 {
     struct packets *packets = pipes_packets(p);
-    return packets ? packets_take(packets, &p->pipe, &names.pages, to, count, is_inline && count == FILE_READ_DATA_MAX)
-                   : pipe_take(&p->pipe, &names.pages, to, count);
+    return packets ? packets_take(packets, &p->pipe, &page_pool, to, count, is_inline && count == FILE_READ_DATA_MAX)
+                   : pipe_take(&p->pipe, &page_pool, to, count);
 }
 
 static bool can_read(const struct pipe_state *p)
@@ -230,9 +264,9 @@ static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, b
 {
     if (!p->readers)
         return E_PIPE;
-    *written_out = pipe_put(&p->pipe, &names.pages, from, count);
+    *written_out = pipe_put(&p->pipe, &page_pool, from, count);
     if (*written_out < count && pipe_room(&p->pipe) > 0 && rings_recall_all())
-        *written_out += pipe_put(&p->pipe, &names.pages, (const uint8_t *)from + *written_out, count - *written_out);
+        *written_out += pipe_put(&p->pipe, &page_pool, (const uint8_t *)from + *written_out, count - *written_out);
     if (is_packet && count)
         finish_packet(p, count, written_out);
     p->written |= *written_out > 0;
@@ -272,7 +306,7 @@ static void answer_writer(struct pipe_state *p, struct waiter *w)
 {
     if (w->op == WAITER_WRITE) {
         struct file_write_out out = {0};
-        err_t err = put_bytes(p, pages_at(&names.pages, w->page), w->count, w->writes_packet, &out.written);
+        err_t err = put_bytes(p, pages_at(&page_pool, w->page), w->count, w->writes_packet, &out.written);
         file_write_reply(w->reply, err, &out);
     } else {
         struct file_write_bulk_out out = {0};
@@ -285,7 +319,7 @@ static void answer_writer(struct pipe_state *p, struct waiter *w)
 /* Answers the first waiter of one side if its turn has come. Bytes are not spent on one that has given up. */
 static bool advance_side(uint32_t pipe, bool reader)
 {
-    struct pipe_state *p = &names.pipes[pipe];
+    struct pipe_state *p = &pipe_states[pipe];
     struct waiter *w = waiter_first(pipe, reader);
     if (!w || !(reader ? can_read(p) : can_write(p, w->count)))
         return false;
@@ -305,10 +339,10 @@ static void advance(uint32_t pipe)
 {
     while (advance_side(pipe, true) || advance_side(pipe, false)) {
     }
-    watch_changed(&names.pipes[pipe].watchers, names.pipes[pipe].written ? POLL_READABLE : 0);
-    if (names.pipes[pipe].written)
-        events_of_node(names.pipes[pipe].node, IN_MODIFY);
-    names.pipes[pipe].written = false;
+    watch_changed(&pipe_states[pipe].watchers, pipe_states[pipe].written ? POLL_READABLE : 0);
+    if (pipe_states[pipe].written)
+        events_of_node(pipe_states[pipe].node, IN_MODIFY);
+    pipe_states[pipe].written = false;
 }
 
 /* ---- the operations ---- */
@@ -338,7 +372,7 @@ static void announce_rest(struct pipe_state *p)
 
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
-    struct pipe_state *p = &names.pipes[file->index];
+    struct pipe_state *p = &pipe_states[file->index];
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
     const err_t refusal = admit(p, false, in->offset);
     if (refusal)
@@ -356,7 +390,7 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
 
 err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out)
 {
-    struct pipe_state *p = &names.pipes[file->index];
+    struct pipe_state *p = &pipe_states[file->index];
     file->holds_input = false;
     const err_t refusal = admit(p, false, offset);
     if (refusal)
@@ -381,8 +415,8 @@ err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
     struct packets *packets = pipes_packets(p);
     err_t err = count ? lent_read(r->reply, 0, names_bulk, count) : E_OK;
     if (!err)
-        err = packets ? packets_untake(packets, &p->pipe, &names.pages, names_bulk, count)
-                      : pipe_untake(&p->pipe, &names.pages, names_bulk, count);
+        err = packets ? packets_untake(packets, &p->pipe, &page_pool, names_bulk, count)
+                      : pipe_untake(&p->pipe, &page_pool, names_bulk, count);
     if (!err)
         file->holds_input = false;
     advance(file->index);
@@ -400,7 +434,7 @@ err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uin
     const uint32_t count = length < pipe_filled(p) ? (uint32_t)length : pipe_filled(p);
     err_t err = E_OK;
     for (uint32_t done = 0, part; !err && done < count; done += part) {
-        const void *from = pipe_peek(p, &names.pages, done, &part);
+        const void *from = pipe_peek(p, &page_pool, done, &part);
         part = part < count - done ? part : count - done;
         err = lent_write(r->reply, done, from, part);
     }
@@ -418,10 +452,10 @@ err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_ou
     while (capacity < bytes)
         capacity *= 2;
     const uint64_t others = extra_pages - extra_pages_of(pipe_capacity(p));
-    if (capacity > pipe_capacity(p) && others + extra_pages_of(capacity) > names.pages.limit / EXTRA_SHARE)
+    if (capacity > pipe_capacity(p) && others + extra_pages_of(capacity) > page_pool.limit / EXTRA_SHARE)
         return E_NOT_PERMITTED;
     const err_t err =
-        packet_count(pipe_of(file)) > capacity / PAGE_BYTES ? E_BUSY : pipe_resize(p, &names.pages, capacity);
+        packet_count(pipe_of(file)) > capacity / PAGE_BYTES ? E_BUSY : pipe_resize(p, &page_pool, capacity);
     if (err)
         return err;
     extra_pages = others + extra_pages_of(capacity);
@@ -432,7 +466,7 @@ err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_ou
 
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
-    struct pipe_state *p = &names.pipes[file->index];
+    struct pipe_state *p = &pipe_states[file->index];
     const err_t refusal = admit(p, true, in->offset);
     if (refusal)
         return refusal;
@@ -446,7 +480,7 @@ err_t pipes_write(struct open_file *file, struct request *r, const struct file_w
 err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
                        uint32_t *written_out)
 {
-    struct pipe_state *p = &names.pipes[file->index];
+    struct pipe_state *p = &pipe_states[file->index];
     const err_t refusal = admit(p, true, offset);
     if (refusal)
         return refusal;
@@ -469,7 +503,7 @@ static bool is_ready(const struct pipe_state *p, bool writes)
 /* poll waits for the first writer of a named pipe. A read without waiting does not, and asks for POLL_HANGUP. */
 uint32_t pipes_ready(const struct open_file *file, uint32_t events)
 {
-    const struct pipe_state *p = &names.pipes[file->index];
+    const struct pipe_state *p = &pipe_states[file->index];
     uint32_t ready = 0;
     if (file->flags & OPEN_READ && (p->had_writer || events & POLL_HANGUP))
         ready |= (is_ready(p, false) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
@@ -478,6 +512,16 @@ uint32_t pipes_ready(const struct open_file *file, uint32_t events)
     if (events & POLL_BARE_HANGUP && !p->writers && !pipe_filled(&p->pipe) && !p->has_gap)
         ready &= ~(uint32_t)POLL_READABLE;
     return ready & (events | POLL_HANGUP);
+}
+
+uint32_t pipes_ready_for_watch(const struct open_file *file)
+{
+    uint32_t ready = pipes_ready(file, POLL_READABLE | POLL_WRITABLE);
+    if (!(ready & POLL_HANGUP))
+        return ready;
+    if (!(file->flags & OPEN_READ)) /* without a reader, a write fails */
+        return (ready & ~(uint32_t)POLL_HANGUP) | SOCKET_POLL_ERROR;
+    return pipe_filled(&pipe_states[file->index].pipe) ? ready : POLL_HANGUP;
 }
 
 void pipes_end_closed(struct open_file *file)
@@ -492,14 +536,15 @@ void pipes_end_closed(struct open_file *file)
     advance(file->index);
     if (p->readers || p->writers)
         return;
+    ASSERT(!p->first_waiter && !ring_is_open(&p->ring));
     extra_pages -= extra_pages_of(pipe_capacity(&p->pipe));
-    pipe_clear(&p->pipe, &names.pages);
+    pipe_clear(&p->pipe, &page_pool);
     if (p->packet_page != PAGE_REF_NONE)
-        pages_give(&names.pages, p->packet_page);
-    table_give(&names.pipe_table, file->index);
+        pages_give(&page_pool, p->packet_page);
+    table_give(&pipe_table, file->index);
     if (p->node != MEMFS_NONE) {
-        names.fs.nodes[p->node].tag = 0;
-        memfs_release(&names.fs, p->node);
+        memfs.nodes[p->node].tag = 0;
+        memfs_release(&memfs, p->node);
     }
 }
 
@@ -507,7 +552,7 @@ void pipes_end_closed(struct open_file *file)
 
 static void answer_openers(uint32_t pipe)
 {
-    for (struct waiter *w = names.pipes[pipe].first_waiter, *next; w; w = next) {
+    for (struct waiter *w = pipe_states[pipe].first_waiter, *next; w; w = next) {
         next = w->next;
         if (w->op != WAITER_OPEN)
             continue;
@@ -529,18 +574,19 @@ static err_t await_other_end(uint32_t pipe, handle_t end, struct request *r)
 
 err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_at_out *out)
 {
-    uint32_t *tag = &names.fs.nodes[node].tag, pipe = *tag - 1;
+    uint32_t *tag = &memfs.nodes[node].tag, pipe = *tag - 1;
     handle_t end;
     if (!(flags & (OPEN_READ | OPEN_WRITE)))
         return E_INVALID;
-    if (flags & OPEN_NO_WAIT && !(flags & OPEN_READ) && !(*tag && names.pipes[pipe].readers))
+    if (flags & OPEN_NO_WAIT && !(flags & OPEN_READ) && !(*tag && pipe_states[pipe].readers))
         return E_NO_DEVICE;
     err_t err = *tag ? open_end(pipe, flags, &end) : open_new(flags, &pipe, &end);
     if (err)
         return err;
-    struct pipe_state *p = &names.pipes[pipe];
+    struct pipe_state *p = &pipe_states[pipe];
+    ASSERT(p->node == (*tag ? node : MEMFS_NONE));
     if (!*tag)
-        memfs_hold(&names.fs, node);
+        memfs_hold(&memfs, node);
     *tag = pipe + 1;
     p->node = node;
     if (p->readers && p->writers)

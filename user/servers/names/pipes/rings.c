@@ -1,8 +1,10 @@
-/* While a pipe has a ring, it has no waiters. It keeps pages for its whole capacity, so that taking the
- * bytes back cannot fail. */
-#include "names.h"
+/* Decides when a pipe gets a ring, and takes its bytes back. Rules 4 and 5 of pipes.h apply. */
+#include "files/files.h"
+#include "memory/memory.h"
+#include "private.h"
 
 #include <abi/sizes.h>
+#include <base/assert.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/pipe_ring.h>
@@ -25,7 +27,7 @@ void rings_alarm(void)
         return;
     if (os_clock(CLOCK_ID_MONOTONIC_NS) >= audit_ns && ring_server_audit())
         audit_ns = os_deadline_ms(RING_AUDIT_MS);
-    counters_alarm_by(audit_ns);
+    names_alarm_by(audit_ns);
 }
 
 static uint64_t bytes_of_ring(const struct pipe_state *p)
@@ -37,15 +39,14 @@ static void ring_free(struct pipe_state *p)
 {
     served_ring_free(&p->ring.served);
     p->ring = (struct ring_state){.least_streak = p->ring.least_streak};
-    pipe_trim(&p->pipe, &names.pages);
+    pipe_trim(&p->pipe, &page_pool);
 }
 
 static bool ring_allocate(struct pipe_state *p)
 {
     const uint64_t bytes = bytes_of_ring(p);
-    return ring_count < RINGS_MAX && ring_bytes + bytes <= names.pages.limit / POOL_SHARE * PAGE_BYTES &&
-           shared_pages_create(names.contents_budget, bytes, &p->ring.served.memory) &&
-           pipe_reserve(&p->pipe, &names.pages);
+    return ring_count < RINGS_MAX && ring_bytes + bytes <= page_pool.limit / POOL_SHARE * PAGE_BYTES &&
+           shared_pages_create(memory_budget(), bytes, &p->ring.served.memory) && pipe_reserve(&p->pipe, &page_pool);
 }
 
 static bool ring_open(struct pipe_state *p)
@@ -58,7 +59,7 @@ static bool ring_open(struct pipe_state *p)
     }
     struct pipe_ring *shared = p->ring.served.memory.at;
     for (uint32_t done = 0, part; done < pipe_filled(&p->pipe); done += part) {
-        const void *from = pipe_peek(&p->pipe, &names.pages, done, &part);
+        const void *from = pipe_peek(&p->pipe, &page_pool, done, &part);
         memcpy(pipe_ring_bytes(shared) + done, from, part);
     }
     shared->written = pipe_filled(&p->pipe);
@@ -68,7 +69,7 @@ static bool ring_open(struct pipe_state *p)
     served_ring_open(&p->ring.served);
     if (!ring_count++) {
         audit_ns = os_deadline_ms(RING_AUDIT_MS);
-        counters_alarm_by(audit_ns);
+        names_alarm_by(audit_ns);
     }
     ring_bytes += bytes_of_ring(p);
     return true;
@@ -80,9 +81,9 @@ void rings_recall(struct pipe_state *p)
     if (!ring_is_open(&p->ring))
         return;
     const struct ring_rest rest = served_ring_close(&p->ring.served);
-    pipe_put(&p->pipe, &names.pages, rest.at[0], rest.bytes[0]);
-    pipe_put(&p->pipe, &names.pages, rest.at[1], rest.bytes[1]);
-    OS_ASSERT(pipe_filled(&p->pipe) == rest.bytes[0] + rest.bytes[1]);
+    pipe_put(&p->pipe, &page_pool, rest.at[0], rest.bytes[0]);
+    pipe_put(&p->pipe, &page_pool, rest.at[1], rest.bytes[1]);
+    ASSERT(pipe_filled(&p->pipe) == rest.bytes[0] + rest.bytes[1]);
     ring_count--;
     ring_bytes -= bytes_of_ring(p);
     ring_free(p);
@@ -92,8 +93,8 @@ bool rings_recall_all(void)
 {
     const bool had_any = ring_count > 0;
     for (uint32_t i = 0; ring_count > 0; i++)
-        if (ring_is_open(&names.pipes[i].ring))
-            rings_recall(&names.pipes[i]);
+        if (ring_is_open(&pipe_states[i].ring))
+            rings_recall(&pipe_states[i]);
     return had_any;
 }
 
@@ -136,7 +137,7 @@ static struct served_ring *find(uint64_t badge, bool writes)
     const struct open_file *file = open_of_badge(badge);
     if (!file || file->kind != OPEN_PIPE || !(file->flags & (writes ? OPEN_WRITE : OPEN_READ)))
         return NULL;
-    struct ring_state *ring = &names.pipes[file->index].ring;
+    struct ring_state *ring = &pipe_states[file->index].ring;
     return ring_is_open(ring) ? &ring->served : NULL;
 }
 
@@ -181,7 +182,7 @@ static err_t serve_read_ahead(struct request *r, const struct pipe_ring_read_ahe
                               struct pipe_ring_read_ahead_out *out)
 {
     const struct open_file *file = open_of_badge(r->badge);
-    if (!file || file->kind != OPEN_PIPE || !(file->flags & OPEN_READ) || pipes_packets(&names.pipes[file->index]))
+    if (!file || file->kind != OPEN_PIPE || !(file->flags & OPEN_READ) || pipes_packets(&pipe_states[file->index]))
         return E_NOT_SUPPORTED;
     out->end_give = true;
     return pipes_open_ahead(file, &out->end);

@@ -16,7 +16,6 @@ struct ring_state {
     struct served_ring served;
 };
 
-extern const struct pipe_ring_server ring_handlers;
 extern const struct ring_server_ops rings_ops;
 
 static inline bool offset_forbids_waiting(uint64_t offset)
@@ -43,4 +42,3 @@ void rings_note_late_write(struct pipe_state *p, uint64_t ticket);
 void rings_recall(struct pipe_state *p);
 /* Frees the memory of all rings. False: there was none. */
 bool rings_recall_all(void);
-void rings_alarm(void); /* at BIT_TIMERS */

@@ -1,6 +1,10 @@
 /* Makes areas, and decides how much memory and disk space each may have. */
 #include "blocks.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "tasks/tasks.h"
 
+#include <base/compare.h>
 #include <os/memory.h>
 #include <os/startup.h>
 
@@ -12,27 +16,34 @@ static struct area *areas; /* each has a node, or has been joined by one that ha
 static uint32_t area_end;
 static uint64_t ram_pages;
 
-void spill_init(uint64_t ram_bytes)
+void spill_init(void)
 {
-    if (os_pages(2 * sizeof *areas * names.fs.node_limit, (void **)&areas))
+    if (os_pages(2 * sizeof *areas * memfs.node_limit, (void **)&areas))
         os_panic("names: no memory for a table");
-    ram_pages = ram_bytes / PAGE_BYTES;
-    blocks_init(ram_bytes);
+    ram_pages = names.ram_bytes / PAGE_BYTES;
+    blocks_init(names.ram_bytes);
+}
+
+void spill_alarm(void)
+{
+    parked_alarm();
+    page_caches_review();
+    mapped_review();
 }
 
 static err_t serve_area(struct request *r, const struct scratch_area_in *in, struct scratch_area_out *out)
 {
     uint32_t dir, free = 0;
     const err_t err = tasks_find_directory(in->path, &dir);
-    if (err || names.fs.nodes[dir].area)
+    if (err || memfs.nodes[dir].area)
         return err ? err : E_EXISTS;
     while (areas[free].refs)
         free++;
     area_end += free == area_end;
     areas[free] = (struct area){.is_layer = in->is_layer,
-                                .limit_pages = pages_for(least(in->limit_bytes, INT64_MAX)),
+                                .limit_pages = pages_for(smaller(in->limit_bytes, INT64_MAX)),
                                 .reserved_pages = in->reserved_bytes / PAGE_BYTES};
-    names.fs.nodes[dir].area = area_hold(&areas[free]);
+    memfs.nodes[dir].area = area_hold(&areas[free]);
     return E_OK;
 }
 
@@ -40,7 +51,7 @@ static err_t serve_nominal(struct request *r, const struct scratch_nominal_in *i
 {
     uint32_t dir;
     const err_t err = tasks_find_directory(in->path, &dir);
-    struct area *area = err ? NULL : names.fs.nodes[dir].area;
+    struct area *area = err ? NULL : memfs.nodes[dir].area;
     if (!area || !area->is_layer)
         return err ? err : E_INVALID;
     area->has_nominal_owners = true;
@@ -51,7 +62,7 @@ static err_t serve_soften(struct request *r, const struct scratch_soften_in *in,
 {
     uint32_t dir;
     const err_t err = tasks_find_directory(in->path, &dir);
-    struct area *area = err ? NULL : names.fs.nodes[dir].area;
+    struct area *area = err ? NULL : memfs.nodes[dir].area;
     if (!area || !area->limit_pages)
         return err ? err : E_INVALID;
     area->minimum_pages = area->limit_pages;
@@ -63,9 +74,9 @@ static err_t serve_lasting(struct request *r, const struct scratch_lasting_in *i
 {
     uint32_t dir;
     const err_t err = tasks_find_directory(in->path, &dir);
-    if (err || !names.fs.nodes[dir].area)
+    if (err || !memfs.nodes[dir].area)
         return err ? err : E_INVALID;
-    names.fs.nodes[dir].area->is_lasting = true;
+    memfs.nodes[dir].area->is_lasting = true;
     return E_OK;
 }
 
@@ -94,12 +105,12 @@ uint64_t area_pages_left(const struct memfs_node *node)
 err_t area_blocks_left(const struct memfs_node *node, uint64_t *count_out)
 {
     const struct area *area = area_account(node->area);
-    const err_t err = orders_free_blocks(count_out);
+    const err_t err = disks_free_blocks(count_out);
     if (area->limit_pages)
         return err;
     const uint64_t by_share = excess((*count_out + blocks.used - blocks.borrowed) / DISK_SHARE, area->blocks);
     const uint64_t by_minimum = (excess(area->minimum_pages, area->spilled_pages) + BLOCK_PAGES - 1) / BLOCK_PAGES;
-    *count_out = least(*count_out, by_share > by_minimum ? by_share : by_minimum);
+    *count_out = smaller(*count_out, by_share > by_minimum ? by_share : by_minimum);
     return err;
 }
 
@@ -118,7 +129,7 @@ static bool memory_is_low(uint64_t file_pages)
 
 static uint64_t pages_of_files(void)
 {
-    return (uint64_t)names.pages.used + names.fs.memory_pages;
+    return (uint64_t)page_pool.used + memfs.memory_pages;
 }
 
 static bool has_shares(const struct memfs_node *node, uint32_t shares)
@@ -146,29 +157,29 @@ err_t spill_space(const struct memfs_node *node, struct names_space_out *space)
     space->total_bytes += (left + area->blocks) * BLOCK_BYTES;
     space->free_bytes += left * BLOCK_BYTES;
     if (area->limit_pages) {
-        space->total_bytes = least(space->total_bytes, area->limit_pages * PAGE_BYTES);
-        space->free_bytes = least(space->free_bytes, area_pages_left(node) * PAGE_BYTES);
+        space->total_bytes = smaller(space->total_bytes, area->limit_pages * PAGE_BYTES);
+        space->free_bytes = smaller(space->free_bytes, area_pages_left(node) * PAGE_BYTES);
     }
     return err;
 }
 
 static err_t serve_spilled(struct request *r, const struct scratch_spilled_in *in, struct scratch_spilled_out *out)
 {
-    out->bytes = in->id < names.fs.next_new ? (uint64_t)names.fs.nodes[in->id].spilled_pages * PAGE_BYTES : 0;
+    out->bytes = in->id < memfs.next_new ? (uint64_t)memfs.nodes[in->id].spilled_pages * PAGE_BYTES : 0;
     return E_OK;
 }
 
 static err_t serve_capacity(struct request *r, const struct scratch_capacity_in *in, struct scratch_capacity_out *out)
 {
     uint64_t free_blocks;
-    if (orders_find_disks() == E_AGAIN || orders_free_blocks(&free_blocks) == E_AGAIN)
+    if (disks_find() == E_AGAIN || disks_free_blocks(&free_blocks) == E_AGAIN)
         return E_AGAIN;
-    out->in_memory = orders_find_disks() == E_NO_DEVICE;
+    out->in_memory = disks_find() == E_NO_DEVICE;
     out->bytes = out->in_memory ? memory_free_bytes(MEMFS_ROOT) : free_blocks * BLOCK_BYTES;
     for (const struct area *area = areas; area < areas + area_end; area++) {
         const uint64_t pages = out->in_memory ? area->memory_pages : area->spilled_pages;
         if (area->refs && !area->joined)
-            out->bytes += (area->limit_pages ? pages : least(pages, area->minimum_pages)) * PAGE_BYTES;
+            out->bytes += (area->limit_pages ? pages : smaller(pages, area->minimum_pages)) * PAGE_BYTES;
     }
     return E_OK;
 }
@@ -184,11 +195,11 @@ static const struct scratch_server scratch_handlers = {.area = serve_area,
                                                        .soften = serve_soften,
                                                        .lasting = serve_lasting,
                                                        .spilled = serve_spilled,
-                                                       .next = orders_next,
-                                                       .done = orders_done,
-                                                       .held = orders_held,
+                                                       .next = disk_queue_next,
+                                                       .done = disk_queue_done,
+                                                       .held = disk_queue_held,
                                                        .waits = parked_waits,
-                                                       .fault = windows_fault,
+                                                       .fault = page_caches_fault,
                                                        .refused = serve_refused,
                                                        .capacity = serve_capacity};
 

@@ -1,7 +1,11 @@
 #include "blocks.h"
 
+#include "memory/memory.h"
+
 #include <abi/mounts.h>
 #include <abi/sizes.h>
+#include <base/assert.h>
+#include <base/compare.h>
 #include <os/memory.h>
 #include <os/startup.h>
 
@@ -15,8 +19,8 @@ static uint8_t buffer[BLOCK_BYTES];
 
 void blocks_init(uint64_t ram_bytes)
 {
-    blocks.limit = (uint32_t)(least(ram_bytes * SPILLED_PER_RAM, MEMORY_BYTES_BOUND) / BLOCK_BYTES) - 1;
-    blocks.dirty_max = (uint32_t)(least(DIRTY_BYTES_MIN + ram_bytes / DIRTY_SHARE, DIRTY_BYTES_MAX) / BLOCK_BYTES);
+    blocks.limit = (uint32_t)(smaller(ram_bytes * SPILLED_PER_RAM, MEMORY_BYTES_BOUND) / BLOCK_BYTES) - 1;
+    blocks.dirty_max = (uint32_t)(smaller(DIRTY_BYTES_MIN + ram_bytes / DIRTY_SHARE, DIRTY_BYTES_MAX) / BLOCK_BYTES);
     blocks.by_offset.bucket_count = blocks.limit / 3 | 1;
     blocks.end = blocks.used = 1;
 }
@@ -36,8 +40,8 @@ static uint64_t key_of(const struct memfs_node *node, uint64_t offset)
 
 static struct memfs_node *node_of(const struct block *b)
 {
-    OS_ASSERT(!b->is_dropped);
-    return &names.fs.nodes[b->link.hash >> 32];
+    ASSERT(!b->is_dropped);
+    return &memfs.nodes[b->link.hash >> 32];
 }
 
 struct block *block_find(const struct memfs_node *node, uint64_t offset)
@@ -56,7 +60,7 @@ static void set_bytes(struct block *b, uint64_t bytes)
 
 static struct block *take_block(const struct memfs_node *node, uint64_t offset)
 {
-    OS_ASSERT(blocks.used < blocks.limit);
+    ASSERT(blocks.used < blocks.limit);
     struct block *b = &blocks.at[blocks.first_free ? blocks.first_free : blocks.end++];
     blocks.first_free = b->next_queued;
     blocks.used++;
@@ -78,7 +82,7 @@ static void add_to_file(struct block *b, uint64_t bytes)
 
 static void share_place(struct block *b, struct block *copy)
 {
-    OS_ASSERT(!b->is_dirty && b->place.store && !copy->place.store);
+    ASSERT(!b->is_dirty && b->place.store && !copy->place.store);
     copy->place = b->place;
     copy->has_failed = b->has_failed;
     copy->is_borrowed = true;
@@ -91,7 +95,7 @@ static void share_place(struct block *b, struct block *copy)
 static void count_in_area(struct block *b)
 {
     struct area *area = area_account(node_of(b)->area);
-    OS_ASSERT(b->is_borrowed);
+    ASSERT(b->is_borrowed);
     b->is_borrowed = false;
     blocks.borrowed--;
     area->blocks++;
@@ -119,16 +123,16 @@ struct cached {
     uint64_t at;
 };
 
-static struct cached cached_in(const struct block *b, handle_t window)
+static struct cached cached_in(const struct block *b, handle_t page_cache)
 {
-    if (window)
-        return (struct cached){window, MOUNT_MEMORY_OFFSET + block_offset(b)};
+    if (page_cache)
+        return (struct cached){page_cache, MOUNT_MEMORY_OFFSET + block_offset(b)};
     return (struct cached){blocks.cache, block_number(b) * BLOCK_BYTES};
 }
 
 static struct cached cached_of(const struct block *b)
 {
-    return cached_in(b, node_of(b)->window);
+    return cached_in(b, node_of(b)->page_cache);
 }
 
 /* False: mappings have stored to some pages, which stay pinned. */
@@ -176,12 +180,12 @@ static err_t pin_buffer(const struct block *b)
 
 static void note_dirty(struct block *b)
 {
-    if (node_of(b)->window)
+    if (node_of(b)->page_cache)
         set_bytes(b, BLOCK_BYTES);
     b->is_dirty = true;
     blocks.dirty++;
-    orders_add(b);
-    orders_send();
+    disk_queue_add(b);
+    disk_queue_send();
 }
 
 /* ---- for files ---- */
@@ -192,7 +196,7 @@ static err_t admit_unplaced(const struct memfs_node *node)
     uint64_t left;
     err_t err = area_blocks_left(node, &left);
     if (!err)
-        err = left && make_tables() ? orders_admit_dirty() : E_FULL;
+        err = left && make_tables() ? disk_queue_admit_dirty() : E_FULL;
     return !err || err == E_AGAIN ? err : E_FULL;
 }
 
@@ -201,8 +205,9 @@ err_t block_create(struct memfs_node *node, uint64_t offset)
     const err_t err = admit_unplaced(node);
     if (err)
         return err;
+    ASSERT(node->area && !block_find(node, offset));
     struct block *b = take_block(node, offset);
-    const uint32_t bytes = memfs_read(&names.fs, node->content, block_start(offset), buffer, BLOCK_BYTES);
+    const uint32_t bytes = memfs_read(&memfs, node->content, block_start(offset), buffer, BLOCK_BYTES);
     memset(buffer + bytes, 0, BLOCK_BYTES - bytes);
     if (pin_buffer(b) != E_OK) {
         block_free(b);
@@ -222,11 +227,11 @@ err_t block_read(struct block *b, uint64_t offset, void *to, uint64_t count)
     const err_t err = os_cache_read(c.cache, c.at + offset % BLOCK_BYTES, to, count);
     if (err != E_NOT_FOUND)
         return err ? E_IO : E_OK;
-    OS_ASSERT(!b->is_dirty && b->place.store);
+    ASSERT(!b->is_dirty && b->place.store);
     if (!b->is_loading) {
         b->is_loading = true;
-        orders_add(b);
-        orders_send();
+        disk_queue_add(b);
+        disk_queue_send();
     }
     return E_AGAIN;
 }
@@ -242,7 +247,7 @@ err_t block_make_dirty(struct block *b)
 {
     if (b->is_dirty)
         return E_OK;
-    err_t err = b->is_loading ? E_AGAIN : orders_admit_dirty();
+    err_t err = b->is_loading ? E_AGAIN : disk_queue_admit_dirty();
     if (!err && b->next_sharer)
         err = area_pages_left(node_of(b)) ? admit_unplaced(node_of(b)) : E_FULL;
     if (err || (err = block_read(b, 0, buffer, BLOCK_BYTES)) || (err = pin_buffer(b)))
@@ -256,16 +261,16 @@ void block_write(struct block *b, uint64_t offset, const void *from, uint64_t co
 {
     const struct cached c = cached_of(b);
     uint64_t done;
-    OS_ASSERT(b->is_dirty && offset % BLOCK_BYTES + count <= BLOCK_BYTES);
+    ASSERT(b->is_dirty && offset % BLOCK_BYTES + count <= BLOCK_BYTES);
     const err_t err = os_memory_rw(c.cache, c.at + offset % BLOCK_BYTES, from ? (void *)from : memset(buffer, 0, count),
                                    count, IPC_LEND_OUT, &done);
-    OS_ASSERT(!err && done == count);
+    ASSERT(!err && done == count);
     b->has_changed = true;
 }
 
 void block_extend(struct block *b, uint64_t end)
 {
-    OS_ASSERT(b->is_dirty && end - block_offset(b) <= BLOCK_BYTES);
+    ASSERT(b->is_dirty && end - block_offset(b) <= BLOCK_BYTES);
     if (end - block_offset(b) > b->bytes)
         set_bytes(b, end - block_offset(b));
     b->has_changed = true;
@@ -280,7 +285,7 @@ void block_cut(struct block *b, uint64_t end)
         block_write(b, end, NULL, b->bytes - bytes);
     else
         evict(b, false);
-    if (!b->is_dirty || !node_of(b)->window)
+    if (!b->is_dirty || !node_of(b)->page_cache)
         set_bytes(b, bytes);
 }
 
@@ -296,26 +301,26 @@ void block_drop(struct block *b)
     blocks.at[b->next].previous = b->previous;
     b->is_dropped = true;
     if (!b->is_dirty && !b->is_loading)
-        orders_add(b);
+        disk_queue_add(b);
 }
 
-/* ---- for windows ---- */
+/* ---- for page caches ---- */
 
-/* Neither cache is mapped. Only the common one outlasts the file's use of it. */
-err_t blocks_change_cache(struct memfs_node *node, handle_t window)
+/* Neither cache is mapped. Only the block cache outlasts the file's use of it. */
+err_t blocks_change_cache(struct memfs_node *node, handle_t page_cache)
 {
     err_t err = E_OK;
     for (uint32_t n = node->blocks; n && !err; n = blocks.at[n].next) {
         struct block *b = &blocks.at[n];
-        const struct cached to = cached_in(b, window);
+        const struct cached to = cached_in(b, page_cache);
         if (b->is_dirty && !(err = block_read(b, 0, buffer, BLOCK_BYTES))) {
             block_extend(b, block_offset(b) + BLOCK_BYTES);
             err = os_cache_supply(to.cache, to.at, buffer, BLOCK_BYTES, true);
         }
     }
     if (!err)
-        node->window = window;
-    for (uint32_t n = node->blocks; n && node->window; n = blocks.at[n].next) {
+        node->page_cache = page_cache;
+    for (uint32_t n = node->blocks; n && node->page_cache; n = blocks.at[n].next) {
         const struct cached common = cached_in(&blocks.at[n], HANDLE_NONE);
         if (blocks.at[n].is_dirty)
             (void)unpin(common);
@@ -347,23 +352,23 @@ err_t blocks_clone(const struct memfs_node *node, struct memfs_node *clone)
 err_t block_show_hole(const struct memfs_node *node, uint64_t offset)
 {
     memset(buffer, 0, BLOCK_BYTES);
-    return os_cache_supply(node->window, MOUNT_MEMORY_OFFSET + block_start(offset), buffer, BLOCK_BYTES, false);
+    return os_cache_supply(node->page_cache, MOUNT_MEMORY_OFFSET + block_start(offset), buffer, BLOCK_BYTES, false);
 }
 
-/* ---- for orders ---- */
+/* ---- for the disk queue ---- */
 
 void block_copy_out(struct block *b, void *data)
 {
     take_stores(b);
     b->has_changed = false;
     const err_t err = block_read(b, 0, data, BLOCK_BYTES);
-    OS_ASSERT(!err);
+    ASSERT(!err);
 }
 
 err_t block_loaded(struct block *b, uint8_t *data)
 {
     const struct cached c = cached_of(b);
-    OS_ASSERT(b->bytes <= b->place.bytes);
+    ASSERT(b->bytes <= b->place.bytes);
     memset(data + b->bytes, 0, BLOCK_BYTES - b->bytes);
     return os_cache_supply(c.cache, c.at, data, BLOCK_BYTES, false);
 }

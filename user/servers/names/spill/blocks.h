@@ -1,9 +1,11 @@
-/* The blocks of spilled files. Each has a place on a disk, and one in a cache of the kernel: its file's window, or else
- * the common one.
+/* The blocks of spilled files, and what the files of this module share.
+ *
+ * Each block has a place on a disk, and one in a cache of the kernel. That is its file's page cache if the file has
+ * one, and otherwise the *block cache*, which all files share.
  *
  * 1. A dirty block is pinned, whole. It stays so until a disk has taken it, so a failed write loses nothing.
  * 2. Any page of a clean block may be missing. Those that are cached are current.
- * 3. A block is zero from `bytes` on, whatever the disk has there. A dirty one in a window has all its bytes.
+ * 3. A block is zero from `bytes` on, whatever the disk has there. A dirty one in a page cache has all its bytes.
  * 4. A block is in one queue or in flight while it is dirty or loading. If it is dropped then, it is freed afterwards.
  * 5. Clean blocks of a file and its clones share their place. They form a ring, and all but one are *borrowed*: they do
  *    not count in their area. A block leaves its ring and its place before it changes or is dropped.
@@ -13,6 +15,7 @@
 #include "spill.h"
 
 #include <abi/scratch.h>
+#include <base/compare.h>
 #include <os/log.h>
 #include <os/pager.h>
 #include <string.h>
@@ -43,14 +46,9 @@ struct blocks {
 
 extern struct blocks blocks;
 
-static inline uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static inline uint64_t excess(uint64_t a, uint64_t b)
 {
-    return a - least(a, b);
+    return a - smaller(a, b);
 }
 
 static inline uint64_t pages_for(uint64_t bytes)
@@ -85,27 +83,27 @@ err_t block_make_dirty(struct block *b);
 void block_write(struct block *b, uint64_t offset, const void *from, uint64_t count); /* a dirty one; NULL: zeros */
 void block_extend(struct block *b, uint64_t end);                                     /* a dirty one */
 void block_cut(struct block *b, uint64_t end);
-void block_drop(struct block *b);                                            /* orders_send must follow */
-err_t blocks_change_cache(struct memfs_node *node, handle_t window);         /* HANDLE_NONE: the common one */
-err_t blocks_clone(const struct memfs_node *node, struct memfs_node *clone); /* which has a window. E_FULL */
+void block_drop(struct block *b);                                            /* disk_queue_send must follow */
+err_t blocks_change_cache(struct memfs_node *node, handle_t page_cache);     /* HANDLE_NONE: the block cache */
+err_t blocks_clone(const struct memfs_node *node, struct memfs_node *clone); /* which has a page cache. E_FULL */
 err_t block_show_hole(const struct memfs_node *node, uint64_t offset);
-/* For orders.c. `data` has BLOCK_BYTES. */
+/* For disk_queue.c. `data` has BLOCK_BYTES. */
 void block_copy_out(struct block *b, void *data);
 err_t block_loaded(struct block *b, uint8_t *data);
 bool block_written(struct block *b, handle_t lent); /* false: it has changed since */
 void block_free(struct block *b);
 
-/* ---- orders.c ---- */
+/* ---- disk_queue.c ---- */
 
-void orders_add(struct block *b); /* it has become dirty, loading or dropped */
-void orders_send(void);
+void disk_queue_add(struct block *b); /* it has become dirty, loading or dropped */
+void disk_queue_send(void);
 /* How many more blocks the disks can take. */
-err_t orders_free_blocks(uint64_t *count_out);
-err_t orders_find_disks(void); /* E_NO_DEVICE; E_AGAIN: no server has called yet */
-err_t orders_admit_dirty(void);
-err_t orders_next(struct request *r, const struct scratch_next_in *in, struct scratch_next_out *out);
-err_t orders_done(struct request *r, const struct scratch_done_in *in, struct scratch_done_out *out);
-err_t orders_held(struct request *r, const struct scratch_held_in *in, struct scratch_held_out *out);
+err_t disks_free_blocks(uint64_t *count_out);
+err_t disks_find(void); /* E_NO_DEVICE; E_AGAIN: no server has called yet */
+err_t disk_queue_admit_dirty(void);
+err_t disk_queue_next(struct request *r, const struct scratch_next_in *in, struct scratch_next_out *out);
+err_t disk_queue_done(struct request *r, const struct scratch_done_in *in, struct scratch_done_out *out);
+err_t disk_queue_held(struct request *r, const struct scratch_held_in *in, struct scratch_held_out *out);
 
 /* ---- areas.c ---- */
 
@@ -120,19 +118,22 @@ bool area_is_crowded(const struct memfs_node *node); /* it has twice the memory 
 void spill_read_ahead(const struct memfs_node *node, uint64_t offset); /* if that begins a block */
 void spill_drop_from(struct memfs_node *node, uint64_t offset);
 
-/* ---- windows.c ---- */
+/* ---- page_caches.c ---- */
 
 err_t spill_cover(struct memfs_node *node); /* afterwards blocks hide all that it has in memory */
-err_t window_resize(handle_t window, uint64_t file_bytes);
-err_t window_grow(handle_t window, uint64_t file_bytes); /* never shrinks it */
-err_t windows_fault(struct request *r, const struct scratch_fault_in *in, struct scratch_fault_out *out);
+void page_caches_review(void);
+err_t page_cache_resize(handle_t page_cache, uint64_t file_bytes);
+err_t page_cache_grow(handle_t page_cache, uint64_t file_bytes); /* never shrinks it */
+err_t page_caches_fault(struct request *r, const struct scratch_fault_in *in, struct scratch_fault_out *out);
 
 /* ---- mapped.c ---- */
 
 err_t mapped_make_way(struct memfs_node *wanted);
-void mapped_continue(void); /* when an order has ended */
+void mapped_continue(void); /* when a disk operation has ended */
+void mapped_review(void);
 
 /* ---- parked.c ---- */
 
 void parked_retry(void);
+void parked_alarm(void);
 err_t parked_waits(struct request *r, const struct scratch_waits_in *in, struct scratch_waits_out *out);

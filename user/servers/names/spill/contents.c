@@ -1,11 +1,14 @@
 /* Reads and changes a file that is partly in memory and partly in blocks. */
 #include "blocks.h"
+#include "memory/memory.h"
+
+#include <base/compare.h>
 
 #define READ_AHEAD_BLOCKS 3u
 
 static uint64_t piece_end(uint64_t offset, uint64_t end)
 {
-    return least(block_start(offset) + BLOCK_BYTES, end);
+    return smaller(block_start(offset) + BLOCK_BYTES, end);
 }
 
 void spill_read_ahead(const struct memfs_node *node, uint64_t offset)
@@ -16,7 +19,7 @@ void spill_read_ahead(const struct memfs_node *node, uint64_t offset)
 
 err_t spill_read(struct memfs_node *node, uint64_t offset, void *to, uint32_t count, uint32_t *done_out)
 {
-    const uint64_t end = offset + least(count, excess(node->bytes, offset));
+    const uint64_t end = offset + smaller(count, excess(node->bytes, offset));
     err_t err = E_OK;
     for (uint64_t at = offset; !err && at < end; at = piece_end(at, end)) {
         struct block *b = block_find(node, at);
@@ -24,7 +27,7 @@ err_t spill_read(struct memfs_node *node, uint64_t offset, void *to, uint32_t co
         if (b)
             err = block_read(b, at, piece, piece_end(at, end) - at);
         else
-            memfs_read(&names.fs, node->content, at, piece, (uint32_t)(piece_end(at, end) - at));
+            memfs_read(&memfs, node->content, at, piece, (uint32_t)(piece_end(at, end) - at));
     }
     if (!err && end > offset && block_start(end - 1) >= offset)
         spill_read_ahead(node, block_start(end - 1));
@@ -57,12 +60,12 @@ static err_t prepare(struct memfs_node *node, uint64_t offset, uint64_t end, boo
     node->clone = 0;
     if (!is_spilled(node) && (node->widened || (node->memory && mapping_is_in_use(node))))
         return E_OK;
-    err_t err = end > node->bytes && node->window ? window_grow(node->window, end) : E_OK;
+    err_t err = end > node->bytes && node->page_cache ? page_cache_grow(node->page_cache, end) : E_OK;
     for (uint64_t at = offset; !err && at < end; at = piece_end(at, end)) {
         struct block *b = block_find(node, at);
         if (b)
             err = block_make_dirty(b);
-        else if (node->window)
+        else if (node->page_cache)
             err = block_create(node, at);
         else if (wants_disk && end_after_holes(node, at, piece_end(at, end), 0) < piece_end(at, end))
             err = block_create(node, at) == E_AGAIN ? E_AGAIN : E_OK;
@@ -97,7 +100,7 @@ static uint32_t write_prepared(const struct request *r, struct memfs_node *node,
 
 static bool prefers_disk(const struct memfs_node *node)
 {
-    return area_wants_disk(node) || memfs_pages_left(&names.fs, node->content) < 2 * BLOCK_PAGES;
+    return area_wants_disk(node) || memfs_pages_left(&memfs, node->content) < 2 * BLOCK_PAGES;
 }
 
 err_t spill_write(const struct request *r, struct memfs_node *node, uint64_t offset, const void *from, uint32_t count,
@@ -147,7 +150,7 @@ err_t spill_punch(struct memfs_node *node, uint64_t offset, uint64_t end)
         else if (b)
             block_drop(b);
     }
-    orders_send();
+    disk_queue_send();
     return E_OK;
 }
 
@@ -158,19 +161,19 @@ void spill_drop_from(struct memfs_node *node, uint64_t offset)
         if (block_offset(&blocks.at[n]) >= offset)
             block_drop(&blocks.at[n]);
     }
-    orders_send();
+    disk_queue_send();
 }
 
 err_t spill_truncate(struct memfs_node *node, uint64_t bytes)
 {
-    const uint64_t kept = least(bytes, node->bytes);
+    const uint64_t kept = smaller(bytes, node->bytes);
     node->clone = 0;
     if (bytes <= node->bytes)
         spill_drop_from(node, bytes);
     struct block *last = block_find(node, kept);
     if (last)
         block_cut(last, kept);
-    if (!node->window)
+    if (!node->page_cache)
         return E_OK;
-    return (bytes <= node->bytes ? window_resize : window_grow)(node->window, bytes);
+    return (bytes <= node->bytes ? page_cache_resize : page_cache_grow)(node->page_cache, bytes);
 }

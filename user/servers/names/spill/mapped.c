@@ -1,7 +1,9 @@
 /* The files of areas that a mapping has had in memory. Once they have no users, they leave a crowded area's memory for
  * blocks: before that area maps another file, and at a timer. */
 #include "blocks.h"
+#include "memory/memory.h"
 
+#include <base/compare.h>
 #include <os/memory.h>
 #include <os/service.h>
 
@@ -12,7 +14,7 @@ static bool awaits_disk;
 
 static struct memfs_node *node_at(uint32_t i)
 {
-    struct memfs_node *node = &names.fs.nodes[listed[i]];
+    struct memfs_node *node = &memfs.nodes[listed[i]];
     return node->mapped_entry == i + 1 ? node : NULL;
 }
 
@@ -34,7 +36,7 @@ void mapped_note(struct memfs_node *node)
         return;
     listed[count++] = node->content;
     node->mapped_entry = count;
-    counters_alarm_by(os_deadline_ms(REVIEW_MS));
+    names_alarm_by(os_deadline_ms(REVIEW_MS));
 }
 
 /* A file's blocks and its pages both count toward the area's limit until the file has left memory. */
@@ -44,7 +46,7 @@ static err_t spill_if_unused(struct memfs_node *node)
     if (!node->memory || node->widened || !(node->covered || area_is_crowded(node)) || mapping_is_in_use(node))
         return E_OK;
     err_t err = area_blocks_left(node, &blocks_left);
-    if (!err && !node->covered && least(blocks_left * BLOCK_PAGES, area_pages_left(node)) / 2 < node->memory_pages)
+    if (!err && !node->covered && smaller(blocks_left * BLOCK_PAGES, area_pages_left(node)) / 2 < node->memory_pages)
         return E_FULL;
     if (!err)
         err = spill_cover(node);
@@ -97,5 +99,5 @@ void mapped_review(void)
         sweep();
     }
     if (count)
-        counters_alarm_by(due_at);
+        names_alarm_by(due_at);
 }

@@ -1,8 +1,10 @@
-/* Requests that wait for a disk. They are served again, in the order of arrival, whenever an order ends. */
+/* Requests that wait for a disk. They are served again, in the order of arrival, whenever a disk operation ends. */
 #include "blocks.h"
 
+#include <base/assert.h>
 #include <os/capture.h>
 #include <os/memory.h>
+#include <os/ration.h>
 #include <os/service.h>
 
 #define SILENCE_MS 60000u /* of the server of /data, after which they fail */
@@ -35,13 +37,13 @@ err_t park(struct request *r)
     struct parked *p = take();
     if (!p)
         return E_NO_MEMORY;
-    OS_ASSERT(!TAG_HANDLES(r->in.tag));
+    ASSERT(!TAG_HANDLES(r->in.tag));
     memcpy(&p->request, r, offsetof(struct request, bytes) + TAG_BYTES(r->in.tag));
     p->request.reply = request_keep(r);
     p->request.in.bytes = p->request.bytes;
     p->next = NULL;
     if (!first)
-        counters_alarm_by(give_up_at = os_deadline_ms(SILENCE_MS));
+        names_alarm_by(give_up_at = os_deadline_ms(SILENCE_MS));
     *last = p;
     last = &p->next;
     return REPLY_LATER;
@@ -106,7 +108,7 @@ void parked_alarm(void)
     if (first && os_deadline_ms(0) >= give_up_at)
         serve_all_again(E_IO);
     if (first)
-        counters_alarm_by(give_up_at);
+        names_alarm_by(give_up_at);
 }
 
 err_t parked_waits(struct request *r, const struct scratch_waits_in *in, struct scratch_waits_out *out)

@@ -1,6 +1,8 @@
 /* Remembers which tasks have got E_IO or SIGBUS from a spilled file, until they end. The job server does not let them
  * succeed. Also remembers which have found no space. */
-#include "names.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "private.h"
 
 #include <abi/share.h>
 #include <os/log.h>
@@ -12,9 +14,9 @@ static uint32_t count;
 static uint64_t total;
 static struct shortages shortages;
 
-void disk_errors_init(void)
+void tasks_init(void)
 {
-    if (os_pages(names.fs.node_limit * sizeof *users, (void **)&users))
+    if (os_pages(memfs.node_limit * sizeof *users, (void **)&users))
         os_panic("names: no memory for a table");
 }
 
@@ -29,7 +31,7 @@ static uint32_t index_of(uint64_t user)
 
 void disk_errors_note(uint64_t user)
 {
-    if (user & SHARE_IS_BATCH && index_of(user) == count && count < names.fs.node_limit) {
+    if (user & SHARE_IS_BATCH && index_of(user) == count && count < memfs.node_limit) {
         users[count++] = user;
         total++;
     }
@@ -42,7 +44,7 @@ err_t disk_errors_dispatch(const void *service, struct request *r)
     const struct open_file *file = err == E_IO || err == E_FULL ? open_of_badge(r->badge) : NULL;
     if (!file || file->kind != OPEN_MEMORY)
         return err;
-    const bool is_scratch = names.fs.nodes[file->index].area;
+    const bool is_scratch = memfs.nodes[file->index].area;
     if (err == E_FULL)
         shortages_note(&shortages, r->reply, is_scratch ? SHORTAGE_SCRATCH : SHORTAGE_TMP);
     else if (is_scratch)

@@ -2,23 +2,26 @@
  * owner's rights; this adds only what those cannot set.
  *
  * users.c decides which files are a task's. A task that has written to any other file cannot be saved. */
-#include "events/memory_events.h"
-#include "files/seals.h"
-#include "paths/proxies.h"
+#include "counters/counters.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "pipes/pipes.h"
+#include "private.h"
 
+#include <abi/pipe_packets.h>
 #include <abi/saved.h>
 #include <os/capture.h>
 #include <os/ration.h>
 #include <os/startup.h>
 #include <string.h>
 
-#include "files/ranges.h"
-
 #define PORTABLE_INODE (1ull << 61) /* with 61 random bits, so that the file can keep its number on every node */
 
 void saved_note_creation(uint32_t n)
 {
-    struct memfs_node *node = &names.fs.nodes[n];
+    struct memfs_node *node = &memfs.nodes[n];
     uint64_t random;
     (void)users_note(n, USE_CREATES);
     if (!node->users.task)
@@ -33,8 +36,8 @@ static bool content_belongs_to(uint32_t content, uint64_t task)
 {
     if (users_is_tasks(content, task))
         return true;
-    for (uint32_t n = 0; n < names.fs.next_new; n++)
-        if (names.fs.nodes[n].kind && memfs_content(&names.fs, n) == content && users_is_tasks(n, task))
+    for (uint32_t n = 0; n < memfs.next_new; n++)
+        if (memfs.nodes[n].kind && memfs_content(&memfs, n) == content && users_is_tasks(n, task))
             return true;
     return false;
 }
@@ -42,7 +45,7 @@ static bool content_belongs_to(uint32_t content, uint64_t task)
 /* False: it has none, or one that is too long. */
 static bool copy_path(uint32_t n, char to[SAVED_PATH_BYTES])
 {
-    const char *path = names.fs.nodes[n].linked ? memfs_path(&names.fs, n, (char *)names_bulk) : NULL;
+    const char *path = memfs.nodes[n].linked ? memfs_path(&memfs, n, (char *)names_bulk) : NULL;
     if (path && strlen(path) < SAVED_PATH_BYTES)
         strcpy(to, path);
     return to[0];
@@ -60,26 +63,26 @@ static struct handle_info info_of(handle_t handle)
 static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *out)
 {
     static struct saved_node saved;
-    for (; index < names.fs.next_new && !users_is_tasks((uint32_t)index, task); index++) {
-        const struct memfs_node *other = &names.fs.nodes[index];
+    for (; index < memfs.next_new && !users_is_tasks((uint32_t)index, task); index++) {
+        const struct memfs_node *other = &memfs.nodes[index];
         if (other->kind && other->users.writer == task && other->links && !content_belongs_to((uint32_t)index, task))
             return CAPTURE_REFUSE(out, "has written to a file in /tmp or /dev/shm that it has not created");
     }
-    if (index >= names.fs.next_new)
+    if (index >= memfs.next_new)
         return E_NOT_FOUND;
-    const uint32_t n = (uint32_t)index, id = memfs_content(&names.fs, n);
-    const struct memfs_node *content = &names.fs.nodes[id];
+    const uint32_t n = (uint32_t)index, id = memfs_content(&memfs, n);
+    const struct memfs_node *content = &memfs.nodes[id];
     saved = (struct saved_node){.attributes = attributes_of_node(n),
                                 .id = id,
-                                .sequence = names.fs.nodes[n].sequence,
+                                .sequence = memfs.nodes[n].sequence,
                                 .memory = content->shared ? info_of(content->memory).serial : 0,
                                 .reference =
                                     content->kind == FILE_SOCKET ? info_of(content->tag).badge & ~REFERENCE_BITS : 0};
-    if (content->window)
-        saved.memory = info_of(content->window).serial;
+    if (content->page_cache)
+        saved.memory = info_of(content->page_cache).serial;
     if (content->kind == FILE_REGULAR)
         saved.reference = content->origin | (uint64_t)content->seals << SAVED_SEALS_SHIFT;
-    if (!copy_path(n, saved.path) && (names.fs.nodes[n].linked || content->kind != FILE_REGULAR))
+    if (!copy_path(n, saved.path) && (memfs.nodes[n].linked || content->kind != FILE_REGULAR))
         return CAPTURE_REFUSE(out, "has a directory or named pipe in /tmp that was removed, or too long a path there");
     if (content->kind == FILE_ENDPOINT || content->widened)
         return CAPTURE_REFUSE(out, "has bound an endpoint to a path, or shares memory as release 0.2 does");
@@ -96,7 +99,7 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
 /* A file without a name is the task's, since no other can reach it. */
 static void describe_memory_file(struct open_file *file, uint64_t task, struct saved_file *saved)
 {
-    struct memfs_node *node = &names.fs.nodes[file->index];
+    struct memfs_node *node = &memfs.nodes[file->index];
     if (!node->links && !node->users.task && !node->is_proxy)
         node->users.task = task;
     if (!node->links && node->users.task == task) /* the image server may have opened it for the task */
@@ -110,19 +113,12 @@ static void describe_memory_file(struct open_file *file, uint64_t task, struct s
 
 static void describe_pipe(const struct open_file *file, uint64_t task, struct saved_file *saved)
 {
-    const struct pipe_state *p = pipe_of(file);
-    saved->kind = p->node == MEMFS_NONE || names.fs.nodes[p->node].is_proxy || content_belongs_to(p->node, task)
-                      ? SAVED_AS_PIPE
-                      : 0;
-    saved->node = p->node == MEMFS_NONE ? 0 : p->node;
-    saved->pipe = file->index + 1;
-    saved->had_writer = p->had_writer;
-    saved->count = pipe_filled(&p->pipe);
-    saved->capacity = p->pipe.capacity;
-    for (uint32_t i = 0; i < names.file_table.end && saved->ends < p->readers + p->writers; i++)
-        saved->ends += names.files[i].kind == OPEN_PIPE && names.files[i].index == file->index;
-    if (saved->node)
-        (void)copy_path(p->node, saved->path);
+    const uint32_t node = pipes_node(file);
+    pipes_describe(file, saved);
+    if (node == MEMFS_NONE || memfs.nodes[node].is_proxy || content_belongs_to(node, task))
+        saved->kind = SAVED_AS_PIPE;
+    if (node != MEMFS_NONE)
+        (void)copy_path(node, saved->path);
 }
 
 /* The kind stays 0 for a file that is the node's. */
@@ -142,46 +138,11 @@ static err_t save_file(struct open_file *file, uint64_t task, struct capture_sav
         strcpy(saved.path, file->path);
     } else if (file->kind == OPEN_COUNTER) {
         saved.kind = SAVED_AS_COUNTER;
-        saved.counter_type = file->counter.type;
-        saved.count = queue_of(file) ? queue_of(file)->last_number : file->counter.count;
-        saved.deadline_ns = file->counter.deadline_ns;
-        saved.interval_ns = file->counter.interval_ns;
+        counters_describe(file, &saved);
     } else {
         return CAPTURE_REFUSE(out, "has an open file of a kind that cannot be saved");
     }
     CAPTURE_RECORD(out, &saved);
-    return E_OK;
-}
-
-static err_t save_bytes(const struct pipe *pipe, uint64_t offset, struct capture_save_out *out)
-{
-    if (offset >= pipe_filled(pipe))
-        return E_NOT_FOUND;
-    out->record = pipe_peek(pipe, &names.pages, (uint32_t)offset, &out->record_length);
-    out->record_length = out->record_length < CAPTURE_SAVE_RECORD_MAX ? out->record_length : CAPTURE_SAVE_RECORD_MAX;
-    out->next = offset + out->record_length;
-    return E_OK;
-}
-
-static err_t save_packets(const struct packets *packets, struct capture_save_out *out)
-{
-    _Static_assert(sizeof packets->list <= CAPTURE_SAVE_RECORD_MAX, "one record holds them");
-    if (!packets || !packets->count)
-        return E_NOT_FOUND;
-    out->record = (const void *)packets->list;
-    out->record_length = packets->count * (uint32_t)sizeof *packets->list;
-    return E_OK;
-}
-
-static err_t save_lock(uint64_t badge, uint64_t index, struct capture_save_out *out)
-{
-    static struct saved_lock saved;
-    const struct range_lock *held = locks_of_file((uint32_t)badge, &index);
-    if (!held)
-        return E_NOT_FOUND;
-    saved = (struct saved_lock){held->lock.owner, held->lock.first, held->lock.last, held->lock.type};
-    CAPTURE_RECORD(out, &saved);
-    out->next = index;
     return E_OK;
 }
 
@@ -201,15 +162,15 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return save_node(in->subject, in->index, out);
     if (in->what == SAVED_FILE && file && in->subject)
         return save_file(file, in->subject, out);
-    if ((in->what == SAVED_QUEUE || in->what == SAVED_QUEUE_WATCH) && queue_of(file))
-        return queues_save(queue_of(file), in, out);
+    if ((in->what == SAVED_QUEUE || in->what == SAVED_QUEUE_WATCH) && counters_is_queue(file))
+        return queues_save(file, in, out);
     if (in->what == SAVED_PROXY)
         return proxies_save(file, in->subject, out);
     if (in->what == SAVED_BYTES && file && file->kind == OPEN_PIPE)
-        return save_bytes(&pipe_of(file)->pipe, in->index, out);
+        return pipes_save_bytes(file, in->index, out);
     if (in->what == SAVED_PACKETS && file && file->kind == OPEN_PIPE)
-        return save_packets(pipes_packets(pipe_of(file)), out);
-    return in->what == SAVED_LOCK && file ? save_lock(r->badge, in->index, out) : E_BAD_MESSAGE;
+        return pipes_save_packets(file, out);
+    return in->what == SAVED_LOCK && file ? locks_save(r->badge, in->index, out) : E_BAD_MESSAGE;
 }
 
 /* ---- loading ---- */
@@ -224,7 +185,7 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
         memchr(saved->path, 0, sizeof saved->path) ? tree_find_node(saved->path, E_NO_ENTRY, &n) : E_BAD_MESSAGE;
     if (err)
         return err;
-    struct memfs_node *node = &names.fs.nodes[n], *content = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct memfs_node *node = &memfs.nodes[n], *content = &memfs.nodes[memfs_content(&memfs, n)];
     if (user && content->user != user)
         return E_ACCESS;
     users_restore(r, content->content, task);
@@ -237,9 +198,9 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
     if (saved->attributes.inode & PORTABLE_INODE)
         content->inode = saved->attributes.inode;
     if (node->next == MEMFS_NONE &&
-        (node->previous == MEMFS_NONE || names.fs.nodes[node->previous].sequence < saved->sequence))
+        (node->previous == MEMFS_NONE || memfs.nodes[node->previous].sequence < saved->sequence))
         node->sequence = saved->sequence;
-    names.fs.sequence = names.fs.sequence > node->sequence ? names.fs.sequence : node->sequence + 1;
+    memfs.sequence = memfs.sequence > node->sequence ? memfs.sequence : node->sequence + 1;
     return E_OK;
 }
 
@@ -249,16 +210,9 @@ static err_t load_directory(uint64_t task, const char *path)
     const err_t err = tree_find_node(path, E_NO_ENTRY, &n);
     if (err)
         return err;
-    names.fs.nodes[n].users.task = task;
-    names.fs.nodes[n].users.with_all = true;
+    memfs.nodes[n].users.task = task;
+    memfs.nodes[n].users.with_all = true;
     return E_OK;
-}
-
-static err_t load_packets(struct pipe_state *p, const struct capture_load_in *in)
-{
-    const uint32_t count = in->record_length / sizeof(struct pipe_packet);
-    const err_t err = pipes_allow_packets(p);
-    return err ? err : packets_load(pipes_packets(p), &p->pipe, in->record, count);
 }
 
 static err_t check_leftover(const char *path, uint64_t *share_out)
@@ -283,8 +237,8 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     }
     if (!in->subject)
         return E_NO_RIGHT;
-    if (queue_of(file))
-        return queues_load(queue_of(file), in);
+    if (counters_is_queue(file))
+        return queues_load(file, in);
     if (in->what == SAVED_LEFTOVER && memchr(in->record, 0, in->record_length))
         return check_leftover(in->record, &out->number);
     if (in->what == SAVED_NODE && in->record_length == sizeof(struct saved_node))
@@ -292,12 +246,12 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     if (in->what == SAVED_DIRECTORY && memchr(in->record, 0, in->record_length))
         return load_directory(in->subject, in->record);
     if (in->what == SAVED_PACKETS && file && file->kind == OPEN_PIPE)
-        return load_packets(pipe_of(file), in);
+        return pipes_load_packets(file, in);
     if (in->what == SAVED_REMOVAL)
         users_remove_files(in->subject);
     else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
              file->kind == OPEN_COUNTER)
-        file->counter.count = ((const struct saved_file *)in->record)->count;
+        counters_load(file, in->record);
     else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
              file->kind == OPEN_MEMORY)
         file->flags |= ((const struct saved_file *)in->record)->flags & (OPEN_UNNAMED | OPEN_EXCLUSIVE);

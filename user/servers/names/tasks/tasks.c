@@ -1,5 +1,8 @@
 /* What the job server needs for the files of its tasks: reservations, their use, and copies of inputs. */
-#include "names.h"
+#include "tasks.h"
+
+#include "memory/memory.h"
+#include "paths/paths.h"
 
 #include <os/syscall.h>
 
@@ -9,7 +12,7 @@
 err_t tasks_find_directory(const char *text, uint32_t *dir_out)
 {
     err_t err = tree_find_node(text, E_READ_ONLY, dir_out);
-    return err || names.fs.nodes[*dir_out].kind == FILE_DIRECTORY ? err : E_NOT_DIRECTORY;
+    return err || memfs.nodes[*dir_out].kind == FILE_DIRECTORY ? err : E_NOT_DIRECTORY;
 }
 
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out)
@@ -19,10 +22,11 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
     if (err)
         return err;
     /* The files of the boot bundle are in memory too. */
-    const uint64_t node_bytes = in->node_bytes > names.bundle.bytes ? in->node_bytes - names.bundle.bytes : 0;
-    names.fs.quotas.node_pages = node_bytes / PAGE_BYTES;
-    names.fs.quotas.least_pages = LEAST_BYTES / PAGE_BYTES;
-    quota_reserve(&names.fs, dir, (uint32_t)(in->bytes / PAGE_BYTES));
+    const uint64_t node_bytes =
+        in->node_bytes > name_space.bundle->bytes ? in->node_bytes - name_space.bundle->bytes : 0;
+    memfs.quotas.node_pages = node_bytes / PAGE_BYTES;
+    memfs.quotas.least_pages = LEAST_BYTES / PAGE_BYTES;
+    quota_reserve(&memfs, dir, (uint32_t)(in->bytes / PAGE_BYTES));
     users_reclaim(true);
     return E_OK;
 }
@@ -33,20 +37,20 @@ err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct
     err_t err = tasks_find_directory(in->path, &dir);
     if (err)
         return err;
-    names.fs.nodes[dir].quota.share = in->share;
-    if (names.fs.nodes[dir].area)
-        names.fs.nodes[dir].area->share = in->share;
+    memfs.nodes[dir].quota.share = in->share;
+    if (memfs.nodes[dir].area)
+        memfs.nodes[dir].area->share = in->share;
     return E_OK;
 }
 
 void tasks_before_write(const struct request *r, uint32_t node, uint64_t count)
 {
     const uint32_t growth = (uint32_t)(count / PAGE_BYTES) + 4; /* with two partial pages and two tables */
-    if (quota_left(&names.fs, node) >= growth || quota_is_paid(&names.fs, node))
+    if (quota_left(&memfs, node) >= growth || quota_is_paid(&memfs, node))
         return;
     const struct sys_result share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0);
     if (!share.err)
-        quota_adopt(&names.fs, node, share.value, growth);
+        quota_adopt(&memfs, node, share.value, growth);
 }
 
 err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out)
@@ -56,22 +60,22 @@ err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct nam
     err_t err = tasks_find_directory(in->path, &dir);
     if (err)
         return err;
-    for (uint32_t n = dir; n != MEMFS_NONE; n = memfs_next_below(&names.fs, dir, n)) {
-        if (names.fs.nodes[n].shared) /* stores to a mapping allocate without a request */
-            mapping_charge(&names.fs.nodes[n]);
-        pages += names.fs.nodes[n].quota.pages;
+    for (uint32_t n = dir; n != MEMFS_NONE; n = memfs_next_below(&memfs, dir, n)) {
+        if (memfs.nodes[n].shared) /* stores to a mapping allocate without a request */
+            mapping_charge(&memfs.nodes[n]);
+        pages += memfs.nodes[n].quota.pages;
     }
-    const struct quota *quota = &names.fs.nodes[dir].quota;
+    const struct quota *quota = &memfs.nodes[dir].quota;
     out->bytes = (quota->reserved_pages ? quota->paid_pages : pages) * PAGE_BYTES;
     return E_OK;
 }
 
 static err_t copy_contents(uint32_t from, uint32_t to)
 {
-    const uint64_t now_ns = names.fs.nodes[to].modified_ns;
+    const uint64_t now_ns = memfs.nodes[to].modified_ns;
     uint32_t count, written;
-    for (uint64_t at = 0; (count = memfs_read(&names.fs, from, at, names_bulk, sizeof names_bulk)); at += count)
-        if (memfs_write(&names.fs, to, at, names_bulk, count, now_ns, &written) || written < count)
+    for (uint64_t at = 0; (count = memfs_read(&memfs, from, at, names_bulk, sizeof names_bulk)); at += count)
+        if (memfs_write(&memfs, to, at, names_bulk, count, now_ns, &written) || written < count)
             return E_FULL;
     return E_OK;
 }
@@ -82,19 +86,19 @@ err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct nam
     err_t err = tree_find_node(in->from, E_INVALID, &from);
     if (err)
         return err;
-    from = memfs_content(&names.fs, from);
-    struct memfs_node *source = &names.fs.nodes[from];
+    from = memfs_content(&memfs, from);
+    struct memfs_node *source = &memfs.nodes[from];
     err = source->kind == FILE_REGULAR && !source->blocks ? tree_create(in->to, FILE_REGULAR, source->mode, &to)
                                                           : E_INVALID;
     if (err)
         return err;
-    struct memfs_node *copy = &names.fs.nodes[to];
+    struct memfs_node *copy = &memfs.nodes[to];
     copy->user = source->user;
     copy->group = source->group;
     if (source->bytes > COPIED_BYTES_MAX && mapping_clone(source, copy))
         return E_OK;
     err = copy_contents(from, to);
     if (err)
-        memfs_unlink(&names.fs, to, copy->modified_ns);
+        memfs_unlink(&memfs, to, copy->modified_ns);
     return err;
 }

@@ -6,10 +6,14 @@
  *   - A movable task's files are those that it has created or emptied, and all below its private directories.
  *   - When it leaves the node they are removed, except those that others use.
  *   - A file in /dev/shm without users is *abandoned*. Such files are removed when they take much space. */
-#include "names.h"
+#include "files/files.h"
+#include "memory/memory.h"
+#include "paths/paths.h"
+#include "private.h"
 
 #include <abi/saved.h>
 #include <abi/share.h>
+#include <base/assert.h>
 #include <os/capture.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -79,11 +83,12 @@ static void take_over(struct memfs_users *u, uint64_t task)
 
 uint64_t users_note(uint32_t n, enum file_use use)
 {
-    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, n)];
     struct memfs_users *u = &node->users;
+    ASSERT(node->kind);
     const uint64_t caller = users_of_request(names.request), user = add_user(node, caller), task = task_of_user(user);
     if (use == USE_CREATES)
-        (void)add_user(&names.fs.nodes[node->parent], caller);
+        (void)add_user(&memfs.nodes[node->parent], caller);
     if (use == USE_READS)
         return user;
     if (task && use >= USE_EMPTIES)
@@ -100,7 +105,7 @@ uint64_t users_note(uint32_t n, enum file_use use)
 void users_restore(const struct request *mover, uint32_t content, uint64_t task)
 {
     const uint64_t user = user_of_task(task);
-    struct memfs_users *u = &names.fs.nodes[content].users;
+    struct memfs_users *u = &memfs.nodes[content].users;
     if (u->mover != users_of_request(mover))
         *u = (struct memfs_users){.task = task, .first = user, .changer = user, .mover = users_of_request(mover)};
 }
@@ -109,7 +114,7 @@ void users_restore(const struct request *mover, uint32_t content, uint64_t task)
 
 static bool is_private(uint32_t n, uint64_t task)
 {
-    const struct memfs_node *nodes = names.fs.nodes;
+    const struct memfs_node *nodes = memfs.nodes;
     while (nodes[n].linked && n != MEMFS_ROOT && !(nodes[n].users.with_all && nodes[n].users.task == task))
         n = nodes[n].parent;
     return nodes[n].linked && n != MEMFS_ROOT;
@@ -117,7 +122,7 @@ static bool is_private(uint32_t n, uint64_t task)
 
 bool users_is_tasks(uint32_t n, uint64_t task)
 {
-    const struct memfs_node *nodes = names.fs.nodes, *content = &nodes[memfs_content(&names.fs, n)];
+    const struct memfs_node *nodes = memfs.nodes, *content = &nodes[memfs_content(&memfs, n)];
     if (!nodes[n].kind || (!nodes[n].linked && content->links))
         return false;
     return content->users.task == task || is_private(n, task);
@@ -131,9 +136,9 @@ static bool has_other_users(const struct memfs_node *content, uint64_t task)
 
 static bool is_written_by_others(uint32_t content, uint64_t task)
 {
-    if (!names.fs.nodes[content].holds || !has_other_users(&names.fs.nodes[content], task))
+    if (!memfs.nodes[content].holds || !has_other_users(&memfs.nodes[content], task))
         return false;
-    for (const struct open_file *file = names.files; file < names.files + names.file_table.end; file++)
+    for (const struct open_file *file = open_next(NULL); file; file = open_next(file))
         if (file->kind == OPEN_MEMORY && file->index == content && file->flags & OPEN_WRITE && file->opener &&
             file->opener != user_of_task(task))
             return true;
@@ -142,7 +147,7 @@ static bool is_written_by_others(uint32_t content, uint64_t task)
 
 bool users_others_write(uint32_t n, uint64_t task)
 {
-    return is_written_by_others(memfs_content(&names.fs, n), task) && !is_private(n, task);
+    return is_written_by_others(memfs_content(&memfs, n), task) && !is_private(n, task);
 }
 
 static bool is_in_use(const struct memfs_node *content)
@@ -153,7 +158,7 @@ static bool is_in_use(const struct memfs_node *content)
 /* The end of a task that is not movable is noted only in /dev/shm. */
 bool users_is_left_over(uint32_t n, uint64_t *share_out)
 {
-    const struct memfs_node *content = &names.fs.nodes[memfs_content(&names.fs, n)];
+    const struct memfs_node *content = &memfs.nodes[memfs_content(&memfs, n)];
     const struct memfs_users *u = &content->users;
     *share_out = u->changer;
     if (!may_be_replaced(u->changer) || task_of_user(u->changer))
@@ -166,7 +171,7 @@ bool users_is_left_over(uint32_t n, uint64_t *share_out)
 /* 0: it is not abandoned, or cannot go yet. */
 static uint64_t abandoned_pages(uint32_t n)
 {
-    const struct memfs_node *content = &names.fs.nodes[memfs_content(&names.fs, n)];
+    const struct memfs_node *content = &memfs.nodes[memfs_content(&memfs, n)];
     if (content->users.first || content->users.latest || content->first_child != MEMFS_NONE)
         return 0;
     if (is_in_use(content)) {
@@ -174,24 +179,24 @@ static uint64_t abandoned_pages(uint32_t n)
         return 0;
     }
     if (content->shared)
-        mapping_charge(&names.fs.nodes[content->content]);
+        mapping_charge(&memfs.nodes[content->content]);
     return (uint64_t)content->quota.pages + NAME_PAGES;
 }
 
 /* The largest go first. Returns the bytes that it has freed. */
 static uint64_t reclaim(void)
 {
-    const uint32_t top = names.shared_memory;
-    const uint64_t space = quota_unpaid_limit(&names.fs);
-    const uint64_t allowed = (space < names.pages.limit ? space : names.pages.limit) / ABANDONED_SHARE;
+    const uint32_t top = paths_shared_memory();
+    const uint64_t space = quota_unpaid_limit(&memfs);
+    const uint64_t allowed = (space < page_pool.limit ? space : page_pool.limit) / ABANDONED_SHARE;
     uint64_t total = 0, freed = 0;
     reclaim_at = DEADLINE_NEVER;
-    for (uint32_t n = top; n != MEMFS_NONE; n = memfs_next_below(&names.fs, top, n))
+    for (uint32_t n = top; n != MEMFS_NONE; n = memfs_next_below(&memfs, top, n))
         total += abandoned_pages(n);
     for (uint64_t least = total; least && total > freed + allowed; least /= 2) {
         for (uint32_t n = top, next; n != MEMFS_NONE && total > freed + allowed; n = next) {
             const uint64_t pages = abandoned_pages(n);
-            next = memfs_next_below(&names.fs, top, n);
+            next = memfs_next_below(&memfs, top, n);
             if (pages >= least && n != top && !tree_unlink(n))
                 freed += pages;
         }
@@ -227,9 +232,9 @@ static void forget_user(struct memfs_users *u, uint64_t ended, uint64_t successo
 uint64_t users_task_ended(const struct saved_end *end)
 {
     const uint64_t user = users_of_end(end);
-    const uint32_t top = end->share && !end->task ? names.shared_memory : MEMFS_ROOT;
-    for (uint32_t n = top; n != MEMFS_NONE; n = memfs_next_below(&names.fs, top, n)) {
-        struct memfs_users *u = &names.fs.nodes[memfs_content(&names.fs, n)].users;
+    const uint32_t top = end->share && !end->task ? paths_shared_memory() : MEMFS_ROOT;
+    for (uint32_t n = top; n != MEMFS_NONE; n = memfs_next_below(&memfs, top, n)) {
+        struct memfs_users *u = &memfs.nodes[memfs_content(&memfs, n)].users;
         forget_user(u, user, end->has_failed ? 0 : LASTING_USER);
         u->task_has_ended |= u->task && (!user || u->task == end->task);
     }
@@ -240,7 +245,7 @@ uint64_t users_task_ended(const struct saved_end *end)
 /* False: it stays. A directory does while it holds the files of others. */
 static bool remove_file(uint32_t n, uint64_t task)
 {
-    struct memfs_node *content = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct memfs_node *content = &memfs.nodes[memfs_content(&memfs, n)];
     if (is_private(n, task) || !has_other_users(content, task))
         return tree_unlink(n) == E_OK;
     forget_user(&content->users, user_of_task(task), LASTING_USER);
@@ -250,10 +255,11 @@ static bool remove_file(uint32_t n, uint64_t task)
 
 void users_remove_files(uint64_t task)
 {
+    ASSERT(task); /* 0 would match every file that belongs to no task */
     for (bool again = true; again;) {
         again = false;
-        for (uint32_t n = names.fs.next_new; n-- > 0;)
-            if (names.fs.nodes[n].linked && users_is_tasks(n, task))
+        for (uint32_t n = memfs.next_new; n-- > 0;)
+            if (memfs.nodes[n].linked && users_is_tasks(n, task))
                 again |= remove_file(n, task);
     }
 }

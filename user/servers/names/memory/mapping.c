@@ -5,11 +5,15 @@
  *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
  *     the file continues in a copy before it changes or is shared. A clone is such a user, and has no pages in its
  *     quota until it has a copy of its own. */
-#include "seals.h"
+#include "files/files.h"
+#include "paths/paths.h"
+#include "private.h"
 #include "spill/spill.h"
+#include "tasks/tasks.h"
 
 #include <abi/mounts.h>
 #include <abi/paging.h>
+#include <base/assert.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -56,14 +60,14 @@ static void read_memory(const struct memfs_node *node, uint64_t offset, void *to
 
 static void set_memory_pages(struct memfs_node *node, uint32_t pages)
 {
-    names.fs.memory_pages = names.fs.memory_pages - node->memory_pages + pages;
+    memfs.memory_pages = memfs.memory_pages - node->memory_pages + pages;
     node->memory_pages = pages;
 }
 
 void mapping_charge(struct memfs_node *node)
 {
     set_memory_pages(node, (uint32_t)(mapping_resident_bytes(node) / PAGE_BYTES));
-    quota_charge(&names.fs, node->content, node->memory_pages);
+    quota_charge(&memfs, node->content, node->memory_pages);
 }
 
 void mapping_recall_grants(struct memfs_node *node)
@@ -75,13 +79,14 @@ void mapping_recall_grants(struct memfs_node *node)
 
 static void close_memory(struct memfs_node *node)
 {
+    ASSERT(node->memory && memory_count > 0);
     mapping_recall_grants(node);
     os_handle_close(node->memory);
     node->memory = HANDLE_NONE;
     promoted_count -= node->promoted;
     node->shared = node->widened = node->promoted = node->given = false;
     set_memory_pages(node, 0);
-    quota_charge(&names.fs, node->content, node->page_count);
+    quota_charge(&memfs, node->content, node->page_count);
     memory_count--;
 }
 
@@ -90,7 +95,7 @@ uint64_t mapping_next_page(const struct memfs_node *node, uint64_t offset)
 {
     struct memory_info info;
     if (!node->memory)
-        return memfs_next_page(&names.fs, node->content, offset);
+        return memfs_next_page(&memfs, node->content, offset);
     return os_control(node->memory, OP_MEMORY_INFO, (uint64_t)&info, MOUNT_MEMORY_OFFSET + offset, 0, 0).value -
            MOUNT_MEMORY_OFFSET;
 }
@@ -98,7 +103,7 @@ uint64_t mapping_next_page(const struct memfs_node *node, uint64_t offset)
 /* Reads the page at `offset`. Returns its length, or 0 if it holds only zeros. */
 static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_t page[PAGE_BYTES])
 {
-    uint32_t count = memfs_read(&names.fs, node->content, offset, page, PAGE_BYTES);
+    uint32_t count = memfs_read(&memfs, node->content, offset, page, PAGE_BYTES);
     return memcmp(page, zeros, count) ? count : 0;
 }
 
@@ -119,7 +124,7 @@ static err_t copy_runs(const struct memfs_node *node, handle_t memory)
 {
     for (uint64_t at = 0; at < node->bytes && (at = mapping_next_page(node, at)) < node->bytes;) {
         uint32_t count = LARGE_PAGES * PAGE_BYTES;
-        const void *from = memfs_peek(&names.fs, node->content, at, &count);
+        const void *from = memfs_peek(&memfs, node->content, at, &count);
         if (put(memory, at, from, count) != count)
             return E_FULL;
         at += pages_of(count) * PAGE_BYTES;
@@ -131,10 +136,10 @@ static err_t copy_runs(const struct memfs_node *node, handle_t memory)
 static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
 {
     handle_t memory;
-    const uint64_t allowed_bytes = ((uint64_t)node->quota.pages + quota_left(&names.fs, node->content)) * PAGE_BYTES;
+    const uint64_t allowed_bytes = ((uint64_t)node->quota.pages + quota_left(&memfs, node->content)) * PAGE_BYTES;
     if (node->memory && bytes > allowed_bytes && mapping_resident_bytes(node) > allowed_bytes)
         return E_FULL;
-    if (os_create(names.contents_budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
+    if (os_create(memory_budget(), OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
         return E_FULL;
     err_t err = resize(memory, bytes);
     if (!err)
@@ -145,9 +150,10 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     }
     if (node->memory)
         close_memory(node);
-    memfs_free_pages(&names.fs, node->content);
+    memfs_free_pages(&memfs, node->content);
     node->memory = memory;
     memory_count++;
+    ASSERT(memory_count <= names.memories_max);
     mapping_charge(node);
     return E_OK;
 }
@@ -159,9 +165,9 @@ static void move_to_pool(struct memfs_node *node)
     set_memory_pages(node, 0); /* or the file would count twice */
     for (uint64_t at = 0; (at = mapping_next_page(node, at)) < node->bytes; at += PAGE_BYTES) {
         const uint32_t count = /* written zeros stay, as in copy_runs */
-            node->promoted ? memfs_read(&names.fs, node->content, at, page, PAGE_BYTES) : read_page(node, at, page);
-        if (memfs_write_pages(&names.fs, node->content, at, page, count) != count) {
-            memfs_free_pages(&names.fs, node->content);
+            node->promoted ? memfs_read(&memfs, node->content, at, page, PAGE_BYTES) : read_page(node, at, page);
+        if (memfs_write_pages(&memfs, node->content, at, page, count) != count) {
+            memfs_free_pages(&memfs, node->content);
             set_memory_pages(node, memory_pages);
             return;
         }
@@ -173,8 +179,8 @@ static void move_to_pool(struct memfs_node *node)
 static bool evict(bool promoted)
 {
     static uint32_t next;
-    for (uint32_t i = 0; memory_count == names.memories_max && i < names.fs.next_new; i++) {
-        struct memfs_node *node = &names.fs.nodes[next++ % names.fs.next_new];
+    for (uint32_t i = 0; memory_count == names.memories_max && i < memfs.next_new; i++) {
+        struct memfs_node *node = &memfs.nodes[next++ % memfs.next_new];
         if (node->memory && node->promoted == promoted && !mapping_is_in_use(node))
             move_to_pool(node);
     }
@@ -189,7 +195,7 @@ static bool make_room(void)
 void mapping_note_growth(struct memfs_node *node, uint32_t pages_before)
 {
     if (node->page_count < LARGE_PAGES || pages_before >= LARGE_PAGES || promoted_count >= names.memories_max / 2 ||
-        memory_gap_pages() > names.fs.reserve / 2 || !evict(false))
+        memory_gap_pages() > memfs.reserve / 2 || !evict(false))
         return;
     node->promoted = true;
     if (move_to_new_memory(node, node->bytes) != E_OK)
@@ -197,19 +203,32 @@ void mapping_note_growth(struct memfs_node *node, uint32_t pages_before)
     promoted_count += node->promoted;
 }
 
-bool mapping_demote(struct memfs_node *node)
+/* After a short write: moves the file back to the pool if it can grow only there. */
+static bool demote(struct memfs_node *node)
 {
-    const uint32_t margin = names.fs.reserve / 2; /* for its tables */
-    if (!node->memory || !memfs_pages_left(&names.fs, node->content) || mapping_is_in_use(node) ||
+    const uint32_t margin = memfs.reserve / 2; /* for its tables */
+    if (!node->memory || !memfs_pages_left(&memfs, node->content) || mapping_is_in_use(node) ||
         memory_gap_pages() < mapping_resident_bytes(node) / PAGE_BYTES + margin)
         return false;
     move_to_pool(node);
     return !node->memory;
 }
 
+err_t file_write_in_memory(const struct request *r, struct memfs_node *node, uint64_t offset, const void *from,
+                           uint32_t count, uint32_t *written_out)
+{
+    const uint32_t pages_before = node->page_count;
+    tasks_before_write(r, node->content, count);
+    err_t err = memfs_write(&memfs, node->content, offset, from, count, os_clock(CLOCK_ID_REALTIME_NS), written_out);
+    mapping_note_growth(node, pages_before);
+    if (err != E_TOO_BIG && *written_out < count && demote(node))
+        err = memfs_write(&memfs, node->content, offset, from, count, os_clock(CLOCK_ID_REALTIME_NS), written_out);
+    return err;
+}
+
 void mapping_try_pool(struct memfs_node *node)
 {
-    if (!mapping_is_in_use(node) && pages_left(&names.pages) > (uint64_t)memfs_withheld(&names.fs) + node->memory_pages)
+    if (!mapping_is_in_use(node) && pages_left(&page_pool) > (uint64_t)memfs_withheld(&memfs) + node->memory_pages)
         move_to_pool(node);
 }
 
@@ -222,7 +241,7 @@ static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
 /* How much of a write there are pages for. */
 static uint32_t allowed_count(const struct memfs_node *node, uint64_t offset, uint32_t count)
 {
-    uint32_t left = memfs_pages_left(&names.fs, node->content);
+    uint32_t left = memfs_pages_left(&memfs, node->content);
     if (left > pages_of(count))
         return count;
     for (uint64_t at = offset - offset % PAGE_BYTES; at < offset + count; at += PAGE_BYTES)
@@ -253,6 +272,7 @@ static uint64_t memory_bytes(const struct memfs_node *node, uint64_t bytes)
 
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
+    ASSERT(node->memory && !node->page_count);
     if (!count || leave_private_users(node, node->bytes) || !(count = allowed_count(node, offset, count)))
         return 0;
     const uint64_t pages = pages_of(memory_bytes(node, node->bytes));
@@ -370,22 +390,22 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     const struct open_file *file = open_of_badge(r->badge);
     if (!file || r->remote)
         return file ? E_NODE_BOUND : E_BAD_HANDLE;
-    if (file->kind != OPEN_PART && (file->kind != OPEN_MEMORY || names.fs.nodes[file->index].kind != FILE_REGULAR))
+    if (file->kind != OPEN_PART && (file->kind != OPEN_MEMORY || memfs.nodes[file->index].kind != FILE_REGULAR))
         return E_NOT_SUPPORTED;
     if (!(file->flags & OPEN_READ))
         return E_ACCESS;
     out->memory_give = true;
     if (file->kind == OPEN_PART) {
-        out->offset = names.bundle.parts[file->index].offset;
-        out->bytes = names.bundle.parts[file->index].bytes;
+        out->offset = name_space.bundle->parts[file->index].offset;
+        out->bytes = name_space.bundle->parts[file->index].bytes;
         return os_handle_dup(os_startup_handle(STARTUP_BUNDLE), MAPPER_RIGHTS, &out->memory);
     }
-    struct memfs_node *node = &names.fs.nodes[file->index];
+    struct memfs_node *node = &memfs.nodes[file->index];
     bool shared = in->flags & FILE_MAP_SHARED;
     bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE && !seals_forbid_stores(node);
-    handle_t window = HANDLE_NONE;
-    err_t err = node->area ? spill_before_mapping(r, node, in, &window) : E_OK;
-    if (!err && !window)
+    handle_t page_cache = HANDLE_NONE;
+    err_t err = node->area ? spill_before_mapping(r, node, in, &page_cache) : E_OK;
+    if (!err && !page_cache)
         err = memory_of_node(node, shared);
     if (node->area && node->memory && err != E_AGAIN)
         mapped_note(node);
@@ -394,5 +414,5 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     const uint32_t rights = MAPPER_RIGHTS | (stores ? RIGHT_WRITE : 0);
     if (err)
         return park_if_waiting(r, err);
-    return os_handle_dup(window ? window : node->memory, rights, &out->memory);
+    return os_handle_dup(page_cache ? page_cache : node->memory, rights, &out->memory);
 }

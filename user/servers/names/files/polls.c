@@ -1,13 +1,11 @@
 /* Readiness of pipes and counters. All other files are always ready. */
-#include "names.h"
-
-#include <abi/socket.h>
+#include "counters/counters.h"
+#include "pipes/pipes.h"
+#include "private.h"
 
 static struct watch_source *source_of(struct open_file *file)
 {
-    return file->kind == OPEN_PIPE      ? &names.pipes[file->index].watchers
-           : file->kind == OPEN_COUNTER ? &file->counter.watchers
-                                        : NULL;
+    return file->kind == OPEN_PIPE ? pipes_watchers(file) : file->kind == OPEN_COUNTER ? counters_watchers(file) : NULL;
 }
 
 static uint32_t ready_for_watch(uint64_t badge)
@@ -15,12 +13,7 @@ static uint32_t ready_for_watch(uint64_t badge)
     const struct open_file *file = open_of_badge(badge);
     if (file->kind == OPEN_COUNTER)
         return counters_ready(file);
-    uint32_t ready = pipes_ready(file, POLL_READABLE | POLL_WRITABLE);
-    if (!(ready & POLL_HANGUP))
-        return ready;
-    if (!(file->flags & OPEN_READ)) /* without a reader, a write fails */
-        return (ready & ~(uint32_t)POLL_HANGUP) | SOCKET_POLL_ERROR;
-    return pipe_filled(&names.pipes[file->index].pipe) ? ready : POLL_HANGUP;
+    return pipes_ready_for_watch(file);
 }
 
 static uint32_t directions_of(uint64_t badge)

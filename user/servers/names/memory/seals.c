@@ -1,15 +1,14 @@
 /* The requests of sealing.msg. */
-#include "seals.h"
-
-#include "spill/spill.h"
+#include "files/files.h"
+#include "memory.h"
 
 /* `needs` are enum open_flags. */
 static err_t node_for(const struct request *r, uint32_t needs, struct memfs_node **node_out)
 {
     const struct open_file *file = open_of_badge(r->badge);
-    if (!file || file->kind != OPEN_MEMORY || names.fs.nodes[file->index].kind != FILE_REGULAR)
+    if (!file || file->kind != OPEN_MEMORY || memfs.nodes[file->index].kind != FILE_REGULAR)
         return E_INVALID;
-    *node_out = &names.fs.nodes[file->index];
+    *node_out = &memfs.nodes[file->index];
     return (file->flags & needs) == needs ? E_OK : E_NOT_PERMITTED;
 }
 
@@ -40,7 +39,7 @@ static err_t serve_add(struct request *r, const struct sealing_add_in *in, struc
         return E_INVALID;
     if (seals_of(node) & SEAL_SEALS)
         return E_NOT_PERMITTED;
-    if ((in->seals & ~seals_of(node) & SEAL_WRITE) && (node->window || (node->shared && mapping_is_in_use(node))))
+    if ((in->seals & ~seals_of(node) & SEAL_WRITE) && (node->page_cache || (node->shared && mapping_is_in_use(node))))
         return E_BUSY;
     node->seals |= (uint8_t)in->seals;
     return E_OK;

@@ -1,8 +1,11 @@
-/* Counters: what eventfd and timerfd are. They live here so that fork and exec share them. No call on one ever waits:
- * the C library polls after E_AGAIN. A timer is on the armed list only while its count is zero, and later expirations
- * are added when it is read, so a short interval costs nothing. */
-#include "events/memory_events.h"
+/* The requests on counters, and the list of armed timers. counters.h has the rules. */
+#include "counters.h"
 
+#include "events/events.h"
+#include "files/files.h"
+
+#include <abi/saved.h>
+#include <base/assert.h>
 #include <os/capture.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -10,7 +13,6 @@
 #define COUNT_MAX (UINT64_MAX - 1)
 
 static struct open_file *armed;
-static uint64_t alarm_ns = DEADLINE_NEVER;
 
 static uint64_t add_up_to_never(uint64_t a, uint64_t b)
 {
@@ -21,18 +23,11 @@ static void disarm(struct counter *c)
 {
     if (!c->link)
         return;
+    ASSERT(&(*c->link)->counter == c);
     *c->link = c->next;
     if (c->next)
         c->next->counter.link = c->link;
     c->link = NULL;
-}
-
-void counters_alarm_by(uint64_t deadline_ns)
-{
-    if (deadline_ns >= alarm_ns)
-        return;
-    alarm_ns = deadline_ns;
-    os_control(names.notification, OP_NOTIFICATION_TIMER, alarm_ns, BIT_TIMERS, 0, 0);
 }
 
 /* Adds the expirations up to now. */
@@ -56,7 +51,7 @@ static void changed(struct open_file *file, uint32_t fresh)
         if (armed)
             armed->counter.link = &c->next;
         armed = file;
-        counters_alarm_by(c->deadline_ns);
+        names_alarm_by(c->deadline_ns);
     }
     watch_changed(&c->watchers, fresh);
 }
@@ -73,8 +68,7 @@ void counters_alarm(void)
         else if (c->deadline_ns < earliest)
             earliest = c->deadline_ns;
     }
-    alarm_ns = DEADLINE_NEVER;
-    counters_alarm_by(earliest);
+    names_alarm_by(earliest);
 }
 
 err_t counters_make(struct request *r, const struct names_counter_in *in, struct names_counter_out *out)
@@ -88,6 +82,19 @@ err_t counters_make(struct request *r, const struct names_counter_in *in, struct
     file->counter = (struct counter){.type = in->type, .count = in->count, .deadline_ns = DEADLINE_NEVER};
     out->file_give = true;
     return E_OK;
+}
+
+err_t counters_open_queue(handle_t *handle_out, struct open_file **file_out)
+{
+    const err_t err = open_make(OPEN_COUNTER, 0, OPEN_READ, handle_out, file_out);
+    if (!err)
+        (*file_out)->counter = (struct counter){.type = COUNTER_INOTIFY, .deadline_ns = DEADLINE_NEVER};
+    return err;
+}
+
+bool counters_is_queue(const struct open_file *file)
+{
+    return file && file->kind == OPEN_COUNTER && file->counter.type == COUNTER_INOTIFY;
 }
 
 static bool is_timer(const struct counter *c)
@@ -164,13 +171,33 @@ uint32_t counters_ready(const struct open_file *file)
 {
     const struct counter *c = &file->counter;
     if (c->type == COUNTER_INOTIFY)
-        return vfs_queue_bytes(queue_of(file)) ? POLL_READABLE : 0;
+        return queues_have_events(file) ? POLL_READABLE : 0;
     return (c->count ? POLL_READABLE : 0u) | (!is_timer(c) && c->count < COUNT_MAX ? POLL_WRITABLE : 0u);
+}
+
+struct watch_source *counters_watchers(struct open_file *file)
+{
+    return &file->counter.watchers;
 }
 
 void counters_closed(struct open_file *file)
 {
-    if (queue_of(file))
-        vfs_queue_close(events, queue_of(file));
+    if (counters_is_queue(file))
+        queues_closed(file);
     disarm(&file->counter);
+}
+
+void counters_describe(const struct open_file *file, struct saved_file *saved)
+{
+    ASSERT(file->kind == OPEN_COUNTER);
+    saved->counter_type = file->counter.type;
+    saved->count = counters_is_queue(file) ? queues_last_watch(file) : file->counter.count;
+    saved->deadline_ns = file->counter.deadline_ns;
+    saved->interval_ns = file->counter.interval_ns;
+}
+
+void counters_load(struct open_file *file, const struct saved_file *saved)
+{
+    ASSERT(file->kind == OPEN_COUNTER && !counters_is_queue(file));
+    file->counter.count = saved->count;
 }

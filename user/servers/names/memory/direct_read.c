@@ -1,6 +1,8 @@
 /* Reads of a file that has a Memory. The server decides which bytes a read gets, and the reader copies them in its own
  * time. Before bytes below the file's end change, or the file leaves its Memory, mapping.c recalls the grants. */
-#include "events/memory_events.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "memory.h"
 
 #include <abi/mounts.h>
 #include <os/syscall.h>
@@ -10,7 +12,7 @@ static err_t serve_begin(struct request *r, const struct direct_read_begin_in *i
     struct open_file *file = open_of_badge(r->badge);
     if (!file || file->kind != OPEN_MEMORY || !(file->flags & OPEN_READ) || r->remote)
         return E_NOT_SUPPORTED;
-    struct memfs_node *node = &names.fs.nodes[file->index];
+    struct memfs_node *node = &memfs.nodes[file->index];
     if (!node->memory || node->blocks)
         return E_NOT_SUPPORTED;
     const bool own = in->offset == FILE_OFFSET_OWN;

@@ -1,10 +1,13 @@
-/* Orders for the server of /data, which owns the disks and calls to fetch them.
+/* The queue of disk operations. The server of /data owns the disks. It calls to fetch each operation, as a struct
+ * scratch_order, and calls again with the result.
  *
  * 1. Dirty blocks are written, oldest first, while there are more than half as many as permitted.
  * 2. When each has been rejected in turn, writing stops until the space is measured again.
- * 3. A new server gets the orders that its predecessor has not finished. */
+ * 3. A new server gets the operations that its predecessor has not finished. */
 #include "blocks.h"
 
+#include <base/assert.h>
+#include <base/compare.h>
 #include <os/service.h>
 
 #define CALLERS_MAX 128u
@@ -31,7 +34,7 @@ static struct {
 
 static void push(struct block_queue *q, struct block *b)
 {
-    OS_ASSERT(!b->is_in_flight && q->count < blocks.used);
+    ASSERT(!b->is_in_flight && q->count < blocks.used);
     b->next_queued = 0;
     *(q->count++ ? &blocks.at[q->last].next_queued : &q->first) = block_number(b);
     q->last = block_number(b);
@@ -40,7 +43,7 @@ static void push(struct block_queue *q, struct block *b)
 static struct block *pop(struct block_queue *q)
 {
     struct block *b = &blocks.at[q->first];
-    OS_ASSERT(q->count && q->first);
+    ASSERT(q->count && q->first);
     q->first = b->next_queued;
     q->count--;
     return b;
@@ -48,12 +51,12 @@ static struct block *pop(struct block_queue *q)
 
 static void make_clean(struct block *b)
 {
-    OS_ASSERT(blocks.dirty >= b->is_dirty);
+    ASSERT(blocks.dirty >= b->is_dirty);
     blocks.dirty -= b->is_dirty;
     b->is_dirty = b->is_loading = false;
 }
 
-void orders_add(struct block *b)
+void disk_queue_add(struct block *b)
 {
     b->is_in_flight = false;
     if (b->is_dropped) {
@@ -77,7 +80,7 @@ static bool is_rejecting(void)
 
 static err_t send(struct scratch_order order, uint64_t bytes)
 {
-    OS_ASSERT(caller_count && bytes <= sizeof data);
+    ASSERT(caller_count && bytes <= sizeof data);
     const handle_t caller = callers[--caller_count];
     const struct scratch_next_out out = {.order = (const void *)&order, .order_length = sizeof order};
     const err_t err = lent_write(caller, 0, data, bytes), lost = scratch_next_reply(caller, err, &out);
@@ -86,7 +89,7 @@ static err_t send(struct scratch_order order, uint64_t bytes)
 
 static void send_block(struct block *b)
 {
-    OS_ASSERT(b->is_dirty != b->is_loading && !b->is_dropped && !(b->is_dirty && b->next_sharer));
+    ASSERT(b->is_dirty != b->is_loading && !b->is_dropped && !(b->is_dirty && b->next_sharer));
     struct scratch_order order = {b->is_dirty ? SCRATCH_WRITE : SCRATCH_READ, block_number(b), b->place};
     if (b->is_dirty) {
         block_copy_out(b, data);
@@ -94,7 +97,7 @@ static void send_block(struct block *b)
     }
     b->is_in_flight = true;
     if (send(order, b->is_dirty ? order.place.bytes : 0) != E_OK)
-        orders_add(b);
+        disk_queue_add(b);
 }
 
 static void send_releases(void)
@@ -103,7 +106,7 @@ static void send_releases(void)
     uint32_t count = 0;
     while (releases.count && count < sizeof data / sizeof *places) {
         struct block *b = pop(&releases);
-        OS_ASSERT(b->is_dropped && !b->next_sharer);
+        ASSERT(b->is_dropped && !b->next_sharer);
         places[count++] = b->place;
         block_free(b);
     }
@@ -113,10 +116,10 @@ static void send_releases(void)
 static void skip_dropped(struct block_queue *q)
 {
     while (q->count && blocks.at[q->first].is_dropped)
-        orders_add(pop(q));
+        disk_queue_add(pop(q));
 }
 
-void orders_send(void)
+void disk_queue_send(void)
 {
     while (caller_count) {
         skip_dropped(&reads);
@@ -144,24 +147,24 @@ static err_t measure_if_stale(void)
     if (os_deadline_ms(0) < disks.believed_until)
         return E_OK;
     disks.wants_measure = true;
-    orders_send();
+    disk_queue_send();
     return E_AGAIN;
 }
 
-err_t orders_free_blocks(uint64_t *count_out)
+err_t disks_free_blocks(uint64_t *count_out)
 {
-    *count_out = least(excess(disks.free_slots, blocks.unplaced), blocks.limit - blocks.used);
+    *count_out = smaller(excess(disks.free_slots, blocks.unplaced), blocks.limit - blocks.used);
     return server && !disks.are_absent ? measure_if_stale() : E_OK;
 }
 
-err_t orders_find_disks(void)
+err_t disks_find(void)
 {
     if (!server)
         return E_AGAIN;
     return disks.are_absent ? E_NO_DEVICE : E_OK;
 }
 
-err_t orders_admit_dirty(void)
+err_t disk_queue_admit_dirty(void)
 {
     if (blocks.dirty < blocks.dirty_max)
         return E_OK;
@@ -177,12 +180,12 @@ static void change_server(uint64_t successor)
         os_handle_close(callers[--caller_count]);
     for (uint32_t n = 1; n < blocks.end; n++)
         if (blocks.at[n].is_in_flight)
-            orders_add(&blocks.at[n]);
+            disk_queue_add(&blocks.at[n]);
     disks.is_measuring = disks.are_absent = false;
     disks.believed_until = 0;
 }
 
-err_t orders_next(struct request *r, const struct scratch_next_in *in, struct scratch_next_out *out)
+err_t disk_queue_next(struct request *r, const struct scratch_next_in *in, struct scratch_next_out *out)
 {
     const uint32_t dirty = blocks.dirty;
     if (in->server != server)
@@ -190,7 +193,7 @@ err_t orders_next(struct request *r, const struct scratch_next_in *in, struct sc
     if (caller_count == CALLERS_MAX)
         return E_FULL;
     callers[caller_count++] = request_keep(r);
-    orders_send();
+    disk_queue_send();
     if (blocks.dirty != dirty || !reads.count)
         parked_retry();
     return REPLY_LATER;
@@ -215,22 +218,22 @@ static void finish_write(struct block *b, err_t err, struct scratch_place place,
     }
     if (!err && !b->is_dropped && block_written(b, lent))
         make_clean(b);
-    orders_add(b);
+    disk_queue_add(b);
     parked_retry();
 }
 
 /* Only the requests that wait now get the error. A later one tries the disk again. */
 static void finish_read(struct block *b, err_t err, handle_t lent)
 {
-    OS_ASSERT(b->is_loading && b->place.bytes <= sizeof data);
+    ASSERT(b->is_loading && b->place.bytes <= sizeof data);
     b->has_failed = !b->is_dropped && (err || lent_read(lent, 0, data, b->place.bytes) || block_loaded(b, data));
     make_clean(b);
-    orders_add(b);
+    disk_queue_add(b);
     parked_retry();
     b->has_failed = false;
 }
 
-err_t orders_done(struct request *r, const struct scratch_done_in *in, struct scratch_done_out *out)
+err_t disk_queue_done(struct request *r, const struct scratch_done_in *in, struct scratch_done_out *out)
 {
     struct scratch_order order;
     if (in->order_length != sizeof order)
@@ -260,9 +263,9 @@ err_t orders_done(struct request *r, const struct scratch_done_in *in, struct sc
     return E_OK;
 }
 
-err_t orders_held(struct request *r, const struct scratch_held_in *in, struct scratch_held_out *out)
+err_t disk_queue_held(struct request *r, const struct scratch_held_in *in, struct scratch_held_out *out)
 {
-    const uint64_t end = least((uint64_t)in->position + HELD_STEP, blocks.end);
+    const uint64_t end = smaller((uint64_t)in->position + HELD_STEP, blocks.end);
     uint32_t n = in->position ? in->position : 1;
     for (; n < end && out->slots_length < SCRATCH_HELD_SLOTS_MAX; n++) {
         if (blocks.at[n].place.store != in->store)

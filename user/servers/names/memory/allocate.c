@@ -1,25 +1,23 @@
 /* file.allocate. Each function takes one step, and sets *next to the offset at which the caller continues. */
-#include "events/memory_events.h"
-#include "seals.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "private.h"
 #include "spill/spill.h"
+#include "tasks/tasks.h"
 
+#include <base/compare.h>
 #include <os/syscall.h>
 #include <vfs/allocate.h>
 
 static const uint8_t zeros[PAGE_BYTES];
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static err_t check_space(const struct request *r, uint32_t n, const struct vfs_allocation *a)
 {
     const struct file_attributes file = attributes_of_node(n);
     const uint64_t need = vfs_allocation_need(a, &file);
     tasks_before_write(r, n, need);
-    struct names_space_out space = {.free_bytes = (uint64_t)memfs_pages_left(&names.fs, n) * PAGE_BYTES};
-    const err_t err = names.fs.nodes[n].area ? spill_space(&names.fs.nodes[n], &space) : E_OK;
+    struct names_space_out space = {.free_bytes = (uint64_t)memfs_pages_left(&memfs, n) * PAGE_BYTES};
+    const err_t err = memfs.nodes[n].area ? spill_space(&memfs.nodes[n], &space) : E_OK;
     return !err && need / PAGE_BYTES > space.free_bytes / PAGE_BYTES ? E_FULL : err;
 }
 
@@ -28,8 +26,8 @@ static err_t fill_pool(struct memfs_node *node, uint64_t first, uint64_t end)
     const uint32_t pages_before = node->page_count;
     for (uint64_t at = first; at < end; at += PAGE_BYTES) {
         uint8_t byte = 0;
-        memfs_read(&names.fs, node->content, at, &byte, 1);
-        if (!memfs_write_pages(&names.fs, node->content, at, &byte, 1))
+        memfs_read(&memfs, node->content, at, &byte, 1);
+        if (!memfs_write_pages(&memfs, node->content, at, &byte, 1))
             return E_FULL;
     }
     mapping_note_growth(node, pages_before);
@@ -44,11 +42,11 @@ static err_t fill(const struct request *r, struct memfs_node *node, uint64_t off
     if (err != E_NOT_FOUND)
         return err;
     end = *next;
-    err = end > old_bytes ? memfs_truncate(&names.fs, node->content, end, node->modified_ns) : E_OK;
+    err = end > old_bytes ? memfs_truncate(&memfs, node->content, end, node->modified_ns) : E_OK;
     if (!err)
         err = node->memory ? mapping_fill(node, first, (uint32_t)(end - first)) : fill_pool(node, first, end);
     if (err && node->bytes > old_bytes)
-        memfs_truncate(&names.fs, node->content, old_bytes, node->modified_ns);
+        memfs_truncate(&memfs, node->content, old_bytes, node->modified_ns);
     return err;
 }
 
@@ -64,8 +62,8 @@ static err_t punch(struct memfs_node *node, uint64_t offset, uint64_t end, uint6
         const uint64_t from = page > offset ? page : offset;
         *next = offset = smaller(page + PAGE_BYTES, end);
         if (!node->memory && from == page && offset >= smaller(page + PAGE_BYTES, node->bytes))
-            memfs_free_page(&names.fs, node->content, page);
-        else if (memfs_write(&names.fs, node->content, from, zeros, (uint32_t)(offset - from), node->modified_ns,
+            memfs_free_page(&memfs, node->content, page);
+        else if (memfs_write(&memfs, node->content, from, zeros, (uint32_t)(offset - from), node->modified_ns,
                              &written))
             return E_FULL;
     }
@@ -85,7 +83,7 @@ err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struc
     const struct vfs_allocation a = {in->action, in->offset, in->offset + in->bytes};
     if (!file || file->kind != OPEN_MEMORY || !(file->flags & OPEN_WRITE))
         return E_ACCESS;
-    struct memfs_node *node = &names.fs.nodes[file->index];
+    struct memfs_node *node = &memfs.nodes[file->index];
     const uint64_t end = vfs_allocation_end(&a, node->bytes);
     uint64_t next = a.end;
     err_t err = vfs_check_allocation(&a, MEMFS_FILE_MAX);

@@ -1,5 +1,9 @@
 /* Extended attributes. A file's set is the contents of a node without a name, for which the file's payer pays. */
-#include "events/memory_events.h"
+#include "events/events.h"
+#include "files/files.h"
+#include "memory.h"
+#include "paths/paths.h"
+#include "tasks/tasks.h"
 
 #include <os/syscall.h>
 #include <vfs/xattr.h>
@@ -10,16 +14,16 @@ static err_t store(const struct request *r, struct memfs_node *node, const void 
 {
     const uint64_t now_ns = os_clock(CLOCK_ID_REALTIME_NS);
     uint32_t written;
-    err_t err = node->xattrs ? E_OK : memfs_create_unnamed(&names.fs, node->content, 0, now_ns, &node->xattrs);
+    err_t err = node->xattrs ? E_OK : memfs_create_unnamed(&memfs, node->content, 0, now_ns, &node->xattrs);
     if (err)
         return err;
     tasks_before_write(r, node->xattrs, bytes);
-    if (!(err = memfs_write(&names.fs, node->xattrs, 0, set, bytes, now_ns, &written))) {
-        memfs_truncate(&names.fs, node->xattrs, bytes, now_ns);
+    if (!(err = memfs_write(&memfs, node->xattrs, 0, set, bytes, now_ns, &written))) {
+        memfs_truncate(&memfs, node->xattrs, bytes, now_ns);
         node->changed_ns = now_ns;
     }
-    if (!names.fs.nodes[node->xattrs].bytes) {
-        memfs_release(&names.fs, node->xattrs);
+    if (!memfs.nodes[node->xattrs].bytes) {
+        memfs_release(&memfs, node->xattrs);
         node->xattrs = 0;
     }
     return err;
@@ -29,9 +33,9 @@ static err_t apply(const struct request *r, const struct vfs_node *file, struct 
 {
     if (!node_is_in_memory(file->id))
         return vfs_xattr(call, file, NULL, 0);
-    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, (uint32_t)file->id)];
+    struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, (uint32_t)file->id)];
     uint32_t bytes = node->xattrs ? XATTR_SET_MAX : 0;
-    const void *set = bytes ? memfs_peek(&names.fs, node->xattrs, 0, &bytes) : NULL;
+    const void *set = bytes ? memfs_peek(&memfs, node->xattrs, 0, &bytes) : NULL;
     const err_t err = vfs_xattr(call, file, set, bytes);
     return err || !vfs_xattr_changes(call->action) ? err : store(r, node, call->result, call->result_bytes);
 }
@@ -43,14 +47,14 @@ err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struc
         return E_BAD_HANDLE;
     struct file_attributes a = attributes_of_file(file);
     if (file->kind == OPEN_MEMORY)
-        a.mode = memfs_checked_mode(&names.fs.nodes[file->index]);
+        a.mode = memfs_checked_mode(&memfs.nodes[file->index]);
     const struct vfs_node node = {
         file->kind == OPEN_MEMORY ? file->index : NODE_BUNDLE, a.kind, a.mode, a.user, a.group,
         a.device == FILE_DEVICE_BUNDLE ? VFS_READ_ONLY : 0};
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, file->user, names_bulk);
     const err_t err = apply(r, &node, &call);
-    if (!err && vfs_xattr_changes(in->action) && file->name && events_are_wanted())
-        events_report_use(file->index, file->name, IN_ATTRIB);
+    if (!err && vfs_xattr_changes(in->action))
+        events_of_xattrs(file);
     *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
     return err;
 }
