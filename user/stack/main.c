@@ -64,7 +64,6 @@ static void find_members(const char *word)
 
 static void write_threads(void)
 {
-    static struct stack_frame frames[FRAMES_MAX];
     char scope[STACK_SCOPE_BYTES];
     const uint32_t rank = rank_of(sample.variables, sample.task, scope);
     for (size_t i = 0; i < sample.thread_count; i++) {
@@ -72,8 +71,8 @@ static void write_threads(void)
                           .scope = scope,
                           .program = sample.process.name,
                           .is_main = i == 0,
-                          .frames = frames,
-                          .count = sample_unwind(&sample.threads[i], frames)};
+                          .frames = sample.threads[i].frames,
+                          .count = sample.threads[i].frame_count};
         if (!shows_all)
             stack_trim(&s);
         stack_write(stdout, &s);

@@ -1,7 +1,12 @@
-/* Copies what changes quickly while the process is paused: registers, the inner end of each stack, and mappings. */
+/* Reads the stacks of one process. Every frame comes from memory as it was during one pause.
+ *
+ * 1. The first pause copies the registers, the inner end of each stack, and the mappings. Unwinding reads files, which
+ * is slow, so it follows the pause.
+ * 2. If a thread's frames reach beyond its copy, a second pause reads that thread again and unwinds it at once. */
 #include <abi/monitor.h>
 #include <idl/sampling.h>
 #include <os/memory.h>
+#include <os/syscall.h>
 #include <shoal/volumes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +22,7 @@
 
 struct sample sample;
 
-static const struct copied_thread *unwound;
+static struct copied_thread *unwound;
 
 static handle_t server(void)
 {
@@ -68,9 +73,10 @@ static err_t copy_strings(void)
     return E_OK;
 }
 
-static err_t copy_thread(const struct thread_registers *registers, uint32_t id, uint64_t bytes)
+static err_t copy_thread(const struct captured_thread *from, uint32_t id, uint64_t bytes)
 {
-    struct copied_thread t = {*registers, id, registers->rsp - RED_ZONE_BYTES, .stack = malloc(bytes)};
+    struct copied_thread t = {from->registers, from->serial, id, from->registers.rsp - RED_ZONE_BYTES,
+                              .stack = malloc(bytes)};
     if (!t.stack)
         return E_NO_MEMORY;
     t.bytes = peek_some(t.start, t.stack, bytes);
@@ -90,7 +96,7 @@ static err_t copy_threads(void)
     sample.is_linux |= count && threads->registers.rip >= RUNTIME_START && threads->registers.rip < RUNTIME_END;
     for (size_t i = 0; i < count && !err; i++)
         if (thread_is_programs(&threads[i], sample.is_linux))
-            err = copy_thread(&threads[i].registers, thread_id(threads, i, sample.process.pid),
+            err = copy_thread(&threads[i], thread_id(threads, i, sample.process.pid),
                               MIN(STACK_BYTES, ALL_STACKS_BYTES / count));
     free(threads);
     if (err || sample.thread_count)
@@ -98,49 +104,109 @@ static err_t copy_threads(void)
     return count ? E_AGAIN : E_NOT_FOUND;
 }
 
-/* Frames beyond the copy belong to outer functions, which seldom return. They are read from the running process. */
 static bool read_word(uint64_t address, uint64_t *word_out)
 {
     const uint64_t offset = address - unwound->start;
-    if (offset >= unwound->bytes || unwound->bytes - offset < sizeof *word_out)
-        return peek(address, word_out, sizeof *word_out);
-    memcpy(word_out, unwound->stack + offset, sizeof *word_out);
-    return true;
+    if (offset < unwound->bytes && unwound->bytes - offset >= sizeof *word_out) {
+        memcpy(word_out, unwound->stack + offset, sizeof *word_out);
+        return true;
+    }
+    const bool is_read = peek(address, word_out, sizeof *word_out);
+    unwound->exceeds_copy |= is_read;
+    return is_read;
+}
+
+static void find_frames(struct copied_thread *t)
+{
+    static struct stack_frame frames[FRAMES_MAX];
+    unwound = t;
+    t->frame_count = unwind(&t->registers, frames);
+    t->frames = reallocarray(t->frames, t->frame_count + 1, sizeof *frames);
+    require(t->frames ? E_OK : E_NO_MEMORY);
+    memcpy(t->frames, frames, t->frame_count * sizeof *frames);
+}
+
+static err_t pause_process(handle_t *root_out)
+{
+    err_t err;
+    while ((err = sampling_pause(server(), DEADLINE_NEVER, sample.process.pid, root_out)) == E_AGAIN)
+        usleep(TURN_POLL_US); /* another `job stack` is reading it */
+    return err;
+}
+
+/* Returns the error of the work during the pause, if there is one. */
+static err_t resume_process(err_t of_work)
+{
+    const err_t err = sampling_resume(server(), DEADLINE_NEVER, sample.process.pid);
+    if (of_work || err != E_TIMED_OUT)
+        return of_work ? of_work : err;
+    complain("it continued before its stacks were read, so they may be wrong");
+    return E_OK;
+}
+
+/* A thread that has ended since the first pause gets no frames. */
+static void read_again(struct copied_thread *t, const struct captured_thread *threads, size_t count)
+{
+    t->frame_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (threads[i].serial != t->serial)
+            continue;
+        t->registers = threads[i].registers;
+        t->bytes = 0;
+        find_frames(t);
+    }
+}
+
+static err_t read_large_stacks(void)
+{
+    struct captured_thread *threads;
+    size_t count;
+    handle_t root = HANDLE_NONE;
+    err_t err = pause_process(&root);
+    if (err)
+        return err;
+    if (root)
+        os_handle_close(root);
+    err = threads_read(sample.is_linux, &threads, &count);
+    for (size_t i = 0; i < sample.thread_count && !err; i++)
+        if (sample.threads[i].exceeds_copy)
+            read_again(&sample.threads[i], threads, count);
+    free(threads);
+    return resume_process(err);
 }
 
 err_t sample_take(void)
 {
-    static struct address_space space = {
-        .hidden_start = RUNTIME_START, .hidden_end = RUNTIME_END, .read = read_word, .open = object_open};
+    static struct address_space space = {.hidden_start = RUNTIME_START,
+                                         .hidden_end = RUNTIME_END,
+                                         .read = read_word,
+                                         .open = object_open,
+                                         .read_code = peek};
     handle_t root = HANDLE_NONE;
-    err_t err;
-    while ((err = sampling_pause(server(), DEADLINE_NEVER, sample.process.pid, &root)) == E_AGAIN)
-        usleep(TURN_POLL_US); /* another `job stack` is reading it */
+    bool has_large_stacks = false;
+    err_t err = pause_process(&root);
     if (err)
         return err;
     if (!(err = copy_strings()) && !(err = copy_threads()))
         objects_list(&space);
-    const err_t resumed = sampling_resume(server(), DEADLINE_NEVER, sample.process.pid);
+    err = resume_process(err);
     shoal_root_join(root);
     if (err)
         return err;
     unwinder_enter(&space);
-    if (resumed != E_TIMED_OUT)
-        return resumed;
-    complain("it continued before its stacks were copied, so they may be wrong");
-    return E_OK;
-}
-
-size_t sample_unwind(const struct copied_thread *thread, struct stack_frame frames[FRAMES_MAX])
-{
-    unwound = thread;
-    return unwind(&thread->registers, frames);
+    for (size_t i = 0; i < sample.thread_count; i++) {
+        find_frames(&sample.threads[i]);
+        has_large_stacks |= sample.threads[i].exceeds_copy;
+    }
+    return has_large_stacks ? read_large_stacks() : E_OK;
 }
 
 void sample_free(void)
 {
-    for (size_t i = 0; i < sample.thread_count; i++)
+    for (size_t i = 0; i < sample.thread_count; i++) {
         free(sample.threads[i].stack);
+        free(sample.threads[i].frames);
+    }
     free(sample.threads);
     free(sample.strings);
 }

@@ -17,9 +17,13 @@
 
 struct copied_thread {
     struct thread_registers registers;
+    uint64_t serial;
     uint32_t id;
     uint64_t start, bytes; /* of the copy of its stack */
     uint8_t *stack;
+    bool exceeds_copy; /* its frames reach beyond that copy */
+    struct stack_frame *frames;
+    size_t frame_count;
 };
 
 /* The process that is being read. */
@@ -37,10 +41,9 @@ extern struct sample {
 /* main.c: adds an error about the process to the report. */
 void complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* sample.c. The first pauses the process, fills in `sample`, and enters the process's image. */
+/* sample.c. The first pauses the process, fills in `sample` with the frames, and enters the process's image. */
 err_t sample_take(void);
 void sample_free(void);
-size_t sample_unwind(const struct copied_thread *thread, struct stack_frame frames[FRAMES_MAX]);
 
 /* objects.c. The list is valid until the next one. */
 void objects_list(struct address_space *space);

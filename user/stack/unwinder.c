@@ -1,6 +1,7 @@
 /* libdwfl follows a file's call frame information, and else frame pointers, which SDK programs and the vDSO have. */
 #include "unwinder.h"
 
+#include <base/assert.h>
 #include <base/symtab.h>
 #include <elfutils/libdwfl.h>
 #include <err.h>
@@ -11,11 +12,16 @@
 
 #define THREAD_ID 1 /* libdwfl sees one thread at a time */
 
+/* Machine code. */
+#define PUSH_RBP "\x55"
+#define SET_RBP  "\x48\x89\xe5"
+#define RETURN   "\xc3"
+
 static Dwfl *session;
 static const struct address_space *space;
 
 static struct walk {
-    const struct thread_registers *registers;
+    struct thread_registers registers;
     struct stack_frame *frames;
     size_t count, steps;
 } walk;
@@ -136,10 +142,16 @@ static bool read_word(Dwfl *dwfl, Dwarf_Addr address, Dwarf_Word *word_out, void
 
 static bool set_registers(Dwfl_Thread *thread, void *context)
 {
-    const struct thread_registers *r = walk.registers;
+    const struct thread_registers *r = &walk.registers;
     const Dwarf_Word by_number[] = {r->rax, r->rdx, r->rcx, r->rbx, r->rsi, r->rdi, r->rbp, r->rsp, r->r8,
                                     r->r9,  r->r10, r->r11, r->r12, r->r13, r->r14, r->r15, r->rip};
     return dwfl_thread_state_registers(thread, 0, sizeof by_number / sizeof *by_number, by_number);
+}
+
+static void add_unless_hidden(uint64_t address)
+{
+    if (address < space->hidden_start || address >= space->hidden_end)
+        walk.frames[walk.count++] = frame_at(address);
 }
 
 /* A return address may already belong to the next line or function. */
@@ -153,9 +165,57 @@ static int add_frame(Dwfl_Frame *state, void *context)
         walk.frames[walk.count++] = (struct stack_frame){.function = "..."};
         return DWARF_CB_ABORT;
     }
-    if (address < space->hidden_start || address >= space->hidden_end)
-        walk.frames[walk.count++] = frame_at(address - !is_interrupted);
+    add_unless_hidden(address - !is_interrupted);
     return DWARF_CB_OK;
+}
+
+/* ---- the ends of a function, where the frame pointer is still or again its caller's ---- */
+
+static bool is_described(Dwarf_CFI *table, uint64_t address)
+{
+    Dwarf_Frame *frame;
+    if (!table || dwarf_cfi_addrframe(table, address, &frame))
+        return false;
+    free(frame);
+    return true;
+}
+
+static bool has_frame_information(uint64_t address)
+{
+    Dwfl_Module *module = dwfl_addrmodule(session, address);
+    Dwarf_Addr bias = 0;
+    if (!module)
+        return false;
+    Dwarf_CFI *table = dwfl_module_eh_cfi(module, &bias);
+    if (is_described(table, address - bias))
+        return true;
+    table = dwfl_module_dwarf_cfi(module, &bias);
+    return is_described(table, address - bias);
+}
+
+static bool code_is(uint64_t address, const char *expected)
+{
+    char code[8];
+    ASSERT(strlen(expected) <= sizeof code);
+    return space->read_code(address, code, strlen(expected)) && memcmp(code, expected, strlen(expected)) == 0;
+}
+
+/* If the thread is at such an end, this adds its frame, and changes the registers to those of its caller's call. */
+static void leave_bare_frame(struct thread_registers *r)
+{
+    uint64_t slot = r->rsp, caller;
+    if (has_frame_information(r->rip))
+        return;
+    if (code_is(r->rip - 1, PUSH_RBP SET_RBP))
+        slot += sizeof r->rbp;
+    else if (!code_is(r->rip, PUSH_RBP SET_RBP) && !code_is(r->rip, RETURN))
+        return;
+    if (!space->read(slot, &caller))
+        return;
+    add_unless_hidden(r->rip);
+    walk.steps++;
+    r->rip = caller - 1;
+    r->rsp = slot + sizeof caller;
 }
 
 /* ---- the interface ---- */
@@ -190,7 +250,8 @@ void unwinder_enter(const struct address_space *entered)
 /* libdwfl also reports the end of a chain of frame pointers as an error, so its result says nothing. */
 size_t unwind(const struct thread_registers *registers, struct stack_frame frames[FRAMES_MAX])
 {
-    walk = (struct walk){.registers = registers, .frames = frames};
+    walk = (struct walk){.registers = *registers, .frames = frames};
+    leave_bare_frame(&walk.registers);
     (void)dwfl_getthread_frames(session, THREAD_ID, add_frame, NULL);
     return walk.count;
 }

@@ -21,6 +21,7 @@ struct address_space {
     uint64_t hidden_start, hidden_end; /* frames of this code are left out */
     bool (*read)(uint64_t address, uint64_t *word_out);
     int (*open)(const struct object *object); /* returns a descriptor, or -1 */
+    bool (*read_code)(uint64_t address, void *to, uint64_t bytes);
 };
 
 /* The space must stay valid until the next call. Objects that the previous one had too are not opened again. */

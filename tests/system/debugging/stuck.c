@@ -1,8 +1,11 @@
-/* stuck [secret]: rank 2 computes forever, and the others wait. Each has a second thread, which sleeps.
+/* stuck [secret|polls]: rank 2 computes forever, and the others wait or poll. Each has a second thread, which sleeps.
  * It prints "ready" at its start, and "alive" for each SIGUSR1. A call that is interrupted otherwise ends it. */
+#include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 #ifdef __linux__
@@ -12,7 +15,7 @@
 #define FRAME __attribute__((noinline))
 
 static sigset_t asked;
-static volatile int goes_on = 1;
+static volatile int goes_on = 1, polls;
 
 static FRAME void *answer(void *unused)
 {
@@ -34,6 +37,17 @@ static FRAME void await_peer(void)
         continue;
 }
 
+/* Like an MPI library, it mostly reads the clock, and sometimes makes a system call. */
+static FRAME void poll_peer(void)
+{
+    struct timespec now;
+    for (unsigned round = 0; goes_on; round++) {
+        clock_gettime(CLOCK_MONOTONIC, &now);
+        if (round % 256 == 0 && poll(&(struct pollfd){STDOUT_FILENO, 0}, 1, 0) == 0)
+            sched_yield();
+    }
+}
+
 /* Its frame is larger than the part of a stack that is copied. */
 static FRAME int solve(int rank)
 {
@@ -41,6 +55,8 @@ static FRAME int solve(int rank)
     grid[rank] = (char)write(STDOUT_FILENO, "ready\n", 6);
     if (rank == 2)
         compute();
+    else if (polls)
+        poll_peer();
     else
         await_peer();
     return grid[rank];
@@ -50,8 +66,9 @@ int main(int argc, char **argv)
 {
     pthread_t thread;
     const char *rank = getenv("SHOAL_RANK");
+    polls = argc > 1 && strcmp(argv[1], "polls") == 0;
 #ifdef __linux__
-    prctl(PR_SET_DUMPABLE, argc == 1);
+    prctl(PR_SET_DUMPABLE, argc == 1 || polls);
 #endif
     sigaddset(&asked, SIGUSR1);
     pthread_sigmask(SIG_BLOCK, &asked, NULL);

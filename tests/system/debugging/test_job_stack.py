@@ -104,6 +104,14 @@ def test_the_rank_that_differs_comes_first(shell, alice, program):
     assert_runs(shell, job, 5)
 
 
+@pytest.mark.parametrize("program", ["sdk", "dynamic"])
+def test_a_polling_rank_has_a_whole_stack_wherever_it_is_paused(shell, alice, program):
+    job = start(shell, alice, f"./{program} polls", 2)
+    for report in ok(alice(f"for i in $(seq 30); do job stack --json {job}; done")).splitlines():
+        stacks = [functions(group) for group in json.loads(report)["groups"] if group["main_thread"]]
+        assert stacks and all(stack[-3:] == ["poll_peer", "solve", "main"] for stack in stacks), stacks
+
+
 def test_a_stripped_program_has_addresses_for_addr2line(shell, alice, programs):
     job = start(shell, alice, "./stripped", 2)
     addresses = [frame["address"] for frame in settled(shell, alice, job, ["0-1", "0-1"])[0]["frames"]]
