@@ -72,3 +72,8 @@ op patience 22 "How much longer a starting driver may need before it publishes, 
   in  string name[31]
   out u32 left_ms
   fail E_ACCESS
+
+op state_at 23 "As state, with the enum log_severity of the line that the log gets"
+  in  u32 severity
+  in  string text[120]
+  fail E_ACCESS, E_INVALID

@@ -122,7 +122,7 @@ static void find_disks(void)
         disk_count += err != E_NOT_FOUND && err != E_NOT_SUPPORTED;
         if (err == E_OK || err == E_NOT_FOUND)
             continue;
-        os_log("%s: the disk on port %u is not used: %s", self->name, port->number, os_error_text(err));
+        os_log_warning("%s: the disk on port %u is not used: %s", self->name, port->number, os_error_text(err));
         port_stop(port);
     }
     reg_write(&regs, IS, UINT32_MAX);

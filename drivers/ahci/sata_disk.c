@@ -98,10 +98,10 @@ void sata_complete(struct sata_disk *disk, const struct driver *driver)
         const struct ata_command *first = &commands[slots[__builtin_ctz(failed)]];
         disk->unqueued = UNQUEUED_AFTER_ERROR;
         if (failed & (failed - 1))
-            os_log("%s: port %u: a queued command failed", driver->name, port->number);
+            os_log_error("%s: port %u: a queued command failed", driver->name, port->number);
         else
-            os_log("%s: port %u: command 0x%x failed at sector %lu", driver->name, port->number, first->code,
-                   first->lba);
+            os_log_error("%s: port %u: command 0x%x failed at sector %lu", driver->name, port->number, first->code,
+                         first->lba);
     }
     for (uint32_t ended = issued & ~port->in_flight; ended; ended &= ended - 1)
         finish(disk, slots[__builtin_ctz(ended)], failed != 0);

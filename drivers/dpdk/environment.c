@@ -19,13 +19,13 @@ enum { LINE_BYTES = 200, SHORTEST_SLEEP_US = 50, CALIBRATION_US = 20000 };
 
 /* ---- messages ---- */
 
-static void log_line(const char *format, va_list arguments)
+static void log_line(enum log_severity severity, const char *format, va_list arguments)
 {
     char line[LINE_BYTES];
     vsnprintf(line, sizeof line, format, arguments);
     for (size_t end = strlen(line); end > 0 && line[end - 1] == '\n';)
         line[--end] = 0;
-    os_log("%s: %s", dpdk_driver ? dpdk_driver->name : driver_name, line);
+    os_log_at(severity, "%s: %s", dpdk_driver ? dpdk_driver->name : driver_name, line);
 }
 
 int rte_log(uint32_t level, uint32_t type, const char *format, ...)
@@ -34,7 +34,7 @@ int rte_log(uint32_t level, uint32_t type, const char *format, ...)
         return 0;
     va_list arguments;
     va_start(arguments, format);
-    log_line(format, arguments);
+    log_line(log_severity_of_level(level - RTE_LOG_EMERG), format, arguments);
     va_end(arguments);
     return 0;
 }
@@ -49,7 +49,7 @@ void __rte_panic(const char *function, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    log_line(format, arguments);
+    log_line(LOG_SEVERITY_ERROR, format, arguments);
     va_end(arguments);
     os_panic("DPDK gave up in %s", function);
 }

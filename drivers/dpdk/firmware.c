@@ -29,7 +29,7 @@ int rte_firmware_read(const char *path, void **copy_out, size_t *bytes_out)
         return -1;
     *copy_out = malloc(part->bytes);
     if (!*copy_out) {
-        os_log("%s: out of memory reading %s", dpdk_driver->name, path);
+        os_log_error("%s: out of memory reading %s", dpdk_driver->name, path);
         return -1;
     }
     memcpy(*copy_out, bundle_tree_bytes(&bundle, part), part->bytes);

@@ -20,7 +20,7 @@ __attribute__((constructor(RTE_PRIORITY_LOG))) static void check_processor(void)
     unsigned a, b, c = 0, d;
     __get_cpuid(1, &a, &b, &c, &d);
     if (!(c & bit_SSE4_2) || !(c & bit_POPCNT))
-        driver_unused("needs a CPU with SSE4.2 and POPCNT");
+        driver_unused(LOG_SEVERITY_WARNING, "needs a CPU with SSE4.2 and POPCNT");
 }
 
 err_t driver_main(struct driver *driver)
@@ -34,10 +34,10 @@ err_t driver_main(struct driver *driver)
     if (dpdk_firmware_missing()) {
         char reason[128];
         snprintf(reason, sizeof reason, "needs %s", dpdk_firmware_missing());
-        os_log("%s: %s; add this firmware file to the boot image", driver->name, reason);
-        driver_unused(reason);
+        os_log_error("%s: %s; add this firmware file to the boot image", driver->name, reason);
+        driver_unused(LOG_SEVERITY_WARNING, reason);
     }
-    os_log("%s: the driver rejected the device: %s", driver->name, rte_strerror(abs(error)));
+    os_log_error("%s: the driver rejected the device: %s", driver->name, rte_strerror(abs(error)));
     return E_IO;
 }
 

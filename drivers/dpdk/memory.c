@@ -67,7 +67,7 @@ static struct block *grow(uint64_t bytes)
     struct block *block = malloc(sizeof *block);
     err_t err = block ? driver_dma(dpdk_driver, RTE_MAX(bytes, CHUNK_BYTES), &memory, &bus) : E_NO_MEMORY;
     if (err != E_OK) {
-        os_log("%s: cannot allocate %lu bytes for DMA: %s", dpdk_driver->name, bytes, os_error_text(err));
+        os_log_error("%s: cannot allocate %lu bytes for DMA: %s", dpdk_driver->name, bytes, os_error_text(err));
         free(block);
         return NULL;
     }
@@ -142,7 +142,7 @@ void rte_free(void *at)
         if (previous)
             merge_with_next(previous);
     } else { /* DPDK, too, only reports it */
-        os_log("%s: the driver freed memory that was not allocated", dpdk_driver->name);
+        os_log_error("%s: the driver freed memory that was not allocated", dpdk_driver->name);
     }
     os_mutex_unlock(&heap_lock);
 }

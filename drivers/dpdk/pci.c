@@ -36,7 +36,7 @@ int rte_pci_map_device(struct rte_pci_device *device)
                               (driver_config(dpdk_driver, CONFIG_BARS + 4 * bar, 4) & BAR_PREFETCHABLE);
         err_t err = (combines ? driver_bar_combining : driver_bar)(dpdk_driver, bar, &memory);
         if (err != E_OK) {
-            os_log("%s: cannot map BAR %u: %s", dpdk_driver->name, bar, os_error_text(err));
+            os_log_error("%s: cannot map BAR %u: %s", dpdk_driver->name, bar, os_error_text(err));
             return -EIO;
         }
         device->mem_resource[bar] = (struct rte_mem_resource){.addr = memory.at, .len = memory.bytes};
@@ -107,7 +107,8 @@ int rte_pci_read_config(const struct rte_pci_device *device, void *buffer, size_
 /* Configuration space belongs to the kernel. The drivers go on without the write. */
 int rte_pci_write_config(const struct rte_pci_device *device, const void *buffer, size_t bytes, off_t offset)
 {
-    os_log("%s: unsupported request: a write to PCI configuration space at 0x%x", dpdk_driver->name, (unsigned)offset);
+    os_log_warning("%s: unsupported request: a write to PCI configuration space at 0x%x", dpdk_driver->name,
+                   (unsigned)offset);
     return -1;
 }
 
@@ -151,13 +152,13 @@ int dpdk_pci_probe(void)
     describe(&device, &dpdk_driver->info);
     device.driver = driver_for(&device.id);
     if (!device.driver)
-        driver_unused("the driver does not list this device");
+        driver_unused(LOG_SEVERITY_WARNING, "the driver does not list this device");
     int error = rte_pci_map_device(&device);
     if (error != 0)
         return error;
     err_t err = dpdk_control_start(&device);
     if (err != E_OK) {
-        os_log("%s: cannot set up interrupts: %s", dpdk_driver->name, os_error_text(err));
+        os_log_error("%s: cannot set up interrupts: %s", dpdk_driver->name, os_error_text(err));
         return -EIO;
     }
     error = device.driver->probe(device.driver, &device);

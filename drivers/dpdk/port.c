@@ -282,7 +282,7 @@ static void set_filters(void)
 {
     int result = rte_eth_allmulticast_enable(PORT);
     if (result != 0 && result != -ENOTSUP)
-        os_log("%s: cannot receive multicast: %s", dpdk_driver->name, rte_strerror(-result));
+        os_log_error("%s: cannot receive multicast: %s", dpdk_driver->name, rte_strerror(-result));
     if (port.vlan)
         check(rte_eth_dev_vlan_filter(PORT, (uint16_t)port.vlan, 1), "accept the VLAN");
 }
@@ -292,7 +292,7 @@ static void announce_mtu(void)
 {
     int result = port.mtu > NETDEV_MTU_DEFAULT ? rte_eth_dev_set_mtu(PORT, (uint16_t)port.mtu) : 0;
     if (result != 0 && result != -ENOTSUP)
-        os_log("%s: cannot set the MTU to %u: %s", dpdk_driver->name, port.mtu, rte_strerror(-result));
+        os_log_error("%s: cannot set the MTU to %u: %s", dpdk_driver->name, port.mtu, rte_strerror(-result));
 }
 
 /* Blocks. */

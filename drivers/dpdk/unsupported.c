@@ -8,8 +8,8 @@
 
 void dpdk_unsupported(const char *request)
 {
-    os_log("%s: unsupported request: %s", dpdk_driver ? dpdk_driver->name : driver_name, request);
-    driver_unused("the driver made an unsupported request; see the log");
+    os_log_error("%s: unsupported request: %s", dpdk_driver ? dpdk_driver->name : driver_name, request);
+    driver_unused(LOG_SEVERITY_ERROR, "the driver made an unsupported request; see the log");
 }
 
 #define UNSUPPORTED(name)                                                                                              \

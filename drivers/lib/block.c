@@ -531,7 +531,7 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .health_page = handle_health_page};
     static const struct service service = BLOCK_SERVED_BY(&handlers);
     if (count == 0 && !units->hot_plug)
-        driver_unused(DRIVER_NO_DISK);
+        driver_unused(LOG_SEVERITY_INFO, DRIVER_NO_DISK);
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;

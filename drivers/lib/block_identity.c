@@ -5,7 +5,7 @@
 bool block_set_size(struct block_hardware *unit, uint64_t blocks, uint64_t block_bytes)
 {
     if (block_bytes < BLOCK_SECTOR_BYTES || block_bytes > 4096 || (block_bytes & (block_bytes - 1))) {
-        os_log("%s: a disk with %lu-byte sectors is not supported", driver_name, block_bytes);
+        os_log_warning("%s: a disk with %lu-byte sectors is not supported", driver_name, block_bytes);
         return false;
     }
     unit->sector_bytes = (uint32_t)block_bytes;

@@ -99,13 +99,13 @@ void driver_power_ready(struct driver *driver)
 
 void driver_restart(const struct driver *driver, const char *reason)
 {
-    os_log("%s: %s; resetting the device", driver->name, reason);
+    os_log_error("%s: %s; resetting the device", driver->name, reason);
     os_exit(1, 1);
 }
 
-void driver_unused(const char *reason)
+void driver_unused(enum log_severity severity, const char *reason)
 {
-    os_progress(reason);
+    os_progress_at(severity, reason);
     os_exit(1, DRIVER_EXIT_UNUSED);
 }
 
@@ -202,7 +202,7 @@ _Noreturn void os_main(const struct startup *startup)
     if (err == E_OK)
         err = driver_main(&driver);
     if (err == E_NOT_SUPPORTED)
-        driver_unused("the device lacks a feature that the driver needs");
-    os_log("%s: %s", driver_name, os_error_text(err));
+        driver_unused(LOG_SEVERITY_WARNING, "the device lacks a feature that the driver needs");
+    os_log_error("%s: %s", driver_name, os_error_text(err));
     os_exit(1, 1);
 }

@@ -156,7 +156,7 @@ void scsi_done(uint32_t slot, const struct scsi_result *r)
     if (r->delivery == SCSI_WAS_RESET || sense_of(r) == (KEY_UNIT_ATTENTION << 8 | CODE_RESET))
         driver_restart(self, "a disk was reset and may have lost its cache");
     if (is_deferred(r)) {
-        os_log("%s: an earlier write failed with sense 0x%x", self->name, sense_of(r));
+        os_log_error("%s: an earlier write failed with sense 0x%x", self->name, sense_of(r));
         block_failed_with_cache(slot);
         return;
     }
@@ -171,7 +171,7 @@ void scsi_done(uint32_t slot, const struct scsi_result *r)
     }
     bool good = succeeded(r) && (!r->is_short || is_optional);
     if (!good)
-        os_log("%s: a command failed with response %u, sense 0x%x", self->name, r->adapter_code, sense_of(r));
+        os_log_error("%s: a command failed with response %u, sense 0x%x", self->name, r->adapter_code, sense_of(r));
     if (is_transient(r, kinds[slot] == BLOCK_FLUSH))
         block_retry(slot, BLOCK_TRANSIENT);
     else
@@ -266,8 +266,8 @@ static void add_unit(struct address address)
     if (!ask(&address, inquiry) || answer[0] != TYPE_DISK)
         return;
     if (unit_count == BLOCK_UNITS_MAX) {
-        os_log("%s: a disk of target %u is ignored; the limit is %u disks", self->name, address.target,
-               BLOCK_UNITS_MAX);
+        os_log_warning("%s: a disk of target %u is ignored; the limit is %u disks", self->name, address.target,
+                       BLOCK_UNITS_MAX);
         return;
     }
     *unit = (struct block_hardware){

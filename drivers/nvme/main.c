@@ -167,7 +167,7 @@ static void fail(uint32_t slot, uint32_t status)
     bool cache_lost = slot < BLOCK_SLOTS_MAX && is_flush[slot] && (status & STATUS_TYPE) == STATUS_MEDIA;
     bool final = (status & STATUS_DO_NOT_RETRY) || cache_lost;
     if (final || !busy)
-        os_log("%s: a command failed with status 0x%x", self->name, status);
+        os_log_error("%s: a command failed with status 0x%x", self->name, status);
     if (final)
         block_done(slot, E_IO);
     else
@@ -259,7 +259,7 @@ static void add_namespace(const struct block_hardware *controller, uint32_t id)
     const uint8_t *format = dma->identity + NAMESPACE_FORMATS + 4 * index;
     unit->read_only = dma->identity[NAMESPACE_ATTRIBUTES] & 1;
     if (format[0] || format[1])
-        os_log("%s: namespace %u has per-sector metadata, which is not supported", self->name, id);
+        os_log_warning("%s: namespace %u has per-sector metadata, which is not supported", self->name, id);
     else if (block_set_size(unit, blocks, 1ull << (format[2] & 63)))
         namespace_ids[unit_count++] = id;
 }

@@ -36,7 +36,7 @@ static void port_write(uint32_t port, uint8_t value)
 {
     for (uint32_t ms = 0; port_read(STATUS) & STATUS_INPUT_BUSY; ms++) {
         if (ms == WAIT_MS)
-            driver_unused("the PS/2 controller does not answer");
+            driver_unused(LOG_SEVERITY_WARNING, "the PS/2 controller does not answer");
         driver_sleep_us(1000);
     }
     os_control(device, OP_DEVICE_PORT_WRITE, port, 1, value, 0);

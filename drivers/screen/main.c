@@ -90,7 +90,7 @@ err_t driver_main(struct driver *driver)
     scale_x = driver->info.width / (GRID_COLUMNS * CELL_WIDTH);
     scale_y = driver->info.height / (GRID_ROWS * CELL_HEIGHT);
     if (scale_x == 0 || scale_y == 0 || driver->info.stride_bytes / 4 < driver->info.width)
-        driver_unused("the screen needs 480x240 pixels of 32 bits");
+        driver_unused(LOG_SEVERITY_WARNING, "the screen needs 480x240 pixels of 32 bits");
     err_t err = driver_bar(driver, 0, &pixels);
     if (err != E_OK)
         return err;

@@ -143,7 +143,7 @@ static void interrupt(void *context, uint64_t bits)
     while ((err = virtqueue_take(&virtio.queues[QUEUE], &cookie, &length)) == E_OK)
         complete((uint32_t)((struct slot_frame *)cookie - frames));
     if (err == E_BAD_MESSAGE) {
-        os_log("virtio_blk: the device corrupted its queue");
+        os_log_error("virtio_blk: the device corrupted its queue");
         block_lost();
     }
 }

@@ -113,7 +113,7 @@ static void take_buffer(uint32_t n, uint32_t bytes)
 static bool broken(err_t err)
 {
     if (err == E_BAD_MESSAGE)
-        os_log("virtio_net: the device corrupted its queue");
+        os_log_error("virtio_net: the device corrupted its queue");
     return err == E_BAD_MESSAGE;
 }
 

@@ -35,7 +35,7 @@ static uint32_t take_step(struct board_register r, bool writes, uint32_t mask, u
         char reason[120];
         base_format(reason, sizeof reason, "cannot use the register that the firmware names at 0x%llx: %s",
                     (unsigned long long)r.address, os_error_text(result.err));
-        driver_unused(reason);
+        driver_unused(LOG_SEVERITY_ERROR, reason);
     }
     return (uint32_t)result.value;
 }

@@ -39,7 +39,7 @@ static const struct watchdog *choose(void)
     }
     char reason[TEXT_BYTES];
     base_format(reason, sizeof reason, "cannot reset this machine if it hangs: it has no %s watchdog", missing);
-    driver_unused(reason);
+    driver_unused(LOG_SEVERITY_ERROR, reason);
 }
 
 /* The kernel has checked the value. */
@@ -73,7 +73,7 @@ static void report(const struct watchdog *w, uint32_t seconds, const char *fault
     else
         base_format(text, sizeof text, "%s is armed with a time-out of %u s", w->description, seconds);
     if (strcmp(text, reported) != 0)
-        os_progress(text);
+        os_progress_at(fault ? LOG_SEVERITY_ERROR : LOG_SEVERITY_INFO, text);
     memcpy(reported, text, sizeof text);
 }
 
@@ -87,7 +87,8 @@ err_t driver_main(struct driver *driver)
         bool fired = false;
         const char *fault = is_armed ? w->feed() : w->start(seconds, &fired);
         if (fired && !was_armed) /* the node server makes an event of this line */
-            os_log("%s: the previous boot ended in a reset by the %s watchdog", driver->name, w->description);
+            os_log_at(LOG_SEVERITY_CRITICAL, "%s: the previous boot ended in a reset by the %s watchdog", driver->name,
+                      w->description);
         if (!fault && !was_armed) {
             const err_t err = os_control(driver->device, OP_DEVICE_CONFINE, 0, 0, 0, 0).err;
             ASSERT(err == E_OK);

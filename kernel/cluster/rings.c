@@ -166,7 +166,7 @@ static void count_fault(struct carrier_faults *f, const char *what)
     if (f->said_ns && now - f->said_ns < CARRIER_SAID_NS)
         return;
     f->said_ns = now;
-    klog("cluster: the network server %s (%u times in all)", what, (uint32_t)f->count);
+    klog_warning("cluster: the network server %s (%u times in all)", what, (uint32_t)f->count);
 }
 
 /* Positions or lengths that cannot be: nothing more comes of these rings. It is as if the server had ended. */
@@ -279,7 +279,7 @@ static void drop_log(void)
     uint64_t flags = cluster_enter();
     let_go(&cluster.log);
     cluster_leave(flags);
-    klog("cluster: logstore's rings are corrupt: waiting for its restart");
+    klog_error("cluster: logstore's rings are corrupt: waiting for its restart");
     node_log_detach(cluster.node);
 }
 

@@ -46,9 +46,9 @@ static void report_frame(const struct names *names, uint64_t ip)
     uint64_t offset;
     const char *name = names->table ? symtab_find(names->table, names->bytes, ip, &offset) : NULL;
     if (name)
-        klog("  %016lx %s+0x%lx", ip, name, offset);
+        klog_error("  %016lx %s+0x%lx", ip, name, offset);
     else
-        klog("  %016lx", ip);
+        klog_error("  %016lx", ip);
 }
 
 /* Frame pointers, upwards only; whatever the program left there is read with copy_from_user. */
@@ -71,10 +71,10 @@ void fault_report(const struct trap_frame *f, enum fault_kind kind, uint64_t add
     const struct process *p = thread_current()->process;
     struct names names = find_names(p->name);
     const char *what = kind < sizeof kinds / sizeof kinds[0] && kinds[kind] ? kinds[kind] : "fault";
-    klog("process %lu '%s', label %lu: %s at %lx, ip %lx", p->object.serial, p->name, p->object.budget->label, what,
-         address, f->rip);
-    klog("  rsp %lx rbp %lx rax %lx rbx %lx rcx %lx rdx %lx", f->rsp, f->rbp, f->rax, f->rbx, f->rcx, f->rdx);
-    klog("  rsi %lx rdi %lx r8 %lx r9 %lx r10 %lx r11 %lx", f->rsi, f->rdi, f->r8, f->r9, f->r10, f->r11);
-    klog("  r12 %lx r13 %lx r14 %lx r15 %lx rflags %lx", f->r12, f->r13, f->r14, f->r15, f->rflags);
+    klog_error("process %lu '%s', label %lu: %s at %lx, ip %lx", p->object.serial, p->name, p->object.budget->label,
+               what, address, f->rip);
+    klog_error("  rsp %lx rbp %lx rax %lx rbx %lx rcx %lx rdx %lx", f->rsp, f->rbp, f->rax, f->rbx, f->rcx, f->rdx);
+    klog_error("  rsi %lx rdi %lx r8 %lx r9 %lx r10 %lx r11 %lx", f->rsi, f->rdi, f->r8, f->r9, f->r10, f->r11);
+    klog_error("  r12 %lx r13 %lx r14 %lx r15 %lx rflags %lx", f->r12, f->r13, f->r14, f->r15, f->rflags);
     report_backtrace(&names, f->rip, f->rbp);
 }

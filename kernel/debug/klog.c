@@ -1,5 +1,5 @@
-/* The kernel log: a ring of text. Its own short lock, since it must work in interrupts and without the kernel lock. */
-#include <base/mem.h>
+/* The kernel log: a ring of text. Its own short lock, since it must work in interrupts and without the kernel lock.
+ * Each line ends with its severity (abi/log_severity.h). */
 #include <kernel/arch.h>
 #include <kernel/console.h>
 #include <kernel/debug.h>
@@ -33,41 +33,26 @@ static void append(const char *text, size_t length)
     ring_end = end + length;
 }
 
-static size_t stamp(char *line, size_t room)
-{
-    uint64_t us = time_now_ns() / 1000;
-    return kformat(line, room, "[%5lu.%06lu] ", us / 1000000, us % 1000000);
-}
-
-static void write_line(char *line, size_t length)
-{
-    line[length++] = '\n';
-    uint64_t flags = lock_ring();
-    append(line, length);
-    console_write(line, length);
-    unlock_ring(flags);
-}
-
-void klog(const char *format, ...)
+void klog_at(enum log_severity severity, const char *format, ...)
 {
     char line[LINE_MAX];
-    size_t used = stamp(line, LINE_MAX);
+    assert(log_is_severity(severity));
+    uint64_t us = time_now_ns() / 1000;
+    size_t used = kformat(line, LINE_MAX, "[%5lu.%06lu] ", us / 1000000, us % 1000000);
     va_list args;
     va_start(args, format);
     used += kvformat(line + used, LINE_MAX - 1 - used, format, args);
     va_end(args);
-    write_line(line, used < LINE_MAX - 2 ? used : LINE_MAX - 2);
-}
-
-void klog_write(const char *text, size_t length)
-{
-    char line[LINE_MAX];
-    size_t used = stamp(line, LINE_MAX);
-    if (length > LINE_MAX - 1 - used)
-        length = LINE_MAX - 1 - used;
-    for (size_t i = 0; i < length; i++) /* a process cannot move the cursor or fake a line of its own */
-        line[used++] = text[i] >= ' ' || text[i] == '\t' || text[i] < 0 ? text[i] : ' ';
-    write_line(line, used);
+    const size_t length = used < LINE_MAX - 2 ? used : LINE_MAX - 2;
+    for (size_t i = 0; i < length; i++) /* a name in the text cannot move the cursor, end the line or set a severity */
+        if ((uint8_t)line[i] < ' ' && line[i] != '\t')
+            line[i] = '?';
+    line[length] = '\n';
+    uint64_t flags = lock_ring();
+    append(line, length);
+    append(&(char){(char)severity}, 1);
+    console_write(line, length + 1);
+    unlock_ring(flags);
 }
 
 void klog_raw(const char *text, size_t length)

@@ -53,13 +53,13 @@ void panic_keep_end(void)
 
 static void print_kept(void)
 {
-    klog("the last run of this node ended in a panic:");
+    klog_at(LOG_SEVERITY_CRITICAL, "the last run of this node ended in a panic:");
     for (uint64_t at = 0; at < kept->length;) {
         uint64_t end = at;
         while (end < kept->length && kept->text[end] != '\n')
             end++;
         if (end > at)
-            klog("| %.*s", (int)(end - at), kept->text + at);
+            klog_at(LOG_SEVERITY_CRITICAL, "| %.*s", (int)(end - at), kept->text + at);
         at = end + 1;
     }
 }

@@ -15,8 +15,8 @@ static bool text_is(const char *a, const char *b)
 
 void boot_stop(const char *what, const char *remedy)
 {
-    klog("*** the boot stops: %s", what);
-    klog("*** what to do: %s", remedy);
+    klog_at(LOG_SEVERITY_CRITICAL, "*** the boot stops: %s", what);
+    klog_at(LOG_SEVERITY_CRITICAL, "*** what to do: %s", remedy);
     if (text_is(config_get("panic"), "exit"))
         arch_emulator_exit(EXIT_CODE_STOPPED);
     arch_halt();

@@ -16,7 +16,7 @@ static struct {
 
 static void time_is_up(struct timer *t)
 {
-    klog("power: a driver did not shut down its device in time");
+    klog_warning("power: a driver did not shut down its device in time");
     arch_power(ending.restart, ending.exit_code);
 }
 

@@ -101,11 +101,11 @@ err_t control_SYSTEM_LOG_WRITE(struct control *c)
     char text[TEXT_MAX + 1];
     err_t err = text_decode(c, text);
     if (err == E_OK)
-        klog_write(text, c->b);
+        klog_at(log_is_severity(c->c) ? (enum log_severity)c->c : LOG_SEVERITY_INFO, "%s", text);
     return err;
 }
 
-err_t control_SYSTEM_LOG_READ(struct control *c)
+static err_t read_log(struct control *c, bool with_line_feeds)
 {
     char piece[TEXT_MAX];
     uint64_t position = c->a, next = position;
@@ -114,6 +114,9 @@ err_t control_SYSTEM_LOG_READ(struct control *c)
     while (c->value < c->c) {
         uint64_t room = c->c - c->value;
         size_t n = klog_read(position, piece, room < sizeof(piece) ? room : sizeof(piece), &next);
+        for (size_t i = 0; with_line_feeds && i < n; i++)
+            if (log_is_severity((uint8_t)piece[i]))
+                piece[i] = '\n';
         err_t err = n ? copy_to_user(c->b + c->value, piece, n) : E_OK;
         if (err != E_OK)
             return err;
@@ -123,6 +126,16 @@ err_t control_SYSTEM_LOG_READ(struct control *c)
             break;
     }
     return copy_to_user(c->d, &next, sizeof(next));
+}
+
+err_t control_SYSTEM_LOG_READ(struct control *c)
+{
+    return read_log(c, true);
+}
+
+err_t control_SYSTEM_LOG_READ_SEVERITIES(struct control *c)
+{
+    return read_log(c, false);
 }
 
 err_t control_SYSTEM_LOG_WATCH(struct control *c)

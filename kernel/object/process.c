@@ -124,11 +124,11 @@ static void release_shell_extras(struct process *p)
 static void report_end(const struct process *p)
 {
     if (p->cause == EXIT_FAULT)
-        klog("process %lu '%s', label %lu: ended by fault %u at %lx, ip %lx", p->object.serial, p->name,
-             p->object.budget->label, p->code, p->fault_address, p->fault_ip);
+        klog_error("process %lu '%s', label %lu: ended by fault %u at %lx, ip %lx", p->object.serial, p->name,
+                   p->object.budget->label, p->code, p->fault_address, p->fault_ip);
     else if (p->cause == EXIT_MEMORY)
-        klog("process %lu '%s', label %lu: out of memory at %lx, ip %lx", p->object.serial, p->name,
-             p->object.budget->label, p->fault_address, p->fault_ip);
+        klog_error("process %lu '%s', label %lu: out of memory at %lx, ip %lx", p->object.serial, p->name,
+                   p->object.budget->label, p->fault_address, p->fault_ip);
     if (p->vital)
         panic("%s ended: cause %u code %u", p->name, p->cause, p->code);
 }

@@ -188,7 +188,7 @@ void peer_start(handle_t notification)
     if (err == E_OK)
         err = peer.udp ? port_error(udp_bind(peer.udp, IP4_ADDR_ANY, PEER_PORT)) : E_FULL;
     if (err != E_OK) {
-        os_log("net: no cluster traffic: %s", os_error_text(err));
+        os_log_error("net: no cluster traffic: %s", os_error_text(err));
         return;
     }
     ip_set_option(peer.udp, SOF_BROADCAST);

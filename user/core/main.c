@@ -38,11 +38,11 @@ static handle_t copy_handle(handle_t its)
 }
 
 /* Everybody can read the node's log, so it does not get the directory. */
-static void report(const char *what, const char *reason)
+static void report(enum log_severity severity, const char *what, const char *reason)
 {
     struct shown_descriptor d;
     struct shown_file file;
-    os_log("core: %s %s: %s", what, name, reason);
+    os_log_at(severity, "core: %s %s: %s", what, name, reason);
     alarm(REPORT_S);
     if (peek(request.descriptors + STDERR_FILENO * sizeof d, &d, sizeof d) && peek(d.file, &file, sizeof file))
         dprintf(shoal_fd_open(copy_handle(file.handle)), "%s: %s %s/%s: %s\n", crashed.info.name, what,
@@ -54,7 +54,7 @@ _Noreturn void fail(const char *reason)
     if (is_created)
         unlink(name);
     (void)shoal_take_write_error();
-    report("cannot write", reason);
+    report(LOG_SEVERITY_ERROR, "cannot write", reason);
     os_exit(1, EXIT_FAILURE);
 }
 
@@ -139,6 +139,6 @@ int main(int argc, char **argv)
     output_begin(create(), notes, notes_bytes);
     memory_write();
     if (!output_end())
-        report("memory is missing from", "the size limit is too low (ulimit -c)");
+        report(LOG_SEVERITY_WARNING, "memory is missing from", "the size limit is too low (ulimit -c)");
     return EXIT_SUCCESS;
 }

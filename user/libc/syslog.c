@@ -1,4 +1,5 @@
 /* syslog writes to the node's log, or to standard error if the process may not write there. */
+#include <abi/log_severity.h>
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -44,7 +45,9 @@ void vsyslog(int priority, const char *format, va_list arguments)
     vsnprintf(line + length, sizeof line - length, format, arguments);
     length = strlen(line);
     length -= line[length - 1] == '\n';
-    err_t err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_LOG_WRITE, (uint64_t)line, length, 0, 0).err;
+    const enum log_severity severity = log_severity_of_level(LOG_PRI(priority));
+    err_t err =
+        os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_LOG_WRITE, (uint64_t)line, length, severity, 0).err;
     if (err || log_options & LOG_PERROR)
         dprintf(STDERR_FILENO, "%.*s\n", (int)length, line);
 }

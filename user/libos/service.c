@@ -44,6 +44,12 @@ void os_progress(const char *text)
         supervisor_state(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, text);
 }
 
+void os_progress_at(enum log_severity severity, const char *text)
+{
+    if (os_startup_handle(STARTUP_SUPERVISOR))
+        supervisor_state_at(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, severity, text);
+}
+
 uint64_t os_deadline_ms(uint64_t ms)
 {
     uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);

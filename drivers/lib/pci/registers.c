@@ -8,7 +8,7 @@ err_t registers_map(struct driver *driver, uint32_t bar, struct registers *regis
 {
     struct os_memory memory;
     if (driver->info.bar_bytes[bar] == 0)
-        driver_unused("the firmware assigned no address to the device's registers");
+        driver_unused(LOG_SEVERITY_ERROR, "the firmware assigned no address to the device's registers");
     err_t err = driver_bar(driver, bar, &memory);
     if (err != E_OK)
         return err;

@@ -87,7 +87,7 @@ static void plug(struct linux_disk *disk, const struct linux_disk_info *info)
     if (unit)
         *unit = found;
     else
-        os_log("%s: the disk %s is not used, since %u others are", the_driver->name, found.serial, unit_count);
+        os_log_warning("%s: the disk %s is not used, since %u others are", the_driver->name, found.serial, unit_count);
 }
 
 static void unplug(const struct linux_disk *disk)
@@ -95,7 +95,7 @@ static void unplug(const struct linux_disk *disk)
     for (struct block_hardware *unit = units; unit < units + unit_count; unit++) {
         if (unit->is_absent || unit->context != disk)
             continue;
-        os_log("%s: the disk %s was removed", the_driver->name, unit->serial);
+        os_log_warning("%s: the disk %s was removed", the_driver->name, unit->serial);
         unit->is_absent = true;
     }
 }

@@ -51,7 +51,8 @@ static err_t replace(uint64_t bytes)
     if (err == E_OK)
         err = supervisor_keep(supervisor(), DEADLINE_NEVER, KEY, memory, notes.handle);
     if (err != E_OK) {
-        os_log("%s: cannot get %llu MiB of contiguous memory: %s", the_driver->name, bytes / MIB, os_error_text(err));
+        os_log_error("%s: cannot get %llu MiB of contiguous memory: %s", the_driver->name, bytes / MIB,
+                     os_error_text(err));
         return err;
     }
     if (heap)
@@ -114,8 +115,8 @@ bool heap_grow(void)
 {
     if (!linux_was_short_of_memory() || heap_notes()->doublings == DOUBLINGS_MAX)
         return false;
-    os_log("%s: %llu MiB were too little; the next start gets twice as much", the_driver->name,
-           heap_notes()->bytes / MIB);
+    os_log_warning("%s: %llu MiB were too little; the next start gets twice as much", the_driver->name,
+                   heap_notes()->bytes / MIB);
     heap_notes()->doublings++;
     heap_notes()->must_double = true;
     return true;

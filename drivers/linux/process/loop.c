@@ -32,7 +32,7 @@ static void report_wait(uint64_t seconds)
     base_format(text, sizeof text, "waiting for the device's firmware (%lu of at most %u seconds)", seconds,
                 patience_s);
     if (bridge_has_news)
-        host_log(text); /* a call to the supervisor could overwrite an answer that has not left yet */
+        host_log(LOG_SEVERITY_INFO, text); /* a call to the supervisor could overwrite an answer not yet sent */
     else
         os_progress(text);
 }
@@ -48,7 +48,7 @@ void loop_fail(const char *reason)
     if (heap_grow() || heap_notes()->has_served)
         driver_restart(the_driver, reason);
     heap_abandon();
-    driver_unused(reason);
+    driver_unused(LOG_SEVERITY_ERROR, reason);
 }
 
 void host_panic(const char *reason)

@@ -8,9 +8,9 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 
-void host_log(const char *line)
+void host_log(uint32_t level, const char *line)
 {
-    os_log("%s: %s", the_driver->name, line);
+    os_log_at(log_severity_of_level(level), "%s: %s", the_driver->name, line);
 }
 
 uint64_t host_date_ns(void)
@@ -35,7 +35,7 @@ const void *host_firmware(const char *name, uint64_t *bytes_out)
     base_format(path, sizeof path, "/lib/firmware/%s", name);
     const struct bundle_part *part = bundle_tree_find(&bundle, path);
     if (!part) {
-        os_log("%s: the boot image has no %s; FIRMWARE=FOLDER adds it", the_driver->name, path);
+        os_log_warning("%s: the boot image has no %s; FIRMWARE=FOLDER adds it", the_driver->name, path);
         return NULL;
     }
     *bytes_out = part->bytes;

@@ -88,7 +88,7 @@ void remote_session_begin(uint32_t node, const uint64_t boot[2])
     assert(node >= 1 && node <= NODES_MAX);
     struct remote_peer *p = peers[node] ? peers[node] : make(node);
     if (!p) {
-        klog("cluster: out of memory, no calls to or from node %u", node);
+        klog_error("cluster: out of memory, no calls to or from node %u", node);
         return;
     }
     assert(!p->up);
@@ -143,7 +143,7 @@ bool remote_receive(uint32_t node, const uint8_t *message, size_t bytes)
     struct remote_message m;
     const char *wrong = remote_decode(message, bytes, &m);
     if (wrong) {
-        klog("cluster: node %u sent a malformed call: %s", node, wrong);
+        klog_warning("cluster: node %u sent a malformed call: %s", node, wrong);
         return false;
     }
     switch (m.kind) {

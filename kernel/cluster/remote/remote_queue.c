@@ -19,7 +19,7 @@ static struct remote_queued *refused(struct remote_peer *p, bool always)
 {
     if (!always || !p->up || p->broken)
         return NULL;
-    klog("cluster: the send queue to node %u is full; closing the link", p->node);
+    klog_warning("cluster: the send queue to node %u is full; closing the link", p->node);
     p->broken = true;
     remote_wake_thread();
     return NULL;

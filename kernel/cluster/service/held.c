@@ -160,8 +160,8 @@ static void fence_tree(struct process *p)
 static void lose(struct held *h)
 {
     end(h, E_STALE_FENCE);
-    klog("cluster: this node lost a lock: its lease expired, or the lock was revoked (fence %llu)",
-         (unsigned long long)h->fence.value);
+    klog_error("cluster: this node lost a lock: its lease expired, or the lock was revoked (fence %llu)",
+               (unsigned long long)h->fence.value);
     budget_each_process(fence_tree);
 }
 
@@ -220,8 +220,9 @@ void cluster_held_run(void)
     cluster.lease_until_ns = until;
     bool unsure = any_held() && time_now_ns() >= until;
     if (unsure != cluster.frozen) {
-        klog(unsure ? "cluster: the lease may have expired: processes that hold locks are frozen"
-                    : "cluster: frozen processes resume");
+        klog_at(unsure ? LOG_SEVERITY_WARNING : LOG_SEVERITY_INFO,
+                unsure ? "cluster: the lease may have expired: processes that hold locks are frozen"
+                       : "cluster: frozen processes resume");
         set_frozen(unsure);
     } else if (unsure && cluster.held_since) {
         set_frozen(true);

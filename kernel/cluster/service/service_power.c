@@ -60,7 +60,7 @@ void cluster_power_run(void)
         want(node_power_wanted(cluster.node));
     if (!cluster.power.how || time_now_ns() < cluster.power.due_ns)
         return;
-    klog("power: the node server did not stop this node in time");
+    klog_warning("power: the node server did not stop this node in time");
     cluster.power.due_ns = UINT64_MAX;
     uint64_t flags = cluster_enter();
     system_shut_down(cluster.power.how == CLUSTER_POWER_REBOOT, 0);

@@ -62,10 +62,10 @@ void node_fail(struct node *n, const char *why)
 void node_fail_as(struct node *n, enum trouble trouble, const char *why)
 {
     if (!n->problem)
-        node_say(n,
-                 node_superseded(n) ? "cluster: this node is out of service: "
-                                    : "cluster: this node is out of service until it is rebooted: ",
-                 why);
+        node_say_error(n,
+                       node_superseded(n) ? "cluster: this node is out of service: "
+                                          : "cluster: this node is out of service until it is rebooted: ",
+                       why);
     n->problem = why;
     n->trouble = trouble;
     n->hello_changed = true;
@@ -135,8 +135,8 @@ void node_raft_start(struct node *n, uint64_t damaged_index)
     if (n->raft_running || n->problem || !n->raft)
         return;
     if (damaged_index) {
-        node_say(n, "cluster: the log disk lost entries that were acknowledged: ",
-                 "this node fetches them and does not vote until then");
+        node_say_error(n, "cluster: the log disk lost entries that were acknowledged: ",
+                       "this node fetches them and does not vote until then");
         raft_repair(n->raft, damaged_index);
     }
     if (raft_start(n->raft) != E_OK) {

@@ -324,7 +324,8 @@ static bool next_is_lost(struct node *n)
 
 static void give_up_lost(struct node *n)
 {
-    node_say(n, "cluster: the key rotation is cancelled: ", "only a lost node had the new key; run `key rotate` again");
+    node_say_warning(
+        n, "cluster: the key rotation is cancelled: ", "only a lost node had the new key; run `key rotate` again");
     propose(n, TABLES_KEY_CANCEL);
 }
 
@@ -478,7 +479,7 @@ bool node_keys_majority(struct node *n, uint64_t *ready_out)
 void node_keys_told_dropped(struct node *n)
 {
     if (!n->keys.told_ns || n->now_ns - n->keys.told_ns >= TOLD_NS)
-        node_say(n, "cluster: this node's cluster key is no longer valid: ", "`key enter` gives it the new one");
+        node_say_error(n, "cluster: this node's cluster key is no longer valid: ", "`key enter` gives it the new one");
     n->keys.told_ns = n->now_ns;
 }
 

@@ -447,7 +447,7 @@ static void refused(struct node *n, const struct link_event *event)
     } else if (remember_refused(n, event->node_id, event->cluster_id, event->reason) &&
                (!*said_ns || n->now_ns - *said_ns >= TURNED_AWAY_NS)) {
         *said_ns = n->now_ns;
-        node_say(n, "cluster: a node was rejected: ", why[event->reason]);
+        node_say_warning(n, "cluster: a node was rejected: ", why[event->reason]);
     }
 }
 
@@ -464,7 +464,7 @@ static void say_refused(struct node *n, const struct link_statistics *s, uint32_
     text_format(&t, "%lu %s, the last from ", count - n->links.refused_said[which].count, why[which]);
     const uint32_t ipv4 = s->rejected_from[which].ipv4;
     text_format(&t, "%u.%u.%u.%u", ipv4 & 255, ipv4 >> 8 & 255, ipv4 >> 16 & 255, ipv4 >> 24);
-    node_say(n, "cluster: frames were refused: ", words);
+    node_say_warning(n, "cluster: frames were refused: ", words);
     n->links.refused_said[which].count = count;
     n->links.refused_said[which].said_ns = n->now_ns;
 }
@@ -474,7 +474,7 @@ static void say_stalls(struct node *n, uint64_t count)
     if (count == n->links.stalls_said.count ||
         (n->links.stalls_said.said_ns && n->now_ns - n->links.stalls_said.said_ns < REFUSED_NS))
         return;
-    node_say(n, "cluster: a link has stalled: ", "restarting it (are long frames lost, or is memory short?)");
+    node_say_warning(n, "cluster: a link has stalled: ", "restarting it (are long frames lost, or is memory short?)");
     n->links.stalls_said.count = count;
     n->links.stalls_said.said_ns = n->now_ns;
 }

@@ -109,8 +109,9 @@ void node_log_key_load(struct node *n, const uint8_t record[NODE_LOG_KEY_BYTES])
     memcpy(n->log_key.record, record, NODE_LOG_KEY_BYTES);
     n->log_key.closed = !open_record(n);
     if (n->log_key.closed)
-        node_say(n, "cluster: the key of this node's log is encrypted under a cluster key that this machine lacks: ",
-                 "other nodes may reject it");
+        node_say_warning(
+            n, "cluster: the key of this node's log is encrypted under a cluster key that this machine lacks: ",
+            "other nodes may reject it");
 }
 
 void node_log_key_try(struct node *n)

@@ -104,8 +104,9 @@ static void say_new(struct node *n)
     text_format(&t, "%016lx%016lx", n->cluster_id[0], n->cluster_id[1]);
     node_say(n, "cluster: a new cluster begins; its id is ", id);
     if (node_kept(n, &n->conf) == KEPT_NOTHING)
-        node_say(n, "cluster: its voters' logs are in memory: ",
-                 "what an earlier cluster of theirs held is gone, and this one's will be when they are off together");
+        node_say_warning(
+            n, "cluster: its voters' logs are in memory: ",
+            "what an earlier cluster of theirs held is gone, and this one's will be when they are off together");
 }
 
 static void start(struct node *n)

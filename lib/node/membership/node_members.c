@@ -262,7 +262,7 @@ void node_take_removed(struct node *n, struct wire_reader *r)
     if (!wire_done(r) || !same_id(cluster_id, n->cluster_id))
         return;
     if (!n->members.removed_told_ns)
-        node_say(n, "cluster: this node was removed; `nodes add` on another node readmits it", "");
+        node_say_warning(n, "cluster: this node was removed; `nodes add` on another node readmits it", "");
     n->members.removed_told_ns = n->now_ns;
 }
 

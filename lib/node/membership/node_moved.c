@@ -39,7 +39,7 @@ void node_id_leave(struct node *n)
     n->config.voter = 0; /* that place is the other's */
     n->links.twin = n->links.namesake = (struct twin){0};
     node_identity_changed(n);
-    node_say(n, "cluster: this machine's identity moved with its disk: ", "it joins as a new node");
+    node_say_warning(n, "cluster: this machine's identity moved with its disk: ", "it joins as a new node");
 }
 
 void node_moved_found(struct node *n)

@@ -76,8 +76,9 @@ void node_version_negotiate(struct node *n, const struct other *o, struct hello 
     if (!peer_too_old && !self_too_old)
         return;
     if (!o->heard || o->hello.trouble != TROUBLE_FAILED)
-        node_say(n, "cluster: ",
-                 self_too_old ? NODE_TOO_OLD : "a node's image is older than the cluster's format level: upgrade it");
+        node_say_error(n, "cluster: ",
+                       self_too_old ? NODE_TOO_OLD
+                                    : "a node's image is older than the cluster's format level: upgrade it");
     h->ready = false;
     h->trouble = TROUBLE_FAILED;
 }

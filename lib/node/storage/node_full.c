@@ -8,7 +8,7 @@
 void node_full_begin(struct node *n)
 {
     if (!n->space.full_said)
-        node_say(n, "cluster: the log disk is full: ", "a snapshot will free space");
+        node_say_warning(n, "cluster: the log disk is full: ", "a snapshot will free space");
     n->space.full_said = n->space.full = true;
     n->hello_changed = true;
     n->space.full_retry_ns = n->now_ns + RETRY_NS;
@@ -71,7 +71,7 @@ void node_full_too_big(struct node *n)
 {
     if (n->space.snapshot_too_big)
         return;
-    node_say(n, "cluster: the tables do not fit on the log disk any more: ", "remove keys");
+    node_say_error(n, "cluster: the tables do not fit on the log disk any more: ", "remove keys");
     n->space.snapshot_too_big = n->hello_changed = true;
 }
 

@@ -392,7 +392,7 @@ static bool take_superblock(struct node *n, const struct log_message *answer, co
         if (err == E_NOT_SUPPORTED)
             node_fail(n, NODE_DISK_TOO_NEW);
         else
-            node_say(n, "cluster: cannot read the metadata on the log disk: ", "it is damaged");
+            node_say_error(n, "cluster: cannot read the metadata on the log disk: ", "it is damaged");
         go_without(n, LOG_DAMAGED);
         return true;
     }
@@ -835,7 +835,8 @@ static void watch_progress(struct node *n)
     log->failing = failing;
     n->hello_changed = true;
     if (n->raft_running && !n->space.full_said)
-        node_say(n, "cluster: the log disk ", failing ? "fails or stalls: this node refuses requests" : "works again");
+        node_say_at(n, failing ? LOG_SEVERITY_ERROR : LOG_SEVERITY_INFO, "cluster: the log disk ",
+                    failing ? "fails or stalls: this node refuses requests" : "works again");
 }
 
 bool node_log_failing(const struct node *n)

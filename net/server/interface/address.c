@@ -65,7 +65,7 @@ void address_tell(void)
     static char told[sizeof text];
     describe();
     if (strcmp(text, told) != 0)
-        os_progress(text);
+        os_progress_at(conflict_report()[0] ? LOG_SEVERITY_WARNING : LOG_SEVERITY_INFO, text);
     strcpy(told, text);
 }
 
@@ -81,7 +81,7 @@ static void use_fixed(const ip4_addr_t *address, const ip4_addr_t *netmask)
     const char *gateway = configured("gateway");
     ip4_addr_t router = {0};
     if (gateway && !ip4addr_aton(gateway, &router))
-        os_log("net: `gateway = %s` is no IPv4 address; there is no route beyond the segment", gateway);
+        os_log_warning("net: `gateway = %s` is no IPv4 address; there is no route beyond the segment", gateway);
     netif_set_addr(&net.netif, address, netmask, &router);
 }
 
@@ -106,7 +106,7 @@ void address_start(void)
         use_fixed(&ip, &netmask);
     } else {
         if (address && strcmp(address, "dhcp") != 0)
-            os_log("net: `address = %s` is neither dhcp nor like 10.0.0.1/24; asking DHCP", address);
+            os_log_warning("net: `address = %s` is neither dhcp nor like 10.0.0.1/24; asking DHCP", address);
         if (!address_ready() || memcmp(leased_to, net.netif.hwaddr, sizeof leased_to) != 0)
             dhcp_start(&net.netif);
     }

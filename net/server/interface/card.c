@@ -204,7 +204,7 @@ static void search(void)
     if (err == E_OK)
         err = attach(driver);
     if (err != E_OK && err != E_NOT_FOUND && err != E_TIMED_OUT)
-        os_log("net: NIC error: %s", os_error_text(err));
+        os_log_error("net: NIC error: %s", os_error_text(err));
 }
 
 void card_check(void)
@@ -216,7 +216,7 @@ void card_check(void)
     if (works && !nic_should_change(card.shared->link_up))
         return;
     if (net.card && !works)
-        os_log("net: the NIC driver ended; waiting for its restart");
+        os_log_warning("net: the NIC driver ended; waiting for its restart");
     detach();
     peer_state_changed();
     search();

@@ -99,7 +99,7 @@ static void found_conflict(const uint8_t *mac)
         return;
     base_format(report, sizeof report, ", address conflict with %02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2],
                 mac[3], mac[4], mac[5]);
-    os_log("net: %s%s", ip4addr_ntoa(&watched), report);
+    os_log_error("net: %s%s", ip4addr_ntoa(&watched), report);
     if (probes_sent <= PROBES && dhcp_supplied_address(&net.netif))
         decline();
     else

@@ -29,8 +29,8 @@ static void apply(void)
     if (err != E_OK)
         granted = LWIP_MIN(wanted, from_nic);
     if (granted < wanted)
-        os_log("net: the MTU is %u instead of %u: %s", granted, wanted,
-               err == E_OK ? "the NIC supports no more" : os_error_text(err));
+        os_log_warning("net: the MTU is %u instead of %u: %s", granted, wanted,
+                       err == E_OK ? "the NIC supports no more" : os_error_text(err));
     net.netif.mtu = net.netif.mtu6 = (u16_t)granted;
     nd6_clear_destination_cache();
 }
@@ -44,7 +44,7 @@ void mtu_start(uint32_t nic_default)
 void mtu_from_dhcp(uint32_t mtu)
 {
     if (mtu && mtu < MTU_LEAST) {
-        os_log("net: DHCP's MTU of %u is below %u and is ignored", mtu, MTU_LEAST);
+        os_log_warning("net: DHCP's MTU of %u is below %u and is ignored", mtu, MTU_LEAST);
         mtu = 0;
     }
     if (mtu == from_dhcp)

@@ -48,8 +48,8 @@ void routes_from_dhcp(const uint8_t *data, size_t bytes)
     }
     route_count = count;
     if (at < bytes)
-        os_log("net: DHCP's route %u %s; it and later ones are ignored", (unsigned)count + 1,
-               count == ROUTES_MAX ? "exceeds the limit" : "is malformed");
+        os_log_warning("net: DHCP's route %u %s; it and later ones are ignored", (unsigned)count + 1,
+                       count == ROUTES_MAX ? "exceeds the limit" : "is malformed");
 }
 
 const ip4_addr_t *routes_default(const ip4_addr_t *otherwise)

@@ -81,7 +81,7 @@ static void obey_refusal(const struct pbuf *answer)
         asked->least_pause_s = LWIP_MIN(2 * LWIP_MAX(asked->least_pause_s, PAUSE_SILENT_S), PAUSE_RATE_MAX_S);
         pause_asking(0);
     } else if (has_kiss_code(answer, "DENY") || has_kiss_code(answer, "RSTR")) {
-        os_log("ntp: %s refuses this node, and is not asked for a day", ipaddr_ntoa(&asked->address));
+        os_log_warning("ntp: %s refuses this node, and is not asked for a day", ipaddr_ntoa(&asked->address));
         pause_asking(PAUSE_DENIED_S);
     }
 }
@@ -96,7 +96,7 @@ uint8_t ntp_header_byte(const struct pbuf *answer, uint16_t offset)
     const bool usable =
         pbuf_get_at(answer, 0) >> LEAP_SHIFT != LEAP_UNSYNCHRONIZED && stratum && stratum <= STRATUM_MAX;
     if (was_usable && !usable)
-        os_log("ntp: ignoring a server that is not synchronized or refuses this node");
+        os_log_warning("ntp: ignoring a server that is not synchronized or refuses this node");
     was_usable = usable;
     if (stratum == 0)
         obey_refusal(answer);

@@ -1,6 +1,8 @@
 /* The breadth of it: each kind of object does what it is for. */
 #include "guest.h"
 
+#include <abi/log_severity.h>
+
 static void clocks_run(void)
 {
     uint64_t a = now(), b = now();
@@ -150,6 +152,37 @@ static void a_process_runs(void)
     CHECK_EQ(info.code, 23);
 }
 
+/* Writes a line, and checks its end in both formats of the log. */
+static void check_log_line(uint64_t stated, enum log_severity wanted)
+{
+    static const char text[] = "error\2\n<2>";
+    char plain[64] = "", stored[64] = "";
+    uint64_t start, plain_end, stored_end;
+    OK(os_control(guest.system, OP_SYSTEM_LOG_READ, UINT64_MAX, (uint64_t)plain, 1, (uint64_t)&start).err);
+    OK(os_control(guest.system, OP_SYSTEM_LOG_WRITE, (uint64_t)text, sizeof text - 1, stated, 0).err);
+    OK(os_control(guest.system, OP_SYSTEM_LOG_READ, start, (uint64_t)plain, sizeof plain, (uint64_t)&plain_end).err);
+    OK(os_control(guest.system, OP_SYSTEM_LOG_READ_SEVERITIES, start, (uint64_t)stored, sizeof stored,
+                  (uint64_t)&stored_end)
+           .err);
+    CHECK_EQ(stored_end, plain_end);
+    static const char shown[] = "[    0.000000] error?\?<2>\n";
+    const uint32_t stamp = sizeof "[    0.000000]" - 1, last = sizeof shown - 2;
+    CHECK_EQ(plain_end - start, last + 1);
+    for (uint32_t i = stamp; i <= last; i++) {
+        CHECK_EQ(plain[i], shown[i]);
+        CHECK_EQ(stored[i], i == last ? (char)wanted : shown[i]);
+    }
+}
+
+static void a_log_line_has_its_stated_severity(void)
+{
+    for (enum log_severity severity = LOG_SEVERITY_CRITICAL; severity <= LOG_SEVERITY_DEBUG; severity++)
+        check_log_line(severity, severity);
+    check_log_line(0, LOG_SEVERITY_INFO); /* what the programs of release 0.5 pass */
+    check_log_line('\n', LOG_SEVERITY_INFO);
+    check_log_line(1ull << 32 | LOG_SEVERITY_ERROR, LOG_SEVERITY_INFO);
+}
+
 const struct guest_test guest_tests[] = {
     {"clocks run", clocks_run},
     {"handles and rights", handles_and_rights},
@@ -158,5 +191,6 @@ const struct guest_test guest_tests[] = {
     {"a thread runs", a_thread_runs},
     {"call and answer", call_and_answer},
     {"a process runs", a_process_runs},
+    {"a log line has its stated severity", a_log_line_has_its_stated_severity},
 };
 const uint32_t guest_test_count = sizeof(guest_tests) / sizeof(guest_tests[0]);

@@ -65,7 +65,7 @@ void block_done(uint32_t slot, err_t err) { outcomes[slot] = err ? FAILED : DONE
 void block_retry(uint32_t slot, enum block_failure failure) { outcomes[slot] = RETRIED; }
 void driver_restart(const struct driver *self, const char *reason) { abort(); }
 void driver_sleep_us(uint32_t us) {}
-void os_log(const char *format, ...) {}
+void os_log_at(enum log_severity severity, const char *format, ...) {}
 // clang-format on
 
 static void begin(uint32_t slot, enum block_kind kind, uint32_t bytes)

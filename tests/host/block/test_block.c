@@ -118,7 +118,7 @@ void driver_restart(const struct driver *driver, const char *reason)
     longjmp(restarted, 1);
 }
 
-void driver_unused(const char *reason)
+void driver_unused(enum log_severity severity, const char *reason)
 {
     abort();
 }

@@ -35,7 +35,7 @@ uint64_t host_random(void)
     return checksum(SLICE_OF(calls), 0);
 }
 
-void host_log(struct fs *fs, const char *format, ...) {}
+void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...) {}
 
 void host_wake(struct event *event) {}
 

@@ -77,7 +77,7 @@ void block_failed_with_cache(uint32_t slot) { outcomes++; }
 void block_retry(uint32_t slot, enum block_failure failure) { outcomes++; }
 void driver_restart(const struct driver *driver, const char *reason) { longjmp(restarted, 1); }
 void driver_sleep_us(uint32_t us) {}
-void os_log(const char *format, ...) {}
+void os_log_at(enum log_severity severity, const char *format, ...) {}
 // clang-format on
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -114,4 +114,4 @@ uint32_t process_heap_blocks(void)
     return heap_blocks;
 }
 
-void os_progress(const char *text) {}
+void os_progress_at(enum log_severity severity, const char *text) {}

@@ -148,12 +148,12 @@ static void call_sent(void *context, uint32_t node)
     struct machine *m = context;
     m->call_to &= ~(1u << node);
 }
-static void say(void *context, const char *line)
+static void say(void *context, enum log_severity severity, const char *line)
 {
     struct machine *m = context;
     size_t used = strlen(m->log);
     m->lines++;
-    snprintf(m->log + used, sizeof(m->log) - used, "%s\n", line);
+    snprintf(m->log + used, sizeof(m->log) - used, "<%d>%s\n", severity, line);
 }
 
 /* ---- machines ---- */

@@ -65,7 +65,7 @@ struct machine {
     uint32_t call_ends;
     uint32_t call_to, called; /* bits per node number: who is to get a call as soon as it can; who called */
     uint32_t lines;           /* of log */
-    char log[4000];           /* their words, of this boot, as far as they fit */
+    char log[4000];           /* their words, of this boot, each after "<SEVERITY>", as far as they fit */
     struct lab_answer answer;
     uint64_t given_up; /* token of a proposal that nobody waits for any more */
     struct lab_members members;

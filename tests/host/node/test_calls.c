@@ -65,7 +65,8 @@ static void test_a_link_that_stands_still_is_told(void)
     lab.tap = lose_long_frames;
     CHECK_EQUAL(lab_put(leader, "long", value), E_OK);
     lab_run(45000);
-    CHECK(strstr(lab.machines[leader].log, "has stalled") || strstr(lab.machines[(leader + 1) % 3].log, "has stalled"));
+    const char *warning = "<4>cluster: a link has stalled";
+    CHECK(strstr(lab.machines[leader].log, warning) || strstr(lab.machines[(leader + 1) % 3].log, warning));
     lab.tap = NULL;
     lab_run(10000);
     CHECK(lab_has((leader + 1) % 3, "long", value));

@@ -119,6 +119,7 @@ static void test_a_superblock_of_another_version(void)
         lab_power_on(0, false);
         lab_run(1500);
         CHECK(strstr(lab.machines[0].log, how ? "it is damaged" : "a newer version of Shoal"));
+        CHECK(strstr(lab.machines[0].log, "<3>cluster: "));
         lab_stop();
     }
     disk_blank(&image);

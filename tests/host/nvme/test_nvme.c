@@ -107,7 +107,7 @@ void driver_sleep_us(uint32_t us)
     slept_us += us;
 }
 
-void os_log(const char *format, ...) {}
+void os_log_at(enum log_severity severity, const char *format, ...) {}
 
 void driver_restart(const struct driver *driver, const char *reason)
 {

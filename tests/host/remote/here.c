@@ -92,7 +92,7 @@ void kfree(void *object, size_t bytes)
     free(object);
 }
 
-void klog(const char *format, ...) {}
+void klog_at(enum log_severity severity, const char *format, ...) {}
 
 void panic(const char *format, ...)
 {

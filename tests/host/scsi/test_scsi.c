@@ -62,7 +62,7 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
 
 void driver_sleep_us(uint32_t us) {}
 
-void os_log(const char *format, ...) {}
+void os_log_at(enum log_severity severity, const char *format, ...) {}
 
 void driver_restart(const struct driver *driver, const char *reason)
 {

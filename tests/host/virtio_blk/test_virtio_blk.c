@@ -59,7 +59,7 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
     return E_OK;
 }
 
-void os_log(const char *format, ...) {}
+void os_log_at(enum log_severity severity, const char *format, ...) {}
 
 err_t block_run(struct driver *driver, const struct block_hardware *hardware)
 {

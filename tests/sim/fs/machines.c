@@ -23,7 +23,7 @@ struct fs *on(uint32_t node)
     return world.nodes[node].fs;
 }
 
-void host_log(struct fs *fs, const char *format, ...)
+void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
 {
     va_list arguments;
     if (!world.trace)

@@ -42,8 +42,8 @@ static struct visitor *enter(struct admission *a, uint32_t peer)
         a->open++;
         v->open++;
     } else if (rate_admit(&a->log_lines, now)) {
-        os_log("%s: refused %s: too many connections%s", a->server, address_text(peer, address),
-               greedy ? " from that address" : "");
+        os_log_warning("%s: refused %s: too many connections%s", a->server, address_text(peer, address),
+                       greedy ? " from that address" : "");
     }
     pthread_mutex_unlock(&a->lock);
     return admitted ? v : NULL;

@@ -98,7 +98,7 @@ void *broker_serve(void *unused)
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);
     if (!err)
         err = os_publish("access", server.endpoint);
-    os_log("access: cannot serve /svc/access: %s", os_error_text(err ? err : os_serve(&server)));
+    os_log_error("access: cannot serve /svc/access: %s", os_error_text(err ? err : os_serve(&server)));
     return NULL;
 }
 

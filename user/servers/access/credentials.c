@@ -91,7 +91,7 @@ enum secret_state secret_obtain(const char *cluster_key, bool (*generate)(char t
     if (err == E_CONFLICT) /* another server was first */
         return secret_read(cluster_key, text) ? SECRET_FAILED : SECRET_STORED;
     if (err && !kept) {
-        os_log("access: cannot store %s (%s); using a temporary one", cluster_key, os_error_text(err));
+        os_log_error("access: cannot store %s (%s); using a temporary one", cluster_key, os_error_text(err));
         temporary_keep(path, text);
     }
     return err ? SECRET_TEMPORARY : SECRET_STORED;
@@ -208,7 +208,7 @@ static bool key_matches(const char *entry, const char *digest)
     char own[DIGEST_TEXT_BYTES];
     ssh_key key = public_key_parse(entry);
     if (!key)
-        os_log("access: shoal.conf: ssh_key: '%.24s' is not a supported OpenSSH public key", entry);
+        os_log_warning("access: shoal.conf: ssh_key: '%.24s' is not a supported OpenSSH public key", entry);
     bool same = key && public_key_digest(key, own) && strcmp(own, digest) == 0;
     ssh_key_free(key);
     return same;

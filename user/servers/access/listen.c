@@ -62,7 +62,7 @@ static bool run_server(char *option, handle_t socket, handle_t listening)
     err_t err = role_spawn_admin(&spawn, &server);
     os_handle_close(socket);
     if (err) {
-        os_log("access: cannot start the %s server: %s", option + 2, os_error_text(err));
+        os_log_error("access: cannot start the %s server: %s", option + 2, os_error_text(err));
         return false;
     }
     err = os_spawn_wait(&server, DEADLINE_NEVER, &end);

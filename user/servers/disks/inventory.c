@@ -22,7 +22,7 @@ static err_t await_driver(const char *name, handle_t *driver_out)
         if (err == E_OK || err == E_FULL ||
             supervisor_patience(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, name, &left_ms) || !left_ms)
             return err;
-        os_log("disks: still waiting for %s", name);
+        os_log_warning("disks: still waiting for %s", name);
     }
 }
 
@@ -76,7 +76,7 @@ static void probe(struct disk *disk)
         disk->stalls = 0;
         return;
     }
-    os_log("disks: disk%u does not answer", (unsigned)(disk - inventory.disks));
+    os_log_error("disks: disk%u does not answer", (unsigned)(disk - inventory.disks));
     *v = (struct volume){.medium = v->medium, .content = DISK_UNREADABLE};
     disk->stalls += disk->stalls < DOUBLINGS_MAX;
 }
@@ -159,7 +159,7 @@ void inventory_refresh(void)
     for (uint32_t n = 0; supervisor_driver(supervisor, DEADLINE_NEVER, "block", n, found.driver) == E_OK; n++) {
         err_t err = read_driver(&found);
         if (err != E_OK) {
-            os_log("disks: %s does not list its disks: %s", found.driver, os_error_text(err));
+            os_log_error("disks: %s does not list its disks: %s", found.driver, os_error_text(err));
             inventory.incomplete = true;
         }
     }

@@ -19,7 +19,7 @@ enum { BIT_CHECK = 1, CHECK_PAUSE_MS = 2, CHECK_RETRY_MS = 10000 };
 static handle_t timer;
 static const char *setting;
 
-static void report(const struct disk *disk, const char *what)
+static void report(enum log_severity severity, const struct disk *disk, const char *what)
 {
     static char last[120];
     char text[sizeof last];
@@ -28,7 +28,7 @@ static void report(const struct disk *disk, const char *what)
     else
         base_format(text, sizeof text, "disk = %s: %s", setting, what);
     if (strcmp(text, last) != 0)
-        os_progress(strcpy(last, text));
+        os_progress_at(severity, strcpy(last, text));
 }
 
 static const char *wanted_serial(void)
@@ -77,12 +77,12 @@ static bool is_in_use(const struct disk *disk)
 
 static void claim(struct disk *disk)
 {
-    report(disk, "is being read to check that it is blank");
+    report(LOG_SEVERITY_INFO, disk, "is being read to check that it is blank");
     err_t err = volume_claim(&disk->volume);
     if (err == E_OK) {
-        report(disk, "was blank and is now partitioned");
+        report(LOG_SEVERITY_INFO, disk, "was blank and is now partitioned");
     } else if (err != E_EXISTS) {
-        report(disk, "could not be partitioned: I/O error");
+        report(LOG_SEVERITY_ERROR, disk, "could not be partitioned: I/O error");
         disk->volume.content = DISK_UNREADABLE;
     }
 }
@@ -96,11 +96,12 @@ static bool needs_log(void)
 static void explain_missing_log(void)
 {
     if (with_content(DISK_FOREIGN))
-        report(with_content(DISK_FOREIGN), "holds other data and is not used; `disk init` erases it");
+        report(LOG_SEVERITY_WARNING, with_content(DISK_FOREIGN),
+               "holds other data and is not used; `disk init` erases it");
     else if (with_content(DISK_UNPARTITIONED))
-        report(with_content(DISK_UNPARTITIONED), "is too small: 6 MiB are needed");
+        report(LOG_SEVERITY_WARNING, with_content(DISK_UNPARTITIONED), "is too small: 6 MiB are needed");
     else if (wanted_serial())
-        report(NULL, "no such log disk; see `disk list`");
+        report(LOG_SEVERITY_ERROR, NULL, "no such log disk; see `disk list`");
 }
 
 static void check_after(uint32_t ms)
@@ -130,14 +131,15 @@ static void check_more(struct server *server, uint64_t bits)
         return;
     err_t err = volume_check_more(&disk->volume);
     if (err == E_EXISTS) {
-        report(disk, "holds other data after the log partition, so it gets no data partition");
+        report(LOG_SEVERITY_WARNING, disk, "holds other data after the log partition, so it gets no data partition");
     } else if (err != E_OK) {
-        report(disk, "could not be checked: I/O error");
+        report(LOG_SEVERITY_ERROR, disk, "could not be checked: I/O error");
         inventory_refresh();
     } else if (disk->volume.content == DISK_CHECKING) {
-        report(disk, "gets its data partition once it has read as blank; `disk init` skips the check");
+        report(LOG_SEVERITY_INFO, disk,
+               "gets its data partition once it has read as blank; `disk init` skips the check");
     } else {
-        report(disk, "was blank and is now partitioned");
+        report(LOG_SEVERITY_INFO, disk, "was blank and is now partitioned");
     }
     check_after(err == E_OK ? CHECK_PAUSE_MS : CHECK_RETRY_MS);
 }
@@ -225,7 +227,7 @@ static err_t initialise_named(uint32_t index, const char *serial, bool adds)
         return E_NOT_FOUND;
     err_t err = initialise(disk, adds);
     if (err == E_OK)
-        report(disk, "was initialised by the operator");
+        report(LOG_SEVERITY_INFO, disk, "was initialised by the operator");
     return err;
 }
 

@@ -6,6 +6,8 @@
 
 #include "buffer.h"
 
+#include <abi/log_severity.h>
+
 #define MILLISECOND 1000000ull
 #define SECOND      (1000 * MILLISECOND)
 
@@ -50,7 +52,11 @@ uint64_t host_calendar_time(void);
 struct host_clocks host_clocks(struct fs *fs);
 uint64_t host_random(void);
 uint64_t host_checksum(struct slice bytes); /* blocks: checksum() with seed 0, while other tasks use other cores */
-void host_log(struct fs *fs, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+#define host_log(fs, ...)         host_log_at(fs, LOG_SEVERITY_INFO, __VA_ARGS__)
+#define host_log_warning(fs, ...) host_log_at(fs, LOG_SEVERITY_WARNING, __VA_ARGS__)
+#define host_log_error(fs, ...)   host_log_at(fs, LOG_SEVERITY_ERROR, __VA_ARGS__)
 
 void host_spawn(struct fs *fs, void (*task)(struct fs *));
 /* Blocks; may return early. */

@@ -102,7 +102,7 @@ static err_t unpack(struct content *c, uint32_t number, void *to)
     if (err && reopen(c) == E_OK)
         err = unpack_once(c, &block, to);
     if (err == E_CORRUPT)
-        os_log("images: block %u of image %.12s is damaged; add the image again", number, c->hash);
+        os_log_error("images: block %u of image %.12s is damaged; add the image again", number, c->hash);
     return err;
 }
 

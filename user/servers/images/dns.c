@@ -163,7 +163,7 @@ void dns_start(void)
         const int error = current_listener(port, -1) < 0 ? errno : 0;
         os_mutex_lock(&lock);
         if (error && !port->threads)
-            os_log("images: cannot answer DNS on " DNS_ADDRESS ": %s", strerror(error));
+            os_log_error("images: cannot answer DNS on " DNS_ADDRESS ": %s", strerror(error));
         keep_one_waiting(port);
         os_mutex_unlock(&lock);
     }

@@ -42,6 +42,6 @@ handle_t election_win(const char *name, const void *value, uint32_t bytes, uint6
 
 _Noreturn void server_restart(const char *why)
 {
-    os_log("jobs: restarting and ending this node's tasks: %s", why);
+    os_log_error("jobs: restarting and ending this node's tasks: %s", why);
     _exit(1);
 }

@@ -24,7 +24,7 @@ static handle_t from_kernel, to_kernel; /* Notifications */
 /* What was seen of a disk whose driver ended meanwhile means nothing: the supervisor starts this process anew. */
 static _Noreturn void begin_again(const char *name)
 {
-    os_log("logstore: %s ended while its disk was being probed", name);
+    os_log_warning("logstore: %s ended while its disk was being probed", name);
     os_exit(1, 1);
 }
 
@@ -152,11 +152,17 @@ static const char *describe(enum log_state state)
     return words[state];
 }
 
+static void report_state(enum log_state state)
+{
+    const bool failed = state == LOG_DAMAGED || (state == LOG_ABSENT && store.failed);
+    os_progress_at(failed ? LOG_SEVERITY_ERROR : LOG_SEVERITY_INFO, describe(state));
+}
+
 /* The kernel reports a log that is known to be damaged. */
 static void report_cut_tail(void)
 {
     if (store.tail_cut && !store.damaged)
-        os_log("logstore: the last write to the Raft log was interrupted or damaged, and was discarded");
+        os_log_warning("logstore: the last write to the Raft log was interrupted or damaged, and was discarded");
     store.tail_cut = false;
 }
 
@@ -169,7 +175,7 @@ static void work_for_ever(void)
         serve_work(&serve);
         report_cut_tail();
         if (serve.state != before)
-            os_progress(describe(serve.state));
+            report_state(serve.state);
         if (serve.stopped || !ring_consumer_may_sleep(&serve.requests))
             continue;
         err_t err = os_wait(from_kernel, LOG_BIT_DATA, quiet ? DEADLINE_NEVER : os_deadline_ms(QUIET_MS), &bits);
@@ -197,11 +203,12 @@ _Noreturn void os_main(const struct startup *startup)
     serve.wait_for_room = wait_for_room;
     serve.new_epoch = new_epoch;
     err_t err = make_rings(state);
-    os_progress(describe(state));
+    report_state(state);
     if (err == E_NOT_SUPPORTED)
         wait_for_ever();
     if (err == E_OK)
         work_for_ever();
-    os_log("logstore: %s", err != E_OK ? os_error_text(err) : "the disk failed, or the kernel's rings are broken");
+    os_log_error("logstore: %s",
+                 err != E_OK ? os_error_text(err) : "the disk failed, or the kernel's rings are broken");
     os_exit(1, 1);
 }

@@ -113,7 +113,7 @@ static void report_silence(bool silent)
         since_ns = shoal_now_ns();
     const bool lasts = silent && shoal_now_ns() - since_ns >= SILENCE_NS;
     if (lasts && !reported)
-        os_log("clock: no NTP server gives the time");
+        os_log_warning("clock: no NTP server gives the time");
     reported = lasts;
 }
 

@@ -52,7 +52,7 @@ bool labels_apply(const struct view *view)
     err_t err = control_node_label(&c, node, changes);
     control_close(&c);
     if (err == E_INVALID || (err == E_CONFLICT && strstr(c.error, "limited"))) {
-        os_log("node: cannot set the labels of shoal.conf: %s", c.error);
+        os_log_error("node: cannot set the labels of shoal.conf: %s", c.error);
         return true;
     }
     if (!err && !setting[0])

@@ -18,17 +18,17 @@ static struct {
     uint64_t own_id, own_boot;
 } own;
 
-static uint32_t read_log(uint64_t position, char *to, size_t bytes, uint64_t *next_out)
+static uint32_t read_log(uint32_t op, uint64_t position, char *to, size_t bytes, uint64_t *next_out)
 {
-    struct sys_result r = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_LOG_READ, position, (uint64_t)to,
-                                     bytes, (uint64_t)next_out);
+    struct sys_result r =
+        os_control(os_startup_handle(STARTUP_SYSTEM), op, position, (uint64_t)to, bytes, (uint64_t)next_out);
     return r.err ? 0 : (uint32_t)r.value;
 }
 
 uint64_t log_end(void)
 {
     uint64_t end = 0;
-    read_log(UINT64_MAX, &(char){0}, 1, &end);
+    read_log(OP_SYSTEM_LOG_READ, UINT64_MAX, &(char){0}, 1, &end);
     return end;
 }
 
@@ -68,7 +68,7 @@ static void read_end(struct control_lines *out)
 {
     uint64_t next;
     const uint64_t end = log_end(), from = end > sizeof out->text ? end - sizeof out->text : 0;
-    const uint32_t bytes = read_log(from, out->text, sizeof out->text, &next);
+    const uint32_t bytes = read_log(OP_SYSTEM_LOG_READ, from, out->text, sizeof out->text, &next);
     const char *cut = from ? memchr(out->text, '\n', bytes) : NULL, *start = cut ? cut + 1 : out->text;
     out->time_ms = os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
     out->bytes = (uint32_t)(out->text + bytes - start);
@@ -102,30 +102,48 @@ static void send_end(void)
 
 /* ---- line by line ---- */
 
-/* Takes the line at *position without its time stamp, which becomes the monotonic time. NULL: there is none yet. */
-static const char *read_line(uint64_t *position, char line[LINE_BYTES], uint64_t *at_ns_out)
+struct line {
+    char stored[LINE_BYTES];
+    const char *text; /* without the time stamp */
+    uint64_t at_ns;   /* monotonic */
+    enum log_severity severity;
+};
+
+static void read_stamp(struct line *line)
+{
+    char *at;
+    const uint64_t seconds = strtoull(line->stored + (line->stored[0] != 0), &at, 10);
+    line->text = line->stored;
+    line->at_ns = shoal_now_ns();
+    if (line->stored[0] != '[' || *at != '.')
+        return;
+    line->at_ns = seconds * SECOND_NS + strtoull(at + 1, &at, 10) * 1000;
+    line->text = strncmp(at, "] ", 2) == 0 ? at + 2 : at;
+}
+
+/* Takes the line at *position. False: there is none yet. The kernel writes whole lines, each shorter than LINE_BYTES.
+ */
+static bool read_line(uint64_t *position, struct line *line)
 {
     uint64_t next;
-    const uint32_t bytes = read_log(*position, line, LINE_BYTES - 1, &next);
-    char *end = memchr(line, '\n', bytes), *at;
-    if (!end && bytes < LINE_BYTES - 1)
-        return NULL;
-    *position = end ? next - bytes + (uint64_t)(end + 1 - line) : next;
-    *(end ? end : line + bytes) = 0;
-    *at_ns_out = shoal_now_ns();
-    const uint64_t seconds = strtoull(line + (line[0] != 0), &at, 10);
-    if (line[0] != '[' || *at != '.')
-        return line;
-    *at_ns_out = seconds * SECOND_NS + strtoull(at + 1, &at, 10) * 1000;
-    return strncmp(at, "] ", 2) == 0 ? at + 2 : at;
+    const uint32_t bytes = read_log(OP_SYSTEM_LOG_READ_SEVERITIES, *position, line->stored, LINE_BYTES, &next);
+    uint32_t length = 0;
+    while (length < bytes && !log_is_severity((uint8_t)line->stored[length]))
+        length++;
+    if (length == bytes)
+        return false;
+    *position = next - bytes + length + 1;
+    line->severity = (enum log_severity)line->stored[length];
+    line->stored[length] = 0;
+    read_stamp(line);
+    return true;
 }
 
 bool log_has_line(uint64_t from, const char *prefix)
 {
-    char line[LINE_BYTES];
-    uint64_t at_ns;
-    for (const char *text; (text = read_line(&from, line, &at_ns));)
-        if (strncmp(text, prefix, strlen(prefix)) == 0)
+    struct line line;
+    while (read_line(&from, &line))
+        if (strncmp(line.text, prefix, strlen(prefix)) == 0)
             return true;
     return false;
 }
@@ -133,21 +151,22 @@ bool log_has_line(uint64_t from, const char *prefix)
 /* False: the rest has to wait. */
 static bool forward(uint64_t *position)
 {
-    char line[LINE_BYTES];
-    uint64_t next = *position, at_ns;
-    for (const char *text; (text = read_line(&next, line, &at_ns)); *position = next)
-        if (text[0] && !syslog_send("log", (os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - at_ns)) / 1000000, text))
+    struct line line;
+    for (uint64_t next = *position; read_line(&next, &line); *position = next) {
+        const uint64_t time_ms = (os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - line.at_ns)) / 1000000;
+        if (line.text[0] && !syslog_send("log", line.severity, time_ms, line.text))
             return false;
+    }
     return true;
 }
 
 void log_thread(void)
 {
-    char line[LINE_BYTES];
-    uint64_t observed = has_restarted() ? log_end() : 0, forwarded = observed, at_ns, bits;
+    struct line line;
+    uint64_t observed = has_restarted() ? log_end() : 0, forwarded = observed, bits;
     for (bool woken = true;;) {
-        for (const char *text; (text = read_line(&observed, line, &at_ns));)
-            observe_log_line(text);
+        while (read_line(&observed, &line))
+            observe_log_line(line.text);
         if (woken)
             send_end();
         const bool done = !os_setting("syslog") || forward(&forwarded);

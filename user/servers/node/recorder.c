@@ -1,5 +1,6 @@
 /* Events wait in a queue until this node can commit them. The thread also runs the other periodic reviews. */
 #include "server.h"
+#include "severity.h"
 
 #include <stdarg.h>
 
@@ -99,7 +100,8 @@ static void log_uncommitted(void)
     os_mutex_lock(&queue.lock);
     for (struct pending *p = queue.first; p; p = p->next) {
         if (!p->is_logged)
-            os_log("node: uncommitted event: kind=%s actor=%s %s", p->kind, p->actor[0] ? p->actor : "-", p->text);
+            os_log_at(severity_of_event(p->kind), "node: uncommitted event: kind=%s actor=%s %s", p->kind,
+                      p->actor[0] ? p->actor : "-", p->text);
         p->is_logged = true;
     }
     os_mutex_unlock(&queue.lock);
@@ -122,7 +124,7 @@ static void encode(struct pending *p, uint32_t own_node)
     control_event_encode(&event, p->line);
     snprintf(message, sizeof message, "kind=%s node=%u actor=%s %s", event.kind, event.node,
              event.actor[0] ? event.actor : "-", event.text);
-    if (!syslog_send("event", event.time_ms, message))
+    if (!syslog_send("event", severity_of_event(event.kind), event.time_ms, message))
         syslog_skip();
 }
 

@@ -86,7 +86,7 @@ err_t kept_handle_read(struct request *r, const struct node_last_lines_in *in, s
 #define BADGE_SERVER 1u /* of callers that came through NODE_SERVERS_OFFER */
 
 /* syslog.c: blocks. False: the message could not be sent yet. Without the setting, it is dropped. */
-bool syslog_send(const char *id, uint64_t time_ms, const char *text);
+bool syslog_send(const char *id, enum log_severity severity, uint64_t time_ms, const char *text);
 void syslog_skip(void);       /* counts a message that could not be sent and will not be retried */
 void syslog_send_count(void); /* if it is due */
 

@@ -64,7 +64,7 @@ static void stop_tasks(void)
             (void)latest_request();
         }
         if (shoal_now_ns() >= deadline) {
-            os_log("node: %u tasks did not stop in time", remaining);
+            os_log_warning("node: %u tasks did not stop in time", remaining);
             break;
         }
         usleep(POLL_US);

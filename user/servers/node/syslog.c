@@ -2,7 +2,6 @@
  * A periodic count lets the server detect gaps. It is a message of its own, because filters match the format of the
  * others. */
 #include "server.h"
-#include "severity.h"
 
 #include <idl/net.h>
 #include <netdb.h>
@@ -51,7 +50,7 @@ static int open_socket(const char *setting)
     const int error =
         getaddrinfo(host, colon ? colon + 1 : "514", &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found);
     if (error && !server.failures)
-        os_log("syslog: cannot resolve %s: %s", host, gai_strerror(error));
+        os_log_error("syslog: cannot resolve %s: %s", host, gai_strerror(error));
     server.failures = error ? server.failures + (server.failures < DOUBLINGS_MAX) : 0;
     if (error)
         return -1;
@@ -83,12 +82,11 @@ static void read_name(void)
     strlcpy(server.name, name ? name : "-", sizeof server.name);
 }
 
-static bool send_message(const char *id, uint64_t time_ms, const char *text)
+static bool send_message(const char *id, enum log_severity severity, uint64_t time_ms, const char *text)
 {
     static uint64_t named_until_ns;
     char message[900], stamp[24];
     struct tm civil;
-    const enum severity severity = strcmp(id, "event") == 0 ? severity_of_event(text) : severity_of_line(text);
     if (shoal_now_ns() >= named_until_ns) {
         read_name();
         named_until_ns = shoal_now_ns() + RETRY_NS;
@@ -101,7 +99,7 @@ static bool send_message(const char *id, uint64_t time_ms, const char *text)
     return send(server.socket, message, strlen(message), 0) > 0;
 }
 
-bool syslog_send(const char *id, uint64_t time_ms, const char *text)
+bool syslog_send(const char *id, enum log_severity severity, uint64_t time_ms, const char *text)
 {
     const char *setting = os_setting("syslog");
     if (!setting || strcmp(setting, "off") == 0)
@@ -111,7 +109,7 @@ bool syslog_send(const char *id, uint64_t time_ms, const char *text)
     os_mutex_lock(&server.lock);
     if (shoal_now_ns() >= server.renew_ns)
         renew(setting);
-    const bool sent = server.socket >= 0 && send_message(id, time_ms, text);
+    const bool sent = server.socket >= 0 && send_message(id, severity, time_ms, text);
     server.total += sent;
     if (!sent && server.socket >= 0) { /* the network server may have restarted */
         close(server.socket);
@@ -135,5 +133,5 @@ void syslog_send_count(void)
         return;
     due_ns = shoal_now_ns() + COUNT_NS;
     snprintf(text, sizeof text, "messages=%llu", (unsigned long long)server.total);
-    (void)syslog_send("count", os_clock(CLOCK_ID_REALTIME_NS) / 1000000, text);
+    (void)syslog_send("count", LOG_SEVERITY_INFO, os_clock(CLOCK_ID_REALTIME_NS) / 1000000, text);
 }

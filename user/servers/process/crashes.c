@@ -67,7 +67,7 @@ void crash_noticed(struct child *c, uint32_t signal)
     os_control(c->process, OP_PROCESS_ACTIONS, UINT64_MAX, 0, STOP_AT_CRASH, 0); /* only SIGKILL ends it early */
     const err_t err = start_writer(c);
     if (err) {
-        os_log("process: cannot start the writer of core.%u: %s", c->pid, os_error_text(err));
+        os_log_error("process: cannot start the writer of core.%u: %s", c->pid, os_error_text(err));
         finish(c);
     }
 }

@@ -82,7 +82,7 @@ static void report_add(const struct report *report)
     if (report_head - report_tail < REPORTS_MAX)
         reports[report_head++ % REPORTS_MAX] = *report;
     else
-        os_log("process: the end of job %lu is not reported: too many reports wait", (unsigned long)report->job);
+        os_log_error("process: the end of job %lu is not reported: too many reports wait", (unsigned long)report->job);
     os_cond_signal(&reported);
     os_mutex_unlock(&report_lock);
 }
@@ -152,7 +152,7 @@ static void offer(void)
     if (os_handle_dup(server_state.endpoint, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &own) == E_OK) {
         err_t err = cluster_node_offer(cluster(), os_deadline_ms(CLUSTER_MS), "process", own);
         if (err && err != E_NOT_SUPPORTED && err != E_BAD_SYSCALL)
-            os_log("process: other nodes cannot start processes here: %s", os_error_text(err));
+            os_log_error("process: other nodes cannot start processes here: %s", os_error_text(err));
         os_handle_close(own);
     }
 }
@@ -301,7 +301,7 @@ static void placement_thread(void *argument)
     if (server_state.restarted)
         adopt();
     if (os_thread_create(stop_thread, NULL, 65536, PRIORITY_NORMAL, &thread))
-        os_log("process: jobs that are killed do not end here: no memory for a thread");
+        os_log_error("process: jobs that are killed do not end here: no memory for a thread");
     for (;;) {
         err_t err = cluster_job_next(cluster(), DEADLINE_NEVER, &job, &instance, &fence, command, &permitted);
         if (err == E_OK)
@@ -410,5 +410,5 @@ void jobs_start(void)
     if (!err)
         err = os_thread_create(report_thread, NULL, 65536, PRIORITY_NORMAL, &thread);
     if (err)
-        os_log("process: no jobs of the cluster here: %s", os_error_text(err));
+        os_log_error("process: no jobs of the cluster here: %s", os_error_text(err));
 }

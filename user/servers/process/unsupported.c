@@ -20,6 +20,6 @@ err_t log_unsupported(struct request *r, const struct process_unsupported_in *in
     if (count == TEXTS_MAX)
         return E_FULL;
     strcpy(logged[count++], in->text);
-    os_log("not supported for Linux programs: %s", in->text);
+    os_log_warning("not supported for Linux programs: %s", in->text);
     return E_OK;
 }

@@ -31,7 +31,7 @@ static err_t save_page(const struct write_back *w, uint64_t offset, uint32_t byt
 static void finish(const struct write_back *w, err_t err)
 {
     if (err && err != E_GONE) /* that file has ended with its node */
-        os_log("process: stores to a mapped file of another node were lost: %s", os_error_text(err));
+        os_log_error("process: stores to a mapped file of another node were lost: %s", os_error_text(err));
     os_handle_close(w->file);
     os_handle_close(w->token); /* last, because it frees `w` */
 }

@@ -143,14 +143,25 @@ static err_t handle_stop(struct request *r, const struct supervisor_stop_in *in,
     return E_NOT_FOUND;
 }
 
-static err_t handle_state(struct request *r, const struct supervisor_state_in *in, struct supervisor_state_out *out)
+static err_t set_progress(struct request *r, enum log_severity severity, const char *text)
 {
     struct instance *caller = caller_of(r);
     if (!caller)
         return E_ACCESS;
-    strcpy(caller->progress, in->text);
-    os_log("%s: %s", caller->name, in->text);
+    strcpy(caller->progress, text);
+    os_log_at(severity, "%s: %s", caller->name, text);
     return E_OK;
+}
+
+static err_t handle_state(struct request *r, const struct supervisor_state_in *in, struct supervisor_state_out *out)
+{
+    return set_progress(r, LOG_SEVERITY_INFO, in->text);
+}
+
+static err_t handle_state_at(struct request *r, const struct supervisor_state_at_in *in,
+                             struct supervisor_state_at_out *out)
+{
+    return log_is_severity(in->severity) ? set_progress(r, (enum log_severity)in->severity, in->text) : E_INVALID;
 }
 
 static err_t handle_driver(struct request *r, const struct supervisor_driver_in *in, struct supervisor_driver_out *out)
@@ -192,6 +203,7 @@ const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .services = handle_services,
                                                       .stop = handle_stop,
                                                       .state = handle_state,
+                                                      .state_at = handle_state_at,
                                                       .find = handle_find,
                                                       .find_for = handle_find_for,
                                                       .driver = handle_driver,

@@ -20,7 +20,8 @@ static bool device_matches(const struct manifest *m, const struct device_info *d
 static struct instance *instance_add(const struct manifest *m, uint32_t device)
 {
     if (supervisor.instance_count == INSTANCES_MAX) {
-        os_log("supervisor: %s: more than %u processes are configured; this one is left out", m->name, INSTANCES_MAX);
+        os_log_warning("supervisor: %s: more than %u processes are configured; this one is left out", m->name,
+                       INSTANCES_MAX);
         return NULL;
     }
     struct instance *instance = &supervisor.instances[supervisor.instance_count++];
@@ -61,7 +62,7 @@ static bool condition_holds(const struct manifest *m)
 
 static void report(const char *file, const struct manifest_error *error)
 {
-    os_log("supervisor: %s:%u: '%s' is invalid: expected %s", file, error->line, error->found, error->expected);
+    os_log_warning("supervisor: %s:%u: '%s' is invalid: expected %s", file, error->line, error->found, error->expected);
 }
 
 static void service_plan(const char *name)
@@ -72,12 +73,13 @@ static void service_plan(const char *name)
     const struct bundle_part *part = bundle_tree_find(&supervisor.bundle, path);
     struct manifest *m = &supervisor.manifests[supervisor.manifest_count];
     if (supervisor.manifest_count == SERVICES_MAX) {
-        os_log("supervisor: more than %u services are configured; %s is not started", SERVICES_MAX, name);
+        os_log_warning("supervisor: more than %u services are configured; %s is not started", SERVICES_MAX, name);
     } else if (!part) {
-        os_log("supervisor: etc/supervisor.conf: there is no svc/%s in the bundle; %s is not started", name, name);
+        os_log_warning("supervisor: etc/supervisor.conf: there is no svc/%s in the bundle; %s is not started", name,
+                       name);
     } else if (!manifest_parse(name, bundle_tree_bytes(&supervisor.bundle, part), part->bytes, m, &error)) {
         report(path + 1, &error);
-        os_log("supervisor: %s is not started", name);
+        os_log_warning("supervisor: %s is not started", name);
     } else if (condition_holds(m)) {
         supervisor.manifest_count++;
         if (m->device_kind)

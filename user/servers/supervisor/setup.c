@@ -21,7 +21,7 @@ void setup_kernel_policy(void)
 
 static void warn(void *context, uint32_t line, const char *text)
 {
-    os_log("warning: configuration line %u: %s", line, text);
+    os_log_warning("warning: configuration line %u: %s", line, text);
 }
 
 /* The kernel passes the text as the first argument, and has stopped the boot if it is invalid. */
@@ -33,7 +33,8 @@ void setup_warn_about_configuration(void)
     config_parse(text, strlen(text), &config, &error);
     config_warnings(&config, warn, NULL);
     if (config_replaced_line(&config, "ssh_key")) /* appended settings replace other keys on purpose */
-        os_log("warning: configuration line %u is ignored: only the last ssh_key line counts; list all keys there, "
-               "separated by commas",
-               config_replaced_line(&config, "ssh_key"));
+        os_log_warning(
+            "warning: configuration line %u is ignored: only the last ssh_key line counts; list all keys there, "
+            "separated by commas",
+            config_replaced_line(&config, "ssh_key"));
 }

@@ -205,7 +205,7 @@ static void instance_fail(struct instance *instance, err_t err, const char *why)
 {
     base_format(instance->progress, sizeof instance->progress, "cannot be started: %s%s%s", os_error_text(err),
                 why ? ": " : "", why ? why : "");
-    os_log("supervisor: %s (%s) %s", instance->name, instance->manifest->program, instance->progress);
+    os_log_error("supervisor: %s (%s) %s", instance->name, instance->manifest->program, instance->progress);
     instance->state = INSTANCE_FAILED;
     published_drop((uint32_t)(instance - supervisor.instances)); /* who waits for what it would have offered hears so */
 }
@@ -267,7 +267,14 @@ static void take_down(uint32_t index)
     instance->process = instance->budget = HANDLE_NONE;
 }
 
-static void back_off(struct instance *instance)
+static enum log_severity severity_of_end(const struct process_info *info)
+{
+    if (info->cause == EXIT_FAULT || info->cause == EXIT_MEMORY)
+        return LOG_SEVERITY_ERROR;
+    return info->cause == EXIT_EXITED && info->code == 0 ? LOG_SEVERITY_INFO : LOG_SEVERITY_WARNING;
+}
+
+static void back_off(struct instance *instance, enum log_severity severity)
 {
     bool steady = now_ns() - instance->started_ns >= STEADY_NS;
     instance->backoff_ms = instance->backoff_ms == 0 || steady ? BACKOFF_FIRST_MS : instance->backoff_ms * 2;
@@ -276,8 +283,8 @@ static void back_off(struct instance *instance)
     instance->restart_ns = now_ns() + instance->backoff_ms * 1000000;
     instance->state = INSTANCE_BACKING_OFF;
     instance->restarts++;
-    os_log("supervisor: %s ended: %s; starting it again in %u ms", instance->name, instance->last_end,
-           (unsigned)instance->backoff_ms);
+    os_log_at(severity, "supervisor: %s ended: %s; starting it again in %u ms", instance->name, instance->last_end,
+              (unsigned)instance->backoff_ms);
 }
 
 /* A server that may not look up the new name space gets it by a restart. A terminal keeps its session. */
@@ -308,9 +315,9 @@ void instance_ended(uint32_t index)
     if (instance->device != NO_DEVICE && info.cause == EXIT_EXITED && info.code == DRIVER_EXIT_UNUSED)
         instance->last_end[0] = 0; /* its progress text gives the reason */
     else if (restart == RESTART_ALWAYS || (restart == RESTART_ON_FAILURE && failed))
-        back_off(instance);
+        back_off(instance, failed ? severity_of_end(&info) : LOG_SEVERITY_WARNING);
     else
-        os_log("supervisor: %s ended: %s", instance->name, instance->last_end);
+        os_log_at(severity_of_end(&info), "supervisor: %s ended: %s", instance->name, instance->last_end);
     take_down(index);
     instances_wake();
 }

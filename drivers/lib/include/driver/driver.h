@@ -6,6 +6,7 @@
 #pragma once
 
 #include <abi/info.h>
+#include <abi/log_severity.h>
 #include <os/memory.h>
 #include <os/serve.h>
 
@@ -66,7 +67,7 @@ void driver_sleep_us(uint32_t us);
 
 /* Both end the process. After driver_restart the supervisor starts a new one, which resets the device. */
 _Noreturn void driver_restart(const struct driver *driver, const char *reason);
-_Noreturn void driver_unused(const char *reason);
+_Noreturn void driver_unused(enum log_severity severity, const char *reason);
 
 /* Maps a memory BAR and turns memory decoding on. */
 err_t driver_bar(struct driver *driver, uint32_t bar, struct os_memory *memory_out);

@@ -38,7 +38,7 @@ static int __init read_smbios(void)
         char line[120];
         snprintf(line, sizeof line, "the machine is %s %s", dmi_get_system_info(DMI_SYS_VENDOR),
                  dmi_get_system_info(DMI_PRODUCT_NAME));
-        host_log(line);
+        host_log(LOGLEVEL_INFO, line);
     }
     return 0;
 }

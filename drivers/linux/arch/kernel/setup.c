@@ -12,8 +12,8 @@
 #include <linux/init_syscalls.h>
 #include <uapi/linux/sched/types.h>
 
-/* Linux's own boot shows only its critical messages. */
-#define OWN_PARAMETERS "loglevel=3"
+/* Linux's own boot shows only its critical messages. In the syslog format, each line begins with "<LEVEL>". */
+#define OWN_PARAMETERS "loglevel=3 console_msg_format=syslog"
 
 unsigned long shoal_first_pfn;
 struct page *shoal_zero_page;
@@ -21,17 +21,30 @@ struct page *shoal_zero_page;
 static void *process_stack;
 static bool was_short_of_memory;
 
+/* A line has no level if Linux has not read its parameters yet, or if it is the rest of a long line. */
+static void forward_line(const char *line, bool is_rest)
+{
+    static u32 level = LOGLEVEL_CRIT;
+    if (!is_rest && line[0] == '<' && line[1] >= '0' && line[1] <= '7' && line[2] == '>') {
+        level = line[1] - '0';
+        line += strlen("<0>");
+    }
+    host_log(level, line);
+}
+
 static void write_console(struct console *console, const char *text, unsigned int bytes)
 {
-    static char line[200];
+    static char line[203];
     static size_t length;
+    static bool is_rest;
     for (; bytes > 0; bytes--, text++) {
         if (*text != '\n')
             line[length++] = *text;
         if (*text == '\n' || length == sizeof line - 1) {
             line[length] = 0;
             length = 0;
-            host_log(line);
+            forward_line(line, is_rest);
+            is_rest = *text != '\n';
         }
     }
 }

@@ -135,7 +135,7 @@ static void start_one(uint64_t page, uint32_t id)
     kernel_lock();
     if (!online) {
         failed++;
-        klog("cpu: the processor with APIC id %u did not start; it is left out", id);
+        klog_error("cpu: the processor with APIC id %u did not start; it is left out", id);
         return;
     }
     trace(TRACE_CPU_START, m->cpu.index, id);
@@ -148,14 +148,14 @@ static void start_others(void)
     if (!acpi.has_madt || acpi.madt.cpu_count < 2)
         return;
     if (!page)
-        klog("cpu: no memory below 640 KiB to start other processors from; one CPU");
+        klog_warning("cpu: no memory below 640 KiB to start other processors from; one CPU");
     if (page)
         reset_others(self);
     for (uint32_t i = 0; page && i < acpi.madt.cpu_count; i++) {
         if (acpi.madt.apic_ids[i] == self)
             continue;
         if (machine_cpu_count == CPUS_MAX) {
-            klog("cpu: more than %u processors; the rest is not used", CPUS_MAX);
+            klog_warning("cpu: more than %u processors; the rest is not used", CPUS_MAX);
             break;
         }
         start_one(page, acpi.madt.apic_ids[i]);

@@ -43,7 +43,7 @@ static void poll_banks(struct timer *timer)
     for (uint32_t bank = 0, count = bank_count(); bank < count; bank++) {
         if (!describe(bank, STATUS_VALID, text))
             continue;
-        klog("machine check: %s", text);
+        klog_error("machine check: %s", text);
         msr_write(MSR_BANK_STATUS + 4 * bank, 0);
     }
     timer_arm(timer, time_now_ns() + POLL_NS, poll_banks);

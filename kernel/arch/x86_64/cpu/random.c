@@ -60,7 +60,7 @@ static bool add_timing_jitter(struct sha256 *mix)
         previous_change = change;
     }
     if (credited == SAMPLES_NEEDED)
-        klog("random: no RDRAND and no firmware seed; seeded from CPU timing jitter");
+        klog_warning("random: no RDRAND and no firmware seed; seeded from CPU timing jitter");
     return credited == SAMPLES_NEEDED;
 }
 
@@ -100,7 +100,7 @@ void random_init(void)
     memset(info->seed, 0, sizeof info->seed);
     memset(key, 0, sizeof key);
     if (!ready)
-        klog("random: this machine has no source of entropy; there will be no links to other nodes");
+        klog_error("random: this machine has no source of entropy; there will be no links to other nodes");
 }
 
 /* What the processor gives is mixed in each time: a machine that was saved and goes on twice draws different secrets.

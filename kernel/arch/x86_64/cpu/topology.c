@@ -41,6 +41,6 @@ void topology_init(void)
         join_core(cpu);
     }
     if (!numa_decode(acpi.srat, acpi.slit, &topology, &ranges))
-        klog("acpi: the SRAT is damaged or too large; one NUMA node");
+        klog_error("acpi: the SRAT is damaged or too large; one NUMA node");
     pages_divide(&ranges);
 }

@@ -75,7 +75,7 @@ static void visit(uint64_t phys)
     uint32_t length = acpi_table_length(header);
     err_t err = length ? take(header, kmap_device(phys, length), length) : E_BAD_MESSAGE;
     if (err)
-        klog("acpi: table %.*s at %lx is %s; going on without it", 4, header, phys, describe(err));
+        klog_warning("acpi: table %.*s at %lx is %s; going on without it", 4, header, phys, describe(err));
 }
 
 static bool find_rsdp(struct acpi_rsdp *out)
@@ -107,14 +107,14 @@ void acpi_init(void)
     uint32_t length;
     uint64_t phys;
     if (!find_rsdp(&rsdp)) {
-        klog("acpi: no root pointer found; one CPU, no ECAM, no power-off");
+        klog_warning("acpi: no root pointer found; one CPU, no ECAM, no power-off");
         return;
     }
     const void *root = map_root(rsdp.xsdt, "XSDT", &length);
     if (!root)
         root = map_root(rsdp.rsdt, "RSDT", &length);
     if (!root) {
-        klog("acpi: the root table is damaged; one CPU, no ECAM, no power-off");
+        klog_error("acpi: the root table is damaged; one CPU, no ECAM, no power-off");
         return;
     }
     for (uint32_t n = 0; n < TABLES_MAX && acpi_root_entry(root, length, n, &phys); n++)

@@ -124,7 +124,7 @@ static void devices_init(void)
             .kind = DEVICE_PLATFORM, .location = rsdp >> 32 ? 0 : (uint32_t)rsdp, .port_count = UINT16_MAX + 1};
     klog("devices: %u found", count);
     if (left_out)
-        klog("devices: the device table is full; %u devices are ignored", left_out);
+        klog_warning("devices: the device table is full; %u devices are ignored", left_out);
 }
 INIT_HOOK(INIT_DEVICES, devices_init);
 

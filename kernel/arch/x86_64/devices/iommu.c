@@ -145,8 +145,8 @@ void iommu_init(void)
         confined += d->domain && !bypasses(d);
     }
     all_confined = confined == device_count();
-    klog("iommu: VT-d confines %u of %u PCI functions%s", confined, device_count(),
-         sound ? "" : "; the DMAR table is damaged");
+    klog_at(sound ? LOG_SEVERITY_INFO : LOG_SEVERITY_ERROR, "iommu: VT-d confines %u of %u PCI functions%s", confined,
+            device_count(), sound ? "" : "; the DMAR table is damaged");
 }
 
 bool device_dma_protected(void)

@@ -94,7 +94,7 @@ void arch_power(bool restart, uint32_t exit_code)
         arch_emulator_exit(exit_code);
     if (!restart) {
         soft_off();
-        klog("power: this machine cannot be turned off by software; turn it off by hand");
+        klog_error("power: this machine cannot be turned off by software; turn it off by hand");
         arch_halt();
     }
     reset_by_acpi();

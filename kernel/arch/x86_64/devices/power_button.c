@@ -65,6 +65,6 @@ void power_button_interrupt(void)
     }
     if (++unclaimed == UNCLAIMED_MAX) {
         ioapic_mask_isa(acpi.fadt.sci_line, true);
-        klog("power: too many ACPI interrupts without a cause; the power button is ignored");
+        klog_warning("power: too many ACPI interrupts without a cause; the power button is ignored");
     }
 }

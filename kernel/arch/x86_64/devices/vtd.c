@@ -246,8 +246,8 @@ void vtd_log_faults(const struct vtd_unit *u)
         uint32_t flags = *reg32(u, record + 12), source = *reg32(u, record + 8);
         if (!(flags & TOP_BIT))
             continue;
-        klog("iommu: blocked a DMA %s at %lx by %02x:%02x.%x (reason %u)", flags >> 30 & 1 ? "read" : "write",
-             *reg64(u, record), source >> 8 & 0xff, source >> 3 & 31, source & 7, flags & 0xff);
+        klog_error("iommu: blocked a DMA %s at %lx by %02x:%02x.%x (reason %u)", flags >> 30 & 1 ? "read" : "write",
+                   *reg64(u, record), source >> 8 & 0xff, source >> 3 & 31, source & 7, flags & 0xff);
         *reg32(u, record + 12) = TOP_BIT;
         if (++logged >= FAULTS_LOGGED_MAX)
             *reg32(u, FAULT_CONTROL) = TOP_BIT;

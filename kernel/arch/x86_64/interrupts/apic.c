@@ -70,7 +70,8 @@ void apic_init(uint64_t madt_address, bool remapped)
     uint64_t base = msr_read(MSR_APIC_BASE);
     x2 = features.x2apic && (remapped || features.hypervisor);
     if (!x2 && (base & APIC_X2)) { /* firmware may have locked it on */
-        klog("warning: the firmware chose x2APIC mode, but interrupts cannot be remapped; enable VT-d in its set-up");
+        klog_warning(
+            "warning: the firmware chose x2APIC mode, but interrupts cannot be remapped; enable VT-d in its set-up");
         x2 = true;
     }
     if (!x2)

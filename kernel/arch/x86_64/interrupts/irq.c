@@ -125,7 +125,8 @@ static void route_timer(struct line *l)
 {
     l->source = SOURCE_TIMER;
     l->level = true;
-    klog("devices: no interrupt route for the device at %x; it is polled every millisecond", l->device->info.location);
+    klog_warning("devices: no interrupt route for the device at %x; it is polled every millisecond",
+                 l->device->info.location);
 }
 
 /* Pins are shared, so the controller's line stays open and each function is masked in its command register. */

@@ -85,7 +85,7 @@ void rtc_init(void)
     if ((last_seconds = read_seconds()))
         (void)realtime_adjust((int64_t)(last_seconds * 1000000000 - time_now_ns()), 0);
     else
-        klog("rtc: no usable date; real time starts at 1970");
+        klog_warning("rtc: no usable date; real time starts at 1970");
 }
 
 uint64_t arch_rtc_count(void)

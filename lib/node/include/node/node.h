@@ -10,6 +10,7 @@
 #pragma once
 
 #include <abi/cluster.h>
+#include <abi/log_severity.h>
 #include <abi/logstore.h>
 #include <abi/version.h>
 #include <link/link.h>
@@ -78,7 +79,7 @@ struct node_hooks {
     void (*call_sent)(void *context, uint32_t node);
     /* 32 bytes from the machine, fresh at each call; NULL or false: there are none. */
     bool (*entropy)(void *context, uint8_t bytes_out[32]);
-    void (*say)(void *context, const char *line); /* to the kernel log */
+    void (*say)(void *context, enum log_severity severity, const char *line); /* to the kernel log */
 };
 
 struct node;

@@ -59,15 +59,28 @@ void os_memory_destroy(struct os_memory *memory)
     *memory = (struct os_memory){0};
 }
 
+static void log_arguments(const char *format, va_list arguments)
+{
+    vsnprintf(log_end, (size_t)(log_text + sizeof log_text - log_end), format, arguments);
+    if (the_kernel.prints_log)
+        printf("    %s\n", log_end);
+    log_end += strlen(log_end);
+}
+
 void os_log(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(log_end, (size_t)(log_text + sizeof log_text - log_end), format, arguments);
+    log_arguments(format, arguments);
     va_end(arguments);
-    if (the_kernel.prints_log)
-        printf("    %s\n", log_end);
-    log_end += strlen(log_end);
+}
+
+void os_log_at(enum log_severity severity, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    log_arguments(format, arguments);
+    va_end(arguments);
 }
 
 bool has_logged(const char *text)

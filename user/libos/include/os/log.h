@@ -2,7 +2,15 @@
  * error. Never fails, allocates nothing; usable in any thread. */
 #pragma once
 
+#include <abi/log_severity.h>
+
+/* The line is informational. */
 void os_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* A syslog server receives the line with this severity. */
+void os_log_at(enum log_severity severity, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define os_log_warning(...) os_log_at(LOG_SEVERITY_WARNING, __VA_ARGS__)
+#define os_log_error(...)   os_log_at(LOG_SEVERITY_ERROR, __VA_ARGS__)
 
 /* Says why and where (addresses for the symbol table), then ends the process. For our own bugs only. */
 _Noreturn void os_panic(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -1,6 +1,7 @@
 /* Services of this node, by name, through the supervisor; for servers and drivers, which have STARTUP_SUPERVISOR. */
 #pragma once
 
+#include <abi/log_severity.h>
 #include <abi/types.h>
 
 /* Offers `endpoint` under the name of this process's manifest. The supervisor gets its own, call-only handle. */
@@ -15,6 +16,9 @@ err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out);
 
 /* One line of progress for people, shown at boot and by `status`. */
 void os_progress(const char *text);
+
+/* As os_progress, whose line in the log is informational, but with a severity. */
+void os_progress_at(enum log_severity severity, const char *text);
 
 /* Now, plus. Saturates. */
 uint64_t os_deadline_ms(uint64_t ms);

@@ -152,7 +152,7 @@ static bool authenticate(struct exchange *x)
     }
     if (x->who.read_error)
         return refuse(x, 503, "this node cannot check the token now: %s", shoal_error_text(x->who.read_error));
-    os_log("https: refused a token from %s", address_text(x->peer, address));
+    os_log_warning("https: refused a token from %s", address_text(x->peer, address));
     return refuse(x, 401, "invalid token");
 }
 

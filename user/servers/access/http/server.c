@@ -61,7 +61,7 @@ int https_main(int argc, char **argv)
 {
     signal(SIGPIPE, SIG_IGN);
     if (!tls_configure()) {
-        os_log("https: no entropy or no usable certificate");
+        os_log_error("https: no entropy or no usable certificate");
         return 1;
     }
     const handle_t first = os_startup_handle(STARTUP_STDIN); /* libc never uses it here, so a thread may close it */

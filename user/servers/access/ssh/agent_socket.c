@@ -49,7 +49,7 @@ const char *agent_socket_path(ssh_session session)
     const int error = listening < 0 ? create_socket() : 0;
     client = session;
     if (error)
-        os_log("ssh: cannot create the socket of a forwarded agent: %s", strerror(error));
+        os_log_error("ssh: cannot create the socket of a forwarded agent: %s", strerror(error));
     return error ? NULL : address.sun_path;
 }
 

@@ -159,7 +159,7 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
         err = control_watch(c->program.control, DEADLINE_NEVER, server_notification(), 1ull << (c - channels));
     close_streams(c->program_streams);
     if (err) {
-        os_log("ssh: cannot start a shell: %s", os_error_text(err));
+        os_log_error("ssh: cannot start a shell: %s", os_error_text(err));
         close_streams(c->streams);
         return SSH_ERROR;
     }

@@ -87,7 +87,7 @@ static void log_refusal(ssh_key key)
     size_t bytes = 0;
     ssh_get_publickey_hash(key, SSH_PUBLICKEY_HASH_SHA256, &hash, &bytes);
     char *fingerprint = hash ? ssh_get_fingerprint_hash(SSH_PUBLICKEY_HASH_SHA256, hash, bytes) : NULL;
-    os_log("ssh: refused key %s from %s", fingerprint ? fingerprint : "(invalid)", client.address);
+    os_log_warning("ssh: refused key %s from %s", fingerprint ? fingerprint : "(invalid)", client.address);
     free(fingerprint);
     ssh_clean_pubkey_hash(&hash);
 }
@@ -101,7 +101,7 @@ static void enter_home(const char *name)
     setenv("USER", name, 1);
     setenv("LOGNAME", name, 1);
     if (chdir(home) != 0)
-        os_log("ssh: %s: %s", home, strerror(errno));
+        os_log_error("ssh: %s: %s", home, strerror(errno));
 }
 
 /* A client first asks without a signature whether a key would be accepted. */
@@ -173,7 +173,7 @@ static void *watch_login(void *unused)
 {
     for (unsigned waited_s = 0; client.who.role == ROLE_NONE; waited_s += ACCOUNT_CHECK_S) {
         if (waited_s >= LOGIN_LIMIT_S) {
-            os_log("ssh: refused %s: no login within %d s", client.address, LOGIN_LIMIT_S);
+            os_log_warning("ssh: refused %s: no login within %d s", client.address, LOGIN_LIMIT_S);
             _exit(1);
         }
         sleep(ACCOUNT_CHECK_S);
@@ -212,7 +212,7 @@ int ssh_main(int argc, char **argv)
     client.peer = connection_prepare(shoal_fd_handle(0));
     address_text(client.peer, client.address);
     if (getentropy(&(char){0}, 1) || ssh_init() || host_key_obtain(&host_key) == SECRET_FAILED) {
-        os_log("ssh: no entropy or no usable host key");
+        os_log_error("ssh: no entropy or no usable host key");
         return 1;
     }
     ssh_session session = ssh_new();
@@ -221,7 +221,7 @@ int ssh_main(int argc, char **argv)
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &client.notification))
         return 1;
     if (!handshake(session, host_key) || ssh_event_add_session(event, session)) {
-        os_log("ssh: key exchange with %s failed", client.address);
+        os_log_warning("ssh: key exchange with %s failed", client.address);
         return 1;
     }
     atexit(channels_kill_programs);

@@ -233,7 +233,7 @@ static err_t follow_size(struct file *file)
     if (bytes < file->mapping->bytes && mapping_has_stores_in(file, bytes, UINT64_MAX)) {
         file->failures++;
         file->last_failure = E_IO;
-        host_log(file->fs, "stores to a mapped file were lost: they lay beyond its new end");
+        host_log_error(file->fs, "stores to a mapped file were lost: they lay beyond its new end");
     }
     return resize(file, bytes);
 }
@@ -343,7 +343,7 @@ void mapping_drop_stores(struct file *file, err_t cause)
     m->is_unlocked = false;
     file->failures++;
     file->last_failure = cause;
-    host_log(file->fs, "stores to a mapped file were lost: they could not be committed");
+    host_log_error(file->fs, "stores to a mapped file were lost: they could not be committed");
 }
 
 struct store_basis mapping_basis_now(const struct file *file)
@@ -574,8 +574,8 @@ static err_t serve_fault(struct file *file, uint64_t offset, bool stores)
         err = try_fault(file, offset, stores);
     if ((err == E_FULL || err == E_QUOTA) && !m->has_refused) {
         m->has_refused = true;
-        host_log(file->fs, "a store to a mapped file raises SIGBUS: %s",
-                 err == E_FULL ? "/data is full" : "its owner's quota is used up");
+        host_log_error(file->fs, "a store to a mapped file raises SIGBUS: %s",
+                       err == E_FULL ? "/data is full" : "its owner's quota is used up");
     }
     if (err == E_NO_MEMORY)
         (void)clean(file);

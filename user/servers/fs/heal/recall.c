@@ -222,7 +222,7 @@ err_t recall(struct drive *drive)
     if (!store->state.doubt_count)
         host_log(fs, "the store has fetched what it had lost, and votes again");
     else if (!drive->sweep.recall_stuck)
-        host_log(fs, "the store has lost data and waits for the other replicas; see `fs status`");
+        host_log_error(fs, "the store has lost data and waits for the other replicas; see `fs status`");
     drive->sweep.recall_stuck = store->state.doubt_count > 0;
     return drive->sweep.recall_stuck ? E_IO : E_OK;
 }

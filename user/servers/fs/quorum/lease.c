@@ -59,8 +59,9 @@ void lease_task(struct fs *fs)
         ASSERT(!fs->lease.grant.fence && !fs->lease.epoch); /* rule 1 */
         const err_t err = request_lock(fs, &grant);
         if (err == E_FULL && !was_full)
-            host_log(fs, "the cluster's lock table is full, so this node's writes are only partly fenced, and a "
-                         "snapshot or the loss of any node fails those in flight; release locks or delete keys");
+            host_log_warning(fs,
+                             "the cluster's lock table is full, so this node's writes are only partly fenced, and a "
+                             "snapshot or the loss of any node fails those in flight; release locks or delete keys");
         if (!err && was_full)
             host_log(fs, "this node's writes are fully fenced again");
         was_full = err == E_FULL || (err && was_full);

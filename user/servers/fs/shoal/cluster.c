@@ -125,7 +125,7 @@ err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
 /* The node server has a higher level and cannot be called. It finds the line in the log (node/observe.c). */
 void host_report(struct fs *fs, const char *kind, const char *text)
 {
-    host_log(fs, "%s: %s", kind, text);
+    host_log_warning(fs, "%s: %s", kind, text);
 }
 
 static struct lock_name keep_key(uint32_t node)

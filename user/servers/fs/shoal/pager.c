@@ -131,7 +131,7 @@ static err_t resume(handle_t memory, handle_t noted)
 static void abandon(handle_t memory, handle_t noted, err_t cause)
 {
     struct handle_info info;
-    host_log(&the_fs, "cannot resume a mapping: %s", os_error_text(cause));
+    host_log_error(&the_fs, "cannot resume a mapping: %s", os_error_text(cause));
     if (os_handle_info(memory, &info) == E_OK)
         (void)supervisor_forget(SUPERVISOR, info.serial);
     os_handle_close(memory);
@@ -148,7 +148,7 @@ void pager_resume(void)
         if ((err = resume(memory, noted)))
             abandon(memory, noted, err);
     if (err != E_NOT_FOUND)
-        host_log(&the_fs, "cannot resume all mappings: %s", os_error_text(err));
+        host_log_error(&the_fs, "cannot resume all mappings: %s", os_error_text(err));
     if ((err = pager_start()))
-        host_log(&the_fs, "cannot serve page faults yet: %s", os_error_text(err));
+        host_log_error(&the_fs, "cannot serve page faults yet: %s", os_error_text(err));
 }

@@ -132,7 +132,7 @@ static err_t save_block(void *map, uint64_t start)
     if (err != E_NO_MEMORY)
         return err;
     if (!m->has_lost)
-        host_log(&the_fs, "a mapped file has changed, and its old contents do not fit into memory");
+        host_log_error(&the_fs, "a mapped file has changed, and its old contents do not fit into memory");
     m->has_lost = true;
     return E_OK;
 }

@@ -108,7 +108,7 @@ void shared_resume(handle_t memory, handle_t noted, struct slice saved)
     const char *obstacle = find_obstacle(pages);
     if (!obstacle)
         return;
-    host_log(&the_fs, "cannot resume a shared mapping of inode %lu: %s", pages->notes.inode, obstacle);
+    host_log_error(&the_fs, "cannot resume a shared mapping of inode %lu: %s", pages->notes.inode, obstacle);
     host_pages_destroy(pages);
 }
 

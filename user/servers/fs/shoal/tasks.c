@@ -105,7 +105,7 @@ bool task_is_waiting(handle_t thread)
 
 static _Noreturn void out_of_memory(void)
 {
-    os_log("fs: out of memory; uncommitted writes on this node are lost");
+    os_log_error("fs: out of memory; uncommitted writes on this node are lost");
     _Exit(1);
 }
 
@@ -188,14 +188,14 @@ uint64_t host_random(void)
     return value;
 }
 
-void host_log(struct fs *fs, const char *format, ...)
+void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
 {
     char line[200];
     va_list arguments;
     va_start(arguments, format);
     base_vformat(line, sizeof line, format, arguments);
     va_end(arguments);
-    os_log("fs: %s", line);
+    os_log_at(severity, "fs: %s", line);
 }
 
 /* Tasks run one at a time and may yield inside SQLite, so it must not take mutexes. */

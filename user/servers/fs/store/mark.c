@@ -31,7 +31,8 @@ static err_t put_mark(struct store *s)
 {
     err_t err = host_mark_put(s->fs, s->id, s->durable_stamp);
     if (err == E_FULL && !s->cannot_mark)
-        host_log(s->fs, "the cluster's key table is full, so a rollback of the data partition would go unnoticed");
+        host_log_warning(s->fs,
+                         "the cluster's key table is full, so a rollback of the data partition would go unnoticed");
     s->cannot_mark = err == E_FULL;
     return err == E_FULL ? E_OK : err; /* a full key table must not stop /data */
 }
@@ -48,7 +49,7 @@ err_t mark_check(struct store *s)
         return E_OK;
     mark = larger(mark, s->durable_stamp); /* of this server's last mount */
     if (s->state.stamp < mark) {
-        host_log(s->fs, "the data partition has lost acknowledged writes; was it restored from an older image?");
+        host_log_error(s->fs, "the data partition has lost acknowledged writes; was it restored from an older image?");
         doubt_everything(s);
     }
     s->state.stamp = ((larger(s->state.stamp, mark) >> SERIES_BITS) + 1) << SERIES_BITS;

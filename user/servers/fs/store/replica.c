@@ -87,7 +87,7 @@ static void prepare_store(struct replica *r)
         return;
     err_t err = s->format ? E_OK : store_mount(s);
     if (needs_erasing(s) && drive->replica.erasable_epoch == fs->ring->epoch) {
-        host_log(fs, "erasing the data partition; other stores have all its data");
+        host_log_warning(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
     }
     drive->replica.awaits_erasing = needs_erasing(s);
@@ -101,7 +101,7 @@ static void prepare_store(struct replica *r)
         sweep_request_in(drive, SWEEP_CATCH_UP);
     }
     if (err && err != E_AGAIN && err != r->mount_error)
-        host_log(fs, "cannot use the data partition: %s (%s)", explain(err), host_disk_name(fs, drive->index));
+        host_log_error(fs, "cannot use the data partition: %s (%s)", explain(err), host_disk_name(fs, drive->index));
     r->mount_error = err;
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
     if (!err && s->format->version == 1 && !r->upgrades) {

@@ -231,7 +231,7 @@ static void note_result(int error, uint64_t job)
     else
         runner.store = is_late ? STORE_FAILING : STORE_WORKS;
     if (worked && runner.store != STORE_WORKS)
-        os_log("jobs: cannot store a log of job %llu: %s", (unsigned long long)job, strerror(error));
+        os_log_error("jobs: cannot store a log of job %llu: %s", (unsigned long long)job, strerror(error));
 }
 
 static void set_waiting(struct task *task, bool waits)

@@ -45,7 +45,7 @@ static bool step(const struct task *task, enum direct_event event, struct task_u
 
 static void log_failure(const struct task *task, const char *what, const char *reason)
 {
-    os_log("jobs: rank %u of job %llu %s: %s", task->row.rank, (unsigned long long)task->row.job, what, reason);
+    os_log_warning("jobs: rank %u of job %llu %s: %s", task->row.rank, (unsigned long long)task->row.job, what, reason);
 }
 
 /* ---- the old node ---- */

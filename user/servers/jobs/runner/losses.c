@@ -222,8 +222,8 @@ void losses_unwatch(struct loss_watch *watch)
     if (loss && would_continue(task)) {
         task->end = (struct spawn_end){.cause = EXIT_NODE_LOST, .code = loss};
         output_note(task, "is lost: %s", task_loss_text(loss));
-        os_log("jobs: rank %u of job %llu is lost: %s", task->row.rank, (unsigned long long)task->row.job,
-               task_loss_text(loss));
+        os_log_error("jobs: rank %u of job %llu is lost: %s", task->row.rank, (unsigned long long)task->row.job,
+                     task_loss_text(loss));
     }
     os_mutex_lock(&runner.lock);
     struct loss_watch **link = &watches;

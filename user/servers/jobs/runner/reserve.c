@@ -20,5 +20,5 @@ void task_reserve(const struct task *task)
     if (!err && (spec->memory_bytes || spec->scratch_mib))
         err = names_sponsor(node_names(), DEADLINE_NEVER, share, task->scratch);
     if (err && err != E_NOT_FOUND) /* it may have ended already */
-        os_log("jobs: a task runs without its reservation: %s", os_error_text(err));
+        os_log_warning("jobs: a task runs without its reservation: %s", os_error_text(err));
 }

@@ -384,8 +384,8 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
     if (!commit_resumption(task, number, &row))
         return false;
     if (falls_back)
-        os_log("jobs: rank %u of job %llu continues from its previous checkpoint: %s", task->row.rank,
-               (unsigned long long)task->row.job, damage);
+        os_log_warning("jobs: rank %u of job %llu continues from its previous checkpoint: %s", task->row.rank,
+                       (unsigned long long)task->row.job, damage);
     reach_note(task, task->keeping.reached, true);
     (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
     (void)checkpoint_collect(task_id(task), row.checkpoint, row.previous);

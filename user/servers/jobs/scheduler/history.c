@@ -87,7 +87,7 @@ static void write_batch(void)
 {
     int error = history_write(&shared.batch);
     if (error && !shared.error)
-        os_log("jobs: cannot store the history; finished jobs stay in the tables: %s", strerror(error));
+        os_log_error("jobs: cannot store the history; finished jobs stay in the tables: %s", strerror(error));
     shared.error = error;
 }
 

@@ -110,7 +110,7 @@ void change_begin(void)
 /* Blocks until it is back at the committed state. If space ran out, it drops the older half of the finished jobs. */
 static void recover(err_t cause)
 {
-    os_log("jobs: the scheduler could not commit: %s", os_error_text(cause));
+    os_log_error("jobs: the scheduler could not commit: %s", os_error_text(cause));
     for (;;) {
         tables_load();
         if (cause == E_FULL || cause == E_NO_MEMORY)

@@ -205,7 +205,7 @@ static void sort_used(void)
 static void log_failure(const char *what, int error)
 {
     if (error)
-        os_log("jobs: cannot remove old %s: %s", what, strerror(error));
+        os_log_error("jobs: cannot remove old %s: %s", what, strerror(error));
 }
 
 static int sweep_inputs(void)

@@ -72,7 +72,7 @@ static void load_record(const char *key, const void *value, uint32_t bytes)
 {
     err_t err = sched_load(sched, key, value, bytes);
     if (err == E_CORRUPT)
-        os_log("jobs: ignoring the key %s, which is malformed or belongs to no readable job", key);
+        os_log_warning("jobs: ignoring the key %s, which is malformed or belongs to no readable job", key);
     else if (err)
         server_restart("out of memory");
 }

@@ -8,7 +8,7 @@
 
 enum host_irq_kind { HOST_IRQ_MSIX, HOST_IRQ_MSI, HOST_IRQ_PIN };
 
-void host_log(const char *line);
+void host_log(uint32_t level, const char *line); /* `level` is one of Linux's, from LOGLEVEL_EMERG to LOGLEVEL_DEBUG */
 _Noreturn void host_panic(const char *reason);
 
 uint64_t host_now_ns(void);

@@ -159,8 +159,8 @@ err_t format2_create(struct store *s)
     const uint32_t version = has_summary ? FORMAT_WITH_SUMMARY : format2.version;
     if (s->bytes / BLOCK_BYTES > bitmap_capacity(version)) {
         s->bytes = bitmap_capacity(version) * BLOCK_BYTES;
-        host_log(s->fs, "this node's memory suffices for %llu GiB of the data partition",
-                 (unsigned long long)(s->bytes >> 30));
+        host_log_warning(s->fs, "this node's memory suffices for %llu GiB of the data partition",
+                         (unsigned long long)(s->bytes >> 30));
     }
     struct superblock2 super = format2_layout(s);
     super.common.version = version;

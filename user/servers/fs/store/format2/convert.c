@@ -108,8 +108,8 @@ err_t format2_convert(struct store *s)
             format2_close(s);
     }
     if (err == E_FULL || err == E_NO_MEMORY)
-        host_log(s->fs, "the data partition keeps format 1 for now: too little %s for format 2",
-                 err == E_FULL ? "free space" : "memory");
+        host_log_warning(s->fs, "the data partition keeps format 1 for now: too little %s for format 2",
+                         err == E_FULL ? "free space" : "memory");
     TRY(err);
     ASSERT(!s->v2->super.checkpoint && !s->v2->log_used); /* rule 3 */
     s->format->close(s);

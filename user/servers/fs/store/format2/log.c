@@ -128,7 +128,7 @@ void log_replay(struct store *s)
         s->state = last->state;
     bool has_gap = last && last->number + 1 != count;
     if ((has_gap || unreadable[end] == COPIES) && !s->failed) {
-        host_log(s->fs, "both copies of the log are damaged; recent changes must come from other stores");
+        host_log_error(s->fs, "both copies of the log are damaged; recent changes must come from other stores");
         doubt_everything(s);
     }
     if (!bitmap_load(s))

@@ -100,7 +100,7 @@ static bool is_lost(const struct store *s, const struct child *child)
 
 static void note_loss(struct store *s, const struct node *node)
 {
-    host_log(s->fs, "both copies of an index page are bad; its objects must come from other stores");
+    host_log_error(s->fs, "both copies of an index page are bad; its objects must come from other stores");
     array_add(&s->v2->lost, SLICE_OF(node->child));
     doubt_add(s, (struct doubt){(uint8_t)node->table, node->first, node->last});
 }
