@@ -1,4 +1,5 @@
 /* How a boot that cannot go on ends: one clear message, no restart loop. */
+#include <base/mem.h>
 #include <kernel/arch.h>
 #include <kernel/boot.h>
 #include <kernel/bundle.h>
@@ -6,18 +7,11 @@
 
 #define EXIT_CODE_STOPPED 0x3f
 
-static bool text_is(const char *a, const char *b)
-{
-    while (a && *a && *a == *b)
-        a++, b++;
-    return a && *a == *b;
-}
-
 void boot_stop(const char *what, const char *remedy)
 {
     klog_at(LOG_SEVERITY_CRITICAL, "*** the boot stops: %s", what);
     klog_at(LOG_SEVERITY_CRITICAL, "*** what to do: %s", remedy);
-    if (text_is(config_get("panic"), "exit"))
+    if (strcmp(config_get("panic") ?: "", "exit") == 0)
         arch_emulator_exit(EXIT_CODE_STOPPED);
     arch_halt();
 }

@@ -216,15 +216,6 @@ static void describe(struct object *o, const struct gate *gate, struct captured_
     }
 }
 
-static err_t return_copy(struct control *c, struct object *o, struct gate *gate, uint32_t rights)
-{
-    handle_t h = HANDLE_NONE;
-    struct handle_ref r = handle_ref_make(o, gate, rights);
-    err_t err = handle_insert(c->self, &r, &h);
-    c->value = h;
-    return err;
-}
-
 /* A copy of an Endpoint has the same rights, and one of anything else has all. */
 err_t control_CAPTURE_HANDLE(struct control *c)
 {
@@ -245,8 +236,9 @@ err_t control_CAPTURE_HANDLE(struct control *c)
         return err;
     if (!e.object || e.object->type == OBJECT_REPLY)
         return E_WRONG_TYPE;
-    return return_copy(c, e.object, e.gate,
-                       e.object->type == OBJECT_ENDPOINT ? e.rights : object_rights((enum object_type)e.object->type));
+    return control_return_copy(c, e.object, e.gate,
+                               e.object->type == OBJECT_ENDPOINT ? e.rights
+                                                                 : object_rights((enum object_type)e.object->type));
 }
 
 err_t control_CAPTURE_REGION(struct control *c)
@@ -267,7 +259,8 @@ err_t control_CAPTURE_REGION(struct control *c)
     if (r->memory)
         describe(&r->memory->object, NULL, &out.memory);
     err = copy_to_user(c->c, &out, sizeof out);
-    return err || !c->d || !r->memory ? err : return_copy(c, &r->memory->object, NULL, object_rights(OBJECT_MEMORY));
+    return err || !c->d || !r->memory ? err
+                                      : control_return_copy(c, &r->memory->object, NULL, object_rights(OBJECT_MEMORY));
 }
 
 /* The child of vfork must own its pages before they are listed. This breathes. */

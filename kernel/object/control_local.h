@@ -22,6 +22,8 @@ struct control {
 
 /* A handle with all rights to `o` for the caller, in c->value. */
 err_t control_return_handle(struct control *c, struct object *o);
+/* The same, with a gate and with chosen rights. */
+err_t control_return_copy(struct control *c, struct object *o, struct gate *gate, uint32_t rights);
 /* Arguments a, b of the watch operations: to be told at once if `ended`. */
 err_t control_watch(struct control *c, struct list *watches, bool ended);
 struct device *device_of(struct control *c);

@@ -57,14 +57,18 @@ err_t sys_control(struct trap_frame *f)
     return err;
 }
 
+err_t control_return_copy(struct control *c, struct object *o, struct gate *gate, uint32_t rights)
+{
+    handle_t h = HANDLE_NONE;
+    struct handle_ref r = handle_ref_make(o, gate, rights);
+    err_t err = handle_insert(c->self, &r, &h);
+    c->value = h;
+    return err;
+}
+
 err_t control_return_handle(struct control *c, struct object *o)
 {
-    handle_t h;
-    struct handle_ref r = handle_ref_make(o, NULL, object_rights((enum object_type)o->type));
-    err_t err = handle_insert(c->self, &r, &h);
-    if (err == E_OK)
-        c->value = h;
-    return err;
+    return control_return_copy(c, o, NULL, object_rights((enum object_type)o->type));
 }
 
 err_t control_watch(struct control *c, struct list *watches, bool ended)

@@ -131,12 +131,6 @@ static void put_body(struct writer *w, uint32_t version, const struct raft *r, c
     }
 }
 
-err_t raft_wire_encode(const struct raft *r, const struct raft_message *message, const void *chunk, void *to,
-                       size_t room, size_t *bytes_out)
-{
-    return raft_wire_encode_as(RAFT_WIRE_VERSION, r, message, chunk, to, room, bytes_out);
-}
-
 err_t raft_wire_encode_as(uint32_t version, const struct raft *r, const struct raft_message *message, const void *chunk,
                           void *to, size_t room, size_t *bytes_out)
 {

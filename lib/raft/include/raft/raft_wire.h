@@ -10,10 +10,8 @@
 #define RAFT_WIRE_HEADER_MAX (160u + RAFT_CONF_BYTES_MAX)
 
 /* Encodes an outgoing message of the last update; entries are taken from the log window. For SNAPSHOT, `chunk` gives
- * the chunk_bytes bytes at `offset` of the snapshot labelled message->snapshot; else NULL. E_FULL: not enough room. */
-err_t raft_wire_encode(const struct raft *r, const struct raft_message *message, const void *chunk, void *to,
-                       size_t room, size_t *bytes_out);
-/* The same for a receiver that knows versions up to `version`, from RAFT_WIRE_OLDEST on. */
+ * the chunk_bytes bytes at `offset` of the snapshot labelled message->snapshot; else NULL. E_FULL: not enough room.
+ * The receiver knows versions up to `version`, from RAFT_WIRE_OLDEST on. */
 err_t raft_wire_encode_as(uint32_t version, const struct raft *r, const struct raft_message *message, const void *chunk,
                           void *to, size_t room, size_t *bytes_out);
 
