@@ -1,6 +1,7 @@
 """A planted bug counts as found when the simulator says what was violated, and not when anything else goes wrong."""
 import importlib.util
 import pathlib
+import subprocess
 
 import pytest
 
@@ -66,3 +67,11 @@ def test_a_patch_must_fit_exactly(before, fits, tmp_path, monkeypatch):
     patch = tmp_path / "x.patch"
     patch.write_text("Wrong.\n\n--- a/x.c\n+++ b/x.c\n@@ -1,7 +1,7 @@\n a\n b\n c\n-right\n+wrong\n d\n e\n f\n")
     assert mutants.prepare(tmp_path, tmp_path / "copy", patch) == fits
+
+
+def test_every_kept_mutant_fits_the_sources():
+    patches = [patch for patch in ROOT.glob("tests/**/*.patch") if "mutants" in patch.parts]
+    stale = [patch.name for patch in patches
+             if subprocess.run(["patch", "--dry-run", "-s", "-f", "-p1", "--fuzz=0", "-i", patch], cwd=ROOT,
+                               capture_output=True, check=False).returncode]
+    assert len(patches) > 300 and stale == []
