@@ -60,6 +60,8 @@ static const unsigned char numbers[E_COUNT] = {
 
 int libc_errno(err_t err)
 {
+    if (err == E_LOOP || err == E_FINAL_LINK)
+        return ELOOP;
     return err < E_COUNT && numbers[err] ? numbers[err] : EIO;
 }
 

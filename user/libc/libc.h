@@ -21,6 +21,9 @@ void libc_lock(void);
 void libc_unlock(void);
 
 /* --- errors --- */
+/* Results of the library's own. No message carries them, and a program sees ELOOP for both. */
+#define E_LOOP       ((err_t)0xff00) /* links, interpreters or epoll instances nest too deeply */
+#define E_FINAL_LINK ((err_t)0xff01) /* the path ends in a symbolic link that the call does not follow */
 int libc_errno(err_t err);
 /* Sets errno and returns -1; 0 when err is E_OK. */
 int libc_result(err_t err);

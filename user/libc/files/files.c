@@ -214,8 +214,8 @@ static int open_named(struct path_at path, int flags, mode_t mode)
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
     const err_t err = path_call_unchecked(path, path_open_file, &o);
-    if (err == E_SYMLINK && flags & O_DIRECTORY && !attributes_get(path, &(struct file_attributes){0}))
-        return libc_fail(ENOTDIR); /* a link, with O_NOFOLLOW */
+    if (err == E_FINAL_LINK && flags & O_DIRECTORY)
+        return libc_fail(ENOTDIR);
     if (err)
         return err == E_FULL && (!creates(flags) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
                                                                                     : libc_result(err);

@@ -188,7 +188,7 @@ static err_t open_program(struct load *load, const struct program_request *reque
     for (int depth = 0; !err && interpreter_line(load, list->lines[depth]); depth++) {
         if (depth == 0)
             *--list->first = (char *)request->path;
-        err = depth < INTERPRETERS_MAX ? open_interpreter(load, list->lines[depth], list) : E_SYMLINK;
+        err = depth < INTERPRETERS_MAX ? open_interpreter(load, list->lines[depth], list) : E_LOOP;
     }
     return err;
 }

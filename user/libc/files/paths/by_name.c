@@ -65,7 +65,7 @@ static err_t follow_link(struct walk *w)
     char target[PATH_MAX_BYTES];
     const char *last_slash = strrchr(w->absolute, '/');
     OS_ASSERT(last_slash && last_slash[1]);
-    err_t err = ++w->links > SYMLOOP_MAX ? E_SYMLINK : mount_call(w->absolute, path_send_readlink, target);
+    err_t err = ++w->links > SYMLOOP_MAX ? E_LOOP : mount_call(w->absolute, path_send_readlink, target);
     if (err)
         return err;
     w->length = target[0] == '/' ? 0 : (size_t)(last_slash - w->absolute);

@@ -137,7 +137,7 @@ int shoal_change_root(const char *path)
         top.handle = HANDLE_NONE;
     }
     if (err)
-        return libc_result(err == E_SYMLINK ? E_NOT_SUPPORTED : err);
+        return libc_result(err);
     chroot_replace(top.handle);
     if (top.handle)
         mount_binds_end();

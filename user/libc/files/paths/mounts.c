@@ -303,5 +303,8 @@ err_t mount_check(handle_t directory)
 {
     struct file_attributes unused;
     const struct start s = {.mount = mount_of(directory), .directory = directory, .path = "."};
-    return s.mount == UNKNOWN_MOUNT ? E_SYMLINK : mount_send(&s, path_send_attributes, &unused);
+    if (s.mount == UNKNOWN_MOUNT)
+        return E_NOT_SUPPORTED;
+    const err_t err = mount_send(&s, path_send_attributes, &unused);
+    return err == E_SYMLINK ? E_NOT_SUPPORTED : err;
 }

@@ -101,9 +101,11 @@ err_t linked_file_open(const struct linked_file *file, struct opening *o, uint32
         return E_NOT_DIRECTORY;
     if (a.kind == FILE_REGULAR) {
         const struct start s = {.mount = mount_of(file->handle), .directory = file->handle, .path = ""};
-        err = s.mount == UNKNOWN_MOUNT ? E_SYMLINK : mount_send(&s, request_reopen, o);
-        if (err != E_SYMLINK && err != E_BAD_SYSCALL && err != E_ACCESS)
-            return err;
+        if (s.mount != UNKNOWN_MOUNT) {
+            err = mount_send(&s, request_reopen, o);
+            if (err != E_SYMLINK && err != E_BAD_SYSCALL && err != E_ACCESS)
+                return err;
+        }
         o->handle = HANDLE_NONE;
         if (!is_own || !allows(file->flags, o->flags))
             return E_ACCESS;

@@ -6,7 +6,9 @@
  * - /proc and /sys have fixed names, so a path there stays absolute. A link there may lead to an open file.
  * - The mount table sees only the beginning of an absolute path. One with ".." therefore advances first.
  * - A server follows up to SERVERS_LINKS links in a request without saying so. Near SYMLOOP_MAX a path advances to its
- *   end first, so that all are counted. */
+ *   end first, so that all are counted.
+ * - E_SYMLINK comes only from a request, and says that its server did nothing and leaves the path to the caller. What
+ *   the route does next has results of its own, which do not leave this file. */
 #define _GNU_SOURCE
 #include <abi/path_stop.h>
 #include <fcntl.h>
@@ -19,6 +21,9 @@
 #include "permissions.h"
 
 enum { SERVERS_LINKS = 8, HOPS_MAX = LONG_PATH_BYTES };
+
+#define ROUTE_AT_MOUNT     ((err_t)0xfe00) /* the mount table takes the next step */
+#define ROUTE_MUST_ADVANCE ((err_t)0xfe01) /* nothing was done; the request is sent again after a hop */
 
 struct route {
     struct start start;
@@ -178,15 +183,17 @@ static err_t send_advance(const struct route *r, bool is_long, struct advance *a
     return err;
 }
 
-/* E_SYMLINK: the mount table is to take the next step. */
+/* May return ROUTE_AT_MOUNT, which is also the way on from a directory that its server does not know. */
 __attribute__((noinline)) static err_t ask_server(struct route *r)
 {
     struct advance a;
     const size_t length = strlen(r->start.path);
     a.top = a.reached = HANDLE_NONE;
     err_t err = send_advance(r, length >= PATH_MAX_BYTES, &a);
+    if (err == E_SYMLINK || (err == E_GONE && r->start.directory && !r->hops))
+        return ROUTE_AT_MOUNT;
     if (err)
-        return err == E_GONE && r->start.directory && !r->hops ? E_SYMLINK : err;
+        return err;
     if (a.reached) {
         drop_directory(r);
         r->start.directory = a.reached;
@@ -199,7 +206,7 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
         return E_OK;
     const char *rest = r->start.path + a.consumed;
     err = continue_with(r, a.head, "", a.head[0] ? rest : rest + strspn(rest, "/"));
-    return !err && a.stop == PATH_STOP_MOUNT ? E_SYMLINK : err;
+    return !err && a.stop == PATH_STOP_MOUNT ? ROUTE_AT_MOUNT : err;
 }
 
 /* Another process's directory may lie in another root, where its name means something else. */
@@ -218,7 +225,7 @@ static err_t continue_at_file(struct route *r, const char *rest)
     }
     r->start.mount = mount_of(r->linked.handle);
     err = continue_with(r, "", "", rest + strspn(rest, "/"));
-    return !err && r->start.mount == UNKNOWN_MOUNT ? E_SYMLINK : err;
+    return !err && r->start.mount == UNKNOWN_MOUNT ? ROUTE_AT_MOUNT : err;
 }
 
 /* As ask_server. */
@@ -235,7 +242,7 @@ __attribute__((noinline)) static err_t ask_proc(struct route *r)
     return stop.file.handle ? continue_at_file(r, stop.rest) : continue_with(r, stop.head, "", stop.rest);
 }
 
-/* Takes one hop. E_SYMLINK: there are too many links. */
+/* Takes one hop. */
 static err_t advance(struct route *r)
 {
     r->is_at_end = false;
@@ -244,10 +251,10 @@ static err_t advance(struct route *r)
         return err;
     err = r->start.mount == PROC ? ask_proc(r) : ask_server(r);
     if (++r->hops > HOPS_MAX || r->links > SYMLOOP_MAX)
-        return E_SYMLINK;
+        return E_LOOP;
     if (err == E_BAD_SYSCALL)
         return end_by_name(r, false);
-    return err == E_SYMLINK ? cross_mount(r) : err;
+    return err == ROUTE_AT_MOUNT ? cross_mount(r) : err;
 }
 
 static err_t advance_to_end(struct route *r)
@@ -314,18 +321,26 @@ static err_t send(const struct route *routes, uint32_t count, path_request *requ
     for (uint32_t i = 0; i < count; i++)
         if (starts[i].directory != routes[i].start.directory)
             os_handle_close(starts[i].directory);
-    if (!has_directory || (err != E_SYMLINK && err != E_NODE_BOUND && err != E_GONE && err != E_BAD_SYSCALL))
+    const bool is_unresolved =
+        err == E_SYMLINK || (has_directory && (err == E_NODE_BOUND || err == E_GONE || err == E_BAD_SYSCALL));
+    if (!is_unresolved)
         return err;
-    return is_at_end ? path_name_send(starts, count, request, context) : E_SYMLINK;
+    if (!is_at_end)
+        return ROUTE_MUST_ADVANCE;
+    if (has_directory)
+        err = path_name_send(starts, count, request, context);
+    return err == E_SYMLINK ? E_FINAL_LINK : err;
 }
 
 static err_t call(struct route *r, path_request *request, void *context)
 {
     for (;;) {
-        err_t err = is_ready(r) ? send(r, 1, request, context) : E_SYMLINK;
-        /* At its end, a link is either the call's error or new. */
-        if (err != E_SYMLINK || (r->is_at_end && (!follows(r) || ++r->links > SYMLOOP_MAX)))
+        err_t err = is_ready(r) ? send(r, 1, request, context) : ROUTE_MUST_ADVANCE;
+        const bool is_new_link = err == E_FINAL_LINK && follows(r); /* it has appeared since the last hop */
+        if (err != ROUTE_MUST_ADVANCE && !is_new_link)
             return err;
+        if (is_new_link && ++r->links > SYMLOOP_MAX)
+            return E_LOOP;
         err = advance(r);
         if (err)
             return err;
@@ -351,8 +366,8 @@ err_t path_call(struct path_at path, path_request *request, void *context)
 static err_t call_pair(struct route r[2], path_request *request, void *context)
 {
     const bool may_try = is_ready(&r[0]) && is_ready(&r[1]) && r[0].start.mount == r[1].start.mount;
-    err_t err = may_try ? send(r, 2, request, context) : E_SYMLINK;
-    if (err != E_SYMLINK && err != E_BAD_SYSCALL)
+    err_t err = may_try ? send(r, 2, request, context) : ROUTE_MUST_ADVANCE;
+    if (err != ROUTE_MUST_ADVANCE && err != E_BAD_SYSCALL)
         return err;
     if ((err = advance_to_end(&r[0])) || (err = advance_to_end(&r[1])))
         return err;

@@ -52,7 +52,7 @@ struct path_at {
 extern const char path_of_fd[];
 #define PATH_OF_FD(fd) ((struct path_at){fd, path_of_fd, FINAL_TARGET})
 
-/* ---- route.c ---- */
+/* ---- route.c. E_LOOP: the path has too many links. E_FINAL_LINK: the request refuses the link that it names. ---- */
 err_t path_call(struct path_at path, path_request *request, void *context);
 /* These two leave the checks of permissions.h to the caller. */
 err_t path_call_unchecked(struct path_at path, path_request *request, void *context);
@@ -66,7 +66,7 @@ err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES]);
 err_t mount_find(const char *absolute, struct start *start_out);
 enum mount mount_of(handle_t directory);
 bool mount_is_proc(const char *absolute);
-/* E_SYMLINK: no server of this process takes paths that start at the directory. */
+/* E_NOT_SUPPORTED: no server of this process takes paths that start at the directory. */
 err_t mount_check(handle_t directory);
 err_t mount_send(const struct start *s, path_request *request, void *context);
 /* mount_find and mount_send, for a path without links. */

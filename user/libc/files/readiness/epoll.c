@@ -290,7 +290,7 @@ static err_t check_change(const struct open_file *instance, int operation, const
         return E_INVALID;
     if ((events & EPOLLEXCLUSIVE) && (operation == EPOLL_CTL_MOD || file->epoll || events & EPOLLONESHOT))
         return E_INVALID;
-    return file->epoll && operation == EPOLL_CTL_ADD && would_loop(instance->epoll, file->epoll, 1) ? E_SYMLINK : E_OK;
+    return file->epoll && operation == EPOLL_CTL_ADD && would_loop(instance->epoll, file->epoll, 1) ? E_LOOP : E_OK;
 }
 
 int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
