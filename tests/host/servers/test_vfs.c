@@ -371,6 +371,99 @@ static void test_only_members_give_files_to_a_group(void)
     CHECK(vfs_change(CAROL, CHANGE_GROUP | CHANGE_MODE, &shared, 1, &a) == E_OK && a.mode == 0770);
 }
 
+/* ---- ids that a process has chosen ---- */
+
+enum { DAEMON = 700, DROPPED = FILE_IDS_CHOSEN | FILE_IDS_RESTRICTED | FILE_IDS_SEARCH };
+enum { ALL_CAPABILITIES = 2 * FILE_IDS_CAP_FSETID - FILE_IDS_CAP_CHOWN };
+
+#define IDS(id, of_role, with) (&(struct file_ids){.flags = (with), .role = (of_role), .user = (id), .group = (id) + 1})
+#define WITH(badge, chosen)    (&(struct vfs){&nodes_ops, &tree, .user = (badge), .owner = (badge), .ids = (chosen)})
+#define DAEMON_WITH(flags)     WITH(OWNER_ADMIN, IDS(DAEMON, OWNER_ADMIN, flags))
+
+static void test_a_file_is_created_with_its_chosen_owner(void)
+{
+    static const uint32_t kinds[] = {FILE_DIRECTORY, FILE_SYMLINK, FILE_PIPE, FILE_SOCKET};
+    struct vfs_place p;
+    set_up(0);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        CHECK_EQUAL(vfs_create(DAEMON_WITH(DROPPED), PATH("/top/new"), kinds[i], 0777, &p), E_OK);
+        CHECK(p.node.user == DAEMON && p.node.group == DAEMON + 1 && p.node.mode == 0777);
+    }
+    CHECK_EQUAL(vfs_open(DAEMON_WITH(FILE_IDS_CHOSEN), PATH("/top"), OPEN_UNNAMED | OPEN_WRITE, 06600, &p), E_OK);
+    CHECK(p.node.user == DAEMON && p.node.group == DAEMON + 1 && p.node.mode == 06600);
+    struct memfs_node *team = make(&admin, "/top/team", FILE_DIRECTORY, 0777);
+    team->mode |= 02000;
+    CHECK_EQUAL(vfs_open(DAEMON_WITH(DROPPED), PATH("/top/team/f"), OPEN_CREATE, 06600, &p), E_OK);
+    CHECK(p.node.user == DAEMON && p.node.group == 0 && p.node.mode == 04600);
+}
+
+static void test_dropped_ids_meet_the_modes(void)
+{
+    struct vfs_place p;
+    struct vfs_pair pair;
+    set_up(0);
+    make(&admin, "/top/closed", FILE_DIRECTORY, 0744);
+    make(&admin, "/top/roots", FILE_REGULAR, 0644);
+    make(&admin, "/top/unowned", FILE_REGULAR, 01600); /* by a program of release 0.5 */
+    make(DAEMON_WITH(DROPPED), "/top/own", FILE_REGULAR, 0400);
+    CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED), PATH("/top/closed/x"), &p), E_ACCESS);
+    CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_CAP_DAC_READ_SEARCH), PATH("/top/closed/x"), &p), E_NO_ENTRY);
+    CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_WANT_WRITE), PATH("/top/roots"), &p), E_ACCESS);
+    CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_WANT_WRITE), PATH("/top/unowned"), &p), E_OK);
+    CHECK_EQUAL(vfs_remove(DAEMON_WITH(DROPPED), PATH("/top/roots"), false, &p), E_NOT_PERMITTED);
+    CHECK_EQUAL(vfs_rename(DAEMON_WITH(DROPPED), PATH("/top/own"), PATH("/top/roots"), 0, &pair), E_NOT_PERMITTED);
+    /* The user of an image has not dropped its ids. */
+    const struct vfs *writer = DAEMON_WITH(FILE_IDS_CHOSEN | FILE_IDS_WANT_WRITE);
+    CHECK_EQUAL(vfs_open(writer, PATH("/top/roots"), OPEN_WRITE, 0, &p), E_OK);
+    CHECK_EQUAL(vfs_open(writer, PATH("/top/closed/x"), OPEN_WRITE | OPEN_CREATE, 0, &p), E_OK);
+    CHECK_EQUAL(vfs_open(writer, PATH("/top/own"), OPEN_WRITE, 0, &p), E_ACCESS);
+}
+
+static void test_the_folder_of_a_volume_is_open_to_dropped_ids(void)
+{
+    struct vfs_place p;
+    struct file_ids *ids = IDS(DAEMON, OWNER_ADMIN, DROPPED);
+    set_up(0);
+    struct memfs_node *folder = make(&admin, "/top/volume", FILE_DIRECTORY, 0700);
+    CHECK_EQUAL(vfs_create(WITH(OWNER_ADMIN, ids), PATH("/top/volume/x"), FILE_PIPE, 0, &p), E_ACCESS);
+    ids->volumes[0] = folder->content;
+    CHECK_EQUAL(vfs_create(WITH(OWNER_ADMIN, ids), PATH("/top/volume/x"), FILE_PIPE, 0, &p), E_OK);
+    folder->user = DAEMON + 5;
+    CHECK_EQUAL(vfs_create(WITH(OWNER_ADMIN, ids), PATH("/top/volume/x"), FILE_PIPE, 0, &p), E_ACCESS);
+}
+
+static void test_no_ids_give_an_account_more(void)
+{
+    struct vfs_place p;
+    set_up(VFS_SHARED);
+    make(AS(ALICE), "/top/closed", FILE_DIRECTORY, 0700);
+    make(AS(ALICE), "/top/hers", FILE_REGULAR, 0600);
+    make(AS(ALICE), "/top/trap", FILE_REGULAR, 0666);
+    for (uint32_t claimed = 0; claimed <= ALICE; claimed += ALICE) {
+        const struct vfs *bob = WITH(BOB, IDS(claimed, claimed, DROPPED | ALL_CAPABILITIES));
+        CHECK_EQUAL(vfs_find(bob, PATH("/top/closed/x"), &p), E_ACCESS);
+        CHECK_EQUAL(vfs_open(bob, PATH("/top/hers"), OPEN_READ, 0, &p), E_ACCESS);
+        CHECK_EQUAL(vfs_open(bob, PATH("/top/trap"), OPEN_WRITE | OPEN_CREATE, 0, &p), E_ACCESS);
+        CHECK_EQUAL(vfs_remove(bob, PATH("/top/hers"), false, &p), E_ACCESS);
+        CHECK_EQUAL(vfs_create(bob, PATH("/top/new"), FILE_DIRECTORY, 0700, &p), E_OK);
+        CHECK(p.node.user == BOB && p.node.group == BOB);
+    }
+    const struct vfs *admin_as_alice = WITH(OWNER_ADMIN, IDS(ALICE, OWNER_ADMIN, DROPPED));
+    CHECK_EQUAL(vfs_open(admin_as_alice, PATH("/top/trap"), OPEN_WRITE | OPEN_CREATE, 0, &p), E_OK);
+    CHECK_EQUAL(vfs_open(DAEMON_WITH(DROPPED), PATH("/top/trap"), OPEN_WRITE | OPEN_CREATE, 0, &p), E_ACCESS);
+}
+
+static void test_a_change_takes_over_an_images_file(void)
+{
+    const struct file_ids *ids = IDS(DAEMON, OWNER_ADMIN, DROPPED);
+    struct file_attributes file = {.kind = FILE_REGULAR, .device = FILE_DEVICE_IMAGE, .inode = 5}, values = {0};
+    uint32_t which = CHANGE_MODE;
+    CHECK_EQUAL(vfs_ids_check_change(ids, &file, &which, &values), E_OK);
+    CHECK(which == (CHANGE_MODE | CHANGE_USER) && values.user == DAEMON);
+    file.device = FILE_DEVICE_MEMORY;
+    CHECK_EQUAL(vfs_ids_check_change(ids, &file, &which, &values), E_NOT_PERMITTED);
+}
+
 int main(void)
 {
     RUN(test_the_bundle_is_read_only);
@@ -379,6 +472,11 @@ int main(void)
     RUN(test_set_id_bits);
     RUN(test_members_share_a_directory);
     RUN(test_only_members_give_files_to_a_group);
+    RUN(test_a_file_is_created_with_its_chosen_owner);
+    RUN(test_dropped_ids_meet_the_modes);
+    RUN(test_the_folder_of_a_volume_is_open_to_dropped_ids);
+    RUN(test_no_ids_give_an_account_more);
+    RUN(test_a_change_takes_over_an_images_file);
     RUN(test_against_linux);
     return 0;
 }

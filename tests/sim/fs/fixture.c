@@ -64,7 +64,7 @@ void fixture_write(void)
     OK(lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 99));
     OK(opener_write(&o, SPARSE_AT, sample(100), (struct origin){.fence = {9, 5}}));
     OK(opener_change(&o, CHANGE_USER | CHANGE_MODIFIED, &(struct file_attributes){.user = 7, .modified_ns = 1234},
-                     (struct writer){0}));
+                     (struct writer){0}, NULL));
     power_off(1);
     EXPECT(fwrite(world.nodes[1].disk.medium, DISK_BYTES, 1, stdout) == 1);
 }

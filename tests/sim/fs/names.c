@@ -248,7 +248,7 @@ static void set_a_mode_again(void)
     struct file_attributes attributes;
     OK(opener_open(on(1), "mode", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
     OK(path_change(on(2), ADMIN, "mode", CHANGE_MODE, &(struct file_attributes){.mode = 0600}));
-    OK(opener_change(&o, CHANGE_MODE, &(struct file_attributes){.mode = 0644}, (struct writer){0}));
+    OK(opener_change(&o, CHANGE_MODE, &(struct file_attributes){.mode = 0644}, (struct writer){0}, NULL));
     OK(opener_close(&o));
     OK(path_describe(on(3), "mode", &attributes));
     EXPECT(attributes.mode == 0644);

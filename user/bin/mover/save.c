@@ -16,6 +16,7 @@
  *   - A task that is to leave stays frozen from then on. In particular it gets no slice, whose stop would end by
  * itself.
  *   - Only a direct move throttles the task. */
+#include <abi/file_ids.h>
 #include <abi/roles.h>
 #include <base/assert.h>
 #include <errno.h>
@@ -239,12 +240,19 @@ static const char *describe_wait(enum server_kind server, uint32_t op)
     return "waits for the cluster service, or for another server that cannot be interrupted";
 }
 
+/* An open that carries its process's ids is still an open. */
+static uint32_t plain_op(uint32_t op)
+{
+    const uint32_t plain = op & ~FILE_IDS_OP;
+    return plain == NAMES_OP_OPEN || plain == DIRECTORY_OP_OPEN_AT ? plain : op;
+}
+
 /* NULL: the thread has stopped. Otherwise what it does, if that has taken too long. */
 static const char *stop_thread(handle_t process, uint64_t n, const struct captured_thread *t)
 {
     struct handle_info output = {0};
     const uint64_t waited_ms = (now_ns() - frozen_at) / 1000000;
-    const uint32_t op = TAG_OP(t->registers.rsi);
+    const uint32_t op = plain_op(TAG_OP(t->registers.rsi));
     if (t->position == THREAD_IS_NEW || t->position == THREAD_IS_PARKED)
         return NULL;
     os_handle_info(server_for(TO_OUTPUT, 0), &output);

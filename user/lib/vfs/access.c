@@ -5,11 +5,6 @@
 
 #include "private.h"
 
-#define SET_USER_ID   04000u
-#define SET_GROUP_ID  02000u
-#define STICKY        01000u
-#define GROUP_EXECUTE 010u
-
 bool (*vfs_has_member)(uint32_t group, uint32_t user);
 
 static bool is_member(uint32_t user, uint32_t group)
@@ -80,10 +75,17 @@ bool vfs_may_open(uint32_t user, const struct vfs_node *node, uint32_t flags)
     return vfs_permits(user, node, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0));
 }
 
-bool vfs_is_planted(uint32_t user, const struct vfs_place *p)
+/* The admin role trusts the regular files of the user id that it has chosen, since it creates them so. */
+static bool has_chosen_owner(const struct vfs *v, const struct vfs_node *node)
 {
-    return p->ending == VFS_ENDS_IN_NAME && p->directory.traits & VFS_SHARED && owners_distrust(user, p->node.user) &&
-           p->directory.user != p->node.user;
+    return !v->user && v->ids && node->kind == FILE_REGULAR && node->user == v->ids->user;
+}
+
+bool vfs_is_planted(const struct vfs *v, const struct vfs_place *p)
+{
+    return p->ending == VFS_ENDS_IN_NAME && p->directory.traits & VFS_SHARED &&
+           owners_distrust(v->user, p->node.user) && p->directory.user != p->node.user &&
+           !has_chosen_owner(v, &p->node);
 }
 
 void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, uint32_t mode)
@@ -98,6 +100,8 @@ void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, u
         node->group = p->directory.group;
     if (v->user && store_at(p))
         *node = (struct vfs_node){.kind = kind, .mode = store_at(p) == VFS_DROP_BOX ? 0711 : 0755};
+    if (v->ids)
+        vfs_ids_own(v, p);
 }
 
 /* Without the group's execute bit, the set-group-id bit means something else, and stays. */

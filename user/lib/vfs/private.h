@@ -4,6 +4,11 @@
 #include <base/assert.h>
 #include <vfs/vfs.h>
 
+#define SET_USER_ID   04000u
+#define SET_GROUP_ID  02000u
+#define STICKY        01000u
+#define GROUP_EXECUTE 010u
+
 #define TRY(call)                                                                                                      \
     do {                                                                                                               \
         const err_t tried = (call);                                                                                    \
@@ -51,8 +56,22 @@ static inline struct vfs_step vfs_next_step(const char **text, struct vfs_place 
 err_t vfs_walk_start(struct vfs_walk *w, struct vfs_place *p);
 err_t vfs_take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p);
 err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p);
+/* vfs_find without the check of what the request's ids want of the file. */
+err_t vfs_walk_to_file(const struct vfs *v, const struct vfs_path *path, struct vfs_place *p);
 /* Moves the place, a final link, to the link's target. */
 err_t vfs_walk_follow(struct vfs_walk *w, struct vfs_place *p);
+
+/* ---- ids.c. All need a request with ids. ---- */
+
+err_t vfs_ids_check_search(const struct vfs *v, const struct vfs_node *directory);
+/* What the ids' flags want of the file that the request names. */
+err_t vfs_ids_check_wanted(const struct vfs *v, const struct vfs_node *node);
+err_t vfs_ids_check_file(const struct file_ids *ids, const struct file_attributes *file);
+/* The place's name is to be added, removed or replaced. */
+err_t vfs_ids_check_name(const struct vfs *v, const struct vfs_place *p);
+err_t vfs_ids_check_rename(const struct vfs *v, const struct vfs_pair *pair, bool exchanges);
+/* Makes the ids the owners of the place's new file, if the role may give it away. */
+void vfs_ids_own(const struct vfs *v, struct vfs_place *p);
 
 /* ---- access.c ---- */
 
@@ -62,6 +81,6 @@ bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind);
 bool vfs_may_remove(uint32_t user, const struct vfs_place *p);
 bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to);
 /* Whether another user has taken the name in a directory that all share. */
-bool vfs_is_planted(uint32_t user, const struct vfs_place *p);
+bool vfs_is_planted(const struct vfs *v, const struct vfs_place *p);
 /* Sets the kind, mode, user and group of the place's new file. */
 void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, uint32_t mode);

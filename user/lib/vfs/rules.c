@@ -23,6 +23,8 @@ static bool is_in_removed_directory(const struct vfs_place *p)
 static err_t check_add(const struct vfs *v, const struct vfs_place *p, uint32_t kind)
 {
     ASSERT(!p->exists && vfs_has_name(p) && !is_in_removed_directory(p));
+    if (v->ids)
+        TRY(vfs_ids_check_name(v, p));
     if (!vfs_may_add(v->user, p, kind))
         return E_ACCESS;
     return p->directory.traits & VFS_CLOSED ? E_READ_ONLY : E_OK;
@@ -60,7 +62,7 @@ static err_t find_for_creation(const struct vfs *v, const struct vfs_path *path,
             return E_EXISTS;
         if (is_directory(p))
             return E_IS_DIRECTORY;
-        if (vfs_is_planted(v->user, p))
+        if (vfs_is_planted(v, p))
             return E_ACCESS;
         if (p->node.kind != FILE_SYMLINK || !path->follow)
             return E_OK;
@@ -75,10 +77,12 @@ static err_t check_open(const struct vfs *v, const struct vfs_place *p, uint32_t
         return E_SYMLINK;
     if (flags & OPEN_DIRECTORY && !is_directory(p))
         return E_NOT_DIRECTORY;
-    if (flags & OPEN_NAME_ONLY)
-        return E_OK;
     if (flags & OPEN_CHANGES && is_directory(p))
         return E_IS_DIRECTORY;
+    if (v->ids)
+        TRY(vfs_ids_check_wanted(v, &p->node));
+    if (flags & OPEN_NAME_ONLY)
+        return E_OK;
     if (!vfs_may_open(v->user, &p->node, flags))
         return E_ACCESS;
     return flags & OPEN_CHANGES && p->node.traits & VFS_READ_ONLY ? E_READ_ONLY : E_OK;
@@ -98,6 +102,8 @@ static err_t open_unnamed(const struct vfs *v, const struct vfs_path *path, uint
     p->directory = p->node;
     p->exists = false;
     p->name_bytes = p->name_traits = 0;
+    if (v->ids)
+        TRY(vfs_ids_check_name(v, p));
     vfs_describe_new(v, p, FILE_REGULAR, mode);
     return E_OK;
 }
@@ -108,7 +114,7 @@ err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags,
         return open_unnamed(v, path, flags, mode, p);
     if (flags >= OPEN_NAME_ONLY && (flags & ~(uint32_t)(OPEN_DIRECTORY | OPEN_NO_WAIT)) != OPEN_NAME_ONLY)
         return E_INVALID;
-    TRY(flags & OPEN_CREATE ? find_for_creation(v, path, flags, p) : vfs_find(v, path, p));
+    TRY(flags & OPEN_CREATE ? find_for_creation(v, path, flags, p) : vfs_walk_to_file(v, path, p));
     if (p->exists)
         return check_open(v, p, flags);
     ASSERT(flags & OPEN_CREATE);
@@ -141,6 +147,8 @@ err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool as_direc
         return E_NO_ENTRY;
     if (p->has_final_slash && !as_directory)
         return is_directory(p) ? E_IS_DIRECTORY : E_NOT_DIRECTORY;
+    if (v->ids)
+        TRY(vfs_ids_check_name(v, p));
     return vfs_may_remove(v->user, p) ? check_loss(p, as_directory) : E_ACCESS;
 }
 
@@ -225,6 +233,8 @@ err_t vfs_rename(const struct vfs *v, const struct vfs_path *from_path, const st
         TRY(v->ops->is_same(v, &from->node, &to->node, &pair->is_same));
     if (pair->is_same)
         return E_OK;
+    if (v->ids)
+        TRY(vfs_ids_check_rename(v, pair, exchanges));
     if (!vfs_may_move(v->user, from, to) || (exchanges && !vfs_may_move(v->user, to, from)))
         return E_ACCESS;
     if ((from->directory.traits | to->directory.traits) & VFS_CLOSED)

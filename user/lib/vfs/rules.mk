@@ -1,7 +1,7 @@
 # The path walk and the rules of file systems. The file servers compile it in; VFS_RULES is its pure part.
-VFS_RULES := $(addprefix user/lib/vfs/,walk.c advance.c rules.c access.c xattr.c locks.c)
+VFS_RULES := $(addprefix user/lib/vfs/,walk.c advance.c rules.c access.c ids.c xattr.c locks.c)
 VFS_EVENTS := user/lib/vfs/events.c user/lib/vfs/queue.c
-VFS_SERVE := user/lib/vfs/serve.c $(VFS_EVENTS)
+VFS_SERVE := user/lib/vfs/serve.c user/lib/vfs/serve_ids.c $(VFS_EVENTS)
 VFS_SOURCES := $(VFS_RULES) $(VFS_SERVE)
 VFS_INCLUDE := -Iuser/lib/vfs/include -Iuser/lib/layout/include
 

@@ -99,6 +99,8 @@ err_t vfs_take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place 
     p->directory = p->node;
     if (!vfs_permits(w->v->user, &p->directory, MAY_SEARCH))
         return E_ACCESS;
+    if (w->v->ids)
+        TRY(vfs_ids_check_search(w->v, &p->directory));
     if (!vfs_is_dots(step))
         return step_down(w, step, p);
     if (step->bytes == 2)
@@ -151,7 +153,7 @@ err_t vfs_walk(const struct vfs *v, const struct vfs_path *path, struct vfs_plac
     return vfs_walk_begin(&(struct vfs_walk){.v = v, .path = path}, place_out);
 }
 
-err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_place *p)
+err_t vfs_walk_to_file(const struct vfs *v, const struct vfs_path *path, struct vfs_place *p)
 {
     struct vfs_walk w = {.v = v, .path = path};
     TRY(vfs_walk_begin(&w, p));
@@ -160,4 +162,12 @@ err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_plac
     if (!p->exists)
         return E_NO_ENTRY;
     return p->has_final_slash && p->node.kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
+}
+
+err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_place *p)
+{
+    if (!v->ids)
+        return vfs_walk_to_file(v, path, p);
+    TRY(vfs_walk_to_file(v, path, p));
+    return vfs_ids_check_wanted(v, &p->node);
 }

@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "files/io/direct_read.h"
-#include "files/paths/permissions.h"
+#include "files/paths/request_ids.h"
 
 static mode_t creation_mask = 022;
 
@@ -83,9 +83,9 @@ static uint32_t open_flags(int flags)
            (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0) | (flags & O_NONBLOCK ? OPEN_NO_WAIT : 0);
 }
 
-static err_t open_linked(const struct linked_file *file, struct file_opening *o)
+static err_t open_linked(const struct linked_file *file, const struct request_ids *ids, struct file_opening *o)
 {
-    const err_t err = linked_file_open(file, &o->file, &o->device);
+    const err_t err = linked_file_open(file, ids, &o->file, &o->device);
     if (!err && !o->file.handle)
         o->result = fcntl(file->descriptor, o->close_on_exec ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
     return err;
@@ -98,7 +98,7 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
     if (s->mount == PROC)
         return shoal_proc_mount->open(s->path, s->follow, o->file.flags, o->close_on_exec, &o->result);
     if (s->mount == OPEN_FILE)
-        return open_linked(s->file, o);
+        return open_linked(s->file, s->ids, o);
     if (!s->directory && (file_descriptor_named(s->path) >= 0 || tty_is_path(s->path)))
         return strlcpy(o->special, s->path, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
     o->device = s->mount == DATA ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
@@ -179,7 +179,7 @@ static int open_descriptor(int fd, int flags)
         return openat(fd, ".", flags, 0);
     if (!fd_available())
         return libc_fail(EMFILE);
-    if (libc_result(open_linked(&file, &o)))
+    if (libc_result(open_linked(&file, NULL, &o)))
         return -1;
     return o.file.handle ? adopt(&o.file, o.device, flags) : o.result;
 }
@@ -207,13 +207,26 @@ static bool is_out_of_open_files(uint32_t device)
     return err == E_FULL;
 }
 
+static uint32_t needs_of_open(int flags)
+{
+    static const uint32_t access[] = {FILE_IDS_WANT_READ, FILE_IDS_WANT_WRITE,
+                                      FILE_IDS_WANT_READ | FILE_IDS_WANT_WRITE};
+    if (flags & O_PATH)
+        return 0;
+    if (is_unnamed(flags))
+        return NEEDS_OWNER;
+    return NEEDS_OPEN | access[flags & O_ACCMODE] | (flags & O_TRUNC ? FILE_IDS_WANT_WRITE : 0) |
+           (flags & O_CREAT ? NEEDS_OWNER : 0) | (flags & O_NOATIME ? FILE_IDS_WANT_OWNERSHIP : 0) |
+           (flags & O_EXEC ? FILE_IDS_EXECUTE_SUFFICES : 0);
+}
+
 static int open_named(struct path_at path, int flags, mode_t mode)
 {
     struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)},
                              .close_on_exec = flags & O_CLOEXEC};
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
-    const err_t err = path_call_unchecked(path, path_open_file, &o);
+    const err_t err = path_call(path, needs_of_open(flags), path_open_file, &o);
     if (err == E_FINAL_LINK && flags & O_DIRECTORY)
         return libc_fail(ENOTDIR);
     if (err)
@@ -222,28 +235,6 @@ static int open_named(struct path_at path, int flags, mode_t mode)
     if (o.special[0])
         return open_special(o.special, flags);
     return o.file.handle ? adopt(&o.file, o.device, flags) : o.result;
-}
-
-/* The servers know only the account, so ids that the process has chosen apply here. */
-static int open_with_own_ids(struct path_at path, int flags, mode_t mode)
-{
-    struct creation creation = {.mode = mode};
-    struct file_attributes file;
-    if (libc_result(permissions_open(path, flags, &creation, &file)))
-        return -1;
-    /* With O_CREAT, a server would take this user's file in a shared directory for one that a third party has planted.
-     */
-    const bool is_own =
-        file.kind == FILE_REGULAR && file.user == ids_stored(ids_file_user(), ids_file_user()) && !(flags & O_EXCL);
-    int fd = is_own ? open_named(path, flags & ~O_CREAT, mode) : -1;
-    if (is_own && (fd >= 0 || errno != ENOENT))
-        return fd;
-    fd = open_named(path, flags, creation.mode);
-    if (fd >= 0 && (!file.kind || is_own) && creates(flags))
-        permissions_give(PATH_OF_FD(fd), &creation);
-    else if (fd >= 0 && flags & O_ACCMODE)
-        permissions_written(fd, &file);
-    return fd;
 }
 
 static int open_path(int directory, const char *path, int flags, va_list arguments)
@@ -261,7 +252,7 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
     const mode_t mode = creates(flags) ? va_arg(arguments, mode_t) : 0;
     const bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
     const struct path_at at = {directory, path, follow ? FINAL_TARGET : FINAL_LINK};
-    return ids_are_changed() ? open_with_own_ids(at, flags, mode) : open_named(at, flags, mode);
+    return open_named(at, flags, mode);
 }
 
 int openat(int directory, const char *path, int flags, ...)
@@ -321,13 +312,7 @@ int pipe(int ends[2])
 
 err_t file_make(int directory, const char *path, struct making name)
 {
-    const struct path_at at = {directory, path, FINAL_NAME};
-    struct creation creation = {.mode = name.mode};
-    err_t err = permissions_create(at, &creation);
-    name.mode = creation.mode;
-    if (!err && !(err = path_call_unchecked(at, path_send_make, &name)))
-        permissions_give(at, &creation);
-    return err;
+    return path_call((struct path_at){directory, path, FINAL_NAME}, NEEDS_OWNER, path_send_make, &name);
 }
 
 static int create_name(int directory, const char *path, uint32_t kind, uint32_t mode, const char *target)
@@ -392,7 +377,7 @@ __attribute__((noinline)) static err_t read_open_link(int fd, char target[PATH_M
     if (file_name(shoal_fd_handle(fd), DEADLINE_NEVER, &name.device, &name.inode, name.path) || !name.path[0])
         return E_NO_ENTRY;
     shoal_name_as_seen(&name);
-    return path_call_unchecked((struct path_at){AT_FDCWD, name.path, FINAL_LINK}, path_send_readlink, target);
+    return path_call_as_role((struct path_at){AT_FDCWD, name.path, FINAL_LINK}, path_send_readlink, target);
 }
 
 ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, size_t room)
@@ -401,7 +386,7 @@ ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, 
     const struct path_at at = {directory, path, FINAL_LINK};
     if (!room)
         return libc_fail(EINVAL);
-    if (libc_result(path && !*path ? read_open_link(directory, target) : path_call(at, path_send_readlink, target)))
+    if (libc_result(path && !*path ? read_open_link(directory, target) : path_call(at, 0, path_send_readlink, target)))
         return -1;
     size_t length = strnlen(target, room);
     memcpy(to, target, length);
@@ -420,8 +405,7 @@ int unlinkat(int directory, const char *path, int flags)
     if (flags && flags != AT_REMOVEDIR)
         return libc_fail(EINVAL);
     const struct path_at at = {directory, path, FINAL_NAME};
-    const err_t err = permissions_remove(at);
-    return libc_result(err ? err : path_call_unchecked(at, path_send_remove, &(bool){flags != 0}));
+    return libc_result(path_call(at, 0, path_send_remove, &(bool){flags != 0}));
 }
 
 int unlink(const char *path)
@@ -447,8 +431,7 @@ int renameat2(int from_directory, const char *from, int to_directory, const char
     if (flags > RENAME_EXCHANGE)
         return libc_fail(EINVAL);
     const struct path_at source = {from_directory, from, FINAL_NAME}, target = {to_directory, to, FINAL_NAME};
-    const err_t err = permissions_rename(source, target, flags);
-    return libc_result(err ? err : path_call_pair(source, target, path_send_rename, &flags));
+    return libc_result(path_call_pair(source, target, path_send_rename, &flags));
 }
 
 int renameat(int from_directory, const char *from, int to_directory, const char *to)
@@ -464,7 +447,8 @@ int rename(const char *from, const char *to)
 static err_t request_link(handle_t server, const struct start *s, void *context)
 {
     const struct open_file *file = context;
-    return directory_link_file(server, DEADLINE_NEVER, s->path, file->handle, start_handle(server, s));
+    return SEND_ORDER(directory_link_file, server, s->ids, TEXT_FIELD(path, s->path), .file = file->handle,
+                      .directory = start_handle(server, s));
 }
 
 static int link_descriptor(int fd, int directory, const char *path)
@@ -472,7 +456,7 @@ static int link_descriptor(int fd, int directory, const char *path)
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
-    const err_t err = path_call((struct path_at){directory, path, FINAL_NAME}, request_link, file);
+    const err_t err = path_call((struct path_at){directory, path, FINAL_NAME}, 0, request_link, file);
     file_release(file);
     return libc_result(err == E_BAD_SYSCALL ? E_CROSS_DEVICE : err);
 }
@@ -482,16 +466,13 @@ int linkat(int from_directory, const char *from, int to_directory, const char *t
     if (flags & ~(AT_SYMLINK_FOLLOW | AT_EMPTY_PATH))
         return libc_fail(EINVAL);
     const struct path_at target = {to_directory, to, FINAL_NAME};
-    if (libc_result(permissions_create(target, &(struct creation){0})))
-        return -1;
     if (flags & AT_EMPTY_PATH && from && !*from)
         return link_descriptor(from_directory, to_directory, to);
     flags &= AT_SYMLINK_FOLLOW;
     if (flags && file_descriptor_named(from) >= 0)
         return link_descriptor(file_descriptor_named(from), to_directory, to);
     const struct path_at source = {from_directory, from, flags ? FINAL_TARGET : FINAL_LINK};
-    const err_t err = permissions_check(source, F_OK);
-    return libc_result(err ? err : path_call_pair(source, target, path_send_link, NULL));
+    return libc_result(path_call_pair(source, target, path_send_link, NULL));
 }
 
 int link(const char *from, const char *to)

@@ -37,8 +37,10 @@ err_t cwd_keep_open(void);
 void cwd_root_changed(void);
 
 /* --- attributes.c --- */
-/* As fstatat. */
-int attributes_at(int directory, const char *path, int flags, struct file_attributes *attributes_out);
+/* E_ACCESS: the server of the open file refuses the process's ids what `needs` want (request_ids.h). */
+err_t descriptor_check(int fd, uint32_t needs);
+/* As fstatat, with such needs. */
+int attributes_at(int directory, const char *path, int flags, uint32_t needs, struct file_attributes *attributes_out);
 err_t handle_attributes(handle_t file, uint64_t deadline, struct file_attributes *attributes_out);
 
 /* --- chroot.c --- */

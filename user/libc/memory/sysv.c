@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "files/paths/request_ids.h"
 #include "memory/sysv.h"
 #include "process/ids.h"
 
@@ -126,7 +127,7 @@ static int create(const char *family, const struct sysv_contents *c)
     if (!c->bytes)
         return libc_fail(EINVAL);
     sysv_path(draft, family, "draft", (int)arc4random());
-    if (ids_give_file(AT_FDCWD, draft, libc_result(mount_call(draft, path_send_open, &o))))
+    if (libc_result(path_call((struct path_at){AT_FDCWD, draft, FINAL_LINK}, NEEDS_OWNER, path_send_open, &o)))
         return -1;
     int id = (int)(inode_of(o.handle) & INT32_MAX);
     while (access(sysv_path(by_id, family, "id", id), F_OK) == 0) /* it came with a task */

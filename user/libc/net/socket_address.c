@@ -8,7 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "files/paths/permissions.h"
+#include "files/paths/request_ids.h"
 #include "socket_private.h"
 
 #define HEADER_BYTES offsetof(struct sockaddr_un, sun_path)
@@ -112,9 +112,7 @@ int socket_destination(const struct sockaddr *address, socklen_t length, struct 
         return error;
     char text[SOCKET_NAME_BYTES + 1];
     const struct path_at path = {AT_FDCWD, path_of(address_out, text), FINAL_TARGET};
-    err_t err = permissions_check(path, W_OK);
-    if (!err)
-        err = path_call_unchecked(path, path_send_open, &reference);
+    err_t err = path_call(path, FILE_IDS_WANT_WRITE, path_send_open, &reference);
     if (err != E_OK)
         return err == E_NO_DEVICE || err == E_GONE || err == E_NODE_BOUND ? ECONNREFUSED : libc_errno(err);
     err = socket_token(reference.handle, DEADLINE_NEVER, &address_out->token);

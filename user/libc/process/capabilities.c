@@ -3,7 +3,7 @@
 #include <shoal/runtime.h>
 #include <unistd.h>
 
-#include "files/paths/permissions.h"
+#include "files/files.h"
 #include "ids.h"
 #include "process.h"
 

@@ -16,6 +16,7 @@
 
 #define UNCHANGED UINT32_MAX
 
+bool ids_are_dropped;
 static struct inherited_user own;
 static uint32_t account, role; /* the role's user id is also its group id */
 static uint32_t file_user, file_group;
@@ -163,13 +164,6 @@ uint32_t ids_shown(uint32_t stored, uint32_t effective)
 uint32_t ids_stored(uint32_t shown, uint32_t effective)
 {
     return ids_are_changed() && role != OWNER_ADMIN && shown == effective && !id_is_group(shown) ? role : shown;
-}
-
-int ids_give_file(int directory, const char *path, int outcome)
-{
-    if (outcome >= 0 && ids_are_changed())
-        (void)fchownat(directory, path, file_user, file_group, AT_SYMLINK_NOFOLLOW);
-    return outcome;
 }
 
 /* ---- reading ---- */

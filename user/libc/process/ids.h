@@ -15,6 +15,9 @@ void ids_exempt(bool begins);
 uid_t ids_file_user(void);
 gid_t ids_file_group(void);
 bool ids_in_group(gid_t group); /* takes libc_lock */
+/* The chosen groups in rising order; returns their number. Of more than `capacity`, which is at least 2, it gives the
+ * first ones and the last. Takes libc_lock. */
+uint32_t groups_abridged(uint32_t capacity, gid_t to[], bool *is_cut_out);
 /* Whether the process's account is in a group of os/account_groups.h. True also if the process cannot read that, so
  * that the file's server decides. */
 bool ids_may_be_member(gid_t group);
@@ -22,12 +25,11 @@ int groups_chosen(int capacity, gid_t to[]); /* getgroups without the account's 
 uint32_t ids_owner(void);                    /* the user id of the process's role or account */
 /* The effective ids are not those that the servers give to new files. */
 bool ids_are_changed(void);
+extern bool ids_are_dropped; /* it or an ancestor has given up root's rights; never cleared */
 /* Without the admin role, a process's files belong to its role whatever ids it has chosen. It sees that owner and group
  * as its effective ids. These convert an owner with the effective user id, or a group with the effective group id. */
 uint32_t ids_shown(uint32_t stored, uint32_t effective);
 uint32_t ids_stored(uint32_t shown, uint32_t effective);
-/* After a call that creates a name, with its result: makes the effective ids the owners. Returns `outcome`. */
-int ids_give_file(int directory, const char *path, int outcome);
 
 /* ---- for ids.c and prctl.c ---- */
 

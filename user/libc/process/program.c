@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "files/paths/permissions.h"
+#include "files/paths/request_ids.h"
 #include "ids.h"
 #include "process.h"
 
@@ -102,16 +102,14 @@ static err_t find_image(struct load *load, const char *path, bool check_mode)
     if (fd >= 0)
         return find_open_image(load, fd, check_mode);
     const struct path_at program = {AT_FDCWD, path, FINAL_TARGET};
-    const err_t err = path_call(program, path_send_attributes, &file);
+    const err_t err = path_call(program, check_mode ? FILE_IDS_WANT_EXECUTE : 0, path_send_attributes, &file);
     if (err)
         return err;
     if (file.kind != FILE_REGULAR || (check_mode && !(file.mode & 0111)))
         return file.kind == FILE_DIRECTORY ? E_IS_DIRECTORY : E_ACCESS;
-    if (check_mode && permissions_check(program, X_OK))
-        return E_ACCESS;
     if (file.device == FILE_DEVICE_BUNDLE && !path_resolve(program, absolute) && !find_in_bundle(load, absolute))
         return E_OK;
-    return path_call(program, request_image, load);
+    return path_call(program, 0, request_image, load);
 }
 
 static void close_image(struct load *load)

@@ -39,6 +39,19 @@ bool ids_in_group(gid_t group)
     return is_member || ids_may_be_member(group);
 }
 
+uint32_t groups_abridged(uint32_t capacity, gid_t to[], bool *is_cut_out)
+{
+    libc_lock();
+    const uint32_t count = MIN(group_count, capacity);
+    *is_cut_out = count < group_count;
+    if (count) {
+        memcpy(to, groups, count * sizeof *to);
+        to[count - 1] = groups[group_count - 1];
+    }
+    libc_unlock();
+    return count;
+}
+
 int groups_chosen(int capacity, gid_t to[])
 {
     if (!shoal_inherited_user()->group_count)

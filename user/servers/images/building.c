@@ -15,7 +15,7 @@
 /* A path that no longer leads to a directory has nothing to revert. */
 static err_t revert(struct layer *l, const char *path)
 {
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, NULL);
     struct vfs_place p;
     const err_t err = vfs_walk(&v, &(struct vfs_path){.start = VFS_ROOT, .text = path}, &p);
     struct entry *e = err ? NULL : entry_known(l, entry_of(&p.directory), p.name);

@@ -69,9 +69,14 @@ void events_of_entry(const struct layer *l, const struct entry *e, uint32_t mask
     report(&event);
 }
 
-err_t events_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values)
+err_t events_change(const struct layer *l, struct entry *e, uint32_t which, struct file_attributes values,
+                    const struct file_ids *ids)
 {
-    const err_t err = entry_change(l, e, which, values);
+    struct file_attributes file = {0};
+    err_t err = ids ? entry_attributes(l, e, &file) : E_OK;
+    if (err || (err = vfs_ids_check_change(ids, &file, &which, &values)))
+        return err;
+    err = entry_change(l, e, which, &values);
     if (!err && !e->stored)
         events_of_entry(l, e, vfs_mask_of_change(which));
     return err;

@@ -170,7 +170,7 @@ static err_t serve_attributes(struct request *r, const struct file_attributes_in
 
 static err_t serve_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
-    return events_change(layer_of(r), file_of(r)->entry, in->which, &VFS_VALUES_OF(in));
+    return events_change(layer_of(r), file_of(r)->entry, in->which, VFS_VALUES_OF(in), vfs_ids_of(r));
 }
 
 /* A layer has no slower copy to update. */

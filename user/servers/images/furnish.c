@@ -42,7 +42,7 @@ static err_t add_mount_point(struct layer *l, struct entry *parent, const char *
 
 err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out)
 {
-    const struct vfs v = layer_vfs(layer_of(r));
+    const struct vfs v = layer_vfs(layer_of(r), NULL);
     struct vfs_place p;
     const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path}, &p);
     if (err || p.ending != VFS_ENDS_IN_NAME)
@@ -66,7 +66,7 @@ bool entry_is_generated(const struct layer *l, const struct entry *e)
 
 err_t serve_generated(struct request *r, const struct images_generated_in *in, struct images_generated_out *out)
 {
-    const struct vfs v = layer_vfs(layer_of(r));
+    const struct vfs v = layer_vfs(layer_of(r), NULL);
     struct vfs_place p;
     const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path, .follow = true}, &p);
     if (err)

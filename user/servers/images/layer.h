@@ -16,6 +16,7 @@
 #include "content.h"
 
 #include <abi/ipc.h>
+#include <abi/roles.h>
 #include <base/hash_table.h>
 
 #define LAYER_PATH_BYTES  1024u
@@ -73,6 +74,12 @@ static inline bool entry_is_uncarried(const struct layer *l, const struct entry 
 static inline bool layer_is_build(const struct layer *l)
 {
     return l->furnished != NULL;
+}
+
+/* Whether its stored files can have any owner. Otherwise they belong to its user. */
+static inline bool layer_keeps_owners(const struct layer *l)
+{
+    return l->user == OWNER_ADMIN || layer_is_build(l);
 }
 
 /* ---- layer.c: the tree ---- */

@@ -12,7 +12,8 @@ void events_label(const struct layer *l, const struct entry *e);
 /* IN_CREATE, or a use that the name space does not see. */
 void events_of_entry(const struct layer *l, const struct entry *e, uint32_t mask);
 /* As entry_change, entry_remove, and entry_move or entry_exchange. */
-err_t events_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values);
+err_t events_change(const struct layer *l, struct entry *e, uint32_t which, struct file_attributes values,
+                    const struct file_ids *ids);
 err_t events_remove(struct layer *l, struct entry *e);
 err_t events_rename(struct layer *l, const struct vfs_pair *pair, bool exchanges);
 

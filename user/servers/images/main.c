@@ -184,7 +184,7 @@ static err_t dispatch_to(struct object *o, const struct service *service, struct
         return E_BAD_SYSCALL;
     os_mutex_lock(&o->layer->mutex);
     layer_trim(o->layer);
-    err_t err = service->dispatch(service->handlers, r);
+    err_t err = vfs_dispatch(service, r);
     os_mutex_unlock(&o->layer->mutex);
     return err;
 }

@@ -63,12 +63,18 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
     return E_OK;
 }
 
-/* A layer is private, so modes restrict nobody. Programs of the user role take themselves for root. */
-struct vfs layer_vfs(struct layer *l)
+/* The name space has the mode and the owners of a stored file. */
+static err_t attributes(const struct vfs *v, const struct vfs_node *node, struct file_attributes *attributes_out)
 {
-    static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL, NULL};
-    return (struct vfs){&ops, l, OWNER_ADMIN, user_is_account(l->user) && !layer_is_build(l) ? l->user : OWNER_ADMIN,
-                        true};
+    return entry_attributes(v->tree, entry_of(node), attributes_out);
+}
+
+/* A layer is private, so modes restrict no role. Programs of the user role take themselves for root. */
+struct vfs layer_vfs(struct layer *l, const struct file_ids *ids)
+{
+    static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL, NULL, attributes};
+    return (struct vfs){&ops, l,  OWNER_ADMIN, user_is_account(l->user) && !layer_is_build(l) ? l->user : OWNER_ADMIN,
+                        true, ids};
 }
 
 /* The request's handle keeps the object. */

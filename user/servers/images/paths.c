@@ -8,7 +8,7 @@
 
 static err_t find(const struct request *r, handle_t directory, const char *text, bool follow, struct entry **entry_out)
 {
-    const struct vfs v = layer_vfs(layer_of(r));
+    const struct vfs v = layer_vfs(layer_of(r), vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
     err_t err = vfs_path_of(r, directory, text, follow, &path);
@@ -54,11 +54,20 @@ static err_t end_creation(struct layer *l, const struct creation *c, err_t err)
     return E_OK;
 }
 
-/* The name space gives a stored file its creator's group. */
-static err_t inherit_group(const struct layer *l, const struct vfs_place *p, const struct creation *c)
+/* The name space gives a stored file to the layer's user. Returns the attributes that must then be set, if any. The
+ * layer's mutex hides the file until they are. */
+static uint32_t owners_to_set(const struct layer *l, const struct vfs_place *p)
 {
-    const struct file_attributes values = {.mode = p->node.mode, .group = p->node.group};
-    return p->directory.mode & SET_GROUP_ID ? entry_change(l, c->entry, CHANGE_MODE | CHANGE_GROUP, &values) : E_OK;
+    if (layer_keeps_owners(l) && (p->node.user || p->node.group))
+        return CHANGE_MODE | CHANGE_USER | CHANGE_GROUP;
+    return p->directory.mode & SET_GROUP_ID ? CHANGE_MODE | CHANGE_GROUP : 0;
+}
+
+static err_t set_owners(const struct layer *l, const struct vfs_place *p, const struct creation *c)
+{
+    const struct file_attributes values = {.mode = p->node.mode, .user = p->node.user, .group = p->node.group};
+    const uint32_t which = owners_to_set(l, p);
+    return which ? entry_change(l, c->entry, which, &values) : E_OK;
 }
 
 static err_t make_directory(struct layer *l, const struct vfs_place *p)
@@ -76,7 +85,7 @@ static err_t make_directory(struct layer *l, const struct vfs_place *p)
 static err_t serve_make(struct request *r, const struct directory_make_at_in *in, struct directory_make_at_out *out)
 {
     struct layer *l = layer_of(r);
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
     struct creation c;
@@ -92,7 +101,7 @@ static err_t serve_make(struct request *r, const struct directory_make_at_in *in
         err = names_symlink(l->names, DEADLINE_NEVER, in->target, c.path);
     else
         err = names_mknod(l->names, DEADLINE_NEVER, in->kind, in->mode, c.path, in->endpoint);
-    return end_creation(l, &c, err ? err : inherit_group(l, &p, &c));
+    return end_creation(l, &c, err ? err : set_owners(l, &p, &c));
 }
 
 static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place *to)
@@ -110,7 +119,7 @@ static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place
 static err_t serve_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
 {
     struct layer *l = layer_of(r);
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path from, to;
     struct vfs_pair pair;
     err_t err = vfs_path_of(r, in->from_directory, in->from, in->follow, &from);
@@ -137,7 +146,7 @@ static err_t serve_link_file(struct request *r, const struct directory_link_file
                              struct directory_link_file_out *out)
 {
     struct layer *l = layer_of(r);
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct entry *e = entry_of_badge(r, vfs_badge_of(r, in->file));
     const struct vfs_node node = {.kind = e ? e->attributes.kind : FILE_REGULAR};
     struct vfs_path path;
@@ -157,7 +166,8 @@ static err_t open_stored(const struct layer *l, const char *path, uint32_t flags
     return names_open(l->names, DEADLINE_NEVER, flags | OPEN_NO_WAIT, mode, path, &out->file, &out->kind, &out->bytes);
 }
 
-static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, struct directory_open_at_out *out)
+static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, const struct file_ids *ids,
+                           struct directory_open_at_out *out)
 {
     char path[STORED_PATH_BYTES];
     const uint32_t kind = e->attributes.kind;
@@ -170,6 +180,11 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, str
     err_t err = copies ? stored_copy_up(l, e, flags & OPEN_TRUNCATE) : E_OK;
     if (err)
         return err;
+    if (copies && vfs_ids_take_over(ids, &e->attributes) &&
+        (err = entry_change(l, e, CHANGE_USER, &(struct file_attributes){.user = ids->user}))) {
+        stored_drop_copy(l, e);
+        return err;
+    }
     if (copies)
         events_label(l, e);
     if (e->stored) {
@@ -191,7 +206,7 @@ static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags
     if (err)
         return err;
     err = open_stored(l, c.path, flags | OPEN_EXCLUSIVE, p->node.mode, out);
-    if (!err && (err = inherit_group(l, p, &c))) {
+    if (!err && (err = set_owners(l, p, &c))) {
         os_handle_close(out->file);
         out->file = HANDLE_NONE;
     }
@@ -205,16 +220,22 @@ static err_t open_unnamed(const struct layer *l, const struct vfs_place *p, uint
 {
     char path[STORED_PATH_BYTES];
     stored_directory(l, path);
-    const err_t err = open_stored(l, path, flags, p->node.mode, out);
-    if (!err && p->directory.mode & SET_GROUP_ID) /* if that is refused, it keeps its creator's group */
-        (void)file_change(out->file, DEADLINE_NEVER, CHANGE_MODE | CHANGE_GROUP, p->node.mode, 0, p->node.group, 0, 0);
+    const uint32_t which = owners_to_set(l, p);
+    err_t err = open_stored(l, path, flags, p->node.mode, out);
+    if (err || !which)
+        return err;
+    err = file_change(out->file, DEADLINE_NEVER, which, p->node.mode, p->node.user, p->node.group, 0, 0);
+    if (!err || !(which & CHANGE_USER)) /* if only its directory's group is refused, it keeps its creator's */
+        return E_OK;
+    os_handle_close(out->file);
+    out->file = HANDLE_NONE;
     return err;
 }
 
 static err_t serve_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct layer *l = layer_of(r);
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
     err_t err = vfs_path_of(r, in->directory, in->path, in->follow, &path);
@@ -225,14 +246,14 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
         return open_unnamed(l, &p, in->flags, out);
     if (p.exists && (err = shared_copy(l, entry_of(&p.node), in->flags & OPEN_TRUNCATE)))
         return err;
-    return p.exists ? open_existing(l, entry_of(&p.node), in->flags, out) : open_new(l, &p, in->flags, out);
+    return p.exists ? open_existing(l, entry_of(&p.node), in->flags, v.ids, out) : open_new(l, &p, in->flags, out);
 }
 
 /* The request's handle keeps the object. A file that was removed cannot be copied into the layer. */
 static err_t serve_reopen(struct request *r, const struct directory_reopen_in *in, struct directory_reopen_out *out)
 {
     struct layer *l = layer_of(r);
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct directory_open_at_out anew = {0};
     struct vfs_place p;
     struct object *o = object_hold(vfs_badge_of(r, in->opened));
@@ -246,7 +267,7 @@ static err_t serve_reopen(struct request *r, const struct directory_reopen_in *i
         return E_READ_ONLY;
     err_t err = vfs_open(&v, &(struct vfs_path){.start = (uintptr_t)e, .text = ""}, in->flags, 0, &p);
     if (!err)
-        err = open_existing(l, e, in->flags, &anew);
+        err = open_existing(l, e, in->flags, v.ids, &anew);
     *out = (struct directory_reopen_out){.file = anew.file, .file_give = true, .kind = anew.kind, .bytes = anew.bytes};
     return err;
 }
@@ -255,7 +276,7 @@ static err_t serve_reopen(struct request *r, const struct directory_reopen_in *i
  * reads its source, so an offered file is copied now. A directory with files in it cannot be deleted that way. */
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
 {
-    const struct vfs v = layer_vfs(layer_of(r));
+    const struct vfs v = layer_vfs(layer_of(r), vfs_ids_of(r));
     stop_out->head = worker_of(r)->scratch;
     struct vfs_place p;
     const err_t err = vfs_advance(&v, path, top, stop_out);
@@ -319,7 +340,7 @@ err_t serve_stored_name(struct request *r, const struct images_name_in *in, stru
 static err_t serve_remove(struct request *r, const struct directory_remove_at_in *in,
                           struct directory_remove_at_out *out)
 {
-    const struct vfs v = layer_vfs(layer_of(r));
+    const struct vfs v = layer_vfs(layer_of(r), vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
     err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
@@ -345,7 +366,7 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
                           struct directory_rename_at_out *out)
 {
     struct layer *l = layer_of(r);
-    const struct vfs v = layer_vfs(l);
+    const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path from, to;
     struct vfs_pair pair;
     err_t err = vfs_path_of(r, in->from_directory, in->from, false, &from);
@@ -378,7 +399,7 @@ static err_t serve_change(struct request *r, const struct directory_change_at_in
 {
     struct entry *e;
     err_t err = find_to_use(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e);
-    return err ? err : events_change(layer_of(r), e, in->which, &VFS_VALUES_OF(in));
+    return err ? err : events_change(layer_of(r), e, in->which, VFS_VALUES_OF(in), vfs_ids_of(r));
 }
 
 static err_t serve_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)

@@ -53,7 +53,7 @@ void object_release(struct object *o);
 void object_closed(uint64_t badge);
 
 /* nodes.c */
-struct vfs layer_vfs(struct layer *l);
+struct vfs layer_vfs(struct layer *l, const struct file_ids *ids);
 /* Of an open file that came with the request. NULL: it is not of the request's layer. */
 struct entry *entry_of_badge(const struct request *r, uint64_t badge);
 

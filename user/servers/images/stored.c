@@ -217,8 +217,7 @@ static err_t make_copy(const struct layer *l, const struct entry *e, bool empty,
 err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
 {
     char path[STORED_PATH_BYTES];
-    const bool keeps_owner = l->user == OWNER_ADMIN || layer_is_build(l); /* others' copies are theirs */
-    const uint32_t owner = keeps_owner ? CHANGE_USER | CHANGE_GROUP : 0;
+    const uint32_t owner = layer_keeps_owners(l) ? CHANGE_USER | CHANGE_GROUP : 0;
     const uint32_t all = CHANGE_MODE | owner | CHANGE_ACCESSED | CHANGE_MODIFIED;
     if (e->stored)
         return E_OK;

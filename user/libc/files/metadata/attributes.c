@@ -1,6 +1,7 @@
 /* Reading and setting file attributes, and the capacity of file systems. */
 #define _GNU_SOURCE
 #include <abi/devices.h>
+#include <abi/roles.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
@@ -18,7 +19,7 @@
 #include <unistd.h>
 #include <utime.h>
 
-#include "files/paths/permissions.h"
+#include "files/paths/request_ids.h"
 #include "files/paths/volumes.h"
 
 #define NS_PER_S 1000000000
@@ -59,6 +60,19 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
     return 0;
 }
 
+/* Takes PATH_OF_FD too, and sends no ids. */
+static err_t attributes_get(struct path_at path, struct file_attributes *attributes_out)
+{
+    if (path.text != path_of_fd)
+        return path_call_as_role(path, path_send_attributes, attributes_out);
+    struct open_file *file = file_of(path.directory);
+    if (!file)
+        return E_BAD_HANDLE;
+    const err_t err = handle_attributes(file->handle, DEADLINE_NEVER, attributes_out);
+    file_release(file);
+    return err;
+}
+
 /* Opening /dev/ptmx would create a terminal, and /dev/tty exists even for a process that has none. */
 static int terminal_attributes(const char *path, struct file_attributes *a)
 {
@@ -83,19 +97,19 @@ static struct path_at path_with(int directory, const char *path, int flags)
     return (struct path_at){directory, path, flags & AT_SYMLINK_NOFOLLOW ? FINAL_LINK : FINAL_TARGET};
 }
 
-err_t attributes_get(struct path_at path, struct file_attributes *attributes_out)
+err_t descriptor_check(int fd, uint32_t needs)
 {
-    if (path.text != path_of_fd)
-        return path_call_unchecked(path, path_send_attributes, attributes_out);
-    struct open_file *file = file_of(path.directory);
+    struct request_ids storage;
+    struct open_file *file = request_ids_may_apply(needs) ? file_of(fd) : NULL;
     if (!file)
-        return E_BAD_HANDLE;
-    const err_t err = handle_attributes(file->handle, DEADLINE_NEVER, attributes_out);
+        return E_OK;
+    const struct request_ids *ids = request_ids_for_file(needs, file->handle, &storage);
+    const err_t err = ids ? SEND_ORDER(file_attributes, file->handle, ids, 0) : E_OK;
     file_release(file);
-    return err;
+    return err == E_ACCESS ? err : E_OK;
 }
 
-int attributes_at(int directory, const char *path, int flags, struct file_attributes *attributes_out)
+int attributes_at(int directory, const char *path, int flags, uint32_t needs, struct file_attributes *attributes_out)
 {
     const int named = file_descriptor_named(path);
     if (flags & ~PATH_FLAGS)
@@ -106,15 +120,17 @@ int attributes_at(int directory, const char *path, int flags, struct file_attrib
     }
     if (path && tty_is_path(path))
         return terminal_attributes(path, attributes_out);
-    if (path && !*path)
-        return libc_result(attributes_get(path_with(directory, path, flags), attributes_out));
-    return libc_result(path_attributes(directory, path, !(flags & AT_SYMLINK_NOFOLLOW), attributes_out));
+    const struct path_at at = path_with(directory, path, flags);
+    if (at.text == path || (at.text != path_of_fd && needs & FILE_IDS_WANT_MODE))
+        return libc_result(path_call(at, needs, path_send_attributes, attributes_out));
+    const err_t err = needs & FILE_IDS_WANT_MODE ? descriptor_check(directory, needs) : E_OK;
+    return libc_result(err ? err : attributes_get(at, attributes_out));
 }
 
 int fstatat(int directory, const char *restrict path, struct stat *restrict status, int flags)
 {
     struct file_attributes attributes;
-    return attributes_at(directory, path, flags, &attributes) ? -1 : fill_status(status, &attributes);
+    return attributes_at(directory, path, flags, 0, &attributes) ? -1 : fill_status(status, &attributes);
 }
 
 int stat(const char *restrict path, struct stat *restrict status)
@@ -163,18 +179,19 @@ int fstat(int fd, struct stat *status)
 
 /* ---- modes, owners and times ---- */
 
-err_t attributes_set(struct path_at path, struct file_change_in c)
+/* Takes PATH_OF_FD too. */
+static err_t attributes_set(struct path_at path, uint32_t needs, struct file_change_in c)
 {
     c.which |= path.final == FINAL_TARGET ? 0 : CHANGE_LINK;
     if (path.text != path_of_fd)
-        return path_call_unchecked(path, path_send_change, &c);
+        return path_call(path, needs, path_send_change, &c);
     struct open_file *file = file_of(path.directory);
     if (!file)
         return E_BAD_HANDLE;
-    err_t err =
-        file_change(file->handle, DEADLINE_NEVER, c.which, c.mode, c.user, c.group, c.accessed_ns, c.modified_ns);
+    struct request_ids ids;
+    const err_t err = handle_change(file->handle, request_ids_for_file(needs, file->handle, &ids), &c);
     file_release(file);
-    return err == E_BAD_SYSCALL ? E_INVALID : err;
+    return err;
 }
 
 static int change_terminal(const char *path, struct file_change_in change)
@@ -182,7 +199,7 @@ static int change_terminal(const char *path, struct file_change_in change)
     const int fd = tty_open(path, O_PATH | O_CLOEXEC);
     if (fd < 0)
         return -1;
-    const err_t err = attributes_set(PATH_OF_FD(fd), change);
+    const err_t err = attributes_set(PATH_OF_FD(fd), 0, change);
     close(fd);
     return libc_result(err);
 }
@@ -191,12 +208,10 @@ static int change_path(int directory, const char *path, int flags, bool is_touch
 {
     if (path && tty_is_path(path) && !(flags & ~PATH_FLAGS))
         return change_terminal(path, change);
-    const struct path_at at = path_with(directory, path, flags);
-    err_t err = flags & ~PATH_FLAGS ? E_INVALID : permissions_change(at, is_touch, &change);
-    if (!err)
-        err = attributes_set(at, change);
-    search_forget();
-    return libc_result(err);
+    if (flags & ~PATH_FLAGS)
+        return libc_fail(EINVAL);
+    const uint32_t needs = NEEDS_CHANGE | (is_touch ? FILE_IDS_TOUCH : 0);
+    return libc_result(attributes_set(path_with(directory, path, flags), needs, change));
 }
 
 int fchmodat(int directory, const char *path, mode_t mode, int flags)
@@ -222,12 +237,18 @@ static struct file_change_in new_owner(uid_t user, gid_t group)
         .which = which, .user = ids_stored(user, ids_file_user()), .group = ids_stored(group, ids_file_group())};
 }
 
+/* An account can change a file that is not stored as its own only in a layer, which takes ids as they are. */
+static bool has_nominal_owners(const struct file_attributes *file)
+{
+    return user_is_account(ids_owner()) && file->user != ids_owner();
+}
+
 int fchownat(int directory, const char *path, uid_t user, gid_t group, int flags)
 {
     struct file_change_in change = new_owner(user, group);
     struct file_attributes file;
     if ((change.user != user || change.group != group) && !attributes_get(path_with(directory, path, flags), &file) &&
-        permissions_are_nominal(&file))
+        has_nominal_owners(&file))
         change = (struct file_change_in){.which = change.which, .user = user, .group = group};
     /* Even a call that changes no owner clears the set-id bits. */
     if (!change.which && !attributes_get(path_with(directory, path, flags), &file) && file.kind != FILE_DIRECTORY &&

@@ -11,7 +11,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "files/paths/permissions.h"
+#include "files/paths/request_ids.h"
 
 #define LINUX_VALUE_MAX 65536u
 
@@ -37,6 +37,13 @@ static err_t send_to_handle(handle_t file, struct exchange *x)
                       &x->answer_bytes);
 }
 
+static uint32_t needs_of(const struct exchange *x)
+{
+    if (x->action == XATTR_ACTION_LIST)
+        return 0;
+    return x->action == XATTR_ACTION_GET ? FILE_IDS_WANT_READ : FILE_IDS_WANT_WRITE;
+}
+
 static err_t send_to_descriptor(int fd, struct exchange *x)
 {
     struct open_file *file = file_of(fd);
@@ -47,14 +54,25 @@ static err_t send_to_descriptor(int fd, struct exchange *x)
     return err;
 }
 
+static err_t read_at_path(handle_t server, const struct start *s, struct exchange *x)
+{
+    struct directory_xattr_at_out out;
+    _Static_assert(DIRECTORY_XATTR_AT_ANSWER_MAX <= sizeof x->answer, "any answer fits");
+    const err_t err = SEND_REQUEST(directory_xattr_at, server, s->ids, &out, .action = x->action, .follow = s->follow,
+                                   .argument = (const void *)x->argument, .argument_length = x->argument_bytes,
+                                   TEXT_FIELD(path, s->path), .directory = start_handle(server, s));
+    if (!err)
+        stub_take_bytes(x->answer, &x->answer_bytes, out.answer, out.answer_length);
+    return err;
+}
+
 /* A path and a value do not fit in one message, so a change opens the file. */
 static err_t send_to_path(handle_t server, const struct start *s, void *context)
 {
     struct exchange *x = context;
     struct opening o = {.flags = OPEN_NAME_ONLY};
     if (x->action < XATTR_ACTION_SET)
-        return directory_xattr_at(server, DEADLINE_NEVER, x->action, s->follow, x->argument, x->argument_bytes, s->path,
-                                  start_handle(server, s), x->answer, sizeof x->answer, &x->answer_bytes);
+        return read_at_path(server, s, x);
     err_t err = path_send_open(server, s, &o);
     if (err)
         return err;
@@ -66,14 +84,15 @@ static err_t send_to_path(handle_t server, const struct start *s, void *context)
 static int call(struct target t, struct exchange *x)
 {
     int fd = t.final == FINAL_NAME ? t.fd : file_descriptor_named(t.path);
-    const struct path_at at = t.final == FINAL_NAME ? PATH_OF_FD(fd) : (struct path_at){AT_FDCWD, t.path, t.final};
+    const struct path_at at = {AT_FDCWD, t.path, t.final};
     if (t.final == FINAL_NAME && !shoal_fd_allows(fd, F_OK))
         return libc_fail(EBADF);
-    if (x->action != XATTR_ACTION_LIST && permissions_check(at, x->action == XATTR_ACTION_GET ? R_OK : W_OK))
+    if (t.final == FINAL_NAME && needs_of(x) && descriptor_check(fd, needs_of(x))) /* a value leaves no room for ids */
         return libc_fail(EACCES);
     if (t.path && tty_is_path(t.path))
         return libc_fail(ENOTSUP);
-    err_t err = t.final == FINAL_NAME || fd >= 0 ? send_to_descriptor(fd, x) : path_call(at, send_to_path, x);
+    err_t err =
+        t.final == FINAL_NAME || fd >= 0 ? send_to_descriptor(fd, x) : path_call(at, needs_of(x), send_to_path, x);
     if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET && (fd = shoal_path_descriptor(AT_FDCWD, t.path)) >= 0)
         err = send_to_descriptor(fd, x);
     if (err == E_NOT_FOUND)

@@ -5,12 +5,12 @@
  * - The remainder lies within `pending`. A step shortens it or follows one of at most SYMLOOP_MAX links, so a walk
  * ends.
  * - Only a name that the walk has just appended is followed as a link. */
+#include <base/assert.h>
 #include <idl/file.h>
 #include <limits.h>
-#include <os/log.h>
 #include <string.h>
 
-#include "files/files.h"
+#include "request_ids.h"
 #include "volumes.h"
 
 /* Appends the names of `path` to what is in absolute; . and .. are worked on the text. */
@@ -36,7 +36,7 @@ static bool append(char absolute[ABSOLUTE_BYTES], size_t *length, const char *pa
 
 static void terminate(char *absolute, size_t length)
 {
-    OS_ASSERT(length < ABSOLUTE_BYTES);
+    ASSERT(length < ABSOLUTE_BYTES);
     absolute[0] = '/';
     absolute[length ? length : 1] = 0;
 }
@@ -53,7 +53,7 @@ struct walk {
 static err_t push_front(struct walk *w, const char *text)
 {
     size_t bytes = strlen(text);
-    OS_ASSERT(w->rest >= w->pending && w->rest < w->pending + sizeof w->pending);
+    ASSERT(w->rest >= w->pending && w->rest < w->pending + sizeof w->pending);
     if (bytes > (size_t)(w->rest - w->pending))
         return E_TOO_LONG;
     w->rest = memcpy(w->rest - bytes, text, bytes);
@@ -64,7 +64,7 @@ static err_t follow_link(struct walk *w)
 {
     char target[PATH_MAX_BYTES];
     const char *last_slash = strrchr(w->absolute, '/');
-    OS_ASSERT(last_slash && last_slash[1]);
+    ASSERT(last_slash && last_slash[1]);
     err_t err = ++w->links > SYMLOOP_MAX ? E_LOOP : mount_call(w->absolute, path_send_readlink, target);
     if (err)
         return err;
@@ -75,7 +75,7 @@ static err_t follow_link(struct walk *w)
 static err_t walk_name(struct walk *w, bool follow)
 {
     struct file_attributes attributes;
-    OS_ASSERT(*w->rest && w->links <= SYMLOOP_MAX);
+    ASSERT(*w->rest && w->links <= SYMLOOP_MAX);
     const char *name = w->rest + strspn(w->rest, "/");
     w->rest = (char *)name + strcspn(name, "/");
     char separator = *w->rest;
@@ -127,7 +127,8 @@ err_t path_name_send(const struct start *starts, uint32_t count, path_request *r
 {
     char names[2][ABSOLUTE_BYTES];
     struct start named[2];
-    OS_ASSERT(count == 1 || count == 2);
+    struct request_ids ids;
+    ASSERT(count == 1 || count == 2);
     for (uint32_t i = 0; i < count; i++) {
         named[i] = starts[i];
         if (!starts[i].directory)
@@ -140,6 +141,11 @@ err_t path_name_send(const struct start *starts, uint32_t count, path_request *r
             return E_TOO_LONG;
         named[i].directory = HANDLE_NONE;
         named[i].path = names[i];
+    }
+    if (starts->ids) { /* the directories before the starts are no part of the process's paths */
+        ids = *starts->ids;
+        ids.flags &= ~(uint32_t)FILE_IDS_SEARCH;
+        named->ids = &ids;
     }
     return mount_send(named, request, context);
 }

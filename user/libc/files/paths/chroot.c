@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "permissions.h"
+#include "request_ids.h"
 
 bool chroot_is_set; /* changes under libc_lock, as does the handle */
 
@@ -122,12 +122,10 @@ int shoal_change_root(const char *path)
 {
     char name[PATH_MAX_BYTES];
     struct opening top = {.flags = OPEN_DIRECTORY | OPEN_NAME_ONLY};
-    err_t err = path_call((struct path_at){AT_FDCWD, path, FINAL_TARGET}, path_send_open, &top);
+    err_t err = path_call((struct path_at){AT_FDCWD, path, FINAL_TARGET}, FILE_IDS_WANT_EXECUTE, path_send_open, &top);
     if (err)
         return libc_result(err);
-    err = permissions_check((struct path_at){AT_FDCWD, path, FINAL_TARGET}, X_OK);
-    if (!err)
-        err = !shoal_capable(CAP_SYS_CHROOT) ? E_NOT_PERMITTED : outer_path(top.handle, DEADLINE_NEVER, name);
+    err = !shoal_capable(CAP_SYS_CHROOT) ? E_NOT_PERMITTED : outer_path(top.handle, DEADLINE_NEVER, name);
     if (!err && name[1])
         err = mount_check(top.handle);
     if (!err)

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "permissions.h"
+#include "request_ids.h"
 
 #define GETCWD_MS 2000u /* a shell's prompt must come even if /data is unavailable */
 
@@ -69,7 +69,6 @@ static void replace(const uint32_t *seen, const char *absolute, handle_t directo
             strcpy(name, absolute);
         tried_to_open = tried;
         changes++;
-        search_forget();
     }
     libc_unlock();
     if (directory)
@@ -133,7 +132,7 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
         libc_unlock();
         if (!directory && !tried && deadline == DEADLINE_NEVER) {
             const struct path_at path = {AT_FDCWD, absolute, FINAL_TARGET};
-            err_t err = is_fixed(absolute) ? E_OK : path_call_unchecked(path, path_enter_directory, &directory);
+            err_t err = is_fixed(absolute) ? E_OK : path_call_as_role(path, path_enter_directory, &directory);
             replace(&seen, NULL, err ? HANDLE_NONE : directory, true);
             return err == E_IO || err == E_NO_DEVICE ? err : E_OK;
         }
@@ -149,7 +148,7 @@ err_t cwd_keep_open(void)
     struct opening o = {.flags = OPEN_DIRECTORY | OPEN_NAME_ONLY};
     if (os_startup_handle(STARTUP_DIRECTORY) || mount_is_proc(cwd_last_name(absolute)))
         return E_OK;
-    const err_t err = path_call((struct path_at){AT_FDCWD, absolute, FINAL_TARGET}, path_send_open, &o);
+    const err_t err = path_call((struct path_at){AT_FDCWD, absolute, FINAL_TARGET}, 0, path_send_open, &o);
     if (!err)
         replace(NULL, NULL, o.handle, true);
     return err == E_NO_ENTRY ? E_OK : err;
@@ -166,7 +165,9 @@ void cwd_root_changed(void)
 static err_t find_name(struct path_at path, char absolute[PATH_MAX_BYTES])
 {
     struct file_attributes attributes;
-    const err_t err = path_call(path, path_send_attributes, &attributes);
+    const err_t err = path_call(path, FILE_IDS_WANT_EXECUTE, path_send_attributes, &attributes);
+    if (err == E_ACCESS && !path_call(path, 0, path_send_attributes, &attributes) && attributes.kind != FILE_DIRECTORY)
+        return E_NOT_DIRECTORY;
     if (err)
         return err;
     return attributes.kind == FILE_DIRECTORY ? path_resolve(path, absolute) : E_NOT_DIRECTORY;
@@ -177,10 +178,7 @@ static int enter(int from, const char *text)
     const struct path_at path = {from, text, FINAL_TARGET};
     char absolute[PATH_MAX_BYTES];
     handle_t directory = HANDLE_NONE;
-    struct file_attributes file;
-    if (permissions_check(path, X_OK))
-        return libc_fail(!path_attributes(from, text, true, &file) && file.kind != FILE_DIRECTORY ? ENOTDIR : EACCES);
-    err_t err = path_call(path, path_enter_directory, &directory);
+    err_t err = path_call(path, FILE_IDS_WANT_EXECUTE, path_enter_directory, &directory);
     if (directory)
         err = directory_path(directory, DEADLINE_NEVER, absolute);
     if (directory && err == E_UNREACHABLE) { /* outside the root, so it has no name */

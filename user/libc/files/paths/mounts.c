@@ -65,6 +65,7 @@ static bool look_up(const char *absolute, struct start *s)
     const bool in_image = shoal_root() != HANDLE_NONE;
     const char *path = s->path = mount_binds_target(absolute);
     s->mount = INHERITED_NAMES;
+    s->is_bound = path != absolute;
     if (mount_is_data(path)) {
         s->mount = DATA;
         return in_image && !is_in_store(path);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "permissions.h"
+#include "request_ids.h"
 
 const char path_of_fd[] = "\0descriptor"; /* no linker merges this with a program's "" */
 
@@ -34,21 +34,10 @@ err_t libc_service(const char *name, handle_t *handle_out)
     return names_open(libc_names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, path, handle_out, &kind, &bytes);
 }
 
-__attribute__((noinline)) static err_t checked_attributes(struct path_at path, struct file_attributes *attributes_out)
-{
-    struct found found;
-    const err_t err = search_path(path, &found);
-    if (err)
-        return err == E_ACCESS ? err : attributes_get(path, attributes_out);
-    *attributes_out = found.file;
-    return found.exists ? E_OK : E_NO_ENTRY;
-}
-
 err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out)
 {
     const struct path_at at = {directory, path, follow ? FINAL_TARGET : FINAL_LINK};
-    return permissions_apply() ? checked_attributes(at, attributes_out)
-                               : path_call_unchecked(at, path_send_attributes, attributes_out);
+    return path_call(at, 0, path_send_attributes, attributes_out);
 }
 
 char *realpath(const char *restrict path, char *restrict resolved)

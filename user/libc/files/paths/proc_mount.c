@@ -9,7 +9,7 @@
 #include <shoal/files.h>
 #include <string.h>
 
-#include "files/files.h"
+#include "request_ids.h"
 
 #define FOREIGN_FILE_MS 3000u
 
@@ -37,16 +37,13 @@ void shoal_fd_forbid_writes(int fd)
 
 static err_t send_to_file(const struct start *s, path_request *request, void *context)
 {
-    const struct file_change_in *c = context;
     if (request == path_send_attributes)
         return shoal_linked_attributes(s->file, context);
     if (request != path_send_change)
         return E_NOT_SUPPORTED;
     if (s->file->descriptor < 0) /* the change would have the rights of whoever has opened it */
         return E_NOT_PERMITTED;
-    const err_t err =
-        file_change(s->directory, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns, c->modified_ns);
-    return err == E_BAD_SYSCALL ? E_INVALID : err;
+    return handle_change(s->directory, s->ids, context);
 }
 
 err_t proc_mount_send(const struct start *s, path_request *request, void *context)
@@ -74,8 +71,13 @@ err_t proc_mount_send(const struct start *s, path_request *request, void *contex
 static err_t request_reopen(handle_t server, const struct start *s, void *context)
 {
     struct opening *o = context;
-    return directory_reopen(server, DEADLINE_NEVER, o->flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), s->directory,
-                            &o->handle, &o->kind, &o->bytes);
+    struct directory_reopen_out out;
+    const err_t err =
+        SEND_REQUEST(directory_reopen, server, s->ids, &out,
+                     .flags = o->flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), .opened = s->directory);
+    if (!err)
+        *o = (struct opening){o->flags, o->mode, out.kind, out.file, out.bytes};
+    return err;
 }
 
 static bool allows(int open_for, uint32_t wanted)
@@ -87,7 +89,8 @@ static bool allows(int open_for, uint32_t wanted)
            !(wanted & OPEN_WRITE && access == O_RDONLY);
 }
 
-err_t linked_file_open(const struct linked_file *file, struct opening *o, uint32_t *device_out)
+err_t linked_file_open(const struct linked_file *file, const struct request_ids *ids, struct opening *o,
+                       uint32_t *device_out)
 {
     struct file_attributes a;
     const bool is_own = file->descriptor >= 0;
@@ -100,7 +103,10 @@ err_t linked_file_open(const struct linked_file *file, struct opening *o, uint32
     if (a.kind != FILE_DIRECTORY && o->flags & (OPEN_DIRECTORY | OPEN_UNNAMED))
         return E_NOT_DIRECTORY;
     if (a.kind == FILE_REGULAR) {
-        const struct start s = {.mount = mount_of(file->handle), .directory = file->handle, .path = ""};
+        struct request_ids of_existing = ids ? *ids : (struct request_ids){0};
+        of_existing.names_owner = false;
+        const struct start s = {
+            .mount = mount_of(file->handle), .directory = file->handle, .path = "", .ids = ids ? &of_existing : NULL};
         if (s.mount != UNKNOWN_MOUNT) {
             err = mount_send(&s, request_reopen, o);
             if (err != E_SYMLINK && err != E_BAD_SYSCALL && err != E_ACCESS)

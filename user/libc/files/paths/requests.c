@@ -1,35 +1,143 @@
 /* The message for each request. A path from a server's root goes by names.msg, which needs no handle, and which servers
  * of every release know. That never follows a final link. */
-#include <idl/directory.h>
+#include <abi/directory.h>
+#include <abi/roles.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/syscall.h>
 #include <string.h>
+#include <sys/stat.h>
 
-#include "route.h"
+#include "request_ids.h"
+
+#define PATH_OF(s)    TEXT_FIELD(path, (s)->path)
+#define PATH_AT_OF(s) PATH_OF(s), .directory = (s)->directory
+#define CHANGE_OF(c)                                                                                                   \
+    .which = (c)->which, .mode = (c)->mode, .user = (c)->user, .group = (c)->group, .accessed_ns = (c)->accessed_ns,   \
+    .modified_ns = (c)->modified_ns
+#define PAIR_OF(s) TEXT_FIELD(from, (s)[0].path), TEXT_FIELD(to, (s)[1].path)
+#define PAIR_AT_OF(server, s)                                                                                          \
+    PAIR_OF(s), .from_directory = start_handle(server, &(s)[0]), .to_directory = start_handle(server, &(s)[1])
+
+/* ---- creating at a server of release 0.5 or earlier, which knows no ids ---- */
+
+static bool refuses_owner(const struct start *s, err_t err)
+{
+    return err == E_BAD_SYSCALL && s->ids && s->ids->names_owner;
+}
+
+/* Such a server creates a file as its role's, and a second request gives a file of root to the process's ids. The file
+ * is `opened`, or else at the start. Without the admin role that is allowed only in a layer, so a refusal is no error.
+ */
+static err_t give_to_ids(handle_t server, const struct start *plain, handle_t opened, const struct request_ids *ids)
+{
+    struct file_attributes file;
+    err_t err = opened ? handle_attributes(opened, DEADLINE_NEVER, &file) : path_send_attributes(server, plain, &file);
+    if (err || file.user)
+        return err;
+    const bool is_nominal = user_is_account(ids_owner());
+    struct file_change_in c = {.which = CHANGE_USER | CHANGE_GROUP | CHANGE_LINK,
+                               .mode = file.mode,
+                               .user = is_nominal ? ids->user : ids_stored(ids->user, ids->user),
+                               .group = is_nominal ? ids->group : ids_stored(ids->group, ids->group)};
+    c.which |= file.kind == FILE_SYMLINK ? 0 : CHANGE_MODE; /* or the change would clear the set-id bits */
+    if (file.group)                                         /* of its directory */
+        c.group = file.group;
+    err = opened ? handle_change(opened, NULL, &c) : path_send_change(server, plain, &c);
+    return err == E_NOT_PERMITTED && ids_owner() != OWNER_ADMIN ? E_OK : err;
+}
+
+/* With OPEN_CREATE, the server would take this user's file in a shared directory for one that another has planted. */
+__attribute__((noinline)) static err_t open_and_give(handle_t server, const struct start *s, struct opening *o)
+{
+    struct start plain = *s;
+    struct file_attributes file;
+    plain.ids = NULL;
+    err_t found = o->flags & OPEN_UNNAMED ? E_NO_ENTRY : path_send_attributes(server, &plain, &file);
+    if (!found && file.kind == FILE_REGULAR && file.user == s->ids->user && !(o->flags & OPEN_EXCLUSIVE)) {
+        o->flags &= ~(uint32_t)OPEN_CREATE;
+        found = path_send_open(server, &plain, o);
+        o->flags |= OPEN_CREATE;
+        if (found != E_NO_ENTRY)
+            return found;
+    }
+    err_t err = found == E_INTERRUPTED ? found : path_send_open(server, &plain, o);
+    if (err || found != E_NO_ENTRY)
+        return err;
+    while ((err = give_to_ids(server, &plain, o->handle, s->ids)) == E_INTERRUPTED)
+        continue;
+    if (err) {
+        os_handle_close(o->handle);
+        o->handle = HANDLE_NONE;
+    }
+    return err;
+}
+
+__attribute__((noinline)) static err_t make_and_give(handle_t server, const struct start *s, void *making)
+{
+    struct start plain = *s;
+    plain.ids = NULL;
+    const err_t err = path_send_make(server, &plain, making);
+    return err ? err : give_to_ids(server, &plain, HANDLE_NONE, s->ids);
+}
+
+/* ---- requests ---- */
+
+static err_t send_open(handle_t server, const struct start *s, struct opening *o)
+{
+    struct directory_open_at_out at;
+    struct names_open_out named;
+    err_t err;
+    o->handle = HANDLE_NONE;
+    if (s->directory) {
+        err = SEND_REQUEST(directory_open_at, server, s->ids, &at, .flags = o->flags, .mode = o->mode,
+                           .follow = s->follow, PATH_AT_OF(s));
+        if (!err)
+            *o = (struct opening){o->flags, o->mode, at.kind, at.file, at.bytes};
+        return err;
+    }
+    err = SEND_REQUEST(names_open, server, s->ids, &named, .flags = o->flags, .mode = o->mode, PATH_OF(s));
+    if (err)
+        return err;
+    if (named.kind == FILE_SYMLINK && s->follow) {
+        os_handle_close(named.file);
+        return E_SYMLINK;
+    }
+    *o = (struct opening){o->flags, o->mode, named.kind, named.file, named.bytes};
+    return E_OK;
+}
 
 err_t path_send_open(handle_t server, const struct start *s, void *context)
 {
-    struct opening *o = context;
-    if (s->directory)
-        return directory_open_at(server, DEADLINE_NEVER, o->flags, o->mode, s->follow, s->path, s->directory,
-                                 &o->handle, &o->kind, &o->bytes);
-    const err_t err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, s->path, &o->handle, &o->kind, &o->bytes);
-    if (err || o->kind != FILE_SYMLINK || !s->follow)
-        return err;
-    os_handle_close(o->handle);
-    o->handle = HANDLE_NONE;
-    return E_SYMLINK;
+    const err_t err = send_open(server, s, context);
+    return refuses_owner(s, err) ? open_and_give(server, s, context) : err;
+}
+
+/* A server of another release may know fewer or more of the fields. */
+static void take_attributes(struct file_attributes *a, const void *bytes, uint32_t length)
+{
+    if (length >= sizeof *a)
+        __builtin_memcpy(a, bytes, sizeof *a);
+    else
+        memcpy(a, bytes, length);
 }
 
 err_t path_send_attributes(handle_t server, const struct start *s, void *context)
 {
-    uint8_t bytes[NAMES_ATTRIBUTES_ATTRIBUTES_MAX] = {0};
     struct file_attributes *a = context;
-    err_t err = s->directory ? directory_attributes_at(server, DEADLINE_NEVER, s->follow, s->path, s->directory, bytes,
-                                                       sizeof bytes, NULL)
-                             : names_attributes(server, DEADLINE_NEVER, s->path, bytes, sizeof bytes, NULL);
-    memcpy(a, bytes, sizeof *a);
+    struct directory_attributes_at_out at;
+    struct names_attributes_out named;
+    err_t err;
+    *a = (struct file_attributes){0};
+    if (s->directory) {
+        err = SEND_REQUEST(directory_attributes_at, server, s->ids, &at, .follow = s->follow, PATH_AT_OF(s));
+        if (!err)
+            take_attributes(a, at.attributes, at.attributes_length);
+    } else {
+        err = SEND_REQUEST(names_attributes, server, s->ids, &named, PATH_OF(s));
+        if (!err)
+            take_attributes(a, named.attributes, named.attributes_length);
+    }
     if (err == E_BAD_SYSCALL && !s->directory) { /* release 0.1 */
         a->links = 1;
         err = names_stat(server, DEADLINE_NEVER, s->path, &a->kind, &a->mode, &a->bytes, &a->modified_ns, &a->inode);
@@ -41,41 +149,66 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
     return !err && s->follow && a->kind == FILE_SYMLINK ? E_SYMLINK : err;
 }
 
+static err_t send_make(handle_t server, const struct start *s, const struct making *m)
+{
+    if (s->directory)
+        return SEND_ORDER(directory_make_at, server, s->ids, .kind = m->kind, .mode = m->mode,
+                          TEXT_FIELD(target, m->target), PATH_AT_OF(s), .endpoint = m->endpoint);
+    if (m->kind == FILE_DIRECTORY)
+        return SEND_ORDER(names_mkdir, server, s->ids, .mode = m->mode, PATH_OF(s));
+    if (m->kind == FILE_SYMLINK)
+        return SEND_ORDER(names_symlink, server, s->ids, TEXT_FIELD(target, m->target), PATH_OF(s));
+    return SEND_ORDER(names_mknod, server, s->ids, .kind = m->kind, .mode = m->mode, PATH_OF(s),
+                      .endpoint = m->endpoint);
+}
+
 err_t path_send_make(handle_t server, const struct start *s, void *context)
 {
     const struct making *m = context;
-    if (s->directory)
-        return directory_make_at(server, DEADLINE_NEVER, m->kind, m->mode, m->target, s->path, s->directory,
-                                 m->endpoint);
-    if (m->kind == FILE_DIRECTORY)
-        return names_mkdir(server, DEADLINE_NEVER, m->mode, s->path);
-    if (m->kind == FILE_SYMLINK)
-        return names_symlink(server, DEADLINE_NEVER, m->target, s->path);
-    const err_t err = names_mknod(server, DEADLINE_NEVER, m->kind, m->mode, s->path, m->endpoint);
-    return err == E_BAD_SYSCALL ? E_NOT_PERMITTED : err;
+    const err_t err = send_make(server, s, m);
+    if (refuses_owner(s, err))
+        return make_and_give(server, s, context);
+    const bool is_mknod = !s->directory && m->kind != FILE_DIRECTORY && m->kind != FILE_SYMLINK;
+    return err == E_BAD_SYSCALL && is_mknod ? E_NOT_PERMITTED : err;
 }
 
 err_t path_send_readlink(handle_t server, const struct start *s, void *context)
 {
-    return s->directory ? directory_readlink_at(server, DEADLINE_NEVER, s->path, s->directory, context)
-                        : names_readlink(server, DEADLINE_NEVER, s->path, context);
+    struct directory_readlink_at_out at;
+    struct names_readlink_out named;
+    err_t err;
+    if (s->directory) {
+        err = SEND_REQUEST(directory_readlink_at, server, s->ids, &at, PATH_AT_OF(s));
+        if (!err)
+            stub_take_string(context, at.target, at.target_length);
+        return err;
+    }
+    err = SEND_REQUEST(names_readlink, server, s->ids, &named, PATH_OF(s));
+    if (!err)
+        stub_take_string(context, named.target, named.target_length);
+    return err;
 }
 
 err_t path_send_remove(handle_t server, const struct start *s, void *context)
 {
     const bool is_directory = *(bool *)context;
-    return s->directory ? directory_remove_at(server, DEADLINE_NEVER, is_directory, s->path, s->directory)
-                        : names_unlink(server, DEADLINE_NEVER, is_directory, s->path);
+    if (s->directory)
+        return SEND_ORDER(directory_remove_at, server, s->ids, .is_directory = is_directory, PATH_AT_OF(s));
+    return SEND_ORDER(names_unlink, server, s->ids, .directory = is_directory, PATH_OF(s));
 }
 
 err_t path_send_change(handle_t server, const struct start *s, void *context)
 {
     const struct file_change_in *c = context;
     if (s->directory)
-        return directory_change_at(server, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns,
-                                   c->modified_ns, s->path, s->directory);
-    return names_change(server, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns, c->modified_ns,
-                        s->path);
+        return SEND_ORDER(directory_change_at, server, s->ids, CHANGE_OF(c), PATH_AT_OF(s));
+    return SEND_ORDER(names_change, server, s->ids, CHANGE_OF(c), PATH_OF(s));
+}
+
+err_t handle_change(handle_t file, const struct request_ids *ids, const struct file_change_in *c)
+{
+    const err_t err = SEND_ORDER(file_change, file, ids, CHANGE_OF(c));
+    return err == E_BAD_SYSCALL ? E_INVALID : err;
 }
 
 err_t path_send_rename(handle_t server, const struct start *s, void *context)
@@ -83,16 +216,14 @@ err_t path_send_rename(handle_t server, const struct start *s, void *context)
     const uint32_t flags = *(uint32_t *)context;
     const bool is_absolute = !s[0].directory && !s[1].directory;
     if (is_absolute && !flags)
-        return names_rename(server, DEADLINE_NEVER, s[0].path, s[1].path);
-    const err_t err = directory_rename_at(server, DEADLINE_NEVER, flags, s[0].path, s[1].path,
-                                          start_handle(server, &s[0]), start_handle(server, &s[1]));
+        return SEND_ORDER(names_rename, server, s->ids, PAIR_OF(s));
+    const err_t err = SEND_ORDER(directory_rename_at, server, s->ids, .flags = flags, PAIR_AT_OF(server, s));
     return err == E_BAD_SYSCALL && is_absolute ? E_INVALID : err;
 }
 
 err_t path_send_link(handle_t server, const struct start *s, void *context)
 {
     if (!s[0].directory && !s[1].directory && !s[0].follow)
-        return names_link(server, DEADLINE_NEVER, s[0].path, s[1].path);
-    return directory_link_at(server, DEADLINE_NEVER, s[0].follow, s[0].path, s[1].path, start_handle(server, &s[0]),
-                             start_handle(server, &s[1]));
+        return SEND_ORDER(names_link, server, s->ids, PAIR_OF(s));
+    return SEND_ORDER(directory_link_at, server, s->ids, .follow = s[0].follow, PAIR_AT_OF(server, s));
 }

@@ -11,14 +11,14 @@
  *   the route does next has results of its own, which do not leave this file. */
 #define _GNU_SOURCE
 #include <abi/path_stop.h>
+#include <base/assert.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <limits.h>
-#include <os/log.h>
 #include <os/syscall.h>
 #include <string.h>
 
-#include "permissions.h"
+#include "request_ids.h"
 
 enum { SERVERS_LINKS = 8, HOPS_MAX = LONG_PATH_BYTES };
 
@@ -30,7 +30,9 @@ struct route {
     struct open_file *file; /* that has the start's directory; NULL: the handle is the route's own */
     enum final_link final;
     uint32_t links, hops;
+    uint32_t needs; /* of request_ids.h */
     bool is_at_cwd, must_advance, is_at_end;
+    bool may_send_ids, is_exempt;
     char text[LONG_PATH_BYTES];
     struct linked_file linked;
 };
@@ -66,6 +68,9 @@ static err_t start_at_mount(struct route *r, const char *absolute)
     }
     *to = 0;
     r->must_advance |= to - r->text >= PATH_MAX_BYTES;
+    if (ids_are_dropped)
+        r->is_exempt |= request_ids_exempt(r->text);
+    r->start.is_bound = false;
     drop_directory(r);
     return (chroot_is_set ? chroot_find : mount_find)(r->text, &r->start);
 }
@@ -157,15 +162,26 @@ struct advance {
 static err_t request_advance(handle_t server, const struct start *s, void *context)
 {
     struct advance *a = context;
-    return directory_advance(server, DEADLINE_NEVER, s->follow, s->path, start_handle(server, s), a->top, &a->stop,
-                             &a->consumed, a->head, &a->reached);
+    struct directory_advance_out out;
+    const err_t err = SEND_REQUEST(directory_advance, server, s->ids, &out, .follow = s->follow,
+                                   TEXT_FIELD(path, s->path), .directory = start_handle(server, s), .top = a->top);
+    if (err)
+        return err;
+    a->reached = out.reached;
+    a->stop = out.stop;
+    a->consumed = out.consumed;
+    stub_take_string(a->head, out.head, out.head_length);
+    return E_OK;
 }
 
 /* Of a long path, the server gets the first directories and a "." in place of the next name. */
 static err_t send_advance(const struct route *r, bool is_long, struct advance *a)
 {
     struct start s = r->start;
+    struct request_ids ids;
     s.follow = follows(r);
+    if (r->may_send_ids)
+        s.ids = request_ids_for_paths(r->needs & NEEDS_REAL_IDS, r->is_exempt, &s, 1, &ids);
     if (is_long) {
         const char *slash = memrchr(s.path, '/', PATH_MAX_BYTES - sizeof ".");
         if (!slash || slash == s.path)
@@ -213,7 +229,7 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
 static err_t continue_at_file(struct route *r, const char *rest)
 {
     struct file_attributes a;
-    r->start = (struct start){OPEN_FILE, r->linked.handle, ".", NULL, r->start.follow, &r->linked};
+    r->start = (struct start){OPEN_FILE, r->linked.handle, ".", .follow = r->start.follow, .file = &r->linked};
     err_t err = shoal_linked_attributes(&r->linked, &a);
     if (err)
         return err;
@@ -232,7 +248,7 @@ static err_t continue_at_file(struct route *r, const char *rest)
 __attribute__((noinline)) static err_t ask_proc(struct route *r)
 {
     struct proc_stop stop;
-    OS_ASSERT(!r->start.directory);
+    ASSERT(!r->start.directory);
     const err_t err = shoal_proc_mount->advance(r->start.path, follows(r), &stop);
     if (err)
         return err;
@@ -287,6 +303,7 @@ static err_t begin(struct route *r, struct path_at path)
     r->start.path = path.text;
     r->must_advance = length >= PATH_MAX_BYTES;
     r->is_at_cwd = path.directory == AT_FDCWD;
+    r->is_exempt = ids_are_dropped && r->is_at_cwd && request_ids_exempt(NULL);
     const char *in_proc = shoal_proc_mount && !r->is_at_cwd ? shoal_proc_mount->directory_path(path.directory) : NULL;
     if (in_proc)
         return continue_with(r, in_proc, "/", path.text);
@@ -305,6 +322,7 @@ static err_t begin(struct route *r, struct path_at path)
 static err_t send(const struct route *routes, uint32_t count, path_request *request, void *context)
 {
     struct start starts[2];
+    struct request_ids ids;
     bool has_directory = false, is_at_end = true;
     err_t err = E_OK;
     for (uint32_t i = 0; i < count; i++) {
@@ -316,6 +334,9 @@ static err_t send(const struct route *routes, uint32_t count, path_request *requ
             !(err = os_handle_dup(starts[i].directory, RIGHT_CALL | RIGHT_TRANSFER | RIGHT_INFO, &confined)))
             starts[i].directory = confined;
     }
+    if (routes->may_send_ids)
+        starts->ids =
+            request_ids_for_paths(routes->needs, routes->is_exempt || routes[count - 1].is_exempt, starts, count, &ids);
     if (!err)
         err = mount_send(starts, request, context);
     for (uint32_t i = 0; i < count; i++)
@@ -347,7 +368,7 @@ static err_t call(struct route *r, path_request *request, void *context)
     }
 }
 
-err_t path_call_unchecked(struct path_at path, path_request *request, void *context)
+err_t path_call_as_role(struct path_at path, path_request *request, void *context)
 {
     struct route r;
     err_t err = begin(&r, path);
@@ -357,10 +378,16 @@ err_t path_call_unchecked(struct path_at path, path_request *request, void *cont
     return err;
 }
 
-err_t path_call(struct path_at path, path_request *request, void *context)
+err_t path_call(struct path_at path, uint32_t needs, path_request *request, void *context)
 {
-    return ids_are_dropped && search_directories(path) == E_ACCESS ? E_ACCESS
-                                                                   : path_call_unchecked(path, request, context);
+    struct route r;
+    err_t err = begin(&r, path);
+    r.needs = needs;
+    r.may_send_ids = request_ids_may_apply(needs);
+    if (!err)
+        err = call(&r, request, context);
+    drop_directory(&r);
+    return err;
 }
 
 static err_t call_pair(struct route r[2], path_request *request, void *context)
@@ -380,7 +407,9 @@ err_t path_call_pair(struct path_at from, struct path_at to, path_request *reque
     struct route r[2];
     err_t err = begin(&r[0], from);
     if (!err) {
-        if (!(err = begin(&r[1], to)))
+        err = begin(&r[1], to);
+        r[0].may_send_ids = r[1].may_send_ids = request_ids_may_apply(0);
+        if (!err)
             err = call_pair(r, request, context);
         drop_directory(&r[1]);
     }
@@ -392,7 +421,7 @@ __attribute__((noinline)) static err_t name_end(const struct route *r, char abso
 {
     char whole[ABSOLUTE_BYTES];
     const char *rest;
-    OS_ASSERT(r->is_at_end);
+    ASSERT(r->is_at_end);
     err_t err = name_start(r, whole, &rest);
     if (err || (err = path_name_append(whole, rest)))
         return err;

@@ -14,6 +14,8 @@
 /* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there. */
 enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, PROC, OPEN_FILE, UNKNOWN_MOUNT };
 
+struct request_ids;
+
 /* A path as one server takes it. */
 struct start {
     enum mount mount;
@@ -21,7 +23,9 @@ struct start {
     const char *path;
     const char *name; /* the process's own absolute path, if the mount table has made the start; else NULL */
     bool follow;      /* a final symbolic link */
+    bool is_bound;    /* the path leads to a bound file through directories that the process does not see */
     const struct linked_file *file; /* with OPEN_FILE */
+    const struct request_ids *ids;  /* to send with the request, or NULL. Of two starts, the first has them */
 };
 
 /* directory.msg ignores the directory of an absolute path, so any handle stands for it. */
@@ -53,9 +57,10 @@ extern const char path_of_fd[];
 #define PATH_OF_FD(fd) ((struct path_at){fd, path_of_fd, FINAL_TARGET})
 
 /* ---- route.c. E_LOOP: the path has too many links. E_FINAL_LINK: the request refuses the link that it names. ---- */
-err_t path_call(struct path_at path, path_request *request, void *context);
-/* These two leave the checks of permissions.h to the caller. */
-err_t path_call_unchecked(struct path_at path, path_request *request, void *context);
+/* `needs` are those of request_ids.h. With 0, the process's ids must allow only the way to the file. */
+err_t path_call(struct path_at path, uint32_t needs, path_request *request, void *context);
+/* For the library's own questions. It sends no ids, so only the role counts. */
+err_t path_call_as_role(struct path_at path, path_request *request, void *context);
 /* E_CROSS_DEVICE: the paths end at different servers. */
 err_t path_call_pair(struct path_at from, struct path_at to, path_request *request, void *context);
 /* The canonical path without symbolic links, for a program to see. Its last name need not exist. */
@@ -98,7 +103,8 @@ err_t proc_mount_send(const struct start *s, path_request *request, void *contex
 path_request path_open_file, path_enter_directory; /* of files.c and cwd.c */
 /* E_OK without a handle: the caller is to duplicate its descriptor. */
 struct opening;
-err_t linked_file_open(const struct linked_file *file, struct opening *o, uint32_t *device_out);
+err_t linked_file_open(const struct linked_file *file, const struct request_ids *ids, struct opening *o,
+                       uint32_t *device_out);
 
 /* ---- binds.c ---- */
 void mount_binds_start(void);
@@ -137,3 +143,6 @@ path_request path_send_remove;     /* bool: it is a directory */
 path_request path_send_change;     /* struct file_change_in */
 path_request path_send_rename;     /* uint32_t: enum rename_flags */
 path_request path_send_link;
+/* path_send_change for an open file. `ids` may be NULL. */
+struct file_change_in;
+err_t handle_change(handle_t file, const struct request_ids *ids, const struct file_change_in *c);

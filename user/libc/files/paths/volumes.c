@@ -9,10 +9,10 @@
 #include <abi/binds.h>
 #include <abi/directory.h>
 #include <abi/mounts.h>
+#include <base/assert.h>
 #include <base/format.h>
 #include <idl/file.h>
 #include <idl/names.h>
-#include <os/log.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <shoal/volumes.h>
@@ -28,7 +28,8 @@
 struct volume {
     struct volume *next; /* by falling number */
     uint32_t number, flags;
-    handle_t top; /* under libc_lock; of a file, its directory */
+    handle_t top;       /* under libc_lock; of a file, its directory */
+    uint64_t top_inode; /* atomic; 0: not known yet */
     char source[VOLUME_PATH_BYTES], target[VOLUME_PATH_BYTES];
 };
 
@@ -39,7 +40,7 @@ static bool are_known;
 
 static const char *link_of(uint32_t number, char link[LINK_BYTES])
 {
-    OS_ASSERT(number <= NUMBER_MAX);
+    ASSERT(number <= NUMBER_MAX);
     if (!number)
         return LINK;
     base_format(link, LINK_BYTES, LINK "%u", number);
@@ -54,7 +55,7 @@ static bool is_valid(const char *source, const char *target, uint32_t flags)
 
 static char *last_slash(const char *absolute)
 {
-    OS_ASSERT(absolute[0] == '/');
+    ASSERT(absolute[0] == '/');
     return strrchr(absolute, '/');
 }
 
@@ -162,6 +163,7 @@ void mount_forget_top(void)
         if (v->top)
             os_handle_close(v->top);
         v->top = HANDLE_NONE;
+        __atomic_store_n(&v->top_inode, 0, __ATOMIC_RELAXED);
     }
     libc_unlock();
 }
@@ -203,7 +205,7 @@ static err_t volume_of(handle_t directory, struct volume **volume_out)
 {
     uint32_t flags = 0;
     err_t err = E_OK;
-    OS_ASSERT(volumes);
+    ASSERT(volumes);
     while (directory && volumes->next && (err = file_flags(directory, DEADLINE_NEVER, 0, 0, &flags)) == E_INTERRUPTED)
         continue;
     if (err == E_GONE) /* the server has restarted */
@@ -221,6 +223,32 @@ err_t volumes_top(handle_t directory, handle_t *top_out)
     if (err || !volumes || (err = volume_of(directory, &v)))
         return err;
     return open_top(v, top_out);
+}
+
+/* Without a volume, or without a handle to it, the top is that of the cluster's /data. */
+static uint64_t ask_top_inode(struct volume *v)
+{
+    struct file_attributes a;
+    handle_t top = HANDLE_NONE;
+    if (v && open_top(v, &top))
+        return 0;
+    const struct start whole = {.mount = DATA, .path = MOUNT_DATA};
+    const err_t err = top ? handle_attributes(top, DEADLINE_NEVER, &a) : mount_send(&whole, path_send_attributes, &a);
+    if (top)
+        os_handle_close(top);
+    return err ? 0 : a.inode;
+}
+
+uint64_t volumes_top_inode(handle_t directory)
+{
+    static uint64_t without_volumes;
+    struct volume *v = NULL;
+    if (learn() || (volumes && volume_of(directory, &v)))
+        return 0;
+    uint64_t *known = v ? &v->top_inode : &without_volumes;
+    if (!__atomic_load_n(known, __ATOMIC_RELAXED))
+        __atomic_store_n(known, ask_top_inode(v), __ATOMIC_RELAXED);
+    return __atomic_load_n(known, __ATOMIC_RELAXED);
 }
 
 /* ---- paths ---- */
@@ -248,8 +276,10 @@ err_t volumes_route(struct start *s)
     s->mount = v->source[0] ? DATA : ROOT;
     if ((err = open_top(v, &s->directory)) || !s->directory)
         return err;
-    if (v->flags & VOLUME_FILE)
+    if (v->flags & VOLUME_FILE) {
         rest = last_slash(v->source);
+        s->is_bound = true;
+    }
     s->path = rest[0] && rest[1] ? rest + 1 : ".";
     return E_OK;
 }
@@ -286,15 +316,6 @@ bool volumes_have_target(const char *absolute)
     return false;
 }
 
-bool volumes_have_source(uint64_t inode)
-{
-    struct file_attributes top;
-    for (const struct volume *v = learn() ? NULL : volumes; v && v->number; v = v->next)
-        if (!mount_call(v->target, path_send_attributes, &top) && top.inode == inode)
-            return true;
-    return false;
-}
-
 bool volumes_forbid_changes(struct path_at in_data)
 {
     struct opening o = {.flags = OPEN_NAME_ONLY};
@@ -302,7 +323,7 @@ bool volumes_forbid_changes(struct path_at in_data)
     uint32_t flags = 0;
     while (v && !(v->flags & VOLUME_READ_ONLY))
         v = v->next;
-    if (!v || (*in_data.text && path_call_unchecked(in_data, path_send_open, &o)))
+    if (!v || (*in_data.text && path_call_as_role(in_data, path_send_open, &o)))
         return false;
     (void)file_flags(*in_data.text ? o.handle : shoal_fd_handle(in_data.directory), DEADLINE_NEVER, 0, 0, &flags);
     os_handle_close(o.handle);

@@ -4,8 +4,8 @@
  * - A claim ends with the first of its rings, and closes the other. The server then reports the subscription again. */
 #include "claims.h"
 
+#include <base/assert.h>
 #include <idl/ring_end.h>
-#include <os/log.h>
 #include <sys/epoll.h>
 
 #include "files/io/joined_ring.h"
@@ -40,7 +40,7 @@ static void enqueue(struct claims *all, struct claim *c)
 static struct claim *dequeue(struct claims *all)
 {
     struct claim *c = all->first;
-    OS_ASSERT(c->is_queued);
+    ASSERT(c->is_queued);
     all->first = c->next_queued;
     c->is_queued = false;
     return c;
@@ -65,7 +65,7 @@ __attribute__((noinline)) static void claim_end(struct claims *all, struct claim
     struct claim **link = &all->groups[c->number % CLAIM_GROUPS];
     while (*link && *link != c)
         link = &(*link)->next_in_group;
-    OS_ASSERT(*link && all->count > 0 && !c->is_queued);
+    ASSERT(*link && all->count > 0 && !c->is_queued);
     *link = c->next_in_group;
     all->count--;
     leave_rings(c);
@@ -125,7 +125,7 @@ void claims_try(struct claims *all, struct open_file *file, const struct claim_r
         claim_free(c);
         return;
     }
-    OS_ASSERT(c->end - c->rings == __builtin_popcount(directions));
+    ASSERT(c->end - c->rings == __builtin_popcount(directions));
     c->number = all->made++;
     c->bit = 1ull << (CLAIM_FIRST_BIT + c->number % CLAIM_GROUPS);
     c->next_in_group = all->groups[c->number % CLAIM_GROUPS];
@@ -217,13 +217,13 @@ static void assert_rules(const struct claims *all)
     uint32_t count = 0, queued = 0;
     for (uint32_t group = 0; group < CLAIM_GROUPS; group++) {
         for (const struct claim *c = all->groups[group]; c; c = c->next_in_group, count++) {
-            OS_ASSERT(c->bit == 1ull << (CLAIM_FIRST_BIT + group) && (c->is_edge_triggered || !c->is_reported));
+            ASSERT(c->bit == 1ull << (CLAIM_FIRST_BIT + group) && (c->is_edge_triggered || !c->is_reported));
             queued += c->is_queued;
         }
     }
     for (const struct claim *c = all->first; c; c = c->next_queued, queued--)
-        OS_ASSERT(queued > 0 && c->is_queued && (c->next_queued || c == all->last));
-    OS_ASSERT(count == all->count && count <= CLAIMS_MAX && !queued);
+        ASSERT(queued > 0 && c->is_queued && (c->next_queued || c == all->last));
+    ASSERT(count == all->count && count <= CLAIMS_MAX && !queued);
 }
 
 void claims_sweep(struct claims *all, uint64_t now_ns)

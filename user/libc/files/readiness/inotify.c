@@ -7,7 +7,7 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
-#include "files/paths/permissions.h"
+#include "files/paths/request_ids.h"
 
 #define KNOWN_BITS                                                                                                     \
     (IN_ALL_EVENTS | IN_UNMOUNT | IN_Q_OVERFLOW | IN_IGNORED | IN_ISDIR | IN_ONLYDIR | IN_DONT_FOLLOW |                \
@@ -43,8 +43,11 @@ int inotify_init(void)
 static err_t request_watch(handle_t server, const struct start *s, void *context)
 {
     struct watching *w = context;
-    const err_t err = inotify_watch_at(server, DEADLINE_NEVER, w->mask, 0, s->follow, s->path, start_handle(server, s),
-                                       w->queue, &w->watch);
+    struct inotify_watch_at_out out;
+    const err_t err = SEND_REQUEST(inotify_watch_at, server, s->ids, &out, .mask = w->mask, .follow = s->follow,
+                                   TEXT_FIELD(path, s->path), .directory = start_handle(server, s), .queue = w->queue);
+    if (!err)
+        w->watch = out.watch;
     return err == E_BAD_SYSCALL ? E_NOT_SUPPORTED : err;
 }
 
@@ -58,9 +61,8 @@ int inotify_add_watch(int fd, const char *path, uint32_t mask)
         return -1;
     struct watching w = {.queue = file->handle, .mask = mask};
     const struct path_at at = {AT_FDCWD, path, mask & IN_DONT_FOLLOW ? FINAL_LINK : FINAL_TARGET};
-    err_t err = file_kind(file) == FILE_COUNTER ? permissions_check(at, R_OK) : E_INVALID;
-    if (!err)
-        err = path_call(at, request_watch, &w);
+    const err_t err =
+        file_kind(file) == FILE_COUNTER ? path_call(at, FILE_IDS_WANT_READ, request_watch, &w) : E_INVALID;
     file_release(file);
     if (err)
         return libc_result(err == E_NOT_SUPPORTED ? E_FULL : err);

@@ -95,8 +95,10 @@ void inode_mark_modified(struct inode *inode)
 
 err_t inode_change(struct inode *inode, const struct attribute_change *change)
 {
-    struct file_attributes a = inode_attributes(inode);
-    TRY(vfs_change(change->user, change->which, change->values, host_calendar_time(), &a));
+    struct file_attributes a = inode_attributes(inode), values = *change->values;
+    uint32_t which = change->which;
+    TRY(vfs_ids_check_change(change->ids, &a, &which, &values));
+    TRY(vfs_change(change->user, which, &values, host_calendar_time(), &a));
     inode->fields.mode = (uint16_t)a.mode;
     inode->fields.user = a.user;
     inode->fields.group = a.group;

@@ -93,11 +93,14 @@ struct inode {
     };
 };
 
+struct file_ids;
+
 /* A request to set the attributes that `which` selects (enum file_change). */
 struct attribute_change {
     uint32_t user; /* who asks */
     uint32_t which;
     const struct file_attributes *values;
+    const struct file_ids *ids; /* that came with the request, or NULL */
 };
 
 struct inode inode_new(uint32_t type, uint32_t mode);

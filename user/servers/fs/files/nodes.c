@@ -125,11 +125,11 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
     return E_OK;
 }
 
-struct vfs nodes_vfs(struct nodes *tree, uint32_t user)
+struct vfs nodes_vfs(struct nodes *tree, uint32_t user, const struct file_ids *ids)
 {
-    static const struct vfs_ops ops = {describe, lookup,   parent, read_link,
-                                       is_same,  contains, NULL,   layout_traits_of_name};
-    return (struct vfs){.ops = &ops, .tree = tree, .user = user, .owner = user};
+    static const struct vfs_ops ops = {
+        describe, lookup, parent, read_link, is_same, contains, .traits_of_name = layout_traits_of_name};
+    return (struct vfs){.ops = &ops, .tree = tree, .user = user, .owner = user, .ids = ids};
 }
 
 err_t nodes_slot(struct view *view, const struct vfs_place *place, struct slot *slot)

@@ -13,7 +13,7 @@ struct nodes {
     bool has_order, wants_order;
 };
 
-struct vfs nodes_vfs(struct nodes *tree, uint32_t user);
+struct vfs nodes_vfs(struct nodes *tree, uint32_t user, const struct file_ids *ids);
 /* Blocks. Of a place that ends in a name, which the slot borrows. */
 err_t nodes_slot(struct view *view, const struct vfs_place *place, struct slot *slot);
 struct vfs_node nodes_describe(const struct inode *inode);

@@ -281,10 +281,10 @@ static err_t try_change(struct file *file, void *context)
 }
 
 static err_t change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer,
-                    bool is_current)
+                    const struct file_ids *ids, bool is_current)
 {
     struct change_request r = {
-        {o->user, which, values}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
+        {o->user, which, values, ids}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
     if (o->is_limited && which & CHANGE_GROUP)
@@ -296,9 +296,10 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
     return E_OK;
 }
 
-err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer)
+err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer,
+                    const struct file_ids *ids)
 {
-    return change(o, which, values, writer, false);
+    return change(o, which, values, writer, ids, false);
 }
 
 err_t path_change(struct fs *fs, const struct caller *caller, const char *path, uint32_t which,
@@ -308,7 +309,7 @@ err_t path_change(struct fs *fs, const struct caller *caller, const char *path, 
     struct caller finder = *caller;
     finder.follows = !(which & CHANGE_LINK);
     TRY(opener_open(fs, &finder, path, OPEN_NAME_ONLY, 0, (struct fence){0}, &o));
-    err_t err = change(&o, which, values, caller->writer, true);
+    err_t err = change(&o, which, values, caller->writer, caller->ids, true);
     opener_close(&o);
     return err;
 }

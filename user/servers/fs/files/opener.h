@@ -42,7 +42,8 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence);
 err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin);
 err_t opener_sync(struct opener *o);
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes);
-err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer);
+err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer,
+                    const struct file_ids *ids);
 /* E_AGAIN if another lock conflicts. */
 err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call, uint64_t task);
 /* Includes this node's uncommitted writes. */

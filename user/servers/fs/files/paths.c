@@ -47,7 +47,8 @@ static err_t inode_at(struct view *view, const struct slot *slot, struct inode *
     return slot->entry ? birth_get(view, slot->shard, slot->entry->inode, inode) : E_NO_ENTRY;
 }
 
-#define VFS_OF(view, r) ((struct vfs[]){nodes_vfs(&(struct nodes){.view = (view)}, (r)->caller->user)})
+#define VFS_OF(view, r)                                                                                                \
+    ((struct vfs[]){nodes_vfs(&(struct nodes){.view = (view)}, (r)->caller->user, (r)->caller->ids)})
 #define FIRST_PATH(r)                                                                                                  \
     (&(struct vfs_path){(r)->caller->start, (r)->path, (r)->caller->follows, 0, (r)->caller->is_confined})
 #define SECOND_PATH(r) (&(struct vfs_path){(r)->caller->to_start, (r)->to, false, 0, (r)->caller->to_is_confined})
@@ -105,7 +106,7 @@ static err_t lookup_step(struct view *view, void *context)
 }
 
 struct advance {
-    uint32_t user;
+    const struct caller *caller;
     const struct vfs_path *path;
     uint64_t top;
     struct vfs_stop *stop;
@@ -114,14 +115,15 @@ struct advance {
 static err_t advance_step(struct view *view, void *context)
 {
     const struct advance *a = context;
-    const struct vfs v = nodes_vfs(&(struct nodes){.view = view}, a->user);
+    const struct vfs v = nodes_vfs(&(struct nodes){.view = view}, a->caller->user, a->caller->ids);
     TRY(vfs_advance(&v, a->path, a->top, a->stop));
     return view_validate(view);
 }
 
-err_t path_advance(struct fs *fs, uint32_t user, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop)
+err_t path_advance(struct fs *fs, const struct caller *caller, const struct vfs_path *path, uint64_t top,
+                   struct vfs_stop *stop)
 {
-    return view_run(fs, advance_step, &(struct advance){user, path, top, stop});
+    return view_run(fs, advance_step, &(struct advance){caller, path, top, stop});
 }
 
 static err_t entry_step(struct view *view, void *context)
@@ -309,7 +311,7 @@ static err_t rename_step(struct view *view, void *context)
 {
     struct path_request *r = context;
     struct nodes tree = {view, r->wants_order, r->wants_order};
-    const struct vfs v = nodes_vfs(&tree, r->caller->user);
+    const struct vfs v = nodes_vfs(&tree, r->caller->user, r->caller->ids);
     struct vfs_pair pair;
     struct slot from, to;
     struct inode *inode, *order = NULL;

@@ -14,6 +14,7 @@ struct caller {
     bool is_confined, to_is_confined; /* as in struct vfs_path */
     bool keeps_target;                /* a rename replaces nothing */
     struct writer writer;
+    const struct file_ids *ids; /* as in struct vfs */
 };
 
 /* An entry that an undo renames or removes, if it still has this link and its inode this token. */
@@ -28,7 +29,8 @@ struct entry_move {
 
 /* On success the caller drops inode->value. */
 err_t path_lookup(struct fs *fs, const struct caller *caller, const char *path, struct inode *inode);
-err_t path_advance(struct fs *fs, uint32_t user, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop);
+err_t path_advance(struct fs *fs, const struct caller *caller, const struct vfs_path *path, uint64_t top,
+                   struct vfs_stop *stop);
 /* `inode` may be NULL. With E_EXISTS it is set to what is there. */
 err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
                   struct slice data, struct inode *inode);

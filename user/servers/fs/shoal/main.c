@@ -116,7 +116,7 @@ static err_t dispatch(const void *handlers, struct request *r)
     else if (is_open_file)
         err = E_BAD_SYSCALL;
     if (!err) {
-        err = service->dispatch(service->handlers, r);
+        err = vfs_dispatch(service, r);
         refusal_note(r, err);
         if (err == E_QUOTA)
             err = refuse_for_quota(r, on_file ? badge_opener(r->badge)->user : badge_user(r->badge));

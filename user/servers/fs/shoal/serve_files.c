@@ -296,7 +296,7 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
 {
     if (opener_of(r)->flags & OPEN_BIND_READ_ONLY)
         return E_READ_ONLY;
-    return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), request_origin(r).writer);
+    return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), request_origin(r).writer, vfs_ids_of(r));
 }
 
 static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)

@@ -21,7 +21,7 @@ static err_t locate(const struct request *r, handle_t directory, const char **te
 static err_t reader_of(const struct request *r, handle_t directory, const char **path, bool follows,
                        struct caller *caller)
 {
-    *caller = (struct caller){.user = badge_user(r->badge), .follows = follows};
+    *caller = (struct caller){.user = badge_user(r->badge), .follows = follows, .ids = vfs_ids_of(r)};
     return locate(r, directory, path, &caller->start, &caller->is_confined);
 }
 
@@ -79,7 +79,8 @@ static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, 
     badge_release(badge); /* the request's handle keeps it */
     if (file->inode.fields.header.type != FILE_REGULAR)
         return E_NOT_SUPPORTED;
-    const struct caller caller = {.user = badge_user(r->badge), .start = file->id, .writer = request_writer(r)};
+    const struct caller caller = {
+        .user = badge_user(r->badge), .start = file->id, .writer = request_writer(r), .ids = vfs_ids_of(r)};
     TRY(bind_open(r, in->opened, &caller, "", in->flags, 0, &opener));
     out->kind = FILE_REGULAR;
     out->bytes = file_size(opener.file, &opener.file->inode);
@@ -93,7 +94,8 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
     stop_out->head[0] = 0;
     if (path->start == VFS_ROOT)
         TRY(path_below_mount(path->text, &path->text));
-    return *path->text ? path_advance(&the_fs, badge_user(r->badge), path, top, stop_out) : E_OK;
+    const struct caller caller = {.user = badge_user(r->badge), .ids = vfs_ids_of(r)};
+    return *path->text ? path_advance(&the_fs, &caller, path, top, stop_out) : E_OK;
 }
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
@@ -190,7 +192,7 @@ static err_t on_link_file(struct request *r, const struct directory_link_file_in
 {
     const char *to = in->path;
     const uint64_t badge = vfs_badge_of(r, in->file);
-    struct caller caller = {.user = badge_user(r->badge), .writer = request_writer(r)};
+    struct caller caller = {.user = badge_user(r->badge), .writer = request_writer(r), .ids = vfs_ids_of(r)};
     TRY(bind_check_change(r, in->directory, to, false, E_EXISTS, E_READ_ONLY));
     if (bind_of(r, in->file, "") & OPEN_BIND_READ_ONLY)
         return E_CROSS_DEVICE;

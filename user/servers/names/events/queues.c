@@ -180,7 +180,7 @@ const struct inotify_server inotify_handlers = {.create = serve_create,
 err_t queues_dispatch(const void *service, struct request *r)
 {
     const struct service *inner = service;
-    const uint32_t op = TAG_OP(r->in.tag);
+    const uint32_t op = TAG_OP(r->in.tag) & ~FILE_IDS_OP;
     if (op == INOTIFY_OP_REMOVE || op == INOTIFY_OP_PENDING)
         return counters_is_queue(open_of_badge(r->badge)) ? inner->dispatch(inner->handlers, r) : E_INVALID;
     return op >= INOTIFY_OP_ATTACH && r->badge ? E_NO_RIGHT : tree_dispatch(service, r);

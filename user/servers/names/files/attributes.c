@@ -133,16 +133,20 @@ void attributes_before_write(uint32_t content, uint32_t user)
         node->mode = (uint16_t)vfs_without_set_ids(node->mode);
 }
 
-err_t attributes_change(uint32_t n, uint32_t which, const struct file_attributes *values, uint32_t user)
+err_t attributes_change(uint32_t n, uint32_t which, struct file_attributes values, uint32_t user,
+                        const struct file_ids *ids)
 {
     struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, n)];
     const bool is_nominal = memfs_is_nominal(node, user);
     /* This notes stores, which would later overwrite a time that is set. */
     struct file_attributes a = attributes_seen_by(user, n);
+    const err_t refusal = vfs_ids_check_change(ids, &a, &which, &values);
+    if (refusal)
+        return refusal;
     if (is_nominal)
         user = OWNER_ADMIN;
     const err_t err =
-        node->is_proxy ? E_NOT_SUPPORTED : vfs_change(user, which, values, os_clock(CLOCK_ID_REALTIME_NS), &a);
+        node->is_proxy ? E_NOT_SUPPORTED : vfs_change(user, which, &values, os_clock(CLOCK_ID_REALTIME_NS), &a);
     node->mode = (uint16_t)a.mode;
     *(is_nominal ? &node->nominal_user : &node->user) = a.user;
     *(is_nominal ? &node->nominal_group : &node->group) = a.group;

@@ -269,8 +269,9 @@ static err_t file_handle_change(struct request *r, const struct file_change_in *
     if (file->kind == OPEN_COUNTER)
         return E_INVALID;
     uint32_t node = is_pipe(file) ? pipes_node(file) : file->index;
-    const err_t err =
-        node == MEMFS_NONE ? E_INVALID : attributes_change(node, in->which, &VFS_VALUES_OF(in), file->user);
+    const err_t err = node == MEMFS_NONE
+                          ? E_INVALID
+                          : attributes_change(node, in->which, VFS_VALUES_OF(in), file->user, vfs_ids_of(r));
     if (!err)
         events_of_file(file, vfs_mask_of_change(in->which));
     return err;

@@ -12,6 +12,7 @@
 #include "counters/counters.h"
 #include "names.h"
 
+#include <abi/file_ids.h>
 #include <bundle/tree.h>
 #include <idl/capture.h>
 #include <idl/name_limits.h>
@@ -73,7 +74,8 @@ struct file_attributes attributes_seen_by(uint32_t user, uint32_t n); /* see mem
 struct file_attributes attributes_of_part(const struct bundle_part *part);
 struct file_attributes attributes_of_bundle_directory(const char *path);
 struct file_attributes attributes_of_file(const struct open_file *file);
-err_t attributes_change(uint32_t node, uint32_t which, const struct file_attributes *values, uint32_t user);
+err_t attributes_change(uint32_t node, uint32_t which, struct file_attributes values, uint32_t user,
+                        const struct file_ids *ids);
 void attributes_before_write(uint32_t content, uint32_t user); /* clears the set-id bits */
 
 /* ---- locks ---- */

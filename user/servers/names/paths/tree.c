@@ -42,6 +42,7 @@ static err_t take_path(const struct request *r, handle_t directory, const char *
 {
     const err_t err = vfs_path_of(r, directory, text, follow, path_out);
     path_out->use = use;
+    vfs.ids = vfs_ids_of(r);
     return err;
 }
 
@@ -221,6 +222,7 @@ static err_t tree_reopen(struct request *r, const struct directory_reopen_in *in
     if (!file || attributes_of_file(file).kind != FILE_REGULAR)
         return file ? E_NOT_SUPPORTED : E_SYMLINK;
     const uint64_t id = file->kind == OPEN_PART ? nodes_of_part(&name_space, file->index) : file->index;
+    vfs.ids = vfs_ids_of(r);
     err_t err = vfs_open(&vfs, &(struct vfs_path){.start = id, .text = ""}, in->flags, 0, &p);
     if (!err)
         err = open_existing(r, &p.node, in->flags, &anew);
@@ -231,6 +233,7 @@ static err_t tree_reopen(struct request *r, const struct directory_reopen_in *in
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
 {
     path->use = VIEW_LOOK;
+    vfs.ids = vfs_ids_of(r);
     stop_out->head = (char *)names_bulk;
     return vfs_advance(&vfs, path, top, stop_out);
 }
@@ -310,7 +313,7 @@ static err_t tree_change(struct request *r, const struct directory_change_at_in 
     err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), VIEW_CHANGE, &p);
     if (err || p.node.traits & VFS_READ_ONLY)
         return err ? err : E_READ_ONLY;
-    if (!(err = attributes_change((uint32_t)p.node.id, in->which, &VFS_VALUES_OF(in), names.user)))
+    if (!(err = attributes_change((uint32_t)p.node.id, in->which, VFS_VALUES_OF(in), names.user, vfs.ids)))
         events_of_node((uint32_t)p.node.id, vfs_mask_of_change(in->which));
     return err;
 }
@@ -449,7 +452,8 @@ err_t tree_dispatch(const void *service, struct request *r)
     if (names.user && is_for_job_server(TAG_OP(r->in.tag)))
         return E_BAD_SYSCALL;
     users_reclaim(false);
-    const err_t err = inner->dispatch(inner->handlers, r);
+    const err_t err = vfs_dispatch(inner, r);
+    vfs.ids = NULL; /* they end with the request */
     views_after();
     return err;
 }

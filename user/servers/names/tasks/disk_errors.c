@@ -8,6 +8,7 @@
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/shortages.h>
+#include <vfs/serve.h>
 
 static uint64_t *users; /* each task has a scratch directory, so there are fewer than nodes */
 static uint32_t count;
@@ -39,8 +40,7 @@ void disk_errors_note(uint64_t user)
 
 err_t disk_errors_dispatch(const void *service, struct request *r)
 {
-    const struct service *inner = service;
-    const err_t err = inner->dispatch(inner->handlers, r);
+    const err_t err = vfs_dispatch(service, r);
     const struct open_file *file = err == E_IO || err == E_FULL ? open_of_badge(r->badge) : NULL;
     if (!file || file->kind != OPEN_MEMORY)
         return err;

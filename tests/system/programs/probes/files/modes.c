@@ -152,7 +152,48 @@ GROUP(path_root_ids)
     P(opens("file", O_RDWR));
 }
 
-/* On Shoal, a new directory gets its owner in a second step. */
+GROUP(path_root_creation_is_one_step)
+{
+    chmod(".", 0777);
+    drop_ids();
+    const int queue = inotify_init1(IN_NONBLOCK);
+    OK(inotify_add_watch(queue, ".", IN_ATTRIB));
+    P(opens("file", O_WRONLY | O_CREAT));
+    P(mkdir("folder", 0700) || symlink("file", "link") || mkfifo("pipe", 0600));
+    P(read(queue, buffer, 256));
+    P(owners_of("pipe"));
+}
+
+GROUP(path_root_another_process_closes_a_directory)
+{
+    P(mkdir("own", 0700) || chown("own", USER, -1));
+    drop_ids();
+    P(stat("own/absent", &status));
+    if (!fork())
+        _exit(chmod("own", 0));
+    wait(NULL);
+    P(stat("own/absent", &status));
+}
+
+/* Shoal sends a server only the first 255 groups and the last. */
+GROUP(path_root_many_groups)
+{
+    gid_t groups[300];
+    const gid_t owners[] = {1000, 1001, 1560, 1598, 1600};
+    for (size_t i = 0; i < COUNT_OF(groups); i++)
+        groups[i] = 1000 + 2 * (gid_t)i;
+    for (size_t i = 0; i < COUNT_OF(owners); i++) {
+        sprintf(buffer, "%zu", i);
+        close(make_file(buffer));
+        P(chown(buffer, OTHER, owners[i]) || chmod(buffer, 0040));
+    }
+    P(setgroups(COUNT_OF(groups), groups) || setgid(OWN_GROUP) || setuid(USER));
+    for (size_t i = 0; i < COUNT_OF(owners); i++) {
+        sprintf(buffer, "%zu", i);
+        P(opens(buffer, O_RDONLY));
+    }
+}
+
 GROUP(path_root_racing_creators)
 {
     int failures = 0, other_failures;

@@ -15,6 +15,23 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
 /* Opens a directory with OPEN_NAME_ONLY. */
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out);
 
+/* Marks a request whose ids lie behind its inline bytes. The kernel delivers no tag with this bit. */
+#define VFS_TAG_HAS_IDS (1ull << 48)
+
+err_t vfs_dispatch_with_ids(const struct service *service, struct request *r);
+
+/* Calls the service's handler, also for a request that carries ids. */
+static inline err_t vfs_dispatch(const struct service *service, struct request *r)
+{
+    return r->in.tag & FILE_IDS_OP ? vfs_dispatch_with_ids(service, r) : service->dispatch(service->handlers, r);
+}
+
+/* In a handler: the request's ids, or NULL. They end with the request. */
+static inline const struct file_ids *vfs_ids_of(const struct request *r)
+{
+    return r->in.tag & VFS_TAG_HAS_IDS ? (const void *)(r->in.bytes + TAG_BYTES(r->in.tag)) : NULL;
+}
+
 /* The badge of a handle to this server; 0 for any other. */
 uint64_t vfs_badge_of(const struct request *r, handle_t file);
 /* The path that a request names. */

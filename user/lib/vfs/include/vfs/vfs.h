@@ -6,12 +6,14 @@
  * - The server stores the change on the objects that it has described. Nothing may change them in between, or the
  *   server must notice that and start again.
  * - Each step of a walk needs the permission to search its directory.
+ * - The caller's role always counts. The ids that its process has chosen can refuse more; see ids.c.
  * - E_SYMLINK hands the path back to the caller, who knows the mounts. A walk ends so at a link that it cannot follow,
  *   and at a mount point that it has reached from an open directory or through a link.
  * - Where several errors apply, the result is Linux's. */
 #pragma once
 
 #include <abi/directory.h>
+#include <abi/file_ids.h>
 #include <abi/path_stop.h>
 
 #define VFS_ROOT         0u /* the id at which absolute paths start */
@@ -73,6 +75,8 @@ struct vfs_ops {
     bool (*redirect)(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step);
     /* Also of a missing name. Only called in a directory that has VFS_STORE or a higher trait. */
     uint32_t (*traits_of_name)(const struct vfs_step *step);
+    /* For a request with ids. May be NULL if a node has the file's present mode and owners, and its inode as the id. */
+    err_t (*attributes)(const struct vfs *v, const struct vfs_node *node, struct file_attributes *attributes_out);
 };
 
 /* A file system, as one request sees it. */
@@ -84,6 +88,7 @@ struct vfs {
     /* Its root is the caller's, so any walk can follow any link. Otherwise only a walk from an open directory follows
      * links, and only relative ones. */
     bool is_callers_root;
+    const struct file_ids *ids; /* that came with the request, or NULL */
 };
 
 /* Whether an account is in a group of os/account_groups.h. The rules ask only where that decides. A server sets it at
@@ -155,6 +160,13 @@ uint32_t vfs_without_set_ids(uint32_t mode);
 /* Applies to `file` those of the values that `which` selects (enum file_change). After an error it is unchanged. */
 err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *values, uint64_t now_ns,
                  struct file_attributes *file);
+
+/* Before vfs_change, for a request's ids, which may be NULL. May adjust `which` and `values`. */
+err_t vfs_ids_check_change(const struct file_ids *ids, const struct file_attributes *file, uint32_t *which,
+                           struct file_attributes *values);
+/* Whether a change makes these ids, which may be NULL, the owner of an image's file. The change copies the file into
+ * the layer, where root's files do restrict. */
+bool vfs_ids_take_over(const struct file_ids *ids, const struct file_attributes *file);
 
 /* Whether locks with this owner belong to the open file through which they were taken. */
 static inline bool vfs_lock_is_open_files(uint64_t owner)
