@@ -3,6 +3,8 @@
 
 #include <dirent.h>
 #include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 
 #define PAGE 4096l
 
@@ -77,6 +79,41 @@ static void memory_file(void)
     CHECK(kill(pid, SIGKILL) == 0 && status_of(pid) == SIGKILL && pread(fd, got, 1, (off_t)text) == 0);
 }
 
+/* The bytes of the range that smaps shows with the flag dd, which gdb's gcore leaves out. */
+static size_t undumped_bytes(pid_t pid, const char *at, size_t bytes)
+{
+    FILE *smaps = fdopen(open_proc(pid, "smaps", O_RDONLY), "r");
+    const unsigned long low = (unsigned long)at, high = low + bytes;
+    unsigned long start = 0, end = 0, first, second;
+    size_t sum = 0;
+    char line[1024];
+    CHECK(smaps);
+    while (fgets(line, sizeof line, smaps)) {
+        if (sscanf(line, "%lx-%lx ", &first, &second) == 2) {
+            CHECK(first >= end && second > first);
+            start = first;
+            end = second;
+        } else if (strncmp(line, "VmFlags:", 8) == 0 && strstr(line, " dd") && start < high && end > low) {
+            sum += MIN(end, high) - MAX(start, low);
+        }
+    }
+    fclose(smaps);
+    return sum;
+}
+
+static void undumped_ranges(void)
+{
+    struct rlimit core;
+    CHECK(getrlimit(RLIMIT_CORE, &core) == 0 && setrlimit(RLIMIT_CORE, &(struct rlimit){PAGE, core.rlim_max}) == 0);
+    char *area = mmap(NULL, 8 * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(madvise(area + PAGE, 5 * PAGE, MADV_DONTDUMP) == 0 && madvise(area + 2 * PAGE, PAGE, MADV_DODUMP) == 0);
+    CHECK(mprotect(area + 4 * PAGE, 4 * PAGE, PROT_READ) == 0);
+    const pid_t pids[] = {getpid(), start(NULL, NULL)};
+    for (int i = 0; i < 2; i++)
+        for (int page = 0; page < 8; page++)
+            CHECK(undumped_bytes(pids[i], area + page * PAGE, PAGE) == ("-d-ddd--"[page] == 'd' ? PAGE : 0));
+}
+
 static void auxiliary_vector(void)
 {
     char own[1024], other[1024];
@@ -143,6 +180,7 @@ const struct test memory_tests[] = {{"pieces", pieces},
                                     {"long_range", long_range},
                                     {"mapped_file", mapped_file},
                                     {"memory_file", memory_file},
+                                    {"undumped_ranges", undumped_ranges},
                                     {"auxiliary_vector", auxiliary_vector},
                                     {"threads", threads},
                                     {"ids", ids},

@@ -1,12 +1,16 @@
 /* /proc/PID/maps and smaps. */
+#include <abi/core.h>
 #include <abi/paging.h>
+#include <base/compare.h>
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/page_counts.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "../ptrace/peek.h"
 #include "proc.h"
 
 struct region {
@@ -133,31 +137,98 @@ static uint64_t usable_pages(const struct region_info *i)
     return i->flags & VM_READ ? (i->end - i->start) / PAGE_BYTES : 0;
 }
 
-/* Where only the sum of the resident pages is known, it is divided by size. */
+/* The ranges with MADV_DONTDUMP, in rising order. */
+struct exclusions {
+    struct core_range *ranges;
+    uint32_t count, passed;
+};
+
+static bool peek_whole(pid_t pid, uint64_t address, void *to, size_t bytes)
+{
+    return peek_copy(&(struct peek){pid, 0, PEEK_READ}, address, to, bytes) == (long)bytes;
+}
+
+/* It finds none if the process has no core request, or if the caller may not read its memory. False: out of memory.
+ * The caller frees the ranges. */
+static bool read_exclusions(pid_t pid, struct exclusions *out)
+{
+    struct core_request request;
+    uint32_t count;
+    *out = (struct exclusions){0};
+    if (!peek_whole(pid, CORE_REQUEST_VA, &request, sizeof request) ||
+        !peek_whole(pid, request.settings + offsetof(struct core_settings, exclusion_count), &count, sizeof count) ||
+        !count || count > CORE_EXCLUSIONS_MAX)
+        return true;
+    const size_t bytes = count * sizeof *out->ranges;
+    if (!(out->ranges = malloc(bytes)))
+        return false;
+    if (peek_whole(pid, request.settings + offsetof(struct core_settings, exclusions), out->ranges, bytes))
+        out->count = count;
+    return true;
+}
+
+/* Shortens the part so that it is excluded as a whole or not at all, and returns which. Parts come in rising order. */
+static bool cut_at_exclusion(struct exclusions *x, struct region_info *part)
+{
+    while (x->passed < x->count && page_down(x->ranges[x->passed].end) <= part->start)
+        x->passed++;
+    if (x->passed == x->count)
+        return false;
+    const struct core_range next = {page_down(x->ranges[x->passed].start), page_down(x->ranges[x->passed].end)};
+    const bool is_excluded = next.start <= part->start;
+    part->end = smaller(part->end, is_excluded ? next.end : next.start);
+    return is_excluded;
+}
+
+/* Where only the sum of the resident pages is known, it is divided by size. These pages remain to be divided. */
+struct undivided {
+    uint64_t resident, usable;
+};
+
+static uint64_t take_share(struct undivided *left, uint64_t pages)
+{
+    const uint64_t share =
+        pages < left->usable ? (uint64_t)((__uint128_t)left->resident * pages / left->usable) : left->resident;
+    left->usable -= smaller(pages, left->usable);
+    left->resident -= share;
+    return share;
+}
+
+/* gdb's gcore leaves out a mapping with the flag dd. */
+static void write_part_sizes(FILE *to, pid_t pid, struct region *part, uint64_t share, bool is_excluded)
+{
+    const struct region_info *i = &part->info;
+    struct sizes sizes = {0};
+    write_region(to, pid, part);
+    fprintf(to, "Size:           %8lu kB\nKernelPageSize:        4 kB\nMMUPageSize:           4 kB\n",
+            (i->end - i->start) / 1024);
+    write_resident(to, add_sizes(pid, i, &sizes) ? sizes : estimate(i, share));
+    fprintf(to, "VmFlags: %s%s%s%s\n", i->flags & VM_READ ? "rd " : "", i->flags & VM_WRITE ? "wr " : "",
+            i->flags & VM_EXEC ? "ex " : "", is_excluded || !(i->flags & VM_READ) ? "dd " : "");
+}
+
 int write_mapping_sizes(FILE *to, const struct proc_subject *s)
 {
     struct process_details d;
+    struct exclusions exclusions;
     struct region r = {0};
-    uint64_t usable = 0;
     err_t err;
     if (shoal_process_details(s->pid, &d))
         return errno;
+    if (!read_exclusions(s->pid, &exclusions))
+        return ENOMEM;
+    struct undivided left = {.resident = d.usage.resident_bytes / PAGE_BYTES};
     while (!next_region(s->pid, &r))
-        usable += usable_pages(&r.info);
-    r.info.end = 0;
-    for (uint64_t left = d.usage.resident_bytes / PAGE_BYTES; !(err = next_region(s->pid, &r));) {
-        const uint64_t pages = usable_pages(&r.info);
-        const uint64_t share = pages < usable ? (uint64_t)((__uint128_t)left * pages / usable) : left;
-        usable -= pages < usable ? pages : usable;
-        left -= share;
-        write_region(to, s->pid, &r);
-        fprintf(to, "Size:           %8lu kB\nKernelPageSize:        4 kB\nMMUPageSize:           4 kB\n",
-                (r.info.end - r.info.start) / 1024);
-        struct sizes sizes = {0};
-        write_resident(to, add_sizes(s->pid, &r.info, &sizes) ? sizes : estimate(&r.info, share));
-        fprintf(to, "VmFlags: %s%s%s\n", r.info.flags & VM_READ ? "rd " : "dd ", r.info.flags & VM_WRITE ? "wr " : "",
-                r.info.flags & VM_EXEC ? "ex " : "");
+        left.usable += usable_pages(&r.info);
+    for (r.info.end = 0; !(err = next_region(s->pid, &r));) {
+        for (struct region part = r; part.info.start < r.info.end; part.info.start = part.info.end) {
+            part.info.end = r.info.end;
+            part.offset = r.name.inode ? r.offset + (part.info.start - r.info.start) : r.offset;
+            const bool is_excluded = cut_at_exclusion(&exclusions, &part.info);
+            write_part_sizes(to, s->pid, &part, take_share(&left, usable_pages(&part.info)), is_excluded);
+        }
     }
+    free(exclusions.ranges);
     return after_last(err);
 }
 
