@@ -1,5 +1,6 @@
 /* Groups the threads of all nodes' reports, and prints the groups. A report may contain anything, because its writer
  * has read a user's files. */
+#include <base/assert.h>
 #include <cli/json.h>
 #include <ctype.h>
 #include <err.h>
@@ -53,6 +54,7 @@ static struct stack_group *group_of(struct stack_groups *all, char *key)
     g->key = checked(strdup(key));
     for (char *rest = checked(strdup(key)); rest;)
         APPEND(g->fields, g->field_count, strsep(&rest, "\t"));
+    ASSERT(g->field_count % FRAME_FIELDS == HEAD_FIELDS); /* the printers read whole frames */
     checked(tsearch(g, &all->index, by_key));
     APPEND(all->groups, all->count, g);
     return g;
@@ -147,8 +149,10 @@ static int by_interest(const void *a, const void *b)
 
 static void sort(struct stack_groups *all)
 {
-    for (size_t i = 0; i < all->count; i++)
+    for (size_t i = 0; i < all->count; i++) {
+        ASSERT(all->groups[i]->count > 0); /* by_interest reads the first member */
         qsort(all->groups[i]->members, all->groups[i]->count, sizeof(struct member), by_rank);
+    }
     if (all->count)
         qsort(all->groups, all->count, sizeof(struct stack_group *), by_interest);
 }
@@ -175,6 +179,7 @@ static char *ranges_of(struct stack_group *g, enum number which)
         end += sprintf(end, "%s%u", end == text ? "" : ",", first);
         if (last != first)
             end += sprintf(end, "-%u", last);
+        ASSERT((size_t)(end - text) < i * sizeof "4294967295");
     }
     return text;
 }

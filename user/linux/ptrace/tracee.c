@@ -7,6 +7,7 @@
  * - If the process server does not answer, the trace has ended. */
 #include "tracee.h"
 
+#include <base/assert.h>
 #include <idl/tracing.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -106,6 +107,7 @@ static int stop(struct stop *s)
 {
     if (!self.is_attached)
         return NO_TRACER;
+    ASSERT(s->signal > 0 && s->signal <= UINT8_MAX); /* it shares the stop's code with the event */
     const uint64_t mask = signal_set_to_linux(task.mask_is_temporary ? task.mask_before_wait : task.mask);
     struct stop_record record = {.phase = s->phase, .info = s->info, .message = s->message, .mask = mask};
     uint32_t signal = 0;
@@ -160,6 +162,7 @@ static void report_call(enum call_phase phase)
 
 static void mark_interrupted(int error)
 {
+    ASSERT(error == EINTR || error == EINTR_ALWAYS); /* any other result would be lost by a restart */
     task.guest->registers.rax = (uint64_t)(error == EINTR ? RESTART_IF_ALLOWED : RESTART_IF_UNHANDLED);
     self.call = task.call_number;
     self.deadline = error == EINTR_ALWAYS ? host()->last_deadline : 0;
@@ -192,6 +195,7 @@ enum source {
 
 static void act_on(int number, const struct linux_siginfo *info, bool is_forced)
 {
+    ASSERT(number > 0 && number < (int)SIGNAL_COUNT);
     const bool is_blocked = task.mask & SIGNAL_BIT(number);
     if (is_blocked && !is_forced) {
         send_to_self(number, SIGNAL_DETAIL(info->pid, 0));
@@ -295,6 +299,7 @@ void tracee_deliver_fault(struct linux_siginfo info)
 uint64_t tracee_run(void)
 {
     struct thread_registers *r = &task.guest->registers;
+    ASSERT(self.is_attached || self.mode == TRACE_DETACH); /* a step without a tracer would end the program */
     self.has_stepped = self.mode == TRACE_STEP && !(r->rflags & FLAG_TRAP);
     const uint64_t flag = self.has_stepped ? FLAG_TRAP : 0;
     r->rflags |= flag;
