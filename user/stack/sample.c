@@ -2,10 +2,12 @@
  *
  * 1. The first pause copies the registers, the inner end of each stack, and the mappings. Unwinding reads files, which
  * is slow, so it follows the pause.
- * 2. If a thread's frames reach beyond its copy, a second pause reads that thread again and unwinds it at once. */
+ * 2. If a thread's frames reach beyond its copy, a later pause reads that thread again and unwinds it at once. Many
+ * such threads take several pauses, between which the process runs. */
 #include <abi/monitor.h>
 #include <idl/sampling.h>
 #include <os/memory.h>
+#include <os/service.h>
 #include <os/syscall.h>
 #include <shoal/volumes.h>
 #include <stdlib.h>
@@ -19,10 +21,23 @@
 #define ALL_STACKS_BYTES (16u << 20)
 #define RED_ZONE_BYTES   128u
 #define TURN_POLL_US     5000
+#define PREVIEW_PAGES    256u
+#define UNWINDING_MS     (SAMPLING_PAUSE_MS / 3) /* after that, a pause takes on no further thread */
 
 struct sample sample;
 
 static struct copied_thread *unwound;
+
+/* The page outside its copy that the unwinding of one thread has last read. */
+static struct {
+    bool is_valid;
+    uint64_t address;
+    uint8_t bytes[PAGE_BYTES];
+} window;
+
+/* The first unwinding follows large stacks into the running process, so that their files are open before a later pause.
+ * Outside a pause, the server checks all of the process's handles for each read, so only this many pages are read. */
+static uint64_t pages_left;
 
 static handle_t server(void)
 {
@@ -104,6 +119,21 @@ static err_t copy_threads(void)
     return count ? E_AGAIN : E_NOT_FOUND;
 }
 
+static bool read_through_window(uint64_t address, uint64_t *word_out)
+{
+    const uint64_t offset = address % PAGE_BYTES;
+    if (offset > PAGE_BYTES - sizeof *word_out)
+        return peek(address, word_out, sizeof *word_out);
+    if (!window.is_valid || window.address != address - offset) {
+        pages_left--;
+        window.address = address - offset;
+        window.is_valid = peek(window.address, window.bytes, PAGE_BYTES);
+    }
+    if (window.is_valid)
+        memcpy(word_out, window.bytes + offset, sizeof *word_out);
+    return window.is_valid;
+}
+
 static bool read_word(uint64_t address, uint64_t *word_out)
 {
     const uint64_t offset = address - unwound->start;
@@ -111,8 +141,8 @@ static bool read_word(uint64_t address, uint64_t *word_out)
         memcpy(word_out, unwound->stack + offset, sizeof *word_out);
         return true;
     }
-    const bool is_read = peek(address, word_out, sizeof *word_out);
-    unwound->exceeds_copy |= is_read;
+    const bool may_read = pages_left > 0, is_read = may_read && read_through_window(address, word_out);
+    unwound->exceeds_copy |= is_read || !may_read;
     return is_read;
 }
 
@@ -120,6 +150,7 @@ static void find_frames(struct copied_thread *t)
 {
     static struct stack_frame frames[FRAMES_MAX];
     unwound = t;
+    window.is_valid = false;
     t->frame_count = unwind(&t->registers, frames);
     t->frames = reallocarray(t->frames, t->frame_count + 1, sizeof *frames);
     require(t->frames ? E_OK : E_NO_MEMORY);
@@ -157,7 +188,16 @@ static void read_again(struct copied_thread *t, const struct captured_thread *th
     }
 }
 
-static err_t read_large_stacks(void)
+/* Returns the number of threads if there is none. */
+static size_t large_stack_from(size_t index)
+{
+    while (index < sample.thread_count && !sample.threads[index].exceeds_copy)
+        index++;
+    return index;
+}
+
+/* One pause. It begins with the thread at *next, and advances that. */
+static err_t read_some_large_stacks(size_t *next)
 {
     struct captured_thread *threads;
     size_t count;
@@ -168,11 +208,24 @@ static err_t read_large_stacks(void)
     if (root)
         os_handle_close(root);
     err = threads_read(sample.is_linux, &threads, &count);
-    for (size_t i = 0; i < sample.thread_count && !err; i++)
-        if (sample.threads[i].exceeds_copy)
-            read_again(&sample.threads[i], threads, count);
+    const uint64_t until = os_deadline_ms(UNWINDING_MS);
+    for (; !err && *next < sample.thread_count && os_deadline_ms(0) < until; *next = large_stack_from(*next + 1))
+        read_again(&sample.threads[*next], threads, count);
     free(threads);
     return resume_process(err);
+}
+
+static err_t read_large_stacks(void)
+{
+    pages_left = UINT64_MAX;
+    for (size_t next = large_stack_from(0); next < sample.thread_count;) {
+        const err_t err = read_some_large_stacks(&next);
+        if (err)
+            return err;
+        if (next < sample.thread_count)
+            usleep(UNWINDING_MS * 1000);
+    }
+    return E_OK;
 }
 
 err_t sample_take(void)
@@ -183,7 +236,6 @@ err_t sample_take(void)
                                          .open = object_open,
                                          .read_code = peek};
     handle_t root = HANDLE_NONE;
-    bool has_large_stacks = false;
     err_t err = pause_process(&root);
     if (err)
         return err;
@@ -194,11 +246,10 @@ err_t sample_take(void)
     if (err)
         return err;
     unwinder_enter(&space);
-    for (size_t i = 0; i < sample.thread_count; i++) {
+    pages_left = PREVIEW_PAGES;
+    for (size_t i = 0; i < sample.thread_count; i++)
         find_frames(&sample.threads[i]);
-        has_large_stacks |= sample.threads[i].exceeds_copy;
-    }
-    return has_large_stacks ? read_large_stacks() : E_OK;
+    return read_large_stacks();
 }
 
 void sample_free(void)
