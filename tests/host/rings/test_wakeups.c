@@ -207,10 +207,6 @@ void ring_report_wait(struct joined_ring *r)
 {
     pipe_ring_want_wait(shared, false);
 }
-void os_panic(const char *format, ...)
-{
-    abort();
-}
 void ring_release(struct joined_ring *r)
 {
     r->refs--;
