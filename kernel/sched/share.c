@@ -122,6 +122,8 @@ void share_charge(struct thread *t, bool contested)
 {
     struct share *s = share_of(t);
     uint64_t ran = t->cpu_ticks - t->charged_ticks;
+    if (!t->cpu_ticks) /* Each new thread advances the clock, or a stream of them would starve the others. */
+        t->virtual_ticks = peek(s->thread_clock) + slice / SHORT_RUNS_PER_SLICE;
     if (!contested && ran < slice / SHORT_RUNS_PER_SLICE && kernel_is_shared())
         return;
     ran = ran < CHARGE_MAX_SLICES * slice ? ran : CHARGE_MAX_SLICES * slice;

@@ -252,6 +252,21 @@ static void test_stealing_begins_on_the_own_socket(void)
     CHECK(thread_current() == far);
 }
 
+static void test_a_stream_of_new_threads_does_not_starve_an_old_one(void)
+{
+    struct thread old = {.process = &process, .cpu_ticks = UINT64_MAX / 2}, fresh;
+    uint32_t overtakers = 0;
+    be_cpu(0);
+    old.virtual_ticks = budget.share.thread_clock;
+    share_charge(&old, true);
+    do {
+        fresh = (struct thread){.process = &process};
+        share_charge(&fresh, true);
+        share_chosen(&fresh, RANK_FAIR);
+    } while (share_precedes(&fresh, RANK_FAIR, &old, RANK_FAIR) && ++overtakers < 1000);
+    CHECK(overtakers > 0 && overtakers <= 16);
+}
+
 static void test_few_cpus_are_read(void)
 {
     static const uint32_t steps[] = {CPUS, 2, 1}; /* one CPU is busy, or each core, or each CPU */
@@ -298,6 +313,7 @@ int main(void)
     RUN_ALONE(test_new_threads_get_a_core_each);
     RUN_ALONE(test_a_reply_does_not_draw_a_thread_away);
     RUN_ALONE(test_stealing_begins_on_the_own_socket);
+    RUN_ALONE(test_a_stream_of_new_threads_does_not_starve_an_old_one);
     RUN_ALONE(test_few_cpus_are_read);
     return 0;
 }
