@@ -31,15 +31,26 @@ static err_t read_settled(size_t index, struct captured_thread *t, int *polls)
     return err;
 }
 
+static err_t read_one(bool is_linux, size_t index, struct captured_thread *t, int *polls)
+{
+    const err_t err = read_settled(index, t, polls);
+    if (!err && is_linux && t->host_ip && !t->in_guest)
+        (void)peek(t->ipc_address + GUEST_STATE_OFFSET, &t->registers, sizeof t->registers);
+    return err;
+}
+
+err_t thread_read(bool is_linux, size_t index, struct captured_thread *out)
+{
+    return read_one(is_linux, index, out, &(int){0});
+}
+
 err_t threads_read(bool is_linux, struct captured_thread **threads_out, size_t *count_out)
 {
     struct captured_thread t;
     int polls = 0;
     err_t err;
     *threads_out = NULL;
-    for (*count_out = 0; !(err = read_settled(*count_out, &t, &polls)); ++*count_out) {
-        if (is_linux && t.host_ip && !t.in_guest)
-            (void)peek(t.ipc_address + GUEST_STATE_OFFSET, &t.registers, sizeof t.registers);
+    for (*count_out = 0; !(err = read_one(is_linux, *count_out, &t, &polls)); ++*count_out) {
         *threads_out = grow(*threads_out, *count_out, sizeof t);
         (*threads_out)[*count_out] = t;
     }

@@ -13,6 +13,7 @@ void *grow(void *array, size_t count, size_t element_bytes);
 
 /* Each has the program's registers, not those of the Linux runtime. The caller frees them, also after an error. */
 err_t threads_read(bool is_linux, struct captured_thread **threads_out, size_t *count_out);
+err_t thread_read(bool is_linux, size_t index, struct captured_thread *out); /* one of them, or E_NOT_FOUND */
 /* False for the Linux runtime's own threads, and for those that have not started. */
 bool thread_is_programs(const struct captured_thread *t, bool is_linux);
 uint32_t thread_id(const struct captured_thread *threads, size_t index, uint32_t pid);

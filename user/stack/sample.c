@@ -88,10 +88,10 @@ static err_t copy_strings(void)
     return E_OK;
 }
 
-static err_t copy_thread(const struct captured_thread *from, uint32_t id, uint64_t bytes)
+static err_t copy_thread(const struct captured_thread *from, size_t index, uint32_t id, uint64_t bytes)
 {
-    struct copied_thread t = {from->registers, from->serial, id, from->registers.rsp - RED_ZONE_BYTES,
-                              .stack = malloc(bytes)};
+    struct copied_thread t = {from->registers,        from->serial,  id, from->registers.rsp - RED_ZONE_BYTES,
+                              .stack = malloc(bytes), .index = index};
     if (!t.stack)
         return E_NO_MEMORY;
     t.bytes = peek_some(t.start, t.stack, bytes);
@@ -111,7 +111,7 @@ static err_t copy_threads(void)
     sample.is_linux |= count && threads->registers.rip >= RUNTIME_START && threads->registers.rip < RUNTIME_END;
     for (size_t i = 0; i < count && !err; i++)
         if (thread_is_programs(&threads[i], sample.is_linux))
-            err = copy_thread(&threads[i], thread_id(threads, i, sample.process.pid),
+            err = copy_thread(&threads[i], i, thread_id(threads, i, sample.process.pid),
                               MIN(STACK_BYTES, ALL_STACKS_BYTES / count));
     free(threads);
     if (err || sample.thread_count)
@@ -175,17 +175,23 @@ static err_t resume_process(err_t of_work)
     return E_OK;
 }
 
-/* A thread that has ended since the first pause gets no frames. */
-static void read_again(struct copied_thread *t, const struct captured_thread *threads, size_t count)
+/* A thread's index falls when earlier threads end. One that has itself ended since the first pause gets no frames. */
+static err_t read_again(struct copied_thread *t)
 {
+    struct captured_thread now;
     t->frame_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (threads[i].serial != t->serial)
+    for (size_t index = t->index + 1; index-- > 0;) {
+        const err_t err = thread_read(sample.is_linux, index, &now);
+        if (err && err != E_NOT_FOUND)
+            return err;
+        if (err || now.serial != t->serial)
             continue;
-        t->registers = threads[i].registers;
+        t->registers = now.registers;
         t->bytes = 0;
         find_frames(t);
+        break;
     }
+    return E_OK;
 }
 
 /* Returns the number of threads if there is none. */
@@ -199,19 +205,15 @@ static size_t large_stack_from(size_t index)
 /* One pause. It begins with the thread at *next, and advances that. */
 static err_t read_some_large_stacks(size_t *next)
 {
-    struct captured_thread *threads;
-    size_t count;
     handle_t root = HANDLE_NONE;
     err_t err = pause_process(&root);
     if (err)
         return err;
     if (root)
         os_handle_close(root);
-    err = threads_read(sample.is_linux, &threads, &count);
     const uint64_t until = os_deadline_ms(UNWINDING_MS);
     for (; !err && *next < sample.thread_count && os_deadline_ms(0) < until; *next = large_stack_from(*next + 1))
-        read_again(&sample.threads[*next], threads, count);
-    free(threads);
+        err = read_again(&sample.threads[*next]);
     return resume_process(err);
 }
 

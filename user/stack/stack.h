@@ -21,6 +21,7 @@ struct copied_thread {
     uint32_t id;
     uint64_t start, bytes; /* of the copy of its stack */
     uint8_t *stack;
+    size_t index;      /* among the threads of the process, at the first pause */
     bool exceeds_copy; /* its frames reach beyond that copy */
     struct stack_frame *frames;
     size_t frame_count;

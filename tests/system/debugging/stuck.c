@@ -1,5 +1,6 @@
-/* stuck [secret|polls]: rank 2 computes forever, and the others wait or poll. Each has a second thread, which sleeps.
- * It prints "ready" at its start, and "alive" for each SIGUSR1. A call that is interrupted otherwise ends it. */
+/* stuck [secret|polls|crowd]: rank 2 computes forever, and the others wait or poll. Each has a second thread, which
+ * sleeps. It prints "ready" at its start, and "alive" for each SIGUSR1. A call that is interrupted otherwise ends it.
+ * With "crowd", it has a hundred further threads with deep stacks. */
 #include <poll.h>
 #include <pthread.h>
 #include <sched.h>
@@ -48,6 +49,37 @@ static FRAME void poll_peer(void)
     }
 }
 
+enum { CROWD = 100, DEPTH = 200 };
+static pthread_barrier_t descended;
+
+static FRAME int descend(int depth)
+{
+    volatile char row[1000];
+    row[0] = (char)depth;
+    if (depth > 1)
+        return descend(depth - 1) + row[0];
+    pthread_barrier_wait(&descended);
+    return pause() + row[0];
+}
+
+static FRAME void *join_crowd(void *unused)
+{
+    exit(descend(DEPTH));
+}
+
+static void start_crowd(void)
+{
+    pthread_t thread;
+    pthread_attr_t small;
+    pthread_attr_init(&small);
+    pthread_attr_setstacksize(&small, 512 << 10);
+    pthread_barrier_init(&descended, NULL, CROWD + 1);
+    for (int i = 0; i < CROWD; i++)
+        if (pthread_create(&thread, &small, join_crowd, NULL))
+            exit(1);
+    pthread_barrier_wait(&descended);
+}
+
 /* Its frame is larger than the part of a stack that is copied. */
 static FRAME int solve(int rank)
 {
@@ -66,12 +98,15 @@ int main(int argc, char **argv)
 {
     pthread_t thread;
     const char *rank = getenv("SHOAL_RANK");
+    const int has_crowd = argc > 1 && strcmp(argv[1], "crowd") == 0;
     polls = argc > 1 && strcmp(argv[1], "polls") == 0;
 #ifdef __linux__
-    prctl(PR_SET_DUMPABLE, argc == 1 || polls);
+    prctl(PR_SET_DUMPABLE, argc == 1 || polls || has_crowd);
 #endif
     sigaddset(&asked, SIGUSR1);
     pthread_sigmask(SIG_BLOCK, &asked, NULL);
     pthread_create(&thread, NULL, answer, NULL);
+    if (has_crowd)
+        start_crowd();
     return 1 + solve(rank ? atoi(rank) : 0);
 }

@@ -112,6 +112,14 @@ def test_a_polling_rank_has_a_whole_stack_wherever_it_is_paused(shell, alice, pr
         assert stacks and all(stack[-3:] == ["poll_peer", "solve", "main"] for stack in stacks), stacks
 
 
+def test_a_hundred_deep_stacks_are_whole(shell, alice):
+    job = start(shell, alice, "./static crowd")
+    crowd = [group for group in groups_of(alice, job) if "join_crowd" in functions(group)]
+    assert sum(len(group["threads"]) for group in crowd) == 100
+    assert {functions(group).count("descend") for group in crowd} == {200}
+    assert_runs(shell, job)
+
+
 def test_a_stripped_program_has_addresses_for_addr2line(shell, alice, programs):
     job = start(shell, alice, "./stripped", 2)
     addresses = [frame["address"] for frame in settled(shell, alice, job, ["0-1", "0-1"])[0]["frames"]]
