@@ -74,6 +74,8 @@ static void memory_file(void)
     CHECK(read(fd, got, 5) == 5 && !strcmp(got, "tack") && lseek(fd, 0, SEEK_CUR) == (off_t)on_stack + 6);
     CHECK(pwrite(fd, "K", 1, (off_t)constant) == 1 && read_from(pid, constant, got, 9) == 9);
     CHECK(!strcmp(got, "Konstant") && *(const volatile char *)constant == 'c');
+    CHECK(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1 << 24, 1 << 24}) == 0); /* An address is no size. */
+    CHECK(pwrite(fd, "s", 1, (off_t)on_stack) == 1);
     FAILS(pread(fd, got, 1, 0), EIO);
     FAILS(pwrite(open_proc(pid, "mem", O_RDONLY), "x", 1, (off_t)text), EBADF);
     CHECK(kill(pid, SIGKILL) == 0 && status_of(pid) == SIGKILL && pread(fd, got, 1, (off_t)text) == 0);
@@ -103,8 +105,6 @@ static size_t undumped_bytes(pid_t pid, const char *at, size_t bytes)
 
 static void undumped_ranges(void)
 {
-    struct rlimit core;
-    CHECK(getrlimit(RLIMIT_CORE, &core) == 0 && setrlimit(RLIMIT_CORE, &(struct rlimit){PAGE, core.rlim_max}) == 0);
     char *area = mmap(NULL, 8 * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     CHECK(madvise(area + PAGE, 5 * PAGE, MADV_DONTDUMP) == 0 && madvise(area + 2 * PAGE, PAGE, MADV_DODUMP) == 0);
     CHECK(mprotect(area + 4 * PAGE, 4 * PAGE, PROT_READ) == 0);

@@ -55,6 +55,8 @@ int shoal_core_exclude(uint64_t at, uint64_t bytes, bool excluded)
 {
     if (!bytes || (!excluded && !settings.exclusion_count))
         return 0;
+    if (!settings.exclusion_count)
+        publish_request(); /* a debugger that writes a core file finds the exclusions there too */
     libc_lock();
     const bool fits =
         ranges_change(settings.exclusions, &settings.exclusion_count, (struct core_range){at, at + bytes}, excluded);

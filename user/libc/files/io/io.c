@@ -291,7 +291,7 @@ static size_t within_size_limit(int fd, uint64_t offset, size_t bytes)
 {
     struct stat status;
     uint64_t limit = limit_of(RLIMIT_FSIZE);
-    if (limit == RLIM_INFINITY || fstat(fd, &status) || !S_ISREG(status.st_mode))
+    if (limit == RLIM_INFINITY || fstat(fd, &status) || !S_ISREG(status.st_mode) || !shoal_fd_allows(fd, W_OK))
         return bytes;
     if (offset == FILE_OFFSET_OWN)
         offset = (uint64_t)(fcntl(fd, F_GETFL) & O_APPEND ? status.st_size : lseek(fd, 0, SEEK_CUR));
