@@ -2,40 +2,19 @@
 import concurrent.futures
 import pathlib
 import sys
-import tempfile
 
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 
-from job_cluster import NODES, Shell  # noqa: E402
-from limits import HANG_S  # noqa: E402
-from shoalcluster.client import Cluster  # noqa: E402
-
-OLD, NEW = 1, 2
+from mixed_cluster import NEW, OLD, half_upgraded  # noqa: E402
 
 
 @pytest.fixture(scope="module", params=["0.5"])
 def sh(request):
-    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
-        link = pathlib.Path(folder, "boot")
-        link.symlink_to(TOP / f"build/release-{request.param}/build")
-        cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", boot="pvh", build=str(link))
-        try:
-            shell = Shell(cluster)
-            for node in NODES:
-                cluster.wait_shell(node, HANG_S)
-            shell.all_ready()
-            shell("cd /data; sbatch -W -J before --wrap 'srun true'")
-            link.unlink()
-            link.symlink_to(TOP / "build")
-            cluster.restart(NEW)
-            cluster.wait_shell(NEW, HANG_S)
-            shell.all_ready()
-            yield shell
-        finally:
-            cluster.down()
+    with half_upgraded(request.param, "cd /data; sbatch -W -J before --wrap 'srun true'") as shell:
+        yield shell
 
 
 def test_the_records_of_the_release_open(sh):
