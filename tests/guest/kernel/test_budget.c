@@ -265,6 +265,9 @@ static void suicide(void)
     OK(os_wait(n, 1, hang_deadline(), &bits));
     handle_t unused;
     CHECK_EQ(os_create(b, OBJECT_ENDPOINT, 0, 0, 0, &unused), E_GONE);
+    /* The process ends before its Budget does. This call waits for that, unless it has happened already. */
+    const err_t awaited = os_control(b, OP_BUDGET_DESTROY, 0, 0, 0, 0).err;
+    CHECK(awaited == E_OK || awaited == E_GONE);
     while (os_vm_unmap(guest.process, (uint64_t)c.page, PAGE_BYTES) == E_OK)
         ;
     guest_close(c.page_memory);

@@ -8,7 +8,7 @@ HERE = Path(__file__).parent
 TOP = HERE.parents[2]
 MEMORY = TOP / "kernel/arch/x86_64/memory"
 COMPILE = ["clang", "-w", f"-I{TOP}/abi/include", f"-I{TOP}/tests/host/include", f"-I{TOP}/kernel/include", f"-I{TOP}/kernel",
-           "-iquote", MEMORY, "-include", HERE / "model_tlb.h"]
+           f"-I{TOP}/lib/base/include", "-iquote", MEMORY, "-include", HERE / "model_tlb.h"]
 MUTANTS = {
     "a flush keeps the stamp": ("flush", "tlb_outdate(as);\n    if", "if"),
     "unloading keeps the stamp": ("flush", "tlb_outdate(as);\n    unload", "unload"),
@@ -38,7 +38,8 @@ def run(folder, files):
 @pytest.fixture(scope="module")
 def objects(tmp_path_factory):
     folder = tmp_path_factory.mktemp("tlb")
-    subprocess.run([*COMPILE, "-O1", "-c", *HERE.glob("*.c"), MEMORY / "flush.c", MEMORY / "pcid.c"], cwd=folder, check=True)
+    subprocess.run([*COMPILE, "-O1", "-c", *HERE.glob("*.c"), MEMORY / "flush.c", MEMORY / "pcid.c",
+                    TOP / "tests/host/lib/base_assert.c"], cwd=folder, check=True)
     files = list(folder.glob("*.o"))
     assert run(folder, files).returncode == 0
     return files
