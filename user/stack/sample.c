@@ -3,7 +3,9 @@
  * 1. The first pause copies the registers, the inner end of each stack, and the mappings. Unwinding reads files, which
  * is slow, so it follows the pause.
  * 2. If a thread's frames reach beyond its copy, a later pause reads that thread again and unwinds it at once. Many
- * such threads take several pauses, between which the process runs. */
+ * such threads take several pauses, between which the process runs.
+ * 3. On a busy node, the kernel may end a pause before the reading does. What that pause has read is discarded, and its
+ * threads are read again as in rule 2, at first one in each pause. */
 #include <abi/monitor.h>
 #include <idl/sampling.h>
 #include <os/memory.h>
@@ -22,6 +24,7 @@
 #define RED_ZONE_BYTES   128u
 #define TURN_POLL_US     5000
 #define PREVIEW_PAGES    256u
+#define OVERRUNS_MAX     4u                      /* in a row, for one thread */
 #define UNWINDING_MS     (SAMPLING_PAUSE_MS / 3) /* after that, a pause takes on no further thread */
 
 struct sample sample;
@@ -165,14 +168,11 @@ static err_t pause_process(handle_t *root_out)
     return err;
 }
 
-/* Returns the error of the work during the pause, if there is one. */
+/* Returns the error of the work during the pause, if there is one. E_TIMED_OUT: the pause had ended already. */
 static err_t resume_process(err_t of_work)
 {
     const err_t err = sampling_resume(server(), DEADLINE_NEVER, sample.process.pid);
-    if (of_work || err != E_TIMED_OUT)
-        return of_work ? of_work : err;
-    complain("it continued before its stacks were read, so they may be wrong");
-    return E_OK;
+    return of_work ? of_work : err;
 }
 
 /* A thread's index falls when earlier threads end. One that has itself ended since the first pause gets no frames. */
@@ -202,8 +202,8 @@ static size_t large_stack_from(size_t index)
     return index;
 }
 
-/* One pause. It begins with the thread at *next, and advances that. */
-static err_t read_some_large_stacks(size_t *next)
+/* One pause. It reads the thread at *next, and further ones for that long. It advances *next past them. */
+static err_t read_some_large_stacks(size_t *next, uint64_t ms)
 {
     handle_t root = HANDLE_NONE;
     err_t err = pause_process(&root);
@@ -211,19 +211,29 @@ static err_t read_some_large_stacks(size_t *next)
         return err;
     if (root)
         os_handle_close(root);
-    const uint64_t until = os_deadline_ms(UNWINDING_MS);
-    for (; !err && *next < sample.thread_count && os_deadline_ms(0) < until; *next = large_stack_from(*next + 1))
+    const uint64_t until = os_deadline_ms(ms);
+    do {
         err = read_again(&sample.threads[*next]);
+        *next = large_stack_from(*next + 1);
+    } while (!err && *next < sample.thread_count && os_deadline_ms(0) < until);
     return resume_process(err);
 }
 
 static err_t read_large_stacks(void)
 {
+    uint32_t overruns = 0;
     pages_left = UINT64_MAX;
     for (size_t next = large_stack_from(0); next < sample.thread_count;) {
-        const err_t err = read_some_large_stacks(&next);
-        if (err)
+        const size_t first = next;
+        const err_t err = read_some_large_stacks(&next, overruns ? 0 : UNWINDING_MS);
+        if (err && err != E_TIMED_OUT)
             return err;
+        overruns = err ? overruns + 1 : 0;
+        if (overruns == OVERRUNS_MAX) {
+            complain("it continued before its stacks were read, so they may be wrong");
+            return E_OK;
+        }
+        next = err ? first : next;
         if (next < sample.thread_count)
             usleep(UNWINDING_MS * 1000);
     }
@@ -245,12 +255,14 @@ err_t sample_take(void)
         objects_list(&space);
     err = resume_process(err);
     shoal_root_join(root);
-    if (err)
+    if (err && err != E_TIMED_OUT)
         return err;
     unwinder_enter(&space);
     pages_left = PREVIEW_PAGES;
-    for (size_t i = 0; i < sample.thread_count; i++)
+    for (size_t i = 0; i < sample.thread_count; i++) {
         find_frames(&sample.threads[i]);
+        sample.threads[i].exceeds_copy |= err == E_TIMED_OUT;
+    }
     return read_large_stacks();
 }
 

@@ -22,7 +22,7 @@ struct copied_thread {
     uint64_t start, bytes; /* of the copy of its stack */
     uint8_t *stack;
     size_t index;      /* among the threads of the process, at the first pause */
-    bool exceeds_copy; /* its frames reach beyond that copy */
+    bool exceeds_copy; /* its frames reach beyond that copy, or the copy is not from one pause */
     struct stack_frame *frames;
     size_t frame_count;
 };
