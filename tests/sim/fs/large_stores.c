@@ -135,12 +135,33 @@ void scenario_large_mount(void)
     expect_file(on(1), "file", pattern(1, MIB));
 }
 
+/* Chunks that are not adjacent cannot be joined, so each is a transfer of its own. */
+static void expect_scattered_reads_at_once(struct disk *disk)
+{
+    const uint32_t count = 16;
+    struct uploads uploads = {0};
+    OK(fs_reserve_ids(on(1)));
+    const uint64_t first = fs_take_ids(on(1), count);
+    for (uint64_t id = first; id < first + count; id++)
+        uploads_add(on(1), &uploads,
+                    chunk_make((struct chunk_header){.id = id, .inode = ROOT_INODE}, pattern(id, CHUNK_BYTES)));
+    OK(uploads_wait(on(1), &uploads));
+    reboot(1);
+    await_health(on(1));
+    disk->most_in_flight = 0;
+    for (uint64_t id = first; id < first + count; id += 2)
+        EXPECT(chunk_prefetch(on(1), id));
+    pause_for(SECOND);
+    EXPECT(disk->most_in_flight >= 7);
+}
+
 void scenario_deep_queue(void)
 {
     struct disk *disk = &world.nodes[1].disk;
     world.server_bytes = 512 * MIB;
     start_cluster(1, 64 * MIB, false);
     OK(write_file(on(1), "first", 0, pattern(1, 8 * MIB)));
+    EXPECT(disk->most_bytes_in_flight >= 8ull * CHUNK_BYTES);
     disk->has_stragglers = true;
     for (uint64_t file = 0; file < 8; file++) {
         struct uploads uploads = {0};
@@ -156,10 +177,11 @@ void scenario_deep_queue(void)
             OK(chunk_fetch(on(1), id, &chunk));
     }
     disk->has_stragglers = false;
-    disk->most_in_flight = 0;
+    expect_scattered_reads_at_once(disk);
+    disk->most_bytes_in_flight = disk->most_in_flight = 0;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
-    EXPECT(disk->most_in_flight >= 3);
+    EXPECT(disk->most_in_flight >= 3 && disk->most_bytes_in_flight >= 7ull * CHUNK_BYTES);
     for (uint64_t block = store_of(1)->v2->cursors[LOWEST_RUN], count = 0; count < 4; block += 5ull * TRANSFER_BLOCKS)
         if (!block_is_used(store_of(1)->v2, block) && ++count)
             damage_block(1, block, SECTOR_DEAD);
