@@ -8,6 +8,8 @@
 #include "files/mapped.h"
 #include "mapper.h"
 
+#include <abi/system_keys.h>
+
 #define DISK_BYTES  (8u << 20)
 #define FAULTS      7u
 #define BACKUP_NODE 3u
@@ -82,6 +84,7 @@ static void restart(uint32_t node)
 static void end_lease(uint32_t node)
 {
     const struct lock_name lease = fs_lock_name("node", 0, node);
+    EXPECT(strncmp(lease.text, FILE_LEASE_PREFIX, strlen(FILE_LEASE_PREFIX)) == 0); /* the tables keep a reserve */
     if (count_grants(lease.text))
         fence(on(node));
     revoke_grants(lease.text);
