@@ -91,6 +91,23 @@ def test_the_owner_attaches_to_a_job_on_another_node(cluster, alice, tmp_path):
     assert all(function in text for function in functions) and "$1 = 1" in text
 
 
+@pytest.mark.parametrize("cause", ["hangup", "move"])
+def test_a_job_survives_the_breakpoints_of_a_killed_debugger(cluster, alice, cause):
+    script = f"echo $$; until [ -e /data/{cause}.stop ]; do :; done; cd /; echo survived"
+    ok(alice(f"run --job --name {cause} --movable --mem 256M --image debug dash -c {shlex.quote(script)}"))
+    pid = int(cluster.wait_until(lambda: ok(alice(f"job logs {cause}")), "the job to begin", HANG_S))
+    node = pid // 10_000_000
+    debugger = gdb(f"-p {pid}", "set breakpoint always-inserted on", "break chdir", "info breakpoints", "continue")
+    words = ["timeout", str(HANG_S), *map(str, alice.ssh), "-tt", f"job exec {cause} {debugger}"]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as ssh:
+        assert any("keep y" in line for line in ssh.stdout)
+        if cause == "move":
+            cluster.wait_until(lambda: alice(f"job move {cause} {3 - node}").returncode == 0, "the move", HANG_S)
+        ssh.terminate()
+    cluster.wait_until(lambda: "gdb" not in ok(alice(f"on {node} ps")), "gdb to end", HANG_S)
+    assert "survived" in said(alice, f"touch /data/{cause}.stop; job wait {cause}; job logs {cause}")
+
+
 def test_ctrl_c_interrupts_the_program_on_a_terminal(alice):
     command = f"{IN_IMAGE} " + gdb(PROGRAM, "run busy", RELEASE, "continue")
     words = ["timeout", str(HANG_S), *map(str, alice.ssh), "-tt", command]

@@ -98,7 +98,7 @@ TRACING_HANDLER(write)
         bytes = piece_bytes(address, in->data_length - out->count);
         if ((err = lent_read(r->reply, out->count, piece, bytes)) || child_write(c, address, piece, bytes, false))
             continue;
-        if (!in->forced || !child_write(c, address, piece, bytes, true)) {
+        if (!in->forced || !child_write_code(examiner_calling(r), c, address, piece, bytes)) {
             out->file = mapped_file(c, address, true, &out->offset);
             out->file_give = out->file != HANDLE_NONE;
             break;

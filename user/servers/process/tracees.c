@@ -209,8 +209,23 @@ bool tracees_stop_changed(const struct child *c)
     return tells_parent;
 }
 
+bool child_is_between_traps(const struct child *c, const struct child *tracer)
+{
+    bool is_traced = false;
+    for_each_tracee(t)
+    {
+        if (t->process != c)
+            continue;
+        if (t->mode == TRACE_STEP || (t->state == TRACEE_STOPPED && t->code == (SIGNAL_TRAP | CODE_TRACED)))
+            return false;
+        is_traced |= t->tracer == tracer;
+    }
+    return is_traced;
+}
+
 void tracees_process_ended(const struct child *c)
 {
+    breakpoints_process_ended(c);
     for_each_tracee(t)
     {
         if (t->tracer == c && t->process && (t->settings & TRACE_ENDS_WITH_TRACER))
