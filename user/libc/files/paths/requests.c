@@ -122,6 +122,18 @@ static void take_attributes(struct file_attributes *a, const void *bytes, uint32
         memcpy(a, bytes, length);
 }
 
+/* No server has /dev/stdout and its like, but a link can lead there. Such a name cannot be used as a directory. */
+__attribute__((noinline)) static err_t describe_descriptor(const char *absolute, struct file_attributes *a)
+{
+    const int fd = file_descriptor_named(absolute);
+    struct open_file *file = fd >= 0 ? file_of(fd) : NULL;
+    if (!file)
+        return E_NO_ENTRY;
+    const err_t err = handle_attributes(file->handle, DEADLINE_NEVER, a);
+    file_release(file);
+    return !err && a->kind == FILE_DIRECTORY ? E_NO_ENTRY : err;
+}
+
 err_t path_send_attributes(handle_t server, const struct start *s, void *context)
 {
     struct file_attributes *a = context;
@@ -146,6 +158,8 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
         *a = (struct file_attributes){.kind = FILE_DIRECTORY, .mode = 0555, .links = 1};
         return E_OK;
     }
+    if (err == E_NO_ENTRY && s->follow && !s->directory)
+        return describe_descriptor(s->path, a);
     return !err && s->follow && a->kind == FILE_SYMLINK ? E_SYMLINK : err;
 }
 

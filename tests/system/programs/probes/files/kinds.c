@@ -153,6 +153,20 @@ GROUP(path_kinds)
     probe_file("O_PATH directory", open(".", O_PATH));
 }
 
+/* Container images link their log files to /dev/stderr. */
+GROUP(path_link_to_descriptor)
+{
+    struct stat linked = {0}, file = {0};
+    dup2(make_file("file"), STDERR_FILENO);
+    P(symlink("/dev/stderr", "log"));
+    P(stat("file", &file));
+    P(stat("log", &linked));
+    P(linked.st_ino == file.st_ino);
+    P(access("log", W_OK));
+    close(STDERR_FILENO);
+    P(stat("log", &linked));
+}
+
 GROUP(other_kinds)
 {
     int ends[2];
