@@ -13,11 +13,14 @@
 #define WINDOW        128u /* fragments of a channel under way, at most */
 #define WINDOW_LEAST  4u
 #define FRAGMENT_MAX  1336u          /* accepted: earlier releases send this */
-#define FRAGMENT_SENT 1156u          /* with the acknowledgements of all channels it fills LINK_FRAME_SENT_MAX */
 #define QUEUE_MAX     (512u * 1024u) /* bytes queued on one channel of one session */
 #define BURST_FRAMES  16u
 #define EVENTS_MAX    256u
 #define DATAGRAMS_MAX 16u
+
+/* With its chunk header, a fragment fills whole runs of 64 bytes, because BearSSL encrypts a shorter rest byte by byte.
+ * The acknowledgements of all channels still fit beside it in LINK_FRAME_SENT_MAX. */
+#define FRAGMENT_SENT 1140u
 
 #define CHUNK_FRAGMENT_BYTES 12u
 #define CHUNK_DATAGRAM_BYTES 3u
