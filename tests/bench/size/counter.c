@@ -38,7 +38,7 @@
 #define INSTRUCTION_MAX 16u
 
 struct counts {
-    uint64_t all;
+    uint64_t all, switches;
     struct {
         uint64_t held, longest, holds;
     } shared[SHARED_MAX];
@@ -153,6 +153,7 @@ static void on_string_access(unsigned index, uint32_t kind, uint64_t address, vo
 static void on_space(unsigned index, void *data)
 {
     struct cpu *cpu = &cpus[index];
+    counts.switches++;
     if (cpu->owner == NOBODY || shared[cpu->owner].server)
         end_turn(cpu, time_of(cpu, (union step){data}));
 }
@@ -240,7 +241,8 @@ static void write_profile(void)
 
 static void on_end(unsigned index, void *data)
 {
-    fprintf(out, "{\"all\": %.0f, \"shared\": [", instructions(counts.all));
+    fprintf(out, "{\"all\": %.0f, \"switches\": %" PRIu64 ", \"shared\": [", instructions(counts.all),
+            counts.switches);
     for (uint32_t i = 0; i < shared_count; i++)
         fprintf(out, "%s[%.0f, %.0f, %" PRIu64 "]", i ? ", " : "", instructions(counts.shared[i].held),
                 instructions(counts.shared[i].longest), counts.shared[i].holds);

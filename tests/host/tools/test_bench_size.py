@@ -5,9 +5,10 @@ from shoalbench.size import counter, wire
 
 
 def test_the_busiest_lock_limits_the_cores():
-    cost = counter.cost_of({"all": 1000, "shared": [[100, 90, 2], [250, 30, 10]], "profile": []}, 10)
+    cost = counter.cost_of({"all": 1000, "switches": 30, "shared": [[100, 90, 2], [250, 30, 10]], "profile": []}, 10)
     assert (cost.instructions, cost.cores(), cost.busiest()) == (100, 4, counter.SHARED[1])
     assert (cost.longest(), cost.longest_held()) == (90, counter.SHARED[0])
+    assert cost.switches == 3
 
 
 def segment(sequence=0, acknowledged=0, payload=0, flags=0):

@@ -43,7 +43,8 @@ def weighted_sum(costs: list[tuple[float, Cost]]) -> Cost:
     for weight, cost in costs:
         for function, share in cost.hottest.items():
             hottest[function] += weight * share * cost.instructions / instructions
-    return Cost(instructions, shared, dict(sorted(hottest.items(), key=lambda share: -share[1])))
+    switches = sum(weight * cost.switches for weight, cost in costs)
+    return Cost(instructions, shared, dict(sorted(hottest.items(), key=lambda share: -share[1])), switches)
 
 
 def cost_of_one(nodes: CountedCluster, node: int, operation: str, clients: int) -> Cost:

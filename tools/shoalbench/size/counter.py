@@ -33,6 +33,7 @@ class Cost(NamedTuple):
     instructions: float  # for each operation
     shared: dict[str, Use]  # empty on Linux
     hottest: dict[str, float]  # the share of each function, when profiling
+    switches: float  # of the address space, for each operation; not counted on Linux
 
     def busiest(self) -> str:
         return max(self.shared, key=lambda name: self.shared[name].held)
@@ -123,7 +124,7 @@ def hottest(record: dict[str, Any]) -> dict[str, float]:
 def cost_of(record: dict[str, Any], operations: int) -> Cost:
     shared = {name: Use(held / operations, longest, holds / operations)
               for name, (held, longest, holds) in zip(SHARED, record["shared"])}
-    return Cost(record["all"] / operations, shared, hottest(record))
+    return Cost(record["all"] / operations, shared, hottest(record), record["switches"] / operations)
 
 
 class Counter:

@@ -5,11 +5,12 @@ from .counter import Cost
 __all__ = ["COSTS_HEADER", "Row", "number", "show_cost", "show_costs"]
 
 HOTTEST = 8
-COSTS_HEADER = f"  {'':44}{'Shoal':>12}{'Linux':>12}{'cores':>8}  {'busiest lock: share, holds':<31}longest hold"
+COSTS_HEADER = f"  {'':44}{'Shoal':>12}{'Linux':>12}{'switches':>10}{'cores':>8}  {'busiest lock: share, holds':<31}longest hold"
 
 
 def show_cost(name: str, shoal: Cost, linux: Cost | None = None) -> None:
     line = f"  {name:44}{number(shoal.instructions):>12}{number(linux.instructions) if linux else '':>12}"
+    line += f"{number(shoal.switches):>10}"
     if shoal.serial():
         busiest = f"{shoal.busiest()}: {1 / shoal.cores():.0%}, {number(shoal.shared[shoal.busiest()].holds)}"
         line += f"{number(shoal.cores()):>8}  {busiest:<31}{number(shoal.longest())} ({shoal.longest_held()})"
