@@ -1,7 +1,7 @@
 /* The vDSO: an ELF image, linked at its own address, whose symbols point at functions of the runtime. These run as
  * guest code, with the guest's thread pointer and stack, so they use no thread-local storage and call nothing. */
 #include <base/elf.h>
-#include <os/syscall.h>
+#include <os/clock_copy.h>
 #include <sys/time.h>
 
 #include "../linux.h"
@@ -11,32 +11,18 @@ enum { REALTIME = 0, MONOTONIC = 1, MONOTONIC_RAW = 4, REALTIME_COARSE = 5, MONO
 #define REALTIME_CLOCKS  (1u << REALTIME | 1u << REALTIME_COARSE)
 #define MONOTONIC_CLOCKS (1u << MONOTONIC | 1u << MONOTONIC_RAW | 1u << MONOTONIC_COARSE | 1u << BOOTTIME)
 
-static struct clock_course course; /* a copy of the kernel's; it has expired at first */
-static uint32_t version;           /* odd while it changes */
+static struct clock_copy copy;
 
 void vdso_refresh(void)
 {
-    uint32_t even = __atomic_load_n(&version, __ATOMIC_RELAXED) & ~1u;
-    if (!__atomic_compare_exchange_n(&version, &even, even + 1, false, __ATOMIC_ACQUIRE, __ATOMIC_RELAXED))
-        return;
-    os_syscall(SYS_clock, CLOCK_ID_COURSE, (uint64_t)&course, 0, 0, 0, 0);
-    __atomic_store_n(&version, even + 2, __ATOMIC_RELEASE);
+    clock_copy_refresh(&copy);
 }
 
 static inline bool read_clock(unsigned clock, uint64_t *ns_out)
 {
     if (clock > BOOTTIME || !((REALTIME_CLOCKS | MONOTONIC_CLOCKS) >> clock & 1))
         return false;
-    const uint32_t before = __atomic_load_n(&version, __ATOMIC_ACQUIRE);
-    __builtin_ia32_lfence();
-    const uint64_t ticks = __builtin_ia32_rdtsc() - course.ticks;
-    const bool current = ticks < course.span_ticks;
-    const uint64_t elapsed = (uint64_t)((unsigned __int128)ticks * course.ns_per_tick >> 32);
-    *ns_out = course.ns + elapsed;
-    if (REALTIME_CLOCKS >> clock & 1)
-        *ns_out += course.realtime_offset_ns + (uint64_t)((__int128)elapsed * course.realtime_rate >> 32);
-    __atomic_thread_fence(__ATOMIC_ACQUIRE);
-    return current && before % 2 == 0 && __atomic_load_n(&version, __ATOMIC_RELAXED) == before;
+    return clock_copy_read(&copy, REALTIME_CLOCKS >> clock & 1, ns_out);
 }
 
 /* The system call also refreshes the course. */

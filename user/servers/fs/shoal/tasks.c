@@ -6,6 +6,7 @@
 
 #include <abi/hardware_clock.h>
 #include <base/format.h>
+#include <os/clock_copy.h>
 #include <os/log.h>
 #include <os/sync.h>
 #include <os/thread.h>
@@ -153,7 +154,8 @@ uint64_t mirrors_bytes_max(void)
 
 uint64_t host_now(void)
 {
-    return os_clock(CLOCK_ID_MONOTONIC_NS);
+    static struct clock_copy copy;
+    return clock_copy_monotonic_ns(&copy);
 }
 
 struct host_clocks host_clocks(struct fs *fs)
