@@ -108,10 +108,23 @@ int scratch_make(struct task *task)
     return !error && directory_make(task) ? ENOSPC : error;
 }
 
+/* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. An input's name has no slash, so
+ * the task cannot lead this out of its directory. */
+static bool remove_without_walk(const struct task *task)
+{
+    char own[STORE_PATH_MAX];
+    SCHED_EACH_ITEM(input, &task->job->spec, SCHED_FILE)
+    {
+        snprintf(own, sizeof own, "%s/%s", task->scratch, input + SCHED_HASH_CHARS);
+        (void)unlink(own);
+    }
+    return rmdir(task->scratch) == 0;
+}
+
 void scratch_remove(struct task *task)
 {
     directory_close(task);
-    if (!task->scratch[0] || rmdir(task->scratch) == 0)
+    if (!task->scratch[0] || remove_without_walk(task))
         return;
     (void)reserve_files(task, 0);
     directory_keep_files(task);
