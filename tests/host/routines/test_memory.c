@@ -11,6 +11,7 @@ bool kernel_usercopy(void *, const void *, size_t);
 __typeof__(strlen) user_strlen;
 __typeof__(strchr) user_strchr;
 __typeof__(strcmp) user_strcmp;
+__typeof__(strncmp) user_strncmp;
 __typeof__(memchr) user_memchr;
 __typeof__(memcmp) user_memcmp, kernel_memcmp;
 
@@ -98,16 +99,21 @@ static void check_strings(char *a, char *b, size_t length)
     CHECK(user_strchr(a, 0) == a + length && !user_strchr(a, 0xe9));
     CHECK(user_memchr(a, 0, SIZE_MAX) == a + length && !user_memchr(a, 0xe9, length + 1));
     CHECK(user_strcmp(a, b) == 0 && user_memcmp(a, b, length + 1) == 0 && kernel_memcmp(a, b, length + 1) == 0);
+    CHECK(user_strncmp(a, b, SIZE_MAX) == 0 && user_strncmp(a, b, length + 2) == 0);
     for (size_t i = 0; i < length; i++) {
         a[i] = (char)0xe9;
+        CHECK(user_strncmp(a, b, i + 1) > 0 && user_strncmp(b, a, SIZE_MAX) < 0 && user_strncmp(a, b, i) == 0);
         CHECK(user_strchr(a, 0xe9) == a + i && user_memchr(a, 0x1e9, length) == a + i && !user_memchr(a, 0xe9, i));
         CHECK(user_strcmp(a, b) > 0 && user_strcmp(b, a) < 0);
         CHECK(user_memcmp(a, b, i + 1) > 0 && user_memcmp(b, a, PAGE) < 0 && user_memcmp(a, b, i) == 0);
         CHECK(kernel_memcmp(a, b, i + 1) > 0 && kernel_memcmp(b, a, length) < 0 && kernel_memcmp(a, b, i) == 0);
         a[i] = 0;
         CHECK(user_strcmp(a, b) < 0 && user_strcmp(b, a) > 0);
+        CHECK(user_strncmp(a, b, length) < 0);
         a[i] = 'a';
     }
+    a[length] = b[length] = 'a';
+    CHECK(user_strncmp(a, b, length + 1) == 0 && user_strncmp(ours + SMALL, theirs + SMALL, 0) == 0);
 }
 
 static void test_strings_at_the_edges_of_pages(void)

@@ -62,11 +62,14 @@ static inline bool four_are_equal(const void *a, const void *b)
     return bits_of((x[0] == y[0]) & (x[1] == y[1]) & (x[2] == y[2]) & (x[3] == y[3])) == ALL_BYTES;
 }
 
+enum compared { BYTES, TEXT, BOUNDED_TEXT };
+
 /* Compares until a difference, `most` bytes or, for text, a zero. Programs pass memcmp lengths that exceed a string
  * which differs earlier, so it must not read ahead into another page either. */
-static inline __attribute__((always_inline)) int compare(const uint8_t *a, const uint8_t *b, size_t most, bool is_text)
+static inline __attribute__((always_inline)) int compare(const uint8_t *a, const uint8_t *b, size_t most, enum compared kind)
 {
-    for (size_t at = 0; is_text || at < most;) {
+    const bool is_text = kind != BYTES;
+    for (size_t at = 0; kind == TEXT || at < most;) {
         const size_t in_a = (uintptr_t)(a + at) % PAGE_BYTES, in_b = (uintptr_t)(b + at) % PAGE_BYTES;
         const size_t page_end = at + PAGE_BYTES - (in_a > in_b ? in_a : in_b);
         const size_t end = page_end < most ? page_end : most;
@@ -77,9 +80,9 @@ static inline __attribute__((always_inline)) int compare(const uint8_t *a, const
             const uint32_t stops = bits_of(is_text ? (x == y) & (x != 0) : x == y) ^ ALL_BYTES;
             if (stops) {
                 at += (size_t)__builtin_ctz(stops);
-                return is_text || at < most ? a[at] - b[at] : 0;
+                return kind == TEXT || at < most ? a[at] - b[at] : 0;
             }
-            if (!is_text && at + CHUNK >= most)
+            if (kind != TEXT && at + CHUNK >= most)
                 return 0;
         }
         for (; at < end; at++)
@@ -91,12 +94,19 @@ static inline __attribute__((always_inline)) int compare(const uint8_t *a, const
 
 REPLACEABLE int memcmp(const void *a, const void *b, size_t bytes)
 {
-    return compare(a, b, bytes, false);
+    return compare(a, b, bytes, BYTES);
 }
 
 REPLACEABLE int strcmp(const char *a, const char *b)
 {
     if (*a != *b) /* most comparisons end here */
         return (uint8_t)*a - (uint8_t)*b;
-    return compare((const uint8_t *)a, (const uint8_t *)b, SIZE_MAX, true);
+    return compare((const uint8_t *)a, (const uint8_t *)b, SIZE_MAX, TEXT);
+}
+
+REPLACEABLE int strncmp(const char *a, const char *b, size_t most)
+{
+    if (most && *a != *b)
+        return (uint8_t)*a - (uint8_t)*b;
+    return compare((const uint8_t *)a, (const uint8_t *)b, most, BOUNDED_TEXT);
 }
