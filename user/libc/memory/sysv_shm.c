@@ -11,7 +11,8 @@
 #include "memory/page_marks.h"
 #include "memory/sysv.h"
 
-#define FAMILY SYSV_SEGMENTS
+#define FAMILY            SYSV_SEGMENTS
+#define SEGMENT_BYTES_MAX (MEMORY_BYTES_BOUND - PAGE_BYTES)
 
 /* Where shmat has mapped segments, since a region does not tell one from another file. After munmap, an entry stays
  * until its address is mapped again. Under libc_lock. */
@@ -96,7 +97,7 @@ int shmget(key_t key, size_t bytes, int flags)
 {
     struct shmid_ds header = {
         .shm_perm = sysv_permissions(key, flags), .shm_segsz = bytes, .shm_ctime = time(NULL), .shm_cpid = getpid()};
-    const uint64_t file_bytes = bytes && bytes <= MEMORY_BYTES_BOUND - PAGE_BYTES ? PAGE_BYTES + pages_up(bytes) : 0;
+    const uint64_t file_bytes = bytes && bytes <= SEGMENT_BYTES_MAX ? PAGE_BYTES + pages_up(bytes) : 0;
     if (flags & SHM_HUGETLB)
         return libc_fail(ENOMEM);
     bool is_new;
@@ -236,7 +237,7 @@ static int describe_all(int command, void *to)
         *(struct shm_info *)to = sum;
     else
         *(struct shminfo *)to =
-            (struct shminfo){space.f_blocks * PAGE_BYTES, 1, space.f_files, space.f_files, space.f_blocks, {0}};
+            (struct shminfo){SEGMENT_BYTES_MAX, 1, space.f_files, space.f_files, space.f_blocks, {0}};
     return MAX(sum.used_ids - 1, 0);
 }
 

@@ -445,6 +445,7 @@ static void system_v_tables(void)
     CHECK(listed_size("/proc/sysvipc/shm", segment) == -1);
     CHECK(shmctl(0, IPC_INFO, (void *)&segments) >= 0 && msgctl(0, IPC_INFO, (void *)&queues) >= 0);
     CHECK(strtoul(text_of("/proc/sys/kernel/shmmax"), NULL, 10) == segments.shmmax);
+    CHECK(shmget(IPC_PRIVATE, segments.shmmax + 1, 0600) < 0 && errno == EINVAL);
     CHECK(atoi(text_of("/proc/sys/kernel/msgmnb")) == queues.msgmnb);
     CHECK(semctl(0, 0, IPC_INFO, &sets) >= 0 && atoi(text_of("/proc/sys/kernel/sem")) == sets.semmsl);
     CHECK(atoi(text_of("/proc/sys/kernel/ngroups_max")) == 65536 && access("/proc/cmdline", F_OK) == 0);
