@@ -241,8 +241,7 @@ static void write_profile(void)
 
 static void on_end(unsigned index, void *data)
 {
-    fprintf(out, "{\"all\": %.0f, \"switches\": %" PRIu64 ", \"shared\": [", instructions(counts.all),
-            counts.switches);
+    fprintf(out, "{\"all\": %.0f, \"switches\": %" PRIu64 ", \"shared\": [", instructions(counts.all), counts.switches);
     for (uint32_t i = 0; i < shared_count; i++)
         fprintf(out, "%s[%.0f, %.0f, %" PRIu64 "]", i ? ", " : "", instructions(counts.shared[i].held),
                 instructions(counts.shared[i].longest), counts.shared[i].holds);

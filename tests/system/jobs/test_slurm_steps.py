@@ -111,6 +111,14 @@ def test_waiting_steps_keep_their_order_and_pass_a_killed_one(sh):
     assert re.findall(r"step (\d)", output(sh, job)) == ["2", "3", "4"]
 
 
+def test_a_waiting_step_passes_a_stopped_one(sh):
+    job = submit(sh, "", "srun --exact sh -c 'touch up; sleep 999' & holder=$!; until [ -e up ]; do sleep 0.2; done",
+                 "for i in 1 2 3; do second=$!; srun -Q --exact echo step $i &",
+                 "until [ $(ls -a $SHOAL_SCRATCH | grep -c -e .queue- -e .before-) = $i ]; do sleep 0.2; done; done",
+                 "kill -STOP $second; kill -9 $holder; wait $!; kill -CONT $second; wait")
+    assert re.findall(r"step (\d)", output(sh, job)) == ["1", "3", "2"]
+
+
 def test_each_of_many_tasks_has_its_own_variables_and_label(sh):
     lines = sh("srun -Q -O -N3 -n30 -m cyclic -l sh -c 'echo $SLURM_PROCID $PMI_RANK $SLURM_NODEID'").splitlines()
     assert sorted(lines) == [f"{rank:2}: {rank} {rank} {rank % 3}" for rank in range(30)]

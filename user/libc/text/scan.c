@@ -66,7 +66,8 @@ enum compared { BYTES, TEXT, BOUNDED_TEXT };
 
 /* Compares until a difference, `most` bytes or, for text, a zero. Programs pass memcmp lengths that exceed a string
  * which differs earlier, so it must not read ahead into another page either. */
-static inline __attribute__((always_inline)) int compare(const uint8_t *a, const uint8_t *b, size_t most, enum compared kind)
+static inline __attribute__((always_inline)) int compare(const uint8_t *a, const uint8_t *b, size_t most,
+                                                         enum compared kind)
 {
     const bool is_text = kind != BYTES;
     for (size_t at = 0; kind == TEXT || at < most;) {

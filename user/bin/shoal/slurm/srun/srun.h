@@ -62,6 +62,8 @@ void entry_end(int status);
 
 /* Blocks until this step is the first of its layout_kind(). Closing the result passes the turn on. */
 handle_t queue_await_turn(const struct step_table *table, handle_t names, const char *table_path);
+/* For that result, while the step waits. Returns when to call it again. */
+uint64_t queue_show_life(handle_t own);
 
 /* ---- srun_files.c ---- */
 

@@ -74,13 +74,14 @@ static err_t try_to_begin(bool reaps)
 
 /* E_BUSY: the deadline has passed. Any change may be the close of a killed srun. Reaping takes a call for each step, so
  * it is done once for all changes within REAP_MS. */
-static err_t begin_when_free(uint64_t deadline)
+static err_t begin_when_free(uint64_t deadline, handle_t turn)
 {
     struct step_changes ends = changes;
     err_t err = E_BUSY;
     ends.includes_closes = true;
     for (uint64_t reap_at = DEADLINE_NEVER; err == E_BUSY && os_deadline_ms(0) < deadline;) {
-        step_changes_await(&ends, MIN(reap_at, deadline));
+        const uint64_t sign_at = queue_show_life(turn), limit = MIN(reap_at, deadline);
+        step_changes_await(&ends, MIN(sign_at, limit));
         const bool reaps = os_deadline_ms(0) >= reap_at;
         reap_at = reaps ? DEADLINE_NEVER : MIN(reap_at, os_deadline_ms(REAP_MS));
         err = try_to_begin(reaps);
@@ -98,7 +99,7 @@ static void await_cpus(void)
     if (tells)
         fail("Job %s step creation temporarily disabled, retrying (Requested nodes are busy)", job);
     const handle_t turn = request.immediate_s ? HANDLE_NONE : queue_await_turn(&table, changes.names, changes.path);
-    const err_t err = begin_when_free(deadline);
+    const err_t err = begin_when_free(deadline, turn);
     os_handle_close(turn);
     if (err == E_BUSY) {
         slurm_error("Unable to create step for job %s: Requested nodes are busy", job);

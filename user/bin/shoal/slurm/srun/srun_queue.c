@@ -5,12 +5,17 @@
  * 2. The pipe of the last waiter has the queue's name. A new waiter replaces it under the table's guard.
  * 3. A pipe keeps a name while it is open, since a checkpoint needs one.
  * 4. The queue only saves work, and the guard decides who gets CPUs. So a waiter that meets an error counts as first,
- *    as does one behind a killed waiter. An srun of release 0.5 does not use the queue. */
+ *    as does one behind a killed waiter. An srun of release 0.5 does not use the queue.
+ * 5. Each waiter writes a byte to its pipe every few seconds. One behind a silent waiter, which is probably stopped,
+ *    counts as first too. */
 #include "srun.h"
 
 #include <abi/file.h>
 #include <idl/file.h>
 #include <idl/names.h>
+
+#define SIGN_MS    5000u
+#define SILENCE_MS (3 * SIGN_MS)
 
 static handle_t open_pipe(handle_t names, const char *path, uint32_t flags)
 {
@@ -18,15 +23,35 @@ static handle_t open_pipe(handle_t names, const char *path, uint32_t flags)
     return names_open(names, DEADLINE_NEVER, flags | OPEN_NO_WAIT, 0, path, &end, NULL, NULL) ? HANDLE_NONE : end;
 }
 
-static void await_close(handle_t names, const char *path)
+uint64_t queue_show_life(handle_t own)
 {
-    char byte;
+    static uint64_t next;
     uint32_t count;
+    if (os_deadline_ms(0) < next)
+        return next;
+    next = os_deadline_ms(SIGN_MS);
+    if (own)
+        (void)file_write(own, next, FILE_OFFSET_NO_WAIT, "", 1, &count);
+    return next;
+}
+
+static void await_predecessor(handle_t names, const char *path, handle_t own)
+{
+    char signs[256];
     const handle_t end = open_pipe(names, path, OPEN_READ);
-    while (end && file_read(end, DEADLINE_NEVER, FILE_OFFSET_OWN, 1, &byte, 1, &count) == E_INTERRUPTED)
-        continue;
+    bool is_open = end;
+    for (uint64_t silent_at = os_deadline_ms(SILENCE_MS); is_open && os_deadline_ms(0) < silent_at;) {
+        uint32_t count;
+        const err_t err =
+            file_read(end, queue_show_life(own), FILE_OFFSET_OWN, sizeof signs, signs, sizeof signs, &count);
+        if (!err && count)
+            silent_at = os_deadline_ms(SILENCE_MS);
+        else
+            is_open = err == E_TIMED_OUT || err == E_INTERRUPTED;
+    }
     os_handle_close(end);
-    (void)names_unlink(names, DEADLINE_NEVER, false, path);
+    if (!is_open)
+        (void)names_unlink(names, DEADLINE_NEVER, false, path);
 }
 
 handle_t queue_await_turn(const struct step_table *table, handle_t names, const char *table_path)
@@ -42,6 +67,6 @@ handle_t queue_await_turn(const struct step_table *table, handle_t names, const 
         own = open_pipe(names, last, OPEN_READ | OPEN_WRITE);
     step_table_release(table);
     if (follows)
-        await_close(names, before);
+        await_predecessor(names, before, own);
     return own;
 }
