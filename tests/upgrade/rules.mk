@@ -6,12 +6,12 @@ RELEASE_COMMIT_0.3 := 0e1898dd
 RELEASE_COMMIT_0.4 := b16e23b2
 RELEASE_COMMIT_0.5 := 3d27df02
 
+# Each release fetches its own third-party source, because it may not build with the versions of today.
 $(BUILD)/release-%.stamp: | setup-test
 	@git cat-file -e $(RELEASE_COMMIT_$*) || \
 	  { echo 'test-upgrade needs a Git clone that has commit $(RELEASE_COMMIT_$*)'; exit 1; }
-	@rm -rf $(basename $@) && mkdir -p $(basename $@)/build $(THIRD)
+	@rm -rf $(basename $@) && mkdir -p $(basename $@)/build
 	@git archive $(RELEASE_COMMIT_$*) | tar -x -C $(basename $@)
-	@ln -s $(abspath $(THIRD)) $(basename $@)/build/third_party
 	@tools/build/build.sh $(MAKE) -C $(basename $@) image build/sdk.stamp
 	@touch $@
 
