@@ -60,8 +60,8 @@ def test_workload(cluster, command, packages):
 
 def test_java_sees_its_cpu_limit(cluster):
     image = image_of(cluster, (*SHELL, "default-jdk-headless"))
-    done = cluster.exec(1, f"run --cpu 1 --image {image} java -Xlog:gc+init -version", HANG_S)
-    assert "CPUs: 2 total, 1 available" in done.text, done.text
+    done = cluster.exec(1, f"run --cpu 1 --mem 300M --image {image} java -Xlog:gc+init -version", HANG_S)
+    assert "CPUs: 2 total, 1 available" in done.text and "Memory: 300M" in done.text, done.text
 
 
 def test_an_account_runs_postgresql_in_data(cluster, tmp_path):

@@ -165,5 +165,6 @@ def test_a_process_pins_others_of_its_owner(sh, tmp_path):
 
 def test_a_task_learns_its_cpus(sh):
     assert sh(f"{RUN} busybox cat /sys/fs/cgroup/cpu.max") == "max 100000\n"
+    assert sh(f"{RUN} busybox stat -f -c %t /sys/fs/cgroup /sys/fs/cgroup/cpu.max /proc").split() == ["63677270"] * 2 + ["9fa0"]
     sh("run --job --wait --name four --cpu 4 --image tools sh -c 'cat /sys/fs/cgroup/cpu.max; echo $SHOAL_CPUS'")
     assert sh("job logs four") == "400000 100000\n4\n"

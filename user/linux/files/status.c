@@ -2,6 +2,8 @@
 #include <abi/file.h>
 #include <fcntl.h>
 #include <shoal/proc_mount.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <sys/time.h>
@@ -247,11 +249,21 @@ LINUX_CALL(utime, const char *path, const struct utimbuf *times)
 /* ---- file systems ---- */
 
 enum { TYPE_TMPFS = 0x01021994, TYPE_PROC = 0x9fa0, TYPE_OTHER = 0x53484f41 /* "SHOA" */, FLAGS_VALID = 0x20 };
+enum { TYPE_CGROUP2 = 0x63677270 };
 
-static long give_space(int outcome, const struct statvfs *s, struct linux_statfs *out)
+/* Java reads its CPU limit only from a file system of the right type. */
+static uint64_t type_in_proc(const char *path)
+{
+    static const char groups[] = "/sys/fs/cgroup";
+    char real[PATH_BYTES];
+    return path && realpath(path, real) && strncmp(real, groups, sizeof groups - 1) == 0 ? TYPE_CGROUP2 : TYPE_PROC;
+}
+
+static long give_space(int outcome, const char *path, const struct statvfs *s, struct linux_statfs *out)
 {
     if (outcome == 0 && s->f_fsid == FILE_DEVICE_PROC)
-        *OUT(out) = (struct linux_statfs){.type = TYPE_PROC, .block_bytes = PAGE_BYTES, .name_bytes = MAXNAMLEN};
+        *OUT(out) =
+            (struct linux_statfs){.type = type_in_proc(path), .block_bytes = PAGE_BYTES, .name_bytes = MAXNAMLEN};
     else if (outcome == 0)
         *OUT(out) = (struct linux_statfs){s->f_fsid == FILE_DEVICE_MEMORY ? TYPE_TMPFS : TYPE_OTHER,
                                           s->f_bsize,
@@ -272,12 +284,13 @@ LINUX_CALL(fstatfs, int fd, struct linux_statfs *out)
 {
     struct statvfs space;
     const struct note *note = note_of(fd);
-    return give_space(note && note->proc[0] ? statvfs(note->proc, &space) : fstatvfs(fd, &space), &space, out);
+    const char *path = note && note->proc[0] ? note->proc : NULL;
+    return give_space(path ? statvfs(path, &space) : fstatvfs(fd, &space), path, &space, out);
 }
 
 LINUX_CALL(statfs, const char *path, struct linux_statfs *out)
 {
     const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
     struct statvfs space;
-    return give_space(statvfs(place.path, &space), &space, out);
+    return give_space(statvfs(place.path, &space), place.path, &space, out);
 }

@@ -325,6 +325,6 @@ const struct proc_file proc_files[] = {
     {"/sys/devices/virtual/net/eth0/statistics/tx_bytes", .of_part = write_traffic_counter, .part = SENT_BYTES},
     {"/sys/devices/virtual/net/eth0/statistics/tx_packets", .of_part = write_traffic_counter, .part = SENT_FRAMES},
     {"/sys/devices/virtual/net/lo/ifindex", .text = "1\n"},
-    {"/sys/fs/cgroup/cgroup.controllers", .text = "cpu\n"},
+    {"/sys/fs/cgroup/cgroup.controllers", .text = "cpuset cpu memory\n"},
     {"/sys/fs/cgroup/cpu.max", .write = write_cpu_quota},
     {0}};
