@@ -7,12 +7,15 @@ import pytest
 
 from access_clients import HANG_S, ok, run, shell
 from clusters import booted
+from sdk_build import BUILD, image_with
 from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    with booted("test_crowded", 1) as started:
+def cluster(tmp_path_factory):
+    """It boots the users' image, because the other test programs would take a tenth of its memory."""
+    build = image_with(tmp_path_factory.mktemp("image"), [BUILD / "root/bin/hog"], with_tests=False)
+    with booted("test_crowded", 1, build=build) as started:
         yield started
 
 

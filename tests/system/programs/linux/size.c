@@ -154,7 +154,7 @@ int main(int count, char **words)
     else if (is("descriptors", words))
         gather(one_socket, 1, 30000);
     else if (is("pipes", words))
-        gather(one_pipe, 16, 400);
+        gather(one_pipe, 16, 600);
     else if (is("files", words))
         gather(one_file, 32, 600);
     else if (is("some-files", words))
