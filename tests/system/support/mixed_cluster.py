@@ -8,7 +8,7 @@ from job_cluster import NODES, Shell
 from limits import HANG_S
 from shoalcluster.client import Cluster
 
-TOP = pathlib.Path(__file__).resolve().parents[2]
+TOP = pathlib.Path(__file__).resolve().parents[3]
 OLD, NEW = 1, 2
 
 
