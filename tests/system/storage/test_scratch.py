@@ -54,6 +54,10 @@ def test_a_spilled_file_that_a_task_leaves_in_tmp_is_whole(sh):
     assert sh("cmp -n 20971520 /tmp/left /dev/zero && tail -c 4 /tmp/left && rm /tmp/left") == "end\n"
 
 
+def test_a_quick_series_of_mapped_files_exceeds_the_nodes_memory(sh):
+    task(sh, "for n in $(seq 64); do paged_file store f$n 2; done; paged_file scan f1 2", "--mem 16M")
+
+
 def test_files_leave_memory_when_their_mappings_have_ended(sh):
     task(sh, "for n in $(seq 12); do paged_file store f$n 2; cp f$n g$n; done; "
              "for f in f* g*; do env PRIVATE=1 paged_file scan $f 2; done", "--mem 16M")

@@ -8,6 +8,7 @@
 #include <os/service.h>
 
 #define LOOKS_PER_MAPPING 16u
+#define RECENT_ENTRIES    1024u /* of all areas */
 
 static uint32_t *listed, count; /* nodes. An entry is stale unless the node's `mapped_entry` is its index plus 1 */
 static bool awaits_disk;
@@ -57,9 +58,23 @@ static err_t spill_if_unused(struct memfs_node *node)
     return E_OK;
 }
 
+/* Stores allocate pages without a request, and the job server has them counted only every few seconds. */
+static void charge_recent(const struct area *account)
+{
+    for (uint32_t i = count, looks = 0; i > excess(count, RECENT_ENTRIES) && looks < LOOKS_PER_MAPPING; i--) {
+        struct memfs_node *node = node_at(i - 1);
+        if (!node || !node->memory || area_account(node->area) != account)
+            continue;
+        looks++;
+        if (node->shared)
+            mapping_charge(node);
+    }
+}
+
 err_t mapped_make_way(struct memfs_node *wanted)
 {
     static uint32_t hand;
+    charge_recent(area_account(wanted->area));
     if (wanted->mapped_entry)
         unlist(wanted->mapped_entry - 1);
     for (uint32_t i = 0, looks = 0; i < count && looks < LOOKS_PER_MAPPING && area_is_crowded(wanted); i++, hand++) {
