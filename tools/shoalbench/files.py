@@ -21,7 +21,6 @@ LINEAR_RATIO = 0.75  # the rate at full size, over the rate at a tenth of it
 PEER_MEMORY = 2048  # MiB on both sides; MooseFS runs out of memory with 1,024
 SCALE_PROCESSES = 8  # that create and stat the files of the scale run
 SETTLE_S = 5  # a new file system starts with a repair pass
-STORED_FILES, STORED_FILES_RELEASE = 20000, 1600  # while a node catches up; the release's time grows with them
 LINK_DELAY_MS, DELAYED_RATIO = 5, 0.8  # each way
 HANG_S = 6 * 3600
 Rates = dict[str, float]
@@ -55,10 +54,12 @@ def compare_small_files(release: str, divide: int, with_peer: bool, part: str) -
         with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
             theirs = small_files.measure_times(peer.run, divide)
         fleet.log(f"MooseFS: {small_files.summary(theirs)}")
-    with running(PEER_MEMORY, release) as cluster:
-        before = small_files.measure(cluster, divide, STORED_FILES_RELEASE, part)
+    before: small_files.Figures = {}
+    if part == "times":
+        with running(PEER_MEMORY, release) as cluster:
+            before = small_files.measure(cluster, divide, part)
     with running(PEER_MEMORY) as cluster:
-        yield from small_files.rows(small_files.measure(cluster, divide, STORED_FILES, part), before, theirs)
+        yield from small_files.rows(small_files.measure(cluster, divide, part), before, theirs)
 
 
 def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:

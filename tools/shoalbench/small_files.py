@@ -15,7 +15,7 @@ PARTS = ("times", "costs", "repair")
 HANG_S = 6 * 3600
 IDLE_S = 4  # for which the Raft log's own disk traffic is counted
 CLEAN_UP_S = 2  # what a server deletes in the background belongs to the operation
-MISSED_FILES = 10
+STORED_FILES, MISSED_FILES = 20000, 10  # when a node catches up
 WRITERS = 8
 
 # Each has its title, and the most that it may be.
@@ -99,7 +99,7 @@ def summary(figures: Figures) -> str:
     return ", ".join(f"{name} {figure:.2f}" for name, figure in figures.items())
 
 
-def measure(cluster: Cluster, divide: int, stored: int, part: str) -> Figures:
+def measure(cluster: Cluster, divide: int, part: str) -> Figures:
     figures: Figures = {}
     fleet.run(cluster, 2, "df /data")
     await_health(cluster)
@@ -108,7 +108,7 @@ def measure(cluster: Cluster, divide: int, stored: int, part: str) -> Figures:
     if part == "costs":
         figures |= measure_costs(cluster, max(200 // divide, 50))
     if part == "repair":
-        figures["catch_up"] = measure_catch_up(cluster, stored // divide)
+        figures["catch_up"] = measure_catch_up(cluster, STORED_FILES // divide)
     fleet.log(summary(figures))
     return figures
 
