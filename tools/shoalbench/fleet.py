@@ -103,3 +103,12 @@ def leader_of(cluster, asked=1):
 
 def scheduler_of(cluster: Cluster) -> int:
     return int(re.findall(r"\((\d+)\.", run(cluster, 1, "elect .shoal/jobs/scheduler"))[0])
+
+
+def join_roles(cluster: Cluster) -> int:
+    """Makes the scheduler's node the leader, and returns it. Otherwise chance would decide which calls are remote."""
+    node = scheduler_of(cluster)
+    if leader_of(cluster) != node:
+        run(cluster, node, f"raft transfer {node}")
+        cluster.wait_until(lambda: leader_of(cluster) == node, "the new leader")
+    return node

@@ -29,20 +29,11 @@ def all_nodes(nodes: CountedCluster, node: int, command: str) -> float:
     return sum(nodes.cost(each, "size-mark 1000000 command").instructions for each in fleet.NODES)
 
 
-def join_roles(nodes: CountedCluster) -> int:
-    """Makes the scheduler's node the leader, and returns it. Otherwise chance would decide which calls are remote."""
-    node = fleet.scheduler_of(nodes.cluster)
-    if fleet.leader_of(nodes.cluster) != node:
-        nodes.run(node, f"raft transfer {node}")
-        nodes.cluster.wait_until(lambda: fleet.leader_of(nodes.cluster) == node, "the new leader")
-    return node
-
-
 def costs(build: Path) -> dict[str, float]:
     """Takes the cheapest round, because background work, such as the renewal of the links' keys, only adds to a count."""
     with counted(build, fleet.NODES) as nodes:
         nodes.run(1, "run --job --wait -n 48 /bin/true")
-        leader = join_roles(nodes)
+        leader = fleet.join_roles(nodes.cluster)
         rounds = {name: [all_nodes(nodes, leader, command) for _ in range(ROUNDS)] for name, command in COMMANDS.items()}
     fleet.log(f"millions of instructions in {build}: {rounds}")
     return {name: min(counts) for name, counts in rounds.items()}

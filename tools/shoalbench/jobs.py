@@ -14,7 +14,7 @@ from shoalcluster import paths
 from shoalcluster.client import Cluster
 
 from . import harness, job_costs, slurm, stacks, steps
-from .fleet import MACHINE, NODES, Fleet, log, run, scheduler_of
+from .fleet import MACHINE, NODES, Fleet, join_roles, log, run, scheduler_of
 from .row import Row
 
 LEASE_S = 5.0
@@ -161,6 +161,8 @@ def squeue(cluster: Cluster, tasks: int) -> Iterator[Row]:
 def against_release(build: str, tasks: int) -> Iterator[Row]:
     """Alternates between the two clusters."""
     with running("jobs") as ours, running("release", build=build) as theirs:
+        join_roles(ours)
+        join_roles(theirs)
         rounds = [(task_rate(ours, tasks // 2), task_rate(theirs, tasks // 2)) for _ in range(ROUNDS)]
     now, before = (statistics.median(rates) for rates in zip(*rounds))
     yield Row("Tasks per second", now)
