@@ -163,6 +163,10 @@ def test_a_process_pins_others_of_its_owner(sh, tmp_path):
     assert "not permitted" in ok(alice(f"! {RUN} pin -cp 2 {sh('job logs other').split()[1]} 2>&1"))
 
 
+def test_sys_has_the_type_of_sysfs(sh):
+    assert sh(f"{RUN} busybox stat -f -c %t /sys /sys/devices/system/cpu/online /proc/sys").split() == ["62656572"] * 2 + ["9fa0"]
+
+
 def test_a_task_learns_its_cpus(sh):
     assert sh(f"{RUN} busybox cat /sys/fs/cgroup/cpu.max") == "max 100000\n"
     assert sh(f"{RUN} busybox stat -f -c %t /sys/fs/cgroup /sys/fs/cgroup/cpu.max /proc").split() == ["63677270"] * 2 + ["9fa0"]

@@ -249,14 +249,16 @@ LINUX_CALL(utime, const char *path, const struct utimbuf *times)
 /* ---- file systems ---- */
 
 enum { TYPE_TMPFS = 0x01021994, TYPE_PROC = 0x9fa0, TYPE_OTHER = 0x53484f41 /* "SHOA" */, FLAGS_VALID = 0x20 };
-enum { TYPE_CGROUP2 = 0x63677270 };
+enum { TYPE_CGROUP2 = 0x63677270, TYPE_SYSFS = 0x62656572 };
 
 /* Java reads its CPU limit only from a file system of the right type. */
 static uint64_t type_in_proc(const char *path)
 {
-    static const char groups[] = "/sys/fs/cgroup";
+    static const char sys[] = "/sys", groups[] = "/sys/fs/cgroup";
     char real[PATH_BYTES];
-    return path && realpath(path, real) && strncmp(real, groups, sizeof groups - 1) == 0 ? TYPE_CGROUP2 : TYPE_PROC;
+    if (!path || !realpath(path, real) || strncmp(real, sys, sizeof sys - 1) != 0)
+        return TYPE_PROC;
+    return strncmp(real, groups, sizeof groups - 1) == 0 ? TYPE_CGROUP2 : TYPE_SYSFS;
 }
 
 static long give_space(int outcome, const char *path, const struct statvfs *s, struct linux_statfs *out)
