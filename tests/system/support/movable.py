@@ -3,6 +3,7 @@ import contextlib
 import re
 
 from limits import HANG_S
+from shoalcluster.paths import ClusterError
 
 CHECKPOINTS = "/data/.jobs/checkpoints"
 
@@ -43,7 +44,10 @@ def folder_of(sh, name):
 
 def await_checkpoints(sh, name, count):
     wanted = row(sh, name)["checkpoints"] + count
-    sh.until(lambda: row(sh, name)["checkpoints"] >= wanted, f"{name} has {wanted} checkpoints")
+    try:
+        sh.until(lambda: row(sh, name)["checkpoints"] >= wanted, f"{name} has {wanted} checkpoints")
+    except ClusterError as error:
+        raise AssertionError(f"{error}\n{sh(f'job show {name}; ps -a')}") from error
 
 
 def await_moves(sh, name, count):

@@ -39,18 +39,19 @@ static void await_predecessor(handle_t names, const char *path, handle_t own)
 {
     char signs[256];
     const handle_t end = open_pipe(names, path, OPEN_READ);
-    bool is_open = end;
-    for (uint64_t silent_at = os_deadline_ms(SILENCE_MS); is_open && os_deadline_ms(0) < silent_at;) {
+    bool is_closed = false;
+    for (uint64_t silent_at = os_deadline_ms(SILENCE_MS); end && !is_closed && os_deadline_ms(0) < silent_at;) {
         uint32_t count;
-        const err_t err =
-            file_read(end, queue_show_life(own), FILE_OFFSET_OWN, sizeof signs, signs, sizeof signs, &count);
-        if (!err && count)
+        const uint64_t sign_at = queue_show_life(own);
+        const err_t err = file_read(end, sign_at, FILE_OFFSET_OWN, sizeof signs, signs, sizeof signs, &count);
+        is_closed = !err && !count;
+        if (!err)
             silent_at = os_deadline_ms(SILENCE_MS);
-        else
-            is_open = err == E_TIMED_OUT || err == E_INTERRUPTED;
+        else if (err != E_INTERRUPTED && os_deadline_ms(0) < sign_at) /* a deadline gives the errors of a lost link */
+            break;
     }
     os_handle_close(end);
-    if (!is_open)
+    if (is_closed)
         (void)names_unlink(names, DEADLINE_NEVER, false, path);
 }
 
