@@ -79,7 +79,7 @@ def test_run_starts_two_programs_in_turn(shell, alice):
 
 
 @pytest.mark.parametrize(("command", "words"), [
-    ("mpirun ./world kill", "signal 9"),
+    ("mpirun ./world kill", "signal 9|EXIT CODE: 9\n"),  # the words of Open MPI and of MPICH
     ("srun ./world exit", "task 2: Exited with exit code 7"),
     ("srun ./world abort", "task 2: Exited with exit code 5"),
     ("srun ./world leave", "rank 2 ended without MPI_Finalize"),
@@ -88,7 +88,7 @@ def test_run_starts_two_programs_in_turn(shell, alice):
     ids=["kill", "exit", "abort", "leave", "late", "absent"])
 def test_a_failed_rank_fails_the_job(shell, alice, command, words):
     state, output = outcome(alice, submit(alice, command, "-N3"))
-    assert state.startswith("FAILED") and words in output, (state, output)
+    assert state.startswith("FAILED") and re.search(words, output), f"{state}\n{output}"
     assert_all_ended(shell)
 
 

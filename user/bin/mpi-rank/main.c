@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -41,10 +42,10 @@ static uint32_t number(const char *name)
     return (uint32_t)strtoul(variable(name), NULL, 10);
 }
 
-static void set_number(const char *name, uint32_t value)
+static void set_number(const char *name, unsigned long long value)
 {
-    char text[12];
-    snprintf(text, sizeof text, "%u", value);
+    char text[24];
+    snprintf(text, sizeof text, "%llu", value);
     if (setenv(name, text, 1) != 0)
         err(1, "%s", name);
 }
@@ -63,6 +64,10 @@ static const char *world_name(void)
 
 static _Noreturn void become_program(const struct world *w, int socket, char **words)
 {
+    struct stat status;
+    if (fstat(socket, &status) != 0)
+        err(126, "PMI");
+    set_number("SHOAL_PMI_INODE", status.st_ino); /* for preload/finalize.c */
     set_number("PMI_FD", (uint32_t)socket);
     set_number("PMI_RANK", w->rank);
     set_number("PMI_SIZE", w->size);
