@@ -20,6 +20,7 @@
 #include "remote/remote.h"
 #include "service/authority.h"
 #include <node/node.h>
+#include <tables/tree.h>
 
 /* The kernel lock from the cluster thread. */
 static inline uint64_t cluster_enter(void)
@@ -124,7 +125,8 @@ struct request {
  * thread's once the handle is gone. */
 struct held {
     struct list node;
-    struct list all; /* in cluster.held, while there is a handle and it is not over */
+    struct tree_node by_fence; /* in cluster.held, while there is a handle and it is not over */
+    struct tree_number number; /* the fence, as its name there */
     uint64_t ticket, token;
     uint64_t session; /* not a lock, but a session that nobody asks for any more */
     struct endpoint *endpoint;
@@ -168,7 +170,7 @@ struct cluster {
     struct list names;       /* struct named */
     struct list guarded;     /* guards.c */
     uint64_t guarded_at;     /* revision of the requests that the guards were raised by */
-    struct list held;        /* struct held.all; kernel lock */
+    struct tree held;        /* struct held.by_fence, marked unless it is held for clients; kernel lock */
     uint64_t lease_until_ns; /* as the node said last; kernel lock */
     bool frozen;             /* processes that hold locks are, since the lease may be over. Kernel lock */
     bool held_since;         /* and another was granted since. Kernel lock */
@@ -258,8 +260,7 @@ void cluster_guards_run(void); /* what the tables say now */
 void cluster_lock_id(struct tables_text name, uint64_t id_out[2]);
 /* The lock of that request, which waited with r->ticket: r->held becomes it. Kernel lock held. */
 err_t cluster_held_make(struct request *r, const struct ipc_fence *fence, struct handle_ref *out);
-void cluster_held_lost(uint64_t ticket);
-void cluster_held_given_back(uint64_t fence); /* by unlock: its handle is no right to act any more */
-void cluster_held_recheck(void);              /* the tables came from a snapshot */
+void cluster_held_end(uint64_t fence, err_t why); /* see struct held.over: its handle is no right to act any more */
+void cluster_held_recheck(void);                  /* the tables came from a snapshot */
 void cluster_held_run(void);
 uint64_t cluster_held_deadline(void);

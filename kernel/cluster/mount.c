@@ -250,7 +250,6 @@ static void mount(void)
     list_init(&cluster.releasing);
     list_init(&cluster.names);
     list_init(&cluster.guarded);
-    list_init(&cluster.held);
     cluster_configure();
     cluster_service_init();
     remote_init(&root_budget, pages_total() * PAGE_BYTES, cluster_wake);

@@ -47,7 +47,8 @@ static void held_closed(struct endpoint *e)
     struct list *node;
     while ((node = list_pop(&h->waiters))) /* calls outlive the handles they came by */
         call_fail(container_of(node, struct call, node), E_GONE);
-    list_remove(&h->all);
+    if (!h->over)
+        tree_remove(&cluster.held, &h->by_fence);
     object_drop(&e->object);
     /* What is over needs no release. What an ending process holds was not let go of on purpose: the tables delay it. */
     if (h->over || (h->serial && cluster_process_ending(h->serial))) {
@@ -85,7 +86,10 @@ err_t cluster_held_make(struct request *r, const struct ipc_fence *fence, struct
         return err;
     r->held = NULL;
     list_init(&h->waiters);
-    list_append(&cluster.held, &h->all);
+    h->number = tree_number(fence->value);
+    h->by_fence = (struct tree_node){.name = h->number.bytes, .name_bytes = sizeof(h->number)};
+    tree_insert(&cluster.held, &h->by_fence);
+    tree_mark(&cluster.held, &h->by_fence, !h->for_clients);
     h->ticket = r->ticket;
     h->fence = *fence;
     h->serial = r->serial;
@@ -123,24 +127,13 @@ static void set_frozen(bool frozen)
 
 static bool any_held(void)
 {
-    list_for_each(node, &cluster.held)
-    {
-        if (!container_of(node, struct held, all)->for_clients)
-            return true;
-    }
-    return trees_leased();
+    return (cluster.held.root && cluster.held.root->any_marked) || trees_leased();
 }
 
 /* ---- from the cluster thread ---- */
 
-static void end(struct held *h, err_t why)
-{
-    struct list *node;
-    h->over = why;
-    list_remove(&h->all);
-    while ((node = list_pop(&h->waiters)))
-        call_fail(container_of(node, struct call, node), why);
-}
+/* The losses of a round share one line of the log, because a lease can end with very many locks. */
+static unsigned long long lost_count, last_lost_fence;
 
 static bool is_lost_lock(const struct process *p, const struct object *o)
 {
@@ -157,39 +150,26 @@ static void fence_tree(struct process *p)
         tree_kill(p->object.budget, EXIT_FENCED, 0);
 }
 
-static void lose(struct held *h)
+static void end(struct held *h, err_t why)
 {
-    end(h, E_STALE_FENCE);
-    klog_error("cluster: this node lost a lock: its lease expired, or the lock was revoked (fence %llu)",
-               (unsigned long long)h->fence.value);
+    struct list *node;
+    h->over = why;
+    tree_remove(&cluster.held, &h->by_fence);
+    while ((node = list_pop(&h->waiters)))
+        call_fail(container_of(node, struct call, node), why);
+    if (why != E_STALE_FENCE)
+        return;
+    lost_count++;
+    last_lost_fence = h->fence.value;
     budget_each_process(fence_tree);
 }
 
-void cluster_held_lost(uint64_t ticket)
+void cluster_held_end(uint64_t fence, err_t why)
 {
     uint64_t flags = cluster_enter();
-    list_for_each(node, &cluster.held)
-    {
-        struct held *h = container_of(node, struct held, all);
-        if (h->ticket == ticket) { /* usually the first: a lease loses its locks in the order of their tickets */
-            lose(h);
-            break;
-        }
-    }
-    cluster_leave(flags);
-}
-
-void cluster_held_given_back(uint64_t fence)
-{
-    uint64_t flags = cluster_enter();
-    list_for_each(node, &cluster.held)
-    {
-        struct held *h = container_of(node, struct held, all);
-        if (h->fence.value == fence) {
-            end(h, E_GONE);
-            break;
-        }
-    }
+    struct tree_node *node = tree_find_number(&cluster.held, fence);
+    if (node)
+        end(container_of(node, struct held, by_fence), why);
     cluster_leave(flags);
 }
 
@@ -197,16 +177,13 @@ void cluster_held_recheck(void)
 {
     const struct tables *t = node_tables(cluster.node); /* NULL: its log is read anew */
     struct tables_request_view view;
-    struct list unchecked, *node; /* losing one lock may close the handles of others */
+    uint64_t checked = 0; /* a fence, not a pointer: losing one lock may close the handles of others */
     uint64_t flags = cluster_enter();
-    list_init(&unchecked);
-    while ((node = list_pop(&cluster.held)))
-        list_append(&unchecked, node);
-    while ((node = list_pop(&unchecked))) {
-        struct held *h = container_of(node, struct held, all);
-        list_append(&cluster.held, node);
+    for (struct tree_node *node; (node = tree_above_number(&cluster.held, checked));) {
+        struct held *h = container_of(node, struct held, by_fence);
+        checked = h->fence.value;
         if (!t || node_superseded(cluster.node) || !tables_request(t, h->ticket, &view))
-            lose(h);
+            end(h, E_STALE_FENCE);
     }
     cluster_leave(flags);
 }
@@ -217,6 +194,11 @@ void cluster_held_run(void)
     if (node_superseded(cluster.node))
         cluster_held_recheck();
     uint64_t flags = cluster_enter();
+    if (lost_count)
+        klog_error(
+            "cluster: this node lost a lock: its lease expired, or the lock was revoked (fence %llu; %llu in all)",
+            last_lost_fence, lost_count);
+    lost_count = 0;
     cluster.lease_until_ns = until;
     bool unsure = any_held() && time_now_ns() >= until;
     if (unsure != cluster.frozen) {

@@ -46,7 +46,7 @@ static void begin_unlock(struct request *r)
 static void finish_unlock(struct request *r, const struct tables_result *result)
 {
     DECODE(unlock, r)
-    cluster_held_given_back(in.fence);
+    cluster_held_end(in.fence, E_GONE);
     cluster_answer(r, E_OK, NULL);
 }
 
@@ -239,7 +239,7 @@ void cluster_event(void *context, const struct tables_event *event)
     } else if (event->kind == TABLES_EVENT_LOST && (r = waiting_with(event->ticket))) {
         cluster_answer(r, E_NO_SESSION, NULL);
     } else if (event->kind == TABLES_EVENT_LOST) {
-        cluster_held_lost(event->ticket);
+        cluster_held_end(event->fence, E_STALE_FENCE);
     }
 }
 

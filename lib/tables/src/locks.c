@@ -446,7 +446,7 @@ void locks_time_passed(struct tables *t)
 /* Those that wait go before those that hold, so that what is freed does not pass through the line of the dead. */
 void locks_end(struct tables *t, uint32_t node, uint64_t process_id, uint64_t least_delay_ns)
 {
-    for (int holding = 0; holding <= 1; holding++) {
+    for (int holding = !t->waiters; holding <= 1; holding++) {
         uint64_t next = process_id == OWNER_ALL ? 1 : owners_first_ticket(t, node, process_id);
         for (struct tree_node *at; next && (at = tree_above_number(&t->requests, next - 1));) {
             struct request *r = TABLES_ROW(at, struct request);

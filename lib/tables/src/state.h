@@ -6,9 +6,9 @@
 
 #include <base/assert.h>
 #include <tables/tables.h>
+#include <tables/tree.h>
 
 #include "arena.h"
-#include "tree.h"
 
 #define TABLES_ROW(node_, type_) ((type_ *)(void *)(node_)) /* the tree node is the first field of every row */
 

@@ -1,4 +1,4 @@
-#include "tree.h"
+#include <tables/tree.h>
 
 #include <string.h>
 
@@ -166,11 +166,11 @@ static struct tree_node *rebalance(struct tree_node *node)
 {
     uint32_t left = level_of(node->left), right = level_of(node->right);
     uint32_t fit = (left < right ? left : right) + 1;
-    if (fit < node->level) {
-        node->level = fit;
-        if (node->right && right > fit)
-            node->right->level = fit;
-    }
+    if (fit >= node->level)
+        return node;
+    node->level = fit;
+    if (node->right && right > fit)
+        node->right->level = fit;
     node = skew(node);
     node->right = skew(node->right);
     if (node->right)
