@@ -1,4 +1,6 @@
 /* Operations on locks, and what becomes of those that wait for one. */
+#include <base/compare.h>
+
 #include "service_private.h"
 
 _Static_assert((int)CLUSTER_EXCLUSIVE == TABLES_EXCLUSIVE && (int)CLUSTER_SHARED == TABLES_SHARED &&
@@ -116,6 +118,8 @@ static void read_lock_list(struct request *r, const struct tables *t)
     struct tables_text at = text_of(in.after, in.after_length), last = at;
     uint32_t used = 0;
     for (; tables_lock_next(t, at, &lock); at = text_of(lock.name, lock.name_bytes)) {
+        if (memcmp(lock.name, r->permitted.prefix, smaller(lock.name_bytes, r->permitted.prefix_bytes)) > 0)
+            break; /* no later name has the prefix */
         if (!permissions_cover(&r->permitted, lock.name, lock.name_bytes))
             continue;
         if (!put_lock(&lock, &used))
