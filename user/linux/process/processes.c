@@ -1,6 +1,7 @@
 /* Replacing, ending and awaiting processes; process groups and sessions. */
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
 #include <sys/resource.h>
@@ -171,6 +172,24 @@ LINUX_CALL(pidfd_open, pid_t pid, unsigned flags)
     return result(pidfd_open(pid, flags ? PIDFD_NONBLOCK : 0));
 }
 
+/* Opens a pidfd for the process whose directory in /proc this is. */
+static int pidfd_of_directory(int directory)
+{
+    static const char proc[] = "/proc/";
+    char path[PATH_BYTES], *end;
+    if (shoal_path_at(directory, ".", path) != 0)
+        call_fail(errno == ENOENT ? ESRCH : EBADF);
+    if (strncmp(path, proc, sizeof proc - 1) != 0)
+        call_fail(EBADF);
+    const long pid = strtol(path + sizeof proc - 1, &end, 10);
+    if (pid <= 0 || *end)
+        call_fail(EBADF);
+    const int fd = pidfd_open((pid_t)pid, 0);
+    if (fd < 0)
+        call_fail(errno);
+    return fd;
+}
+
 LINUX_CALL(pidfd_send_signal, int fd, int number, const struct linux_siginfo *info, unsigned flags)
 {
     enum { LINUX_SI_QUEUE = -1 };
@@ -179,7 +198,12 @@ LINUX_CALL(pidfd_send_signal, int fd, int number, const struct linux_siginfo *in
         native = (siginfo_t){.si_signo = signal_from_linux(IN(info)->number),
                              .si_code = info->code == LINUX_SI_QUEUE ? SI_QUEUE : SI_USER,
                              .si_value.sival_ptr = (void *)info->value};
-    return result(pidfd_send_signal(fd, signal_from_linux(number), info ? &native : NULL, flags));
+    number = signal_from_linux(number);
+    const int pidfd = shoal_fd_kind(fd) == FILE_DIRECTORY ? pidfd_of_directory(fd) : fd;
+    const long error = result(pidfd_send_signal(pidfd, number, info ? &native : NULL, flags));
+    if (pidfd != fd)
+        close(pidfd);
+    return error;
 }
 
 /* ---- ids ---- */

@@ -180,10 +180,16 @@ static void pidfds(void)
     FAILS(waitid(BY_PIDFD, fd, &info, WEXITED), EAGAIN);
     FAILS(read(fd, text, 8), EINVAL);
     FAILS(syscall(PIDFD_SEND_SIGNAL, epoll, SIGTERM, NULL, 0), EBADF);
+    snprintf(text, sizeof text, "/proc/%d", child);
+    const int directory = open(text, O_DIRECTORY);
+    CHECK(syscall(PIDFD_SEND_SIGNAL, directory, 0, NULL, 0) == 0);
+    FAILS(syscall(PIDFD_SEND_SIGNAL, openat(directory, "task", O_DIRECTORY), 0, NULL, 0), EBADF);
+    FAILS(syscall(PIDFD_SEND_SIGNAL, open("/", O_DIRECTORY), 0, NULL, 0), EBADF);
     CHECK(syscall(PIDFD_SEND_SIGNAL, fd, SIGTERM, NULL, 0) == 0 && epoll_wait(epoll, &event, 1, WAIT_MS) == 1);
     CHECK(waitid(BY_PIDFD, fd, &info, WEXITED) == 0 && info.si_pid == child && info.si_status == SIGTERM);
     CHECK(poll(&ended, 1, 0) == 1 && epoll_ctl(epoll, EPOLL_CTL_DEL, fd, NULL) == 0);
     FAILS(syscall(PIDFD_SEND_SIGNAL, fd, SIGTERM, NULL, 0), ESRCH);
+    FAILS(syscall(PIDFD_SEND_SIGNAL, directory, SIGTERM, NULL, 0), ESRCH);
     FAILS(syscall(PIDFD_OPEN, child, 0), ESRCH);
     if (syscall(SYS_clone, WITH_PIDFD | SIGCHLD, NULL, &ended.fd, NULL, 0) == 0)
         _exit(5);
