@@ -21,9 +21,9 @@ void *ucp_disconnect_nb(void *endpoint)
 int shutdown(int fd, int how)
 {
     struct stat status;
-    const char *inode = getenv("SHOAL_PMI_INODE");
-    if (inode && syscall(SYS_fstat, fd, &status) == 0 && S_ISSOCK(status.st_mode) &&
-        status.st_ino == strtoull(inode, NULL, 10))
+    const char *number = getenv("PMI_FD"), *inode = getenv("SHOAL_PMI_INODE");
+    if (number && inode && fd == strtol(number, NULL, 10) && syscall(SYS_fstat, fd, &status) == 0 &&
+        S_ISSOCK(status.st_mode) && status.st_ino == strtoull(inode, NULL, 10))
         return 0;
     return (int)syscall(SYS_shutdown, fd, how);
 }
