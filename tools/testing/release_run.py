@@ -10,6 +10,7 @@ Each subject has a record in build/test/release, so that a later run continues t
 import argparse
 import dataclasses
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -70,10 +71,22 @@ def add_counts(record: Record, part: str) -> None:
         record.result = SKIPPED
 
 
+def part_of(subject: str) -> str:
+    return subject if subject in OWN_TARGETS else f"long-{subject}"
+
+
+def refuse_false_passes() -> None:
+    """Ends the program if the environment would let a subject succeed without passing all its tests."""
+    for letter in os.environ.get("MAKEFLAGS", "").partition(" ")[0].partition("-")[0]:
+        if letter in "iqt":
+            sys.exit(f"make -{letter} hides the results of tests; run test-release without it")
+    if os.environ.get("PYTEST_ADDOPTS"):
+        sys.exit("PYTEST_ADDOPTS can leave tests out; unset it, or use make test-long")
+
+
 def run_subject(subject: str, options: argparse.Namespace) -> None:
-    part, goal = f"long-{subject}", ["test-long", f"SUBJECT={subject}"]
-    if subject in OWN_TARGETS:
-        part, goal = subject, [f"test-{subject}"]
+    part = part_of(subject)
+    goal = [f"test-{subject}"] if subject in OWN_TARGETS else ["test-long", f"SUBJECT={subject}"]
     before = load(subject)
     record = Record(INTERRUPTED, before.seconds if before.result in (INTERRUPTED, FAILED) else 0, commit=options.commit)
     save(subject, record)
@@ -90,9 +103,11 @@ def run_subject(subject: str, options: argparse.Namespace) -> None:
 
 def run_subjects(chosen: list[str], options: argparse.Namespace) -> bool:
     """Returns whether each subject that it ran has passed."""
+    refuse_false_passes()
     if options.again:
         for subject in chosen:
             save(subject, Record())
+            (RESULTS / part_of(subject) / "unfinished").unlink(missing_ok=True)
     due = sorted((subject for subject in chosen if load(subject).result != PASSED),
                  key=lambda subject: ORDER.index(load(subject).result))
     all_passed = True

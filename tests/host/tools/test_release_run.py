@@ -12,7 +12,7 @@ MAKE = f"""
 part=${{2#test-}}${{3:+-${{3#SUBJECT=}}}}
 script=$BUILD/${{part#long-}}
 [ -e $script ] || exit 0
-exec {sys.executable} {testrun.__file__} run $part $script
+exec {sys.executable} {testrun.__file__} run --resume $part $script
 """
 
 
@@ -42,7 +42,9 @@ class Tier:
 
 
 @pytest.fixture
-def tier(tmp_path):
+def tier(tmp_path, monkeypatch):
+    monkeypatch.setenv("MAKEFLAGS", "s -j2 --no-print-directory -- SUBJECT=linux")
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     return Tier(tmp_path)
 
 
@@ -93,3 +95,19 @@ def test_attempts_add_up_and_a_cut_record_is_repeated(tier):
     (tier.folder / "test/release/a.json").write_text('{"result": "FAILED", "seconds": 6000}')
     (tier.folder / "test/release/b.json").write_text('{"result": "pass')
     assert tier.run() == (0, "b a") and float(tier.table["a"][1]) >= 100
+
+
+@pytest.mark.parametrize(("name", "value", "cause"), [
+    ("MAKEFLAGS", "is -j2", "make -i"), ("MAKEFLAGS", "t", "make -t"), ("PYTEST_ADDOPTS", "-k good", "PYTEST_ADDOPTS")])
+def test_options_that_hide_failures_are_refused(tier, monkeypatch, name, value, cause):
+    monkeypatch.setenv(name, value)
+    assert tier.run() == (1, "") and cause in tier.text
+    assert tier.run("--list") == (0, "") and tier.table["a"] == ["not run"]
+
+
+def test_starting_again_forgets_the_attempt_of_a_subject_that_has_to_wait(tier):
+    tier.script("b", "exit 1")
+    tier.run()
+    assert tier.run("--only", "b") == (1, "b") and "continued" in tier.text
+    assert tier.run("--again", "--count", "1") == (0, "a")
+    assert tier.run("--only", "b") == (1, "b") and "continued" not in tier.text
