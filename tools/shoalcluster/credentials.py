@@ -1,12 +1,13 @@
 """The runner's own SSH key and API token. They are kept in the cluster's folder and give the admin role."""
 import hashlib
+import mmap
 import os
 import secrets
 import shutil
 import subprocess
 from pathlib import Path
 
-IMAGE_INDEX_BYTES = 1 << 18  # an image begins with the names of its files
+ACCESS_SERVER = b"svc/access".ljust(64, b"\0")  # as the table of an image names it
 
 
 def ssh_key_path(folder: str) -> Path:
@@ -34,10 +35,10 @@ def token(folder: str) -> str:
 def supports_access(build: str) -> bool:
     """Releases without remote access reject its configuration keys."""
     path = os.path.join(build, "shoal.img")
-    if not os.path.exists(path):
+    if not os.path.exists(path) or not os.path.getsize(path):
         return False
-    with open(path, "rb") as image:
-        return b"svc/access\0" in image.read(IMAGE_INDEX_BYTES)
+    with open(path, "rb") as stream, mmap.mmap(stream.fileno(), 0, access=mmap.ACCESS_READ) as image:
+        return image.find(ACCESS_SERVER) >= 0
 
 
 def config_lines(folder: str, build: str, earlier: list[str]) -> list[str]:
