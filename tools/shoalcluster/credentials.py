@@ -41,11 +41,22 @@ def supports_access(build: str) -> bool:
         return image.find(ACCESS_SERVER) >= 0
 
 
+def written_value(lines: list[str], key: str) -> str:
+    """The last value of the key, with its quotes and its comment. Empty if it has nothing else."""
+    values = {name.strip().lower(): value.strip() for name, _, value in (line.partition("=") for line in lines)}
+    value = values.get(key, "")
+    return "" if value.startswith(("#", '""', "''")) else value
+
+
 def config_lines(folder: str, build: str, earlier: list[str]) -> list[str]:
-    """Lines for the end of a node's configuration. The last line of a key wins, so they repeat the user's own values."""
+    """Lines for the end of a node's configuration. The last line of a key wins, so they repeat the user's own SSH keys."""
     if not supports_access(build):
         return []
-    given = {key.strip().lower(): value.partition("#")[0].strip() for key, _, value in (line.partition("=") for line in earlier)}
-    values = {"ssh_key": ", ".join(filter(None, [public_key(folder), given.get("ssh_key")])),
-              "api_token_sha256": given.get("api_token_sha256") or hashlib.sha256(token(folder).encode()).hexdigest()}
-    return [f"{key} = {value}" for key, value in values.items() if value]
+    lines = []
+    if own := public_key(folder):
+        given = written_value(earlier, "ssh_key")
+        quote = given[0] if given.startswith(('"', "'")) else ""
+        lines.append(f"ssh_key = {quote}{own}, {given.removeprefix(quote)}" if given else f"ssh_key = {own}")
+    if not written_value(earlier, "api_token_sha256"):
+        lines.append(f"api_token_sha256 = {hashlib.sha256(token(folder).encode()).hexdigest()}")
+    return lines

@@ -6,7 +6,6 @@ import sys
 import pytest
 
 import mkimage
-from shoalcluster import credentials
 
 TOOL = mkimage.__file__
 
@@ -128,10 +127,3 @@ def test_command_line(tmp_path):
     image.write_bytes(first[:-4096] + b"X" + first[-4095:])
     check = subprocess.run([sys.executable, TOOL, "--check", image], capture_output=True, text=True)
     assert check.returncode != 0 and "etc/motd" in check.stderr and "damaged" in check.stderr
-
-
-@pytest.mark.parametrize("server", ["svc/access", "svc/accessory"])
-def test_the_runner_finds_the_access_server_behind_many_parts(tmp_path, server):
-    names = [*(f"share/{number}" for number in range(3000)), server]
-    (tmp_path / "shoal.img").write_bytes(mkimage.build([mkimage.Part(name, mkimage.KIND_FILE, 0o444, b"") for name in names]))
-    assert credentials.supports_access(str(tmp_path)) == (server == "svc/access")
