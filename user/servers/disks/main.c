@@ -2,6 +2,7 @@
 #include "disk_watch.h"
 #include "inventory.h"
 
+#include <base/compare.h>
 #include <base/format.h>
 #include <idl/disks.h>
 #include <os/log.h>
@@ -10,11 +11,13 @@
 #include <os/setting.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <os/thread.h>
 #include <string.h>
 
 #define SERIAL_PREFIX "serial:"
 
 enum { BIT_CHECK = 1, CHECK_PAUSE_MS = 2, CHECK_RETRY_MS = 10000 };
+enum { SERVER_PRIORITY = 20 /* as in disks.svc */, CHECK_PRIORITY = PRIORITY_NORMAL + 1 };
 
 static handle_t timer;
 static const char *setting;
@@ -124,12 +127,29 @@ static void prepare_disks(void)
     check_after(CHECK_PAUSE_MS);
 }
 
+/* On a fast disk the check never waits, so it runs below the file server. It stays above programs, which could
+ * otherwise keep this server from answering. */
+static err_t check_step(struct disk *disk)
+{
+    os_control(os_self()->handle, OP_THREAD_PRIORITY, CHECK_PRIORITY, 0, 0, 0);
+    const err_t err = volume_check_more(&disk->volume);
+    os_control(os_self()->handle, OP_THREAD_PRIORITY, SERVER_PRIORITY, 0, 0, 0);
+    return err;
+}
+
+/* A step leaves programs twice the CPU time that it took. */
+static uint32_t pause_ms_after(uint64_t used_ns)
+{
+    return (uint32_t)larger(CHECK_PAUSE_MS, 2 * used_ns / 1000000);
+}
+
 static void check_more(struct server *server, uint64_t bits)
 {
     struct disk *disk = with_content(DISK_CHECKING);
     if (!disk || !(bits & BIT_CHECK))
         return;
-    err_t err = volume_check_more(&disk->volume);
+    const uint64_t used_before = os_clock(CLOCK_ID_THREAD_NS);
+    err_t err = check_step(disk);
     if (err == E_EXISTS) {
         report(LOG_SEVERITY_WARNING, disk, "holds other data after the log partition, so it gets no data partition");
     } else if (err != E_OK) {
@@ -141,7 +161,7 @@ static void check_more(struct server *server, uint64_t bits)
     } else {
         report(LOG_SEVERITY_INFO, disk, "was blank and is now partitioned");
     }
-    check_after(err == E_OK ? CHECK_PAUSE_MS : CHECK_RETRY_MS);
+    check_after(err == E_OK ? pause_ms_after(os_clock(CLOCK_ID_THREAD_NS) - used_before) : CHECK_RETRY_MS);
 }
 
 static err_t handle_open(struct request *r, const struct disks_open_in *in, struct disks_open_out *out)
