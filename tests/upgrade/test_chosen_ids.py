@@ -1,6 +1,6 @@
 """Programs that drop their ids use the files of nodes of a release and of this build. Run by `make test-upgrade`.
 
-The release's servers refuse a request with ids, so the present libc must send the plain one and set the owner itself."""
+The servers of release 0.5 refuse a request with ids, so the present libc must send the plain one and set the owner itself."""
 import pathlib
 import subprocess
 import sys
@@ -19,7 +19,7 @@ from sdk_build import make  # noqa: E402
 FOLDERS = ("/tmp", "/dev/shm", "/data")
 
 
-@pytest.fixture(scope="module", params=["0.5"])
+@pytest.fixture(scope="module", params=["0.5", "0.6"])
 def sh(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     """/data/old and /data/new are the same program, built with each SDK."""
     make("build/sdk.stamp")

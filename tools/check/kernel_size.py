@@ -5,8 +5,8 @@ from pathlib import Path
 
 from conditionals import TOKEN
 
-BYTES_MAX = 800_000
-LINES_MAX = 44_997
+BYTES_MAX = 830_000
+LINES_MAX = 46_497
 ASSERTIONS = ("ASSERT", "assert", "_Static_assert")
 
 

@@ -43,7 +43,7 @@
 #define LEVEL_SPECIAL_FILES   6u /* named pipes and sockets in /data */
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */
 
-/* Not yet released. */
+/* Release 0.6. */
 #define LEVEL_SELF_SERVICE   7u /* credentials that an account has added itself, and dashboard links */
 #define LEVEL_MIRRORED_DISKS 7u /* ring 4: a single node keeps replicas on several of its disks */
 #define LEVEL_STAGED_RECORDS 7u /* transactions of /data in one step */
@@ -55,3 +55,5 @@
 #define LEVEL_LARGE_JOBS     7u /* specifications in parts, in the tables and the history */
 #define LEVEL_TASK_STARTS    7u /* the record of a task has the time at which it started */
 #define LEVEL_LEASE_RESERVE  7u /* a full lock table still grants the leases of file servers */
+
+/* New formats start at level 8. The first one raises TABLES_LEVEL_NOW. */
