@@ -3,38 +3,13 @@ SYSTEM_FILES := $(wildcard tests/system/*/test_*.py)
 system_files = $(foreach name,$(1),$(or $(filter %/test_$(name).py,$(SYSTEM_FILES)),$(error no system test file test_$(name).py)))
 system_entries = $(addprefix pytest:,$(call system_files,$(1)))
 
-# Each folder of tests/system is a subject. These are split off, so that each takes at most 15 minutes on two cores.
-LONG_TESTS_backup      += $(call system_entries,whole_backup tar)
-LONG_TESTS_checkpoints += $(call system_entries,checkpoints undo)
-LONG_TESTS_debian      += $(call system_entries,debian)
-LONG_TESTS_dpdk        += $(call system_entries,dpdk)
-LONG_TESTS_faults      += $(call system_entries,faults hostile wire)
-LONG_TESTS_hardware    += $(call system_entries,platform disks discards drivers machines watchdog hw_test)
-LONG_TESTS_image-build += $(call system_entries,image_build)
-LONG_TESTS_images      += $(call system_entries,images containers)
-LONG_TESTS_kernel      += $(call system_entries,size topology protection bochs clock crowded)
-LONG_TESTS_linux       += $(call system_entries,linux_workloads linux events)
-LONG_TESTS_linux-drivers += $(call system_entries,linux_drivers)
-LONG_TESTS_linux-moves += $(call system_entries,undo_linux moves_linux)
-LONG_TESTS_manual      += $(call system_entries,readme howto manual)
-LONG_TESTS_moves       += $(call system_entries,moves moves_limits)
-LONG_TESTS_mpi         += $(call system_entries,mpi mpi_launchers)
-LONG_TESTS_network     += $(call system_entries,virtual sockets router long_path) tests/lwip/unit_tests.sh
-LONG_TESTS_operations  += $(call system_entries,operations backup members keys moved)
-LONG_TESTS_paging      += $(call system_entries,paging scratch mapped_files locks)
-LONG_TESTS_ports       += $(call system_entries,ports busybox)
-LONG_TESTS_pxe         += $(call system_entries,pxe rack_life)
-LONG_TESTS_recipes     += $(call system_entries,recipes)
-LONG_TESTS_releases    += $(call system_entries,released formats)
-LONG_TESTS_slurm       += $(call system_entries,slurm slurm_protection slurm_queries slurm_steps elements plans reports)
-LONG_TESTS_storage     += $(call system_entries,database)
-LONG_TESTS_posix       += $(patsubst %,pytest:tests/conformance/test_conformance.py$(comma)-k$(comma)%,posix stress)
+# Each folder of tests/system is a subject, and takes at most 15 minutes on two cores.
+$(foreach file,$(SYSTEM_FILES),$(eval LONG_TESTS_$(word 3,$(subst /, ,$(file))) += pytest:$(file)))
+LONG_TESTS_network += tests/lwip/unit_tests.sh
+LONG_TESTS_posix += $(patsubst %,pytest:tests/conformance/test_conformance.py$(comma)-k$(comma)%,posix stress)
 $(foreach n,1 2 3 4,$(foreach half,a b,$(eval LONG_TESTS_cpython-$(n) += pytest:tests/conformance/test_cpython.py,-k,part$(n)$(half))))
 
-subjects = $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES))))
-$(foreach entry,$(filter-out $(foreach subject,$(subjects),$(LONG_TESTS_$(subject))),$(SYSTEM_FILES:%=pytest:%)),\
-  $(eval LONG_TESTS_$(word 3,$(subst /, ,$(entry))) += $(entry)))
-SUBJECTS := $(subjects)
+SUBJECTS := $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES))))
 
 # PATH,...=TESTS,...: the first row with a matching path counts. TESTS are subjects, parts of `make test`, or `units`, the host
 # tests in C with the fuzz targets. Before the table, a host or system test in Python selects itself, and another file in
@@ -45,7 +20,7 @@ TESTS_BY_PATH := \
   README.md,docs/guide/%,docs/programming/%=manual \
   %.md,docs/%,LICENSE= \
   lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,releases \
-  lib/link/%,lib/seal/%,lib/wire/%,net/peer/%,tests/system/cluster/%=units,sim,faults \
+  lib/link/%,lib/seal/%,lib/wire/%,net/peer/%,tests/system/faults/%=units,sim,faults \
   tests/system/kvm/%=kvm \
   kernel/arch/x86_64/time/%,kernel/arch/x86_64/interrupts/%=units,guest,boot,kernel,kvm \
   kernel/init/%,kernel/arch/%=units,guest,boot,kernel \
@@ -65,7 +40,7 @@ TESTS_BY_PATH := \
   user/stack/%,user/lib/stacks/%,user/ports/elfutils/%=units,debugging \
   user/bin/mpi-rank/%=units,mpi \
   user/servers/node/%=units,operations,cluster \
-  tests/system/programs/linux/debian.sh=debian \
+  tests/system/debian/debian.sh=debian \
   tests/system/debugging/%=debugging \
   user/linux/%,tests/system/programs/linux/%=units,linux,debugging \
   user/core/%,user/libc/%,user/sdk/%,user/shell/%,user/servers/process/%,tests/system/programs/%=units,guest,programs \

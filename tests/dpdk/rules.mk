@@ -1,4 +1,4 @@
-# A DPDK driver that tests/system/boot/test_dpdk.py adds to an image.
+# A DPDK driver that tests/system/dpdk/test_dpdk.py adds to an image.
 ifeq ($(DPDK),1)
 $(eval $(call C_PROGRAM,test/dpdk_requests,tests/dpdk/requests.c $(BUNDLE_TREE),$(DPDK_ADAPTER_FLAGS),$(DPDK_COMMON) $(USER)/libdriver.a))
 else ifdef DPDK_SRC

@@ -1,4 +1,4 @@
-/* hostile [MODE]: tells the hostile network server of this node (tests/system/cluster/hostile) what to do from now on,
+/* hostile [MODE]: tells the hostile network server of this node (tests/system/faults/hostile) what to do from now on,
  * and prints what it does and how often it has done so. */
 #include <err.h>
 #include <netinet/in.h>

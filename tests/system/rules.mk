@@ -1,10 +1,10 @@
 # Programs that only the system tests use.
 system-needs: $(BUILD)/host/linear
 
-# For tests/system/cluster/test_hostile.py: the same server with a hostile part in net/peer's place. It is in no bundle but the
+# For tests/system/faults/test_hostile.py: the same server with a hostile part in net/peer's place. It is in no bundle but the
 # test's.
 HOSTILE := $(USER)/programs/test/hostile_net
-HOSTILE_SOURCES := $(wildcard tests/system/cluster/hostile/*.c)
+HOSTILE_SOURCES := $(wildcard tests/system/faults/hostile/*.c)
 $(HOSTILE_SOURCES:%.c=$(HOSTILE).dir/%.o): $(LWIP_HEADERS)
 $(foreach source,$(HOSTILE_SOURCES),\
   $(eval $(call PROGRAM_OBJECT,test/hostile_net,$(source),$(LWIP_FLAGS) -Iuser/lib/plain/include)))

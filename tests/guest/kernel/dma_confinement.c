@@ -1,4 +1,4 @@
-/* Drives QEMU's `edu` DMA engine behind an IOMMU. Run by tests/system/boot/test_platform.py. */
+/* Drives QEMU's `edu` DMA engine behind an IOMMU. Run by tests/system/hardware/test_platform.py. */
 #include "guest.h"
 
 enum { EDU_ID = 0x11e8, SOURCE = 0x80 / 8, TARGET = 0x88 / 8, COUNT = 0x90 / 8, COMMAND = 0x98 / 8 };

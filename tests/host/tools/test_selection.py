@@ -31,8 +31,8 @@ def test_the_release_table_has_every_subject():
 
 
 def test_a_test_file_selects_itself_and_a_page_nothing():
-    paths = "tests/system/jobs/test_undo.py docs/internals/log.md"
-    assert selected("test-changed", f"CHANGED={paths}") == ["pytest:tests/system/jobs/test_undo.py"]
+    paths = "tests/system/checkpoints/test_undo.py docs/internals/log.md"
+    assert selected("test-changed", f"CHANGED={paths}") == ["pytest:tests/system/checkpoints/test_undo.py"]
 
 
 def test_a_path_selects_its_subject_and_an_unknown_one_all_of_make_test():

@@ -22,7 +22,7 @@ BUILDS = {"sdk": [SDK, "-g", "stuck.c"],
           "dynamic": [*GCC, "-g", f"-Wl,--dynamic-linker={LIBRARIES}/ld-linux-x86-64.so.2,-rpath,{LIBRARIES}", "stuck.c"],
           "stripped": [*GCC, "-static", "-s", "stuck.c"],
           "abandon": [SDK, "abandon_pause.c"],
-          "world": [*GCC, "-g", "../programs/linux/mpi_world.c"]}
+          "world": [*GCC, "-g", "../mpi/mpi_world.c"]}
 
 
 @pytest.fixture(scope="module")

@@ -17,7 +17,7 @@ from sdk_build import BUILD, TOP, image_with, make
 BUILDS = {"crash-sdk": [BUILD / "sdk/bin/shoal-cc"],
           "crash-static": ["gcc", "-static", "-pthread"],
           "crash-dynamic": ["gcc", "-pthread", "-Wl,--dynamic-linker=/bin/ld-linux-x86-64.so.2,-rpath,/bin"]}
-SOURCE = TOP / "tests/system/programs/linux/crash.c"
+SOURCE = TOP / "tests/system/programs/crash.c"
 ON = "ulimit -c unlimited"
 
 

@@ -109,7 +109,7 @@ def test_a_task_moves_with_attributes_and_unnamed_files(cluster, ann):
 
 
 def test_debians_tools_work_in_a_home_whose_folders_are_being_renamed(ann):
-    ok(ann.copy(TOP / "tests/system/programs/linux/renamed_home.sh", "renamed_home.sh"))
+    ok(ann.copy(TOP / "tests/system/storage/renamed_home.sh", "renamed_home.sh"))
     assert inside(ann, f"bash {HOME}/renamed_home.sh {HOME} 20") == "all done\n"
 
 

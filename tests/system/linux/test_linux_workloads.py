@@ -1,4 +1,4 @@
-"""Unmodified programs from Debian's packages do real work, each in an image. The scripts are in linux/."""
+"""Unmodified programs from Debian's packages do real work, each in an image. The scripts are in scripts/."""
 import os
 import re
 import select
@@ -14,7 +14,7 @@ from clusters import booted
 from limits import HANG_S
 from sdk_build import TOP
 
-SCRIPTS = TOP / "tests/system/programs/linux"
+SCRIPTS = TOP / "tests/system/linux/scripts"
 MONITORS = (*SHELL, "procps", "time", "tini", "util-linux", "sysvinit-utils", "ncurses-base", "htop", "lsof", "psmisc",
             "iproute2", "hostname", "tmux")
 
@@ -67,7 +67,7 @@ def test_java_sees_its_cpu_limit(cluster):
 def test_an_account_runs_postgresql_in_data(cluster, tmp_path):
     alice = Visitor(cluster, tmp_path)
     ok(cluster.ssh(1, "access add-key alice --role account", alice.public))
-    tool(cluster, "cp", SCRIPTS / "database.sh", "1:/data/database.sh")
+    tool(cluster, "cp", TOP / "tests/system/storage/database.sh", "1:/data/database.sh")
     program = f"{image_of(cluster, (*SHELL, 'postgresql'))} bash /data/database.sh"
 
     def is_ready():

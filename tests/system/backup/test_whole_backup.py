@@ -226,7 +226,7 @@ def test_a_busy_cluster_is_restored_on_fewer_nodes(logs, tmp_path):
 
     with booted(logs / "old", 3, mem=512) as old:
         add_image(old, "pg", debian_image((*SHELL, "postgresql")))
-        old.copy_in(1, Path(__file__).parents[1] / "programs/linux/database.sh", "/data/database.sh")
+        old.copy_in(1, Path(__file__).parents[1] / "storage/database.sh", "/data/database.sh")
         shell(old, f"run --job --name db --restart always --overlap no {program}")
         ann, bob = invite(old, tmp_path / "ann"), invite(old, tmp_path / "bob")
         ok(bob("mkdir thesis; echo draft >thesis/text"))

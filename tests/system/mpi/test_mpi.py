@@ -94,7 +94,7 @@ def mpich(cluster):
 @pytest.fixture(scope="module")
 def primes(cluster, mpich, tmp_path_factory):
     """The command, without its argument."""
-    source, program = Path(__file__).with_name("linux") / "mpi_primes.c", tmp_path_factory.mktemp("mpi") / "primes"
+    source, program = Path(__file__).with_name("mpi_primes.c"), tmp_path_factory.mktemp("mpi") / "primes"
     subprocess.run(["gcc", "-O2", "-fPIE", "-pie", source, "-o", program], check=True)
     cluster.copy_in(1, program, "/data/primes")
     return """sh -c 'LD_PRELOAD="$LD_PRELOAD libmpich.so.12" exec /data/primes $0'"""

@@ -622,7 +622,7 @@ def test_a_node_pins_its_image_again_after_it_has_lost_its_lease(start, tmp_path
 
 def test_unused_mapped_files_give_way_to_the_next(start, tmp_path):
     (tmp_path / "root").mkdir()
-    source = Path(__file__).with_name("linux") / "map_each.c"
+    source = Path(__file__).with_name("map_each.c")
     subprocess.run(["gcc", "-static", source, "-o", tmp_path / "root/map_each"], check=True)
     for number in range(10):  # together they exceed the server's 55 % of the node
         with (tmp_path / f"root/large-{number}").open("wb") as large:

@@ -17,7 +17,7 @@ from sdk_build import TOP
 from shoalbench import linux_image
 from shoalcluster.qemu import QEMU
 
-SOURCES = TOP / "tests/system/programs/linux"
+SOURCES = TOP / "tests/system/kernel"
 INTEL = "max,vendor=GenuineIntel"
 RUN = "image run tools"
 LINUX_START = """#!/bin/busybox sh

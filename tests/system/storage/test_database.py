@@ -12,7 +12,7 @@ def test_every_committed_row_survives_a_power_cut():
     with booted("test_database", mem=512) as sh:
         cluster = sh.cluster
         add_image(cluster, "pg", debian_image((*SHELL, "postgresql")))
-        cluster.copy_in(1, Path(__file__).with_name("linux") / "database.sh", "/data/database.sh")
+        cluster.copy_in(1, Path(__file__).with_name("database.sh"), "/data/database.sh")
         sh(f"run --job --name db --restart always --overlap no {PROGRAM}")
         [first] = sh.running("db", 1)
         client = min(set(NODES) - {first})

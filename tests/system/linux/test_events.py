@@ -20,7 +20,7 @@ USER = "allow status read nodes -- on 1"
 def sh():
     with booted("test_events", mem=256) as shell:
         add_image(shell.cluster, "tools", debian_image([*SHELL, "python3", "inotify-tools"]))
-        shell.write("/data/events.py", (TOP / "tests/system/programs/linux/events.py").read_text())
+        shell.write("/data/events.py", (TOP / "tests/system/linux/scripts/events.py").read_text())
         yield shell
 
 

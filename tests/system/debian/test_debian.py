@@ -1,4 +1,4 @@
-"""Widely used programs of Debian do a small piece of work (linux/debian.sh). An admin works in /tmp, an account in /data."""
+"""Widely used programs of Debian do a small piece of work (debian.sh). An admin works in /tmp, an account in /data."""
 import functools
 import shutil
 
@@ -45,7 +45,7 @@ def image_file(name):
 @pytest.fixture(scope="module")
 def cluster():
     with booted("test_debian", 1, mem=2048, smp="2", direct=True, disk_size=4 << 30) as running:
-        ok(running.ssh(1, "cat > /data/debian.sh", (TOP / "tests/system/programs/linux/debian.sh").read_bytes()))
+        ok(running.ssh(1, "cat > /data/debian.sh", (TOP / "tests/system/debian/debian.sh").read_bytes()))
         yield running
 
 

@@ -60,7 +60,7 @@ def write_disk(folder, program, config):
     describe(memory, f"init=test/{program};panic=halt;{config}")
     sectors = -((START_INFO - len(memory)) // 512)
     subprocess.run(["clang", "-m32", "-c", f"-DSTART_INFO={START_INFO}", f"-DSECTORS={sectors}", f"-DENTRY={entry}",
-                    Path(__file__).parent / "firmware/pvh_sector.S"], cwd=folder, check=True)
+                    Path(__file__).parent / "pvh_sector.S"], cwd=folder, check=True)
     subprocess.run("ld -m elf_i386 -e 0 -Ttext 0x7c00 --oformat binary pvh_sector.o -o sector".split(), cwd=folder, check=True)
     disk = (folder / "sector").read_bytes()[:512] + memory[START_INFO:]
     (folder / "disk").write_bytes(disk + bytes(-len(disk) % CYLINDER + CYLINDER))

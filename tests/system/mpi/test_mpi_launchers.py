@@ -23,7 +23,7 @@ def account(shell, tmp_path_factory):
     folder = tmp_path_factory.mktemp("alice")
     visitor = Visitor(shell.cluster, folder)
     ok(shell.cluster.ssh(1, "access add-key alice --role account", visitor.public))
-    subprocess.run(["gcc", "-O2", Path(__file__).with_name("linux") / "mpi_world.c", "-o", folder / "world"], check=True)
+    subprocess.run(["gcc", "-O2", Path(__file__).with_name("mpi_world.c"), "-o", folder / "world"], check=True)
     ok(visitor.copy(folder / "world", "world"))
     return visitor
 

@@ -17,7 +17,7 @@ from shoalcluster.client import Cluster
 def image():
     with tempfile.TemporaryDirectory(prefix="shoal-t") as name:
         program = Path(name, "size")
-        source = TOP / "tests/system/programs/linux/size.c"
+        source = TOP / "tests/system/kernel/size.c"
         subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", program, source], check=True)
         yield Path(name), image_with(Path(name), [program])
 
