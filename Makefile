@@ -28,7 +28,7 @@ help:
 	@echo 'make mutants    check that the simulator finds each mutant  (ONLY=); also: mutants-link mutants-fs mutants-undo mutants-jobs'
 	@echo 'make nemesis    inject faults into live QEMU clusters  (SECONDS= SEED=)'
 	@echo 'make fuzz       run the fuzz targets  (FUZZ_SECONDS= ONLY=); make coverage measures branch coverage'
-	@echo 'make bench      measure, and check the speed targets; make bench-peers compares with Linux'
+	@echo 'make bench      measure, and fail on a regression; make bench-peers compares with Linux'
 	@echo 'make debug      boot one node with gdb attached'
 	@echo 'make raftd-host the Raft core behind a line protocol, for verification tools'
 	@echo 'make clean      remove what was built; clean-all also removes fetched sources'

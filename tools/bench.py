@@ -298,6 +298,7 @@ def arguments():
     for name in options.only:
         if name not in PARTS:
             parser.error(f"{name}: no such part; there are {', '.join(PARTS)}")
+    options.workload = harness.workload_of(parser, options, "out")
     return options
 
 
@@ -315,7 +316,8 @@ def main():
                 json.dump(result, stream, indent=1)
         return overview.rows(name, result["parts"][name]["rows"])
 
-    status = harness.run("overview", {name: functools.partial(keep, name) for name in options.only})
+    status = harness.run("overview", {name: functools.partial(keep, name) for name in PARTS}, options.only,
+                         workload=options.workload)
     print(f"kept in {os.path.relpath(options.out, ROOT)}")
     return status
 

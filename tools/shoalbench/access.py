@@ -1,4 +1,4 @@
-"""Checks the targets of remote access: SSH against Linux with dropbear, connection counts and idle memory."""
+"""Measures remote access: SSH against Linux with dropbear, connection counts and idle memory."""
 import argparse
 import contextlib
 import http.client
@@ -18,6 +18,7 @@ from shoalcluster import credentials, paths
 from shoalcluster.client import Cluster
 
 from . import dropbear, harness
+from .kind import Kind
 from .row import Row
 
 SESSIONS, CONNECTIONS, IDLE_MIB = 50, 200, 4
@@ -47,7 +48,7 @@ def compare(name: str, work: Callable[[Cluster], None], systems: list[Cluster], 
             work(system)
             seconds.append(time.monotonic() - began)
     ours, theirs = (statistics.median(seconds[1:]) for seconds in times)
-    return Row(f"{name}, s", ours, "ratio at most", 1, theirs)
+    return Row(f"{name}, s", ours, "ratio at most", 1, theirs, kind=Kind.TIME)
 
 
 def open_session(stack: contextlib.ExitStack, shoal: Cluster) -> Callable[[], bool]:
@@ -81,7 +82,8 @@ def check_capacity(shoal: Cluster, context: ssl.SSLContext) -> Row:
             clients[-1]()
             if count % 25 == 0:  # also keeps the earlier connections within the idle limit
                 alive = sum(answers() for answers in clients)
-    return Row(f"Clients served at once, of {SESSIONS} SSH and {CONNECTIONS} HTTPS", alive, "at least", SESSIONS + CONNECTIONS)
+    return Row(f"Clients served at once, of {SESSIONS} SSH and {CONNECTIONS} HTTPS", alive, "at least", SESSIONS + CONNECTIONS,
+               kind=Kind.CHECK)
 
 
 def check_memory(shoal: Cluster, name: str) -> Row:
@@ -89,7 +91,7 @@ def check_memory(shoal: Cluster, name: str) -> Row:
     mib = sum(row["memory_bytes"] for row in rows if row["command"].startswith("access")) / 2**20
     if not mib:
         raise RuntimeError("`ps` shows no access server")
-    return Row(f"Memory of the SSH and HTTPS servers with {name}, MiB", mib, "less than", IDLE_MIB)
+    return Row(f"Memory of the SSH and HTTPS servers with {name}, MiB", mib, "less than", IDLE_MIB, kind=Kind.CLUSTER)
 
 
 @contextlib.contextmanager
@@ -129,7 +131,7 @@ def main() -> int:
     parser.add_argument("--only", choices=("speed", "resources"), action="append")
     options = parser.parse_args()
     return harness.run("access", {"resources": resources, "speed": lambda: speed(options.megabytes, options.rounds)},
-                       options.only)
+                       options.only, workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from . import fleet, harness
+from .kind import Kind
 from .row import Row
 from .size.any_release import RELEASE_0_5, counted
 from .size.counter import BUILD
@@ -73,10 +74,11 @@ def compare(release: Path) -> Iterator[Row]:
         new, small, large = instructions(node), memory(node, 1), memory(node, 10)
     fleet.log(f"millions of instructions: {new} against {old}; KiB: {large} against {small}")
     for name in COUNTED:
-        yield Row(f"Instructions of {name}, against release 0.5", new[name] / old[name], "at most", INSTRUCTIONS_RATIO)
+        yield Row(f"Instructions of {name}, against release 0.5", new[name] / old[name], "at most", INSTRUCTIONS_RATIO,
+                  kind=Kind.CLUSTER)
     for name in WEIGHED:
         yield Row(f"Peak memory of {name} with ten times the data, as a ratio", large[name] / small[name],
-                  "at most", MEMORY_RATIO)
+                  "at most", MEMORY_RATIO, kind=Kind.CLUSTER)
     growth = (BUILD / "shoal.img").stat().st_size - (release / "shoal.img").stat().st_size
     yield Row("Growth of the boot image since release 0.5, MB", growth / 1e6, "at most", GROWTH_MB)
 
@@ -85,7 +87,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--release", type=Path, default=RELEASE_0_5, help="the build folder of release 0.5")
     options = parser.parse_args()
-    return harness.run("archives", {"all": lambda: compare(options.release)})
+    return harness.run("archives", {"all": lambda: compare(options.release)}, workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from pathlib import Path
 from shoalcluster import paths
 
 from . import harness
+from .kind import Kind
 from .row import Row
 
 SEEDS, JOBS = 32, 1000
@@ -21,8 +22,8 @@ def simulate(first_seed: int, least_lead: float | None) -> Iterator[Row]:
     if len(mixes) != 2:
         raise RuntimeError(f"the simulation failed or backfilled no job: {text}")
     for mix, own, easy in mixes:
-        yield Row(f"Use of the cores when wide jobs take {mix}, %", float(own))
-        yield Row("Its lead over EASY, percentage points", float(own) - float(easy), "at least", least_lead)
+        yield Row(f"Use of the cores when wide jobs take {mix}, %", float(own), "at least", kind=Kind.EXACT)
+        yield Row("Its lead over EASY, percentage points", float(own) - float(easy), "at least", least_lead, kind=Kind.EXACT)
 
 
 if __name__ == "__main__":

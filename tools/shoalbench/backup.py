@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager
 from shoalcluster.client import Cluster
 
 from . import fleet
+from .kind import Kind
 from .row import Row
 
 MIB = 1 << 20
@@ -43,8 +44,8 @@ def measure(running: Callable[[], AbstractContextManager[Cluster]], mebibytes: i
         incremental, incremental_s = timed(cluster, "backup --all --since base")
     with running() as cluster:
         restore_s = timed(cluster, "restore -", full + incremental)[1]
-    yield Row(f"Full backup of {mebibytes} MiB and {files:,} files, s", full_s)
-    yield Row("Incremental backup, s", incremental_s)
-    yield Row("Restore of both, s", restore_s)
+    yield Row(f"Full backup of {mebibytes} MiB and {files:,} files, s", full_s, kind=Kind.TIME)
+    yield Row("Incremental backup, s", incremental_s, kind=Kind.TIME)
+    yield Row("Restore of both, s", restore_s, kind=Kind.TIME)
     yield Row(f"Incremental backup of {changed / MIB:.2f} MiB of changes, MiB", len(incremental) / MIB,
-              "at most", (RATIO * changed + ALLOWANCE) / MIB)
+              "at most", (RATIO * changed + ALLOWANCE) / MIB, kind=Kind.CLUSTER)

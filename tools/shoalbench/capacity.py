@@ -14,6 +14,7 @@ from shoalcluster.client import Cluster
 
 from . import harness
 from .fleet import NODES
+from .kind import Kind
 from .row import Row
 
 HANG_S = 7200.0
@@ -46,14 +47,15 @@ def measure_rate(cluster: Cluster, percent: int) -> Iterator[Row]:
     puts, large_keys, first_term = SNAPSHOT_INTERVAL * percent // 100, percent * 10**6 // LARGE_BYTES, term(cluster)
     put_rate(cluster, "hot/", puts // 100, 100, 100)  # warms up the emulator
     empty = put_rate(cluster, "hot/", puts // 5, 100, 100)
-    yield Row("Puts per second, empty", empty)
-    yield Row("MB stored per second", put_rate(cluster, "large/", large_keys, large_keys, LARGE_BYTES) * LARGE_BYTES / 10**6)
+    yield Row("Puts per second, empty", empty, "at least", kind=Kind.TIME)
+    yield Row("MB stored per second", put_rate(cluster, "large/", large_keys, large_keys, LARGE_BYTES) * LARGE_BYTES / 10**6,
+              "at least", kind=Kind.TIME)
     first_snapshot = snapshot_index(cluster)
     full = put_rate(cluster, "hot/", puts, 100, 100)
-    yield Row(f"Puts per second, {percent} MB stored", full)
-    yield Row("That rate, against the rate when empty", full / empty, "at least", 0.8)
-    yield Row("Entries by which the snapshot advanced", snapshot_index(cluster) - first_snapshot, "at least", 1)
-    yield Row("Elections", term(cluster) - first_term, "at most", 0)
+    yield Row(f"Puts per second, {percent} MB stored", full, "at least", kind=Kind.TIME)
+    yield Row("That rate, against the rate when empty", full / empty, "at least", 0.8, kind=Kind.RATIO)
+    yield Row("Entries by which the snapshot advanced", snapshot_index(cluster) - first_snapshot, "at least", 1, kind=Kind.CHECK)
+    yield Row("Elections", term(cluster) - first_term, "at most", 0, kind=Kind.CHECK)
 
 
 def restart_seconds(cluster: Cluster, last_key: str, blank_disk: bool) -> float:
@@ -74,16 +76,18 @@ def measure_counts(cluster: Cluster, percent: int) -> Iterator[Row]:
         return bool(json.loads(shell(cluster, "job show locks --json"))["failed"])
 
     keys, first_term = 10000 * percent, term(cluster)
-    yield Row(f"Keys stored per second, {keys} in all", float(shell(cluster, f"capacity_load fill k/ {keys} 8")))
-    yield Row("Seconds to restart a node", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=False))
+    yield Row(f"Keys stored per second, {keys} in all", float(shell(cluster, f"capacity_load fill k/ {keys} 8")),
+              "at least", kind=Kind.TIME)
+    yield Row("Seconds to restart a node", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=False), kind=Kind.TIME)
     shell(cluster, f"run --job --name locks -n {len(NODES)} capacity_load hold {percent} {LOCKS_PER_HOLDER}")
     cluster.wait_until(lambda: holders() == percent or failed(), "the locks are taken", HANG_S, 2.0)
     locks = 0 if failed() else holders() * LOCKS_PER_HOLDER
-    yield Row("Locks held beside the keys", locks, "at least", percent * LOCKS_PER_HOLDER)
-    yield Row("Least free memory, MiB", min(row["free_bytes"] for row in json.loads(shell(cluster, "nodes --json"))) / 2**20)
-    yield Row("Elections", term(cluster) - first_term)
-    yield Row("Seconds to fill a blank disk", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=True))
-    yield Row("Elections, with that node's locks released", term(cluster) - first_term)
+    yield Row("Locks held beside the keys", locks, "at least", percent * LOCKS_PER_HOLDER, kind=Kind.CHECK)
+    yield Row("Least free memory, MiB", min(row["free_bytes"] for row in json.loads(shell(cluster, "nodes --json"))) / 2**20,
+              "at least", kind=Kind.CLUSTER)
+    yield Row("Elections", term(cluster) - first_term, kind=Kind.TRAFFIC, slack=2)
+    yield Row("Seconds to fill a blank disk", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=True), kind=Kind.TIME)
+    yield Row("Elections, with that node's locks released", term(cluster) - first_term, kind=Kind.TRAFFIC, slack=2)
 
 
 def measure(part: Callable[[Cluster, int], Iterator[Row]], options: argparse.Namespace) -> Iterator[Row]:
@@ -108,7 +112,7 @@ def main() -> int:
     options = parser.parse_args()
     os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")
     return harness.run("capacity", {name: functools.partial(measure, part, options) for name, part in parts.items()},
-                       options.only)
+                       options.only, workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from shoalcluster.client import Cluster
 
 from . import harness
+from .kind import Kind
 from .row import Row
 
 AGREEMENT_MS, WATCH_S = 10.0, 20.0
@@ -37,9 +38,9 @@ def agreement() -> Iterator[Row]:
                 time.sleep(1)
         finally:
             cluster.down()
-    yield Row("From the quorum until the clocks agree, s", agreed - began)
+    yield Row("From the quorum until the clocks agree, s", agreed - began, kind=Kind.TIME, slack=1)
     yield Row(f"Their widest difference in the next {WATCH_S:.0f} s, with the measuring error, ms", max(spreads),
-              "less than", AGREEMENT_MS)
+              "less than", AGREEMENT_MS, kind=Kind.CHECK)
 
 
 if __name__ == "__main__":

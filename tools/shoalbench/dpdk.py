@@ -12,6 +12,7 @@ from shoalmachines import emulator, matrix
 from shoalmachines.matrix import Machine
 
 from . import harness
+from .kind import Kind
 from .row import Row
 
 NICS = ["e1000", "vmxnet3", "virtio"]
@@ -44,9 +45,9 @@ def measure(machine: Machine, mib: int, rounds: int) -> tuple[float, float]:
 def compare(nic: str, mib: int, rounds: int) -> Iterator[Row]:
     own, _ = measure(Machine(nic, "virtio"), mib, rounds)
     rate, idle = measure(Machine(nic, "virtio", dpdk=True), mib, rounds)
-    yield Row(f"TCP with dpdk_{nic}, MiB/s", rate)
-    yield Row("That rate, against Shoal's driver", rate / own, "at least", THROUGHPUT_TARGET)
-    yield Row("Its CPU time when idle, %", 100 * idle, "less than", 100 * IDLE_TARGET)
+    yield Row(f"TCP with dpdk_{nic}, MiB/s", rate, "at least", kind=Kind.TIME)
+    yield Row("That rate, against Shoal's driver", rate / own, "at least", THROUGHPUT_TARGET, kind=Kind.RATIO)
+    yield Row("Its CPU time when idle, %", 100 * idle, "less than", 100 * IDLE_TARGET, kind=Kind.TIME)
 
 
 def main() -> int:
@@ -55,7 +56,8 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("nics", nargs="*", default=NICS)
     options = parser.parse_args()
-    return harness.run("dpdk", {nic: functools.partial(compare, nic, options.mib, options.rounds) for nic in options.nics})
+    parts = {nic: functools.partial(compare, nic, options.mib, options.rounds) for nic in (*NICS, *options.nics)}
+    return harness.run("dpdk", parts, options.nics, workload=harness.workload_of(parser, options, "nics"))
 
 
 if __name__ == "__main__":

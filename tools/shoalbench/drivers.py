@@ -1,4 +1,4 @@
-"""make bench-drivers: every NIC and disk driver must reach half of virtio's throughput in QEMU."""
+"""make bench-drivers: the throughput of every NIC and disk driver in QEMU, against virtio's."""
 import argparse
 import re
 import statistics
@@ -9,6 +9,7 @@ from shoalmachines import emulator, matrix
 from shoalmachines.matrix import Machine
 
 from . import fleet, harness
+from .kind import Kind
 from .row import Row
 
 BASELINE = Machine("virtio", "virtio")
@@ -29,11 +30,12 @@ def measure(machine: Machine, mib: int, rounds: int) -> list[tuple[str, float]]:
 def compare(mib: int, rounds: int) -> Iterator[Row]:
     baseline = measure(BASELINE, mib, rounds)
     for name, rate in baseline:
-        yield Row(f"{name}, MiB/s", rate / 1024)
+        yield Row(f"{name}, MiB/s", rate / 1024, "at least", kind=Kind.TIME if name.endswith("TCP") else Kind.ERRATIC)
     for machine in OTHERS:
         for (name, rate), (_, virtio) in zip(measure(machine, mib, rounds), baseline):
             fleet.log(f"{name}: {rate / 1024:.1f} MiB/s")
-            yield Row(f"{name}, against virtio", rate / virtio, "at least", TARGET)
+            yield Row(f"{name}, against virtio", rate / virtio, "at least", TARGET,
+                      kind=Kind.RATIO if name.endswith("TCP") else Kind.ERRATIC)
 
 
 def main() -> int:
@@ -41,7 +43,8 @@ def main() -> int:
     parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    return harness.run("drivers", {"own": lambda: compare(options.mib, options.rounds)})
+    return harness.run("drivers", {"own": lambda: compare(options.mib, options.rounds)},
+                       workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,4 @@
-"""Measures /data beside a three-replica MooseFS and release 0.2, and at scale on small nodes. Exits with 1 if a target is
-missed."""
+"""Measures /data beside a three-replica MooseFS and release 0.2, and at scale on small nodes."""
 import argparse
 import contextlib
 import functools
@@ -13,6 +12,7 @@ from shoalcluster import paths
 from shoalcluster.client import Cluster
 
 from . import backup, fleet, harness, linux_cluster, moosefs, small_files, snapshots
+from .kind import Kind
 from .row import Row
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
@@ -72,7 +72,7 @@ def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -
 
 
 def no_elections(elections: int) -> Row:
-    return Row("Elections meanwhile", elections, "at most", 0)
+    return Row("Elections meanwhile", elections, "at most", 0, kind=Kind.CHECK)
 
 
 def compare_peer(mebibytes: int, files: int) -> Iterator[Row]:
@@ -80,7 +80,7 @@ def compare_peer(mebibytes: int, files: int) -> Iterator[Row]:
         theirs = measure(peer.run, mebibytes, files)
     (ours,), elections = measure_shoal(PEER_MEMORY, (mebibytes, files))
     for mode, unit in UNITS.items():
-        yield Row(f"{mode}, {unit}", ours[mode], "ratio at least", PEER_RATIOS[mode], theirs[mode])
+        yield Row(f"{mode}, {unit}", ours[mode], "ratio at least", PEER_RATIOS[mode], theirs[mode], kind=Kind.TIME)
     yield no_elections(elections)
 
 
@@ -88,8 +88,9 @@ def compare_sizes(mebibytes: int, files: int) -> Iterator[Row]:
     (tenth, full), elections = measure_shoal(256, (max(mebibytes // 10, 1), max(files // 10, 1)), (mebibytes, files),
                                              processes=SCALE_PROCESSES)
     for mode, unit in UNITS.items():
-        yield Row(f"{mode} with {mebibytes:,} MiB and {files:,} files, {unit}", full[mode])
-        yield Row("That rate, against the rate at a tenth of the size", full[mode] / tenth[mode], "at least", LINEAR_RATIO)
+        yield Row(f"{mode} with {mebibytes:,} MiB and {files:,} files, {unit}", full[mode], "at least", kind=Kind.TIME)
+        yield Row("That rate, against the rate at a tenth of the size", full[mode] / tenth[mode], "at least", LINEAR_RATIO,
+                  kind=Kind.RATIO)
     yield no_elections(elections)
 
 
@@ -122,9 +123,10 @@ def compare_delays(mebibytes: int, with_peer: bool) -> Iterator[Row]:
         near, far = write_with_delays(functools.partial(fleet.run, cluster, limit=HANG_S),
                                       lambda ms: [cluster.delay(2, node, ms) for node in (1, 3)], mebibytes)
         elections = fleet.wait_leadership(cluster)[1] - term
-    yield Row("Write without link delay, MiB/s", near, linux=peer_near)
-    yield Row(f"Write with {LINK_DELAY_MS} ms of link delay each way, MiB/s", far, linux=peer_far)
-    yield Row("The second rate, against the first", far / near, "at least", DELAYED_RATIO)
+    yield Row("Write without link delay, MiB/s", near, linux=peer_near, relation="at least", kind=Kind.TIME)
+    yield Row(f"Write with {LINK_DELAY_MS} ms of link delay each way, MiB/s", far, linux=peer_far,
+              relation="at least", kind=Kind.TIME)
+    yield Row("The second rate, against the first", far / near, "at least", DELAYED_RATIO, kind=Kind.RATIO)
     yield no_elections(elections)
 
 
@@ -153,7 +155,8 @@ def main() -> int:
               "snapshots": lambda: measure_snapshots(options.before_snapshots, options.divide),
               "backup": lambda: backup.measure(functools.partial(running, 256), *size(64, 1600)),
               "delay": lambda: compare_delays(size(16, 0)[0], not options.no_moosefs)}
-    return harness.run("fs", parts, small_files.PARTS if options.only == "small" else options.only and [options.only])
+    return harness.run("fs", parts, small_files.PARTS if options.only == "small" else options.only and [options.only],
+                       workload=harness.workload_of(parser, options, "no_moosefs"))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from shoalcluster.client import Cluster
 
 from . import harness
+from .kind import Kind
 from .row import Row
 
 NODES = (1, 2, 3)
@@ -37,9 +38,9 @@ def measure(cluster: Cluster) -> Iterator[Row]:
     for node in pair:
         cluster.type(node, "\x03")
     received = min(int(cluster.expect(node, r"received (\d+) bytes")["groups"][0]) for node in pair)
-    yield Row(f"MiB in the slower direction in {FLOOD_S} s", received / 2**20, "at least", LEAST_MIB)
-    yield Row("Changes of leader or term meanwhile", len(seen) - 1, "at most", 0)
-    yield Row(f"Failed puts, of {len(statuses)}", sum(map(bool, statuses)), "at most", 0)
+    yield Row(f"MiB in the slower direction in {FLOOD_S} s", received / 2**20, "at least", LEAST_MIB, kind=Kind.CHECK)
+    yield Row("Changes of leader or term meanwhile", len(seen) - 1, "at most", 0, kind=Kind.CHECK)
+    yield Row("Failed puts meanwhile", sum(map(bool, statuses)), "at most", 0, kind=Kind.CHECK)
 
 
 def flood() -> Iterator[Row]:

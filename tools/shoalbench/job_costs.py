@@ -3,6 +3,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from . import fleet, slurm
+from .kind import Kind
 from .row import Row
 from .size.any_release import RELEASE_0_5, counted
 from .size.counter import BUILD
@@ -42,4 +43,4 @@ def costs(build: Path) -> dict[str, float]:
 def against_release() -> Iterator[Row]:
     old, new = costs(RELEASE_0_5), costs(BUILD)
     for name in COMMANDS:
-        yield Row(f"Instructions for {name}, against release 0.5", new[name] / old[name], "at most", RATIO)
+        yield Row(f"Instructions for {name}, against release 0.5", new[name] / old[name], "at most", RATIO, kind=Kind.CLUSTER)

@@ -1,4 +1,4 @@
-"""make bench-jobs: the scheduler's throughput, latency, recovery time and speed-up on three TCG nodes, against its targets."""
+"""make bench-jobs: the scheduler's throughput, latency, recovery time and speed-up on three TCG nodes."""
 import argparse
 import contextlib
 import functools
@@ -15,6 +15,7 @@ from shoalcluster.client import Cluster
 
 from . import harness, job_costs, slurm, stacks, steps
 from .fleet import MACHINE, NODES, Fleet, join_roles, log, run, scheduler_of
+from .kind import Kind
 from .row import Row
 
 LEASE_S = 5.0
@@ -60,8 +61,8 @@ def roles(cluster: Cluster) -> dict[int, str]:
 
 def array(cluster: Cluster, tasks: int) -> Iterator[Row]:
     small, large = (job_seconds(cluster, f"-n {count} /bin/true") for count in (tasks // 10, tasks))
-    yield Row(f"Tasks per second, array of {tasks:,}", tasks / large, "at least", 300)
-    yield Row(f"Time per task, {tasks:,} against {tasks // 10:,} tasks", large / small / 10, "at most", 1.25)
+    yield Row(f"Tasks per second, array of {tasks:,}", tasks / large, "at least", 300, kind=Kind.TIME)
+    yield Row(f"Time per task, {tasks:,} against {tasks // 10:,} tasks", large / small / 10, "at most", 1.25, kind=Kind.RATIO)
 
 
 def latency(cluster: Cluster, tasks: int) -> Iterator[Row]:
@@ -70,7 +71,7 @@ def latency(cluster: Cluster, tasks: int) -> Iterator[Row]:
         own = [int(shell(cluster, f"job_latency {node} > /dev/null && job logs latency", node)) / 1000 for _ in range(11)]
         log(f"submit to start on the {role}: median {statistics.median(own):.2f} ms")
         samples += own
-    yield Row("Submit to start, median ms", statistics.median(samples), "at most", 20)
+    yield Row("Submit to start, median ms", statistics.median(samples), "at most", 20, kind=Kind.TIME)
 
 
 def speedup(cluster: Cluster, tasks: int) -> Iterator[Row]:
@@ -79,8 +80,8 @@ def speedup(cluster: Cluster, tasks: int) -> Iterator[Row]:
     ratio = job_seconds(cluster, f"--node 1 {work}") / job_seconds(cluster, f"--require node!=3 {work}")
     alone, together = (seconds(cluster, f"on {nodes} sh -c 'for i in 1 2; do \"$@\"; done' sh {program}")
                        for nodes in ("1", "1,2"))
-    yield Row("The host's own speed-up, without the scheduler", 2 * alone / together)
-    yield Row("CPU-bound speed-up, two nodes against one", ratio, "at least", 1.8)
+    yield Row("The host's own speed-up, without the scheduler", 2 * alone / together, kind=Kind.CONTEXT)
+    yield Row("CPU-bound speed-up, two nodes against one", ratio, "at least", 1.8, kind=Kind.RATIO)
 
 
 def restart_seconds(cluster: Cluster, victim: int) -> float:
@@ -107,7 +108,9 @@ def restart_seconds(cluster: Cluster, victim: int) -> float:
 def restart(cluster: Cluster, tasks: int) -> Iterator[Row]:
     for wanted in ("follower", "scheduler", "leader"):
         victim, role = next((node, role) for node, role in roles(cluster).items() if wanted in role)
-        yield Row(f"Loss of the {role} to restart, s", restart_seconds(cluster, victim), "at most", LEASE_S + 1)
+        log(f"node {victim} is the {role}")
+        yield Row(f"Loss of the {wanted} to restart, s", restart_seconds(cluster, victim), "at most", LEASE_S + 1,
+                  kind=Kind.STEADY)
 
 
 def login(cluster: Cluster, tasks: int) -> Iterator[Row]:
@@ -123,9 +126,9 @@ def login(cluster: Cluster, tasks: int) -> Iterator[Row]:
     cluster.wait_until(lambda: json.loads(shell(cluster, "job show busy --json", 2))["running"] == 15, "all run", HANG_S)
     saturated = median_ms()
     shell(cluster, "job stop busy", 2)
-    yield Row("`ssh true` on an idle node, median ms", idle)
-    yield Row("`ssh true` beside 15 busy tasks, median ms", saturated)
-    yield Row("`ssh true`, saturated against idle", saturated / idle, "at most", 2)
+    yield Row("`ssh true` on an idle node, median ms", idle, kind=Kind.TIME)
+    yield Row("`ssh true` beside 15 busy tasks, median ms", saturated, kind=Kind.TIME)
+    yield Row("`ssh true`, saturated against idle", saturated / idle, "at most", 2, kind=Kind.RATIO)
 
 
 def listing_seconds(cluster: Cluster, command: str, jobs: int) -> float:
@@ -145,7 +148,8 @@ def listing(cluster: Cluster, tasks: int) -> Iterator[Row]:
     submit = f"for i in $(seq {tasks // 6 + 1}); do run --job true; done > /dev/null"
     shell(cluster, f"on all sh -c '{submit} & {submit}; wait'")
     cluster.wait_until(lambda: shell(cluster, "job list --state active --json").strip() == "[]", "all have finished", HANG_S)
-    yield Row(f"`job list` with {tasks} finished jobs, median s", listing_seconds(cluster, "job list", tasks), "at most", 1)
+    yield Row(f"`job list` with {tasks} finished jobs, median s", listing_seconds(cluster, "job list", tasks), "at most", 1,
+              kind=Kind.TIME)
 
 
 def squeue(cluster: Cluster, tasks: int) -> Iterator[Row]:
@@ -155,7 +159,7 @@ def squeue(cluster: Cluster, tasks: int) -> Iterator[Row]:
     shell(cluster, f"on all sh -c 'cd /data; {submit} & {submit}; wait'")
     median = listing_seconds(cluster, "squeue", jobs)
     shell(cluster, "scancel -n queued -t PD; scancel -n queued")
-    yield Row(f"`squeue` with {jobs} jobs, median s", median, "at most", 1)
+    yield Row(f"`squeue` with {jobs} jobs, median s", median, "at most", 1, kind=Kind.TIME)
 
 
 def against_release(build: str, tasks: int) -> Iterator[Row]:
@@ -165,9 +169,9 @@ def against_release(build: str, tasks: int) -> Iterator[Row]:
         join_roles(theirs)
         rounds = [(task_rate(ours, tasks // 2), task_rate(theirs, tasks // 2)) for _ in range(ROUNDS)]
     now, before = (statistics.median(rates) for rates in zip(*rounds))
-    yield Row("Tasks per second", now)
-    yield Row("Tasks per second of release 0.2", before)
-    yield Row("Task rate against release 0.2", now / before, "at least", 0.9)
+    yield Row("Tasks per second", now, "at least", kind=Kind.TIME)
+    yield Row("Tasks per second of release 0.2", before, kind=Kind.CONTEXT)
+    yield Row("Task rate against release 0.2", now / before, "at least", 0.9, kind=Kind.RATIO)
 
 
 def sbatch_rate(cluster: Cluster, tasks: int) -> float:
@@ -184,7 +188,7 @@ def against_slurm(tasks: int) -> Iterator[Row]:
     with running("jobs", direct=True, **MACHINE) as cluster:
         sbatch_rate(cluster, 6)
         ours = sbatch_rate(cluster, tasks // 5)
-    yield Row("`sbatch --array` with output files, tasks per second", ours, "ratio at least", 15, theirs)
+    yield Row("`sbatch --array` with output files, tasks per second", ours, "ratio at least", 15, theirs, kind=Kind.TIME)
 
 
 def on_new_cluster(part: Callable[[Cluster, int], Iterator[Row]], tasks: int) -> Iterator[Row]:
@@ -208,7 +212,7 @@ def main() -> int:
     parts["srun"] = steps.against_slurm
     parts["instructions"] = job_costs.against_release
     parts["stack"] = stacks.stack
-    return harness.run("jobs", parts, options.only)
+    return harness.run("jobs", parts, options.only, workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

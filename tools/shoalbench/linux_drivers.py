@@ -17,6 +17,7 @@ from shoalmachines import emulator, matrix
 from shoalmachines.matrix import Machine
 
 from . import harness
+from .kind import Kind
 from .row import Row
 
 MIB = 32
@@ -48,7 +49,9 @@ def instruction_rows() -> list[Row]:
     own, linux = costs(False), costs(True)
     for name in own:
         print(f"{name}: {linux[name]:,.0f} instructions for a MiB, and {own[name]:,.0f} with Shoal's driver")
-    return [Row(f"{name}: instructions, against Shoal's driver", linux[name] / own[name], "at most", 1.5) for name in own]
+    # The slack is for `ps`, which rounds each count to a million instructions.
+    return [Row(f"{name}: instructions, against Shoal's driver", linux[name] / own[name], "at most", 1.5,
+                kind=Kind.CLUSTER, slack=0.15) for name in own]
 
 
 def memory_rows() -> list[Row]:
@@ -59,7 +62,7 @@ def memory_rows() -> list[Row]:
             cluster.wait_quorum(matrix.NODES, matrix.HANG_S)
             for driver in (machine.nic_driver(), machine.disk_driver()):
                 mib = max(row["memory_bytes"] for row in processes(cluster, driver)) / 2 ** 20
-                rows[driver] = Row(f"{driver}: MiB when idle", mib, "at most", 32)
+                rows[driver] = Row(f"{driver}: MiB when idle", mib, "at most", 32, kind=Kind.CLUSTER)
     return list(rows.values())
 
 
@@ -75,7 +78,7 @@ def build_rows() -> list[Row]:
         subprocess.run(["git", "clone", "-q", paths.TOP, f"{work}/tree"], check=True)
         shoal, linux = cpu_seconds("build"), cpu_seconds("product", "LINUX=1")
     print(f"build: {linux:.0f} CPU seconds for Linux's drivers, and {shoal:.0f} for `make build`")
-    return [Row("First build, against a clean `make build`", linux / shoal, "at most", 1.7)]
+    return [Row("First build, against a clean `make build`", linux / shoal, "at most", 1.7, kind=Kind.RATIO)]
 
 
 def main() -> int:

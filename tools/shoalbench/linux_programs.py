@@ -11,14 +11,15 @@ from images import SHELL, debian_image
 from shoalcluster import paths
 
 from . import harness, image_guest, ping_pong
+from .kind import Kind
 from .row import Row
 
 ROWS = {"python": Row("`python3 -c pass`, instructions", None, "ratio at most", 1),
         "fork": Row("`fork`, `exec` and `wait` of a dynamic program, instructions", None, "ratio at most", 1),
         "call": Row("`getpid` in a Linux program, instructions", None, "ratio at most", 1.5),
-        "memory": Row("Memory of 20 idle Python processes, bytes", None, "ratio at most", 1.2),
+        "memory": Row("Memory of 20 idle Python processes, bytes", None, "ratio at most", 1.2, kind=Kind.CLUSTER),
         "nginx": Row("nginx over loopback, requests in 10⁹ instructions, the client's included", None, "ratio at least", 1),
-        "mpi": Row("MPI ping-pong between two nodes, one way, ms", None, "ratio at most", 1)}
+        "mpi": Row("MPI ping-pong between two nodes, one way, ms", None, "ratio at most", 1, kind=Kind.TIME)}
 
 
 def count_instructions(system: str, names: list[str]) -> dict[str, float]:

@@ -6,7 +6,7 @@ from .figures import Record
 from .row import COLUMNS
 
 MISSED = "**missed**"
-ALIGNMENTS = ("---", "---", "--:", "--:", "--:", "---")
+ALIGNMENTS = ("---", "---", "--:", "--:", "--:", "---", "---")
 HIGHLIGHTS = {
     "peers/all": ["put, 1 client, µs", "put, 32 clients, per s", "get, 32 clients, per s",
                   "etcd on Shoal: put, 32 clients, per s", "etcd on Shoal: get, 32 clients, per s",
@@ -48,7 +48,7 @@ def table(top: Path, *wanted: str) -> str:
     records = select(figures.read(top), wanted)
     if not records:
         return "No figures have been recorded.\n"
-    rows = [[label(name) if index == 0 and len(records) > 1 else "", *row.cells(MISSED)]
+    rows = [[label(name) if index == 0 and len(records) > 1 else "", *row.cells(row.recorded_guard(), MISSED)]
             for name, record in records.items() for index, row in enumerate(record.rows)]
     return f"{markdown(rows)}\n{origins(records)}"
 
@@ -58,4 +58,4 @@ def highlights(top: Path) -> str:
     wanted = [(part, name) for part, names in HIGHLIGHTS.items() for name in names]
     if absent := [key for key in wanted if key not in recorded]:
         raise LookupError(f"{figures.FILE} lacks {absent}; update HIGHLIGHTS in {__file__}")
-    return markdown([["", *recorded[key].cells(MISSED)] for key in wanted])
+    return markdown([["", *recorded[key].cells("", MISSED)] for key in wanted])

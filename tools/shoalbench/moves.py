@@ -1,4 +1,4 @@
-"""make bench-moves: how long a movable task pauses on three TCG nodes, against the targets."""
+"""make bench-moves: how long a movable task pauses on three TCG nodes."""
 import argparse
 import contextlib
 import json
@@ -12,6 +12,7 @@ from shoalcluster.client import Cluster
 from . import harness
 from .fleet import NODES, Fleet
 from .jobs import HANG_S, seconds, shell
+from .kind import Kind
 from .row import Row
 
 INTERVAL_S = 10
@@ -60,13 +61,13 @@ def measure_checkpoints(cluster: Cluster, mib: int, random_percent: int) -> Iter
     task = Task(cluster, f"--checkpoint {INTERVAL_S}s", f"{mib} {random_percent}")
     name = f"{mib} MiB, {random_percent} % random"
     task.await_checkpoint()
-    yield Row(f"{name}: time lost to the first checkpoint, s", task.gaps()[1])
+    yield Row(f"{name}: time lost to the first checkpoint, s", task.gaps()[1], kind=Kind.TIME)
     task.await_checkpoint()
     longest, lost = task.gaps()
-    yield Row(f"{name}: pause for a later checkpoint, s", longest, "at most", 0.2 * mib / 64)
-    yield Row(f"{name}: cost of a checkpoint every 60 s, %", lost / 60 * 100, "at most", 5 * mib / 64)
-    yield Row(f"{name}: job move, s", task.move())
-    yield Row(f"{name}: pause for a move, s", task.gaps()[0], "at most", mib / 64)
+    yield Row(f"{name}: pause for a later checkpoint, s", longest, "at most", 0.2 * mib / 64, kind=Kind.TIME)
+    yield Row(f"{name}: cost of a checkpoint every 60 s, %", lost / 60 * 100, "at most", 5 * mib / 64, kind=Kind.TIME)
+    yield Row(f"{name}: job move, s", task.move(), kind=Kind.TIME)
+    yield Row(f"{name}: pause for a move, s", task.gaps()[0], "at most", mib / 64, kind=Kind.TIME)
     shell(cluster, "job stop churn")
 
 
@@ -85,10 +86,10 @@ def measure_moves(cluster: Cluster, mib: int, pages: int, words: int, moves: int
         sent.append(task.kib_sent_in_pause())
     shell(cluster, "job stop churn")
     name = f"{mib} MiB, {words} words of {pages} pages changing"
-    yield Row(f"{name}: job move, s", statistics.median(durations))
-    yield Row(f"{name}: run time lost, s", statistics.median(losses))
-    yield Row(f"{name}: sent in the pause, KiB", statistics.median(sent))
-    yield Row(f"{name}: pause, s", statistics.median(pauses), "at most", most_s)
+    yield Row(f"{name}: job move, s", statistics.median(durations), kind=Kind.TIME)
+    yield Row(f"{name}: run time lost, s", statistics.median(losses), kind=Kind.TIME)
+    yield Row(f"{name}: sent in the pause, KiB", statistics.median(sent), kind=Kind.TRAFFIC, slack=128)
+    yield Row(f"{name}: pause, s", statistics.median(pauses), "at most", most_s, kind=Kind.TIME)
     return statistics.median(pauses)
 
 
@@ -133,7 +134,8 @@ def main() -> int:
     parts = {"pauses": lambda: pauses(options.mib, options.moves),
              "rewriting": lambda: rewriting(options.mib[0], options.moves),
              "checkpoints": lambda: checkpoints(options.mib, options.random)}
-    return harness.run("moves", parts, ["pauses", "rewriting"] if options.only == "pauses" else options.only and [options.only])
+    return harness.run("moves", parts, ["pauses", "rewriting"] if options.only == "pauses" else options.only and [options.only],
+                       workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ from pathlib import Path
 from shoalcluster import paths
 
 from . import fleet, harness
+from .kind import Kind
 from .row import Row
 
 PARTS = ("memory", "strings", "malloc", "hashes", "ciphers", "images")
@@ -23,7 +24,8 @@ def worst_ratios(part: str) -> Iterator[Row]:
         ratios[line["name"], line["peer"], line["target"]][line["bytes"]] = line["ns"] / line["peer_ns"]
     for (name, peer, target), by_size in ratios.items():
         sizes = " to ".join(f"{size:,}" for size in sorted({min(by_size), max(by_size)}))
-        yield Row(f"{name}, {sizes} bytes, against {peer}", max(by_size.values()), "at most", target or None)
+        yield Row(f"{name}, {sizes} bytes, against {peer}", max(by_size.values()), "at most", target or None,
+                  kind=Kind.ERRATIC if "two threads" in name else Kind.STEADY)
 
 
 def main() -> int:

@@ -15,6 +15,7 @@ from shoalcluster import paths, qemu
 from shoalcluster.client import Cluster
 
 from . import fleet, harness, linux_cluster, linux_image
+from .kind import Kind
 from .row import Row
 
 UNITS = {"p50_us": "µs", "longest_us": "µs", "per_s": "per s", "mbit_s": "Mbit/s", "mb_s": "MB/s", "cpu_us": "µs"}
@@ -26,6 +27,9 @@ class Load(NamedTuple):
     command: str  # runs on the leader; {other} is a follower
     key: str
     target: float | None = 1  # for Shoal's figure divided by Linux's
+
+    def relation(self) -> str:
+        return "at most" if self.key.endswith("_us") else "at least"
 
 
 KEY_LOADS = [
@@ -156,10 +160,10 @@ def median(rounds: list[float | None]) -> float | None:
 
 def rows(ours: Results, theirs: Results, hosted: Results) -> Iterator[Row]:
     for load in ours:
-        relation = "ratio at most" if load.key.endswith("_us") else "ratio at least"
-        yield Row(f"{load.name}, {UNITS[load.key]}", median(ours[load]), relation, load.target, median(theirs[load]))
+        yield Row(f"{load.name}, {UNITS[load.key]}", median(ours[load]), f"ratio {load.relation()}", load.target,
+                  median(theirs[load]), kind=Kind.STEADY if load == FAILOVER else Kind.TIME)
     for load in hosted:
-        yield Row(f"etcd on Shoal: {load.name}, {UNITS[load.key]}", median(hosted[load]))
+        yield Row(f"etcd on Shoal: {load.name}, {UNITS[load.key]}", median(hosted[load]), load.relation(), kind=Kind.TIME)
 
 
 def compare(options: argparse.Namespace) -> Iterator[Row]:
@@ -185,7 +189,8 @@ def main() -> int:
     parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
     parser.add_argument("--print-only", action="store_true", help="record nothing, even with RECORD=1")
     options = parser.parse_args()
-    return harness.run("peers", {"all": lambda: compare(options)}, may_record=not options.print_only, may_miss=True)
+    return harness.run("peers", {"all": lambda: compare(options)}, may_record=not options.print_only,
+                       workload=harness.workload_of(parser, options, "print_only"))
 
 
 if __name__ == "__main__":

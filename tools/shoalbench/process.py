@@ -13,6 +13,7 @@ from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 from . import harness
 from .fleet import Fleet
+from .kind import Kind
 from .row import Row
 
 LINUX_FORK_INSTRUCTIONS = 277_000
@@ -47,14 +48,15 @@ def fork(_: argparse.Namespace) -> Iterator[Row]:
 
 def leaks(options: argparse.Namespace) -> Iterator[Row]:
     text = run_alone(f"test_process --leaks {options.spawns}")
-    yield Row(f"Pages lost in {options.spawns} spawns", figure(r"(-?\d+) pages lost", text), "at most", SLAB_PAGES)
+    yield Row(f"Pages lost in {options.spawns} spawns", figure(r"(-?\d+) pages lost", text), "at most", SLAB_PAGES,
+              kind=Kind.CHECK)
 
 
 def large(_: argparse.Namespace) -> Iterator[Row]:
     fits = "touched" in run_alone(f"test_process --touch {LARGE_MIB} && echo touch''ed", memory_mib=2048)
     if not fits:
         raise RuntimeError(f"a program could not touch {LARGE_MIB} MiB on a 2 GiB node")
-    yield Row("Memory that one program touches on a 2 GiB node, GiB", LARGE_MIB / 1024)
+    yield Row("Memory that one program touches on a 2 GiB node, GiB", LARGE_MIB / 1024, "at least", kind=Kind.EXACT)
 
 
 def idle(_: argparse.Namespace) -> Iterator[Row]:
@@ -64,7 +66,7 @@ def idle(_: argparse.Namespace) -> Iterator[Row]:
         cluster.wait_quorum((1, 2, 3))
         states = [json.loads(cluster.exec(node, "sleep 2; status --json").text) for node in (1, 2, 3)]
     used = max(state["memory_bytes"] - state["free_bytes"] for state in states)  # `status` itself is included
-    yield Row("Idle node in a cluster of three, MiB", round(used / 2**20, 2), "at most", IDLE_MIB)
+    yield Row("Idle node in a cluster of three, MiB", round(used / 2**20, 2), "at most", IDLE_MIB, kind=Kind.CLUSTER)
 
 
 def main() -> int:
@@ -73,7 +75,8 @@ def main() -> int:
     parser.add_argument("--spawns", type=int, default=10_000)
     parser.add_argument("--only", choices=parts, action="append")
     options = parser.parse_args()
-    return harness.run("process", {name: functools.partial(part, options) for name, part in parts.items()}, options.only)
+    return harness.run("process", {name: functools.partial(part, options) for name, part in parts.items()}, options.only,
+                       workload=harness.workload_of(parser, options))
 
 
 if __name__ == "__main__":

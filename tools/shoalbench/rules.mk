@@ -1,23 +1,30 @@
 # make bench: figures as a table and as build/bench.json, then each target that a part adds to BENCH_TARGETS.
 # BENCH_ARGS="--only kernel,idle" runs only those parts of the table.
 BENCH_ARGS ?=
+# The options with which the table's figures are recorded. Their guards apply to no others.
+BENCH_WORKLOAD := --cuts 20 --timers 20/200
 .PHONY: bench
 bench: setup-bench
 	@$(MAKE) --no-print-directory -s build $(BENCH_RAFT)
-	@status=0; $(PYTHON) tools/bench.py $(BENCH_ARGS) || status=1; \
+	@status=0; $(PYTHON) tools/bench.py $(BENCH_WORKLOAD) $(BENCH_ARGS) || status=1; \
 	  for target in $(if $(BENCH_ARGS),,$(BENCH_TARGETS)); do $(MAKE) --no-print-directory -s $$target || status=1; done; \
 	  exit $$status
 
-# RECORD=1 makes any of these targets update the manual's figures (harness.py).
+# RECORD=1 makes any of these targets update the manual's figures (harness.py). A figure beyond its guard also needs WORSE=1.
 # make bench-record: records every part, and generates the tables. It resumes after the finished parts; AGAIN=1 starts over.
 BENCH_LEDGER := $(abspath $(BUILD))/bench-recorded.txt
 .PHONY: bench-record
 bench-record:
 	@$(if $(AGAIN),rm -f $(BENCH_LEDGER))
 	@failed=; for target in bench-peers $(BENCH_TARGETS) bench format; do \
-	  $(MAKE) --no-print-directory -s $$target RECORD=1 RECORDED=$(BENCH_LEDGER) BENCH_ARGS="--cuts 20 --timers 20/200" || \
+	  $(MAKE) --no-print-directory -s $$target RECORD=1 RECORDED=$(BENCH_LEDGER) BENCH_ARGS= BENCH_TARGETS= || \
 	    failed="$$failed $$target"; done; \
 	  [ -z "$$failed" ] || { echo "bench-record: failed:$$failed; run it again to measure the remaining parts" >&2; exit 1; }
+
+# make bench-accept PARTS="size/calls fs/scale": records refused parts from the measurements that were kept.
+.PHONY: bench-accept
+bench-accept:
+	@PYTHONPATH=tools RECORDED=$(BENCH_LEDGER) $(PYTHON) -m shoalbench.accept $(PARTS)
 
 BENCH_TARGETS += bench-drivers
 .PHONY: bench-drivers
@@ -90,7 +97,7 @@ bench-capacity: build
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.capacity $(CAPACITY_ARGS)
 BENCH_TARGETS += bench-capacity
 
-# make bench-speed: the targets for IPC and for moving data (SPEED_ARGS="ipc streams" runs only those parts).
+# make bench-speed: the figures for IPC and for moving data (SPEED_ARGS="ipc streams" runs only those parts).
 # make bench-peers: the comparison with Linux (PEER_ARGS=--help).
 BENCH_TARGETS += bench-speed
 .PHONY: bench-speed bench-peers
@@ -122,7 +129,7 @@ BENCH_TARGETS += bench-libc
 bench-libc: build
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.libc
 
-# make bench-size: instructions and holds of shared locks, against their targets. SIZE_ARGS=--help lists the parts.
+# make bench-size: instructions and holds of shared locks, against their guards and goals. SIZE_ARGS=--help lists the parts.
 SIZE_FILES := $(BUILD)/bench-size/counter.so \
   $(patsubst tests/bench/size/%.c,$(BUILD)/bench-size/size-%,$(filter-out %/counter.c,$(wildcard tests/bench/size/*.c)))
 SIZE_CFLAGS := -std=gnu11 -O2 -D_GNU_SOURCE $(WARN)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from shoalcluster.client import Cluster
 
 from . import fleet
+from .kind import Kind
 from .row import Row
 
 Figures = dict[str, float]
@@ -117,8 +118,8 @@ def rows(ours: Figures, release: Figures, peer: Figures) -> Iterator[Row]:
     for name, figure in ours.items():
         if name in COSTS:
             title, most = COSTS[name]
-            yield Row(title, figure, "at most", most)
+            yield Row(title, figure, "at most", most, kind=Kind.TIME if name == "catch_up" else Kind.TRAFFIC)
         else:
             title, speedup = TIMES[name]
-            yield Row(f"{title}, s", figure, linux=peer.get(name))
-            yield Row(f"{title}, times faster than release 0.2", release[name] / figure, "at least", speedup)
+            yield Row(f"{title}, s", figure, linux=peer.get(name), kind=Kind.TIME)
+            yield Row(f"{title}, times faster than release 0.2", release[name] / figure, "at least", speedup, kind=Kind.RATIO)

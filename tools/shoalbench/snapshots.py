@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from shoalcluster.client import Cluster
 
 from . import fleet
+from .kind import Kind
 from .row import Row
 
 ROUNDS = 5
@@ -34,7 +35,7 @@ def without_snapshots(ours: Cluster, before: Cluster) -> Iterator[Row]:
     write(ours)
     write(before)
     ratio = statistics.median(write(ours) / write(before) for _ in range(2 * ROUNDS + 1))
-    yield Row("Writes without snapshots, against a build that lacks them", ratio, "at most", 1.05)
+    yield Row("Writes without snapshots, against a build that lacks them", ratio, "at most", 1.05, kind=Kind.RATIO)
 
 
 def first_changes(cluster: Cluster) -> Iterator[Row]:
@@ -50,7 +51,7 @@ def first_changes(cluster: Cluster) -> Iterator[Row]:
         cold.append(change_files(cluster) / after_other)
     for writer, ratios in (("another node", cold), ("this node just", warm)):
         yield Row(f"First change after a snapshot, against any other, of a file that {writer} wrote", statistics.median(ratios),
-                  "at most", 1.5)
+                  "at most", 1.5, kind=Kind.RATIO)
 
 
 def taking(cluster: Cluster, divide: int) -> Iterator[Row]:
@@ -59,4 +60,4 @@ def taking(cluster: Cluster, divide: int) -> Iterator[Row]:
         seconds(cluster, f"mkdir /data/n{files} && fs_load create /data/n{files} {files - stored} {PROCESSES}")
         stored = files
         slowest = max(seconds(cluster, f"fs snapshot create n{files}-{i}") for i in range(ROUNDS))
-        yield Row(f"Slowest snapshot of {files:,} files, s", slowest, "at most", 2)
+        yield Row(f"Slowest snapshot of {files:,} files, s", slowest, "at most", 2, kind=Kind.TIME)

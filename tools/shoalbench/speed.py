@@ -1,4 +1,4 @@
-"""make bench-speed: checks the targets for IPC, remote streams, remote spawn, the switch and idle traffic."""
+"""make bench-speed: measures IPC, remote streams, remote spawn, the switch and idle traffic."""
 import argparse
 import statistics
 import subprocess
@@ -12,6 +12,7 @@ from shoalcluster.client import Cluster
 from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 from . import fleet, harness
+from .kind import Kind
 from .peers import ShoalCluster, shoal_running
 from .row import Row
 
@@ -50,14 +51,17 @@ def frames(cluster: Cluster) -> int:
 
 def ipc() -> Iterator[Row]:
     counts = {row["figure"]: row["instructions"] for row in guest_rows("bench_kernel", *COUNT_INSTRUCTIONS)}
-    yield Row("Null system call, instructions", counts["null system call"], "at most", 86)
-    yield Row("System call that takes the kernel lock and rejects a handle, instructions", counts["refused system call"])
-    yield Row("Call and reply, instructions", counts["call and reply, 4 words"], "at most", 446)
-    yield Row("The same when both threads have thread-local storage", counts["call and reply, 4 words, both with an FS base"])
-    yield Row("The same with a deadline", counts["call and reply, 4 words, with a deadline"])
+    yield Row("Null system call, instructions", counts["null system call"], "at most", 86, kind=Kind.EXACT)
+    yield Row("System call that takes the kernel lock and rejects a handle, instructions", counts["refused system call"],
+              kind=Kind.EXACT)
+    yield Row("Call and reply, instructions", counts["call and reply, 4 words"], "at most", 446, kind=Kind.EXACT)
+    yield Row("The same when both threads have thread-local storage", counts["call and reply, 4 words, both with an FS base"],
+              kind=Kind.EXACT)
+    yield Row("The same with a deadline", counts["call and reply, 4 words, with a deadline"], kind=Kind.EXACT)
     isolated = guest_rows("bench_kernel", *COUNT_INSTRUCTIONS, config="mitigations=isolation")
     counts = {row["figure"]: row["instructions"] for row in isolated}
-    yield Row("Call and reply with page-table isolation, instructions", counts["call and reply, 4 words"], "at most", 466)
+    yield Row("Call and reply with page-table isolation, instructions", counts["call and reply, 4 words"], "at most", 466,
+              kind=Kind.EXACT)
 
 
 def speedup(program: str) -> float:
@@ -67,11 +71,12 @@ def speedup(program: str) -> float:
 
 
 def pairs() -> Iterator[Row]:
-    yield Row("Two IPC pairs on two CPUs, times one pair", speedup("bench_pairs"), "at least", 1.7)
+    yield Row("Two IPC pairs on two CPUs, times one pair", speedup("bench_pairs"), "at least", 1.7, kind=Kind.RATIO)
 
 
 def faults() -> Iterator[Row]:
-    yield Row("Page faults of two threads on two CPUs, times one thread", speedup("bench_faults"), "at least", 1.7)
+    yield Row("Page faults of two threads on two CPUs, times one thread", speedup("bench_faults"), "at least", 1.7,
+              kind=Kind.RATIO)
 
 
 def streams() -> Iterator[Row]:
@@ -81,10 +86,10 @@ def streams() -> Iterator[Row]:
                               ("file", "on 2 bench drain {1} < /tmp/data")):
             tcp_mbit, large, small, stdio = medians(shoal, [(f"bench tcp-bulk {MIB} 1 2", "mbit_s"),
                                                             *((command.format(MIB, kib), "mb_s") for kib in (64, 4, 0))])
-            yield Row(f"Remote {name}, MB/s", large)
-            yield Row(f"Remote {name}, share of the TCP rate", large * 8 / tcp_mbit, "at least", 0.5)
-            yield Row(f"Remote {name}, 4 KiB calls, share of the 64 KiB rate", small / large, "at least", 0.7)
-            yield Row(f"Remote {name}, stdio, share of the 64 KiB rate", stdio / large, "at least", 0.7)
+            yield Row(f"Remote {name}, MB/s", large, "at least", kind=Kind.TIME)
+            yield Row(f"Remote {name}, share of the TCP rate", large * 8 / tcp_mbit, "at least", 0.5, kind=Kind.RATIO)
+            yield Row(f"Remote {name}, 4 KiB calls, share of the 64 KiB rate", small / large, "at least", 0.7, kind=Kind.RATIO)
+            yield Row(f"Remote {name}, stdio, share of the 64 KiB rate", stdio / large, "at least", 0.7, kind=Kind.RATIO)
 
 
 def spawn() -> Iterator[Row]:
@@ -92,8 +97,8 @@ def spawn() -> Iterator[Row]:
         call, taken = medians(shoal, [(f"bench {name} {SPAWNS} 1 2", "p50_us") for name in ("remote-null", "spawn")])
         before = frames(shoal.cluster)
         shoal.run(1, f"bench spawn {SPAWNS} 1 2")
-        yield Row("Remote spawn, frames", (frames(shoal.cluster) - before) / SPAWNS, "at most", 6)
-        yield Row("Remote spawn, times a remote call", taken / call, "at most", 3)
+        yield Row("Remote spawn, frames", (frames(shoal.cluster) - before) / SPAWNS, "at most", 6, kind=Kind.TRAFFIC)
+        yield Row("Remote spawn, times a remote call", taken / call, "at most", 3, kind=Kind.RATIO)
 
 
 def round_trip(direct: bool) -> float:
@@ -102,7 +107,8 @@ def round_trip(direct: bool) -> float:
 
 
 def switch() -> Iterator[Row]:
-    yield Row("UDP round trip through the switch, times --direct", round_trip(False) / round_trip(True), "at most", 1.3)
+    yield Row("UDP round trip through the switch, times --direct", round_trip(False) / round_trip(True), "at most", 1.3,
+              kind=Kind.RATIO)
 
 
 def idle_frames(nodes: int) -> float:
@@ -116,9 +122,9 @@ def idle_frames(nodes: int) -> float:
 
 def idle() -> Iterator[Row]:
     base = idle_frames(8)
-    yield Row("Idle frames per node and second, 8 nodes", base)
+    yield Row("Idle frames per node and second, 8 nodes", base, kind=Kind.TRAFFIC)
     for nodes in (16, 32):
-        yield Row(f"Idle frames per node and second, {nodes} nodes", idle_frames(nodes), "at most", 1.2 * base)
+        yield Row(f"Idle frames per node and second, {nodes} nodes", idle_frames(nodes), "at most", 1.2 * base, kind=Kind.TRAFFIC)
 
 
 def main() -> int:

@@ -10,6 +10,7 @@ from pathlib import Path
 from shoalcluster.client import Cluster
 
 from .fleet import MACHINE, NODES, Fleet, run
+from .kind import Kind
 from .row import Row
 
 SOURCE = Path(__file__).parents[2] / "tests/bench/stack/gaps.c"
@@ -58,6 +59,6 @@ def stack() -> Iterator[Row]:
         cluster.wait_until(lambda: run(cluster, 1, "job nodes").count(" ready ") == len(NODES), "all nodes take tasks", HANG_S)
         cluster.ssh(1, "cat >/data/gaps && chmod +x /data/gaps", program.read_bytes()).check_returncode()
         (few, few_gap), (many, many_gap) = measure(cluster, 8), measure(cluster, 64)
-    yield Row("`job stack` of 64 ranks, median s", many)
-    yield Row("Its time per rank, 64 against 8 ranks", many / 64 / (few / 8), "at most", 2)
-    yield Row("Longest gap of a rank that wakes every 0.05 s, s", max(few_gap, many_gap), "at most", 1)
+    yield Row("`job stack` of 64 ranks, median s", many, kind=Kind.TIME)
+    yield Row("Its time per rank, 64 against 8 ranks", many / 64 / (few / 8), "at most", 2, kind=Kind.RATIO)
+    yield Row("Longest gap of a rank that wakes every 0.05 s, s", max(few_gap, many_gap), "at most", 1, kind=Kind.TIME)

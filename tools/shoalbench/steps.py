@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 
 from . import linux_cluster, slurm
 from .fleet import MACHINE, NODES, Fleet, run
+from .kind import Kind
 from .row import Row
 
 TASKS = 64
@@ -47,4 +48,4 @@ def shoal_step_seconds() -> float:
 
 def against_slurm() -> Iterator[Row]:
     ours, theirs = shoal_step_seconds(), slurm_step_seconds()
-    yield Row(f"`srun -n {TASKS} true` in an allocation, median s", ours, "ratio at most", 1, theirs)
+    yield Row(f"`srun -n {TASKS} true` in an allocation, median s", ours, "ratio at most", 1, theirs, kind=Kind.TIME)

@@ -4,6 +4,7 @@ import itertools
 from typing import TYPE_CHECKING
 
 from .. import fleet
+from ..kind import Kind
 from .counter import SHARED, Cost, Use
 from .machines import CountedCluster
 from .report import Row, show_cost
@@ -66,5 +67,5 @@ def raft(bench: "Bench") -> list[Row]:
             show_cost(f"{operation} on a {role}, {clients} at a time", cost)
             if clients > 1:
                 rows.append(Row(f"A {operation} on a {role} with {clients} clients, all nodes", cost.instructions,
-                                "at most", TARGET * RELEASE_0_5[operation, role]))
+                                "at most", TARGET * RELEASE_0_5[operation, role], kind=Kind.CLUSTER))
     return rows

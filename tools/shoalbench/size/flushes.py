@@ -2,6 +2,7 @@
 from pathlib import Path
 
 from .. import fleet, linux_image, slurm
+from ..kind import Kind
 from ..row import Row
 from ..small_files import await_health, creating, disk_counter
 from .machines import CountedCluster, Machines
@@ -40,6 +41,6 @@ def measure(profile: bool) -> list[Row]:
         bare = flushes_each(nodes, "the same without an output file", array(ELEMENTS, "/dev/null"), ELEMENTS)
         assert int(nodes.run(2, "cat /data/tree/* | wc -c")) == FILES * FILE_BYTES
         assert int(nodes.run(2, "cat /data/out/* | sort -u | wc -l")) == ELEMENTS
-    return [Row("Flushes for a file of rsync -a", copied, "at most", 5.5),
-            Row("Flushes for an array element with an output file", element, "at most", 2.5),
-            Row("Flushes for an array element without one", bare)]
+    return [Row("Flushes for a file of rsync -a", copied, "at most", 5.5, kind=Kind.CLUSTER),
+            Row("Flushes for an array element with an output file", element, "at most", 2.5, kind=Kind.CLUSTER),
+            Row("Flushes for an array element without one", bare, kind=Kind.TRAFFIC)]

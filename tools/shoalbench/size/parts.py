@@ -3,6 +3,7 @@ import functools
 import json
 from collections.abc import Callable, Container
 
+from ..kind import Kind
 from . import flushes, iperf3, peer_files
 from .consensus import raft
 from .counter import Cost
@@ -127,14 +128,15 @@ def stream(machines: Machines, system: str, wire: Wire | Taps, mib: int, rounds:
 def tcp(bench: Bench) -> list[Row]:
     """TCP between two machines, with virtio, an MTU of 1500 and no offloads"""
     shoal, linux = bench.compare(lambda system: stream(bench.machines, system, Wire(), 32, 300))
-    return [Row(f"A {name} by TCP", shoal[name].instructions, "at most", 2e6, linux.get(name))
+    return [Row(f"A {name} by TCP", shoal[name].instructions, "at most", 2e6, linux.get(name), kind=Kind.CLUSTER)
             for name in ("MiB sent", "MiB received")]
 
 
 def offloads(bench: Bench) -> list[Row]:
     """the same with virtio's offloads; needs a network namespace with TAP devices"""
     shoal, linux = bench.compare(lambda system: stream(bench.machines, system, Taps(), 128, 300))
-    return [Row(f"A {name} by TCP, with offloads", shoal[name].instructions, "ratio at most", 1.5, linux.get(name))
+    return [Row(f"A {name} by TCP, with offloads", shoal[name].instructions, "ratio at most", 1.5, linux.get(name),
+                kind=Kind.TRAFFIC)
             for name in ("MiB sent", "MiB received")]
 
 
@@ -148,7 +150,7 @@ def iperf(_bench: Bench) -> list[Row]:
     """iperf3 against a Linux guest, with a round trip of 20 ms and 0.1 % loss, timed by the host"""
     with Machines(files=iperf3.files()) as machines:
         rates = [iperf3.mbit_s(machines, system) for system in ("Shoal", "Linux")]
-    return [Row(f"iperf3 {direction} Linux on a lossy path, Mbit/s", shoal, "ratio at least", 0.8, linux)
+    return [Row(f"iperf3 {direction} Linux on a lossy path, Mbit/s", shoal, "ratio at least", 0.8, linux, kind=Kind.STEADY)
             for direction, shoal, linux in zip(("to", "from"), *rates)]
 
 
@@ -173,7 +175,7 @@ def losses(bench: Bench) -> list[Row]:
     shoal, linux = over_long_path(bench, 1, EIGHT_LOSSES, lambda seen: seen.recovery_s / LONG_PATH_S)
     if not shoal:
         raise RuntimeError("the wire saw no recovery")
-    return [Row("Round trips to recover from eight losses", shoal, "at most", 4, linux)]
+    return [Row("Round trips to recover from eight losses", shoal, "at most", 4, linux, kind=Kind.STEADY)]
 
 
 def window(bench: Bench) -> list[Row]:
@@ -190,7 +192,8 @@ def pipe(bench: Bench) -> list[Row]:
     nodes.run(2, "size-mark")
     show_cost("MiB piped, sender", sender := nodes.cost(1, around(command, PIPED_MIB)))
     show_cost("MiB piped, receiver", receiver := nodes.cost(2, f"size-mark {PIPED_MIB} receiver"))
-    return [Row("A MiB through a pipe to another node, both nodes", sender.instructions + receiver.instructions, "at most", 15e6)]
+    return [Row("A MiB through a pipe to another node, both nodes", sender.instructions + receiver.instructions, "at most", 15e6,
+                kind=Kind.CLUSTER)]
 
 
 # ---- storage ----
@@ -205,8 +208,8 @@ def write(bench: Bench) -> list[Row]:
     """writing 32 MiB to /data"""
     cost = bench.file_written
     show_cost("MiB written", cost)
-    return [Row("A MiB written to /data, on the writer", cost.instructions, "at most", 10e6),
-            Row("Of those, under one lock", cost.serial(), "at most", 3e6)]
+    return [Row("A MiB written to /data, on the writer", cost.instructions, "at most", 10e6, kind=Kind.CLUSTER),
+            Row("Of those, under one lock", cost.serial(), "at most", 3e6, kind=Kind.CLUSTER)]
 
 
 def read(bench: Bench) -> list[Row]:
@@ -216,8 +219,8 @@ def read(bench: Bench) -> list[Row]:
     mapped = bench.use_file("map", "mmap, and read one byte")
     bench.use_file("read", "MiB read")
     again = bench.use_file("read", "MiB read again")
-    return [Row("MiB read from disk for a second pass over 32 MiB", again / MIB, "at most", 0),
-            Row("MiB read from disk to map 32 MiB and read a byte", mapped / MIB, "at most", 1)]
+    return [Row("MiB read from disk for a second pass over 32 MiB", again / MIB, "at most", 0, kind=Kind.CLUSTER),
+            Row("MiB read from disk to map 32 MiB and read a byte", mapped / MIB, "at most", 1, kind=Kind.CLUSTER, slack=0.1)]
 
 
 def tree(bench: Bench) -> list[Row]:
@@ -233,7 +236,7 @@ def tree(bench: Bench) -> list[Row]:
     (local,) = bench.machines.costs("Shoal", f"{plant} && {walk} && {walk}").values()  # alone: a cluster's idle work would show
     show_cost("file in /tmp read again", local)
     ratio = shared.instructions / local.instructions
-    return [Row("Reading a tree again, on the reader, against /tmp", ratio, "at most", 2)]
+    return [Row("Reading a tree again, on the reader, against /tmp", ratio, "at most", 2, kind=Kind.TRAFFIC)]
 
 
 def restart(nodes: CountedCluster, node: int, blank_disk: bool = False) -> None:
@@ -254,9 +257,10 @@ def repair(bench: Bench) -> list[Row]:
     restart(bench.data, 3, blank_disk=True)
     larger = bench.data.disk(3)
     assert larger["written"] > (FILE_MIB + FURTHER_MIB) * MIB, "the repair has not ended"
-    return [Row("Flushes for a MiB repaired", disk["flushes"] / FILE_MIB, "at most", 0.25),
-            Row("Flushes for each further MiB", (larger["flushes"] - disk["flushes"]) / FURTHER_MIB, "at most", 0.25),
-            Row("MiB read on the new disk for a MiB repaired", disk["read"] / MIB / FILE_MIB, "at most", 1.1)]
+    return [Row("Flushes for a MiB repaired", disk["flushes"] / FILE_MIB, "at most", 0.25, kind=Kind.TRAFFIC),
+            Row("Flushes for each further MiB", (larger["flushes"] - disk["flushes"]) / FURTHER_MIB, "at most", 0.25,
+                kind=Kind.TRAFFIC, slack=0.05),
+            Row("MiB read on the new disk for a MiB repaired", disk["read"] / MIB / FILE_MIB, "at most", 1.1, kind=Kind.CLUSTER)]
 
 
 def scrub(bench: Bench) -> list[Row]:
@@ -287,7 +291,7 @@ def small(bench: Bench) -> list[Row]:
 def moosefs(bench: Bench) -> list[Row]:
     """write, read, repair and tree on MooseFS; no target"""
     found = peer_files.measure(bench.machines, FILE_MIB, TREE_FILES) if bench.with_linux else {}
-    return [Row(name, None, linux=value) for name, value in found.items()]
+    return [Row(name, None, linux=value, kind=Kind.CONTEXT) for name, value in found.items()]
 
 
 # In the order in which they run: the last three would add to what the repair copies.

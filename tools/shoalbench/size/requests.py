@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 from shoalcluster import paths
 
 from .. import linux_image
+from ..kind import Kind
 from .counter import Cost
 from .machines import Machines
 from .report import Row
@@ -34,7 +35,7 @@ def row(bench: "Bench", machines: Machines, name: str, command: str, protocol: s
             return {name: server.costs()["request"]}
 
     shoal, linux = bench.compare(measure)
-    return Row(f"A {name}", shoal[name].instructions, "ratio at most", times_linux, linux.get(name))
+    return Row(f"A {name}", shoal[name].instructions, "ratio at most", times_linux, linux.get(name), kind=Kind.CLUSTER)
 
 
 def requests(bench: "Bench") -> list[Row]:
