@@ -3,6 +3,7 @@ import pytest
 
 from images import add_image, debian_image
 from limits import HANG_S
+from shoalcluster.client import Cluster
 
 
 def run(cluster, command):
@@ -10,13 +11,21 @@ def run(cluster, command):
     assert result.status == 0, (command, result)
 
 
-def kib_read_by(cluster, command):
-    def total():
-        return sum(disk["stats"]["rd_bytes"] for disk in cluster.qmp(1, "query-blockstats")) >> 10
+def kib_read(cluster: Cluster) -> int:
+    return sum(disk["stats"]["rd_bytes"] for disk in cluster.qmp(1, "query-blockstats")) >> 10
 
-    before = total()
+
+def kib_read_by(cluster, command):
+    before = kib_read(cluster)
     run(cluster, command)
-    return total() - before
+    return kib_read(cluster) - before
+
+
+def limit_reads(cluster: Cluster, bytes_per_second: int) -> None:
+    """0 removes the limit."""
+    for disk in cluster.qmp(1, "query-block"):
+        cluster.qmp(1, "block_set_io_throttle", id=disk["qdev"], bps=0, bps_rd=bytes_per_second, bps_wr=0,
+                    iops=0, iops_rd=0, iops_wr=0)
 
 
 def ready(node, mib):
@@ -74,10 +83,18 @@ def test_shared_mappings_outlast_a_restart_of_the_file_server(small):
 
 def test_a_fault_that_the_file_server_has_taken_goes_to_its_successor(small):
     run(small, "paged_file store /data/made 8 && cp /data/made /data/f")
-    for disk in small.qmp(1, "query-block"):  # the scan then waits for a page nearly all the time
-        small.qmp(1, "block_set_io_throttle", id=disk["qdev"], bps=0, bps_rd=2 << 20, bps_wr=0,
-                  iops=0, iops_rd=0, iops_wr=0)
-    run(small, "env PRIVATE=1 paged_file keep /data/f 8 '(sleep 1; service stop fs) &'")
+    run(small, "mkfifo /tmp/mapped /tmp/scan /tmp/status")
+    small.type(1, "env PRIVATE=1 paged_file keep /data/f 8 'echo >/tmp/mapped; read line </tmp/scan'; echo $? >/tmp/status\r")
+    run(small, "read line </tmp/mapped")
+    before = kib_read(small)
+    limit_reads(small, 1)  # QEMU lets one read pass, and holds the next. The scan then waits for a page.
+    run(small, "echo >/tmp/scan")
+    small.wait_until(lambda: kib_read(small) > before, "the scan reads from the disk", HANG_S)
+    run(small, "service stop fs; until log | grep -q 'supervisor: fs ended'; do sleep 0.1; done")
+    at_stop = kib_read(small)
+    limit_reads(small, 0)
+    assert small.exec(1, "cat /tmp/status", limit=HANG_S).text == "0\n"
+    assert at_stop - before < 4096 < kib_read(small) - at_stop
 
 
 def test_a_file_of_an_image_fills_on_demand_and_exceeds_memory(small, tmp_path):

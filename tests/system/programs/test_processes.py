@@ -5,6 +5,7 @@ import pytest
 
 from clusters import booted
 from limits import HANG_S
+from shoalcluster.client import Cluster
 
 
 @pytest.fixture(scope="module")
@@ -24,9 +25,17 @@ def await_text(cluster, node, command, pattern):
     return re.search(pattern, say(cluster, node, command), re.M)
 
 
-def grows(cluster, node, path):
-    before, after = say(cluster, node, f"echo >> {path}; wc -c < {path}; sleep 1; wc -c < {path}").split()
-    return before != after
+def await_ticks(cluster: Cluster, node: int) -> None:
+    before = say(cluster, node, "echo >> /tmp/ticks; wc -c < /tmp/ticks")
+    cluster.wait_until(lambda: say(cluster, node, "wc -c < /tmp/ticks") != before, "it runs", HANG_S)
+
+
+def is_frozen_on_node_2(cluster: Cluster) -> bool:
+    """Whether /tmp/ticks keeps its size while a second copy of its writer ticks 100 times on the same node."""
+    witness = "on 2 test_process --two-ticking 2> /dev/null | head -c 100 | wc -c"
+    before, ticks, after = say(cluster, 1, f"wc -c < /tmp/ticks; {witness}; wc -c < /tmp/ticks").split()
+    assert ticks == "100"
+    return before == after
 
 
 def test_job_control_of_a_remote_program(cluster):
@@ -76,19 +85,19 @@ def test_a_remote_program_is_told_to_be_out_of_memory(cluster):
 
 def test_remote_descendants_of_a_lock_run_only_while_they_are_renewed(cluster):
     cluster.type(1, "lock A -- on 2 test_process --two-ticking >> /tmp/ticks &\r")
-    cluster.wait_until(lambda: grows(cluster, 1, "/tmp/ticks"), "it runs", HANG_S)
+    await_ticks(cluster, 1)
     proxy = await_text(cluster, 1, "ps", r"^(1\.\d+) .* on +running")[1]
     say(cluster, 1, f"/bin/kill -STOP {proxy}")
-    cluster.wait_until(lambda: not grows(cluster, 1, "/tmp/ticks"), "it is frozen", HANG_S)
+    cluster.wait_until(lambda: is_frozen_on_node_2(cluster), "it is frozen", HANG_S)
     say(cluster, 1, f"/bin/kill -CONT {proxy}")
-    cluster.wait_until(lambda: grows(cluster, 1, "/tmp/ticks"), "it runs again", HANG_S)
+    await_ticks(cluster, 1)
     say(cluster, 1, f"/bin/kill -KILL {proxy}")
     cluster.wait_until(lambda: "test_process" not in say(cluster, 2, "ps"), "all of it has ended", HANG_S)
 
 
 def test_descendants_never_run_again_after_a_lock_is_lost(cluster):
     cluster.type(3, "lock B -- sh -c 'test_process --two-ticking >> /tmp/ticks; true' 2> /tmp/why &\r")
-    cluster.wait_until(lambda: grows(cluster, 3, "/tmp/ticks"), "it runs", HANG_S)
+    await_ticks(cluster, 3)
     cluster.cut(3, 1)
     cluster.cut(3, 2)
     cluster.wait_until(lambda: cluster.exec(1, "lock B -- true", HANG_S).status == 0, "node 1 has the lock", HANG_S)

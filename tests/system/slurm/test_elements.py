@@ -76,10 +76,13 @@ def test_a_rank_has_its_own_limits(sh):
 def test_a_suspended_job_frees_its_cpus_and_continues(sh):
     job = submit(sh, "-N3", "srun sh -c 'until [ -e go ]; do echo >> ticks$SLURM_PROCID; sleep 0.2; done'")
     sh.awaits("ls ticks0 ticks1 ticks2")
-    urgent = submit(sh, "-N3", "sleep 2; before=$(cat ticks? | wc -c); sleep 2; [ $(cat ticks? | wc -c) = $before ]")
+    # The same loop on the same nodes measures progress, so a slow host cannot make a running task look suspended.
+    witness = "srun sh -c 'for tick in $(seq 10); do echo >> witness$SLURM_PROCID; sleep 0.2; done'"
+    urgent = submit(sh, "-N3", f"{witness} && before=$(cat ticks? | wc -c) && {witness} && [ $(cat ticks? | wc -c) = $before ]")
     assert "pending execution" in sh(f"scontrol suspend {urgent}", status=1)
     sh(f"scontrol suspend {job}")
     assert outcome(sh, urgent) == ["COMPLETED"]
+    assert int(sh("cat witness? | wc -c")) == 3 * 2 * 10
     sh(f"touch go; scontrol resume {job}")
     assert outcome(sh, job) == ["COMPLETED"]
 
