@@ -4,7 +4,7 @@
 
 #include <base/bundle.h>
 
-#include "kernel_file.h"
+#include "handover/kernel_file.h"
 
 static UINT64 read_tsc(void)
 {

@@ -1,16 +1,16 @@
 # The UEFI loader build/BOOTX64.EFI (GNU-EFI) and the boot disk build/disk.img, made without root.
 BOOT_OUT := $(BUILD)/boot
-BOOT_SRCS := $(wildcard boot/*.c) lib/base/bundle.c lib/base/config.c lib/base/format.c lib/base/saved_text.c lib/base/sha256.c \
+BOOT_SRCS := $(wildcard boot/*.c boot/*/*.c) lib/base/bundle.c lib/base/config.c lib/base/format.c lib/base/saved_text.c lib/base/sha256.c \
   lib/base/memory_ranges.c \
   lib/seal/src/primitives.c $(BEARSSL_SRCS)
-BOOT_OBJS := $(BOOT_SRCS:%.c=$(BOOT_OUT)/%.o) $(BOOT_OUT)/boot/switch_paging.o
+BOOT_OBJS := $(BOOT_SRCS:%.c=$(BOOT_OUT)/%.o) $(BOOT_OUT)/boot/handover/switch_paging.o
 # Distributions put these in different places.
 GNU_EFI_CRT0 = $(firstword $(wildcard /usr/lib/crt0-efi-x86_64.o /usr/lib/gnuefi/crt0-efi-x86_64.o /usr/lib/*/gnuefi/crt0-efi-x86_64.o))
 GNU_EFI_LDS = $(firstword $(wildcard /usr/lib/elf_x86_64_efi.lds /usr/lib/gnuefi/elf_x86_64_efi.lds /usr/lib/*/gnuefi/elf_x86_64_efi.lds))
 BOOT_CFLAGS := -std=gnu11 -O2 -fpic -ffreestanding -fno-stack-protector -fno-stack-check -fshort-wchar -mno-red-zone \
   -maccumulate-outgoing-args -fcf-protection=none -DGNU_EFI_USE_MS_ABI -fno-strict-aliasing -Wall -Wextra -Werror \
   -Wno-unused-parameter -Wstrict-prototypes -Wvla -Iabi/include -Ilib/base/include -isystem /usr/include/efi -isystem /usr/include/efi/x86_64 \
-  -Ilib/seal/include -isystem $(BEARSSL)/inc -isystem lib/base/freestanding
+  -iquote boot -Ilib/seal/include -isystem $(BEARSSL)/inc -isystem lib/base/freestanding
 $(BEARSSL_SRCS:%.c=$(BOOT_OUT)/%.o): BOOT_CFLAGS += $(BEARSSL_FLAGS)
 
 $(BOOT_OUT)/%.o: %.S
@@ -29,7 +29,7 @@ $(BUILD)/BOOTX64.EFI $(BUILD)/boot/odd_firmware.efi:
 	  -j .reloc --strip-all --target=efi-app-x86_64 --subsystem=10 $(BOOT_OUT)/$(@F).so $@
 	@$(PYTHON) tools/build/nx_compatible.py $@
 
-$(BUILD)/bios-notice.0: $(BOOT_OUT)/boot/bios_notice.o
+$(BUILD)/bios-notice.0: $(BOOT_OUT)/boot/network/bios_notice.o
 	@ld -Ttext=0x7c00 --oformat=binary $< -o $@
 build product: $(BUILD)/bios-notice.0
 

@@ -5,12 +5,12 @@
  * exchange. */
 #pragma once
 
+#include <base/list.h>
 #include <base/mem.h>
 #include <base/msg.h>
 #include <base/ring.h>
 #include <kernel/debug.h>
 #include <kernel/ipc.h>
-#include <kernel/list.h>
 #include <kernel/memory.h>
 #include <kernel/mm.h>
 #include <kernel/object.h>

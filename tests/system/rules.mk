@@ -17,5 +17,5 @@ $(BUILD)/hostile_net: $(HOSTILE)
 build: $(BUILD)/hostile_net
 
 # For tests/system/boot/test_firmware.py: starts the loader as some firmware does.
-$(BUILD)/boot/odd_firmware.efi: $(BOOT_OUT)/tests/system/boot/firmware/odd_firmware.o $(BOOT_OUT)/boot/switch_paging.o
+$(BUILD)/boot/odd_firmware.efi: $(BOOT_OUT)/tests/system/boot/firmware/odd_firmware.o $(BOOT_OUT)/boot/handover/switch_paging.o
 build: $(BUILD)/boot/odd_firmware.efi

@@ -35,9 +35,9 @@ CPPCHECK_IGNORED = ("constStatement", "comparePointers", "subtractPointers", "va
 # Debian 13's cppcheck adds notes about its own limits, more checks that miss noreturn functions, and these false findings.
 CPPCHECK_IGNORED_13 = ("normalCheckLevelMaxBranches", "internalAstError", "legacyUninitvar", "arrayIndexOutOfBoundsCond",
                        "nullPointerOutOfResources", "ctunullpointerOutOfResources", "varFuncNullUB",
-                       "arrayIndexThenCheck:boot/http.c", "arrayIndexThenCheck:user/linux/trace.c",
+                       "arrayIndexThenCheck:boot/network/http.c", "arrayIndexThenCheck:user/linux/trace.c",
                        "nullPointer:lib/sched/private.h", "nullPointer:net/port/checksum.c",
-                       "nullPointer:user/servers/access/admission.c", "identicalInnerCondition:lib/sched/jobs/retry.c",
+                       "nullPointer:user/servers/access/connections/admission.c", "identicalInnerCondition:lib/sched/jobs/retry.c",
                        "invalidPrintfArgType_s:user/bin/hw/disk.c", "memleak:user/libc/memory/malloc.c",
                        "getsCalled:user/libc/reentrant.c", "uselessAssignmentPtrArg:user/servers/fs/store/format2/tails.c")
 # False findings: a returned pointer taken for a condition, code after the mover's noreturn fail(), an offset within an IPv6
@@ -52,7 +52,7 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portabi
 CHANGED_SECONDS = 120
 TIDY_FLAGS = ["-std=c11", "-ffreestanding"]
 TIDY_CHECKS = "-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference"
-TIDY_FOLDERS = ("boot/kernel_file.c", "boot/memory_map.c", "boot/smbios.c", "lib/")
+TIDY_FOLDERS = ("boot/handover/kernel_file.c", "boot/handover/memory_map.c", "boot/machine/smbios.c", "lib/")
 
 
 def sources(top, *endings):

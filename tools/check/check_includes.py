@@ -19,7 +19,7 @@ OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables"
           "driver": "driver", "lwip": "lwip", "netif": "lwip", "arch": "lwip", "bearssl.h": "bearssl", "cli": "userlib",
           "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib",
           "sched": "sched", "jobs": "userlib", "images": "userlib", "vfs": "userlib", "pager": "userlib",
-          "stacks": "userlib"}
+          "stacks": "userlib", "stopped": "userlib"}
 # The functions on bytes that every environment has; lib/base/freestanding has them for the kernel.
 BYTES = "string.h"
 

@@ -45,12 +45,14 @@ endef
 #   PROGRAM_FLAGS_NAME   more flags: -I of what it may see beyond abi, lib/base, libos and libc
 #   PROGRAM_LIBS_NAME    more archives (with a rule of their own)
 #   PROGRAM_NEEDS_NAME   files that must exist before anything of it is compiled
+#   PROGRAM_PATH_NAME    its path in the bundle, if it is not a command
+program_path = $(or $(PROGRAM_PATH_$(1)),bin/$(1))
 folders_with_c = $(sort $(patsubst $(1)/%/,%,$(dir $(wildcard $(1)/*/*.c))))
 
 # $(1) name, $(2) sources, $(3) flags, $(4) archives.
 define FOUND_PROGRAM
-$(call C_PROGRAM,bin/$(1),$(2) $(PROGRAM_SRCS_$(1)),$(3) $(PROGRAM_FLAGS_$(1)),$(4) $(PROGRAM_LIBS_$(1)))
-$(patsubst %.c,$(USER)/programs/bin/$(1).dir/%.o,$(2) $(PROGRAM_SRCS_$(1))): | $(PROGRAM_NEEDS_$(1))
+$(call C_PROGRAM,$(call program_path,$(1)),$(2) $(PROGRAM_SRCS_$(1)),$(3) $(PROGRAM_FLAGS_$(1)),$(4) $(PROGRAM_LIBS_$(1)))
+$(patsubst %.c,$(USER)/programs/$(call program_path,$(1)).dir/%.o,$(2) $(PROGRAM_SRCS_$(1))): | $(PROGRAM_NEEDS_$(1))
 endef
 
 # $(1) name in the bundle, $(2) file

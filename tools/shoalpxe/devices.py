@@ -8,7 +8,7 @@ KINDS = {STORAGE: "disk controller", "0100": "SCSI controller", "0101": "IDE con
 
 
 class Use(enum.IntEnum):
-    """enum enrol_use of boot/enrol_wire.h."""
+    """enum enrol_use of boot/enrolment/enrol_wire.h."""
     UNKNOWN = 0
     USED = 1   # a controller with a disk, or the NIC that booted
     EMPTY = 2  # a controller on which the firmware found no disk

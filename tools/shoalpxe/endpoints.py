@@ -11,7 +11,7 @@ from . import PxeError, files, protocol
 from .registry import Registry
 
 REPORT = re.compile(rb"SHR1 ([!-~]{1,31}) ([01]) ([ -~]{1,300})")  # from user/servers/announce
-NO_ENTROPY = re.compile(rb"SHN1(.{6})", re.S)  # from boot/enrol.c
+NO_ENTROPY = re.compile(rb"SHN1(.{6})", re.S)  # from boot/enrolment/enrol.c
 IDLE_S = 30
 
 

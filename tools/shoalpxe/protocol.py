@@ -1,4 +1,4 @@
-"""The server's side of the enrolment exchange. boot/enrol_wire.h describes it."""
+"""The server's side of the enrolment exchange. boot/enrolment/enrol_wire.h describes it."""
 import dataclasses
 import enum
 import hashlib

@@ -1,4 +1,4 @@
-"""Signs the loader for Secure Boot, with the hashes of its bundle and configuration inside (boot/pins.c)."""
+"""Signs the loader for Secure Boot, with the hashes of its bundle and configuration inside (boot/trust/pins.c)."""
 import dataclasses
 import hashlib
 import shutil

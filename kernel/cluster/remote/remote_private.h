@@ -6,9 +6,9 @@
 #include "remote_map.h"
 #include "remote_wire.h"
 
+#include <base/list.h>
 #include <kernel/debug.h>
 #include <kernel/ipc.h>
-#include <kernel/list.h>
 #include <kernel/object.h>
 
 #define REMOTE_PROTOCOL_SCALED 3u /* has REMOTE_INTERRUPT and no fixed number of calls */

@@ -2,9 +2,9 @@
 #include "authority.h"
 
 #include <abi/ids.h>
+#include <base/list.h>
 #include <base/mem.h>
 #include <kernel/debug.h>
-#include <kernel/list.h>
 #include <kernel/mm.h>
 
 struct authority {

@@ -8,8 +8,8 @@
 #pragma once
 
 #include <abi/ipc.h>
+#include <base/list.h>
 #include <kernel/arch.h>
-#include <kernel/list.h>
 #include <kernel/object.h>
 #include <kernel/timer.h>
 

@@ -12,8 +12,8 @@
 #include <abi/paging.h>
 #include <abi/sizes.h>
 #include <abi/types.h>
+#include <base/list.h>
 #include <kernel/arch.h>
-#include <kernel/list.h>
 #include <kernel/share.h>
 #include <kernel/timer.h>
 

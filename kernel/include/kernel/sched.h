@@ -7,9 +7,9 @@
 
 #include <abi/topology.h>
 #include <abi/usage.h>
+#include <base/list.h>
 #include <kernel/arch.h>
 #include <kernel/ipc.h>
-#include <kernel/list.h>
 #include <kernel/object.h>
 #include <kernel/signal.h>
 #include <kernel/timer.h>

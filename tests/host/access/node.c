@@ -1,8 +1,8 @@
 /* The process server and the libraries of one node. */
 #include "access.h"
-#include "accounts.h"
+#include "accounts/accounts.h"
+#include "credentials/self_service.h"
 #include "lease.h"
-#include "self_service.h"
 #include "world.h"
 
 #include <base/levels.h>

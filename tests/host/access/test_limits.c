@@ -1,5 +1,5 @@
 /* The limits on connections and on helper processes. */
-#include "admission.h"
+#include "connections/admission.h"
 #include "world.h"
 
 #include <sched.h>

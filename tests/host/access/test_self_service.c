@@ -1,6 +1,6 @@
 /* What an account can do with its own credentials, and what the server refuses. */
-#include "holdings.h"
-#include "self_service.h"
+#include "credentials/holdings.h"
+#include "credentials/self_service.h"
 #include "world.h"
 
 #include <base/levels.h>

@@ -7,10 +7,10 @@
 #include <base/bundle.h>
 #include <base/sha256.h>
 
-#include "kernel_file.h"
-#include "key_variable.h"
-#include "memory_map.h"
-#include "smbios.h"
+#include "handover/kernel_file.h"
+#include "handover/memory_map.h"
+#include "machine/smbios.h"
+#include "trust/key_variable.h"
 
 static void hash_of(const void *data, size_t bytes, uint8_t hash_out[32])
 {

@@ -1,5 +1,5 @@
 /* The forwarder, in a thread, against three servers on loopback that the tests play. */
-#include "dns.h"
+#include "dns/dns.h"
 
 #include <poll.h>
 #include <pthread.h>

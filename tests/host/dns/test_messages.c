@@ -1,5 +1,5 @@
 /* The messages of the resolver for images. */
-#include "dns_message.h"
+#include "dns/dns_message.h"
 
 #include <abi/ids.h>
 #include <test/check.h>

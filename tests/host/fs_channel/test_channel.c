@@ -1,5 +1,5 @@
 /* Both ends of a connection between file servers, on a pair of the host's sockets. */
-#include "shoal/channel.h"
+#include "server/network/channel.h"
 
 #include <idl/socket.h>
 #include <os/setting.h>

@@ -1,8 +1,9 @@
 # The file server's request handlers and the mover's undo, on the simulator's sanitized objects; see machine.h.
 #   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c, without sanitizers
 #   make mutants-undo [ONLY=PART]          it must find every mutant of tests/host/fs_server/mutants
-FS_HANDLERS := $(addprefix $(FS)/shoal/,binds.c lock_waiters.c main.c mirror.c released.c serve_files.c serve_locks.c serve_paths.c serve_quotas.c \
-  serve_recovery.c events.c lockers.c name_space.c pager.c private_maps.c refusals.c shared_pages.c watched.c)
+FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c) $(wildcard $(FS)/mappings/paging/*.c) \
+  $(addprefix $(FS)/server/requests/,binds.c lock_waiters.c lockers.c refusals.c released.c serve_files.c serve_locks.c \
+    serve_paths.c serve_quotas.c serve_recovery.c)
 FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
   tests/host/fs_server/mover.c
 FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c)
@@ -19,7 +20,7 @@ FS_AS_MAIN := -Dmain=server_main -Wno-missing-prototypes -Wno-return-type
 HOST_FLAGS_fs_server = -O0 $(FS_TEST_FLAGS)
 HOST_NEEDS_fs_server := $(IDL_STAMP) $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp
 HOST_LIBS_fs_server := -lsqlite3 -Wl,--gc-sections $(addprefix -Xlinker --wrap=,os_serve file_write)
-$(HOST_OUT)/fs_server/obj/$(FS)/shoal/main.o: HOST_FLAGS_fs_server += $(FS_AS_MAIN)
+$(HOST_OUT)/fs_server/obj/$(FS)/server/main.o: HOST_FLAGS_fs_server += $(FS_AS_MAIN)
 $(FS_HANDLERS:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_SERVER)
 $(FS_UNDO:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_MOVER)
 
@@ -29,7 +30,7 @@ UNDO_SIM_SOURCES := $(UNDO_SIM_OWN) $(FS_MACHINES) lib/base/crc32c.c
 UNDO_SIM_FLAGS = -fno-strict-aliasing -fno-pie -Itests/host/include $(FS_TEST_FLAGS)
 $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(UNDO_SIM_FLAGS)
 $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.o): | $(HOST_NEEDS_fs_server)
-$(BUILD)/sim/$(FS)/shoal/main.o: SIM_CFLAGS += $(FS_AS_MAIN)
+$(BUILD)/sim/$(FS)/server/main.o: SIM_CFLAGS += $(FS_AS_MAIN)
 $(FS_HANDLERS:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_SERVER)
 $(FS_UNDO:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_MOVER)
 $(UNDO_SIM): $(UNDO_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)

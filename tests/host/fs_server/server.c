@@ -1,9 +1,9 @@
 /* The server's process. */
 #include "machine.h"
 
-#include "shoal/channel.h"
-#include "shoal/name_space.h"
-#include "shoal/pager.h"
+#include "mappings/paging/pager.h"
+#include "server/name_space.h"
+#include "server/network/channel.h"
 #include "sim.h"
 
 #include <idl/cluster.h>

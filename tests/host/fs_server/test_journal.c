@@ -2,7 +2,7 @@
  * test_undo_model.c tries random operations. */
 #include "machine.h"
 
-#include "files/links.h"
+#include "files/names/links.h"
 #include "sim.h"
 
 #include <abi/changes.h>

@@ -1,5 +1,5 @@
 /* DNS queries of programs in images: any bytes are ignored, or answered within one message. */
-#include "dns_message.h"
+#include "dns/dns_message.h"
 #include "fuzz.h"
 
 /* The same bytes serve as the records of a server's long answer. */

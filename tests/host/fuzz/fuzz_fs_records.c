@@ -1,7 +1,7 @@
 /* What /data keeps in registers and in its ring: any bytes are rejected, or decoded within their bounds. */
-#include "files/birth.h"
-#include "files/directory.h"
-#include "files/patch.h"
+#include "files/contents/patch.h"
+#include "files/names/birth.h"
+#include "files/names/directory.h"
 #include "fuzz.h"
 
 static bool lies_within(struct slice part, struct slice whole)

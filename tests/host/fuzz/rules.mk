@@ -16,7 +16,7 @@ FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/f
 FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/sched/*/*.c) \
   $(wildcard lib/base/*.c) $(NODE_SOURCES) $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) \
   $(addprefix kernel/cluster/,remote/remote_wire.c service/permissions.c) \
-  $(addprefix user/lib/images/,erofs.c file.c) user/servers/images/dns_message.c \
+  $(addprefix user/lib/images/,erofs.c file.c) user/servers/images/dns/dns_message.c \
   user/servers/disks/gpt.c user/bin/mover/records.c user/bin/mover/data/changes.c user/bin/shoal/backup/backup_file.c \
   $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c)
 FUZZ_CFLAGS = $(HOST_CFLAGS) -ffunction-sections $(UNOPTIMISED) \

@@ -1,5 +1,5 @@
 /* The file servers renew their keys by volume, and still understand release 0.5. */
-#include "../../../user/servers/fs/shoal/record_keys.h"
+#include "../../../user/servers/fs/server/network/record_keys.h"
 
 #include <string.h>
 #include <test/check.h>

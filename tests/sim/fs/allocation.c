@@ -1,5 +1,5 @@
 /* fallocate, O_DIRECT and unnamed files beside other nodes. */
-#include "files/allocate.h"
+#include "files/contents/allocate.h"
 #include "files/xattrs.h"
 #include "heal/heal.h"
 #include "sim.h"

@@ -1,5 +1,5 @@
 /* Operations on names whose server stops halfway, or whose messages arrive late. */
-#include "files/birth.h"
+#include "files/names/birth.h"
 #include "sim.h"
 
 #define ROUNDS 40u

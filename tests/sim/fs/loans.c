@@ -1,5 +1,5 @@
 /* Loans: one case for each way in which chunks are deleted. */
-#include "files/loans.h"
+#include "mappings/loans.h"
 #include "sim.h"
 
 #define WRITER 1u

@@ -1,6 +1,6 @@
 /* The simulated memory of shared mappings, for the server (host.h) and for programs (mapper.h). */
 #include "mapper.h"
-#include "files/mapped.h"
+#include "mappings/mapped.h"
 
 #define FAULTS_MAX 1000u /* for one access */
 

@@ -1,5 +1,5 @@
 /* Shared mappings and fallocate, each together with locks, stat, quotas and full disks. */
-#include "files/allocate.h"
+#include "files/contents/allocate.h"
 #include "mapper.h"
 
 #define ALICE         OWNER_ACCOUNT_FIRST

@@ -5,8 +5,8 @@
  * 2. Servers restart, nodes are cut off or lost, locks pass on, and the last free space comes and goes.
  * 3. The space is free again, and no call may fail. */
 #include "mixed.h"
-#include "files/mapped.h"
 #include "mapper.h"
+#include "mappings/mapped.h"
 
 #include <abi/system_keys.h>
 

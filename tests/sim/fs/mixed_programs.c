@@ -1,5 +1,5 @@
 /* The programs of the mixed workload. Each opens a file, makes random calls, and tells the model what they return. */
-#include "files/allocate.h"
+#include "files/contents/allocate.h"
 #include "mapper.h"
 #include "mixed.h"
 

@@ -1,5 +1,5 @@
 /* The space of the mixed workload: programs that use it up, and the bystanders that must lose nothing by that. */
-#include "files/allocate.h"
+#include "files/contents/allocate.h"
 #include "mapper.h"
 #include "mixed.h"
 #include "snapshots/catalog.h"

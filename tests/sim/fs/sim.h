@@ -3,9 +3,9 @@
 #pragma once
 
 #include "as_admin.h"
-#include "files/directory.h"
+#include "files/names/directory.h"
+#include "files/names/paths.h"
 #include "files/opener.h"
-#include "files/paths.h"
 #include "heal/sweep.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Leased locks for API clients. */
 #pragma once
 
-#include "credentials.h"
+#include "credentials/credentials.h"
 
 #include <shoal/lock.h>
 

@@ -1,4 +1,4 @@
-/* What the file server needs from its machine. shoal/ implements it for Shoal and tests/sim/fs for the simulator.
+/* What the file server needs from its machine. server/ implements it for Shoal and tests/sim/fs for the simulator.
  *
  * The server is a set of tasks, of which one runs at a time. Another task runs only inside a function marked "blocks".
  */

@@ -34,7 +34,7 @@ enum rpc_op {
     RPC_LOW_SPACE = 5,    /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
     RPC_RECALL = 6,       /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,      /* not answered. `object`: the serial of a recall that was served */
-    RPC_RECALL_LOANS = 8, /* struct loan_recall ... -> those whose states are lent; see files/loans.h */
+    RPC_RECALL_LOANS = 8, /* struct loan_recall ... -> those whose states are lent; see mappings/loans.h */
     RPC_HAND_OVER = 9,    /* struct handover -> nothing; see quorum/handover.c */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
@@ -70,7 +70,7 @@ enum open_query {
     QUERY_USED = 1,           /* only those that others than the task use; see files/uses.h */
     QUERY_USED_OR_RETIRE = 2, /* the same, and the rest are retired */
     QUERY_AFTER_CLOSES =
-        3 /* as QUERY_USED for one inode, but late; see shoal/serve_locks.c. Release 0.4 does not wait */
+        3 /* as QUERY_USED for one inode, but late; see server/requests/serve_locks.c. Release 0.4 does not wait */
 };
 
 enum sweep_kind {

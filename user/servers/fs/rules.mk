@@ -1,14 +1,15 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
-FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files journal heal snapshots accounts,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) \
-  $(VFS_RULES)
+FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files files/* mappings journal heal snapshots accounts,\
+  $(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) $(VFS_RULES)
 FS_INCLUDE := -I$(FS) $(VFS_INCLUDE) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 
 $(eval $(call BEARSSL_RULES,$(USER)/fs/bearssl,$$(USER_CFLAGS) -Ilib/base/freestanding))
 $(USER)/fs/libbearssl.a: $(call bearssl_objs,$(USER)/fs/bearssl)
 	@rm -f $@ && llvm-ar rcs $@ $^
 
-FS_SERVER := $(FS_CORE) $(VFS_SERVE) $(PAGER_SOURCES) $(wildcard $(FS)/shoal/*.c lib/seal/src/chacha*.c) $(addprefix lib/seal/src/,noise.c primitives.c cipher.c)
+FS_SERVER := $(FS_CORE) $(VFS_SERVE) $(PAGER_SOURCES) \
+  $(wildcard $(FS)/server/*.c $(FS)/server/*/*.c $(FS)/mappings/paging/*.c lib/seal/src/chacha*.c) $(addprefix lib/seal/src/,noise.c primitives.c cipher.c)
 FS_SERVER_FLAGS := $(FS_INCLUDE) $(PAGER_INCLUDE) -Ilib/seal/include -Ilib/wire/include -isystem $(BEARSSL)/inc -isystem $(BUILD)/sqlite
 $(eval $(call C_PROGRAM,bin/fsd,$(FS_SERVER),$(FS_SERVER_FLAGS),$(ARCHIVES)/sqlite3/libsqlite3.a $(USER)/fs/libbearssl.a))
 $(FS_SERVER:%.c=$(USER)/programs/bin/fsd.dir/%.o): | $(BUILD)/sqlite/sqlite3.h $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp

@@ -1,6 +1,6 @@
 /* file.msg for directories, and for files that are read from the image. Such a file keeps the image's bytes even if
  * its name is written later. */
-#include "layer_events.h"
+#include "layers/layer_events.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
  *
  * `lock` guards the table. It may be taken under a layer's mutex, never the reverse. The table has one hold on each
  * object, so a worker that finds an object under `lock` can add its own. */
-#include "layer_events.h"
+#include "layers/layer_events.h"
 
 #include <base/assert.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Requests for the paths of a root. */
-#include "layer_events.h"
+#include "layers/layer_events.h"
 
 #include <stdlib.h>
 #include <string.h>

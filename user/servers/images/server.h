@@ -1,7 +1,7 @@
 /* Between the files of the image server. */
 #pragma once
 
-#include "layer.h"
+#include "layers/layer.h"
 
 #include <idl/capture.h>
 #include <idl/file.h>

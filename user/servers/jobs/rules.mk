@@ -1,3 +1,4 @@
 # The job server.
-$(eval $(call C_PROGRAM,bin/jobd,$(wildcard user/servers/jobs/*.c user/servers/jobs/*/*.c),$(CONTROL_INCLUDE),$(CONTROL_LIBS)))
+JOBD_SOURCES := $(wildcard $(addprefix user/servers/jobs/,*.c */*.c */*/*.c))
+$(eval $(call C_PROGRAM,bin/jobd,$(JOBD_SOURCES),-iquote user/servers/jobs $(CONTROL_INCLUDE),$(CONTROL_LIBS)))
 $(call manifests,user/servers/jobs)

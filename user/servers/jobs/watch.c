@@ -1,5 +1,5 @@
 /* Turns changes of the replicated tables into events for the runner and the scheduler. */
-#include "runner/leftovers.h"
+#include "runner/supervision/leftovers.h"
 #include "server.h"
 
 struct watch {

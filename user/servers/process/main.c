@@ -1,5 +1,5 @@
 /* The process server. */
-#include "debuggers.h"
+#include "debugging/debuggers.h"
 
 #include <os/log.h>
 #include <os/memory.h>

@@ -1,3 +1,4 @@
 # The process server.
-$(eval $(call PLAIN_PROGRAM,bin/process,$(wildcard user/servers/process/*.c) $(BUNDLE_TREE),$(BUNDLE_INCLUDE)))
+$(eval $(call PLAIN_PROGRAM,bin/process,$(wildcard user/servers/process/*.c user/servers/process/*/*.c) $(BUNDLE_TREE),\
+  -iquote user/servers/process $(BUNDLE_INCLUDE)))
 $(call manifests,user/servers/process)

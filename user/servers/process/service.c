@@ -9,7 +9,7 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#include "inspect.h"
+#include "monitoring/inspect.h"
 
 #define LOOKUP_MS 5000u
 #define SAMPLE_NS 200000000ull

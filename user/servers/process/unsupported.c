@@ -1,6 +1,6 @@
 /* Logs what Linux programs asked for in vain. Each text is logged once, and a bounded number of them, so that no
  * program can flood the log. */
-#include "inspect.h"
+#include "monitoring/inspect.h"
 
 #include <os/log.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #include <efi.h>
 #include <efilib.h>
 
-#include "../../../boot/switch_paging.h"
+#include "handover/switch_paging.h"
 
 #define PAGE        4096ull
 #define FOUR_GIB    (1ull << 32)

@@ -1,5 +1,6 @@
 /* task-start: the first program of a task that has stored variables, named streams or an allocation. It sets those up
- * and becomes the task's command. user/servers/jobs/runner/command.c writes its options, and `srun` those of a step.
+ * and becomes the task's command. user/servers/jobs/runner/start/command.c writes its options, and `srun` those of a
+ * step.
  *
  * With --hold it is a rank that only holds its node. It ends when rank 0 does. The rank 0 of an interactive allocation
  * holds too, and ends with its caller's status. */
@@ -187,7 +188,7 @@ static void print_end(int fd, const struct pattern_values *values, const char *w
             control_end_text(&e, text), e.cause == EXIT_MEMORY ? " (oom-kill)" : "");
 }
 
-/* The runner has started this program once more, after it has stopped the script. See runner/notice.c. */
+/* The runner has started this program once more, after it has stopped the script. See runner/output/notice.c. */
 static int write_notice(const struct start *s, const struct pattern_values *values, const char *cause)
 {
     char path[STORE_PATH_MAX];

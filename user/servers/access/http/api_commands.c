@@ -1,7 +1,7 @@
 /* /v1/commands, `job exec` and the rolling upgrade: runs a command on this node with the token's role, and streams its
  * output as JSON lines. As over SSH, the command ends when its client hangs up. */
 #include "access.h"
-#include "connection.h"
+#include "connections/connection.h"
 #include "http.h"
 
 #include <abi/node.h>

@@ -1,5 +1,5 @@
 /* /v1/credentials. These handlers run in a worker, since they use libssh. */
-#include "enrolment.h"
+#include "credentials/enrolment.h"
 #include "http.h"
 
 #include <cJSON.h>

@@ -5,7 +5,7 @@
  * Files and processes have the role of the process, so a route that uses them runs in a worker (worker.c). */
 #pragma once
 
-#include "credentials.h"
+#include "credentials/credentials.h"
 
 #include <control/control.h>
 #include <sys/types.h>

@@ -1,8 +1,8 @@
 /* Rate limits, authentication, and the table of routes. web/openapi.yaml describes the same routes. */
 #include "access.h"
-#include "connection.h"
+#include "connections/connection.h"
+#include "connections/rate.h"
 #include "http.h"
-#include "rate.h"
 #include <base/assert.h>
 #include <control/events.h>
 

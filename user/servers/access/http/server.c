@@ -1,6 +1,6 @@
 /* The HTTPS server: a thread for each connection. It exits when idle, and the listener starts it again on demand. */
 #include "access.h"
-#include "admission.h"
+#include "connections/admission.h"
 #include "request.h"
 
 #include <abi/file.h>

@@ -1,6 +1,6 @@
 /* Connects Mbed TLS to sockets. */
 #include "tls.h"
-#include "certificate.h"
+#include "credentials/certificate.h"
 
 #include <abi/file.h>
 #include <base/assert.h>

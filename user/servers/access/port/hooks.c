@@ -1,5 +1,5 @@
 /* Functions that the libraries expect from the platform: entropy for Mbed TLS and X25519 for libssh. */
-#include "certificate.h"
+#include "credentials/certificate.h"
 
 #include <bearssl.h>
 #include <mbedtls/entropy.h>

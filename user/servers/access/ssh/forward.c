@@ -1,7 +1,7 @@
 /* Forwarded connections: `ssh -L`, -W, -J and -D. A thread resolves and connects, so that a slow target holds up no
  * other channel. The request is answered when that has ended. A connection to the forwarded agent goes the other way:
  * the server asks for its channel. */
-#include "connection.h"
+#include "connections/connection.h"
 #include "ssh.h"
 
 #include <abi/file.h>

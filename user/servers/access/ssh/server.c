@@ -1,7 +1,7 @@
 /* One SSH connection: key exchange, public-key authentication and the main loop. */
 #include "access.h"
-#include "connection.h"
-#include "credentials.h"
+#include "connections/connection.h"
+#include "credentials/credentials.h"
 #include "ssh.h"
 
 #include <abi/file.h>

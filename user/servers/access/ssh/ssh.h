@@ -1,7 +1,7 @@
 /* Between the files of the SSH server. One single-threaded process serves one connection. */
 #pragma once
 
-#include "role.h"
+#include "accounts/role.h"
 
 #include <control/images.h>
 #include <libssh/libssh.h>

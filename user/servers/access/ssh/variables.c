@@ -1,5 +1,5 @@
 /* The environment of a session's program: the server's own, with the variables of that one channel. */
-#include "connection.h"
+#include "connections/connection.h"
 #include "ssh.h"
 
 #include <idl/socket.h>

@@ -1,6 +1,6 @@
 /* The table of open inodes, and the task that commits writes that nobody syncs. */
 #include "files/file.h"
-#include "files/mapped.h"
+#include "mappings/mapped.h"
 
 struct range_request {
     uint64_t offset;

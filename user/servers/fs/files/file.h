@@ -3,7 +3,7 @@
  * file_put, file_adopt, file_size, locks_lost and the first group of blocks.c. */
 #pragma once
 
-#include "files/tree.h"
+#include "files/contents/tree.h"
 
 #define FILE_SIZE_KEPT UINT64_MAX /* for file_resize and file_commit_chosen */
 

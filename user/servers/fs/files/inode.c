@@ -1,6 +1,6 @@
 /* Encodes and decodes inodes. */
 #include "files/inode.h"
-#include "files/tree.h"
+#include "files/contents/tree.h"
 #include "snapshots/frozen.h"
 
 #include <vfs/vfs.h>

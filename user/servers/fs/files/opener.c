@@ -2,12 +2,12 @@
 #include "files/opener.h"
 #include "accounts/promises.h"
 #include "accounts/quota.h"
-#include "files/directory.h"
-#include "files/mapped.h"
-#include "files/observer.h"
+#include "files/names/directory.h"
+#include "files/names/observer.h"
 #include "files/uses.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
+#include "mappings/mapped.h"
 
 #define SIZE_LIFETIME    (SECOND / 2) /* for which an open file trusts the size that it knows */
 #define CHANGE_TIME_STEP SECOND /* a change that sets nothing new moves the change time only by this much or more */

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "files/file.h"
-#include "files/paths.h"
+#include "files/names/paths.h"
 
 enum lock_call {
     LOCK_TEST, /* as locks_test */

@@ -1,6 +1,6 @@
 #include "files/xattrs.h"
 #include "accounts/quota.h"
-#include "files/nodes.h"
+#include "files/names/nodes.h"
 #include "journal/journal.h"
 
 struct xattr_request {

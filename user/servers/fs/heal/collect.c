@@ -11,11 +11,11 @@
  * 2. For a link or a shard, that register is the shard that lacks the reference. For a chunk, it is the owner, whose
  *    generation the collector raises. It does not raise it while a reachable node has the file open.
  * 3. A chunk is garbage only if no holder refers to it, and its owner is gone or has a later generation.
- * 4. If the owner still exists, private mappings of its older states must first give up its chunks (files/loans.h).
+ * 4. If the owner still exists, private mappings of its older states must first give up its chunks (mappings/loans.h).
  * 5. An object stays if its check fails with an error. */
-#include "files/directory.h"
-#include "files/loans.h"
+#include "files/names/directory.h"
 #include "heal/heal.h"
+#include "mappings/loans.h"
 #include "snapshots/holders.h"
 #include "snapshots/transfer.h"
 #include "snapshots/versions.h"

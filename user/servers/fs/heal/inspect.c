@@ -1,5 +1,5 @@
 /* Answers for `fs status`, `fs where`, `fs check`, `df` and the scheduler. */
-#include "files/tree.h"
+#include "files/contents/tree.h"
 #include "heal/heal.h"
 #include "snapshots/frozen.h"
 

@@ -4,9 +4,9 @@
  *   - A chunk stays if a version of its inode has it, and waits while a loan may have it.
  *   - An inode without links stays while a reachable node has it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
-#include "files/links.h"
-#include "files/loans.h"
+#include "files/names/links.h"
 #include "heal/heal.h"
+#include "mappings/loans.h"
 #include "quorum/chunk.h"
 #include "snapshots/holders.h"
 #include "snapshots/transfer.h"

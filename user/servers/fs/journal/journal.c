@@ -2,7 +2,7 @@
 #include "journal/journal.h"
 #include "accounts/reserve.h"
 #include "files/file.h"
-#include "files/paths.h"
+#include "files/names/paths.h"
 #include "heal/heal.h"
 
 #include <base/crc32c.h>

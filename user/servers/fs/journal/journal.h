@@ -9,7 +9,7 @@
  * The functions that return an err_t block. */
 #pragma once
 
-#include "files/directory.h"
+#include "files/names/directory.h"
 
 struct file;
 

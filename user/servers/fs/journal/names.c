@@ -1,5 +1,5 @@
 /* Records changes of names, and keeps what a task removes. */
-#include "files/links.h"
+#include "files/names/links.h"
 #include "journal/journal.h"
 
 #define RECORDS_MAX 4u /* for one request. It needs more only if others keep changing the same names or files */

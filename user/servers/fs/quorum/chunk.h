@@ -4,7 +4,7 @@
 
 #include "fs.h"
 
-/* Set in a manifest on the id of a delta, which stands for itself and its base. See files/patch.h. */
+/* Set in a manifest on the id of a delta, which stands for itself and its base. See files/contents/patch.h. */
 #define CHUNK_DELTA (1ull << 63)
 
 static inline uint64_t chunk_id(uint64_t reference)

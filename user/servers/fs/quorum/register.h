@@ -9,7 +9,7 @@
 struct value {
     uint32_t refs;
     bool promised;  /* a quorum promised the ballot after `ballot`, which is unused, and only this server may use it */
-    bool born;      /* for files/birth.c: the inode whose birth this shard records is known to exist */
+    bool born;      /* for files/names/birth.c: the inode whose birth this shard records is known to exist */
     bool is_staged; /* for files/record.c: `payload` is the outcome of a transaction whose commit may be to come */
     bool used;      /* since the eviction hand last passed it */
     struct turn {

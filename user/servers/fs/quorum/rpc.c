@@ -1,7 +1,7 @@
 /* Matches replies to calls and routes requests. A call to this node bypasses the network. */
-#include "files/loans.h"
 #include "files/uses.h"
 #include "heal/heal.h"
+#include "mappings/loans.h"
 #include "quorum/handover.h"
 #include "store/replica.h"
 

@@ -7,7 +7,7 @@
  * So no change after the cut precedes one before it, even if their programs talk to each other by other means.
  * Whoever has waited too long for step 3 calls the snapshot off. */
 #include "snapshots/catalog.h"
-#include "files/paths.h"
+#include "files/names/paths.h"
 #include "heal/heal.h"
 
 #define CUT_PATIENCE (3 * SECOND)

@@ -1,8 +1,8 @@
 /* Compares a directory or a file in two snapshots. Ids are never reused, so equal ids mean an equal entry or chunk. */
-#include "files/birth.h"
-#include "files/directory.h"
+#include "files/contents/patch.h"
 #include "files/file.h"
-#include "files/patch.h"
+#include "files/names/birth.h"
+#include "files/names/directory.h"
 #include "snapshots/transfer.h"
 
 #define BLOCKS_PER_CALL 65536u

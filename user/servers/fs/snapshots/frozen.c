@@ -4,8 +4,8 @@
  *    counts only once all replicas have it, or after it was written again. What a snapshot shows thus never changes.
  * 2. A value tells nothing about a snapshot that was removed before it was read. */
 #include "snapshots/frozen.h"
-#include "files/directory.h"
 #include "files/file.h"
+#include "files/names/directory.h"
 #include "snapshots/versions.h"
 
 #define ALIAS_BIT (1ull << 63)

@@ -3,7 +3,7 @@
  * All but holders_free block. */
 #pragma once
 
-#include "files/tree.h"
+#include "files/contents/tree.h"
 
 /* Chunks of one level of a manifest, from `index` on. */
 struct subtrees {

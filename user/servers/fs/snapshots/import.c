@@ -6,8 +6,8 @@
  * 3. For the same reason, the caller gives each place of an inode another link id.
  * 4. Only the caller changes the directories, and it moves none into itself. */
 #include "files/file.h"
-#include "files/links.h"
-#include "files/paths.h"
+#include "files/names/links.h"
+#include "files/names/paths.h"
 #include "heal/heal.h"
 #include "snapshots/transfer.h"
 

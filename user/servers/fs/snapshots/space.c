@@ -3,8 +3,8 @@
  *
  * 1. A version is garbage once no snapshot has it. Its header tells, so freeing it writes nothing and needs no room.
  * 2. Its chunks go before it does, so that an interrupted release is repeated. */
-#include "files/loans.h"
 #include "heal/sweep.h"
+#include "mappings/loans.h"
 #include "snapshots/catalog.h"
 #include "snapshots/holders.h"
 #include "snapshots/versions.h"

@@ -14,7 +14,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
-#include "direct.h"
+#include "runner/moves/direct.h"
 
 #define SYNC_MS       5000u
 #define LEAVING_MS    2000u

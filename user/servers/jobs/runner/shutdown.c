@@ -10,7 +10,7 @@
  * runner.lock guards all of this file's state. */
 #include <base/assert.h>
 
-#include "direct.h"
+#include "runner/moves/direct.h"
 
 #define ASKING_MS    20000u /* within which a command asks again */
 #define FINISHING_MS 40000u /* the longest step 3 */

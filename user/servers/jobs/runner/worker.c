@@ -7,10 +7,10 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "direct.h"
-#include "exec.h"
-#include "losses.h"
-#include "steps.h"
+#include "runner/moves/direct.h"
+#include "runner/moves/losses.h"
+#include "runner/steps/exec.h"
+#include "runner/steps/steps.h"
 
 #define IDLE_MS        10000u
 #define FENCE_MS       10000u

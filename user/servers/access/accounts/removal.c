@@ -1,0 +1,158 @@
+/* What follows once an account's credentials are revoked. Each step can be repeated.
+ *
+ * The account is marked, so the scheduler takes no job from it and starts no run of its periodic ones. What runs goes
+ * on, since a key is replaced by a removal too. To stop that as well, the mark closes its SSH connections. Its jobs are
+ * stopped next, so that their tasks get a grace period, and its remaining processes are killed last. */
+#include "accounts.h"
+#include "credentials/credentials.h"
+
+#include <abi/signal.h>
+#include <base/assert.h>
+#include <base/levels.h>
+#include <control/cluster.h>
+#include <control/jobs.h>
+#include <control/processes.h>
+#include <idl/process.h>
+#include <os/account.h>
+#include <os/syscall.h>
+#include <shoal/nodes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define GRACE_MS 30000u /* the most that the tasks get, all together */
+#define NODE_MS  5000u
+
+enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
+
+struct removal {
+    struct control *control;
+    struct identity who;
+    uint64_t grace_end;
+    uint32_t ended;      /* jobs, and nodes with processes */
+    uint32_t unfinished; /* jobs */
+    err_t err;
+};
+
+/* Nodes of release 0.3 would not take the mark away with a new key. */
+static err_t mark(struct removal *r, const char *value)
+{
+    char key[ACCOUNT_REMOVED_KEY_BYTES], text[CONTROL_TEXT_BYTES];
+    struct control *c = r->control;
+    struct control_versions versions;
+    err_t err = control_versions_read(c->cluster, &versions);
+    if (!err && versions.level >= LEVEL_RECOVERY)
+        err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
+                        (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
+    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
+}
+
+static bool is_to_end(const struct removal *r, const struct job_summary *job)
+{
+    return !r->err && cluster_account(job->classes) == r->who.account;
+}
+
+static void stop_job(const struct job_summary *job, void *context)
+{
+    struct removal *r = context;
+    struct job_row row = job->row;
+    if (!is_to_end(r, job) || row.state == JOB_STOPPING || (r->err = control_job_stop(r->control, &row)))
+        return;
+    control_warn(r->control, "stopped job %llu (%s)", (unsigned long long)row.id, row.name);
+    r->ended++;
+}
+
+static void await_job(const struct job_summary *job, void *context)
+{
+    const struct removal *r = context;
+    struct job_row row = job->row;
+    if (is_to_end(r, job))
+        (void)control_job_wait(r->control, &row, r->grace_end);
+}
+
+static err_t each_job(struct removal *r, control_summary_visit *visit)
+{
+    const err_t err = control_jobs_query(r->control, &(struct control_job_filter){.state = "active"}, visit, r);
+    return err ? err : r->err;
+}
+
+/* With the account's own rights, a signal to everybody reaches exactly its processes. */
+static err_t kill_on_node(const struct removal *r, uint32_t node)
+{
+    handle_t service;
+    err_t err = control_process_service(r->control, node, &service);
+    if (err || (err = os_login(r->who.cluster, shoal_in_ms(NODE_MS), &service)))
+        return err == E_NOT_FOUND ? E_NOT_DELIVERED : err;
+    err = process_signal(service, shoal_in_ms(NODE_MS), -1, SIGKILL, 0);
+    os_handle_close(service);
+    return err;
+}
+
+static err_t kill_processes(struct removal *r)
+{
+    struct control *c = r->control;
+    struct cluster_node members[NODES_MAX];
+    char text[CONTROL_TEXT_BYTES];
+    uint32_t count = 0;
+    err_t err = shoal_nodes(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), members, NODES_MAX, &count);
+    if (err || (err = role_open(&r->who)))
+        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
+    ASSERT(user_is_account(r->who.account));
+    for (const struct cluster_node *m = members; m < members + count; m++) {
+        if (m->state == MEMBER_REMOVED)
+            continue;
+        err = m->state == MEMBER_UP ? kill_on_node(r, m->node) : E_NOT_DELIVERED;
+        r->ended += !err;
+        if (!err)
+            control_warn(c, "killed the programs of %s on node %u", r->who.name, m->node);
+        else if (err == E_AGAIN)
+            control_warn(c, "warning: a task is leaving node %u; run `access remove --stop %s` again", m->node,
+                         r->who.name);
+        else if (err != E_NOT_FOUND)
+            control_warn(
+                c, "warning: node %u does not answer; unless it reboots, run `access remove --stop %s` again later",
+                m->node, r->who.name);
+    }
+    role_close(&r->who);
+    return E_OK;
+}
+
+static void count_job(const struct job_summary *job, void *context)
+{
+    struct removal *r = context;
+    r->unfinished += is_to_end(r, job);
+}
+
+err_t account_close(struct control *c, const char *name, uint32_t id)
+{
+    struct removal r = {.control = c, .who = {.role = ROLE_ACCOUNT, .account = id}};
+    const err_t err = mark(&r, "");
+    if (!err && !each_job(&r, count_job) && r.unfinished)
+        control_warn(c, "%s has %u unfinished job%s; `access remove --stop %s` ends its work", name, r.unfinished,
+                     r.unfinished == 1 ? "" : "s", name);
+    return err;
+}
+
+err_t account_end_work(struct control *c, const char *name, uint32_t id, bool *found_out)
+{
+    struct removal r = {.control = c, .who = {.role = ROLE_ACCOUNT, .account = id}};
+    char cause[CONTROL_ERROR_BYTES];
+    snprintf(r.who.name, sizeof r.who.name, "%s", name);
+    err_t err = mark(&r, ACCOUNT_STOPPED);
+    if (!err)
+        err = each_job(&r, stop_job);
+    r.grace_end = shoal_in_ms(GRACE_MS);
+    if (!err)
+        err = each_job(&r, await_job);
+    if (!err)
+        err = kill_processes(&r);
+    if (!err) /* those that were submitted meanwhile */
+        err = each_job(&r, stop_job);
+    *found_out = r.ended;
+    if (!err)
+        return E_OK;
+    snprintf(cause, sizeof cause, "%s", c->error);
+    return control_fail(c, E_IO,
+                        "%s cannot log in, but its work may still run; run `access remove --stop %s` again: %s", name,
+                        name, cause);
+}

@@ -1,0 +1,312 @@
+/* This file buffers the writes to a file and commits them.
+ *
+ * A *swap* is a compare-and-swap of the file's inode. A *write* comes from a request, and a *store* from a shared
+ * mapping (mapped.c). The *origin* of a write says who made it, and under which *fence*, the token of a cluster
+ * lock. `commit_at` is the time at which the buffered writes are due, or 0 if there are none.
+ *
+ * 1. A commit first makes its new chunks durable. One swap then makes all of its changes visible at once.
+ * 2. After a conflict, the commit is built again on the newer inode. An append gets its offset anew in each attempt,
+ *    so it overwrites no other node's append.
+ * 3. The buffered writes have one origin and one generation of the node's lease, and either all or none of them are
+ *    appends. A write that differs first commits the earlier ones.
+ * 4. A commit fails if the file's locks were lost, or if the inode has seen a newer token of the same lock. The
+ *    inode remembers the tokens of the last FENCES_MAX locks.
+ * 5. A failed commit drops its writes, and the file's writers learn of it through `failures`. Its chunks are kept if
+ *    the swap may have taken effect.
+ * 6. Stores and writes never share a commit. */
+#include "accounts/promises.h"
+#include "heal/heal.h"
+#include "journal/journal.h"
+#include "mappings/mapped.h"
+
+#include <vfs/vfs.h>
+
+#define COMMIT_DELAY       SECOND
+#define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
+#define APPENDED_BYTES_MAX (448u << 10)
+#define STORED_BYTES_MAX   (2u << 20) /* of memory for one commit of stores */
+#define BLOCKS_MAX         256u
+#define FENCES_MAX         8u
+
+struct commit {
+    uint32_t lease;
+    bool resizes;
+    uint64_t bytes;     /* the new size */
+    uint64_t only_from; /* unless 0, the size that the file must have for it */
+    struct origin origin;
+    struct claim_attempts claims;
+    const struct attribute_change *change; /* may be NULL */
+    bool changed, maybe_applied;
+};
+
+/* The checks hold at the moment of the swap, because it compares the whole inode. */
+static err_t check_fences(const struct file *file, const struct commit *commit, struct array *fences)
+{
+    struct fence fence = commit->origin.fence;
+    if (locks_lost(file))
+        return E_STALE_FENCE;
+    if (fence.token)
+        array_add(fences, SLICE_OF(fence));
+    EACH (const struct fence, seen, file->inode.fences) {
+        bool same_lock = fence.token && seen->lock == fence.lock;
+        if (same_lock && seen->token > fence.token)
+            return E_STALE_FENCE;
+        if (!same_lock && fences->bytes < FENCES_MAX * sizeof fence)
+            array_add(fences, SLICE_OF(*seen));
+    }
+    return E_OK;
+}
+
+static err_t swap_contents(struct file *file, const struct inode *next, struct terms terms)
+{
+    const uint64_t before = inode_attributes(&file->inode).allocated_bytes;
+    file->swapping_bytes = larger(inode_attributes(next).allocated_bytes, before) - before;
+    const err_t err = file_swap(file, next, terms);
+    file->swapping_bytes = 0;
+    if (!err)
+        blocks_committed(file);
+    return err;
+}
+
+static err_t try_commit(struct file *file, void *context)
+{
+    struct commit *commit = context;
+    struct inode next = file->inode;
+    struct tree_change change = {.fs = file->fs, .inode = &next};
+    struct array fences = {0}, scratch = {0};
+    if (commit->only_from && next.fields.bytes != commit->only_from)
+        return next.fields.bytes == commit->bytes ? E_OK : E_BUSY;
+    if (file->appended.bytes) {
+        blocks_clear(file, false);
+        blocks_write(file, next.fields.bytes, array_slice(&file->appended), false);
+    }
+    next.fields.bytes = commit->resizes && commit->bytes != FILE_SIZE_KEPT ? commit->bytes : file_size(file, &next);
+    next.fields.modified_ns = next.fields.changed_ns = commit->resizes ? host_calendar_time() : file->written_ns;
+    if (commit->origin.clears_set_ids)
+        next.fields.mode = (uint16_t)vfs_without_set_ids(next.fields.mode);
+    commit->changed = commit->change && inode_change(&next, commit->change) == E_OK;
+    err_t outcome = E_CONFLICT;
+    err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit, &fences);
+    next.fences = array_slice(&fences);
+    if (!err && file->uploaded && file->upload_generation != next.fields.generation)
+        err = blocks_upload_again(file);
+    if (!err)
+        err = journal_contents(file, &next, file->counts.changed, commit->origin.writer, &commit->claims);
+    if (!err)
+        err = manifest_build(file, &change, &scratch);
+    bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
+    if (!err) {
+        outcome = swap_contents(file, &next, (struct terms){.growth = grows, .lease = commit->lease});
+        err = outcome;
+    }
+    commit->maybe_applied = outcome != E_CONFLICT;
+    tree_change_end(&change, outcome, file->inode.value);
+    array_free(&fences);
+    array_free(&scratch);
+    return err;
+}
+
+static void count_buffered(struct file *file)
+{
+    size_t bytes = file->appended.capacity;
+    EACH (const struct block, block, file->blocks) {
+        bytes += block->data.capacity + block->ranges.capacity;
+    }
+    ASSERT(file->buffered_bytes <= file->fs->files.buffered_bytes);
+    file->fs->files.buffered_bytes += bytes - file->buffered_bytes;
+    file->buffered_bytes = bytes;
+}
+
+/* Failed writes are dropped, and every writer of the file is told. */
+static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
+{
+    array_free(&file->appended);
+    blocks_clear(file, !maybe_applied);
+    count_buffered(file);
+    if (err && file->commit_at) {
+        file->failures++;
+        file->last_failure = err;
+        mapping_lose_writes(file);
+    }
+    file->commit_at = 0;
+    return err;
+}
+
+static err_t commit_writes(struct file *file, struct commit *commit)
+{
+    ASSERT(file->commit_at || !file->appended.bytes);
+    if (!file->commit_at)
+        return E_OK;
+    reaper_throttle(file->fs);
+    err_t err = uploads_wait(file->fs, &file->uploads);
+    if (!err)
+        err = file_retry(file, try_commit, commit);
+    return end_writes(file, err, commit->maybe_applied);
+}
+
+err_t file_commit(struct file *file)
+{
+    return commit_writes(file, &(struct commit){file->lease, .origin = file->origin});
+}
+
+/* Turns the stores of the blocks from that position on into writes, as many as one commit takes. Returns their end. */
+static size_t buffer_stores(struct file *file, size_t position)
+{
+    struct block *blocks = file->blocks.at;
+    const size_t count = file->blocks.bytes / sizeof *blocks;
+    for (size_t bytes = 0; position < count && bytes < STORED_BYTES_MAX && file->counts.changed < BLOCKS_MAX;
+         position++) {
+        mapping_buffer_stores(file, &blocks[position]);
+        bytes += blocks[position].data.capacity + blocks[position].ranges.capacity;
+    }
+    return position;
+}
+
+static err_t try_commit_stores(struct file *file, void *context)
+{
+    return mapping_has_successor(file) ? E_IO : try_commit(file, context);
+}
+
+/* Between two commits, the list has exactly the pinned blocks. */
+static err_t commit_stores(struct file *file)
+{
+    const uint32_t lease = file->fs->lease.generation;
+    file_commit(file); /* writes have their own origin, and a failure drops them */
+    TRY(mapping_refresh(file));
+    for (size_t position = 0; position < file->counts.pinned;) {
+        struct commit commit = {lease, .origin = file->mapping->origin};
+        TRY(fs_reserve_ids(file->fs));
+        reaper_throttle(file->fs);
+        ASSERT(!file->commit_at && !file->counts.changed);
+        position = buffer_stores(file, position);
+        const uint64_t last = ((const struct block *)file->blocks.at)[position - 1].index;
+        file->written_ns = host_calendar_time();
+        file->edits += file->counts.changed > 0;
+        const err_t err = file->counts.changed ? file_retry(file, try_commit_stores, &commit) : E_OK;
+        EACH (struct block, block, file->blocks) {
+            if (!err && block->stored && block->index <= last)
+                mapping_end_stores(file, block);
+            else if (err && commit.maybe_applied)
+                mapping_doubt_stores(block);
+        }
+        TRY(end_writes(file, err, commit.maybe_applied));
+    }
+    return E_OK;
+}
+
+err_t file_commit_stores(struct file *file)
+{
+    struct mapping *m = file->mapping;
+    if (!m)
+        return E_OK;
+    mapping_note(file, file->counts.pinned);
+    const struct store_basis basis = mapping_basis_now(file);
+    const err_t err = mapping_mark_stores(file) ? commit_stores(file) : E_OK;
+    if (!err) {
+        m->basis = basis;
+        m->is_unlocked = false;
+    }
+    m->failure = err && !mapping_yield(file) ? err : E_OK;
+    m->failed_at = file->foreign_edits;
+    mapping_note(file, false);
+    return err;
+}
+
+err_t file_commit_both(struct file *file)
+{
+    file_commit(file);
+    return file_commit_stores(file);
+}
+
+bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer)
+{
+    if (memcmp(&writer, &file->origin.writer, sizeof writer) != 0) {
+        file_commit(file);
+        return false;
+    }
+    struct commit commit = {file->lease, .origin = file->origin, .change = change};
+    return commit_writes(file, &commit) == E_OK && commit.changed;
+}
+
+static err_t end_resizing(struct file *file, const struct commit *commit, err_t err)
+{
+    file->edits++;
+    TRY(end_writes(file, err, true));
+    mapping_resized(file, commit->bytes != FILE_SIZE_KEPT);
+    return E_OK;
+}
+
+static err_t resize(struct file *file, struct commit commit)
+{
+    TRY(fs_reserve_ids(file->fs));
+    TRY(file_commit(file));
+    if (commit.bytes <= file->inode.fields.bytes)
+        promise_end(file);
+    return end_resizing(file, &commit, file_retry(file, try_commit, &commit));
+}
+
+err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
+{
+    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin});
+}
+
+err_t file_take_back(struct file *file, uint64_t from, uint64_t to)
+{
+    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = to, .only_from = from});
+}
+
+struct chosen_commit {
+    struct commit commit;
+    err_t (*choose)(struct file *, void *);
+    void *context;
+};
+
+static err_t try_commit_chosen(struct file *file, void *context)
+{
+    struct chosen_commit *c = context;
+    blocks_clear(file, false);
+    TRY(c->choose(file, c->context));
+    return try_commit(file, &c->commit);
+}
+
+err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(struct file *, void *), void *context,
+                         struct origin origin)
+{
+    struct chosen_commit c = {
+        {file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
+    ASSERT(!file->commit_at);
+    TRY(fs_reserve_ids(file->fs));
+    return end_resizing(file, &c.commit, file_retry(file, try_commit_chosen, &c));
+}
+
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin)
+{
+    bool appends = offset == FILE_OFFSET_OWN;
+    if (!appends && offset > FILE_BYTES_MAX - data.bytes)
+        return E_TOO_BIG;
+    uint32_t lease = file->fs->lease.generation;
+    TRY(fs_reserve_ids(file->fs));
+    if (appends != (file->appended.bytes > 0) || lease != file->lease ||
+        memcmp(&origin, &file->origin, sizeof origin) != 0)
+        file_commit(file); /* a failure reaches those writers through `failures` */
+    file->origin = origin;
+    file->written_ns = host_calendar_time();
+    file->edits++;
+    if (!file->commit_at) {
+        file->commit_at = host_now() + COMMIT_DELAY;
+        file->lease = lease;
+        host_wake(&file->fs->files.dirtied);
+    }
+    ASSERT(appends || !file->appended.bytes); /* rule 3 */
+    err_t err = E_OK;
+    if (appends)
+        array_add(&file->appended, data);
+    else
+        err = blocks_write(file, offset, data, true);
+    if (err)
+        return end_writes(file, err, false);
+    count_buffered(file);
+    bool due = file->fs->files.buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
+               file->counts.changed >= BLOCKS_MAX || host_now() >= file->commit_at;
+    return due ? file_commit(file) : E_OK;
+}

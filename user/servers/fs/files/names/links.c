@@ -1,0 +1,179 @@
+/* Changes an inode's links together with their entries. */
+#include "files/names/links.h"
+#include "heal/heal.h"
+#include "snapshots/versions.h"
+
+#include <base/format.h>
+
+/* An intent holds a register's old and new value, and must fit in one message. */
+#define TRANSACTION_INODE_BYTES_MAX (BODY_BYTES_MAX / 2 - 1024)
+#define HOLDS_MAX                   32u /* of one file, so that thousands of tasks can share an input */
+
+_Static_assert(2ull * TRANSACTION_INODE_BYTES_MAX + FS_SNAPSHOTS_MAX * sizeof(struct version) +
+                       sizeof(struct paxos_history) + 192 <=
+                   BODY_BYTES_MAX,
+               "with its versions, a new link and the headers");
+
+struct hold {
+    uint64_t inode, directory;
+};
+
+struct sought {
+    uint64_t inode, link;
+};
+
+struct release {
+    uint64_t directory, position, next;
+};
+
+struct hidden_name hidden_name_of(uint64_t number)
+{
+    struct hidden_name name;
+    base_format(name.text, sizeof name.text, "%llx", (unsigned long long)number);
+    return name;
+}
+
+bool links_fit_transaction(const struct inode *inode)
+{
+    return inode->value->payload.bytes <= TRANSACTION_INODE_BYTES_MAX;
+}
+
+void links_move(struct view *view, const struct slot *slot, struct inode *inode, uint64_t replaced, uint64_t id)
+{
+    const struct link link = directory_set(view, slot, inode->value->id, inode->fields.header.type, id);
+    const struct link *old = inode_find_link(inode, replaced);
+    view_splice(view, &inode->links, old ? SLICE_OF(*old) : (struct slice){inode->links.at, 0}, SLICE_OF(link));
+    if (replaced || !(id & LINK_HIDDEN))
+        inode->fields.changed_ns = host_calendar_time();
+    view_mark_changed(inode);
+}
+
+/* For an inode with too many links and locks for a transaction: it gains the new link before the entries change, and
+ * loses the old one afterwards. As for a new inode, that comes after the shard was read. */
+static err_t commit_in_steps(struct view *view, struct inode *inode, struct link link, uint64_t replaced)
+{
+    struct garbage unused = {GARBAGE_LINK, inode->value->id, link.id};
+    view_splice(view, &inode->links, (struct slice){inode->links.at, 0}, SLICE_OF(link));
+    inode->fields.changed_ns = host_calendar_time();
+    TRY(view_validate(view));
+    TRY(inode_swap(view->fs, inode, (struct terms){.lease = view->lease}, NULL));
+    err_t err = view_commit(view);
+    if (!err)
+        unused.detail = replaced;
+    if ((!err || !view->committed) && unused.detail && reaper_drop_link(view->fs, unused, true) != E_OK)
+        reaper_add(view->fs, unused);
+    return err;
+}
+
+err_t links_commit(struct view *view, const struct slot *slot, struct inode *inode, uint64_t replaced, uint64_t id)
+{
+    if (!links_fit_transaction(inode))
+        return commit_in_steps(view, inode, directory_set(view, slot, inode->value->id, inode->fields.header.type, id),
+                               replaced);
+    links_move(view, slot, inode, replaced, id);
+    return view_commit(view);
+}
+
+static err_t require_step(struct view *view, void *context)
+{
+    const struct sought *s = context;
+    struct inode *inode;
+    struct slot slot;
+    TRY(view_get_named(view, s->inode, &inode));
+    const struct link *link = inode_find_link(inode, s->link);
+    TRY(link ? directory_find_link(view, link, &slot) : E_NO_ENTRY);
+    return slot.entry ? E_OK : E_NO_ENTRY;
+}
+
+err_t links_require(struct fs *fs, uint64_t inode, uint64_t link)
+{
+    return view_run(fs, require_step, &(struct sought){inode, link});
+}
+
+/* ---- hidden links ---- */
+
+err_t links_find_hidden(struct view *view, uint64_t directory, const struct hidden_name *name, struct slot *slot)
+{
+    struct inode *inode;
+    TRY(view_get_named(view, directory, &inode));
+    TRY(directory_find(view, inode, (struct slice){name->text, strlen(name->text)}, slot));
+    return directory_make_room(view, slot);
+}
+
+static err_t hold_step(struct view *view, void *context)
+{
+    const struct hold *h = context;
+    const struct hidden_name name = hidden_name_of(h->inode);
+    struct inode *inode;
+    struct slot slot;
+    TRY(view_get_named(view, h->inode, &inode));
+    const uint32_t visible = inode_visible_links(inode);
+    EACH (const struct link, link, inode->links) {
+        if (link->directory == h->directory)
+            return E_OK;
+    }
+    if (visible && (inode->links.bytes / sizeof(struct link) >= visible + HOLDS_MAX || !links_fit_transaction(inode)))
+        return E_OK;
+    TRY(links_find_hidden(view, h->directory, &name, &slot));
+    return slot.entry ? E_OK : links_commit(view, &slot, inode, 0, fs_token(view->fs) | LINK_HIDDEN);
+}
+
+err_t links_hold(struct fs *fs, uint64_t inode, uint64_t directory)
+{
+    return view_run(fs, hold_step, &(struct hold){inode, directory});
+}
+
+/* A link may outlast its directory. */
+static err_t require_parent(struct fs *fs, uint64_t directory, uint64_t parent)
+{
+    struct inode inode;
+    struct link link = {0};
+    const err_t err = inode_read(fs, directory, &inode);
+    if (err)
+        return err == E_GONE ? E_OK : err;
+    (void)slice_get(inode.links, &link, sizeof link);
+    value_drop(inode.value);
+    return link.directory == parent ? E_OK : E_EXISTS;
+}
+
+err_t links_require_hidden_below(struct fs *fs, uint64_t id, uint64_t parent)
+{
+    struct inode inode;
+    err_t err = inode_read(fs, id, &inode);
+    TRY(err == E_GONE ? E_NO_ENTRY : err);
+    EACH (const struct link, link, inode.links) {
+        if (!err && link->id & LINK_HIDDEN)
+            err = require_parent(fs, link->directory, parent);
+    }
+    value_drop(inode.value);
+    return err;
+}
+
+/* Empties one shard. */
+static err_t release_step(struct view *view, void *context)
+{
+    struct release *r = context;
+    struct inode *shard;
+    TRY(directory_shard_at(view, r->directory, r->position, &shard, &r->next));
+    if (!shard || !shard->data.bytes)
+        return E_OK;
+    const struct inode before = *shard;
+    for (const struct entry *e = NULL; (e = directory_next_entry(&before, e));)
+        if (!(e->link & LINK_HIDDEN))
+            return E_NOT_EMPTY;
+    shard->data = NO_BYTES;
+    view_mark_changed(shard);
+    TRY(view_commit(view));
+    for (const struct entry *e = NULL; (e = directory_next_entry(&before, e));)
+        reaper_add(view->fs, (struct garbage){GARBAGE_LINK, e->inode, e->link});
+    return E_OK;
+}
+
+err_t links_release(struct fs *fs, uint64_t directory)
+{
+    for (struct release r = {directory, 0, 0}; r.position < DIRECTORY_END; r.position = r.next) {
+        TRY(view_run(fs, release_step, &r));
+        reaper_throttle(fs);
+    }
+    return E_OK;
+}

@@ -1,0 +1,242 @@
+/* Runs, validates and commits optimistic operations. */
+#include "files/names/view.h"
+#include "heal/heal.h"
+#include "quorum/handover.h"
+#include "snapshots/frozen.h"
+
+#define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
+#define POLITE_ATTEMPTS   9u /* after which an operation overtakes other writers */
+
+struct view_item {
+    struct inode inode;     /* first, so that it leads back to the item */
+    struct view_item *next; /* ordered by id, so that transactions rarely abort each other */
+    bool validated, changed, touched, has_turn;
+};
+
+static bool needs_validation(const struct view_item *item)
+{
+    return !item->validated && !item->changed; /* the commit compares changed ones */
+}
+
+/* Also reads `extra`, unless that is 0, in the same round trip. */
+static err_t validate_and_read(struct view *view, uint64_t extra, struct value **extra_value)
+{
+    struct array ids = {0};
+    for (struct view_item *item = view->items; item; item = item->next)
+        if (needs_validation(item))
+            array_add(&ids, SLICE_OF(item->inode.value->id));
+    if (extra)
+        array_add(&ids, SLICE_OF(extra));
+    size_t count = ids.bytes / sizeof extra, at = 0;
+    if (!count)
+        return E_OK;
+    struct value **values = allocate(count * sizeof(struct value *));
+    err_t err = register_read_leased(view->fs, ids.at, count, values);
+    for (struct view_item *item = view->items; item && !err; item = item->next) {
+        if (needs_validation(item)) {
+            item->validated = value_same(item->inode.value, values[at++]);
+            err = item->validated ? E_OK : E_CONFLICT;
+        }
+    }
+    if (!err && extra)
+        *extra_value = value_hold(values[at]);
+    for (size_t i = 0; i < count; i++)
+        value_drop(values[i]);
+    release(values);
+    array_free(&ids);
+    return err;
+}
+
+err_t view_validate(struct view *view)
+{
+    return validate_and_read(view, 0, NULL);
+}
+
+static err_t fetch(struct view *view, uint64_t id, struct value **value, bool *fresh)
+{
+    *value = view->uncached ? NULL : register_cached(view->fs, id);
+    *fresh = !*value;
+    if (!*value)
+        TRY(validate_and_read(view, id, value));
+    if (record_type(*value) != RECORD_INTENT)
+        return E_OK;
+    value_drop(*value);
+    *fresh = true;
+    return record_read(view->fs, id, value);
+}
+
+err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inode **inode)
+{
+    const uint64_t alias = alias_of(snapshot, id);
+    struct view_item **link = &view->items;
+    while (*link && (*link)->inode.value->id < alias)
+        link = &(*link)->next;
+    if (!*link || (*link)->inode.value->id != alias) {
+        struct view_item item = {.next = *link, .validated = true};
+        struct value *value;
+        if (snapshot)
+            TRY(frozen_read(view->fs, snapshot, id, &value));
+        else if (id_is_alias(id))
+            TRY(frozen_read_alias(view->fs, id, &value));
+        else
+            TRY(fetch(view, id, &value, &item.validated));
+        err_t err = inode_decode(value, &item.inode);
+        if (err) {
+            value_drop(value);
+            return err;
+        }
+        if (item.inode.fields.header.type == RECORD_SHARD || item.inode.fields.header.type == FILE_DIRECTORY)
+            register_keep(view->fs, alias);
+        /* A split shard changes only when its children are deleted, which their validation shows. */
+        item.validated |= item.inode.fields.header.type == RECORD_SHARD && item.inode.fields.children;
+        *link = memcpy(allocate(sizeof item), &item, sizeof item);
+    }
+    *inode = &(*link)->inode;
+    return E_OK;
+}
+
+err_t view_get(struct view *view, uint64_t id, struct inode **inode)
+{
+    return view_get_in(view, 0, id, inode);
+}
+
+err_t view_get_named(struct view *view, uint64_t id, struct inode **inode)
+{
+    const err_t err = view_get(view, id, inode);
+    return err == E_GONE && view->uncached ? E_NO_ENTRY : err;
+}
+
+void view_mark_changed(struct inode *inode)
+{
+    ((struct view_item *)inode)->changed = true;
+}
+
+void view_delete(struct inode *inode)
+{
+    inode->fields.header.type = RECORD_NONE;
+    view_mark_changed(inode);
+}
+
+void view_touch_later(struct inode *inode)
+{
+    ((struct view_item *)inode)->touched = host_calendar_time() / SECOND != inode->fields.modified_ns / SECOND;
+}
+
+void view_splice(struct view *view, struct slice *part, struct slice removed, struct slice inserted)
+{
+    size_t offset = (size_t)((const uint8_t *)removed.at - (const uint8_t *)part->at);
+    struct array spliced = {0};
+    ASSERT(offset + removed.bytes <= part->bytes);
+    array_add(&spliced, (struct slice){part->at, offset});
+    array_add(&spliced, inserted);
+    array_add(&spliced, slice_from(*part, offset + removed.bytes));
+    array_add(&view->buffers, SLICE_OF(spliced));
+    *part = array_slice(&spliced);
+}
+
+static err_t write_changes(const struct view *view, struct slice writes, struct swap *other)
+{
+    const struct record_write *write = writes.at;
+    if (!other)
+        return records_swap(view->fs, writes, (struct terms){.lease = view->lease});
+    ASSERT(writes.bytes == sizeof *write);
+    const struct swap change = {.expected = write->expected,
+                                .payload = buffer_slice(write->payload),
+                                .terms = {.growth = other->terms.growth, .lease = view->lease}};
+    return record_swap(view->fs, change, other, NULL);
+}
+
+err_t view_take_turn(struct view *view, struct inode *inode)
+{
+    struct view_item *item = (struct view_item *)inode;
+    const bool is_shared = inode->fields.header.type == RECORD_SHARD || inode->fields.header.type == FILE_DIRECTORY;
+    if (!item->has_turn)
+        item->has_turn = handover_request(view->fs, inode->value, is_shared) == E_OK || !view->gives_way;
+    return item->has_turn ? E_OK : E_CONFLICT;
+}
+
+/* An attempt that ends here has cost no flush. */
+static err_t request_promises(struct view *view)
+{
+    for (struct view_item *item = view->items; item; item = item->next)
+        if (item->changed)
+            TRY(view_take_turn(view, &item->inode));
+    return E_OK;
+}
+
+err_t view_commit(struct view *view)
+{
+    return view_commit_beside(view, NULL);
+}
+
+err_t view_commit_beside(struct view *view, struct swap *other)
+{
+    struct array writes = {0};
+    TRY(fs_reserve_ids(view->fs));
+    TRY(view_validate(view));
+    TRY(request_promises(view));
+    for (struct view_item *item = view->items; item; item = item->next) {
+        if (item->changed) {
+            struct record_write write = {item->inode.value, inode_encode(&item->inode)};
+            array_add(&writes, SLICE_OF(write));
+        }
+    }
+    err_t err = write_changes(view, array_slice(&writes), other);
+    EACH (struct record_write, write, writes) {
+        buffer_drop(write->payload);
+    }
+    array_free(&writes);
+    view->committed = err != E_CONFLICT;
+    for (struct view_item *item = view->items; item && !err; item = item->next) {
+        if (item->touched && !item->changed && handover_request(view->fs, item->inode.value, true) == E_OK) {
+            inode_mark_modified(&item->inode);
+            inode_swap(view->fs, &item->inode, HOUSEKEEPING, NULL);
+        }
+    }
+    return err;
+}
+
+/* An answer that was not committed holds only if everything that it rests on is current. */
+static err_t confirm(struct view *view, err_t answer)
+{
+    if (view->committed || answer == E_CONFLICT || answer == E_IO)
+        return answer;
+    for (struct view_item *item = view->items; item; item = item->next)
+        item->changed = false;
+    TRY(view_validate(view));
+    return answer;
+}
+
+static void view_end(struct view *view)
+{
+    for (struct view_item *item = view->items, *next; item; item = next) {
+        next = item->next;
+        value_drop(item->inode.value);
+        release(item);
+    }
+    EACH (struct array, buffer, view->buffers) {
+        array_free(buffer);
+    }
+    array_free(&view->buffers);
+}
+
+err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
+{
+    TRY(volume_open(fs));
+    uint32_t lease = fs->lease.generation;
+    struct retry retry = retry_for(CONTENTION_PATIENCE);
+    for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {
+        struct view view = {
+            .fs = fs, .lease = lease, .uncached = retry.attempts > 0, .gives_way = retry.attempts < POLITE_ATTEMPTS};
+        err_t err = confirm(&view, operation(&view, context));
+        view_end(&view);
+        if (err != E_CONFLICT && err != E_GONE)
+            return err;
+        dangling += err == E_GONE;
+        if (view.committed) /* a preparatory step, such as a split, is progress */
+            retry = retry_for(CONTENTION_PATIENCE);
+        else if (!retry_again(&retry))
+            return E_IO;
+    }
+    return E_CORRUPT;
+}

@@ -1,0 +1,201 @@
+/* What the file server asks of the kernel's cluster service: nodes, the ring, locks and its key. */
+#include "server/server.h"
+
+#include <abi/cluster.h>
+#include <base/format.h>
+#include <idl/cluster.h>
+#include <os/fence.h>
+#include <os/memory.h>
+#include <os/setting.h>
+#include <stdlib.h>
+
+#define RING_KEY     ".shoal/fs/ring"
+#define ANY_REVISION UINT64_MAX
+#define SERVICE      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
+
+enum { NODE_UP = 1, NODE_REMOVED = 3 };
+
+static err_t learn_own_number(void)
+{
+    struct cluster_status status;
+    uint32_t length;
+    if (the_fs.node)
+        return E_OK;
+    TRY(UNLOCKED(cluster_status(SERVICE, &status, sizeof status, &length)));
+    if (status.state != CLUSTER_MEMBER || !status.node)
+        return status.state == CLUSTER_LOCAL && !os_setting("voters") ? E_NOT_SUPPORTED : E_AGAIN;
+    if (!the_fs.node)
+        fs_init(&the_fs, status.node, os_setting("failure_domain"));
+    return E_OK;
+}
+
+void cluster_await_membership(void)
+{
+    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
+    while (UNLOCKED(cluster_wait_state(cluster, DEADLINE_NEVER, CLUSTER_MEMBER, NULL)) || learn_own_number())
+        pause_for(2 * SECOND);
+}
+
+static err_t read_nodes(struct array *rows)
+{
+    uint8_t page[CLUSTER_NODES_ROWS_MAX];
+    uint32_t position, next = 0, length;
+    do {
+        position = next;
+        TRY(UNLOCKED(cluster_nodes(SERVICE, position, &next, page, sizeof page, &length)));
+        array_add(rows, (struct slice){page, length});
+    } while (length && next > position);
+    return E_OK;
+}
+
+err_t host_nodes(struct fs *fs, struct array *node_states)
+{
+    struct array rows = {0};
+    err_t err = read_nodes(&rows);
+    EACH (const struct cluster_node, row, rows) {
+        struct node_state state = {.node = row->node,
+                                   .up = row->state == NODE_UP,
+                                   .drained = strncmp(row->note, "drained", strlen("drained")) == 0,
+                                   .removed = row->state == NODE_REMOVED,
+                                   .boot = row->boot_id[0]};
+        if (row->node)
+            array_add(node_states, SLICE_OF(state));
+    }
+    array_free(&rows);
+    if (!err)
+        transport_review(node_states);
+    return err;
+}
+
+err_t cluster_find_peer(uint32_t node, struct peer_address *address)
+{
+    struct array rows = {0};
+    *address = (struct peer_address){0};
+    read_nodes(&rows);
+    EACH (const struct cluster_node, row, rows) {
+        if (row->node == node && row->state == NODE_UP)
+            *address = (struct peer_address){__builtin_bswap32(row->ipv4), row->boot_id[0]};
+    }
+    array_free(&rows);
+    return address->ipv4 ? E_OK : E_UNREACHABLE;
+}
+
+err_t cluster_service_key(uint64_t *id, uint8_t key[32])
+{
+    uint32_t length;
+    return UNLOCKED(cluster_derive_key(SERVICE, *id, "fs", id, key, 32, &length));
+}
+
+static err_t get_large_ring(struct buffer **ring, uint64_t *revision)
+{
+    struct os_memory lent;
+    uint32_t length;
+    TRY(os_memory_create(IPC_LENT_MAX, 0, &lent));
+    const err_t err = UNLOCKED(cluster_get_large(SERVICE, RING_KEY, lent.handle, 0, IPC_LENT_MAX, revision, &length));
+    if (!err)
+        *ring = buffer_join((struct slice){lent.at, length}, NO_BYTES);
+    os_memory_destroy(&lent);
+    return err;
+}
+
+err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)
+{
+    uint8_t value[CLUSTER_GET_VALUE_MAX];
+    uint32_t length;
+    TRY(learn_own_number());
+    const err_t err = UNLOCKED(cluster_get(SERVICE, RING_KEY, revision, value, sizeof value, &length));
+    if (!err)
+        *ring = buffer_join((struct slice){value, length}, NO_BYTES);
+    return err == E_TOO_LONG ? get_large_ring(ring, revision) : err;
+}
+
+err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
+{
+    struct os_memory lent;
+    if (ring.bytes <= CLUSTER_PUT_VALUE_MAX)
+        return UNLOCKED(cluster_put(SERVICE, if_revision, RING_KEY, ring.at, (uint32_t)ring.bytes, NULL));
+    TRY(os_memory_create(ring.bytes, 0, &lent));
+    memcpy(lent.at, ring.at, ring.bytes);
+    const err_t err =
+        UNLOCKED(cluster_put_large(SERVICE, if_revision, 0, 0, RING_KEY, lent.handle, 0, ring.bytes, NULL, NULL));
+    os_memory_destroy(&lent);
+    return err;
+}
+
+/* The node server has a higher level and cannot be called. It finds the line in the log (node/observe.c). */
+void host_report(struct fs *fs, const char *kind, const char *text)
+{
+    host_log_warning(fs, "%s: %s", kind, text);
+}
+
+static struct lock_name keep_key(uint32_t node)
+{
+    return fs_lock_name("keep", 0, node);
+}
+
+err_t host_keep_get(struct fs *fs, uint32_t node, uint64_t *boot)
+{
+    char text[CLUSTER_GET_VALUE_MAX + 1];
+    uint32_t length;
+    TRY(UNLOCKED(cluster_get(SERVICE, keep_key(node).text, NULL, text, sizeof text - 1, &length)));
+    text[length] = 0;
+    *boot = strtoull(text, NULL, 16);
+    return E_OK;
+}
+
+err_t host_keep_put(struct fs *fs, uint32_t node, uint64_t boot)
+{
+    char text[17];
+    base_format(text, sizeof text, "%016llx", (unsigned long long)boot);
+    return UNLOCKED(cluster_put(SERVICE, ANY_REVISION, keep_key(node).text, text, sizeof text - 1, NULL));
+}
+
+err_t host_keep_delete(struct fs *fs, uint32_t node)
+{
+    err_t err = UNLOCKED(cluster_del(SERVICE, ANY_REVISION, keep_key(node).text, NULL));
+    return err == E_NOT_FOUND ? E_OK : err;
+}
+
+err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant)
+{
+    uint32_t mode = (shared ? CLUSTER_SHARED : CLUSTER_EXCLUSIVE) | CLUSTER_FOR_CLIENTS;
+    return UNLOCKED(cluster_lock(os_startup_handle(STARTUP_CLUSTER), deadline ? deadline : host_now() + PATIENCE, mode,
+                                 !deadline, 0, 0, 0, name.text, "", 0, &grant->fence, &grant->handle));
+}
+
+void host_unlock(struct fs *fs, struct lock_name name, struct grant grant)
+{
+    UNLOCKED(cluster_unlock(SERVICE, grant.fence, name.text));
+    os_handle_close(grant.handle);
+}
+
+/* A listing starts after a name, so it is given one that sorts just before the lock's. */
+err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence)
+{
+    struct cluster_lock rows[CLUSTER_LOCK_LIST_ROWS_MAX / sizeof(struct cluster_lock)];
+    char before[sizeof name.text + 1] = "", last[CLUSTER_LOCK_LIST_LAST_MAX + 1];
+    uint32_t bytes;
+    size_t length = strlen(name.text);
+    memcpy(before, name.text, length);
+    before[length - 1]--;
+    before[length] = '~';
+    TRY(UNLOCKED(cluster_lock_list(SERVICE, before, last, rows, sizeof rows, &bytes)));
+    *fence = 0;
+    for (size_t i = 0; i < bytes / sizeof *rows; i++)
+        if (rows[i].holders && strcmp(rows[i].name, name.text) == 0)
+            *fence = rows[i].fence;
+    return E_OK;
+}
+
+void host_lock_await_loss(struct fs *fs, struct grant grant)
+{
+    UNLOCKED(os_fence_lost(grant.handle, DEADLINE_NEVER));
+}
+
+err_t cluster_require(handle_t authority, uint32_t any_of_classes)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes = 0;
+    err_t err = UNLOCKED(cluster_permissions_of(SERVICE, authority, &classes, prefix));
+    return !err && classes & any_of_classes && !prefix[0] ? E_OK : E_NO_RIGHT;
+}

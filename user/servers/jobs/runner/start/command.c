@@ -1,0 +1,117 @@
+/* What a task's first process is. `task-start` goes in front of a command that has stored variables, named streams, a
+ * umask or an allocation: it has the task's role, so it opens only what the task may, and an undo covers what it
+ * empties.
+ *
+ * It runs where the submitter ran. In the submitter's own image it comes after `image run`, so paths mean the same and
+ * the stored variables override the image's. Otherwise it comes first. */
+#include <abi/mounts.h>
+#include <images/start.h>
+#include <jobs/umask.h>
+
+#include "runner/runner.h"
+
+#define OWN_WORDS_MAX 20u /* with the final NULL */
+
+static const char **add_item(const char **at, const char *option, const struct sched_spec *spec, char tag)
+{
+    SCHED_EACH_ITEM(item, spec, tag)
+    {
+        *at++ = option;
+        *at++ = item;
+    }
+    return at;
+}
+
+static const char **add_flag(const char **at, const char *option, bool is_set)
+{
+    if (is_set)
+        *at++ = option;
+    return at;
+}
+
+/* A health check gets only the variables. */
+static const char **add_options(const char **at, const struct sched_spec *spec, bool is_check)
+{
+    if (sched_item_next(spec, SCHED_ENV_FILE, NULL))
+        at = add_item(add_item(at, "--env-file", spec, SCHED_ENV_FILE), "--env", spec, SCHED_ENV);
+    if (is_check)
+        return at;
+    at = add_item(at, "--input", spec, SCHED_STDIN);
+    at = add_item(at, "--output", spec, SCHED_STDOUT);
+    at = add_item(at, "--error", spec, SCHED_STDERR);
+    at = add_item(at, "--title", spec, SCHED_TITLE);
+    at = add_item(at, "--partition", spec, SCHED_PARTITION);
+    at = add_flag(at, "--append", spec->append);
+    at = add_flag(at, "--await-nodes", spec->allocation);
+    return add_flag(at, "--slurm", sched_spec_note(spec, SCHED_NOTE_SLURM));
+}
+
+static bool needs_start(const struct sched_spec *spec, bool is_check)
+{
+    const bool has_streams = sched_item_next(spec, SCHED_STDIN, NULL) || sched_item_next(spec, SCHED_STDOUT, NULL) ||
+                             sched_item_next(spec, SCHED_STDERR, NULL);
+    return sched_item_next(spec, SCHED_ENV_FILE, NULL) ||
+           (!is_check && (has_streams || spec->allocation || spec_has_umask(spec)));
+}
+
+/* NULL: out of memory, or `words` is NULL. */
+static char **behind_start(const char *program, const struct sched_spec *spec, bool is_check, char *const *words)
+{
+    size_t count = 0, items = 0;
+    while (words && words[count])
+        count++;
+    SCHED_EACH_ITEM(item, spec, 0)
+    {
+        items += sched_item_reaches_process(item);
+    }
+    const char **command = words ? calloc(count + 2 * items + OWN_WORDS_MAX, sizeof *command) : NULL;
+    if (!command)
+        return NULL;
+    command[0] = program;
+    const char **at = add_flag(add_options(command + 1, spec, is_check), "--", true);
+    memcpy(at, words, count * sizeof *at);
+    return (char **)command;
+}
+
+static char **holder_command(const char *caller)
+{
+    const char *words[] = {TASK_START_PROGRAM, "--hold", caller ? "--caller" : NULL, caller, NULL};
+    char **command = malloc(sizeof words);
+    return command ? memcpy(command, words, sizeof words) : NULL;
+}
+
+char **task_command(const struct task *task, bool is_check, const char *directory, char *const *words)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    const char *image = sched_item_next(spec, SCHED_IMAGE, NULL), *caller = sched_item_next(spec, SCHED_CALLER, NULL);
+    char **inner, **command;
+    if (task_only_holds(task) && !is_check)
+        return holder_command(task->row.rank ? NULL : caller);
+    if (!needs_start(spec, is_check))
+        return image_task_command(spec, is_check, directory, words);
+    if (image && !image[IMAGE_HASH_CHARS]) {
+        inner = behind_start(MOUNT_OUTSIDE TASK_START_PROGRAM, spec, is_check, words);
+        command = inner ? image_task_command(spec, is_check, directory, inner) : NULL;
+    } else {
+        inner = image_task_command(spec, is_check, directory, words);
+        command = behind_start(TASK_START_PROGRAM, spec, is_check, inner);
+    }
+    free(inner);
+    return command;
+}
+
+char **exec_command_of(const struct task *task, const char *directory, char *const *words)
+{
+    static const char *const head[] = {TASK_START_PROGRAM, "--session", "--"};
+    char **inner = task_command(task, true, directory, words);
+    size_t count = 1;
+    while (inner && inner[count - 1])
+        count++;
+    char **command = inner ? malloc(sizeof head + count * sizeof *inner) : NULL;
+    if (command) {
+        memcpy(command, head, sizeof head);
+        memcpy(command + sizeof head / sizeof *head, inner, count * sizeof *inner);
+    }
+    free(inner);
+    return command;
+}

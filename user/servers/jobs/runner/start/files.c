@@ -1,0 +1,133 @@
+/* A task's own files: its scratch directory, and its line of --each. */
+#include <errno.h>
+#include <idl/names.h>
+#include <idl/scratch.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "runner/runner.h"
+
+int list_index(struct local_job *job)
+{
+    char path[STORE_PATH_MAX];
+    const char *name = sched_item_next(&job->spec, SCHED_LIST, NULL);
+    if (!name)
+        return 0;
+    snprintf(path, sizeof path, "%s/%s", job->directory, name);
+    if (job->list)
+        fclose(job->list);
+    free(job->list_offsets);
+    job->list_offsets = calloc(job->spec.count / LIST_STEP + 1, sizeof job->list_offsets[0]);
+    FILE *list = job->list = job->list_offsets ? fopen(path, "r") : NULL;
+    if (!list)
+        return errno;
+    uint32_t lines = 0, offset = 0;
+    for (int c; lines < job->spec.count && (c = getc_unlocked(list)) != EOF;) {
+        offset++;
+        if (c == '\n' && ++lines % LIST_STEP == 0)
+            job->list_offsets[lines / LIST_STEP] = offset;
+    }
+    if (ferror(list))
+        return errno;
+    return lines < job->spec.count ? EBADMSG : 0;
+}
+
+int list_item(const struct task *task, char **item_out)
+{
+    struct local_job *job = task->job;
+    *item_out = NULL;
+    if (!job->list_offsets)
+        return 0;
+    if (task->row.rank >= job->spec.count)
+        return ERANGE;
+    char *line = malloc(SCHED_LINE_MAX + sizeof "\n");
+    if (!line)
+        return ENOMEM;
+    os_mutex_lock(&job->staging);
+    int error = fseek(job->list, job->list_offsets[task->row.rank / LIST_STEP], SEEK_SET) != 0 ? errno : 0;
+    for (uint32_t left = task->row.rank % LIST_STEP + 1; left && !error; left--)
+        if (!fgets(line, SCHED_LINE_MAX + sizeof "\n", job->list) || !strchr(line, '\n'))
+            error = EBADMSG;
+    os_mutex_unlock(&job->staging);
+    if (error) {
+        free(line);
+        return error;
+    }
+    line[strcspn(line, "\n")] = 0;
+    *item_out = line;
+    return 0;
+}
+
+static int copy_inputs(const struct task *task)
+{
+    char copy[STORE_PATH_MAX], own[STORE_PATH_MAX];
+    const char *list = sched_item_next(&task->job->spec, SCHED_LIST, NULL);
+    SCHED_EACH_ITEM(input, &task->job->spec, SCHED_FILE)
+    {
+        const char *name = input + SCHED_HASH_CHARS;
+        snprintf(copy, sizeof copy, "%s/%s", task->job->directory, name);
+        snprintf(own, sizeof own, "%s/%s", task->scratch, name);
+        err_t err = list && strcmp(list, name) == 0 ? E_OK : names_clone(node_names(), DEADLINE_NEVER, copy, own);
+        if (err)
+            return err == E_FULL ? ENOSPC : EIO;
+    }
+    return 0;
+}
+
+static err_t reserve_files(const struct task *task, uint64_t bytes)
+{
+    bool reserves = task->job->spec.memory_bytes;
+    return reserves ? names_reserve(node_names(), DEADLINE_NEVER, bytes, runner.node_bytes, task->scratch) : E_OK;
+}
+
+uint64_t scratch_bytes(const struct task *task)
+{
+    uint64_t bytes;
+    return names_usage(node_names(), DEADLINE_NEVER, task->scratch, &bytes) ? 0 : bytes;
+}
+
+/* A movable task has the same one on every node. */
+int scratch_make(struct task *task)
+{
+    uid_t owner = cluster_user(task->job->spec.classes);
+    snprintf(task->scratch, sizeof task->scratch,
+             task->job->spec.movable ? STAGING_ROOT "/%llu.rank%u" : STAGING_ROOT "/%llu.%u",
+             (unsigned long long)task->row.job, task->job->spec.movable ? task->row.rank : task->row.allocation);
+    if (mkdir(task->scratch, 0750) != 0 &&
+        (errno != ENOENT || (mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || mkdir(task->scratch, 0750) != 0))
+        return errno;
+    if (scratch_area(node_names(), DEADLINE_NEVER, (uint64_t)task->job->spec.scratch_mib << 20,
+                     task->job->spec.memory_bytes, false, task->scratch))
+        return EIO;
+    if (task->job->spec.scratch_mib && sched_spec_note(&task->job->spec, SCHED_NOTE_TMP) &&
+        scratch_soften(node_names(), DEADLINE_NEVER, task->scratch))
+        return EIO;
+    int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
+    if (!error && owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0)
+        error = errno;
+    return !error && directory_make(task) ? ENOSPC : error;
+}
+
+/* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. An input's name has no slash, so
+ * the task cannot lead this out of its directory. */
+static bool remove_without_walk(const struct task *task)
+{
+    char own[STORE_PATH_MAX];
+    SCHED_EACH_ITEM(input, &task->job->spec, SCHED_FILE)
+    {
+        snprintf(own, sizeof own, "%s/%s", task->scratch, input + SCHED_HASH_CHARS);
+        (void)unlink(own);
+    }
+    return rmdir(task->scratch) == 0;
+}
+
+void scratch_remove(struct task *task)
+{
+    directory_close(task);
+    if (!task->scratch[0] || remove_without_walk(task))
+        return;
+    (void)reserve_files(task, 0);
+    directory_keep_files(task);
+    while (store_remove_users_tree(task->scratch) == ENOMEM)
+        pause_ms(RETRY_MS);
+}
