@@ -1,4 +1,19 @@
 #!/bin/sh
 # Compiles through ccache. Usage: ccache.sh COMPILER ARG...
+# The key also lists each of $NAMESAKES (tools/mk/compile.mk) that lies below a folder in which the compiler looks for headers.
+for argument; do
+    case $argument in
+    */include) continue ;;
+    -I?*) folder=${argument#-I} ;;
+    *.c | *.S) folder=${argument%/*} ;;
+    -*) continue ;;
+    *) folder=$argument ;;
+    esac
+    for header in ${NAMESAKES-}; do
+        case $header in
+        "$folder"/*) export CCACHE_NAMESPACE="${CCACHE_NAMESPACE-}:$header" ;;
+        esac
+    done
+done
 # ccache fails when it cannot write to its folder, so after any failure or message the compiler runs by itself.
 messages=$(ccache "$@" 2>&1) && [ -z "$messages" ] || exec "$@"

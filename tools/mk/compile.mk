@@ -6,13 +6,19 @@ export CCACHE_TEMPDIR := $(abspath $(BUILD))/ccache-tmp
 export CCACHE_NOHASHDIR := 1
 # A miss runs no separate preprocessor. ccache then knows only the headers in the dependency file, so -MMD is not enough.
 export CCACHE_DEPEND := 1
-# No dependency file shows that a new header hides another. So the key lists the headers in folders that replace third-party
-# ones, and those that share their name with another of ours.
+# No dependency file shows that a new header hides another. So every key lists HIDING_HEADERS: those in folders that replace
+# third-party ones, and public headers that are spelled like another. NAMESAKES are the private headers that share their name with
+# another of ours. They count only for the files that can find them (tools/build/ccache.sh).
 LIBC_HEADERS := $(sort $(shell find user/libc/include user/libc/newlib -name '*.h' ! -path '*/shoal/*'))
-HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(shell find abi boot drivers kernel lib net tests tools user -name '*.h' \
-  ! -path 'drivers/linux/*' | awk -F/ \
-  '/\/(fake|ports?|dpdk|freestanding|plain)\// { print } $$NF in seen { print $$0, seen[$$NF] } { seen[$$NF] = $$0 }'))
+OWN_HEADERS := $(shell find abi boot drivers kernel lib net tests tools user -name '*.h' ! -path 'drivers/linux/*')
+SPELLED_ALIKE := $(sort $(shell printf '%s\n' $(OWN_HEADERS) | awk \
+  '{ name = $$0; if (!sub(/.*\/include\//, "", name)) sub(/.*\//, "", name) } \
+   name in seen { print $$0, seen[name] } { seen[name] = $$0 }'))
+headers_in = $(foreach header,$(2),$(if $(filter $(1),$(subst /, ,$(header))),$(header)))
+HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(call headers_in,fake port ports dpdk freestanding plain,$(OWN_HEADERS)) \
+  $(call headers_in,include,$(SPELLED_ALIKE)))
 export CCACHE_NAMESPACE := $(firstword $(shell cksum <<<'$(HIDING_HEADERS)'))
+export NAMESAKES := $(filter-out $(HIDING_HEADERS),$(SPELLED_ALIKE))
 
 CCACHE := tools/build/ccache.sh
 COMPILE = $(CCACHE) $(CLANG) -fdebug-compilation-dir=. -MD -MP
