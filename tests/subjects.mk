@@ -4,65 +4,164 @@ system_files = $(foreach name,$(1),$(or $(filter %/test_$(name).py,$(SYSTEM_FILE
 system_entries = $(addprefix pytest:,$(call system_files,$(1)))
 
 # Each folder of tests/system is a subject, and takes at most 15 minutes on two cores.
-$(foreach file,$(SYSTEM_FILES),$(eval LONG_TESTS_$(word 3,$(subst /, ,$(file))) += pytest:$(file)))
+SYSTEM_SUBJECTS := $(sort $(patsubst tests/system/%/,%,$(dir $(SYSTEM_FILES))))
+$(foreach subject,$(SYSTEM_SUBJECTS),\
+  $(eval LONG_TESTS_$(subject) += $(addprefix pytest:,$(filter tests/system/$(subject)/%,$(SYSTEM_FILES)))))
 LONG_TESTS_network += tests/lwip/unit_tests.sh
 LONG_TESTS_posix += $(patsubst %,pytest:tests/conformance/test_conformance.py$(comma)-k$(comma)%,posix stress)
 $(foreach n,1 2 3 4,$(foreach half,a b,$(eval LONG_TESTS_cpython-$(n) += pytest:tests/conformance/test_cpython.py,-k,part$(n)$(half))))
 
 SUBJECTS := $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES))))
 
-# PATH,...=TESTS,...: the first row with a matching path counts. TESTS are subjects, parts of `make test`, or `units`, the host
-# tests in C with the fuzz targets. Before the table, a host or system test in Python selects itself, and another file in
-# tests/host selects its area.
+# PATH,...=TESTS,...: the first row with a matching path counts. Each of TESTS is one of these:
+#
+#     a subject
+#     host, sim, guest or system   a part of `make test`
+#     test                         all of `make test`
+#     host/AREA                    the tests in tests/host/AREA
+#     units                        the host tests in C, with the fuzz targets and the kernel's test for data races
+#
+# Before the table, a host or system test in Python selects itself, and another file in tests/host selects its area.
+# Every file outside tests/ needs a row, and `make check` fails without one. So write no row for all of lib, tools, user/bin,
+# user/lib or user/servers: it would hide a new component.
 TESTS_BY_PATH := \
   docs/guide/recipes.md=recipes \
   docs/guide/debugging.md=debugging \
   README.md,docs/guide/%,docs/programming/%=manual \
-  %.md,docs/%,LICENSE= \
-  lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,releases \
-  lib/link/%,lib/seal/%,lib/wire/%,net/peer/%,tests/system/faults/%=units,sim,faults \
-  tests/system/kvm/%=kvm \
+  %.md,docs/%,LICENSE,.clang-format,.clang-tidy,.editorconfig,.gitignore=
+
+# What every component depends on.
+TESTS_BY_PATH += \
+  abi/%,lib/base/%=test,releases \
+  user/libos/%,user/lib/plain/%=test,programs \
+  Makefile,linker.ld,pytest.ini,tools/mk/%,user/bin/rules.mk=test
+
+# The loader, the kernel and the cluster's log.
+TESTS_BY_PATH += \
+  boot/%=host,boot,pxe \
+  lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,operations,releases \
+  lib/link/%,lib/seal/%,lib/wire/%,net/peer/%=units,sim,faults \
   kernel/arch/x86_64/time/%,kernel/arch/x86_64/interrupts/%=units,guest,boot,kernel,kvm \
-  kernel/init/%,kernel/arch/%=units,guest,boot,kernel \
-  kernel/%=units,guest,kernel \
-  boot/%,tests/system/boot/%=host,boot,pxe \
-  drivers/linux/%,tests/linux_drivers/%=linux-drivers \
-  drivers/dpdk/%,tests/dpdk/%=dpdk \
+  kernel/arch/x86_64/memory/%=units,host/tlb,guest,boot,kernel,paging \
+  kernel/arch/x86_64/devices/%=units,guest,boot,kernel,hardware \
+  kernel/init/%,kernel/debug/%,kernel/arch/%=units,guest,boot,kernel \
+  kernel/mm/%=units,guest,kernel,paging \
+  kernel/%=units,guest,kernel
+
+# Drivers and the network.
+TESTS_BY_PATH += \
+  drivers/linux/%=linux-drivers \
+  drivers/dpdk/%=dpdk \
+  drivers/example/%=hardware,manual \
+  drivers/lib/%,drivers/e1000/%,drivers/virtio_net/%,drivers/pvscsi/%=units,hardware,network \
   drivers/%,user/servers/disks/%,user/bin/hw/%,tools/shoalmachines/%=units,hardware \
-  net/%,tools/patches/lwip/%,tests/lwip/%=units,network \
-  lib/sched/%,user/servers/jobs/%,user/lib/jobs/%,user/lib/slurm/%=units,sim,jobs,slurm,releases \
-  user/bin/mover/%=units,sim,moves,checkpoints,releases \
+  net/server/checkpoints/%=units,network,moves \
+  net/%,tools/patches/lwip/%,tools/build/lwip.sh=units,network \
+  user/bin/blast.c,user/bin/ifconfig.c,user/bin/nc.c,user/bin/ping.c=network,hardware
+
+# Jobs.
+TESTS_BY_PATH += \
+  lib/sched/moves/%,user/servers/jobs/runner/moves/%=units,sim,jobs,slurm,moves,checkpoints,linux-moves,releases \
+  lib/sched/%,user/servers/jobs/%,user/lib/jobs/%=units,host/cli,sim,jobs,slurm,releases \
+  user/lib/slurm/%=units,host/cli,sim,jobs,slurm,workflows,releases \
+  user/bin/shoal/slurm/%=host/cli,slurm,workflows \
+  user/bin/shoal/jobs/%=host/cli,system,jobs,slurm,moves,images,debugging \
+  user/lib/control/jobs/%,user/lib/control/logs/%,user/lib/control/submit/%=units,jobs,slurm,access \
+  user/bin/mover/%=units,sim,moves,checkpoints,linux-moves,releases \
+  user/bin/mpi-rank/%=units,mpi
+
+# Files and images.
+TESTS_BY_PATH += \
+  user/servers/fs/journal/%=units,sim,storage,paging,checkpoints,releases \
+  user/servers/fs/snapshots/%=units,sim,storage,paging,backup,releases \
   lib/paxos/%,lib/hashring/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,paging,releases \
   user/lib/pager/%=units,storage,paging,images \
-  user/servers/access/%,user/bin/login/%,tests/system/access/%=units,access \
+  user/lib/vfs/%,user/lib/layout/%=test,programs,storage,images \
+  user/servers/names/%=test,programs,paging,linux \
+  user/lib/control/images/%=host,images,image-build,access \
   user/servers/images/%,user/lib/images/%,user/bin/image/%,tools/shoalimages/%=host,images,image-build \
-  user/bin/tar/%,user/lib/tar/%,user/ports/libarchive/%,tools/patches/libarchive/%=backup,releases \
-  user/bin/stack/%,user/lib/stopped/%,user/lib/stacks/%,user/ports/elfutils/%=units,debugging \
-  user/bin/mpi-rank/%=units,mpi \
+  user/ports/erofs-utils/%,tools/patches/erofs-utils/%=ports,images,image-build \
+  user/bin/shoal/backup/%=host/cli,backup,operations,releases \
+  user/bin/tar/%,user/lib/tar/%,user/ports/libarchive/%,tools/patches/libarchive/%=backup,releases
+
+# Access to a cluster, and its operation.
+TESTS_BY_PATH += \
+  user/servers/access/%,user/bin/login/%=units,access \
   user/servers/node/%=units,operations,cluster \
-  tests/system/debian/debian.sh=debian \
-  tests/system/debugging/%=debugging \
-  user/linux/%,tests/system/programs/linux/%=units,linux,debugging \
-  user/bin/core/%,user/libc/%,user/sdk/%,user/shell/%,user/servers/process/%,tests/system/programs/%=units,guest,programs \
-  user/ports/%=guest,ports \
-  tools/shoalpxe/%,tools/pxe%,user/servers/announce/%,tests/system/support/rack.py=host,pxe \
-  tools/check/%,tools/testing/%,tools/shoalbench/%,tests/host/%=host \
+  user/servers/supervisor/%,user/servers/console/%,user/lib/bundle/%=test,boot,programs \
+  user/bin/shoal/coordination/%=host/cli,system,cluster,operations \
+  user/bin/shoal/membership/%=host/cli,system,cluster,operations,storage,releases \
+  user/bin/shoal/nodes/%=host/cli,system,cluster,operations,programs \
+  user/lib/control/%=test,cluster,operations,access \
+  user/bin/shoal/%,user/lib/cli/%=test,cluster,jobs,slurm \
+  user/share/help/%=host/cli,programs,manual \
+  user/share/%=guest,manual \
+  tools/shoalpxe/%,tools/pxe%,user/servers/announce/%=host,pxe
+
+# Programs.
+TESTS_BY_PATH += \
+  user/bin/stack/%,user/lib/stopped/%,user/lib/stacks/%,user/ports/elfutils/%=units,debugging \
+  user/linux/%,user/bin/trace.c=units,linux,debugging \
+  user/servers/process/debugging/%=units,guest,programs,debugging \
+  user/libc/%,tools/patches/musl/%,tools/patches/newlib/%=units,guest,programs \
+  user/bin/core/%,user/bin/loader.c,user/sdk/%,user/shell/%,user/servers/process/%=units,guest,programs \
+  user/ports/busybox/%,tools/patches/busybox/%=guest,system,ports \
+  user/ports/%=guest,ports
+
+# Tools of the host, and programs that serve tests and benchmarks.
+TESTS_BY_PATH += \
+  tools/build/release.py=host,boot,pxe \
+  tools/build/%=test \
+  tools/cluster,tools/shoalcluster/%,tools/mkdisk.sh=test,boot \
+  tools/debug.py,tools/shoal_gdb.py=boot \
+  tools/nemesis,tools/shoalnemesis/%,tools/history.py,user/bin/load/%=host/history,faults \
+  tools/linear/%=host,sim,faults \
+  tools/bench.py,tools/shoalbench/size/%,user/bin/bench/%=host,boot \
+  tools/patches/posixtestsuite/%=posix \
+  .ci/%,tools/check/%,tools/testing/%,tools/shoalbench/%,tools/raft/%=host
+
+# Files of the tests. Those that several subjects use come before the rows of the subjects' folders.
+TESTS_BY_PATH += \
+  tests/system/programs/linux/%=linux,releases \
+  tests/system/storage/database.sh=storage,linux,backup \
+  tests/system/mpi/mpi_world.c=mpi,debugging \
+  tests/system/support/rack.py=host,pxe \
+  $(foreach subject,$(SYSTEM_SUBJECTS),tests/system/$(subject)/%=$(subject)) \
+  tests/linux_drivers/%=linux-drivers \
+  tests/dpdk/%=dpdk \
+  tests/lwip/%=units,network \
+  tests/subjects.mk,tests/host/%=host \
   tests/bench/native/%=units \
   tests/sim/%=sim \
   tests/guest/kernel/%=guest \
+  tests/guest/test_process/%=host/process,guest,programs \
   tests/conformance/%=host,posix,cpython-1 \
-  tests/upgrade/%=releases \
-  %=host,sim,guest,system
+  tests/upgrade/%=releases
+
 TESTS_units = $(filter-out pytest:%,$(HOST_TESTS)) pytest:tests/host/sharers/test_sharers.py
+TESTS_test = $(foreach part,$(TEST_PARTS),$(TESTS_$(part)))
 
 column = $(subst $(comma), ,$(word $(1),$(subst =, ,$(2))))
-row_of = $(firstword $(foreach row,$(TESTS_BY_PATH),$(if $(filter $(call column,1,$(row)),$(1)),$(row))))
-tests_named = $(or $(TESTS_$(1)),$(LONG_TESTS_$(1)),$(error TESTS_BY_PATH names $(1), which has no tests))
+# The table with one path in each row.
+PATH_ROWS := $(foreach row,$(TESTS_BY_PATH),$(addsuffix =$(word 2,$(subst =, ,$(row))),$(call column,1,$(row))))
+PATH_PATTERNS := $(foreach row,$(PATH_ROWS),$(call column,1,$(row)))
+pattern_of = $(firstword $(foreach pattern,$(PATH_PATTERNS),$(if $(filter $(pattern),$(1)),$(pattern))))
+names_of_pattern = $(call column,2,$(firstword $(filter $(subst %,\%,$(1))=%,$(PATH_ROWS))))
+names_of_path = $(if $(call pattern_of,$(1)),$(call names_of_pattern,$(call pattern_of,$(1))),test)
 tests_of_area = $(filter $(HOST_OUT)/$(1)/% pytest:tests/host/$(1)/%,$(HOST_TESTS))
+tests_named = $(or $(TESTS_$(1)),$(LONG_TESTS_$(1)),$(if $(filter host/%,$(1)),$(call tests_of_area,$(1:host/%=%))),\
+  $(error TESTS_BY_PATH names $(1), which has no tests))
 own_tests = $(or $(filter pytest:$(1),$(SYSTEM_FILES:%=pytest:%) $(HOST_TESTS)),\
   $(if $(filter tests/host/%,$(1)),$(call tests_of_area,$(word 3,$(subst /, ,$(1))))))
 # A file that runs whole does not also run for its `gate` tests.
 without_repeats = $(filter-out $(addsuffix $(comma)-m$(comma)gate,$(1)),$(sort $(1)))
 tests_of_paths = $(call without_repeats,$(foreach path,$(1),$(call own_tests,$(path))) \
-  $(foreach name,$(sort $(foreach path,$(1),$(if $(call own_tests,$(path)),,$(call column,2,$(call row_of,$(path)))))),\
+  $(foreach name,$(sort $(foreach path,$(1),$(if $(call own_tests,$(path)),,$(call names_of_path,$(path))))),\
     $(call tests_named,$(name))))
+
+# For tools/check/subjects.py. Prints the patterns of the table, and then each path of the standard input with the pattern that
+# counts for it. Fails if a row names tests that do not exist.
+.PHONY: match-paths
+match-paths:
+	@: $(foreach name,$(sort $(foreach row,$(TESTS_BY_PATH),$(call column,2,$(row)))),$(if $(call tests_named,$(name)),))
+	@: $(info $(PATH_PATTERNS))$(foreach path,$(file </dev/stdin),$(info $(path) $(call pattern_of,$(path))))

@@ -2,7 +2,7 @@
 """make check: what can be said about the source without running it.
 
     check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy conditionals idioms python
-                                          types shell javascript docs size (all)
+                                          types shell javascript docs subjects size (all)
     check.py changed                      the part `static` for changed C files only, in limited time
     check.py --write                      mends what can be mended: formats the source, renews the golden ABI file
 """
@@ -18,6 +18,7 @@ import changed
 import kernel_size
 import lint
 import reference
+import subjects
 from tidy import Tidy
 
 TOOLS = os.path.dirname(os.path.abspath(__file__))
@@ -160,7 +161,8 @@ PARTS = {"format": check_format, "includes": check_includes, "static": check_sta
          "python": lambda top: lint.lint_python(top, sources(top, "")),
          "types": lambda top: lint.check_types(top, sources(top, "")),
          "shell": lambda top: lint.lint_shell(top, sources(top, "")), "javascript": lint.lint_javascript,
-         "docs": check_docs, "size": kernel_size.check, "changed": check_changed}
+         "docs": check_docs, "subjects": lambda top: subjects.check(top, sources(top, "")),
+         "size": kernel_size.check, "changed": check_changed}
 
 
 def write(top):

@@ -1,4 +1,5 @@
-# Checks that run nothing: format, the include rule, static analysis, the golden ABI file, lint, types, the manual and the kernel's size.
+# Checks that run nothing: format, the include rule, static analysis, the golden ABI file, lint, types, the manual, the table of
+# subjects and the kernel's size.
 # CHECKS="format abi" selects some. `make format` formats the source and renews the generated files.
 CHECKS ?=
 .PHONY: check format lint-needs lint-commands

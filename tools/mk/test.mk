@@ -87,10 +87,11 @@ RUN_NAME_long = $(subst $(space),-,$(strip long $(sort $(SUBJECT))))
 per_subject = $(shell expr $(1) \* $(words $(CHOSEN_SUBJECTS)))
 
 .PHONY: test-long test-changed
-test-long test-changed: test-%: setup-test
 ifeq ($(LIST),1)
+test-long test-changed: test-%:
 	@printf '%s\n' $(TESTS_$*)
 else
+test-long test-changed: test-%: setup-test
 	$(if $(strip $(TESTS_$*)),,$(info No path with tests differs from $(SINCE). SINCE=COMMIT compares with another commit.))
 	+@$(call build_for,$(TESTS_$*))
 	@TEST_SOURCE=$(SOURCE_HASH) $(call run_tests,$*,$(RESUME))
@@ -99,7 +100,7 @@ endif
 # make test-release [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1]. Under `make -n` every subject would seem to pass.
 ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(firstword -$(MAKEFLAGS)))
 .PHONY: test-release
-test-release: setup-test
+test-release: $(if $(ONLY_LISTS),,setup-test)
 	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release_run.py --make $(MAKE) --only '$(SUBJECT)' \
 	  --commit "$$(git describe --always --dirty)" $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) \
 	  $(if $(ONLY_LISTS),--list) $(SUBJECTS)

@@ -41,6 +41,34 @@ def test_a_path_selects_its_subject_and_an_unknown_one_all_of_make_test():
     assert {jobs, f"{ssh},-m,gate", "run:test_libc"} <= entries and not {ssh, f"{jobs},-m,gate"} & entries
 
 
+def whole(subject: str) -> set[str]:
+    return {f"pytest:{path.relative_to(TOP)}" for path in TOP.glob(f"tests/system/{subject}/test_*.py")}
+
+
+def test_a_subject_has_the_system_tests_of_its_folder() -> None:
+    assert set(selected("test-long", "SUBJECT=slurm")) == whole("slurm")
+
+
+@pytest.mark.parametrize("path, subject", [
+    ("user/bin/shoal/slurm/submit/sbatch.c", "slurm"), ("kernel/mm/cache.c", "paging"), ("user/servers/names/main.c", "paging"),
+    ("user/lib/vfs/owners.c", "storage"), ("user/lib/control/rules.mk", "access"), ("user/libos/ring_server.c", "programs"),
+    ("tests/system/kernel/size.c", "kernel"), ("tests/system/storage/database.sh", "backup")])
+def test_a_source_selects_its_whole_subject(path: str, subject: str) -> None:
+    assert (TOP / path).exists() and whole(subject)
+    assert whole(subject) <= set(selected("test-changed", f"CHANGED={path}"))
+
+
+def test_a_row_selects_one_area_of_the_host_tests() -> None:
+    entries = selected("test-changed", "CHANGED=user/share/help/21-slurm.txt")
+    assert {entry.split("/")[2] for entry in entries if "/host/" in entry} == {"cli"}
+
+
+@pytest.mark.parametrize("goal", ["test-changed", "test-long", "test-release"])
+def test_a_list_installs_no_packages(goal: str, tmp_path: pathlib.Path) -> None:
+    assert selected(goal, f"BUILD={tmp_path}", "CHANGED=kernel/mm/cache.c")
+    assert list(tmp_path.glob("setup-*")) == []
+
+
 def test_every_row_of_the_table_names_paths_and_tests_that_exist():
     patterns = selected("--eval=paths: ; @echo $(foreach row,$(TESTS_BY_PATH),$(call column,1,$(row)))", "paths")
     assert [pattern for pattern in patterns if not any(TOP.glob(pattern.replace("%", "*")))] == []
