@@ -32,7 +32,8 @@ def tree(tmp_path):
     write(tmp_path / "Makefile", MAKEFILE)
     write(tmp_path / "compiler", '#!/bin/sh\ntouch compiled\nexec clang "$@"\n')
     (tmp_path / "compiler").chmod(0o755)
-    write(tmp_path / "user/a/source/main.c", '#include "own.h"\n#include <lib/public.h>\nint main(void) { return OWN + PUBLIC; }\n')
+    write(tmp_path / "user/a/source/main.c",
+          '#include "own.h"\n#include <lib/public.h>\nint main(void) { return OWN + PUBLIC; }\n')
     write(tmp_path / "user/a/second/own.h", "#define OWN 1\n")
     write(tmp_path / "lib/second/include/lib/public.h", "#define PUBLIC 10\n")
     assert build(tmp_path) == (11, True)
