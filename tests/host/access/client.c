@@ -7,6 +7,7 @@
 #include "world.h"
 
 struct response response;
+void (*before_last_part)(void);
 static char sent[1 << 20], received[2 << 20];
 static size_t sent_at, sent_bytes, received_bytes;
 static bool is_complete;
@@ -14,6 +15,10 @@ static bool is_complete;
 size_t tls_read(struct tls *tls, char *to, size_t capacity)
 {
     const size_t count = sent_bytes - sent_at < capacity ? sent_bytes - sent_at : capacity;
+    if (before_last_part && sent_at + count == sent_bytes) {
+        before_last_part();
+        before_last_part = NULL;
+    }
     memcpy(to, sent + sent_at, count);
     sent_at += count;
     return count;
@@ -97,11 +102,31 @@ bool request_met_fault;
 
 int request(const char *token, const char *line, const char *body)
 {
+    return request_with(token, line, "", body);
+}
+
+const char *header(const char *name)
+{
+    static char value[256];
+    char start[64];
+    snprintf(start, sizeof start, "\r\n%s: ", name);
+    const char *at = strstr(response.head, start);
+    if (!at)
+        return "(absent)";
+    at += strlen(start);
+    snprintf(value, sizeof value, "%.*s", (int)strcspn(at, "\r"), at);
+    return value;
+}
+
+int request_with(const char *token, const char *line, const char *headers, const char *body)
+{
+    char length[48] = "";
+    if (!strstr(headers, "Transfer-Encoding"))
+        snprintf(length, sizeof length, "Content-Length: %zu\r\n", strlen(body));
     const int descriptors = open_descriptors();
     sent_at = received_bytes = 0;
-    sent_bytes =
-        (size_t)snprintf(sent, sizeof sent, "%s HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n%s",
-                         line, token, strlen(body), body);
+    sent_bytes = (size_t)snprintf(sent, sizeof sent, "%s HTTP/1.1\r\nAuthorization: Bearer %s\r\n%s%s%s\r\n%s", line,
+                                  token, headers, headers[0] ? "\r\n" : "", length, body);
     the_kernel.now_ns += world->request_gap_ns;
     world->call[0] = 0;
     serve_connection(HANDLE_NONE);

@@ -211,4 +211,6 @@ FAULTY(FILE *, fopencookie, NULL, (void *cookie, const char *mode, cookie_io_fun
 FAULTY(int, pipe, -1, (int ends[2]), (ends))
 FAULTY(int, fsync, -1, (int fd), (fd))
 FAULTY(char *, realpath, NULL, (const char *path, char *to), (path, to))
-FAULTY(int, rename, -1, (const char *from, const char *to), (from, to))
+FAULTY(int, flock, -1, (int fd, int operation), (fd, operation))
+FAULTY(int, renameat2, -1, (int from_at, const char *from, int to_at, const char *to, unsigned flags),
+       (from_at, from, to_at, to, flags))

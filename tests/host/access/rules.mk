@@ -11,4 +11,4 @@ HOST_NEEDS_access = $(IDL_STAMP) $(ACCESS_NEEDS)
 HOST_ARCHIVES_access = $(patsubst %,$(FUZZ)/third/%.o,cjson/src/cJSON http-parser/src/http_parser \
   $(addprefix mbedtls/src/library/,base64 md platform_util sha1 sha256 sha512))
 HOST_LIBS_access := -Wl,--gc-sections \
-  $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath rename mkdir lstat chown time)
+  $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath flock renameat2 mkdir lstat chown time)

@@ -67,6 +67,12 @@ extern bool request_met_fault; /* the request also disarms it */
 
 /* `line` is "METHOD URL". Checks that JSON is valid and that nothing stays open. Returns the status. */
 int request(const char *token, const char *line, const char *body);
+/* `headers` are further lines, with "\r\n" between them. With a Transfer-Encoding, `body` is sent as it is. */
+int request_with(const char *token, const char *line, const char *headers, const char *body);
+/* Called once, before the server gets the last part of a request. */
+extern void (*before_last_part)(void);
+/* A header of the response, until the next call. */
+const char *header(const char *name);
 /* A string of the response's object. */
 const char *field(const char *name);
 const char *field_of(const cJSON *object, const char *name);

@@ -27,6 +27,11 @@ void fuzz_handler(struct exchange *x)
         !query_flag(x, "shared", &flag))
         return;
     MUST(number >= 1 && number <= WAIT_MS_MAX);
+    const struct version version = {.exists = true, .has_date = true, .modified_s = 784111777, .tag = "a"};
+    struct range range;
+    if (!conditions_hold(x, &version) || !range_choose(x, &version, 1000, &range))
+        return;
+    MUST(range.count > 0 && range.first < 1000 && range.count <= 1000 - range.first);
     if (!x->body) {
         response_stream(x);
         for (ssize_t count; (count = x->transport->read(x, part)) > 0;)
@@ -72,7 +77,7 @@ size_t tls_read(struct tls *tls, char *to, size_t capacity)
 
 void metrics_count_response(int status)
 {
-    MUST(status == 200 || (status >= 400 && status <= 500));
+    MUST(status == 200 || status == 206 || status == 304 || (status >= 400 && status <= 501));
 }
 
 uint64_t shoal_now_ns(void)

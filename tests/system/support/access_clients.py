@@ -82,6 +82,7 @@ class Api:
         self.connection.request(method, path, data, {"Authorization": f"Bearer {self.token}", **headers})
         response = self.connection.getresponse()
         content = response.read()
+        self.headers = response.headers
         if response.headers["Content-Type"] != "application/octet-stream":
             content = content.decode()
         if response.headers["Content-Type"] == "application/json":

@@ -1,13 +1,15 @@
 /* /v1/files: the rest of the URL is a path on the node. These handlers run in a process with the token's role. */
 #include "access.h"
-#include "http.h"
+#include "file_versions.h"
 
+#include <base/compare.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <os/account.h>
 #include <os/account_groups.h>
+#include <shoal/files.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -19,19 +21,6 @@ static bool path_of(struct exchange *x, char path[PATH_MAX])
 {
     const char *encoded = x->url + strlen(ROUTE);
     return url_decode(x, encoded, strlen(encoded), path, PATH_MAX);
-}
-
-static bool refuse_errno(struct exchange *x, const char *path)
-{
-    static const struct {
-        int error, status;
-    } statuses[] = {{ENOENT, 404}, {ENOTDIR, 404},   {EACCES, 403},       {EPERM, 403}, {EROFS, 403},  {EEXIST, 409},
-                    {EISDIR, 409}, {ENOTEMPTY, 409}, {ENAMETOOLONG, 400}, {ELOOP, 400}, {EINVAL, 400}, {ENOSPC, 507},
-                    {EDQUOT, 507}, {ENOMEM, 507},    {EFBIG, 413},        {EIO, 503}};
-    int status = 500;
-    for (size_t i = 0; i < COUNT_OF(statuses); i++)
-        status = statuses[i].error == errno ? statuses[i].status : status;
-    return refuse(x, status, "%s: %s", path, strerror(errno));
 }
 
 static const char *type_word(mode_t mode)
@@ -74,6 +63,10 @@ static void list_directory(struct exchange *x, const char *path)
         refuse_errno(x, path);
         return;
     }
+    if (!conditions_hold(x, &(struct version){.exists = true})) {
+        closedir(directory);
+        return;
+    }
     json_array(&x->json, NULL);
     for (const struct dirent *entry; errno = 0, (entry = readdir(directory));) {
         struct stat status;
@@ -99,17 +92,22 @@ static void send_file(struct exchange *x, const char *path, int fd, uint64_t off
         refuse_errno(x, path);
         return;
     }
+    struct range range;
+    const uint64_t size = (uint64_t)status.st_size;
+    x->version = file_version(&status);
+    if (!conditions_hold(x, &x->version) || !range_choose(x, &x->version, size - smaller(offset, size), &range))
+        return;
     x->type = TYPE_BYTES;
-    x->length = offset < (uint64_t)status.st_size ? (uint64_t)status.st_size - offset : 0;
-    for (uint64_t left = x->length; left;) {
-        ssize_t count = pread(fd, part, left < sizeof part ? left : sizeof part, status.st_size - (off_t)left);
+    x->length = range.count;
+    for (uint64_t sent = 0; sent < range.count;) {
+        ssize_t count = pread(fd, part, smaller(range.count - sent, sizeof part), (off_t)(offset + range.first + sent));
         if (count < 0)
             refuse_errno(x, path);
         else if (count == 0)
             refuse(x, 409, "%s: it became shorter while it was read", path);
         if (count <= 0 || !x->transport->write(x, part, (size_t)count))
             return;
-        left -= (uint64_t)count;
+        sent += (uint64_t)count;
     }
 }
 
@@ -162,8 +160,24 @@ static bool keep_owners(int fd, const struct stat *old)
     return fchown(fd, old->st_uid, old->st_gid) == 0 || fchown(fd, (uid_t)-1, old->st_gid) == 0 || errno != EDQUOT;
 }
 
+/* The file may have changed during the upload, so the conditions are checked again. */
+static bool put_in_place(struct exchange *x, const char *partial, const char *path)
+{
+    struct file_guard guard;
+    if (!file_guard_begin(x, path, &guard))
+        return false;
+    const bool done = renameat2(AT_FDCWD, partial, AT_FDCWD, path, guard.is_absent ? RENAME_NOREPLACE : 0) == 0;
+    if (!done && guard.is_absent && errno == EEXIST)
+        refuse(x, 412, "%s: it was created meanwhile; nothing was changed", path);
+    else if (!done)
+        refuse_errno(x, path);
+    file_guard_end(&guard);
+    return done;
+}
+
 /* The upload goes to a new file beside `path`, which replaces it only when it is complete and durable. */
-static bool replace(struct exchange *x, const char *path, mode_t mode, const struct stat *old)
+static bool replace(struct exchange *x, const char *path, mode_t mode, const struct stat *old,
+                    struct stat *uploaded_out)
 {
     char partial[PATH_MAX + 32];
     snprintf(partial, sizeof partial, "%.*s/partial-upload-XXXXXX", (int)(strrchr(path, '/') - path), path);
@@ -172,18 +186,33 @@ static bool replace(struct exchange *x, const char *path, mode_t mode, const str
         return refuse_errno(x, path);
     bool done = (!old || keep_owners(fd, old) || refuse_errno(x, path)) && receive_into(x, path, fd) &&
                 (fchmod(fd, mode) == 0 || refuse_errno(x, path));
+    done = done && (fstat(fd, uploaded_out) == 0 || refuse_errno(x, path));
     if (close(fd) != 0 && done)
         done = refuse_errno(x, path);
-    done = done && (rename(partial, path) == 0 || refuse_errno(x, path));
+    done = done && put_in_place(x, partial, path);
     if (!done)
         unlink(partial);
     return done;
 }
 
+/* The response has a tag only if the path still names the upload. Another's tag would let the client replace that. */
+static void answer_upload(struct exchange *x, const char *path, const struct stat *uploaded)
+{
+    struct stat now;
+    if (stat(path, &now) != 0) {
+        write_entry(&x->json, path, uploaded);
+        return;
+    }
+    if (now.st_ino == uploaded->st_ino && now.st_size == uploaded->st_size &&
+        now.st_mtim.tv_sec == uploaded->st_mtim.tv_sec && now.st_mtim.tv_nsec == uploaded->st_mtim.tv_nsec)
+        x->version = file_version(&now);
+    write_entry(&x->json, path, &now);
+}
+
 void api_file_put(struct exchange *x)
 {
     char path[PATH_MAX], target[PATH_MAX];
-    struct stat old;
+    struct stat old, uploaded;
     if (!path_of(x, path))
         return;
     bool exists = realpath(path, target) && stat(target, &old) == 0;
@@ -195,8 +224,9 @@ void api_file_put(struct exchange *x)
     x->status = exists ? 200 : 201;
     if (exists ? !S_ISREG(old.st_mode) : path[strlen(path) - 1] == '/')
         refuse(x, 409, "%s: not a regular file", path);
-    else if (query_mode(x, &mode) && replace(x, exists ? target : path, mode, exists ? &old : NULL))
-        answer_entry(x, path);
+    else if (query_mode(x, &mode) && file_conditions_hold(x, path) &&
+             replace(x, exists ? target : path, mode, exists ? &old : NULL, &uploaded))
+        answer_upload(x, path, &uploaded);
 }
 
 static bool make_directory(const char *path, mode_t mode)
@@ -210,13 +240,22 @@ static bool make_directory(const char *path, mode_t mode)
     return exists;
 }
 
+/* A client that sends a file's contents with the wrong method must not be told that they were stored. */
+static bool has_no_contents(struct exchange *x)
+{
+    return strspn(x->body, "{} \t\r\n") == x->body_bytes ||
+           refuse(x, 400, "%s takes no body here; upload a whole file with PUT", x->method);
+}
+
 /* As `mkdir -p`. */
 void api_directory_make(struct exchange *x)
 {
     char path[PATH_MAX];
     mode_t mode = 0755;
-    if (!path_of(x, path) || !query_mode(x, &mode))
+    struct file_guard guard;
+    if (!path_of(x, path) || !query_mode(x, &mode) || !has_no_contents(x) || !file_guard_begin(x, path, &guard))
         return;
+    file_guard_end(&guard); /* a regular file is left as it is */
     for (char *slash = path; (slash = strchr(slash + 1, '/')) && slash[1]; *slash = '/') {
         *slash = 0;
         if (!make_directory(path, 0755)) {
@@ -224,7 +263,9 @@ void api_directory_make(struct exchange *x)
             return;
         }
     }
-    if (make_directory(path, mode) || refuse_errno(x, path))
+    if (guard.is_absent && mkdir(path, mode) != 0 && errno == EEXIST)
+        refuse(x, 412, "%s: it was created meanwhile; nothing was changed", path);
+    else if (make_directory(path, mode) || refuse_errno(x, path))
         answer_entry(x, path);
 }
 
@@ -243,23 +284,29 @@ void api_file_change(struct exchange *x)
     const mode_t unchanged = (mode_t)-1;
     mode_t mode = unchanged;
     gid_t group = 0;
+    struct file_guard guard;
     if (!path_of(x, path) || !query_mode(x, &mode) || !query_text(x, "group", name) ||
-        (name[0] && !find_group(x, name, &group)))
+        (name[0] && !find_group(x, name, &group)) || !has_no_contents(x) || !file_guard_begin(x, path, &guard))
         return;
     if ((name[0] && chown(path, (uid_t)-1, group) != 0) || (mode != unchanged && chmod(path, mode) != 0))
         refuse_errno(x, path);
     else
         answer_entry(x, path);
+    file_guard_end(&guard);
 }
 
 void api_file_delete(struct exchange *x)
 {
     char path[PATH_MAX];
     struct stat status;
-    if (!path_of(x, path))
+    struct file_guard guard;
+    if (!path_of(x, path) || !file_guard_begin(x, path, &guard))
         return;
-    if (lstat(path, &status) != 0 || (S_ISDIR(status.st_mode) ? rmdir(path) : unlink(path)) != 0)
+    if (guard.is_absent)
+        refuse(x, 404, "%s: %s", path, strerror(ENOENT));
+    else if (lstat(path, &status) != 0 || (S_ISDIR(status.st_mode) ? rmdir(path) : unlink(path)) != 0)
         refuse_errno(x, path);
     else
         write_entry(&x->json, path, &status);
+    file_guard_end(&guard);
 }

@@ -58,12 +58,23 @@ void api_keys(struct exchange *x)
     succeeded(x, err == E_NOT_FOUND ? E_OK : err);
 }
 
+static struct version key_version(uint64_t revision)
+{
+    struct version version = {.exists = revision != SHOAL_ABSENT};
+    if (version.exists)
+        snprintf(version.tag, sizeof version.tag, "%llu", (unsigned long long)revision);
+    return version;
+}
+
 void api_key_get(struct exchange *x)
 {
     char value[SHOAL_LARGE_VALUE_MAX];
     size_t bytes;
     uint64_t revision;
     if (!succeeded(x, shoal_get(x->cluster, api_deadline(), x->name, value, sizeof value, &bytes, &revision)))
+        return;
+    x->version = key_version(revision);
+    if (!conditions_hold(x, &x->version))
         return;
     begin_key(&x->json, x->name, revision);
     write_value(x, value, bytes);
@@ -82,6 +93,28 @@ static bool read_condition(struct exchange *x, struct condition *c)
         !query_number(x, "fence", 1, UINT64_MAX, &c->fence) || !query_text(x, "lock", c->lock))
         return false;
     return !c->fence == !c->lock[0] || refuse(x, 400, "lock and fence must be given together");
+}
+
+/* Turns the conditions in the headers into the revision for which they hold. */
+static bool bind_revision(struct exchange *x, struct condition *c)
+{
+    char value[SHOAL_LARGE_VALUE_MAX];
+    size_t bytes;
+    uint64_t revision;
+    if (!conditions_guard_change(x))
+        return true;
+    const err_t err = shoal_get(x->cluster, api_deadline(), x->name, value, sizeof value, &bytes, &revision);
+    if (err == E_NOT_FOUND)
+        revision = SHOAL_ABSENT;
+    else if (!succeeded(x, err))
+        return false;
+    const struct version version = key_version(revision);
+    if (!conditions_hold(x, &version))
+        return false;
+    if (c->revision != SHOAL_ANY_REVISION && c->revision != revision)
+        return succeeded(x, E_CONFLICT);
+    c->revision = revision;
+    return true;
 }
 
 static err_t change_under_lock(struct exchange *x, const struct condition *c, bool remove, uint64_t *revision_out)
@@ -106,7 +139,7 @@ static void change(struct exchange *x, bool remove)
 {
     struct condition c;
     uint64_t revision;
-    if (!read_condition(x, &c))
+    if (!read_condition(x, &c) || !bind_revision(x, &c))
         return;
     err_t err;
     if (c.fence)
@@ -120,6 +153,8 @@ static void change(struct exchange *x, bool remove)
                c.revision == SHOAL_ANY_REVISION ? "" : ", or the key has another revision");
     if (x->error[0] || !succeeded(x, err))
         return;
+    if (!remove)
+        x->version = key_version(revision);
     begin_key(&x->json, x->name, revision);
     json_end(&x->json);
 }

@@ -49,6 +49,20 @@ bool succeeded(struct exchange *x, err_t err)
     return err == E_OK || refuse(x, 500, "%s", shoal_error_text(err));
 }
 
+bool refuse_errno(struct exchange *x, const char *path)
+{
+    static const struct {
+        int error, status;
+    } statuses[] = {{ENOENT, 404}, {ENOTDIR, 404},   {EACCES, 403},       {EPERM, 403}, {EROFS, 403},  {EEXIST, 409},
+                    {EISDIR, 409}, {ENOTEMPTY, 409}, {ENAMETOOLONG, 400}, {ELOOP, 400}, {EINVAL, 400}, {ENOSPC, 507},
+                    {EDQUOT, 507}, {ENOMEM, 507},    {EFBIG, 413},        {EIO, 503},   {ENOLCK, 503}};
+    int status = 500;
+    for (size_t i = 0; i < COUNT_OF(statuses); i++)
+        if (statuses[i].error == errno)
+            status = statuses[i].status;
+    return refuse(x, status, "%s: %s", path, strerror(errno));
+}
+
 bool controlled(struct exchange *x, err_t err)
 {
     if (err == E_NO_ENTRY)

@@ -5,6 +5,7 @@
  * Files and processes have the role of the process, so a route that uses them runs in a worker (worker.c). */
 #pragma once
 
+#include "conditions.h"
 #include "credentials/credentials.h"
 
 #include <control/control.h>
@@ -39,6 +40,7 @@ struct exchange {
     uint32_t peer; /* IPv4, host byte order */
     const char *method;
     char url[URL_BYTES_MAX + 1], authorization[256];
+    struct conditions conditions;
     char *body; /* ends with 0; NULL for an upload */
     size_t body_bytes;
     uint64_t announced_bytes; /* Content-Length, or 0 */
@@ -55,16 +57,21 @@ struct exchange {
     const char *type;
     bool gzipped;
     bool streamed;
-    bool endless;      /* it may pause for any time, and ends when the client hangs up */
-    uint64_t length;   /* of a streamed body; 0: not known */
-    char missing[200]; /* if not empty, the body is valid but incomplete for this reason */
-    char error[512];   /* if not empty, the response is {"error": ...} and `json` is discarded */
-    struct json json;  /* the response body; json.out also takes plain text */
+    bool endless;           /* it may pause for any time, and ends when the client hangs up */
+    uint64_t length;        /* of a streamed body; 0: not known */
+    struct version version; /* for ETag and Last-Modified */
+    struct range range;     /* for Content-Range */
+    char allowed[40];       /* the methods of the path, for the status 405 */
+    char missing[200];      /* if not empty, the body is valid but incomplete for this reason */
+    char error[512];        /* if not empty, the response is {"error": ...} and `json` is discarded */
+    struct json json;       /* the response body; json.out also takes plain text */
 };
 
 /* exchange.c. The functions that return bool return false after they have set an error response. */
 bool refuse(struct exchange *x, int status, const char *format, ...) __attribute__((format(printf, 3, 4)));
 bool succeeded(struct exchange *x, err_t err);
+/* Sets the error response for errno. */
+bool refuse_errno(struct exchange *x, const char *path);
 /* For a result of the control library. */
 bool controlled(struct exchange *x, err_t err);
 /* From here on, a warning of the control library means that the response is incomplete. */

@@ -2,6 +2,7 @@
 #include "request.h"
 
 #include <base/assert.h>
+#include <ctype.h>
 #include <limits.h>
 #include <string.h>
 
@@ -27,24 +28,34 @@ static int on_url(http_parser *parser, const char *at, size_t bytes)
                                                                                                                  : -1;
 }
 
+static void end_header(struct connection *c)
+{
+    struct incoming *request = &c->request;
+    if (!request->in_header_value)
+        return;
+    size_t length = strlen(request->value);
+    while (length && isblank((unsigned char)request->value[length - 1]))
+        request->value[--length] = 0;
+    if (!request->has_head && !c->exchange->error[0])
+        header_take(c->exchange, &request->headers, request->header, request->value, request->is_value_cut);
+    request->header[0] = request->value[0] = 0;
+    request->in_header_value = request->is_value_cut = false;
+}
+
 static int on_header_name(http_parser *parser, const char *at, size_t bytes)
 {
     struct connection *c = parser->data;
-    if (c->request.in_header_value)
-        c->request.header[0] = 0;
-    c->request.in_header_value = false;
+    end_header(c);
     append(c->request.header, sizeof c->request.header, at, bytes);
     return 0;
 }
 
 static int on_header_value(http_parser *parser, const char *at, size_t bytes)
 {
-    struct connection *c = parser->data;
-    c->request.in_header_value = true;
-    if (strcasecmp(c->request.header, "Authorization") == 0)
-        append(c->exchange->authorization, sizeof c->exchange->authorization, at, bytes);
-    else if (strcasecmp(c->request.header, "Expect") == 0)
-        append(c->request.expect, sizeof c->request.expect, at, bytes);
+    struct incoming *request = &((struct connection *)parser->data)->request;
+    request->in_header_value = true;
+    if (!append(request->value, sizeof request->value, at, bytes))
+        request->is_value_cut = true;
     return 0;
 }
 
@@ -63,6 +74,9 @@ static int on_headers_end(http_parser *parser)
     struct connection *c = parser->data;
     c->exchange->method = http_method_str(parser->method == HTTP_HEAD ? HTTP_GET : parser->method);
     c->exchange->announced_bytes = parser->content_length == ULLONG_MAX ? 0 : parser->content_length;
+    end_header(c);
+    if (!c->exchange->error[0])
+        headers_check(c->exchange, &c->request.headers, http_method_str(parser->method));
     c->request.has_head = true;
     http_parser_pause(parser, 1);
     return 0;
@@ -132,9 +146,9 @@ ssize_t request_read_body(struct exchange *x, char part[PART_BYTES])
     struct connection *c = x->context;
     struct incoming *request = &c->request;
     c->tls.deadline = shoal_in_ms(TRANSFER_LIMIT_MS);
-    if (strcasecmp(request->expect, "100-continue") == 0 && c->parser.http_minor > 0)
+    if (request->headers.expect[0] && c->parser.http_minor > 0)
         (void)tls_write(&c->tls, go_on, strlen(go_on)); /* after a failure, reading fails too */
-    request->expect[0] = 0;
+    request->headers.expect[0] = 0;
     request->part = part;
     request->part_bytes = 0;
     while (!request->complete && !x->error[0] && request->part_bytes + sizeof c->input <= PART_BYTES)

@@ -2,7 +2,7 @@
  * block, for as long as the deadlines that they set in `tls`. */
 #pragma once
 
-#include "http.h"
+#include "headers.h"
 #include "tls.h"
 
 #include <http_parser.h>
@@ -17,8 +17,9 @@ struct connection {
     size_t input_at, input_end;
 
     struct incoming {
-        char header[32], expect[16];
-        bool in_header_value, has_head, complete;
+        char header[32], value[HEADER_VALUE_BYTES]; /* of the header that is being read */
+        struct message_headers headers;
+        bool in_header_value, is_value_cut, has_head, complete;
         char *part; /* where the body's next bytes go */
         size_t part_bytes;
     } request;

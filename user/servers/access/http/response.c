@@ -3,14 +3,13 @@
 #include "request.h"
 
 #include <base/assert.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #define HELD_BYTES_MAX (256u << 10)
-#define FIXED_HEADERS                                                                                                  \
-    "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"                                                   \
-    "Content-Security-Policy: default-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; "                   \
-    "frame-ancestors 'none'\r\n"
+#define CONTENT_POLICY "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; frame-ancestors 'none'"
 
 static bool transmit(struct connection *c, const char *bytes, size_t count)
 {
@@ -19,40 +18,91 @@ static bool transmit(struct connection *c, const char *bytes, size_t count)
     return !c->response.broken;
 }
 
-static const char *extra_header(const struct exchange *x, char *text, size_t capacity)
+struct head {
+    char text[1280];
+    size_t bytes;
+};
+
+__attribute__((format(printf, 2, 3))) static void add_line(struct head *head, const char *format, ...)
 {
-    if (x->status == 206) {
-        int length = snprintf(text, capacity, "Shoal-Missing: %s\r\n", x->missing);
-        for (int i = 0; i < length - 2; i++)
-            text[i] = text[i] < ' ' || text[i] > '~' ? '?' : text[i];
-        return text;
-    }
+    va_list arguments;
+    va_start(arguments, format);
+    const int bytes = vsnprintf(head->text + head->bytes, sizeof head->text - head->bytes, format, arguments);
+    va_end(arguments);
+    ASSERT(bytes >= 0 && head->bytes + (size_t)bytes + 2 < sizeof head->text);
+    for (char *at = head->text + head->bytes; *at; at++)
+        if (*at < ' ' || *at > '~')
+            *at = '?';
+    head->bytes += (size_t)bytes;
+    head->text[head->bytes++] = '\r';
+    head->text[head->bytes++] = '\n';
+}
+
+/* What the handler has said about a body, or about the client's copy of it. */
+static void describe_body(struct head *head, const struct exchange *x, int64_t now_s)
+{
+    char date[HTTP_DATE_BYTES];
+    if (x->version.tag[0])
+        add_line(head, "ETag: \"%s\"", x->version.tag);
+    if (x->version.has_date && x->version.modified_s <= now_s && http_date(x->version.modified_s, date))
+        add_line(head, "Last-Modified: %s", date);
+    if (x->version.has_date)
+        add_line(head, "Accept-Ranges: bytes");
+    if (x->range.count)
+        add_line(head, "Content-Range: bytes %lu-%lu/%lu", x->range.first, x->range.first + x->range.count - 1,
+                 x->range.total);
+    if (x->missing[0] && x->status == 206)
+        add_line(head, "Shoal-Missing: %s", x->missing);
     if (x->gzipped)
-        return "Content-Encoding: gzip\r\n";
+        add_line(head, "Content-Encoding: gzip");
+}
+
+static void describe_error(struct head *head, const struct exchange *x)
+{
     if (x->status == 401)
-        return "WWW-Authenticate: Bearer\r\n";
-    return x->status == 429 ? "Retry-After: 1\r\n" : "";
+        add_line(head, "WWW-Authenticate: Bearer");
+    else if (x->status == 405)
+        add_line(head, "Allow: %s", x->allowed);
+    else if (x->status == 415)
+        add_line(head, "Accept-Encoding: identity");
+    else if (x->status == 416)
+        add_line(head, "Content-Range: bytes */%lu", x->range.total);
+    else if (x->status == 429)
+        add_line(head, "Retry-After: 1");
 }
 
 /* `length` is NULL if it is not known. */
 static void send_head(struct connection *c, const struct exchange *x, const uint64_t *length)
 {
-    char head[1024], framing[48] = "", extra[sizeof x->missing + 32];
+    struct head head = {.bytes = 0};
+    char date[HTTP_DATE_BYTES];
+    const int64_t now_s = time(NULL);
     struct outgoing *out = &c->response;
     ASSERT(!out->has_head);
     out->has_head = true;
     out->chunked = !length && c->parser.http_minor > 0;
     out->keep = c->request.complete && http_should_keep_alive(&c->parser) && (length || out->chunked);
-    if (length)
-        snprintf(framing, sizeof framing, "Content-Length: %lu\r\n", *length);
-    int bytes =
-        snprintf(head, sizeof head, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%sConnection: %s\r\n%s" FIXED_HEADERS "\r\n",
-                 x->status, http_status_str((enum http_status)x->status), x->type,
-                 out->chunked ? "Transfer-Encoding: chunked\r\n" : framing, out->keep ? "keep-alive" : "close",
-                 extra_header(x, extra, sizeof extra));
-    ASSERT(bytes < (int)sizeof head);
+    add_line(&head, "HTTP/1.1 %d %s", x->status, http_status_str((enum http_status)x->status));
+    if (x->status != 304) {
+        add_line(&head, "Content-Type: %s", x->type);
+        if (length)
+            add_line(&head, "Content-Length: %lu", *length);
+    }
+    if (out->chunked)
+        add_line(&head, "Transfer-Encoding: chunked");
+    add_line(&head, "Connection: %s", out->keep ? "keep-alive" : "close");
+    if (http_date(now_s, date))
+        add_line(&head, "Date: %s", date);
+    if (x->error[0])
+        describe_error(&head, x);
+    else
+        describe_body(&head, x, now_s);
+    add_line(&head, "Cache-Control: no-store");
+    add_line(&head, "X-Content-Type-Options: nosniff");
+    add_line(&head, "Content-Security-Policy: " CONTENT_POLICY);
+    add_line(&head, "%s", "");
     metrics_count_response(x->status);
-    transmit(c, head, (size_t)bytes);
+    transmit(c, head.text, head.bytes);
 }
 
 static bool send_part(struct connection *c, const char *bytes, size_t count)
@@ -98,7 +148,6 @@ static void hold_error(struct exchange *x, struct outgoing *out)
     out->held = NULL;
     out->held_bytes = 0;
     x->type = TYPE_JSON;
-    x->gzipped = false;
     struct json j = {.out = open_memstream(&out->held, &out->held_bytes)};
     if (!j.out)
         return;

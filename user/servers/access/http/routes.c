@@ -18,13 +18,14 @@ enum needs {
     NOTHING = 0,
     TOKEN = 1,
     QUORUM = 2 | TOKEN,
-    ROLE_FILES = 4, /* uses files or processes, so a worker answers unless the token has the server's own role */
-    WORKER = 8,     /* can take much memory or time, so a worker always answers */
-    PATH = 16,      /* its `*` is a file's path, which the handler decodes */
-    UPLOAD = 32,    /* the handler reads the body, which has no limit */
-    JOB_BODY = 64,  /* the body may be large, and is then read only with a valid token */
+    ROLE_FILES = 4,  /* uses files or processes, so a worker answers unless the token has the server's own role */
+    WORKER = 8,      /* can take much memory or time, so a worker always answers */
+    PATH = 16,       /* its `*` is a file's path, which the handler decodes */
+    UPLOAD = 32,     /* the handler reads the body, which has no limit */
+    JOB_BODY = 64,   /* the body may be large, and is then read only with a valid token */
+    VERSIONED = 128, /* the handler evaluates the conditions (conditions.h) */
     JOB_FILES = QUORUM | ROLE_FILES,
-    FILES = TOKEN | ROLE_FILES | PATH,
+    FILES = TOKEN | ROLE_FILES | PATH | VERSIONED,
 };
 
 static const struct route {
@@ -94,9 +95,9 @@ static const struct route {
     {"POST", "/v1/jobs/*/resume", "", QUORUM, api_job_resume},
     {"GET", "/v1/jobs/*", "", JOB_FILES, api_job_show},
     {"GET", "/v1/keys", "prefix after limit", QUORUM, api_keys},
-    {"GET", "/v1/keys/*", "", QUORUM, api_key_get},
-    {"PUT", "/v1/keys/*", "if_revision lock fence", QUORUM, api_key_put},
-    {"DELETE", "/v1/keys/*", "if_revision lock fence", QUORUM, api_key_delete},
+    {"GET", "/v1/keys/*", "", QUORUM | VERSIONED, api_key_get},
+    {"PUT", "/v1/keys/*", "if_revision lock fence", QUORUM | VERSIONED, api_key_put},
+    {"DELETE", "/v1/keys/*", "if_revision lock fence", QUORUM | VERSIONED, api_key_delete},
     {"GET", "/v1/watch", "prefix revision part wait_ms", QUORUM, api_watch},
     {"GET", "/v1/locks", "", QUORUM, api_locks},
     {"POST", "/v1/locks/*", "ttl_ms wait_ms shared", QUORUM, api_lock_acquire},
@@ -215,12 +216,21 @@ static bool serves_dashboard(const struct route *r)
     return serves;
 }
 
+/* Such a resource has no tag and no date. Whether it exists is not known before its handler has run. */
+static bool allows_unversioned(struct exchange *x)
+{
+    if (conditions_guard_change(x))
+        return refuse(x, 400, "only files and keys can be changed with If-Match, If-None-Match or If-Unmodified-Since");
+    return !x->conditions.if_match[0] || strcmp(x->conditions.if_match, "*") == 0 ||
+           refuse(x, 412, "the condition If-Match does not hold; only files and keys have entity tags");
+}
+
 static void follow(struct exchange *x, const struct route *r)
 {
     const bool may_be_large = r->needs & JOB_BODY && (!x->announced_bytes || x->announced_bytes > BODY_BYTES_MAX);
     if ((!(r->needs & UPLOAD) && !may_be_large && !body_collect(x, BODY_BYTES_MAX)) ||
         (r->needs & TOKEN && !authenticate(x)) || (may_be_large && !body_collect(x, JOB_BODY_BYTES_MAX)) ||
-        !query_check(x, r->parameters) || !decode_name(x, r))
+        !query_check(x, r->parameters) || !decode_name(x, r) || (!(r->needs & VERSIONED) && !allows_unversioned(x)))
         return;
     ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
     if (x->who.expires_s && !serves_dashboard(r))
@@ -262,10 +272,18 @@ static void split_query(struct exchange *x)
         *query = ' ';
 }
 
+static void note_allowed(struct exchange *x, const char *method)
+{
+    const size_t used = strlen(x->allowed);
+    if (strstr(x->allowed, method))
+        return;
+    snprintf(x->allowed + used, sizeof x->allowed - used, "%s%s%s", used ? ", " : "", method,
+             strcmp(method, "GET") == 0 ? ", HEAD" : "");
+}
+
 void route(struct exchange *x)
 {
     static struct rate requests[PEER_BUCKETS];
-    bool path_exists = false;
     if (!admit(requests, x->peer, REQUESTS_PER_SECOND, REQUESTS_PER_SECOND)) {
         refuse(x, 429, "more than %d requests per second", REQUESTS_PER_SECOND);
         return;
@@ -279,7 +297,10 @@ void route(struct exchange *x)
             continue;
         if (strcmp(r->method, x->method) == 0)
             return follow(x, r);
-        path_exists = true;
+        note_allowed(x, r->method);
     }
-    refuse(x, path_exists ? 405 : 404, "no such %s; see /openapi.yaml", path_exists ? "method for this path" : "path");
+    if (x->allowed[0])
+        refuse(x, 405, "no such method for this path; see /openapi.yaml");
+    else
+        refuse(x, 404, "no such path; see /openapi.yaml");
 }

@@ -25,6 +25,7 @@ struct order {
     uint32_t route, query_at, body_bytes;
     char url[URL_BYTES_MAX + 1]; /* the path, a zero byte, and the query */
     char name[SHOAL_KEY_MAX + 1];
+    struct conditions conditions;
 };
 
 #define FIELD_BYTES(field) sizeof(((struct exchange *)0)->field)
@@ -35,6 +36,8 @@ struct frame {
     int status;
     bool streamed, endless;
     uint64_t length;
+    struct version version;
+    struct range range;
     char type[48], missing[FIELD_BYTES(missing)], error[FIELD_BYTES(error)];
 };
 
@@ -113,6 +116,9 @@ static void take_status(struct exchange *x, const struct frame *frame)
     x->streamed = frame->streamed;
     x->endless = frame->endless;
     x->length = frame->length;
+    x->version = frame->version;
+    x->version.tag[sizeof x->version.tag - 1] = 0;
+    x->range = frame->range;
     memcpy(x->missing, frame->missing, sizeof x->missing - 1);
     memcpy(x->error, frame->error, sizeof x->error - 1);
 }
@@ -140,7 +146,7 @@ static void relay(struct exchange *x, const struct worker *w)
 void worker_run(struct exchange *x, uint32_t route_index)
 {
     struct worker w = {.to = -1, .from = -1};
-    struct order order = {route_index, (uint32_t)(x->query - x->url), (uint32_t)x->body_bytes, "", ""};
+    struct order order = {route_index, (uint32_t)(x->query - x->url), (uint32_t)x->body_bytes, "", "", x->conditions};
     ASSERT(order.query_at <= URL_BYTES_MAX && x->body_bytes <= JOB_BODY_BYTES_MAX);
     memcpy(order.url, x->url, sizeof order.url);
     memcpy(order.name, x->name, sizeof order.name);
@@ -163,6 +169,8 @@ static bool send_frame(const struct exchange *x, struct frame *frame)
     frame->streamed = x->streamed;
     frame->endless = x->endless;
     frame->length = x->length;
+    frame->version = x->version;
+    frame->range = x->range;
     strlcpy(frame->type, x->type, sizeof frame->type);
     memcpy(frame->missing, x->missing, sizeof frame->missing);
     memcpy(frame->error, x->error, sizeof frame->error);
@@ -210,6 +218,7 @@ int request_main(int argc, char **argv)
     memcpy(x.url, order.url, sizeof x.url - 1);
     memcpy(x.name, order.name, sizeof x.name - 1);
     x.query = x.url + order.query_at;
+    x.conditions = order.conditions;
     x.body = body;
     x.body_bytes = order.body_bytes;
     route_handle(&x, order.route);

@@ -20,17 +20,24 @@ components:
     prefix: &prefix {name: prefix, in: query, schema: {type: string}}
     if_revision: &if_revision
       {name: if_revision, in: query, description: The key must have this revision; 0 means absent, schema: {type: integer}}
+    if_match: &if_match
+      {name: If-Match, in: header, description: "`*`, or entity tags of which one must be the present ETag", schema: {type: string}}
+    if_none_match: &if_none_match
+      {name: If-None-Match, in: header, description: "`*` if it must not exist, or entity tags that it must not have", schema: {type: string}}
+    if_unmodified_since: &if_unmodified_since {name: If-Unmodified-Since, in: header, schema: {type: string}}
     lock: &lock {name: lock, in: query, description: This lock must still be held with the fence, schema: {type: string}}
     fence: &fence {name: fence, in: query, schema: {$ref: "#/components/schemas/Fence"}}
   responses:
     Error: &error
       description: >
         400 invalid input; 401 missing or invalid token; 403 permission denied; 404 not found; 409 lock held or change
-        refused; 410 watch history compacted; 412 condition failed; 408, 413, 414, 429 and 431 over a limit; 503 no quorum,
-        nothing changed; 504 outcome unknown; 507 full.
+        refused; 410 watch history compacted; 412 condition failed; 408, 413, 414, 429 and 431 over a limit; 415, 417 and 501
+        unsupported encoding or expectation; 416 range beyond the end; 503 no quorum, nothing changed;
+        504 outcome unknown; 507 full.
       content:
         application/json:
           schema: {type: object, required: [error], properties: {error: {type: string}}}
+    NotModified: &not_modified {description: The client has the present version}
     Text: &text {description: Plain text, content: {text/plain: {schema: {type: string}}}}
     Done: &done {description: The change is committed, content: {application/json: {schema: {type: object}}}}
     Message: &message
@@ -984,16 +991,17 @@ paths:
       - {name: key, in: path, required: true, description: May contain slashes, schema: {type: string, maxLength: 255}}
     get:
       summary: Read a key (linearizable)
-      responses: {"200": *key, default: *error}
+      parameters: [*if_match, *if_none_match]
+      responses: {"200": *key, "304": *not_modified, default: *error}
     put:
       summary: Set a key to the request body
       description: With a lock and fence, the names and the value together must fit into a transaction of 3,800 bytes.
-      parameters: [*if_revision, *lock, *fence]
+      parameters: [*if_revision, *lock, *fence, *if_match, *if_none_match]
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary, maxLength: 65536}}}}
       responses: {"200": *key, default: *error}
     delete:
       summary: Delete a key
-      parameters: [*if_revision, *lock, *fence]
+      parameters: [*if_revision, *lock, *fence, *if_match, *if_none_match]
       responses: {"200": *key, default: *error}
   /v1/watch:
     get:
@@ -1077,30 +1085,45 @@ paths:
       - {name: path, in: path, required: true, description: A path on the node, example: data/input.csv, schema: {type: string}}
     get:
       summary: Download a file, or list a directory
-      parameters: [{name: offset, in: query, description: The first byte to send, schema: {type: integer}}]
+      parameters:
+        - {name: offset, in: query, description: The first byte to send, schema: {type: integer}}
+        - {name: Range, in: header, description: One range of bytes, schema: {type: string, example: bytes=1000-}}
+        - {name: If-Range, in: header, description: The whole file is sent unless it has this ETag or date, schema: {type: string}}
+        - {name: If-Modified-Since, in: header, schema: {type: string}}
+        - *if_match
+        - *if_none_match
+        - *if_unmodified_since
       responses:
         "200":
           description: The file's bytes, or the directory's entries
           content:
             application/octet-stream: {schema: {type: string, format: binary}}
             application/json: {schema: {type: array, items: {$ref: "#/components/schemas/File"}}}
+        "206":
+          description: The bytes that Content-Range names
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        "304": *not_modified
         default: *error
     put:
       summary: Upload a file of any size
       description: The file is replaced in one step, once the upload is complete and durable. A failure changes nothing.
-      parameters: [*mode]
+      parameters: [*mode, *if_match, *if_none_match, *if_unmodified_since]
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses: {"200": *file, "201": *file, default: *error}
     post:
       summary: Create a directory and its missing parents
-      parameters: [*mode]
+      parameters: [*mode, *if_match, *if_none_match, *if_unmodified_since]
       responses: {"200": *file, default: *error}
     patch:
       summary: Change the group or the mode of a file or directory
       parameters:
         - {name: group, in: query, description: The name of a group or an account, schema: {type: string}}
         - {name: mode, in: query, description: Octal, schema: {type: string}}
+        - *if_match
+        - *if_none_match
+        - *if_unmodified_since
       responses: {"200": *file, default: *error}
     delete:
       summary: Remove a file or an empty directory
+      parameters: [*if_match, *if_none_match, *if_unmodified_since]
       responses: {"200": *file, default: *error}
