@@ -2,11 +2,14 @@
  * the file PREFIX.2 before the second part and for PREFIX.3 before the third, and creates PREFIX.made with the second.
  * Its first and last line have the time of its start, which shows whether it has continued or started again.
  * It also holds a struct belongings throughout, so that its checkpoints have those kinds of records. */
+#define _GNU_SOURCE
 #include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <time.h>
@@ -15,9 +18,10 @@
 #define PART_BYTES 5000
 
 struct belongings {
-    int file;         /* in /tmp, with an extended attribute */
-    int queue, watch; /* of inotify, on that file */
-    int pipe;         /* PREFIX.pipe */
+    int file;                           /* in /tmp, with an extended attribute */
+    int queue, watch;                   /* of inotify, on that file */
+    int pipe;                           /* PREFIX.pipe */
+    int sealed, packets[2], sockets[2]; /* of a Linux program */
 };
 
 static const char *path_of(const char *prefix, const char *suffix)
@@ -59,6 +63,46 @@ static void mark(int fd)
     assert(set == 0);
 }
 
+#ifdef __linux__
+/* Leaves two packets in a pipe, and a message with its sender in a socket. */
+static void acquire_linux_state(struct belongings *held)
+{
+    held->sealed = memfd_create("sealed", MFD_ALLOW_SEALING);
+    const int sealed = fcntl(held->sealed, F_ADD_SEALS, F_SEAL_GROW);
+    const int piped = pipe2(held->packets, O_DIRECT);
+    const int paired = socketpair(AF_UNIX, SOCK_DGRAM, 0, held->sockets);
+    const int asked = setsockopt(held->sockets[0], SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int));
+    assert(sealed == 0 && piped == 0 && paired == 0 && asked == 0);
+
+    const ssize_t first = write(held->packets[1], "one", 3);
+    const ssize_t second = write(held->packets[1], "four", 4);
+    const ssize_t sent = write(held->sockets[1], "signed", 6);
+    assert(first == 3 && second == 4 && sent == 6);
+}
+
+static void verify_linux_state(const struct belongings *held)
+{
+    const int seals = fcntl(held->sealed, F_GET_SEALS);
+    assert(seals == F_SEAL_GROW);
+
+    char text[16];
+    const ssize_t first = read(held->packets[0], text, sizeof text);
+    const ssize_t second = read(held->packets[0], text, sizeof text);
+    assert(first == 3 && second == 4 && memcmp(text, "four", 4) == 0);
+
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
+    struct iovec part = {text, sizeof text};
+    struct msghdr message = {
+        .msg_iov = &part, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
+    const ssize_t received = recvmsg(held->sockets[0], &message, 0);
+    const struct cmsghdr *header = CMSG_FIRSTHDR(&message);
+    assert(received == 6 && header && header->cmsg_type == SCM_CREDENTIALS);
+    struct ucred sender;
+    memcpy(&sender, CMSG_DATA(header), sizeof sender);
+    assert(sender.pid == getpid() && sender.uid == getuid());
+}
+#endif
+
 static struct belongings acquire(const char *prefix)
 {
     const char *path = path_of("/tmp/ledger", strrchr(prefix, '/') + 1);
@@ -68,6 +112,9 @@ static struct belongings acquire(const char *prefix)
     const int made = mkfifo(path_of(prefix, "pipe"), 0644);
     held.pipe = open(path_of(prefix, "pipe"), O_RDWR);
     assert(held.watch >= 0 && made == 0 && held.pipe >= 0);
+#ifdef __linux__
+    acquire_linux_state(&held);
+#endif
     return held;
 }
 
@@ -87,6 +134,9 @@ static void verify(const struct belongings *held)
     assert(bytes == 1);
     bytes = read(held->pipe, value, sizeof value);
     assert(bytes == 1 && value[0] == 'x');
+#ifdef __linux__
+    verify_linux_state(held);
+#endif
 }
 
 int main(int argc, char **argv)

@@ -1,14 +1,16 @@
 #!/usr/bin/python3
 """Records everything that a release stores, with that release's own image and tools. Usage: record_release.py RELEASE TREE
 
-TREE is a copy of the release, 0.5 or later, after `make build sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
+TREE is a copy of the release, 0.6 or later, after `make build sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
     cluster/       the runner's folder of three nodes, after a power cut with jobs running, queued and suspended
-    disks/         the further disks of those nodes
+    mirror/        the runner's folder of a single node that mirrors /data and has a job history, after a power cut
+    disks/         the further disks of all those nodes
     tables.bak     a backup of its tables
     full.tar       a backup with --all, from before CHANGES and the saved tasks; incremental.tar adds those
     shapes.tar.gz  /data/shapes, as the release's `tar` packed it
     pxe/           the state of a PXE server that has approved four machines
     user_key       the SSH key of a user; account_key is that of the account alice, and quota_key that of bob
+    own_key        an SSH key that alice has added herself
     answers.json   what the release printed for each of QUESTIONS, its events, usage and saved tasks, and the secrets
                    and identities that it created; also its descriptions of the files in snapshots and backups
 All keys in it protect nothing."""
@@ -20,6 +22,11 @@ import sys
 import tempfile
 from collections.abc import Callable
 from typing import Any
+
+from record_accounts import GROUP_QUESTIONS, record_group, record_group_quota, record_link, record_self_service
+from record_jobs import JOB_QUESTIONS, PLAN_QUESTIONS, PLANS, record_samples, record_waiting_jobs
+from record_mirror import record_mirror
+from recording import add_key, ask, await_stores, count_usage, create_disk, cut_power, say
 
 HERE = pathlib.Path(__file__).resolve().parent
 NODES = (1, 2, 3)
@@ -54,11 +61,13 @@ CONTENTS = ("find shapes -type f -exec md5sum {} + | sort && "
 DETAILS = ("find shapes -exec stat -c '%n %f %u %g %Y' {} + | sort && "
            f"for file in a large empty holes short; do [ ! -e shapes/$file ] || {ATTRIBUTES} shapes/$file; done | sort && "
            "dd if=huge bs=1M skip=1048576 2>/dev/null")
-BACKED_UP = [f"cd /data && {CONTENTS} && {DETAILS}", "get --prefix '' | sha256sum", "fs snapshot schedule"]
+BACKED_UP = [f"cd /data && {CONTENTS} && {DETAILS}", "get --prefix '' | sha256sum", "fs snapshot schedule",
+             *GROUP_QUESTIONS, *PLAN_QUESTIONS]
 JOBS = ["echo 'echo rank $SHOAL_RANK; cat $1' > /tmp/task.sh", "echo carried > /tmp/input",
         "run --job --wait --name done -n 2 --file /tmp/input sh /tmp/task.sh /tmp/input",
         "! run --job --wait --name failed sh -c 'echo why >&2; exit 3'",
-        "run --job --name service -n 2 --mem 8M --env GREETING=hello --restart always sh -c 'echo $GREETING; sleep 100000'",
+        "run --job --name service -n 2 --mem 8M --env GREETING=hello --restart always --licenses solver "
+        "sh -c 'echo $GREETING; sleep 100000'",
         "run --job --name gate --restart on-failure barrier gate 2",
         "run --job --name queued --after gate --file /tmp/input sh /tmp/task.sh /tmp/input"]
 POLICY = ["job partition pair require=node!=1 time=1h max-time=2h accounts=alice", "job limit alice jobs=20 shares=3",
@@ -77,7 +86,7 @@ srun printenv SLURM_PROCID | sort
 TASKS = {"early-sdk": ("sdk", True), "early-linux": ("linux", False), "early-lost": ("sdk", False),
          "late-sdk": ("sdk", False), "late-linux": ("linux", True), "late-lost": ("linux", True)}
 PROGRAMS = {"sdk": "/data/ledgers/ledger", "linux": "--image tiny /bin/ledger"}
-QUESTIONS = [*BACKED_UP, "find /data/tree -type f | sort | tr '\\n' '\\0' | xargs -0 sha256sum",
+QUESTIONS = [*BACKED_UP, *JOB_QUESTIONS, "find /data/tree -type f | sort | tr '\\n' '\\0' | xargs -0 sha256sum",
              "find /data/tree ! -type d | sort | tr '\\n' '\\0' | xargs -0 stat -c '%N %a %u %h %s %Y'",
              "find /data/tree -type d | sort", "stat -c '%a %u' /data/mine", "job logs done", "job logs failed",
              "access list --json", "access certificate", "job show done --json", "job show failed --json",
@@ -86,21 +95,6 @@ QUESTIONS = [*BACKED_UP, "find /data/tree -type f | sort | tr '\\n' '\\0' | xarg
              "image run tiny /shoal/bin/cat /etc/motd", "on third echo renamed", "job partitions --json",
              "squeue -h -n batch -o '%i %j %u %P %T %l'", "job show container --json",
              "ls /data/.snapshots | grep -v daily", f"cd /data/.snapshots/full && {CONTENTS} && {DETAILS}"]
-
-
-def say(cluster, command, node=1):
-    result = cluster.exec(node, command, limit=300)
-    assert result.status == 0, (command, result)
-    return result.text
-
-
-def add_key(cluster, out, file, words):
-    """Returns a function that runs a command with the key."""
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "user", "-f", out / file], check=True)
-    say(cluster, f"echo '{(out / f'{file}.pub').read_text().strip()}' | access add-key {words}")
-    ssh = ["ssh", "-F", "none", "-p", str(cluster.forward(1, 22)), "-i", out / file, "-oIdentitiesOnly=yes",
-           "-oStrictHostKeyChecking=no", f"-oUserKnownHostsFile={out / 'known_hosts'}", "127.0.0.1"]
-    return lambda command: subprocess.run([*ssh, command], stdin=subprocess.DEVNULL, check=True)
 
 
 def add_programs(cluster, out, tree):
@@ -124,33 +118,13 @@ def output_of(cluster: Any, command: str) -> bytes:
     return bytes(done.stdout)
 
 
-def create_disks(out: pathlib.Path) -> dict[str, Any]:
-    """Returns the nodes' settings that attach them."""
-    (out / "disks").mkdir()
-    for name, (_, size) in DISKS.items():
-        with open(out / "disks" / name, "wb") as image:
-            image.truncate(size)
-    return {str(node): {"extra": ["-drive", f"if=none,id={name},format=raw,file={out / 'disks' / name}",
-                                  "-device", f"virtio-blk-pci,drive={name},serial={name}"]}
-            for name, (node, _) in DISKS.items()}
-
-
-def await_stores(cluster: Any) -> None:
-    def healthy() -> bool:
-        status = json.loads(say(cluster, "fs status --json"))
-        states = [store["state"] for store in status["stores"]]
-        return status["health"] == "healthy" and states == ["up"] * (len(NODES) + len(DISKS))
-
-    cluster.wait_until(healthy, "/data is healthy on all disks")
-
-
 def record_full_backup(cluster: Any, out: pathlib.Path) -> dict[str, Any]:
     """Returns what the release printed about the files in each archive. They change afterwards."""
     output_of(cluster, IN_SHAPES + SHAPES)
     (out / "full.tar").write_bytes(output_of(cluster, "backup --all --keep full"))
     (out / "shapes.tar.gz").write_bytes(output_of(cluster, "tar -C /data -cz shapes"))
     questions = {"full.tar": BACKED_UP, "shapes.tar.gz": [f"cd /data && {CONTENTS}"]}
-    printed = {name: {question: say(cluster, question) for question in asked} for name, asked in questions.items()}
+    printed = {name: ask(cluster, asked) for name, asked in questions.items()}
     output_of(cluster, IN_SHAPES + CHANGES)
     return printed
 
@@ -162,11 +136,6 @@ def record_steps(cluster: Any, as_account: Callable[[str], object]) -> str:
     question = f"sacct -anP -j {job} -o JobID,JobName,State,ExitCode,NTasks,Start,End"
     cluster.wait_until(lambda: "|bad|FAILED|3:0|" in say(cluster, question), "both steps have ended")
     return question
-
-
-def record_quota(cluster: Any) -> Any:
-    counted = cluster.wait_until(lambda: (result := cluster.exec(1, "fs usage --json")).status == 0 and result, "the count")
-    return next(row for row in json.loads(counted.text) if row["account"] == "bob")
 
 
 def record_task(cluster, name, submit):
@@ -212,48 +181,52 @@ def record_cluster(out, tree):
     from shoalcluster.client import Cluster
 
     cluster = Cluster.up(folder=str(out / "cluster"), attached=True, accel="tcg", cpu=CPU, disk_size=64 << 20,
-                         node_settings=create_disks(out))
+                         node_settings={str(node): create_disk(out / "disks" / name, size)
+                                        for name, (node, size) in DISKS.items()})
     for node in NODES:
         cluster.wait_shell(node)
     cluster.wait_quorum(NODES)
-    for command in [*KEYS, " && ".join(FILES), *JOBS, "nodes rename 3 third"]:
+    for command in [*KEYS, " && ".join(FILES), *PLANS, *JOBS, "nodes rename 3 third"]:
         say(cluster, command)
     for name, (node, _) in DISKS.items():
         say(cluster, f"disk init --yes {name}", node)
-    add_key(cluster, out, "user_key", "builder")("echo user > /data/mine")
-    as_account = add_key(cluster, out, "account_key", "alice --role account")
+    add_key(cluster, out / "user_key", "builder")("echo user > /data/mine")
+    as_account = add_key(cluster, out / "account_key", "alice --role account")
     as_account("echo account > mine && run --job --wait --name private echo for alice")
-    add_key(cluster, out, "quota_key", "bob --role account")("seq 30000 > counted")
+    add_key(cluster, out / "quota_key", "bob --role account")("seq 30000 > counted")
     for command in POLICY:
         say(cluster, command)
     token = say(cluster, "access add-token deploy --role admin").split()[-1]
     add_programs(cluster, out, tree)
     say(cluster, CONTAINER)
+    record_group(cluster, as_account)
+    own_tokens = record_self_service(out, as_account)
+    cluster.wait_until(lambda: [task["state"] for task in json.loads(say(cluster, "job show service --json"))["tasks"]]
+                       == ["running"] * 2, "the service runs")
+    record_waiting_jobs(cluster)
+    samples = record_samples(cluster, token)
     steps = record_steps(cluster, as_account)
-    await_stores(cluster)
+    await_stores(cluster, len(NODES) + len(DISKS))
     archives = record_full_backup(cluster, out)
     tasks = record_tasks(cluster, as_account)
     say(cluster, "job update late-sdk --env CHANGED=yes")  # its saved task keeps the earlier specification
     awaited = json.loads(say(cluster, "job show late-linux --json"))["id"]
     as_account(f"printf %s '{BATCH}' > batch.sh && "
                f"GREETING=hello sbatch -d afterok:{awaited} batch.sh argument $(seq 1500) && rm batch.sh")
-    cluster.wait_until(lambda: [task["state"] for task in json.loads(say(cluster, "job show service --json"))["tasks"]]
-                       == ["running"] * 2, "the service runs")
-    await_stores(cluster)
-    answers = {"printed": {question: say(cluster, question) for question in [*QUESTIONS, steps]}, "token": token,
-               "archives": archives, "quota": record_quota(cluster), "disks": {name: node for name, (node, _) in DISKS.items()},
+    await_stores(cluster, len(NODES) + len(DISKS))
+    answers = {"printed": ask(cluster, [*QUESTIONS, steps]), "token": token, "own_tokens": own_tokens, "samples": samples,
+               "archives": archives, "quota": next(row for row in count_usage(cluster) if row["account"] == "bob"),
+               "group_quota": record_group_quota(cluster), "disks": {name: node for name, (node, _) in DISKS.items()},
                "host_key": " ".join((out / "known_hosts").read_text().split()[1:3]), "cpu": CPU, "tasks": tasks,
                "events": json.loads(say(cluster, "events --json")), "usage": record_usage(cluster)}
+    own_tokens["link"] = record_link(as_account)
+    answers["saved_job"] = json.loads(say(cluster, "job show late-sdk --json"))
     jobs = json.loads(say(cluster, "job list --state active --json"))
     assert all(job["state"] == ("running" if job["name"].endswith("lost") else "pending") for job in jobs if job["name"] in TASKS)
     (out / "incremental.tar").write_bytes(output_of(cluster, "backup --all --since full"))
-    archives["incremental.tar"] = {question: say(cluster, question) for question in [*BACKED_UP, steps]}
+    archives["incremental.tar"] = ask(cluster, [*BACKED_UP, *JOB_QUESTIONS, steps])
     (out / "tables.bak").write_bytes(cluster.ssh(1, "backup").stdout)  # node 1 now has a snapshot, and the others have none
-    for node in NODES:
-        cluster.kill(node)
-    cluster.down(keep=True)
-    settings = out / "cluster/settings.json"
-    settings.write_text(json.dumps(dict(json.loads(settings.read_text()), build="", node_settings={})))
+    cut_power(cluster, NODES)
     return answers
 
 
@@ -277,11 +250,12 @@ def main(release, tree):
     sys.path.insert(0, str(tree / "tools"))
     with tempfile.TemporaryDirectory(prefix="shoal-f") as name:
         out = pathlib.Path(name)
-        (out / "answers.json").write_text(json.dumps(record_pxe(out, tree / "build") | record_cluster(out, tree), indent=1))
-        kept = ["answers.json", "tables.bak", "user_key", "account_key", "quota_key", "pxe",
+        answers = record_pxe(out, tree / "build") | record_cluster(out, tree) | record_mirror(out, CPU)
+        (out / "answers.json").write_text(json.dumps(answers, indent=1))
+        kept = ["answers.json", "tables.bak", "user_key", "account_key", "quota_key", "own_key", "pxe",
                 "full.tar", "incremental.tar", "shapes.tar.gz", "disks",
-                *(f"cluster/node{node}/disk.img" for node in NODES),
-                *(f"cluster/{file}" for file in ("settings.json", "state.json", "key"))]
+                *(f"cluster/node{node}/disk.img" for node in NODES), "mirror/node1/disk.img",
+                *(f"{folder}/{file}" for folder in ("cluster", "mirror") for file in ("settings.json", "state.json", "key"))]
         # Without their holes, the disks are close enough for xz to store the replicas once.
         subprocess.run(["tar", "--sparse", "--hole-detection=raw", "-I", "xz --lzma2=preset=6,dict=64MiB", "-C", out, "-cf",
                         HERE / "fixtures" / f"{release}-cluster.tar.xz", *kept], check=True)

@@ -4,6 +4,7 @@ import pathlib
 import subprocess
 import tempfile
 import time
+from typing import Any
 
 import pytest
 from access_clients import TOP, Api, ok, run, shell
@@ -16,9 +17,10 @@ from shoalpxe.registry import Registry
 from shoalpxe.state import State
 
 NODES = (1, 2, 3)
-LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6}
+LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7}
 BELOW_LEVEL_6 = [release for release, level in LEVELS.items() if level < 6]
 FROM_LEVEL_6 = [release for release, level in LEVELS.items() if level >= 6]
+FROM_LEVEL_7 = [release for release, level in LEVELS.items() if level >= 7]
 
 
 @pytest.fixture(params=LEVELS)
@@ -46,13 +48,17 @@ def clocks(answers):
     return {str(node): {"extra": ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S", day_after)]} for node in NODES}
 
 
+def attach(recorded: pathlib.Path, name: str) -> list[str]:
+    return ["-drive", f"if=none,id={name},format=raw,cache=unsafe,file={recorded / 'disks' / name}",
+            "-device", f"virtio-blk-pci,drive={name},serial={name}"]
+
+
 @pytest.fixture
 def machines(recorded, answers, clocks):
     """The clocks, and the further disks that the nodes had."""
     settings = {node: {"extra": list(own["extra"])} for node, own in clocks.items()}
     for name, node in answers.get("disks", {}).items():
-        settings[str(node)]["extra"] += ["-drive", f"if=none,id={name},format=raw,cache=unsafe,file={recorded / 'disks' / name}",
-                                         "-device", f"virtio-blk-pci,drive={name},serial={name}"]
+        settings[str(node)]["extra"] += attach(recorded, name)
     return settings
 
 
@@ -88,12 +94,15 @@ def ssh_with(key, cluster, answers):
             "-oHostKeyAlias=node", f"-oUserKnownHostsFile={hosts}", "127.0.0.1"]
 
 
+def api_with(token: str, cluster: Cluster, answers: Any) -> Api:
+    return Api(cluster, token=token, authority=answers["printed"]["access certificate"])
+
+
 def check_credentials(cluster, recorded, answers):
     ssh = ssh_with(recorded / "user_key", cluster, answers)
     assert ok(run(*ssh, "get colour")) == "blue\n"
     assert run(*ssh, "key show").returncode == 1
-    api = Api(cluster, token=answers["token"], authority=answers["printed"]["access certificate"])
-    assert api("GET", "/v1/keys/colour")["value"] == "blue"
+    assert api_with(answers["token"], cluster, answers)("GET", "/v1/keys/colour")["value"] == "blue"
     return ssh
 
 
@@ -123,6 +132,13 @@ def check_tasks_continue(cluster, answers, prefix):
         assert shell(cluster, f"cd /data/ledgers && cmp input {name}.copy && cat {name}.made") == "made\n", name
 
 
+def check_saved_job(cluster: Cluster, answers: Any) -> None:
+    if "saved_job" not in answers:  # before release 0.6
+        return
+    then = {name: answers["saved_job"][name] for name in ("id", "state", "reason", "started", "tasks")}
+    assert released_part(json.loads(shell(cluster, f"job show {then['id']} --json")), then) == then
+
+
 def check_limits_and_usage(cluster, answers):
     if "usage" not in answers:  # before release 0.4
         return
@@ -141,14 +157,65 @@ def check_batch_job_runs(cluster, answers):
     assert job["state"] == "succeeded" and {task["node"] for task in job["tasks"]} in ({2}, {3}, {2, 3})
 
 
+def check_usage_row(cluster: Cluster, command: str, then: Any) -> None:
+    counted = cluster.wait_until(lambda: (result := cluster.exec(1, command, HANG_S)).status == 0 and result,
+                                 "the stores have counted", HANG_S)
+    assert then in [released_part(row, then) for row in json.loads(counted.text)]
+
+
 def check_quota(cluster, recorded, answers):
     if "quota" not in answers:  # before release 0.5
         return
-    then = answers["quota"]
-    counted = cluster.wait_until(lambda: (result := cluster.exec(1, "fs usage --json", HANG_S)).status == 0 and result,
-                                 "the stores have counted", HANG_S)
-    assert then in [released_part(row, then) for row in json.loads(counted.text)]
+    check_usage_row(cluster, "fs usage --json", answers["quota"])
     assert b"quota" in run(*ssh_with(recorded / "quota_key", cluster, answers), "cp counted copy").stderr.lower()
+
+
+def check_group(cluster: Cluster, recorded: pathlib.Path, answers: Any) -> None:
+    """alice has made the files and the image. bob is the other member."""
+    check_usage_row(cluster, "fs usage --groups --json", answers["group_quota"])
+    alice, bob, outsider = (ssh_with(recorded / key, cluster, answers) for key in ("account_key", "quota_key", "user_key"))
+    said = ok(run(*bob, "cat /data/groups/lab/notes && image run tools@lab /shoal/bin/cat /etc/motd"))
+    assert said == "for the lab\nbuilt by alice\n"
+    refused = run(*outsider, "cat /data/groups/lab/notes; image run tools@lab /shoal/bin/cat /etc/motd")
+    assert refused.stdout == b"" and b"denied" in refused.stderr and b"no such image" in refused.stderr
+    assert b"quota" in run(*alice, "cp /data/groups/lab/bulk /data/groups/lab/copy").stderr.lower()
+
+
+def check_self_service(cluster: Cluster, recorded: pathlib.Path, answers: Any) -> None:
+    """The link of the dashboard has expired, because a day has passed."""
+    ssh = ssh_with(recorded / "own_key", cluster, answers)
+    assert ok(run(*ssh, "-lalice", "whoami")) == "alice\n"
+    assert run(*ssh, "-lbob", "true").returncode == 255
+    tokens = answers["own_tokens"]
+    assert {row["name"] for row in api_with(tokens["kept"], cluster, answers)("GET", "/v1/credentials")} == {"alice"}
+    for name in "revoked", "link":
+        api_with(tokens[name], cluster, answers)("GET", "/v1/status", expect=401)
+
+
+def check_samples(cluster: Cluster, answers: Any) -> None:
+    for path, answer in answers["samples"].items():
+        then = {name: value for name, value in answer.items() if name != "node_name"}  # a restored cluster lacks the node
+        assert released_part(api_with(answers["token"], cluster, answers)("GET", path), then) == then
+
+
+def check_waiting_jobs_run(cluster: Cluster) -> None:
+    """The maintenance window keeps a task without a time limit off node 1. The service holds two of three licenses."""
+    assert "reserved for maintenance" in shell(cluster, "job plan --node 1 true")
+    shell(cluster, "job window --remove firmware")
+    cluster.wait_until(lambda: shell(cluster, "squeue -h -n licensed -o %r") == "Licenses\n", "a job lacks licenses", HANG_S)
+    shell(cluster, "job license solver count=4 && job release large && job release ranged")
+    said = shell(cluster, "for name in licensed large ranged; do job wait $name > /dev/null && job logs $name; done")
+    assert said == "licensed\n2999 5000\n1\n100\nranged\n"
+
+
+def check_level_7(cluster: Cluster, recorded: pathlib.Path, answers: Any) -> None:
+    """This changes the cluster, so the recorded answers no longer hold afterwards."""
+    if "group_quota" not in answers:  # before release 0.6
+        return
+    check_group(cluster, recorded, answers)
+    check_self_service(cluster, recorded, answers)
+    check_samples(cluster, answers)
+    check_waiting_jobs_run(cluster)
 
 
 def check_further_disks(cluster, answers):
@@ -161,6 +228,14 @@ def check_further_disks(cluster, answers):
         return
     cluster.wait_until(lambda: serving() >= set(answers["disks"].items()), "each disk's store is up", HANG_S)
     shell(cluster, "fs check /data/shapes")
+
+
+def wait_healthy(cluster: Cluster) -> Any:
+    """Returns the status of /data."""
+    def healthy() -> Any:
+        status = json.loads(shell(cluster, "fs status --json"))
+        return status["health"] == "healthy" and status
+    return cluster.wait_until(healthy, "/data is healthy", HANG_S)
 
 
 def wait_ready(cluster, nodes=NODES):
@@ -230,6 +305,7 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
         ssh = check_credentials(cluster, recorded, answers)
         assert ok(run(*ssh, "cat /data/mine")) == "user\n" and b"denied" in run(*ssh, "cat /data/tree/secret").stderr
         check_account_and_events(cluster, recorded, answers)
+        check_saved_job(cluster, answers)
         check_tasks_continue(cluster, answers, "early")
 
         cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
@@ -248,6 +324,7 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
         check_quota(cluster, recorded, answers)
         shell(cluster, "seq 5000 | cmp - /data/new")
         assert shell(cluster, "barrier gate 2; job wait queued > /dev/null; job logs queued") == "rank 0\ncarried\n"
+        check_level_7(cluster, recorded, answers)
     finally:
         cluster.down(keep=True)
 
@@ -282,6 +359,30 @@ def test_the_whole_backup_restores(recorded, answers, clocks, node, chain):
     check_quota(cluster, recorded, answers)
     if "incremental.tar" in chain:
         check_tasks_continue(cluster, answers, "early")
+    check_level_7(cluster, recorded, answers)
+
+
+@pytest.mark.parametrize("release", FROM_LEVEL_7, indirect=True)
+@pytest.mark.parametrize("loses_log_disk", [pytest.param(False, marks=pytest.mark.gate, id="both"), pytest.param(True, id="one")])
+def test_the_mirrored_disks_open(recorded: pathlib.Path, answers: Any, clocks: Any, logs: pathlib.Path,
+                                 loses_log_disk: bool) -> None:
+    """The jobs that the questions name have left the tables, so their answers come from the files of the history."""
+    printed, disk = answers["mirror"]["printed"], attach(recorded, answers["mirror"]["disk"])
+    cluster = Cluster.up(folder=str(recorded / "mirror"), attached=True, accel="tcg", logs=str(logs), cpu=answers["cpu"], nodes=1,
+                         conf=[(0, "genesis = yes")], node_settings={"1": {"extra": clocks["1"]["extra"] + disk}})
+    try:
+        wait_ready(cluster, (1,))
+        if loses_log_disk:
+            cluster.restart(1, blank_disk=True)
+            wait_ready(cluster, (1,))
+            cluster.wait_until(lambda: cluster.exec(1, "test -d /data/after", HANG_S).status == 0, "the files return", HANG_S)
+            printed = {question: then for question, then in printed.items() if not question.startswith("job ")}
+        status = wait_healthy(cluster)
+        assert status["replicas"] == 2 and [store["state"] for store in status["stores"]] == ["up", "up"]
+        check_answers(cluster, 1, printed)
+        shell(cluster, "fs check")
+    finally:
+        cluster.down()
 
 
 @pytest.mark.gate
