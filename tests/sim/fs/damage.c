@@ -1,4 +1,5 @@
 /* Scenarios for bad sectors, failed reads, and stores that have forgotten acknowledged writes. */
+#include "quorum/lease.h"
 #include "sim.h"
 #include "store/format2/bitmap.h"
 
@@ -613,4 +614,49 @@ void scenario_erased_spare(void)
     await_health(on(1));
     EXPECT(on(1)->ring->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
     expect_all_copies();
+}
+
+static uint32_t epochs_left;
+
+static void raise_epochs(struct fs *fs)
+{
+    for (; epochs_left; epochs_left--) {
+        pause_for(below(20 * MILLISECOND));
+        OK(lease_fence_others(fs));
+    }
+}
+
+static uint64_t lose_accepts_of_node_3(uint32_t from, const struct envelope *envelope)
+{
+    const bool is_accept = envelope->header.op == RPC_ACCEPT || envelope->header.op == RPC_ACCEPT_GROWTH;
+    return is_accept && envelope->node == 3 ? DEADLINE_NEVER : 0;
+}
+
+static void expect_old_inode_to_be_missing(void)
+{
+    struct inode inode;
+    struct array pieces = {0};
+    uint64_t position = 0;
+    world.delay_of = lose_accepts_of_node_3;
+    OK(write_file(on(1), sample_name(0).text, 0, sample(2)));
+    OK(path_lookup(on(1), sample_name(0).text, &inode));
+    OK(inspect_pieces(on(1), &inode, true, &position, &pieces));
+    const struct fs_piece *piece = pieces.at;
+    for (uint32_t copy = 0; copy < 3; copy++)
+        EXPECT(piece->copies[copy] == (piece->nodes[copy] == 3 ? FS_COPY_MISSING : FS_COPY_GOOD));
+    world.delay_of = NULL;
+    array_free(&pieces);
+    value_drop(inode.value);
+}
+
+/* Each restart of a lost task raises the epoch. `fs check` must not take that for the loss of a copy. */
+void scenario_check_across_epochs(void)
+{
+    start_with_samples(3);
+    epochs_left = 30;
+    host_spawn(on(2), raise_epochs);
+    while (epochs_left)
+        expect_all_copies();
+    await_health(on(1));
+    expect_old_inode_to_be_missing();
 }

@@ -96,7 +96,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"scratch disks", scenario_scratch_disks},
                                            {"discards", scenario_discards},
                                            {"mixed", scenario_mixed},
-                                           {"staged-renames", scenario_staged_renames}};
+                                           {"staged-renames", scenario_staged_renames},
+                                           {"check-across-epochs", scenario_check_across_epochs}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */

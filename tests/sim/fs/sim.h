@@ -258,6 +258,7 @@ void scenario_cut_formatting(void);
 void scenario_small_writes(void);
 void scenario_late_erasing(void);
 void scenario_erased_spare(void);
+void scenario_check_across_epochs(void);
 void scenario_silent_sectors(void);
 void scenario_scratch(void);
 void scenario_scratch_and_repair(void);

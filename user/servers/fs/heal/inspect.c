@@ -188,21 +188,43 @@ static void add_piece(struct array *pieces, struct fanout *f, uint64_t offset, u
     fanout_end(f);
 }
 
+/* A store in another epoch says nothing about its copy. Its answer makes both sides learn the newer ring. */
+static bool ends_for_retry(struct fanout *f, struct retry *retry)
+{
+    if (!fanout_with(f, E_STALE_FENCE) || !retry_again(retry))
+        return false;
+    fanout_end(f);
+    return true;
+}
+
 static void add_chunk(struct fs *fs, struct array *pieces, uint64_t id, uint64_t index, bool verify)
 {
     struct fanout f;
-    fanout_begin(&f, fs, verify ? RPC_VERIFY : RPC_HAS, id, NULL);
-    fanout_send(&f, fanout_all(&f));
-    fanout_wait_all(&f);
+    struct retry retry = retry_for(RPC_PATIENCE);
+    do {
+        fanout_begin(&f, fs, verify ? RPC_VERIFY : RPC_HAS, id, NULL);
+        fanout_send(&f, fanout_all(&f));
+        fanout_wait_all(&f);
+    } while (ends_for_retry(&f, &retry));
     add_piece(pieces, &f, index * CHUNK_BYTES, fanout_with(&f, E_OK));
+}
+
+static void add_inode(struct fs *fs, struct array *pieces, uint64_t id)
+{
+    struct fanout f;
+    struct retry retry = retry_for(RPC_PATIENCE);
+    uint32_t good;
+    do
+        good = register_find_copies(fs, id, &f);
+    while (ends_for_retry(&f, &retry));
+    add_piece(pieces, &f, FS_PIECE_INODE, good);
 }
 
 err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint64_t *position, struct array *pieces)
 {
-    struct fanout f;
     struct tree_leaf leaf = {.index = *position};
     if (*position == 0)
-        add_piece(pieces, &f, FS_PIECE_INODE, register_survey(fs, value_register(inode->value), &f));
+        add_inode(fs, pieces, value_register(inode->value));
     for (uint32_t i = 0; i < PIECES_PER_CALL; i++, leaf.index++) {
         TRY(tree_next(fs, inode, &leaf));
         if (!leaf.chunk)

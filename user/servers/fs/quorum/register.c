@@ -598,6 +598,19 @@ uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f)
     return finish_survey(f);
 }
 
+uint32_t register_find_copies(struct fs *fs, uint64_t id, struct fanout *f)
+{
+    const uint32_t newest = register_survey(fs, id, f);
+    if (!newest)
+        return 0;
+    const struct slice value = value_in_reply(f, (uint32_t)__builtin_ctz(newest));
+    uint32_t same = 0;
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        if (fanout_with(f, E_OK) >> i & 1 && slices_equal(value_in_reply(f, i), value))
+            same |= 1u << i;
+    return same;
+}
+
 err_t register_read_final(struct fs *fs, uint64_t id, uint32_t epoch, struct value **value)
 {
     struct fanout f;

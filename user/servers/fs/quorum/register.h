@@ -88,6 +88,9 @@ void register_swap_many(struct fs *fs, struct swap *swaps, size_t count);
 
 /* Asks every replica; `f` ends up holding their replies. Returns those that have the newest value. */
 uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f);
+/* The same, but a replica also counts if it has that value under an earlier ballot. A read that meets a new epoch has
+ * the value accepted again, and may miss a replica. */
+uint32_t register_find_copies(struct fs *fs, uint64_t id, struct fanout *f);
 /* Reads, and rewrites the value if a reachable replica lacks it. `complete`: all target replicas now have it.
  * Does not wait for a quorum. E_CORRUPT: all replicas answer, but too few can read the value. */
 err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete);
