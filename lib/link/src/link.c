@@ -292,6 +292,13 @@ void link_drop(struct link *l, uint32_t peer, uint32_t session)
         session_end(l, p);
 }
 
+void link_doubt(struct link *l, uint64_t now_ns, uint32_t peer, uint32_t session)
+{
+    struct peer *p = peer_at(l, peer, session);
+    if (p)
+        p->session.doubted_ns = now_ns;
+}
+
 void link_shun(struct link *l, uint64_t now_ns, uint32_t peer, uint32_t session)
 {
     struct peer *p = peer_at(l, peer, session);

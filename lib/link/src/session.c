@@ -313,15 +313,34 @@ static uint64_t between_keepalives(const struct link *l)
     return l->config.keepalive_ns + l->stretch_ns;
 }
 
+static bool silent_since_doubted(const struct session *s)
+{
+    return s->heard_ns < s->doubted_ns;
+}
+
+static bool owes_answer(const struct session *s)
+{
+    return silent_since_asked(s) || silent_since_doubted(s);
+}
+
+/* The time at which the session ends if nothing is heard. */
+static uint64_t end_of_silence(const struct link *l, const struct session *s)
+{
+    const uint64_t earliest_ns = s->heard_ns + l->config.silence_ns, latest_ns = earliest_ns + l->stretch_ns;
+    if (!silent_since_doubted(s))
+        return latest_ns;
+    return smaller(latest_ns, larger(earliest_ns, s->doubted_ns + l->config.keepalive_ns / 2));
+}
+
 /* On a bad wire a few keepalives in a row are soon lost: who misses them asks, more often than they come. */
 static bool misses_peer(const struct link *l, const struct session *s, uint64_t now_ns)
 {
-    return silent_since_asked(s) || now_ns - s->heard_ns > between_keepalives(l) + l->config.keepalive_ns / 4;
+    return owes_answer(s) || now_ns - s->heard_ns > between_keepalives(l) + l->config.keepalive_ns / 4;
 }
 
 static uint64_t between_probes(const struct link *l, const struct session *s)
 {
-    return l->config.keepalive_ns / (silent_since_asked(s) ? 16 : 4);
+    return l->config.keepalive_ns / (owes_answer(s) ? 16 : 4);
 }
 
 static uint64_t keepalive_due(const struct link *l, const struct session *s, uint64_t now_ns)
@@ -356,7 +375,7 @@ void session_check(struct link *l, struct peer *p, uint64_t now_ns)
     struct session *s = &p->session;
     if (!s->own)
         return;
-    if (now_ns - s->heard_ns >= l->config.silence_ns + l->stretch_ns) {
+    if (now_ns >= end_of_silence(l, s)) {
         session_end(l, p);
         return;
     }
@@ -380,9 +399,9 @@ uint64_t session_deadline(const struct link *l, const struct peer *p)
         return UINT64_MAX;
     if (send_ready(s))
         return 0;
-    uint64_t misses = silent_since_asked(s) ? 0 : s->heard_ns + between_keepalives(l) + l->config.keepalive_ns / 4;
+    uint64_t misses = owes_answer(s) ? 0 : s->heard_ns + between_keepalives(l) + l->config.keepalive_ns / 4;
     uint64_t probe = s->sent_ns + between_probes(l, s);
-    uint64_t quiet = smaller(s->heard_ns + l->config.silence_ns + l->stretch_ns, s->sent_ns + between_keepalives(l));
+    uint64_t quiet = smaller(end_of_silence(l, s), s->sent_ns + between_keepalives(l));
     quiet = smaller(quiet, probe > misses ? probe : misses + 1);
     quiet = smaller(quiet, end_of_keys(l, s));
     if (s->before.own)

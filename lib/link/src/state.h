@@ -94,6 +94,7 @@ struct session {
     uint64_t room_ns;    /* when it is looked for again, if what came waits for it */
     uint64_t asked_ns;   /* whether it lives, since another boot of its node came; 0: never */
     bool has_twin;       /* it did */
+    uint64_t doubted_ns; /* the last link_doubt; 0: none */
     uint64_t ack_due_ns; /* UINT64_MAX: nothing to acknowledge */
     uint32_t acks_owed;
     uint32_t ack_after, ack_credit; /* see pace_received() */

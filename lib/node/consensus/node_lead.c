@@ -1,6 +1,8 @@
 /* What the leader does beside leading: cluster time and leases, members, placing jobs. */
 #include "../node_state.h"
 
+#include <base/compare.h>
+
 #define QUIET_HEARTBEATS 3u
 #define QUIET_LEAST_NS   300000000ull
 
@@ -46,26 +48,23 @@ uint64_t node_cluster_now(struct node *n)
     return lease_clock_now(&n->lead.lead_clock, n->tables, n->now_ns);
 }
 
-/* Bit n-1: node n is there, with the boot that its row has, and its last report is not older than max_age_ns. A link
- * stands for seconds after a node's death, and its lease is not to begin anew then. */
-static uint64_t who_is_present(struct node *n, uint64_t max_age_ns)
+/* Bit n-1: node n is there, with the boot that its row has, and its last report is recent. */
+static uint64_t who_reports(struct node *n)
 {
     uint64_t nodes = 0;
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         const struct tables_node *row = tables_node(n->tables, i);
         const struct other *o = row ? present(n, row) : NULL;
-        if (row && (is_self(n, row) || (o && n->now_ns - o->load_ns <= max_age_ns)))
+        if (row && (is_self(n, row) || (o && n->now_ns - o->load_ns <= lease_renew_ns(n->tables))))
             nodes |= 1ull << (i - 1);
     }
     return nodes;
 }
 
-/* Those that were heard within a few heartbeats. The others may have failed since their last report. */
-static uint64_t who_answers(struct node *n)
+/* The same for those that have sent anything within the limit. */
+static uint64_t who_was_heard(struct node *n, uint64_t limit_ns)
 {
-    uint64_t limit_ns = QUIET_HEARTBEATS * n->config.heartbeat_ns, nodes = 0;
-    limit_ns = limit_ns > QUIET_LEAST_NS ? limit_ns : QUIET_LEAST_NS;
-    limit_ns = limit_ns < lease_renew_ns(n->tables) ? limit_ns : lease_renew_ns(n->tables);
+    uint64_t nodes = 0;
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         const struct tables_node *row = tables_node(n->tables, i);
         const struct other *o = row ? present(n, row) : NULL;
@@ -77,9 +76,11 @@ static uint64_t who_answers(struct node *n)
     return nodes;
 }
 
-static uint64_t who_reports(struct node *n)
+/* Those that were heard within a few heartbeats. The others may have failed since their last report. */
+static uint64_t who_answers(struct node *n)
 {
-    return who_is_present(n, lease_renew_ns(n->tables));
+    const uint64_t limit_ns = larger(QUIET_HEARTBEATS * n->config.heartbeat_ns, QUIET_LEAST_NS);
+    return who_was_heard(n, smaller(limit_ns, lease_renew_ns(n->tables)));
 }
 
 static void note_renewed(struct node *n, uint64_t renewed, uint64_t cluster_ns)
@@ -136,11 +137,28 @@ static void tell_lease(struct node *n)
         propose(n, &(struct tables_op){.kind = TABLES_LEASE, .lease = {length_ns}});
 }
 
-/* The link to a dead node outlasts a short lease: then the age of its last report decides. */
+/* A link can outlast a lease, the longer the more nodes there are. So a node is given up after this much silence. */
+static uint64_t patience_ns(const struct node *n)
+{
+    return tables_lease_ns(n->tables) / 5 * 4;
+}
+
+/* A node must also have been left out of a renewal, since otherwise this machine may have been paused. */
 static uint64_t who_may_be_alive(struct node *n)
 {
-    uint64_t length_ns = tables_lease_ns(n->tables);
-    return who_is_present(n, length_ns < TABLES_LEASE_NS ? length_ns / 2 : UINT64_MAX);
+    return who_was_heard(n, patience_ns(n)) | (who_was_heard(n, UINT64_MAX) & ~n->lead.unheard);
+}
+
+/* A silent node's lease can end, or the patience with it, before the regular renewal. */
+static uint64_t next_renewal_ns(struct node *n, uint64_t cluster_ns)
+{
+    uint64_t due_ns = n->now_ns + lease_renew_after(n->tables, who_answers(n), cluster_ns);
+    for (uint32_t i = 0; i < n->others_end; i++) {
+        struct link_peer_view view;
+        if (n->others[i].session && link_peer(n->link, i, &view) && view.heard_ns + patience_ns(n) >= n->now_ns)
+            due_ns = smaller(due_ns, view.heard_ns + patience_ns(n) + 1);
+    }
+    return due_ns;
 }
 
 /* ---- placing ---- */
@@ -246,6 +264,7 @@ static void begin_leading(struct node *n)
     n->lead.leading = true;
     lease_clock_begin(&n->lead.lead_clock, n->tables, n->now_ns);
     n->lead.renew_due_ns = n->lead.running_out = 0;
+    n->lead.unheard = UINT64_MAX; /* lease_clock_begin gives every node time to be heard */
 }
 
 void node_lead_run(struct node *n)
@@ -275,7 +294,7 @@ void node_lead_run(struct node *n)
     n->lead.unheard = n->lead.unreported = UINT64_MAX;
     bool all_renewed = renew(n, cluster_ns) && !n->lead.unheard;
     expire(n, nodes, cluster_ns, s.term);
-    n->lead.renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
+    n->lead.renew_due_ns = next_renewal_ns(n, cluster_ns);
     tell_room(n);
     if (all_renewed)
         tell_lease(n);

@@ -312,6 +312,8 @@ void node_applied(struct node *n, const struct raft_entry *entry, const struct t
         node_compare_renewed(n, entry->index);
         node_seen_renewal(n, &op);
     }
+    if (op.kind == TABLES_EXPIRE && !result->err && tables_decode(entry->data, entry->length, &op) == E_OK)
+        node_link_doubt(n, (uint32_t)op.expire.node);
     if (op.kind == TABLES_NODE_JOIN || op.kind == TABLES_EXPIRE || op.kind == TABLES_NODE_WISH)
         look_for_own_row(n);
     if (!op.node || !same_id(op.boot, n->config.boot_id))

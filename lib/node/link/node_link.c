@@ -29,6 +29,13 @@ struct other *node_other_by_number(struct node *n, uint32_t number)
     return NULL;
 }
 
+void node_link_doubt(struct node *n, uint32_t number)
+{
+    const struct other *o = node_other_by_number(n, number);
+    if (o)
+        link_doubt(n->link, n->now_ns, node_other_slot(n, o), o->session);
+}
+
 bool node_send_control(struct node *n, const struct other *o, enum control kind, const void *data, size_t bytes)
 {
     uint8_t head = (uint8_t)kind;

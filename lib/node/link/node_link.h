@@ -88,6 +88,8 @@ struct node_links {
 
 void node_links_say(struct node *n);
 void node_links_run(struct node *n);
+/* Ends the link to that node soon, unless it answers. Calls to a dead node thus fail when its lease ends. */
+void node_link_doubt(struct node *n, uint32_t number);
 void node_hello_all(struct node *n);
 struct other *node_other_by_raft(struct node *n, uint64_t raft_node); /* NULL: no session */
 struct other *node_other_by_number(struct node *n, uint32_t number);  /* NULL: no session */

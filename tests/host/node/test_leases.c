@@ -44,6 +44,80 @@ static void test_the_lock_of_a_dead_node(void)
     }
 }
 
+/* The links of a node take as long to end as if it had the largest number of peers. */
+static void start_as_in_a_large_cluster(uint64_t seed, uint64_t lease_ns)
+{
+    lab_start(3, seed);
+    for (uint32_t i = 0; i < LAB_NODES; i++) {
+        lab.machines[i].lease_ns = lease_ns;
+        lab_power_on(i, true);
+    }
+    CHECK(lab_until_members((1u << LAB_NODES) - 1, 30000));
+    for (uint32_t i = 0; i < LAB_NODES; i++)
+        lab.machines[i].n->others_end = LINK_PEERS_MAX;
+    lab_run(4000 + seed * 235);
+}
+
+static bool has_link(uint32_t machine, uint32_t number)
+{
+    return lab.machines[machine].calls_up >> number & 1;
+}
+
+/* The leader, a voter or a learner fails. Its lock passes on, and its links end, within a second of the lease. */
+static void test_a_dead_node_of_a_large_cluster(void)
+{
+    const uint64_t lengths_ns[] = {2000 * MS, 5000 * MS, 8000 * MS};
+    struct tables_result result;
+    for (uint64_t seed = 0; seed < 18; seed++) {
+        const uint64_t lease_ns = lengths_ns[seed / 3 % 3];
+        start_as_in_a_large_cluster(seed + 1, lease_ns);
+        const uint32_t victims[] = {lab_leader(), (lab_leader() + 1) % 3, 3}, dead = victims[seed % 3], waits = 4;
+        CHECK_EQUAL(ask_for_lock(dead, &result), E_OK);
+        CHECK_EQUAL(ask_for_lock(waits, &result), E_OK);
+        const uint32_t number = lab_status(dead).node, before = lab.machines[waits].granted;
+        const uint64_t surely_until = node_lease_until(lab.machines[dead].n), off_ns = lab.now_ns;
+        CHECK(has_link(waits, number));
+        lab_power_cut(dead);
+        while (lab.machines[waits].granted == before) {
+            CHECK(lab.now_ns - off_ns < lease_ns + 1000 * MS);
+            lab_run(50);
+        }
+        CHECK(lab.now_ns > surely_until);
+        lab_run((off_ns + (lease_ns < 4000 * MS ? 4000 * MS : lease_ns) + 1000 * MS - lab.now_ns) / MS);
+        for (uint32_t i = 0; i < LAB_NODES; i++)
+            CHECK(i == dead || !has_link(i, number));
+        lab_stop();
+    }
+}
+
+/* A node that is cut off from the leader alone loses its lease, and none of its other links. */
+static void test_an_expired_node_that_answers_keeps_its_links(void)
+{
+    start_as_in_a_large_cluster(2, 0);
+    const uint32_t leader = lab_leader(), number = lab_status(3).node;
+    lab.cut[3][leader] = lab.cut[leader][3] = true;
+    lab_run(15000);
+    CHECK(!tables_node(node_tables(lab.machines[4].n), number)->live);
+    CHECK(has_link(4, number) && lab.machines[4].call_ends == 0);
+    lab_stop();
+}
+
+/* Its links outlast the pause, but its leases do not. */
+static void test_a_large_cluster_that_was_paused_keeps_its_locks(void)
+{
+    struct tables_result result;
+    struct tables_lock_view view;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        start_as_in_a_large_cluster(seed, 0);
+        CHECK_EQUAL(ask_for_lock(3, &result), E_OK);
+        lab.now_ns += 6000 * MS;
+        lab_run(8000);
+        CHECK(tables_lock(node_tables(lab.machines[lab_leader()].n), text("lock"), &view));
+        CHECK_EQUAL(view.fence, result.value);
+        lab_stop();
+    }
+}
+
 static void lead_from(uint32_t machine)
 {
     if (lab_leader() != machine)
@@ -165,6 +239,9 @@ int main(void)
 {
     RUN(test_time_that_nobody_was_there);
     RUN(test_the_lock_of_a_dead_node);
+    RUN(test_a_dead_node_of_a_large_cluster);
+    RUN(test_an_expired_node_that_answers_keeps_its_links);
+    RUN(test_a_large_cluster_that_was_paused_keeps_its_locks);
     RUN(test_leaders_with_different_lengths);
     RUN(test_a_short_silence);
     RUN(test_a_new_leader_first_applies);

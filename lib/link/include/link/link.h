@@ -155,6 +155,9 @@ void link_seek(struct link *l, bool quickly);
 /* Sends keepalives `factor` times less often, and waits for a silent peer longer by the added interval. A peer that
  * expects them sooner sends probes, so the two sides need not agree. */
 void link_stretch(struct link *l, uint32_t factor);
+/* The peer is probably dead. Unless it answers a probe at once, its session ends after the silence that has no stretch.
+ */
+void link_doubt(struct link *l, uint64_t now_ns, uint32_t peer, uint32_t session);
 void link_greet(struct link *l); /* begins a round of hellos now: the network has just come */
 
 /* Decrypts the datagram in place and then wipes it. Nobody else may be able to write to it meanwhile. */
