@@ -22,12 +22,15 @@ bool __real_path_is_shared(const char *path), __wrap_path_is_shared(const char *
 
 struct faults faults = {.space = UINT64_MAX};
 uint32_t data_opens;
+size_t largest_allocation;
 static bool is_in_data[1024];
 
 /* ---- memory ---- */
 
-static bool fails(void)
+static bool fails(size_t bytes)
 {
+    if (thread_is_servers() && bytes > largest_allocation)
+        largest_allocation = bytes;
     if (!thread_is_servers() || !faults.allocation || --faults.allocation)
         return false;
     errno = ENOMEM;
@@ -36,17 +39,17 @@ static bool fails(void)
 
 void *__wrap_malloc(size_t bytes)
 {
-    return fails() ? NULL : __real_malloc(bytes);
+    return fails(bytes) ? NULL : __real_malloc(bytes);
 }
 
 void *__wrap_calloc(size_t count, size_t bytes)
 {
-    return fails() ? NULL : __real_calloc(count, bytes);
+    return fails(count * bytes) ? NULL : __real_calloc(count, bytes);
 }
 
 void *__wrap_realloc(void *block, size_t bytes)
 {
-    return fails() ? NULL : __real_realloc(block, bytes);
+    return fails(bytes) ? NULL : __real_realloc(block, bytes);
 }
 
 /* ---- files. Opening one in /data takes the server a millisecond. ---- */
@@ -129,7 +132,7 @@ static int stream_close(void *fd)
 FILE *__wrap_fdopen(int fd, const char *mode)
 {
     const cookie_io_functions_t functions = {.write = stream_write, .seek = stream_seek, .close = stream_close};
-    return fails() ? NULL : fopencookie((void *)(intptr_t)fd, mode, functions);
+    return fails(BUFSIZ) ? NULL : fopencookie((void *)(intptr_t)fd, mode, functions);
 }
 
 /* The tests need not run as root. */

@@ -62,7 +62,8 @@ extern struct faults {
 /* Goes before STORE_MOUNT where a path must be absolute. */
 #define ABSOLUTE "/proc/self/cwd/"
 
-extern uint32_t data_opens; /* by the server */
+extern uint32_t data_opens;       /* by the server */
+extern size_t largest_allocation; /* of the server, in bytes */
 
 uint32_t count_entries(const char *directory);
 void write_file(const char *path, const void *bytes, size_t count);

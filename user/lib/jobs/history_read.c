@@ -6,6 +6,7 @@
 #include <sched/large.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "history_format.h"
@@ -236,6 +237,14 @@ int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *con
     char path[STORE_PATH_MAX];
     history_path(FRAME_INPUTS, 0, 0, 0, path);
     return frames_read(path, visit_inputs, &(struct inputs){visit, context});
+}
+
+uint64_t history_inputs_estimate(void)
+{
+    char path[STORE_PATH_MAX];
+    struct stat status;
+    history_path(FRAME_INPUTS, 0, 0, 0, path);
+    return stat(path, &status) == 0 ? (uint64_t)status.st_size / sizeof(uint64_t) : 0;
 }
 
 /* ---- what belongs to one job ---- */

@@ -2,6 +2,9 @@
  * A sweep works on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is
  * removed before its job is submitted. The rest of a sweep does not wait for uploads.
  *
+ * The history can be of any size, and a server that runs out of memory takes its node's tasks with it. So a sweep
+ * holds nothing for each job or input of the history. It notes what the history uses in a Bloom filter.
+ *
  * `snapshot` belongs to the sweep's thread while `running` is set, and to the scheduler's otherwise. Whatever is newer
  * than the snapshot counts as used. The sweep's thread blocks on /data, and takes history_files to change the history.
  */
@@ -14,6 +17,7 @@
 #include <stdatomic.h>
 #include <sys/stat.h>
 
+#include "bloom.h"
 #include "scheduler.h"
 
 #define SWEEP_DELAY_MS 30000u
@@ -28,7 +32,7 @@ static uint64_t due_ms = UINT64_MAX, expiry_due_ms;
 static bool is_expiry_due;
 static _Atomic uint64_t expired_s; /* sched_expired_before(), which can fall during a sweep */
 static struct {
-    uint64_t last_id;
+    uint64_t last_id, salt;
     bool has_history, sweeps_inputs, expires;
     struct service_name {
         uint64_t id, token;
@@ -73,14 +77,14 @@ static bool is_used(uint64_t number)
     return bsearch(&number, snapshot.used, snapshot.count, sizeof number, compare);
 }
 
-static bool image_is_used(const char *hash, void *context)
+static bool image_is_used(const char *hash, void *of_history)
 {
-    return is_used(hash_prefix(hash));
+    return is_used(hash_prefix(hash)) || bloom_may_contain(of_history, hash_prefix(hash));
 }
 
-static bool input_is_used(const char *path, void *context)
+static bool input_is_used(const char *path, void *of_history)
 {
-    return is_used(hash_prefix(strrchr(path, '/') + 1));
+    return image_is_used(strrchr(path, '/') + 1, of_history);
 }
 
 static bool is_in_tables(uint64_t id)
@@ -93,8 +97,7 @@ static bool is_in_tables(uint64_t id)
 struct expiry {
     struct job_summary *expired; /* of one group */
     uint32_t expired_count;
-    uint64_t *kept; /* sorted: the ids that stay in the history */
-    size_t kept_count;
+    struct bloom kept; /* the ids that stay in the history */
     int error;
 };
 
@@ -113,18 +116,10 @@ static void sort_out(const struct job_summary *job, void *context)
     if (e->expired_count == HISTORY_GROUP ||
         (e->expired_count && e->expired[0].row.id / HISTORY_GROUP != job->row.id / HISTORY_GROUP))
         remove_expired(e);
-    if (job->row.finished_s < expired_s && !is_used(job->row.id)) {
+    if (job->row.finished_s < expired_s && !is_used(job->row.id))
         e->expired[e->expired_count++] = *job;
-        return;
-    }
-    uint64_t *kept =
-        e->kept_count % HISTORY_GROUP ? e->kept : realloc(e->kept, (e->kept_count + HISTORY_GROUP) * sizeof *kept);
-    if (!kept) {
-        e->error = ENOMEM;
-        return;
-    }
-    kept[e->kept_count++] = job->row.id;
-    e->kept = kept;
+    else
+        bloom_add(&e->kept, job->row.id);
 }
 
 /* Logs without a job are left by a scheduler that ended halfway, or by the loss of the tables. They expire too. */
@@ -135,8 +130,7 @@ static bool log_is_used(const char *path, void *context)
     struct stat status;
     if (is_in_tables(id) || !e)
         return is_in_tables(id);
-    return (e->kept && bsearch(&id, e->kept, e->kept_count, sizeof id, compare)) || stat(path, &status) != 0 ||
-           (uint64_t)status.st_mtime >= expired_s;
+    return bloom_may_contain(&e->kept, id) || stat(path, &status) != 0 || (uint64_t)status.st_mtime >= expired_s;
 }
 
 static int trim_attempts(void)
@@ -155,12 +149,14 @@ static int trim_attempts(void)
 static int expire(void)
 {
     struct expiry e = {.expired = malloc(HISTORY_GROUP * sizeof *e.expired)};
-    int error = e.expired ? history_jobs(sort_out, &e) : ENOMEM;
+    int error = e.expired ? bloom_create(&e.kept, snapshot.last_id, snapshot.salt) : ENOMEM;
+    if (!error)
+        error = history_jobs(sort_out, &e);
     remove_expired(&e);
     if (!error)
         error = e.error ? e.error : store_sweep_logs(log_is_used, &e);
     free(e.expired);
-    free(e.kept);
+    free(e.kept.bits);
     return error;
 }
 
@@ -179,27 +175,18 @@ void sweep_expire(void)
 
 /* ---- sweeping ---- */
 
-static void note_kept_input(uint64_t prefix, void *error_out)
+static void note_kept_input(uint64_t prefix, void *kept)
 {
-    uint64_t *used = realloc(snapshot.used, (snapshot.count + 1) * sizeof *used);
-    if (!used) {
-        *(int *)error_out = ENOMEM;
-        return;
-    }
-    used[snapshot.count++] = prefix;
-    snapshot.used = used;
+    bloom_add(kept, prefix);
 }
 
 /* The history is read after the snapshot, so it has every job that had left the tables by then. */
-static int note_kept_inputs(void)
+static int note_kept_inputs(struct bloom *kept_out)
 {
-    int own = 0, error = snapshot.has_history ? history_inputs(note_kept_input, &own) : 0;
-    return error && error != EBADMSG ? error : own;
-}
-
-static void sort_used(void)
-{
-    qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
+    int error = bloom_create(kept_out, history_inputs_estimate(), snapshot.salt);
+    if (!error && snapshot.has_history)
+        error = history_inputs(note_kept_input, kept_out);
+    return error == EBADMSG ? 0 : error;
 }
 
 static void log_failure(const char *what, int error)
@@ -210,12 +197,13 @@ static void log_failure(const char *what, int error)
 
 static int sweep_inputs(void)
 {
-    int error = note_kept_inputs();
-    sort_used();
+    struct bloom kept;
+    int error = note_kept_inputs(&kept);
     if (!error) {
-        error = store_sweep_inputs(input_is_used, NULL);
-        (void)image_sweep(OWNER_ADMIN, image_is_used, NULL); /* `image remove` reports what is wrong with that store */
+        error = store_sweep_inputs(input_is_used, &kept);
+        (void)image_sweep(OWNER_ADMIN, image_is_used, &kept); /* `image remove` reports what is wrong with that store */
     }
+    free(kept.bits);
     ASSERT(uploads == SWEEPING);
     uploads = 0;
     return error;
@@ -258,10 +246,9 @@ static bool note_movables(void)
 
 static void sweep_thread(void)
 {
+    qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
     if (snapshot.sweeps_inputs)
         log_failure("inputs", sweep_inputs());
-    else
-        sort_used();
     if (snapshot.has_history)
         log_failure("checkpoints", checkpoint_sweep(checkpoints_unused_up_to));
     if (!snapshot.has_history) /* then a job's logs go when it leaves the tables */
@@ -292,6 +279,7 @@ static bool take_snapshot(void)
     if (!snapshot.used || !snapshot.services || !note_movables())
         return false;
     snapshot.last_id = sched->last_id;
+    snapshot.salt = sched->now_ms;
     snapshot.has_history = sched_keeps_history(sched);
     snapshot.expires = is_expiry_due;
     is_expiry_due = false;

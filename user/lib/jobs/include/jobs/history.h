@@ -31,6 +31,8 @@ int history_spec(const struct job_summary *job, uint8_t **encoded_out, uint32_t 
 /* In the order in which they ended. */
 int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context);
 int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *context);
+/* About how many that would visit, with repeats. It is 0 after an error. */
+uint64_t history_inputs_estimate(void);
 
 /* ---- writing ---- */
 
