@@ -194,6 +194,7 @@ void scenario_quotas(void);
 void scenario_quota_features(void);
 void scenario_group_quota(void);
 void scenario_backup_with_holes(void);
+void scenario_open_files(void);
 
 /* allocation.c */
 void scenario_allocation(void);

@@ -84,6 +84,14 @@ def test_a_reader_sees_each_change_at_once(cluster):
         assert run(cluster, 3, "cat /data/leased/f 2>/dev/null || echo missing").strip() == expected
 
 
+def test_an_open_file_shows_what_another_node_has_written(cluster):
+    """The shell keeps the file open. `dd` reads three bytes from its position, or syncs it."""
+    read, sync = "dd bs=3 count=1 <&3 2>/dev/null", "dd if=/dev/null conv=fsync >&3 2>/dev/null"
+    write = "on 1 sh -c 'printf newnew 1<>/data/kept-open'"
+    script = f"(printf 'oldold%8000s' >/data/kept-open; exec 3<>/data/kept-open; {read}; {write}; {sync}; {read})"
+    assert run(cluster, 3, script).strip() == "oldnew"
+
+
 def test_a_paused_reader_does_not_use_its_leases(cluster):
     """No recall reaches node 3, and its monotonic clock does not show the pause."""
     run(cluster, 1, "echo old > /data/paused")

@@ -2,6 +2,8 @@
 #include "files/file.h"
 #include "mappings/mapped.h"
 
+#define TRUST_TIME (SECOND / 2) /* how far an open file may be behind the commits of other nodes */
+
 struct range_request {
     uint64_t offset;
     void *to;
@@ -57,7 +59,6 @@ struct file *file_acquire(struct fs *fs, const struct inode *inode)
     file->refs++;
     mutex_lock(&file->mutex);
     file_adopt(file, inode->value);
-    file->refreshed_at = host_now();
     mutex_unlock(&file->mutex);
     return file;
 }
@@ -105,14 +106,41 @@ void file_put(struct file *file)
     release(file);
 }
 
+/* If the replicas are slow, some of the time is kept for after their answer. Otherwise every read would wait for them.
+ */
+void file_note_current(struct file *file, uint64_t began_at)
+{
+    const uint64_t until = larger(began_at + TRUST_TIME, host_now() + TRUST_TIME / 2);
+    ASSERT(began_at <= host_now());
+    file->trusted_until = larger(file->trusted_until, until);
+}
+
+static void note_refreshed(struct file *file, uint64_t began_at)
+{
+    file_note_current(file, began_at);
+    file->awaits_refresh = false;
+}
+
 err_t file_refresh(struct file *file)
 {
     struct inode inode;
-    err_t err = inode_read(file->fs, file->id, &inode);
-    TRY(err == E_GONE ? E_NO_ENTRY : err);
+    const uint64_t began_at = host_now();
+    const err_t err = inode_read(file->fs, file->id, &inode);
+    if (err && err != E_GONE)
+        return err;
+    note_refreshed(file, began_at);
+    if (err)
+        return E_NO_ENTRY;
     replace_inode(file, &inode);
-    file->refreshed_at = host_now();
     return E_OK;
+}
+
+err_t file_refresh_if_due(struct file *file)
+{
+    if (!file->awaits_refresh && host_now() < file->trusted_until)
+        return E_OK;
+    const err_t err = file_refresh(file);
+    return err == E_NO_ENTRY ? E_OK : err;
 }
 
 uint64_t file_size(const struct file *file, const struct inode *committed)
@@ -141,11 +169,12 @@ err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), voi
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
 {
     struct value *written;
+    const uint64_t began_at = host_now();
     TRY(inode_swap(file->fs, next, terms, &written));
     uint32_t overtaken = file->overtaken;
     file_adopt(file, written);
     file->overtaken = overtaken;
-    file->refreshed_at = host_now();
+    note_refreshed(file, began_at);
     value_drop(written);
     return E_OK;
 }

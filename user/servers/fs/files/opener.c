@@ -9,7 +9,6 @@
 #include "journal/journal.h"
 #include "mappings/mapped.h"
 
-#define SIZE_LIFETIME    (SECOND / 2) /* for which an open file trusts the size that it knows */
 #define CHANGE_TIME_STEP SECOND /* a change that sets nothing new moves the change time only by this much or more */
 
 enum whence { FROM_START, FROM_POSITION, FROM_END };
@@ -70,8 +69,10 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
 {
     struct inode inode;
     bool is_new;
+    const uint64_t began_at = host_now();
     TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
     struct file *file = file_acquire(fs, &inode);
+    file_note_current(file, began_at);
     value_drop(inode.value);
     const bool truncates = flags & OPEN_TRUNCATE && !is_new && inode.fields.header.type == FILE_REGULAR;
     *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
@@ -108,18 +109,9 @@ err_t opener_link(struct opener *o, const struct caller *caller, const char *to)
     return E_OK;
 }
 
-/* Lets `tail -f` follow a writer on another node. A deleted inode keeps its last size. */
-err_t opener_refresh(struct file *file)
-{
-    err_t err = host_now() - file->refreshed_at > SIZE_LIFETIME ? file_refresh(file) : E_OK;
-    return err == E_NO_ENTRY ? E_OK : err;
-}
-
 static err_t try_read(struct file *file, void *context)
 {
     struct read_request *r = context;
-    if (r->offset >= file_size(file, &file->inode))
-        TRY(opener_refresh(file));
     if (locks_lost(file))
         return E_STALE_FENCE;
     uint64_t size = file_size(file, &file->inode);
@@ -134,7 +126,7 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
     if (file->appended.bytes)
         file_commit(file);
     struct read_request r = {offset == FILE_OFFSET_OWN ? o->position : offset, to, bytes, 0};
-    err_t err = o->flags & OPEN_DIRECT ? file_refresh(file) : E_OK;
+    err_t err = o->flags & OPEN_DIRECT ? file_refresh(file) : file_refresh_if_due(file);
     if (!err)
         err = file_retry(file, try_read, &r);
     if (!err)
@@ -195,7 +187,7 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     err_t err = whence > FROM_END ? E_INVALID : E_OK;
     uint64_t base = whence == FROM_POSITION ? o->position : 0;
     if (whence == FROM_END) {
-        err = opener_refresh(file);
+        err = file_refresh_if_due(file);
         base = file_size(file, &file->inode);
     }
     if (!err && base + (uint64_t)offset > INT64_MAX)
@@ -222,6 +214,20 @@ err_t opener_sync(struct opener *o)
     return leave(o, of_writes ? of_writes : of_stores);
 }
 
+/* MPI programs rely on this to see what other ranks have synced. A commit is also a refresh. Without one, the next
+ * read asks the replicas; a mapping has no such moment. */
+err_t opener_sync_and_refresh(struct opener *o)
+{
+    enter(o)->awaits_refresh = true;
+    leave(o, E_OK);
+    TRY(opener_sync(o));
+    if (!o->file->mapping)
+        return E_OK;
+    struct file *file = enter(o);
+    const err_t err = file_refresh_if_due(file);
+    return leave(o, err ? err : mapping_catch_up(file));
+}
+
 /* Blocks for a directory. */
 static struct file_attributes describe(struct fs *fs, const struct file *file, const struct inode *inode)
 {
@@ -242,7 +248,7 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
 
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
 {
-    err_t err = opener_refresh(enter(o));
+    err_t err = file_refresh_if_due(enter(o));
     *attributes = describe(o->file->fs, o->file, &o->file->inode);
     return leave(o, err);
 }

@@ -31,8 +31,6 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task);
 /* Takes the file's mutex, which the caller releases. */
 struct file *opener_enter(struct opener *o);
-/* With the mutex: reads the inode again, unless that was done a moment ago. */
-err_t opener_refresh(struct file *file);
 /* Gives the file another name. */
 err_t opener_link(struct opener *o, const struct caller *caller, const char *to);
 err_t opener_close(struct opener *o);
@@ -41,6 +39,8 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence);
 err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin);
 err_t opener_sync(struct opener *o);
+/* fsync: afterwards the file also shows all that other nodes had committed before. */
+err_t opener_sync_and_refresh(struct opener *o);
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes);
 err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer,
                     const struct file_ids *ids);

@@ -301,7 +301,7 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
 
 static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)
 {
-    return opener_sync(opener_of(r));
+    return opener_sync_and_refresh(opener_of(r));
 }
 
 static err_t on_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
