@@ -43,4 +43,4 @@ sim-fs-sanitized: $(FS_SANITIZED)
 mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
 	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
-	  --copy user/lib/vfs --copy user/lib/layout --patches tests/sim/fs/mutants --seeds 300
+	  --copy user/lib/vfs --copy user/lib/layout --copy user/libos/include --patches tests/sim/fs/mutants --seeds 300
