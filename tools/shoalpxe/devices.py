@@ -5,6 +5,8 @@ import enum
 STORAGE, NETWORK = "01", "02"
 KINDS = {STORAGE: "disk controller", "0100": "SCSI controller", "0101": "IDE controller", "0104": "RAID controller",
          "0106": "SATA controller", "0107": "SAS controller", "0108": "NVMe controller", NETWORK: "NIC"}
+# Intel's Volume Management Device presents itself as a RAID controller, and hides the PCI buses behind it.
+VMD_IDS = frozenset(f"8086:{device}" for device in "201d 28c0 467f 4c3d 7d0b 9a0b a77f ad0b b06f b07f b60b d70b d73b".split())
 
 
 class Use(enum.IntEnum):
@@ -21,6 +23,11 @@ class Device:
     use: Use = Use.UNKNOWN
     name: str = ""
     linux_driver: str = ""
+    is_behind_vmd: bool = False
+
+    @property
+    def is_vmd(self) -> bool:
+        return self.pci_id in VMD_IDS or self.linux_driver == "vmd"
 
     @property
     def base_class(self) -> str:

@@ -37,6 +37,8 @@ class Driver:
 
 
 def find(drivers: list[Driver], device: Device, settings: Settings) -> Driver | None:
+    if device.is_behind_vmd:
+        return None
     return next((driver for driver in drivers if driver.matches(device) and driver.starts_with(settings)), None)
 
 

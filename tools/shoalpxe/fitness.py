@@ -47,6 +47,10 @@ def _judge(base_class: str, bound: dict[Device, Driver | None]) -> tuple[Fitness
 
 
 def _missing_driver(device: Device, present: list[Driver], settings: Settings) -> str:
+    if device.is_behind_vmd:
+        return "no driver can reach it behind Intel VMD; turn VMD off in the firmware"
+    if device.is_vmd:
+        return "no driver; this is Intel VMD, which hides the disks behind it; turn VMD off in the firmware"
     if disabled := next((driver for driver in present if driver.matches(device)), None):
         keyword, key, value = disabled.condition
         return f"no driver; {disabled.name} starts {keyword} `{key} = {value}` is set"

@@ -11,6 +11,7 @@ NAMED = re.compile(r"[^:]*\[(?P<code>[0-9a-f]{4})\]:(?P<name>.*?)\[(?P<id>[0-9a-
 NAMED_CLASS = re.compile(r"[^:]*\[([0-9a-f]{2})[0-9a-f]{2}\]:")
 DETAIL = re.compile(r"\n[A-Z][\w ]+: ")  # such as Subsystem, whose ids are not the device's
 NVME_CLASS = "0108"
+FIRST_VMD_DOMAIN = 0x10000  # the firmware's segments have 16 bits, and Linux numbers the domains of Intel VMD after them
 
 
 def decode(data: bytes) -> str:
@@ -24,7 +25,7 @@ def recognizes(text: str) -> bool:
     return bool(SLOT.search(text))
 
 
-def _device(record: str) -> Device | None:
+def _device(record: str, domain: int) -> Device | None:
     heading = DETAIL.split(record)[0].replace("\n", "")  # a terminal may have wrapped it anywhere
     match = NUMERIC.match(heading) or NAMED.match(heading)
     if not match:
@@ -33,7 +34,7 @@ def _device(record: str) -> Device | None:
     driver = re.search(r"^Kernel (?:driver in use|modules): (?!vfio|pci-stub)([\w-]+)", record, re.M)
     use = Use.USED if match["code"] == NVME_CLASS else Use.UNKNOWN  # an NVMe controller is part of its disk
     return Device(match["id"], match["code"] + (interface[1] if interface else ""), use, match["name"].strip(),
-                  driver[1] if driver else "")
+                  driver[1] if driver else "", is_behind_vmd=domain >= FIRST_VMD_DOMAIN)
 
 
 def parse(text: str) -> list[Device]:
@@ -43,7 +44,7 @@ def parse(text: str) -> list[Device]:
     unreadable = []
     for domain, address, record in zip(pieces[1::3], pieces[2::3], pieces[3::3]):
         slot = address if domain in (None, "0000") else f"{domain}:{address}"
-        if device := _device(record):
+        if device := _device(record, int(domain or "0", 16)):
             if devices.get(slot, device).pci_id != device.pci_id:
                 raise PxeError(f"two different devices are at {slot}; check one machine at a time")
             devices[slot] = device

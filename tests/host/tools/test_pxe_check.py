@@ -19,6 +19,8 @@ RAID = "18:00.0 RAID bus controller [0104]: HighPoint Technologies, Inc. RocketR
 NIC = "19:00.0 Ethernet controller [0200]: Intel Corporation I350 Gigabit Network Connection [8086:1521] (rev 01)\n"
 X710, OLD_NIC, WIFI = "20:00.0 0200: 8086:1572\n", "21:00.0 0200: 8086:1011\n", "22:00.0 0280: 8086:2723\n"
 NVME = "23:00.0 0108: 144d:a808\n"
+VMD = "0000:00:0e.0 RAID bus controller [0104]: Intel Corporation Volume Management Device NVMe RAID Controller [8086:467f]\n"
+BEHIND_VMD = "10000:e0:06.0 0604: 8086:464d\n10000:e1:00.0 0108: 144d:a808\n"
 SERVER = BRIDGE + SATA + RAID + NIC
 DETAILS = "\n\tSubsystem: Dell Device [1028:0716]\n\tFlags: bus master, IRQ 16\n\tKernel driver in use: mvsas\n\n"
 WITHOUT_IDS = re.sub(r" \[[0-9a-f:]+\]", "", SERVER)
@@ -59,6 +61,25 @@ def test_unusable_output(text, cause):
     (BRIDGE, {}, "cannot be a voter: no PCI NIC was found, and no disk was found on a PCI controller")], ids=range(7))
 def test_verdicts(text, settings, verdict):
     assert str(assess(lspci.parse(text), drivers.of_clone(), settings)) == verdict
+
+
+@pytest.mark.parametrize("text, verdict", [
+    (NIC + VMD + BEHIND_VMD, "cannot be a voter: no disk is on a controller that has a driver"),
+    (NIC + VMD + BEHIND_VMD + "10000:e0:17.0 0106: 8086:7ae2\n", "cannot be a voter: no disk is on a controller that has a driver"),
+    (NIC + VMD + BEHIND_VMD + SATA, "can be a voter only if SATA controller 8086:a182 has a disk"),
+    (NIC + VMD + BEHIND_VMD + NVME, "can be a voter"),
+    (NIC + VMD, "cannot be a voter: no disk is on a controller that has a driver"),
+    (NIC + "00:0e.0 0104: 8086:ffff\n\tKernel driver in use: vmd\n", "cannot be a voter: no disk is on a controller that has a driver"),
+    (f"10001:{NIC}{NVME}", "cannot be a voter: no NIC has a driver")], ids=range(7))
+def test_devices_behind_vmd_have_no_driver(tmp_path, text, verdict):
+    done = check(text, "--build", tmp_path)
+    refused = [line for line in done.stdout.splitlines() if ": no driver" in line]
+    assert refused and all(line.endswith("turn VMD off in the firmware") for line in refused)
+    assert done.stdout.endswith(f"This machine {verdict}.\n") and done.returncode == verdict.startswith("cannot")
+
+
+def test_another_segment_is_not_vmd():
+    assert str(assess(lspci.parse(f"{NIC}ffff:{NVME}"), drivers.of_clone(), {})) == "can be a voter"
 
 
 def test_a_clone_without_an_image(tmp_path):
