@@ -16,6 +16,7 @@ EVENTS = [
     (rf"sent \S*{LOADER} to (\S+)", "{}: fetched the loader"),
     (r"(\S+) no address available", "{}: no free address is left; remove old machines from `leases` in the state folder"),
 ]
+TRANSFER = re.compile(r"(?:sent|sending) .*/(\S+) to (\S+)")  # also one that failed, such as a query for the size
 
 
 @dataclasses.dataclass(frozen=True)

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Callable, Iterator
 
 from . import PxeError, files, protocol
+from .loader_watch import LoaderWatch
 from .registry import Registry
 
 REPORT = re.compile(rb"SHR1 ([!-~]{1,31}) ([01]) ([ -~]{1,300})")  # from user/servers/announce
@@ -19,6 +20,7 @@ class Endpoints:
     def __init__(self, served: Path, registry: Registry | None, say: Callable[[str], None]) -> None:
         self.served, self.registry, self.say = served, registry, say
         self.lock = threading.Lock()  # guards the registry
+        self.loaders = LoaderWatch()
 
     def message(self, data: bytes, address: str) -> bytes | None:
         if not self.registry:
@@ -104,6 +106,7 @@ class HttpHandler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         if self.command == "HEAD":
             return
+        self.server.endpoints.loaders.note_request(self.path[1:], self.client_address[0])
         for start in range(0, len(body), 65536):  # the timeout applies to each write
             self.wfile.write(body[start:start + 65536])
         if is_loader:

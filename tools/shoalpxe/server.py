@@ -11,6 +11,7 @@ from . import PxeError, console, dnsmasq, network, protocol, remote
 from .console import say
 from .endpoints import Endpoints
 from .files import BootFiles
+from .loader_watch import LoaderWatch
 from .registry import Registry
 from .state import State
 
@@ -41,21 +42,25 @@ def read_commands(endpoints: Endpoints, registry: Registry) -> None:
                 console.run_command(registry, line.decode(errors="replace"))
 
 
-def follow_log(lines: IO[str], path: Path, ready: str) -> None:
+def follow_log(lines: IO[str], path: Path, ready: str, loaders: LoaderWatch) -> None:
     previous = None
     with open(path, "w", buffering=1) as log:
         for line in lines:
             log.write(line)
+            if transfer := dnsmasq.TRANSFER.search(line):
+                loaders.note_request(transfer[1], transfer[2])
             event = ready if "TFTP root is" in line else dnsmasq.event_of(line)
             if event and event != previous:
                 say(event)
                 previous = event
 
 
-def follow_files(files: BootFiles, process: subprocess.Popen[str]) -> None:
+def run_periodic_work(files: BootFiles, loaders: LoaderWatch, process: subprocess.Popen[str]) -> None:
     """Does not wait in Thread.join: once a signal has interrupted that, later calls return at once."""
     while process.poll() is None:
         time.sleep(REFRESH_S)
+        for hint in loaders.take_hints(is_signed=bool(files.signer)):
+            say(hint)
         try:
             if files.refresh():
                 say("now serving the changed files")
@@ -78,12 +83,12 @@ def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: boo
     with endpoints.listening(str(service.own.ip), service.http_port), commands, subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             errors="replace", process_group=0) as process:
-        log_reader = threading.Thread(target=follow_log, args=(process.stdout, log, ready), daemon=True)
+        log_reader = threading.Thread(target=follow_log, args=(process.stdout, log, ready, endpoints.loaders), daemon=True)
         try:
             log_reader.start()
             if registry:
                 threading.Thread(target=read_commands, args=(endpoints, registry), daemon=True).start()
-            follow_files(files, process)
+            run_periodic_work(files, endpoints.loaders, process)
         finally:
             assert process.stdin
             process.stdin.close()

@@ -202,6 +202,20 @@ def test_secure_boot(rack, changed):
     machine.expect(outcomes.get(changed, f"cannot start: {changed} is not the"))
 
 
+def test_the_server_names_only_the_machine_whose_firmware_refuses_the_loader(rack):
+    """A wrong hint about the first machine would be due before the hint about the second."""
+    server = rack.serve("--dhcp", "server")
+    rack.power_on(1, FIRMWARE_NIC)
+    server.expect("waiting for approval")
+    since = len(server.text)
+    machine = rack.power_on(2, FIRMWARE_NIC, firmware=SECURE_FIRMWARE,
+                            extra=["-global", "driver=cfi.pflash01,property=secure,value=on"])
+    address = server.expect(r"(\S+): fetched the loader", since)[1]
+    machine.expect("Access Denied")
+    machine.cut_power()
+    assert server.expect(r"(\S+): has not fetched shoal.img .* If Secure Boot is on, turn it off")[1] == address
+
+
 def test_peers_join_across_subnets(rack):
     rack.add_bridge("br1", "192.0.2.129/26")
     rack.shell("echo 1 > /proc/sys/net/ipv4/ip_forward")
