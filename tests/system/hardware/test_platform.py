@@ -106,6 +106,16 @@ def test_real_hardware_uses_x2apic_only_with_remapping(iommu, expected):
     assert "interrupts are remapped, " + expected in text and "cpu: 2 of 2 run" in text, text
 
 
+@pytest.mark.parametrize("unreachable", [255, 256])
+def test_xapic_mode_leaves_out_an_id_that_it_cannot_address(tmp_path, unreachable):
+    """In 8 bits, these ids mean every CPU and the boot CPU."""
+    table = tmp_path / "madt"
+    cpus = b"".join(struct.pack("<BB2xIII", 9, 16, apic_id, 1, apic_id) for apic_id in (0, unreachable, 1))
+    table.write_bytes(struct.pack("<II", 0xfee00000, 1) + cpus + struct.pack("<BB2xII", 1, 12, 0xfec00000, 0))
+    text = run_once("run=true", "-smp", "2", "-cpu", "max,-x2apic", "-acpitable", f"sig=APIC,data={table}")
+    assert f"APIC id {unreachable} did not start" in text and "cpu: 2 of 3 run" in text, text
+
+
 def test_real_hardware_measures_its_tsc_for_longer():
     assert "measured with the ACPI PM timer over 125 ms" in run_once("run=true", "-cpu", "max,-hypervisor")
 

@@ -87,7 +87,7 @@ static bool decide(struct machine_cpu *m, uint32_t to)
 static void reset_others(uint32_t self)
 {
     for (uint32_t i = 0; i < acpi.madt.cpu_count; i++)
-        if (acpi.madt.apic_ids[i] != self)
+        if (acpi.madt.apic_ids[i] != self && apic_can_address(acpi.madt.apic_ids[i]))
             apic_send_init(acpi.madt.apic_ids[i]);
     clock_spin_us(INIT_WAIT_US);
 }
@@ -127,7 +127,7 @@ static bool prepare_cpu(struct machine_cpu *m, uint32_t index, uint32_t id)
 static void start_one(uint64_t page, uint32_t id)
 {
     struct machine_cpu *m = &machine_cpus[machine_cpu_count];
-    bool prepared = (id < 255 || apic_is_x2()) && prepare_cpu(m, machine_cpu_count, id);
+    bool prepared = apic_can_address(id) && prepare_cpu(m, machine_cpu_count, id);
     if (prepared)
         prepare_page(page, m);
     kernel_unlock(); /* it takes the lock to make its idle thread */

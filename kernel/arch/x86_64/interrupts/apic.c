@@ -105,8 +105,15 @@ void apic_end(void)
     reg_write(REG_EOI, 0);
 }
 
+/* The highest id of each mode is the broadcast. */
+bool apic_can_address(uint32_t id)
+{
+    return id < (x2 ? UINT32_MAX : 255);
+}
+
 static void send(uint32_t id, uint32_t command)
 {
+    assert(apic_can_address(id));
     if (x2) {
         __asm__ volatile("mfence; lfence" ::: "memory"); /* the MSR write does not wait for stores by itself */
         msr_write(MSR_X2APIC + REG_ICR / 16, (uint64_t)id << 32 | command);

@@ -9,6 +9,8 @@ bool apic_is_x2(void);
 void apic_init_cpu(void);
 uint32_t apic_id(void);
 void apic_end(void); /* end of interrupt */
+/* Whether a message can be sent to that processor alone in the current mode. */
+bool apic_can_address(uint32_t apic_id);
 void apic_send(uint32_t apic_id, uint32_t vector);
 void apic_send_nmi_others(void);
 void apic_send_init(uint32_t apic_id);
