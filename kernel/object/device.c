@@ -13,6 +13,8 @@ struct device_object {
     uint64_t decoded_epoch; /* 1 + the device's epoch in which its ports were enabled */
 };
 
+#define RESET_POLL_NS 2000000u
+
 static struct device_object objects[DEVICES_MAX];
 
 struct device *device_of(struct control *c)
@@ -73,6 +75,21 @@ INIT_HOOK(INIT_OBJECTS, device_type_init);
 
 /* ---- operations ---- */
 
+/* Completes the reset that followed the previous driver. The caller sleeps meanwhile, without the kernel lock, so its
+ * last handle may be closed. */
+static err_t await_reset(struct device *d)
+{
+    const uint32_t epoch = d->epoch;
+    err_t err = device_reset_advance(d);
+    while (err == E_AGAIN) {
+        thread_pause(RESET_POLL_NS);
+        if (sched_pending(thread_current()) != E_OK)
+            return E_INTERRUPTED;
+        err = d->epoch == epoch ? device_reset_advance(d) : E_GONE;
+    }
+    return err;
+}
+
 err_t control_DEVICE_INFO(struct control *c)
 {
     return copy_to_user(c->a, &device_of(c)->info, sizeof(struct device_info));
@@ -96,7 +113,9 @@ err_t control_DEVICE_BAR(struct control *c)
     struct budget *b;
     if (c->a >= DEVICE_BARS || d->info.bar_bytes[arch_index_masked(c->a, DEVICE_BARS)] == 0)
         return E_NOT_FOUND;
-    err_t err = handle_object(c->self, c->b, OBJECT_BUDGET, RIGHT_SPEND, &b);
+    err_t err = await_reset(d);
+    if (err == E_OK)
+        err = handle_object(c->self, c->b, OBJECT_BUDGET, RIGHT_SPEND, &b);
     if (err != E_OK)
         return err;
     uint32_t bar = (uint32_t)c->a;
@@ -121,7 +140,9 @@ static err_t open_irq(struct control *c, enum irq_kind kind)
     struct budget *b;
     if (c->a >= d->info.irqs)
         return E_NOT_FOUND;
-    err_t err = handle_object(c->self, c->b, OBJECT_BUDGET, RIGHT_SPEND, &b);
+    err_t err = await_reset(d);
+    if (err == E_OK)
+        err = handle_object(c->self, c->b, OBJECT_BUDGET, RIGHT_SPEND, &b);
     struct object *o;
     if (err == E_OK)
         err = irq_create(b, d, (uint32_t)c->a, kind, &o);
@@ -147,11 +168,14 @@ err_t control_DEVICE_ENABLE(struct control *c)
     struct device *d = device_of(c);
     if (c->a > 1)
         return E_INVALID;
-    if (c->a)
-        device_enable(d, true);
-    else
+    if (!c->a) {
         device_object_quiet(d);
-    return E_OK;
+        return E_OK;
+    }
+    const err_t err = await_reset(d);
+    if (err == E_OK)
+        device_enable(d, true);
+    return err;
 }
 
 static bool width_ok(uint64_t offset, uint64_t width, uint64_t limit)
@@ -165,7 +189,7 @@ static err_t check_config_access(struct control *c)
         return E_NOT_SUPPORTED;
     if (!width_ok(c->a, c->b, 4096) || c->a % c->b)
         return E_RANGE;
-    return E_OK;
+    return await_reset(device_of(c));
 }
 
 err_t control_DEVICE_CONFIG(struct control *c)
@@ -214,13 +238,17 @@ err_t control_DEVICE_DMA(struct control *c)
 }
 
 /* A driver's first access makes a PCI function answer on its ports, so that it can be reset before DMA is allowed. */
-static void decode_ports(struct control *c)
+static err_t decode_ports(struct control *c)
 {
     struct device_object *o = container_of(c->object, struct device_object, object);
     if (o->decoded_epoch == o->device->epoch + 1ull)
-        return;
+        return E_OK;
+    const err_t err = await_reset(o->device);
+    if (err != E_OK)
+        return err;
     device_decode_memory(o->device);
     o->decoded_epoch = o->device->epoch + 1ull;
+    return E_OK;
 }
 
 err_t control_DEVICE_PORT_READ(struct control *c)
@@ -228,9 +256,10 @@ err_t control_DEVICE_PORT_READ(struct control *c)
     struct device *d = device_of(c);
     if (!width_ok(c->a, c->b, d->info.port_count))
         return E_RANGE;
-    decode_ports(c);
-    c->value = device_port_read(d, (uint32_t)c->a, (uint32_t)c->b);
-    return E_OK;
+    const err_t err = decode_ports(c);
+    if (err == E_OK)
+        c->value = device_port_read(d, (uint32_t)c->a, (uint32_t)c->b);
+    return err;
 }
 
 err_t control_DEVICE_PORT_WRITE(struct control *c)
@@ -240,7 +269,8 @@ err_t control_DEVICE_PORT_WRITE(struct control *c)
         return E_RANGE;
     if (d->info.kind == DEVICE_SERIAL_PORTS)
         console_serial_taken(d->info.location, true);
-    decode_ports(c);
-    device_port_write(d, (uint32_t)c->a, (uint32_t)c->b, (uint32_t)c->c);
-    return E_OK;
+    const err_t err = decode_ports(c);
+    if (err == E_OK)
+        device_port_write(d, (uint32_t)c->a, (uint32_t)c->b, (uint32_t)c->c);
+    return err;
 }

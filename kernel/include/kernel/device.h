@@ -8,6 +8,8 @@
 #define DEVICES_MAX     (PCI_DEVICES_MAX + 8u) /* the consoles always fit */
 #define IRQ_LINES_MAX   192u
 
+enum reset_phase { RESET_NONE, RESET_BUS_DUE, RESET_BUS_HELD, RESET_TRAINING, RESET_SETTLING };
+
 /* A machine device found at boot. Lives for ever. */
 struct device {
     struct device_info info;
@@ -26,7 +28,9 @@ struct device {
     uint32_t msi_capability;
     bool is_console_uart; /* its registers may be memory-mapped */
     struct pci_saved {
-        uint64_t ready_ns; /* when the reset is over; 0: none is in progress */
+        enum reset_phase phase;
+        uint64_t ready_ns; /* the earliest end of the phase */
+        uint32_t port;     /* the bridge that may reset its bus; 0: none */
         bool used;         /* enabled since power-on or its last reset */
         uint32_t header[16];
         uint16_t express[3];
@@ -48,8 +52,11 @@ const void *device_smbios(uint64_t *bytes_out);
 void device_enable(struct device *d, bool on);
 /* Its registers answer from now on, but it cannot do DMA before device_enable(). */
 void device_decode_memory(struct device *d);
-/* Bus mastering off, MSI-X masked, function-level reset where it has one: before its pages are given back. */
+/* Bus mastering off, MSI-X masked, a reset begun where it has one: before its pages are given back. */
 void device_quiet(struct device *d);
+/* Takes the next step of a reset, and never waits. E_AGAIN: call it again later. E_TIMED_OUT: the device has not come
+ * back. Only after E_OK may the device be enabled, decoded, configured or given an interrupt. */
+err_t device_reset_advance(struct device *d);
 void device_object_quiet(struct device *d); /* in object/: device_quiet, and its DMA Memory is forgotten */
 /* Lets the device reach these pages, at their physical addresses, until it is next quieted. */
 err_t device_dma_allow(struct device *d, uint64_t phys, uint64_t pages);

@@ -38,7 +38,7 @@ void device_decode_memory(struct device *d)
     space[PCI_COMMAND] |= PCI_COMMAND_MEMORY;
 }
 
-void pci_reset_finish(struct device *d) {}
+void pci_note_use(struct device *d) {}
 void pci_keep_link_active(uint32_t address) {}
 
 /* The bits of a 32-bit register that some write changes. */

@@ -58,6 +58,31 @@ def test_nics_are_chosen_by_preference_and_link(node):
         until(cluster, 1, "ifconfig", rf"10\.{expected}\.0\.15, link up")
 
 
+def test_a_restart_resets_the_bus_of_a_lone_function_without_flr(node, tmp_path):
+    """QEMU's e1000e, pvscsi and vmxnet3 have no FLR. Its trace shows what the kernel writes to the ports."""
+    disk, trace = tmp_path / "disk", tmp_path / "trace"
+    disk.write_bytes(bytes(16 << 20))
+    ports = [f"pcie-root-port,id=port{n},chassis={n},addr={0x10 + n:x}" for n in (1, 2, 3)]
+    extra = ["-netdev", "user,id=uplink,restrict=on,net=10.1.0.0/24", "-drive", f"if=none,id=lone,format=raw,file={disk}",
+             "-trace", "pci_cfg_write", "-D", str(trace),
+             *devices(*ports, f"e1000e,bus=port1,netdev=uplink,mac={qemu.mac_of(1)},romfile=", "pvscsi,id=hba,bus=port2",
+                      "scsi-hd,bus=hba.0,drive=lone,serial=lone",
+                      "vmxnet3,bus=port3,addr=0.0,multifunction=on,romfile=", "pci-testdev,bus=port3,addr=0.1")]
+    cluster = node(conf=[(0, "disk = serial:lone"), (0, f"nic = {qemu.mac_of(1)}")],
+                   node_settings={"1": {"no_net": True, "extra": extra}})
+    cluster.wait_quorum((1,), HANG_S)
+    until(cluster, 1, "ping 10.1.0.2 1", "^1 of 1 answered")
+    assert "resetting the bus" not in say(cluster, 1, "log")
+    for restarts in (1, 2):
+        for driver in ("vmxnet3-0", "e1000e0", "pvscsi0"):
+            say(cluster, 1, f"service stop {driver}")
+            until(cluster, 1, "service", rf"^{driver} +running +[\d.]+ +{restarts} ")
+        until(cluster, 1, "ping 10.1.0.2 1", "^1 of 1 answered")
+        until(cluster, 1, f"put restarts {restarts} && status", ", durable")
+    writes = re.findall(r"00:(1\d)\.0 @0x3e <- (\w+)", trace.read_text())
+    assert sorted(port for port, value in writes if int(value, 16) & 0x40) == ["11", "11", "12", "12"]
+
+
 def test_the_shell_follows_spcr_to_com2(tmp_path):
     table, trace = tmp_path / "spcr", tmp_path / "trace"
     table.write_bytes(struct.pack("<I4BQBBIB", 0, 1, 8, 0, 1, 0x2f8, 1, 3, 0, 3).ljust(44, b"\0"))  # 9600 baud

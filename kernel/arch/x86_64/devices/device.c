@@ -47,7 +47,7 @@ static struct device *add(void)
 }
 
 /* Firmware's drivers may have left DMA running: it stops before memory is used for anything else. */
-static void add_pci(uint32_t address, uint32_t alias_bridge)
+static void add_pci(uint32_t address, uint32_t alias_bridge, uint32_t bridge)
 {
     pci_write(address, PCI_COMMAND, 2, (pci_read(address, PCI_COMMAND, 2) & ~PCI_COMMAND_MASTER) | PCI_COMMAND_NO_INTX);
     if (pci_read(address, PCI_CLASS, 1) == CLASS_BRIDGE)
@@ -59,6 +59,7 @@ static void add_pci(uint32_t address, uint32_t alias_bridge)
     struct device *d = add();
     pci_describe(address, d);
     pci_remember(d);
+    pci_reset_prepare(d, bridge);
     d->alias_bridge = alias_bridge;
 }
 
@@ -146,7 +147,7 @@ void device_decode_memory(struct device *d)
 {
     if (d->info.kind != DEVICE_PCI)
         return;
-    pci_reset_finish(d);
+    pci_note_use(d);
     pci_change(d->pci_address, PCI_COMMAND, PCI_COMMAND_MEMORY | (d->info.port_count ? PCI_COMMAND_IO : 0), true);
 }
 
@@ -157,7 +158,7 @@ void device_enable(struct device *d, bool on)
     if (d->info.kind != DEVICE_PCI)
         return;
     if (on) {
-        pci_reset_finish(d);
+        pci_note_use(d);
         pci_keep_link_active(d->pci_address);
     }
     pci_change(d->pci_address, PCI_COMMAND, bits, on);

@@ -107,7 +107,7 @@ void pci_keep_link_active(uint32_t address)
 
 /* ---- finding functions ---- */
 
-static uint32_t alias_bridges[256]; /* by bus, for the segment that is being scanned */
+static uint32_t bridges[256], alias_bridges[256]; /* by bus, for the segment that is being scanned */
 
 static bool is_conventional_bridge(uint32_t address)
 {
@@ -121,10 +121,10 @@ static void open_bridge(uint32_t address)
     uint32_t bus = address >> 8 & 0xff, secondary = pci_read(address, PCI_SECONDARY_BUS, 1);
     pci_change(address, PCI_COMMAND, PCI_COMMAND_IO | PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER | PCI_COMMAND_NO_INTX,
                true);
-    if (secondary > bus)
-        alias_bridges[secondary] = alias_bridges[bus]                ? alias_bridges[bus]
-                                   : is_conventional_bridge(address) ? address
-                                                                     : 0;
+    if (secondary <= bus)
+        return;
+    bridges[secondary] = address;
+    alias_bridges[secondary] = !alias_bridges[bus] && is_conventional_bridge(address) ? address : alias_bridges[bus];
 }
 
 static bool scan_function(uint32_t address, pci_found *found)
@@ -136,13 +136,14 @@ static bool scan_function(uint32_t address, pci_found *found)
     if (header == HEADER_BRIDGE)
         open_bridge(address);
     else if (header == 0)
-        found(address, alias_bridges[address >> 8 & 0xff]);
+        found(address, alias_bridges[address >> 8 & 0xff], bridges[address >> 8 & 0xff]);
     return true;
 }
 
 /* Only ACPI's bytecode lists the root buses, so every bus number is tried. */
 static void scan_buses(uint32_t segment, uint32_t first, uint32_t last, pci_found *found)
 {
+    memset(bridges, 0, sizeof bridges);
     memset(alias_bridges, 0, sizeof alias_bridges);
     for (uint32_t slot = first * 32; slot < (last + 1) * 32; slot++) {
         uint32_t address = segment << 16 | slot << 3;

@@ -46,13 +46,16 @@ uint32_t pci_capability(uint32_t address, uint8_t id);
 /* Turns link power management (ASPM) off. Several NICs and NVMe drives hang with it. */
 void pci_keep_link_active(uint32_t address);
 
-/* Calls found() for every endpoint of every bus and segment, with its struct device's alias_bridge. Bridges are opened
- * for memory, I/O and bus masters below them. */
-typedef void pci_found(uint32_t address, uint32_t alias_bridge);
+/* Calls found() for every endpoint of every bus and segment, with its struct device's alias_bridge and the bridge
+ * directly above it. Bridges are opened for memory, I/O and bus masters below them. */
+typedef void pci_found(uint32_t address, uint32_t alias_bridge, uint32_t bridge);
 void pci_scan(pci_found *found);
-/* Function-level reset, if it has one; and what makes it usable again. */
+/* At boot: notes what a reset needs. `bridge` is the one directly above the function; 0: none. */
+void pci_reset_prepare(struct device *d, uint32_t bridge);
+/* Wakes the function for a driver, and makes it due for a reset when that ends. No reset may be in progress. */
+void pci_note_use(struct device *d);
+/* Begins a reset, if the function was used and has one. device_reset_advance() completes it. */
 void pci_reset_begin(struct device *d);
-void pci_reset_finish(struct device *d);
 /* Notes the settings of the firmware that device_config_write() restores. */
 void pci_remember(struct device *d);
 /* Fills in what a Device says about a function. */

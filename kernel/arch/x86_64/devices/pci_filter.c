@@ -57,7 +57,7 @@ static bool is_kept(uint32_t address, uint32_t offset, uint32_t width)
 static void write_command(struct device *d, uint32_t value)
 {
     const uint32_t address = d->pci_address;
-    pci_reset_finish(d);
+    pci_note_use(d);
     for (uint32_t n = 0; n < DEVICE_BARS; n++)
         if (pci_read(address, PCI_BAR0 + 4 * n, 4) != d->assigned.bars[n])
             pci_write(address, PCI_BAR0 + 4 * n, 4, d->assigned.bars[n]);

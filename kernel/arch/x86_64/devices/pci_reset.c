@@ -1,7 +1,9 @@
-/* Function-level reset of a device whose driver ended: its queues may still point at pages that belong to others by the
- * time the next driver turns bus mastering on again. The reset clears the function's configuration, which is put back
- * when the function is next enabled, no sooner than the standard's 100 ms. */
+/* Reset of a device whose driver ended: its queues may still point at pages that belong to others by the time the next
+ * driver turns bus mastering on again. A function-level reset starts at once. Without one, the port above the function
+ * resets its link, but only when the next driver arrives: nothing uses the old mappings by then, and a device that gets
+ * no further driver keeps running. Both resets clear the configuration, so that of the boot is put back. */
 #include <kernel/arch.h>
+#include <kernel/debug.h>
 
 #include "../time/clock.h"
 #include "pci.h"
@@ -13,9 +15,18 @@
 #define AF_CAN_FLR   0x0200u
 #define RESET_NS     100000000ull
 #define POWER_STATE  3u
-#define WAKE_NS      10000000ull
+#define WAKE_US      10000
 #define FIRST_SAVED  3 /* the header's words from the cache line size on */
 #define BIST_BYTE    0xff000000u
+
+#define HOLD_NS      2000000ull     /* the standard asks for 1 ms */
+#define LINK_DOWN_NS 20000000ull    /* until then, the port may still report the old link */
+#define GIVE_UP_NS   60000000000ull /* the standard allows 1 s, but some devices need far longer */
+
+enum { CLASS_STORAGE = 1, CLASS_NETWORK = 2, ROOT_PORT = 4, DOWNSTREAM_PORT = 6 };
+enum { BRIDGE_CONTROL = 0x3e, BUS_RESET = 0x40 };
+enum { LINK_CAPABILITIES = 0x0c, REPORTS_LINK = 1 << 20, LINK_STATUS = 0x12, LINK_ACTIVE = 0x2000 };
+enum { HAS_SLOT = 0x100, SLOT_CONTROL = 0x18, SLOT_EVENTS = 0x1028 /* presence, link, and their interrupt */ };
 
 /* Device Control (payload and read request sizes), Link Control, and from version 2 on Device Control 2. */
 static const uint8_t express_controls[] = {0x08, 0x10, 0x28};
@@ -45,15 +56,50 @@ static void restore(uint32_t address, const struct pci_saved *saved)
     pci_change(address, PCI_COMMAND, PCI_COMMAND_NO_INTX, true);
 }
 
+static bool is_alone_on_its_bus(uint32_t address)
+{
+    for (uint32_t other = 1; other < 256; other++)
+        if (pci_read(address ^ other, PCI_VENDOR, 2) != 0xffff)
+            return false;
+    return true;
+}
+
+/* Only disk controllers and NICs qualify, because any other function may carry a console: a screen, a UART or a
+ * keyboard. Firmware that listens to a slot's events would take the reset for a removal. */
+static bool may_reset_bus(const struct device *d, uint32_t bridge)
+{
+    uint32_t express = bridge ? pci_capability(bridge, PCI_CAP_EXPRESS) : 0;
+    if (!express || (d->info.class_code != CLASS_STORAGE && d->info.class_code != CLASS_NETWORK))
+        return false;
+    uint32_t flags = pci_read(bridge, express + 2, 2), type = flags >> 4 & 15;
+    bool has_listener = (flags & HAS_SLOT) && (pci_read(bridge, express + SLOT_CONTROL, 2) & SLOT_EVENTS);
+    return (type == ROOT_PORT || type == DOWNSTREAM_PORT) && !has_listener && is_alone_on_its_bus(d->pci_address);
+}
+
+/* The configuration is saved now, because a function that has failed may no longer show it. */
+void pci_reset_prepare(struct device *d, uint32_t bridge)
+{
+    save(d->pci_address, &d->reset);
+    d->reset.port = may_reset_bus(d, bridge) ? bridge : 0;
+}
+
 /* Firmware may have left the function in D3. Leaving that state can reset it. */
 static void wake(struct device *d)
 {
     uint32_t power = pci_capability(d->pci_address, PCI_CAP_POWER);
     if (!power || !(pci_read(d->pci_address, power + 4, 2) & POWER_STATE))
         return;
-    save(d->pci_address, &d->reset);
     pci_change(d->pci_address, power + 4, POWER_STATE, false);
-    d->reset.ready_ns = time_now_ns() + WAKE_NS;
+    clock_spin_us(WAKE_US);
+    restore(d->pci_address, &d->reset);
+}
+
+void pci_note_use(struct device *d)
+{
+    assert(d->reset.phase == RESET_NONE);
+    if (!d->reset.used)
+        wake(d);
+    d->reset.used = true;
 }
 
 static bool start(uint32_t address)
@@ -70,31 +116,56 @@ static bool start(uint32_t address)
     return false;
 }
 
+static void enter(struct pci_saved *r, enum reset_phase phase, uint64_t wait_ns)
+{
+    r->phase = phase;
+    r->ready_ns = time_now_ns() + wait_ns;
+}
+
 void pci_reset_begin(struct device *d)
 {
     struct pci_saved *r = &d->reset;
-    if (r->ready_ns || !r->used)
+    if (!r->used)
         return;
+    assert(r->phase == RESET_NONE);
     r->used = false;
-    save(d->pci_address, r);
-    if (!pci_reset_is_unsafe(d->pci_address) && start(d->pci_address))
-        r->ready_ns = time_now_ns() + RESET_NS;
+    if (pci_reset_is_unsafe(d->pci_address))
+        return;
+    if (start(d->pci_address))
+        enter(r, RESET_SETTLING, RESET_NS);
+    else if (r->port)
+        enter(r, RESET_BUS_DUE, 0);
 }
 
-/* Waits at most what is left of the 100 ms; a restarted driver comes later than that. */
-void pci_reset_finish(struct device *d)
+/* Ports of up to 5 GT/s need not report their link. */
+static bool link_is_down(uint32_t port)
+{
+    uint32_t express = pci_capability(port, PCI_CAP_EXPRESS);
+    return (pci_read(port, express + LINK_CAPABILITIES, 4) & REPORTS_LINK) &&
+           !(pci_read(port, express + LINK_STATUS, 2) & LINK_ACTIVE);
+}
+
+/* A function that is late keeps its phase, so the next driver finds it ready and does not reset it again. */
+err_t device_reset_advance(struct device *d)
 {
     struct pci_saved *r = &d->reset;
-    if (!r->used && !r->ready_ns)
-        wake(d);
-    r->used = true;
-    if (!r->ready_ns)
-        return;
-    uint64_t now = time_now_ns();
-    if (now < r->ready_ns)
-        clock_spin_us((r->ready_ns - now) / 1000 + 1);
-    if (pci_read(d->pci_address, PCI_COMMAND, 4) == UINT32_MAX)
-        return; /* it needs longer and would drop the writes; this driver fails, and the next one tries again */
-    restore(d->pci_address, r);
-    r->ready_ns = 0;
+    if (r->phase == RESET_NONE)
+        return E_OK;
+    if (time_now_ns() < r->ready_ns)
+        return E_AGAIN;
+    if (r->phase == RESET_BUS_DUE) {
+        klog("devices: resetting the bus of the device at %x", d->info.location);
+        pci_change(r->port, BRIDGE_CONTROL, BUS_RESET, true);
+        enter(r, RESET_BUS_HELD, HOLD_NS);
+    } else if (r->phase == RESET_BUS_HELD) {
+        pci_change(r->port, BRIDGE_CONTROL, BUS_RESET, false);
+        enter(r, RESET_TRAINING, LINK_DOWN_NS);
+    } else if (r->phase == RESET_TRAINING && !link_is_down(r->port)) {
+        enter(r, RESET_SETTLING, RESET_NS);
+    } else if (r->phase == RESET_SETTLING && pci_read(d->pci_address, PCI_COMMAND, 4) != UINT32_MAX) {
+        restore(d->pci_address, r);
+        r->phase = RESET_NONE;
+        return E_OK;
+    }
+    return time_now_ns() < r->ready_ns + GIVE_UP_NS ? E_AGAIN : E_TIMED_OUT;
 }
