@@ -1,4 +1,4 @@
-"""Notices a machine that fetches the loader and never runs it. Firmware with Secure Boot does that, and tells the server nothing."""
+"""Notices a machine that fetches the loader and never runs it. Firmware with Secure Boot does that silently."""
 import math
 import threading
 import time

@@ -21,6 +21,7 @@ X710, OLD_NIC, WIFI = "20:00.0 0200: 8086:1572\n", "21:00.0 0200: 8086:1011\n", 
 NVME = "23:00.0 0108: 144d:a808\n"
 VMD = "0000:00:0e.0 RAID bus controller [0104]: Intel Corporation Volume Management Device NVMe RAID Controller [8086:467f]\n"
 BEHIND_VMD = "10000:e0:06.0 0604: 8086:464d\n10000:e1:00.0 0108: 144d:a808\n"
+NO_DISK = "cannot be a voter: no disk is on a controller that has a driver"
 SERVER = BRIDGE + SATA + RAID + NIC
 DETAILS = "\n\tSubsystem: Dell Device [1028:0716]\n\tFlags: bus master, IRQ 16\n\tKernel driver in use: mvsas\n\n"
 WITHOUT_IDS = re.sub(r" \[[0-9a-f:]+\]", "", SERVER)
@@ -64,12 +65,12 @@ def test_verdicts(text, settings, verdict):
 
 
 @pytest.mark.parametrize("text, verdict", [
-    (NIC + VMD + BEHIND_VMD, "cannot be a voter: no disk is on a controller that has a driver"),
-    (NIC + VMD + BEHIND_VMD + "10000:e0:17.0 0106: 8086:7ae2\n", "cannot be a voter: no disk is on a controller that has a driver"),
+    (NIC + VMD + BEHIND_VMD, NO_DISK),
+    (NIC + VMD + BEHIND_VMD + "10000:e0:17.0 0106: 8086:7ae2\n", NO_DISK),
     (NIC + VMD + BEHIND_VMD + SATA, "can be a voter only if SATA controller 8086:a182 has a disk"),
     (NIC + VMD + BEHIND_VMD + NVME, "can be a voter"),
-    (NIC + VMD, "cannot be a voter: no disk is on a controller that has a driver"),
-    (NIC + "00:0e.0 0104: 8086:ffff\n\tKernel driver in use: vmd\n", "cannot be a voter: no disk is on a controller that has a driver"),
+    (NIC + VMD, NO_DISK),
+    (NIC + "00:0e.0 0104: 8086:ffff\n\tKernel driver in use: vmd\n", NO_DISK),
     (f"10001:{NIC}{NVME}", "cannot be a voter: no NIC has a driver")], ids=range(7))
 def test_devices_behind_vmd_have_no_driver(tmp_path, text, verdict):
     done = check(text, "--build", tmp_path)
