@@ -31,7 +31,8 @@ struct device {
         enum reset_phase phase;
         uint64_t ready_ns; /* the earliest end of the phase */
         uint32_t port;     /* the bridge that may reset its bus; 0: none */
-        bool used;         /* enabled since power-on or its last reset */
+        bool port_reports_link;
+        bool used; /* enabled since power-on or its last reset */
         uint32_t header[16];
         uint16_t express[3];
     } reset;

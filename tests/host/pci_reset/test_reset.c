@@ -11,7 +11,7 @@
 enum { PORT = 0x08, FUNCTION = 0x100, EXPRESS = 0x40, BRIDGE_CONTROL = 0x3e, BUS_RESET = 0x40, FORWARDS_ERRORS = 2 };
 enum { FLAGS = EXPRESS + 2, ROOT_PORT = 0x142, DOWNSTREAM_PORT = 0x162, UPSTREAM_PORT = 0x52, TO_PCI = 0x72 };
 enum { DEVICE_CAPABILITIES = EXPRESS + 4, CAN_FLR = 1 << 28, DEVICE_CONTROL = EXPRESS + 8, FLR = 0x8000 };
-enum { LINK_CAPABILITIES = EXPRESS + 0x0c, LINK_STATUS = EXPRESS + 0x12, SLOT_CONTROL = EXPRESS + 0x18 };
+enum { LINK_STATUS = EXPRESS + 0x12, SLOT_CONTROL = EXPRESS + 0x18 };
 enum { STORAGE = 1, NETWORK = 2, DISPLAY = 3, SERIAL = 7, USB = 12, BAR = 0x70000000, PAYLOAD = 0x20 };
 
 #define MS 1000000ull
@@ -21,7 +21,7 @@ static struct model {
     uint32_t neighbour, bus_resets, function_resets;
     uint64_t now, asserted_at, link_at, untouched_until, answers_at;
     uint64_t training_ns, starting_ns;
-    bool is_unsafe;
+    bool is_unsafe, hides_link;
 } model;
 static struct device device;
 
@@ -47,7 +47,7 @@ static bool function_answers(void)
 uint32_t pci_read(uint32_t address, uint32_t offset, uint32_t width)
 {
     uint32_t value = 0;
-    put(model.port, LINK_STATUS, 2, model.now >= model.link_at && model.port[LINK_CAPABILITIES + 2] ? 0x2000 : 0);
+    put(model.port, LINK_STATUS, 2, model.now >= model.link_at && !model.hides_link ? 0x2000 : 0);
     if (address == PORT)
         memcpy(&value, model.port + offset, width);
     else if (address == model.neighbour || (address == FUNCTION && function_answers()))
@@ -114,7 +114,6 @@ static void plug_in(void)
     model = (struct model){.now = MS};
     device = (struct device){.pci_address = FUNCTION, .info.class_code = STORAGE};
     put(model.port, FLAGS, 2, ROOT_PORT);
-    put(model.port, LINK_CAPABILITIES, 4, 1 << 20);
     put(model.port, BRIDGE_CONTROL, 2, FORWARDS_ERRORS);
     put(model.function, FLAGS, 2, 2);
     put(model.function, PCI_BAR0, 4, BAR);
@@ -216,7 +215,7 @@ static void test_which_bridges_reset_their_bus(void)
         put(model.port, FLAGS, 2, cases[i][0]);
         CHECK_EQUAL(bus_resets_in_a_restart(), cases[i][1]);
     }
-    put(model.port, LINK_CAPABILITIES, 4, 0);
+    model.hides_link = true;
     CHECK_EQUAL(bus_resets_in_a_restart(), 1);
 }
 

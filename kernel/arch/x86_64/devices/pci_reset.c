@@ -25,7 +25,7 @@
 
 enum { CLASS_STORAGE = 1, CLASS_NETWORK = 2, ROOT_PORT = 4, DOWNSTREAM_PORT = 6 };
 enum { BRIDGE_CONTROL = 0x3e, BUS_RESET = 0x40 };
-enum { LINK_CAPABILITIES = 0x0c, REPORTS_LINK = 1 << 20, LINK_STATUS = 0x12, LINK_ACTIVE = 0x2000 };
+enum { LINK_STATUS = 0x12, LINK_ACTIVE = 0x2000 };
 enum { HAS_SLOT = 0x100, SLOT_CONTROL = 0x18, SLOT_EVENTS = 0x1028 /* presence, link, and their interrupt */ };
 
 /* Device Control (payload and read request sizes), Link Control, and from version 2 on Device Control 2. */
@@ -76,11 +76,18 @@ static bool may_reset_bus(const struct device *d, uint32_t bridge)
     return (type == ROOT_PORT || type == DOWNSTREAM_PORT) && !has_listener && is_alone_on_its_bus(d->pci_address);
 }
 
+static bool link_is_active(uint32_t port)
+{
+    return pci_read(port, pci_capability(port, PCI_CAP_EXPRESS) + LINK_STATUS, 2) & LINK_ACTIVE;
+}
+
 /* The configuration is saved now, because a function that has failed may no longer show it. */
 void pci_reset_prepare(struct device *d, uint32_t bridge)
 {
     save(d->pci_address, &d->reset);
     d->reset.port = may_reset_bus(d, bridge) ? bridge : 0;
+    /* Ports of up to 5 GT/s need not report their link. QEMU's may claim to, and never do. */
+    d->reset.port_reports_link = d->reset.port && link_is_active(bridge);
 }
 
 /* Firmware may have left the function in D3. Leaving that state can reset it. */
@@ -137,14 +144,6 @@ void pci_reset_begin(struct device *d)
         enter(r, RESET_BUS_DUE, 0);
 }
 
-/* Ports of up to 5 GT/s need not report their link. */
-static bool link_is_down(uint32_t port)
-{
-    uint32_t express = pci_capability(port, PCI_CAP_EXPRESS);
-    return (pci_read(port, express + LINK_CAPABILITIES, 4) & REPORTS_LINK) &&
-           !(pci_read(port, express + LINK_STATUS, 2) & LINK_ACTIVE);
-}
-
 /* A function that is late keeps its phase, so the next driver finds it ready and does not reset it again. */
 err_t device_reset_advance(struct device *d)
 {
@@ -160,7 +159,7 @@ err_t device_reset_advance(struct device *d)
     } else if (r->phase == RESET_BUS_HELD) {
         pci_change(r->port, BRIDGE_CONTROL, BUS_RESET, false);
         enter(r, RESET_TRAINING, LINK_DOWN_NS);
-    } else if (r->phase == RESET_TRAINING && !link_is_down(r->port)) {
+    } else if (r->phase == RESET_TRAINING && (!r->port_reports_link || link_is_active(r->port))) {
         enter(r, RESET_SETTLING, RESET_NS);
     } else if (r->phase == RESET_SETTLING && pci_read(d->pci_address, PCI_COMMAND, 4) != UINT32_MAX) {
         restore(d->pci_address, r);
