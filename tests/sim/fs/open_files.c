@@ -1,109 +1,226 @@
-/* A file that stays open on one node shows what another node commits. */
+/* A file that stays open on one node shows what another node has committed. read_leases.c has the leases' own rules. */
 #include "mapper.h"
 
-#define HALF_A_SECOND (SECOND / 2)
+#define NODES  4u
+#define WRITER 1u
+#define READER 4u /* has no store, so that its faults leave the replicas alone */
 
-struct pair {
-    struct opener writer, reader;
-    uint64_t offset, value; /* of the number that the writer has last committed */
-};
+static struct opener writer, reader;
+static uint64_t offset;    /* of a number in the file */
+static uint64_t committed; /* the number, as of the last sync that has returned */
+static uint32_t reads_sent, polls, pollers;
+static bool is_polling;
 
-static void commit_next(struct pair *p)
+static uint64_t count_reads(uint32_t from, const struct envelope *envelope)
 {
-    p->value++;
-    OK(opener_write(&p->writer, p->offset, SLICE_OF(p->value), NO_ORIGIN));
-    OK(opener_sync_and_refresh(&p->writer));
+    if (from == READER && (envelope->header.op == RPC_READ || envelope->header.op == RPC_READ_LEASED))
+        reads_sent++;
+    return 0;
 }
 
-static uint64_t read_number(struct pair *p)
+static void commit_next(void)
 {
+    const uint64_t next = committed + 1;
+    OK(opener_write(&writer, offset, SLICE_OF(next), NO_ORIGIN));
+    OK(opener_sync_and_refresh(&writer));
+    committed = next;
+}
+
+/* The guarantee: a read fails, or has at least what was committed when it began. */
+static err_t check_read(struct opener *o)
+{
+    const uint64_t least = committed;
     uint64_t number = 0;
     uint32_t count;
-    OK(opener_read(&p->reader, p->offset, &number, sizeof number, &count));
-    EXPECT(count == sizeof number);
-    return number;
+    TRY(opener_read(o, offset, &number, sizeof number, &count));
+    EXPECT(count == sizeof number && number >= least && number <= committed + 1);
+    return E_OK;
 }
 
-/* As MPI's sync, barrier, sync. In every other round the reader has a write of its own to commit. */
-static void sync_shows_the_commit(struct pair *p)
+/* In every other round the reader has an uncommitted write of its own. */
+static void reads_see_each_commit(void)
 {
     for (uint32_t round = 0; round < 6; round++) {
         if (round % 2)
-            OK(opener_write(&p->reader, p->offset + sizeof p->value, SLICE_OF(round), NO_ORIGIN));
-        commit_next(p);
-        OK(opener_sync_and_refresh(&p->reader));
-        EXPECT(read_number(p) == p->value);
+            OK(opener_write(&reader, offset + sizeof committed, SLICE_OF(round), NO_ORIGIN));
+        commit_next();
+        OK(check_read(&reader));
     }
+    OK(opener_sync(&reader));
 }
 
-static void sync_refreshes_a_mapping(struct pair *p)
+static void sizes_follow(uint64_t bytes)
+{
+    struct file_attributes attributes;
+    OK(opener_truncate(&writer, bytes + 1, NO_ORIGIN));
+    OK(opener_attributes(&reader, &attributes));
+    EXPECT(attributes.bytes == bytes + 1);
+    OK(opener_truncate(&writer, bytes, NO_ORIGIN));
+    OK(opener_seek(&reader, 0, SEEK_END));
+    EXPECT(reader.position == bytes);
+}
+
+/* A rename to another directory leaves an intent in the inode's register. */
+static void a_renamed_file_follows(void)
+{
+    OK(path_rename(on(WRITER), "file", "folder/file"));
+    OK(check_read(&reader));
+    commit_next();
+    OK(path_rename(on(WRITER), "folder/file", "file"));
+    OK(check_read(&reader));
+}
+
+static void expect_mapped(const struct mapper *m)
+{
+    uint64_t number;
+    OK(map_load(m, offset, &number, sizeof number));
+    EXPECT(number == committed);
+}
+
+static void a_mapping_follows(void)
 {
     struct opener viewer;
     struct mapper m;
-    uint64_t number;
     OK(opener_open(on(3), "file", OPEN_READ, 0, NO_FENCE, &viewer));
     OK(map_file(&viewer, NO_ORIGIN, &m));
-    OK(map_load(&m, p->offset, &number, sizeof number));
-    commit_next(p);
+    expect_mapped(&m);
+    commit_next();
     OK(opener_sync_and_refresh(&viewer));
-    OK(map_load(&m, p->offset, &number, sizeof number));
-    EXPECT(number == p->value);
+    expect_mapped(&m);
+    commit_next();
+    pause_for(SECOND);
+    expect_mapped(&m);
+    commit_next();
+    OK(check_read(&viewer)); /* the file has the new inode before its mapping has looked */
+    pause_for(SECOND);
+    expect_mapped(&m);
     OK(map_unmap(&m));
     OK(opener_close(&viewer));
 }
 
-/* The server's own uses of the file, which may start from its cache, do not make it seem current. */
-static void a_reader_catches_up(struct pair *p)
+/* Each renewal of the leases asks a majority of the replicas. */
+static void an_unchanged_file_needs_only_renewals(void)
 {
-    struct file *file;
-    commit_next(p);
-    pause_for(HALF_A_SECOND);
-    OK(file_acquire_id(p->reader.file->fs, p->reader.file->id, &file));
-    file_put(file);
-    EXPECT(read_number(p) == p->value);
+    const uint64_t end = host_now() + 60 * SECOND;
+    OK(check_read(&reader));
+    for (reads_sent = 0; host_now() < end; pause_for(20 * MILLISECOND))
+        OK(check_read(&reader));
+    EXPECT(reads_sent <= 2 * (60 / (LEASE_HELD_S - 1)));
 }
 
-/* Asking for each read would be correct, but slow. */
-static void reads_share_a_refresh(struct pair *p)
+static void a_lost_reader_delays_the_writer_once(void)
 {
-    pause_for(HALF_A_SECOND);
-    read_number(p);
-    const uint64_t before = host_now();
+    OK(check_read(&reader));
+    isolate(READER, true);
+    uint64_t started = host_now();
+    commit_next();
+    EXPECT(host_now() - started < LEASE_GRANTED + SECOND);
+    started = host_now();
+    commit_next();
+    EXPECT(host_now() - started < SECOND / 4);
+    EXPECT_ERROR(check_read(&reader), E_IO);
+    isolate(READER, false);
+    await_health(on(WRITER));
+    OK(check_read(&reader));
+}
+
+static void a_paused_reader_asks_again(void)
+{
+    OK(check_read(&reader));
+    isolate(READER, true); /* so that no recall waits for it */
+    pause_node(READER, LEASE_GRANTED + SECOND);
+    commit_next();
+    pause_for(world.nodes[READER].resumes_at - host_now());
+    isolate(READER, false);
+    OK(check_read(&reader));
+}
+
+static void poll_task(struct fs *fs)
+{
+    struct opener o;
+    OK(opener_open(fs, "file", OPEN_READ, 0, NO_FENCE, &o));
+    for (pollers++; is_polling; pause_for(MILLISECOND / 4))
+        polls += check_read(&o) == E_OK;
+    OK(opener_close(&o));
+    pollers--;
+}
+
+static void start_pollers(void)
+{
+    is_polling = true;
+    polls = 0;
+    host_spawn(on(2), poll_task);
+    host_spawn(on(READER), poll_task);
+    while (pollers < 2)
+        pause_for(MILLISECOND);
+}
+
+static void stop_pollers(void)
+{
+    for (is_polling = false; pollers;)
+        pause_for(MILLISECOND);
+    EXPECT(polls > 0);
+}
+
+/* Returns the simulated time. */
+static uint64_t commit_many(void)
+{
+    const uint64_t started = host_now();
     for (uint32_t i = 0; i < 100; i++)
-        read_number(p);
-    EXPECT(host_now() == before);
+        commit_next();
+    return host_now() - started;
 }
 
-static void a_reader_without_replicas_fails(struct pair *p)
+static void pollers_do_not_starve_the_writer(void)
 {
-    uint64_t number;
-    uint32_t count;
-    read_number(p);
-    isolate(2, true);
-    commit_next(p);
-    pause_for(HALF_A_SECOND);
-    EXPECT_ERROR(opener_read(&p->reader, p->offset, &number, sizeof number, &count), E_IO);
-    isolate(2, false);
-    await_health(on(1));
-    EXPECT(read_number(p) == p->value);
+    const uint64_t alone = commit_many();
+    start_pollers();
+    const uint64_t polled = commit_many();
+    stop_pollers();
+    EXPECT(polled < 4 * alone);
+}
+
+static void pollers_meet_faults(void)
+{
+    start_pollers();
+    world.delay_percent = 5;
+    for (uint32_t round = 0; round < 8; round++) {
+        const uint32_t victim = below(2) ? 2 : READER;
+        isolate(victim, below(2));
+        if (below(2))
+            pause_node(victim, below(2 * LEASE_GRANTED));
+        for (uint64_t left = 1 + below(3); left; left--, pause_for(below(100 * MILLISECOND)))
+            commit_next();
+        isolate(victim, false);
+        pause_for(larger(world.nodes[victim].resumes_at, host_now()) - host_now() + 50 * MILLISECOND);
+    }
+    world.delay_percent = 0;
+    stop_pollers();
+    await_health(on(WRITER));
 }
 
 void scenario_open_files(void)
 {
     static const size_t sizes[] = {100, 8000, 3 * CHUNK_BYTES};
-    start_cluster(3, 16 << 20, false);
+    world.delay_of = count_reads;
+    world.nodes[READER].drained = true;
+    start_cluster(NODES, 16 << 20, false);
+    OK(make_directory(on(WRITER), "folder"));
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
-        struct pair p = {.offset = i * sizes[i] / 3};
-        OK(write_file(on(1), "file", OPEN_CREATE | OPEN_TRUNCATE, pattern(i, sizes[i])));
-        OK(opener_open(on(1), "file", OPEN_WRITE, 0, NO_FENCE, &p.writer));
-        OK(opener_open(on(2), "file", OPEN_READ | OPEN_WRITE, 0, NO_FENCE, &p.reader));
-        sync_shows_the_commit(&p);
-        sync_refreshes_a_mapping(&p);
-        a_reader_catches_up(&p);
-        if (sizes[i] <= INLINE_BYTES_MAX) /* a chunk takes time to read */
-            reads_share_a_refresh(&p);
-        a_reader_without_replicas_fails(&p);
-        OK(opener_close(&p.reader));
-        OK(opener_close(&p.writer));
+        offset = i * sizes[i] / 3;
+        OK(write_file(on(WRITER), "file", OPEN_CREATE | OPEN_TRUNCATE, pattern(i, sizes[i])));
+        OK(opener_open(on(WRITER), "file", OPEN_WRITE, 0, NO_FENCE, &writer));
+        OK(opener_open(on(READER), "file", OPEN_READ | OPEN_WRITE, 0, NO_FENCE, &reader));
+        reads_see_each_commit();
+        sizes_follow(sizes[i]);
+        a_renamed_file_follows();
+        a_mapping_follows();
+        an_unchanged_file_needs_only_renewals();
+        a_lost_reader_delays_the_writer_once();
+        a_paused_reader_asks_again();
+        pollers_do_not_starve_the_writer();
+        pollers_meet_faults();
+        OK(opener_close(&reader));
+        OK(opener_close(&writer));
     }
 }

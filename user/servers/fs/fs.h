@@ -86,7 +86,7 @@ struct fs {
         size_t buffered_bytes;
         struct event dirtied;
         uint64_t mappings, pinned_blocks;
-        bool is_tending; /* the mappings */
+        bool is_tending, is_following; /* the mappings */
     } files;
 
     const struct observer *observer; /* NULL: nothing is watched */

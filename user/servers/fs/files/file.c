@@ -1,8 +1,7 @@
 /* The table of open inodes, and the task that commits writes that nobody syncs. */
 #include "files/file.h"
 #include "mappings/mapped.h"
-
-#define TRUST_TIME (SECOND / 2) /* how far an open file may be behind the commits of other nodes */
+#include "snapshots/frozen.h"
 
 struct range_request {
     uint64_t offset;
@@ -106,40 +105,27 @@ void file_put(struct file *file)
     release(file);
 }
 
-/* If the replicas are slow, some of the time is kept for after their answer. Otherwise every read would wait for them.
- */
-void file_note_current(struct file *file, uint64_t began_at)
-{
-    const uint64_t until = larger(began_at + TRUST_TIME, host_now() + TRUST_TIME / 2);
-    ASSERT(began_at <= host_now());
-    file->trusted_until = larger(file->trusted_until, until);
-}
-
-static void note_refreshed(struct file *file, uint64_t began_at)
-{
-    file_note_current(file, began_at);
-    file->awaits_refresh = false;
-}
-
 err_t file_refresh(struct file *file)
 {
     struct inode inode;
-    const uint64_t began_at = host_now();
-    const err_t err = inode_read(file->fs, file->id, &inode);
-    if (err && err != E_GONE)
-        return err;
-    note_refreshed(file, began_at);
-    if (err)
-        return E_NO_ENTRY;
+    err_t err = inode_read(file->fs, file->id, &inode);
+    TRY(err == E_GONE ? E_NO_ENTRY : err);
     replace_inode(file, &inode);
     return E_OK;
 }
 
-err_t file_refresh_if_due(struct file *file)
+err_t file_follow(struct file *file)
 {
-    if (!file->awaits_refresh && host_now() < file->trusted_until)
+    struct value *value = NULL;
+    if (id_is_alias(file->id) && file->inode.value->payload.bytes) /* nothing changes in a snapshot */
         return E_OK;
-    const err_t err = file_refresh(file);
+    if (!id_is_alias(file->id))
+        TRY(register_read_leased(file->fs, &file->id, 1, &value));
+    if (value)
+        file_adopt(file, value);
+    const bool is_current = value && value_same(value, file->inode.value); /* not so for an intent */
+    value_drop(value);
+    const err_t err = is_current ? E_OK : file_refresh(file);
     return err == E_NO_ENTRY ? E_OK : err;
 }
 
@@ -169,12 +155,10 @@ err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), voi
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
 {
     struct value *written;
-    const uint64_t began_at = host_now();
     TRY(inode_swap(file->fs, next, terms, &written));
     uint32_t overtaken = file->overtaken;
     file_adopt(file, written);
     file->overtaken = overtaken;
-    note_refreshed(file, began_at);
     value_drop(written);
     return E_OK;
 }

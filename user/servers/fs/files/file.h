@@ -1,6 +1,6 @@
 /* An inode that is open on this node, with its uncommitted writes and its locks. All openers on a node share it.
  * Except where noted, the caller holds file->mutex, and keeps it while a function blocks. All block but file_find,
- * file_put, file_adopt, file_note_current, file_size, locks_lost and the first group of blocks.c. */
+ * file_put, file_adopt, file_size, locks_lost and the first group of blocks.c. */
 #pragma once
 
 #include "files/contents/tree.h"
@@ -56,8 +56,6 @@ struct file {
     uint32_t refs;
     struct mutex mutex;
     struct inode inode;
-    uint64_t trusted_until; /* a read uses `inode` without asking the replicas until then; see file_note_current */
-    bool awaits_refresh;    /* but not since an fsync, until the inode has been read or swapped */
     uint64_t read_end, prefetched_end; /* the offset after the last read; the block after the last prefetched */
     uint64_t ahead, ahead_at;          /* how many blocks were last wanted ahead, and when */
 
@@ -101,11 +99,10 @@ err_t file_acquire_id(struct fs *fs, uint64_t id, struct file **file); /* possib
 struct file *file_acquire_unread(struct fs *fs, uint64_t id, uint32_t snapshot);
 void file_put(struct file *file);
 void file_adopt(struct file *file, struct value *value); /* if it is newer */
-/* An operation that began at that time has shown the inode to be the newest. Acquiring a file does not say that. */
-void file_note_current(struct file *file, uint64_t began_at);
-err_t file_refresh(struct file *file);
-/* Reads the inode unless it is still trusted. A deleted one keeps its last state. */
-err_t file_refresh_if_due(struct file *file);
+err_t file_refresh(struct file *file);                   /* asks the replicas */
+/* Afterwards the file shows every commit of any node that had returned before the call. Under a read lease that needs
+ * no message. A deleted inode keeps its last state. */
+err_t file_follow(struct file *file);
 uint64_t file_size(const struct file *file, const struct inode *committed);
 /* Repeats `attempt` with a fresh inode for as long as its failure could come from a stale one. */
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);

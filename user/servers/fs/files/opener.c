@@ -69,10 +69,8 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
 {
     struct inode inode;
     bool is_new;
-    const uint64_t began_at = host_now();
     TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
     struct file *file = file_acquire(fs, &inode);
-    file_note_current(file, began_at);
     value_drop(inode.value);
     const bool truncates = flags & OPEN_TRUNCATE && !is_new && inode.fields.header.type == FILE_REGULAR;
     *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
@@ -126,7 +124,7 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
     if (file->appended.bytes)
         file_commit(file);
     struct read_request r = {offset == FILE_OFFSET_OWN ? o->position : offset, to, bytes, 0};
-    err_t err = o->flags & OPEN_DIRECT ? file_refresh(file) : file_refresh_if_due(file);
+    err_t err = o->flags & OPEN_DIRECT ? file_refresh(file) : file_follow(file);
     if (!err)
         err = file_retry(file, try_read, &r);
     if (!err)
@@ -187,7 +185,7 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     err_t err = whence > FROM_END ? E_INVALID : E_OK;
     uint64_t base = whence == FROM_POSITION ? o->position : 0;
     if (whence == FROM_END) {
-        err = file_refresh_if_due(file);
+        err = file_follow(file);
         base = file_size(file, &file->inode);
     }
     if (!err && base + (uint64_t)offset > INT64_MAX)
@@ -214,17 +212,14 @@ err_t opener_sync(struct opener *o)
     return leave(o, of_writes ? of_writes : of_stores);
 }
 
-/* MPI programs rely on this to see what other ranks have synced. A commit is also a refresh. Without one, the next
- * read asks the replicas; a mapping has no such moment. */
+/* A read needs no fsync to see the commits of other nodes, but a mapping would be late. */
 err_t opener_sync_and_refresh(struct opener *o)
 {
-    enter(o)->awaits_refresh = true;
-    leave(o, E_OK);
     TRY(opener_sync(o));
     if (!o->file->mapping)
         return E_OK;
     struct file *file = enter(o);
-    const err_t err = file_refresh_if_due(file);
+    const err_t err = file_follow(file);
     return leave(o, err ? err : mapping_catch_up(file));
 }
 
@@ -248,7 +243,7 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
 
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
 {
-    err_t err = file_refresh_if_due(enter(o));
+    err_t err = file_follow(enter(o));
     *attributes = describe(o->file->fs, o->file, &o->file->inode);
     return leave(o, err);
 }

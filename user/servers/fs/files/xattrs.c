@@ -41,7 +41,7 @@ err_t opener_xattr(struct opener *o, struct vfs_xattr_call *call, struct writer 
 {
     struct xattr_request r = {o, call, writer, .lease = o->file->fs->lease.generation};
     struct file *file = opener_enter(o);
-    err_t err = vfs_xattr_changes(call->action) ? file_refresh(file) : file_refresh_if_due(file);
+    err_t err = vfs_xattr_changes(call->action) ? file_refresh(file) : file_follow(file);
     if (!err)
         err = file_retry(file, try_xattr, &r);
     mutex_unlock(&file->mutex);

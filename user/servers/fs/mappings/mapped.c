@@ -1,5 +1,6 @@
 /* Shared mappings. A mapped file has one cache of pages on a node, which faults fill. Writes on this node go into its
- * pages as well, and reads see its stores. What other nodes wrote arrives with a lock or msync, or earlier.
+ * pages as well, and reads see its stores. What other nodes commit arrives within a second, and
+ * at once with a lock or a sync.
  *
  * 1. A page is pinned from before its first store until all its stores are committed. Its block is in file->blocks for
  *    that time, where commits, stat, quotas and locks find it.
@@ -18,11 +19,13 @@
 #include "mappings/mapped.h"
 #include "accounts/promises.h"
 #include "journal/journal.h"
+#include "snapshots/frozen.h"
 
 #include <abi/sizes.h>
 
 #define PINNED_BLOCKS_MAX 4096u /* of one file; faults wait while they are committed */
-#define PINNED_SHARE      16u   /* of host_pages_bytes_max, likewise */
+#define FOLLOW_PERIOD     (SECOND / 2)
+#define PINNED_SHARE      16u /* of host_pages_bytes_max, likewise */
 
 /* Loops over the offsets of the block's pages that are in the mask. */
 #define EACH_PAGE(at, block, mask)                                                                                     \
@@ -640,6 +643,37 @@ static void tend_task(struct fs *fs)
     fs->files.is_tending = false;
 }
 
+/* The replicas may take long to answer, so the mutex is taken only afterwards. After a failure, the next round tries
+ * again. */
+static void follow(struct file *file)
+{
+    struct value *value;
+    const bool is_read = register_read_leased(file->fs, &file->id, 1, &value) == E_OK;
+    const bool is_changed = is_read && !value_same(value, file->inode.value);
+    value_drop(value);
+    if (!is_changed && !(file->mapping && file->mapping->seen != unseen_changes(file)))
+        return;
+    mutex_lock(&file->mutex);
+    if (file_follow(file) == E_OK && file->mapping && file->mapping->seen != unseen_changes(file))
+        (void)mapping_catch_up(file);
+    mutex_unlock(&file->mutex);
+}
+
+static void follow_task(struct fs *fs)
+{
+    while (fs->files.mappings) {
+        pause_for(FOLLOW_PERIOD);
+        for (struct file *file = fs->files.open, *next; file; file = next) {
+            file->refs++;
+            if (file->mapping && !id_is_alias(file->id) && host_pages_are_mapped(file->mapping->cache))
+                follow(file);
+            next = file->next;
+            file_put(file);
+        }
+    }
+    fs->files.is_following = false;
+}
+
 /* Completes `m`, which has a cache. */
 static err_t attach(struct file *file, struct mapping m)
 {
@@ -660,7 +694,9 @@ static err_t attach(struct file *file, struct mapping m)
     fs->files.mappings++;
     if (!fs->files.is_tending)
         host_spawn(fs, tend_task);
-    fs->files.is_tending = true;
+    if (!fs->files.is_following)
+        host_spawn(fs, follow_task);
+    fs->files.is_tending = fs->files.is_following = true;
     return E_OK;
 }
 
