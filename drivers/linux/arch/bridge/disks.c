@@ -8,22 +8,19 @@
  * - Only a flush makes data durable. Some devices, such as QEMU's NVMe, accept forced unit access and ignore it.
  * - Linux retries a failed read or write, but no flush: the disk may have dropped the data, and the second flush would
  *   succeed without it.
- * - The process ends when a disk in use reports a reset or a deferred error. Its clients then trust no unflushed write,
- *   and identify each disk again. Linux would only repeat the command, even on another disk in the same bay. */
+ * - disk_errors.c ends the process when a disk in use may have lost its cache. */
 #include <linux/blkdev.h>
 #include <linux/delay.h>
 #include <linux/sched/signal.h>
 #include <scsi/scsi_cmnd.h>
 #include <scsi/scsi_device.h>
-#include <scsi/scsi_eh.h>
 #include <shoal/internal.h>
 
 #include <drivers/nvme/host/nvme.h>
-#include <drivers/scsi/scsi_priv.h>
 
 #include "../../slow_requests.h"
 
-enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16, SENSE_CODE_RESET = 0x29 };
+enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16 };
 enum { LOG_CUMULATIVE = 0x40, LOG_ANSWER_S = 30 };
 enum { QUIET_MS = 200, QUIET_WITHOUT_DISKS_MS = 3000, DISCOVERY_MAX_S = 120 };
 enum { EMPTY_SURVEYS_MAX = 30 }; /* the driver of a dead controller may only remove its disks */
@@ -159,30 +156,16 @@ static void serve_slow_request(struct work_struct *work)
     end_slot(slot, run_slow_request(slot) != 0);
 }
 
-static bool is_in_use(const struct scsi_device *device)
+bool shoal_is_in_use(const struct device *parent)
 {
     const struct linux_disk *disk;
     list_for_each_entry(disk, &disks, node)
     {
-        if (disk->state == DISK_IN_USE && disk_live(gendisk_of(disk)) && scsi_device_of(gendisk_of(disk)) == device)
+        if (disk->state == DISK_IN_USE && disk_live(gendisk_of(disk)) &&
+            disk_to_dev(gendisk_of(disk))->parent == parent)
             return system_state == SYSTEM_RUNNING;
     }
     return false;
-}
-
-/* The link redirects each completed SCSI command here, before Linux can repeat it. */
-typeof(scsi_decide_disposition) __wrap_scsi_decide_disposition, __real_scsi_decide_disposition;
-
-enum scsi_disposition __wrap_scsi_decide_disposition(struct scsi_cmnd *command)
-{
-    struct scsi_sense_hdr sense;
-    if (command->result && scsi_command_normalize_sense(command, &sense) && is_in_use(command->device)) {
-        if (sense.sense_key == UNIT_ATTENTION && sense.asc == SENSE_CODE_RESET)
-            host_panic("a disk was reset or replaced, and may have lost its cache");
-        if (scsi_sense_is_deferred(&sense) && sense.sense_key > RECOVERED_ERROR)
-            host_panic("a disk has lost an earlier write");
-    }
-    return __real_scsi_decide_disposition(command);
 }
 
 /* The volumes of a Smart Array all report their controller's serial number, so they go by their own identifier. */
@@ -230,6 +213,8 @@ static int add_if_new(struct device *device, void *added)
         return 0;
     disk = kzalloc(sizeof *disk, GFP_KERNEL | __GFP_NOFAIL);
     disk->file = file;
+    if (scsi_device_of(gendisk_of(disk))) /* an earlier reset has lost no write of ours */
+        scsi_device_of(gendisk_of(disk))->was_reset = false;
     describe(file_bdev(file), &disk->info);
     list_add_tail(&disk->node, &disks);
     *(bool *)added = has_changes = true;

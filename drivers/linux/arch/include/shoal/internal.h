@@ -27,6 +27,9 @@ void shoal_timer_interrupt(void);
 /* The time of Linux's next timer other than its periodic tick. */
 u64 shoal_next_timer_ns(void);
 
+/* True if the process may write to a disk of this SCSI device or NVMe controller. */
+bool shoal_is_in_use(const struct device *parent);
+
 struct scsi_device;
 /* Returns true if it was lost. */
 bool shoal_remove_if_lost(struct scsi_device *device);
