@@ -81,8 +81,12 @@ static void plug(struct linux_disk *disk, const struct linux_disk_info *info)
     found.read_only = info->read_only;
     block_set_text(found.identity, info->model, sizeof info->model);
     block_set_text(found.serial, info->serial, sizeof info->serial);
-    if (!block_set_size(&found, info->blocks, info->block_bytes))
+    if (!block_set_size(&found, info->blocks ? info->blocks : 1, info->block_bytes))
         return;
+    if (!info->blocks) {
+        os_log_warning("%s: the disk %s is not ready", the_driver->name, found.serial);
+        found.sectors = 0;
+    }
     struct block_hardware *unit = place_for(found.serial);
     if (unit)
         *unit = found;
@@ -95,7 +99,8 @@ static void unplug(const struct linux_disk *disk)
     for (struct block_hardware *unit = units; unit < units + unit_count; unit++) {
         if (unit->is_absent || unit->context != disk)
             continue;
-        os_log_warning("%s: the disk %s was removed", the_driver->name, unit->serial);
+        if (unit->sectors)
+            os_log_warning("%s: the disk %s was removed", the_driver->name, unit->serial);
         unit->is_absent = true;
     }
 }

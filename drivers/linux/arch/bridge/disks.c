@@ -2,6 +2,8 @@
 /* Offers the disks of Linux's block layer to the process.
  *
  * - A survey runs every second. It finds the disks that have come or gone.
+ * - A SCSI disk that does not tell its size, or cannot be opened, may hold the log. So it is offered with no blocks.
+ *   Once it works, it goes and comes again in one step.
  * - A disk is freed only after the process has heard that it is gone, and its last request has ended.
  * - A request that would wait, as during a controller's reset, is submitted again by a worker. So one stalled disk does
  *   not stop the process.
@@ -27,7 +29,9 @@ enum { EMPTY_SURVEYS_MAX = 30 }; /* the driver of a dead controller may only rem
 
 struct linux_disk {
     struct list_head node;
-    struct file *file;
+    struct gendisk *gendisk;
+    struct device *parent; /* its SCSI device or NVMe controller */
+    struct file *file;     /* NULL: it is offered with no blocks */
     struct linux_disk_info info;
     enum { DISK_NEW, DISK_IN_USE, DISK_GONE, DISK_RELEASED } state;
     unsigned int in_flight;
@@ -47,7 +51,7 @@ static struct slot {
 
 static LIST_HEAD(disks); /* the oldest first, so that a disk goes before its replacement comes */
 static u64 ended, failed;
-static bool has_changes, all_offline;
+static bool has_changes, all_offline, has_had_disk;
 static unsigned int empty_surveys; /* since the last disk went */
 
 /* ---- requests ---- */
@@ -97,6 +101,10 @@ void linux_disk_submit(struct linux_disk *disk, u32 number, enum linux_request r
     slot->sector = sector;
     slot->bus = bus;
     slot->bytes = bytes;
+    if (!disk->file) {
+        end_slot(slot, true);
+        return;
+    }
     if (request > LINUX_FLUSH) {
         queue_work(system_unbound_wq, &slot->slow_work);
         return;
@@ -113,11 +121,6 @@ u64 linux_disks_take_ended(u64 *failed_out)
 
 /* ---- disks ---- */
 
-static struct gendisk *gendisk_of(const struct linux_disk *disk)
-{
-    return file_bdev(disk->file)->bd_disk;
-}
-
 static struct scsi_device *scsi_device_of(struct gendisk *gendisk)
 {
     struct device *parent = disk_to_dev(gendisk)->parent;
@@ -132,7 +135,7 @@ static struct nvme_ctrl *nvme_controller_of(const struct gendisk *gendisk)
 /* Returns 0 on success. */
 static int run_slow_request(const struct slot *slot)
 {
-    struct gendisk *gendisk = gendisk_of(slot->disk);
+    struct gendisk *gendisk = slot->disk->gendisk;
     void *data = page_address(pfn_to_page(PFN_DOWN(slot->bus))) + offset_in_page(slot->bus);
     if (!disk_live(gendisk))
         return -ENODEV;
@@ -161,8 +164,7 @@ bool shoal_is_in_use(const struct device *parent)
     const struct linux_disk *disk;
     list_for_each_entry(disk, &disks, node)
     {
-        if (disk->state == DISK_IN_USE && disk_live(gendisk_of(disk)) &&
-            disk_to_dev(gendisk_of(disk))->parent == parent)
+        if (disk->state == DISK_IN_USE && disk->file && disk_live(disk->gendisk) && disk->parent == parent)
             return system_state == SYSTEM_RUNNING;
     }
     return false;
@@ -182,13 +184,14 @@ static void name_scsi_disk(struct scsi_device *device, struct linux_disk_info *i
     kfree(page);
 }
 
-static void describe(struct block_device *device, struct linux_disk_info *info)
+static void describe(const struct linux_disk *disk, struct linux_disk_info *info)
 {
-    struct gendisk *gendisk = device->bd_disk;
-    info->block_bytes = bdev_logical_block_size(device);
-    info->blocks = bdev_nr_bytes(device) / info->block_bytes;
+    struct gendisk *gendisk = disk->gendisk;
+    struct block_device *device = gendisk->part0;
+    info->block_bytes = disk->file ? bdev_logical_block_size(device) : shoal_ask_block_bytes(scsi_device_of(gendisk));
+    info->blocks = disk->file ? bdev_nr_bytes(device) / info->block_bytes : 0;
     info->transfer_bytes = queue_max_bytes(gendisk->queue);
-    info->read_only = bdev_read_only(device);
+    info->read_only = disk->file && bdev_read_only(device);
     if (scsi_device_of(gendisk)) {
         name_scsi_disk(scsi_device_of(gendisk), info);
     } else if (nvme_controller_of(gendisk)) {
@@ -198,27 +201,75 @@ static void describe(struct block_device *device, struct linux_disk_info *info)
     }
 }
 
-static int add_if_new(struct device *device, void *added)
+static bool is_offered(const struct linux_disk *disk)
+{
+    return disk->state == DISK_NEW || disk->state == DISK_IN_USE;
+}
+
+static struct linux_disk *offer_of(const struct gendisk *gendisk)
 {
     struct linux_disk *disk;
-    if (device->type != &disk_type || !get_capacity(dev_to_disk(device)))
-        return 0;
     list_for_each_entry(disk, &disks, node)
     {
-        if (gendisk_of(disk) == dev_to_disk(device))
-            return 0;
+        if (disk->gendisk == gendisk && is_offered(disk))
+            return disk;
     }
-    struct file *file = bdev_file_open_by_dev(device->devt, BLK_OPEN_READ, NULL, NULL);
-    if (IS_ERR(file))
+    return NULL;
+}
+
+static void withdraw(struct linux_disk *disk)
+{
+    BUG_ON(!is_offered(disk));
+    disk->state = disk->state == DISK_NEW ? DISK_RELEASED : DISK_GONE;
+    has_changes = true;
+}
+
+static struct file *open_if_usable(struct gendisk *gendisk)
+{
+    if (!get_capacity(gendisk))
+        return NULL;
+    struct file *file = bdev_file_open_by_dev(disk_devt(gendisk), BLK_OPEN_READ, NULL, NULL);
+    return IS_ERR(file) ? NULL : file;
+}
+
+static int add_if_new(struct device *device, void *added)
+{
+    if (device->type != &disk_type || !disk_live(dev_to_disk(device)))
         return 0;
-    disk = kzalloc(sizeof *disk, GFP_KERNEL | __GFP_NOFAIL);
+    struct gendisk *gendisk = dev_to_disk(device);
+    struct scsi_device *scsi = scsi_device_of(gendisk);
+    struct linux_disk *earlier = offer_of(gendisk);
+    /* A rescan holds the lock. It sets the size before the block size and the cache's mode. */
+    if (earlier && (earlier->file || mutex_is_locked(&scsi->sdev_gendev.mutex)))
+        return 0;
+    struct file *file = open_if_usable(gendisk);
+    if (!file && (earlier || !scsi))
+        return 0;
+    struct linux_disk *disk = kzalloc(sizeof *disk, GFP_KERNEL | __GFP_NOFAIL);
+    disk->gendisk = dev_to_disk(get_device(device));
+    disk->parent = get_device(device->parent);
     disk->file = file;
-    if (scsi_device_of(gendisk_of(disk))) /* an earlier reset has lost no write of ours */
-        scsi_device_of(gendisk_of(disk))->was_reset = false;
-    describe(file_bdev(file), &disk->info);
+    if (scsi) /* an earlier reset has lost no write of ours */
+        scsi->was_reset = false;
+    describe(disk, &disk->info);
+    if (!file)
+        shoal_await_size(scsi, gendisk);
+    if (earlier)
+        withdraw(earlier);
     list_add_tail(&disk->node, &disks);
+    has_had_disk |= file != NULL;
     *(bool *)added = has_changes = true;
     return 0;
+}
+
+static void free_disk(struct linux_disk *disk)
+{
+    list_del(&disk->node);
+    if (disk->file)
+        fput(disk->file);
+    put_disk(disk->gendisk);
+    put_device(disk->parent);
+    kfree(disk);
 }
 
 /* Returns true if a disk has come. */
@@ -229,23 +280,20 @@ static bool survey(void)
     bool added = false;
     list_for_each_entry_safe(disk, next, &disks, node)
     {
-        if (disk_live(gendisk_of(disk))) {
-            const struct scsi_device *device = scsi_device_of(gendisk_of(disk));
+        if (disk->state == DISK_RELEASED && disk->in_flight == 0) {
+            free_disk(disk);
+        } else if (is_offered(disk) && !disk_live(disk->gendisk)) {
+            withdraw(disk);
+        } else if (is_offered(disk) && disk->file) {
+            const struct scsi_device *device = scsi_device_of(disk->gendisk);
             live++;
             offline += device && device->sdev_state == SDEV_OFFLINE;
-        } else if (disk->state == DISK_IN_USE) {
-            disk->state = DISK_GONE;
-            has_changes = true;
-        } else if (disk->state != DISK_GONE && disk->in_flight == 0) {
-            list_del(&disk->node);
-            fput(disk->file);
-            kfree(disk);
         }
     }
     all_offline = live > 0 && offline == live;
     if (live > 0)
         empty_surveys = 0;
-    else if (empty_surveys > 0 || !list_empty(&disks))
+    else if (has_had_disk)
         empty_surveys++;
     class_for_each_device(&block_class, NULL, &added, add_if_new);
     return added;
@@ -268,9 +316,9 @@ static void survey_again(struct work_struct *work)
     survey();
     list_for_each_entry(disk, &disks, node)
     {
-        struct gendisk *gendisk = gendisk_of(disk);
-        if (xchg(&disk->is_suspect, false) && !all_offline && disk_live(gendisk) && scsi_device_of(gendisk) &&
-            shoal_remove_if_lost(scsi_device_of(gendisk)))
+        struct gendisk *gendisk = disk->gendisk;
+        if (xchg(&disk->is_suspect, false) && disk->file && !all_offline && disk_live(gendisk) &&
+            scsi_device_of(gendisk) && shoal_remove_if_lost(scsi_device_of(gendisk)))
             suspect_all();
     }
     schedule_delayed_work(to_delayed_work(work), HZ);

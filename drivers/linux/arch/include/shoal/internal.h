@@ -30,6 +30,12 @@ u64 shoal_next_timer_ns(void);
 /* True if the process may write to a disk of this SCSI device or NVMe controller. */
 bool shoal_is_in_use(const struct device *parent);
 
+struct gendisk;
 struct scsi_device;
 /* Returns true if it was lost. */
 bool shoal_remove_if_lost(struct scsi_device *device);
+/* For a disk to which Linux gives no size: the block size that it states, or else 512. Linux does not tell a disk that
+ * is not ready from one whose block size is unsupported. */
+u32 shoal_ask_block_bytes(struct scsi_device *device);
+/* Returns at once. The disk is asked for its size until it has one, or is removed. */
+void shoal_await_size(struct scsi_device *device, struct gendisk *gendisk);

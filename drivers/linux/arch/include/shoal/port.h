@@ -35,7 +35,8 @@ uint64_t linux_leave(bool was_idle);
 struct linux_disk;
 
 struct linux_disk_info {
-    uint64_t blocks, block_bytes, transfer_bytes;
+    uint64_t blocks; /* 0: the disk is not ready, and its requests fail */
+    uint64_t block_bytes, transfer_bytes;
     bool read_only;
     char model[LINUX_TEXT_BYTES], serial[LINUX_TEXT_BYTES];
 };
