@@ -2,7 +2,9 @@
 /* Watches Linux's handling of disk errors, through functions that the link redirects here.
  *
  * The process ends when a disk in use has been reset or reports a deferred error. Its clients then trust no unflushed
- * write, and identify each disk again. Linux would only repeat the command, even on another disk in the same bay. */
+ * write, and identify each disk again. Linux would only repeat the command, even on another disk in the same bay.
+ *
+ * Linux repeats no flush, as disks.c asks. One that the disk has not even begun is repeated here. */
 #include <scsi/scsi_cmnd.h>
 #include <scsi/scsi_device.h>
 #include <scsi/scsi_eh.h>
@@ -11,7 +13,8 @@
 #include <drivers/nvme/host/nvme.h>
 #include <drivers/scsi/scsi_priv.h>
 
-enum { SENSE_CODE_RESET = 0x29 };
+enum { SENSE_CODE_NOT_READY = 0x04, SENSE_CODE_NEW_MEDIUM = 0x28, SENSE_CODE_RESET = 0x29 };
+enum { BECOMING_READY = 0x01, OPERATION_IN_PROGRESS = 0x07, AWAITS_SPIN_UP = 0x11 };
 
 typeof(scsi_decide_disposition) __wrap_scsi_decide_disposition, __real_scsi_decide_disposition;
 typeof(scsi_eh_done) __wrap_scsi_eh_done, __real_scsi_eh_done;
@@ -40,11 +43,28 @@ static void check_for_loss(const struct scsi_cmnd *command)
         host_panic(loss);
 }
 
-/* Each ordinary SCSI command ends here, before Linux can repeat it. */
+/* True if the disk has reported an event or a passing state in place of running the command. */
+static bool was_put_off(const struct scsi_cmnd *command)
+{
+    struct scsi_sense_hdr sense;
+    if (!scsi_status_is_check_condition(command->result) || !scsi_command_normalize_sense(command, &sense))
+        return false;
+    if (scsi_sense_is_deferred(&sense))
+        return sense.sense_key <= RECOVERED_ERROR;
+    if (sense.sense_key == UNIT_ATTENTION)
+        return sense.asc != SENSE_CODE_RESET && !(command->device->removable && sense.asc == SENSE_CODE_NEW_MEDIUM);
+    return sense.sense_key == NOT_READY && sense.asc == SENSE_CODE_NOT_READY &&
+           (sense.ascq == BECOMING_READY || sense.ascq == OPERATION_IN_PROGRESS || sense.ascq == AWAITS_SPIN_UP);
+}
+
+/* Each ordinary SCSI command ends here, before Linux can repeat it. Linux limits the time that all attempts take. */
 enum scsi_disposition __wrap_scsi_decide_disposition(struct scsi_cmnd *command)
 {
     check_for_loss(command);
-    return __real_scsi_decide_disposition(command);
+    const enum scsi_disposition disposition = __real_scsi_decide_disposition(command);
+    if (disposition == SUCCESS && req_op(scsi_cmd_to_rq(command)) == REQ_OP_FLUSH && was_put_off(command))
+        return ADD_TO_MLQUEUE;
+    return disposition;
 }
 
 /* The error handler's own commands end here. The one that follows a reset consumes the disk's only report of it. */

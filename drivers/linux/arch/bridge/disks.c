@@ -8,8 +8,8 @@
  * - A request that would wait, as during a controller's reset, is submitted again by a worker. So one stalled disk does
  *   not stop the process.
  * - Only a flush makes data durable. Some devices, such as QEMU's NVMe, accept forced unit access and ignore it.
- * - Linux retries a failed read or write, but no flush: the disk may have dropped the data, and the second flush would
- *   succeed without it.
+ * - Linux retries a failed read or write, but no failed flush: the disk may have dropped the data, and the second flush
+ * would succeed without it.
  * - disk_errors.c ends the process when a disk in use may have lost its cache. */
 #include <linux/blkdev.h>
 #include <linux/delay.h>
@@ -23,7 +23,7 @@
 #include "../../slow_requests.h"
 
 enum { VPD_SERIAL = 0x80, VPD_HEADER = 4, SCSI_MODEL_BYTES = 16 };
-enum { LOG_CUMULATIVE = 0x40, LOG_ANSWER_S = 30 };
+enum { LOG_CUMULATIVE = 0x40, LOG_ANSWER_S = 30, LOG_RETRIES = 3 };
 enum { QUIET_MS = 200, QUIET_WITHOUT_DISKS_MS = 3000, DISCOVERY_MAX_S = 120 };
 enum { EMPTY_SURVEYS_MAX = 30 }; /* the driver of a dead controller may only remove its disks */
 
@@ -132,6 +132,20 @@ static struct nvme_ctrl *nvme_controller_of(const struct gendisk *gendisk)
     return gendisk->fops == &nvme_bdev_ops ? ((struct nvme_ns *)gendisk->private_data)->ctrl : NULL;
 }
 
+static int read_scsi_log(struct scsi_device *device, u8 page, void *data, u16 bytes)
+{
+    const u8 cdb[MAX_COMMAND_SIZE] = {LOG_SENSE, 0, LOG_CUMULATIVE | page, [7] = bytes >> 8, bytes & U8_MAX};
+    struct scsi_failure repeated[] = {{.result = SAM_STAT_CHECK_CONDITION,
+                                       .sense_key = UNIT_ATTENTION,
+                                       .asc = SCMD_FAILURE_ASC_ANY,
+                                       .ascq = SCMD_FAILURE_ASCQ_ANY,
+                                       .allowed = LOG_RETRIES},
+                                      {0}};
+    struct scsi_failures failures = {.failure_definitions = repeated};
+    return scsi_execute_cmd(device, cdb, REQ_OP_DRV_IN, data, bytes, LOG_ANSWER_S * HZ, 0,
+                            &(struct scsi_exec_args){.failures = &failures});
+}
+
 /* Returns 0 on success. */
 static int run_slow_request(const struct slot *slot)
 {
@@ -144,12 +158,8 @@ static int run_slow_request(const struct slot *slot)
     if (slot->request == LINUX_NVME_HEALTH && nvme_controller_of(gendisk))
         return nvme_get_log(nvme_controller_of(gendisk), NVME_NSID_ALL, NVME_LOG_SMART, 0, NVME_CSI_NVM, data,
                             slot->bytes, 0);
-    if (slot->request == LINUX_SCSI_LOG && scsi_device_of(gendisk)) {
-        const u8 cdb[MAX_COMMAND_SIZE] = {LOG_SENSE, 0, LOG_CUMULATIVE | slot->sector, [7] = slot->bytes >> 8,
-                                          slot->bytes & U8_MAX};
-        return scsi_execute_cmd(scsi_device_of(gendisk), cdb, REQ_OP_DRV_IN, data, slot->bytes, LOG_ANSWER_S * HZ, 0,
-                                NULL);
-    }
+    if (slot->request == LINUX_SCSI_LOG && scsi_device_of(gendisk))
+        return read_scsi_log(scsi_device_of(gendisk), slot->sector, data, slot->bytes);
     return -EOPNOTSUPP;
 }
 
