@@ -17,6 +17,9 @@ $(call linux_driver,nvme          block   12   nvme_id_table,         BLK_DEV_NV
 # Shoal has its own drivers for these devices. `disk_driver = linux` or `nic_driver = linux` selects Linux's.
 LINUX_ALTERNATIVES := e1000e nvme
 
+# The devices of these drivers reach all memory. Their heaps leave the first 4 GiB to the others.
+LINUX_WITH_64_BITS := e1000e mlx5 mpi3mr mpt3sas nvme smartpqi
+
 # These drivers ask for firmware files for some chips. The files lie below FIRMWARE=FOLDER.
 LINUX_WITH_FIRMWARE := r8169 tg3
 LINUX_FIRMWARE := rtl_nic/rtl81[026]*.fw rtl_nic/rtl84*.fw tigon/tg3*.bin

@@ -38,11 +38,13 @@ def main() -> None:
     parser.add_argument("parameters", nargs="*")
     parser.add_argument("--alternative", action="store_true", help="start it only if the configuration asks for it")
     parser.add_argument("--firmware", action="store_true", help="let it read firmware files from the boot image")
+    parser.add_argument("--bits", type=int, choices=(32, 64), default=32, help="the address width of its devices")
     row = parser.parse_args()
     patience = PATIENCE_S[row.kind]
     print(f"# Linux's {row.name} driver.", "program bin/linux_driver", "level 1", "system log", "lasting",
           "memory 50%", "priority 22", "restart always", f"class {row.kind}", f"patience {patience}",
-          " ".join([f"args {row.kind} {patience} {row.mib}", *row.parameters]), *device_lines(row.program, row.table), sep="\n")
+          " ".join([f"args {row.kind} {patience} {row.mib} {row.bits}", *row.parameters]),
+          *device_lines(row.program, row.table), sep="\n")
     if row.firmware:
         print("bundle")
     if row.alternative:

@@ -1,7 +1,8 @@
 /* Physical pages: a set of the free ones, and one of the aligned 2 MiB blocks that are wholly free. Sets rather than
  * linked free pages, so that contiguous runs for devices and the heap come from the same pool, and a page's contents
  * are nobody's bookkeeping. The lowest page of the nearest NUMA node goes first: the early boot needs that, and it
- * leaves the high blocks whole. */
+ * leaves the high blocks whole. A large run comes from above 4 GiB if it can, because some devices reach only what lies
+ * below. */
 #include <base/mem.h>
 #include <base/numa.h>
 #include <kernel/arch.h>
@@ -14,6 +15,8 @@
 
 #define BLOCK_WORDS (HUGE_PAGES / 64)
 #define GAPS_MAX    64u /* that the search for a run tries before it breaks a whole block */
+#define LOW_PAGES   ((1ull << 32) / PAGE_BYTES)
+#define LARGE_RUN   (4 * HUGE_PAGES)
 
 static struct bitset free_pages, free_blocks;
 static uint64_t page_limit; /* first page number beyond the sets; at the end of a block */
@@ -208,10 +211,10 @@ static uint64_t end_of_gap(uint64_t page, uint64_t end)
 }
 
 /* First fit. Only when no block is whole does it try every gap. */
-static uint64_t find_run(uint64_t pages, uint64_t limit)
+static uint64_t find_run_from(uint64_t start, uint64_t pages, uint64_t limit)
 {
-    const uint64_t block = bitset_first(&free_blocks);
-    uint64_t first = bitset_first(&free_pages);
+    const uint64_t block = bitset_next(&free_blocks, start / HUGE_PAGES);
+    uint64_t first = bitset_next(&free_pages, start);
     for (uint32_t gaps = 1; first != BITSET_NONE && first + pages <= limit; gaps++) {
         uint64_t end = end_of_gap(first, first + pages);
         if (end >= first + pages)
@@ -221,6 +224,13 @@ static uint64_t find_run(uint64_t pages, uint64_t limit)
         first = bitset_next(&free_pages, end);
     }
     return BITSET_NONE;
+}
+
+static uint64_t find_run(uint64_t pages, uint64_t limit)
+{
+    const uint64_t high =
+        pages >= LARGE_RUN && limit > LOW_PAGES ? find_run_from(LOW_PAGES, pages, limit) : BITSET_NONE;
+    return high != BITSET_NONE ? high : find_run_from(0, pages, limit);
 }
 
 uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)

@@ -1,5 +1,6 @@
 /* Replaces drivers/linux/process/device.c by a function whose registers are plain memory, and by a clock that skips
- * each wait. The last argument is `dead.device=VVVVDDDDFF`: the ids, and the byte that the registers first hold. */
+ * each wait. The last argument is `dead.device=VVVVDDDDFF`: the ids, and the byte that the registers first hold.
+ * With `dead.greedy` before it, the driver runs out of memory and fails. */
 #include "../../drivers/linux/process/linux_process.h"
 
 #include <base/assert.h>
@@ -16,12 +17,22 @@ static uint32_t config[1024] = {[0x04 / 4] = 0x00100002, [0x08 / 4] = 0x01040020
 static uint8_t filling;
 static uint64_t now_ns = 1;
 
+static _Noreturn void exhaust_heap(void)
+{
+    while (linux_allocate(PAGE_BYTES))
+        continue;
+    loop_fail("the test has taken the whole heap");
+}
+
 void device_prepare(void)
 {
     const char *word = (const char *)os_startup() + os_startup()->argv_offset;
     uint64_t value = 0;
-    for (uint32_t i = 1; i < os_startup()->argc; i++)
+    for (uint32_t i = 1; i < os_startup()->argc; i++) {
+        if (strcmp(word, "dead.greedy") == 0)
+            exhaust_heap();
         word += strlen(word) + 1;
+    }
     for (word = strchr(word, '=') + 1; *word; word++)
         value = value << 4 | (uint64_t)(*word <= '9' ? *word - '0' : *word - 'a' + 10);
     filling = (uint8_t)value;

@@ -12,6 +12,7 @@
 #include <os/syscall.h>
 
 #define LEAST_BYTES (12 * MIB)
+#define LOW_BYTES   (4096 * MIB)
 
 enum { KEY = 1, DOUBLINGS_MAX = 3 };
 enum { LIMIT_SHARE = 2, HEAP_SHARE = 16, DRIVER_SHARE = 10, LARGE_BUFFERS_SHARE = 320 }; /* of the node's memory */
@@ -19,6 +20,7 @@ enum { LIMIT_SHARE = 2, HEAP_SHARE = 16, DRIVER_SHARE = 10, LARGE_BUFFERS_SHARE 
 static struct os_memory notes;
 static handle_t heap, budget;
 static uint64_t buffer_bytes_left;
+static bool needs_low_memory;
 
 static handle_t supervisor(void)
 {
@@ -41,13 +43,22 @@ static err_t inherit(void)
     return err == E_OK ? os_memory_attach(memory, VM_READ | VM_WRITE, &notes) : err;
 }
 
-/* Several controllers need some of their structures below 4 GiB. Linux tells them if there is no such memory. */
+/* A device that needs memory below 4 GiB keeps such a heap, even if it is too small. With none to keep, it gets one
+ * above, since some models can do with that. */
+static err_t create(uint64_t bytes, handle_t *memory_out)
+{
+    if (needs_low_memory) {
+        const err_t err = os_create(budget, OBJECT_MEMORY, bytes, MEMORY_DMA | MEMORY_BELOW_4G, 0, memory_out);
+        if (err == E_OK || heap_notes()->is_low)
+            return err;
+    }
+    return os_create(budget, OBJECT_MEMORY, bytes, MEMORY_DMA, 0, memory_out);
+}
+
 static err_t replace(uint64_t bytes)
 {
     handle_t memory;
-    err_t err = os_create(budget, OBJECT_MEMORY, bytes, MEMORY_DMA | MEMORY_BELOW_4G, 0, &memory);
-    if (err != E_OK)
-        err = os_create(budget, OBJECT_MEMORY, bytes, MEMORY_DMA, 0, &memory);
+    err_t err = create(bytes, &memory);
     if (err == E_OK)
         err = supervisor_keep(supervisor(), DEADLINE_NEVER, KEY, memory, notes.handle);
     if (err != E_OK) {
@@ -90,8 +101,9 @@ static uint64_t choose_size(uint64_t wanted_bytes, bool has_disks)
     return (bytes + buffer_bytes_left) / MIB * MIB;
 }
 
-err_t heap_boot_linux(uint64_t wanted_bytes, bool has_disks, const char *parameters)
+err_t heap_boot_linux(uint64_t wanted_bytes, bool has_disks, uint32_t address_bits, const char *parameters)
 {
+    needs_low_memory = address_bits < 64;
     const uint64_t first_bytes = choose_size(wanted_bytes, has_disks);
     err_t err = inherit();
     if (err == E_OK && !heap)
@@ -104,6 +116,10 @@ err_t heap_boot_linux(uint64_t wanted_bytes, bool has_disks, const char *paramet
     const struct sys_result bus = os_control(the_driver->device, OP_DEVICE_DMA, heap, 0, 0, 0);
     if (bus.err != E_OK)
         return bus.err;
+    heap_notes()->is_low = bus.value + heap_notes()->bytes <= LOW_BYTES;
+    if (!heap_notes()->is_low)
+        os_log_at(needs_low_memory ? LOG_SEVERITY_WARNING : LOG_SEVERITY_INFO, "%s: its heap lies above 4 GiB",
+                  the_driver->name);
     uint64_t at = LINUX_HEAP_OFFSET + bus.value;
     err = os_vm_map(os_process(), heap, 0, heap_notes()->bytes, at, VM_READ | VM_WRITE | VM_FIXED, &at);
     if (err == E_OK)

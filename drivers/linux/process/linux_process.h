@@ -20,10 +20,12 @@ struct heap_notes {
     uint64_t bytes;
     uint32_t doublings;
     bool must_double, has_served;
+    bool is_low; /* it lies below 4 GiB */
 };
 
-/* Maps the heap, and boots Linux on it. `wanted_bytes` is for Linux itself, on a node with plenty of memory. */
-err_t heap_boot_linux(uint64_t wanted_bytes, bool has_disks, const char *parameters);
+/* Maps the heap, and boots Linux on it. `wanted_bytes` is for Linux itself, on a node with plenty of memory.
+ * `address_bits` is 32 if some of the driver's devices reach only the first 4 GiB, and otherwise 64. */
+err_t heap_boot_linux(uint64_t wanted_bytes, bool has_disks, uint32_t address_bits, const char *parameters);
 struct heap_notes *heap_notes(void);
 /* Asks for a larger heap for the next process. False: the heap was large enough, or has grown too often. */
 bool heap_grow(void);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT OR GPL-2.0-only */
-/* Starts Linux, and lets it find the device. write_manifest.py writes the arguments: CLASS SECONDS MIB PARAMETER... */
+/* Starts Linux, and lets it find the device. write_manifest.py writes the arguments: CLASS SECONDS MIB BITS
+ * PARAMETER... */
 #include "linux_process.h"
 
 #include <base/assert.h>
@@ -7,7 +8,7 @@
 #include <os/startup.h>
 #include <string.h>
 
-enum { CLASS = 1, SECONDS, HEAP_MIB, PARAMETERS };
+enum { CLASS = 1, SECONDS, HEAP_MIB, ADDRESS_BITS, PARAMETERS };
 
 const char driver_name[] = "linux_driver";
 struct driver *the_driver;
@@ -37,7 +38,7 @@ err_t driver_main(struct driver *driver)
     const bool has_disks = strcmp(argument(CLASS), "block") == 0;
     the_driver = driver;
     loop_set_patience(number(SECONDS));
-    const err_t err = heap_boot_linux(number(HEAP_MIB) * MIB, has_disks, parameters);
+    const err_t err = heap_boot_linux(number(HEAP_MIB) * MIB, has_disks, number(ADDRESS_BITS), parameters);
     if (err != E_OK)
         return err;
     device_prepare();

@@ -3,6 +3,8 @@
  *
  * Configuration accesses go to the device, with two exceptions. Sizing a BAR is emulated, and the MSI-X table seems to
  * have at most HOST_VECTORS entries. */
+#include <linux/dma-direct.h>
+#include <linux/memblock.h>
 #include <shoal/internal.h>
 
 struct pci_dev *shoal_function;
@@ -64,6 +66,15 @@ static int write_config(struct pci_bus *bus, unsigned int devfn, int offset, int
     else
         host_config_write(offset, width, value);
     return PCIBIOS_SUCCESSFUL;
+}
+
+/* The link redirects this function here. Linux's own accepts every 32-bit mask, since it expects memory below 4 GiB. A
+ * driver that is refused may switch its device to longer addresses, as megaraid_sas does. */
+typeof(dma_direct_supported) __wrap_dma_direct_supported;
+
+int __wrap_dma_direct_supported(struct device *device, u64 mask)
+{
+    return mask >= PFN_PHYS(max_pfn) - 1;
 }
 
 static int knows_function(struct device_driver *driver, void *unused)
