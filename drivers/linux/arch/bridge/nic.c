@@ -142,13 +142,21 @@ static bool has_link(void)
     return netif_running(nic) && netif_carrier_ok(nic) && netif_oper_up(nic);
 }
 
+/* r8169 leaves a chip that has stopped answering in this state. The carrier stays on, and no notifier is called. */
+static bool is_detached(void)
+{
+    return !netif_device_present(nic) && system_state == SYSTEM_RUNNING;
+}
+
 bool linux_nic_has_news(void)
 {
-    return has_news || had_link != has_link();
+    return has_news || had_link != has_link() || is_detached();
 }
 
 bool linux_nic_take_news(void)
 {
+    if (is_detached())
+        host_panic("the driver has detached its interface");
     has_news = false;
     had_link = has_link();
     return had_link;
