@@ -6,7 +6,7 @@ $(call linux_driver,mpt3sas       block   48   mpt3sas_pci_table,     SCSI_MPT3S
 $(call linux_driver,mpi3mr        block   96   mpi3mr_pci_id_table,   SCSI_MPI3MR)
 $(call linux_driver,smartpqi      block   48   pqi_pci_id_table,      SCSI_SMARTPQI)
 $(call linux_driver,mptsas        block   14   mptsas_pci_table,      FUSION FUSION_SAS, mptbase.mpt_msi_enable_sas=1)
-$(call linux_driver,tg3           netdev  24   tg3_pci_tbl,           NET_VENDOR_BROADCOM TIGON3)
+$(call linux_driver,tg3           netdev  24   tg3_pci_tbl,           NET_VENDOR_BROADCOM TIGON3 BROADCOM_PHY)
 $(call linux_driver,r8169         netdev  24   rtl8169_pci_tbl,       NET_VENDOR_REALTEK R8169)
 $(call linux_driver,8139cp        netdev  12   cp_pci_tbl,            NET_VENDOR_REALTEK 8139CP)
 $(call linux_driver,mlx5          netdev  256  mlx5_core_pci_table,   INET NET_VENDOR_MELLANOX MLX5_CORE MLX5_CORE_EN MLX5_MPFS, mlx5_core.prof_sel=1)
