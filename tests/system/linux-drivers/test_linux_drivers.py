@@ -207,6 +207,29 @@ def test_no_spare_disk_is_partitioned_while_the_log_disk_is_pulled(node, tmp_pat
     assert re.search("spare .*no partitions", say(cluster, 1, "disk list"))
 
 
+def test_a_log_disk_that_is_not_ready_at_boot_is_not_replaced_by_a_spare(node, tmp_path):
+    """QEMU's disk is not ready while its image is empty."""
+    cluster = node(mem=256, diskless=[1], conf=[(0, "disk = auto"), (0, "genesis = yes")],
+                   node_settings=shelf(tmp_path, {"own": b"\0", "spare": b"\0"}, in_bay("own"), in_bay("spare", 1)))
+    until(cluster, 1, "put a kept && touch /data/ready && disk list", r"own .*\(in use\)")
+    cluster.kill(1)
+    content = (tmp_path / "own").read_bytes()
+    (tmp_path / "own").write_bytes(b"")
+    cluster.restart(1)
+    until(cluster, 1, "log", "logstore: ")
+    disks = say(cluster, 1, "disk list")
+    assert re.search("spare .*no partitions", disks) and re.search("own .*unreadable", disks)
+    (tmp_path / "own").write_bytes(content)
+    cluster.qmp(1, "block_resize", **{"node-name": "own", "size": len(content)})
+    until(cluster, 1, "disk list", r"^disk0 .* own .*\(in use\)")
+    assert re.search(r"^linux_mptsas0 +running +[\d.]+ +0 ", say(cluster, 1, "service"), re.M)
+    check_no_warning(cluster)
+    cluster.kill(1)
+    cluster.restart(1)
+    until(cluster, 1, "get a", "^kept$")
+    assert set((tmp_path / "spare").read_bytes()) == {0}
+
+
 def test_a_controller_that_loses_all_its_disks_is_restarted(node, tmp_path):
     cluster = node(mem=256, node_settings=shelf(tmp_path, {"busy": b"x", "idle": b"x"}, in_bay("busy"), in_bay("idle", 1)))
     until(cluster, 1, "touch /data/ready && disk list", "idle .*other data")
@@ -226,23 +249,85 @@ def test_a_failed_write_is_retried_and_a_failed_flush_is_reported(node, model):
     until(cluster, 1, "put a 2 && log", "logstore: the disk failed")
 
 
+def test_a_reset_after_a_time_out_restarts_the_driver(node):
+    """Linux aborts a command after 30 seconds, and resets the disk after 60. QEMU completes neither before the command has ended.
+    So the SCSI command is aborted, repeated, and late again."""
+    def check(cluster, late_ms, last_warning, reason):
+        until(cluster, 1, "touch /data/ready && sync && put a kept && echo stored", "stored")
+        cluster.disk("slow", 1, ms=late_ms)
+        cluster.type(1, "put b late\n")
+        until(cluster, 1, "log", last_warning)
+        cluster.disk("heal", 1)  # the command in flight stays late
+        until(cluster, 1, "put c 3 && get a", "^kept$")
+        assert f"{reason}, and may have lost its cache" in say(cluster, 1, "log")
+
+    scsi, nvme = (node(disk_model=model, mem=256, conf=[(0, "disk_driver = linux")]) for model in ("mptsas1068", "nvme"))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        checks = [pool.submit(check, scsi, 36000, "attempting (lun|target) reset", "a disk was reset after an error"),
+                  pool.submit(check, nvme, 66000, "timeout, aborting", "the controller was reset")]
+    assert [done.exception() for done in checks] == [None, None]
+
+
+def test_a_harmless_unit_attention_fails_no_flush(node):
+    """QEMU completes the command in flight before it resizes a disk, and answers the next one with "capacity data has changed".
+    Every second command of the writer is a flush."""
+    size = 64 << 20
+    cluster = node(disk_model="mptsas1068", mem=256, disk_size=size)
+    until(cluster, 1, "touch /data/ready && sync && echo stored", "stored")
+    cluster.disk("slow", 1, ms=20)
+    cluster.type(1, "while true; do put a 1; done\n")
+
+    def has_reported_often():
+        cluster.qmp(1, "block_resize", **{"node-name": "log", "size": size})
+        log = say(cluster, 1, "log")
+        assert not re.search("the disk failed|I/O error|resetting the device", log)
+        return log.count("Capacity data has changed") >= 30
+
+    cluster.wait_until(has_reported_often, "30 commands met a unit attention", HANG_S, pause_s=0)
+
+
+def dead_manifest(name, filling):
+    manifest = (BUILD / f"root/svc/linux_{name}").read_text()
+    assert DEAD_IDS[name] in manifest
+    manifest = re.sub(r"device .*\n", "", manifest).replace("bin/linux_driver", "test/linux_dead")
+    manifest = re.sub(r"args .*", rf"\g<0> dead.device={DEAD_IDS[name].replace(':', '')}{filling}", manifest)
+    return manifest + "optional\ndevice pci 1b36:0005\n"
+
+
+def build_with(folder, files):
+    """Returns a build folder whose image has these files too."""
+    for number, text in enumerate(files.values()):
+        (folder / str(number)).write_text(text)
+    subprocess.run([sys.executable, f"{paths.TOP}/tools/build/mkimage.py", "-o", folder / "shoal.img", "--base",
+                    BUILD / "testing/shoal.img", *(f"--file={path}={folder}/{n}" for n, path in enumerate(files))], check=True)
+    shutil.copy(BUILD / "kernel.elf", folder)
+    return str(folder)
+
+
 @pytest.mark.parametrize("filling", ["00", "ff"])
 def test_a_device_that_never_answers_ends_in_a_message(node, tmp_path, filling):
     files = {"etc/drivers-last.conf": "".join(f"start dead_{name}\n" for name in DEAD_IDS)}
-    for name, pci_id in DEAD_IDS.items():
-        manifest = (BUILD / f"root/svc/linux_{name}").read_text()
-        assert pci_id in manifest
-        manifest = re.sub(r"device .*\n", "", manifest).replace("bin/linux_driver", "test/linux_dead")
-        manifest = re.sub(r"args .*", rf"\g<0> dead.device={pci_id.replace(':', '')}{filling}", manifest)
-        files[f"svc/dead_{name}"] = manifest + "optional\ndevice pci 1b36:0005\n"
-    for number, text in enumerate(files.values()):
-        (tmp_path / str(number)).write_text(text)
-    subprocess.run([sys.executable, f"{paths.TOP}/tools/build/mkimage.py", "-o", tmp_path / "shoal.img", "--base",
-                    BUILD / "testing/shoal.img", *(f"--file={path}={tmp_path}/{n}" for n, path in enumerate(files))], check=True)
-    shutil.copy(BUILD / "kernel.elf", tmp_path)
-    cluster = node(build=str(tmp_path), mem=1024, node_settings={"1": {"extra": ["-device", "pci-testdev"] * len(DEAD_IDS)}})
+    files |= {f"svc/dead_{name}": dead_manifest(name, filling) for name in DEAD_IDS}
+    cluster = node(build=build_with(tmp_path, files), mem=1024,
+                   node_settings={"1": {"extra": ["-device", "pci-testdev"] * len(DEAD_IDS)}})
     for name in DEAD_IDS:
         until(cluster, 1, "hw", rf"dead_{name} .*(could not start the device|found no working|did not answer within)")
     assert "dead_smartpqi: waiting for the device's firmware (0 of at most 600 seconds)" in cluster.console_text(1)
     assert "dead_smartpqi: waiting for the device's firmware (90 of at most 600 seconds)" in say(cluster, 1, "log")
     until(cluster, 1, "echo the other disk works > /data/file && cat /data/file", "works")
+
+
+def test_memory_below_4_gib_is_left_to_the_drivers_that_need_it(node, tmp_path):
+    """The node has 192 MiB there. The heap of tg3 starts with 24 MiB and doubles three times."""
+    files = {"etc/drivers-last.conf": "start dead_tg3\nstart misplaced\n",
+             "svc/dead_tg3": dead_manifest("tg3", "00").replace("dead.device", "dead.greedy dead.device"),
+             "svc/misplaced": (BUILD / "root/svc/linux_megaraid_sas").read_text().replace(" 64 32", " 64 64")}
+    machine = {"machine": "q35,max-ram-below-4g=192M", "extra": ["-device", "pci-testdev", "-device", "megasas-gen2"]}
+    cluster = node(build=build_with(tmp_path, files), mem=1024, disk_model="nvme", conf=[(0, "disk_driver = linux")],
+                   node_settings={"1": machine})
+    until(cluster, 1, "seq 500000 > /data/numbers && sync && echo stored", "stored")
+    until(cluster, 1, "hw", "dead_tg3 .*has taken the whole heap")
+    log = say(cluster, 1, "log")
+    assert set(re.findall(r"(\w+): its heap lies above 4 GiB", log)) == {"linux_nvme0", "misplaced0"}
+    assert "dead_tg3: its heap has 48 MiB" in log and "dead_tg3: cannot get" in log
+    assert re.search("misplaced0: .*Failed to set DMA mask", log)
