@@ -195,6 +195,7 @@ void scenario_quota_features(void);
 void scenario_group_quota(void);
 void scenario_backup_with_holes(void);
 void scenario_open_files(void);
+void scenario_shared_writes(void);
 
 /* allocation.c */
 void scenario_allocation(void);
