@@ -37,6 +37,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The clock of {{ $labels.instance }} is wrong"}
+      - alert: ShoalCertificateExpires
+        expr: min by (job) (shoal_certificate_expiry_seconds) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "The HTTPS certificate expires within 14 days; run `access set-certificate`"}
       - alert: ShoalDataUnavailable
         expr: >
           max by (job) (shoal_fs_health{state="unavailable"}) == 1

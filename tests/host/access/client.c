@@ -37,6 +37,11 @@ bool tls_handshake(struct tls *tls)
     return true;
 }
 
+int64_t tls_expiry_s(void)
+{
+    return INT32_MAX;
+}
+
 void tls_close(struct tls *tls) {}
 
 static int on_body(http_parser *parser, const char *at, size_t bytes)

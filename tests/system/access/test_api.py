@@ -374,11 +374,18 @@ def test_promtool_accepts_the_metrics(api):
 
 def test_operators_certificate(tmp_path, logs):
     pem = ok(run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "-", "-subj", "/CN=own",
-                 "-addext", "subjectAltName=IP:127.0.0.1"))
+                 "-addext", "subjectAltName=IP:127.0.0.1", "-days", "10"))
     (tmp_path / "own.pem").write_text(pem)
     with booted(logs, 1) as single:
         assert single.ssh(1, "access set-certificate", b"text").returncode == 2
-        ok(single.ssh(1, "access set-certificate", pem.encode()))
+        expired = ok(run("openssl", "x509", "-key", tmp_path / "own.pem", "-days", "-1", stdin=pem.encode()))
+        refusal = single.ssh(1, "access set-certificate", (pem[:pem.index("-----BEGIN CERT")] + expired).encode())
+        assert refusal.returncode == 2 and b"the certificate expired on" in refusal.stderr
+        stored = single.ssh(1, "access set-certificate", pem.encode())
+        assert stored.returncode == 0 and b"the certificate expires on" in stored.stderr
+        end = ok(run("openssl", "x509", "-noout", "-enddate", stdin=pem.encode())).strip().split("=")[1]
+        assert samples(Api(single, authority=pem[pem.index("-----BEGIN CERT"):]))["shoal_certificate_expiry_seconds",] == \
+            ssl.cert_time_to_seconds(end)
         assert ok(run("curl", "-sS", "--noproxy", "*", "--cacert", tmp_path / "own.pem", f"{single.url()}/healthz")) == "ok\n"
 
 

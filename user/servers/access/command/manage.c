@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 static const char usage[] =
@@ -175,12 +176,33 @@ static void print_certificate(const struct arguments *arguments)
     fputs(public_part, stdout);
 }
 
+static const char *date_text(time_t seconds)
+{
+    static char text[32];
+    struct tm parts;
+    strftime(text, sizeof text, "%Y-%m-%d %H:%M UTC", gmtime_r(&seconds, &parts));
+    return text;
+}
+
+/* An expired certificate further up may do no harm, because clients can know another path to their authority. */
+static void check_expiry(const struct certificate *certificate)
+{
+    const int64_t soon_s = 30 * 86400LL, now_s = time(NULL);
+    const int64_t own_s = certificate_expiry_s(certificate), earliest_s = certificate_chain_expiry_s(certificate);
+    if (own_s <= now_s)
+        errx(2, "the certificate expired on %s by this node's clock; nothing was changed", date_text(own_s));
+    if (earliest_s < now_s + soon_s)
+        warnx("%s %s on %s", earliest_s == own_s ? "the certificate" : "an issuer's certificate in the chain",
+              earliest_s <= now_s ? "expired" : "expires", date_text(earliest_s));
+}
+
 static void set_certificate(const struct arguments *arguments)
 {
     static struct certificate certificate;
     const char *pem = read_input();
     if (!certificate_parse(pem, &certificate))
         errx(2, "expected an unencrypted ECDSA or RSA private key and its certificate, in PEM format");
+    check_expiry(&certificate);
     check(shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_CUSTOM, pem, strlen(pem),
                     SHOAL_ANY_REVISION, NULL));
     puts("Stored. New connections to all nodes use it.");

@@ -66,6 +66,31 @@ void certificate_free(struct certificate *certificate)
     mbedtls_x509_crt_free(&certificate->chain);
 }
 
+static int64_t expiry_of(const mbedtls_x509_crt *link)
+{
+    const mbedtls_x509_time *t = &link->valid_to;
+    return timegm(&(struct tm){.tm_year = t->year - 1900,
+                               .tm_mon = t->mon - 1,
+                               .tm_mday = t->day,
+                               .tm_hour = t->hour,
+                               .tm_min = t->min,
+                               .tm_sec = t->sec});
+}
+
+int64_t certificate_expiry_s(const struct certificate *certificate)
+{
+    return expiry_of(&certificate->chain);
+}
+
+int64_t certificate_chain_expiry_s(const struct certificate *certificate)
+{
+    int64_t earliest = INT64_MAX;
+    for (const mbedtls_x509_crt *link = &certificate->chain; link; link = link->next)
+        if (expiry_of(link) < earliest)
+            earliest = expiry_of(link);
+    return earliest;
+}
+
 static bool generate_key(char pem[SECRET_BYTES])
 {
     mbedtls_pk_context key;

@@ -28,6 +28,9 @@ int random_bytes(void *unused, unsigned char *to, size_t bytes);
 bool certificate_parse(const char *pem, struct certificate *certificate);
 /* Also after a failure. */
 void certificate_free(struct certificate *certificate);
+/* In seconds since 1970: when the server's own certificate expires, and when the first of its chain does. */
+int64_t certificate_expiry_s(const struct certificate *certificate);
+int64_t certificate_chain_expiry_s(const struct certificate *certificate);
 
 /* A DNS name, possibly with "*." in front, or an IPv4 address. */
 bool certificate_name_is_valid(const char *name);

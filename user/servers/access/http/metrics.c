@@ -1,6 +1,7 @@
 /* /metrics in the Prometheus text format. docs/operations/monitoring.md lists the series. */
 #include "access.h"
 #include "http.h"
+#include "tls.h"
 
 #include <cJSON.h>
 #include <control/disk_health.h>
@@ -76,6 +77,8 @@ static void write_machine(struct page *p)
     METRIC(p, "cpu_idle_seconds_total", m.idle_ns / NS_PER_S, "Idle time, summed over CPUs.");
     METRIC(p, "memory_bytes", m.usable_bytes, "Usable memory.");
     METRIC(p, "memory_free_bytes", m.free_bytes, "Free memory.");
+    METRIC(p, "certificate_expiry_seconds", tls_expiry_s(),
+           "When the first certificate of the HTTPS chain expires, since 1970.");
     family(p, "http_responses_total", "Responses since the HTTPS server started.");
     for (int status = 0; status < STATUS_CODES; status++) {
         char code[12];

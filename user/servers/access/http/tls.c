@@ -79,6 +79,15 @@ bool tls_configure(void)
     return current;
 }
 
+int64_t tls_expiry_s(void)
+{
+    pthread_mutex_lock(&lock);
+    renew_if_due();
+    const int64_t expiry_s = certificate_chain_expiry_s(&current->certificate);
+    pthread_mutex_unlock(&lock);
+    return expiry_s;
+}
+
 static int send_bytes(void *context, const unsigned char *from, size_t bytes)
 {
     const struct tls *tls = context;

@@ -13,6 +13,8 @@ struct tls {
 
 /* Call it once, before any connection. Each handshake then uses the certificate that is current. */
 bool tls_configure(void);
+/* Of the first certificate to expire among those that new connections get, in seconds since 1970. */
+int64_t tls_expiry_s(void);
 /* tls_close() must follow, also after a failure. */
 bool tls_handshake(struct tls *tls);
 /* Returns 0 at the end of the connection, on an error and at the deadline. */
