@@ -316,7 +316,7 @@ static void writer_is_slow(void)
 /* It has no arbiter until a node writes it. */
 static void file_of_earlier_level(void)
 {
-    world.level = LEVEL_JOINT_COMMITS - 1;
+    world.level = LEVEL_WRITE_PERMITS - 1;
     begin_case();
     write_on(2, 0, "first");
     OK(opener_sync(&openers[2]));

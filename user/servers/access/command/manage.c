@@ -315,7 +315,7 @@ static void restrict_authority(char **words)
         delete_key(SECRET_TLS_SCOPE);
     } else {
         /* Earlier releases would issue certificates with names outside the scope. */
-        require(enrolment_require_level(&control, LEVEL_LONG_CHAINS, "restricting the authority"));
+        require(enrolment_require_level(&control, LEVEL_AUTHORITY_SCOPE, "restricting the authority"));
         store_list(SECRET_TLS_SCOPE, scope);
     }
     if (authority_obtain(pem) != SECRET_STORED)

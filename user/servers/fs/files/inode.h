@@ -88,7 +88,7 @@ struct inode {
             };
             struct slice tenure, lock_count; /* from LEVEL_RECOVERY on */
             struct slice xattrs;             /* a set of abi/xattr.h, from LEVEL_XATTRS on */
-            struct slice arbiter;            /* see order/permits.h; from LEVEL_JOINT_COMMITS on */
+            struct slice arbiter;            /* see order/permits.h; from LEVEL_WRITE_PERMITS on */
             struct slice receipts;           /* see joint/joint.h; from LEVEL_JOINT_COMMITS on */
         };
         struct slice parts[11];

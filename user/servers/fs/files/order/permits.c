@@ -5,7 +5,7 @@
 
 struct slice permits_arbiter_part(struct fs *fs)
 {
-    return fs_has_level(fs, LEVEL_JOINT_COMMITS) ? SLICE_OF(fs->files.as_arbiter) : NO_BYTES;
+    return fs_has_level(fs, LEVEL_WRITE_PERMITS) ? SLICE_OF(fs->files.as_arbiter) : NO_BYTES;
 }
 
 /* ---- asking ---- */
@@ -135,7 +135,7 @@ err_t permit_begin(struct file *file, enum permit_access access, struct permit_r
     file->permits.calls++;
     if (has_whole(file, access))
         return E_OK;
-    if (fs_has_level(file->fs, LEVEL_JOINT_COMMITS))
+    if (fs_has_level(file->fs, LEVEL_WRITE_PERMITS))
         err = obtain(file, (struct permit_request){.range = range, .access = (uint8_t)access});
     else
         keep_whole(file, PERMIT_WRITE, host_now());
