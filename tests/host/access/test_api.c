@@ -161,13 +161,18 @@ static void test_json_as_scripts_write_it(void)
 
 static void test_numbers_as_scripts_write_them(void)
 {
-    static const double expected[] = {7, -10, 0, 0.5, 5, 100, 1.005, 2e-3};
-    char body[] = "{\"n\":[007,-0010, 00, 00.5, 5., 100, 1.005, 2e-03]}";
+    char body[] = "{\"n\":[007,-0010, 00, 00.5, 5., 100, 1.005, 2e-03, 2.0, 1234567890123456789, -9007199254740993,"
+                  "0.30000000000000004, 123456789012345678901234,-123456789012345678901234]}";
+    char texts[256] = "", buffer[NUMBER_BYTES];
     struct exchange x = {.body = body, .body_bytes = strlen(body)};
     yyjson_val *numbers = yyjson_obj_get(body_json(&x), "n");
-    CHECK_EQUAL(yyjson_arr_size(numbers), COUNT_OF(expected));
-    for (size_t i = 0; i < COUNT_OF(expected); i++)
-        CHECK(yyjson_get_num(yyjson_arr_get(numbers, i)) == expected[i]);
+    for (size_t i = 0; i < yyjson_arr_size(numbers); i++) {
+        strlcat(texts, body_number_text(yyjson_arr_get(numbers, i), buffer), sizeof texts);
+        strlcat(texts, " ", sizeof texts);
+    }
+    CHECK_STRING(texts, "7 -10 0 0.5 5 100 1.005 0.002 2 1234567890123456789 -9007199254740993 "
+                        "0.30000000000000004 123456789012345678901234 -123456789012345678901234 ");
+    CHECK(!body_number_text(numbers, buffer));
     body_json_free(&x);
 }
 

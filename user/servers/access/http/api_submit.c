@@ -6,20 +6,17 @@
 #include <string.h>
 #include <yyjson.h>
 
-enum { NUMBER_BYTES = 32 };
-
 /* NULL after an error. */
 static const char *scalar_text(struct exchange *x, const char *field, yyjson_val *value, char number[NUMBER_BYTES])
 {
     if (yyjson_is_str(value))
         return yyjson_get_str(value);
-    if (yyjson_is_num(value))
-        snprintf(number, NUMBER_BYTES, "%.15g", yyjson_get_num(value));
-    else if (yyjson_is_bool(value))
-        strlcpy(number, yyjson_is_true(value) ? "true" : "false", NUMBER_BYTES);
-    else
-        return refuse(x, 400, "%s must be a string or a number", field), NULL;
-    return number;
+    if (yyjson_is_bool(value))
+        return yyjson_is_true(value) ? "true" : "false";
+    const char *text = body_number_text(value, number);
+    if (!text)
+        refuse(x, 400, "%s must be a string or a number", field);
+    return text;
 }
 
 static bool add_pair(struct sched_draft *draft, const char *key, const char *name, const char *value)

@@ -107,6 +107,9 @@ static inline uint64_t api_deadline(void)
 /* json_body.c: the body as a JSON object, or NULL after an error. The router frees it when the handler has returned. */
 struct yyjson_val *body_json(struct exchange *x);
 void body_json_free(struct exchange *x);
+/* A number of the body, as text that has the same value. It may be in `buffer`. NULL: the value is no number. */
+#define NUMBER_BYTES 32
+const char *body_number_text(struct yyjson_val *value, char buffer[NUMBER_BYTES]);
 
 /* helpers.c: around the life of a process that serves a request. Releasing without a reservation does nothing. */
 bool helper_reserve(struct exchange *x);

@@ -5,6 +5,8 @@
 
 #include <base/assert.h>
 #include <ctype.h>
+#include <float.h>
+#include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
 
@@ -45,12 +47,13 @@ static bool relax(char *text)
 
 static bool parse(struct exchange *x)
 {
+    const yyjson_read_flag flags = YYJSON_READ_ALLOW_INVALID_UNICODE | YYJSON_READ_BIGNUM_AS_RAW;
     yyjson_read_err error;
     if (strlen(x->body) != x->body_bytes)
         return refuse(x, 400, "the body must be UTF-8 text without zero bytes");
     if (!relax(x->body))
         return refuse(x, 400, "a string must not contain \\u0000");
-    x->document = yyjson_read_opts(x->body, x->body_bytes, YYJSON_READ_ALLOW_INVALID_UNICODE, NULL, &error);
+    x->document = yyjson_read_opts(x->body, x->body_bytes, flags, NULL, &error);
     if (x->document)
         return yyjson_is_obj(yyjson_doc_get_root(x->document)) || refuse(x, 400, "the body must be a JSON object");
     if (error.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION)
@@ -62,6 +65,28 @@ yyjson_val *body_json(struct exchange *x)
 {
     ASSERT(x->body && !x->document);
     return parse(x) ? yyjson_doc_get_root(x->document) : NULL;
+}
+
+static void write_real(double number, char text_out[NUMBER_BYTES])
+{
+    for (int digits = DBL_DIG; digits <= DBL_DECIMAL_DIG; digits++) {
+        snprintf(text_out, NUMBER_BYTES, "%.*g", digits, number);
+        if (strtod(text_out, NULL) == number)
+            return;
+    }
+}
+
+const char *body_number_text(yyjson_val *value, char buffer[NUMBER_BYTES])
+{
+    if (yyjson_is_uint(value))
+        snprintf(buffer, NUMBER_BYTES, "%llu", (unsigned long long)yyjson_get_uint(value));
+    else if (yyjson_is_sint(value))
+        snprintf(buffer, NUMBER_BYTES, "%lld", (long long)yyjson_get_sint(value));
+    else if (yyjson_is_real(value))
+        write_real(yyjson_get_real(value), buffer);
+    else
+        return yyjson_get_raw(value); /* a number that is too large for those types */
+    return buffer;
 }
 
 void body_json_free(struct exchange *x)
