@@ -221,5 +221,26 @@ FAULTY(FILE *, fopencookie, NULL, (void *cookie, const char *mode, cookie_io_fun
 FAULTY(int, pipe, -1, (int ends[2]), (ends))
 FAULTY(int, fsync, -1, (int fd), (fd))
 FAULTY(char *, realpath, NULL, (const char *path, char *to), (path, to))
-FAULTY(int, renameat2, -1, (int from_at, const char *from, int to_at, const char *to, unsigned flags),
-       (from_at, from, to_at, to, flags))
+
+static int answer_change(int result)
+{
+    if (result != 0 || !world->loses_file_answers)
+        return result;
+    errno = EIO;
+    return -1;
+}
+
+WRAP(int, renameat2, (int from_at, const char *from, int to_at, const char *to, unsigned flags))
+{
+    return fault_now() ? -1 : answer_change(__real_renameat2(from_at, from, to_at, to, flags));
+}
+
+WRAP(int, chmod, (const char *path, mode_t mode))
+{
+    return answer_change(__real_chmod(path, mode));
+}
+
+WRAP(int, unlink, (const char *path))
+{
+    return answer_change(__real_unlink(path));
+}

@@ -10,4 +10,4 @@ HOST_FLAGS_access = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/ac
 HOST_NEEDS_access = $(IDL_STAMP) $(ACCESS_NEEDS)
 HOST_ARCHIVES_access = $(PARSERS_SANITIZED)
 HOST_LIBS_access := -lcrypto -Wl,--gc-sections \
-  $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath flock renameat2 mkdir lstat chown time)
+  $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath flock renameat2 chmod unlink mkdir lstat chown time)

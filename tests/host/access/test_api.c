@@ -232,6 +232,16 @@ static void test_an_upload_replaces_a_file_whole_or_not_at_all(void)
     CHECK_EQUAL(request(user, "DELETE " FILES "/up/%22%0A%FF", ""), 200);
 }
 
+static void test_a_change_that_may_have_happened_is_not_denied(void)
+{
+    world->loses_file_answers = true;
+    CHECK_EQUAL(request(user, "PUT " FILES "/unsure", "new"), 504);
+    CHECK_EQUAL(request(user, "PATCH " FILES "/unsure?mode=600", ""), 504);
+    CHECK_EQUAL(request(user, "DELETE " FILES "/unsure", ""), 504);
+    world->loses_file_answers = false;
+    CHECK(access("unsure", F_OK) != 0);
+}
+
 int main(void)
 {
     char directory[] = "/tmp/shoal-api-XXXXXX";
@@ -246,6 +256,7 @@ int main(void)
     RUN(test_a_commands_words_stay_words);
     RUN(test_an_incomplete_response_says_so);
     RUN(test_an_upload_replaces_a_file_whole_or_not_at_all);
+    RUN(test_a_change_that_may_have_happened_is_not_denied);
     CHECK(rmdir("a/b") == 0 && rmdir("a") == 0 && rmdir("up") == 0 && rmdir(directory) == 0);
     return 0;
 }

@@ -33,6 +33,7 @@ struct world {
     uint32_t level;
     uint32_t peer;        /* of each connection */
     unsigned lock_wait_s; /* each attempt to take a held flock lasts a second */
+    bool loses_file_answers; /* renameat2, chmod and unlink take effect, and then fail with EIO */
     time_t date_s;
     void (*before_commit)(void); /* called once, before the next transaction */
     uint64_t revision;

@@ -23,6 +23,14 @@ static bool path_of(struct exchange *x, char path[PATH_MAX])
     return url_decode(x, encoded, strlen(encoded), path, PATH_MAX);
 }
 
+/* After EIO the file system may still commit the change, so the status must not be 503. */
+static bool refuse_change(struct exchange *x, const char *path)
+{
+    if (errno == EIO)
+        return refuse(x, 504, "%s: %s; the change may still take effect", path, strerror(EIO));
+    return refuse_errno(x, path);
+}
+
 static const char *type_word(mode_t mode)
 {
     if (S_ISREG(mode))
@@ -47,13 +55,14 @@ static void write_entry(struct json *j, const char *name, const struct stat *sta
     json_end(j);
 }
 
+/* Answers a request that has changed the entry. */
 static void answer_entry(struct exchange *x, const char *path)
 {
     struct stat status;
     if (stat(path, &status) == 0)
         write_entry(&x->json, path, &status);
     else
-        refuse_errno(x, path);
+        refuse_change(x, path);
 }
 
 static void list_directory(struct exchange *x, const char *path)
@@ -170,7 +179,7 @@ static bool put_in_place(struct exchange *x, const char *partial, const char *pa
     if (!done && guard.is_absent && errno == EEXIST)
         refuse(x, 412, "%s: it was created meanwhile; nothing was changed", path);
     else if (!done)
-        refuse_errno(x, path);
+        refuse_change(x, path);
     file_guard_end(&guard);
     return done;
 }
@@ -269,13 +278,13 @@ void api_directory_make(struct exchange *x)
     for (char *slash = path; (slash = strchr(slash + 1, '/')) && slash[1]; *slash = '/') {
         *slash = 0;
         if (!make_directory(path, 0755)) {
-            refuse_errno(x, path);
+            refuse_change(x, path);
             return;
         }
     }
     if (guard.is_absent && mkdir(path, mode) != 0 && errno == EEXIST)
         refuse(x, 412, "%s: it was created meanwhile; nothing was changed", path);
-    else if (make_directory(path, mode) || refuse_errno(x, path))
+    else if (make_directory(path, mode) || refuse_change(x, path))
         answer_entry(x, path);
 }
 
@@ -299,7 +308,7 @@ void api_file_change(struct exchange *x)
         (name[0] && !find_group(x, name, &group)) || !has_no_contents(x) || !file_guard_begin(x, path, &guard))
         return;
     if ((name[0] && chown(path, (uid_t)-1, group) != 0) || (mode != unchanged && chmod(path, mode) != 0))
-        refuse_errno(x, path);
+        refuse_change(x, path);
     else
         answer_entry(x, path);
     file_guard_end(&guard);
@@ -314,8 +323,10 @@ void api_file_delete(struct exchange *x)
         return;
     if (guard.is_absent)
         refuse(x, 404, "%s: %s", path, strerror(ENOENT));
-    else if (lstat(path, &status) != 0 || (S_ISDIR(status.st_mode) ? rmdir(path) : unlink(path)) != 0)
+    else if (lstat(path, &status) != 0)
         refuse_errno(x, path);
+    else if ((S_ISDIR(status.st_mode) ? rmdir(path) : unlink(path)) != 0)
+        refuse_change(x, path);
     else
         write_entry(&x->json, path, &status);
     file_guard_end(&guard);
