@@ -42,7 +42,15 @@ int64_t tls_expiry_s(void)
     return INT32_MAX;
 }
 
-void tls_close(struct tls *tls) {}
+void tls_set_unfinished(struct tls *tls, bool is_unfinished)
+{
+    tls->is_unfinished = is_unfinished;
+}
+
+void tls_close(struct tls *tls)
+{
+    response.was_reset = tls->is_unfinished;
+}
 
 static int on_body(llhttp_t *parser, const char *at, size_t bytes)
 {

@@ -103,6 +103,16 @@ static void test_an_unknown_path_or_method_keeps_the_connection(void)
     CHECK_STRING(statuses(padded("PUT /no HTTP/1.1\r\nContent-Length: 65537\r\n\r\n%s" HEALTH, 65537)), "404 ");
 }
 
+static void test_a_failed_response_without_chunks_ends_with_a_reset(void)
+{
+    CHECK_STRING(statuses("GET /v1/jobs/1/logs?tail_bytes=300000 HTTP/1.0\r\n" TOKEN "\r\n"), "200 ");
+    CHECK(!response.was_reset);
+    CHECK_STRING(statuses("GET /v1/jobs/1/logs?all=1&tail_bytes=300000 HTTP/1.0\r\n" TOKEN "\r\n"), "200 ");
+    CHECK(response.was_reset);
+    CHECK_STRING(statuses("HEAD /v1/jobs/1/logs?tail_bytes=300000 HTTP/1.0\r\n" TOKEN "\r\n"), "200 ");
+    CHECK(!response.was_reset);
+}
+
 static void test_a_target_may_be_a_whole_url(void)
 {
     CHECK_EQUAL(request(ADMIN_TOKEN, "PUT https://node1:443/v1/keys/a", "absolute"), 200);
@@ -124,6 +134,7 @@ int main(void)
         RUN(test_cookies_have_their_own_limit);
         RUN(test_an_unknown_path_or_method_keeps_the_connection);
     }
+    RUN(test_a_failed_response_without_chunks_ends_with_a_reset);
     RUN(test_a_target_may_be_a_whole_url);
     return 0;
 }

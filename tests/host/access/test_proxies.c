@@ -95,6 +95,13 @@ static void test_a_command_acts_as_the_client(void)
     CHECK_STRING(field_of(yyjson_arr_get_first(response.json), "text"), "shoal.conf@2001:db8::1");
 }
 
+static void test_a_proxy_is_told_not_to_hold_back_a_stream(void)
+{
+    world_reset();
+    CHECK_EQUAL(request(ADMIN_TOKEN, "POST /v1/commands", "{\"command\": [\"true\"]}"), 200);
+    CHECK_STRING(header("X-Accel-Buffering"), "no");
+}
+
 int main(void)
 {
     setenv("trusted_proxies", "10.0.0.22, 10.0.0.1", 1);
@@ -103,5 +110,6 @@ int main(void)
     RUN(test_each_client_has_its_own_limit_of_requests);
     RUN(test_what_a_proxy_sends_must_be_unambiguous);
     RUN(test_a_command_acts_as_the_client);
+    RUN(test_a_proxy_is_told_not_to_hold_back_a_stream);
     return 0;
 }

@@ -60,6 +60,7 @@ void world_reset(void);
 
 struct response {
     int status; /* 0: it was cut off */
+    bool was_reset; /* how the connection ended */
     char head[2048], body[1 << 20];
     size_t body_bytes;
     yyjson_val *json; /* if its type is JSON; an array for JSON lines */

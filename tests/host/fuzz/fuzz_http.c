@@ -93,6 +93,7 @@ void os_panic(const char *format, ...)
 // clang-format off
 bool tls_handshake(struct tls *tls) { return true; }
 bool tls_write(struct tls *tls, const char *from, size_t bytes) { return true; }
+void tls_set_unfinished(struct tls *tls, bool is_unfinished) { tls->is_unfinished = is_unfinished; }
 void tls_close(struct tls *tls) {}
 bool has_quorum(void) { return true; }
 uint32_t connection_prepare(handle_t socket) { return piece_bytes % 2; }

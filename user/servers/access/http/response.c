@@ -1,5 +1,6 @@
 /* Sends responses. A short one is held back, so that an error can replace it. A long one is sent as it is written; if
- * it then fails, the connection is closed before the last chunk, which clients report as an error. */
+ * it then fails, the connection is closed before the last chunk, which clients report as an error. HTTP/1.0, which
+ * nginx uses by default, has no chunks and takes a close for the end of the body. There the connection is reset. */
 #include "access.h"
 #include "request.h"
 
@@ -112,6 +113,8 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
     out->chunked = !length && c->parser.http_minor > 0;
     out->keep = c->request.complete && llhttp_should_keep_alive(&c->parser) && c->parser.method != HTTP_CONNECT &&
                 (length || out->chunked);
+    if (!length && !out->chunked && c->parser.method != HTTP_HEAD)
+        tls_set_unfinished(&c->tls, true);
     add_line(&head, "HTTP/1.1 %d %s", x->status, reason_phrase(x->status));
     if (x->status != 304) {
         add_line(&head, "Content-Type: %s", x->type);
@@ -120,6 +123,8 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
     }
     if (out->chunked)
         add_line(&head, "Transfer-Encoding: chunked");
+    if (x->streamed) /* or nginx would hold the output back */
+        add_line(&head, "X-Accel-Buffering: no");
     add_line(&head, "Connection: %s", out->keep ? "keep-alive" : "close");
     if (http_date(now_s, date))
         add_line(&head, "Date: %s", date);
@@ -205,6 +210,8 @@ bool response_finish(struct exchange *x)
         whole = !x->error[0] && !x->missing[0] && (!x->length || x->length == out->sent_bytes);
         if (whole && out->chunked)
             transmit(c, "0\r\n\r\n", strlen("0\r\n\r\n"));
+        if (whole && !out->broken && c->tls.is_unfinished)
+            tls_set_unfinished(&c->tls, false);
     }
     bool keep = whole && out->keep && !out->broken;
     free(out->held);

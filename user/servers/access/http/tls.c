@@ -3,6 +3,7 @@
 #include "credentials/certificate.h"
 
 #include <abi/file.h>
+#include <abi/socket.h>
 #include <idl/file.h>
 #include <idl/socket.h>
 #include <openssl/err.h>
@@ -139,16 +140,28 @@ bool tls_write(struct tls *tls, const char *from, size_t bytes)
     return !bytes || SSL_write_ex(tls->ssl, from, bytes, &written);
 }
 
+void tls_set_unfinished(struct tls *tls, bool is_unfinished)
+{
+    tls->is_unfinished = is_unfinished;
+    (void)socket_set(tls->socket, DEADLINE_NEVER, SOCKET_LINGER, is_unfinished); /* 1 means a time of 0 */
+}
+
 /* Unread input is drained first. Otherwise TCP would reset the connection, and the client could miss a refusal. */
-void tls_close(struct tls *tls)
+static void end_in_order(struct tls *tls)
 {
     char unread[FILE_READ_DATA_MAX];
     tls->deadline = shoal_in_ms(LINGER_MS);
     if (tls->ssl && SSL_is_init_finished(tls->ssl))
         SSL_shutdown(tls->ssl);
-    SSL_free(tls->ssl);
     socket_shutdown(tls->socket, tls->deadline, SHUT_WR);
     while (receive(tls, unread, sizeof unread) > 0) {
     }
+}
+
+void tls_close(struct tls *tls)
+{
+    if (!tls->is_unfinished)
+        end_in_order(tls);
+    SSL_free(tls->ssl);
     os_handle_close(tls->socket);
 }
