@@ -31,8 +31,8 @@ struct world {
     bool no_quorum, copy_is_behind; /* the node's own copy then has no keys */
     struct key keys[64];
     uint32_t level;
-    uint32_t peer;        /* of each connection */
-    unsigned lock_wait_s; /* each attempt to take a held flock lasts a second */
+    uint32_t peer;           /* of each connection */
+    unsigned lock_wait_s;    /* each attempt to take a held flock lasts a second */
     bool loses_file_answers; /* renameat2, chmod and unlink take effect, and then fail with EIO */
     time_t date_s;
     void (*before_commit)(void); /* called once, before the next transaction */
@@ -59,7 +59,7 @@ void world_reset(void);
 /* ---- client.c ---- */
 
 struct response {
-    int status; /* 0: it was cut off */
+    int status;     /* 0: it was cut off */
     bool was_reset; /* how the connection ended */
     char head[2048], body[1 << 20];
     size_t body_bytes;

@@ -322,3 +322,25 @@ def test_silent_client_is_disconnected(cluster):
 def test_direct_network(logs):
     with booted(logs, 1, direct=True) as direct:
         assert direct.ssh(1, "cat", DATA).stdout == DATA
+
+
+def test_a_slow_reader_holds_back_its_client_after_one_window(user):
+    """A node admits one connection for each 4 MiB of its memory."""
+    sent, read, window = 8 << 20, 500_000, 2 << 20
+
+    @connected(user)
+    async def _(connection):
+        async def count_accepted():
+            unsent = None
+            while unsent != process.channel.get_write_buffer_size():
+                unsent = process.channel.get_write_buffer_size()
+                await connection.run("true")
+            return sent - unsent
+
+        await connection.run("mkfifo gate", check=True)
+        process = await connection.create_process(f"read go <gate; head -c {read} | wc -c; sleep 999", encoding=None)
+        process.stdin.write(bytes(sent))
+        await count_accepted()
+        await connection.run("echo >gate", check=True)
+        assert int(await process.stdout.readline()) == read
+        assert await count_accepted() < read + window + (256 << 10)

@@ -2,17 +2,21 @@
 #include "ssh.h"
 
 #include <abi/file.h>
+#include <base/compare.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Takes all that libssh has buffered: every read reopens the client's window, so smaller reads would let that buffer
- * grow without bound. */
+enum { PIECE_BYTES = 64 << 10 };
+
+/* libssh reopens the client's window of 2 MiB by what is read. Taking all that it has would double a slow reader's
+ * memory. */
 static enum flow receive(struct input *input, ssh_channel ssh)
 {
     int bytes = ssh_channel_poll(ssh, 0);
     if (bytes <= 0)
         return bytes < 0 ? FLOW_ENDED : FLOW_WAITS;
+    bytes = (int)smaller((size_t)bytes, PIECE_BYTES);
     free(input->bytes);
     input->bytes = malloc((size_t)bytes);
     if (!input->bytes || ssh_channel_read(ssh, input->bytes, (uint32_t)bytes, 0) != bytes)
