@@ -199,12 +199,18 @@ static void close_commits_for_others(void)
     end_case(text("onetwo!"));
 }
 
+static err_t set_time(struct opener *o)
+{
+    const struct file_attributes attributes = {.modified_ns = SECOND};
+    return opener_change(o, CHANGE_MODIFIED, &attributes, (struct writer){0}, NULL);
+}
+
 static void time_outlasts_earlier_write(void)
 {
-    struct file_attributes attributes = {.modified_ns = SECOND};
+    struct file_attributes attributes;
     begin_case();
     write_on(2, 0, "older");
-    OK(opener_change(&openers[3], CHANGE_MODIFIED, &attributes, (struct writer){0}, NULL));
+    OK(set_time(&openers[3]));
     end_case(text("older"));
     OK(path_describe(on(1), "file", &attributes));
     EXPECT(attributes.modified_ns == SECOND);
@@ -313,6 +319,52 @@ static void writer_is_slow(void)
     end_case(text("later"));
 }
 
+static err_t close_and_reopen(struct opener *o)
+{
+    const uint32_t node = o->file->fs->node;
+    const err_t err = opener_close(o);
+    open_on(node, 0);
+    return err;
+}
+
+/* The call must not succeed while node 2 can still commit an earlier write. */
+static void call_needs_slow_writer(err_t (*call)(struct opener *o))
+{
+    begin_case();
+    write_on(2, 0, "older");
+    stalled_until = host_now() + 3 * PATIENCE;
+    const err_t err = call(&openers[3]);
+    EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
+    while (host_now() < stalled_until)
+        pause_for(SECOND);
+    (void)opener_sync(&openers[2]);
+    await_health(on(1));
+    write_on(3, 0, "later");
+    end_case(text("later"));
+}
+
+static uint64_t delay_with_cut(uint32_t from, const struct envelope *e)
+{
+    if (from == 3 && e->header.op == RPC_PERMIT && openers[3].file->permits.arbiter == 1)
+        return 2 * PATIENCE;
+    return delay_of(from, e);
+}
+
+/* Node 1 lives, and serves node 2, but node 3's requests reach it only after node 3 has replaced it. */
+static void arbiter_is_out_of_reach(void)
+{
+    begin_case();
+    write_on(2, 0, "older");
+    world.delay_of = delay_with_cut;
+    write_on(3, 0, "newer");
+    write_on(2, 0, "older");
+    write_on(1, 0, "other");
+    write_on(3, 0, "later");
+    world.delay_of = delay_of;
+    pause_for(2 * PATIENCE);
+    end_case(text("later"));
+}
+
 /* It has no arbiter until a node writes it. */
 static void file_of_earlier_level(void)
 {
@@ -350,5 +402,8 @@ void scenario_write_order(void)
     arbiter_is_lost(false);
     writer_is_lost();
     writer_is_slow();
+    call_needs_slow_writer(set_time);
+    call_needs_slow_writer(close_and_reopen);
+    arbiter_is_out_of_reach();
     expect_no_garbage(on(1), 0);
 }

@@ -1,8 +1,9 @@
-"""Three nodes of a release, of which one is then upgraded to this build."""
+"""Three nodes of a release, which are then upgraded to this build."""
 import contextlib
 import pathlib
 import tempfile
 from collections.abc import Iterator
+from typing import Any
 
 from job_cluster import NODES, Shell
 from limits import HANG_S
@@ -13,23 +14,34 @@ OLD, NEW = 1, 2
 
 
 @contextlib.contextmanager
-def half_upgraded(version: str, first_command: str = "true") -> Iterator[Shell]:
-    """`first_command` runs while all nodes still have the release."""
+def released(version: str, **settings: Any) -> Iterator[Shell]:
+    """A node that restarts boots this build."""
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
         link = pathlib.Path(folder, "boot")
         link.symlink_to(TOP / f"build/release-{version}/build")
-        cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", boot="pvh", build=str(link))
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", boot="pvh", build=str(link), **settings)
         try:
             shell = Shell(cluster)
             for node in NODES:
                 cluster.wait_shell(node, HANG_S)
             shell.all_ready()
-            shell(first_command)
             link.unlink()
             link.symlink_to(TOP / "build")
-            cluster.restart(NEW)
-            cluster.wait_shell(NEW, HANG_S)
-            shell.all_ready()
             yield shell
         finally:
             cluster.down()
+
+
+def upgrade(shell: Shell, node: int) -> None:
+    shell.cluster.restart(node)
+    shell.cluster.wait_shell(node, HANG_S)
+    shell.all_ready()
+
+
+@contextlib.contextmanager
+def half_upgraded(version: str, first_command: str = "true") -> Iterator[Shell]:
+    """`first_command` runs while all nodes still have the release."""
+    with released(version) as shell:
+        shell(first_command)
+        upgrade(shell, NEW)
+        yield shell

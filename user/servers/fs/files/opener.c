@@ -171,21 +171,22 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     return err;
 }
 
-/* Has other nodes commit their earlier writes, if that is possible. */
-static void await_other_writers(const struct opener *o)
+/* Has other nodes commit their earlier writes. */
+static err_t await_other_writers(const struct opener *o)
 {
     struct permit permit;
     if ((o->flags & (OPEN_WRITE | OPEN_APPEND)) != OPEN_WRITE || !o->file->inode.arbiter.bytes)
-        return;
-    if (permit_begin(o->file, PERMIT_READ, WHOLE_RANGE, &permit) == E_OK)
-        permit_end(o->file, permit);
+        return E_OK;
+    TRY(permit_begin(o->file, PERMIT_READ, WHOLE_RANGE, &permit));
+    permit_end(o->file, permit);
+    return E_OK;
 }
 
 err_t opener_close(struct opener *o)
 {
     err_t err = o->flags & OPEN_WRITE ? opener_sync(o) : E_OK;
     if (!err) /* ranks close a file without waiting for each other, and may then open it only for reading */
-        await_other_writers(o);
+        err = await_other_writers(o);
     locks_release(enter(o), o->id);
     if (o->file->promise.opener == o->id)
         promise_end(o->file);
@@ -419,7 +420,7 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
     if (which & CHANGE_MODIFIED)
-        await_other_writers(o);
+        TRY(await_other_writers(o));
     if (o->is_limited && which & CHANGE_GROUP)
         TRY(leave(o, quota_admit_change(enter(o), &r.change)));
     struct file *file = enter(o);
