@@ -108,20 +108,31 @@ static void an_unchanged_file_needs_only_renewals(void)
     EXPECT(reads_sent <= 2 * (60 / (LEASE_HELD_S - 1)));
 }
 
-static void a_lost_reader_delays_the_writer_once(void)
+static void lose_reader(struct opener *o, uint64_t longest_delay)
 {
-    OK(check_read(&reader));
+    commit_next();
+    OK(check_read(o));
     isolate(READER, true);
     uint64_t started = host_now();
     commit_next();
-    EXPECT(host_now() - started < LEASE_GRANTED + SECOND);
+    EXPECT(host_now() - started < longest_delay);
     started = host_now();
     commit_next();
     EXPECT(host_now() - started < SECOND / 4);
-    EXPECT_ERROR(check_read(&reader), E_IO);
+    EXPECT_ERROR(check_read(o), E_IO);
     isolate(READER, false);
     await_health(on(WRITER));
-    OK(check_read(&reader));
+    OK(check_read(o));
+}
+
+/* A descriptor that may write also has a permit, whose recall lasts until the link is known to have failed. */
+static void a_lost_reader_delays_the_writer_once(void)
+{
+    struct opener viewer;
+    OK(opener_open(on(READER), "file", OPEN_READ, 0, NO_FENCE, &viewer));
+    lose_reader(&viewer, LEASE_GRANTED + SECOND);
+    OK(opener_close(&viewer));
+    lose_reader(&reader, PATIENCE);
 }
 
 static void a_paused_reader_asks_again(void)

@@ -243,7 +243,7 @@ static void pollers_leave_writes_buffered(void)
         expected[i] = 'x';
         pause_for(MILLISECOND / 10);
     }
-    EXPECT(openers[2].file->batches - batches < WRITES / 10);
+    EXPECT(openers[2].file->batches - batches < WRITES / 5); /* about 30, and 460 if readers do not rest */
     is_polled = false;
     while (pollers)
         pause_for(SECOND);
