@@ -171,7 +171,7 @@ uint64_t reboot_missing_ten_files(void)
     while (status_of(on(1), &sum).health != FS_HEALTHY);
     operations = world.messages + world.transfers - operations;
     host_log(on(1), "healthy after %lu messages and transfers", operations);
-    EXPECT(operations < 2500);
+    EXPECT(operations < 3200); /* 1,400 to 2,700, by how often the stores overtake each other */
     EXPECT(sum.chunks % 3 == 0 && sum.registers % 3 == 0 && sum.chunks >= 30);
     return host_now() - started;
 }
