@@ -3,8 +3,10 @@
  * the leader may never have seen those. */
 #include "server.h"
 
+#include <base/shares.h>
 #include <control/cluster.h>
 #include <control/storage.h>
+#include <os/account.h>
 
 #define OBSERVED_KEY NODE_KEY_PREFIX "observed"
 #define REPEAT_NS    (600 * SECOND_NS) /* between events for crashing servers, lest they displace all others */
@@ -169,6 +171,24 @@ static bool begins(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
+/* `text` follows SHARE_LOG_PREFIX. */
+static void observe_refusal(const char *text)
+{
+    char name[ACCOUNT_NAME_MAX + 1], *rest;
+    const uint32_t user = (uint32_t)strtoul(text, &rest, 10);
+    if (!begins(rest, ": "))
+        return;
+    const char *resource = rest + strlen(": ");
+    if (user == OWNER_ADMIN)
+        event_add("share", THIS_NODE, "even the reserve of %s is used up", resource);
+    else if (user == OWNER_USER_ROLE)
+        event_add("share", THIS_NODE, "the user role has used up its share of %s", resource);
+    else if (os_account_name(shoal_cluster(), user, name) == E_OK)
+        event_add("share", THIS_NODE, "account %s has used up its share of %s", name, resource);
+    else
+        event_add("share", THIS_NODE, "user %u has used up its share of %s", user, resource);
+}
+
 void observe_log_line(const char *text)
 {
     static uint64_t quiet_until_ns, failing_since_ns;
@@ -191,6 +211,8 @@ void observe_log_line(const char *text)
     } else if (begins(text, "disks: warning: ")) {
         event_add("disk", THIS_NODE, "%s", text + strlen("disks: warning: "));
         disk_health_refresh();
+    } else if (begins(text, SHARE_LOG_PREFIX)) {
+        observe_refusal(text + strlen(SHARE_LOG_PREFIX));
     } else if (begins(text, "fs: snapshot: ")) {
         event_add("snapshot", 0, "%s", text + strlen("fs: snapshot: "));
     } else if (begins(text, "fs: disk: ")) {
