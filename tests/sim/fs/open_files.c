@@ -108,14 +108,14 @@ static void an_unchanged_file_needs_only_renewals(void)
     EXPECT(reads_sent <= 2 * (60 / (LEASE_HELD_S - 1)));
 }
 
-static void lose_reader(struct opener *o, uint64_t longest_delay)
+static void lose_reader(struct opener *o)
 {
     commit_next();
     OK(check_read(o));
     isolate(READER, true);
     uint64_t started = host_now();
     commit_next();
-    EXPECT(host_now() - started < longest_delay);
+    EXPECT(host_now() - started < LEASE_GRANTED + SECOND);
     started = host_now();
     commit_next();
     EXPECT(host_now() - started < SECOND / 4);
@@ -125,14 +125,15 @@ static void lose_reader(struct opener *o, uint64_t longest_delay)
     OK(check_read(o));
 }
 
-/* A descriptor that may write also has a permit, whose recall lasts until the link is known to have failed. */
+/* The second reader has a permit beside its leases. */
 static void a_lost_reader_delays_the_writer_once(void)
 {
-    struct opener viewer;
-    OK(opener_open(on(READER), "file", OPEN_READ, 0, NO_FENCE, &viewer));
-    lose_reader(&viewer, LEASE_GRANTED + SECOND);
-    OK(opener_close(&viewer));
-    lose_reader(&reader, PATIENCE);
+    OK(opener_close(&reader));
+    OK(opener_open(on(READER), "file", OPEN_READ, 0, NO_FENCE, &reader));
+    lose_reader(&reader);
+    OK(opener_close(&reader));
+    OK(opener_open(on(READER), "file", OPEN_READ | OPEN_WRITE, 0, NO_FENCE, &reader));
+    lose_reader(&reader);
 }
 
 static void a_paused_reader_asks_again(void)
@@ -233,5 +234,6 @@ void scenario_open_files(void)
         pollers_meet_faults();
         OK(opener_close(&reader));
         OK(opener_close(&writer));
+        OK(path_remove(on(WRITER), "file", false)); /* the faults may have given it another arbiter */
     }
 }

@@ -199,6 +199,28 @@ static void close_commits_for_others(void)
     end_case(text("onetwo!"));
 }
 
+/* A program's close is a sync. Its next calls can overtake the end of the opener. */
+static void reader_overtakes_close(void)
+{
+    struct file_attributes attributes;
+    struct opener reader;
+    char found[10];
+    uint32_t count;
+    begin_case();
+    write_on(2, 0, "one");
+    write_on(3, 3, "two");
+    write_on(2, 0, "one");
+    OK(opener_sync_and_refresh(&openers[2]));
+    OK(path_describe(on(2), "file", &attributes));
+    EXPECT(attributes.bytes == 6);
+    write_on(3, 6, "!");
+    OK(opener_open(on(2), "file", OPEN_READ, 0, NO_FENCE, &reader));
+    OK(opener_read(&reader, 0, found, sizeof found, &count));
+    EXPECT(slices_equal((struct slice){found, count}, text("onetwo!")));
+    OK(opener_close(&reader));
+    end_case(text("onetwo!"));
+}
+
 static err_t set_time(struct opener *o)
 {
     const struct file_attributes attributes = {.modified_ns = SECOND};
@@ -319,12 +341,10 @@ static void writer_is_slow(void)
     end_case(text("later"));
 }
 
-static err_t close_and_reopen(struct opener *o)
+static err_t describe_by_path(struct opener *o)
 {
-    const uint32_t node = o->file->fs->node;
-    const err_t err = opener_close(o);
-    open_on(node, 0);
-    return err;
+    struct file_attributes attributes;
+    return path_describe(o->file->fs, "file", &attributes);
 }
 
 /* The call must not succeed while node 2 can still commit an earlier write. */
@@ -391,6 +411,7 @@ void scenario_write_order(void)
     separate_parts_stay_buffered();
     appends_stay_buffered();
     close_commits_for_others();
+    reader_overtakes_close();
     time_outlasts_earlier_write();
     pollers_leave_writes_buffered();
     recall_overtakes_permit();
@@ -403,7 +424,7 @@ void scenario_write_order(void)
     writer_is_lost();
     writer_is_slow();
     call_needs_slow_writer(set_time);
-    call_needs_slow_writer(close_and_reopen);
+    call_needs_slow_writer(describe_by_path);
     arbiter_is_out_of_reach();
     expect_no_garbage(on(1), 0);
 }

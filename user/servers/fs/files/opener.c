@@ -107,10 +107,16 @@ static err_t enter_and_follow(const struct opener *o)
     return o->flags & OPEN_DIRECT ? file_refresh(enter(o)) : file_follow(enter(o));
 }
 
+/* A program's close returns before opener_close begins, so a writer also counts for the node's other openers. */
+static bool reads_in_order(const struct opener *o)
+{
+    return o->flags & OPEN_WRITE || o->file->permits.writers;
+}
+
 err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t bytes)
 {
     struct permit permit;
-    if (!(o->flags & OPEN_WRITE) || !bytes)
+    if (!reads_in_order(o) || !bytes)
         return enter_and_follow(o);
     for (;;) {
         const struct permit_range asked = range_of_read(o, offset, bytes);
@@ -139,6 +145,8 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
     const uint64_t id = fs_token(file->fs);
     if (flags & (OPEN_WRITE | OPEN_CREATE))
         uses_add(file, id, task);
+    const bool is_writer = (flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
+    file->permits.writers += is_writer;
     return (struct opener){.file = file,
                            .id = id,
                            .flags = flags,
@@ -146,7 +154,8 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
                            .failures_told_to_sync = file->failures,
                            .user = user,
                            .retirements = file->retirements,
-                           .is_limited = user != OWNER_ADMIN};
+                           .is_limited = user != OWNER_ADMIN,
+                           .is_writer = is_writer};
 }
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
@@ -165,6 +174,7 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     o->flags = flags;
     o->has_truncated = truncates;
     if (err) {
+        file->permits.writers -= o->is_writer;
         uses_remove(file, o->id);
         file_put(file);
     }
@@ -172,21 +182,23 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
 }
 
 /* Has other nodes commit their earlier writes. */
-static err_t await_other_writers(const struct opener *o)
+static err_t await_other_writers(struct file *file)
 {
     struct permit permit;
-    if ((o->flags & (OPEN_WRITE | OPEN_APPEND)) != OPEN_WRITE || !o->file->inode.arbiter.bytes)
+    if (!file->inode.arbiter.bytes)
         return E_OK;
-    TRY(permit_begin(o->file, PERMIT_READ, WHOLE_RANGE, &permit));
-    permit_end(o->file, permit);
+    TRY(permit_begin(file, PERMIT_READ, WHOLE_RANGE, &permit));
+    permit_end(file, permit);
     return E_OK;
 }
 
 err_t opener_close(struct opener *o)
 {
     err_t err = o->flags & OPEN_WRITE ? opener_sync(o) : E_OK;
-    if (!err) /* ranks close a file without waiting for each other, and may then open it only for reading */
-        err = await_other_writers(o);
+    if (!err && o->is_writer) /* ranks close a file without waiting for each other, and may then open it for reading */
+        (void)await_other_writers(o->file); /* the writers of the other nodes learn of a failure */
+    ASSERT(o->file->permits.writers >= o->is_writer);
+    o->file->permits.writers -= o->is_writer;
     locks_release(enter(o), o->id);
     if (o->file->promise.opener == o->id)
         promise_end(o->file);
@@ -379,11 +391,25 @@ err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
     return leave(o, err);
 }
 
+/* Takes the reference. */
+static err_t describe_in_order(struct file *file, struct file_attributes *attributes)
+{
+    struct opener o = opener_of_file(file, OPEN_READ, OWNER_ADMIN, 0);
+    const err_t err = opener_attributes(&o, attributes);
+    (void)opener_close(&o);
+    return err;
+}
+
 err_t path_describe(struct fs *fs, const struct caller *caller, const char *path, struct file_attributes *attributes)
 {
     struct inode inode;
     TRY(path_lookup(fs, caller, path, &inode));
     const struct file *file = file_find(fs, inode.value->id);
+    if (file && file->permits.writers && !inode.value->snapshot) {
+        struct file *written = file_acquire(fs, &inode);
+        value_drop(inode.value);
+        return describe_in_order(written, attributes);
+    }
     bool overtaken = file && file->inode.value->history.version > inode.value->history.version;
     *attributes = describe(fs, file, overtaken ? &file->inode : &inode);
     value_drop(inode.value);
@@ -419,8 +445,8 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
         {o->user, which, values, ids}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
-    if (which & CHANGE_MODIFIED)
-        TRY(await_other_writers(o));
+    if (which & CHANGE_MODIFIED && o->file->permits.writers)
+        TRY(await_other_writers(o->file));
     if (o->is_limited && which & CHANGE_GROUP)
         TRY(leave(o, quota_admit_change(enter(o), &r.change)));
     struct file *file = enter(o);

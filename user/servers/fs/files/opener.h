@@ -22,6 +22,7 @@ struct opener {
     uint64_t undone_token; /* for the struct writer of each change */
     uint32_t retirements;  /* of the file when it was opened */
     bool is_limited;       /* it writes for an account or the user role */
+    bool is_writer;        /* it was opened for writing, and not for appending */
     bool has_truncated;    /* the file, by opening it */
     bool owes_sync;        /* a commit has held up one of its writes since its last sync */
 };
@@ -35,7 +36,7 @@ struct file *opener_enter(struct opener *o);
 /* The same, after other nodes have committed their earlier writes to those bytes. After an error it is not held. */
 err_t opener_enter_to_change(struct opener *o, uint64_t offset, uint64_t bytes);
 /* Takes the mutex, also if it fails. Afterwards the file shows all commits that have returned. If it is open for
- * writing, it also shows all writes to those bytes that have returned. */
+ * writing on this node, it also shows all writes to those bytes that have returned. */
 err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t bytes);
 /* Gives the file another name. */
 err_t opener_link(struct opener *o, const struct caller *caller, const char *to);

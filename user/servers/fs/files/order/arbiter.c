@@ -3,8 +3,9 @@
 
 #define RANGES_MAX      256u /* of one server in one file; the last one then grows, and causes a recall */
 #define RECALL_PATIENCE (PATIENCE / 2)
-#define RESTART_TIME    (PATIENCE + SILENCE) /* until writes under the permits of an earlier run have ended */
-#define FORGET_AFTER    (3 * PATIENCE)       /* a server that never said that it closed the file */
+#define READER_SILENCE  (PERMIT_TERM + SECOND) /* the difference allows for clocks of different speeds */
+#define RESTART_TIME    (PATIENCE + SILENCE)   /* until writes under the permits of an earlier run have ended */
+#define FORGET_AFTER    (3 * PATIENCE)         /* a server that never said that it closed the file */
 
 struct permit_holder {
     uint32_t node;
@@ -174,14 +175,22 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
 
 /* ---- recalling ---- */
 
+static bool only_reads(const struct permit_holder *holder)
+{
+    return !(holder->whole & ~PERMIT_READ) && !holder->ranges.bytes;
+}
+
 /* Blocks. Rule 6. */
 static err_t end_holder(struct permit_table *table, struct call *recall, uint64_t deadline)
 {
-    const err_t err = rpc_wait(recall, deadline);
     struct permit_holder *holder = find_holder(table, recall->node);
-    if (err == E_TIMED_OUT && holder)
+    const bool is_reader = holder && only_reads(holder);
+    const uint64_t silence = is_reader ? READER_SILENCE : SILENCE;
+    const err_t err = rpc_wait(recall, is_reader ? holder->heard_at + silence : deadline);
+    holder = find_holder(table, recall->node);
+    if (err == E_TIMED_OUT && holder && !is_reader)
         return E_BUSY;
-    const uint64_t given_up_at = err && holder ? holder->heard_at + SILENCE : 0;
+    const uint64_t given_up_at = err && holder ? holder->heard_at + silence : 0;
     while (host_now() < given_up_at)
         pause_for(given_up_at - host_now());
     holder = find_holder(table, recall->node);

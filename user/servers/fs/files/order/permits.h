@@ -2,7 +2,7 @@
  *
  * A file's inode names its *arbiter*, at first the server that created it. The arbiter's *table* lists the ranges in
  * which each server may have buffered writes. A *permit* is its answer to a server that is about to write, or to read
- * through a descriptor that is open for writing. A *recall* makes a server commit its writes and give up its permits.
+ * while it has the file open for writing. A *recall* makes a server commit its writes and give up its permits.
  * Permits need format level 8. The stores to a mapping have none.
  *
  * 1. The arbiter gives a permit only after it has recalled each other server whose ranges overlap, unless both only
@@ -13,7 +13,8 @@
  *    committed. A newer batch clears that server's ranges.
  * 5. Tables are not stored. An arbiter that has just restarted, or has replaced another, first recalls every server.
  * 6. A server that cannot be reached is given up after SILENCE, by when it has committed its writes or lost its lease.
- *    One that is only slow to commit is not, and the calls that wait for it fail.
+ *    One that is only slow to commit is not, and the calls that wait for it fail. One that only reads is given up in
+ *    any case, once its permit has ended.
  * 7. Only the order of uncommitted writes depends on permits. Commits are safe without them. */
 #pragma once
 
@@ -56,6 +57,7 @@ struct permits {
     uint64_t batch;         /* 0: the next request begins one */
     uint32_t calls;         /* between permit_begin and permit_end */
     uint32_t recalls;
+    uint32_t writers;       /* the openers with `is_writer` */
     uint64_t reads_from;    /* before that, it asks for no permit to read */
     struct queue recallers; /* that wait for the commit */
     bool needs_task;        /* to commit for them */
