@@ -272,7 +272,9 @@ void scenario_read_errors(void)
     uint32_t epoch = on(1)->ring->epoch;
     const struct disk *third = &world.nodes[3].disk;
     const uint8_t *at = memmem(third->medium, third->bytes, slice_from(data, 3 * CHUNK_BYTES).at, 64);
-    damage_block(3, (uint64_t)(at - third->medium) / BLOCK_BYTES, SECTOR_UNREADABLE);
+    /* Format 1 rewrites a chunk in place, so it stays degraded unless the disk remaps the sector. */
+    const enum sector_fault fault = world.level < LEVEL_STORE_FORMAT2 ? SECTOR_REMAPPED_BY_WRITE : SECTOR_UNREADABLE;
+    damage_block(3, (uint64_t)(at - third->medium) / BLOCK_BYTES, fault);
     for (uint32_t failures = 1; failures < 40; failures += 1 + (uint32_t)below(6)) {
         restart_everything();
         pause_for(below(2) * 3 * SECOND);
