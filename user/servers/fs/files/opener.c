@@ -405,7 +405,7 @@ err_t path_describe(struct fs *fs, const struct caller *caller, const char *path
     struct inode inode;
     TRY(path_lookup(fs, caller, path, &inode));
     const struct file *file = file_find(fs, inode.value->id);
-    if (file && file->permits.writers && !inode.value->snapshot) {
+    if (file && file->permits.writers && !permits_has_whole(file, PERMIT_READ)) {
         struct file *written = file_acquire(fs, &inode);
         value_drop(inode.value);
         return describe_in_order(written, attributes);

@@ -120,7 +120,7 @@ static err_t obtain(struct file *file, struct permit_request request)
     }
 }
 
-static bool has_whole(const struct file *file, enum permit_access access)
+bool permits_has_whole(const struct file *file, enum permit_access access)
 {
     const struct permits *permits = &file->permits;
     return (permits->whole & access) == access && permits->lease == file->fs->lease.generation &&
@@ -133,7 +133,7 @@ err_t permit_begin(struct file *file, enum permit_access access, struct permit_r
     err_t err = E_OK;
     *permit = (struct permit){file->permits.recalls};
     file->permits.calls++;
-    if (has_whole(file, access))
+    if (permits_has_whole(file, access))
         return E_OK;
     if (fs_has_level(file->fs, LEVEL_WRITE_PERMITS))
         err = obtain(file, (struct permit_request){.range = range, .access = (uint8_t)access});

@@ -69,6 +69,8 @@ struct permit {
 
 /* permits.c. The inode part for a regular file that this server creates. Blocks. */
 struct slice permits_arbiter_part(struct fs *fs);
+/* Then no other node has uncommitted writes that matter for this access. */
+bool permits_has_whole(const struct file *file, enum permit_access access);
 /* Blocks; the caller does not hold the file's mutex. Afterwards other nodes have committed their earlier writes to the
  * range. After a success the caller must call permit_end. */
 err_t permit_begin(struct file *file, enum permit_access access, struct permit_range range, struct permit *permit);
