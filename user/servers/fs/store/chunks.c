@@ -62,7 +62,14 @@ static err_t replace_bad(struct store *s, uint64_t id, const struct buffer *chun
     return E_OK;
 }
 
-static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
+/* With fewer replicas, a full store gets its space back only after it has taken the chunks that it missed. */
+static enum room room_for_repair(const struct store *s)
+{
+    const struct ring *ring = s->drive->fs->ring;
+    return members_replicas(&ring->target) < members_replicas(&ring->current) ? ROOM_HALF_RESERVE : ROOM_ORDINARY;
+}
+
+static err_t put(struct store *s, uint64_t id, const struct buffer *chunk, enum room room)
 {
     if (!id || !chunk_data(chunk).bytes || chunk_data(chunk).bytes > CHUNK_BYTES)
         return E_BAD_MESSAGE;
@@ -72,7 +79,7 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
     if (old != E_NOT_FOUND)
         return old;
     const bool is_needed = ((const struct chunk_header *)chunk->data)->level == RESERVE_LEVEL;
-    err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), is_needed ? ROOM_RESERVE : ROOM_ORDINARY);
+    err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), is_needed ? ROOM_RESERVE : room);
     if (!err)
         set_bad(s, id, false);
     return err;
@@ -81,7 +88,7 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
 static err_t put_unconfirmed(struct store *s, uint64_t id, const struct buffer *chunk)
 {
     const bool was_urgent = s->urgent;
-    TRY(put(s, id, chunk));
+    TRY(put(s, id, chunk, room_for_repair(s)));
     if (s->urgent && !was_urgent && s->unconfirmed.bytes < UNCONFIRMED_MAX * sizeof id) {
         array_add(&s->unconfirmed, SLICE_OF(id));
         s->urgent = false;
@@ -110,7 +117,7 @@ err_t chunks_serve(struct store *s, const struct envelope *request, struct buffe
     case RPC_PUT:
         if (request->header.err == IN_BACKGROUND)
             return put_unconfirmed(s, id, request->body);
-        return put(s, id, request->body);
+        return put(s, id, request->body, ROOM_ORDINARY);
     case RPC_GET:
         return get(s, id, reply);
     case RPC_VERIFY:

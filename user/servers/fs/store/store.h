@@ -74,6 +74,7 @@ struct usage {
 
 enum room {
     ROOM_ORDINARY,
+    ROOM_HALF_RESERVE,
     ROOM_RESERVE /* may use the space that is kept for deleting */
 };
 

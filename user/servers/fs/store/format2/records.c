@@ -121,7 +121,10 @@ bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
 
 static uint64_t kept_free(const struct format2 *v2, enum room room)
 {
-    return FLOOR_BLOCKS + (room == ROOM_RESERVE ? 0 : RESERVE_BLOCKS + v2->blocks / 256);
+    if (room == ROOM_RESERVE)
+        return FLOOR_BLOCKS;
+    const uint64_t reserve = RESERVE_BLOCKS + v2->blocks / 256;
+    return FLOOR_BLOCKS + (room == ROOM_HALF_RESERVE ? reserve / 2 : reserve);
 }
 
 /* Near the limit only a checkpoint tells how much is free. */
