@@ -1,5 +1,5 @@
 /* A Linux program's netlink request, on a node with as many addresses as it can have. The answer must parse with
- * Linux's own macros, and end with NLMSG_DONE or NLMSG_ERROR. */
+ * Linux's own macros, and end with NLMSG_DONE or NLMSG_ERROR unless it is the route that was looked up. */
 #include <ifaddrs.h>
 #include <linux/rtnetlink.h>
 #include <os/syscall.h>
@@ -26,7 +26,7 @@ enum { ROUTES = 2 };
 
 static struct nlmsghdr asked;
 static uint8_t asked_family;
-static unsigned answers;
+static unsigned answers, found_routes;
 
 static int fake_getifaddrs(struct ifaddrs **list_out)
 {
@@ -44,9 +44,30 @@ static int fake_getifaddrs(struct ifaddrs **list_out)
     return 0;
 }
 
+static void check_found_route(const struct nlmsghdr *m, size_t bytes)
+{
+    const struct rtmsg *route = NLMSG_DATA(m);
+    uint32_t values[RTA_MAX + 1] = {0};
+    int rest = (int)RTM_PAYLOAD(m);
+    MUST(m->nlmsg_len == bytes && m->nlmsg_seq == asked.nlmsg_seq && !m->nlmsg_flags && route->rtm_dst_len == 32);
+    for (const struct rtattr *a = RTM_RTA(route); RTA_OK(a, rest); a = RTA_NEXT(a, rest))
+        memcpy(&values[a->rta_type], RTA_DATA(a), sizeof *values);
+    const uint32_t to = ntohl(values[RTA_DST]);
+    const bool is_local = to >> 24 == 127 || to == 0x0a000001;
+    const bool is_routed = !is_local && to >> 8 != 0x0a0000 && to >> 28 != 0xe && to != UINT32_MAX;
+    MUST(rest == 0 && route->rtm_type == (is_local ? RTN_LOCAL : RTN_UNICAST) && values[RTA_OIF] == (is_local ? 1 : 2));
+    MUST(ntohl(values[RTA_GATEWAY]) == (is_routed ? 0x0a0000fe : 0));
+    MUST(ntohl(values[RTA_PREFSRC]) == (to >> 24 == 127 ? INADDR_LOOPBACK : 0x0a000001));
+    found_routes++;
+}
+
 static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
 {
     const struct nlmsghdr *m = answer;
+    if (m->nlmsg_type == RTM_NEWROUTE && !(asked.nlmsg_flags & NLM_F_DUMP)) {
+        check_found_route(m, bytes);
+        return (ssize_t)bytes;
+    }
     unsigned left = (unsigned)bytes, rows = 0;
     for (; NLMSG_OK(m, left) && m->nlmsg_type >= NLMSG_MIN_TYPE; m = NLMSG_NEXT(m, left), rows++) {
         const bool is_link = m->nlmsg_type == RTM_NEWLINK;
@@ -67,6 +88,8 @@ static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
         MUST(rows == (!asked_family || asked_family == AF_INET ? ROUTES : 0));
     else if (m->nlmsg_type == NLMSG_DONE)
         MUST(rows == (asked.nlmsg_type == RTM_GETLINK ? LINKS : addresses));
+    else if (found_routes)
+        MUST(m->nlmsg_type == NLMSG_ERROR && !rows && ((const struct nlmsgerr *)NLMSG_DATA(m))->error == 0);
     else
         MUST(m->nlmsg_type == NLMSG_ERROR && !rows && ((const struct nlmsgerr *)NLMSG_DATA(m))->error < 0);
     answers++;
@@ -86,7 +109,7 @@ err_t net_status(handle_t service, uint64_t deadline, uint32_t *ipv4_out, uint32
 err_t shoal_network(handle_t *net_out) { *net_out = 1; return E_OK; }
 long unsupported(int error, const char *what, unsigned long value) { return -error; }
 int linux_errno(int error) { return error; }
-unsigned if_nametoindex(const char *name) { return 2; }
+unsigned if_nametoindex(const char *name) { return strcmp(name, "lo") == 0 ? 1 : 2; }
 // clang-format on
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
@@ -96,9 +119,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         memcpy(&asked, data, sizeof asked);
         asked_family = data[sizeof asked];
     }
-    answers = 0;
+    answers = found_routes = 0;
     MUST(netlink_request(0, &(struct iovec){(void *)data, bytes}, 1) == (is_whole ? (long)bytes : -EINVAL));
-    MUST(answers == is_whole);
+    MUST(found_routes <= 1 && answers == (found_routes ? !!(asked.nlmsg_flags & NLM_F_ACK) : is_whole));
     return 0;
 }
 

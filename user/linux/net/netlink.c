@@ -1,5 +1,6 @@
-/* Routing netlink, as far as it lists interfaces, their addresses and IPv4 routes. The descriptor is a Unix datagram
- * socket that is connected to itself, and the answer to a request is sent to it at once. */
+/* Routing netlink, as far as it lists interfaces, their addresses and IPv4 routes, and looks up the route to an IPv4
+ * address. The descriptor is a Unix datagram socket that is connected to itself, and the answer to a request is sent to
+ * it at once. */
 #include <idl/net.h>
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -16,7 +17,8 @@
 
 enum { MESSAGE_ERROR = 2, MESSAGE_DONE = 3, NEW_LINK = 16, GET_LINK = 18, NEW_ADDRESS = 20, GET_ADDRESS = 22 };
 enum { NEW_ROUTE = 24, GET_ROUTE = 26 };
-enum { FLAG_MULTIPART = 2, FLAG_DUMP = 0x300 };
+enum { FLAG_MULTIPART = 2, FLAG_ACKNOWLEDGE = 4, FLAG_DUMP = 0x300 };
+enum { ROUTE_DESTINATION = 1, ROUTE_INTERFACE = 4, ROUTE_GATEWAY = 5, ROUTE_SOURCE = 7, ROUTE_TABLE = 15 };
 
 struct netlink_address {
     uint8_t length, family; /* as in a struct sockaddr */
@@ -33,6 +35,26 @@ struct header {
 struct request {
     struct header header;
     uint8_t family;
+};
+
+struct attribute {
+    uint16_t bytes, type;
+};
+
+struct route_header {
+    uint8_t family, prefix_bits, source_bits, service, table, protocol, scope, type;
+    uint32_t flags;
+};
+
+/* Addresses are in host order. A gateway of 0 means none. */
+struct ipv4_settings {
+    uint32_t own, mask, gateway;
+};
+
+struct route {
+    uint32_t network, gateway, source;
+    uint8_t prefix_bits;
+    bool is_local;
 };
 
 struct answer {
@@ -84,6 +106,11 @@ socklen_t netlink_address(struct sockaddr_storage *address, bool own)
 
 /* ---- answers ---- */
 
+static bool is_dump(const struct request *r)
+{
+    return r->header.flags & FLAG_DUMP;
+}
+
 static void append(struct answer *a, const void *from, size_t bytes)
 {
     memcpy(a->data + a->bytes, from, bytes);
@@ -93,8 +120,8 @@ static void append(struct answer *a, const void *from, size_t bytes)
 
 static void add_message(struct answer *a, uint16_t type, const void *body, size_t bytes)
 {
-    const struct header header = {0, type, type == MESSAGE_ERROR ? 0 : FLAG_MULTIPART, a->request->header.sequence,
-                                  (uint32_t)getpid()};
+    const uint16_t flags = type != MESSAGE_ERROR && is_dump(a->request) ? FLAG_MULTIPART : 0;
+    const struct header header = {0, type, flags, a->request->header.sequence, (uint32_t)getpid()};
     a->last = (struct header *)(a->data + a->bytes);
     append(a, &header, sizeof header);
     append(a, body, bytes);
@@ -102,8 +129,8 @@ static void add_message(struct answer *a, uint16_t type, const void *body, size_
 
 static void add_attribute(struct answer *a, uint16_t type, const void *value, size_t bytes)
 {
-    const uint16_t header[2] = {(uint16_t)(sizeof header + bytes), type};
-    append(a, header, sizeof header);
+    const struct attribute header = {(uint16_t)(sizeof header + bytes), type};
+    append(a, &header, sizeof header);
     append(a, value, bytes);
 }
 
@@ -154,43 +181,102 @@ static void add_address(struct answer *a, const struct ifaddrs *i)
         add_attribute(a, BROADCAST, bytes_of(i->ifa_broadaddr), bytes);
 }
 
-/* Addresses are in network order. `gateway` 0: the network is on the link. */
-static void add_route(struct answer *a, uint32_t network, uint8_t prefix_bits, uint32_t gateway, uint32_t source)
+static void add_number(struct answer *a, uint16_t type, uint32_t value)
 {
-    enum { MAIN_TABLE = 254, BY_KERNEL = 2, AT_BOOT = 3, SCOPE_LINK = 253, UNICAST = 1 };
-    enum { DESTINATION = 1, INTERFACE = 4, GATEWAY = 5, SOURCE = 7, TABLE = 15 };
-    const struct {
-        uint8_t family, prefix_bits, source_bits, service, table, protocol, scope, type;
-        uint32_t flags;
-    } route = {AF_INET, prefix_bits, 0, 0, MAIN_TABLE, gateway ? AT_BOOT : BY_KERNEL, gateway ? 0 : SCOPE_LINK, UNICAST,
-               0};
-    add_message(a, NEW_ROUTE, &route, sizeof route);
-    add_attribute(a, TABLE, &(uint32_t){MAIN_TABLE}, sizeof(uint32_t));
-    if (prefix_bits)
-        add_attribute(a, DESTINATION, &network, sizeof network);
-    if (gateway)
-        add_attribute(a, GATEWAY, &gateway, sizeof gateway);
-    add_attribute(a, SOURCE, &source, sizeof source);
-    add_attribute(a, INTERFACE, &(uint32_t){if_nametoindex("eth0")}, sizeof(uint32_t));
+    add_attribute(a, type, &value, sizeof value);
+}
+
+static void add_route(struct answer *a, struct route r)
+{
+    enum { MAIN_TABLE = 254, BY_KERNEL = 2, AT_BOOT = 3, SCOPE_LINK = 253, UNICAST = 1, LOCAL = 2, CLONED = 0x200 };
+    struct route_header header = {
+        .family = AF_INET, .prefix_bits = r.prefix_bits, .table = MAIN_TABLE, .type = r.is_local ? LOCAL : UNICAST};
+    if (is_dump(a->request)) {
+        header.protocol = r.gateway ? AT_BOOT : BY_KERNEL;
+        header.scope = r.gateway ? 0 : SCOPE_LINK;
+    } else {
+        header.flags = CLONED;
+    }
+    add_message(a, NEW_ROUTE, &header, sizeof header);
+    add_number(a, ROUTE_TABLE, MAIN_TABLE);
+    if (r.prefix_bits)
+        add_number(a, ROUTE_DESTINATION, htonl(r.network));
+    if (r.gateway)
+        add_number(a, ROUTE_GATEWAY, htonl(r.gateway));
+    add_number(a, ROUTE_SOURCE, htonl(r.source));
+    add_number(a, ROUTE_INTERFACE, if_nametoindex(r.is_local ? "lo" : "eth0"));
+}
+
+static bool read_settings(struct ipv4_settings *out)
+{
+    char text[NET_STATUS_TEXT_MAX + 1];
+    handle_t net;
+    if (shoal_network(&net) != E_OK)
+        return false;
+    const err_t err = net_status(net, DEADLINE_NEVER, &out->own, &out->mask, &out->gateway, NULL, text);
+    os_handle_close(net);
+    return !err;
 }
 
 static int add_routes(struct answer *a)
 {
-    char text[NET_STATUS_TEXT_MAX + 1];
-    uint32_t own = 0, mask = 0, gateway = 0;
-    handle_t net;
-    if (shoal_network(&net) != E_OK)
+    struct ipv4_settings s = {0};
+    if (!read_settings(&s))
         return ENETDOWN;
-    const err_t err = net_status(net, DEADLINE_NEVER, &own, &mask, &gateway, NULL, text);
-    os_handle_close(net);
-    if (err)
-        return ENETDOWN;
-    const bool is_wanted = own && (!a->request->family || a->request->family == AF_INET);
-    if (is_wanted && gateway)
-        add_route(a, 0, 0, htonl(gateway), htonl(own));
+    const bool is_wanted = s.own && (!a->request->family || a->request->family == AF_INET);
+    if (is_wanted && s.gateway)
+        add_route(a, (struct route){.gateway = s.gateway, .source = s.own});
     if (is_wanted)
-        add_route(a, htonl(own & mask), (uint8_t)__builtin_popcount(mask), 0, htonl(own));
+        add_route(a, (struct route){.network = s.own & s.mask,
+                                    .prefix_bits = (uint8_t)__builtin_popcount(s.mask),
+                                    .source = s.own});
     add_message(a, MESSAGE_DONE, &(int){0}, sizeof(int));
+    return 0;
+}
+
+/* Leaves `destination` as it is if the request has none. False: the request is malformed. */
+static bool read_destination(const uint8_t *request, size_t bytes, uint32_t *destination)
+{
+    struct attribute attribute;
+    size_t at = sizeof(struct header) + sizeof(struct route_header);
+    if (bytes < at)
+        return false;
+    for (; at + sizeof attribute <= bytes; at += (attribute.bytes + 3) & ~3ul) {
+        memcpy(&attribute, request + at, sizeof attribute);
+        if (attribute.bytes < sizeof attribute || attribute.bytes > bytes - at)
+            break; /* as Linux does */
+        if (attribute.type != ROUTE_DESTINATION)
+            continue;
+        if (attribute.bytes < sizeof attribute + sizeof *destination)
+            return false;
+        memcpy(destination, request + at + sizeof attribute, sizeof *destination);
+        *destination = ntohl(*destination);
+    }
+    return true;
+}
+
+/* Returns an errno value. */
+static int add_found_route(struct answer *a, const struct iovec *request)
+{
+    struct ipv4_settings s = {0};
+    uint32_t to = INADDR_ANY;
+    const size_t bytes = a->request->header.bytes;
+    if (bytes > request->iov_len || !read_destination(request->iov_base, bytes, &to))
+        return EINVAL;
+    if (!read_settings(&s))
+        return ENETDOWN;
+    struct route r = {.network = to == INADDR_ANY ? INADDR_LOOPBACK : to, .prefix_bits = 32, .source = s.own};
+    const bool is_loopback = r.network >> 24 == INADDR_LOOPBACK >> 24;
+    const bool is_on_link = s.own && (!((to ^ s.own) & s.mask) || IN_MULTICAST(to) || to == INADDR_BROADCAST);
+    r.is_local = is_loopback || to == s.own;
+    if (is_loopback)
+        r.source = INADDR_LOOPBACK;
+    if (!r.is_local && !is_on_link) {
+        if (!s.own || !s.gateway)
+            return ENETUNREACH;
+        r.gateway = s.gateway;
+    }
+    add_route(a, r);
     return 0;
 }
 
@@ -199,9 +285,9 @@ static int add_listing(struct answer *a)
 {
     const struct request *r = a->request;
     struct ifaddrs *all;
-    if (r->header.type == GET_ROUTE && r->header.flags & FLAG_DUMP)
+    if (r->header.type == GET_ROUTE && is_dump(r))
         return add_routes(a);
-    if ((r->header.type != GET_LINK && r->header.type != GET_ADDRESS) || !(r->header.flags & FLAG_DUMP))
+    if ((r->header.type != GET_LINK && r->header.type != GET_ADDRESS) || !is_dump(r))
         return (int)-unsupported(EOPNOTSUPP, "netlink request", r->header.type);
     if (getifaddrs(&all))
         return errno;
@@ -216,6 +302,20 @@ static int add_listing(struct answer *a)
     return 0;
 }
 
+static bool send_answer(int fd, const struct answer *a)
+{
+    return send(fd, a->data, a->bytes, MSG_DONTWAIT) >= 0;
+}
+
+/* An error of 0 is an acknowledgement. */
+static bool send_error(int fd, struct answer *a, int error)
+{
+    a->bytes = 0;
+    add_message(a, MESSAGE_ERROR, &(int){error ? -linux_errno(error) : 0}, sizeof(int));
+    append(a, &a->request->header, sizeof a->request->header);
+    return send_answer(fd, a);
+}
+
 long netlink_request(int fd, const struct iovec *pieces, int count)
 {
     struct request request = {0};
@@ -223,10 +323,11 @@ long netlink_request(int fd, const struct iovec *pieces, int count)
     if (count != 1 || pieces->iov_len <= sizeof request.header)
         return -EINVAL;
     memcpy(&request, pieces->iov_base, sizeof request.header + sizeof request.family);
-    const int error = add_listing(&answer);
-    if (error) {
-        add_message(&answer, MESSAGE_ERROR, &(int){-linux_errno(error)}, sizeof(int));
-        append(&answer, &request.header, sizeof request.header);
-    }
-    return send(fd, answer.data, answer.bytes, MSG_DONTWAIT) < 0 ? -ENOBUFS : (long)pieces->iov_len;
+    const bool is_lookup = request.header.type == GET_ROUTE && request.family == AF_INET && !is_dump(&request);
+    const int error = is_lookup ? add_found_route(&answer, pieces) : add_listing(&answer);
+    if (!error && !send_answer(fd, &answer))
+        return -ENOBUFS;
+    if ((error || (is_lookup && request.header.flags & FLAG_ACKNOWLEDGE)) && !send_error(fd, &answer, error))
+        return -ENOBUFS;
+    return (long)pieces->iov_len;
 }
