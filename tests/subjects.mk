@@ -68,13 +68,13 @@ TESTS_BY_PATH += \
   user/bin/shoal/jobs/%=host/cli,system,jobs,slurm,moves,images,debugging \
   user/lib/control/jobs/%,user/lib/control/logs/%,user/lib/control/submit/%=units,jobs,slurm,access \
   user/bin/mover/%=units,sim,moves,checkpoints,linux-moves,releases \
-  user/bin/mpi-rank/%=units,mpi
+  user/bin/mpi-rank/%=units,mpi,mpi-debian-13
 
 # Files and images.
 TESTS_BY_PATH += \
   user/servers/fs/journal/%=units,sim,storage,paging,checkpoints,releases \
   user/servers/fs/snapshots/%=units,sim,storage,paging,backup,releases \
-  user/servers/fs/files/%=units,sim,storage,paging,parallel-io,releases \
+  user/servers/fs/files/%=units,sim,storage,paging,parallel-io,parallel-io-2,releases \
   lib/paxos/%,lib/hashring/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,paging,releases \
   user/lib/pager/%=units,storage,paging,images \
   user/lib/vfs/%,user/lib/layout/%=test,programs,storage,images \
@@ -102,6 +102,7 @@ TESTS_BY_PATH += \
 # Programs.
 TESTS_BY_PATH += \
   user/bin/stack/%,user/lib/stopped/%,user/lib/stacks/%,user/ports/elfutils/%=units,debugging \
+  user/linux/net/netlink.c=units,linux,images,mpi-debian-13 \
   user/linux/%,user/bin/trace.c=units,linux,debugging \
   user/servers/process/debugging/%=units,guest,programs,debugging \
   user/libc/%,tools/patches/musl/%,tools/patches/newlib/%=units,guest,programs \
@@ -125,8 +126,9 @@ TESTS_BY_PATH += \
 TESTS_BY_PATH += \
   tests/system/programs/linux/%=linux,releases \
   tests/system/storage/database.sh=storage,linux,backup \
-  tests/system/mpi/mpi_world.c=mpi,debugging,parallel-io \
-  tests/system/support/mpi_images.py=mpi,debugging,parallel-io \
+  tests/system/mpi/mpi_world.c=mpi,mpi-debian-13,debugging,parallel-io \
+  tests/system/support/mpi_images.py=mpi,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
+  tests/system/support/io_%,tests/system/support/sleep_when_idle.c,tests/system/support/swmr.sh=parallel-io,parallel-io-2 \
   tests/system/support/rack.py=host,pxe \
   $(foreach subject,$(SYSTEM_SUBJECTS),tests/system/$(subject)/%=$(subject)) \
   tests/linux_drivers/%=linux-drivers \

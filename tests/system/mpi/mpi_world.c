@@ -1,5 +1,6 @@
-/* mpi_world [FAULT | trace | synced | unsynced]: describes its world, with the image's Open MPI or MPICH. Rank 2
- * commits the fault. The library is loaded by name, so that the test needs no MPI on the machine that compiles it. */
+/* mpi_world [FAULT | trace | synced | unsynced | all]: describes its world, with the image's Open MPI or MPICH. Rank 2
+ * commits the fault. `all` passes messages around a ring, and then does what `synced` does. The library is loaded by
+ * name, so that the test needs no MPI on the machine that compiles it. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <signal.h>
@@ -59,6 +60,25 @@ static void trace_message(int rank, void *world)
     puts(is_in_shared_memory(text) ? "through shared memory" : "through a socket");
 }
 
+/* The libraries have different protocols for short and for long messages. */
+static void pass_around(int rank, int size, void *world)
+{
+    static long sent[NUMBERS], received[NUMBERS];
+    void *longs = handle("ompi_mpi_long", 0x4c000807);
+    const int next = (rank + 1) % size, previous = (rank + size - 1) % size;
+    long status[8];
+    for (int count = NUMBERS; count; count /= 100) {
+        int wrong = 0;
+        for (int i = 0; i < count; i++)
+            sent[i] = (count + i) * size + rank;
+        CALL(Sendrecv, sent, count, longs, next, 0, received, count, longs, previous, 0, world, status);
+        for (int i = 0; i < count; i++)
+            wrong += received[i] != (count + i) * size + previous;
+        if (wrong)
+            printf("rank %d, message of %d: %d wrong values\n", rank, count, wrong);
+    }
+}
+
 static void settle(void *file, int syncs, void *world)
 {
     if (syncs)
@@ -110,6 +130,10 @@ int main(int argc, char **argv)
         trace_message(rank, world);
     if (argc > 1 && strstr(argv[1], "synced"))
         exchange_blocks(rank, size, strcmp(argv[1], "synced") == 0, world);
+    if (argc > 1 && strcmp(argv[1], "all") == 0) {
+        pass_around(rank, size, world);
+        exchange_blocks(rank, size, 1, world);
+    }
     own[NUMBERS - 1] = rank;
     CALL(Allreduce, own, sums, NUMBERS, handle("ompi_mpi_long", 0x4c000807), handle("ompi_mpi_op_sum", 0x58000003),
          world);

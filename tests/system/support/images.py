@@ -40,19 +40,30 @@ def finish_root(root):
     subprocess.run(["/sbin/ldconfig", "-r", root], check=False)
 
 
-def debian_image(packages=PYTHON, extend=None, inputs=()):
+def extract(packages, archive, release):
+    own, *mirrors = sources.debian_mirrors()
+    if release == own:
+        sources.bootstrap_debian(list(packages), archive, variant="extract")
+        return
+    subprocess.run(["mmdebstrap", "--variant=extract", "--architectures=amd64", f"--include={','.join(packages)}", release,
+                    archive, *(mirror.replace(f" {own}", f" {release}") for mirror in mirrors)], check=True)
+
+
+def debian_image(packages=PYTHON, extend=None, inputs=(), release=None):
     """The file of an image with these packages and what they depend on.
 
     `extend` may add files to its root folder, and return its Config. `inputs` are the files of the tree that it reads.
+    `release` is a code name of Debian, by default the host's.
     """
-    key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, sources.debian_mirrors()[0], sorted(packages))).encode())
+    release = release or sources.debian_mirrors()[0]
+    key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, release, sorted(packages))).encode())
     key.update(inspect.getsource(extend).encode() if extend else b"")
     for path in inputs:
         key.update(path.read_bytes())
 
     def build(image):
         with cli.work_folder() as work:
-            sources.bootstrap_debian(list(packages), Path(work, "root.tar"), variant="extract")
+            extract(packages, Path(work, "root.tar"), release)
             root, config = sources.unpack(f"{work}/root.tar", Path(work), insecure=False)
             finish_root(root)
             if extend:

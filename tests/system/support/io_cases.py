@@ -1,4 +1,4 @@
-"""The programs of each suite that run, with their arguments. docs/reference/conformance.md describes the choice."""
+"""The programs that each subject runs, with their arguments. docs/reference/conformance.md describes the choice."""
 from typing import NamedTuple
 
 
@@ -28,7 +28,7 @@ def pnetcdf(names: str) -> list[Case]:
 
 GENERATE = "swmr_generator -q -i ea -r 1"
 FILL = "swmr_writer -q -f 500 -r 2 2000"
-CASES = [
+FIRST = [
     *romio(4, "atomicity coll_test excl file_info noncontig_coll2 misc ordered_fp split_coll"),
     # The ranks' blocks are in any order.
     Case("romio", "shared_fp", "ranks 4 shared_fp -fname file; od -An -v -w4 -tx4 file | LC_ALL=C sort -o file", ("shared_fp",)),
@@ -51,3 +51,10 @@ CASES = [
     *pnetcdf("tst_def_var_fill varn_int flexible_bput i_varn_indef i_varn_int64 interleaved large_num_reqs"),
     Case("pnetcdf", "pres_temp_4D", "ranks 2 pres_temp_4D_wr file.nc; ranks 2 pres_temp_4D_rd file.nc",
          ("pres_temp_4D_wr", "pres_temp_4D_rd"))]
+
+SECOND = [
+    *hdf5("t_filters_parallel"),
+    *pnetcdf("alignment_test buftype_free collective_error flexible flexible2 flexible_varm ivarn mix_collectives modes "
+             "ncmpi_vars_null_stride noclobber nonblocking put_all_kinds")]
+
+CASES = {"parallel-io": FIRST, "parallel-io-2": SECOND}

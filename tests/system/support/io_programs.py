@@ -10,15 +10,16 @@ from pathlib import Path
 import downloads
 from shoalcluster.paths import TOP
 
-RECIPE = 1  # raise it when a change here makes cached programs wrong
+RECIPE = 2  # raise it when a change here makes cached programs wrong
 THIRD_PARTY = Path(TOP, "build/third_party")
-# They are unpacked and not installed, so that only this subject pays for them.
+# They are unpacked and not installed, so that only these subjects pay for them.
 PACKAGES = ("libhdf5-mpich-dev", "libhdf5-mpich-103-1", "libsz2", "libaec0", "libaec-dev", "libpnetcdf-dev", "libpnetcdf0d",
             "libopenmpi-dev")
 UNPACKED = THIRD_PARTY / "parallel-io/root"
 LIBRARIES = UNPACKED / "usr/lib/x86_64-linux-gnu"
 MPICH = ["-I/usr/include/x86_64-linux-gnu/mpich", "-lmpich"]
 OPEN_MPI = [f"-I{LIBRARIES}/openmpi/include", "-l:libmpi.so.40"]
+SLEEP_SOURCE, SLEEP_LIBRARY = Path(__file__).with_name("sleep_when_idle.c"), "sleep_when_idle.so"
 
 Arguments = list[str | Path]
 
@@ -54,9 +55,13 @@ def hdf5(name: str, source: Path, work: Path) -> Arguments:
 
 def pnetcdf(name: str, source: Path, work: Path) -> Arguments:
     common = source / "test/common"
-    file = next(file for folder in ("testcases", "nonblocking", "C") for file in source.glob(f"test/{folder}/{name}.c"))
+    file = next(file for folder in ("testcases", "nonblocking", "C") for file in source.glob(f"test/{folder}/{name}.*")
+                if file.suffix in (".c", ".m4"))
+    if file.suffix == ".m4":
+        template, file = file, work / f"{name}.c"
+        file.write_bytes(subprocess.check_output(["m4", "-DPNETCDF", "-I", source / "m4", template]))
     return [file, common / "testutils.c", f"-I{common}", "-DHAVE_STRDUP", "-DHAVE_STRCASECMP",
-            "-lpnetcdf", *OPEN_MPI, "-lm"]
+            "-include", source / "src/include/nctypes.h", "-lpnetcdf", *OPEN_MPI, "-lm"]
 
 
 ARGUMENTS: dict[str, Callable[[str, Path, Path], Arguments]] = {"mpich": romio, "hdf5": hdf5, "pnetcdf": pnetcdf}
@@ -66,17 +71,19 @@ def fetch(*arguments: str) -> None:
     subprocess.run(["tools/build/fetch.sh", *arguments], cwd=TOP, check=True)
 
 
-def compiled(package: str, programs: Iterable[str]) -> Path:
-    """A folder with these programs of a source package."""
+def compiled(subject: str, package: str, programs: Iterable[str]) -> Path:
+    """A folder with these programs of a source package, and SLEEP_LIBRARY."""
     fetch(package)
     fetch("parallel-io", "bookworm", *PACKAGES)
     names, source = sorted(set(programs)), THIRD_PARTY / package / "src"
 
     def build(folder: Path) -> None:
         folder.mkdir()
+        gcc("-shared", "-fPIC", SLEEP_SOURCE, "-o", SLEEP_LIBRARY, folder=folder)
         with tempfile.TemporaryDirectory() as temporary, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             work = Path(temporary)
             if package == "hdf5":
                 prepare_hdf5(source, work)
             list(pool.map(lambda name: gcc(*ARGUMENTS[package](name, source, work), "-o", folder / name, folder=work), names))
-    return downloads.cached(f"{package}-tests", repr((RECIPE, source.with_name("version").read_text(), names)), build)
+    key = repr((RECIPE, source.with_name("version").read_text(), names, SLEEP_SOURCE.read_text()))
+    return downloads.cached(f"{subject}-{package}", key, build)
