@@ -199,6 +199,18 @@ bool job_may_adopt(const struct sched *s, const struct sched_job *job, const str
                    char refusal[JOB_TEXT_MAX + 1]);
 void job_adopt_version(struct sched *s, struct sched_job *job, const struct sched_spec *spec);
 
+/* queue_shares.c. False, with a refusal, if one more unfinished job would exceed its owner's share of the queue. */
+bool share_admits_job(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+/* The same for another version of an unfinished job. `replaced`: what goes in exchange, or NULL. */
+bool share_admits_version(const struct sched *s, const struct sched_spec *spec, const struct sched_version *replaced,
+                          char refusal[JOB_TEXT_MAX + 1]);
+
+static inline void share_refused(const struct sched *s, uint32_t user, const char *resource)
+{
+    if (s->host.share_refused)
+        s->host.share_refused(user, resource);
+}
+
 /* jobs.c */
 void job_finish_if_done(struct sched *s, struct sched_job *job);
 /* The unfinished job that keeps a job with this specification from having its name; NULL: none. */

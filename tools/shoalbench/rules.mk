@@ -54,7 +54,7 @@ BENCH_TARGETS += bench-backfill
 .PHONY: bench-backfill
 bench-backfill: $(BENCH_BACKFILL)
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.backfill
-$(BENCH_BACKFILL): tests/host/sched/test_easy.c tests/host/sched/world.c lib/base/format.c \
+$(BENCH_BACKFILL): tests/host/sched/test_easy.c tests/host/sched/world.c lib/base/format.c lib/base/shares.c \
   $(wildcard lib/sched/*.h lib/sched/*/*.[ch] lib/sched/include/sched/*.h)
 	@mkdir -p $(@D)
 	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -Itests/host/include -fuse-ld=lld $(filter %.c,$^) -o $@

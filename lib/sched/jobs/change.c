@@ -119,7 +119,9 @@ bool job_may_adopt(const struct sched *s, const struct sched_job *job, const str
     else if (spec->version != job->version && s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "the queue is full");
     const bool keeps_current = spec->version != job->version && (job->allocated || job_saved_count(job));
-    return !refusal[0] && spec_can_be_stored(s, spec, keeps_current ? NULL : job->current, refusal);
+    const struct sched_version *replaced = keeps_current ? NULL : job->current;
+    return !refusal[0] && (by_admin || share_admits_version(s, spec, replaced, refusal)) &&
+           spec_can_be_stored(s, spec, replaced, refusal);
 }
 
 static bool may_amend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,

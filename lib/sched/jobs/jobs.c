@@ -1,8 +1,7 @@
 /* The life of a job: submission, stopping, scaling, and collection. */
 #include "../private.h"
 
-#define ENDED_ROWS_MAX   4096u /* finished jobs are collected early beyond this */
-#define ACCOUNTS_PERCENT 90u   /* of the queue; the rest stays free for the roles */
+#define ENDED_ROWS_MAX 4096u /* finished jobs are collected early beyond this */
 
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1])
 {
@@ -249,7 +248,6 @@ const struct sched_job *job_with_same_name(const struct sched *s, const struct s
 static bool admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_job *same = job_with_same_name(s, spec);
-    uint32_t percent = cluster_account(spec->classes) ? ACCOUNTS_PERCENT : 100;
     if (!dependencies_admit(s, spec, refusal) || !deadline_admits(s, spec, refusal) ||
         !owner_may_submit(s, cluster_user(spec->classes), refusal))
         return false;
@@ -264,10 +262,10 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (s->queue_count < SCHED_QUEUE_MAX && s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
         REFUSE(refusal, "too many finished jobs wait to be stored in /data; free space there, or use `job remove`");
-    else if (s->queue_count >= SCHED_QUEUE_MAX / 100 * percent ||
-             s->spec_bytes + JOB_SPEC_MAX > (uint64_t)SCHED_SPEC_BYTES_MAX * percent / 100)
+    else if (s->queue_count == SCHED_QUEUE_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
-    return !refusal[0] && spec_can_be_stored(s, spec, NULL, refusal) && job_could_run(s, spec, refusal);
+    return !refusal[0] && share_admits_job(s, spec, refusal) && spec_can_be_stored(s, spec, NULL, refusal) &&
+           job_could_run(s, spec, refusal);
 }
 
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])

@@ -156,6 +156,8 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
+    else if (job->finished)
+        (void)share_admits_job(s, &job->spec, refusal);
     return !refusal[0] && deadline_admits(s, &job->spec, refusal) && partners_admit_retry(s, job, refusal) &&
            licenses_admit(s, &job->spec, refusal) && parts_allow_retry(s, job, refusal);
 }

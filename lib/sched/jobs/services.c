@@ -257,7 +257,8 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
         spec.version = (spec.version + 1) & UINT16_MAX;
     while (spec.version == job->version);
     DRAFT(full, s);
-    if (!policy_apply(s, job, &spec, &full, refusal) || !spec_can_be_stored(s, &full.spec, NULL, refusal))
+    if (!policy_apply(s, job, &spec, &full, refusal) || !share_admits_version(s, &full.spec, job->current, refusal) ||
+        !spec_can_be_stored(s, &full.spec, NULL, refusal))
         return;
     count_serving(s, job);
     if (!(job->previous = version_of(s, &full.spec)))

@@ -95,6 +95,7 @@ static bool fits_share(const struct sched *s, uint32_t user, uint32_t added, cha
            "the account's share for large jobs is full: its jobs take %u of %u KiB, and this one needs %u KiB more; "
            "wait until one has finished",
            used >> 10, share >> 10, added >> 10);
+    share_refused(s, user, "the space for large jobs");
     return false;
 }
 

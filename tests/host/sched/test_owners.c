@@ -107,6 +107,64 @@ static void test_limits_refuse_jobs(void)
     CHECK(exit_all(1, 0) && submit("") && submit_as(OWNER_ADMIN, "timeout=2h"));
 }
 
+static uint32_t refused_user;
+
+static void note_refusal(uint32_t user, const char *resource)
+{
+    CHECK(strcmp(resource, "the queue") == 0);
+    refused_user = user;
+}
+
+/* Submits up to `most` held jobs, each with a variable of `bytes`. Returns how many were accepted. */
+static uint32_t submit_many(uint32_t user, uint32_t bytes, uint32_t most)
+{
+    static struct sched_draft d;
+    char variable[3000] = "A=";
+    uint32_t count = 0;
+    memset(variable + 2, 'x', bytes);
+    world.classes = user == OWNER_ADMIN ? CLASS_ADMIN : user << ACCOUNT_SHIFT;
+    sched_draft_init(&d);
+    CHECK(sched_draft_copy(&d, spec_of("hold=yes")) && sched_draft_add(&d, SCHED_ENV, variable));
+    while (count < most && sched_submit(s, &d.spec, world.refusal))
+        count++;
+    plan();
+    return count;
+}
+
+static void test_a_loop_leaves_places_in_the_queue(void)
+{
+    begin();
+    s->host.share_refused = note_refusal;
+    const uint64_t failed = submit_as(ANN_ID, "");
+    CHECK(exit_all(failed, 1));
+    CHECK_EQUAL(submit_many(ANN_ID, 1, UINT32_MAX), 8203);
+    CHECK(strstr(world.refusal, "your share of the queue") && refused_user == ANN_ID);
+    CHECK(!sched_retry(s, sched_find(s, failed), 0, (uint8_t[JOB_RETRY_RANKS / 8]){1}, world.refusal));
+    CHECK(strstr(world.refusal, "your share of the queue"));
+    CHECK(submit_many(BOB_ID, 1, 100) == 100 && submit_as(OWNER_ADMIN, ""));
+}
+
+static void test_a_loop_leaves_bytes_in_the_queue(void)
+{
+    begin();
+    const uint32_t hers = submit_many(ANN_ID, 2900, UINT32_MAX);
+    CHECK(hers > 1000 && strstr(world.refusal, "your share of the queue"));
+    failover();
+    CHECK(!submit_many(ANN_ID, 2900, 1) && amend(1, "priority=-1", false));
+    CHECK(submit_many(BOB_ID, 2900, UINT32_MAX) > hers / 10 && submit_many(OWNER_ADMIN, 2900, UINT32_MAX) > hers / 16);
+}
+
+static void test_finished_jobs_take_nothing_from_a_share(void)
+{
+    begin();
+    const uint32_t first = submit_many(ANN_ID, 2900, UINT32_MAX);
+    while (s->queue_count)
+        sched_stop(s, s->queue[0]);
+    archive();
+    CHECK_EQUAL(s->job_count, SCHED_HISTORY_MAX);
+    CHECK_EQUAL(submit_many(ANN_ID, 2900, UINT32_MAX), first);
+}
+
 static void test_past_use_counts_and_decays(void)
 {
     begin();
@@ -140,6 +198,9 @@ int main(void)
     RUN(test_limits_hold_tasks_back);
     RUN(test_small_jobs_do_not_keep_their_owner_at_its_limit);
     RUN(test_limits_refuse_jobs);
+    RUN(test_a_loop_leaves_places_in_the_queue);
+    RUN(test_a_loop_leaves_bytes_in_the_queue);
+    RUN(test_finished_jobs_take_nothing_from_a_share);
     RUN(test_past_use_counts_and_decays);
     RUN(test_shares_are_weights);
     return 0;

@@ -3,7 +3,7 @@
 #   make mutants-jobs [ONLY=PART]          it must find every mutant of tests/sim/jobs/mutants
 JOBS_SIM := $(BUILD)/sim/jobs
 JOBS_SIM_OWN := $(wildcard tests/sim/jobs/*.c) tests/host/sched/world.c
-JOBS_SIM_SOURCES := $(JOBS_SIM_OWN) $(wildcard lib/sched/*/*.c) lib/base/format.c
+JOBS_SIM_SOURCES := $(JOBS_SIM_OWN) $(wildcard lib/sched/*/*.c) lib/base/format.c lib/base/shares.c
 JOBS_SIM_CFLAGS = -Itests/host/include -Itests/host/sched -I$(GEN)/sim
 JOBS_SIM_TABLES := $(GEN)/sim/job_messages.def $(GEN)/sim/job_options.def
 

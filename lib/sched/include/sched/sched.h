@@ -47,7 +47,8 @@ struct sched_host {
     bool (*archive_job)(const struct sched_job *job);
     /* Checkpoints have become overdue, or are no longer. Node 0: it concerns none. NULL: there are no events. */
     void (*checkpoint_event)(uint32_t node, const char *text);
-    bool (*is_removed)(uint32_t classes); /* the account of a job's submitter. NULL: none is */
+    bool (*is_removed)(uint32_t classes);                       /* the account of a job's submitter. NULL: none is */
+    void (*share_refused)(uint32_t user, const char *resource); /* NULL: there are no events */
 };
 
 /* How far an ended task or a finished job has come on its way into the history. */

@@ -2,6 +2,7 @@
 #include <abi/node.h>
 #include <base/assert.h>
 #include <idl/node.h>
+#include <os/shares.h>
 
 #include "scheduler.h"
 
@@ -197,7 +198,8 @@ static void take_over(uint64_t *fence)
                                       .release = free,
                                       .commit = tables_commit,
                                       .checkpoint_event = report_checkpoints,
-                                      .is_removed = account_is_removed};
+                                      .is_removed = account_is_removed,
+                                      .share_refused = os_share_refused};
     history_start();
     change_begin();
     tables_load();
