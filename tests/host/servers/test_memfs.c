@@ -30,7 +30,7 @@ static uint32_t make(const char *path, enum file_kind kind)
     uint32_t dir = MEMFS_ROOT, node;
     for (const char *slash; (slash = strchr(path + 1, '/')); path = slash)
         dir = memfs_child(&fs, dir, path + 1, (size_t)(slash - path - 1));
-    CHECK_EQUAL(memfs_create(&fs, dir, path + 1, kind, 0644, 1, &node), E_OK);
+    CHECK_EQUAL(memfs_create(&fs, dir, path + 1, kind, 0644, OWNER_ADMIN, 1, &node), E_OK);
     return node;
 }
 
@@ -44,9 +44,9 @@ static void test_a_lasting_area_leaves_names_and_pages(void)
     const uint32_t file = make("/d/f", FILE_REGULAR);
     for (uint64_t at = 0; memfs_write(&fs, file, at, "x", 1, 1, &written) == E_OK;)
         at += PAGE_BYTES;
-    while (memfs_create_unnamed(&fs, dir, 0600, 1, &node) == E_OK)
+    while (memfs_create_unnamed(&fs, dir, 0600, OWNER_ADMIN, 1, &node) == E_OK)
         CHECK(fs.nodes[node].area == &area);
-    CHECK_EQUAL(memfs_create(&fs, dir, "g", FILE_REGULAR, 0600, 1, &node), E_FULL);
+    CHECK_EQUAL(memfs_create(&fs, dir, "g", FILE_REGULAR, 0600, OWNER_ADMIN, 1, &node), E_FULL);
     CHECK_EQUAL(NODES - fs.node_count, NODES / 8);
     CHECK_EQUAL(memfs_pages_left(&fs, make("/other", FILE_REGULAR)), POOL_PAGES / 8);
     CHECK_EQUAL(area_lasting_left(10, 1000, 25600), 90); /* a small one uses the reserve */
@@ -58,7 +58,7 @@ static void test_names(void)
     uint32_t node, dir = make("/d", FILE_DIRECTORY), file = make("/d/f", FILE_REGULAR);
     CHECK_EQUAL(child(dir, "f"), file);
     CHECK_EQUAL(child(dir, "g"), MEMFS_NONE);
-    CHECK_EQUAL(memfs_create(&fs, dir, "f", FILE_REGULAR, 0, 1, &node), E_EXISTS);
+    CHECK_EQUAL(memfs_create(&fs, dir, "f", FILE_REGULAR, 0, OWNER_ADMIN, 1, &node), E_EXISTS);
     CHECK_EQUAL(memfs_unlink(&fs, dir, 1), E_NOT_EMPTY);
     CHECK_EQUAL(memfs_unlink(&fs, file, 1), E_OK);
     CHECK_EQUAL(memfs_unlink(&fs, dir, 1), E_OK);
@@ -85,7 +85,7 @@ static void test_removed_directory_takes_no_files(void)
     uint32_t dir = make("/d", FILE_DIRECTORY), node;
     memfs_hold(&fs, dir);
     CHECK_EQUAL(memfs_unlink(&fs, dir, 1), E_OK);
-    CHECK_EQUAL(memfs_create(&fs, dir, "f", FILE_REGULAR, 0, 1, &node), E_NO_ENTRY);
+    CHECK_EQUAL(memfs_create(&fs, dir, "f", FILE_REGULAR, 0, OWNER_ADMIN, 1, &node), E_NO_ENTRY);
     memfs_release(&fs, dir);
 }
 
@@ -187,13 +187,13 @@ static void test_nodes_run_out_cleanly(void)
     char name[16];
     for (;; made++) {
         snprintf(name, sizeof name, "n%u", made);
-        err_t err = memfs_create(&fs, MEMFS_ROOT, name, FILE_REGULAR, 0, 1, &node);
+        err_t err = memfs_create(&fs, MEMFS_ROOT, name, FILE_REGULAR, 0, OWNER_ADMIN, 1, &node);
         if (err == E_FULL)
             break;
         CHECK_EQUAL(err, E_OK);
     }
     CHECK_EQUAL(memfs_unlink(&fs, memfs_child(&fs, MEMFS_ROOT, "n0", 2), 1), E_OK);
-    CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "again", FILE_REGULAR, 0, 1, &node), E_OK);
+    CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "again", FILE_REGULAR, 0, OWNER_ADMIN, 1, &node), E_OK);
 }
 
 /* Random writes, truncates and reads of one file behave like an array of bytes. */
@@ -288,6 +288,53 @@ static void test_reservations_limit_their_own_files_and_all_others(void)
     CHECK_EQUAL(quota_left(&fs, MEMFS_ROOT), 3);
 }
 
+#define ANN OWNER_ACCOUNT_FIRST
+#define BOB OWNER_ACCOUNT_LAST
+
+static uint32_t file_of(uint32_t owner, uint32_t dir)
+{
+    uint32_t node;
+    CHECK_EQUAL(memfs_create_unnamed(&fs, dir, 0600, owner, 1, &node), E_OK);
+    return node;
+}
+
+static uint32_t make_all(uint32_t owner)
+{
+    uint32_t count = 0, node;
+    while (memfs_create_unnamed(&fs, MEMFS_ROOT, 0600, owner, 1, &node) == E_OK)
+        count++;
+    return count;
+}
+
+static void test_an_account_leaves_pages_and_names_to_others(void)
+{
+    set_up();
+    const uint32_t hers = file_of(ANN, MEMFS_ROOT), his = file_of(BOB, MEMFS_ROOT), admins = make("/f", FILE_REGULAR);
+    CHECK(fill(hers) == 51 && memfs_share_is_spent(&fs, hers) && !memfs_share_is_spent(&fs, his));
+    CHECK(fill(his) == 7 && fill(admins) == 5);
+    memfs_set_owner(&fs, hers, BOB);
+    CHECK(memfs_holding(&fs, ANN)->pages == 0 && memfs_holding(&fs, BOB)->pages == 58);
+    memfs_release(&fs, hers);
+    memfs_release(&fs, his);
+    CHECK(memfs_holding(&fs, BOB)->pages == 0 && memfs_holding(&fs, BOB)->nodes == 0);
+    CHECK_EQUAL(make_all(ANN), 244);
+    CHECK_EQUAL(make_all(BOB), 30);
+    CHECK_EQUAL(make_all(OWNER_ADMIN), 24);
+}
+
+static void test_reservations_leave_every_owner_a_little(void)
+{
+    set_up();
+    const uint32_t dir = make("/task", FILE_DIRECTORY);
+    fs.quotas = (struct quotas){.node_pages = 42, .least_pages = 8};
+    memfs_set_owner(&fs, dir, BOB);
+    quota_reserve(&fs, dir, 10);
+    CHECK(fill(file_of(BOB, dir)) == 10 && fill(file_of(ANN, MEMFS_ROOT)) == 26);
+    CHECK_EQUAL(quota_left(&fs, file_of(BOB, MEMFS_ROOT)), 3); /* his task's files do not count */
+    quota_reserve(&fs, make("/other", FILE_DIRECTORY), 30);
+    CHECK(fill(file_of(BOB, MEMFS_ROOT)) == 2 && fill(make("/f", FILE_REGULAR)) == 8);
+}
+
 static void test_a_peek_ends_at_a_gap_a_hole_and_the_end(void)
 {
     static const uint32_t pages[] = {0, 1, 3, 2, 5};
@@ -317,6 +364,8 @@ int main(void)
     RUN(test_a_failed_write_keeps_no_pages);
     RUN(test_nodes_run_out_cleanly);
     RUN(test_a_lasting_area_leaves_names_and_pages);
+    RUN(test_an_account_leaves_pages_and_names_to_others);
+    RUN(test_reservations_leave_every_owner_a_little);
     RUN(test_against_model);
     RUN(test_a_peek_ends_at_a_gap_a_hole_and_the_end);
     RUN(test_reservations_limit_their_own_files_and_all_others);

@@ -36,7 +36,8 @@ static uint32_t below(uint32_t limit)
 static uint32_t store(const struct vfs_place *p)
 {
     uint32_t n;
-    CHECK_EQUAL(memfs_create(&fs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, 1, &n), E_OK);
+    CHECK_EQUAL(memfs_create(&fs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, OWNER_ADMIN, 1, &n),
+                E_OK);
     fs.nodes[n].user = p->node.user;
     fs.nodes[n].group = p->node.group;
     return n;
@@ -59,7 +60,7 @@ static uint32_t set_up(uint32_t traits)
     uint32_t top;
     pages_init(&pool, memory, sizeof memory, memset(taken, 0, sizeof taken));
     memfs_init(&fs, &pool, memset(storage, 0, sizeof storage), NODES);
-    CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "top", FILE_DIRECTORY, 01777, 1, &top), E_OK);
+    CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "top", FILE_DIRECTORY, 01777, OWNER_ADMIN, 1, &top), E_OK);
     fs.nodes[top].traits = (uint16_t)traits;
     return top;
 }

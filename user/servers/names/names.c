@@ -10,8 +10,8 @@
 #define RAM_BYTES_PER_PIPE (256u << 10)
 #define PIPES_MIN          4096u
 #define FILES_PER_PIPE     4u
-/* Unless a node is very small, a process can fill its usual 16,384 descriptors with pipes, and leave some to others. */
-#define PIPES_ASSURED              (8192u + 1024u)
+/* Unless a node is very small, an account's share lets a process fill its usual 16,384 descriptors with pipes. */
+#define PIPES_ASSURED              (8192u + 2048u)
 #define RAM_BYTES_PER_ASSURED_PIPE (16u << 10)
 
 struct names names;

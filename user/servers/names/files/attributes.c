@@ -148,7 +148,10 @@ err_t attributes_change(uint32_t n, uint32_t which, struct file_attributes value
     const err_t err =
         node->is_proxy ? E_NOT_SUPPORTED : vfs_change(user, which, &values, os_clock(CLOCK_ID_REALTIME_NS), &a);
     node->mode = (uint16_t)a.mode;
-    *(is_nominal ? &node->nominal_user : &node->user) = a.user;
+    if (is_nominal)
+        node->nominal_user = a.user;
+    else
+        memfs_set_owner(&memfs, node->content, a.user);
     *(is_nominal ? &node->nominal_group : &node->group) = a.group;
     node->accessed_ns = a.accessed_ns;
     node->modified_ns = a.modified_ns;

@@ -6,6 +6,7 @@
 #include <os/capture.h>
 #include <os/log.h>
 #include <os/memory.h>
+#include <os/shares.h>
 #include <os/syscall.h>
 
 static struct ranges table;
@@ -22,10 +23,26 @@ void locks_init(uint32_t count)
         os_panic("names: no memory for locks");
 }
 
+static err_t set_range(const struct range_lock *wanted)
+{
+    const err_t err = ranges_set(&table, *wanted);
+    if (err == E_FULL)
+        os_share_refused(wanted->user, "file locks outside /data");
+    return err;
+}
+
+static bool may_wait(uint32_t user)
+{
+    struct share_use use = {capacity, queued, 0};
+    for (uint32_t i = 0; i < queued; i++)
+        use.held += queue[i].wanted.user == user;
+    return os_share_grants(user, use, 1, "waits for file locks outside /data");
+}
+
 /* Answers the waiter if it can be answered or has given up. */
 static bool settle(handle_t reply, const struct range_lock *wanted)
 {
-    err_t err = reply_wanted(reply) ? ranges_set(&table, *wanted) : E_INTERRUPTED;
+    err_t err = reply_wanted(reply) ? set_range(wanted) : E_INTERRUPTED;
     if (err == E_INTERRUPTED)
         os_handle_close(reply);
     else if (err != E_AGAIN)
@@ -72,6 +89,7 @@ static err_t complete(const struct request *r, struct range_lock *wanted)
     if (!file || file->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
     wanted->inode = attributes_of_file(file).inode;
+    wanted->user = file->user;
     wanted->lock.file = (uint32_t)r->badge;
     return wanted->lock.type > FILE_LOCK_EXCLUSIVE || wanted->lock.first > wanted->lock.last ? E_INVALID : E_OK;
 }
@@ -82,14 +100,14 @@ err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lo
         .lock = {.owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)}};
     err_t err = complete(r, &wanted);
     if (!err)
-        err = ranges_set(&table, wanted);
+        err = set_range(&wanted);
     if (!err)
         locks_advance();
     if (err != E_AGAIN || !in->wait)
         return err;
     if (would_deadlock(&wanted))
         return E_DEADLOCK;
-    if (queued == capacity)
+    if (!may_wait(wanted.user))
         return E_FULL;
     queue[queued].wanted = wanted;
     queue[queued++].reply = request_keep(r);

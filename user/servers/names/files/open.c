@@ -23,13 +23,13 @@ static bool is_open(uint32_t index)
 
 void files_init(void)
 {
-    files = table_init(&file_table, sizeof *files, names.files_max, FILES_RATIONED, is_open);
+    files = table_init(&file_table, "open files", sizeof *files, names.files_max, FILES_RATIONED, is_open);
     locks_init(names.locks_max);
 }
 
 struct open_file *open_of_badge(uint64_t badge)
 {
-    if (badge == 0 || badge > file_table.end || files[badge - 1].kind == OPEN_NONE)
+    if (badge == 0 || badge > table_end(&file_table) || files[badge - 1].kind == OPEN_NONE)
         return NULL;
     return &files[badge - 1];
 }
@@ -46,7 +46,7 @@ uint32_t open_badge_max(void)
 
 const struct open_file *open_next(const struct open_file *file)
 {
-    for (uint32_t i = file ? open_badge(file) : 0; i < file_table.end; i++)
+    for (uint32_t i = file ? open_badge(file) : 0; i < table_end(&file_table); i++)
         if (is_open(i))
             return &files[i];
     return NULL;
@@ -55,7 +55,7 @@ const struct open_file *open_next(const struct open_file *file)
 err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *handle_out, struct open_file **file_out)
 {
     uint32_t i;
-    if (!table_take(&file_table, &i))
+    if (!table_take(&file_table, names.user, &i))
         return E_FULL;
     err_t err = os_handle_mint(names.endpoint, i + 1, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
     if (err) {

@@ -1,6 +1,8 @@
 /* The table of byte-range locks. */
 #include "ranges.h"
 
+#include <base/shares.h>
+
 /* The lowest one, as on Linux. */
 const struct range_lock *ranges_conflict(const struct ranges *table, const struct range_lock *wanted)
 {
@@ -21,21 +23,30 @@ static uint32_t count_after(const struct ranges *table, struct range_lock wanted
     return count;
 }
 
+static bool fits_share(const struct ranges *table, uint32_t user, uint32_t count)
+{
+    struct share_use use = {table->capacity, table->count, 0};
+    for (const struct range_lock *held = table->held; held < table->held + table->count; held++)
+        use.held += held->user == user;
+    return count <= table->count || share_grants(user, use, count - table->count);
+}
+
 /* A lock that is split is the only one that changes, so the table never exceeds its final size. */
 err_t ranges_set(struct ranges *table, struct range_lock wanted)
 {
     if (ranges_conflict(table, &wanted))
         return E_AGAIN;
-    if (count_after(table, wanted) > table->capacity)
+    if (!fits_share(table, wanted.user, count_after(table, wanted)))
         return E_FULL;
     for (uint32_t i = table->count; i-- > 0;) {
         struct vfs_lock parts[2];
         if (table->held[i].inode != wanted.inode)
             continue;
         const uint32_t count = vfs_lock_carve(&table->held[i].lock, &wanted.lock, parts);
-        table->held[i] = count ? (struct range_lock){wanted.inode, parts[0]} : table->held[--table->count];
+        const uint32_t user = table->held[i].user;
+        table->held[i] = count ? (struct range_lock){wanted.inode, parts[0], user} : table->held[--table->count];
         if (count == 2)
-            table->held[table->count++] = (struct range_lock){wanted.inode, parts[1]};
+            table->held[table->count++] = (struct range_lock){wanted.inode, parts[1], user};
     }
     if (wanted.lock.type != FILE_UNLOCKED)
         table->held[table->count++] = wanted;

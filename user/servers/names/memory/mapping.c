@@ -15,6 +15,7 @@
 #include <abi/paging.h>
 #include <base/assert.h>
 #include <os/memory.h>
+#include <os/shares.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <pager/cache_table.h>
@@ -25,7 +26,7 @@
 #define LARGE_PAGES   64u
 
 static const uint8_t zeros[PAGE_BYTES];
-static uint32_t memory_count;   /* at names.memories_max, unused ones move back to the pool */
+static uint32_t memory_count;   /* when an owner's share is used up, unused ones move back to the pool */
 static uint32_t promoted_count; /* at most half of those */
 
 bool mapping_is_in_use(const struct memfs_node *node)
@@ -77,6 +78,14 @@ void mapping_recall_grants(struct memfs_node *node)
     node->granted = false;
 }
 
+static void adopt_memory(struct memfs_node *node, handle_t memory)
+{
+    ASSERT(!node->memory && memory_count < names.memories_max);
+    node->memory = memory;
+    memfs_holding(&memfs, node->user)->memories++;
+    memory_count++;
+}
+
 static void close_memory(struct memfs_node *node)
 {
     ASSERT(node->memory && memory_count > 0);
@@ -87,6 +96,7 @@ static void close_memory(struct memfs_node *node)
     node->shared = node->widened = node->promoted = node->given = false;
     set_memory_pages(node, 0);
     quota_charge(&memfs, node->content, node->page_count);
+    memfs_holding(&memfs, node->user)->memories--;
     memory_count--;
 }
 
@@ -139,7 +149,8 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     const uint64_t allowed_bytes = ((uint64_t)node->quota.pages + quota_left(&memfs, node->content)) * PAGE_BYTES;
     if (node->memory && bytes > allowed_bytes && mapping_resident_bytes(node) > allowed_bytes)
         return E_FULL;
-    if (os_create(memory_budget(), OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
+    const handle_t budget = memory_budget_of(node->user);
+    if (!budget || os_create(budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
         return E_FULL;
     err_t err = resize(memory, bytes);
     if (!err)
@@ -151,9 +162,7 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     if (node->memory)
         close_memory(node);
     memfs_free_pages(&memfs, node->content);
-    node->memory = memory;
-    memory_count++;
-    ASSERT(memory_count <= names.memories_max);
+    adopt_memory(node, memory);
     mapping_charge(node);
     return E_OK;
 }
@@ -176,26 +185,35 @@ static void move_to_pool(struct memfs_node *node)
     close_memory(node);
 }
 
-static bool evict(bool promoted)
+static bool may_add_memory(uint32_t owner)
+{
+    const struct share_use use = {names.memories_max, memory_count, memfs_holding(&memfs, owner)->memories};
+    return share_grants(holder_user(owner), use, 1);
+}
+
+static bool evict(uint32_t owner, bool promoted)
 {
     static uint32_t next;
-    for (uint32_t i = 0; memory_count == names.memories_max && i < memfs.next_new; i++) {
+    for (uint32_t i = 0; !may_add_memory(owner) && i < memfs.next_new; i++) {
         struct memfs_node *node = &memfs.nodes[next++ % memfs.next_new];
         if (node->memory && node->promoted == promoted && !mapping_is_in_use(node))
             move_to_pool(node);
     }
-    return memory_count < names.memories_max;
+    return may_add_memory(owner);
 }
 
-static bool make_room(void)
+static bool make_room(uint32_t owner)
 {
-    return evict(false) || evict(true);
+    if (evict(owner, false) || evict(owner, true))
+        return true;
+    os_share_refused(holder_user(owner), "mapped files of /tmp");
+    return false;
 }
 
 void mapping_note_growth(struct memfs_node *node, uint32_t pages_before)
 {
     if (node->page_count < LARGE_PAGES || pages_before >= LARGE_PAGES || promoted_count >= names.memories_max / 2 ||
-        memory_gap_pages() > memfs.reserve / 2 || !evict(false))
+        memory_gap_pages() > memfs.reserve / 2 || !evict(node->user, false))
         return;
     node->promoted = true;
     if (move_to_new_memory(node, node->bytes) != E_OK)
@@ -223,6 +241,8 @@ err_t file_write_in_memory(const struct request *r, struct memfs_node *node, uin
     mapping_note_growth(node, pages_before);
     if (err != E_TOO_BIG && *written_out < count && demote(node))
         err = memfs_write(&memfs, node->content, offset, from, count, os_clock(CLOCK_ID_REALTIME_NS), written_out);
+    if (err == E_FULL && memfs_share_is_spent(&memfs, node->content))
+        os_share_refused(holder_user(node->user), "/tmp");
     return err;
 }
 
@@ -339,7 +359,7 @@ err_t mapping_give_memory(struct memfs_node *node)
 {
     if (node->memory)
         return E_OK;
-    return make_room() ? move_to_new_memory(node, node->bytes) : E_FULL;
+    return make_room(node->user) ? move_to_new_memory(node, node->bytes) : E_FULL;
 }
 
 static err_t memory_of_node(struct memfs_node *node, bool shared)
@@ -364,16 +384,16 @@ static err_t memory_of_node(struct memfs_node *node, bool shared)
 
 bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
 {
-    if (memory_of_node(from, false) || os_handle_dup(from->memory, CLONE_RIGHTS, &to->memory))
+    handle_t memory;
+    if (memory_of_node(from, false) || os_handle_dup(from->memory, CLONE_RIGHTS, &memory))
         return false;
-    if (!make_room()) { /* only now, or it could take the Memory from `from` */
-        os_handle_close(to->memory);
-        to->memory = HANDLE_NONE;
+    if (!make_room(to->user)) { /* only now, or it could take the Memory from `from` */
+        os_handle_close(memory);
         return false;
     }
     to->bytes = from->bytes;
     to->given = true;
-    memory_count++;
+    adopt_memory(to, memory);
     return true;
 }
 

@@ -3,11 +3,12 @@
 #include <base/assert.h>
 #include <base/compare.h>
 #include <base/crc32c.h>
+#include <base/shares.h>
 #include <string.h>
 
 /* ---- nodes ---- */
 
-static uint32_t node_take(struct memfs *fs)
+static uint32_t node_take(struct memfs *fs, uint32_t owner)
 {
     uint32_t n = fs->free_list;
     if (n != MEMFS_NONE)
@@ -20,16 +21,19 @@ static uint32_t node_take(struct memfs *fs)
     memset(node, 0, offsetof(struct memfs_node, name));
     node->parent = node->first_child = node->last_child = node->next = node->previous = MEMFS_NONE;
     node->content = n;
+    node->user = owner;
+    memfs_holding(fs, owner)->nodes++;
     fs->node_count++;
     return n;
 }
 
-static uint32_t node_take_beside(struct memfs *fs, uint32_t other)
+static uint32_t node_take_beside(struct memfs *fs, uint32_t other, uint32_t owner)
 {
     const struct area *area = fs->nodes[other].area;
     if (area && area->is_lasting && !area_lasting_left(area->refs, fs->node_limit - fs->node_count, fs->node_limit))
         return MEMFS_NONE;
-    return node_take(fs);
+    const struct share_use use = {fs->node_limit, fs->node_count, memfs_holding(fs, owner)->nodes};
+    return share_grants(holder_user(owner), use, 1) ? node_take(fs, owner) : MEMFS_NONE;
 }
 
 static uint32_t hash_of(uint32_t dir, const char *name, size_t bytes)
@@ -92,6 +96,7 @@ static void node_free_if_unused(struct memfs *fs, uint32_t n)
         memfs_release(fs, node->xattrs);
     if (fs->freed)
         fs->freed(node);
+    memfs_holding(fs, node->user)->nodes--;
     fs->node_count--;
     node->kind = 0;
     node->next = fs->free_list;
@@ -102,7 +107,8 @@ void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t n
 {
     *fs = (struct memfs){.pages = pages, .free_list = MEMFS_NONE, .node_limit = node_limit, .nodes = storage};
     fs->linked = (struct hash_table){.buckets = (void *)(fs->nodes + node_limit), .bucket_count = node_limit};
-    uint32_t root = node_take(fs);
+    fs->holdings = (void *)(fs->linked.buckets + node_limit);
+    uint32_t root = node_take(fs, OWNER_ADMIN);
     ASSERT(root == MEMFS_ROOT);
     fs->nodes[root].kind = FILE_DIRECTORY;
     fs->nodes[root].mode = 0755;
@@ -110,6 +116,21 @@ void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t n
     fs->nodes[root].links = 1;
     fs->nodes[root].name_bytes = 0;
     fs->nodes[root].name[0] = 0;
+}
+
+void memfs_set_owner(struct memfs *fs, uint32_t n, uint32_t owner)
+{
+    struct memfs_node *node = &fs->nodes[n];
+    struct memfs_holding *from = memfs_holding(fs, node->user), *to = memfs_holding(fs, owner);
+    const bool has_memory = node->memory != HANDLE_NONE;
+    ASSERT(from->nodes && from->pages >= node->quota.pages && from->memories >= has_memory);
+    from->nodes--;
+    from->pages -= node->quota.pages;
+    from->memories -= has_memory;
+    to->nodes++;
+    to->pages += node->quota.pages;
+    to->memories += has_memory;
+    node->user = owner;
 }
 
 void memfs_hold(struct memfs *fs, uint32_t n)
@@ -136,7 +157,7 @@ uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, siz
     return MEMFS_NONE;
 }
 
-err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode,
+err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode, uint32_t owner,
                    uint64_t now_ns, uint32_t *node_out)
 {
     size_t bytes = strlen(name);
@@ -145,7 +166,7 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
         return E_NO_ENTRY;
     if (memfs_child(fs, dir, name, bytes) != MEMFS_NONE)
         return E_EXISTS;
-    uint32_t n = node_take_beside(fs, dir);
+    uint32_t n = node_take_beside(fs, dir, owner);
     if (n == MEMFS_NONE)
         return E_FULL;
     struct memfs_node *node = &fs->nodes[n];
@@ -163,9 +184,10 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
     return E_OK;
 }
 
-err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint64_t now_ns, uint32_t *node_out)
+err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint32_t owner, uint64_t now_ns,
+                           uint32_t *node_out)
 {
-    const uint32_t n = node_take_beside(fs, beside);
+    const uint32_t n = node_take_beside(fs, beside, owner);
     if (n == MEMFS_NONE)
         return E_FULL;
     struct memfs_node *node = &fs->nodes[n];
@@ -187,7 +209,7 @@ err_t memfs_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *name, u
     uint32_t alias;
     struct memfs_node *content = &fs->nodes[memfs_content(fs, n)];
     ASSERT(content->kind != FILE_DIRECTORY);
-    err_t err = memfs_create(fs, dir, name, content->kind, 0, now_ns, &alias);
+    err_t err = memfs_create(fs, dir, name, content->kind, 0, content->user, now_ns, &alias);
     if (err)
         return err;
     fs->nodes[alias].content = content->content;
@@ -305,13 +327,30 @@ uint64_t memfs_next_page(const struct memfs *fs, uint32_t n, uint64_t offset)
     return index * PAGE_BYTES;
 }
 
-uint32_t memfs_pages_left(const struct memfs *fs, uint32_t n)
+static uint32_t pages_for_files(const struct memfs *fs)
 {
     const uint32_t left = pages_left(fs->pages);
+    return left - smaller(left, memfs_withheld(fs));
+}
+
+static uint32_t pages_for_owner(const struct memfs *fs, uint32_t owner)
+{
+    const uint32_t capacity = fs->pages->limit - fs->reserve;
+    const struct share_use use = {capacity, capacity - pages_for_files(fs), memfs_holding(fs, owner)->pages};
+    return (uint32_t)share_left(holder_user(owner), use);
+}
+
+bool memfs_share_is_spent(const struct memfs *fs, uint32_t n)
+{
+    return !pages_for_owner(fs, fs->nodes[n].user) || (!quota_is_paid(fs, n) && !quota_left(fs, n));
+}
+
+uint32_t memfs_pages_left(const struct memfs *fs, uint32_t n)
+{
     const struct area *area = fs->nodes[n].area;
-    uint32_t available = left - smaller(left, memfs_withheld(fs));
+    uint32_t available = pages_for_owner(fs, fs->nodes[n].user);
     if (area && area->is_lasting)
-        available = smaller(available, area_lasting_left(area->memory_pages, available, fs->pages->limit));
+        available = smaller(available, area_lasting_left(area->memory_pages, pages_for_files(fs), fs->pages->limit));
     return smaller(available, quota_left(fs, n));
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "area.h"
+#include "holders.h"
 #include "pages.h"
 #include "quota.h"
 
@@ -46,7 +47,8 @@ struct memfs_node {
     uint16_t traits; /* enum vfs_trait */
     uint32_t parent, first_child, last_child, next, previous;
     uint32_t content; /* itself, or for a hard link the node that has the attributes and data */
-    uint32_t holds, links, subdirectories, user, group, page_count;
+    uint32_t holds, links, subdirectories, group, page_count;
+    uint32_t user; /* only memfs_set_owner changes it */
     uint32_t nominal_user, nominal_group;
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
     uint64_t sequence; /* rises with each link; readdir goes by it */
@@ -96,6 +98,14 @@ struct memfs_memory_ops {
     err_t (*truncate_spilled)(struct memfs_node *node, uint64_t bytes); /* for one with blocks or a page cache */
 };
 
+/* What counts against one owner's shares. */
+struct memfs_holding {
+    uint32_t nodes;
+    uint32_t pages;    /* as their quotas count them */
+    uint32_t memories; /* nodes with `memory` */
+    handle_t budget;   /* for those; see memory_budget_of */
+};
+
 struct memfs {
     struct pages *pages;
     uint32_t reserve;             /* pages that files leave to others: a full /tmp must not stop pipes */
@@ -106,11 +116,13 @@ struct memfs {
     struct memfs_node *nodes;
     struct hash_table linked; /* by directory and name */
     struct quotas quotas;
+    struct memfs_holding *holdings; /* see holders.h */
     const struct memfs_memory_ops *memory_ops;
     void (*freed)(const struct memfs_node *node); /* optional: releases what the tag stands for */
 };
 
-#define MEMFS_STORAGE_BYTES(nodes) ((nodes) * (sizeof(struct memfs_node) + sizeof(struct hash_link *)))
+#define MEMFS_STORAGE_BYTES(nodes)                                                                                     \
+    ((nodes) * (sizeof(struct memfs_node) + sizeof(struct hash_link *)) + HOLDERS * sizeof(struct memfs_holding))
 
 /* `storage` is MEMFS_STORAGE_BYTES(node_limit) zeroed bytes. */
 void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t node_limit);
@@ -121,8 +133,17 @@ static inline uint32_t memfs_withheld(const struct memfs *fs)
     return fs->reserve + fs->memory_pages;
 }
 
-/* How many more pages this file can get, or new ones in this directory. */
+static inline struct memfs_holding *memfs_holding(const struct memfs *fs, uint32_t owner)
+{
+    return &fs->holdings[holder_index(owner)];
+}
+
+/* How many more pages this file can get, or new ones of this directory's owner in it. */
 uint32_t memfs_pages_left(const struct memfs *fs, uint32_t node);
+/* Whether its owner's share is why the file can get no page, rather than a limit of its task. */
+bool memfs_share_is_spent(const struct memfs *fs, uint32_t node);
+/* The node counts for the new owner, even if that exceeds a share. */
+void memfs_set_owner(struct memfs *fs, uint32_t node, uint32_t owner);
 
 static inline uint32_t memfs_content(const struct memfs *fs, uint32_t node)
 {
@@ -143,10 +164,11 @@ static inline uint32_t memfs_next_below(const struct memfs *fs, uint32_t top, ui
 uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, size_t bytes);
 
 /* A new, empty node. E_EXISTS, E_FULL. */
-err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode,
+err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode, uint32_t owner,
                    uint64_t now_ns, uint32_t *node_out);
 /* A regular file without a name, which the caller holds. Whoever pays for `beside` pays for it. E_FULL. */
-err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint64_t now_ns, uint32_t *node_out);
+err_t memfs_create_unnamed(struct memfs *fs, uint32_t beside, uint32_t mode, uint32_t owner, uint64_t now_ns,
+                           uint32_t *node_out);
 /* One more name for a node. It is no directory. E_EXISTS, E_FULL. */
 err_t memfs_link(struct memfs *fs, uint32_t node, uint32_t dir, const char *name, uint64_t now_ns);
 /* The path of a linked node, written at the end of `buffer`; NULL if it has none that fits. */

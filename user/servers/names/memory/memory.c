@@ -3,6 +3,7 @@
 
 #include <abi/paging.h>
 #include <base/compare.h>
+#include <base/shares.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -67,6 +68,18 @@ void memory_init(void)
 handle_t memory_budget(void)
 {
     return contents_budget;
+}
+
+handle_t memory_budget_of(uint32_t owner)
+{
+    if (holder_user(owner) == OWNER_ADMIN)
+        return contents_budget;
+    /* A little more than a share, since the Budget also pays for the kernel's records. */
+    const uint64_t bytes = (uint64_t)(page_pool.limit - memfs.reserve) * PAGE_BYTES / (SHARE_FACTOR + 1) * SHARE_FACTOR;
+    handle_t *budget = &memfs_holding(&memfs, owner)->budget;
+    if (!*budget && os_create(contents_budget, OBJECT_BUDGET, bytes, owner, BUDGET_BY_USE, budget))
+        *budget = HANDLE_NONE;
+    return *budget;
 }
 
 uint32_t memory_gap_pages(void)

@@ -8,7 +8,8 @@
  *    the file is mapped or grows large. At most names.memories_max files have one.
  * 3. One Budget pays for the pool and for those Memory objects, so files cannot starve the server itself. A write that
  *    finds no space fails with E_FULL.
- * 4. Files leave a reserve of the pool to pipes and change events.
+ * 4. Files leave a reserve of the pool to pipes and change events. Their owners have shares of the rest, of the nodes,
+ *    and of the Memory objects.
  * 5. Other modules read nodes and set their attributes directly, but they change names and contents only through
  *    functions. They keep these fields of their own in a node:
  *      - The name space has `traits`, `view`, `origin`, `job` and `is_proxy`.
@@ -35,6 +36,9 @@ extern const struct direct_read_server direct_read_handlers;
 void memory_init(void);
 /* Returns the Budget of rule 3. */
 handle_t memory_budget(void);
+/* Returns the one for the Memory objects of an owner's files, or HANDLE_NONE. For an account it is a part of that one,
+ * because stores to a mapping take pages without a request. */
+handle_t memory_budget_of(uint32_t owner);
 uint64_t memory_free_bytes(uint32_t node); /* for this file, or for new ones in this directory */
 
 /* ---- requests ---- */

@@ -1,6 +1,11 @@
 /* Reservations of memory for files; quota.h has the rules. */
 #include "memfs.h"
 
+#include <base/compare.h>
+#include <base/shares.h>
+
+#define ACCOUNT_LEAST_PARTS 4u /* an account is assured of one such part of least_pages, and an admin of all */
+
 static struct quota *payer_of(const struct memfs *fs, uint32_t node)
 {
     const struct quota *own = &fs->nodes[node].quota;
@@ -49,13 +54,28 @@ uint64_t quota_unpaid_limit(const struct memfs *fs)
     return unreserved > all->least_pages ? unreserved : all->least_pages;
 }
 
+/* What a reservation pays for is taken to belong to the owner of its directory. */
+static uint32_t unpaid_pages_of(const struct memfs *fs, uint32_t user)
+{
+    uint32_t pages = memfs_holding(fs, user)->pages;
+    for (uint32_t dir = fs->quotas.first; dir != MEMFS_ROOT; dir = fs->nodes[dir].quota.next)
+        if (holder_user(fs->nodes[dir].user) == user)
+            pages = difference(pages, fs->nodes[dir].quota.paid_pages);
+    return pages;
+}
+
 uint32_t quota_left(const struct memfs *fs, uint32_t node)
 {
     const struct quotas *all = &fs->quotas;
     const struct quota *payer = payer_of(fs, node);
     if (payer)
         return difference(payer->reserved_pages, payer->paid_pages);
-    return difference(quota_unpaid_limit(fs), all->unpaid_pages);
+    if (!all->reserved_pages)
+        return UINT32_MAX;
+    const uint32_t user = holder_user(fs->nodes[node].user);
+    const struct share_use use = {quota_unpaid_limit(fs), all->unpaid_pages, unpaid_pages_of(fs, user)};
+    const uint64_t assured = user == OWNER_ADMIN ? all->least_pages : all->least_pages / ACCOUNT_LEAST_PARTS;
+    return larger((uint32_t)share_left(user, use), difference(assured, use.held));
 }
 
 void quota_charge(struct memfs *fs, uint32_t node, uint32_t pages)
@@ -67,6 +87,7 @@ void quota_charge(struct memfs *fs, uint32_t node, uint32_t pages)
         fs->quotas.unpaid_pages = fs->quotas.unpaid_pages - own->pages + pages;
     if (fs->nodes[node].area)
         area_account(fs->nodes[node].area)->memory_pages += (uint64_t)pages - own->pages;
+    memfs_holding(fs, fs->nodes[node].user)->pages += pages - own->pages;
     own->pages = pages;
 }
 

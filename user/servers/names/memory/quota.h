@@ -2,7 +2,11 @@
  *
  * A reservation belongs to a directory. It pays for the files that are created below it, wherever they move later, and
  * for those that it adopts. They cannot grow beyond it. While there is any reservation, all other files together must
- * stay within what is not reserved. When a reservation ends, its files join those others. */
+ * stay within what is not reserved. Each account has a share of that. When a reservation ends, its files join those
+ * others.
+ *
+ * Reservations can begin when those files already take more than is left. Every owner may then still have a little, so
+ * that it can submit and start jobs. */
 #pragma once
 
 #include <abi/types.h>

@@ -14,7 +14,7 @@ static err_t store(const struct request *r, struct memfs_node *node, const void 
 {
     const uint64_t now_ns = os_clock(CLOCK_ID_REALTIME_NS);
     uint32_t written;
-    err_t err = node->xattrs ? E_OK : memfs_create_unnamed(&memfs, node->content, 0, now_ns, &node->xattrs);
+    err_t err = node->xattrs ? E_OK : memfs_create_unnamed(&memfs, node->content, 0, node->user, now_ns, &node->xattrs);
     if (err)
         return err;
     tasks_before_write(r, node->xattrs, bytes);

@@ -86,7 +86,7 @@ static struct memfs_node *hold_proxy(const struct file_attributes *a)
         memfs_hold(&memfs, node->content);
         return node;
     }
-    if (memfs_create_unnamed(&memfs, MEMFS_ROOT, 0, 0, &n))
+    if (memfs_create_unnamed(&memfs, MEMFS_ROOT, 0, a->user, 0, &n))
         return NULL;
     node = &memfs.nodes[n];
     node->kind = (uint8_t)a->kind;
@@ -114,7 +114,7 @@ static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, s
     if (!node)
         return E_FULL;
     node->mode = (uint16_t)a.mode;
-    node->user = a.user;
+    memfs_set_owner(&memfs, node->content, a.user);
     node->group = a.group;
     node->accessed_ns = a.accessed_ns;
     node->modified_ns = a.modified_ns;

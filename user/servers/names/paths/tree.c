@@ -12,6 +12,7 @@
 #include <base/assert.h>
 #include <os/ration.h>
 #include <os/service.h>
+#include <os/shares.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -67,14 +68,20 @@ err_t tree_find_node(const char *text, err_t in_bundle, uint32_t *node_out)
 
 /* ---- creating ---- */
 
+static err_t report_if_full(err_t err, uint32_t owner)
+{
+    if (err == E_FULL)
+        os_share_refused(holder_user(owner), "names in /tmp");
+    return err;
+}
+
 err_t tree_store(const struct vfs_place *p, uint32_t *node_out)
 {
     ASSERT(p->directory.id < NODE_BUNDLE);
-    const err_t err =
-        memfs_create(&memfs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, now_ns(), node_out);
+    const err_t err = memfs_create(&memfs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, p->node.user,
+                                   now_ns(), node_out);
     if (err)
-        return err;
-    memfs.nodes[*node_out].user = p->node.user;
+        return report_if_full(err, p->node.user);
     memfs.nodes[*node_out].group = p->node.group;
     saved_note_creation(*node_out);
     events_created(*node_out);
@@ -170,10 +177,10 @@ static err_t open_unnamed(struct request *r, const struct vfs_place *p, uint32_t
                           struct directory_open_at_out *out)
 {
     uint32_t n;
-    err_t err = memfs_create_unnamed(&memfs, views_scratch((uint32_t)p->directory.id), p->node.mode, now_ns(), &n);
+    err_t err = memfs_create_unnamed(&memfs, views_scratch((uint32_t)p->directory.id), p->node.mode, p->node.user,
+                                     now_ns(), &n);
     if (err)
-        return err;
-    memfs.nodes[n].user = p->node.user;
+        return report_if_full(err, p->node.user);
     memfs.nodes[n].group = p->node.group;
     saved_note_creation(n);
     err = open_memory(r, n, flags, out);

@@ -126,7 +126,7 @@ void views_after(void)
         const bool exists = in_tmp(d->name) != MEMFS_NONE;
         uint32_t record = child(view, d->name);
         if (exists && d->is_recorded && record == MEMFS_NONE)
-            (void)memfs_create(&memfs, view, d->name, FILE_REGULAR, 0, unchanged_ns, &record);
+            (void)memfs_create(&memfs, view, d->name, FILE_REGULAR, 0, OWNER_ADMIN, unchanged_ns, &record);
         else if (!exists && record != MEMFS_NONE)
             (void)memfs_unlink(&memfs, record, unchanged_ns);
     }
@@ -147,15 +147,16 @@ err_t views_make(struct request *r, const struct names_view_in *in, struct names
         strlen(MOUNT_JOBS "/" VIEW_SUFFIX) + scratch->name_bytes > NAMES_VIEW_DIRECTORY_MAX)
         return E_INVALID;
     base_format(name, sizeof name, "%s" VIEW_SUFFIX, scratch->name);
-    err =
-        in->movable ? E_OK : memfs_create(&memfs, jobs, name, FILE_DIRECTORY, scratch->mode, scratch->modified_ns, &n);
+    err = in->movable
+              ? E_OK
+              : memfs_create(&memfs, jobs, name, FILE_DIRECTORY, scratch->mode, OWNER_ADMIN, scratch->modified_ns, &n);
     if (err)
         return err;
     struct memfs_node *view = &memfs.nodes[n];
     view->view = in->movable ? VIEW_ITSELF : VIEW_BESIDE;
     view->traits |= VFS_REDIRECTS;
     view->job = in->job;
-    view->user = scratch->user;
+    memfs_set_owner(&memfs, n, scratch->user);
     view->group = scratch->group;
     view->inode = scratch->inode; /* it is the ".." of the scratch directory's subdirectories */
     out->directory = memfs_path(&memfs, n, buffer);

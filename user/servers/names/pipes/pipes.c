@@ -47,8 +47,9 @@ static bool waiter_is_used(uint32_t index)
 
 void pipes_init(void)
 {
-    pipe_states = table_init(&pipe_table, sizeof *pipe_states, names.pipes_max, PIPES_RATIONED, pipe_is_used);
-    waiters = table_init(&waiter_table, sizeof *waiters, names.waiters_max, PIPES_RATIONED, waiter_is_used);
+    pipe_states = table_init(&pipe_table, "pipes", sizeof *pipe_states, names.pipes_max, PIPES_RATIONED, pipe_is_used);
+    waiters = table_init(&waiter_table, "waits for pipes", sizeof *waiters, names.waiters_max, PIPES_RATIONED,
+                         waiter_is_used);
     ring_server_start(&rings_ops);
 }
 
@@ -81,7 +82,7 @@ static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
 /* A new pipe with its first end. */
 static err_t open_new(uint32_t flags, uint32_t *pipe_out, handle_t *end_out)
 {
-    if (!table_take(&pipe_table, pipe_out))
+    if (!table_take(&pipe_table, names.user, pipe_out))
         return E_FULL;
     pipe_states[*pipe_out] = (struct pipe_state){.node = MEMFS_NONE};
     err_t err = open_end(*pipe_out, flags, end_out);
@@ -105,6 +106,7 @@ err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
 err_t pipes_open_ahead(const struct open_file *file, handle_t *end_out)
 {
     struct open_file *end;
+    names.user = file->user;
     const err_t err = open_make(OPEN_PIPE, file->index, OPEN_READ, end_out, &end);
     if (err)
         return err;
@@ -137,11 +139,11 @@ static void waiter_free(struct waiter *w)
     table_give(&waiter_table, (uint32_t)(w - waiters));
 }
 
-static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct request *r)
+static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, uint32_t user, struct request *r)
 {
     struct pipe_state *p = &pipe_states[pipe];
     uint32_t i;
-    if (!table_take(&waiter_table, &i))
+    if (!table_take(&waiter_table, user, &i))
         return NULL;
     struct waiter *w = &waiters[i];
     *w = (struct waiter){.op = (uint8_t)op, .pipe = pipe, .reply = request_keep(r), .previous = p->last_waiter};
@@ -170,7 +172,7 @@ static err_t waiter_add(enum waiter_op op, const struct open_file *file, uint64_
     ASSERT(!ring_is_open(&pipe_states[file->index].ring));
     if (data && (page = take_page()) == PAGE_REF_NONE)
         return E_FULL;
-    struct waiter *w = waiter_make(op, file->index, r);
+    struct waiter *w = waiter_make(op, file->index, file->user, r);
     if (!w) {
         if (data)
             pages_give(&page_pool, page);
@@ -187,7 +189,7 @@ static err_t waiter_add(enum waiter_op op, const struct open_file *file, uint64_
 
 void pipes_drop_cancelled(void)
 {
-    for (uint32_t i = 0; i < waiter_table.end; i++) {
+    for (uint32_t i = 0; i < table_end(&waiter_table); i++) {
         struct waiter *w = &waiters[i];
         if (w->op == WAITER_NONE || reply_wanted(w->reply))
             continue;
@@ -563,7 +565,7 @@ static void answer_openers(uint32_t pipe)
 
 static err_t await_other_end(uint32_t pipe, handle_t end, struct request *r)
 {
-    struct waiter *w = waiter_make(WAITER_OPEN, pipe, r);
+    struct waiter *w = waiter_make(WAITER_OPEN, pipe, names.user, r);
     if (!w) {
         os_handle_close(end);
         return E_FULL;

@@ -191,7 +191,8 @@ static err_t open_clone(struct memfs_node *node, handle_t *page_cache_out)
     const struct area *area = area_account(node->area);
     uint32_t n;
     err_t err = area->limit_pages && area->spilled_pages > area->limit_pages ? E_FULL : prepare_page_cache(node);
-    if (err || (err = disk_queue_admit_dirty()) || (err = memfs_create_unnamed(&memfs, node->content, 0, 0, &n)))
+    if (err || (err = disk_queue_admit_dirty()) ||
+        (err = memfs_create_unnamed(&memfs, node->content, 0, node->user, 0, &n)))
         return err;
     struct memfs_node *clone = &memfs.nodes[n];
     if (os_cache_create(os_budget(), page_cache_bytes(node->bytes), 0, &clone->page_cache)) {

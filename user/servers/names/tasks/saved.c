@@ -189,7 +189,7 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
     if (user && content->user != user)
         return E_ACCESS;
     users_restore(r, content->content, task);
-    content->user = saved->attributes.user;
+    memfs_set_owner(&memfs, content->content, saved->attributes.user);
     content->group = saved->attributes.group;
     if (content->kind == FILE_REGULAR && (saved->reference & ~SAVED_SEALS_MASK) <= ORIGIN_APPENDED) {
         content->origin = (uint8_t)saved->reference;

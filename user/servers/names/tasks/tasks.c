@@ -93,7 +93,7 @@ err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct nam
     if (err)
         return err;
     struct memfs_node *copy = &memfs.nodes[to];
-    copy->user = source->user;
+    memfs_set_owner(&memfs, to, source->user);
     copy->group = source->group;
     if (source->bytes > COPIED_BYTES_MAX && mapping_clone(source, copy))
         return E_OK;
