@@ -8,6 +8,7 @@
 #include <os/memory.h>
 #include <os/ration.h>
 #include <os/service.h>
+#include <os/shares.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -198,6 +199,17 @@ static bool is_used(uint32_t number)
     return console.terminals[number];
 }
 
+/* Where the search for a free terminal begins. A user whose share is used up can still get a few rationed ones. */
+static uint32_t first_for(uint32_t user)
+{
+    struct share_use use = {.capacity = TERMINALS_MAX - RATIONED - TERMINAL_FIRST_PTY};
+    for (uint32_t number = TERMINAL_FIRST_PTY; number < TERMINALS_MAX - RATIONED; number++) {
+        use.used += is_used(number);
+        use.held += is_used(number) && console.terminals[number]->user == user;
+    }
+    return os_share_grants(user, use, 1, "terminals") ? TERMINAL_FIRST_PTY : TERMINALS_MAX - RATIONED;
+}
+
 static bool may_create(const struct request *r, uint32_t number)
 {
     static uint64_t holders[RATIONED];
@@ -208,7 +220,7 @@ static bool may_create(const struct request *r, uint32_t number)
 
 static err_t handle_create(struct request *r, const struct terminal_create_in *in, struct terminal_create_out *out)
 {
-    uint32_t number = TERMINAL_FIRST_PTY;
+    uint32_t number = first_for(caller_user(r));
     while (number < TERMINALS_MAX && is_used(number))
         number++;
     err_t err = may_create(r, number) ? terminal_make(number) : E_FULL;

@@ -42,6 +42,7 @@ struct child {
     bool terminating;       /* control.terminate was called: its end leaves its descendants alone */
     bool departing;         /* see SAVED_DEPARTURE */
     bool fenced;            /* runs under a lock or lease */
+    bool is_beyond_share;   /* see reserve.c */
     uint32_t user;          /* abi/roles.h */
     uint32_t serial;        /* of its process id, and label of its Budget */
     uint32_t kernel_serial; /* of its Process, since it runs: what the tables of the cluster know it by */
@@ -289,8 +290,9 @@ extern const struct watch_ops reference_watch_ops;
 /* reserve.c */
 PROCESS_HANDLER(reserve);
 bool table_is_rationed(void);
-/* False if the table is nearly full, and what is left is not for this caller. */
-bool caller_may_add_process(const struct request *r);
+/* False if the table is nearly full, and what is left is not for this caller. The result in *beyond_share_out
+ * belongs into the new child. */
+bool caller_may_add_process(const struct request *r, bool *beyond_share_out);
 
 /* service.c: a service of this node, with the caller's rights. */
 err_t lookup_for(const struct request *r, const char *name, handle_t *endpoint_out);

@@ -1,11 +1,14 @@
-/* What is kept for whom: reservations of tasks, and the last entries of the process table. */
+/* What is kept for whom: reservations of tasks, accounts' shares of the process table, and its last entries. */
 #include "process.h"
 
 #include <abi/share.h>
+#include <os/shares.h>
 #include <os/syscall.h>
 
 /* Only a tree with few processes gets one of the last entries, and only an admin's session one of the very last. */
 enum { RATIONED_ENTRIES = 32, ADMIN_ENTRIES = 16, SMALL_TREE = 8 };
+/* An account that has used up its share gets a few more in small trees, so that it can log in and end the others. */
+enum { BEYOND_SHARE_MAX = 16 };
 
 err_t serve_reserve(struct request *r, const struct process_reserve_in *in, struct process_reserve_out *out)
 {
@@ -20,8 +23,9 @@ err_t serve_reserve(struct request *r, const struct process_reserve_in *in, stru
 }
 
 /* The console's commands are in no tree; there only the shell counts as small. */
-static bool is_in_small_tree(const struct child *c)
+static bool is_in_small_tree(const struct child *caller)
 {
+    const struct child *c = caller;
     uint32_t count = 0;
     while (c->tree)
         c = c->tree;
@@ -29,7 +33,9 @@ static bool is_in_small_tree(const struct child *c)
         return child_is_service(c) || c->terminal || (c->parent && c->parent < PROCESS_SERIAL_FIRST);
     for_each_child(other)
     {
-        count += child_is_within(other, c);
+        const bool is_its_zombie =
+            other->state == CHILD_ENDED && other->parent == caller->pid; /* in no tree any more */
+        count += is_its_zombie || child_is_within(other, c);
     }
     return count < SMALL_TREE;
 }
@@ -39,10 +45,29 @@ bool table_is_rationed(void)
     return server_state.capacity - server_state.count <= RATIONED_ENTRIES;
 }
 
-bool caller_may_add_process(const struct request *r)
+static bool user_may_add_process(uint32_t user, const struct child *caller, bool *beyond_share_out)
+{
+    struct share_use use = {server_state.capacity, server_state.count, server_state.count};
+    uint32_t beyond = 0;
+    *beyond_share_out = false;
+    if (user == OWNER_ADMIN || share_grants(user, use, 1)) /* even if all were its own */
+        return true;
+    use.held = 0;
+    for_each_child(c)
+    {
+        use.held += c->user == user;
+        beyond += c->user == user && c->is_beyond_share;
+    }
+    *beyond_share_out = !os_share_grants(user, use, 1, "processes");
+    return !*beyond_share_out || (beyond < BEYOND_SHARE_MAX && (!caller || is_in_small_tree(caller)));
+}
+
+bool caller_may_add_process(const struct request *r, bool *beyond_share_out)
 {
     const struct child *caller = child_calling(r);
     const uint32_t left = server_state.capacity - server_state.count;
+    if (!user_may_add_process(caller_user(r), caller, beyond_share_out))
+        return false;
     if (!table_is_rationed())
         return true;
     const uint64_t share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0).value;

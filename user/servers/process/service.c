@@ -25,13 +25,16 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
         return E_NO_ENTRY;
     if (!child_calling(r) && !reply_may_reach(r->reply, REACH_WORK, 0))
         return E_INTERRUPTED;
-    struct child *c =
-        caller_may_add_process(r) ? child_make(in->path, in->flags, r->remote ? r->sender_node : 0) : NULL;
+    bool is_beyond_share;
+    struct child *c = caller_may_add_process(r, &is_beyond_share)
+                          ? child_make(in->path, in->flags, r->remote ? r->sender_node : 0)
+                          : NULL;
     if (!c)
         return E_FULL;
     c->user = caller_user(r);
     if (child_calling(r))
         child_inherit(c, child_calling(r));
+    c->is_beyond_share = is_beyond_share;
     err_t err = child_mint(c, 0, &out->control);
     if (err) {
         child_owner_gone(c);

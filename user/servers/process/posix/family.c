@@ -40,12 +40,15 @@ err_t serve_create(struct request *r, const struct process_create_in *in, struct
     struct child *parent = child_calling(r);
     if (!parent || parent->state != CHILD_RUNNING)
         return E_ACCESS;
-    struct child *c =
-        caller_may_add_process(r) && server_state.count < in->process_limit ? child_add(CHILD_CREATED, 0) : NULL;
+    bool is_beyond_share;
+    struct child *c = caller_may_add_process(r, &is_beyond_share) && server_state.count < in->process_limit
+                          ? child_add(CHILD_CREATED, 0)
+                          : NULL;
     if (!c)
         return E_AGAIN;
     child_inherit(c, parent);
     c->user = caller_user(r);
+    c->is_beyond_share = is_beyond_share;
     c->parent = parent->pid;
     c->child_options = parent->child_options;
     err_t err = child_make_budget(c);
