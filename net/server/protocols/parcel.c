@@ -3,16 +3,15 @@
 
 #include <os/syscall.h>
 
-enum { IN_FLIGHT_MAX = 1024 }; /* each takes one of the server's handles */
-
 struct parcel {
     struct parcel *next;
+    struct share *payer; /* of the sender */
     uint32_t number, first, count;
     handle_t files[SOCKET_DESCRIPTORS_MAX];
     uint64_t properties[SOCKET_DESCRIPTORS_MAX];
 };
 
-static uint32_t last_number, in_flight;
+static uint32_t last_number;
 
 uint32_t parcel_number(const struct parcel *parcel)
 {
@@ -44,16 +43,27 @@ void parcels_free(struct parcel *list)
         struct parcel *next = list->next;
         for (uint32_t i = list->first; i < list->count; i++)
             os_handle_close(list->files[i]);
-        in_flight -= list->count - list->first;
+        share_give(list->payer, COUNTED_DESCRIPTORS, list->count - list->first);
+        share_refund(list->payer, sizeof *list);
         heap_free(list);
         list = next;
     }
 }
 
+static struct parcel *parcel_new(struct share *payer)
+{
+    struct parcel *parcel = heap_allocate_zeroed(1, sizeof *parcel);
+    if (!parcel)
+        return NULL;
+    parcel->payer = payer;
+    share_charge(payer, sizeof *parcel);
+    return parcel;
+}
+
 err_t parcel_attach(struct sock *s, uint32_t *number, handle_t file, uint64_t properties)
 {
-    struct parcel *parcel = *number ? parcel_take(s, *number) : heap_allocate_zeroed(1, sizeof *parcel);
-    if (!parcel || parcel->count == SOCKET_DESCRIPTORS_MAX || in_flight == IN_FLIGHT_MAX) {
+    struct parcel *parcel = *number ? parcel_take(s, *number) : parcel_new(s->payer);
+    if (!parcel || parcel->count == SOCKET_DESCRIPTORS_MAX || !share_take(parcel->payer, COUNTED_DESCRIPTORS)) {
         parcels_free(parcel);
         return E_FULL;
     }
@@ -62,7 +72,6 @@ err_t parcel_attach(struct sock *s, uint32_t *number, handle_t file, uint64_t pr
     *number = parcel->number;
     parcel->files[parcel->count] = file;
     parcel->properties[parcel->count++] = properties;
-    in_flight++;
     parcel_give(s, parcel);
     return E_OK;
 }
@@ -74,7 +83,7 @@ err_t parcel_detach(struct sock *s, uint32_t number, handle_t *file_out, uint64_
         return E_NOT_FOUND;
     *file_out = parcel->files[parcel->first];
     *properties_out = parcel->properties[parcel->first++];
-    in_flight--;
+    share_give(parcel->payer, COUNTED_DESCRIPTORS, 1);
     if (parcel->first < parcel->count)
         parcel_give(s, parcel);
     else

@@ -190,6 +190,8 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     err_t err = inet_local(s, address, &ip);
     if (err == E_OK)
         err = ports_check(s, &ip, address->port);
+    if (err == E_OK && !address->port && !ports_claim_ephemeral(s))
+        err = E_ADDR_IN_USE;
     if (err == E_OK)
         err =
             listeners_exclude(s, &ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
@@ -239,6 +241,8 @@ static err_t connect_socket(struct sock *s, struct operation *op)
         err = renew(s);
     if (err == E_OK && !IP_ADDR_PCB_VERSION_MATCH(s->tcp, &ip))
         err = E_UNREACHABLE;
+    if (err == E_OK && !s->tcp->local_port && !ports_claim_ephemeral(s))
+        err = E_SOCKET_NOT_LOCAL;
     const bool is_local = err == E_OK && inet_is_own(&ip);
     if (is_local)
         err = tcp_local_aim(s->tcp, &ip, op->to->port);

@@ -73,6 +73,8 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     err_t err = is_vital_port(address->port) ? E_ADDR_IN_USE : inet_local(s, address, &ip);
     if (err == E_OK)
         err = ports_check(s, &ip, address->port);
+    if (err == E_OK && !address->port && !ports_claim_ephemeral(s))
+        err = E_ADDR_IN_USE;
     if (err == E_OK)
         err = port_error(udp_bind(s->udp, &ip, address->port));
     if (err != E_OK)

@@ -3,9 +3,18 @@
 
 #include <abi/roles.h>
 #include <base/assert.h>
+#include <os/shares.h>
 #include <port/heap.h>
 
+enum { EPHEMERAL_PORTS = 16383, DESCRIPTORS_MAX = 1280 /* each takes one of the server's handles */ };
+
 static struct share *shares;
+static struct {
+    const char *resource;
+    uint32_t capacity, used;
+} counts[COUNTED_KINDS] = {[COUNTED_TCP_PORTS] = {"TCP ports", EPHEMERAL_PORTS, 0},
+                           [COUNTED_UDP_PORTS] = {"UDP ports", EPHEMERAL_PORTS, 0},
+                           [COUNTED_DESCRIPTORS] = {"descriptors in transit", DESCRIPTORS_MAX, 0}};
 
 static struct share **find(uint32_t user)
 {
@@ -40,6 +49,23 @@ void share_refund(struct share *share, size_t bytes)
         return;
     *find(share->user) = share->next;
     heap_free(share);
+}
+
+bool share_take(struct share *share, enum counted kind)
+{
+    const struct share_use use = {counts[kind].capacity, counts[kind].used, share->held[kind]};
+    if (!os_share_grants(share->user, use, 1, counts[kind].resource))
+        return false;
+    counts[kind].used++;
+    share->held[kind]++;
+    return true;
+}
+
+void share_give(struct share *share, enum counted kind, uint32_t count)
+{
+    ASSERT(count <= share->held[kind]);
+    counts[kind].used -= count;
+    share->held[kind] -= count;
 }
 
 bool share_is_tight(const struct share *share)

@@ -8,17 +8,25 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* What is counted in pieces, by the rule of <base/shares.h>. The ports are the ephemeral ones. */
+enum counted { COUNTED_TCP_PORTS, COUNTED_UDP_PORTS, COUNTED_DESCRIPTORS, COUNTED_KINDS };
+
 /* A share exists while anything is charged to it. */
 struct share {
     struct share *next;
     uint32_t user;
     size_t bytes;
+    uint32_t held[COUNTED_KINDS];
 };
 
 /* Finds or makes the user's share, and charges it. Returns NULL without memory. */
 struct share *share_open(uint32_t user, size_t bytes);
 void share_charge(struct share *share, size_t bytes);
 void share_refund(struct share *share, size_t bytes);
+
+/* Counts one more piece. False: the user may have no more. */
+bool share_take(struct share *share, enum counted kind);
+void share_give(struct share *share, enum counted kind, uint32_t count);
 
 /* Its buffers keep to their base size. */
 bool share_is_tight(const struct share *share);

@@ -3,6 +3,7 @@
 #include "socket.h"
 
 #include <abi/roles.h>
+#include <os/shares.h>
 #include <os/syscall.h>
 
 #include <string.h>
@@ -61,7 +62,12 @@ static bool may_add(uint32_t user, const struct sock *listener)
 {
     enum { ALWAYS_ALLOWED = 256 };
     bool is_login = listener && listener->protocol == &tcp_protocol && is_login_port(listener->local.port);
-    return (!heap_is_low() && !share_is_spent(user)) || all.table.count < ALWAYS_ALLOWED || is_login;
+    if (all.table.count < ALWAYS_ALLOWED || is_login)
+        return true;
+    if (!share_is_spent(user))
+        return !heap_is_low();
+    os_share_refused(user, "sockets");
+    return false;
 }
 
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type)
@@ -98,6 +104,7 @@ static void destroy(struct sock *s)
     chain_leave(&s->in_touched);
     chain_leave(&s->in_awaiting);
     timer_set(&s->timer, TIMER_NEVER);
+    ports_release(s);
     share_refund(s->payer, sizeof *s);
     heap_free(s);
 }

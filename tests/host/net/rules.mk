@@ -5,7 +5,7 @@ NET_HOST_LDFLAGS := -Wl,--wrap=os_call,--wrap=os_serve,--wrap=heap_allocate,--wr
 NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(filter-out net/port/clock.c,$(NET_SOURCES)))
 NET_HOST_LWIP := $(patsubst %.c,$(NET_HOST)/%.o,$(LWIP_SOURCES))
 NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,clock.c machine.c nic.c path.c process.c) \
-  $(addprefix user/libos/,hosts.c ring_server.c serve.c setting.c stub.c watch.c) $(addprefix lib/base/,crc32c.c drbg.c format.c ring.c sha256.c) \
+  $(addprefix user/libos/,hosts.c ring_server.c serve.c setting.c shares.c stub.c sync.c watch.c) $(addprefix lib/base/,crc32c.c drbg.c format.c ring.c sha256.c shares.c) \
   $(filter $(foreach name,net socket file capture ring_end,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
 
@@ -19,7 +19,7 @@ $(NET_HOST_OWN) $(NET_HOST_LWIP): $(LWIP_HEADERS)
 $(NET_HOST).a: $(NET_HOST_OBJECTS) $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o)
 	@rm -f $@; ar rcs $@ $^
 
-HOST_FLAGS_net := $(NET_HOST_FLAGS)
+HOST_FLAGS_net := $(NET_HOST_FLAGS) -iquote net/server
 HOST_NEEDS_net := $(IDL_STAMP)
 HOST_ARCHIVES_net := $(NET_HOST).a
 HOST_LIBS_net := $(NET_HOST_LDFLAGS)
