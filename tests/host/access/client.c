@@ -141,7 +141,7 @@ static void serve_sent(size_t piece_bytes)
     sent_piece_bytes = piece_bytes;
     the_kernel.now_ns += world->request_gap_ns;
     world->call[0] = 0;
-    serve_connection(HANDLE_NONE);
+    serve_connection(HANDLE_NONE, NULL);
     request_met_fault = fault_disarm();
     received[received_bytes] = 0;
     CHECK_EQUAL(handles_open(), 0);

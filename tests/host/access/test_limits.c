@@ -10,7 +10,7 @@
 
 static sem_t hang_up;
 
-static void serve(handle_t socket)
+static void serve(handle_t socket, struct ticket *ticket)
 {
     CHECK_EQUAL(sem_wait(&hang_up), 0);
 }
@@ -33,7 +33,7 @@ static void close_all(struct admission *a, unsigned count)
 
 static void test_one_address_leaves_connections_for_others(void)
 {
-    static struct admission a = ADMISSION("test", CONNECTION_BYTES, 100, 100);
+    static struct admission a = ADMISSION("test", "connections", CONNECTION_BYTES, 100, 100);
     world->memory_bytes = 16ull * CONNECTION_BYTES;
     CHECK_EQUAL(connect_all(&a, 1), 14);
     CHECK_EQUAL(connect_all(&a, 2), 2);
@@ -43,9 +43,44 @@ static void test_one_address_leaves_connections_for_others(void)
     CHECK(!admission_serve(&a, HANDLE_NONE, 1, serve) && fault_disarm() && admission_is_idle(&a));
 }
 
+static sem_t answered;
+static uint32_t next_user;
+static bool was_assigned;
+
+static void serve_user(handle_t socket, struct ticket *ticket)
+{
+    const bool stays = was_assigned = admission_assign(ticket, next_user);
+    sem_post(&answered);
+    if (stays)
+        serve(socket, ticket);
+}
+
+/* Each connection comes from another address. */
+static unsigned log_in(struct admission *a, uint32_t user, unsigned most)
+{
+    static uint32_t peer;
+    unsigned count = 0;
+    next_user = user;
+    while (count < most && admission_serve(a, HANDLE_NONE, ++peer, serve_user) && !sem_wait(&answered) && was_assigned)
+        count++;
+    return count;
+}
+
+static void test_one_account_leaves_connections_for_others(void)
+{
+    static struct admission a = ADMISSION("test", "connections", CONNECTION_BYTES, 100, 100);
+    world->memory_bytes = 64ull * CONNECTION_BYTES;
+    CHECK_EQUAL(sem_init(&answered, 0, 0), 0);
+    CHECK_EQUAL(log_in(&a, OWNER_ACCOUNT_FIRST, 64), 52);
+    CHECK_EQUAL(log_in(&a, OWNER_ACCOUNT_LAST, 64), 7);
+    CHECK_EQUAL(log_in(&a, OWNER_ADMIN, 3), 3);
+    close_all(&a, 62);
+    CHECK(!a.assigned);
+}
+
 static void test_arrivals_are_limited_by_address_and_in_all(void)
 {
-    static struct admission a = ADMISSION("test", CONNECTION_BYTES, 1, 3);
+    static struct admission a = ADMISSION("test", "connections", CONNECTION_BYTES, 1, 3);
     CHECK_EQUAL(connect_all(&a, 1), 3);
     CHECK_EQUAL(connect_all(&a, 2), 3);
     for (uint32_t peer = 3; peer < 3 * CONNECTIONS_MAX; peer++) /* more addresses than the table has places */
@@ -57,7 +92,7 @@ static void test_arrivals_are_limited_by_address_and_in_all(void)
 
 static void test_a_proxy_has_only_the_limits_of_all(void)
 {
-    static struct admission a = ADMISSION("test", CONNECTION_BYTES, 10, 10);
+    static struct admission a = ADMISSION("test", "connections", CONNECTION_BYTES, 10, 10);
     setenv("trusted_proxies", "0.0.0.1", 1);
     a.is_proxy = proxy_is_trusted;
     world->memory_bytes = 16ull * CONNECTION_BYTES;
@@ -91,6 +126,7 @@ int main(void)
     world_reset();
     sem_init(&hang_up, 0, 0);
     RUN(test_one_address_leaves_connections_for_others);
+    RUN(test_one_account_leaves_connections_for_others);
     RUN(test_arrivals_are_limited_by_address_and_in_all);
     RUN(test_a_proxy_has_only_the_limits_of_all);
     RUN(test_an_owner_gets_half_of_the_helpers_and_admins_their_own);

@@ -95,6 +95,8 @@ bool tls_handshake(struct tls *tls) { return true; }
 bool tls_write(struct tls *tls, const char *from, size_t bytes) { return true; }
 void tls_set_unfinished(struct tls *tls, bool is_unfinished) { tls->is_unfinished = is_unfinished; }
 void tls_close(struct tls *tls) {}
+bool admission_assign(struct ticket *ticket, uint32_t user) { return true; }
+void admission_unassign(struct ticket *ticket) {}
 bool has_quorum(void) { return true; }
 uint32_t connection_prepare(handle_t socket) { return piece_bytes % 2; }
 char *address_text(uint32_t ipv4, char text[ADDRESS_TEXT_BYTES]) { return strcpy(text, ipv4 ? "visitor" : "proxy"); }
@@ -109,7 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     setenv("trusted_proxies", "proxy", 0);
     client = (struct input){data, bytes};
     piece_bytes = 1 + (size_t)input_byte(&client);
-    serve_connection(HANDLE_NONE);
+    serve_connection(HANDLE_NONE, NULL);
     MUST(open_roles == 0);
     return 0;
 }

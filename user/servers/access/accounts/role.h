@@ -23,6 +23,13 @@ struct identity {
     (CLUSTER_MAY_STATUS | CLUSTER_MAY_READ | CLUSTER_MAY_WRITE | CLUSTER_MAY_LOCKS | CLUSTER_MAY_NAMES |               \
      CLUSTER_MAY_SESSIONS | CLUSTER_MAY_NODES | CLUSTER_MAY_JOBS)
 
+static inline uint32_t role_user(const struct identity *who)
+{
+    if (who->role == ROLE_ACCOUNT)
+        return who->account;
+    return who->role == ROLE_ADMIN ? OWNER_ADMIN : OWNER_USER_ROLE;
+}
+
 const char *role_name(enum role role);
 enum role role_parse(const char *name);
 

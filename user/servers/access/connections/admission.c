@@ -2,6 +2,7 @@
 
 #include <base/assert.h>
 #include <os/log.h>
+#include <os/shares.h>
 #include <shoal/deadline.h>
 #include <stdlib.h>
 
@@ -9,7 +10,9 @@ struct ticket {
     struct admission *admission;
     struct visitor *visitor;
     handle_t socket;
-    void (*serve)(handle_t socket);
+    void (*serve)(handle_t socket, struct ticket *ticket);
+    struct ticket *next; /* while it is assigned */
+    uint32_t user;
 };
 
 /* A new address takes the place of the idle one that has been quiet for longest. There are never more connections than
@@ -59,23 +62,57 @@ static void leave(struct admission *a, struct visitor *v)
     pthread_mutex_unlock(&a->lock);
 }
 
+bool admission_assign(struct ticket *ticket, uint32_t user)
+{
+    struct admission *a = ticket->admission;
+    struct share_use use = {.capacity = connection_limit(a->bytes_each)};
+    pthread_mutex_lock(&a->lock);
+    for (const struct ticket *other = a->assigned; other; other = other->next) {
+        ASSERT(other != ticket);
+        use.used++;
+        use.held += other->user == user;
+    }
+    const bool is_granted = os_share_grants(user, use, 1, a->resource);
+    if (is_granted) {
+        ticket->user = user;
+        ticket->next = a->assigned;
+        a->assigned = ticket;
+    }
+    pthread_mutex_unlock(&a->lock);
+    return is_granted;
+}
+
+void admission_unassign(struct ticket *ticket)
+{
+    struct admission *a = ticket->admission;
+    pthread_mutex_lock(&a->lock);
+    struct ticket **link = &a->assigned;
+    while (*link && *link != ticket)
+        link = &(*link)->next;
+    if (*link)
+        *link = ticket->next;
+    pthread_mutex_unlock(&a->lock);
+}
+
 static void *run(void *context)
 {
     struct ticket *ticket = context;
-    ticket->serve(ticket->socket);
+    ticket->serve(ticket->socket, ticket);
+    admission_unassign(ticket);
     leave(ticket->admission, ticket->visitor);
     free(ticket);
     return NULL;
 }
 
-bool admission_serve(struct admission *a, handle_t socket, uint32_t peer, void (*serve)(handle_t socket))
+bool admission_serve(struct admission *a, handle_t socket, uint32_t peer,
+                     void (*serve)(handle_t socket, struct ticket *ticket))
 {
     struct visitor *v = enter(a, peer);
     if (!v)
         return false;
     struct ticket *ticket = malloc(sizeof *ticket);
     if (ticket)
-        *ticket = (struct ticket){a, v, socket, serve};
+        *ticket = (struct ticket){.admission = a, .visitor = v, .socket = socket, .serve = serve};
     if (ticket && connection_start_thread(run, ticket))
         return true;
     free(ticket);

@@ -36,7 +36,8 @@ struct transport {
 
 struct exchange {
     const struct transport *transport;
-    void *context;    /* the transport's */
+    void *context;         /* the transport's */
+    struct ticket *ticket; /* of the connection; NULL in a worker */
     uint32_t peer;    /* whose rate limits apply: an IPv4 address in host byte order, or a digest of an IPv6 network */
     char address[46]; /* the client's, for the log and the events */
     const char *method;

@@ -1,5 +1,6 @@
 /* Rate limits, authentication, and the table of routes. web/openapi.yaml describes the same routes. */
 #include "access.h"
+#include "connections/admission.h"
 #include "connections/connection.h"
 #include "connections/rate.h"
 #include "http.h"
@@ -146,6 +147,8 @@ static bool authenticate(struct exchange *x)
         return refuse(x, 429, "too many invalid tokens"); /* before the read that involves the leader */
     x->who = identity_of_token(token);
     if (x->who.role != ROLE_NONE) {
+        if (x->ticket && !admission_assign(x->ticket, role_user(&x->who)))
+            return refuse(x, 429, "your share of this node's HTTPS connections is used up");
         err_t err = role_open(&x->who);
         x->cluster = x->who.cluster;
         return succeeded(x, err);

@@ -16,7 +16,7 @@
 #define CONNECTION_BYTES (1u << 20)
 #define EXIT_AFTER_MS    120000u
 
-static struct admission admission = ADMISSION("https", CONNECTION_BYTES, 50, 250);
+static struct admission admission = ADMISSION("https", "HTTPS connections", CONNECTION_BYTES, 50, 250);
 
 /* During a response, whatever can be read is taken for the end: a TLS alert or the closing of the socket. */
 static bool is_closed(struct exchange *x)
@@ -39,14 +39,17 @@ static bool answer(struct exchange *x)
     return response_finish(x);
 }
 
-static void serve_connection(handle_t socket)
+static void serve_connection(handle_t socket, struct ticket *ticket)
 {
     static const struct transport to_client = {request_read_body, response_write, is_closed};
     struct connection c = {.tls = {.socket = socket, .deadline = shoal_in_ms(TRANSFER_LIMIT_MS)}};
     uint32_t peer = connection_prepare(c.tls.socket);
     for (bool keep = tls_handshake(&c.tls); keep;) {
-        struct exchange x = {.transport = &to_client, .context = &c, .peer = peer, .status = 200, .type = TYPE_JSON};
+        struct exchange x = {
+            .transport = &to_client, .context = &c, .ticket = ticket, .peer = peer, .status = 200, .type = TYPE_JSON};
         keep = request_read_head(&c, &x) && answer(&x);
+        if (ticket) /* the next request may be another user's */
+            admission_unassign(ticket);
         free(x.body);
     }
     tls_close(&c.tls);

@@ -3,6 +3,7 @@
 #include "access.h"
 #include "accounts/role.h"
 #include "connections/admission.h"
+#include "connections/share_query.h"
 #include "credentials/expiry.h"
 #include "credentials/self_service.h"
 #include "review.h"
@@ -53,17 +54,23 @@ static handle_t listen_on(uint32_t port)
     return socket;
 }
 
-/* Blocks. Runs a server until it ends. It takes over `socket` as descriptor 0. Returns whether it ended normally. */
-static bool run_server(char *option, handle_t socket, handle_t listening)
+/* Blocks. Runs a server until it ends. It takes over `socket` as descriptor 0. Returns whether it ended normally.
+ * `ticket` is that of its only connection, or NULL. */
+static bool run_server(char *option, handle_t socket, handle_t listening, struct ticket *ticket)
 {
     struct spawn spawn = {.arguments = (char *[]){ACCESS_PROGRAM, option, NULL}};
     struct spawned server;
     struct spawn_end end;
+    struct share_query query;
     spawn.handles[STARTUP_USER_CLUSTER] = user_cluster;
     spawn.handles[STARTUP_LISTENING] = listening;
     os_spawn_fd(&spawn, 0, socket);
+    if (ticket)
+        share_query_open(&query, &spawn);
     err_t err = role_spawn_admin(&spawn, &server);
     os_handle_close(socket);
+    if (ticket)
+        share_query_answer(&query, ticket);
     if (err) {
         os_log_error("access: cannot start the %s server: %s", option + 2, os_error_text(err));
         return false;
@@ -73,15 +80,15 @@ static bool run_server(char *option, handle_t socket, handle_t listening)
     return !err && os_spawn_status(&end) == 0;
 }
 
-static void serve_ssh_connection(handle_t socket)
+static void serve_ssh_connection(handle_t socket, struct ticket *ticket)
 {
-    run_server("--ssh", socket, HANDLE_NONE);
+    run_server("--ssh", socket, HANDLE_NONE, ticket);
 }
 
 static void admit_ssh(handle_t socket, uint32_t peer)
 {
     static const char refusal[] = "Too many SSH connections; try again later.\r\n";
-    static struct admission admission = ADMISSION("ssh", SSH_CONNECTION_BYTES, 20, 100);
+    static struct admission admission = ADMISSION("ssh", "SSH connections", SSH_CONNECTION_BYTES, 20, 100);
     if (admission_serve(&admission, socket, peer, serve_ssh_connection))
         return;
     file_write(socket, os_deadline_ms(100), FILE_OFFSET_OWN, refusal, sizeof refusal - 1, NULL);
@@ -105,7 +112,7 @@ static void *listen_for_https(void *unused)
     for (;; usleep(RETRY_US)) {
         handle_t listening = listen_on(HTTPS_PORT), first;
         while (socket_accept(listening, DEADLINE_NEVER, &first, NULL, NULL) == E_OK)
-            if (!run_server("--https", first, listening))
+            if (!run_server("--https", first, listening, NULL))
                 usleep(RETRY_US);
         os_handle_close(listening);
     }

@@ -1,6 +1,7 @@
 /* One SSH connection: key exchange, public-key authentication and the main loop. */
 #include "access.h"
 #include "connections/connection.h"
+#include "connections/share_query.h"
 #include "credentials/credentials.h"
 #include "ssh.h"
 #include "touch.h"
@@ -24,7 +25,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10, ACCOUNT_CHECK_S = 2 };
+enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10, ACCOUNT_CHECK_S = 2, GOODBYE_MS = 2000 };
 /* libssh leaves out those that it lacks: 0.11 has none of the post-quantum methods. */
 #define KEY_EXCHANGES                                                                                                  \
     "mlkem768x25519-sha256,sntrup761x25519-sha512,sntrup761x25519-sha512@openssh.com,"                                 \
@@ -36,7 +37,7 @@ static struct {
     uint32_t peer;
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
-    bool is_rescue;
+    bool is_rescue, owes_banner;
     unsigned refusals;
     handle_t notification;
 } client;
@@ -113,6 +114,16 @@ static void enter_home(const char *name)
         os_log_error("ssh: %s: %s", home, strerror(errno));
 }
 
+static void refuse_for_share(ssh_session session, const struct identity *who)
+{
+    ssh_string text = ssh_string_from_char("Your share of this node's SSH connections is used up; close some.\n");
+    client.refusals = REFUSALS_MAX;
+    os_log_warning("ssh: refused %s from %s: too many connections of that user", who->name, client.address);
+    if (text && ssh_send_issue_banner(session, text) == SSH_OK)
+        client.owes_banner = true;
+    ssh_string_free(text);
+}
+
 /* A client first asks without a signature whether a key would be accepted. */
 static int on_public_key(ssh_session session, const char *user, ssh_key key, char signature, void *context)
 {
@@ -127,6 +138,10 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
     if (signature == SSH_PUBLICKEY_STATE_VALID && touch_is_missing(key)) {
         client.refusals++;
         os_log_warning("ssh: refused the FIDO key of %s from %s: it was not touched", who.name, client.address);
+        return SSH_AUTH_DENIED;
+    }
+    if (signature == SSH_PUBLICKEY_STATE_VALID && !share_query_ask(role_user(&who))) {
+        refuse_for_share(session, &who);
         return SSH_AUTH_DENIED;
     }
     if (signature == SSH_PUBLICKEY_STATE_VALID) {
@@ -232,6 +247,7 @@ int ssh_main(int argc, char **argv)
 {
     ssh_key host_key;
     signal(SIGPIPE, SIG_IGN);
+    share_query_prepare();
     client.peer = connection_prepare(shoal_fd_handle(0));
     address_text(client.peer, client.address);
     if (getentropy(&(char){0}, 1) || ssh_init() || host_key_obtain(&host_key) == SECRET_FAILED) {
@@ -249,5 +265,7 @@ int ssh_main(int argc, char **argv)
     }
     atexit(channels_kill_programs);
     serve(session, event);
+    if (client.owes_banner)
+        (void)ssh_blocking_flush(session, GOODBYE_MS);
     return 0;
 }
