@@ -13,6 +13,7 @@
 #include <idl/cluster.h>
 #include <idl/jobs.h>
 #include <idl/scheduler.h>
+#include <jobs/registration.h>
 #include <os/log.h>
 #include <os/serve.h>
 #include <os/service.h>
@@ -24,21 +25,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SCHEDULER_ELECTION   SCHED_KEY_PREFIX "scheduler"
-#define REGISTRATION_FORMAT  SCHED_KEY_PREFIX "node/%u"
-#define REGISTRATION_VERSION 1u
-#define CALL_RIGHTS          (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
-#define CONNECT_MS           1000u
-#define RETRY_MS             200u
-
-/* What a node publishes in the election that only it contests. Later versions may append fields. */
-struct registration {
-    uint32_t version, cpus;
-    uint64_t memory_bytes;
-    uint64_t leaving; /* 1: it shuts down, and starts no more tasks */
-    uint64_t cpu_features;
-    struct sched_scratch scratch;
-};
+#define SCHEDULER_ELECTION SCHED_KEY_PREFIX "scheduler"
+#define CALL_RIGHTS        (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
+#define CONNECT_MS         1000u
+#define RETRY_MS           200u
 
 struct job_server {
     handle_t cluster, endpoint;

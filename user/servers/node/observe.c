@@ -1,11 +1,13 @@
 /* Turns what changes into events. The leader compares the members with what was last recorded of them, so an election
  * hides no change. Each node reports its own crashes, its data partition, and faults of its log disk that have ended:
  * the leader may never have seen those. */
+#include "repeats.h"
 #include "server.h"
 
 #include <base/shares.h>
 #include <control/cluster.h>
 #include <control/storage.h>
+#include <jobs/registration.h>
 #include <os/account.h>
 
 #define OBSERVED_KEY NODE_KEY_PREFIX "observed"
@@ -189,6 +191,12 @@ static void observe_refusal(const char *text)
         event_add("share", THIS_NODE, "user %u has used up its share of %s", user, resource);
 }
 
+static bool is_news(const char *text)
+{
+    static struct repeats repeats;
+    return repeat_is_due(&repeats, text, shoal_now_ns() / SECOND_NS);
+}
+
 void observe_log_line(const char *text)
 {
     static uint64_t quiet_until_ns, failing_since_ns;
@@ -211,8 +219,10 @@ void observe_log_line(const char *text)
     } else if (begins(text, "disks: warning: ")) {
         event_add("disk", THIS_NODE, "%s", text + strlen("disks: warning: "));
         disk_health_refresh();
-    } else if (begins(text, SHARE_LOG_PREFIX)) {
+    } else if (begins(text, SHARE_LOG_PREFIX) && is_news(text)) {
         observe_refusal(text + strlen(SHARE_LOG_PREFIX));
+    } else if (begins(text, OBSTACLE_LOG_PREFIX) && is_news(text)) {
+        event_add("tasks", THIS_NODE, "%s", text + strlen("jobs: "));
     } else if (begins(text, "fs: snapshot: ")) {
         event_add("snapshot", 0, "%s", text + strlen("fs: snapshot: "));
     } else if (begins(text, "fs: disk: ")) {

@@ -4,11 +4,15 @@
 #include <abi/process.h>
 #include <control/storage.h>
 #include <idl/process.h>
+#include <jobs/nodes.h>
+#include <jobs/registration.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "node_view.h"
 #include "protection.h"
+
+#define OBSTACLES_MS 2000u
 
 static const char *const service_states[] = {"waiting", "running", "restarting", "ended", "failed"};
 
@@ -121,6 +125,32 @@ int list_services(bool as_json)
     return show_services(&view, as_json ? &j : NULL, NULL);
 }
 
+/* The nodes of the cluster that cannot start tasks: as warnings, or with `j` as an array. */
+static void show_obstacles(const struct node_view *view, struct json *j)
+{
+    static struct cluster_node members[NODES_MAX];
+    const uint64_t deadline = shoal_in_ms(OBSTACLES_MS);
+    err_t err = view->cluster.quorum ? nodes_read(members) : E_NOT_DELIVERED;
+    if (j)
+        json_array(j, "cannot_start");
+    for (uint32_t node = 1; !err && node <= NODES_MAX; node++) {
+        struct registration registration = {0};
+        uint64_t fence;
+        if (members[node - 1].node)
+            err = registration_read(shoal_cluster(), deadline, node, &fence, &registration);
+        if (registration.obstacle[0] && j) {
+            json_object(j, NULL);
+            json_uint(j, "node", node);
+            json_string(j, "detail", registration.obstacle);
+            json_end(j);
+        } else if (registration.obstacle[0]) {
+            printf("WARNING     node %u cannot start %s\n", node, registration.obstacle);
+        }
+    }
+    if (j)
+        json_end(j);
+}
+
 static int show_json(const struct node_view *view)
 {
     struct json j = {.out = stdout};
@@ -135,6 +165,7 @@ static int show_json(const struct node_view *view)
     protection_show(view, &j);
     if (view->has_cluster)
         control_status_json(&j, "cluster", &view->cluster);
+    show_obstacles(view, &j);
     int status = show_services(view, &j, "services");
     json_end(&j);
     return status;
@@ -156,5 +187,6 @@ int status_run(int argc, char **argv)
     const char *warning = control_storage_warning();
     if (warning)
         printf("WARNING     %s\n", warning);
+    show_obstacles(&view, NULL);
     return show_services(&view, NULL, NULL);
 }

@@ -338,8 +338,10 @@ static void register_node(void)
     struct system_info system = {0};
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
     uint64_t kept = smaller(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
-    registered = (struct registration){
-        REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0, checkpoint_cpu_features(), {0}};
+    registered = (struct registration){.version = REGISTRATION_VERSION,
+                                       .cpus = system.cpus,
+                                       .memory_bytes = (system.usable_bytes - kept) >> 20 << 20,
+                                       .cpu_features = checkpoint_cpu_features()};
     runner.node_bytes = registered.memory_bytes;
     snprintf(registration_name, sizeof registration_name, REGISTRATION_FORMAT, job_server.node);
     runner.registration = election_win(registration_name, &registered, sizeof registered, &runner.fence);
@@ -354,12 +356,13 @@ static err_t update_registration(void)
 }
 
 /* Blocks. Returns when to call it again. */
-static uint64_t offer_scratch(void)
+static uint64_t publish_state(void)
 {
-    const struct sched_scratch before = registered.scratch;
-    const uint64_t due = measure_scratch(&registered.scratch);
-    if (memcmp(&before, &registered.scratch, sizeof before) != 0 && update_registration() != E_OK)
-        registered.scratch = before;
+    const struct registration before = registered;
+    const uint64_t scratch_due = measure_scratch(&registered.scratch);
+    const uint64_t due = smaller(scratch_due, obstacle_review(registered.obstacle));
+    if (memcmp(&before, &registered, sizeof before) != 0 && update_registration() != E_OK)
+        registered = before;
     return due;
 }
 
@@ -386,7 +389,7 @@ void runner_thread(void)
     for (uint64_t sync_at = 0;;) {
         bool load_changed;
         const bool takes_tasks = node_takes_tasks();
-        const uint64_t announce_at = smaller(announce(takes_tasks), takes_tasks ? offer_scratch() : DEADLINE_NEVER);
+        const uint64_t announce_at = smaller(announce(takes_tasks), takes_tasks ? publish_state() : DEADLINE_NEVER);
         if (takes_tasks && has_put_off) {
             has_put_off = false;
             position = sync_at = 0;

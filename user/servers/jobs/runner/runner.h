@@ -120,6 +120,7 @@ struct task {
     uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
     bool healthy, busy;
     bool exceeds_memory; /* it was killed for that as a whole, so its files are not kept */
+    bool lacks_tmp;      /* it has not started for that reason */
     bool interrupted;    /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
@@ -290,6 +291,12 @@ err_t measure_until_end(struct task *task, struct spawn_end *end_out);
 /* Updates the offer if it is far from the truth. Returns when to call it again. */
 uint64_t measure_scratch(struct sched_scratch *offer);
 void measure_again(struct task *task); /* after other processes have outlived that one */
+
+/* obstacle.c */
+void obstacle_note_end(const struct task *task);
+void obstacle_note_start(void); /* the caller holds the lock */
+/* Blocks. Updates the text of the registration if that is due. Returns when to call it again. */
+uint64_t obstacle_review(char text[OBSTACLE_BYTES]);
 
 /* output.c: the caller holds the lock. */
 void output_release(struct output *output, uint64_t offset); /* the runs that end at or before it */

@@ -31,6 +31,8 @@ static void enter_phase(struct task *task, enum phase phase)
     ASSERT(task->phase >= PHASE_STARTING && task->phase < phase);
     task->phase = phase;
     task->changed_at = now_ns();
+    if (phase == PHASE_RUNNING)
+        obstacle_note_start();
     os_mutex_unlock(&runner.lock);
     if (phase != PHASE_STORING)
         os_signal(job_server.runner_events, RUNNER_TASKS);
@@ -134,10 +136,12 @@ static void run(struct task *task)
     int error = job_stage(task->job);
     if (!error)
         error = list_item(task, &item);
+    task->lacks_tmp = error == ENOSPC;
     if (error)
         task->end = end_without_input(error);
     else
         execute_watched(task, item);
+    obstacle_note_end(task);
     task->exceeds_memory = task->end.cause == EXIT_MEMORY || task->stop_cause == EXIT_MEMORY;
     task->end = cause_find(task);
     witness_remove(task);

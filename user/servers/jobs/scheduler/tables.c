@@ -123,23 +123,14 @@ void tables_read_members(void)
 
 static void read_registration(uint32_t node)
 {
-    union {
-        struct registration registration;
-        uint8_t bytes[CLUSTER_ELECTED_VALUE_MAX];
-    } value = {0};
-    char name[SCHED_KEY_MAX];
-    uint64_t fence = 0, holder, revision;
-    uint32_t bytes;
-    err_t err;
-    snprintf(name, sizeof name, REGISTRATION_FORMAT, node);
-    while ((err = cluster_elected(job_server.cluster, DEADLINE_NEVER, name, &fence, &holder, &revision, &value,
-                                  sizeof value, &bytes)) &&
-           err != E_NOT_FOUND)
+    struct registration registration;
+    uint64_t fence;
+    while (registration_read(job_server.cluster, DEADLINE_NEVER, node, &fence, &registration))
         pause_ms(RETRY_MS);
-    leaving[node - 1] = value.registration.leaving;
-    sched->cpu_features[node - 1] = value.registration.cpu_features;
-    sched->nodes[node - 1].scratch = value.registration.scratch;
-    sched_register(sched, node, fence, value.registration.memory_bytes, value.registration.cpus);
+    leaving[node - 1] = registration.leaving;
+    sched->cpu_features[node - 1] = registration.cpu_features;
+    sched->nodes[node - 1].scratch = registration.scratch;
+    sched_register(sched, node, fence, registration.memory_bytes, registration.cpus);
 }
 
 /* Removing a node ends its registration at once, while it may be isolated and rely on its lease. The lock service

@@ -87,7 +87,7 @@ uint64_t scratch_bytes(const struct task *task)
 }
 
 /* A movable task has the same one on every node. */
-int scratch_make(struct task *task)
+static int make_scratch(struct task *task)
 {
     uid_t owner = cluster_user(task->job->spec.classes);
     snprintf(task->scratch, sizeof task->scratch,
@@ -106,6 +106,13 @@ int scratch_make(struct task *task)
     if (!error && owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0)
         error = errno;
     return !error && directory_make(task) ? ENOSPC : error;
+}
+
+int scratch_make(struct task *task)
+{
+    const int error = make_scratch(task);
+    task->lacks_tmp = error == ENOSPC;
+    return error;
 }
 
 /* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. An input's name has no slash, so
