@@ -102,6 +102,7 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
     memset(n, 0, sizeof(*n));
     n->config = *config;
     n->config.level = config->level ? config->level : TABLES_LEVEL_NOW;
+    n->config.slice_bytes = config->slice_bytes ? config->slice_bytes : SLICE_BYTES;
     n->levels = (struct node_levels){NODE_LEVEL_OLDEST, NODE_LEVEL_OLDEST};
     n->hooks = *hooks;
     n->now_ns = now_ns;
@@ -114,10 +115,8 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
     n->record = node_take(n, LOG_APPEND_MAX);
     n->consensus.scratch_bytes = LINK_MESSAGE_MAX;
     n->consensus.scratch = node_take(n, n->consensus.scratch_bytes);
-    n->snapshot.saver = node_take(n, sizeof(*n->snapshot.saver));
     n->snapshot.loader = node_take(n, sizeof(*n->snapshot.loader));
-    bool good =
-        n->record && n->consensus.scratch && n->snapshot.saver && n->snapshot.loader && open_link(n, links) == E_OK;
+    bool good = n->record && n->consensus.scratch && n->snapshot.loader && open_link(n, links) == E_OK;
     seal_wipe(links, sizeof(links));
     if (!good) {
         node_close(n);
@@ -141,7 +140,6 @@ void node_close(struct node *n)
     node_pieces_clear(n, &n->snapshot.incoming);
     node_give(n, n->record, LOG_APPEND_MAX);
     node_give(n, n->consensus.scratch, n->consensus.scratch_bytes);
-    node_give(n, n->snapshot.saver, sizeof(*n->snapshot.saver));
     node_give(n, n->snapshot.loader, sizeof(*n->snapshot.loader));
     node_backup_end(n);
     hooks.give(hooks.context, n, sizeof(*n));
@@ -217,7 +215,7 @@ uint64_t node_deadline(struct node *n)
     due = smaller(due, n->links.hello_due_ns);
     due = smaller(due, node_genesis_deadline(n));
     if (n->raft_running)
-        due = smaller(due, raft_deadline(n->raft));
+        due = smaller(due, node_raft_deadline(n));
     due = smaller(due, node_lead_deadline(n));
     due = smaller(due, node_snapshot_deadline(n));
     due = smaller(due, node_log_deadline(n));

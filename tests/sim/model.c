@@ -36,11 +36,48 @@ static uint64_t first_fence_of(uint64_t index)
 
 /* ---- nodes and leases ---- */
 
+/* Half of the seeds use slices that a light load exceeds. */
+uint32_t model_slice_rows(void)
+{
+    return w.seed / 2 % 2 ? 1 + w.seed % 3 : TABLES_SLICE_ROWS;
+}
+
+bool model_take_from_slice(void)
+{
+    if (model.slice_left == 0)
+        return false;
+    model.slice_left--;
+    return true;
+}
+
+static void release(uint32_t number, uint64_t process, uint64_t least_delay_ns)
+{
+    model_end_requests(number, process, false, least_delay_ns);
+    model_end_sessions_and_names(number, process);
+    model_end_requests(number, process, true, least_delay_ns);
+}
+
+static bool has_rows(uint32_t number)
+{
+    uint32_t rows = 0;
+    EACH (r, model.requests) {
+        rows += r->owner.node == number;
+    }
+    EACH (s, model.sessions) {
+        rows += s->owner.node == number;
+    }
+    EACH (name, model.names) {
+        rows += name->owner.node == number;
+    }
+    return rows != 0;
+}
+
 static void end_boot(uint32_t number, uint64_t least_delay_ns)
 {
+    if (!model.nodes[number].live)
+        return;
     model.nodes[number].live = false;
-    model_end_sessions_and_names(number, ANY_PROCESS);
-    model_end_requests(number, ANY_PROCESS, least_delay_ns);
+    release(number, ANY_PROCESS, least_delay_ns);
     model_end_tasks(number);
 }
 
@@ -58,8 +95,11 @@ static struct tables_result join(const struct tables_op *op)
         return refuse(E_NO_RIGHT);
     if (op->node_join.level < model.level)
         return refuse(E_NOT_SUPPORTED);
-    if (node->boot != op->node_join.boot_id[0]) {
+    if (node->boot != op->node_join.boot_id[0])
         end_boot(number, 0);
+    if (!node->live && has_rows(number))
+        return refuse(E_BUSY);
+    if (node->boot != op->node_join.boot_id[0]) {
         *node = (struct model_node){.wish = node->wish,
                                     .alias = node->alias,
                                     .level = (uint32_t)op->node_join.level,
@@ -132,8 +172,21 @@ static struct tables_result set_role(const struct tables_op *op)
 
 static struct tables_result end_process(const struct tables_op *op)
 {
-    model_end_sessions_and_names(op->node, op->process_end.process_id);
-    model_end_requests(op->node, op->process_end.process_id, 0);
+    release(op->node, op->process_end.process_id, 0);
+    return succeed(0);
+}
+
+static struct tables_result release_node(const struct tables_op *op)
+{
+    const uint32_t number = (uint32_t)op->release.node;
+    const struct model_node *node = &model.nodes[number];
+    const struct machine *n = &w.nodes[number];
+    if (node->live || !has_rows(number) ||
+        model.now_ns < larger(node->renewed_ns + model.lease_ns, model.lease_grace_ns))
+        return refuse(E_NOT_FOUND);
+    MUST(!w.good_clocks || n->life != node->boot || machine_local_time(n) >= node_lease_until(n->node),
+         "the locks of node %u are released while it relies on its lease", number);
+    release(number, ANY_PROCESS, 0);
     return succeed(0);
 }
 
@@ -253,6 +306,7 @@ static model_rule *const rules[TABLES_KINDS] = {
     [TABLES_LEASE] = set_lease,
     [TABLES_COUNTERS] = raise_counters,
     [TABLES_NODE_RENAME] = rename_node,
+    [TABLES_RELEASE] = release_node,
 };
 
 static struct tables_result apply(const struct tables_op *op)
@@ -282,6 +336,7 @@ void model_check_entry(const struct tables *t, const struct raft_entry *entry, u
     model.index = entry->index;
     model.term = entry->term;
     model.size = size_before;
+    model.slice_left = model.level >= LEVEL_SLICED_RELEASE ? model_slice_rows() : UINT32_MAX;
     model.next_fence = first_fence_of(entry->index);
     if (entry->type != RAFT_ENTRY_DATA || tables_decode(entry->data, entry->length, &op) != E_OK)
         return;

@@ -81,6 +81,7 @@ struct model {
     uint64_t next_fence, fence_offset, last_sequence, last_job;
     uint64_t size; /* of a snapshot before this entry: the one figure that is taken from lib/tables */
     uint32_t level;
+    uint32_t slice_left; /* rows that this entry may still release */
     struct tables_cluster_key key;
     struct model_node nodes[NODES_AT_MOST + 1];
     TABLE(struct model_key) keys;
@@ -126,6 +127,8 @@ void model_check_entry(const struct tables *t, const struct raft_entry *entry, u
 void model_require_room(uint32_t count);
 void model_copy_name(char to[MODEL_NAME_BYTES], struct tables_text name);
 bool model_is_full(uint32_t eighths);
+uint32_t model_slice_rows(void);
+bool model_take_from_slice(void); /* false: this entry releases no more rows */
 
 /* model_compare.c */
 void model_compare(const struct tables *t);
@@ -139,7 +142,7 @@ void model_end_sessions_and_names(uint32_t node, uint64_t process);
 /* model_locks.c */
 model_rule model_acquire, model_cancel, model_unlock, model_elected_set;
 struct model_request *model_holder(struct tables_text name, uint64_t fence); /* NULL: none */
-void model_end_requests(uint32_t node, uint64_t process, uint64_t least_delay_ns);
+void model_end_requests(uint32_t node, uint64_t process, bool holding, uint64_t least_delay_ns);
 void model_run_delays(void);
 
 /* model_jobs.c */

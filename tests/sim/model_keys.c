@@ -179,15 +179,24 @@ struct tables_result model_session_open(const struct tables_op *op)
     return succeed(model.index);
 }
 
+static struct model_key *first_key(const struct model_session *s)
+{
+    struct model_key *first = NULL;
+    EACH (key, model.keys) {
+        if (key->session == s->id && (first == NULL || strcmp(key->name, first->name) < 0))
+            first = key;
+    }
+    return first;
+}
+
 static void close_session(struct model_session *s)
 {
-    for (uint32_t i = model.keys.count; i-- > 0;) {
-        if (model.keys.rows[i].session == s->id) {
-            w.s.ephemeral_ended++;
-            remove_key(&model.keys.rows[i]);
-        }
+    for (struct model_key *key; (key = first_key(s)) != NULL && model_take_from_slice();) {
+        w.s.ephemeral_ended++;
+        remove_key(key);
     }
-    REMOVE(model.sessions, s);
+    if (model_take_from_slice())
+        REMOVE(model.sessions, s);
 }
 
 struct tables_result model_session_close(const struct tables_op *op)
@@ -229,12 +238,35 @@ struct tables_result model_name_delete(const struct tables_op *op)
     return succeed(0);
 }
 
+static struct model_session *first_session(uint32_t node, uint64_t process)
+{
+    struct model_session *first = NULL;
+    EACH (s, model.sessions) {
+        if (is_owner(s->owner, node, process) && (first == NULL || s->owner.process < first->owner.process))
+            first = s;
+    }
+    return first;
+}
+
+static bool name_precedes(const struct model_name *a, const struct model_name *b)
+{
+    return a->owner.process == b->owner.process ? strcmp(a->name, b->name) < 0 : a->owner.process < b->owner.process;
+}
+
+static struct model_name *first_name(uint32_t node, uint64_t process)
+{
+    struct model_name *first = NULL;
+    EACH (row, model.names) {
+        if (is_owner(row->owner, node, process) && (first == NULL || name_precedes(row, first)))
+            first = row;
+    }
+    return first;
+}
+
 void model_end_sessions_and_names(uint32_t node, uint64_t process)
 {
-    for (uint32_t i = model.sessions.count; i-- > 0;)
-        if (is_owner(model.sessions.rows[i].owner, node, process))
-            close_session(&model.sessions.rows[i]);
-    for (uint32_t i = model.names.count; i-- > 0;)
-        if (is_owner(model.names.rows[i].owner, node, process))
-            REMOVE(model.names, &model.names.rows[i]);
+    for (struct model_session *s; model.slice_left != 0 && (s = first_session(node, process)) != NULL;)
+        close_session(s);
+    for (struct model_name *row; (row = first_name(node, process)) != NULL && model_take_from_slice();)
+        REMOVE(model.names, row);
 }

@@ -145,18 +145,22 @@ static void lose(struct model_request *r, uint64_t least_delay_ns)
     remove_request(r);
 }
 
-/* An owner's waiting requests go first. */
-void model_end_requests(uint32_t node, uint64_t process, uint64_t least_delay_ns)
+/* By process and then by ticket; at earlier levels by ticket alone. */
+static struct model_request *first_request(uint32_t node, uint64_t process, bool holding)
 {
-    for (int holders_too = 0; holders_too <= 1; holders_too++) {
-        for (uint32_t i = 0; i < model.requests.count;) {
-            struct model_request *r = &model.requests.rows[i];
-            if (is_owner(r->owner, node, process) && (holders_too || r->fence == 0))
-                lose(r, least_delay_ns);
-            else
-                i++;
-        }
+    struct model_request *first = NULL;
+    EACH (r, model.requests) {
+        if (is_owner(r->owner, node, process) && (r->fence != 0) == holding &&
+            (first == NULL || (model.level >= LEVEL_SLICED_RELEASE && r->owner.process < first->owner.process)))
+            first = r;
     }
+    return first;
+}
+
+void model_end_requests(uint32_t node, uint64_t process, bool holding, uint64_t least_delay_ns)
+{
+    for (struct model_request *r; (r = first_request(node, process, holding)) != NULL && model_take_from_slice();)
+        lose(r, least_delay_ns);
 }
 
 static struct model_lock *next_delayed(const char *after)

@@ -1,4 +1,5 @@
 /* The checkers see inside a node at the calls between its parts, so the shipped sources need no test hooks. */
+#include "../../lib/tables/src/state.h"
 #include "model.h"
 #include "wrap.h"
 
@@ -7,6 +8,8 @@ PROBE(raft_start);
 PROBE(raft_update);
 PROBE(raft_receive);
 PROBE(tables_apply);
+PROBE(room_for_release);
+PROBE(node_tables_replaced);
 PROBE(members_maintain);
 PROBE(members_permit);
 PROBE(lease_clock_begin);
@@ -128,6 +131,19 @@ err_t probe_tables_apply(struct tables *t, uint64_t index, uint64_t term, const 
     ghost_apply(running, &entry);
     model_check_entry(t, &entry, size_before, result);
     return err;
+}
+
+uint32_t probe_room_for_release(const struct tables *t)
+{
+    const uint32_t rows = real_room_for_release(t);
+    return rows == UINT32_MAX ? rows : model_slice_rows();
+}
+
+void probe_node_tables_replaced(struct node *node)
+{
+    if (running->observed == node)
+        running->tables = node->tables;
+    real_node_tables_replaced(node);
 }
 
 /* Simulated runs are shorter than the real hold-down times. */

@@ -86,8 +86,9 @@ def measure_counts(cluster: Cluster, percent: int) -> Iterator[Row]:
     yield Row("Least free memory, MiB", min(row["free_bytes"] for row in json.loads(shell(cluster, "nodes --json"))) / 2**20,
               "at least", kind=Kind.CLUSTER)
     yield Row("Elections", term(cluster) - first_term, kind=Kind.TRAFFIC, slack=2)
+    before = term(cluster)
     yield Row("Seconds to fill a blank disk", restart_seconds(cluster, f"k/{keys - 1}", blank_disk=True), kind=Kind.TIME)
-    yield Row("Elections, with that node's locks released", term(cluster) - first_term, kind=Kind.TRAFFIC, slack=2)
+    yield Row("Elections, with that node's locks released", term(cluster) - before, "at most", 0, kind=Kind.CHECK)
 
 
 def measure(part: Callable[[Cluster, int], Iterator[Row]], options: argparse.Namespace) -> Iterator[Row]:

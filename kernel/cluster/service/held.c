@@ -8,9 +8,12 @@
  * off not at all; but it knows until when its lease was sure. From then on the processes that hold locks are frozen:
  * until the lease is renewed, and they go on as if nothing had been, or until the loss is known, which is the first
  * that they are told. */
+#include <base/compare.h>
 #include <base/sha256.h>
 
 #include "../cluster.h"
+
+#define RECHECK_PAUSE_NS 2000000ull
 
 void cluster_lock_id(struct tables_text name, uint64_t id_out[2])
 {
@@ -173,27 +176,41 @@ void cluster_held_end(uint64_t fence, err_t why)
     cluster_leave(flags);
 }
 
-void cluster_held_recheck(void)
+/* The locks above this fence have yet to be looked up in the tables. Losing one may close the handles of others, so
+ * this is no pointer. */
+#define ALL_CHECKED UINT64_MAX
+static uint64_t checked_fence = ALL_CHECKED;
+
+static void recheck_slice(void)
 {
     const struct tables *t = node_tables(cluster.node); /* NULL: its log is read anew */
     struct tables_request_view view;
-    uint64_t checked = 0; /* a fence, not a pointer: losing one lock may close the handles of others */
-    uint64_t flags = cluster_enter();
-    for (struct tree_node *node; (node = tree_above_number(&cluster.held, checked));) {
-        struct held *h = container_of(node, struct held, by_fence);
-        checked = h->fence.value;
-        if (!t || node_superseded(cluster.node) || !tables_request(t, h->ticket, &view))
+    for (uint32_t rows = 0; rows < TABLES_SLICE_ROWS && checked_fence != ALL_CHECKED; rows++) {
+        struct tree_node *node = tree_above_number(&cluster.held, checked_fence);
+        struct held *h = node ? container_of(node, struct held, by_fence) : NULL;
+        checked_fence = h ? h->fence.value : ALL_CHECKED;
+        if (h && (!t || node_superseded(cluster.node) || !tables_request(t, h->ticket, &view)))
             end(h, E_STALE_FENCE);
     }
+}
+
+void cluster_held_recheck(void)
+{
+    uint64_t flags = cluster_enter();
+    checked_fence = 0;
+    recheck_slice();
     cluster_leave(flags);
 }
 
 void cluster_held_run(void)
 {
     uint64_t until = node_lease_until(cluster.node);
-    if (node_superseded(cluster.node))
-        cluster_held_recheck();
     uint64_t flags = cluster_enter();
+    if (node_superseded(cluster.node))
+        checked_fence = 0;
+    recheck_slice();
+    if (checked_fence != ALL_CHECKED) /* a renewed lease does not cover the locks that were lost before it */
+        until = smaller(until, cluster.lease_until_ns);
     if (lost_count)
         klog_error(
             "cluster: this node lost a lock: its lease expired, or the lock was revoked (fence %llu; %llu in all)",
@@ -218,5 +235,7 @@ uint64_t cluster_held_deadline(void)
     uint64_t flags = cluster_enter();
     bool waits = !cluster.frozen && any_held();
     cluster_leave(flags);
+    if (checked_fence != ALL_CHECKED)
+        return time_now_ns() + RECHECK_PAUSE_NS;
     return waits ? cluster.lease_until_ns : DEADLINE_NEVER;
 }

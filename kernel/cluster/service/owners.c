@@ -1,4 +1,6 @@
 /* Who has something in the tables: processes, whose end ends it, and locks to be let go of. */
+#include <abi/roles.h>
+#include <base/shares.h>
 #include <idl/cluster_codec.h>
 
 #include "../cluster.h"
@@ -150,14 +152,24 @@ static void take_dropped(void)
 
 /* ---- a round ---- */
 
+/* All releases share the proposals like one account. The others wait in their lists, and no round looks at them. */
+static bool may_propose_release(uint32_t in_flight)
+{
+    const struct share_use use = {NODE_REQUESTS_MAX, node_proposals_in_flight(cluster.node), in_flight};
+    return node_stopped(cluster.node) || share_grants(OWNER_USER_ROLE, use, 1);
+}
+
 void cluster_owners_run(void)
 {
     for (struct owner *o; (o = next_ended());)
         list_append(&cluster.ending, &o->node);
     take_dropped();
+    uint32_t in_flight = 0;
     list_for_each_safe(node, &cluster.ending)
     {
         struct owner *o = container_of(node, struct owner, node);
+        if (!may_propose_release(in_flight++))
+            break;
         if (node_stopped(cluster.node)) { /* for good: its lease ends, and with it all that the process had */
             list_remove(node);
             cluster_free(o, sizeof(*o));
@@ -168,11 +180,14 @@ void cluster_owners_run(void)
     list_for_each_safe(held, &cluster.releasing)
     {
         struct held *h = container_of(held, struct held, node);
+        if (!may_propose_release(in_flight++))
+            break;
         if (h->token)
             continue;
         if (over(h)) {
             list_remove(held);
             cluster_free(h, sizeof(*h));
+            in_flight--;
         } else {
             propose_release(h);
         }

@@ -1,4 +1,6 @@
 /* What becomes of a request: which operation it is, and each step of its way. */
+#include <base/shares.h>
+
 #include "service_private.h"
 
 #define READ_PATIENCE_NS      5000000000ull
@@ -54,16 +56,34 @@ void cluster_begin(struct request *r)
         cluster_answer(r, E_BAD_SYSCALL, NULL);
 }
 
+/* Whose share a request counts for. */
+static uint32_t user_of(const struct request *r)
+{
+    return r->permitted.classes & CLUSTER_MAY_SERVE ? OWNER_ADMIN : cluster_user(r->permitted.classes);
+}
+
+static void report_share(const struct request *r, const char *resource)
+{
+    static struct share_reports reports;
+    if (share_report_is_due(&reports, user_of(r), resource, time_now_ns()))
+        klog_at(LOG_SEVERITY_WARNING, SHARE_LOG_FORMAT, user_of(r), resource);
+}
+
 /* Also of calls that it gave up, which may pile up while nothing is decided: the others want to propose, too. */
 static bool proposes_too_much(const struct request *asking)
 {
+    struct share_use use = {NODE_REQUESTS_MAX, node_proposals_in_flight(cluster.node), 0};
     uint32_t under_way = 0;
     list_for_each(node, &cluster.requests)
     {
         const struct request *r = container_of(node, struct request, node);
         under_way += r->serial == asking->serial && r->phase == PHASE_PROPOSED;
+        use.held += r->phase == PHASE_PROPOSED && user_of(r) == user_of(asking);
     }
-    return under_way >= PROPOSALS_PER_PROCESS;
+    if (share_grants(user_of(asking), use, 1))
+        return under_way >= PROPOSALS_PER_PROCESS;
+    report_share(asking, "proposals in flight");
+    return true;
 }
 
 static void set_proposed(struct request *r)
@@ -78,6 +98,7 @@ static void set_proposed(struct request *r)
  * begun: E_FULL is the word of the tables alone. */
 bool service_propose(struct request *r, struct tables_op *op)
 {
+    op->user = (uint16_t)user_of(r);
     bool possible = cluster.node && !proposes_too_much(r);
     err_t err = possible ? node_propose(cluster.node, r->token, op) : E_NOT_DELIVERED;
     if (err != E_OK)
@@ -90,6 +111,8 @@ bool service_propose(struct request *r, struct tables_op *op)
 void cluster_finish(struct request *r, const struct tables_result *result)
 {
     cluster_guards_run(); /* the answer may tell that somebody else holds a lock */
+    if (result->refused_share)
+        report_share(r, result->refused_share);
     if (result->err && r->rule->refused)
         r->rule->refused(r);
     if (!result->err && r->rule->finish)

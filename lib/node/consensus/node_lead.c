@@ -257,13 +257,24 @@ static void tell_room(struct node *n)
         propose(n, &(struct tables_op){.kind = TABLES_ROOM, .room = {room}});
 }
 
+/* ---- what ended nodes held ---- */
+
+/* One slice at a time, so that other entries pass between them. */
+static void release_slice(struct node *n)
+{
+    const uint32_t number = tables_release_due(n->tables);
+    uint64_t term;
+    if (number && tables_applied_index(n->tables) >= n->lead.release_index)
+        propose_at(n, &(struct tables_op){.kind = TABLES_RELEASE, .release = {number}}, &n->lead.release_index, &term);
+}
+
 /* ---- a round ---- */
 
 static void begin_leading(struct node *n)
 {
     n->lead.leading = true;
     lease_clock_begin(&n->lead.lead_clock, n->tables, n->now_ns);
-    n->lead.renew_due_ns = n->lead.running_out = 0;
+    n->lead.renew_due_ns = n->lead.running_out = n->lead.release_index = 0;
     n->lead.unheard = UINT64_MAX; /* lease_clock_begin gives every node time to be heard */
 }
 
@@ -286,6 +297,7 @@ void node_lead_run(struct node *n)
         begin_leading(n);
     node_members_lead(n, begins);
     place(n);
+    release_slice(n);
     if (n->now_ns < n->lead.renew_due_ns) {
         renew_for_late_nodes(n);
         return;

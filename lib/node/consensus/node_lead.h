@@ -10,6 +10,7 @@ struct node_lead {
     struct lease_clock lead_clock;
     uint64_t renew_due_ns;
     uint64_t reported_term;
+    uint64_t release_index; /* of the newest RELEASE that it proposed */
     /* Bit n-1: since the last regular renewal was due, node n was not renewed; not renewed on a recent report. */
     uint64_t unheard, unreported;
     uint64_t running_out; /* the nodes that have been left out since a time when their lease still ran */

@@ -2,6 +2,8 @@
  * sequence in each makes that harmless. */
 #include "../node_state.h"
 
+#define NO_SEQUENCE UINT64_MAX /* of a release that waits to propose its next slice */
+
 static struct pending *find_token(struct node *n, uint64_t token)
 {
     for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
@@ -23,6 +25,7 @@ static void take(struct node *n, struct pending *p, struct pending value)
 {
     uint32_t end = (uint32_t)(p - n->proposals.pending) + 1;
     *p = value;
+    n->proposals.count++;
     n->proposals.pending_end = end > n->proposals.pending_end ? end : n->proposals.pending_end;
 }
 
@@ -33,9 +36,10 @@ static bool is_large(const struct pending *p)
 
 static void release(struct node *n, struct pending *p)
 {
-    n->proposals.large_ended |= is_large(p);
+    n->proposals.send_due |= is_large(p);
     node_give(n, p->entry, p->bytes);
     memset(p, 0, sizeof(*p));
+    n->proposals.count--;
     while (n->proposals.pending_end && !n->proposals.pending[n->proposals.pending_end - 1].entry)
         n->proposals.pending_end--;
 }
@@ -73,6 +77,11 @@ static uint64_t oldest_sequence(const struct node *n)
     return oldest;
 }
 
+static bool window_is_full(const struct node *n)
+{
+    return n->proposals.next_sequence - oldest_sequence(n) >= TABLES_WINDOW / 2;
+}
+
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
 {
     struct pending *p = find_free(n);
@@ -82,8 +91,10 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
         return E_NOT_SUPPORTED;
     if (node_full_refuses(n, op))
         return E_FULL;
-    if (!p || n->proposals.next_sequence - oldest_sequence(n) >= TABLES_WINDOW / 2)
+    if (!p || window_is_full(n))
         return E_FULL;
+    if (tables_level(n->tables) < LEVEL_SHARES)
+        op->user = 0;
     op->node = node_own_row(n)->number;
     memcpy(op->boot, n->config.boot_id, sizeof(op->boot));
     op->sequence = n->proposals.next_sequence;
@@ -96,6 +107,11 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
     memcpy(entry, n->record, bytes);
     take(n, p, (struct pending){token, n->proposals.next_sequence++, .entry = entry, .bytes = (uint32_t)bytes});
     return E_OK;
+}
+
+uint32_t node_proposals_in_flight(const struct node *n)
+{
+    return n->proposals.count;
 }
 
 err_t node_read(struct node *n, uint64_t token)
@@ -153,10 +169,22 @@ static bool waits_in_line(const struct node *n, const struct pending *p)
     return bytes > TABLES_LARGE_ENTRY_MAX;
 }
 
+/* False: it has to wait for older proposals. */
+static bool number_next_slice(struct node *n, struct pending *p)
+{
+    struct tables_op op;
+    if (window_is_full(n) || tables_decode(p->entry, p->bytes, &op) != E_OK)
+        return false;
+    op.sequence = p->sequence = n->proposals.next_sequence++;
+    return tables_encode(&op, p->entry, p->bytes);
+}
+
 static void send_pending(struct node *n, const struct raft_brief *s)
 {
     for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
         struct pending *p = &n->proposals.pending[i];
+        if (p->sequence == NO_SEQUENCE && !number_next_slice(n, p))
+            continue;
         if (!due(n, p, s->term) || waits_in_line(n, p) || !tell_sending(n, p, true))
             continue;
         bool taken = hand_over(n, s, p->entry, p->bytes);
@@ -205,7 +233,7 @@ void node_propose_run(struct node *n)
     if (!n->raft_running)
         return;
     const struct raft_brief s = raft_brief(n->raft);
-    n->proposals.large_ended = false;
+    n->proposals.send_due = false;
     send_join(n, &s);
     if (n->proposals.applied_join && s.leader.log)
         send_pending(n, &s);
@@ -216,7 +244,7 @@ uint64_t node_propose_deadline(const struct node *n)
     uint64_t earliest = UINT64_MAX;
     if (!n->raft_running)
         return earliest;
-    if (n->proposals.large_ended)
+    if (n->proposals.send_due)
         return n->now_ns;
     if (!n->proposals.applied_join)
         earliest = n->proposals.join_due_ns > n->now_ns ? n->proposals.join_due_ns : n->now_ns + RETRY_NS;
@@ -274,11 +302,16 @@ static void settle(struct node *n, uint32_t number, uint64_t sequence, const str
  * nobody but who asked for it would ever give it back. */
 static void settle_all(struct node *n)
 {
-    struct tables_request_view request = {0};
+    struct tables_request_view request;
     struct tables_session_view session = {0};
-    while (tables_request_next(n->tables, request.ticket, &request))
-        settle(n, request.node, request.sequence,
-               &(struct tables_result){.value = request.fence, .ticket = request.ticket});
+    struct tables_op op;
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        const struct pending *p = &n->proposals.pending[i];
+        if (p->entry && tables_decode(p->entry, p->bytes, &op) == E_OK && op.kind == TABLES_LOCK &&
+            tables_request_of(n->tables, op.lock.name, node_number(n), p->sequence, &request))
+            settle(n, request.node, request.sequence,
+                   &(struct tables_result){.value = request.fence, .ticket = request.ticket});
+    }
     while (tables_session_next(n->tables, session.session, &session))
         settle(n, session.node, session.sequence, &(struct tables_result){.value = session.session});
 }
@@ -303,6 +336,13 @@ void node_tables_replaced(struct node *n)
         settle_all(n);
 }
 
+static bool has_more_slices(const struct node *n, const struct pending *p, uint32_t kind)
+{
+    struct tables_op op;
+    return (kind == TABLES_PROCESS_END || kind == TABLES_SESSION_CLOSE) &&
+           tables_decode(p->entry, p->bytes, &op) == E_OK && tables_release_unfinished(n->tables, &op);
+}
+
 void node_applied(struct node *n, const struct raft_entry *entry, const struct tables_result *result)
 {
     struct tables_op op;
@@ -321,6 +361,12 @@ void node_applied(struct node *n, const struct raft_entry *entry, const struct t
     struct pending *p = find_sequence(n, op.sequence);
     if (!p || result->err == E_GONE) /* the lease ended before it: it is sent again when we have joined anew */
         return;
+    if (has_more_slices(n, p, op.kind)) {
+        p->sequence = NO_SEQUENCE;
+        p->sent_ns = 0;
+        n->proposals.send_due = true;
+        return;
+    }
     uint64_t token = p->token;
     struct tables_result answer = *result;
     if (result->repeated) /* its first time passed with a snapshot: what came of it then is not known */

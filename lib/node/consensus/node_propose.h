@@ -17,9 +17,10 @@ struct pending {
 struct node_proposals {
     uint64_t next_sequence;
     struct pending pending[NODE_REQUESTS_MAX];
+    uint32_t count;
     uint32_t pending_end; /* from there on all are free: every round looks through the others */
     uint64_t join_due_ns;
-    bool large_ended;  /* since the last round: the next large one may be sent */
+    bool send_due;     /* since the last round: the next large one, or a next slice, may be sent */
     bool applied_join; /* own row stands with this boot */
 };
 

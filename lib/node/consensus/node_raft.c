@@ -6,6 +6,7 @@
 #define APPLY_BYTES    65536u
 #define CHUNK_BYTES    16384u
 #define INFLIGHT_SHORT 1u
+#define ROW_BYTES      64u /* applying a row costs about as much as capturing so many bytes */
 
 /* The next write usually comes within this time and brings the news along; a message costs as much as the write. Nobody
  * waits for it: who does is told at once. */
@@ -38,18 +39,21 @@ static void tables_event(void *context, const struct tables_event *event)
     n->hooks.event(n->hooks.context, event);
 }
 
-err_t node_tables_make(struct node *n)
+err_t node_tables_new(struct node *n, struct tables **tables_out)
 {
-    if (n->tables)
-        return E_OK;
     struct tables_memory memory = {take_chunk, n, chunk_back};
-    err_t err = tables_init(&memory, n->cluster_id, n->epoch, &n->tables);
+    err_t err = tables_init(&memory, n->cluster_id, n->epoch, tables_out);
     n->consensus.watcher = (struct tables_watcher){tables_event, n};
     if (err)
         return err;
-    tables_pretend_level(n->tables, n->config.level);
-    tables_watch(n->tables, &n->consensus.watcher);
+    tables_pretend_level(*tables_out, n->config.level);
+    tables_watch(*tables_out, &n->consensus.watcher);
     return E_OK;
+}
+
+err_t node_tables_make(struct node *n)
+{
+    return n->tables ? E_OK : node_tables_new(n, &n->tables);
 }
 
 /* ---- beginning ---- */
@@ -144,6 +148,7 @@ void node_raft_start(struct node *n, uint64_t damaged_index)
         return;
     }
     n->consensus.was_repairing = damaged_index != 0;
+    n->consensus.rows_left = INT64_MAX; /* the own log is replayed before anybody sees the tables */
     n->raft_running = true;
     n->hello_changed = true;
 }
@@ -192,6 +197,7 @@ void node_tables_drop(struct node *n)
     if (n->tables)
         tables_close(n->tables);
     n->tables = NULL;
+    node_snapshot_drop_loaded(n);
     node_compare_forget(n);
 }
 
@@ -255,17 +261,20 @@ static bool apply_one(struct node *n, uint64_t index)
         node_fail(n, err == E_NOT_SUPPORTED ? NODE_TOO_OLD : "out of memory for the cluster's tables");
         return false;
     }
+    n->consensus.rows_left -= 1 + e.length / (2 * ROW_BYTES) + result.released;
     node_compare_applied(n);
     if (data)
         node_applied(n, &e, &result);
     return true;
 }
 
+/* As far as this slice reaches. */
 static bool apply(struct node *n, const struct raft_apply *a)
 {
-    for (uint64_t i = a->first; a->first && i <= a->last; i++) {
+    for (uint64_t i = a->first; a->first && i <= a->last && n->consensus.rows_left > 0; i++) {
         if (!apply_one(n, i))
             return false;
+        pace_begin_slice(&n->consensus.pace, n->now_ns);
     }
     return true;
 }
@@ -296,15 +305,15 @@ static bool round(struct node *n)
     if (u.install)
         node_snapshot_install(n, u.install);
     struct raft_persist persist = u.persist;
-    uint64_t applied = u.apply.first ? u.apply.last : 0;
+    uint64_t applied = u.apply.first ? tables_applied_index(n->tables) : 0;
     n->snapshot.snapshot_wanted |= u.snapshot_wanted;
     if (persist.id)
         node_log_persist(n, &persist);
-    if (applied)
+    if (u.apply.first)
         raft_applied(n->raft, applied);
     if (chunk)
         raft_chunk_stored(n->raft, chunk_offset, kept);
-    return u.more || applied || chunk;
+    return u.more || (u.apply.first && n->consensus.rows_left > 0) || chunk;
 }
 
 static void note_role(struct node *n, enum raft_role role)
@@ -339,7 +348,17 @@ void node_raft_run(struct node *n)
     if (!n->raft_running)
         return;
     raft_tick(n->raft, n->now_ns);
+    if (n->consensus.rows_left <= 0 && pace_is_due(&n->consensus.pace, n->now_ns))
+        n->consensus.rows_left = n->config.slice_bytes / ROW_BYTES;
     while (n->raft_running && round(n))
         ;
+    if (n->consensus.rows_left > 0)
+        n->consensus.rows_left = n->config.slice_bytes / ROW_BYTES;
     note_changes(n);
+}
+
+uint64_t node_raft_deadline(const struct node *n)
+{
+    const uint64_t due_ns = raft_deadline(n->raft);
+    return n->consensus.rows_left > 0 ? due_ns : smaller(due_ns, pace_deadline(&n->consensus.pace));
 }

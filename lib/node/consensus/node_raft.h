@@ -5,6 +5,7 @@
 #include <node/node.h>
 #include <raft/raft.h>
 
+#include "../node_pace.h"
 #include "../status/node_trouble.h"
 
 struct other;
@@ -18,6 +19,8 @@ struct node_consensus {
     uint64_t campaign_ns, election_ns; /* when it first asked for votes, and how long it took to lead */
     uint8_t *scratch;                  /* one encoded raft message */
     size_t scratch_bytes;
+    int64_t rows_left; /* that this slice may apply. An entry counts by its size and the rows that it releases */
+    struct pace pace;
 };
 
 void node_raft_prepare(struct node *n, const struct raft_snapshot *snapshot); /* log opened: ready to take records */
@@ -30,5 +33,7 @@ void node_tables_drop(struct node *n);
 void node_raft_run(struct node *n);
 void node_take_raft(struct node *n, struct other *o, const uint8_t *bytes, size_t count);
 err_t node_tables_make(struct node *n);
+err_t node_tables_new(struct node *n, struct tables **tables_out); /* empty ones, beside the node's own */
+uint64_t node_raft_deadline(const struct node *n);
 void node_fail(struct node *n, const char *why); /* this log takes no part until the node is restarted */
 void node_fail_as(struct node *n, enum trouble trouble, const char *why);

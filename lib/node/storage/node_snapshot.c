@@ -5,10 +5,7 @@
 
 #include "../node_state.h"
 
-#define SLICE_BYTES        65536u /* captured in one round */
-#define SLICE_PAUSE_MIN_NS 200000ull
-#define SLICE_PAUSE_MAX_NS 20000000ull
-#define WRITES_AHEAD_MAX   12u /* log requests that an append may have to wait behind */
+#define WRITES_AHEAD_MAX 12u /* log requests that an append may have to wait behind */
 
 /* ---- pieces ---- */
 
@@ -93,16 +90,15 @@ static size_t encode_conf(const struct raft_conf *conf, uint8_t *to)
 
 static bool write_all(struct node *n, struct pieces *p, const struct raft_conf *conf)
 {
-    uint8_t *to = n->record;
-    uint64_t offset = 0;
-    size_t bytes = encode_conf(conf, to);
-    tables_save_begin(n->tables, n->snapshot.saver);
-    for (; bytes; bytes = tables_save(n->tables, n->snapshot.saver, to, PIECE_BYTES)) {
-        if (!node_pieces_write(n, p, offset, to, (uint32_t)bytes))
-            return false;
-        offset += bytes;
-    }
-    return true;
+    size_t bytes = encode_conf(conf, n->record);
+    err_t err = E_AGAIN;
+    bool kept;
+    node_pieces_clear(n, p);
+    tables_capture_begin(n->tables);
+    while ((kept = node_pieces_write(n, p, p->bytes, n->record, (uint32_t)bytes)) && err == E_AGAIN)
+        err = tables_capture(n->tables, n->record, PIECE_BYTES, &bytes);
+    tables_capture_cancel(n->tables);
+    return kept && err == E_OK;
 }
 
 static void begin_saving(struct node *n)
@@ -117,7 +113,6 @@ static void begin_saving(struct node *n)
 bool node_snapshot_take(struct node *n, const struct raft_snapshot *label)
 {
     n->snapshot.incoming_label = *label;
-    node_pieces_clear(n, &n->snapshot.incoming);
     if (label->index == 0 || !write_all(n, &n->snapshot.incoming, &label->conf)) {
         node_pieces_clear(n, &n->snapshot.incoming);
         return false;
@@ -140,7 +135,7 @@ void node_snapshot_cancel_capture(struct node *n)
 static bool keep_captured(struct node *n, size_t bytes)
 {
     struct node_snapshot *s = &n->snapshot;
-    seal_sha256_add(&s->capture_digest, n->record, bytes);
+    seal_sha256_add(&s->digest, n->record, bytes);
     return node_pieces_write(n, &s->incoming, s->incoming.bytes, n->record, (uint32_t)bytes);
 }
 
@@ -152,8 +147,8 @@ static void begin_capture(struct node *n)
     if (!s->incoming_label.index)
         return;
     s->saving = s->capturing = true;
-    s->next_slice_ns = n->now_ns;
-    seal_sha256_begin(&s->capture_digest);
+    s->pace.next_ns = n->now_ns;
+    seal_sha256_begin(&s->digest);
     tables_capture_begin(n->tables);
     if (!keep_captured(n, encode_conf(&s->incoming_label.conf, n->record)))
         node_snapshot_cancel_capture(n);
@@ -163,8 +158,7 @@ static void capture_slice(struct node *n)
 {
     struct node_snapshot *s = &n->snapshot;
     size_t bytes;
-    err_t err =
-        tables_capture(n->tables, n->record, n->config.slice_bytes ? n->config.slice_bytes : SLICE_BYTES, &bytes);
+    err_t err = tables_capture(n->tables, n->record, n->config.slice_bytes, &bytes);
     if (err == E_CORRUPT) /* the log before it would be cut, and with it what could repair them */
         node_fail_as(n, TROUBLE_DIFFERS, "its tables are corrupt in memory");
     if ((err != E_OK && err != E_AGAIN) || !keep_captured(n, bytes)) {
@@ -172,34 +166,15 @@ static void capture_slice(struct node *n)
     } else if (err == E_OK) {
         s->capturing = false;
         s->incoming_label.bytes = s->incoming.bytes;
-        seal_sha256_end(&s->capture_digest, s->incoming_label.digest);
+        seal_sha256_end(&s->digest, s->incoming_label.digest);
         begin_saving(n);
-    }
-}
-
-/* Each slice is followed by a pause of the same length: the servers that carry heartbeats have a lower priority than
- * this thread. The round after a slice tells how long it took. */
-static void run_capture(struct node *n)
-{
-    struct node_snapshot *s = &n->snapshot;
-    if (!s->capturing)
-        return;
-    if (!s->next_slice_ns) {
-        uint64_t took_ns = n->now_ns - s->slice_ns;
-        s->next_slice_ns =
-            n->now_ns + SLICE_PAUSE_MIN_NS + (took_ns < SLICE_PAUSE_MAX_NS ? took_ns : SLICE_PAUSE_MAX_NS);
-    } else if (n->now_ns >= s->next_slice_ns) {
-        s->slice_ns = n->now_ns;
-        s->next_slice_ns = 0;
-        capture_slice(n);
     }
 }
 
 uint64_t node_snapshot_deadline(const struct node *n)
 {
-    if (!n->raft_running || !n->snapshot.capturing)
-        return UINT64_MAX;
-    return n->snapshot.next_slice_ns ? n->snapshot.next_slice_ns : n->now_ns;
+    const bool has_slices = n->raft_running && (n->snapshot.capturing || n->snapshot.install_due);
+    return has_slices ? pace_deadline(&n->snapshot.pace) : UINT64_MAX;
 }
 
 const struct raft_snapshot *node_snapshot_genesis(struct node *n)
@@ -315,43 +290,82 @@ bool node_snapshot_chunk(struct node *n, const struct raft_chunk *chunk)
 
 void node_snapshot_install(struct node *n, const struct raft_snapshot *snapshot)
 {
-    if (n->snapshot.saving || !node_snapshot_intact(&n->snapshot.incoming, snapshot)) {
-        n->snapshot.install_refused = true;
+    struct node_snapshot *s = &n->snapshot;
+    if (s->saving || !snapshot->bytes || s->incoming.bytes != snapshot->bytes) {
+        s->install_refused = true;
         return;
     }
-    n->snapshot.incoming_label = *snapshot;
-    n->snapshot.installing = n->snapshot.install_due = true;
+    s->incoming_label = *snapshot;
+    s->installing = s->install_due = true;
+    s->checked_bytes = 0;
+    s->pace.next_ns = n->now_ns;
+    seal_sha256_begin(&s->digest);
+    node_snapshot_drop_loaded(n);
+    if (node_tables_new(n, &s->loaded) != E_OK)
+        s->loaded = NULL;
 }
 
-static err_t load_pieces(struct node *n, const struct pieces *p, uint32_t skip)
+void node_snapshot_drop_loaded(struct node *n)
 {
-    tables_load_begin(n->tables, n->snapshot.loader);
-    for (uint64_t at = 0; at < p->bytes; at += PIECE_BYTES) {
-        uint32_t from = at ? 0 : skip;
-        uint64_t left = p->bytes - at;
-        uint32_t bytes = left < PIECE_BYTES ? (uint32_t)left : PIECE_BYTES;
-        if (from > bytes)
-            return E_BAD_MESSAGE;
-        err_t err = tables_load(n->tables, n->snapshot.loader, p->piece[at / PIECE_BYTES] + from, bytes - from);
-        if (err != E_OK)
-            return err;
+    if (n->snapshot.loaded)
+        tables_close(n->snapshot.loaded);
+    n->snapshot.loaded = NULL;
+}
+
+/* The piece at that offset. The first begins with the configuration. */
+static err_t load_piece(struct node *n, struct tables *t, const struct pieces *p, uint64_t at, struct raft_conf *conf)
+{
+    struct wire_reader r = wire_reader(p->piece[at / PIECE_BYTES], smaller(p->bytes - at, PIECE_BYTES));
+    if (at == 0) {
+        uint32_t conf_bytes = wire_get_u32(&r);
+        const uint8_t *encoded = wire_take(&r, conf_bytes);
+        if (r.failed || raft_conf_decode(encoded, conf_bytes, conf) != E_OK)
+            return E_CORRUPT;
+        tables_load_begin(t, n->snapshot.loader);
     }
-    return tables_load_end(n->tables, n->snapshot.loader);
+    const size_t bytes = wire_left(&r);
+    err_t err = tables_load(t, n->snapshot.loader, wire_take(&r, bytes), bytes);
+    return err || at + PIECE_BYTES < p->bytes ? err : tables_load_end(t, n->snapshot.loader);
+}
+
+/* The tables in use stay until the snapshot is durable. If memory does not hold both, it is loaded then, in one step.
+ */
+static void install_slice(struct node *n)
+{
+    struct node_snapshot *s = &n->snapshot;
+    const uint64_t at = s->checked_bytes;
+    struct raft_conf conf;
+    uint8_t found[32];
+    s->checked_bytes = smaller(at + PIECE_BYTES, s->incoming.bytes);
+    seal_sha256_add(&s->digest, s->incoming.piece[at / PIECE_BYTES], s->checked_bytes - at);
+    if (s->loaded && load_piece(n, s->loaded, &s->incoming, at, &conf) != E_OK)
+        node_snapshot_drop_loaded(n);
+    if (s->checked_bytes < s->incoming.bytes)
+        return;
+    seal_sha256_end(&s->digest, found);
+    s->install_due = false;
+    s->installing = memcmp(found, s->incoming_label.digest, sizeof(found)) == 0;
+    if (s->installing)
+        begin_saving(n);
+    else
+        raft_snapshot_installed(n->raft, false);
 }
 
 err_t node_snapshot_load(struct node *n, const struct pieces *p, const struct raft_snapshot *label,
                          struct raft_conf *conf)
 {
+    struct tables *loaded = n->snapshot.loaded;
     if (p->bytes < 4 || node_tables_make(n) != E_OK)
         return E_CORRUPT;
-    struct wire_reader r = wire_reader(p->piece[0], p->bytes < PIECE_BYTES ? p->bytes : PIECE_BYTES);
-    uint32_t conf_bytes = wire_get_u32(&r);
-    const uint8_t *at = wire_take(&r, conf_bytes);
-    if (!at || raft_conf_decode(at, conf_bytes, conf) != E_OK)
-        return E_CORRUPT;
-    err_t err = load_pieces(n, p, 4 + conf_bytes);
-    if (err != E_OK)
-        return err;
+    if (loaded) {
+        n->snapshot.loaded = n->tables;
+        n->tables = loaded;
+    }
+    for (uint64_t at = 0; !loaded && at < p->bytes; at += PIECE_BYTES) {
+        err_t err = load_piece(n, n->tables, p, at, conf);
+        if (err != E_OK)
+            return err;
+    }
     if (tables_applied_index(n->tables) != label->index || tables_applied_term(n->tables) != label->term)
         return E_CORRUPT; /* the next entry would not follow */
     node_seen_tables(n);
@@ -362,15 +376,16 @@ err_t node_snapshot_load(struct node *n, const struct pieces *p, const struct ra
 
 /* ---- a round ---- */
 
-static void run_install(struct node *n)
+static void run_slice(struct node *n)
 {
-    if (n->snapshot.install_refused) {
-        n->snapshot.install_refused = false;
-        raft_snapshot_installed(n->raft, false);
-    } else if (n->snapshot.install_due) {
-        n->snapshot.install_due = false;
-        begin_saving(n);
-    }
+    struct node_snapshot *s = &n->snapshot;
+    if ((!s->capturing && !s->install_due) || !pace_is_due(&s->pace, n->now_ns))
+        return;
+    pace_begin_slice(&s->pace, n->now_ns);
+    if (s->capturing)
+        capture_slice(n);
+    else
+        install_slice(n);
 }
 
 static void write_saving(struct node *n)
@@ -388,14 +403,18 @@ void node_snapshot_run(struct node *n)
 {
     if (n->recovery.adopting)
         write_saving(n);
+    if (!n->snapshot.installing)
+        node_snapshot_drop_loaded(n);
     if (!n->raft_running)
         return;
-    run_install(n);
+    if (n->snapshot.install_refused)
+        raft_snapshot_installed(n->raft, false);
+    n->snapshot.install_refused = false;
     if (n->snapshot.snapshot_wanted && !n->snapshot.saving && !n->snapshot.installing &&
         n->now_ns >= n->space.snapshot_retry_ns && (n->space.full || !raft_snapshot_awaited(n->raft))) {
         n->snapshot.snapshot_wanted = false;
         begin_capture(n);
     }
-    run_capture(n);
+    run_slice(n);
     write_saving(n);
 }

@@ -5,6 +5,8 @@
 #include <raft/raft.h>
 #include <seal/primitives.h>
 
+#include "../node_pace.h"
+
 #define PIECE_BYTES 32768u /* a snapshot lies in pieces of this size */
 
 struct pieces {
@@ -24,15 +26,17 @@ struct node_snapshot {
     bool snapshot_lost; /* the one on the disk is damaged: another is fetched */
     uint64_t saving_offset;
     bool capturing;
-    uint64_t slice_ns, next_slice_ns; /* when the last slice began, and the next is due; 0: not decided yet */
-    struct seal_sha256 capture_digest;
-    struct tables_saver *saver;
+    struct pace pace;
+    struct seal_sha256 digest; /* of incoming, as far as it is captured or checked */
+    uint64_t checked_bytes;    /* of a received one, while install_due */
+    struct tables *loaded;     /* from those bytes, beside the tables in use; NULL: it did not load there */
     struct tables_loader *loader;
 };
 
 void node_snapshot_run(struct node *n);
 uint64_t node_snapshot_deadline(const struct node *n);
 void node_snapshot_cancel_capture(struct node *n);
+void node_snapshot_drop_loaded(struct node *n);
 void node_snapshot_saved(struct node *n); /* durable */
 bool node_snapshot_chunk(struct node *n, const struct raft_chunk *chunk);
 void node_snapshot_install(struct node *n, const struct raft_snapshot *snapshot);
@@ -45,6 +49,7 @@ void node_pieces_clear(struct node *n, struct pieces *p);
  * other yet. NULL: no memory, or that configuration is none. */
 const struct raft_snapshot *node_snapshot_genesis(struct node *n);
 bool node_snapshot_intact(const struct pieces *p, const struct raft_snapshot *label); /* size and digest match */
-/* Replaces the tables by what intact pieces hold. E_NOT_SUPPORTED: of a level that this build does not know. */
+/* Replaces the tables by what intact pieces hold; by `loaded`, if there is one, and *conf_out is then not set.
+ * E_NOT_SUPPORTED: of a level that this build does not know. */
 err_t node_snapshot_load(struct node *n, const struct pieces *p, const struct raft_snapshot *label,
                          struct raft_conf *conf_out);

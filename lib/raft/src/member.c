@@ -109,9 +109,9 @@ void raft_maybe_leave_joint(struct raft *r)
 
 void raft_applied(struct raft *r, uint64_t index)
 {
-    ASSERT(index == r->applying && index > r->applied);
+    ASSERT(r->applied <= index && index <= r->applying);
     uint64_t from = r->applied + 1;
-    r->applied = index;
+    r->applied = r->applying = index;
     if (r->conf_committed >= from)
         for (uint64_t i = from; i <= index; i++)
             if (raft_log_slot(r, i)->type == RAFT_ENTRY_CONF)

@@ -59,7 +59,7 @@ static const struct rule rules[TABLES_KINDS] = {
     [TABLES_NODE_JOIN] = {nodes_apply_join, true, 0},
     [TABLES_RENEW] = {nodes_apply_renew, true, 0},
     [TABLES_EXPIRE] = {nodes_apply_expire, true, 0},
-    [TABLES_PROCESS_END] = {sessions_apply_process_end, false, 0},
+    [TABLES_PROCESS_END] = {release_apply_process_end, false, 0},
     [TABLES_SESSION_OPEN] = {sessions_apply_open, false, 0},
     [TABLES_SESSION_CLOSE] = {sessions_apply_close, false, 0},
     [TABLES_KEY_PUT] = {keys_apply_put, false, 0},
@@ -84,6 +84,7 @@ static const struct rule rules[TABLES_KINDS] = {
     [TABLES_LEASE] = {settings_apply_lease, true, LEVEL_SETTINGS},
     [TABLES_COUNTERS] = {settings_apply_counters, false, LEVEL_SETTINGS},
     [TABLES_NODE_RENAME] = {node_names_apply_rename, false, LEVEL_NODE_NAMES},
+    [TABLES_RELEASE] = {release_apply, true, LEVEL_SLICED_RELEASE},
 };
 
 /* Is it from a node that is taking part with this very boot (else E_GONE), and new? */
@@ -100,12 +101,15 @@ static err_t admit(struct tables *t, const struct tables_op *op, struct tables_r
 static void apply_op(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
     const struct rule *rule = &rules[op->kind];
+    t->user = op->user;
+    t->refused_share = NULL;
     if (rule->leader != (op->node == 0))
         result->err = E_BAD_MESSAGE;
     else if (!rule->leader)
         result->err = admit(t, op, result);
     if (!result->err && !result->repeated)
         rule->apply(t, op, result);
+    result->refused_share = t->refused_share;
 }
 
 /* What this build does not know (it may pretend to be an older one) does not decode, nor, to be the same, what others
@@ -123,14 +127,15 @@ err_t tables_apply(struct tables *t, uint64_t index, uint64_t term, const void *
     memset(result, 0, sizeof(*result));
     t->index = index;
     t->term = term;
-    t->grants = 0;
+    t->grants = t->released = 0;
     if (bytes) {
         result->err = tables_decode(entry, bytes, &op);
-        if (!result->err && !tables_supports(t, op.kind))
+        if (!result->err && (!tables_supports(t, op.kind) || (op.user && t->level < LEVEL_SHARES)))
             result->err = E_BAD_MESSAGE;
         if (!result->err)
             apply_op(t, &op, result);
     }
+    result->released = t->released;
     if (t->level > t->build_level)
         return E_NOT_SUPPORTED;
     if (t->no_memory)

@@ -6,6 +6,8 @@
 #include "snapshot.h"
 #include "state.h"
 
+#define SMALLEST_RECORD 16u
+
 /* Followed by its place, which is its name, and the record. */
 struct preserved {
     struct tree_node by_place;
@@ -51,7 +53,7 @@ static void preserve(struct tables *t, const struct capture_place *place, enum s
 static void preserve_row(struct tables *t, const struct tree *tree, struct tables_text name, const void *row)
 {
     struct capture_place place;
-    if (!t->capture.active || tree == &t->owners || tree == &t->jobs)
+    if (!t->capture.active || tree == &t->owners || tree == &t->jobs || tree == &t->holdings || tree == &t->users)
         return;
     enum snapshot_part part = snapshot_part_of(t, tree);
     set_place(&place, part, name);
@@ -163,7 +165,8 @@ err_t tables_capture(struct tables *t, uint8_t *to, size_t room, size_t *bytes_o
         tables_capture_cancel(t);
         return E_NO_MEMORY;
     }
-    for (size_t bytes = 0; room - *bytes_out >= TABLES_RECORD_MAX; *bytes_out += bytes) {
+    size_t rows = room / SMALLEST_RECORD; /* bounds the rows that were added later, which have no bytes */
+    for (size_t bytes = 0; rows-- && room - *bytes_out >= TABLES_RECORD_MAX; *bytes_out += bytes) {
         if (!write_next(t, to + *bytes_out, &bytes)) {
             *bytes_out += record_write(PART_END, &c->hash, to + *bytes_out);
             c->active = false;

@@ -80,6 +80,7 @@ static const struct field *const fields[TABLES_KINDS] = {
     [TABLES_LEASE] = FIELDS(NUMBER(lease.length_ns)),
     [TABLES_COUNTERS] = FIELDS(NUMBER(counters.fence), NUMBER(counters.sequence), NUMBER(counters.job)),
     [TABLES_NODE_RENAME] = FIELDS(NUMBER(node_rename.node), TEXT(node_rename.name, 31)),
+    [TABLES_RELEASE] = FIELDS(NUMBER(release.node)),
 };
 
 bool tables_log_end_at(const struct tables_op *op, uint32_t i, struct tables_log_end *end)
@@ -120,6 +121,8 @@ size_t tables_encode(const struct tables_op *op, void *to, size_t room)
         else
             encode_text(&w, field, at);
     }
+    if (op->user)
+        wire_put_u16(&w, op->user);
     return w.failed ? 0 : w.used;
 }
 
@@ -161,5 +164,7 @@ err_t tables_decode(const void *from, size_t bytes, struct tables_op *op)
         else
             decode_text(&r, field, at);
     }
+    if (wire_left(&r) && !(op->user = wire_get_u16(&r)))
+        return E_BAD_MESSAGE;
     return wire_done(&r) ? E_OK : E_BAD_MESSAGE;
 }

@@ -55,11 +55,26 @@ static bool set_value(struct tables *t, struct key *key, struct tables_text head
         memcpy(value + head.bytes, tail.at, tail.bytes);
     if (key->value)
         tables_give(t, key->value);
+    users_charge(t, key->user, RESOURCE_KEYS, -1, key->by_name.name_bytes + key->value_bytes);
+    users_charge(t, t->user, RESOURCE_KEYS, 1, key->by_name.name_bytes + bytes);
+    key->user = t->user;
     t->value_bytes += bytes;
     t->value_bytes -= key->value_bytes;
     key->value = value;
     key->value_bytes = bytes;
     return true;
+}
+
+static void set_session(struct tables *t, struct key *key, uint64_t session)
+{
+    if (session == key->session)
+        return;
+    if (key->session)
+        holdings_remove(t, (struct holder){HOLDING_KEY, 0, key->session}, &key->by_name);
+    if (session)
+        holdings_add(t, (struct holder){HOLDING_KEY, 0, session}, &key->by_name);
+    key->session = session;
+    tree_mark(&t->keys, &key->by_name, session != 0);
 }
 
 struct key *keys_add(struct tables *t, struct tables_text name, struct tables_text value, uint64_t revision,
@@ -69,9 +84,8 @@ struct key *keys_add(struct tables *t, struct tables_text name, struct tables_te
     if (!key || !set_value(t, key, value, (struct tables_text){NULL, 0}))
         return NULL;
     key->revision = revision;
-    key->session = session;
     tree_insert(&t->keys, &key->by_name);
-    tree_mark(&t->keys, &key->by_name, session != 0);
+    set_session(t, key, session);
     return key;
 }
 
@@ -100,8 +114,7 @@ static void set(struct tables *t, struct key *key, struct tables_text name, stru
     if (!key) {
         key = keys_add(t, name, value, t->index, session);
     } else if (set_value(t, key, value, (struct tables_text){NULL, 0})) {
-        key->session = session ? session : key->session;
-        tree_mark(&t->keys, &key->by_name, key->session != 0);
+        set_session(t, key, session ? session : key->session);
     } else {
         return;
     }
@@ -118,6 +131,8 @@ void keys_remove(struct tables *t, struct key *key)
 {
     tables_changing(t, &t->keys, key);
     segments_remove(t, key);
+    set_session(t, key, 0);
+    users_charge(t, key->user, RESOURCE_KEYS, -1, key->by_name.name_bytes + key->value_bytes);
     tree_remove(&t->keys, &key->by_name);
     t->value_bytes -= key->value_bytes;
     history_add(t, TABLES_CHANGE_DELETE, (struct tables_text){key->by_name.name, key->by_name.name_bytes},
@@ -126,25 +141,13 @@ void keys_remove(struct tables *t, struct key *key)
     tables_give(t, key);
 }
 
-/* One walk over the ephemeral keys, which are marked, however many sessions ended. */
-void keys_end_ephemeral(struct tables *t)
-{
-    struct tree_node *next;
-    for (struct tree_node *at = tree_next_marked(&t->keys, NULL); at; at = next) {
-        struct key *key = TABLES_ROW(at, struct key);
-        next = tree_next_marked(&t->keys, at);
-        if (!sessions_find(t, key->session))
-            keys_remove(t, key);
-    }
-}
-
 /* May it get a value of so many bytes? `key` is NULL if it is new. */
-static err_t check_put(const struct tables *t, const struct key *key, struct tables_text name, uint32_t bytes)
+static err_t check_put(struct tables *t, const struct key *key, struct tables_text name, uint32_t bytes)
 {
     if (!name.bytes)
         return E_INVALID;
     bool grows = !key || bytes > key->value_bytes + segments_bytes(t, key);
-    return grows && !room_for_keys(t, !key, is_system_key(name.at, name.bytes)) ? E_FULL : E_OK;
+    return grows && !room_for_keys(t, !key, name.bytes + bytes, is_system_key(name.at, name.bytes)) ? E_FULL : E_OK;
 }
 
 err_t keys_check_session(const struct tables *t, uint64_t session, uint32_t node, uint64_t process_id)

@@ -13,6 +13,13 @@ static struct tables_text get_text(struct wire_reader *r, uint32_t least, uint32
     return text;
 }
 
+static void get_user(struct tables *t, struct wire_reader *r)
+{
+    const bool present = t->level >= LEVEL_SHARES && wire_left(r);
+    t->user = present ? wire_get_u16(r) : 0;
+    r->failed |= present && !t->user;
+}
+
 /* Fields first, then this: all there, nothing over, and the claim holds. */
 static err_t check(const struct wire_reader *r, bool claim)
 {
@@ -21,7 +28,7 @@ static err_t check(const struct wire_reader *r, bool claim)
 
 static err_t added(struct tables *t, struct tree *tree, void *row)
 {
-    if (!row)
+    if (!row || t->no_memory)
         return E_NO_MEMORY;
     tables_changed(t, tree, row);
     return E_OK;
@@ -42,6 +49,11 @@ static bool name_follows(const struct tree *tree, struct tables_text name)
 static bool below_limit(const struct tables *t, const struct tree *tree, uint32_t fixed_limit)
 {
     return t->level >= LEVEL_SCALED_LIMITS || tree->count < fixed_limit;
+}
+
+static bool may_own(struct tables *t, uint32_t node)
+{
+    return nodes_live(t, node) || (t->level >= LEVEL_SLICED_RELEASE && tables_node(t, node));
 }
 
 static bool node_follows(const struct tables *t, uint32_t number)
@@ -132,8 +144,9 @@ static err_t load_session(struct tables *t, struct wire_reader *r)
     like.last_value = wire_get_u64(r);
     like.last_err = wire_get_u32(r);
     like.node = wire_get_u32(r);
+    get_user(t, r);
     err_t err =
-        check(r, like.session <= t->index && number_follows(&t->sessions, like.session) && nodes_live(t, like.node) &&
+        check(r, like.session <= t->index && number_follows(&t->sessions, like.session) && may_own(t, like.node) &&
                      like.last_err < E_COUNT && owners_have_session_room(t, like.node, like.process_id));
     return err ? err : added(t, &t->sessions, sessions_add(t, &like));
 }
@@ -143,6 +156,7 @@ static err_t load_key(struct tables *t, struct wire_reader *r)
     uint64_t revision = wire_get_u64(r), session = wire_get_u64(r);
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
     struct tables_text value = get_text(r, 0, TABLES_VALUE_MAX);
+    get_user(t, r);
     err_t err = check(r, revision && revision <= t->index && below_limit(t, &t->keys, TABLES_KEYS_MAX) &&
                              (!session || sessions_find(t, session)));
     if (!err && !name_follows(&t->keys, name))
@@ -155,7 +169,8 @@ static err_t load_name(struct tables *t, struct wire_reader *r)
     uint64_t process_id = wire_get_u64(r), export_id = wire_get_u64(r);
     uint32_t node = wire_get_u32(r);
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
-    err_t err = check(r, nodes_live(t, node) && t->names.count < TABLES_NAMES_MAX);
+    get_user(t, r);
+    err_t err = check(r, may_own(t, node) && t->names.count < TABLES_NAMES_MAX);
     if (!err && !name_follows(&t->names, name))
         err = E_BAD_MESSAGE;
     return err ? err : added(t, &t->names, names_add(t, name, node, process_id, export_id));
@@ -165,13 +180,22 @@ static bool lock_right(const struct tables *t, const struct lock *lock)
 {
     bool counted = lock->mode == TABLES_PERMIT || lock->mode == TABLES_PARTY;
     bool permits_right = counted ? lock->permits >= 1 && lock->permits <= TABLES_PERMITS_MAX : lock->permits == 0;
-    bool delay_right = lock->delay_ns <= TABLES_DELAY_MAX_NS && (lock->delay_ns || !lock->delayed_until_ns) &&
+    bool delay_right = lock->delay_ns <= TABLES_DELAY_MAX_NS &&
+                       (lock->delay_ns || (!lock->delayed_until_ns && !lock->user)) &&
                        (!lock->delay_ns || lock->mode != TABLES_PARTY);
     return lock->created && lock->created <= t->index && lock->mode >= TABLES_EXCLUSIVE && lock->mode <= TABLES_PARTY &&
            permits_right && delay_right;
 }
 
-static err_t load_lock(struct tables *t, struct wire_reader *r)
+/* A lock that nothing will ever free, serve or remove must not come in. */
+static bool lock_alive(const struct lock *lock)
+{
+    if (lock->mode == TABLES_PARTY)
+        return lock->requests && lock->waiters < lock->permits;
+    return lock->holders || lock->delay_ns;
+}
+
+static err_t load_lock(struct tables *t, struct tables_loader *loader, struct wire_reader *r)
 {
     struct lock like = {.fence = wire_get_u64(r)};
     like.created = wire_get_u64(r);
@@ -180,6 +204,8 @@ static err_t load_lock(struct tables *t, struct wire_reader *r)
     like.mode = wire_get_u32(r);
     like.permits = wire_get_u32(r);
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
+    get_user(t, r);
+    like.user = t->user;
     err_t err = check(r, below_limit(t, &t->locks, TABLES_LOCKS_MAX) && lock_right(t, &like));
     if (!err && !name_follows(&t->locks, name))
         err = E_BAD_MESSAGE;
@@ -187,7 +213,10 @@ static err_t load_lock(struct tables *t, struct wire_reader *r)
     if (lock) {
         like.by_name = lock->by_name;
         *lock = like;
+        loader->dead_locks += !lock_alive(lock);
+        loader->newest_fence = larger(loader->newest_fence, lock->fence);
         t->delayed_locks += lock->delay_ns != 0;
+        users_charge(t, lock->user, RESOURCE_DELAYS, 1, name.bytes);
         tree_mark(&t->locks, &lock->by_name, lock->delay_ns != 0);
     }
     return err ? err : added(t, &t->locks, lock);
@@ -214,7 +243,7 @@ static bool request_fits(const struct lock *lock, const struct request *like)
            like->fence <= lock->fence;
 }
 
-static err_t load_request(struct tables *t, struct wire_reader *r)
+static err_t load_request(struct tables *t, struct tables_loader *loader, struct wire_reader *r)
 {
     struct request like = {.ticket = wire_get_u64(r)};
     like.fence = wire_get_u64(r);
@@ -228,13 +257,19 @@ static err_t load_request(struct tables *t, struct wire_reader *r)
     like.value = (uint8_t *)(uintptr_t)value.at;
     like.value_bytes = value.bytes;
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
+    get_user(t, r);
     err_t err = check(r, like.ticket <= t->index && number_follows(&t->requests, like.ticket) &&
-                             nodes_live(t, like.node) && below_limit(t, &t->requests, TABLES_REQUESTS_MAX) &&
+                             may_own(t, like.node) && below_limit(t, &t->requests, TABLES_REQUESTS_MAX) &&
                              (like.fence || t->waiters < TABLES_REQUESTS_MAX));
     struct lock *lock = err ? NULL : TABLES_ROW(tree_find(&t->locks, name), struct lock);
     if (!lock || !request_fits(lock, &like))
         return E_BAD_MESSAGE;
-    return added(t, &t->requests, locks_add_request(t, lock, &like));
+    loader->dead_locks -= !lock_alive(lock);
+    struct request *request = locks_add_request(t, lock, &like);
+    loader->dead_locks += !lock_alive(lock);
+    if (request)
+        holdings_add(t, locks_holder_of(request), &request->by_ticket);
+    return added(t, &t->requests, request);
 }
 
 static err_t load_job(struct tables *t, struct tables_loader *loader, struct wire_reader *r)
@@ -284,8 +319,9 @@ static err_t load_segment(struct tables *t, struct wire_reader *r)
 {
     uint64_t id = wire_get_u64(r);
     struct tables_text bytes = get_text(r, 1, SEGMENT_BYTES);
+    get_user(t, r);
     err_t err = check(r, id / SEGMENTS_MAX <= t->index && number_follows(&t->segments, id));
-    return err || segments_add(t, id, bytes) ? err : E_NO_MEMORY;
+    return err || (segments_add(t, id, bytes) && !t->no_memory) ? err : E_NO_MEMORY;
 }
 
 static err_t load_settings(struct tables *t, struct wire_reader *r)
@@ -304,30 +340,13 @@ static bool job_complete(const struct tables *t, const struct tables_loader *loa
     return !job || loader->staged_instances == job->count;
 }
 
-/* A lock that nothing will ever free, serve or remove must not come in. */
-static bool lock_alive(const struct lock *lock)
-{
-    if (lock->mode == TABLES_PARTY)
-        return lock->requests && lock->waiters < lock->permits;
-    return lock->holders || lock->delay_ns;
-}
-
-static bool locks_alive(const struct tables *t)
-{
-    for (struct tree_node *at = tree_next(&t->locks, NULL); at; at = tree_next(&t->locks, at)) {
-        const struct lock *lock = TABLES_ROW(at, const struct lock);
-        if (!lock_alive(lock) || lock->fence >= locks_next_fence(t))
-            return false;
-    }
-    return true;
-}
-
 static err_t load_end(struct tables *t, struct tables_loader *loader, struct wire_reader *r)
 {
     uint64_t hash = wire_get_u64(r);
     loader->ended = 1;
     history_clear(t); /* from the snapshot's index on */
-    return check(r, hash == tables_hash(t) && job_complete(t, loader) && locks_alive(t));
+    return check(r, hash == tables_hash(t) && job_complete(t, loader) && !loader->dead_locks &&
+                        loader->newest_fence < locks_next_fence(t));
 }
 
 /* Parts come in their order; jobs and instances take turns. */
@@ -361,9 +380,9 @@ static err_t load_record(struct tables *t, struct tables_loader *loader, const u
     case PART_NAME:
         return load_name(t, &r);
     case PART_LOCK:
-        return load_lock(t, &r);
+        return load_lock(t, loader, &r);
     case PART_REQUEST:
-        return load_request(t, &r);
+        return load_request(t, loader, &r);
     case PART_JOB:
         return load_job(t, loader, &r);
     case PART_INSTANCE:
@@ -383,7 +402,7 @@ static void make_empty(struct tables *t)
 {
     arena_reset(&t->arena);
     t->index = t->term = t->now_ns = t->next_job = t->next_sequence = 0;
-    t->waiters = t->delayed_locks = t->delays = t->instances = 0;
+    t->waiters = t->delayed_locks = t->delays = t->instances = t->user_rows = 0;
     t->room = t->value_bytes = 0;
     t->no_memory = false;
     history_clear(t);
@@ -393,7 +412,7 @@ static void make_empty(struct tables *t)
     t->nodes_hash = 0;
     t->settings = (struct settings){0};
     t->capture.active = false;
-    t->segments = t->preserved = (struct tree){.root = NULL};
+    t->segments = t->preserved = t->holdings = t->users = (struct tree){.root = NULL};
     t->level = t->build_level;
     t->sessions = t->keys = t->names = t->locks = t->requests = t->owners = t->jobs = (struct tree){.root = NULL};
 }

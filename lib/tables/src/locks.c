@@ -70,6 +70,21 @@ bool tables_request_next(const struct tables *t, uint64_t after, struct tables_r
     return view_request(tree_above_number(&t->requests, after), view);
 }
 
+bool tables_request_of(const struct tables *t, struct tables_text name, uint32_t node, uint64_t sequence,
+                       struct tables_request_view *view)
+{
+    const struct lock *lock = TABLES_ROW(tree_find(&t->locks, name), const struct lock);
+    const struct request *r = lock ? lock->requests : NULL;
+    while (r && (r->node != node || r->sequence != sequence))
+        r = r->next;
+    return r && view_request(&r->by_ticket, view);
+}
+
+struct holder locks_holder_of(const struct request *r)
+{
+    return (struct holder){r->fence ? HOLDING_GRANT : HOLDING_WAITER, r->node, r->process_id};
+}
+
 struct lock *locks_add(struct tables *t, struct tables_text name)
 {
     struct lock *lock = tables_take_named(t, &t->locks, sizeof(*lock), name);
@@ -100,6 +115,13 @@ static bool set_value(struct tables *t, struct request *r, const void *at, uint3
     return true;
 }
 
+static void charge(struct tables *t, const struct request *r, int32_t sign)
+{
+    users_charge(t, r->user, RESOURCE_REQUESTS, sign, r->lock->by_name.name_bytes);
+    users_charge(t, r->user, RESOURCE_WAITERS, r->fence ? 0 : sign, 0);
+    users_charge(t, r->user, RESOURCE_DELAYS, r->delay_ns ? sign : 0, 0);
+}
+
 struct request *locks_add_request(struct tables *t, struct lock *lock, const struct request *like)
 {
     struct request *r = tables_take_numbered(t, &t->requests, sizeof(*r), like->ticket);
@@ -114,6 +136,8 @@ struct request *locks_add_request(struct tables *t, struct lock *lock, const str
     r->under = like->under;
     r->node = like->node;
     r->mode = like->mode;
+    r->user = t->user;
+    charge(t, r, 1);
     t->lines = t->index;
     tree_insert(&t->requests, &r->by_ticket);
     append_request(lock, r);
@@ -179,6 +203,7 @@ static void grant(struct tables *t, struct request *r)
     t->lines = t->index;
     tables_changing(t, &t->requests, r);
     t->waiters--;
+    users_charge(t, r->user, RESOURCE_WAITERS, -1, 0);
     r->fence = lock->fence = new_fence(t);
     lock->mode = r->mode;
     lock->waiters--;
@@ -206,8 +231,11 @@ static void serve_line(struct tables *t, struct lock *lock, const struct request
         if (!opens && !can_hold(lock, r->mode, 0))
             return;
         grant(t, r);
-        if (r != own)
-            tell_request(t, TABLES_EVENT_GRANTED, r);
+        if (r == own) /* it is not in the index yet */
+            continue;
+        holdings_remove(t, (struct holder){HOLDING_WAITER, r->node, r->process_id}, &r->by_ticket);
+        holdings_add(t, locks_holder_of(r), &r->by_ticket);
+        tell_request(t, TABLES_EVENT_GRANTED, r);
     }
 }
 
@@ -232,6 +260,7 @@ static void remove_request(struct tables *t, struct request *r)
     tables_changing(t, &t->requests, r);
     tables_changing(t, &t->locks, lock);
     t->waiters -= !r->fence;
+    charge(t, r, -1);
     while (*link != r)
         link = &(*link)->next;
     *link = r->next;
@@ -240,6 +269,7 @@ static void remove_request(struct tables *t, struct request *r)
     else
         lock->waiters--;
     tree_remove(&t->requests, &r->by_ticket);
+    holdings_remove(t, locks_holder_of(r), &r->by_ticket);
     owners_remove(t, r);
     if (r->value)
         tables_give(t, r->value);
@@ -281,7 +311,15 @@ static bool has_room(const struct tables *t, bool is_new, struct tables_text nam
            t->requests.count < room_for_locks(t, TABLES_REQUESTS_MAX) && owners_have_room(t, like) && !room_is_used(t);
 }
 
-static err_t check_lock(const struct tables *t, const struct lock *lock, const struct tables_op *op,
+static bool is_within_shares(struct tables *t, bool is_new, bool waits, const struct request *like)
+{
+    return (!is_new || users_may_take(t, RESOURCE_REQUESTS, room_for_locks(t, TABLES_LOCKS_MAX), t->locks.count, 1)) &&
+           users_may_add(t, RESOURCE_REQUESTS, room_for_locks(t, TABLES_REQUESTS_MAX), t->requests.count) &&
+           users_may_take(t, RESOURCE_WAITERS, TABLES_REQUESTS_MAX, t->waiters, waits) &&
+           users_may_take(t, RESOURCE_DELAYS, TABLES_DELAYS_MAX, t->delays + t->delayed_locks, like->delay_ns != 0);
+}
+
+static err_t check_lock(struct tables *t, const struct lock *lock, const struct tables_op *op,
                         const struct request *like)
 {
     const struct lock now = lock_for(lock, op);
@@ -293,8 +331,8 @@ static err_t check_lock(const struct tables *t, const struct lock *lock, const s
     bool passes = can_hold(&now, mode, 1) && (mode == TABLES_PARTY || !now.waiters);
     if (op->lock.try_only && !passes)
         return E_BUSY;
-    if (now.holders + now.waiters >= TABLES_REQUESTS_MAX || (!passes && t->waiters >= TABLES_REQUESTS_MAX) ||
-        !has_room(t, !lock, op->lock.name, like))
+    if (!is_within_shares(t, !lock, !passes, like) || now.holders + now.waiters >= TABLES_REQUESTS_MAX ||
+        (!passes && t->waiters >= TABLES_REQUESTS_MAX) || !has_room(t, !lock, op->lock.name, like))
         return E_FULL;
     return E_OK;
 }
@@ -336,6 +374,7 @@ void locks_apply_lock(struct tables *t, const struct tables_op *op, struct table
     lock->permits = (uint32_t)op->lock.permits;
     tables_changed(t, &t->requests, r);
     serve_line(t, lock, r);
+    holdings_add(t, locks_holder_of(r), &r->by_ticket);
     tables_changed(t, &t->locks, lock);
     result->value = r->fence;
     result->ticket = r->ticket;
@@ -409,6 +448,13 @@ void locks_apply_elected_set(struct tables *t, const struct tables_op *op, struc
     result->value = t->index;
 }
 
+static void charge_delay(struct tables *t, struct lock *lock, uint32_t user)
+{
+    users_charge(t, lock->user, RESOURCE_DELAYS, -1, lock->by_name.name_bytes);
+    users_charge(t, user, RESOURCE_DELAYS, 1, lock->by_name.name_bytes);
+    lock->user = user;
+}
+
 /* The delay of a holder that died begins with the next renewal: what cluster time was at its death is not known, only
  * that the renewal is not earlier. */
 static void arm_delay(struct tables *t, const struct request *r, uint64_t least_ns)
@@ -420,6 +466,7 @@ static void arm_delay(struct tables *t, const struct request *r, uint64_t least_
     tables_changing(t, &t->locks, lock);
     tree_mark(&t->locks, &lock->by_name, true);
     t->delayed_locks += lock->delay_ns == 0;
+    charge_delay(t, lock, r->user);
     lock->delay_ns = lock->delay_ns > delay_ns ? lock->delay_ns : delay_ns;
     lock->delayed_until_ns = 0;
 }
@@ -438,24 +485,15 @@ void locks_time_passed(struct tables *t)
             lock->delay_ns = lock->delayed_until_ns = 0;
             tree_mark(&t->locks, &lock->by_name, false);
             t->delayed_locks--;
+            charge_delay(t, lock, 0);
             settle(t, lock);
         }
     }
 }
 
-/* Those that wait go before those that hold, so that what is freed does not pass through the line of the dead. */
-void locks_end(struct tables *t, uint32_t node, uint64_t process_id, uint64_t least_delay_ns)
+void locks_lose(struct tables *t, struct request *r, uint64_t least_delay_ns)
 {
-    for (int holding = !t->waiters; holding <= 1; holding++) {
-        uint64_t next = process_id == OWNER_ALL ? 1 : owners_first_ticket(t, node, process_id);
-        for (struct tree_node *at; next && (at = tree_above_number(&t->requests, next - 1));) {
-            struct request *r = TABLES_ROW(at, struct request);
-            next = process_id == OWNER_ALL ? r->ticket + 1 : r->owner_next;
-            if (!owned_by(r->node, r->process_id, node, process_id) || (r->fence != 0) != holding)
-                continue;
-            arm_delay(t, r, least_delay_ns);
-            tell_request(t, TABLES_EVENT_LOST, r);
-            remove_request(t, r);
-        }
-    }
+    arm_delay(t, r, least_delay_ns);
+    tell_request(t, TABLES_EVENT_LOST, r);
+    remove_request(t, r);
 }

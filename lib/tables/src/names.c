@@ -25,16 +25,21 @@ struct name *names_add(struct tables *t, struct tables_text text, uint32_t node,
     name->node = node;
     name->process_id = process_id;
     name->export_id = export_id;
+    name->user = t->user;
+    users_charge(t, name->user, RESOURCE_NAMES, 1, text.bytes);
     tree_insert(&t->names, &name->by_name);
+    holdings_add(t, (struct holder){HOLDING_NAME, node, process_id}, &name->by_name);
     return name;
 }
 
-static void remove_name(struct tables *t, struct name *name)
+void names_remove(struct tables *t, struct name *name)
 {
     struct tables_event event = {
         .kind = TABLES_EVENT_NAME_GONE, .node = name->node, .process_id = name->process_id, .ticket = name->export_id};
     tables_changing(t, &t->names, name);
     tree_remove(&t->names, &name->by_name);
+    holdings_remove(t, (struct holder){HOLDING_NAME, name->node, name->process_id}, &name->by_name);
+    users_charge(t, name->user, RESOURCE_NAMES, -1, name->by_name.name_bytes);
     tables_give(t, name);
     tables_tell(t, &event);
 }
@@ -45,7 +50,8 @@ void names_apply_put(struct tables *t, const struct tables_op *op, struct tables
         result->err = E_INVALID;
     else if (tree_find(&t->names, op->name_put.name))
         result->err = E_EXISTS;
-    else if (t->names.count >= TABLES_NAMES_MAX || room_is_used(t))
+    else if (!users_may_add(t, RESOURCE_NAMES, TABLES_NAMES_MAX, t->names.count) ||
+             t->names.count >= TABLES_NAMES_MAX || room_is_used(t))
         result->err = E_FULL;
     if (result->err)
         return;
@@ -60,16 +66,5 @@ void names_apply_delete(struct tables *t, const struct tables_op *op, struct tab
     if (!name || name->node != op->node || name->export_id != op->name_delete.export_id)
         result->err = E_NOT_FOUND;
     else
-        remove_name(t, name);
-}
-
-void names_end(struct tables *t, uint32_t node, uint64_t process_id)
-{
-    struct tree_node *next;
-    for (struct tree_node *at = tree_next(&t->names, NULL); at; at = next) {
-        struct name *name = TABLES_ROW(at, struct name);
-        next = tree_next(&t->names, at);
-        if (owned_by(name->node, name->process_id, node, process_id))
-            remove_name(t, name);
-    }
+        names_remove(t, name);
 }

@@ -61,9 +61,7 @@ static void end_boot(struct tables *t, struct tables_node *node, uint64_t least_
 {
     node->live = 0;
     nodes_changed(t, node);
-    sessions_end(t, node->number, OWNER_ALL);
-    locks_end(t, node->number, OWNER_ALL, least_delay_ns);
-    names_end(t, node->number, OWNER_ALL);
+    release_owner(t, node->number, OWNER_ALL, least_delay_ns);
     jobs_end(t, node->number);
     struct tables_event event = {.kind = TABLES_EVENT_NODE_ENDED, .node = node->number};
     memcpy(event.boot, node->boot_id, sizeof(event.boot));
@@ -189,6 +187,10 @@ void nodes_apply_join(struct tables *t, const struct tables_op *op, struct table
         known && same_id(node->boot_id, op->node_join.boot_id) && same_id(node->log_id, op->node_join.log_id);
     if (known && node->live && !same_boot)
         end_boot(t, node, 0); /* the earlier boot is no more */
+    if (!node->live && release_remains(t, number, OWNER_ALL)) {
+        result->err = E_BUSY;
+        return;
+    }
     if (!known) {
         *node = (struct tables_node){.number = number};
         memcpy(node->node_id, op->node_join.node_id, sizeof(node->node_id));
@@ -279,6 +281,10 @@ err_t tables_recover(struct tables *t, const uint64_t cluster_id[2], uint32_t ep
         struct tables_node *node = nodes_live(t, n);
         if (node)
             end_boot(t, node, 0);
+        while (release_remains(t, n, OWNER_ALL)) {
+            t->released = 0;
+            release_owner(t, n, OWNER_ALL, 0);
+        }
     }
     t->cluster_id[0] = cluster_id[0];
     t->cluster_id[1] = cluster_id[1];

@@ -43,28 +43,11 @@ bool owners_have_room(const struct tables *t, const struct request *like)
            ((!o || o->delays < TABLES_OWNER_DELAYS) && t->delays + t->delayed_locks < TABLES_DELAYS_MAX);
 }
 
-uint64_t owners_first_ticket(const struct tables *t, uint32_t node, uint64_t process_id)
-{
-    const struct owner *o = find(t, node, process_id);
-    return o ? o->first_ticket : 0;
-}
-
-/* Makes two of an owner's requests neighbours. Tickets, unlike pointers, stay valid when rows move. */
-static void chain(struct tables *t, struct owner *o, uint64_t earlier, uint64_t later)
-{
-    struct request *a = TABLES_ROW(tree_find_number(&t->requests, earlier), struct request);
-    struct request *b = TABLES_ROW(tree_find_number(&t->requests, later), struct request);
-    *(a ? &a->owner_next : &o->first_ticket) = later;
-    *(b ? &b->owner_previous : &o->last_ticket) = earlier;
-}
-
-bool owners_add(struct tables *t, struct request *r)
+bool owners_add(struct tables *t, const struct request *r)
 {
     struct owner *o = find_or_make(t, r->node, r->process_id);
     if (!o)
         return false;
-    chain(t, o, o->last_ticket, r->ticket);
-    o->last_ticket = r->ticket;
     o->requests++;
     o->delays += r->delay_ns != 0;
     t->delays += r->delay_ns != 0;
@@ -75,7 +58,6 @@ void owners_remove(struct tables *t, const struct request *r)
 {
     struct owner *o = find(t, r->node, r->process_id);
     ASSERT(o && o->requests);
-    chain(t, o, r->owner_previous, r->owner_next);
     o->requests--;
     o->delays -= r->delay_ns != 0;
     t->delays -= r->delay_ns != 0;

@@ -12,6 +12,13 @@ static void put_text(struct wire_writer *w, const void *at, uint32_t bytes)
     wire_put_bytes(w, at, bytes);
 }
 
+/* The last field of a row, and absent unless an account holds it. */
+static void put_user(struct wire_writer *w, uint32_t user)
+{
+    if (user)
+        wire_put_u16(w, (uint16_t)user);
+}
+
 INLINE void put_head(const void *row, struct wire_writer *w)
 {
     const struct tables *t = row;
@@ -71,6 +78,7 @@ static void put_session(const void *row, struct wire_writer *w)
     wire_put_u64(w, s->last_value);
     wire_put_u32(w, s->last_err);
     wire_put_u32(w, s->node);
+    put_user(w, s->user);
 }
 
 static void put_key(const void *row, struct wire_writer *w)
@@ -80,6 +88,7 @@ static void put_key(const void *row, struct wire_writer *w)
     wire_put_u64(w, key->session);
     put_text(w, key->by_name.name, key->by_name.name_bytes);
     put_text(w, key->value, key->value_bytes);
+    put_user(w, key->user);
 }
 
 static void put_name(const void *row, struct wire_writer *w)
@@ -89,6 +98,7 @@ static void put_name(const void *row, struct wire_writer *w)
     wire_put_u64(w, name->export_id);
     wire_put_u32(w, name->node);
     put_text(w, name->by_name.name, name->by_name.name_bytes);
+    put_user(w, name->user);
 }
 
 static void put_lock(const void *row, struct wire_writer *w)
@@ -101,6 +111,7 @@ static void put_lock(const void *row, struct wire_writer *w)
     wire_put_u32(w, lock->mode);
     wire_put_u32(w, lock->permits);
     put_text(w, lock->by_name.name, lock->by_name.name_bytes);
+    put_user(w, lock->user);
 }
 
 static void put_request(const void *row, struct wire_writer *w)
@@ -116,6 +127,7 @@ static void put_request(const void *row, struct wire_writer *w)
     wire_put_u64(w, r->under);
     put_text(w, r->value, r->value_bytes);
     put_text(w, r->lock->by_name.name, r->lock->by_name.name_bytes);
+    put_user(w, r->user);
 }
 
 static void put_job(const void *row, struct wire_writer *w)
@@ -149,6 +161,7 @@ static void put_segment(const void *row, struct wire_writer *w)
     const struct segment *s = row;
     wire_put_u64(w, s->id);
     put_text(w, s + 1, s->bytes);
+    put_user(w, s->user);
 }
 
 static void put_settings(const void *row, struct wire_writer *w)

@@ -2,20 +2,6 @@
  * cut any more. What is removed must always find a way, so that there is one back. */
 #include "state.h"
 
-/* What records.c writes of a row beside its texts, with the head of the record. */
-#define OF_HEAD     160u /* and the end */
-#define OF_NODE     253u
-#define OF_RENAME   36u /* more of a node, from level 4 on */
-#define OF_SESSION  53u
-#define OF_KEY      25u
-#define OF_NAME     27u
-#define OF_LOCK     47u
-#define OF_REQUEST  (65u + TABLES_NAME_MAX + TABLES_ELECTED_MAX) /* as if its texts were the longest */
-#define OF_JOB      (33u + TABLES_COMMAND_MAX + CLUSTER_PREFIX_MAX)
-#define OF_INSTANCE 109u
-#define OF_SEGMENT  15u
-#define OF_SETTINGS 29u
-
 /* Bytes of room per row, which bound the memory that many small rows take. */
 #define ROOM_PER_KEY  192u
 #define ROOM_PER_LOCK 2048u
@@ -27,7 +13,8 @@ uint64_t tables_snapshot_most(const struct tables *t)
            t->keys.name_bytes + t->value_bytes + (uint64_t)t->names.count * OF_NAME + t->names.name_bytes +
            (uint64_t)t->locks.count * OF_LOCK + t->locks.name_bytes + (uint64_t)t->requests.count * OF_REQUEST +
            (uint64_t)t->jobs.count * OF_JOB + (uint64_t)t->instances * OF_INSTANCE +
-           (uint64_t)t->segments.count * OF_SEGMENT + (settings_present(t) ? OF_SETTINGS : 0);
+           (uint64_t)t->segments.count * OF_SEGMENT + (uint64_t)t->user_rows * OF_USER +
+           (settings_present(t) ? OF_SETTINGS : 0);
 }
 
 static uint64_t users_bytes(const struct tables *t, uint64_t room)
@@ -67,10 +54,13 @@ static uint64_t scaled_limit(const struct tables *t, uint32_t least, uint32_t ro
     return t->level >= LEVEL_SCALED_LIMITS && t->room / room_per_row > least ? t->room / room_per_row : least;
 }
 
-bool room_for_keys(const struct tables *t, uint32_t added, bool system)
+bool room_for_keys(struct tables *t, uint32_t added, uint32_t bytes, bool system)
 {
     bool reserve = system && t->level >= LEVEL_SCALED_LIMITS;
     uint64_t most = scaled_limit(t, TABLES_KEYS_MAX, ROOM_PER_KEY);
+    if (!users_may_take(t, RESOURCE_KEYS, most, t->keys.count, added) ||
+        (t->room && !users_may_take(t, RESOURCE_BYTES, users_bytes(t, t->room), tables_snapshot_most(t), bytes)))
+        return false;
     if (added && t->keys.count + added > most + (reserve ? most / 4 : 0))
         return false;
     return reserve ? !room_is_used(t) : tables_fit(t, t->room);
@@ -79,6 +69,11 @@ bool room_for_keys(const struct tables *t, uint32_t added, bool system)
 uint64_t room_for_locks(const struct tables *t, uint32_t least)
 {
     return scaled_limit(t, least, ROOM_PER_LOCK);
+}
+
+uint32_t room_for_release(const struct tables *t)
+{
+    return t->level >= LEVEL_SLICED_RELEASE ? TABLES_SLICE_ROWS : UINT32_MAX;
 }
 
 bool room_without(const struct tables *t, uint32_t jobs, uint32_t instances)

@@ -86,8 +86,8 @@ static void row_moved(struct tables *t, struct tree *tree, const struct tree_nod
 static void block_moved(void *context, void *referrer, void *from, void *to)
 {
     struct tables *t = context;
-    struct tree *const trees[] = {&t->sessions, &t->keys, &t->names,    &t->locks,    &t->requests,
-                                  &t->owners,   &t->jobs, &t->segments, &t->preserved};
+    struct tree *const trees[] = {&t->sessions, &t->keys,     &t->names,     &t->locks,    &t->requests, &t->owners,
+                                  &t->jobs,     &t->segments, &t->preserved, &t->holdings, &t->users};
     for (size_t i = 0; i < sizeof(trees) / sizeof(trees[0]); i++) {
         if (referrer == trees[i]) {
             row_moved(t, trees[i], from, to);

@@ -1,4 +1,4 @@
-/* Writing a snapshot, a record at a time. */
+/* Writing a snapshot, a record at a time. Tests compare captures with it. The kernel is built without this file. */
 #include "snapshot.h"
 #include "state.h"
 

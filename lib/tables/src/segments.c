@@ -36,6 +36,8 @@ struct segment *segments_add(struct tables *t, uint64_t id, struct tables_text b
     s->bytes = bytes.bytes;
     memcpy(s + 1, bytes.at, bytes.bytes);
     t->value_bytes += bytes.bytes;
+    s->user = t->user;
+    users_charge(t, s->user, RESOURCE_BYTES, 1, s->bytes);
     tree_insert(&t->segments, &s->by_number);
     tables_changed(t, &t->segments, s);
     return s;
@@ -56,6 +58,7 @@ void segments_remove(struct tables *t, const struct key *key)
     for (uint32_t i = 0; key->value_bytes == TABLES_VALUE_MAX && (s = find(t, key->revision, i)); i++) {
         tables_changing(t, &t->segments, s);
         t->value_bytes -= s->bytes;
+        users_charge(t, s->user, RESOURCE_BYTES, -1, s->bytes);
         tree_remove(&t->segments, &s->by_number);
         tables_give(t, s);
     }

@@ -41,23 +41,29 @@ struct session *sessions_add(struct tables *t, const struct session *like)
     s->last_number = like->last_number;
     s->last_value = like->last_value;
     s->last_err = like->last_err;
+    s->user = t->user;
+    users_charge(t, s->user, RESOURCE_SESSIONS, 1, 0);
     if (!owners_add_session(t, s))
         return NULL;
     tree_insert(&t->sessions, &s->by_number);
+    holdings_add(t, (struct holder){HOLDING_SESSION, s->node, s->process_id}, &s->by_number);
     return s;
 }
 
-static void remove_session(struct tables *t, struct session *s)
+void sessions_remove(struct tables *t, struct session *s)
 {
     tables_changing(t, &t->sessions, s);
     tree_remove(&t->sessions, &s->by_number);
+    holdings_remove(t, (struct holder){HOLDING_SESSION, s->node, s->process_id}, &s->by_number);
+    users_charge(t, s->user, RESOURCE_SESSIONS, -1, 0);
     owners_remove_session(t, s);
     tables_give(t, s);
 }
 
 void sessions_apply_open(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    if (!owners_have_session_room(t, op->node, op->session_open.process_id) || room_is_used(t)) {
+    if (!users_may_add(t, RESOURCE_SESSIONS, TABLES_SESSIONS_MAX, t->sessions.count) ||
+        !owners_have_session_room(t, op->node, op->session_open.process_id) || room_is_used(t)) {
         result->err = E_FULL;
         return;
     }
@@ -76,25 +82,5 @@ void sessions_apply_close(struct tables *t, const struct tables_op *op, struct t
     if (!s || !owned_by(s->node, s->process_id, op->node, op->session_close.process_id))
         result->err = E_NO_SESSION;
     else
-        remove_session(t, s);
-    keys_end_ephemeral(t);
-}
-
-void sessions_apply_process_end(struct tables *t, const struct tables_op *op, struct tables_result *result)
-{
-    sessions_end(t, op->node, op->process_end.process_id);
-    locks_end(t, op->node, op->process_end.process_id, 0);
-    names_end(t, op->node, op->process_end.process_id);
-}
-
-void sessions_end(struct tables *t, uint32_t node, uint64_t process_id)
-{
-    struct tree_node *next;
-    for (struct tree_node *at = tree_next(&t->sessions, NULL); at; at = next) {
-        struct session *s = TABLES_ROW(at, struct session);
-        next = tree_next(&t->sessions, at);
-        if (owned_by(s->node, s->process_id, node, process_id))
-            remove_session(t, s);
-    }
-    keys_end_ephemeral(t);
+        release_session(t, s->session);
 }

@@ -12,13 +12,28 @@
 
 #define TABLES_ROW(node_, type_) ((type_ *)(void *)(node_)) /* the tree node is the first field of every row */
 
+/* What records.c writes of a row beside its texts, with the head of the record. */
+#define OF_HEAD     160u /* and the end */
+#define OF_NODE     253u
+#define OF_RENAME   36u /* more of a node, from level 4 on */
+#define OF_SESSION  53u
+#define OF_KEY      25u
+#define OF_NAME     27u
+#define OF_LOCK     47u
+#define OF_REQUEST  (65u + TABLES_NAME_MAX + TABLES_ELECTED_MAX) /* as if its texts were the longest */
+#define OF_JOB      (33u + TABLES_COMMAND_MAX + CLUSTER_PREFIX_MAX)
+#define OF_INSTANCE 109u
+#define OF_SEGMENT  15u
+#define OF_SETTINGS 29u
+#define OF_USER     2u /* more of a row that an account holds, from LEVEL_SHARES on */
+
 struct session {
     struct tree_node by_number;
     struct tree_number number;
     uint64_t session, process_id;
     uint64_t sequence;                /* of the proposal that opened it */
     uint64_t last_number, last_value; /* of the newest KEY_APPEND, and what it gave */
-    uint32_t last_err, node;
+    uint32_t last_err, node, user;
 };
 
 struct key {
@@ -26,7 +41,7 @@ struct key {
     uint64_t revision;
     uint64_t session; /* it ends with; 0: none */
     uint8_t *value;
-    uint32_t value_bytes, reserved;
+    uint32_t value_bytes, user;
 };
 
 /* A part of a large value, which follows the row. The key's own row holds the first TABLES_VALUE_MAX bytes. */
@@ -36,7 +51,7 @@ struct segment {
     struct tree_node by_number;
     struct tree_number number;
     uint64_t id; /* the key's revision * SEGMENTS_MAX + its position */
-    uint32_t bytes, reserved;
+    uint32_t bytes, user;
 };
 
 /* All 0 by default. */
@@ -61,7 +76,7 @@ struct capture {
 struct name {
     struct tree_node by_name; /* the name follows the row */
     uint64_t process_id, export_id;
-    uint32_t node, reserved;
+    uint32_t node, user;
 };
 
 struct request {
@@ -69,13 +84,12 @@ struct request {
     struct tree_number number;
     struct request *next; /* in its lock, oldest first, holders before waiters */
     struct lock *lock;
-    uint64_t owner_previous, owner_next; /* tickets of its owner's neighbouring requests; 0: none */
     uint64_t ticket, fence, process_id, delay_ns;
     uint64_t sequence; /* of the proposal that made it */
     uint64_t under;    /* fence that its process runs under; 0: none */
     uint32_t node, mode;
     uint8_t *value; /* CANDIDATE: what it publishes */
-    uint32_t value_bytes, reserved;
+    uint32_t value_bytes, user;
 };
 
 struct lock {
@@ -86,6 +100,7 @@ struct lock {
     uint64_t delay_ns, delayed_until_ns; /* a holder died: not granted for delay_ns, from the next renewal on */
     uint32_t holders, waiters, permits;
     uint32_t mode; /* of the holders, or of those that were the last */
+    uint32_t user; /* whose holder caused the delay */
 };
 
 /* A process that has requests or sessions: how many. It is not in snapshots, since they are. */
@@ -93,7 +108,15 @@ struct owner {
     struct tree_node by_process;
     struct tree_number number;
     uint32_t requests, delays, sessions;
-    uint64_t first_ticket, last_ticket;
+};
+
+/* In the order of their release. */
+enum holding { HOLDING_WAITER, HOLDING_SESSION, HOLDING_NAME, HOLDING_GRANT, HOLDING_KEY };
+
+struct holder {
+    enum holding kind;
+    uint32_t node;  /* of a key: 0 */
+    uint64_t owner; /* the process; of a key, the session */
 };
 
 /* A change that watchers can still be told; its name and value follow it. */
@@ -133,6 +156,10 @@ struct tables {
     uint32_t epoch, level;
     uint32_t build_level; /* not replicated */
     uint32_t grants;      /* fences given by the entry being applied */
+    uint32_t released;    /* rows that it has released */
+    uint32_t user;        /* of that entry, or of the record being loaded */
+    const char *refused_share;
+    uint32_t user_rows; /* that accounts hold */
     uint32_t waiters, delayed_locks;
     uint32_t delays;      /* requests that ask for one */
     uint32_t instances;   /* of all jobs */
@@ -141,7 +168,7 @@ struct tables {
     bool no_memory;
     struct tables_cluster_key cluster_key;
     struct tables_node nodes[NODES_MAX]; /* by number - 1 */
-    struct tree sessions, keys, names, locks, requests, owners, jobs, segments;
+    struct tree sessions, keys, names, locks, requests, owners, jobs, segments, holdings, users;
     struct tree preserved; /* records that the running capture has not reached, as they were when it began */
     struct capture capture;
     struct settings settings;
@@ -184,7 +211,8 @@ void node_names_join(const struct tables *t, struct tables_node *node, struct ta
 bool node_names_equal(const struct tables_node *node, struct tables_text name);
 void sessions_apply_open(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void sessions_apply_close(struct tables *t, const struct tables_op *op, struct tables_result *result);
-void sessions_apply_process_end(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void release_apply(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void release_apply_process_end(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void keys_apply_put(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void keys_apply_delete(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void keys_apply_append(struct tables *t, const struct tables_op *op, struct tables_result *result);
@@ -202,8 +230,7 @@ void jobs_apply_kill(struct tables *t, const struct tables_op *op, struct tables
 
 /* What one process may ask for; owners.c. */
 bool owners_have_room(const struct tables *t, const struct request *like);
-uint64_t owners_first_ticket(const struct tables *t, uint32_t node, uint64_t process_id); /* 0: none */
-bool owners_add(struct tables *t, struct request *r);                                     /* false: no memory */
+bool owners_add(struct tables *t, const struct request *r); /* false: no memory */
 void owners_remove(struct tables *t, const struct request *r);
 bool owners_have_session_room(const struct tables *t, uint32_t node, uint64_t process_id);
 bool owners_add_session(struct tables *t, const struct session *s); /* false: no memory */
@@ -214,23 +241,51 @@ bool nodes_log_key_right(const struct tables_log_key *k);
 /* What the nodes of `ready` proved under the old cluster key is as good under the new one. */
 void nodes_cluster_key_changed(struct tables *t, uint64_t from, uint64_t to, uint64_t ready);
 
-/* An owner that ended: every row of `node`, or of one process of it, goes. */
-#define OWNER_ALL UINT64_MAX
-void sessions_end(struct tables *t, uint32_t node, uint64_t process_id);
-/* What it held is not granted for the delay that it asked for, or for least_delay_ns if that is longer. */
-void locks_end(struct tables *t, uint32_t node, uint64_t process_id, uint64_t least_delay_ns);
-void names_end(struct tables *t, uint32_t node, uint64_t process_id);
+/* The rows of an owner; holdings.c. */
+#define OWNER_ALL UINT64_MAX /* every process of a node */
+void holdings_add(struct tables *t, struct holder h, const struct tree_node *row);
+void holdings_remove(struct tables *t, struct holder h, const struct tree_node *row);
+void *holdings_first(const struct tables *t, struct holder h); /* NULL: none */
+struct holder locks_holder_of(const struct request *r);
+
+/* An owner has ended: its rows go, as far as this entry's slice allows; release.c. A lock that it held is not granted
+ * for the delay that it asked for, or for least_delay_ns if that is longer. */
+void release_owner(struct tables *t, uint32_t node, uint64_t process_id, uint64_t least_delay_ns);
+void release_session(struct tables *t, uint64_t session);
+bool release_remains(const struct tables *t, uint32_t node, uint64_t process_id);
+void locks_lose(struct tables *t, struct request *r, uint64_t least_delay_ns);
+void sessions_remove(struct tables *t, struct session *s); /* its keys stay */
+void names_remove(struct tables *t, struct name *name);
 void jobs_end(struct tables *t, uint32_t node);
 static inline bool owned_by(uint32_t row_node, uint64_t row_process, uint32_t node, uint64_t process_id)
 {
     return row_node == node && (process_id == OWNER_ALL || row_process == process_id);
 }
 
+/* The shares of accounts; users.c. */
+enum resource {
+    RESOURCE_BYTES,
+    RESOURCE_KEYS,
+    RESOURCE_REQUESTS,
+    RESOURCE_WAITERS,
+    RESOURCE_DELAYS,
+    RESOURCE_SESSIONS,
+    RESOURCE_NAMES,
+    RESOURCES
+};
+/* `sign` 1: the user has one more; -1: one less; 0: no change. */
+void users_charge(struct tables *t, uint32_t user, enum resource resource, int32_t sign, uint32_t text_bytes);
+/* For the user of this entry. A refusal is noted for its result. */
+bool users_may_take(struct tables *t, enum resource resource, uint64_t capacity, uint64_t used, uint64_t wanted);
+bool users_may_add(struct tables *t, enum resource resource, uint64_t capacity,
+                   uint64_t used); /* a row and its bytes */
+
 /* Nothing may grow. */
 bool room_is_used(const struct tables *t);
-/* May keys grow, `added` of them being new? `system`: all that grow are system keys. */
-bool room_for_keys(const struct tables *t, uint32_t added, bool system);
+/* May keys grow by `bytes`, `added` of them being new? `system`: all that grow are system keys. */
+bool room_for_keys(struct tables *t, uint32_t added, uint32_t bytes, bool system);
 uint64_t room_for_locks(const struct tables *t, uint32_t least); /* a limit that is `least` on small machines */
+uint32_t room_for_release(const struct tables *t);               /* rows in one entry */
 bool room_without(const struct tables *t, uint32_t jobs, uint32_t instances); /* if so many were removed */
 
 bool settings_present(const struct tables *t);
@@ -243,8 +298,6 @@ void segments_store(struct tables *t, struct tables_text value); /* of the key t
 void segments_remove(struct tables *t, const struct key *key);
 struct segment *segments_add(struct tables *t, uint64_t id, struct tables_text bytes); /* NULL: no memory */
 
-/* Keys of sessions that are no more go with them. */
-void keys_end_ephemeral(struct tables *t);
 /* Cluster time went on: are locks to be granted whose holders died? */
 void locks_time_passed(struct tables *t);
 /* A fence: epoch, index of the entry that granted it, place in the entry. */

@@ -100,7 +100,7 @@ static bool all_hold(const struct tables *t, struct tables_text steps)
 }
 
 /* Will every step of the branch succeed? What it deletes makes no room for what it puts. */
-static err_t check_branch(const struct tables *t, const struct tables_op *op, uint32_t section)
+static err_t check_branch(struct tables *t, const struct tables_op *op, uint32_t section)
 {
     struct txn_reader r = reader(op->txn.steps);
     struct step s;
@@ -116,7 +116,7 @@ static err_t check_branch(const struct tables *t, const struct tables_op *op, ui
         if (keys_check_session(t, s.head.number, op->node, op->txn.process_id))
             return E_NO_SESSION;
     }
-    return grows && !room_for_keys(t, added, system) ? E_FULL : E_OK;
+    return grows && !room_for_keys(t, added, op->txn.steps.bytes, system) ? E_FULL : E_OK;
 }
 
 static void apply_step(struct tables *t, const struct step *s)

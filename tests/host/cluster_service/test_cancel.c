@@ -1,8 +1,10 @@
 /* A caller gives up a write that waits in a batch. It may hear "not delivered" only if the write is never sent.
+ * No account takes all proposals in flight.
  * The service's request handling is the kernel's own; the test plays the callers, the cluster thread and the node. */
 #include "service/reach.h"
 #include "service/service_private.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <test/check.h>
 
@@ -13,12 +15,16 @@ static struct write {
     uint8_t bytes[IPC_BYTES_MAX];
     uint64_t token; /* 0: the node does not have it */
     bool sent, answered;
+    err_t err;
 } writes[WRITES];
 
 struct cluster cluster;
 static const struct endpoint_handler *service;
 static struct endpoint endpoint;
-static uint32_t blocks;
+static uint32_t blocks, in_flight;
+static struct permissions permitted;
+static struct process process;
+static char logged[100];
 
 /* ---- the kernel ---- */
 
@@ -62,7 +68,18 @@ void kfree(void *object, size_t bytes)
 }
 const struct permissions *authority_permissions(const struct object *o)
 {
-    return &permissions_all;
+    return &permitted;
+}
+uint64_t time_now_ns(void)
+{
+    return 1;
+}
+void klog_at(enum log_severity severity, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(logged, sizeof logged, format, arguments);
+    va_end(arguments);
 }
 
 err_t authority_init(struct budget *budget, const struct endpoint_handler *handler, struct endpoint **out)
@@ -78,7 +95,7 @@ const uint8_t *call_bytes(const struct call *c)
 
 err_t call_answer(struct call *c, struct ipc_message *answer)
 {
-    CHECK_EQUAL(TAG_OP(answer->tag), E_OK);
+    container_of(c, struct write, call)->err = TAG_OP(answer->tag);
     container_of(c, struct write, call)->answered = true;
     return E_OK;
 }
@@ -87,7 +104,7 @@ err_t call_answer(struct call *c, struct ipc_message *answer)
 
 static void begin(struct request *r)
 {
-    CHECK(service_propose(r, &(struct tables_op){.kind = TABLES_KEY_PUT}));
+    (void)service_propose(r, &(struct tables_op){.kind = TABLES_KEY_PUT});
 }
 
 #define NEEDS(op, OP, classes)             const struct service_op service_##op##_op = {.begin = begin};
@@ -98,7 +115,13 @@ static void begin(struct request *r)
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
 {
     container_of(cluster_request(token)->call, struct write, call)->token = token;
+    in_flight++;
     return E_OK;
+}
+
+uint32_t node_proposals_in_flight(const struct node *n)
+{
+    return in_flight;
 }
 
 bool node_withdraw(struct node *n, uint64_t token)
@@ -123,7 +146,6 @@ static void send_proposals(void)
 
 static void put(struct write *w)
 {
-    static struct process process;
     static struct thread thread = {.process = &process};
     struct msg m = {.bytes = w->bytes};
     const struct cluster_put_in in = {.key = "k", .key_length = 1, .value = "v", .value_length = 1};
@@ -137,6 +159,7 @@ static void put(struct write *w)
 static void make_batch(void)
 {
     memset(writes, 0, sizeof writes);
+    in_flight = 0;
     put(&writes[0]);
     cluster_service_run();
     send_proposals();
@@ -160,6 +183,7 @@ static void cancel_and_commit(struct write *cancelled, bool delivered)
         if (w->sent)
             cluster_proposed(NULL, w->token, &(struct tables_result){.err = E_OK});
         CHECK_EQUAL(w->answered, w != cancelled);
+        CHECK_EQUAL(w->err, E_OK);
     }
     CHECK_EQUAL(blocks, 0);
 }
@@ -193,8 +217,37 @@ static void test_sent_write_has_an_unknown_outcome(void)
     }
 }
 
+/* Each write comes from another process, and none is committed. Returns how many were proposed. */
+static uint32_t flood(uint32_t classes)
+{
+    static struct write flooding[NODE_REQUESTS_MAX + 1];
+    const uint32_t before = in_flight;
+    struct write *w;
+    permitted.classes = CLUSTER_MAY_WRITE | classes;
+    do {
+        w = &flooding[in_flight];
+        *w = (struct write){.err = E_OK};
+        process.object.serial++;
+        put(w);
+        cluster_service_run();
+    } while (!w->answered);
+    CHECK_EQUAL(w->err, E_NOT_DELIVERED);
+    return in_flight - before;
+}
+
+static void test_no_account_takes_all_proposals(void)
+{
+    in_flight = 0;
+    CHECK_EQUAL(flood(OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT), 210);
+    CHECK(strcmp(logged, "share: refused to user 40000: proposals in flight") == 0);
+    CHECK_EQUAL(flood((OWNER_ACCOUNT_FIRST + 1) << ACCOUNT_SHIFT), 26);
+    CHECK_EQUAL(flood(0), 3);
+    CHECK_EQUAL(flood(CLUSTER_MAY_SERVE), 17);
+}
+
 int main(void)
 {
+    permitted = permissions_all;
     list_init(&cluster.inbox.requests);
     list_init(&cluster.inbox.cancelled);
     list_init(&cluster.requests);
@@ -204,5 +257,6 @@ int main(void)
     RUN(test_waiting_write_is_not_delivered);
     RUN(test_proposed_write_is_withdrawn);
     RUN(test_sent_write_has_an_unknown_outcome);
+    RUN(test_no_account_takes_all_proposals);
     return 0;
 }

@@ -372,6 +372,8 @@ static uint64_t run_machine(struct machine *m)
     run_disk(m);
     const uint32_t questions = m->questions;
     node_run(m->n, lab.now_ns);
+    if (lab.round_tap)
+        lab.round_tap(m);
     if (m->questions != questions && !lab.no_advice) {
         CHECK_EQUAL(node_advise(m->n, &m->advice, sizeof(m->advice)), E_OK);
         node_run(m->n, lab.now_ns);

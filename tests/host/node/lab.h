@@ -84,9 +84,10 @@ struct lab {
     uint32_t window_entries;
     bool no_advice; /* the node servers are down */
     bool cut[LAB_NODES][LAB_NODES];
-    char text[4000];                   /* of lab_recover */
-    const uint8_t *secret;             /* 32 bytes that no memory may hold when it is given back; NULL: none */
-    void (*tap)(struct lab_packet *p); /* sees, and may change, all that is sent; NULL: nobody */
+    char text[4000];                      /* of lab_recover */
+    const uint8_t *secret;                /* 32 bytes that no memory may hold when it is given back; NULL: none */
+    void (*tap)(struct lab_packet *p);    /* sees, and may change, all that is sent; NULL: nobody */
+    void (*round_tap)(struct machine *m); /* after each round of a machine; NULL: nobody */
     void (*log_tap)(struct log_message *answer, uint8_t *data); /* the same of what log servers answer. What the node
                                                                    refuses ends that server */
     struct machine machines[LAB_NODES];

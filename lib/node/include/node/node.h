@@ -107,6 +107,7 @@ uint64_t node_deadline(struct node *n);
  * it is applied, at most once. Nothing was begun if it says E_NOT_DELIVERED: not a member; or E_FULL: too much is under
  * way, or a log disk has no room; or E_NOT_SUPPORTED: the operation needs a level that is not finalized. */
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op);
+uint32_t node_proposals_in_flight(const struct node *n);
 /* Asks for a linearizable read. E_FULL, E_NOT_DELIVERED. */
 err_t node_read(struct node *n, uint64_t token);
 /* It takes no part until it is restarted: who waited here was answered, and whoever asks is refused. */

@@ -388,7 +388,7 @@ void raft_follower_heard(struct raft *r, struct raft_id from);
 
 /* Write `id` and all before it are durable. */
 void raft_persisted(struct raft *r, uint64_t id);
-/* The range last given in update.apply is applied up to `index` (its last: must). */
+/* The range last given in update.apply is applied up to `index`. The next update gives the rest again. */
 void raft_applied(struct raft *r, uint64_t index);
 
 /* Leader: appends. index_out and term_out name the entry: it took effect if and only if that index is applied with that

@@ -58,7 +58,8 @@ enum tables_kind {
     TABLES_LEASE = 26,         /* leader: the length of node leases */
     TABLES_COUNTERS = 27,      /* raises the counters that must not repeat after a restore */
     TABLES_NODE_RENAME = 28,
-    TABLES_KINDS = 29
+    TABLES_RELEASE = 29, /* leader: the next slice of what an ended node held */
+    TABLES_KINDS = 30
 };
 
 /* The old and the new key are both valid between BEGIN and DROP or CANCEL. */
@@ -110,6 +111,7 @@ struct tables_op {
     uint32_t node; /* origin; 0: the leader itself. NODE_JOIN: 0, since it has none yet */
     uint64_t boot[2];
     uint64_t sequence;
+    uint16_t user; /* for whose share it counts, from LEVEL_SHARES on (abi/roles.h); 0: an admin or a server */
     union {
         struct {
             uint64_t node_id[2], log_id[2], boot_id[2], wanted /* number, if free */, durable, cpus, level;
@@ -123,6 +125,9 @@ struct tables_op {
         struct {
             uint64_t node, boot_id[2], renewal, term;
         } expire;
+        struct {
+            uint64_t node;
+        } release;
         struct {
             uint64_t node, wish;
         } node_wish;

@@ -33,6 +33,7 @@
 #define TABLES_HISTORY_MAX    1024u   /* changes that watchers can still be told */
 #define TABLES_HISTORY_BYTES  262144u /* and their names and values */
 #define TABLES_WINDOW         512u    /* proposals of one node boot told apart, by sequence */
+#define TABLES_SLICE_ROWS     256u    /* keys, sessions, names and requests that one entry releases */
 #define TABLES_CHUNK_BYTES    65536u
 #define TABLES_RECORD_MAX     8192u /* of a snapshot */
 
@@ -51,8 +52,10 @@ struct tables_result {
     bool repeated; /* this (node, boot, sequence) was applied before; err is then not the first time's */
     uint64_t value; /* NODE_JOIN: node number · SESSION_OPEN: session · KEY_*, TXN: revision · LOCK: fence, 0 if queued
                        · JOB_SUBMIT: job */
-    uint64_t ticket; /* LOCK: the request's ticket, for LOCK_CANCEL and events */
-    uint64_t number; /* KEY_PUT, sequential: the number behind the prefix · TXN: 1 if all comparisons held */
+    uint64_t ticket;           /* LOCK: the request's ticket, for LOCK_CANCEL and events */
+    uint64_t number;           /* KEY_PUT, sequential: the number behind the prefix · TXN: 1 if all comparisons held */
+    const char *refused_share; /* E_FULL: the resource of which the user has its share; NULL: another limit */
+    uint32_t released;         /* rows that ended with their session, process or node */
 };
 
 enum tables_event_kind {
@@ -274,6 +277,10 @@ uint64_t tables_lease_ns(const struct tables *t);
 uint64_t tables_lease_end(const struct tables *t, const struct tables_node *node); /* in cluster time */
 uint64_t tables_next_fence(const struct tables *t); /* the lowest that the next entry can grant */
 
+/* This SESSION_CLOSE or PROCESS_END has rows left to release, so its node must propose it again. */
+bool tables_release_unfinished(const struct tables *t, const struct tables_op *op);
+uint32_t tables_release_due(const struct tables *t); /* a node for which the leader must propose RELEASE; 0: none */
+
 const struct tables_cluster_key *tables_cluster_key(const struct tables *t);
 /* A change is under way, and no node lacks the new key but those that were removed. */
 bool tables_cluster_key_everywhere(const struct tables *t);
@@ -309,6 +316,9 @@ void tables_lock_floor(const struct tables *t, struct tables_text name, uint64_t
 bool tables_request(const struct tables *t, uint64_t ticket, struct tables_request_view *view_out);
 /* The one with the smallest ticket above. */
 bool tables_request_next(const struct tables *t, uint64_t after, struct tables_request_view *view_out);
+/* The request for that lock which a proposal of the node made. */
+bool tables_request_of(const struct tables *t, struct tables_text name, uint32_t node, uint64_t sequence,
+                       struct tables_request_view *view_out);
 /* Two reads of this replica that see the same number have seen the same requests. */
 uint64_t tables_requests_revision(const struct tables *t);
 
@@ -353,7 +363,9 @@ struct tables_loader {
     uint32_t part, failed; /* failed: an err_t */
     uint32_t staged, ended;
     uint64_t last; /* job whose instances come now */
-    uint32_t staged_instances, reserved;
+    uint64_t newest_fence;
+    uint32_t staged_instances;
+    uint32_t dead_locks; /* that nothing would ever free, as far as their requests are loaded */
     uint8_t stage[TABLES_RECORD_MAX];
 };
 

@@ -145,6 +145,8 @@ static void read_key(struct reader *r, struct wire_reader *fields)
     wire_get_bytes(fields, name, name_bytes);
     size_t bytes = wire_get_u16(fields);
     const uint8_t *value = wire_take(fields, bytes);
+    if (wire_left(fields))
+        wire_get_u16(fields); /* the account for whose share it counts */
     if (!require(r, wire_done(fields) && bytes <= SHOAL_VALUE_MAX, damaged))
         return;
     r->summary.keys += !is_system_key(name, name_bytes);

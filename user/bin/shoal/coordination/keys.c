@@ -56,7 +56,16 @@ static int tell_put(const char *key, err_t err)
         return fail("a key has at most %u bytes, a value %u", SHOAL_KEY_MAX, SHOAL_LARGE_VALUE_MAX);
     if (err == E_NOT_SUPPORTED)
         return fail("%s: values above %u bytes need format level 3; run `upgrade finalize`", key, SHOAL_VALUE_MAX);
+    if (err == E_FULL)
+        return fail("%s: no space for keys: the cluster's tables, your share of them or an appended value is full",
+                    key);
     return err ? fail("%s: %s", key, words_for(err)) : 0;
+}
+
+static int tell_session(err_t err)
+{
+    return fail("no session: %s",
+                err == E_FULL ? "the table of sessions, or your share of it, is full" : words_for(err));
 }
 
 /* The key is there while the program runs. */
@@ -65,7 +74,7 @@ static int put_while(const struct put *p)
     struct shoal_session session;
     err_t err = shoal_session_open(shoal_cluster(), shoal_in_ms(30000), &session);
     if (err)
-        return fail("no session: %s", words_for(err));
+        return tell_session(err);
     char numbered[SHOAL_KEY_MAX + 1];
     int status = tell_put(p->key, put(p, &session, numbered));
     if (status == 0)
@@ -85,7 +94,7 @@ static int put_behind(const struct put *p)
         return fail("at most %u bytes can be appended at once", SHOAL_APPEND_MAX);
     err_t err = shoal_session_open(shoal_cluster(), shoal_in_ms(30000), &session);
     if (err)
-        return fail("no session: %s", words_for(err));
+        return tell_session(err);
     int status = tell_put(p->key, shoal_append(&session, shoal_in_ms(30000), p->key, p->value, bytes, NULL));
     (void)shoal_session_close(&session, shoal_in_ms(30000)); /* else it ends with this process */
     return status;
