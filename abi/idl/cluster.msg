@@ -329,3 +329,7 @@ op derive_key 90 "A key for one service, derived from the cluster key with this 
   out u64 used_id
   out bytes secret[32]
   fail E_NOT_FOUND, E_NO_RIGHT
+
+op lock_limit 124 "How many lock requests one process may have, by this node's copy of the tables. A server that locks for its clients divides them"
+  out u64 requests
+  fail E_NOT_DELIVERED, E_NO_RIGHT

@@ -269,6 +269,16 @@ void cluster_replaced(void *context)
     }
 }
 
+static void begin_lock_limit(struct request *r)
+{
+    const struct tables *t = cluster.node ? node_tables(cluster.node) : NULL;
+    if (t)
+        ANSWER(r, lock_limit, .requests = tables_owner_limit(t));
+    else
+        cluster_answer(r, E_NOT_DELIVERED, NULL);
+}
+
+const struct service_op service_lock_limit_op = {.begin = begin_lock_limit};
 const struct service_op service_lock_op = {.begin = begin_lock, .finish = finish_lock};
 const struct service_op service_unlock_op = {.begin = begin_unlock, .finish = finish_unlock};
 const struct service_op service_lock_list_op = {.begin = service_ask_read, .read = read_lock_list};

@@ -34,10 +34,15 @@ static void drop_if_idle(struct tables *t, struct owner *o)
     tables_give(t, o);
 }
 
+uint64_t tables_owner_limit(const struct tables *t)
+{
+    return room_for_locks(t, TABLES_OWNER_MAX * OWNER_SHARE) / OWNER_SHARE;
+}
+
 bool owners_have_room(const struct tables *t, const struct request *like)
 {
     const struct owner *o = find(t, like->node, like->process_id);
-    if (o && o->requests >= room_for_locks(t, TABLES_OWNER_MAX * OWNER_SHARE) / OWNER_SHARE)
+    if (o && o->requests >= tables_owner_limit(t))
         return false;
     return !like->delay_ns ||
            ((!o || o->delays < TABLES_OWNER_DELAYS) && t->delays + t->delayed_locks < TABLES_DELAYS_MAX);

@@ -262,6 +262,7 @@ uint64_t tables_room(const struct tables *t); /* 0: there is no limit */
  * locks, names, jobs and system keys. */
 bool tables_fit(const struct tables *t, uint64_t room);
 uint32_t tables_used_percent(const struct tables *t); /* of what tables_fit() allows in tables_room() */
+uint64_t tables_owner_limit(const struct tables *t);  /* lock requests of one process */
 /* Whether a voter with this much room can store a snapshot, also of full tables. */
 bool tables_can_store(const struct tables *t, uint64_t room);
 
