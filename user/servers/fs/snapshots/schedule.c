@@ -3,6 +3,7 @@
 #include "heal/heal.h"
 #include "snapshots/catalog.h"
 #include "snapshots/frozen.h"
+#include "snapshots/rotation.h"
 #include "snapshots/shortage.h"
 
 #include <base/format.h>
@@ -43,13 +44,11 @@ static bool leads(struct fs *fs)
     return is_lowest;
 }
 
-/* `kinds` is a mask. Returns their number. */
-static uint32_t find_oldest(const struct ring *ring, uint32_t kinds, struct fs_snapshot *oldest)
+static uint32_t count_scheduled(const struct ring *ring)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < ring->snapshots.count; i++)
-        if (kinds >> ring->snapshots.at[i].kind & 1 && !count++)
-            *oldest = ring->snapshots.at[i];
+        count += ring->snapshots.at[i].kind == FS_SNAPSHOT_HOURLY || ring->snapshots.at[i].kind == FS_SNAPSHOT_DAILY;
     return count;
 }
 
@@ -91,25 +90,26 @@ static void take_if_due(struct schedule *s, enum fs_snapshot_kind kind, bool has
         report(s->fs, name, explain(err));
         s->retry_at = host_now() + RETRY_DELAY;
     }
+    if (has_room && !err && rotation_ends_with_a_jump(&s->fs->ring->snapshots, kind))
+        report(s->fs, name, "follows a gap or a change of the date, so it replaces no older snapshot");
 }
 
 /* A schedule that is switched off removes nothing. */
 static void rotate(struct schedule *s, enum fs_snapshot_kind kind, uint32_t kept, bool has_room)
 {
-    struct fs_snapshot oldest = {0};
     if (!kept)
         return;
     take_if_due(s, kind, has_room);
-    if (find_oldest(s->fs->ring, 1u << kind, &oldest) > kept)
-        (void)snapshot_remove(s->fs, oldest.epoch);
+    const uint32_t expired = rotation_find_expired(&s->fs->ring->snapshots, kind, kept);
+    if (expired)
+        (void)snapshot_remove(s->fs, expired);
 }
 
 static void follow_schedule(struct schedule *s)
 {
     struct fs *fs = s->fs;
-    struct fs_snapshot oldest = {0};
     struct array survey = {0}, expiring = {0};
-    const uint32_t count = find_oldest(fs->ring, 1u << FS_SNAPSHOT_HOURLY | 1u << FS_SNAPSHOT_DAILY, &oldest);
+    const uint32_t count = count_scheduled(fs->ring);
     if (!count)
         s->shortages = (struct shortages){0};
     if (!count && !fs->ring->snapshots.hourly && !fs->ring->snapshots.daily)
