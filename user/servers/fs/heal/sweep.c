@@ -3,22 +3,25 @@
  * 1. `swept_epoch` says that all the store holds is on a quorum of that epoch's target. The store closes the earlier
  *    epochs before the last pass, so nothing can arrive from them behind it. A store in doubt has not swept.
  * 2. A full pass visits everything. Repair needs one only when the ring's members change. Its position is saved, up to
- *    the first object that it could not complete.
+ *    the first object that it could not complete. round.c remembers the rest.
  * 3. Otherwise the store catches up: it compares the records that changed since all replicas last had everything.
  *    Every acknowledged change is on a majority, so one of those stores finds what a replica missed. */
 #include "heal/sweep.h"
+#include "heal/catch_up.h"
+#include "heal/round.h"
 
 #define AUDIT_REST       MINUTE
 #define FOLLOW_INTERVAL  (4 * SECOND)
 #define URGENT_RETRY_MAX (20 * SWEEP_RETRY_DELAY)
 #define SAVE_INTERVAL    (5 * SECOND)
-#define COMPARISON_BATCH 256u
 
 struct schedule {
     struct drive *drive;
     uint64_t repair_at, retry_delay, follow_at;
     uint64_t followed_stamp; /* durable at the last catch-up in the background */
     uint64_t repair_visited; /* up to the saved position */
+    struct round round;
+    struct catch_up catch_up;
     struct audit audit;
     uint64_t noted_store;
     struct pass_notes noted; /* as that store has them */
@@ -93,12 +96,16 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
     struct fs *fs = s->fs;
     struct drive *drive = s->drive;
     const uint32_t doubts_raised = drive->replica.store->doubts_raised;
-    struct pace pace = pace_from(state->pass || state->after ? plan->repair_visited : 0);
+    const uint64_t saved_visited = state->pass || state->after ? plan->repair_visited : 0;
+    struct pace pace = pace_from(round_resume(&plan->round, s, state) ? plan->round.visited : saved_visited);
+    plan->round.visited = pace.visited;
     for (uint64_t save_at = host_now() + SAVE_INTERVAL; state->pass < PASSES;) {
         drive->sweep.is_leading = state->pass <= LEADING_CHUNKS;
         if (state->pass == OTHER_CHUNKS && !state->after && ring_changing(fs->ring))
             pass_await_leaders(s);
         TRY(pass_advance(s, state, &pace));
+        round_advance(&plan->round, s, state);
+        plan->round.visited = pace.visited;
         TRY(check_progress(s));
         save(s, *state, doubts_raised);
         if (!s->incomplete)
@@ -111,22 +118,10 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
     return E_OK;
 }
 
-static err_t catch_up(struct sweep *s, struct sweep_state state, uint64_t until)
+static err_t catch_up(struct schedule *plan, struct sweep *s, struct sweep_state state, uint64_t until)
 {
     uint32_t doubts_raised = s->drive->replica.store->doubts_raised;
-    s->collects_registers = false;
-    for (enum table table = TABLE_REGISTERS; table <= TABLE_CHUNKS; table++) {
-        struct selection selection = {0, state.clean, until, COMPARISON_BATCH, (uint8_t)table, false};
-        for (size_t count = COMPARISON_BATCH; count == COMPARISON_BATCH;) {
-            struct buffer *rows;
-            TRY(sweep_ask(s, RPC_LIST, 0, SLICE_OF(selection), &rows));
-            if ((count = rows->bytes / sizeof(struct listed)))
-                selection.after = ((const struct listed *)rows->data)[count - 1].id;
-            visit_differing(s, table, buffer_slice(rows));
-            buffer_drop(rows);
-            TRY(check_progress(s));
-        }
-    }
+    TRY(catch_up_run(&plan->catch_up, s, state.clean, until));
     state.clean = until;
     save(s, state, doubts_raised);
     return E_OK;
@@ -150,12 +145,14 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
     TRY(recall(drive));
     TRY(sweep_check_epoch(s));
     uint32_t doubts_raised = store->doubts_raised;
-    if (store->state.sweep.members != members_digest(fs->ring) || drive->sweep.wants_full)
+    if (store->state.sweep.members != members_digest(fs->ring) || drive->sweep.wants_full) {
         store->state.sweep = (struct sweep_state){members_digest(fs->ring), .clean = store->durable_stamp};
+        plan->round.store = plan->catch_up.store = 0;
+    }
     drive->sweep.wants_full = false;
     struct sweep_state state = store->state.sweep;
     TRY(run_full_pass(plan, s, &state));
-    TRY(catch_up(s, state, store->durable_stamp));
+    TRY(catch_up(plan, s, state, store->durable_stamp));
     return store->doubts_raised == doubts_raised ? E_OK : E_AGAIN;
 }
 
@@ -197,7 +194,7 @@ static void follow(struct schedule *plan)
     if (s.store && store && store->format && store->format->version > 1 && plan->repair_at == DEADLINE_NEVER) {
         plan->followed_stamp = store->durable_stamp;
         struct sweep_state state = store->state.sweep;
-        if (until > state.clean && state.pass == PASSES && (catch_up(&s, state, until) != E_OK || s.incomplete))
+        if (until > state.clean && state.pass == PASSES && (catch_up(plan, &s, state, until) != E_OK || s.incomplete))
             plan->repair_at = host_now() + SWEEP_RETRY_DELAY;
     }
     plan->follow_at = host_now() + FOLLOW_INTERVAL;

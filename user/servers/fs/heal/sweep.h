@@ -56,6 +56,15 @@ struct sweep {
     uint64_t unreadable;       /* of these: registers */
 };
 
+static inline void sweep_add_counts(struct sweep *sum, const struct sweep *more)
+{
+    sum->incomplete += more->incomplete;
+    sum->refused += more->refused;
+    sum->failed += more->failed;
+    sum->damaged += more->damaged;
+    sum->unreadable += more->unreadable;
+}
+
 /* visit.c; the last three block. */
 struct sweep sweep_begin(struct drive *drive); /* `store` is 0 if the drive has no member of the ring */
 /* This store as a mask of the object's replicas; 0 if it is none. */
