@@ -33,8 +33,14 @@ void limit_first_account(uint64_t bytes)
     pause_for(2 * SECOND); /* until every node knows */
 }
 
+void limit_all_accounts(uint64_t bytes)
+{
+    default_limits[QUOTA_BYTES] = bytes;
+    pause_for(2 * SECOND);
+}
+
 /* In pieces, as programs do. A refused write must not cost the earlier ones, so an error of the close goes first. */
-static err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, uint64_t bytes)
+err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, uint64_t bytes)
 {
     static const uint8_t data[PIECE];
     struct opener o;
@@ -53,6 +59,7 @@ void scenario_reserve(void)
     struct fs_store_row sum;
     world.level = below(2) ? 3 : TABLES_LEVEL_NOW;
     start_cluster(3, 48 * MIB, false);
+    limit_all_accounts(QUOTA_NONE);
     EXPECT_ERROR(write_as(on(1), ALICE, "large", 0, 48 * MIB), E_FULL);
     for (uint32_t i = 0; i < 300; i++) {
         char name[16];
@@ -180,10 +187,19 @@ static void count_during_changes(void)
     }
 }
 
-static void prolong_counting(struct fs *fs)
+static uint64_t counting_ends_at;
+
+static void restart_counting(struct fs *fs)
 {
-    for (const uint64_t end = host_now() + 30 * SECOND; host_now() < end; pause_for(10 * MILLISECOND))
+    for (; host_now() < counting_ends_at; pause_for(50 * MILLISECOND))
         fs->drives[0].replica.store->doubts_raised++;
+}
+
+static void prolong_counting(uint64_t duration)
+{
+    counting_ends_at = host_now() + duration;
+    for (uint32_t node = 1; node <= world.count; node++)
+        host_spawn(on(node), restart_counting);
 }
 
 static void limit_after_a_restart(void)
@@ -191,8 +207,7 @@ static void limit_after_a_restart(void)
     power_off(2);
     power_on(2);
     await_health(on(1));
-    for (uint32_t node = 1; node <= world.count; node++)
-        host_spawn(on(node), prolong_counting);
+    prolong_counting(30 * SECOND);
     EXPECT_ERROR(write_as(on(2), ALICE, "more", 0, 1), E_QUOTA);
 }
 
@@ -219,6 +234,30 @@ void scenario_quotas(void)
     EXPECT_ERROR(write_as(on(4), ALICE, "more", 0, 1), E_QUOTA);
     count_during_changes();
     limit_after_a_restart();
+}
+
+/* All nodes restart, and the count takes as long as with ten million files. */
+void scenario_long_count(void)
+{
+    world.keeps_order = true;
+    alices_limits[QUOTA_BYTES] = 8 * MIB;
+    start_cluster(3, 64 * MIB, false);
+    OK(write_as(on(1), ALICE, "old", 0, 6 * MIB));
+    for (uint32_t node = 1; node <= world.count; node++)
+        power_off(node);
+    for (uint32_t node = 1; node <= world.count; node++)
+        power_on(node);
+    await_health(on(1));
+    prolong_counting(8 * MINUTE);
+    OK(write_as(on(1), ALICE, "fits", 0, MIB));
+    EXPECT_ERROR(write_as(on(2), ALICE, "second", 0, 3 * MIB), E_QUOTA);
+    EXPECT_ERROR(write_as(on(3), ALICE, "third", 0, MIB), E_QUOTA);
+    EXPECT(host_now() < counting_ends_at);
+    counting_ends_at = 0;
+    const uint64_t bytes = (uint64_t)usage_of(on(1), ALICE).amounts[QUOTA_BYTES];
+    EXPECT(bytes >= 8 * MIB && bytes <= 9 * MIB);
+    OK(path_remove(on(3), "old", false));
+    OK(write_as(on(3), ALICE, "third", 0, 4 * MIB));
 }
 
 void scenario_quota_features(void)

@@ -71,6 +71,20 @@ static struct holder *holder_of(struct grant grant)
     return NULL;
 }
 
+static uint64_t count_held_by(const struct fs *fs)
+{
+    uint64_t count = 0;
+    EACH (const struct holder, holder, holders) {
+        count += holder->fs == fs && holder->fence;
+    }
+    return count;
+}
+
+uint64_t host_locks_max(struct fs *fs)
+{
+    return world.locks_max;
+}
+
 err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant)
 {
     for (;; pause_for(POLL)) {
@@ -83,6 +97,8 @@ err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t dead
         if (host_now() >= deadline)
             return deadline ? E_UNKNOWN : E_BUSY;
     }
+    if (count_held_by(fs) >= world.locks_max)
+        return E_FULL;
     struct holder holder = {name, fs, ++last_fence, shared};
     array_add(&holders, SLICE_OF(holder));
     *grant = (struct grant){.fence = holder.fence};

@@ -4,7 +4,13 @@
 #include <stdarg.h>
 
 struct mark {
-    uint64_t store, stamp;
+    uint64_t store, stamp; /* 0: it was deleted */
+};
+
+struct tally_key {
+    uint32_t user;
+    uint64_t revision;
+    struct tally tally;
 };
 
 struct packet {
@@ -14,7 +20,7 @@ struct packet {
     struct envelope *envelope;
 };
 
-struct world world = {.server_bytes = 256u << 10, .level = TABLES_LEVEL_NOW};
+struct world world = {.server_bytes = 256u << 10, .locks_max = UINT32_MAX, .level = TABLES_LEVEL_NOW};
 static struct packet *packets; /* ordered by arrival */
 static struct event packet_sent;
 
@@ -39,6 +45,12 @@ void host_report(struct fs *fs, const char *kind, const char *text)
 {
     host_log(fs, "%s %s", kind, text);
     world.reports++;
+}
+
+void host_share_refused(struct fs *fs, uint32_t user, const char *resource)
+{
+    world.refused_user = user;
+    world.refused_resource = resource;
 }
 
 static bool reaches(uint32_t from, uint32_t to)
@@ -209,6 +221,62 @@ err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t stamp)
     struct mark first = {store, stamp};
     TRY(reach_raft(fs));
     *(find_mark(store) ? find_mark(store) : (struct mark *)array_add(&world.marks, SLICE_OF(first))) = first;
+    return reach_raft(fs);
+}
+
+bool has_mark(uint64_t store)
+{
+    return find_mark(store) && find_mark(store)->stamp;
+}
+
+/* Stamps only rise, so they serve as revisions. */
+err_t host_marks_list(struct fs *fs, struct array *listed_marks)
+{
+    TRY(reach_raft(fs));
+    EACH (const struct mark, mark, world.marks) {
+        const struct listed_mark listed = {mark->store, mark->stamp};
+        if (mark->stamp)
+            array_add(listed_marks, SLICE_OF(listed));
+    }
+    return E_OK;
+}
+
+err_t host_mark_delete(struct fs *fs, struct listed_mark mark)
+{
+    TRY(reach_raft(fs));
+    if (find_mark(mark.store)->stamp != mark.revision)
+        return E_CONFLICT;
+    find_mark(mark.store)->stamp = 0;
+    return reach_raft(fs);
+}
+
+static struct tally_key *tally_key_of(uint32_t user)
+{
+    const struct tally_key unset = {.user = user};
+    EACH (struct tally_key, key, world.tallies) {
+        if (key->user == user)
+            return key;
+    }
+    return array_add(&world.tallies, SLICE_OF(unset));
+}
+
+err_t host_tally_get(struct fs *fs, uint32_t user, struct tally *tally, uint64_t *revision)
+{
+    const struct tally_key *key = tally_key_of(user);
+    if (!key->revision)
+        return E_NOT_FOUND;
+    *tally = key->tally;
+    *revision = key->revision;
+    return E_OK;
+}
+
+err_t host_tally_put(struct fs *fs, uint32_t user, struct tally tally, uint64_t if_revision)
+{
+    TRY(reach_raft(fs));
+    struct tally_key *key = tally_key_of(user);
+    if (key->revision != if_revision)
+        return E_CONFLICT;
+    *key = (struct tally_key){user, if_revision + 1, tally};
     return reach_raft(fs);
 }
 

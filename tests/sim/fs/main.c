@@ -11,7 +11,7 @@
 
 #define NOT_CORRECT    129 /* as tools/check/mutants.py expects */
 #define CYCLE          150u
-#define DIRECTED_MAX   81u /* the first seeds of a cycle; rules.mk runs more than these */
+#define DIRECTED_MAX   87u /* the first seeds of a cycle; rules.mk runs more than these */
 #define SNAPSHOT_SEEDS 20u /* of each cycle */
 #define BACKUP_SEEDS   5u
 
@@ -102,7 +102,13 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"shared-writes", scenario_shared_writes},
                                            {"joint-commits", scenario_joint_commits},
                                            {"joint-faults", scenario_joint_faults},
-                                           {"write-order", scenario_write_order}};
+                                           {"write-order", scenario_write_order},
+                                           {"lock-shares", scenario_lock_shares},
+                                           {"space-shares", scenario_space_shares},
+                                           {"long-count", scenario_long_count},
+                                           {"wrong-dates", scenario_wrong_dates},
+                                           {"long-repair", scenario_long_repair},
+                                           {"former-marks", scenario_former_marks}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */

@@ -2,6 +2,8 @@
 #include "files/contents/allocate.h"
 #include "mapper.h"
 
+#include <abi/quotas.h>
+
 #define ALICE         OWNER_ACCOUNT_FIRST
 #define MIB           (1ull << 20)
 #define TEXT(literal) ((struct slice){literal, sizeof(literal) - 1})
@@ -352,7 +354,7 @@ void scenario_mappings(void)
     count_blocks();
     reach_the_quota();
     keep_a_promise(ALICE, MIB, E_QUOTA);
-    limit_first_account(0);
+    limit_first_account(QUOTA_NONE);
     for (uint32_t round = 0; round < 2; round++) {
         reach_a_full_disk(round ? ALICE : OWNER_ADMIN);
         keep_a_promise(round ? ALICE : OWNER_ADMIN, 6 * MIB, E_FULL);

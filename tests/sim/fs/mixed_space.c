@@ -6,6 +6,8 @@
 #include "store/free_space.h"
 #include "store/scratch.h"
 
+#include <abi/quotas.h>
+
 #define UNLENT_BYTES   (5u << 19) /* of each disk */
 #define PROMISED_BYTES (4ull * CHUNK_BYTES)
 
@@ -105,7 +107,7 @@ void use_up_space(void)
     struct opener promised;
     for (uint32_t i = 0; i < MIXED_FILES; i++)
         quota += allocated_to(fs, mixed.files[i].path);
-    limit_first_account(has_quota ? quota : 0);
+    limit_first_account(has_quota ? quota : QUOTA_NONE);
     OK(open_for(fs, user, "promised", OPEN_WRITE | OPEN_CREATE, &promised));
     OK(allocate_range(&promised, ALLOCATE_CHECK, 0, PROMISED_BYTES));
     hoard(fs, user, room, has_quota ? E_QUOTA : E_FULL);

@@ -94,8 +94,11 @@ struct world {
     uint64_t calendar_offset;
     struct buffer *ring;
     uint64_t ring_revision;
-    struct array marks;
-    struct array scratch_places; /* that the nodes' name spaces hold */
+    struct array marks, tallies;
+    uint64_t locks_max; /* of one server */
+    uint32_t refused_user;
+    const char *refused_resource; /* of the last refusal for a share, or NULL */
+    struct array scratch_places;  /* that the nodes' name spaces hold */
     err_t scratch_held_error;
     uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
@@ -124,6 +127,7 @@ void power_off(uint32_t node);
 void cut_power_soon(uint32_t node); /* for the node's own tasks */
 void isolate(uint32_t node, bool isolated);
 struct fs *on(uint32_t node);
+bool has_mark(uint64_t store);
 err_t reach_raft(const struct fs *fs);
 
 /* disks.c */
@@ -156,7 +160,9 @@ void snapshot_clients_check(void);
 /* accounts.c: another one. */
 void quota_client_step(struct fs *fs);
 void quota_clients_check(void);
-void limit_first_account(uint64_t bytes); /* 0: no limit */
+void limit_first_account(uint64_t bytes); /* 0: none is set */
+void limit_all_accounts(uint64_t bytes);
+err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, uint64_t bytes);
 
 /* locks.c */
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
@@ -270,3 +276,9 @@ void scenario_scratch_and_repair(void);
 void scenario_repair_spares_scratch(void);
 void scenario_scratch_disks(void);
 void scenario_discards(void);
+void scenario_lock_shares(void);
+void scenario_space_shares(void);
+void scenario_long_count(void);
+void scenario_wrong_dates(void);
+void scenario_long_repair(void);
+void scenario_former_marks(void);

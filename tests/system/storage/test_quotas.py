@@ -105,9 +105,30 @@ def test_a_checkpoint_counts(cluster, alice):
     ok(alice("job stop saved"))
 
 
+def test_one_accounts_file_locks_spare_a_colleague_and_the_admin(cluster, alice, bob):
+    hoard = """(mkdir locks; cd locks; i=20; while eval "exec $i>$i" && flock $i; do i=$((i + 1)); done 2> /tmp/refusal
+                touch /tmp/full; until [ -e /tmp/done ]; do sleep 0.2; done) >/dev/null 2>&1 &"""
+    ok(alice(f"{hoard} until [ -e /tmp/full ]; do sleep 0.2; done"))
+    assert ok(alice("cat /tmp/refusal")).startswith("flock: can't lock the file: No lock")
+    ok(bob("flock mine true"))
+    shell(cluster, "flock /data/admins true")
+    cluster.wait_until(lambda: "alice has used up its share of file locks" in shell(cluster, "events"), "the event", HANG_S)
+    shell(cluster, "touch /tmp/done; rm -r /data/admins /data/home/alice/locks /data/home/bob/mine")
+
+
+def test_endless_output_leaves_space_for_a_colleague(cluster, alice, bob):
+    shell(cluster, "fs quota alice --bytes default; fs quota bob --bytes default; fs quota --default --bytes default")
+    ok(alice("run --job --name endless yes"))
+    cluster.wait_until(lambda: "alice has used up its share of the space" in shell(cluster, "events"), "the event", HANG_S)
+    assert over_quota(alice("dd if=/dev/zero of=big bs=64k"))
+    ok(bob("dd if=/dev/zero of=big bs=64k count=32 && rm big"))
+    ok(alice("job stop endless; rm -f big; job remove endless"))
+
+
 def test_neither_files_nor_logs_of_others_take_the_admins_space(cluster, alice, tmp_path):
     user = Visitor(cluster, tmp_path)
     ok(cluster.ssh(1, "access add-key guest --role user", user.public))
+    shell(cluster, "fs quota --default --bytes none")
     assert b"No space left" in alice("dd if=/dev/zero of=big bs=64k").stderr
     assert ok(alice("df -P /data")).split()[-3] == "0"
     ok(alice("run --job --name loud yes"))

@@ -137,9 +137,13 @@ struct fs {
     struct {
         bool is_warned; /* a store may have only its reserve left */
         struct payer *payers;
-        uint32_t last_refuser; /* the account or group whose quota has refused a change last */
-        uint64_t reading_time; /* that the last reading of usage took */
-        uint64_t waits_until;  /* for a first reading of usage; 0: the last one succeeded */
+        bool is_crowded; /* see accounts/space_share.c */
+        struct sharer *sharers;
+        uint64_t crowding_told_at[SUSPECT_SLOTS]; /* by node */
+        struct array holders;                     /* see accounts/holdings.c */
+        uint32_t last_refuser;                    /* the account or group whose quota has refused a change last */
+        uint64_t reading_time;                    /* that the last reading of usage took */
+        uint64_t waits_until;                     /* for a first reading of usage; 0: the last one succeeded */
     } accounts;
 
     /* See accounts/promises.c. */

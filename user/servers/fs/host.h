@@ -40,6 +40,15 @@ struct host_clocks {
     uint64_t hardware_s; /* as CLOCK_ID_HARDWARE_S */
 };
 
+/* Stored in the key table; see accounts/tally.c. */
+struct tally {
+    uint64_t amounts[2]; /* by enum quota_resource */
+};
+
+struct listed_mark {
+    uint64_t store, revision;
+};
+
 struct lock_name {
     char text[48];
 };
@@ -124,13 +133,19 @@ err_t host_keep_delete(struct fs *fs, uint32_t node);
 /* A store's mark is a stamp that was durable on it; see store/mark.c. */
 err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark); /* linearizable; E_NOT_FOUND if there is none */
 err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark);
-/* From this node's copy of the tables. E_NOT_FOUND if it is not set. */
+err_t host_marks_list(struct fs *fs, struct array *listed_marks);
+err_t host_mark_delete(struct fs *fs, struct listed_mark mark); /* unless it has changed */
+err_t host_tally_put(struct fs *fs, uint32_t user, struct tally tally, uint64_t if_revision); /* 0: if there is none */
+/* These two read this node's copy of the tables. E_NOT_FOUND if it is not set. */
+err_t host_tally_get(struct fs *fs, uint32_t user, struct tally *tally, uint64_t *revision);
 err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit);
-void host_report(struct fs *fs, const char *kind, const char *text); /* an event for the operator */
-uint32_t host_format_level(struct fs *fs);                           /* 0 if it is not known */
+void host_report(struct fs *fs, const char *kind, const char *text);         /* an event for the operator */
+void host_share_refused(struct fs *fs, uint32_t user, const char *resource); /* as os_share_refused */
+uint32_t host_format_level(struct fs *fs);                                   /* 0 if it is not known */
 /* The cluster's lock service; these block. A grant ends with this server or with its node's lease, but never freezes
  * it. Deadline 0 only tries: E_BUSY if the lock is taken. */
 err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant);
+uint64_t host_locks_max(struct fs *fs); /* that this server may hold or wait for */
 /* Without a quorum, the lock is released later. */
 void host_unlock(struct fs *fs, struct lock_name name, struct grant grant);
 /* Linearizable. The fence of the lock's newest grant; 0 if nobody holds it. */

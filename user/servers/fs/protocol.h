@@ -31,7 +31,7 @@ enum rpc_op {
                       * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
     RPC_REPORT = 4,  /* the caller's ring -> struct report, what `epoch` names as an enum report_trailer. It is for the
                       * named store, or else for the drive `object` */
-    RPC_LOW_SPACE = 5,       /* not answered; see accounts/reserve.c. Release 0.4 ignores it */
+    RPC_LOW_SPACE = 5,       /* not answered. `object`: enum space_warning. Release 0.4 ignores it */
     RPC_RECALL = 6,          /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,         /* not answered. `object`: the serial of a recall that was served */
     RPC_RECALL_LOANS = 8,    /* struct loan_recall ... -> those whose states are lent; see mappings/loans.h */
@@ -66,6 +66,12 @@ enum rpc_op {
     RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
     RPC_NOTES = 53,       /* local; struct pass_notes -> nothing, as RPC_COMMIT. Or nothing -> the stored ones */
     RPC_DRAIN = 54        /* in any epoch; `object`: whether the store is to leave the ring */
+};
+
+/* Releases before 0.7 take both for the first. That costs them a survey, which finds room. */
+enum space_warning {
+    SPACE_IS_LOW,    /* see accounts/reserve.c */
+    SPACE_IS_CROWDED /* see accounts/space_share.c */
 };
 
 enum open_query {

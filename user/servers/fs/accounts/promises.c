@@ -13,6 +13,7 @@
  * fails. */
 #include "accounts/promises.h"
 #include "accounts/quota.h"
+#include "accounts/space_share.h"
 #include "heal/heal.h"
 #include "store/free_space.h"
 
@@ -75,9 +76,22 @@ static void read_space(struct fs *fs)
     fs->space.read_at = host_now();
 }
 
+static struct free_space last_reading(const struct fs *fs)
+{
+    return (struct free_space){.total_bytes = fs->space.total_bytes, .free_bytes = fs->space.free_bytes};
+}
+
+struct free_space promises_read_space(struct fs *fs)
+{
+    mutex_lock(&fs->space.reading);
+    read_space(fs);
+    mutex_unlock(&fs->space.reading);
+    return last_reading(fs);
+}
+
 static uint64_t left_for(const struct fs *fs, enum consumer who)
 {
-    const struct free_space space = {.total_bytes = fs->space.total_bytes, .free_bytes = fs->space.free_bytes};
+    const struct free_space space = last_reading(fs);
     return space.total_bytes ? free_space_usable(space, who) : UINT64_MAX;
 }
 
@@ -139,6 +153,7 @@ err_t promise_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_l
         return E_OK;
     mutex_lock(&fs->space.promising);
     const err_t of_space = take_space(fs, more, is_limited ? FOR_ACCOUNT : FOR_ADMIN, READING_LIFETIME);
+    space_share_expect(fs, fs->space.spent_bytes);
     const err_t of_quota = is_limited ? quota_admit_bytes(file, more) : E_OK;
     mutex_unlock(&fs->space.promising);
     TRY(of_quota ? of_quota : of_space);

@@ -3,6 +3,10 @@
 #pragma once
 
 #include "files/file.h"
+#include "store/free_space.h"
+
+/* Blocks. The free space of /data beside the promises. Its total is 0 if the stores cannot tell. */
+struct free_space promises_read_space(struct fs *fs);
 
 /* Before any write. It checks only that the promises can still be kept. */
 err_t promises_admit_write(const struct file *file, size_t bytes, bool is_limited);

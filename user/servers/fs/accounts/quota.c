@@ -4,8 +4,8 @@
  * 1. A server reads a payer's usage from the stores, and adds its own uncommitted data and what fallocate has
  *    promised. It then admits its share of what is left, for a few seconds, without asking again.
  * 2. It refuses only after a new reading, so what was deleted is free at once.
- * 3. While the stores cannot tell, it goes on from the last reading. Without one it waits, up to FIRST_PATIENCE for
- *    all payers together.
+ * 3. While the stores cannot tell, it goes on from the payer's tally (tally.c). Without a reading of its own it first
+ *    waits for one, up to FIRST_PATIENCE for all payers together.
  * 4. A change that adds nothing is always admitted.
  * 5. A file of a group has two payers, its owner and the group, and a change must fit both limits.
  *
@@ -13,6 +13,8 @@
 #include "accounts/quota.h"
 #include "accounts/promises.h"
 #include "accounts/reserve.h"
+#include "accounts/space_share.h"
+#include "accounts/tally.h"
 #include "heal/heal.h"
 
 #define LIMITS_LIFETIME   SECOND
@@ -27,8 +29,9 @@ struct payer {
     struct mutex mutex; /* for the fields from `used` on */
     uint64_t limits[QUOTA_RESOURCES], limits_until;
     uint64_t used[QUOTA_RESOURCES], share[QUOTA_RESOURCES], share_until;
-    bool is_estimated; /* the last reading failed */
-    bool is_known;     /* some reading has not */
+    uint64_t untallied[QUOTA_RESOURCES]; /* admitted since the last reading, and not yet added to the tally */
+    bool is_estimated;                   /* the last reading failed */
+    bool is_known;                       /* some reading has not */
 };
 
 err_t quota_limits(struct fs *fs, uint32_t user, uint64_t limits[QUOTA_RESOURCES])
@@ -94,10 +97,10 @@ static struct payers payers_of_file(const struct file *file)
     return find_payers(file->fs, file->inode.fields.user, file->inode.fields.group);
 }
 
-static bool pays_for(const struct payer *p, const struct file *file)
+static bool pays_for(uint32_t user, const struct file *file)
 {
     const struct inode_fields *f = &file->inode.fields;
-    return p->user == (id_is_group(p->user) ? f->group : payer_of(f->user, f->group));
+    return user == (id_is_group(user) ? f->group : payer_of(f->user, f->group));
 }
 
 /* What the file takes, or may take, beyond what the stores count. */
@@ -107,25 +110,36 @@ static uint64_t uncounted_bytes(const struct file *file)
     return larger(file_allocated_bytes(file) + promise_left(file), counted) - counted;
 }
 
-static void read_usage(struct fs *fs, struct payer *p)
+err_t quota_read_usage(struct fs *fs, uint32_t user, uint64_t patience, uint64_t used[QUOTA_RESOURCES])
 {
-    ASSERT(p->mutex.held);
     struct array charges = {0};
     struct charge stored = {0};
-    const uint64_t patience = p->is_estimated ? 0 : COUNTING_PATIENCE, started = host_now();
-    p->is_estimated = usage_read(fs, (struct user_range){p->user, p->user}, patience, &charges) != E_OK;
+    const uint64_t started = host_now();
+    const err_t err = usage_read(fs, (struct user_range){user, user}, patience, &charges);
     fs->accounts.reading_time = host_now() - started;
     (void)slice_get(array_slice(&charges), &stored, sizeof stored);
     array_free(&charges);
-    if (p->is_estimated)
+    TRY(err);
+    for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
+        used[i] = (uint64_t)stored.amounts[i];
+    for (const struct file *file = fs->files.open; file; file = file->next)
+        if (pays_for(user, file))
+            used[QUOTA_BYTES] += uncounted_bytes(file);
+    return E_OK;
+}
+
+static void read_usage(struct fs *fs, struct payer *p)
+{
+    ASSERT(p->mutex.held);
+    p->is_estimated = quota_read_usage(fs, p->user, p->is_estimated ? 0 : COUNTING_PATIENCE, p->used) != E_OK;
+    if (p->is_estimated) {
+        tally_add(fs, p->user, p->untallied, p->used);
         return;
+    }
     p->is_known = true;
     fs->accounts.waits_until = 0;
-    for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
-        p->used[i] = (uint64_t)stored.amounts[i];
-    for (const struct file *file = fs->files.open; file; file = file->next)
-        if (pays_for(p, file))
-            p->used[QUOTA_BYTES] += uncounted_bytes(file);
+    memset(p->untallied, 0, sizeof p->untallied);
+    tally_correct(fs, p->user, p->used, p->limits);
 }
 
 static bool may_wait(struct fs *fs)
@@ -165,6 +179,7 @@ static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_R
         ASSERT(p->share[i] >= wanted[i]);
         p->share[i] -= wanted[i];
         p->used[i] += wanted[i];
+        p->untallied[i] += wanted[i];
     }
     mutex_unlock(&p->mutex);
     if (!fits)
@@ -194,13 +209,20 @@ err_t quota_admit_change(const struct file *file, const struct attribute_change 
 err_t quota_admit_inode(struct fs *fs, uint32_t user, uint32_t group, size_t bytes)
 {
     TRY(reserve_check(fs));
+    TRY(space_share_admit(fs, user, group, BYTES_FOR_AN_INODE + bytes));
     return spend_both(fs, find_payers(fs, user, group), (uint64_t[]){bytes, 1});
+}
+
+static err_t admit_growth(const struct file *file, struct payers p, uint64_t bytes)
+{
+    TRY(space_share_admit(file->fs, file->inode.fields.user, file->inode.fields.group, bytes));
+    return spend_both(file->fs, p, (uint64_t[]){bytes, 0});
 }
 
 err_t quota_admit_bytes(const struct file *file, uint64_t bytes)
 {
     TRY(reserve_check(file->fs));
-    return spend_both(file->fs, payers_of_file(file), (uint64_t[]){bytes, 0});
+    return admit_growth(file, payers_of_file(file), bytes);
 }
 
 /* A promise holds even if a store has only its reserve left by now. */
@@ -217,8 +239,8 @@ err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes)
         return E_OK;
     TRY(reserve_check(file->fs));
     const struct payers p = payers_of_file(file);
-    if (!p.owner && !p.group)
+    if (!p.owner && !p.group && !file->fs->accounts.is_crowded)
         return E_OK;
     const uint64_t growth = file_growth(file, offset, bytes), promised = promise_left(file);
-    return growth > promised ? spend_both(file->fs, p, (uint64_t[]){growth - promised, 0}) : E_OK;
+    return growth > promised ? admit_growth(file, p, growth - promised) : E_OK;
 }

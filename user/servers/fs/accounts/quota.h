@@ -12,6 +12,8 @@ static inline bool quota_can_limit(uint32_t id)
 /* Those of the account or group. An account without any has the defaults. */
 err_t quota_limits(struct fs *fs, uint32_t user, uint64_t limits[QUOTA_RESOURCES]);
 void quota_forget(struct fs *fs); /* after a limit was changed */
+/* As usage_read, with what this node has not committed yet. An error leaves `used` unchanged. */
+err_t quota_read_usage(struct fs *fs, uint32_t user, uint64_t patience, uint64_t used[QUOTA_RESOURCES]);
 
 /* Before a change by an account or the user role. E_QUOTA, or E_FULL as of reserve_check. */
 err_t quota_admit_inode(struct fs *fs, uint32_t user, uint32_t group, size_t bytes);

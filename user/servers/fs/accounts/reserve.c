@@ -5,6 +5,7 @@
  * So the reserve costs no message while there is room, and a refusal loses no earlier write. Accounts take as much of
  * it as they had buffered or in flight when the warning came. */
 #include "accounts/reserve.h"
+#include "accounts/space_share.h"
 #include "heal/sweep.h"
 #include "store/free_space.h"
 
@@ -24,7 +25,9 @@ void reserve_warn(struct store *s, const struct envelope *request)
     if (op != RPC_PUT && op != RPC_ACCEPT && op != RPC_ACCEPT_GROWTH)
         return;
     if (reserve_is_reached(s))
-        rpc_notify(s->fs, request->node, (struct rpc_header){.op = RPC_LOW_SPACE}, NULL);
+        rpc_notify(s->fs, request->node, (struct rpc_header){.op = RPC_LOW_SPACE, .object = SPACE_IS_LOW}, NULL);
+    else
+        space_share_warn(s, request->node);
 }
 
 /* Returns its node, or 0. */

@@ -49,6 +49,7 @@ struct allocation {
 struct file_grant {
     struct grant grant;
     bool is_flock;
+    uint32_t user; /* for whose share it counts */
 };
 
 struct file {
@@ -179,10 +180,11 @@ err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(stru
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to); /* shortens it. E_BUSY: its size is not `from` */
 
 /* locks.c. E_AGAIN if another lock conflicts. `task` is that of the caller's struct writer. */
-err_t locks_set(struct file *file, struct range_lock lock, uint64_t task); /* of a flock, only an unlock */
+err_t locks_set(struct file *file, struct range_lock lock, uint32_t user,
+                uint64_t task); /* of a flock, only an unlock */
 /* Takes the file's cluster lock for a flock. The caller does not hold the mutex. */
-err_t locks_queue(struct file *file, uint8_t type, bool wait, struct grant *grant);
-err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant grant,
+err_t locks_queue(struct file *file, uint8_t type, bool wait, uint32_t user, struct file_grant *grant);
+err_t locks_set_flock(struct file *file, struct range_lock lock, struct file_grant grant,
                       uint64_t task); /* takes the grant */
 /* Replaces it with a conflicting one, or FILE_UNLOCKED. */
 err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task);

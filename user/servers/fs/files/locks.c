@@ -7,18 +7,21 @@
  * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
  * long as the inode exists that they name in place of a grant. An undo parks *guards* on the whole of each file that it
  * touches. Two undos can guard one file, since at most one of them may change it. */
+#include "accounts/holdings.h"
 #include "mappings/mapped.h"
 #include "quorum/handover.h"
 
 #include <vfs/locks.h>
 
 #define LOCKS_MAX 256u /* on one file */
+#define OWN_LOCKS 1u   /* of those that the server may have: its lease */
 #define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
 #define GUARD     1u   /* in place of the node of a parked lock */
 
 struct lock_change {
     struct range_lock wanted;
     struct array kept; /* this node's other locks afterwards */
+    uint32_t user;
     uint64_t task;
     uint64_t gives_way_until; /* to a server that has the turn to change the inode */
 };
@@ -136,22 +139,39 @@ static err_t foreign_locks(struct file *file, const struct range_lock *wanted, u
     return E_OK;
 }
 
-static err_t take_grant(struct file *file, bool is_flock, bool shared, uint64_t deadline, struct grant *grant)
+static struct holding holding_of(const struct file_grant *grant)
 {
-    err_t err = host_lock(file->fs, name_of(file, is_flock, file->fs->node), shared, deadline, grant);
+    return (struct holding){grant->user, RESOURCE_LOCKS, 1};
+}
+
+/* Completes `grant`. A request that waits has its row in the lock table too, so it counts from the start. */
+static err_t take_grant(struct file *file, bool shared, uint64_t deadline, struct file_grant *grant)
+{
+    struct fs *fs = file->fs;
+    if (!holding_begin(fs, holding_of(grant), host_locks_max(fs) - OWN_LOCKS))
+        return E_FULL;
+    const err_t err = host_lock(fs, name_of(file, grant->is_flock, fs->node), shared, deadline, &grant->grant);
+    if (err)
+        holding_end(fs, holding_of(grant));
     if (err == E_BUSY)
         return E_AGAIN;
     return !err || err == E_FULL || err == E_INTERRUPTED ? err : E_IO;
 }
 
-static err_t grant_for_ranges(struct file *file, struct range_lock *lock)
+static void release_grant(struct file *file, const struct file_grant *held)
 {
-    struct file_grant found = {0};
+    host_unlock(file->fs, name_of(file, held->is_flock, file->fs->node), held->grant);
+    holding_end(file->fs, holding_of(held));
+}
+
+static err_t grant_for_ranges(struct file *file, struct range_lock *lock, uint32_t user)
+{
+    struct file_grant found = {.user = user};
     EACH (const struct file_grant, held, file->grants) {
         found = held->is_flock ? found : *held;
     }
     if (!found.grant.fence) {
-        TRY(take_grant(file, false, false, host_now() + PATIENCE, &found.grant));
+        TRY(take_grant(file, false, host_now() + PATIENCE, &found));
         array_add(&file->grants, SLICE_OF(found));
     }
     lock->grant = found.grant.fence;
@@ -165,7 +185,7 @@ static void release_unused_grants(struct file *file)
         if (lists_grant(array_slice(&file->locks), file->fs->incarnation, held->grant.fence))
             ((struct file_grant *)file->grants.at)[count++] = *held;
         else
-            host_unlock(file->fs, name_of(file, held->is_flock, file->fs->node), held->grant);
+            release_grant(file, held);
     }
     file->grants.bytes = count * sizeof(struct file_grant);
 }
@@ -189,7 +209,7 @@ static err_t try_publish(struct file *file, void *context)
         return E_STALE_FENCE;
     err_t err = foreign_locks(file, &change->wanted, change->task, &locks);
     if (!err && acquires && !change->wanted.grant)
-        err = grant_for_ranges(file, &change->wanted);
+        err = grant_for_ranges(file, &change->wanted, change->user);
     EACH (const struct range_lock, own, change->kept) {
         if (lists_grant(file->inode.locks, own->server, own->grant)) /* a lost lock stays lost */
             array_add(&locks, SLICE_OF(*own));
@@ -281,9 +301,9 @@ static void carve(struct array *locks, struct range_lock held, struct range_lock
     wanted->last = merged.last;
 }
 
-err_t locks_set(struct file *file, struct range_lock lock, uint64_t task)
+err_t locks_set(struct file *file, struct range_lock lock, uint32_t user, uint64_t task)
 {
-    struct lock_change change = {.wanted = lock, .task = task};
+    struct lock_change change = {.wanted = lock, .user = user, .task = task};
     if (find_conflict(&file->locks, &lock, task))
         return E_AGAIN;
     EACH (const struct range_lock, held, file->locks) {
@@ -297,17 +317,17 @@ err_t locks_set(struct file *file, struct range_lock lock, uint64_t task)
     return E_FULL;
 }
 
-err_t locks_queue(struct file *file, uint8_t type, bool wait, struct grant *grant)
+err_t locks_queue(struct file *file, uint8_t type, bool wait, uint32_t user, struct file_grant *grant)
 {
-    return take_grant(file, true, type == FILE_LOCK_SHARED, wait ? DEADLINE_NEVER : 0, grant);
+    *grant = (struct file_grant){.is_flock = true, .user = user};
+    return take_grant(file, type == FILE_LOCK_SHARED, wait ? DEADLINE_NEVER : 0, grant);
 }
 
-err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant grant, uint64_t task)
+err_t locks_set_flock(struct file *file, struct range_lock lock, struct file_grant grant, uint64_t task)
 {
-    struct file_grant held = {grant, true};
-    array_add(&file->grants, SLICE_OF(held));
-    lock.grant = grant.fence;
-    err_t err = locks_set(file, lock, task);
+    array_add(&file->grants, SLICE_OF(grant));
+    lock.grant = grant.grant.fence;
+    err_t err = locks_set(file, lock, grant.user, task);
     release_unused_grants(file);
     return err;
 }

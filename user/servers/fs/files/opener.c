@@ -483,6 +483,11 @@ static bool holds_flock(const struct opener *o, uint8_t type)
     return false;
 }
 
+static bool is_taken(const struct opener *o, struct range_lock lock, uint64_t task)
+{
+    return leave(o, locks_test(enter(o), &lock, task)) == E_OK && lock.type != FILE_UNLOCKED;
+}
+
 /* As on Linux, a conversion first drops the old lock, so that two upgrades cannot deadlock. */
 static err_t set_flock(struct opener *o, struct range_lock lock, bool wait, uint64_t task)
 {
@@ -490,11 +495,14 @@ static err_t set_flock(struct opener *o, struct range_lock lock, bool wait, uint
     unlock.type = FILE_UNLOCKED;
     if (holds_flock(o, lock.type))
         return E_OK;
-    err_t err = leave(o, locks_set(enter(o), unlock, task));
+    err_t err = leave(o, locks_set(enter(o), unlock, o->user, task));
     if (lock.type == FILE_UNLOCKED)
         return err;
-    struct grant grant;
-    TRY(locks_queue(o->file, lock.type, wait, &grant));
+    struct file_grant grant;
+    err = locks_queue(o->file, lock.type, wait, o->user, &grant);
+    if (err == E_FULL && !wait && is_taken(o, lock, task))
+        return E_AGAIN; /* the caller may wait for it without a place in the queue */
+    TRY(err);
     return leave(o, locks_set_flock(enter(o), lock, grant, task));
 }
 
@@ -518,7 +526,7 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
     if (lock->type != FILE_UNLOCKED)
         uses_add(o->file, o->id, task);
     if (lock->owner != FILE_LOCK_FLOCK)
-        return leave(o, locks_set(enter(o), *lock, task));
+        return leave(o, locks_set(enter(o), *lock, o->user, task));
     lock->first = 0;
     lock->last = UINT64_MAX;
     return set_flock(o, *lock, call == LOCK_QUEUE, task);

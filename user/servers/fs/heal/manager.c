@@ -18,6 +18,7 @@ struct absence {
 struct manager {
     struct fs *fs;
     uint64_t nodes_digest, review_at;
+    uint32_t tidied_epoch;      /* in which the marks of former stores were last removed */
     uint32_t lowest_node;       /* of those that are up */
     bool has_reported_shortage; /* since all members were last up */
     bool has_reported_refusal, has_reported_bottleneck;
@@ -193,6 +194,31 @@ static void report_bottleneck(struct manager *m, const struct array *survey)
     m->has_reported_bottleneck = bytes > 0;
 }
 
+static bool is_surveyed(const struct array *survey, uint64_t store)
+{
+    EACH (const struct surveyed, row, *survey) {
+        if (row->report.store == store)
+            return true;
+    }
+    return false;
+}
+
+/* A store that has left the ring has no votes that a mark could protect. If it returns, it writes a new one. The ring
+ * is read after the marks, so it has each member among their stores. */
+static err_t remove_former_marks(struct fs *fs, const struct array *survey)
+{
+    struct array marks = {0};
+    err_t err = host_marks_list(fs, &marks);
+    if (!err)
+        err = ring_refresh(fs);
+    EACH (const struct listed_mark, mark, marks) {
+        if (!err && !ring_has_store(fs->ring, mark->store) && !is_surveyed(survey, mark->store))
+            err = host_mark_delete(fs, *mark);
+    }
+    array_free(&marks);
+    return err;
+}
+
 static void review(struct manager *m)
 {
     struct fs *fs = m->fs;
@@ -216,6 +242,8 @@ static void review(struct manager *m)
         if (fs->ring->epoch == epoch)
             propose(fs, &survey, overdue);
     }
+    if (leads && all_up && !fs->manager.review && m->tidied_epoch != epoch && !remove_former_marks(fs, &survey))
+        m->tidied_epoch = epoch;
     array_free(&survey);
     if (all_up && fs->rpc.missed_write) {
         fs->rpc.missed_write = false;

@@ -545,7 +545,7 @@ static err_t renew_claim(struct file *file)
                                      .opener = fs_token(fs),
                                      .last = UINT64_MAX,
                                      .type = FILE_LOCK_EXCLUSIVE};
-    TRY(locks_set(file, claim, file->mapping->origin.writer.task));
+    TRY(locks_set(file, claim, OWNER_ADMIN, file->mapping->origin.writer.task));
     file->mapping->claim = claim.opener;
     file->mapping->needs_claim = false;
     return E_OK;

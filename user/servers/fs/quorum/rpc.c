@@ -142,7 +142,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
     } else if (request->header.op == RPC_LOW_SPACE) {
-        fs->accounts.is_warned = true;
+        fs->accounts.is_warned |= request->header.object == SPACE_IS_LOW;
+        fs->accounts.is_crowded = true;
     } else if (request->header.op == RPC_RECALL) {
         leases_serve_recall(fs, request);
     } else if (request->header.op == RPC_RELEASE) {

@@ -92,6 +92,7 @@ err_t request_look_up_at(const struct request *r, handle_t directory, const char
                          struct inode *inode);
 
 /* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
+err_t badge_require_room(uint32_t user); /* before an open that may create or truncate the file */
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_note_lock(uint64_t badge, const struct range_lock *lock); /* before it is requested */

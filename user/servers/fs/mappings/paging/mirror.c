@@ -18,11 +18,10 @@ static err_t prepare(const struct opener *o, const struct file_memory_in *in, st
     uint64_t high =
         smaller(page_floor(in->first + smaller(in->length, MEMORY_BYTES_BOUND) + PAGE_BYTES - 1), MEMORY_BYTES_BOUND);
     if (!(in->flags & FILE_MAP_SHARED))
-        return private_map(file, low, high, out);
+        return private_map(file, o->user, low, high, out);
     const bool writable = (o->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
     const struct mapping_request request = {low, high, writable && (in->flags & FILE_MAP_STORES), is_alone, origin};
-    TRY(shared_attach(file));
-    TRY(mapping_open(o, &request));
+    TRY(shared_open(o, &request));
     if (request.stores)
         shared_note_writer(file->mapping->cache, o->user);
     *out = (struct file_memory_out){.memory_give = true, .bytes = file_size(file, &file->inode)};

@@ -2,10 +2,13 @@
  * share. */
 #pragma once
 
+#include "accounts/holdings.h"
 #include "server/server.h"
 
 #include <os/pager.h>
 #include <pager/cache_table.h>
+
+struct mapping_request;
 
 enum map_kind { MAP_KIND_PRIVATE, MAP_KIND_SHARED };
 
@@ -39,7 +42,7 @@ err_t private_fault(const struct page_fault *fault);
 void private_tend(void *map, bool is_unused);
 void private_resume(handle_t memory, struct slice saved);
 /* Blocks. The caller holds file->mutex. */
-err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out);
+err_t private_map(struct file *file, uint32_t user, uint64_t low, uint64_t high, struct file_memory_out *out);
 void private_drop_unused(void);
 
 /* ---- shared_pages.c ---- */
@@ -48,7 +51,7 @@ extern struct cache_table shared_maps;
 err_t shared_fault(const struct page_fault *fault);
 void shared_tend(void *record, bool is_unused);
 void shared_resume(handle_t memory, handle_t noted, struct slice saved);
-err_t shared_attach(struct file *file); /* before mapping_open. Blocks */
+err_t shared_open(const struct opener *o, const struct mapping_request *request); /* as mapping_open */
 void shared_note_writer(struct host_pages *pages, uint32_t user);
 void shared_note_lockers(void); /* after lockers.c has got another user */
 const struct cache_entry *shared_entry(const struct host_pages *pages);

@@ -18,6 +18,8 @@ struct private_map {
     struct cache_entry cache; /* its key is the inode */
     uint64_t low, high;       /* `high` is at most the file's size. With a loan, `low` begins a block */
     bool is_loading;
+    uint32_t user;               /* who asked for it first */
+    struct holding place, bytes; /* none after a restart */
     /* Of a copy: */
     struct file *copied; /* a reference */
     uint32_t seen;       /* changes_of() when it was loaded */
@@ -32,7 +34,14 @@ struct notes {
 };
 
 struct cache_table private_maps;
-static size_t copies;
+
+static err_t hold(struct holding wanted, uint64_t capacity, struct holding *held)
+{
+    if (!holding_begin(&the_fs, wanted, capacity))
+        return E_NO_MEMORY;
+    *held = wanted;
+    return E_OK;
+}
 
 /* ---- copies ---- */
 
@@ -63,15 +72,15 @@ static err_t load_copy(const struct private_map *m)
 static err_t furnish_copy(struct private_map *m, struct file *file)
 {
     handle_t memory;
-    if (copies >= pager_files_max())
-        return E_NO_MEMORY;
+    TRY(hold((struct holding){m->user, RESOURCE_COPIES, 1}, pager_files_max(), &m->place));
     if (file->appended.bytes)
         file_commit(file);
     m->high = smaller(m->high, file_size(file, &file->inode));
+    const uint64_t bytes = smaller(m->high - smaller(m->low, m->high), file_allocated_bytes(file));
+    TRY(hold((struct holding){m->user, RESOURCE_COPIED_BYTES, bytes}, mirrors_bytes_max(), &m->bytes));
     m->seen = changes_of(file);
     m->copied = file;
     file->refs++;
-    copies++;
     TRY(pager_start());
     TRY(os_create(map_budgets.copies, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory));
     cache_table_add(&private_maps, &m->cache, memory, file->id);
@@ -172,6 +181,7 @@ err_t private_fault(const struct page_fault *fault)
 static err_t furnish_lent(struct private_map *m, struct file *file)
 {
     handle_t memory;
+    TRY(hold((struct holding){m->user, RESOURCE_LENT_MAPS, 1}, 2 * pager_files_max(), &m->place));
     const err_t err = loan_begin(file, &m->loan);
     if (err) {
         m->loan = (struct loan){0}; /* it has been freed */
@@ -196,10 +206,10 @@ static void destroy(struct private_map *m)
     ASSERT(!m->is_loading);
     if (m->cache.memory)
         pager_drop(&private_maps, &m->cache);
-    if (m->copied) {
+    if (m->copied)
         file_put(m->copied);
-        copies--;
-    }
+    holding_end(&the_fs, m->place);
+    holding_end(&the_fs, m->bytes);
     loan_free(&m->loan);
     release(m);
 }
@@ -237,10 +247,11 @@ void private_drop_unused(void)
         cache_table_sweep(&private_maps, host_now(), 0, drop_if_unused);
 }
 
-static err_t create(struct file *file, uint64_t low, uint64_t high, bool is_lent, struct private_map **created)
+static err_t create(struct file *file, uint32_t user, uint64_t low, uint64_t high, bool is_lent,
+                    struct private_map **created)
 {
     struct private_map *m = allocate(sizeof *m);
-    *m = (struct private_map){.low = low, .high = high, .is_loading = true};
+    *m = (struct private_map){.low = low, .high = high, .is_loading = true, .user = user};
     const err_t err = is_lent ? furnish_lent(m, file) : furnish_copy(m, file);
     m->is_loading = false;
     if (err)
@@ -263,14 +274,14 @@ static struct private_map *find(const struct file *file, uint64_t low, uint64_t 
     return NULL;
 }
 
-err_t private_map(struct file *file, uint64_t low, uint64_t high, struct file_memory_out *out)
+err_t private_map(struct file *file, uint32_t user, uint64_t low, uint64_t high, struct file_memory_out *out)
 {
     TRY(file_commit_stores(file));
     const uint64_t end = smaller(high, file_size(file, &file->inode));
     struct private_map *m = find(file, low, end);
     if (!m) {
-        const err_t err = end >= low + LEAST_BYTES ? create(file, low, high, true, &m) : E_NOT_SUPPORTED;
-        TRY(err == E_NOT_SUPPORTED ? create(file, low, high, false, &m) : err);
+        const err_t err = end >= low + LEAST_BYTES ? create(file, user, low, high, true, &m) : E_NOT_SUPPORTED;
+        TRY(err == E_NOT_SUPPORTED ? create(file, user, low, high, false, &m) : err);
     }
     m->cache.used_ns = host_now();
     *out = (struct file_memory_out){.memory_give = true, .bytes = m->high};

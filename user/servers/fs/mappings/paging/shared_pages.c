@@ -22,6 +22,7 @@ struct host_pages {
     bool is_detached;         /* then it has a reference to the file */
     handle_t noted;           /* HANDLE_NONE: it ends with this server */
     struct notes notes;
+    struct holding holding; /* none after a restart */
 };
 
 struct cache_table shared_maps;
@@ -112,7 +113,7 @@ void shared_resume(handle_t memory, handle_t noted, struct slice saved)
     host_pages_destroy(pages);
 }
 
-err_t shared_attach(struct file *file)
+static err_t shared_attach(struct file *file)
 {
     struct host_pages *pages = cache_table_first(&shared_maps, file->id);
     if (!pages || !pages->is_detached)
@@ -130,6 +131,22 @@ err_t shared_attach(struct file *file)
     pages->is_detached = false;
     file_put(file);
     return E_OK;
+}
+
+err_t shared_open(const struct opener *o, const struct mapping_request *request)
+{
+    const struct holding holding = {o->user, RESOURCE_SHARED_MAPS, 1};
+    TRY(shared_attach(o->file));
+    if (o->file->mapping)
+        return mapping_open(o, request);
+    if (!holding_begin(&the_fs, holding, pager_files_max()))
+        return E_NO_MEMORY;
+    const err_t err = mapping_open(o, request);
+    if (o->file->mapping)
+        o->file->mapping->cache->holding = holding;
+    else
+        holding_end(&the_fs, holding);
+    return err;
 }
 
 /* mappings/mapped.c ends the attached ones, after it has committed their stores. */
@@ -217,6 +234,7 @@ void host_pages_destroy(struct host_pages *pages)
         os_handle_close(pages->noted);
     if (pages->is_detached)
         file_put(pages->file);
+    holding_end(&the_fs, pages->holding);
     release(pages);
 }
 

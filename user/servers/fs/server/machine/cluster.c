@@ -7,6 +7,7 @@
 #include <os/fence.h>
 #include <os/memory.h>
 #include <os/setting.h>
+#include <os/shares.h>
 #include <stdlib.h>
 
 #define RING_KEY     ".shoal/fs/ring"
@@ -128,6 +129,11 @@ void host_report(struct fs *fs, const char *kind, const char *text)
     host_log_warning(fs, "%s: %s", kind, text);
 }
 
+void host_share_refused(struct fs *fs, uint32_t user, const char *resource)
+{
+    os_share_refused(user, resource);
+}
+
 static struct lock_name keep_key(uint32_t node)
 {
     return fs_lock_name("keep", 0, node);
@@ -161,6 +167,13 @@ err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t dead
     uint32_t mode = (shared ? CLUSTER_SHARED : CLUSTER_EXCLUSIVE) | CLUSTER_FOR_CLIENTS;
     return UNLOCKED(cluster_lock(os_startup_handle(STARTUP_CLUSTER), deadline ? deadline : host_now() + PATIENCE, mode,
                                  !deadline, 0, 0, 0, name.text, "", 0, &grant->fence, &grant->handle));
+}
+
+/* A node without tables grants no lock, and host_lock then says why. */
+uint64_t host_locks_max(struct fs *fs)
+{
+    uint64_t requests;
+    return UNLOCKED(cluster_lock_limit(SERVICE, &requests)) ? UINT32_MAX : requests;
 }
 
 void host_unlock(struct fs *fs, struct lock_name name, struct grant grant)

@@ -55,6 +55,7 @@ err_t bind_open(const struct request *r, handle_t start, const struct caller *ca
 {
     const uint32_t bind = (flags & OPEN_BIND_BITS) | (caller->start == VFS_ROOT ? 0 : bind_of(r, start, path));
     flags &= ~OPEN_BIND_BITS;
+    TRY(badge_require_room(caller->user));
     TRY(bind & OPEN_BIND_READ_ONLY ? open_read_only(r, caller, path, flags, o)
                                    : opener_open(&the_fs, caller, path, flags, mode, request_fence(r), o));
     if (!is_special(o) || flags & OPEN_NAME_ONLY) /* otherwise the name space gets the flags */

@@ -4,6 +4,7 @@
  *   - The oldest flock waiters have tasks too, and so have their places in the queue of the cluster's lock service.
  *   - A caller that holds a byte range of the file joins no line, because the first of that line may wait for it.
  *   - A waiter also waits while there is no room for another holder. */
+#include "accounts/holdings.h"
 #include "server/server.h"
 
 #include <abi/sizes.h>
@@ -19,10 +20,10 @@ struct waiter {
     handle_t reply, thread;
     bool is_alone, is_first, has_task;
     struct range_lock lock;
+    struct holding holding;
 };
 
 static struct waiter *waiters;
-static uint32_t waiter_count;
 static bool watching;
 static struct event unlocked;
 
@@ -71,8 +72,7 @@ static void unlist(struct waiter **link)
     if (successor)
         successor->is_first = true;
     *link = w->next;
-    ASSERT(waiter_count > 0);
-    waiter_count--;
+    holding_end(&the_fs, w->holding);
 }
 
 static void answer(struct waiter *w, err_t err)
@@ -120,7 +120,7 @@ static err_t acquire(struct waiter *w)
     for (uint64_t delay = 10 * MILLISECOND; reply_wanted(w->reply); delay = smaller(2 * delay, POLL_MAX)) {
         struct opener *o = badge_opener(w->badge);
         const err_t err = opener_lock(o, &w->lock, LOCK_QUEUE, w->task);
-        const bool awaits_room = err == E_FULL && !w->is_alone && o->file->inode.locks.bytes;
+        const bool awaits_room = err == E_FULL && !w->is_alone && (!w->is_first || o->file->inode.locks.bytes);
         if (awaits_room)
             pause_for(delay);
         else if (err == E_AGAIN)
@@ -158,18 +158,20 @@ static bool holds_a_range(const struct opener *o, uint64_t owner)
 
 err_t lock_waiters_add(struct request *r, struct range_lock lock, uint64_t task)
 {
-    watching = watching || task_start(watch_task, NULL) == E_OK;
-    if (!watching || waiter_count >= smaller(host_memory_bytes() / BYTES_FOR_A_WAITER, HANDLES_BOUND / 4))
-        return E_FULL;
     const struct opener *o = badge_opener(r->badge);
+    const struct holding holding = {o->user, RESOURCE_LOCK_WAITERS, 1};
+    const uint64_t capacity = smaller(host_memory_bytes() / BYTES_FOR_A_WAITER, HANDLES_BOUND / 4);
+    watching = watching || task_start(watch_task, NULL) == E_OK;
+    if (!watching || !holding_begin(&the_fs, holding, capacity))
+        return E_FULL;
     struct waiter *w = allocate(sizeof *w), **end = &waiters;
     *w = (struct waiter){.badge = r->badge, .inode = o->file->id, .task = task, .reply = request_keep(r), .lock = lock};
+    w->holding = holding;
     w->is_alone = !is_flock(w) && holds_a_range(o, lock.owner);
     w->is_first = !next_in_line(w, waiters);
     while (*end)
         end = &(*end)->next;
     *end = w;
-    waiter_count++;
     badge_hold(r->badge);
     start_due_tasks();
     return REPLY_LATER;

@@ -1,4 +1,5 @@
 /* file.msg for open files under /data. */
+#include "accounts/holdings.h"
 #include "files/contents/allocate.h"
 #include "files/names/directory.h"
 #include "files/names/paths.h"
@@ -21,14 +22,24 @@ struct badge {
 };
 
 static struct badge **badges;
-static uint64_t badge_count, bucket_count, close_count;
+static uint64_t bucket_count, close_count;
 static struct badge *unlocking; /* closed, and still releasing their locks */
 static struct event closed;
+
+static uint64_t open_files_max(void)
+{
+    return larger(host_memory_bytes() / BYTES_FOR_A_FILE, OPEN_FILES_MIN);
+}
+
+static struct holding open_file_of(uint32_t user)
+{
+    return (struct holding){user, RESOURCE_OPEN_FILES, 1};
+}
 
 static struct badge **find(uint64_t badge)
 {
     if (!badges) {
-        bucket_count = larger(host_memory_bytes() / BYTES_FOR_A_FILE, OPEN_FILES_MIN) / FILES_IN_A_BUCKET;
+        bucket_count = open_files_max() / FILES_IN_A_BUCKET;
         badges = memset(allocate(bucket_count * sizeof *badges), 0, bucket_count * sizeof *badges);
     }
     struct badge **link = &badges[badge % bucket_count];
@@ -64,19 +75,32 @@ struct origin request_origin(const struct request *r)
     return origin;
 }
 
+err_t badge_require_room(uint32_t user)
+{
+    return holding_fits(&the_fs, open_file_of(user), open_files_max()) ? E_OK : E_NO_MEMORY;
+}
+
+static err_t mint(const struct opener *opener, handle_t *handle)
+{
+    const uint32_t rights = RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO;
+    if (!holding_begin(&the_fs, open_file_of(opener->user), open_files_max()))
+        return E_NO_MEMORY;
+    const err_t err = os_handle_mint(fs_endpoint, opener->id, rights, handle);
+    if (err)
+        holding_end(&the_fs, open_file_of(opener->user));
+    return err;
+}
+
 err_t badge_create(struct opener *opener, handle_t *handle)
 {
-    uint32_t rights = RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO;
     struct badge **link = find(opener->id);
-    if (badge_count == bucket_count * FILES_IN_A_BUCKET ||
-        os_handle_mint(fs_endpoint, opener->id, rights, handle) != E_OK) {
+    if (mint(opener, handle) != E_OK) {
         opener_close(opener);
         return E_NO_MEMORY;
     }
     struct badge *badge = allocate(sizeof *badge);
     *badge = (struct badge){.inode = opener->file->id, .refs = 1, .opener = *opener};
     *link = badge;
-    badge_count++;
     binds_are_used |= (opener->flags & OPEN_BIND_BITS) != 0;
     return E_OK;
 }
@@ -104,7 +128,7 @@ void badge_release(uint64_t badge)
     if (!found || --found->refs)
         return;
     *link = found->next;
-    badge_count--;
+    holding_end(&the_fs, open_file_of(found->opener.user));
     if (found->is_locker)
         lockers_remove(found->opener.user);
     (void)events_after(E_OK, &found->opener, vfs_mask_of_close(found->opener.flags));

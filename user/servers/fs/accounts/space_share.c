@@ -1,0 +1,148 @@
+/* Applies the rule of <base/shares.h> to the space of /data. Its reserve is that of reserve.c.
+ *
+ * 1. The rule refuses nobody while a quarter of /data is free. A store that has less is *crowded*, and warns each
+ * server that writes to it. Until then shares cost no message, and make no store count its inodes.
+ * 2. A server that was warned reads the free space and the payer's usage. It then admits a part of what the rule
+ *    leaves, for a minute, without asking again. It refuses only after a new reading.
+ * 3. While the stores cannot tell the usage, it goes on from the last reading, or from zero.
+ * 4. A payer is exempt if an admin has set its limit on bytes, even to "none". So is a file whose group has one. */
+#include "accounts/space_share.h"
+#include "accounts/promises.h"
+#include "accounts/quota.h"
+#include "heal/heal.h"
+#include "store/store.h"
+
+#include <base/shares.h>
+
+#define CROWDED_PERCENT    25u /* free */
+#define ROOMY_PERCENT      30u /* free, so that a server stops asking */
+#define WARNING_INTERVAL   (SECOND / 10)
+#define EXEMPTION_LIFETIME SECOND
+#define PART_LIFETIME      (60 * SECOND)
+#define COUNTING_PATIENCE  SECOND
+
+struct sharer {
+    struct sharer *next;
+    uint32_t user; /* or a group */
+    bool is_exempt;
+    uint64_t exemption_until;
+    struct mutex mutex; /* for the fields from `held` on */
+    uint64_t held, part, part_until;
+    bool is_estimated; /* the last reading of its usage failed */
+};
+
+static bool has_less_free(struct free_space space, uint32_t percent)
+{
+    return space.free_bytes < space.lent_bytes + space.total_bytes / 100 * percent;
+}
+
+void space_share_warn(struct store *s, uint32_t node)
+{
+    uint64_t *warned_at = &s->fs->accounts.crowding_told_at[node % SUSPECT_SLOTS];
+    if (host_now() < *warned_at + WARNING_INTERVAL || !has_less_free(free_space_of(s), CROWDED_PERCENT))
+        return;
+    *warned_at = host_now();
+    rpc_notify(s->fs, node, (struct rpc_header){.op = RPC_LOW_SPACE, .object = SPACE_IS_CROWDED}, NULL);
+}
+
+void space_share_expect(struct fs *fs, uint64_t bytes)
+{
+    const struct free_space space = {fs->space.total_bytes, fs->space.free_bytes, .lent_bytes = bytes};
+    fs->accounts.is_crowded |= space.total_bytes && has_less_free(space, CROWDED_PERCENT);
+}
+
+static struct sharer *find_sharer(struct fs *fs, uint32_t user)
+{
+    struct sharer *s = fs->accounts.sharers;
+    while (s && s->user != user)
+        s = s->next;
+    if (!s) {
+        s = allocate(sizeof *s);
+        *s = (struct sharer){.next = fs->accounts.sharers, .user = user};
+        fs->accounts.sharers = s;
+    }
+    return s;
+}
+
+/* No quota binds the user role, so only a default of "none" exempts it. */
+static bool has_own_limit(struct fs *fs, uint32_t user)
+{
+    uint64_t limit;
+    if (quota_can_limit(user) && host_quota_get(fs, user, QUOTA_BYTES, &limit) == E_OK)
+        return true;
+    if (id_is_group(user) || host_quota_get(fs, QUOTA_ALL_ACCOUNTS, QUOTA_BYTES, &limit) != E_OK)
+        return false;
+    return quota_can_limit(user) || limit == QUOTA_NONE;
+}
+
+static bool is_exempt(struct fs *fs, uint32_t user)
+{
+    struct sharer *s = find_sharer(fs, user);
+    if (host_now() >= s->exemption_until) {
+        s->is_exempt = has_own_limit(fs, user);
+        s->exemption_until = host_now() + EXEMPTION_LIFETIME;
+    }
+    return s->is_exempt;
+}
+
+static void read_held(struct fs *fs, struct sharer *s)
+{
+    uint64_t used[QUOTA_RESOURCES];
+    s->is_estimated = quota_read_usage(fs, s->user, s->is_estimated ? 0 : COUNTING_PATIENCE, used) != E_OK;
+    if (!s->is_estimated)
+        s->held = used[QUOTA_BYTES] + used[QUOTA_FILES] * BYTES_FOR_AN_INODE;
+}
+
+/* Chooses the capacity so that what the rule leaves to all accounts together is what reserve.c leaves them. */
+static struct share_use use_of(struct free_space space, uint64_t held)
+{
+    const struct free_space empty = {.total_bytes = space.total_bytes, .free_bytes = space.total_bytes};
+    const uint64_t capacity = free_space_usable(empty, FOR_ACCOUNT) / 15 * 16;
+    return (struct share_use){capacity, space.total_bytes - smaller(space.free_bytes, space.total_bytes), held};
+}
+
+static err_t renew_part(struct fs *fs, struct sharer *s, uint64_t bytes)
+{
+    ASSERT(s->mutex.held);
+    read_held(fs, s);
+    const struct free_space space = promises_read_space(fs);
+    const uint64_t left = space.total_bytes ? share_left(s->user, use_of(space, s->held)) : bytes;
+    if (space.total_bytes && !has_less_free(space, ROOMY_PERCENT))
+        fs->accounts.is_crowded = false;
+    space_share_expect(fs, bytes);
+    s->part = smaller(left, larger(bytes, left / (members_hosts(&fs->ring->current) + 1)));
+    s->part_until = host_now() + PART_LIFETIME;
+    if (bytes <= s->part)
+        return E_OK;
+    return bytes > free_space_usable(space, FOR_ACCOUNT) ? E_FULL : E_QUOTA;
+}
+
+static err_t spend(struct fs *fs, struct sharer *s, uint64_t bytes)
+{
+    ASSERT(s->mutex.held);
+    if ((host_now() >= s->part_until || bytes > s->part) && renew_part(fs, s, bytes) != E_OK) {
+        reaper_flush(fs);
+        TRY(renew_part(fs, s, bytes));
+    }
+    s->part -= bytes;
+    s->held += bytes;
+    return E_OK;
+}
+
+err_t space_share_admit(struct fs *fs, uint32_t user, uint32_t group, uint64_t bytes)
+{
+    const uint32_t payer = payer_of(user, group);
+    if (!fs->accounts.is_crowded || !bytes || payer == OWNER_ADMIN)
+        return E_OK;
+    if (is_exempt(fs, payer) || (id_is_group(group) && is_exempt(fs, group)))
+        return E_OK;
+    struct sharer *s = find_sharer(fs, payer);
+    mutex_lock(&s->mutex);
+    const err_t err = spend(fs, s, bytes);
+    mutex_unlock(&s->mutex);
+    if (err == E_QUOTA) {
+        fs->accounts.last_refuser = payer;
+        host_share_refused(fs, payer, "the space in /data");
+    }
+    return err;
+}
