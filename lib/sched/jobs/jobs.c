@@ -213,7 +213,8 @@ void sched_remove(struct sched *s, struct sched_job *job)
 void sched_expire(struct sched *s, uint64_t before_s)
 {
     for (uint32_t i = s->job_count; i--;)
-        if (s->jobs[i]->archived && s->jobs[i]->finished_s < before_s)
+        if (s->jobs[i]->archived &&
+            (s->jobs[i]->finished_s < before_s || s->jobs[i]->finished_s > sched_expired_after(s)))
             sched_remove(s, s->jobs[i]);
 }
 

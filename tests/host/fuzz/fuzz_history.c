@@ -5,7 +5,9 @@
 #include "fuzz.h"
 
 #define open(path, flags) open(fuzz_file_path, flags)
-#include "history_read.c" // NOLINT(bugprone-suspicious-include): every path must lead to the input
+#include "history_frames.c" // NOLINT(bugprone-suspicious-include)
+#include "history_read.c"   // NOLINT(bugprone-suspicious-include): every path must lead to the input
+#include "history_search.c" // NOLINT(bugprone-suspicious-include)
 #undef open
 
 int store_each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context)

@@ -9,7 +9,7 @@
 #define JOBS_0 STORE_ROOT "/history/jobs/0"
 
 static _Alignas(8) uint8_t bytes[1 << 20];
-static struct history_batch batch = {.bytes = bytes, .capacity = sizeof bytes};
+static struct history_batch batch = {.bytes = bytes, .capacity = sizeof bytes, .keeps_index = true};
 
 static struct job_summary summary_of(uint64_t id)
 {
@@ -109,7 +109,8 @@ static void test_inputs_are_kept_until_their_job_is_removed(void)
     CHECK(history_add_inputs(&batch, &first, (uint64_t[]){1, 2}, 2) &&
           history_add_inputs(&batch, &second, &(uint64_t){4}, 1));
     CHECK(history_write(&batch) == 0 && history_inputs(add_input, &both) == 0 && both == 7);
-    CHECK(history_remove(&first, 1) == 0 && history_inputs(add_input, &one) == 0 && one == 4);
+    CHECK(history_remove_inputs(&(struct history_name){first.row.id, first.token}, 1) == 0 &&
+          history_inputs(add_input, &one) == 0 && one == 4);
 }
 
 static void note_rank(const struct task_attempt *attempt, void *context)

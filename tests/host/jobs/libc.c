@@ -14,6 +14,7 @@ WRAPPED(open);
 WRAPPED(read);
 WRAPPED(write);
 WRAPPED(close);
+WRAPPED(unlink);
 WRAPPED(fdopen);
 WRAPPED(chown);
 WRAPPED(fchown);
@@ -21,14 +22,21 @@ WRAPPED(_exit);
 bool __real_path_is_shared(const char *path), __wrap_path_is_shared(const char *path);
 
 struct faults faults = {.space = UINT64_MAX};
+const char *history_days;
 uint32_t data_opens;
-size_t largest_allocation;
+size_t largest_allocation, peak_bytes;
+uint64_t data_bytes_read;
+char being_unlinked[STORE_PATH_MAX];
 static bool is_in_data[1024];
 
 /* ---- memory ---- */
 
+size_t __sanitizer_get_current_allocated_bytes(void);
+
 static bool fails(size_t bytes)
 {
+    if (thread_is_servers() && __sanitizer_get_current_allocated_bytes() + bytes > peak_bytes)
+        peak_bytes = __sanitizer_get_current_allocated_bytes() + bytes;
     if (thread_is_servers() && bytes > largest_allocation)
         largest_allocation = bytes;
     if (!thread_is_servers() || !faults.allocation || --faults.allocation)
@@ -90,7 +98,21 @@ int __wrap_open(const char *path, int flags, ...)
 
 ssize_t __wrap_read(int fd, void *to, size_t bytes)
 {
-    return is_in_data[fd] && faults.read_error ? fail_with(faults.read_error) : __real_read(fd, to, bytes);
+    const ssize_t count =
+        is_in_data[fd] && faults.read_error ? fail_with(faults.read_error) : __real_read(fd, to, bytes);
+    if (count > 0 && is_in_data[fd] && !thread_is_servers())
+        data_bytes_read += (uint64_t)count;
+    return count;
+}
+
+int __wrap_unlink(const char *path)
+{
+    if (faults.unlink_ms && thread_is_servers() && strncmp(path, STORE_MOUNT "/", sizeof STORE_MOUNT) == 0) {
+        snprintf(being_unlinked, sizeof being_unlinked, "%s", path);
+        sleep_ms(faults.unlink_ms);
+        being_unlinked[0] = 0;
+    }
+    return __real_unlink(path);
 }
 
 ssize_t __wrap_write(int fd, const void *from, size_t bytes)
@@ -175,5 +197,7 @@ void __wrap__exit(int status)
 
 const char *os_setting(const char *key)
 {
+    if (strcmp(key, "job_history_days") == 0)
+        return history_days;
     return strcmp(key, "service_log_mib") == 0 ? "1" : NULL;
 }

@@ -55,6 +55,7 @@ void servers_restart(void);
 extern struct faults {
     int open_error, read_error, close_error; /* errno values for files in /data; a failed close has stored the data */
     uint64_t space;                          /* bytes that /data still takes */
+    uint32_t unlink_ms;                      /* that the server needs to remove a file of /data */
     uint32_t allocation;                     /* not 0: the server's allocation with this number, from now on, fails */
     const char *restart;                     /* the server is to exit for this reason, which ends the test */
 } faults;
@@ -62,8 +63,12 @@ extern struct faults {
 /* Goes before STORE_MOUNT where a path must be absolute. */
 #define ABSOLUTE "/proc/self/cwd/"
 
-extern uint32_t data_opens;       /* by the server */
-extern size_t largest_allocation; /* of the server, in bytes */
+extern const char *history_days;            /* the setting */
+extern uint32_t data_opens;                 /* by the server */
+extern size_t largest_allocation;           /* of the server, in bytes */
+extern size_t peak_bytes;                   /* of the whole heap, after an allocation of the server */
+extern uint64_t data_bytes_read;            /* by the test */
+extern char being_unlinked[STORE_PATH_MAX]; /* during faults.unlink_ms */
 
 uint32_t count_entries(const char *directory);
 void write_file(const char *path, const void *bytes, size_t count);

@@ -18,6 +18,7 @@
 #include <os/account.h>
 #include <os/spawn.h>
 #include <os/startup.h>
+#include <shoal/cluster.h>
 #include <shoal/fd.h>
 #include <signal.h>
 #include <unistd.h>
@@ -324,6 +325,8 @@ err_t process_reserve(CALL, uint64_t id, uint64_t bytes, uint32_t millis, uint64
 err_t __wrap_file_memory(CALL, uint32_t flags, uint64_t first, uint64_t length, handle_t *memory_out,
                          uint64_t *offset_out, uint64_t *bytes_out) { return E_NOT_SUPPORTED; }
 err_t os_account_name(handle_t service, uint32_t user, char name_out[ACCOUNT_NAME_MAX + 1]) { return E_NOT_FOUND; }
+err_t os_account_id(handle_t service, const char *name, uint32_t *user_out) { return E_NOT_FOUND; }
+handle_t shoal_cluster(void) { return HANDLE_NONE; }
 bool os_account_is_removed(handle_t cluster, uint32_t user) { return false; }
 uint32_t os_account(void) { return 0; }
 err_t os_spawn_role(struct spawn *s, bool user) { return E_OK; }

@@ -1,13 +1,18 @@
-/* Housekeeping needs bounded memory however long the history is, and costs no running task. */
+/* Housekeeping needs bounded memory however long the history is, and costs no running task, and delays no
+ * submission. */
 #include "machine.h"
 #include "scheduler/bloom.h"
 
+#include <base/levels.h>
+#include <os/job.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
+#include <utime.h>
 
 #define BLOBS       STORE_ROOT "/blobs"
 #define BATCH_BYTES (256u << 10)
-#define MANY        (2 * BLOOM_BYTES_MAX / sizeof(uint64_t)) /* as a list, they would need twice the limit */
+#define MANY        (3 * BLOOM_NUMBERS_MAX / 2ull) /* more than one filter holds */
 
 static void create_blob(uint64_t prefix)
 {
@@ -42,11 +47,13 @@ static void test_the_inputs_of_many_failed_jobs(void)
     uint32_t used = 0;
     for (uint64_t prefix = 1; prefix <= MANY; prefix += MANY / 100, used++) {
         create_blob(prefix);
-        create_blob(MANY + prefix);
+        create_blob(2 * MANY + prefix);
     }
     largest_allocation = 0;
     finish(quick, JOB_SUCCEEDED);
-    AWAIT(count_entries(BLOBS) <= used);
+    sleep_ms(40000);
+    CHECK(count_entries(BLOBS) <= used + 3);
+    skip_days(0); /* for what a filter has kept by mistake */
     sleep_ms(1000);
     CHECK_EQUAL(count_entries(BLOBS), used);
     CHECK(access(BLOBS "/0000000000000001000000000000000000000000000000000000000000000000", F_OK) == 0);
@@ -79,9 +86,112 @@ static void test_what_a_filter_keeps_by_mistake_goes_later(void)
     CHECK_EQUAL(left, 0);
 }
 
+/* ---- submissions during a sweep ---- */
+
+static void begin_slow_sweep(void)
+{
+    char hash[SCHED_HASH_CHARS + 1], name[16];
+    for (uint32_t n = 0; n < 100; n++) {
+        write_file("input", &n, sizeof n);
+        CHECK(!store_hash_file("input", hash) && !store_put_input(hash, "input", geteuid(), 1));
+        snprintf(name, sizeof name, "%.15s", hash);
+        CHECK_EQUAL(rename("input", name), 0);
+    }
+    finish(submit("command = task 0 0 0"), JOB_SUCCEEDED);
+    cluster->is_drained = true;
+    faults.unlink_ms = 5000;
+    AWAIT(strstr(being_unlinked, BLOBS));
+}
+
+/* The file with the content of a stored input. */
+static void note_source(const char *stored, char name_out[16])
+{
+    snprintf(name_out, 16, "%.15s", strrchr(stored, '/') + 1);
+}
+
+/* As control_submit() does it. */
+static uint64_t upload_and_submit(const char *input, uint32_t *tries_out)
+{
+    uint8_t spec[JOB_SPEC_MAX];
+    char refusal[JOB_TEXT_MAX + 1];
+    uint64_t job;
+    err_t err = E_DROPPED;
+    for (*tries_out = 0; err == E_DROPPED; ++*tries_out) {
+        handle_t upload;
+        CHECK_EQUAL(os_scheduler_connect(admin.cluster, JOB_INTENT_UPLOAD, DEADLINE_NEVER, &upload), E_OK);
+        const uint32_t bytes = encode("command = task 0 0 0", input, spec);
+        sleep_ms(100);
+        err = scheduler_submit(upload, DEADLINE_NEVER, spec, bytes, admin.cluster, &job, refusal);
+        os_handle_close(upload);
+    }
+    CHECK(!err && !refusal[0]);
+    return job;
+}
+
+static int note_waiting_input(const char *stored, void *name_out)
+{
+    if (strcmp(stored, being_unlinked) != 0)
+        note_source(stored, name_out);
+    return 0;
+}
+
+static void test_a_sweep_spares_submissions(void)
+{
+    char old[16];
+    uint32_t tries;
+    begin_slow_sweep();
+    CHECK_EQUAL(store_each_entry(BLOBS, note_waiting_input, old), 0);
+    write_file("new", "new", 3);
+    const uint64_t limit = os_deadline_ms(1000), first = upload_and_submit("new", &tries),
+                   second = upload_and_submit(old, &tries);
+    CHECK(os_deadline_ms(0) < limit && tries == 1 && count_entries(BLOBS) == 101);
+    AWAIT(count_entries(BLOBS) == 2);
+    sleep_ms(60000);
+    cluster->is_drained = false;
+    finish(first, JOB_SUCCEEDED);
+    finish(second, JOB_SUCCEEDED);
+}
+
+static void test_a_submission_names_the_input_that_is_being_removed(void)
+{
+    char doomed[16];
+    uint32_t tries;
+    begin_slow_sweep();
+    note_source(being_unlinked, doomed);
+    const uint64_t job = upload_and_submit(doomed, &tries);
+    CHECK(tries > 1);
+    AWAIT(count_entries(BLOBS) == 1);
+    sleep_ms(60000);
+    cluster->is_drained = false;
+    finish(job, JOB_SUCCEEDED);
+}
+
+/* ---- what a fault leaves ---- */
+
+static void test_logs_without_a_job_expire(void)
+{
+    const time_t now_s = (time_t)(os_clock(CLOCK_ID_REALTIME_NS) / 1000000000);
+    char path[STORE_PATH_MAX];
+    struct job_summary lost;
+    cluster->level = LEVEL_HISTORY_INDEX;
+    finish(submit("command = task 100 0 0"), JOB_SUCCEEDED);
+    skip_days(0);
+    CHECK_EQUAL(history_find(1, &lost), 0);
+    store_steps_path(1, lost.token + 1, path);
+    write_file(path, "", 0);
+    CHECK_EQUAL(utime(path, &(struct utimbuf){now_s - 1, now_s - 1}), 0);
+    skip_days(29);
+    CHECK_EQUAL(access(path, F_OK), 0);
+    skip_days(3);
+    CHECK_EQUAL(count_entries(STORE_ROOT "/logs"), 0);
+}
+
 int main(void)
 {
     TEST(test_the_inputs_of_many_failed_jobs);
     TEST(test_what_a_filter_keeps_by_mistake_goes_later);
+    TEST(test_a_sweep_spares_submissions);
+    TEST(test_a_submission_names_the_input_that_is_being_removed);
+    TEST(test_logs_without_a_job_expire);
     return any_failed;
 }

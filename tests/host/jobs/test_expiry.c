@@ -54,13 +54,47 @@ static void test_a_job_ends_in_a_wrong_year(void)
     sleep_ms(10000);
 }
 
-static void it_is_kept_as_long_as_any_other(void)
+static void it_is_kept_at(uint32_t level)
 {
-    cluster->level = LEVEL_RECOVERY;
+    cluster->level = level;
     skip_days(29);
     CHECK(is_kept(2));
     skip_days(3);
     CHECK(!is_kept(1) && !is_kept(2));
+}
+
+static void it_is_kept_as_long_as_any_other(void)
+{
+    it_is_kept_at(LEVEL_RECOVERY);
+}
+
+static void test_a_job_ends_in_a_future_year(void)
+{
+    cluster->level = LEVEL_HISTORY_INDEX;
+    run_job();
+    skip_days(25);
+    step_calendar(20000);
+    run_job();
+    step_calendar(-20000);
+    sleep_ms(10000);
+}
+
+static void it_expires_in_time(void)
+{
+    it_is_kept_at(LEVEL_HISTORY_INDEX);
+    CHECK(!key_find(SCHED_KEY_PREFIX "j/"));
+}
+
+/* All jobs then seem to have finished in the future. */
+static void test_ten_years_back(void)
+{
+    cluster->level = LEVEL_HISTORY_INDEX;
+    const uint64_t job = run_job();
+    step_calendar(-3650);
+    skip_days(29);
+    CHECK(is_kept(job));
+    skip_days(3);
+    CHECK(!is_kept(job));
 }
 
 static void test_before_the_upgrade_is_finalized(void)
@@ -96,6 +130,9 @@ int main(void)
     step_calendar(-730);
     TEST(test_a_job_ends_in_a_wrong_year);
     REBOOT(it_is_kept_as_long_as_any_other);
+    TEST(test_a_job_ends_in_a_future_year);
+    REBOOT(it_expires_in_time);
+    TEST(test_ten_years_back);
     TEST(test_before_the_upgrade_is_finalized);
     TEST(test_attempts_of_a_service);
     return any_failed;

@@ -48,5 +48,7 @@ static inline uint32_t frame_size(const struct frame *frame)
 uint32_t frame_crc(const struct frame *frame);
 void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t owner, char path_out[STORE_PATH_MAX]);
 void history_parts_path(uint64_t id, uint64_t token, char path_out[STORE_PATH_MAX]);
+/* False: it is no intact FRAME_JOB. */
+bool frame_summary(const struct frame *frame, struct job_summary *job_out);
 /* Visits the intact frames until `visit` returns an error. A missing file has none. */
 int frames_read(const char *path, int (*visit)(const struct frame *frame, void *context), void *context);

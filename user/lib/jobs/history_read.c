@@ -1,22 +1,12 @@
 /* Reads the history. */
 #include <abi/roles.h>
-#include <base/crc32c.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <sched/large.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "history_format.h"
-
-#define FRAME_MAX 8192u
-
-uint32_t frame_crc(const struct frame *frame)
-{
-    return crc32c(0, (const char *)frame + sizeof frame->crc, sizeof *frame - sizeof frame->crc + frame->bytes);
-}
+#include "history_index.h"
 
 void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t owner, char path[STORE_PATH_MAX])
 {
@@ -35,55 +25,6 @@ void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t ow
 void history_parts_path(uint64_t id, uint64_t token, char path[STORE_PATH_MAX])
 {
     snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/specs/%llu-%llx", (unsigned long long)id, (unsigned long long)token);
-}
-
-struct scan {
-    int (*visit)(const struct frame *frame, void *context);
-    void *context;
-    int error;
-    bool damaged;
-};
-
-/* Returns how many bytes it has used. After damage, it tries each multiple of 8 as the start of a frame. */
-static size_t scan_block(struct scan *scan, const char *block, size_t bytes, bool is_last)
-{
-    size_t at = 0;
-    while (!scan->error && bytes - at >= (is_last ? sizeof(struct frame) : FRAME_MAX)) {
-        const struct frame *frame = (const void *)(block + at);
-        bool intact =
-            frame->version == FRAME_VERSION && frame_size(frame) <= bytes - at && frame->crc == frame_crc(frame);
-        scan->damaged |= !intact;
-        scan->error = intact ? scan->visit(frame, scan->context) : 0;
-        at += intact ? frame_size(frame) : 8;
-    }
-    scan->damaged |= is_last && at < bytes;
-    return at;
-}
-
-int frames_read(const char *path, int (*visit)(const struct frame *frame, void *context), void *context)
-{
-    int fd = open(path, O_RDONLY);
-    if (fd < 0)
-        return errno == ENOENT ? 0 : errno;
-    char *block = malloc(APPEND_BYTES + FRAME_MAX);
-    struct scan scan = {visit, context, block ? 0 : ENOMEM, false};
-    for (size_t bytes = 0; !scan.error;) {
-        ssize_t count = read(fd, block + bytes, APPEND_BYTES);
-        if (count < 0) {
-            scan.error = errno;
-            break;
-        }
-        bytes += (size_t)count;
-        size_t used = scan_block(&scan, block, bytes, count == 0);
-        memmove(block, block + used, bytes -= used);
-        if (count == 0)
-            break;
-    }
-    free(block);
-    close(fd);
-    if (scan.error)
-        return scan.error;
-    return scan.damaged ? EBADMSG : 0;
 }
 
 /* Returns the new block, or NULL with the old one unchanged. */
@@ -117,6 +58,13 @@ static bool is_summary(const struct frame *frame)
            frame->bytes / sizeof *packed > (size_t)__builtin_popcountll(packed[0]);
 }
 
+bool frame_summary(const struct frame *frame, struct job_summary *job_out)
+{
+    if (is_summary(frame))
+        unpack_summary(frame, job_out);
+    return is_summary(frame);
+}
+
 static int add_job(const struct frame *frame, void *context)
 {
     struct group *g = context;
@@ -140,30 +88,40 @@ static int add_job(const struct frame *frame, void *context)
     return 0;
 }
 
-static int visit_group(uint64_t id, history_job_visit *visit, void *context)
+int group_read(uint64_t group, const struct history_query *query, history_job_visit *visit, void *context)
 {
     char path[STORE_PATH_MAX];
     struct group g = {0};
-    history_path(FRAME_JOB, id, 0, 0, path);
+    history_path(FRAME_JOB, group * HISTORY_GROUP, 0, 0, path);
     int error = frames_read(path, add_job, &g);
-    for (size_t i = 0; i < g.count; i++)
-        visit(&g.jobs[i], context);
+    for (size_t i = 0; i < g.count && !query->is_done; i++)
+        visit(&g.jobs[query->newest_first ? g.count - 1 - i : i], context);
     free(g.jobs);
     return error;
 }
 
-struct groups {
-    uint64_t *numbers;
-    size_t count;
+struct group_walk {
+    int (*visit)(uint64_t group, void *context);
+    void *context;
 };
 
-static int add_group(const char *path, void *context)
+static int visit_group_file(const char *path, void *context)
+{
+    const struct group_walk *walk = context;
+    char *end;
+    const uint64_t number = strtoull(strrchr(path, '/') + 1, &end, 10);
+    /* The others are the stamp, and replacements that are being written. */
+    return *end || number > UINT64_MAX / HISTORY_GROUP ? 0 : walk->visit(number, walk->context);
+}
+
+int history_groups(int (*visit)(uint64_t group, void *context), void *context)
+{
+    return store_each_entry(HISTORY_ROOT "/jobs", visit_group_file, &(struct group_walk){visit, context});
+}
+
+static int add_group(uint64_t number, void *context)
 {
     struct groups *groups = context;
-    char *end;
-    uint64_t number = strtoull(strrchr(path, '/') + 1, &end, 10);
-    if (*end) /* a replacement that is being written */
-        return 0;
     uint64_t *numbers = with_one_more(groups->numbers, groups->count, sizeof number);
     if (!numbers)
         return ENOMEM;
@@ -178,40 +136,37 @@ static int compare_numbers(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-int history_jobs(history_job_visit *visit, void *context)
+int groups_list(struct groups *groups)
 {
-    struct groups groups = {0};
-    int error = store_each_entry(HISTORY_ROOT "/jobs", add_group, &groups);
-    if (groups.count)
-        qsort(groups.numbers, groups.count, sizeof groups.numbers[0], compare_numbers);
-    for (size_t i = 0; i < groups.count && (!error || error == EBADMSG); i++) {
-        int own = visit_group(groups.numbers[i] * HISTORY_GROUP, visit, context);
-        error = own ? own : error;
-    }
-    free(groups.numbers);
+    *groups = (struct groups){0};
+    const int error = history_groups(add_group, groups);
+    if (groups->count)
+        qsort(groups->numbers, groups->count, sizeof groups->numbers[0], compare_numbers);
     return error;
 }
 
-struct search {
+struct lookup {
     uint64_t id;
     struct job_summary *job;
     bool found;
 };
 
-static void keep_match(const struct job_summary *job, void *context)
+/* Of several jobs with the id, the one that came last counts. */
+static int keep_match(const struct frame *frame, void *context)
 {
-    struct search *search = context;
-    if (job->row.id != search->id)
-        return;
-    *search->job = *job;
-    search->found = true;
+    struct lookup *lookup = context;
+    if (frame->job == lookup->id && frame_summary(frame, lookup->job))
+        lookup->found = true;
+    return 0;
 }
 
 int history_find(uint64_t id, struct job_summary *job_out)
 {
-    struct search search = {id, job_out, false};
-    int error = visit_group(id, keep_match, &search);
-    if (search.found && (!error || error == EBADMSG))
+    char path[STORE_PATH_MAX];
+    struct lookup lookup = {id, job_out, false};
+    history_path(FRAME_JOB, id, 0, 0, path);
+    const int error = frames_read(path, keep_match, &lookup);
+    if (lookup.found && (!error || error == EBADMSG))
         return 0;
     return error ? error : ENOENT;
 }

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "history_format.h"
+#include "history_index.h"
 
 #define EACH_FRAME(frame, from, batch)                                                                                 \
     for (struct frame *frame = (void *)(from); (uint8_t *)frame < (batch)->bytes + (batch)->used;                      \
@@ -118,6 +118,21 @@ static bool share_a_file(const struct frame *a, const struct frame *b)
            reader_of(a) == reader_of(b);
 }
 
+/* Lets the index promise the summaries in `block`, which are of one group. */
+static int announce(const struct history_batch *batch, const struct history_batch *block)
+{
+    struct digest digest = {0};
+    struct job_summary job;
+    if (!batch->keeps_index)
+        return history_index_drop();
+    EACH_FRAME(frame, block->bytes, block)
+    {
+        if (frame_summary(frame, &job))
+            digest_add_job(&digest, &job);
+    }
+    return index_widen(((const struct frame *)block->bytes)->job / HISTORY_GROUP, &digest);
+}
+
 /* Appends `first` and as many later frames of its file as one atomic write takes, and voids them. */
 static int append(struct history_batch *batch, struct frame *first, uint8_t block[APPEND_BYTES])
 {
@@ -135,6 +150,10 @@ static int append(struct history_batch *batch, struct frame *first, uint8_t bloc
         used += frame_size(frame);
         last = frame;
     }
+    int error =
+        first->kind == FRAME_JOB ? announce(batch, &(struct history_batch){.bytes = block, .used = (uint32_t)used}) : 0;
+    if (error)
+        return error;
     if (is_spec_part(first))
         history_parts_path(first->job, first->token, path);
     else
@@ -142,7 +161,7 @@ static int append(struct history_batch *batch, struct frame *first, uint8_t bloc
     int fd = store_create(path, O_APPEND, reader_of(first));
     if (fd < 0)
         return errno;
-    int error = store_write_all(fd, block, used);
+    error = store_write_all(fd, block, used);
     if (close(fd) != 0 && !error)
         error = errno;
     if (error)
@@ -177,6 +196,7 @@ int history_write(struct history_batch *batch)
 struct filter {
     bool (*removes)(const struct filter *f, const struct frame *frame);
     const struct job_summary *jobs;
+    const struct history_name *names; /* or these, in order of id */
     uint32_t count;
     uint64_t before_ms, oldest; /* for attempts: a time, and how many at the start */
     FILE *out;                  /* NULL: it only counts */
@@ -187,6 +207,22 @@ static bool is_of_jobs(const struct filter *f, const struct frame *frame)
 {
     for (const struct job_summary *job = f->jobs; job < f->jobs + f->count; job++)
         if (job->row.id == frame->job && job->token == frame->token)
+            return true;
+    return false;
+}
+
+static bool is_of_names(const struct filter *f, const struct frame *frame)
+{
+    uint32_t low = 0;
+    for (uint32_t high = f->count; low < high;) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (f->names[middle].id < frame->job)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (; low < f->count && f->names[low].id == frame->job; low++)
+        if (f->names[low].token == frame->token)
             return true;
     return false;
 }
@@ -235,26 +271,51 @@ static int replace_file(const char *path, uint32_t reader, struct filter *f)
     return error;
 }
 
+static int remove_file(const char *path)
+{
+    return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+}
+
+static int remove_frames(const char *path, uint32_t reader, struct filter *f)
+{
+    const int error = filter_file(path, f);
+    if (error || (f->kept && !f->removed))
+        return error;
+    return f->kept ? replace_file(path, reader, f) : remove_file(path);
+}
+
 /* Removes all `jobs` from the file of this kind that holds `job`. */
 static int remove_from(enum frame_kind kind, const struct job_summary *job, const struct job_summary *jobs,
                        uint32_t count)
 {
     char path[STORE_PATH_MAX];
-    struct filter f = {.removes = is_of_jobs, .jobs = jobs, .count = count};
     history_path(kind, job->row.id, job->token, cluster_user(job->classes), path);
-    int error = kind == FRAME_OWN_ATTEMPT ? 0 : filter_file(path, &f);
-    if (error || (f.kept && !f.removed))
-        return error;
-    if (!f.kept)
-        return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
-    return replace_file(path, kind == FRAME_SPEC ? cluster_user(job->classes) : STORE_ANYONE, &f);
+    if (kind == FRAME_OWN_ATTEMPT)
+        return remove_file(path);
+    return remove_frames(path, kind == FRAME_SPEC ? cluster_user(job->classes) : STORE_ANYONE,
+                         &(struct filter){.removes = is_of_jobs, .jobs = jobs, .count = count});
+}
+
+int history_remove_inputs(const struct history_name *jobs, uint32_t count)
+{
+    char path[STORE_PATH_MAX];
+    history_path(FRAME_INPUTS, 0, 0, 0, path);
+    return remove_frames(path, STORE_ANYONE, &(struct filter){.removes = is_of_names, .names = jobs, .count = count});
+}
+
+static bool is_first_of_its_owner(const struct job_summary *jobs, uint32_t index)
+{
+    for (uint32_t i = 0; i < index; i++)
+        if (cluster_user(jobs[i].classes) == cluster_user(jobs[index].classes))
+            return false;
+    return true;
 }
 
 static int remove_spec_parts(const struct job_summary *job)
 {
     char path[STORE_PATH_MAX];
     history_parts_path(job->row.id, job->token, path);
-    return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+    return remove_file(path);
 }
 
 int history_remove(const struct job_summary *jobs, uint32_t count)
@@ -268,13 +329,15 @@ int history_remove(const struct job_summary *jobs, uint32_t count)
             error = remove_spec_parts(&jobs[i]);
     }
     for (uint32_t i = 0; i < count && !error; i++)
-        if (!i || cluster_user(jobs[i].classes) != cluster_user(jobs[i - 1].classes))
+        if (is_first_of_its_owner(jobs, i))
             error = remove_from(FRAME_SPEC, &jobs[i], jobs, count);
     if (!error)
-        error = remove_from(FRAME_INPUTS, jobs, jobs, count);
-    if (!error)
         error = remove_from(FRAME_ATTEMPT, jobs, jobs, count);
-    return error ? error : remove_from(FRAME_JOB, jobs, jobs, count);
+    if (!error)
+        error = remove_from(FRAME_JOB, jobs, jobs, count);
+    if (!error)
+        index_narrow(jobs->row.id / HISTORY_GROUP);
+    return error;
 }
 
 int history_trim_attempts(uint64_t id, uint64_t token, uint64_t before_ms, uint64_t most)

@@ -315,7 +315,7 @@ struct sched_ages {
     uint64_t measured_ms, kept_s; /* not stored: as of the last sched_age() */
     uint32_t count;
     struct sched_mark {
-        uint64_t age_s, earliest_s;
+        uint64_t age_s, earliest_s, latest_s;
     } marks[SCHED_MARKS_MAX]; /* the oldest first */
 };
 
@@ -474,7 +474,9 @@ void sched_remove(struct sched *s, struct sched_job *job);
 void sched_age(struct sched *s, uint64_t kept_s);
 /* Records with an earlier date are older than that, whatever the clock has shown. Any change can lower it. */
 uint64_t sched_expired_before(const struct sched *s);
-/* Removes the archived jobs that finished before this time. */
+/* So are records with a later date. Any change can raise it. */
+uint64_t sched_expired_after(const struct sched *s);
+/* Removes the archived jobs that finished before this time, or after sched_expired_after(). */
 void sched_expire(struct sched *s, uint64_t before_s);
 /* Removes the jobs that finished first until at most `keep` finished ones remain. It spares those that the history
  * still needs. */

@@ -229,7 +229,7 @@ static uint32_t user_named(const char *name)
     return OWNER_USER_ROLE;
 }
 
-bool slurm_users_have(const char *list, uint32_t user)
+const uint32_t *slurm_read_users(const char *list, uint32_t *count_out)
 {
     static const char *known;
     static uint32_t *users, count;
@@ -240,7 +240,15 @@ bool slurm_users_have(const char *list, uint32_t user)
             users[count++] = user_named(*name);
         }
     }
-    for (uint32_t i = 0; list && i < count; i++)
+    *count_out = list ? count : 0;
+    return users;
+}
+
+bool slurm_users_have(const char *list, uint32_t user)
+{
+    uint32_t count;
+    const uint32_t *users = slurm_read_users(list, &count);
+    for (uint32_t i = 0; i < count; i++)
         if (users[i] == user)
             return true;
     return !list;

@@ -77,6 +77,8 @@ uint32_t slurm_own_user(void);
 const char *slurm_user_name(uint32_t user);
 /* Whether a list of names and ids has the user. A NULL list has all. Dies for an unknown name. */
 bool slurm_users_have(const char *list, uint32_t user);
+/* The ids of a list, which may be NULL. They last until a call with another list. */
+const uint32_t *slurm_read_users(const char *list, uint32_t *count_out);
 const char *slurm_cluster_name(void);
 const char *slurm_own_node_name(void);
 /* A brief_text() such as node[1-3]. */

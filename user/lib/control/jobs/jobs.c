@@ -31,20 +31,24 @@ static err_t summarize_row(struct control *c, const struct job_row *row, struct 
 }
 
 struct name_search {
-    const char *name;
+    struct history_query query;
     struct job_summary *job;
     uint32_t account; /* whose jobs are preferred */
     bool found;
 };
 
+/* After the newest job with the name, only one of the account's own is still of interest. */
 static void keep_if_named(const struct job_summary *job, void *context)
 {
     struct name_search *search = context;
-    bool has_own = search->found && cluster_account(search->job->classes) == search->account;
-    if (strcmp(job->row.name, search->name) != 0 || (has_own && cluster_account(job->classes) != search->account))
+    const bool is_own = cluster_account(job->classes) == search->account;
+    if (strcmp(job->row.name, search->query.name) != 0 || (search->found && !is_own))
         return;
     *search->job = *job;
     search->found = true;
+    search->query.is_done = is_own;
+    history_owners_add(&search->query.owners, search->account ? search->account : OWNER_ADMIN);
+    history_owners_add(&search->query.owners, search->account ? search->account : OWNER_USER_ROLE);
 }
 
 /* Of the handle: the HTTPS server acts for accounts in its own process. */
@@ -58,8 +62,8 @@ uint32_t callers_account(const struct control *c)
 
 static err_t find_in_history(struct control *c, uint64_t id, const char *name, struct job_summary *job)
 {
-    struct name_search search = {name, job, id ? 0 : callers_account(c), false};
-    int error = id ? history_find(id, job) : history_jobs(keep_if_named, &search);
+    struct name_search search = {{.name = name, .newest_first = true}, job, id ? 0 : callers_account(c), false};
+    int error = id ? history_find(id, job) : history_search(&search.query, keep_if_named, &search);
     if (error == ENOENT || (!id && !error && !search.found))
         return control_fail(c, E_NOT_FOUND, "the job has been removed from the history");
     return search.found && error == EBADMSG ? E_OK : history_result(c, error);

@@ -46,9 +46,12 @@ void api_jobs(struct exchange *x)
         !query_text(x, "text", text) || !query_number(x, "since", 0, INT64_MAX, &since_s) ||
         !query_number(x, "last", 1, UINT32_MAX, &last))
         return;
-    const struct control_job_filter filter = {
-        state[0] ? state : NULL, name[0] ? name : NULL, owner[0] ? owner : NULL, text[0] ? text : NULL, since_s,
-        (uint32_t)last};
+    const struct control_job_filter filter = {.state = state[0] ? state : NULL,
+                                              .name = name[0] ? name : NULL,
+                                              .owner = owner[0] ? owner : NULL,
+                                              .text = text[0] ? text : NULL,
+                                              .since_s = since_s,
+                                              .last = (uint32_t)last};
     answer_partly(x, control_jobs_write(&x->control, &x->json, &filter));
 }
 

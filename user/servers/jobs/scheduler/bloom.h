@@ -1,13 +1,14 @@
 /* A Bloom filter: a set of numbers in bounded memory, however many are added.
  *
  * It contains every number that was added, and by chance some others. Which others depends on the salt, so what one
- * sweep keeps by mistake is removed by a later one. The chance is below 0.03 % up to a million different numbers, 1 %
- * for three million, and 25 % for ten million. */
+ * sweep keeps by mistake is removed by a later one. The chance is below 0.03 % up to the expected numbers or
+ * 130,000 different ones, and 1 % for BLOOM_NUMBERS_MAX. */
 #pragma once
 
 #include <abi/types.h>
 
-#define BLOOM_BYTES_MAX (4u << 20)
+#define BLOOM_BYTES_MAX   (512u << 10)
+#define BLOOM_NUMBERS_MAX 400000u
 
 struct bloom {
     uint8_t *bits; /* the owner frees it */

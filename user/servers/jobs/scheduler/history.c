@@ -8,6 +8,7 @@
  *
  * shared.lock is held only briefly. The writer blocks on /data under history_files, and never holds both. */
 #include <base/assert.h>
+#include <base/levels.h>
 #include <errno.h>
 #include <jobs/history.h>
 
@@ -74,6 +75,8 @@ static void remove_job(struct removal *removal, bool owns_batch)
         err = E_NO_RIGHT;
     if (!err && !error && owns_batch)
         history_forget(&shared.batch, removal->job.row.id);
+    if (!err && !error)
+        error = history_remove_inputs(&(struct history_name){removal->job.row.id, removal->job.token}, 1);
     if (!err && !error)
         error = history_remove(&removal->job, 1);
     if (error)
@@ -197,6 +200,7 @@ static void begin_round(void)
     ASSERT(rounds_begun == rounds_ended && !shared.writing && !shared.batch.used);
     struct history_batch empty = shared.batch;
     shared.batch = queue;
+    shared.batch.keeps_index = sched->level >= LEVEL_HISTORY_INDEX;
     shared.writing = true;
     queue = empty;
     os_cond_signal(&shared.work);

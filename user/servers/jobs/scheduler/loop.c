@@ -170,9 +170,9 @@ static void on_closed(struct server *s, uint64_t badge)
 
 err_t scheduler_accept(uint32_t classes, bool uploads, handle_t *connection_out)
 {
-    if (!endpoint || (uploads && !upload_begin()))
+    if (!endpoint)
         return E_AGAIN;
-    err_t err = os_handle_mint(endpoint, classes | (uploads ? BADGE_UPLOADS : 0), CALL_RIGHTS, connection_out);
+    err_t err = os_handle_mint(endpoint, classes | (uploads ? upload_begin() : 0), CALL_RIGHTS, connection_out);
     if (err && uploads)
         upload_end();
     return err;

@@ -8,8 +8,9 @@
 #include "../server.h"
 #include <idl/moves.h>
 
-/* A connection's badge is its client's classes, and this flag. */
-#define BADGE_UPLOADS (1ull << 32)
+/* A connection's badge is its client's classes, and these flags. */
+#define BADGE_UPLOADS     (1ull << 32)
+#define BADGE_MET_REMOVAL (1ull << 33) /* it was opened while an input was being removed */
 
 #define ANSWER_ROWS(out, array, count) ((out)->rows = (array), (out)->rows_length = (count) * (uint32_t)sizeof *(array))
 #define ANSWER_REFUSAL(out, text)      ((out)->refusal = (text), (out)->refusal_length = (uint32_t)strlen(text))
@@ -88,8 +89,9 @@ err_t handle_owners(struct request *r, const struct scheduler_owners_in *in, str
 err_t handle_set_limits(struct request *r, const struct scheduler_set_limits_in *in,
                         struct scheduler_set_limits_out *out);
 
-/* specs.c. Decodes the specification of a request, which may be staged. The result lasts until the next request. */
-err_t spec_receive(const struct request *r, const void *encoded, uint32_t bytes, struct sched_spec *spec_out);
+/* specs.c. Decodes the specification of a request, which may be staged. The result lasts until the next request.
+ * The handler returns any error at once. */
+err_t spec_receive(struct request *r, const void *encoded, uint32_t bytes, struct sched_spec *spec_out);
 err_t handle_stage(struct request *r, const struct scheduler_stage_in *in, struct scheduler_stage_out *out);
 err_t handle_spec(struct request *r, const struct scheduler_spec_in *in, struct scheduler_spec_out *out);
 err_t handle_version(struct request *r, const struct scheduler_version_in *in, struct scheduler_version_out *out);
@@ -97,11 +99,15 @@ err_t handle_spec_part(struct request *r, const struct scheduler_spec_part_in *i
 err_t handle_time_limit(struct request *r, const struct scheduler_time_limit_in *in,
                         struct scheduler_time_limit_out *out);
 
-/* sweep.c */
+/* sweep_inputs.c */
 uint64_t hash_prefix(const char *hash);
-/* For any thread. False: try again; inputs may be being swept. */
-bool upload_begin(void);
+/* These two are for any thread. The first returns the flags of the connection's badge. */
+uint64_t upload_begin(void);
 void upload_end(void);
+/* Keeps the inputs of a specification from the present sweep. False: the client must upload them again. */
+bool upload_claim(uint64_t badge, const struct sched_spec *spec);
+
+/* sweep.c */
 void sweep_request(void);
 /* Removes expired jobs from the tables if that is due. Between change_begin() and change_end(). */
 void sweep_expire(void);

@@ -68,7 +68,7 @@ err_t handle_stage(struct request *r, const struct scheduler_stage_in *in, struc
     return E_OK;
 }
 
-err_t spec_receive(const struct request *r, const void *encoded, uint32_t bytes, struct sched_spec *spec_out)
+err_t spec_receive(struct request *r, const void *encoded, uint32_t bytes, struct sched_spec *spec_out)
 {
     static uint8_t *taken;
     struct sched_staged staged = {.zero = 1};
@@ -84,7 +84,12 @@ err_t spec_receive(const struct request *r, const void *encoded, uint32_t bytes,
         bytes = u->total;
         u->encoded = NULL;
     }
-    return sched_spec_decode(encoded, bytes, spec_out) ? E_OK : E_BAD_MESSAGE;
+    if (!sched_spec_decode(encoded, bytes, spec_out))
+        return E_BAD_MESSAGE;
+    if (upload_claim(r->badge, spec_out))
+        return E_OK;
+    os_handle_close(request_keep(r)); /* after E_DROPPED, a client of any release connects and uploads again */
+    return REPLY_LATER;
 }
 
 /* ---- sending ---- */

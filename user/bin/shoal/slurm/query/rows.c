@@ -9,6 +9,7 @@
 #include <abi/move.h>
 #include <abi/roles.h>
 #include <jobs/ending.h>
+#include <jobs/history.h>
 #include <sched/ranks.h>
 
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
@@ -489,11 +490,12 @@ static uint32_t walk_selected(struct walk *w)
 uint32_t slurm_rows_each(const struct slurm_query *query, slurm_row_visit *visit, void *context)
 {
     struct walk w = {.query = query, .visit = visit, .context = context};
-    const struct control_job_filter filter = {.since_s = query->since_s};
+    struct control_job_filter filter = {.since_s = query->since_s, .until_s = query->until_s};
     uint32_t nodes[NODES_MAX], missing = 0;
     for (uint32_t i = query->nodes ? slurm_read_nodes(query->nodes, nodes) : 0; i--;)
         w.nodes |= sched_node_bit(nodes[i]);
-    (void)slurm_users_have(query->users, 0); /* refuses an unknown one even if there are no jobs */
+    filter.users = slurm_read_users(query->users, &filter.user_count); /* refuses an unknown one, also without jobs */
+    history_remember_files();
     if (query->jobs)
         missing = walk_selected(&w);
     else if (query->states & ~STATES_ACTIVE)

@@ -11,16 +11,9 @@ bool slurm_indices_have(const char *list, uint32_t index)
     return !list;
 }
 
-struct element_search {
-    uint64_t id;
-    struct job_summary *array;
-};
-
-static void keep_if_before(const struct job_summary *job, void *context)
+static void keep_job(const struct job_summary *job, void *copy)
 {
-    struct element_search *search = context;
-    if (job->row.id < search->id && search->id - job->row.id <= job->row.count)
-        *search->array = *job;
+    *(struct job_summary *)copy = *job;
 }
 
 /* `state`: which jobs to search, as control_jobs_query() takes it. */
@@ -28,8 +21,8 @@ static bool find_element(const char *state, struct slurm_selection *s)
 {
     CONTROL_SPEC(stored);
     s->summary.row.id = 0;
-    slurm_check(control_jobs_query(control(), &(struct control_job_filter){.state = state}, keep_if_before,
-                                   &(struct element_search){s->job, &s->summary}));
+    const struct control_job_filter filter = {.state = state, .element = s->job, .last = 1};
+    slurm_check(control_jobs_query(control(), &filter, keep_job, &s->summary));
     const bool has_spec = s->summary.row.id && !control_job_spec(control(), s->summary.row.id, &stored);
     const char *indices = has_spec ? sched_item_next(&stored.spec, SCHED_INDICES, NULL) : NULL;
     if (!indices)

@@ -69,9 +69,13 @@ struct control_job_filter {
     const char *state; /* a state, `active` or `finished` */
     const char *name;  /* a shell pattern */
     const char *owner;
-    const char *text; /* a part of the name or the command */
-    uint64_t since_s; /* it is unfinished, or finished at this time or later */
-    uint32_t last;    /* only this many, with the highest ids */
+    const char *text;      /* a part of the name or the command */
+    uint64_t since_s;      /* it is unfinished, or finished at this time or later */
+    uint32_t last;         /* only this many, with the highest ids */
+    uint64_t until_s;      /* it was submitted at this time or earlier */
+    uint64_t element;      /* this can be the id of one of its tasks */
+    const uint32_t *users; /* it belongs to one of these, unless there are none */
+    uint32_t user_count;
 };
 
 /* The jobs of the tables and of the history, by id. E_IO: the history could not be read; the others were visited. */

@@ -10,6 +10,7 @@
  *     specs/ID-TOKEN       the same for one that exceeds JOB_SPEC_MAX, in parts
  *     attempts/GROUP       a struct task_attempt for each ended attempt
  *     attempts/ID-TOKEN    the same for one large job or service
+ *     index/, jobs/stamp   which groups a search can skip; see history_index.h
  *     inputs               the first 64 bits of the hashes of each failed job's inputs, which `job retry` needs */
 #pragma once
 
@@ -23,8 +24,42 @@
 typedef void history_job_visit(const struct job_summary *job, void *context);
 typedef void history_attempt_visit(const struct task_attempt *attempt, void *context);
 
-/* In order of id. */
+#define HISTORY_OWNER_WORDS 4u
+
+/* A set of user ids. It can contain others by chance. */
+struct history_owners {
+    uint64_t bits[HISTORY_OWNER_WORDS];
+};
+
+static inline void history_owners_add(struct history_owners *owners, uint32_t user)
+{
+    owners->bits[user / 64 % HISTORY_OWNER_WORDS] |= 1ull << user % 64;
+}
+
+/* Both dates belong to it. */
+struct history_period {
+    uint64_t first_s, last_s;
+};
+
+/* A field that is zero matches all jobs. */
+struct history_query {
+    uint64_t since_s;              /* it finished at this time or later */
+    uint64_t until_s;              /* it was submitted at this time or earlier */
+    struct history_period outside; /* it finished before or after this */
+    uint64_t element;              /* this can be the id of one of its tasks */
+    uint32_t states;               /* a bit for each enum job_state */
+    const char *name;
+    struct history_owners owners;
+    bool newest_first;
+    bool is_done; /* ends the search */
+};
+
+/* Visits the jobs that match, and others of their groups, in order of id. `visit` may narrow the query or end it. */
+int history_search(const struct history_query *query, history_job_visit *visit, void *context);
+/* All of them, in order of id. */
 int history_jobs(history_job_visit *visit, void *context);
+/* The numbers of the groups that have jobs, in any order. */
+int history_groups(int (*visit)(uint64_t group, void *context), void *context);
 /* These two return ENOENT if there is none. */
 int history_find(uint64_t id, struct job_summary *job_out);
 int history_spec(const struct job_summary *job, uint8_t **encoded_out, uint32_t *bytes_out); /* the caller frees it */
@@ -34,12 +69,17 @@ int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *con
 /* About how many that would visit, with repeats. It is 0 after an error. */
 uint64_t history_inputs_estimate(void);
 
+/* From now on, the process keeps copies of the files that it has read last, in 2 MiB. That serves a program with one
+ * thread that asks for the details of one job after another. */
+void history_remember_files(void);
+
 /* ---- writing ---- */
 
 /* Records that wait to be written. */
 struct history_batch {
     uint8_t *bytes; /* aligned to 8 */
     uint32_t used, capacity;
+    bool keeps_index; /* from LEVEL_HISTORY_INDEX on; otherwise a write drops the index */
 };
 
 /* These three do not block. False: the batch is full. `alone`: the job has many attempts, and gets its own file; it
@@ -58,6 +98,17 @@ int history_write(struct history_batch *batch);
  * failures of ranks. That rewrites a file, so it waits until an eighth of them can go. */
 int history_trim_attempts(uint64_t id, uint64_t token, uint64_t before_ms, uint64_t most);
 
-/* Removes jobs of one group with their logs. It can be repeated after an error: a job is listed until the rest is gone.
- */
+struct history_name {
+    uint64_t id, token;
+};
+
+/* Removes the records of the inputs of jobs, which are in order of id. That rewrites one file for all jobs. */
+int history_remove_inputs(const struct history_name *jobs, uint32_t count);
+/* Removes jobs of one group with their logs, after history_remove_inputs(). It can be repeated after an error: a job is
+ * listed until the rest is gone. */
 int history_remove(const struct job_summary *jobs, uint32_t count);
+
+/* Completes the index if it is missing or unfinished, and with `checks` also if any part of it is damaged. It may run
+ * beside the writer, which it excludes for one short step at a time. After an error, the next call continues. */
+int history_index_build(bool checks, void (*exclude_writer)(bool excludes));
+int history_index_drop(void);

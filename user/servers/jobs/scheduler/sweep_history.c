@@ -1,0 +1,175 @@
+/* Removes expired jobs with their logs, and keeps the history's index whole. The index names the groups with expired
+ * jobs, so the work follows what expires and not what stays. Each step takes history_files by itself, and a later sweep
+ * repeats what a lost scheduler has left undone. */
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "bloom.h"
+#include "sweep.h"
+
+#define STEP_JOBS    64u
+#define STEP_NAMES   8192u  /* two hours of a cluster that runs 100,000 jobs a day */
+#define ATTEMPTS_MAX 50000u /* that a service keeps: 4 MB */
+
+/* sched_expired_before() and sched_expired_after(). The period between them can grow during a sweep. */
+static _Atomic uint64_t first_kept_s, last_kept_s;
+static uint64_t last_expired_group; /* since the logs were swept */
+
+void expiry_follow_dates(void)
+{
+    first_kept_s = sched_expired_before(sched);
+    last_kept_s = sched_expired_after(sched);
+}
+
+static bool is_expired(uint64_t date_s)
+{
+    return date_s < first_kept_s || date_s > last_kept_s;
+}
+
+static void exclude_writer(bool excludes)
+{
+    if (excludes)
+        os_mutex_lock(&history_files);
+    else
+        os_mutex_unlock(&history_files);
+}
+
+/* ---- jobs ---- */
+
+struct expiry {
+    struct history_query query;
+    union {
+        struct history_name names[STEP_NAMES];
+        struct job_summary jobs[STEP_JOBS]; /* of one group */
+    };
+    uint32_t count;
+    int error;
+};
+
+/* The query's period is fixed, so the second search removes no job that the first has spared. */
+static bool goes(const struct expiry *e, const struct job_summary *job)
+{
+    const uint64_t date_s = job->row.finished_s;
+    return (date_s < e->query.outside.first_s || date_s > e->query.outside.last_s) && is_expired(date_s) &&
+           !snapshot_has(job->row.id);
+}
+
+static void remove_noted(struct expiry *e, bool are_inputs)
+{
+    if (!e->count || e->error)
+        return;
+    exclude_writer(true);
+    e->error = are_inputs ? history_remove_inputs(e->names, e->count) : history_remove(e->jobs, e->count);
+    exclude_writer(false);
+    e->query.is_done = e->error != 0;
+    e->count = 0;
+}
+
+static void note_name(const struct job_summary *job, void *context)
+{
+    struct expiry *e = context;
+    if (e->count == STEP_NAMES)
+        remove_noted(e, true);
+    if (goes(e, job))
+        e->names[e->count++] = (struct history_name){job->row.id, job->token};
+}
+
+static void note_job(const struct job_summary *job, void *context)
+{
+    struct expiry *e = context;
+    const uint64_t group = job->row.id / HISTORY_GROUP;
+    if (e->count == STEP_JOBS || (e->count && e->jobs[0].row.id / HISTORY_GROUP != group))
+        remove_noted(e, false);
+    if (goes(e, job)) {
+        e->jobs[e->count++] = *job;
+        last_expired_group = larger(last_expired_group, group);
+    }
+}
+
+/* The records of all inputs share a file, so they go first and together. */
+int expiry_remove_jobs(void)
+{
+    const struct history_period kept = {first_kept_s, last_kept_s};
+    if (!kept.first_s)
+        return 0;
+    struct expiry *e = calloc(1, sizeof *e);
+    if (!e)
+        return ENOMEM;
+    e->query.outside = kept;
+    int error = history_search(&e->query, note_name, e);
+    remove_noted(e, true);
+    if ((!error || error == EBADMSG) && !e->error) {
+        error = history_search(&e->query, note_job, e);
+        remove_noted(e, false);
+    }
+    error = e->error ? e->error : error;
+    free(e);
+    return error;
+}
+
+/* ---- logs without a job ---- */
+
+static bool is_in_tables(const char *path, void *unused)
+{
+    const uint64_t id = strtoull(strrchr(path, '/') + 1, NULL, 10);
+    return id > snapshot.last_id || snapshot_has(id);
+}
+
+static int note_young_group(uint64_t group, void *young)
+{
+    if (group > last_expired_group)
+        bloom_add(young, group);
+    return 0;
+}
+
+/* A log is not looked at before the jobs of its group begin to expire. */
+static bool log_is_used(const char *path, void *young)
+{
+    const uint64_t id = strtoull(strrchr(path, '/') + 1, NULL, 10);
+    struct job_summary job;
+    struct stat status;
+    return is_in_tables(path, NULL) || bloom_may_contain(young, id / HISTORY_GROUP) || stat(path, &status) != 0 ||
+           !is_expired((uint64_t)status.st_mtime) || history_find(id, &job) != ENOENT;
+}
+
+/* They are left by a scheduler that ended halfway, or by the loss of the tables. Without a history, a job's logs go
+ * when it leaves the tables. */
+int expiry_remove_logs(void)
+{
+    struct bloom young;
+    if (!snapshot.has_history)
+        return store_sweep_logs(is_in_tables, NULL);
+    if (!snapshot.is_thorough || !first_kept_s)
+        return 0;
+    int error = bloom_create(&young, 0, snapshot.salt);
+    if (!error)
+        error = history_groups(note_young_group, &young);
+    if (!error)
+        error = store_sweep_logs(log_is_used, &young);
+    if (!error)
+        last_expired_group = 0;
+    free(young.bits);
+    return error;
+}
+
+/* ---- the rest ---- */
+
+int expiry_trim_attempts(void)
+{
+    int first_error = 0;
+    for (size_t i = 0; i < snapshot.service_count; i++) {
+        const struct history_name *service = &snapshot.services[i];
+        exclude_writer(true);
+        const int error = history_trim_attempts(service->id, service->token, first_kept_s * 1000, ATTEMPTS_MAX);
+        exclude_writer(false);
+        first_error = first_error ? first_error : error;
+    }
+    return first_error;
+}
+
+int expiry_keep_index(void)
+{
+    if (snapshot.has_index)
+        return history_index_build(snapshot.is_thorough, exclude_writer);
+    return snapshot.has_history ? history_index_drop() : 0;
+}
