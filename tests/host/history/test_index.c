@@ -160,12 +160,20 @@ static void save_both_states(void)
         save(late_path[i], &after[i]);
 }
 
+static void restore_state(size_t file, bool is_old)
+{
+    if (is_old)
+        restore(late_path[file], &before[file], before[file].count);
+    else
+        restore(late_path[file], &after[file], after[file].count);
+}
+
 static void test_the_writer_is_lost_after_any_file(void)
 {
     save_both_states();
     for (size_t written = 0; written < FILES; written++) {
         for (size_t i = 0; i < FILES; i++)
-            restore(late_path[i], i < written ? &after[i] : &before[i], (i < written ? after : before)[i].count);
+            restore_state(i, i >= written);
         model[0].token = 0;
         CHECK(is_indexed());
         finish_late();
@@ -179,7 +187,7 @@ static void test_files_of_the_index_are_stale(void)
     save_both_states();
     for (uint32_t stale = 1; stale < 1u << (INDEX_FILES - 1); stale++) {
         for (size_t i = 0; i < INDEX_FILES; i++)
-            restore(late_path[i], stale >> i & 1 ? &before[i] : &after[i], (stale >> i & 1 ? before : after)[i].count);
+            restore_state(i, stale >> i & 1);
         (void)check_queries();
     }
     CHECK(history_index_build(true, count_step) == 0 && is_indexed());

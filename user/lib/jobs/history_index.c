@@ -1,5 +1,6 @@
 /* Keeps the index of the history, and builds a new one. history_index.h has the rules. */
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <base/compare.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -178,8 +179,10 @@ struct change {
 static bool change_leaf(struct index_node *leaf, const struct change *change)
 {
     bool has_changed = false;
+    ASSERT(change->count <= INDEX_FANOUT); /* for which the node has space */
     for (size_t i = 0; i < change->count; i++) {
         struct index_entry entry = change->groups[i];
+        ASSERT(entry.number / INDEX_FANOUT == leaf->number);
         const struct index_entry *old = find_entry(leaf, entry.number);
         if (old && !change->narrows)
             digest_merge(&entry.digest, &old->digest);

@@ -1,4 +1,5 @@
 /* Finds the groups that can have the jobs of a query. history_index.h has the rules. */
+#include <base/assert.h>
 #include <base/compare.h>
 #include <base/crc32c.h>
 #include <errno.h>
@@ -191,6 +192,7 @@ static void search_listed(struct search *s, uint64_t first, uint64_t end)
 static void search_node(struct search *s, const struct index_node *node) // NOLINT(misc-no-recursion): three levels
 {
     static const uint64_t groups_in_entry[] = {1, INDEX_FANOUT, (uint64_t)INDEX_FANOUT * INDEX_FANOUT};
+    ASSERT(node->level <= INDEX_ROOT); /* read_node has compared it with the expected one */
     for (size_t i = 0; i < node->count && goes_on(s); i++) {
         const struct index_entry *entry = &node->entries[in_order(s, i, node->count)];
         const uint64_t first = entry->number * groups_in_entry[node->level], end = first + groups_in_entry[node->level];

@@ -26,9 +26,9 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
     if (!child_calling(r) && !reply_may_reach(r->reply, REACH_WORK, 0))
         return E_INTERRUPTED;
     bool is_beyond_share;
-    struct child *c = caller_may_add_process(r, &is_beyond_share)
-                          ? child_make(in->path, in->flags, r->remote ? r->sender_node : 0)
-                          : NULL;
+    if (!caller_may_add_process(r, &is_beyond_share))
+        return E_FULL;
+    struct child *c = child_make(in->path, in->flags, r->remote ? r->sender_node : 0);
     if (!c)
         return E_FULL;
     c->user = caller_user(r);

@@ -41,9 +41,9 @@ err_t serve_create(struct request *r, const struct process_create_in *in, struct
     if (!parent || parent->state != CHILD_RUNNING)
         return E_ACCESS;
     bool is_beyond_share;
-    struct child *c = caller_may_add_process(r, &is_beyond_share) && server_state.count < in->process_limit
-                          ? child_add(CHILD_CREATED, 0)
-                          : NULL;
+    if (!caller_may_add_process(r, &is_beyond_share) || server_state.count >= in->process_limit)
+        return E_AGAIN;
+    struct child *c = child_add(CHILD_CREATED, 0);
     if (!c)
         return E_AGAIN;
     child_inherit(c, parent);
