@@ -199,7 +199,18 @@ bool job_may_adopt(const struct sched *s, const struct sched_job *job, const str
                    char refusal[JOB_TEXT_MAX + 1]);
 void job_adopt_version(struct sched *s, struct sched_job *job, const struct sched_spec *spec);
 
-/* queue_shares.c. False, with a refusal, if one more unfinished job would exceed its owner's share of the queue. */
+/* queue_shares.c */
+uint32_t queue_places(const struct sched *s);
+bool queue_lacks_bytes(const struct sched *s); /* for another small specification */
+bool queue_is_full_for(const struct sched *s, uint32_t classes);
+
+/* No other job fits, not even a finished one. */
+static inline bool jobs_are_full(const struct sched *s)
+{
+    return s->job_count >= queue_places(s) + SCHED_HISTORY_MAX;
+}
+
+/* False, with a refusal, if one more unfinished job would exceed its owner's share of the queue. */
 bool share_admits_job(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
 /* The same for another version of an unfinished job. `replaced`: what goes in exchange, or NULL. */
 bool share_admits_version(const struct sched *s, const struct sched_spec *spec, const struct sched_version *replaced,

@@ -116,7 +116,7 @@ bool job_may_adopt(const struct sched *s, const struct sched_job *job, const str
         REFUSE(refusal, "only an admin can raise the time limit while tasks run");
     else if (sched_spec_level(spec) > s->level)
         REFUSE(refusal, "an option is unknown");
-    else if (spec->version != job->version && s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
+    else if (spec->version != job->version && queue_lacks_bytes(s))
         REFUSE(refusal, "the queue is full");
     const bool keeps_current = spec->version != job->version && (job->allocated || job_saved_count(job));
     const struct sched_version *replaced = keeps_current ? NULL : job->current;

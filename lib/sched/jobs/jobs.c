@@ -182,7 +182,7 @@ void sched_loaded(struct sched *s)
 
 static bool is_crowded(const struct sched *s)
 {
-    return s->ended_rows > ENDED_ROWS_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX;
+    return s->ended_rows > ENDED_ROWS_MAX || queue_lacks_bytes(s);
 }
 
 static struct sched_job *first_finished(const struct sched *s, bool only_large)
@@ -261,9 +261,9 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
         REFUSE(refusal, "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
-    else if (s->queue_count < SCHED_QUEUE_MAX && s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
+    else if (s->queue_count < queue_places(s) && jobs_are_full(s))
         REFUSE(refusal, "too many finished jobs wait to be stored in /data; free space there, or use `job remove`");
-    else if (s->queue_count == SCHED_QUEUE_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
+    else if (queue_is_full_for(s, spec->classes))
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
     return !refusal[0] && share_admits_job(s, spec, refusal) && spec_can_be_stored(s, spec, NULL, refusal) &&
            job_could_run(s, spec, refusal);

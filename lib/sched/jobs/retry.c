@@ -106,7 +106,7 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
     else if (!sched_spec_decode(spec, spec_bytes, &decoded) || row->count > JOB_TASKS_MAX ||
              past->ranks_begun > row->count || row->succeeded >= past->ranks_begun)
         REFUSE(refusal, "its record is damaged; submit it again");
-    else if (s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
+    else if (jobs_are_full(s) || queue_lacks_bytes(s))
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
     else
         (void)spec_can_be_stored(s, &decoded, NULL, refusal);
@@ -154,7 +154,7 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
-    else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)
+    else if (job->finished && s->queue_count >= queue_places(s))
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
     else if (job->finished)
         (void)share_admits_job(s, &job->spec, refusal);

@@ -231,7 +231,7 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
         REFUSE(refusal, "an update cannot change the name");
     else if (!sched_same_items(&job->spec, spec, SCHED_LICENSES))
         REFUSE(refusal, "an update cannot change the licenses of a service");
-    else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
+    else if (sched_spec_level(spec) > s->level || queue_lacks_bytes(s))
         REFUSE(refusal, "%s", sched_spec_level(spec) > s->level ? "an option is unknown" : "the queue is full");
     return !refusal[0] && job_could_run(s, spec, refusal) &&
            (job->allocations || job_may_depend(s, job, spec, refusal));

@@ -67,7 +67,6 @@ static void remove_job(uint64_t id)
 static void test_a_job_waits_for_10000_jobs(void)
 {
     reset();
-    world.classes = CLASS_ADMIN;             /* more jobs than the share of an account */
     CHECK_EQUAL(exit_all(submit(""), 0), 1); /* the queue needs a place for the dependent */
     for (uint32_t id = 2; id <= MANY; id++)
         CHECK_EQUAL(sched_submit(s, spec_of("hold=yes"), world.refusal), id);

@@ -123,6 +123,8 @@ static uint32_t submit_many(uint32_t user, uint32_t bytes, uint32_t most)
     uint32_t count = 0;
     memset(variable + 2, 'x', bytes);
     world.classes = user == OWNER_ADMIN ? CLASS_ADMIN : user << ACCOUNT_SHIFT;
+    if (user == OWNER_USER_ROLE)
+        world.classes = 0;
     sched_draft_init(&d);
     CHECK(sched_draft_copy(&d, spec_of("hold=yes")) && sched_draft_add(&d, SCHED_ENV, variable));
     while (count < most && sched_submit(s, &d.spec, world.refusal))
@@ -134,10 +136,11 @@ static uint32_t submit_many(uint32_t user, uint32_t bytes, uint32_t most)
 static void test_a_loop_leaves_places_in_the_queue(void)
 {
     begin();
+    s->level = LEVEL_SHARES;
     s->host.share_refused = note_refusal;
     const uint64_t failed = submit_as(ANN_ID, "");
     CHECK(exit_all(failed, 1));
-    CHECK_EQUAL(submit_many(ANN_ID, 1, UINT32_MAX), 8203);
+    CHECK_EQUAL(submit_many(ANN_ID, 1, UINT32_MAX), 10007);
     CHECK(strstr(world.refusal, "your share of the queue") && refused_user == ANN_ID);
     CHECK(!sched_retry(s, sched_find(s, failed), 0, (uint8_t[JOB_RETRY_RANKS / 8]){1}, world.refusal));
     CHECK(strstr(world.refusal, "your share of the queue"));
@@ -147,6 +150,7 @@ static void test_a_loop_leaves_places_in_the_queue(void)
 static void test_a_loop_leaves_bytes_in_the_queue(void)
 {
     begin();
+    s->level = LEVEL_SHARES;
     const uint32_t hers = submit_many(ANN_ID, 2900, UINT32_MAX);
     CHECK(hers > 1000 && strstr(world.refusal, "your share of the queue"));
     failover();
@@ -157,12 +161,36 @@ static void test_a_loop_leaves_bytes_in_the_queue(void)
 static void test_finished_jobs_take_nothing_from_a_share(void)
 {
     begin();
+    s->level = LEVEL_SHARES;
     const uint32_t first = submit_many(ANN_ID, 2900, UINT32_MAX);
     while (s->queue_count)
         sched_stop(s, s->queue[0]);
     archive();
     CHECK_EQUAL(s->job_count, SCHED_HISTORY_MAX);
     CHECK_EQUAL(submit_many(ANN_ID, 2900, UINT32_MAX), first);
+}
+
+static void check_alone(uint32_t level, uint32_t user, uint32_t least_jobs, uint32_t least_bytes)
+{
+    begin();
+    s->level = level;
+    CHECK(submit_many(user, 2900, UINT32_MAX) && s->spec_bytes + JOB_SPEC_MAX > least_bytes);
+    begin();
+    s->level = level;
+    CHECK(submit_many(user, 1, UINT32_MAX) >= least_jobs);
+}
+
+static void test_one_user_gets_as_much_as_in_release_0_6(void)
+{
+    check_alone(LEVEL_SHARES, OWNER_USER_ROLE, 10000, 4u << 20);
+    check_alone(LEVEL_SHARES - 1, OWNER_USER_ROLE, 10000, 4u << 20);
+    check_alone(LEVEL_SHARES - 1, ANN_ID, 9000, (4u << 20) / 10 * 9);
+    /* A scheduler of that release could not load more. */
+    CHECK(!submit_many(BOB_ID, 1, 1) && submit_many(OWNER_ADMIN, 1, UINT32_MAX) == 1000);
+    s->level = LEVEL_SHARES;
+    CHECK_EQUAL(submit_many(OWNER_ADMIN, 1, UINT32_MAX), SCHED_QUEUE_MAX - 10000);
+    failover();
+    CHECK_EQUAL(s->queue_count, SCHED_QUEUE_MAX);
 }
 
 static void test_past_use_counts_and_decays(void)
@@ -201,6 +229,7 @@ int main(void)
     RUN(test_a_loop_leaves_places_in_the_queue);
     RUN(test_a_loop_leaves_bytes_in_the_queue);
     RUN(test_finished_jobs_take_nothing_from_a_share);
+    RUN(test_one_user_gets_as_much_as_in_release_0_6);
     RUN(test_past_use_counts_and_decays);
     RUN(test_shares_are_weights);
     return 0;

@@ -157,19 +157,18 @@ static void test_an_array_keeps_few_rows(void)
 static void test_a_full_queue_and_collection(void)
 {
     world_reset();
-    world.classes = CLASS_ADMIN;
     struct sched_spec spec = sched_find(s, submit(""))->spec;
     while (sched_submit(s, &spec, world.refusal))
         continue;
     plan();
     failover();
-    CHECK(s->queue_count == SCHED_QUEUE_MAX && strstr(world.refusal, "full"));
+    CHECK(s->queue_count == 10000 && strstr(world.refusal, "full"));
     while (s->queue_count > 48)
         sched_stop(s, s->queue[48]);
     plan();
     CHECK(s->job_count == 48 + SCHED_HISTORY_MAX && world.keys == 4 + 48 + 2 * s->job_count);
     failover();
-    CHECK_EQUAL(submit(""), SCHED_QUEUE_MAX + 1);
+    CHECK_EQUAL(submit(""), 10001);
 }
 
 int main(void)

@@ -12,9 +12,9 @@
 #include <sched/place.h>
 #include <sched/ranks.h>
 
-#define SCHED_QUEUE_MAX      10000u     /* unfinished jobs */
+#define SCHED_QUEUE_MAX      12200u     /* unfinished jobs; an account that is alone gets 10,000 of them */
 #define SCHED_HISTORY_MAX    1000u      /* finished jobs */
-#define SCHED_SPEC_BYTES_MAX (4u << 20) /* of all small specifications together */
+#define SCHED_SPEC_BYTES_MAX (5u << 20) /* of all small specifications together; such an account gets 4 MiB */
 #define SCHED_SMALL_JOB      64u        /* a job of at most this many tasks keeps a row for each */
 
 /* A batch fits one transaction, together with the host's fence check. */
