@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     repair(file, bytes);
     fuzz_file_write(file, bytes);
     free(file);
-    int damage = history_inputs(count_input, &inputs);
+    int damage = history_inputs(&(struct history_position){0}, count_input, &inputs);
     MUST((!damage || damage == EBADMSG) && inputs <= bytes / sizeof(uint64_t));
     MUST(history_jobs(read_job, &damage) == damage);
     return 0;

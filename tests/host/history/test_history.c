@@ -108,9 +108,10 @@ static void test_inputs_are_kept_until_their_job_is_removed(void)
     reset();
     CHECK(history_add_inputs(&batch, &first, (uint64_t[]){1, 2}, 2) &&
           history_add_inputs(&batch, &second, &(uint64_t){4}, 1));
-    CHECK(history_write(&batch) == 0 && history_inputs(add_input, &both) == 0 && both == 7);
+    CHECK(history_write(&batch) == 0 && history_inputs(&(struct history_position){0}, add_input, &both) == 0 &&
+          both == 7);
     CHECK(history_remove_inputs(&(struct history_name){first.row.id, first.token}, 1) == 0 &&
-          history_inputs(add_input, &one) == 0 && one == 4);
+          history_inputs(&(struct history_position){0}, add_input, &one) == 0 && one == 4);
 }
 
 static void note_rank(const struct task_attempt *attempt, void *context)

@@ -254,6 +254,45 @@ static void test_an_interrupted_build_continues(void)
     CHECK(history_index_build(false, count_step) == 0 && steps < 10 && is_indexed());
 }
 
+static size_t torn;
+
+static void finish_the_write(bool excludes)
+{
+    steps += excludes;
+    restore_state(torn, false);
+}
+
+static void test_a_check_meets_a_write(void)
+{
+    save_both_states();
+    for (torn = 0; torn < INDEX_FILES; torn++) {
+        restore(late_path[torn], &after[torn], after[torn].count / 2);
+        steps = 0;
+        CHECK(history_index_build(true, finish_the_write) == 0 && steps == 1 && is_indexed());
+    }
+}
+
+/* Makes model[n] a job of the history, and leaves the index as it was. */
+static void add_behind_the_index(uint32_t n)
+{
+    CHECK(rename(HISTORY "/index", HISTORY "/aside") == 0);
+    save(HISTORY "/jobs/stamp", &before[0]);
+    CHECK(history_add_job(&batch, &model[n], "", 0) && history_write(&batch) == 0);
+    CHECK(store_remove_tree(HISTORY "/index") == 0 && rename(HISTORY "/aside", HISTORY "/index") == 0);
+    restore(HISTORY "/jobs/stamp", &before[0], before[0].count);
+}
+
+static void test_a_check_finds_what_the_index_has_missed(void)
+{
+    begin(true);
+    CHECK_EQUAL(history_remove(&model[57], 1), 0);
+    add_behind_the_index(57);
+    model[JOBS].row.state = JOB_FAILED;
+    add_behind_the_index(JOBS);
+    steps = 0;
+    CHECK(history_index_build(true, count_step) == 0 && steps == 2 && is_indexed());
+}
+
 int main(void)
 {
     char directory[] = "/tmp/shoal-history-XXXXXX";
@@ -265,5 +304,7 @@ int main(void)
     RUN(test_an_earlier_level_drops_the_index);
     RUN(test_an_old_history_is_indexed_beside_the_writer);
     RUN(test_an_interrupted_build_continues);
+    RUN(test_a_check_meets_a_write);
+    RUN(test_a_check_finds_what_the_index_has_missed);
     return store_remove_tree(directory);
 }

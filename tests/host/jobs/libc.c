@@ -25,7 +25,7 @@ struct faults faults = {.space = UINT64_MAX};
 const char *history_days;
 uint32_t data_opens;
 size_t largest_allocation, peak_bytes;
-uint64_t data_bytes_read;
+uint64_t data_bytes_read, server_bytes_read;
 char being_unlinked[STORE_PATH_MAX];
 static bool is_in_data[1024];
 
@@ -100,8 +100,8 @@ ssize_t __wrap_read(int fd, void *to, size_t bytes)
 {
     const ssize_t count =
         is_in_data[fd] && faults.read_error ? fail_with(faults.read_error) : __real_read(fd, to, bytes);
-    if (count > 0 && is_in_data[fd] && !thread_is_servers())
-        data_bytes_read += (uint64_t)count;
+    if (count > 0 && is_in_data[fd])
+        *(thread_is_servers() ? &server_bytes_read : &data_bytes_read) += (uint64_t)count;
     return count;
 }
 

@@ -68,6 +68,7 @@ extern uint32_t data_opens;                 /* by the server */
 extern size_t largest_allocation;           /* of the server, in bytes */
 extern size_t peak_bytes;                   /* of the whole heap, after an allocation of the server */
 extern uint64_t data_bytes_read;            /* by the test */
+extern uint64_t server_bytes_read;          /* from /data */
 extern char being_unlinked[STORE_PATH_MAX]; /* during faults.unlink_ms */
 
 uint32_t count_entries(const char *directory);

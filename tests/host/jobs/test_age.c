@@ -21,13 +21,13 @@ static void create_blob(uint64_t prefix)
     write_file(path, "", 0);
 }
 
-/* The inputs are the numbers from 1 to MANY. */
-static void record_failed_jobs(void)
+/* The inputs are the numbers above `done`, up to at least `last`. The first also is the first job's id. */
+static void record_failed_jobs(uint64_t done, uint64_t last)
 {
     struct history_batch batch = {.bytes = malloc(BATCH_BYTES), .capacity = BATCH_BYTES};
-    struct job_summary job = {.row.id = 1000};
+    struct job_summary job = {.row.id = done + 1};
     uint64_t inputs[HISTORY_INPUTS_MAX];
-    for (uint64_t done = 0; done < MANY; job.row.id++) {
+    for (; done < last; job.row.id++) {
         for (uint32_t i = 0; i < HISTORY_INPUTS_MAX; i++)
             inputs[i] = ++done;
         while (!history_add_inputs(&batch, &job, inputs, HISTORY_INPUTS_MAX))
@@ -41,7 +41,7 @@ static void test_the_inputs_of_many_failed_jobs(void)
 {
     const uint64_t work = submit("command = task 0 0 never");
     AWAIT(processes.running == 1);
-    record_failed_jobs();
+    record_failed_jobs(0, MANY);
     write_file("input", "unused soon", 11);
     const uint64_t quick = submit_as(ADMIN_CLASSES, "command = task 0 0 0", "input");
     uint32_t used = 0;
@@ -59,6 +59,32 @@ static void test_the_inputs_of_many_failed_jobs(void)
     CHECK(access(BLOBS "/0000000000000001000000000000000000000000000000000000000000000000", F_OK) == 0);
     CHECK(largest_allocation <= BLOOM_BYTES_MAX);
     CHECK(summary(work).row.state == JOB_RUNNING && processes.running == 1 && processes.tasks_started == 2);
+}
+
+/* Returns how many inputs are left. */
+static uint32_t sweep_with_unused_input(void)
+{
+    create_blob(MANY);
+    server_bytes_read = 0;
+    finish(submit_as(ADMIN_CLASSES, "command = task 0 0 0", "input"), JOB_SUCCEEDED);
+    sleep_ms(40000);
+    return count_entries(BLOBS);
+}
+
+static void test_a_sweep_reads_only_the_new_records_of_inputs(void)
+{
+    enum { OLD = 100 * HISTORY_INPUTS_MAX, NEW = OLD + 1 };
+    write_file("input", "unused soon", 11);
+    finish(submit_as(ADMIN_CLASSES, "command = task 0 0 0", "input"), JOB_SUCCEEDED);
+    record_failed_jobs(0, OLD);
+    create_blob(OLD);
+    CHECK(sweep_with_unused_input() == 1 && sweep_with_unused_input() == 1);
+    record_failed_jobs(OLD, NEW);
+    create_blob(NEW);
+    CHECK(sweep_with_unused_input() == 2 && server_bytes_read < OLD * sizeof(uint64_t) / 10);
+    CHECK_EQUAL(history_remove_inputs(&(struct history_name){.id = NEW}, 1), 0);
+    record_failed_jobs(2ull * OLD, 2ull * OLD + 1); /* the file has its former size */
+    CHECK_EQUAL(sweep_with_unused_input(), 1);
 }
 
 /* Three times the numbers for which the filter is made. */
@@ -189,6 +215,7 @@ static void test_logs_without_a_job_expire(void)
 int main(void)
 {
     TEST(test_the_inputs_of_many_failed_jobs);
+    TEST(test_a_sweep_reads_only_the_new_records_of_inputs);
     TEST(test_what_a_filter_keeps_by_mistake_goes_later);
     TEST(test_a_sweep_spares_submissions);
     TEST(test_a_submission_names_the_input_that_is_being_removed);

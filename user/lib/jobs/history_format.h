@@ -52,3 +52,6 @@ void history_parts_path(uint64_t id, uint64_t token, char path_out[STORE_PATH_MA
 bool frame_summary(const struct frame *frame, struct job_summary *job_out);
 /* Visits the intact frames until `visit` returns an error. A missing file has none. */
 int frames_read(const char *path, int (*visit)(const struct frame *frame, void *context), void *context);
+/* The same for those after the position, as history_inputs(). */
+int frames_read_after(const char *path, struct history_position *position,
+                      int (*visit)(const struct frame *frame, void *context), void *context);

@@ -66,6 +66,53 @@ static int scan_file(int fd, int (*visit)(const struct frame *frame, void *conte
     return scan.damaged ? EBADMSG : 0;
 }
 
+/* ---- reading on ---- */
+
+struct sequel {
+    struct history_position *position;
+    bool awaits_last; /* the frame that was read last, which shows that the file has only grown */
+    int (*visit)(const struct frame *frame, void *context);
+    void *context;
+};
+
+/* Damage makes the position too low, so the next reading finds it void. */
+static int visit_sequel(const struct frame *frame, void *context)
+{
+    struct sequel *s = context;
+    if (s->awaits_last) {
+        s->awaits_last = frame->crc != s->position->last_crc;
+        return s->awaits_last ? ESTALE : 0;
+    }
+    s->position->last_crc = frame->crc;
+    s->position->last_bytes = frame_size(frame);
+    s->position->end += frame_size(frame);
+    return s->visit(frame, s->context);
+}
+
+static int scan_sequel(int fd, struct sequel *s)
+{
+    struct stat status;
+    if (fstat(fd, &status) != 0 || lseek(fd, (off_t)(s->position->end - s->position->last_bytes), SEEK_SET) < 0)
+        return errno;
+    if (s->awaits_last && status.st_ino != s->position->inode)
+        return ESTALE;
+    s->position->inode = status.st_ino;
+    return scan_file(fd, visit_sequel, s);
+}
+
+int frames_read_after(const char *path, struct history_position *position,
+                      int (*visit)(const struct frame *frame, void *context), void *context)
+{
+    struct sequel s = {position, position->end != 0, visit, context};
+    const int fd = open(path, O_RDONLY);
+    if (fd < 0 && errno != ENOENT)
+        return errno;
+    const int error = fd < 0 ? 0 : scan_sequel(fd, &s);
+    if (fd >= 0)
+        close(fd);
+    return s.awaits_last && (!error || error == EBADMSG) ? ESTALE : error;
+}
+
 /* ---- copies ---- */
 
 struct copy {

@@ -14,6 +14,7 @@
 /* The last date of a digest is rounded up to this, so most appends leave the index as it is. Midnight is a multiple of
  * it in every time zone. */
 #define QUARTER_HOUR_S 900u
+#define RECENT_GROUPS  16u /* a check reads at least these again */
 
 /* ---- digests ---- */
 
@@ -168,7 +169,8 @@ static int open_child(struct index_node *parent, uint64_t number, struct index_n
 /* ---- changes ---- */
 
 struct change {
-    const struct index_entry *groups; /* of one leaf */
+    uint64_t leaf;
+    const struct index_entry *groups; /* of that leaf */
     size_t count;
     bool narrows;
     bool builds;          /* then the next two are set */
@@ -219,29 +221,38 @@ static int change_path(struct index_node *path[INDEX_ROOT + 1], uint64_t stamp, 
     return error;
 }
 
-/* EBADMSG: the index cannot be used. */
+/* EBADMSG: the index cannot be used. The caller frees the path also after an error. */
+static int open_path(uint64_t leaf, struct index_node *path[INDEX_ROOT + 1], uint64_t *stamp_out)
+{
+    int error = index_read_root(&path[INDEX_ROOT], stamp_out);
+    if (!error)
+        error = open_child(path[INDEX_ROOT], leaf / INDEX_FANOUT, &path[INDEX_BRANCH]);
+    return error ? error : open_child(path[INDEX_BRANCH], leaf, &path[INDEX_LEAF]);
+}
+
+static void free_path(struct index_node *path[INDEX_ROOT + 1])
+{
+    for (uint32_t level = INDEX_LEAF; level <= INDEX_ROOT; level++)
+        free(path[level]);
+}
+
 static int apply(const struct change *change)
 {
-    const uint64_t leaf = change->groups[0].number / INDEX_FANOUT;
     struct index_node *path[INDEX_ROOT + 1] = {0};
     uint64_t stamp;
-    int error = index_read_root(&path[INDEX_ROOT], &stamp);
+    int error = open_path(change->leaf, path, &stamp);
     if (!error && change->builds && change->build != path[INDEX_ROOT]->build)
         error = EAGAIN;
     if (!error)
-        error = open_child(path[INDEX_ROOT], leaf / INDEX_FANOUT, &path[INDEX_BRANCH]);
-    if (!error)
-        error = open_child(path[INDEX_BRANCH], leaf, &path[INDEX_LEAF]);
-    if (!error)
         error = change_path(path, stamp, change);
-    for (uint32_t level = INDEX_LEAF; level <= INDEX_ROOT; level++)
-        free(path[level]);
+    free_path(path);
     return error;
 }
 
 int index_widen(uint64_t group, const struct digest *digest)
 {
-    const struct change change = {.groups = &(struct index_entry){.number = group, .digest = *digest}, .count = 1};
+    const struct index_entry entry = {.number = group, .digest = *digest};
+    const struct change change = {.leaf = group / INDEX_FANOUT, .groups = &entry, .count = 1};
     int error = apply(&change);
     if (error == EBADMSG && !(error = begin_index()))
         error = apply(&change);
@@ -252,39 +263,72 @@ void index_narrow(uint64_t group)
 {
     struct index_entry entry;
     if (digest_group(group, &entry) == 0)
-        (void)apply(&(struct change){.groups = &entry, .count = 1, .narrows = true});
+        (void)apply(&(struct change){.leaf = group / INDEX_FANOUT, .groups = &entry, .count = 1, .narrows = true});
 }
 
-/* ---- building ---- */
+/* ---- checking ---- */
 
-static int check_below(const struct index_node *node) // NOLINT(misc-no-recursion): three levels
+/* Beside the writer, a sound path can look damaged. So only this decides. EBADMSG: it has begun a new index. */
+static int apply_or_begin(const struct change *change, void (*exclude_writer)(bool))
 {
-    int error = 0;
-    for (size_t i = 0; i < node->count && node->level != INDEX_LEAF && !error; i++) {
-        struct index_node *child;
-        if (!(error = index_read_child(node, &node->entries[i], &child)))
-            error = check_below(child);
-        free(child);
-    }
+    exclude_writer(true);
+    const int error = apply(change), begin_error = error == EBADMSG ? begin_index() : 0;
+    exclude_writer(false);
+    return begin_error ? begin_error : error;
+}
+
+/* Adds those of a leaf's groups that it lacks. With `reads_all`, it also widens the digests of the others. */
+static int check_leaf(const struct groups *groups, bool reads_all, void (*exclude_writer)(bool))
+{
+    struct index_entry *entries = calloc(groups->count, sizeof *entries);
+    struct change change = {.leaf = groups->numbers[0] / INDEX_FANOUT, .groups = entries};
+    struct index_node *path[INDEX_ROOT + 1] = {0};
+    uint64_t stamp;
+    int error = entries ? open_path(change.leaf, path, &stamp) : ENOMEM;
+    for (size_t i = 0; i < groups->count && !error; i++)
+        if (reads_all || !find_entry(path[INDEX_LEAF], groups->numbers[i]))
+            error = digest_group(groups->numbers[i], &entries[change.count++]);
+    if (error == EBADMSG || (!error && change_leaf(path[INDEX_LEAF], &change)))
+        error = apply_or_begin(&change, exclude_writer);
+    free_path(path);
+    free(entries);
     return error;
 }
 
-/* The writer goes on meanwhile, and can make a sound index look damaged. That only costs a new one. */
+/* A restore can bring groups that the index has never seen, and a deposed writer can overwrite the digests of the
+ * newest ones. */
+static int check_from(uint64_t first_group, void (*exclude_writer)(bool))
+{
+    struct groups all;
+    int error = groups_list(&all);
+    for (size_t left = all.count; !error && left && all.numbers[left - 1] >= first_group;) {
+        const size_t end = left;
+        const uint64_t first = larger(first_group, all.numbers[end - 1] / INDEX_FANOUT * INDEX_FANOUT);
+        while (left && all.numbers[left - 1] >= first && end - left < INDEX_FANOUT)
+            left--;
+        const bool is_recent = all.numbers[all.count - 1] - all.numbers[end - 1] < RECENT_GROUPS;
+        error = check_leaf(&(struct groups){all.numbers + left, end - left}, is_recent, exclude_writer);
+    }
+    free(all.numbers);
+    return error;
+}
+
 static int open_sound_root(bool checks, void (*exclude_writer)(bool), struct index_node **root_out)
 {
     uint64_t stamp;
     int error = index_read_root(root_out, &stamp);
-    if (!error && checks)
-        error = check_below(*root_out);
-    if (error != EBADMSG)
+    if (error == EBADMSG)
+        error = apply_or_begin(&(struct change){0}, exclude_writer);
+    else if (!error && checks)
+        error = check_from((*root_out)->first_group, exclude_writer);
+    else
         return error;
     free(*root_out);
     *root_out = NULL;
-    exclude_writer(true);
-    error = begin_index();
-    exclude_writer(false);
-    return error ? error : index_read_root(root_out, &stamp);
+    return error && error != EBADMSG ? error : index_read_root(root_out, &stamp);
 }
+
+/* ---- building ---- */
 
 /* Digests are only widened here, so the groups are read while the writer goes on. */
 static int build_below(const struct index_node *root, const struct groups *groups, void (*exclude_writer)(bool))
@@ -295,8 +339,8 @@ static int build_below(const struct index_node *root, const struct groups *group
     while (left && groups->numbers[left - 1] >= root->first_group)
         left--;
     for (bool is_complete = false; !error && !is_complete;) {
-        struct change change = {.groups = entries, .builds = true, .build = root->build};
         const uint64_t leaf = left ? groups->numbers[left - 1] / INDEX_FANOUT : 0;
+        struct change change = {.leaf = leaf, .groups = entries, .builds = true, .build = root->build};
         while (!error && left && groups->numbers[left - 1] / INDEX_FANOUT == leaf && change.count < INDEX_FANOUT)
             error = digest_group(groups->numbers[--left], &entries[change.count++]);
         is_complete = !left;

@@ -187,11 +187,11 @@ static int visit_inputs(const struct frame *frame, void *context)
     return 0;
 }
 
-int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *context)
+int history_inputs(struct history_position *position, void (*visit)(uint64_t hash_prefix, void *context), void *context)
 {
     char path[STORE_PATH_MAX];
     history_path(FRAME_INPUTS, 0, 0, 0, path);
-    return frames_read(path, visit_inputs, &(struct inputs){visit, context});
+    return frames_read_after(path, position, visit_inputs, &(struct inputs){visit, context});
 }
 
 uint64_t history_inputs_estimate(void)

@@ -207,7 +207,7 @@ static bool is_needed(const char *hash, void *context)
     err_t err = s->err ? s->err : table_summaries_each(s->control, check_job, s);
     if (!s->err && err != E_NOT_FOUND)
         s->err = err;
-    const int error = s->found || s->err ? 0 : history_inputs(check_kept_input, s);
+    const int error = s->found || s->err ? 0 : history_inputs(&(struct history_position){0}, check_kept_input, s);
     if (error && error != EBADMSG)
         s->err = control_fail(s->control, E_IO, "cannot read the history of jobs: %s", strerror(error));
     return s->found || s->err;

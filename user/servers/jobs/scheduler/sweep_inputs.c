@@ -87,6 +87,7 @@ struct pass {
     uint64_t mask, bits;
     struct bloom kept; /* by the history */
     uint64_t kept_count;
+    struct history_position position; /* up to which `kept` has the history */
     uint32_t patience_ms;
 };
 
@@ -140,17 +141,29 @@ static void note_kept(uint64_t prefix, void *context)
     pass->kept_count++;
 }
 
-/* The history is read after the snapshot, so it has every job that had left the tables by then. */
-static int read_kept(struct pass *pass)
+static void forget_kept(struct pass *pass)
 {
-    int error = bloom_create(&pass->kept, history_inputs_estimate(), snapshot.salt);
-    if (!error && snapshot.has_history)
-        error = history_inputs(note_kept, pass);
+    free(pass->kept.bits);
+    *pass = (struct pass){0};
+}
+
+/* The history is read after the snapshot, so it has every job that had left the tables by then. */
+static int read_kept(struct pass *pass, uint64_t mask, uint64_t bits)
+{
+    int error = pass->kept.bits ? history_inputs(&pass->position, note_kept, pass) : ESTALE;
+    if (error == ESTALE) {
+        forget_kept(pass);
+        *pass = (struct pass){.mask = mask, .bits = bits};
+        error = bloom_create(&pass->kept, history_inputs_estimate(), snapshot.salt);
+        if (!error && snapshot.has_history)
+            error = history_inputs(&pass->position, note_kept, pass);
+    }
     return error == EBADMSG ? 0 : error;
 }
 
 static int remove_unused(struct pass *pass)
 {
+    pass->patience_ms = PATIENCE_MS;
     const int error = store_sweep_inputs(input_is_used, pass);
     pass->patience_ms = 0;                               /* others wait for the lock of the images */
     (void)image_sweep(OWNER_ADMIN, image_is_used, pass); /* `image remove` reports what is wrong with that store */
@@ -158,19 +171,24 @@ static int remove_unused(struct pass *pass)
     return error;
 }
 
+/* A filter that holds all inputs serves the next sweep too, which then reads only the new records. It lasts until the
+ * hourly expiry, so that what it keeps by mistake meets another salt. */
 int inputs_sweep(void)
 {
+    static struct pass pass;
     int error = 0;
+    if (snapshot.expires)
+        forget_kept(&pass);
     for (uint64_t mask = 0, bits = 0; bits <= mask && !error;) {
-        struct pass pass = {.mask = mask, .bits = bits, .patience_ms = PATIENCE_MS};
-        error = read_kept(&pass);
+        error = read_kept(&pass, mask, bits);
         if (!error && pass.kept_count > BLOOM_NUMBERS_MAX) {
             mask = mask * 2 + 1;
         } else if (!error) {
             error = remove_unused(&pass);
             bits++;
         }
-        free(pass.kept.bits);
+        if (error || mask || snapshot.expires || !snapshot.has_history)
+            forget_kept(&pass);
     }
     return error;
 }

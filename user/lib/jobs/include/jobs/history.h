@@ -65,8 +65,17 @@ int history_find(uint64_t id, struct job_summary *job_out);
 int history_spec(const struct job_summary *job, uint8_t **encoded_out, uint32_t *bytes_out); /* the caller frees it */
 /* In the order in which they ended. */
 int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context);
-int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *context);
-/* About how many that would visit, with repeats. It is 0 after an error. */
+
+/* How far a file has been read. All zeros is its start. */
+struct history_position {
+    uint64_t inode, end;
+    uint32_t last_crc, last_bytes; /* of the frame before `end` */
+};
+
+/* Visits the inputs after the position, and advances it. ESTALE: records were removed, so the position is void. */
+int history_inputs(struct history_position *position, void (*visit)(uint64_t hash_prefix, void *context),
+                   void *context);
+/* About how many there are, with repeats. It is 0 after an error. */
 uint64_t history_inputs_estimate(void);
 
 /* From now on, the process keeps copies of the files that it has read last, in 2 MiB. That serves a program with one
@@ -108,7 +117,8 @@ int history_remove_inputs(const struct history_name *jobs, uint32_t count);
  * listed until the rest is gone. */
 int history_remove(const struct job_summary *jobs, uint32_t count);
 
-/* Completes the index if it is missing or unfinished, and with `checks` also if any part of it is damaged. It may run
- * beside the writer, which it excludes for one short step at a time. After an error, the next call continues. */
+/* Completes the index if it is missing or unfinished. With `checks` it also replaces a damaged one, and adds unknown
+ * groups and what the newest groups have gained behind its back. It may run beside the writer, which it excludes for
+ * one short step at a time. After an error, the next call continues. */
 int history_index_build(bool checks, void (*exclude_writer)(bool excludes));
 int history_index_drop(void);
