@@ -170,7 +170,7 @@ static err_t load_name(struct tables *t, struct wire_reader *r)
     uint32_t node = wire_get_u32(r);
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
     get_user(t, r);
-    err_t err = check(r, may_own(t, node) && t->names.count < TABLES_NAMES_MAX);
+    err_t err = check(r, may_own(t, node) && t->names.count < room_for_shares(t, TABLES_NAMES_MAX));
     if (!err && !name_follows(&t->names, name))
         err = E_BAD_MESSAGE;
     return err ? err : added(t, &t->names, names_add(t, name, node, process_id, export_id));

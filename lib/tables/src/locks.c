@@ -316,7 +316,8 @@ static bool is_within_shares(struct tables *t, bool is_new, bool waits, const st
     return (!is_new || users_may_take(t, RESOURCE_REQUESTS, room_for_locks(t, TABLES_LOCKS_MAX), t->locks.count, 1)) &&
            users_may_add(t, RESOURCE_REQUESTS, room_for_locks(t, TABLES_REQUESTS_MAX), t->requests.count) &&
            users_may_take(t, RESOURCE_WAITERS, TABLES_REQUESTS_MAX, t->waiters, waits) &&
-           users_may_take(t, RESOURCE_DELAYS, TABLES_DELAYS_MAX, t->delays + t->delayed_locks, like->delay_ns != 0);
+           users_may_take(t, RESOURCE_DELAYS, room_for_shares(t, TABLES_DELAYS_MAX), t->delays + t->delayed_locks,
+                          like->delay_ns != 0);
 }
 
 static err_t check_lock(struct tables *t, const struct lock *lock, const struct tables_op *op,

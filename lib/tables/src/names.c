@@ -50,8 +50,8 @@ void names_apply_put(struct tables *t, const struct tables_op *op, struct tables
         result->err = E_INVALID;
     else if (tree_find(&t->names, op->name_put.name))
         result->err = E_EXISTS;
-    else if (!users_may_add(t, RESOURCE_NAMES, TABLES_NAMES_MAX, t->names.count) ||
-             t->names.count >= TABLES_NAMES_MAX || room_is_used(t))
+    else if (!users_may_add(t, RESOURCE_NAMES, room_for_shares(t, TABLES_NAMES_MAX), t->names.count) ||
+             t->names.count >= room_for_shares(t, TABLES_NAMES_MAX) || room_is_used(t))
         result->err = E_FULL;
     if (result->err)
         return;

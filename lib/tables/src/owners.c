@@ -44,8 +44,8 @@ bool owners_have_room(const struct tables *t, const struct request *like)
     const struct owner *o = find(t, like->node, like->process_id);
     if (o && o->requests >= tables_owner_limit(t))
         return false;
-    return !like->delay_ns ||
-           ((!o || o->delays < TABLES_OWNER_DELAYS) && t->delays + t->delayed_locks < TABLES_DELAYS_MAX);
+    return !like->delay_ns || ((!o || o->delays < TABLES_OWNER_DELAYS) &&
+                               t->delays + t->delayed_locks < room_for_shares(t, TABLES_DELAYS_MAX));
 }
 
 bool owners_add(struct tables *t, const struct request *r)
@@ -72,7 +72,7 @@ void owners_remove(struct tables *t, const struct request *r)
 bool owners_have_session_room(const struct tables *t, uint32_t node, uint64_t process_id)
 {
     const struct owner *o = find(t, node, process_id);
-    return t->sessions.count < TABLES_SESSIONS_MAX && (!o || o->sessions < TABLES_OWNER_SESSIONS);
+    return t->sessions.count < room_for_shares(t, TABLES_SESSIONS_MAX) && (!o || o->sessions < TABLES_OWNER_SESSIONS);
 }
 
 bool owners_add_session(struct tables *t, const struct session *s)

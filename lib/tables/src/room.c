@@ -71,6 +71,11 @@ uint64_t room_for_locks(const struct tables *t, uint32_t least)
     return scaled_limit(t, least, ROOM_PER_LOCK);
 }
 
+uint32_t room_for_shares(const struct tables *t, uint32_t limit)
+{
+    return t->level >= LEVEL_SHARES ? TABLES_SHARED(limit) : limit;
+}
+
 uint32_t room_for_release(const struct tables *t)
 {
     return t->level >= LEVEL_SLICED_RELEASE ? TABLES_SLICE_ROWS : UINT32_MAX;

@@ -62,7 +62,7 @@ void sessions_remove(struct tables *t, struct session *s)
 
 void sessions_apply_open(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    if (!users_may_add(t, RESOURCE_SESSIONS, TABLES_SESSIONS_MAX, t->sessions.count) ||
+    if (!users_may_add(t, RESOURCE_SESSIONS, room_for_shares(t, TABLES_SESSIONS_MAX), t->sessions.count) ||
         !owners_have_session_room(t, op->node, op->session_open.process_id) || room_is_used(t)) {
         result->err = E_FULL;
         return;

@@ -284,8 +284,9 @@ bool users_may_add(struct tables *t, enum resource resource, uint64_t capacity,
 bool room_is_used(const struct tables *t);
 /* May keys grow by `bytes`, `added` of them being new? `system`: all that grow are system keys. */
 bool room_for_keys(struct tables *t, uint32_t added, uint32_t bytes, bool system);
-uint64_t room_for_locks(const struct tables *t, uint32_t least); /* a limit that is `least` on small machines */
-uint32_t room_for_release(const struct tables *t);               /* rows in one entry */
+uint32_t room_for_shares(const struct tables *t, uint32_t limit); /* see TABLES_SHARED */
+uint64_t room_for_locks(const struct tables *t, uint32_t least);  /* a limit that is `least` on small machines */
+uint32_t room_for_release(const struct tables *t);                /* rows in one entry */
 bool room_without(const struct tables *t, uint32_t jobs, uint32_t instances); /* if so many were removed */
 
 bool settings_present(const struct tables *t);

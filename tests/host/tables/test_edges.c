@@ -35,7 +35,7 @@ static void test_sessions(void)
     CHECK(!tables_session(r.t, session + 1000, &view));
     CHECK(tables_session_next(r.t, 0, &view) && view.session == session && view.node == 1);
     CHECK(!tables_session_next(r.t, session, &view));
-    for (uint32_t i = 1; i < TABLES_SESSIONS_MAX; i++)
+    for (uint32_t i = 1; i < TABLES_SHARED(TABLES_SESSIONS_MAX); i++)
         CHECK_EQUAL(open_session(8 + i / TABLES_OWNER_SESSIONS), E_OK);
     CHECK_EQUAL(open_session(8), E_FULL);
     CHECK_EQUAL(open_session(1000), E_FULL);
@@ -91,7 +91,7 @@ static void test_names(void)
     CHECK(tables_name(r.t, text("b"), &view) && view.node == 1 && view.process_id == 7 && view.export_id == 3);
     CHECK(!tables_name(r.t, text("a"), &view));
     CHECK(tables_name(r.t, text("b"), &view) && view.name_bytes == 1 && view.name[0] == 'b');
-    for (uint32_t i = 1; i < TABLES_NAMES_MAX; i++) {
+    for (uint32_t i = 1; i < TABLES_SHARED(TABLES_NAMES_MAX); i++) {
         snprintf(name, sizeof(name), "n%u", i);
         CHECK_EQUAL(put_name(name), E_OK);
     }
@@ -179,7 +179,7 @@ static void test_no_process_takes_all_locks(void)
     CHECK_EQUAL(share(9, "l", 0), E_OK);
 
     CHECK_EQUAL(share(20, "d", TABLES_DELAY_MAX_NS + 1), E_RANGE);
-    for (uint32_t i = 0; i < TABLES_DELAYS_MAX; i++) {
+    for (uint32_t i = 0; i < TABLES_SHARED(TABLES_DELAYS_MAX); i++) {
         snprintf(name, sizeof(name), "d%u", i);
         CHECK_EQUAL(share(20 + i / TABLES_OWNER_DELAYS, name, TABLES_DELAY_MAX_NS), E_OK);
     }

@@ -152,13 +152,13 @@ static void test_locks(void)
 {
     check_resource(own_lock, "locks", 0, TABLES_LOCKS_MAX);
     check_resource(waiter, "waiting lock requests", 64 * MIB, TABLES_REQUESTS_MAX);
-    check_resource(delayed_lock, "lock delays", 0, TABLES_DELAYS_MAX);
+    check_resource(delayed_lock, "lock delays", 0, TABLES_SHARED(TABLES_DELAYS_MAX));
 }
 
 static void test_sessions_and_names(void)
 {
-    check_resource(session, "sessions", 0, TABLES_SESSIONS_MAX);
-    check_resource(registered_name, "registered names", 0, TABLES_NAMES_MAX);
+    check_resource(session, "sessions", 0, TABLES_SHARED(TABLES_SESSIONS_MAX));
+    check_resource(registered_name, "registered names", 0, TABLES_SHARED(TABLES_NAMES_MAX));
 }
 
 static void test_delays_of_dead_holders_count(void)
@@ -188,6 +188,9 @@ static void test_earlier_levels_have_no_users(void)
     tables_begin_at_level(r.t, LEVEL_SHARES - 1);
     join(&r, 100, 1);
     CHECK_EQUAL(take(&r, ALICE, small_key), E_BAD_MESSAGE);
+    CHECK_EQUAL(exhaust(&r, OWNER_ADMIN, session), TABLES_SESSIONS_MAX);
+    CHECK_EQUAL(exhaust(&r, OWNER_ADMIN, registered_name), TABLES_NAMES_MAX);
+    CHECK_EQUAL(exhaust(&r, OWNER_ADMIN, delayed_lock), TABLES_DELAYS_MAX);
     replica_close(&r);
 }
 

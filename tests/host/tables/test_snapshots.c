@@ -364,8 +364,12 @@ static void test_no_more_rows_than_there_is_room_for(void)
 {
     const struct {
         uint32_t part, most;
-    } rooms[] = {{SESSION, TABLES_SESSIONS_MAX}, {KEY, TABLES_KEYS_MAX},         {NAME, TABLES_NAMES_MAX},
-                 {LOCK, TABLES_LOCKS_MAX},       {REQUEST, TABLES_REQUESTS_MAX}, {JOB, TABLES_JOBS_MAX}};
+    } rooms[] = {{SESSION, TABLES_SHARED(TABLES_SESSIONS_MAX)},
+                 {KEY, TABLES_KEYS_MAX},
+                 {NAME, TABLES_SHARED(TABLES_NAMES_MAX)},
+                 {LOCK, TABLES_LOCKS_MAX},
+                 {REQUEST, TABLES_REQUESTS_MAX},
+                 {JOB, TABLES_JOBS_MAX}};
     for (uint32_t i = 0; i < sizeof(rooms) / sizeof(rooms[0]); i++) {
         CHECK_EQUAL(load_rows(rooms[i].part, rooms[i].most), E_OK);
         bool scales = rooms[i].part == KEY || rooms[i].part == LOCK || rooms[i].part == REQUEST;

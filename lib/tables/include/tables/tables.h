@@ -37,6 +37,10 @@
 #define TABLES_CHUNK_BYTES    65536u
 #define TABLES_RECORD_MAX     8192u /* of a snapshot */
 
+/* The limits on names, sessions and delays from LEVEL_SHARES on, so that one account's share holds the earlier limit.
+ */
+#define TABLES_SHARED(limit) ((limit) / 4 * 5)
+
 /* Memory comes in chunks of TABLES_CHUNK_BYTES, aligned to 16, as it is needed: at most five fourths of what is live
  * and four chunks, besides what one entry changes. */
 struct tables_memory {
