@@ -267,6 +267,7 @@ bool child_is_wanted(const struct child *c)
 static void forget(struct child *c)
 {
     drop(&c->signals);
+    child_set_user(c, OWNER_ADMIN, false);
     c->state = CHILD_FREE;
     server_state.count--;
     while (server_state.end && server_state.children[server_state.end - 1].state == CHILD_FREE)

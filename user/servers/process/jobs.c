@@ -331,7 +331,7 @@ static err_t start_placed(struct child *c)
 {
     struct image image;
     struct preparation *p = c->preparation;
-    c->user = placement.of_user ? OWNER_USER_ROLE : OWNER_ADMIN;
+    child_set_user(c, placement.of_user ? OWNER_USER_ROLE : OWNER_ADMIN, false);
     c->job = placement.job;
     c->job_instance = placement.instance;
     c->job_fence = placement.fence;

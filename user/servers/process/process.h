@@ -289,6 +289,8 @@ extern const struct watch_ops reference_watch_ops;
 
 /* reserve.c */
 PROCESS_HANDLER(reserve);
+/* The only way to change these two fields, since each user's entries are counted. */
+void child_set_user(struct child *c, uint32_t user, bool is_beyond_share);
 bool table_is_rationed(void);
 /* False if the table is nearly full, and what is left is not for this caller. The result in *beyond_share_out
  * belongs into the new child. */

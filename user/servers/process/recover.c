@@ -81,7 +81,7 @@ static void recover_one(handle_t budget, uint64_t label, struct child *root)
         return;
     }
     c->budget = budget;
-    c->user = user_of(label, root);
+    child_set_user(c, user_of(label, root), false);
     c->tree = root;
     if (root)
         root->members++;

@@ -2,6 +2,7 @@
 #include "process.h"
 
 #include <abi/share.h>
+#include <base/assert.h>
 #include <os/shares.h>
 #include <os/syscall.h>
 
@@ -9,6 +10,12 @@
 enum { RATIONED_ENTRIES = 32, ADMIN_ENTRIES = 16, SMALL_TREE = 8 };
 /* An account that has used up its share gets a few more in small trees, so that it can log in and end the others. */
 enum { BEYOND_SHARE_MAX = 16 };
+
+/* The entries of one user. */
+struct holding {
+    uint16_t all, beyond_share;
+};
+_Static_assert(CHILDREN_MAX <= UINT16_MAX, "a holding can count them");
 
 err_t serve_reserve(struct request *r, const struct process_reserve_in *in, struct process_reserve_out *out)
 {
@@ -36,8 +43,10 @@ static bool is_in_small_tree(const struct child *caller)
         const bool is_its_zombie =
             other->state == CHILD_ENDED && other->parent == caller->pid; /* in no tree any more */
         count += is_its_zombie || child_is_within(other, c);
+        if (count == SMALL_TREE)
+            return false;
     }
-    return count < SMALL_TREE;
+    return true;
 }
 
 bool table_is_rationed(void)
@@ -45,21 +54,37 @@ bool table_is_rationed(void)
     return server_state.capacity - server_state.count <= RATIONED_ENTRIES;
 }
 
+/* The user role comes first, and then the accounts. */
+static struct holding *holding_of(uint32_t user)
+{
+    static struct holding holdings[OWNER_ACCOUNT_LAST - OWNER_ACCOUNT_FIRST + 2];
+    ASSERT(user != OWNER_ADMIN);
+    return &holdings[user_is_account(user) ? user - OWNER_ACCOUNT_FIRST + 1 : 0];
+}
+
+void child_set_user(struct child *c, uint32_t user, bool is_beyond_share)
+{
+    if (c->user != OWNER_ADMIN) {
+        holding_of(c->user)->all--;
+        holding_of(c->user)->beyond_share -= c->is_beyond_share;
+    }
+    c->user = user;
+    c->is_beyond_share = is_beyond_share;
+    if (user != OWNER_ADMIN) {
+        holding_of(user)->all++;
+        holding_of(user)->beyond_share += is_beyond_share;
+    }
+}
+
 static bool user_may_add_process(uint32_t user, const struct child *caller, bool *beyond_share_out)
 {
-    struct share_use use = {server_state.capacity, server_state.count, server_state.count};
-    uint32_t beyond = 0;
     *beyond_share_out = false;
-    if (user == OWNER_ADMIN || share_grants(user, use, 1)) /* even if all were its own */
+    if (user == OWNER_ADMIN)
         return true;
-    use.held = 0;
-    for_each_child(c)
-    {
-        use.held += c->user == user;
-        beyond += c->user == user && c->is_beyond_share;
-    }
+    const struct holding *held = holding_of(user);
+    const struct share_use use = {server_state.capacity, server_state.count, held->all};
     *beyond_share_out = !os_share_grants(user, use, 1, "processes");
-    return !*beyond_share_out || (beyond < BEYOND_SHARE_MAX && (!caller || is_in_small_tree(caller)));
+    return !*beyond_share_out || (held->beyond_share < BEYOND_SHARE_MAX && (!caller || is_in_small_tree(caller)));
 }
 
 bool caller_may_add_process(const struct request *r, bool *beyond_share_out)

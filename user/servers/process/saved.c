@@ -190,7 +190,7 @@ static void take_relations(struct child *c, const struct saved_member *m)
 /* The first process keeps the limits and the owner that it was prepared with. */
 static void take_state(struct child *c, const struct saved_member *m)
 {
-    c->user = m->user;
+    child_set_user(c, m->user, c->is_beyond_share);
     c->root = m->root;
     c->attached = m->attached;
     c->owned = m->owned;

@@ -31,10 +31,9 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
     struct child *c = child_make(in->path, in->flags, r->remote ? r->sender_node : 0);
     if (!c)
         return E_FULL;
-    c->user = caller_user(r);
+    child_set_user(c, caller_user(r), is_beyond_share);
     if (child_calling(r))
         child_inherit(c, child_calling(r));
-    c->is_beyond_share = is_beyond_share;
     err_t err = child_mint(c, 0, &out->control);
     if (err) {
         child_owner_gone(c);

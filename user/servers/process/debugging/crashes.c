@@ -37,7 +37,7 @@ static err_t start_writer(struct child *c)
     struct child *writer = table_is_rationed() ? NULL : child_make(CORE_PROGRAM, 0, 0);
     if (!writer)
         return E_FULL;
-    writer->user = c->user;
+    child_set_user(writer, c->user, false);
     writer->owned = false;
     err_t err = prepare_writer(writer->preparation, c);
     if (!err)

@@ -47,8 +47,7 @@ err_t serve_create(struct request *r, const struct process_create_in *in, struct
     if (!c)
         return E_AGAIN;
     child_inherit(c, parent);
-    c->user = caller_user(r);
-    c->is_beyond_share = is_beyond_share;
+    child_set_user(c, caller_user(r), is_beyond_share);
     c->parent = parent->pid;
     c->child_options = parent->child_options;
     err_t err = child_make_budget(c);
