@@ -4,10 +4,12 @@
  * None of this is stored. A node repeats a failed try within half a minute, so a new scheduler soon knows it again. */
 #include "../private.h"
 
+#include <base/shares.h>
+
 #define FAILING_MS 10000u
 #define SLOW_MS    300000u
 #define QUIET_MS   600000u /* between events for one job, lest they displace all others */
-#define EVENTS_MAX 16u     /* jobs that are named within that time */
+#define EVENTS_MAX 21u     /* jobs that are named within that time; one account's share is 16 */
 
 void overdue_note(const struct sched *s, struct sched_task *task, enum move_event event)
 {
@@ -28,22 +30,37 @@ static bool is_overdue(const struct sched *s, struct sched_task *task)
     return (p->overdue_ms && s->now_ms >= p->overdue_ms) || s->now_ms >= p->since_ms + interval_ms + SLOW_MS;
 }
 
+static bool may_name_job(struct sched *s, struct sched_owner *owner)
+{
+    if (s->now_ms >= s->overdue_events_end_ms) {
+        s->overdue_events_end_ms = s->now_ms + QUIET_MS;
+        s->overdue_events = 0;
+        s->has_unnamed_overdue = false;
+        for (struct sched_owner *each = s->owners; each; each = each->next)
+            each->overdue_events = 0;
+    }
+    if (!share_grants(owner->user, (struct share_use){EVENTS_MAX, s->overdue_events, owner->overdue_events}, 1)) {
+        share_refused(s, owner->user, "events about overdue checkpoints");
+        return false;
+    }
+    s->overdue_events++;
+    owner->overdue_events++;
+    return true;
+}
+
 static void tell_overdue(struct sched *s, struct sched_job *job, const struct sched_task *first)
 {
     char text[JOB_TEXT_MAX + 1];
     const char *reason = first->move->row.reason;
-    if (s->now_ms >= s->overdue_events_end_ms) {
-        s->overdue_events_end_ms = s->now_ms + QUIET_MS;
-        s->overdue_events = 0;
-    }
     job->overdue.quiet_until_ms = s->now_ms + QUIET_MS;
-    job->overdue.is_told = ++s->overdue_events <= EVENTS_MAX;
+    job->overdue.is_told = may_name_job(s, job->owner);
     if (job->overdue.is_told) {
         base_format(text, sizeof text, "job %llu (%s): the checkpoint of rank %u is overdue: %s",
                     (unsigned long long)job->id, job->name, first->row.rank,
                     reason[0] ? reason : "saving takes very long");
         s->host.checkpoint_event(first->row.node, text);
-    } else if (s->overdue_events == EVENTS_MAX + 1) {
+    } else if (!s->has_unnamed_overdue) {
+        s->has_unnamed_overdue = true;
         s->host.checkpoint_event(0, "the checkpoints of more jobs are overdue; see `job list`");
     }
 }

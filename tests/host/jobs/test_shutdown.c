@@ -123,6 +123,8 @@ static void test_services_alone_delay_no_shutdown(void)
 
 /* ---- overdue checkpoints ---- */
 
+#define SMALL_SAVED "command = task 0 0 never\ncheckpoint = 20s\ncpu = 0.02\nmem = 1M"
+
 static uint32_t overdue_tasks(uint64_t job)
 {
     struct control_overdue overdue = {0};
@@ -161,10 +163,31 @@ static void test_many_overdue_jobs_flood_no_events(void)
     uint32_t count = 0;
     processes.failing_saves = UINT32_MAX;
     for (uint32_t i = 0; i < 50; i++)
-        start("command = task 0 0 never\ncheckpoint = 20s\ncpu = 0.02\nmem = 1M");
+        start(SMALL_SAVED);
     AWAIT(overdue_tasks(50));
     CHECK(!control_overdue_each(&admin, count_row, &count) && count == 50);
+    CHECK(events.count == 22 && strstr(events.last, "more jobs"));
+}
+
+static void make_overdue(uint32_t classes, uint32_t jobs)
+{
+    uint64_t last = 0;
+    for (uint32_t i = 0; i < jobs; i++) {
+        last = submit_as(classes, SMALL_SAVED, NULL);
+        AWAIT(first_task(last).state == TASK_RUNNING);
+    }
+    AWAIT(overdue_tasks(last));
+}
+
+static void test_an_account_leaves_events_about_checkpoints_to_others(void)
+{
+    processes.failing_saves = UINT32_MAX;
+    make_overdue(CLUSTER_MAY_JOBS | OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT, 25);
     CHECK(events.count == 17 && strstr(events.last, "more jobs"));
+    make_overdue(CLUSTER_MAY_JOBS | OWNER_ACCOUNT_LAST << ACCOUNT_SHIFT, 1);
+    CHECK(events.count == 18 && strstr(events.last, "job 26 "));
+    make_overdue(CLUSTER_MAY_ALL, 1);
+    CHECK(events.count == 19 && strstr(events.last, "job 27 "));
 }
 
 int main(void)
@@ -179,5 +202,6 @@ int main(void)
     TEST(test_services_alone_delay_no_shutdown);
     TEST(test_overdue_checkpoints);
     TEST(test_many_overdue_jobs_flood_no_events);
+    TEST(test_an_account_leaves_events_about_checkpoints_to_others);
     return any_failed;
 }

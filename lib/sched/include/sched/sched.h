@@ -163,6 +163,7 @@ struct sched_owner {
     uint64_t cpu_rest; /* thousandths of `cpu_ms` */
     uint64_t millicores, memory_bytes;
     uint32_t running, running_batch, jobs;
+    uint32_t overdue_events; /* its part of the scheduler's */
     uint64_t stored_ms;
     bool has_changed;
 };
@@ -358,9 +359,10 @@ struct sched {
     bool dependency_news;    /* a job has started or finished, or a rank has failed, since the last check */
     uint32_t overdue_events; /* in the period that ends at the next field */
     uint64_t overdue_events_end_ms;
-    uint64_t started;       /* millionths of the cluster that passes have given out */
-    struct sched_job *line; /* the jobs for which the last plan had no capacity, in its order */
-    bool has_backlog;       /* a job of the last complete plan has claimed nodes */
+    bool has_unnamed_overdue; /* in that period, a job got no event of its own */
+    uint64_t started;         /* millionths of the cluster that passes have given out */
+    struct sched_job *line;   /* the jobs for which the last plan had no capacity, in its order */
+    bool has_backlog;         /* a job of the last complete plan has claimed nodes */
     bool has_forecast, has_lasting;
     struct sched_owner *owners;
     uint64_t charged_ms, decayed_ms;                         /* up to when their use is accounted for; 0: never */
