@@ -12,7 +12,7 @@
 
 #define LINES           3u
 #define SCREEN_LINE     2u
-#define TERMINALS_MAX   (TERMINAL_FIRST_PTY + 256u)
+#define TERMINALS_MAX   (TERMINAL_FIRST_PTY + 304u)
 #define BADGE_MASTER    (1ull << 32)
 #define BADGE_NAME_ONLY (1ull << 33)
 #define FILE_RIGHTS     (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)

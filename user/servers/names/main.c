@@ -46,8 +46,8 @@ _Noreturn void os_main(const struct startup *startup)
         SEALING_SERVED_BY(&sealing_handlers),          NAME_LIMITS_SERVED_BY(&limits_handlers)};
     names_init();
     files_init();
-    pipes_init();
     memory_init();
+    pipes_init();
     spill_init();
     tasks_init();
     paths_init(startup);

@@ -7,8 +7,9 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 
-#define RAM_BYTES_PER_PIPE (256u << 10)
+#define RAM_BYTES_PER_PIPE ((1u << 20) / 5)
 #define PIPES_MIN          4096u
+#define OTHERS_MIN         5120u /* of waiters, locks and mapped files; an account that is alone gets 4,096 */
 #define FILES_PER_PIPE     4u
 /* Unless a node is very small, an account's share lets a process fill its usual 16,384 descriptors with pipes. */
 #define PIPES_ASSURED              (8192u + 2048u)
@@ -23,12 +24,13 @@ static void size_tables(uint64_t ram_bytes)
 {
     const uint64_t pipes = larger(ram_bytes / RAM_BYTES_PER_PIPE, PIPES_MIN);
     const uint64_t assured = smaller(ram_bytes / RAM_BYTES_PER_ASSURED_PIPE, PIPES_ASSURED);
+    const uint64_t others = larger(pipes, OTHERS_MIN);
     names.ram_bytes = ram_bytes;
     names.files_max = (uint32_t)larger(FILES_PER_PIPE * pipes, 2 * assured);
     names.pipes_max = (uint32_t)larger(pipes, assured);
-    names.waiters_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 2);
-    names.locks_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 8);
-    names.memories_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 4);
+    names.waiters_max = (uint32_t)smaller(others, HANDLES_BOUND / 2);
+    names.locks_max = (uint32_t)smaller(others, HANDLES_BOUND / 8);
+    names.memories_max = (uint32_t)smaller(others, HANDLES_BOUND / 4);
 }
 
 void names_init(void)

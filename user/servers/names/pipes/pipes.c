@@ -1,4 +1,5 @@
 /* Pipes: who waits for whom. Readers of an empty pipe and writers to a full one keep their Replies here, in order. */
+#include "buffers.h"
 #include "events/events.h"
 #include "files/files.h"
 #include "memory/memory.h"
@@ -9,23 +10,31 @@
 #include <abi/socket.h>
 #include <abi/watch_flags.h>
 #include <base/assert.h>
+#include <os/log.h>
+#include <os/memory.h>
 #include <os/pipe_ring.h>
+#include <os/shares.h>
 #include <os/syscall.h>
 #include <string.h>
 
 #define PIPES_RATIONED 256u /* and as many waiters */
 
-/* What pipes may hold beyond PIPE_BYTES each is at most this fraction of the pool. */
-#define EXTRA_SHARE 16u
-static uint64_t extra_pages;
-
 struct pipe_state *pipe_states;
+static struct pipe_buffers *buffers;
 static struct waiter *waiters;
 static struct table pipe_table, waiter_table;
 
-static uint32_t extra_pages_of(uint32_t capacity)
+static uint32_t capacity_pages(const struct pipe_state *p)
 {
-    return capacity > PIPE_BYTES ? capacity / PAGE_BYTES - PIPE_PAGES : 0;
+    return pipe_capacity(&p->pipe) / PAGE_BYTES;
+}
+
+static bool may_resize(const struct pipe_state *p, uint32_t pages)
+{
+    const bool is_granted = buffers_grant(buffers, p->user, capacity_pages(p), pages);
+    if (!is_granted)
+        os_share_refused(holder_user(p->user), "buffers of pipes");
+    return is_granted;
 }
 
 struct pipe_state *pipe_of(const struct open_file *file)
@@ -50,6 +59,9 @@ void pipes_init(void)
     pipe_states = table_init(&pipe_table, "pipes", sizeof *pipe_states, names.pipes_max, PIPES_RATIONED, pipe_is_used);
     waiters = table_init(&waiter_table, "waits for pipes", sizeof *waiters, names.waiters_max, PIPES_RATIONED,
                          waiter_is_used);
+    if (os_pages(sizeof *buffers, (void **)&buffers))
+        os_panic("names: no memory for a table");
+    buffers_init(buffers, page_pool.limit);
     ring_server_start(&rings_ops);
 }
 
@@ -84,10 +96,15 @@ static err_t open_new(uint32_t flags, uint32_t *pipe_out, handle_t *end_out)
 {
     if (!table_take(&pipe_table, names.user, pipe_out))
         return E_FULL;
-    pipe_states[*pipe_out] = (struct pipe_state){.node = MEMFS_NONE};
+    struct pipe_state *p = &pipe_states[*pipe_out];
+    *p = (struct pipe_state){.node = MEMFS_NONE, .user = names.user, .pipe.capacity = PAGE_BYTES};
+    if (may_resize(p, PIPE_PAGES))
+        p->pipe.capacity = 0;
     err_t err = open_end(*pipe_out, flags, end_out);
     if (err)
         table_give(&pipe_table, *pipe_out);
+    else
+        buffers_charge(buffers, p->user, 1, capacity_pages(p));
     return err;
 }
 
@@ -446,21 +463,20 @@ err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uin
 
 err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_out)
 {
-    struct pipe *p = &pipe_of(file)->pipe;
+    struct pipe_state *p = pipe_of(file);
+    const uint32_t old_pages = capacity_pages(p);
     uint32_t capacity = PAGE_BYTES;
-    *capacity_out = pipe_capacity(p);
+    *capacity_out = pipe_capacity(&p->pipe);
     if (!bytes || bytes > PIPE_PAGES_MAX * PAGE_BYTES)
         return bytes ? E_NOT_PERMITTED : E_OK;
     while (capacity < bytes)
         capacity *= 2;
-    const uint64_t others = extra_pages - extra_pages_of(pipe_capacity(p));
-    if (capacity > pipe_capacity(p) && others + extra_pages_of(capacity) > page_pool.limit / EXTRA_SHARE)
+    if (!may_resize(p, capacity / PAGE_BYTES))
         return E_NOT_PERMITTED;
-    const err_t err =
-        packet_count(pipe_of(file)) > capacity / PAGE_BYTES ? E_BUSY : pipe_resize(p, &page_pool, capacity);
+    const err_t err = packet_count(p) > capacity / PAGE_BYTES ? E_BUSY : pipe_resize(&p->pipe, &page_pool, capacity);
     if (err)
         return err;
-    extra_pages = others + extra_pages_of(capacity);
+    buffers_charge(buffers, p->user, old_pages, capacity_pages(p));
     *capacity_out = capacity;
     advance(file->index);
     return E_OK;
@@ -539,7 +555,7 @@ void pipes_end_closed(struct open_file *file)
     if (p->readers || p->writers)
         return;
     ASSERT(!p->first_waiter && !ring_is_open(&p->ring));
-    extra_pages -= extra_pages_of(pipe_capacity(&p->pipe));
+    buffers_charge(buffers, p->user, capacity_pages(p), 1);
     pipe_clear(&p->pipe, &page_pool);
     if (p->packet_page != PAGE_REF_NONE)
         pages_give(&page_pool, p->packet_page);

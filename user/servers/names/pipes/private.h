@@ -13,6 +13,7 @@ struct pipe_state {
     bool written; /* since its watchers were last told */
     struct watch_source watchers;
     uint32_t node;        /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
+    uint32_t user;        /* who made it; see buffers.h */
     uint32_t packet_page; /* holds its struct packets, once an end has had OPEN_DIRECT */
     struct pipe pipe;
     struct ring_state ring;
