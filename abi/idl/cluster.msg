@@ -333,3 +333,7 @@ op derive_key 90 "A key for one service, derived from the cluster key with this 
 op lock_limit 124 "How many lock requests one process may have, by this node's copy of the tables. A server that locks for its clients divides them"
   out u64 requests
   fail E_NOT_DELIVERED, E_NO_RIGHT
+
+op refused_share 125 "The resource of which the caller's account had its share when this process's last change was refused. E_NOT_FOUND: no share refused it"
+  out string resource[47]
+  fail E_NOT_FOUND, E_NO_RIGHT

@@ -29,8 +29,13 @@ static int run_program(const char *path, char **argv)
         error = errno == EINTR ? 0 : errno;
     if (!error)
         return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-    fprintf(stderr, "sh: %s: %s\n", argv[0], strerror(error));
+    fprintf(stderr, "sh: %s: %s\n", argv[0], exec_fork_failure(error));
     return 126;
+}
+
+const char *shell_fork_failure(void)
+{
+    return exec_fork_failure(errno);
 }
 
 /* /bin/kill knows NODE.PROCESS and --job. The built-in knows pids and the shell's jobs, and needs no new process. */

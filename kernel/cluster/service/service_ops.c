@@ -62,9 +62,23 @@ static uint32_t user_of(const struct request *r)
     return r->permitted.classes & CLUSTER_MAY_SERVE ? OWNER_ADMIN : cluster_user(r->permitted.classes);
 }
 
+/* Of each process's last proposal, so that a command can name the share. Another process may take its place. */
+#define REFUSALS 32u
+static struct refusal {
+    uint64_t serial;
+    const char *resource;
+} refusals[REFUSALS];
+
+const char *service_refused_share(const struct request *r)
+{
+    const struct refusal *last = &refusals[r->serial % REFUSALS];
+    return last->serial == r->serial ? last->resource : NULL;
+}
+
 static void report_share(const struct request *r, const char *resource)
 {
     static struct share_reports reports;
+    refusals[r->serial % REFUSALS] = (struct refusal){r->serial, resource};
     if (share_report_is_due(&reports, user_of(r), resource, time_now_ns()))
         klog_at(LOG_SEVERITY_WARNING, SHARE_LOG_FORMAT, user_of(r), resource);
 }
@@ -99,6 +113,8 @@ static void set_proposed(struct request *r)
 bool service_propose(struct request *r, struct tables_op *op)
 {
     op->user = (uint16_t)user_of(r);
+    if (service_refused_share(r))
+        refusals[r->serial % REFUSALS].resource = NULL;
     bool possible = cluster.node && !proposes_too_much(r);
     err_t err = possible ? node_propose(cluster.node, r->token, op) : E_NOT_DELIVERED;
     if (err != E_OK)

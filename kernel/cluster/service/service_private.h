@@ -24,6 +24,7 @@ struct service_op {
 void service_ask_read(struct request *r);
 /* False: it could not be proposed, and the request is answered. */
 bool service_propose(struct request *r, struct tables_op *op);
+const char *service_refused_share(const struct request *r); /* of its process's last proposal; NULL: none */
 
 /* Copies into the memory that the caller lent. */
 err_t service_lend(struct request *r, uint64_t offset, struct tables_text bytes);

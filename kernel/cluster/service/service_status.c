@@ -70,6 +70,16 @@ static void recheck_wait_state(struct request *r)
         ANSWER(r, wait_state, .now = state_now());
 }
 
+static void begin_refused_share(struct request *r)
+{
+    const char *resource = service_refused_share(r);
+    if (resource)
+        ANSWER(r, refused_share, .resource = resource, .resource_length = (uint32_t)strlen(resource));
+    else
+        cluster_answer(r, E_NOT_FOUND, NULL);
+}
+
+const struct service_op service_refused_share_op = {.begin = begin_refused_share};
 const struct service_op service_status_op = {.begin = begin_status};
 const struct service_op service_nodes_op = {.begin = begin_nodes};
 const struct service_op service_raft_op = {.begin = begin_raft};

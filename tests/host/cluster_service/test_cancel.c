@@ -240,6 +240,9 @@ static void test_no_account_takes_all_proposals(void)
     in_flight = 0;
     CHECK_EQUAL(flood(OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT), 210);
     CHECK(strcmp(logged, "share: refused to user 40000: proposals in flight") == 0);
+    CHECK(strcmp(service_refused_share(&(struct request){.serial = process.object.serial}), "proposals in flight") ==
+          0);
+    CHECK(!service_refused_share(&(struct request){.serial = process.object.serial - 32}));
     CHECK_EQUAL(flood((OWNER_ACCOUNT_FIRST + 1) << ACCOUNT_SHIFT), 26);
     CHECK_EQUAL(flood(0), 3);
     CHECK_EQUAL(flood(CLUSTER_MAY_SERVE), 17);

@@ -188,10 +188,9 @@ def test_one_account_leaves_the_api_to_the_others(cluster, alice, bob):
     ok(alice("job stop idle"))
 
 
-@pytest.mark.gate
 def test_one_account_leaves_space_for_keys_to_the_others(cluster, alice, bob):
     assert b"full" in alice("capacity_load put hoard/ 100000 100000 60000").stderr
-    assert b"no space for keys" in alice("head -c 61000 /dev/zero | put hoard/more -").stderr
+    assert b"no space for keys: your share of space in the cluster's tables is full" in alice("head -c 61000 /dev/zero | put hoard/more -").stderr
     ok(bob("head -c 61000 /dev/zero | put hoard/bob - && lock bobs -- true"))
     shell(cluster, "put hoard/admin value")
     event = "account alice has used up its share of space in the cluster's tables"
@@ -201,6 +200,7 @@ def test_one_account_leaves_space_for_keys_to_the_others(cluster, alice, bob):
     shell(cluster, "backup /tmp/tables && restore --check /tmp/tables && rm /tmp/tables && del kept")
 
 
+@pytest.mark.gate
 def test_links_in_a_tasks_directories_lead_the_job_server_nowhere(cluster, alice):
     shell(cluster, "mkdir /tmp/kept; seq 7 9 >/tmp/kept/secret; chmod 600 /tmp/kept/secret")
     task = "echo $SHOAL_ITEM; mkdir -p a/b; ln -s /tmp/kept a/b/link; ln -sf /tmp/kept/secret $SHOAL_FILES/list.lines"

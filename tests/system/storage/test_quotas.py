@@ -109,7 +109,7 @@ def test_one_accounts_file_locks_spare_a_colleague_and_the_admin(cluster, alice,
     hoard = """(mkdir locks; cd locks; i=20; while eval "exec $i>$i" && flock $i; do i=$((i + 1)); done 2> /tmp/refusal
                 touch /tmp/full; until [ -e /tmp/done ]; do sleep 0.2; done) >/dev/null 2>&1 &"""
     ok(alice(f"{hoard} until [ -e /tmp/full ]; do sleep 0.2; done"))
-    assert ok(alice("cat /tmp/refusal")).startswith("flock: can't lock the file: No lock")
+    assert ok(alice("cat /tmp/refusal")).startswith("flock: can't lock the file: No locks available")
     ok(bob("flock mine true"))
     shell(cluster, "flock /data/admins true")
     cluster.wait_until(lambda: "alice has used up its share of file locks" in shell(cluster, "events"), "the event", HANG_S)

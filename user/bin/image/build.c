@@ -3,6 +3,7 @@
  * Only the command's process enters the layer. This one keeps the caller's ids and paths, and writes to the store. */
 #include "saving.h"
 
+#include <cli/exec.h>
 #include <cli/options.h>
 #include <idl/images.h>
 #include <os/log.h>
@@ -117,7 +118,7 @@ static int run_in(struct build *b, handle_t root, const struct image_settings *s
     if (child == 0)
         enter_and_run(b, root, settings);
     if (child < 0 || waitpid(child, &status, 0) != child)
-        adding_refuse("cannot run the command: %s", strerror(errno));
+        adding_refuse("cannot run the command: %s", exec_fork_failure(errno));
     return WIFEXITED(status) ? WEXITSTATUS(status) : STATUS_SIGNAL + WTERMSIG(status);
 }
 

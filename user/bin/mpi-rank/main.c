@@ -161,7 +161,7 @@ static int run_program(struct pmi *p, char **words)
     const int listener = pmix_listen(p, words);
     pid_t child = fork();
     if (child < 0)
-        err(126, "%s", words[0]);
+        errx(126, "%s: %s", words[0], exec_fork_failure(errno));
     if (child == 0)
         become_program(&p->world, ends[1], words);
     p->socket = ends[0];

@@ -1,6 +1,7 @@
 #include "shoal.h"
 
 #include <errno.h>
+#include <idl/cluster.h>
 #include <os/log.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -112,10 +113,20 @@ int usage(void)
     return usage_of("%s", commands[current].usage);
 }
 
-const char *words_for(err_t err)
+const char *words_for_limit(err_t err, const char *when_full)
 {
     static char text[CONTROL_TEXT_BYTES];
-    return control_error_text(shoal_cluster(), err, text);
+    char resource[CLUSTER_REFUSED_SHARE_RESOURCE_MAX + 1];
+    if ((err == E_FULL || err == E_NOT_DELIVERED) && !cluster_refused_share(shoal_cluster(), soon(), resource)) {
+        snprintf(text, sizeof text, "your share of %s is full", resource);
+        return text;
+    }
+    return err == E_FULL ? when_full : control_error_text(shoal_cluster(), err, text);
+}
+
+const char *words_for(err_t err)
+{
+    return words_for_limit(err, os_error_text(E_FULL));
 }
 
 int main(int argc, char **argv)

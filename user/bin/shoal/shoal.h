@@ -32,6 +32,8 @@ const char *command_name(void);
 
 /* Words for an error; for a cluster call that came too early, what the cluster waits for. */
 const char *words_for(err_t err);
+/* The same, with a text for an E_FULL that no share has caused. */
+const char *words_for_limit(err_t err, const char *when_full);
 
 /* The commands' state in the control library. */
 struct control *control(void);

@@ -197,7 +197,7 @@ int tell_start(const char *where, const char *name, err_t err)
                     err == E_TIMED_OUT ? " does not answer" : " was lost, or cannot be reached",
                     err == E_UNKNOWN ? "whether the program runs is not known" : words_for(err)),
                125;
-    return fail("%s: not started: %s", name, os_error_text(err)), 126;
+    return fail("%s: not started: %s", name, err == E_FULL ? EXEC_NO_PROCESSES : os_error_text(err)), 126;
 }
 
 /* What is shown, and the status, of a wait that has come back. */

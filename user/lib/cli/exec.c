@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 void exec_command(char *const *words)
@@ -65,6 +66,16 @@ bool exec_lacks_loader(const char *path)
     bool is_dynamic = shoal_linux_program(fd, &headers) == 0 && headers.interpreter[0];
     close(fd);
     return is_dynamic && access(headers.interpreter, F_OK) != 0 && errno == ENOENT;
+}
+
+const char *exec_fork_failure(int error)
+{
+    struct rlimit limit;
+    if (error != EAGAIN)
+        return strerror(error);
+    if (getrlimit(RLIMIT_NPROC, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+        return "Resource temporarily unavailable; `ulimit -u` is reached, or " EXEC_NO_PROCESSES;
+    return "Resource temporarily unavailable; " EXEC_NO_PROCESSES;
 }
 
 const char *exec_advice(const char *program)

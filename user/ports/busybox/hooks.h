@@ -16,6 +16,7 @@ int shell_kill(int argc, char **argv);
 int shell_hash_files(char **argv);
 int shell_execute(const char *path, char **argv, char **environment);
 const char *shell_not_found(const char *name, int is_interactive);
+const char *shell_fork_failure(void); /* the cause, by errno */
 /* waitpid for any child. Reports causes of death that no signal number expresses. */
 int shell_wait(int *status, int options);
 

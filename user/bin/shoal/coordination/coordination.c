@@ -75,7 +75,7 @@ int txn_run(int argc, char **argv)
         return usage();
     err_t err = shoal_txn_commit(&txn, cluster, shoal_in_ms(30000), &held, &revision);
     if (err == E_FULL)
-        return fail("no space for keys: the cluster's tables, or your share of them, are full");
+        return fail("no space for keys: %s", words_for_limit(err, "the cluster's tables are full"));
     if (err)
         return fail("%s", err == E_INVALID ? "a key is changed twice, or has no name" : words_for(err));
     printf("%s, at revision %llu\n", held ? "then" : "else", (unsigned long long)revision);

@@ -57,15 +57,14 @@ static int tell_put(const char *key, err_t err)
     if (err == E_NOT_SUPPORTED)
         return fail("%s: values above %u bytes need format level 3; run `upgrade finalize`", key, SHOAL_VALUE_MAX);
     if (err == E_FULL)
-        return fail("%s: no space for keys: the cluster's tables, your share of them or an appended value is full",
-                    key);
+        return fail("%s: no space for keys: %s", key,
+                    words_for_limit(err, "the cluster's tables are full, or an appended value is"));
     return err ? fail("%s: %s", key, words_for(err)) : 0;
 }
 
 static int tell_session(err_t err)
 {
-    return fail("no session: %s",
-                err == E_FULL ? "the table of sessions, or your share of it, is full" : words_for(err));
+    return fail("no session: %s", words_for_limit(err, "the table of sessions is full"));
 }
 
 /* The key is there while the program runs. */

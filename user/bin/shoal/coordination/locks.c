@@ -20,9 +20,7 @@ int tell_lock(const char *name, err_t err)
                 : err == E_BUSY       ? "held by another process"
                 : err == E_WRONG_TYPE ? "the name is in use for another kind of lock"
                 : err == E_CONFLICT   ? "the current holders use a different count"
-                : err == E_FULL
-                    ? "the lock table is full, you have used up your share of it, or too many locks have a delay"
-                    : words_for(err));
+                                      : words_for_limit(err, "the lock table is full, or too many locks have a delay"));
 }
 
 int run_under(const struct shoal_hold *hold, char **words)

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "columns.h"
 
+#include <cli/exec.h>
 #include <errno.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -80,7 +81,7 @@ void listing_iterate(const char *seconds)
     for (pid_t child; (child = fork()); sleep(interval_s)) {
         int status;
         if (child < 0 || waitpid(child, &status, 0) < 0)
-            slurm_die("cannot iterate: %s", strerror(errno));
+            slurm_die("cannot iterate: %s", exec_fork_failure(errno));
         if (status || putchar('\n') == EOF || fflush(stdout) != 0)
             exit(1);
     }

@@ -324,7 +324,7 @@ static int run_child(char **program)
     sigprocmask(SIG_SETMASK, &mask, &mask);
     const pid_t child = fork();
     if (child < 0)
-        slurm_die("cannot start %s: %s", program[0], strerror(errno));
+        slurm_die("cannot start %s: %s", program[0], exec_fork_failure(errno));
     if (child == 0)
         become_task(words, leads_group, &mask);
     free(words);

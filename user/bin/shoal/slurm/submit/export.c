@@ -3,6 +3,7 @@
 #include "submit.h"
 
 #include <abi/mounts.h>
+#include <cli/exec.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <shoal/mounts.h>
@@ -119,7 +120,7 @@ static FILE *login_variables(void)
     if (has_run && status == 0 && lseek(fileno(file), 0, SEEK_SET) == 0)
         return file;
     slurm_warn("warning: --get-user-env has no effect: %s",
-               has_run ? "the login shell failed or timed out" : strerror(errno));
+               has_run ? "the login shell failed or timed out" : exec_fork_failure(errno));
     if (file)
         fclose(file);
     return NULL;

@@ -41,7 +41,7 @@ static int run_program(char **words)
     pthread_t thread;
     int status;
     if ((child = fork()) < 0)
-        slurm_die("cannot start %s: %s", words[0], strerror(errno));
+        slurm_die("cannot start %s: %s", words[0], exec_fork_failure(errno));
     if (child == 0) {
         exec_command(words);
         slurm_error("%s: %s", words[0], strerror(errno));

@@ -10,6 +10,10 @@ void exec_command(char *const *words);
 bool exec_lacks_loader(const char *path);
 #define EXEC_NO_LOADER "its loader was not found; a dynamic Linux program needs an image (--image NAME)"
 
+/* As strerror for an error of fork or posix_spawn, but it names the resource behind EAGAIN. */
+const char *exec_fork_failure(int error);
+#define EXEC_NO_PROCESSES "the node's processes, or your share of them, are used up"
+
 /* What to append to "not found" for a program's name or path: "", or a "; " and how to get it. */
 const char *exec_advice(const char *program);
 
