@@ -7,6 +7,7 @@
 #include "world.h"
 
 struct response response;
+struct ticket *request_ticket;
 void (*before_last_part)(void);
 static char sent[1 << 20], received[2 << 20];
 static size_t sent_at, sent_bytes, received_bytes, sent_piece_bytes;
@@ -141,7 +142,7 @@ static void serve_sent(size_t piece_bytes)
     sent_piece_bytes = piece_bytes;
     the_kernel.now_ns += world->request_gap_ns;
     world->call[0] = 0;
-    serve_connection(HANDLE_NONE, NULL);
+    serve_connection(HANDLE_NONE, request_ticket);
     request_met_fault = fault_disarm();
     received[received_bytes] = 0;
     CHECK_EQUAL(handles_open(), 0);

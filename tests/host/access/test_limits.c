@@ -78,6 +78,32 @@ static void test_one_account_leaves_connections_for_others(void)
     CHECK(!a.assigned);
 }
 
+static void lend_ticket(handle_t socket, struct ticket *ticket)
+{
+    request_ticket = ticket;
+    sem_post(&answered);
+    serve(socket, ticket);
+}
+
+static void test_requests_beyond_a_share_get_429(void)
+{
+    static struct admission a = ADMISSION("test", "connections", CONNECTION_BYTES, 100, 100);
+    char hers[DIGEST_TEXT_BYTES], his[DIGEST_TEXT_BYTES];
+    world_reset();
+    world->memory_bytes = 64ull * CONNECTION_BYTES;
+    token_add("alice", "account", hers);
+    token_add("bob", "account", his);
+    CHECK_EQUAL(request(hers, "GET /v1/jobs", ""), 200);
+    const unsigned taken = log_in(&a, world->caller, 64);
+    CHECK(admission_serve(&a, HANDLE_NONE, 1, lend_ticket) && !sem_wait(&answered));
+    CHECK_EQUAL(request(hers, "GET /v1/jobs", ""), 429);
+    CHECK(strstr(response.body, "your share of this node's HTTPS connections"));
+    CHECK_EQUAL(request(his, "GET /v1/jobs", ""), 200);
+    CHECK_EQUAL(request(ADMIN_TOKEN, "GET /v1/jobs", ""), 200);
+    request_ticket = NULL;
+    close_all(&a, taken + 1);
+}
+
 static void test_arrivals_are_limited_by_address_and_in_all(void)
 {
     static struct admission a = ADMISSION("test", "connections", CONNECTION_BYTES, 1, 3);
@@ -127,6 +153,7 @@ int main(void)
     sem_init(&hang_up, 0, 0);
     RUN(test_one_address_leaves_connections_for_others);
     RUN(test_one_account_leaves_connections_for_others);
+    RUN(test_requests_beyond_a_share_get_429);
     RUN(test_arrivals_are_limited_by_address_and_in_all);
     RUN(test_a_proxy_has_only_the_limits_of_all);
     RUN(test_an_owner_gets_half_of_the_helpers_and_admins_their_own);

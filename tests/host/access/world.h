@@ -67,7 +67,8 @@ struct response {
 };
 /* Of the last request. */
 extern struct response response;
-extern bool request_met_fault; /* the request also disarms it */
+extern bool request_met_fault;        /* the request also disarms it */
+extern struct ticket *request_ticket; /* of the connection that the next requests use; NULL: it is not counted */
 
 /* `line` is "METHOD URL". Checks that JSON is valid and that nothing stays open. Returns the status. */
 int request(const char *token, const char *line, const char *body);

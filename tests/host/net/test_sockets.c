@@ -153,6 +153,31 @@ static void test_an_account_leaves_ports_to_others(void)
     OK(socket_connect(new_socket(SOCKET_IPV4, SOCKET_STREAM), WAIT, 0x7f000001, PORT));
 }
 
+static err_t bind_udp(void)
+{
+    return socket_bind(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0, 0);
+}
+
+static void test_an_account_leaves_udp_ports_to_others(void)
+{
+    const handle_t admins = START(FIXED_ADDRESS);
+    become(OWNER_ACCOUNT_FIRST);
+    const handle_t first = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
+    OK(socket_bind(first, WAIT, 0, 0));
+    struct share *hers = share_open(OWNER_ACCOUNT_FIRST, 0);
+    while (share_take(hers, COUNTED_UDP_PORTS))
+        continue;
+    CHECK_EQUAL(bind_udp(), E_ADDR_IN_USE);
+    CHECK_EQUAL(socket_connect(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0x7f000001, PORT), E_ADDR_IN_USE);
+    OK(socket_bind(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0, PORT)); /* a port of its choice does not count */
+    os_handle_close(first);
+    OK(bind_udp());
+    become(OWNER_ACCOUNT_LAST);
+    OK(bind_udp());
+    server = admins;
+    OK(bind_udp());
+}
+
 static void poll_for_input(void)
 {
     handle_t a, b, notification;
@@ -225,6 +250,7 @@ int main(void)
     RUN_APART(test_descriptors_in_flight_end_with_their_socket);
     RUN_APART(test_an_account_leaves_descriptors_in_flight_to_others);
     RUN_APART(test_an_account_leaves_ports_to_others);
+    RUN_APART(test_an_account_leaves_udp_ports_to_others);
     RUN_APART(test_input_wakes_a_poll);
     RUN_APART(test_full_buffers_spare_the_cluster_and_logins);
     return 0;

@@ -1,6 +1,7 @@
 /* hoard KIND MOST: takes up to MOST of a resource, prints how many it got, and keeps them until its input ends. */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -32,6 +33,57 @@ static bool take_pipe(void)
 {
     int ends[2];
     return pipe(ends) == 0 && close(ends[1]) == 0;
+}
+
+static bool take_pipe_buffer(void)
+{
+    int ends[2];
+    return pipe(ends) == 0 && fcntl(ends[0], F_GETPIPE_SZ) == 16 * PAGE;
+}
+
+static bool take_mapped_file(void)
+{
+    const int fd = new_file();
+    return ftruncate(fd, PAGE) == 0 && mmap(NULL, PAGE, PROT_READ, MAP_SHARED, fd, 0) != MAP_FAILED;
+}
+
+static _Atomic long refused_waits;
+
+static void *wait_for_pipe(void *fd)
+{
+    char byte;
+    refused_waits += read(*(int *)fd, &byte, 1) < 0;
+    return NULL;
+}
+
+static void *wait_for_lock(void *fd)
+{
+    refused_waits += fcntl(*(int *)fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) < 0;
+    return NULL;
+}
+
+static bool start_waiter(void *(*wait)(void *fd), int *fd)
+{
+    pthread_attr_t small;
+    pthread_t thread;
+    pthread_attr_init(&small);
+    pthread_attr_setstacksize(&small, 4 * PAGE);
+    return !refused_waits && pthread_create(&thread, &small, wait, fd) == 0;
+}
+
+static bool take_pipe_wait(void)
+{
+    static int ends[2];
+    return (ends[0] || pipe(ends) == 0) && start_waiter(wait_for_pipe, ends);
+}
+
+/* The lock of the open file keeps that of the process waiting. */
+static bool take_lock_wait(void)
+{
+    static int fd;
+    if (!fd && fcntl(fd = new_file(), F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0)
+        return false;
+    return start_waiter(wait_for_lock, &fd);
 }
 
 static bool take_terminal(void)
@@ -77,15 +129,17 @@ int main(int argc, char **argv)
     static const struct {
         const char *kind;
         bool (*take)(void);
-    } kinds[] = {{"names", take_name},         {"files", take_open_file},   {"pipes", take_pipe},
-                 {"terminals", take_terminal}, {"processes", take_process}, {"mapping", take_mapped_page}};
+    } kinds[] = {{"names", take_name},          {"files", take_open_file},          {"pipes", take_pipe},
+                 {"terminals", take_terminal},  {"processes", take_process},        {"mapping", take_mapped_page},
+                 {"buffers", take_pipe_buffer}, {"mapped-files", take_mapped_file}, {"pipe-waits", take_pipe_wait},
+                 {"lock-waits", take_lock_wait}};
     long count = 0;
     if (argc != 3 || setrlimit(RLIMIT_NOFILE, &(struct rlimit){65536, 65536}) != 0)
         return 2;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         while (strcmp(kinds[i].kind, argv[1]) == 0 && count < atol(argv[2]) && kinds[i].take())
             count++;
-    printf("%ld\n", count);
+    printf("%ld\n", count - refused_waits);
     fflush(stdout);
     while (getchar() != EOF)
         continue;

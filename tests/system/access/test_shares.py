@@ -16,7 +16,7 @@ SUBMIT = "sbatch --wait -o /dev/null --wrap true"
 def cluster(tmp_path_factory):
     program = tmp_path_factory.mktemp("hoard") / "hoard"
     ok(run("musl-gcc", "-static", "-s", TOP / "tests/system/access/hoard.c", "-o", program))
-    with booted("test_shares", 1, mem=256) as started:
+    with booted("test_shares", 1, mem=512) as started:  # for thousands of threads that wait
         started.copy_in(1, program, "/tmp/hoard")
         shell(started, "chmod 755 /tmp/hoard")
         yield started
@@ -88,7 +88,9 @@ def test_status_names_the_job_whose_inputs_find_no_space(cluster, alice):
 # Each amount is more than the few that are kept for every new session.
 @pytest.mark.parametrize("kind, amount, resource", [
     ("names", 500, "names in /tmp"), ("files", 500, "open files"), ("pipes", 500, "pipes"), ("terminals", 12, "terminals"),
-    ("processes", 30, "processes"), ("mapping", 500, None)])
+    ("processes", 30, "processes"), ("mapping", 500, None), ("buffers", 30, "buffers of pipes"),
+    ("mapped-files", 300, "mapped files of /tmp"), ("pipe-waits", 300, "waits for pipes"),
+    ("lock-waits", 300, "waits for file locks outside /data")])
 def test_an_account_leaves_some_to_others(cluster, alice, bob, kind, amount, resource):
     take = f"/tmp/hoard {kind} {amount} </dev/null"
     with started(alice, f"/tmp/hoard {kind} {ENDLESS}") as hers:
@@ -99,6 +101,12 @@ def test_an_account_leaves_some_to_others(cluster, alice, bob, kind, amount, res
         assert ok(alice("echo still here | cat")) == "still here\n"
     if resource:
         await_event(cluster, resource)
+
+
+def test_commands_name_the_share_of_processes(alice):
+    with started(alice, f"/tmp/hoard processes {ENDLESS}"):
+        for command in "sleep 1 | " * 30 + "true", "on 1 " * 30 + "true":
+            assert b"the node's processes, or your share of them, are used up" in alice(command).stderr
 
 
 def test_an_account_leaves_ssh_connections_to_others(cluster, alice, bob):
