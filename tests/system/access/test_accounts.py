@@ -190,7 +190,8 @@ def test_one_account_leaves_the_api_to_the_others(cluster, alice, bob):
 
 def test_one_account_leaves_space_for_keys_to_the_others(cluster, alice, bob):
     assert b"full" in alice("capacity_load put hoard/ 100000 100000 60000").stderr
-    assert b"no space for keys: your share of space in the cluster's tables is full" in alice("head -c 61000 /dev/zero | put hoard/more -").stderr
+    refusal = b"no space for keys: your share of space in the cluster's tables is full"
+    assert refusal in alice("head -c 61000 /dev/zero | put hoard/more -").stderr
     ok(bob("head -c 61000 /dev/zero | put hoard/bob - && lock bobs -- true"))
     shell(cluster, "put hoard/admin value")
     event = "account alice has used up its share of space in the cluster's tables"
