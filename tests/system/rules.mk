@@ -19,3 +19,24 @@ build: $(BUILD)/hostile_net
 # For tests/system/boot/test_firmware.py: starts the loader as some firmware does.
 $(BUILD)/boot/odd_firmware.efi: $(BOOT_OUT)/tests/system/boot/firmware/odd_firmware.o $(BOOT_OUT)/boot/handover/switch_paging.o
 build: $(BUILD)/boot/odd_firmware.efi
+
+# For tests/system/age/year.py: the two programs that write an aged /data.
+AGE_TOOLS := $(BUILD)/age/history $(BUILD)/age/volume
+AGE_HISTORY := $(patsubst %.c,$(BUILD)/age/obj/%.o,tests/system/age/history.c tests/host/lib/base_assert.c $(wildcard user/lib/jobs/history_*.c) \
+  $(addprefix user/lib/jobs/,segments.c store.c))
+$(BUILD)/age/obj/%.o: %.c tests/system/rules.mk
+	@mkdir -p $(@D)
+	@$(COMPILE) $(SIM_CFLAGS) -Iuser/lib/jobs/include -Itests/host/include -D_DEFAULT_SOURCE -DSTORE_MOUNT='"data"' -c $< -o $@
+$(BUILD)/age/history: $(AGE_HISTORY) $(patsubst %.c,$(BUILD)/sim/%.o,$(wildcard lib/sched/*/*.c) \
+  $(addprefix lib/base/,crc32c.c format.c sha256.c shares.c))
+	@$(CLANG) -fuse-ld=lld $^ -o $@
+AGE_VOLUME := $(BUILD)/sim/tests/system/age/volume.o
+$(AGE_VOLUME): SIM_CFLAGS += $(FS_SIM_CFLAGS) -iquote tests/sim/fs
+$(AGE_VOLUME): | $(THIRD)/xxhash/src.stamp
+$(BUILD)/age/volume: $(AGE_VOLUME) \
+  $(patsubst %.c,$(BUILD)/sim/%.o,$(FS_CORE) $(filter-out %/main.c,$(wildcard tests/sim/fs/*.c)) tools/linear/linear.c \
+    lib/base/crc32c.c lib/base/format.c)
+	@mkdir -p $(@D)
+	@$(CLANG) $^ -lsqlite3 -o $@
+-include $(AGE_HISTORY:.o=.d) $(AGE_VOLUME:.o=.d)
+system-needs lint-commands: $(AGE_TOOLS)

@@ -48,6 +48,12 @@ BENCH_TARGETS += bench-jobs
 bench-jobs: setup-bench build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.jobs $(JOBS_ARGS)
 
+# make bench-age: a history of 3,000,000 jobs (AGE_ARGS="queries" runs only that part). It generates its disks as the tests do.
+BENCH_TARGETS += bench-age
+.PHONY: bench-age
+bench-age: setup-bench build $(addprefix $(BUILD)/,age/history age/volume host/jobs/test_history_cost)
+	@PYTHONPATH=tools:tests/system/age $(PYTHON) -m shoalbench.age $(AGE_ARGS)
+
 # The simulation of the host tests, with 32 seeds of 1,000 jobs.
 BENCH_BACKFILL := $(BUILD)/bench/backfill
 BENCH_TARGETS += bench-backfill
@@ -153,4 +159,5 @@ BENCH_TARGETS += bench-archives
 bench-archives: setup-bench build $(SIZE_FILES) $(BUILD)/release-0.5.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.archives
 
+bench-age: $(SIZE_FILES)
 bench-jobs: $(SIZE_FILES) $(BUILD)/release-0.5.stamp
