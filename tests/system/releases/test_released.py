@@ -336,6 +336,31 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
         cluster.down(keep=True)
 
 
+@pytest.mark.parametrize("release", [release for release in LEVELS if release != "0.2"], indirect=True)  # it keeps no history
+def test_the_history_alone_has_the_finished_jobs(recorded, answers, machines, logs):
+    printed = {question: then for question, then in answers["printed"].items()
+               if question.startswith("job ") and {"done", "failed", "private"} & set(question.split())}
+    for question in "job show done --json", "job show failed --json":  # an ended task's process is only in the tables
+        job = json.loads(printed[question])
+        job["tasks"] = [{name: value for name, value in task.items() if name != "process"} for task in job["tasks"]]
+        printed[question] = json.dumps(job)
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
+                         cpu=answers.get("cpu", "max"))
+    try:
+        wait_ready(cluster)
+        shell(cluster, "del --prefix .shoal/jobs/j/")
+        for node in NODES:
+            shell(cluster, "service stop jobs", node)
+        cluster.wait_until(lambda: cluster.exec(1, "job list --state active --json", HANG_S).text.strip() == "[]",
+                           "the tables have no jobs", HANG_S)
+        check_answers(cluster, 1, printed)
+        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        shell(cluster, "until [ -e /data/.jobs/history/index/leaf-0 ]; do sleep 0.2; done")
+        check_answers(cluster, 2, printed)
+    finally:
+        cluster.down()
+
+
 @pytest.mark.gate
 def test_the_backup_restores(recorded, answers, clocks, node):
     cluster = node(node_settings={"1": clocks["1"]})
