@@ -6,6 +6,8 @@
 #define QUOTA_ALL_ACCOUNTS 0u /* as a user: the accounts without a limit of their own */
 #define QUOTA_NONE         0xffffffffffffffffull
 #define QUOTA_DEFAULT      0xfffffffffffffffeull /* for quotas.set: removes the setting */
+/* For quotas.set of the default on bytes: removes that setting, and gives each account a share of /data instead. */
+#define QUOTA_SHARE 0xfffffffffffffffdull
 
 enum quota_resource { QUOTA_BYTES, QUOTA_FILES, QUOTA_RESOURCES };
 

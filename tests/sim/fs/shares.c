@@ -129,6 +129,21 @@ static void allocate_at_once(void)
     OK(opener_close(&o));
 }
 
+void scenario_space_after_upgrade(void)
+{
+    world.keeps_order = true;
+    world.level = LEVEL_SHARES - 1;
+    start_cluster(3, 64 * MIB, false);
+    OK(write_as(on(1), ALICE, "first", 0, MIB));
+    world.level = LEVEL_SHARES;
+    EXPECT_ERROR(write_as(on(1), ALICE, "more", 0, 64 * MIB), E_FULL);
+    EXPECT(used_percent() >= 94);
+    OK(path_remove(on(1), "more", false));
+    OK(host_space_shares_enable(on(2)));
+    pause_for(MINUTE);
+    write_without_end(ALICE);
+}
+
 void scenario_space_shares(void)
 {
     world.keeps_order = true;

@@ -103,7 +103,7 @@ struct world {
     uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
     uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
-    bool has_full_lock_table;
+    bool has_full_lock_table, has_space_shares;
     bool trace;
 };
 
@@ -277,6 +277,7 @@ void scenario_repair_spares_scratch(void);
 void scenario_scratch_disks(void);
 void scenario_discards(void);
 void scenario_lock_shares(void);
+void scenario_space_after_upgrade(void);
 void scenario_space_shares(void);
 void scenario_long_count(void);
 void scenario_wrong_dates(void);

@@ -125,6 +125,12 @@ def test_endless_output_leaves_space_for_a_colleague(cluster, alice, bob):
     ok(alice("job stop endless; rm -f big; job remove endless"))
 
 
+def test_shares_replace_the_default_limit(cluster):
+    assert b"only for `fs quota --default --bytes`" in cluster.ssh(1, "fs quota alice --bytes share").stderr
+    shell(cluster, "fs quota --default --bytes 1T")
+    assert "bytes: none" in shell(cluster, "fs quota --default --bytes share")
+
+
 def test_neither_files_nor_logs_of_others_take_the_admins_space(cluster, alice, tmp_path):
     user = Visitor(cluster, tmp_path)
     ok(cluster.ssh(1, "access add-key guest --role user", user.public))

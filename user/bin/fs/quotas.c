@@ -82,9 +82,14 @@ static bool read_size(const char *text, uint64_t *bytes)
     return true;
 }
 
-static uint64_t read_limit(enum quota_resource resource, const char *text)
+static uint64_t read_limit(uint32_t user, enum quota_resource resource, const char *text)
 {
     uint64_t limit;
+    if (!strcmp(text, "share")) {
+        if (user != QUOTA_ALL_ACCOUNTS || resource != QUOTA_BYTES)
+            errx(2, "`share` is only for `fs quota --default --bytes`");
+        return QUOTA_SHARE;
+    }
     if (!strcmp(text, "none"))
         return QUOTA_NONE;
     if (!strcmp(text, "default"))
@@ -104,7 +109,7 @@ static void set_limit(uint32_t user, enum quota_resource resource, uint64_t limi
     if (err == E_NO_RIGHT)
         errx(1, "setting a quota needs the permission `admin`");
     if (err == E_NOT_SUPPORTED)
-        errx(1, "quotas need `upgrade finalize`");
+        errx(1, "%s need `upgrade finalize`", limit == QUOTA_SHARE ? "shares" : "quotas");
     if (err == E_FULL)
         errx(1, "the cluster's tables are full");
     if (err)
@@ -139,7 +144,7 @@ int quota_command(char **words)
         return cli_usage(&p, "usage: " QUOTA_SYNOPSIS);
     const uint32_t user = is_default ? QUOTA_ALL_ACCOUNTS : find_payer(p.operands[0]);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
-        limits[i] = given[i] ? read_limit(i, given[i]) : 0;
+        limits[i] = given[i] ? read_limit(user, i, given[i]) : 0;
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
         char action[CONTROL_ACTION_BYTES];
         if (!given[i])

@@ -136,7 +136,9 @@ err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark);
 err_t host_marks_list(struct fs *fs, struct array *listed_marks);
 err_t host_mark_delete(struct fs *fs, struct listed_mark mark); /* unless it has changed */
 err_t host_tally_put(struct fs *fs, uint32_t user, struct tally tally, uint64_t if_revision); /* 0: if there is none */
-/* These two read this node's copy of the tables. E_NOT_FOUND if it is not set. */
+err_t host_space_shares_enable(struct fs *fs);
+/* These three read this node's copy of the tables. E_NOT_FOUND if it is not set. */
+err_t host_space_shares_get(struct fs *fs);
 err_t host_tally_get(struct fs *fs, uint32_t user, struct tally *tally, uint64_t *revision);
 err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit);
 void host_report(struct fs *fs, const char *kind, const char *text);         /* an event for the operator */

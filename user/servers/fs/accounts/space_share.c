@@ -5,7 +5,9 @@
  * 2. A server that was warned reads the free space and the payer's usage. It then admits a part of what the rule
  *    leaves, for a minute, without asking again. It refuses only after a new reading.
  * 3. While the stores cannot tell the usage, it goes on from the last reading, or from zero.
- * 4. A payer is exempt if an admin has set its limit on bytes, even to "none". So is a file whose group has one. */
+ * 4. A payer is exempt if an admin has set its limit on bytes, even to "none". So is a file whose group has one.
+ * 5. A /data from before LEVEL_SHARES has no shares until an admin enables them, so that an upgrade takes no space from
+ *    an account. */
 #include "accounts/space_share.h"
 #include "accounts/promises.h"
 #include "accounts/quota.h"
@@ -79,7 +81,7 @@ static bool is_exempt(struct fs *fs, uint32_t user)
 {
     struct sharer *s = find_sharer(fs, user);
     if (host_now() >= s->exemption_until) {
-        s->is_exempt = has_own_limit(fs, user);
+        s->is_exempt = host_space_shares_get(fs) != E_OK || has_own_limit(fs, user);
         s->exemption_until = host_now() + EXEMPTION_LIFETIME;
     }
     return s->is_exempt;
@@ -110,7 +112,9 @@ static err_t renew_part(struct fs *fs, struct sharer *s, uint64_t bytes)
     if (space.total_bytes && !has_less_free(space, ROOMY_PERCENT))
         fs->accounts.is_crowded = false;
     space_share_expect(fs, bytes);
-    s->part = smaller(left, larger(bytes, left / (members_hosts(&fs->ring->current) + 1)));
+    /* A server that stops asking keeps no part, since it does not count the writes until the next warning. */
+    const uint64_t ahead = fs->accounts.is_crowded ? left / (members_hosts(&fs->ring->current) + 1) : 0;
+    s->part = smaller(left, larger(bytes, ahead));
     s->part_until = host_now() + PART_LIFETIME;
     if (bytes <= s->part)
         return E_OK;

@@ -26,6 +26,13 @@ struct manager {
     struct absence absences[FS_MEMBERS_MAX];
 };
 
+static err_t publish_first(struct fs *fs, const struct ring *first)
+{
+    if (fs_has_level(fs, LEVEL_SHARES))
+        TRY(host_space_shares_enable(fs));
+    return ring_publish(fs, first);
+}
+
 /* `hurry`: go ahead without the nodes that are up but have not answered. */
 static err_t create_volume(struct fs *fs, bool hurry)
 {
@@ -43,7 +50,7 @@ static err_t create_volume(struct fs *fs, bool hurry)
     if (!err && found) /* the disks have outlived the cluster's tables */
         err = ring_publish(fs, found);
     else if (!err)
-        err = plan_next_ring(blank, &survey, overdue, first) ? ring_publish(fs, first) : E_IO;
+        err = plan_next_ring(blank, &survey, overdue, first) ? publish_first(fs, first) : E_IO;
     release(found);
     release(blank);
     release(first);

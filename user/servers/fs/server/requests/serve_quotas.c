@@ -11,6 +11,7 @@
 #define SERVICE      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 #define ANY_REVISION UINT64_MAX
 #define DIGITS_MAX   20u
+#define SHARES_KEY   ".shoal/fs/quota/shares"
 
 _Static_assert(CHARGES_MAX * sizeof(struct quota_usage) <= QUOTAS_USAGE_ROWS_MAX, "an answer fits in a reply");
 
@@ -31,19 +32,39 @@ err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *
     return E_OK;
 }
 
-static err_t on_set(struct request *r, const struct quotas_set_in *in, struct quotas_set_out *out)
+err_t host_space_shares_get(struct fs *fs)
+{
+    char text[DIGITS_MAX];
+    uint32_t length;
+    return UNLOCKED(cluster_get_local(SERVICE, SHARES_KEY, NULL, text, sizeof text, &length));
+}
+
+err_t host_space_shares_enable(struct fs *fs)
+{
+    return UNLOCKED(cluster_put(SERVICE, ANY_REVISION, SHARES_KEY, "on", 2, NULL));
+}
+
+static err_t store_limit(struct lock_name key, uint64_t limit)
 {
     char text[DIGITS_MAX + 1];
-    const struct lock_name key = key_of(in->user, in->resource);
+    if (limit == QUOTA_SHARE)
+        TRY(host_space_shares_enable(&the_fs));
+    if (limit == QUOTA_SHARE || limit == QUOTA_DEFAULT)
+        return UNLOCKED(cluster_del(SERVICE, ANY_REVISION, key.text, NULL));
+    base_format(text, sizeof text, "%llu", (unsigned long long)limit);
+    return UNLOCKED(cluster_put(SERVICE, ANY_REVISION, key.text, text, (uint32_t)strlen(text), NULL));
+}
+
+static err_t on_set(struct request *r, const struct quotas_set_in *in, struct quotas_set_out *out)
+{
     TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
     if (in->resource >= QUOTA_RESOURCES || (in->user != QUOTA_ALL_ACCOUNTS && !quota_can_limit(in->user)))
         return E_INVALID;
-    if (!fs_has_level(&the_fs, LEVEL_QUOTAS))
+    if (in->limit == QUOTA_SHARE && (in->user != QUOTA_ALL_ACCOUNTS || in->resource != QUOTA_BYTES))
+        return E_INVALID;
+    if (!fs_has_level(&the_fs, in->limit == QUOTA_SHARE ? LEVEL_SHARES : LEVEL_QUOTAS))
         return the_fs.level ? E_NOT_SUPPORTED : E_IO;
-    base_format(text, sizeof text, "%llu", (unsigned long long)in->limit);
-    const err_t err = UNLOCKED(in->limit == QUOTA_DEFAULT
-                                   ? cluster_del(SERVICE, ANY_REVISION, key.text, NULL)
-                                   : cluster_put(SERVICE, ANY_REVISION, key.text, text, (uint32_t)strlen(text), NULL));
+    const err_t err = store_limit(key_of(in->user, in->resource), in->limit);
     quota_forget(&the_fs);
     if (!err || err == E_NOT_FOUND)
         return E_OK;
