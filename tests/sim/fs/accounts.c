@@ -316,7 +316,7 @@ static uint64_t cost_of_writes(const char *directory)
 {
     OK((path_create)(on(1), AS(ALICE), directory, FILE_DIRECTORY, 0755, NO_BYTES, NULL));
     const uint64_t before = world.messages + world.transfers + world.flushes;
-    for (uint32_t i = 0; i < 300; i++)
+    for (uint32_t i = 0; i < 700; i++)
         OK(write_as(on(1), ALICE, numbered(directory, i).text, 0, i % 100 ? 2000 : 4 * MIB));
     return world.messages + world.transfers + world.flushes - before;
 }

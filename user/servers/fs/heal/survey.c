@@ -58,14 +58,16 @@ static void ask_drives(struct fs *fs, struct array *questions, struct surveyed *
     }
 }
 
-/* Of a node's several disks one may just be missing. Only a new store then tells that it will not return. */
+/* Of a node's several disks one may just be missing. Only a new store then tells that it will not return.
+ * One that waits to be erased counts as new, since it waits for all members. */
 static void mark_replacements(const struct ring *ring, struct array *survey)
 {
     const bool shares_nodes = ring_shares_nodes(ring);
     EACH (struct surveyed, row, *survey) {
         const struct report *report = &row->report;
-        const bool is_new = !members_find(&ring->current, report->store) &&
-                            (!report->volume || members_find(&ring->target, report->store));
+        const bool is_blank = !report->volume || report->flags & REPORT_CORRUPT;
+        const bool is_new =
+            !members_find(&ring->current, report->store) && (is_blank || members_find(&ring->target, report->store));
         row->is_replacement = report->store && (is_new || (!shares_nodes && !row->has_siblings));
     }
 }
