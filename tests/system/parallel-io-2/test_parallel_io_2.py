@@ -1,4 +1,4 @@
-"""HDF5's tests of filters and more of PnetCDF's tests give the same results on /data as on the Linux host."""
+"""HDF5's larger programs and more of PnetCDF's give the same results on /data as on the Linux host."""
 from pathlib import Path
 
 import pytest

@@ -19,8 +19,8 @@ TOP = pathlib.Path(paths.TOP)
 OPENAPI = yaml.safe_load((TOP / "user/servers/access/web/openapi.yaml").read_text())
 
 
-def run(*command, stdin=b"", **options):
-    return subprocess.run(list(map(str, command)), input=stdin, capture_output=True, timeout=HANG_S, check=False, **options)
+def run(*command, stdin=b"", timeout=HANG_S, **options):
+    return subprocess.run(list(map(str, command)), input=stdin, capture_output=True, timeout=timeout, check=False, **options)
 
 
 def ok(done):

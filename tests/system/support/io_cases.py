@@ -5,8 +5,9 @@ from typing import NamedTuple
 class Case(NamedTuple):
     suite: str
     name: str
-    script: str  # for bash, in an empty folder. `ranks N COMMAND` starts an MPI program.
+    script: str  # for bash, in an empty folder. `ranks N COMMAND` runs an MPI program; `become_ranks` replaces the shell.
     programs: tuple[str, ...]
+    slowness: int = 1  # multiplies the time after which it counts as hung
 
 
 def romio(ranks: int, names: str, arguments: str = "-fname file") -> list[Case]:
@@ -53,8 +54,13 @@ FIRST = [
          ("pres_temp_4D_wr", "pres_temp_4D_rd"))]
 
 SECOND = [
+    Case("hdf5", "testphdf5", "ranks 2 testphdf5", ("testphdf5",), slowness=6),
+    # Check 6 has 100,000 entries at every size, and no option leaves it out.
+    Case("hdf5", "t_cache", "exec 3< <(become_ranks 3 t_cache 2>&1); sed '/#5 -- distributed/q; $q1' <&3; kill $!; cat <&3 >rest",
+         ("t_cache",)),
     *hdf5("t_filters_parallel"),
     *pnetcdf("alignment_test buftype_free collective_error flexible flexible2 flexible_varm ivarn mix_collectives modes "
-             "ncmpi_vars_null_stride noclobber nonblocking put_all_kinds")]
+             "ncmpi_vars_null_stride noclobber nonblocking put_all_kinds test_vard test_vard_multiple test_vard_rec "
+             "varn_contig bput_varn column_wise mcoll_perf")]
 
 CASES = {"parallel-io": FIRST, "parallel-io-2": SECOND}

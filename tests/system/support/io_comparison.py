@@ -57,7 +57,9 @@ def account_on_two_nodes(name: str, folder: Path) -> Iterator[Visitor]:
 def script_of(case: Case, launcher: str) -> str:
     files = FILES if SUITES[case.suite].is_exact else ""
     preload = f'LD_PRELOAD="$LD_PRELOAD $(type -P {io_programs.SLEEP_LIBRARY})"'
-    return (f'ranks() {{ {preload} {TRANSPORTS} timeout -k 5 {0.8 * HANG_S} {launcher} -n "$@"; }}; '
+    limit_s = 0.8 * case.slowness * HANG_S
+    return (f'become_ranks() {{ {preload} {TRANSPORTS} exec timeout -k 5 {limit_s} {launcher} -n "$@"; }}; '
+            'ranks() (become_ranks "$@"); '
             f'(set -e; {case.script}) 2>&1 </dev/null; echo "status $?"; {files}')
 
 
@@ -70,7 +72,7 @@ def on_linux(case: Case, programs: Path, folder: Path) -> str:
 def on_shoal(case: Case, programs: Path, alice: Visitor) -> str:
     archive = subprocess.check_output(["tar", "-c", "-C", programs, io_programs.SLEEP_LIBRARY, *set(case.programs)])
     command = f"set -e; tar -x -C bin; PATH=~/bin:$PATH; cd $(mktemp -d -p .); set +e; {script_of(case, SRUN)}"
-    return ok(run(*alice.ssh, command, stdin=archive))
+    return ok(run(*alice.ssh, command, stdin=archive, timeout=case.slowness * HANG_S))
 
 
 def results(case: Case, output: str) -> list[str]:

@@ -20,6 +20,10 @@ LIBRARIES = UNPACKED / "usr/lib/x86_64-linux-gnu"
 MPICH = ["-I/usr/include/x86_64-linux-gnu/mpich", "-lmpich"]
 OPEN_MPI = [f"-I{LIBRARIES}/openmpi/include", "-l:libmpi.so.40"]
 SLEEP_SOURCE, SLEEP_LIBRARY = Path(__file__).with_name("sleep_when_idle.c"), "sleep_when_idle.so"
+HDF5_PARTS = {"testphdf5": ("t_dset", "t_file", "t_file_image", "t_mdset", "t_ph5basic", "t_coll_chunk", "t_span_tree",
+                            "t_chunk_alloc", "t_filter_read", "t_prop", "t_coll_md_read")}
+# t_cache uses the library's own structures, which depend on NDEBUG. H5_HAVE_MPE selects its smallest size, 1,000 entries.
+HDF5_MACROS = {"t_cache": ("-DNDEBUG", "-DH5_HAVE_MPE")}
 
 Arguments = list[str | Path]
 
@@ -44,13 +48,15 @@ def hdf5_flags(source: Path, work: Path) -> Arguments:
 
 def prepare_hdf5(source: Path, work: Path) -> None:
     shutil.copy(source / "test/H5srcdir_str.h.in", work / "H5srcdir_str.h")
+    (work / "mpe.h").touch()  # H5_HAVE_MPE includes it, and the tests use nothing of it
     shared = [source / f"test/{name}.c" for name in ("h5test", "testframe", "swmr_common", "cache_common", "genall5")]
     gcc("-c", *shared, *hdf5_flags(source, work), folder=work)
     subprocess.run(["ar", "rc", "shared.a", *work.glob("*.o")], cwd=work, check=True)
 
 
 def hdf5(name: str, source: Path, work: Path) -> Arguments:
-    return [next(source.glob(f"test*/{name}.c")), "shared.a", *hdf5_flags(source, work)]
+    files = (next(source.glob(f"test*/{part}.c")) for part in (name, *HDF5_PARTS.get(name, ())))
+    return [*files, *HDF5_MACROS.get(name, ()), "shared.a", *hdf5_flags(source, work)]
 
 
 def pnetcdf(name: str, source: Path, work: Path) -> Arguments:
