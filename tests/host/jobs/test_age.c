@@ -192,6 +192,38 @@ static void test_a_submission_names_the_input_that_is_being_removed(void)
     finish(job, JOB_SUCCEEDED);
 }
 
+/* Submits two jobs a second from five seconds before the next sweep's expiry, until job 1 is gone. Returns how many. */
+static uint32_t submit_during_sweep(uint32_t most)
+{
+    struct job_summary old;
+    uint32_t count = 0;
+    sleep_ms(120000); /* until only the hourly sweep is due */
+    create_blob(MANY);
+    faults.unlink_ms = 5000;
+    while (!strstr(being_unlinked, BLOBS))
+        sleep_ms(1000);
+    faults.unlink_ms = 0;
+    for (; count < most && history_find(1, &old) == 0; count++) {
+        (void)submit("command = task 0 0 0");
+        sleep_ms(500);
+    }
+    return count;
+}
+
+static void test_expiry_yields_to_submissions_but_ends(void)
+{
+    enum { MOST = 60 };
+    uint32_t count = MOST;
+    cluster->level = LEVEL_HISTORY_INDEX;
+    write_file("input", "unused soon", 11);
+    finish(submit_as(ADMIN_CLASSES, "command = task 0 0 0", "input"), JOB_SUCCEEDED);
+    cluster->is_drained = true;
+    sleep_ms((30 * 24 - 1) * 3600000ull);
+    for (uint32_t sweep = 0; sweep < 8 && count == MOST; sweep++)
+        count = submit_during_sweep(MOST);
+    CHECK(count >= 20 && count < MOST);
+}
+
 /* ---- what a fault leaves ---- */
 
 static void test_logs_without_a_job_expire(void)
@@ -219,6 +251,7 @@ int main(void)
     TEST(test_what_a_filter_keeps_by_mistake_goes_later);
     TEST(test_a_sweep_spares_submissions);
     TEST(test_a_submission_names_the_input_that_is_being_removed);
+    TEST(test_expiry_yields_to_submissions_but_ends);
     TEST(test_logs_without_a_job_expire);
     return any_failed;
 }

@@ -22,9 +22,15 @@ extern struct sweep_snapshot {
 
 bool snapshot_has(uint64_t number);
 
+struct submissions {
+    uint64_t count;
+    uint64_t last_ns; /* of one, or of the start of its upload */
+};
+
 /* sweep_inputs.c. The first is for the scheduler's thread, at the snapshot. False: out of memory. */
 bool inputs_watch(void);
 int inputs_sweep(void);
+struct submissions submissions_seen(void);
 
 /* sweep_history.c. The first is for the scheduler's thread, before the history gets new dates. */
 void expiry_follow_dates(void);

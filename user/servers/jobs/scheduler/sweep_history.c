@@ -8,7 +8,10 @@
 #include "sweep.h"
 
 #define STEP_JOBS    64u
-#define STEP_NAMES   8192u  /* two hours of a cluster that runs 100,000 jobs a day */
+#define STEP_NAMES   8192u /* two hours of a cluster that runs 100,000 jobs a day */
+#define QUIET_MS     1000u
+#define POLL_MS      100u
+#define YIELDS_MAX   (STEP_JOBS / 4)
 #define ATTEMPTS_MAX 50000u /* that a service keeps: 4 MB */
 
 /* sched_expired_before() and sched_expired_after(). The period between them can grow during a sweep. */
@@ -54,10 +57,23 @@ static bool goes(const struct expiry *e, const struct job_summary *job)
            !snapshot_has(job->row.id);
 }
 
+/* Waits for a pause between submissions. It lets fewer pass than a step removes, so expiry keeps up at any rate. */
+static void yield_to_submissions(void)
+{
+    const uint64_t first = submissions_seen().count;
+    for (uint64_t waited_ms = 0; waited_ms < YIELDS_MAX * QUIET_MS; waited_ms += POLL_MS) {
+        const struct submissions seen = submissions_seen();
+        if (seen.count - first >= YIELDS_MAX || now_ns() - seen.last_ns >= QUIET_MS * 1000000ull)
+            return;
+        pause_ms(POLL_MS);
+    }
+}
+
 static void remove_noted(struct expiry *e, bool are_inputs)
 {
     if (!e->count || e->error)
         return;
+    yield_to_submissions();
     exclude_writer(true);
     e->error = are_inputs ? history_remove_inputs(e->names, e->count) : history_remove(e->jobs, e->count);
     exclude_writer(false);

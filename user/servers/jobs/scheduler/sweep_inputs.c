@@ -20,6 +20,7 @@
 static struct {
     struct os_mutex lock;
     uint32_t count; /* of open connections */
+    struct submissions seen;
     bool is_removing;
     uint64_t removed;       /* the file of the latest removal */
     struct bloom submitted; /* since the snapshot */
@@ -38,6 +39,7 @@ uint64_t upload_begin(void)
 {
     os_mutex_lock(&uploads.lock);
     uploads.count++;
+    uploads.seen.last_ns = now_ns();
     const uint64_t badge = BADGE_UPLOADS | (uploads.is_removing ? BADGE_MET_REMOVAL : 0);
     os_mutex_unlock(&uploads.lock);
     return badge;
@@ -55,6 +57,7 @@ bool upload_claim(uint64_t badge, const struct sched_spec *spec)
 {
     bool has_all = true;
     os_mutex_lock(&uploads.lock);
+    uploads.seen = (struct submissions){uploads.seen.count + 1, now_ns()};
     SCHED_EACH_ITEM(hash, spec, 0)
     {
         if (!uploads.submitted.bits || (sched_item_tag(hash) != SCHED_FILE && sched_item_tag(hash) != SCHED_IMAGE))
@@ -65,6 +68,14 @@ bool upload_claim(uint64_t badge, const struct sched_spec *spec)
     }
     os_mutex_unlock(&uploads.lock);
     return has_all;
+}
+
+struct submissions submissions_seen(void)
+{
+    os_mutex_lock(&uploads.lock);
+    const struct submissions seen = uploads.seen;
+    os_mutex_unlock(&uploads.lock);
+    return seen;
 }
 
 bool inputs_watch(void)
