@@ -1,4 +1,4 @@
-/* What happens to a cluster over the years: wrong dates, long repairs and replaced disks. */
+/* What happens to a cluster over the years: wrong dates, long repairs, replaced disks and everyday work. */
 #include "sim.h"
 #include "snapshots/catalog.h"
 
@@ -143,4 +143,48 @@ void scenario_former_marks(void)
     EXPECT(has_mark(absent));
     for (uint32_t node = 1; node <= 3; node++)
         EXPECT(has_mark(store_of(node)->id));
+}
+
+/* ---- everyday work ---- */
+
+/* As a job leaves a log and a result, which are read on another node and later expire. */
+static void work_once(uint32_t round, struct slice data)
+{
+    struct fs *here = on(1 + round % 3), *there = on(1 + (round + 1) % 3);
+    char log[32];
+    struct opener o;
+    snprintf(log, sizeof log, "logs/%u", round);
+    OK(write_file(here, log, OPEN_APPEND, data));
+    expect_file(there, log, data);
+    OK(write_file(here, "history", OPEN_APPEND, (struct slice){data.at, 150}));
+    OK(write_as(here, OWNER_ACCOUNT_FIRST, "new", 0, 100));
+    OK(path_rename(here, "new", "latest"));
+    OK(opener_open(there, "latest", OPEN_READ, 0, NO_FENCE, &o));
+    OK(lock_whole(&o, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
+    OK(opener_close(&o));
+    snprintf(log, sizeof log, "logs/%u", round - 50);
+    OK(round < 50 ? E_OK : path_remove(there, log, false));
+    if (round % 100 == 0) {
+        take_snapshot(here, "round");
+        remove_snapshots(here);
+    }
+}
+
+static uint64_t heap_after_work(uint32_t first, uint32_t end)
+{
+    const struct slice data = pattern(1, 700);
+    for (uint32_t round = first; round < end; round++)
+        work_once(round, data);
+    pause_for(2 * MINUTE);
+    host_log(on(1), "the servers hold %lu bytes after %u rounds", world.heap_bytes, end);
+    return world.heap_bytes;
+}
+
+/* The caches are small here, and full after the first rounds. What grows later is a leak. */
+void scenario_everyday_work(void)
+{
+    start_cluster(3, 16 * MIB, false);
+    OK(make_directory(on(1), "logs"));
+    const uint64_t early = heap_after_work(0, 1000);
+    EXPECT(heap_after_work(1000, 3000) < early + early / 8);
 }

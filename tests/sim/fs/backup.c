@@ -110,7 +110,21 @@ static uint64_t digest_xattrs(const char *path)
     return sum;
 }
 
-/* Of the names, ids, attributes and contents, as programs see them. */
+static struct array digested_files; /* a struct file_attributes for each name */
+
+/* A file's count in the original can be too high until an audit, if a node was lost just after an unlink. */
+static void expect_exact_link_counts(void)
+{
+    EACH (const struct file_attributes, file, digested_files) {
+        uint32_t names = 0;
+        EACH (const struct file_attributes, other, digested_files) {
+            names += other->inode == file->inode;
+        }
+        EXPECT(file->links == names);
+    }
+}
+
+/* Of the names, ids, attributes and contents, as programs see them. It leaves out the link counts of files. */
 static uint64_t digest_tree(const char *path)
 {
     struct array names = {0}, data = {0};
@@ -121,9 +135,11 @@ static uint64_t digest_tree(const char *path)
         struct file_attributes a;
         snprintf(child, sizeof child, "%s/%s", path, name->text);
         OK(path_describe(on(2), child, &a));
-        if (a.kind == FILE_REGULAR)
+        if (a.kind == FILE_REGULAR) {
             OK(read_file(on(2), child, &data));
-        const uint64_t facts[] = {a.inode, a.mode, a.modified_ns, a.links,
+            array_add(&digested_files, SLICE_OF(a));
+        }
+        const uint64_t facts[] = {a.inode, a.mode, a.modified_ns, a.kind == FILE_REGULAR ? 0 : a.links,
                                   a.kind == FILE_REGULAR ? checksum(array_slice(&data), 0) : digest_tree(child)};
         host_log(on(2), "file %s: %lx %o %lu %u %lx", child, a.inode, a.mode, a.modified_ns, a.links, facts[4]);
         sum += has_holes ? digest_xattrs(child) : 0;
@@ -387,7 +403,9 @@ void scenario_backup(void)
     run_under_faults(restore);
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
+    array_free(&digested_files);
     EXPECT(digest_tree("data") == digest);
+    expect_exact_link_counts();
     expect_no_garbage(on(1), 0);
 }
 

@@ -11,7 +11,7 @@
 
 #define NOT_CORRECT    129 /* as tools/check/mutants.py expects */
 #define CYCLE          150u
-#define DIRECTED_MAX   88u /* the first seeds of a cycle; rules.mk runs more than these */
+#define DIRECTED_MAX   89u /* the first seeds of a cycle; rules.mk runs more than these */
 #define SNAPSHOT_SEEDS 20u /* of each cycle */
 #define BACKUP_SEEDS   5u
 
@@ -109,7 +109,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"wrong-dates", scenario_wrong_dates},
                                            {"long-repair", scenario_long_repair},
                                            {"former-marks", scenario_former_marks},
-                                           {"space-after-upgrade", scenario_space_after_upgrade}};
+                                           {"space-after-upgrade", scenario_space_after_upgrade},
+                                           {"everyday-work", scenario_everyday_work}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */

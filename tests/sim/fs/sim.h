@@ -91,6 +91,7 @@ struct world {
     uint64_t flushes, transfers, messages, reports;
     uint64_t files;        /* of the scale scenario; 0: it does not run */
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
+    uint64_t heap_bytes;   /* of all servers */
     uint64_t calendar_offset;
     struct buffer *ring;
     uint64_t ring_revision;
@@ -277,6 +278,7 @@ void scenario_repair_spares_scratch(void);
 void scenario_scratch_disks(void);
 void scenario_discards(void);
 void scenario_lock_shares(void);
+void scenario_everyday_work(void);
 void scenario_space_after_upgrade(void);
 void scenario_space_shares(void);
 void scenario_long_count(void);

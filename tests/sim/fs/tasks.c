@@ -1,6 +1,7 @@
 /* Simulated time and cooperative tasks. */
 #include "sim.h"
 
+#include <malloc.h>
 #include <ucontext.h>
 
 #define STACK_BYTES (256u << 10)
@@ -70,10 +71,14 @@ uint64_t below(uint64_t limit)
 
 void *host_resize(void *memory, size_t bytes)
 {
-    if (bytes)
-        return realloc(memory, bytes);
-    free(memory);
-    return NULL;
+    world.heap_bytes -= malloc_usable_size(memory);
+    if (!bytes) {
+        free(memory);
+        return NULL;
+    }
+    memory = realloc(memory, bytes);
+    world.heap_bytes += malloc_usable_size(memory);
+    return memory;
 }
 
 /* swapcontext makes a system call, but ASan can follow nothing else. */
