@@ -52,6 +52,7 @@ TESTS_BY_PATH += \
 TESTS_BY_PATH += \
   drivers/linux/%=linux-drivers \
   drivers/dpdk/%=dpdk \
+  drivers/firmware.mk=host,dpdk,linux-drivers \
   drivers/example/%=hardware,manual \
   drivers/lib/%,drivers/e1000/%,drivers/virtio_net/%,drivers/pvscsi/%=units,hardware,network \
   drivers/%,user/servers/disks/%,user/bin/hw/%,tools/shoalmachines/%=units,hardware \

@@ -50,8 +50,8 @@ DPDK_COMMON := $(DPDK_ADAPTER) $(DPDK_OUT)/driver.o $(call dpdk_objs,$(DPDK_LIBR
 define DPDK_DRIVER
 $(call dpdk_objs,$(DPDK_FILES_$(1))): DPDK_OWN := $(DPDK_FLAGS_$(1)) $(addprefix -I,$(sort $(dir $(DPDK_FILES_$(1):%=$(DPDK_SRC)/%))))
 $(call C_PROGRAM,bin/dpdk_$(1),$(BUNDLE_TREE),$(BUNDLE_INCLUDE),$(call dpdk_driver_objs,$(1)) $(DPDK_COMMON) $(USER)/libdriver.a)
-$(DPDK_OUT)/$(1).svc: $(USER)/programs/bin/dpdk_$(1) $(addprefix drivers/dpdk/,manifest.py common.svc.in sources.mk) tools/build/pci_tables.py
-	@PYTHONPATH=tools/build $(PYTHON) drivers/dpdk/manifest.py $$< $(DPDK_IDS_$(1)) $(if $(filter $(1),$(DPDK_WITH_FIRMWARE)),--line bundle) \
+$(DPDK_OUT)/$(1).svc: $(USER)/programs/bin/dpdk_$(1) $(addprefix drivers/dpdk/,manifest.py common.svc.in sources.mk) tools/build/pci_tables.py $(FIRMWARE_TABLE)
+	@PYTHONPATH=tools/build $(PYTHON) drivers/dpdk/manifest.py $$< $(DPDK_IDS_$(1)) $(if $(filter dpdk_$(1),$(DRIVERS_WITH_FIRMWARE)),--line bundle) \
 	  $(if $(filter $(1),$(DPDK_ALTERNATIVES)),--line 'if nic_driver dpdk') >$$@
 $(call BUNDLE_FILE,svc/dpdk_$(1),$(DPDK_OUT)/$(1).svc)
 endef

@@ -14,8 +14,6 @@ DPDK_DRIVERS := bnxt e1000 ena gve i40e ice igc qede virtio vmxnet3
 
 # These drive the same devices as Shoal's own drivers, and only when shoal.conf asks for it.
 DPDK_ALTERNATIVES := e1000 virtio vmxnet3
-DPDK_WITH_FIRMWARE := ice qede
-DPDK_FIRMWARE := intel/ice/ddp/ice.pkg qed/qed_init_values-8.40.33.0.bin
 
 # For each driver: FILES, the tables of PCI IDS, compiler FLAGS, and its file in QUIRKS.
 DPDK_FILES_bnxt := $(call dpdk_net,bnxt,tf_ulp/*.c tf_ulp/*/*.c tf_core/*.c hcapi/cfa/*.c)

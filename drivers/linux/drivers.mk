@@ -19,7 +19,3 @@ LINUX_ALTERNATIVES := e1000e nvme
 
 # The devices of these drivers reach all memory. Their heaps leave the first 4 GiB to the others.
 LINUX_WITH_64_BITS := e1000e mlx5 mpi3mr mpt3sas nvme smartpqi
-
-# These drivers ask for firmware files for some chips. The files lie below FIRMWARE=FOLDER.
-LINUX_WITH_FIRMWARE := r8169 tg3
-LINUX_FIRMWARE := rtl_nic/rtl81[026]*.fw rtl_nic/rtl84*.fw tigon/tg3*.bin

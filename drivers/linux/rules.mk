@@ -35,9 +35,9 @@ lint-linux:
 ifeq ($(LINUX),1)
 $(eval $(call PROGRAM,bin/linux_driver,$(LINUX_PROCESS),$(LINUX_PROCESS_FLAGS),$(LINUX_OBJECT) $(USER)/libdriver.a $(USER)/libplain.a))
 
-$(LINUX_OUT)/%.svc: $(USER)/programs/bin/linux_driver $(addprefix drivers/linux/,write_manifest.py drivers.mk) tools/build/pci_tables.py
+$(LINUX_OUT)/%.svc: $(USER)/programs/bin/linux_driver $(addprefix drivers/linux/,write_manifest.py drivers.mk) tools/build/pci_tables.py $(FIRMWARE_TABLE)
 	@PYTHONPATH=tools/build $(PYTHON) drivers/linux/write_manifest.py $< $(LINUX_ROW_$*) $(if $(filter $*,$(LINUX_ALTERNATIVES)),--alternative) \
-	  $(if $(filter $*,$(LINUX_WITH_FIRMWARE)),--firmware) $(if $(filter $*,$(LINUX_WITH_64_BITS)),--bits=64) >$@
+	  $(if $(filter linux_$*,$(DRIVERS_WITH_FIRMWARE)),--firmware) $(if $(filter $*,$(LINUX_WITH_64_BITS)),--bits=64) >$@
 $(foreach name,$(LINUX_DRIVERS),$(eval $(call BUNDLE_FILE,svc/linux_$(name),$(LINUX_OUT)/$(name).svc)))
 
 # The supervisor reads one list before all others, and one after them.

@@ -16,7 +16,7 @@ STANDARD_TOOLS = {"80-tools.txt", "90-shell.txt"}
 DESCRIBED_IN = {command: page for page, names in {
     "jobs.md": "run job", "../operations/membership-and-keys.md": "nodes key reboot poweroff",
     "../operations/recovery.md": "raft",
-    "../operations/upgrade-and-backup.md": "upgrade backup", "../operations/hardware.md": "hw", "../operations/time.md": "clock",
+    "../operations/upgrade-and-backup.md": "upgrade backup", "hardware-tests.md": "hw", "../operations/time.md": "clock",
 }.items() for command in names.split()}
 BLOCK = re.compile(r"(<!-- generated: (\w+)([^\n]*) -->\n).*?(<!-- end -->)", re.S)  # a generator and its arguments
 

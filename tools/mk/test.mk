@@ -79,7 +79,7 @@ TESTS_long = $(if $(UNKNOWN_SUBJECTS),$(error no subject $(UNKNOWN_SUBJECTS); th
   $(foreach subject,$(CHOSEN_SUBJECTS),$(LONG_TESTS_$(subject)))
 TESTS_changed = $(call tests_of_paths,$(CHANGED))
 # make test-machines writes its results into the page that is left out.
-SOURCE_HASH = $(firstword $(shell git ls-files -coz --exclude-standard ':!docs/operations/hardware.md' | \
+SOURCE_HASH = $(firstword $(shell git ls-files -coz --exclude-standard ':!docs/reference/hardware-tests.md' | \
   sort -z | xargs -0 sha256sum 2>&1 | sha256sum))
 RESUME = $(if $(filter 1,$(AGAIN)),,--resume)
 space := $() $()

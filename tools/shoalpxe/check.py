@@ -3,8 +3,8 @@ import argparse
 import sys
 from pathlib import Path
 
-from . import DEFAULT_BUILD, PxeError, config, drivers, lspci
-from .fitness import Fitness, assess
+from . import DEFAULT_BUILD, PxeError, config, drivers, firmware, lspci, secure_boot
+from .fitness import Assessment, Fitness, assess
 
 
 def check_machine(options: argparse.Namespace, listing: str) -> int:
@@ -19,10 +19,18 @@ def check_machine(options: argparse.Namespace, listing: str) -> int:
     else:
         present = drivers.of_clone()
         print(f"{image} is not built, so this is the verdict for the image of `make pxe-serve`.")
-    result = assess(devices, present, settings)
-    print(*result.supported, *result.warnings, f"This machine {result}.", sep="\n")
-    if (complete := assess(devices, drivers.of_clone(), settings)).fitness < result.fitness:
-        print(f"With the image of `make pxe-serve`, it {complete}.")
+    is_secure = secure_boot.is_on(listing)
+
+    def verdict(candidates: list[drivers.Driver]) -> Assessment:
+        result = assess(devices, candidates, settings)
+        return result.only_if(secure_boot.CONDITION) if is_secure else result
+
+    best = result = verdict(present)
+    print(*result.supported, *result.warnings, *secure_boot.warnings(is_secure), f"This machine {result}.", sep="\n")
+    for command, with_debian_firmware in (("`make pxe-serve`", False), (firmware.WITH_DEBIAN, True)):
+        if (other := verdict(drivers.of_clone(with_debian_firmware))).fitness < best.fitness:
+            print(f"With the image of {command}, it {other}.")
+            best = other
     return int(result.fitness == Fitness.UNFIT)
 
 

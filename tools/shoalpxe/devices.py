@@ -7,6 +7,9 @@ KINDS = {STORAGE: "disk controller", "0100": "SCSI controller", "0101": "IDE con
          "0106": "SATA controller", "0107": "SAS controller", "0108": "NVMe controller", NETWORK: "NIC"}
 # Intel's Volume Management Device presents itself as a RAID controller, and hides the PCI buses behind it.
 VMD_IDS = frozenset(f"8086:{device}" for device in "201d 28c0 467f 4c3d 7d0b 9a0b a77f ad0b b06f b07f b60b d70b d73b".split())
+RAID_CLASS, IDE_CLASS = "0104", "0101"
+# A chipset's SATA controller has the RAID class while the firmware's software RAID is on. Other RAID controllers have other vendors.
+INTEL, AMD, ATI = CHIPSET_VENDORS = ("8086", "1022", "1002")
 
 
 class Use(enum.IntEnum):
@@ -28,6 +31,16 @@ class Device:
     @property
     def is_vmd(self) -> bool:
         return self.pci_id in VMD_IDS or self.linux_driver == "vmd"
+
+    @property
+    def is_in_raid_mode(self) -> bool:
+        is_sata = self.pci_id.startswith(CHIPSET_VENDORS) or self.linux_driver == "ahci"
+        return self.pci_class.startswith(RAID_CLASS) and is_sata and not self.is_vmd
+
+    @property
+    def may_be_in_ide_mode(self) -> bool:
+        """Virtual machines have an idle IDE controller, which has no other mode."""
+        return self.pci_class.startswith(IDE_CLASS) and ("SATA" in self.name or self.use == Use.USED)
 
     @property
     def base_class(self) -> str:

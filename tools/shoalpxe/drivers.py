@@ -4,18 +4,18 @@ import functools
 import re
 import sys
 
-from . import TOP, PxeError
+from . import TOP, PxeError, firmware
 from .config import Settings
 from .devices import Device
+from .firmware import Firmware
 
 sys.path.append(str(TOP / "tools/build"))
 import mkimage  # noqa: E402
 
 LISTS = ("etc/drivers-first.conf", "etc/drivers.conf", "etc/supervisor.conf", "etc/drivers-last.conf")
-MANUAL = TOP / "docs/operations/hardware.md"
+MANUAL = TOP / "docs/reference/pci-ids.md"
 DPDK_SOURCES = TOP / "drivers/dpdk/sources.mk"
 LINUX_ROWS = TOP / "drivers/linux/drivers.mk"
-FIRMWARE_FOLDERS = {"dpdk_ice": "intel/ice/", "dpdk_qede": "qed/", "linux_r8169": "rtl_nic/", "linux_tg3": "tigon/"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -24,7 +24,13 @@ class Driver:
     ids: frozenset[str]
     classes: tuple[str, ...]
     condition: tuple[str, ...] = ()  # `if` or `unless`, a key and a value
-    may_lack_firmware: bool = False
+    missing_firmware: tuple[Firmware, ...] = ()
+
+    def lacks_for(self, device: Device) -> list[Firmware]:
+        return [file for file in self.missing_firmware if file.is_for(device.pci_id)]
+
+    def can_start(self, device: Device) -> bool:
+        return not any(file.is_required for file in self.lacks_for(device))
 
     def matches(self, device: Device) -> bool:
         return device.pci_id in self.ids or any(code.startswith(device.pci_class) for code in self.classes)
@@ -53,8 +59,7 @@ def _of_manifest(name: str, files: dict[str, bytes]) -> Driver | None:
     ids = frozenset(pci_id for line in lines if line[:-1] == ["device", "pci"] for pci_id in line[-1].split(","))
     classes = tuple(line[-1] for line in lines if line[:-1] == ["device", "pci-class"])
     condition = next((tuple(line) for line in reversed(lines) if line[:-2] in (["if"], ["unless"])), ())
-    has_firmware = any(path.startswith("lib/firmware/" + FIRMWARE_FOLDERS.get(name, "")) for path in files)
-    return Driver(name, ids, classes, condition, ["bundle"] in lines and not has_firmware)
+    return Driver(name, ids, classes, condition, firmware.missing(name, files))
 
 
 def of_image(image: bytes) -> list[Driver]:
@@ -69,7 +74,7 @@ def of_image(image: bytes) -> list[Driver]:
 
 
 @functools.cache
-def of_clone() -> list[Driver]:
+def of_clone(with_debian_firmware: bool = False) -> list[Driver]:
     """The drivers that `make pxe-serve` would build, from the table that the manual generates. Empty in a release."""
     if not DPDK_SOURCES.exists():
         return []
@@ -84,5 +89,6 @@ def of_clone() -> list[Driver]:
     for name, cell in re.findall(r"^\| `(\S+)` \| (.*) \|$", table, re.M):
         ids = frozenset(f"{vendor}:{device}" for vendor, devices in re.findall(r"\*\*(\w{4}):\*\*([^;]*)", cell)
                         for device in devices.split())
-        drivers.append(Driver(name, ids, tuple(re.findall(r"class (\w{6})", cell)), conditions.get(name, ())))
+        missing = tuple(file for file in firmware.missing(name, ()) if not (with_debian_firmware and file.package))
+        drivers.append(Driver(name, ids, tuple(re.findall(r"class (\w{6})", cell)), conditions.get(name, ()), missing))
     return sorted(drivers, key=lambda driver: (not (driver.condition or "dpdk_" in driver.name), "linux_" in driver.name))

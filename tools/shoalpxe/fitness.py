@@ -2,9 +2,9 @@
 import dataclasses
 import enum
 
-from . import drivers
+from . import drivers, firmware
 from .config import Settings
-from .devices import NETWORK, STORAGE, Device, Use
+from .devices import AMD, NETWORK, STORAGE, Device, Use
 from .drivers import Driver
 
 # IDE and floppy controllers and wireless NICs. Unless one is known to be in use, its lack of a driver raises no doubt.
@@ -29,17 +29,24 @@ class Assessment:
                    Fitness.UNFIT: "cannot be a voter: "}
         return opening[self.fitness] + ", and ".join(self.reasons)
 
+    def only_if(self, condition: str) -> "Assessment":
+        if self.fitness == Fitness.UNFIT:
+            return self
+        return dataclasses.replace(self, fitness=Fitness.DOUBTFUL, reasons=(*self.reasons, condition))
+
 
 def _judge(base_class: str, bound: dict[Device, Driver | None]) -> tuple[Fitness, str]:
     is_nic = base_class == NETWORK
     candidates = [device for device in bound if device.base_class == base_class and device.use != Use.EMPTY]
-    working = [device for device in candidates if bound[device]]
+    working = [device for device in candidates if (driver := bound[device]) and driver.can_start(device)]
     if not candidates:
         return Fitness.UNFIT, "no PCI NIC was found" if is_nic else "no disk was found on a PCI controller"
+    if not working and any(bound[device] for device in candidates):
+        return Fitness.UNFIT, f"the driver of its {'NIC' if is_nic else 'disk controller'} lacks a firmware file"
     if not working:
         return Fitness.UNFIT, "no NIC has a driver" if is_nic else "no disk is on a controller that has a driver"
     unsupported = [device for device in candidates
-                   if not bound[device] and (device.use == Use.USED or not device.pci_class.startswith(SELDOM_USED))]
+                   if device not in working and (device.use == Use.USED or not device.pci_class.startswith(SELDOM_USED))]
     if not unsupported or any(device.use == Use.USED for device in working):
         return Fitness.FIT, ""
     choices = " or ".join(dict.fromkeys(map(str, working)))
@@ -56,7 +63,19 @@ def _missing_driver(device: Device, present: list[Driver], settings: Settings) -
         return f"no driver; {disabled.name} starts {keyword} `{key} = {value}` is set"
     if unbuilt := drivers.find(drivers.of_clone(), device, settings):
         return f"no driver; this image lacks {unbuilt.name}, which `make pxe-serve` includes"
+    if device.is_in_raid_mode:
+        nvme = ", and turn NVMe RAID off" if device.pci_id.startswith(AMD) else ""
+        return f"no driver; this is SATA in RAID mode; set the SATA mode to AHCI in the firmware{nvme}"
+    if device.may_be_in_ide_mode:
+        return "no driver; if this is SATA in IDE mode, set the SATA mode to AHCI in the firmware"
     return f"no driver; Linux uses {device.linux_driver}" if device.linux_driver else "no driver"
+
+
+def _missing_firmware(device: Device, driver: Driver) -> str:
+    files = driver.lacks_for(device)
+    effect = "which some revisions of this chip load" if driver.can_start(device) else "without which the device does not start"
+    return (f"driver {driver.name}; this image lacks the firmware {' and '.join(file.pattern for file in files)}, {effect}; "
+            + firmware.remedy(files, is_clone=bool(drivers.of_clone())))
 
 
 def assess(devices: list[Device], present: list[Driver], settings: Settings) -> Assessment:
@@ -67,8 +86,8 @@ def assess(devices: list[Device], present: list[Driver], settings: Settings) -> 
         label = f"{device} ({device.name})" if device.name else str(device)
         if not driver:
             warnings.append(f"{label}: {_missing_driver(device, present, settings)}")
-        elif driver.may_lack_firmware:
-            warnings.append(f"{label}: driver {driver.name}, which may need a firmware file; this image has none")
+        elif driver.lacks_for(device):
+            warnings.append(f"{label}: {_missing_firmware(device, driver)}")
         else:
             supported.append(f"{label}: driver {driver.name}")
     findings = [_judge(base_class, bound) for base_class in needed]

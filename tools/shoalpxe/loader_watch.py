@@ -4,6 +4,7 @@ import threading
 import time
 from typing import Callable
 
+from . import secure_boot
 from .files import BUNDLE, LOADER
 
 WAIT_S = 30.0
@@ -29,7 +30,6 @@ class LoaderWatch:
         with self.lock:
             silent = [address for address, deadline in self.deadlines.items() if deadline <= self.clock()]
             self.deadlines.update(dict.fromkeys(silent, math.inf))
-        remedy = ("add the certificate of --sign-cert to the firmware's `db`" if is_signed
-                  else "turn it off in the firmware, or sign the loader with --sign-key and --sign-cert")
+        remedy = "add the certificate of --sign-cert to the firmware's `db`" if is_signed else secure_boot.REMEDY
         return [f"{address}: has not fetched {BUNDLE} {WAIT_S:.0f} s after the loader. If Secure Boot is on, {remedy}."
                 for address in silent]

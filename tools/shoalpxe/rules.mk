@@ -1,4 +1,5 @@
-# make pxe-serve IFACE=eth1 [CONF=FILE] [DHCP=server|proxy] [SIGN_KEY=FILE SIGN_CERT=FILE]: docs/operations/pxe.md.
+# make pxe-serve IFACE=eth1 [CONF=FILE] [DHCP=server|proxy] [SIGN_KEY=FILE SIGN_CERT=FILE] [FIRMWARE=FOLDER] [DEBIAN_FIRMWARE=1]:
+# docs/operations/pxe.md.
 .PHONY: pxe-serve
 pxe-serve: setup-pxe
 	@tools/build/build.sh $(MAKE) product

@@ -9,7 +9,7 @@ import pytest
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from shoalcluster import paths
-from shoalpxe import PxeError, console, dnsmasq, network, protocol, remote
+from shoalpxe import PxeError, console, dnsmasq, drivers, network, protocol, remote
 from shoalpxe.devices import Use
 from shoalpxe.drivers import Driver
 from shoalpxe.endpoints import Endpoints
@@ -190,6 +190,18 @@ def test_a_forgotten_number_is_used_again(server):
     server.boot(9)
     server.type("approve all")
     assert settings_of(server, 9)["node"] == "node2" and "failure_domain" not in settings_of(server, 9)
+
+
+def test_obstacles_are_named_with_their_remedies(server):
+    server.drivers = drivers.of_clone()
+    e810, vmd, raid_mode = (0x8086, 0x159b, b"\2\0\0"), (0x8086, 0x201d, b"\1\4\0"), (0x8086, 0x2826, b"\1\4\0")
+    server.boot_with(1, [(*device, Use.USED) for device in (e810, vmd, raid_mode)])
+    nic, first, second, verdict = lines = server.said[1:]
+    assert "intel/ice/ddp/ice.pkg" in nic and "DEBIAN_FIRMWARE=1" in nic
+    assert "turn VMD off" in first and "set the SATA mode to AHCI" in second
+    assert "cannot be a voter: the driver of its NIC lacks a firmware file, and no disk" in verdict
+    assert server.registry.table()[1:] == lines
+    assert "nothing was approved" in server.type("approve all")
 
 
 def test_missing_drivers_are_named_before_approval(server):

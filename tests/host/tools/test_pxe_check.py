@@ -22,6 +22,7 @@ NVME = "23:00.0 0108: 144d:a808\n"
 VMD = "0000:00:0e.0 RAID bus controller [0104]: Intel Corporation Volume Management Device NVMe RAID Controller [8086:467f]\n"
 BEHIND_VMD = "10000:e0:06.0 0604: 8086:464d\n10000:e1:00.0 0108: 144d:a808\n"
 NO_DISK = "cannot be a voter: no disk is on a controller that has a driver"
+TO_AHCI = "; this is SATA in RAID mode; set the SATA mode to AHCI in the firmware"
 SERVER = BRIDGE + SATA + RAID + NIC
 DETAILS = "\n\tSubsystem: Dell Device [1028:0716]\n\tFlags: bus master, IRQ 16\n\tKernel driver in use: mvsas\n\n"
 WITHOUT_IDS = re.sub(r" \[[0-9a-f:]+\]", "", SERVER)
@@ -79,6 +80,27 @@ def test_devices_behind_vmd_have_no_driver(tmp_path, text, verdict):
     assert done.stdout.endswith(f"This machine {verdict}.\n") and done.returncode == verdict.startswith("cannot")
 
 
+@pytest.mark.parametrize("controller, remedy", [
+    ("RAID bus controller [0104]: Intel Corporation C600/X79 series chipset SATA RAID Controller [8086:2826] (rev 09)", TO_AHCI),
+    ("0104: 8086:2822", TO_AHCI), ("0104: 1022:7916", f"{TO_AHCI}, and turn NVMe RAID off"),
+    ("0104: 1b4b:9230\n\tKernel driver in use: ahci", TO_AHCI), ("0104: 1103:2722", ""), ("0101: 8086:7010", ""),
+    ("IDE interface [0101]: Intel Corporation C610/X99 4-port SATA Controller [IDE mode] [8086:8d00]",
+     "; if this is SATA in IDE mode, set the SATA mode to AHCI in the firmware")], ids=range(7))
+def test_sata_in_another_mode(controller, remedy):
+    result = assess(lspci.parse(lspci.decode(f"{NIC}00:17.0 {controller}\n".encode())), drivers.of_clone(), {})
+    assert str(result) == NO_DISK and [line.partition(": ")[2] for line in result.warnings] == [f"no driver{remedy}"]
+
+
+@pytest.mark.parametrize("text, opening", [
+    ("SecureBoot enabled", "on"), ("System:\n   Secure Boot: enabled (user)", "on"), ("SecureBoot disabled", ""),
+    ("This system doesn't support Secure Boot", ""), ("bash: mokutil: command not found", "not shown")], ids=range(5))
+def test_secure_boot(tmp_path, text, opening):
+    done = check(f"{NIC}{NVME}{text}\n", "--build", tmp_path)
+    named = re.findall(r"^Secure Boot: (on|not shown).*turn it off in the firmware, or sign the loader", done.stdout, re.M)
+    condition = " only if Secure Boot is off or trusts the loader" if opening == "on" else ""
+    assert "".join(named) == opening and done.stdout.endswith(f"This machine can be a voter{condition}.\n")
+
+
 def test_another_segment_is_not_vmd():
     assert str(assess(lspci.parse(f"{NIC}ffff:{NVME}"), drivers.of_clone(), {})) == "can be a voter"
 
@@ -99,10 +121,10 @@ def test_the_manifests_of_the_image_decide(tmp_path):
     parts = [mkimage.Part(name, mkimage.KIND_FILE, 0o444, text.encode()) for name, text in files.items()]
     (tmp_path / "shoal.img").write_bytes(mkimage.build(parts))
     shutil.copy(BUILD / "check-config", tmp_path)
-    (tmp_path / "machine.txt").write_text(PASTES["n"] + X710 + NVME)
+    (tmp_path / "machine.txt").write_text(PASTES["n"] + X710 + NVME + "SecureBoot disabled\n")
     assert check("", tmp_path / "machine.txt", "--build", tmp_path).stdout.splitlines() == [
         "SATA controller 8086:a182: driver own",
-        "RAID controller 1103:2722: driver linux_a, which may need a firmware file; this image has none",
+        "RAID controller 1103:2722: driver linux_a",
         "NIC 8086:1521: no driver; linux_b starts if `nic_driver = dpdk` is set",
         "NIC 8086:1572: no driver; this image lacks dpdk_i40e, which `make pxe-serve` includes",
         "NVMe controller 144d:a808: no driver; this image lacks nvme, which `make pxe-serve` includes",
@@ -123,10 +145,3 @@ def test_a_configuration_is_still_checked(tmp_path):
     (tmp_path / "a.conf").write_text(text)
     for path in (tmp_path / "a.conf", "/dev/stdin"):
         assert check(text, path, "--build", BUILD).stdout == "cluster = a\n"
-
-
-def test_the_firmware_of_one_driver_does_not_count_for_another():
-    files = {"etc/drivers.conf": b"start dpdk_ice\nstart linux_tg3\n", "lib/firmware/tigon/tg3.bin": b"code",
-             "svc/dpdk_ice": b"class netdev\nbundle\n", "svc/linux_tg3": b"class netdev\nbundle\n"}
-    image = mkimage.build([mkimage.Part(name, mkimage.KIND_FILE, 0o444, data) for name, data in files.items()])
-    assert [driver.name for driver in drivers.of_image(image) if driver.may_lack_firmware] == ["dpdk_ice"]

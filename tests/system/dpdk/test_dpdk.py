@@ -77,7 +77,7 @@ def test_a_cpu_that_dpdk_cannot_use_is_named(node):
 
 
 def test_the_manual_lists_the_ids_of_the_manifests():
-    page = (TOP / "docs/operations/hardware.md").read_text()
+    page = (TOP / "docs/reference/pci-ids.md").read_text()
     built, listed = (re.sub(r"\| `linux_.*\n", "", text) for text in (devices.table(BUILD / "root/svc"), page))
     assert built in listed, "run `make hardware-table`"
 

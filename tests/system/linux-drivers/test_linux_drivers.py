@@ -120,7 +120,7 @@ def test_shoals_own_drivers_keep_their_devices(node):
 
 
 def test_the_manual_lists_the_ids_of_the_manifests():
-    page = pathlib.Path(paths.TOP, "docs/operations/hardware.md").read_text()
+    page = pathlib.Path(paths.TOP, "docs/reference/pci-ids.md").read_text()
     built, listed = (re.sub(r"\| `dpdk_.*\n", "", text) for text in (devices.table(BUILD / "root/svc"), page))
     assert built in listed, "run `make hardware-table`"
 
