@@ -8,7 +8,7 @@ KINDS = {STORAGE: "disk controller", "0100": "SCSI controller", "0101": "IDE con
 # Intel's Volume Management Device presents itself as a RAID controller, and hides the PCI buses behind it.
 VMD_IDS = frozenset(f"8086:{device}" for device in "201d 28c0 467f 4c3d 7d0b 9a0b a77f ad0b b06f b07f b60b d70b d73b".split())
 RAID_CLASS, IDE_CLASS = "0104", "0101"
-# A chipset's SATA controller has the RAID class while the firmware's software RAID is on. Other RAID controllers have other vendors.
+# A chipset's SATA controller has the RAID class while the firmware's software RAID is on. RAID adapters have other vendors.
 INTEL, AMD, ATI = CHIPSET_VENDORS = ("8086", "1022", "1002")
 
 

@@ -23,6 +23,7 @@ class Assessment:
     reasons: tuple[str, ...] = ()
     supported: tuple[str, ...] = ()  # this and the next have a line for each model of device
     warnings: tuple[str, ...] = ()
+    lacks_firmware: bool = False
 
     def __str__(self) -> str:
         opening = {Fitness.FIT: "can be a voter", Fitness.DOUBTFUL: "can be a voter only if ",
@@ -93,4 +94,5 @@ def assess(devices: list[Device], present: list[Driver], settings: Settings) -> 
     findings = [_judge(base_class, bound) for base_class in needed]
     worst = max(fitness for fitness, _ in findings)
     reasons = tuple(reason for fitness, reason in findings if fitness == worst and reason)
-    return Assessment(worst, reasons, tuple(dict.fromkeys(supported)), tuple(dict.fromkeys(warnings)))
+    lacks_firmware = any(driver.lacks_for(device) for device, driver in bound.items() if driver)
+    return Assessment(worst, reasons, tuple(dict.fromkeys(supported)), tuple(dict.fromkeys(warnings)), lacks_firmware)

@@ -226,7 +226,10 @@ class Registry:
         result = self._assess(applicant)
         if result.fitness == Fitness.FIT and not result.warnings:
             return []
-        return [f"  {line}" for line in (*result.warnings, f"machine {applicant.ticket} {result}")]
+        lines = list(result.warnings)
+        if result.lacks_firmware:
+            lines.append(f"machine {applicant.ticket} has already fetched this image, so restart it after you add firmware")
+        return [f"  {line}" for line in (*lines, f"machine {applicant.ticket} {result}")]
 
     def _warn_of_role(self, applicant: Applicant) -> None:
         machine, result = applicant.request.machine_id, self._assess(applicant)
