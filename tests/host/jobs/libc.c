@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <os/setting.h>
 #include <stdarg.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
@@ -112,6 +113,9 @@ int __wrap_unlink(const char *path)
         sleep_ms(faults.unlink_ms);
         being_unlinked[0] = 0;
     }
+    struct stat status;
+    if (faults.unlink_frees && stat(path, &status) == 0 && S_ISREG(status.st_mode))
+        faults.space += (uint64_t)status.st_size;
     return __real_unlink(path);
 }
 

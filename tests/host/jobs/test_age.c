@@ -224,6 +224,45 @@ static void test_expiry_yields_to_submissions_but_ends(void)
     CHECK(count >= 20 && count < MOST);
 }
 
+/* ---- a full /data ---- */
+
+/* The file with the inputs of failed jobs cannot be rewritten until the first job's log is gone. */
+static void fill_data_with_a_log(uint32_t days_between)
+{
+    cluster->level = LEVEL_HISTORY_INDEX;
+    write_file("input", "kept", 4);
+    finish(submit_as(ADMIN_CLASSES, "command = task 100000 0 1", "input"), JOB_FAILED);
+    skip_days(0);
+    skip_days(days_between);
+    finish(submit_as(ADMIN_CLASSES, "command = task 0 0 1", "input"), JOB_FAILED);
+    sleep_ms(40000);
+    faults.space = 0;
+    faults.unlink_frees = true;
+}
+
+static void check_that_the_first_job_is_gone(void)
+{
+    struct job_summary job;
+    CHECK_EQUAL(history_find(1, &job), ENOENT);
+    CHECK(history_find(2, &job) == 0 && faults.space > 0 && count_entries(BLOBS) == 1);
+}
+
+static void test_removing_a_failed_job_frees_a_full_disk(void)
+{
+    char refusal[JOB_TEXT_MAX + 1];
+    fill_data_with_a_log(0);
+    CHECK(!scheduler_remove(connect_as(ADMIN_CLASSES), DEADLINE_NEVER, 1, refusal) && !refusal[0]);
+    check_that_the_first_job_is_gone();
+}
+
+static void test_expiry_frees_a_full_disk(void)
+{
+    fill_data_with_a_log(20);
+    skip_days(12);
+    sleep_ms(40000);
+    check_that_the_first_job_is_gone();
+}
+
 /* ---- what a fault leaves ---- */
 
 static void test_logs_without_a_job_expire(void)
@@ -252,6 +291,8 @@ int main(void)
     TEST(test_a_sweep_spares_submissions);
     TEST(test_a_submission_names_the_input_that_is_being_removed);
     TEST(test_expiry_yields_to_submissions_but_ends);
+    TEST(test_removing_a_failed_job_frees_a_full_disk);
+    TEST(test_expiry_frees_a_full_disk);
     TEST(test_logs_without_a_job_expire);
     return any_failed;
 }

@@ -290,17 +290,38 @@ static int remove_from(enum frame_kind kind, const struct job_summary *job, cons
 {
     char path[STORE_PATH_MAX];
     history_path(kind, job->row.id, job->token, cluster_user(job->classes), path);
-    if (kind == FRAME_OWN_ATTEMPT)
-        return remove_file(path);
     return remove_frames(path, kind == FRAME_SPEC ? cluster_user(job->classes) : STORE_ANYONE,
                          &(struct filter){.removes = is_of_jobs, .jobs = jobs, .count = count});
 }
 
-int history_remove_inputs(const struct history_name *jobs, uint32_t count)
+/* This frees space without needing any. */
+static int remove_own_files(struct history_name job)
+{
+    char attempts[STORE_PATH_MAX], spec_parts[STORE_PATH_MAX];
+    history_path(FRAME_OWN_ATTEMPT, job.id, job.token, 0, attempts);
+    history_parts_path(job.id, job.token, spec_parts);
+    int error = store_log_remove(job.id, job.token, NULL);
+    if (!error)
+        error = remove_file(attempts);
+    return error ? error : remove_file(spec_parts);
+}
+
+static int rewrite_inputs(const struct history_name *jobs, uint32_t count)
 {
     char path[STORE_PATH_MAX];
     history_path(FRAME_INPUTS, 0, 0, 0, path);
     return remove_frames(path, STORE_ANYONE, &(struct filter){.removes = is_of_names, .names = jobs, .count = count});
+}
+
+int history_remove_inputs(const struct history_name *jobs, uint32_t count)
+{
+    int error = rewrite_inputs(jobs, count);
+    if (error != ENOSPC)
+        return error;
+    for (uint32_t i = 0; i < count; i++)
+        if ((error = remove_own_files(jobs[i])))
+            return error;
+    return rewrite_inputs(jobs, count);
 }
 
 static bool is_first_of_its_owner(const struct job_summary *jobs, uint32_t index)
@@ -311,23 +332,11 @@ static bool is_first_of_its_owner(const struct job_summary *jobs, uint32_t index
     return true;
 }
 
-static int remove_spec_parts(const struct job_summary *job)
-{
-    char path[STORE_PATH_MAX];
-    history_parts_path(job->row.id, job->token, path);
-    return remove_file(path);
-}
-
 int history_remove(const struct job_summary *jobs, uint32_t count)
 {
     int error = 0;
-    for (uint32_t i = 0; i < count && !error; i++) { /* first what frees space without needing any */
-        error = store_log_remove(jobs[i].row.id, jobs[i].token, NULL);
-        if (!error)
-            error = remove_from(FRAME_OWN_ATTEMPT, &jobs[i], jobs, count);
-        if (!error)
-            error = remove_spec_parts(&jobs[i]);
-    }
+    for (uint32_t i = 0; i < count && !error; i++)
+        error = remove_own_files((struct history_name){jobs[i].row.id, jobs[i].token});
     for (uint32_t i = 0; i < count && !error; i++)
         if (is_first_of_its_owner(jobs, i))
             error = remove_from(FRAME_SPEC, &jobs[i], jobs, count);

@@ -111,7 +111,8 @@ struct history_name {
     uint64_t id, token;
 };
 
-/* Removes the records of the inputs of jobs, which are in order of id. That rewrites one file for all jobs. */
+/* Removes the records of the inputs of jobs, which are in order of id. That rewrites one file for all jobs. If /data
+ * has no space for that, the jobs' logs go first. */
 int history_remove_inputs(const struct history_name *jobs, uint32_t count);
 /* Removes jobs of one group with their logs, after history_remove_inputs(). It can be repeated after an error: a job is
  * listed until the rest is gone. */
