@@ -214,6 +214,19 @@ static void test_a_file_of_the_index_is_damaged_or_missing(void)
     }
 }
 
+/* A bad sector in /data gives EIO, and so does the start of a process's memory. */
+static void test_a_file_of_the_index_is_unreadable(void)
+{
+    for (size_t i = 0; i < 2 * INDEX_FILES; i++) {
+        begin(true);
+        CHECK(unlink(late_path[i / 2]) == 0 && symlink("/proc/self/mem", late_path[i / 2]) == 0);
+        (void)check_queries();
+        if (i % 2)
+            finish_late();
+        CHECK(history_index_build(true, count_step) == 0 && is_indexed());
+    }
+}
+
 static void test_an_earlier_level_drops_the_index(void)
 {
     begin(true);
@@ -301,6 +314,7 @@ int main(void)
     RUN(test_the_writer_is_lost_after_any_file);
     RUN(test_files_of_the_index_are_stale);
     RUN(test_a_file_of_the_index_is_damaged_or_missing);
+    RUN(test_a_file_of_the_index_is_unreadable);
     RUN(test_an_earlier_level_drops_the_index);
     RUN(test_an_old_history_is_indexed_beside_the_writer);
     RUN(test_an_interrupted_build_continues);

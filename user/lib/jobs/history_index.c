@@ -109,6 +109,8 @@ static int begin_index(void)
         error = history_index_drop();
     if (!error)
         error = store_remove_tree(INDEX_DIRECTORY);
+    if (!error) /* a damaged block cannot be overwritten in part */
+        error = remove_node(INDEX_STAMP, 0);
     if (!error)
         error = write_stamp(&root);
     return error ? error : write_node(&root);

@@ -90,7 +90,7 @@ static int read_intact(int fd, struct index_node **node_out)
         if (bytes >= sizeof *node && node->count <= (bytes - sizeof *node) / sizeof node->entries[0])
             return node->version == INDEX_VERSION && node->crc == index_node_crc(node) ? 0 : EBADMSG;
         if ((count = read(fd, (char *)node + bytes, most - bytes)) < 0)
-            return errno;
+            return errno == EIO ? EBADMSG : errno; /* that is how /data reports damage that it cannot repair */
     }
     return EBADMSG;
 }
