@@ -121,9 +121,34 @@ static void test_closing_a_session(void)
     lab_stop();
 }
 
+/* No node can join before its rows are released, so a leader that has not joined must release them. */
+static void test_all_nodes_lose_power(void)
+{
+    (void)begin();
+    for (uint32_t i = 0; i < 3; i++) {
+        for (uint32_t n = 0; n < 6 * BATCH; n++) {
+            const uint32_t name[] = {i, n};
+            const struct tables_op op = {
+                .kind = TABLES_LOCK,
+                .lock = {.mode = TABLES_EXCLUSIVE, .process_id = n % 8, .name = {name, sizeof(name)}}};
+            propose_in_batches(i, op, n);
+        }
+    }
+    CHECK(rows_at(lab_leader()) > 3 * 2 * TABLES_SLICE_ROWS);
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_cut(i);
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_on(i, false);
+    CHECK(lab_until_members(7, 20000));
+    lab_check_equal(7);
+    CHECK_EQUAL(rows_at(0), 0);
+    lab_stop();
+}
+
 int main(void)
 {
     RUN(test_replacing_a_disk);
     RUN(test_closing_a_session);
+    RUN(test_all_nodes_lose_power);
     return 0;
 }
