@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { PAGE = 4096 };
@@ -19,9 +20,22 @@ static int new_file(void)
     return open("/tmp", O_TMPFILE | O_RDWR, 0600);
 }
 
+static long name_count;
+
+static const char *name_of(long number)
+{
+    static char path[64];
+    snprintf(path, sizeof path, "/tmp/hoard-%d-%ld", getpid(), number);
+    return path;
+}
+
+/* Files without a name would have to stay open, and the share of open files can be the smaller one. */
 static bool take_name(void)
 {
-    return new_file() >= 0;
+    if (mknod(name_of(name_count), S_IFREG | 0600, 0) != 0)
+        return false;
+    name_count++;
+    return true;
 }
 
 static bool take_open_file(void)
@@ -143,5 +157,7 @@ int main(int argc, char **argv)
     fflush(stdout);
     while (getchar() != EOF)
         continue;
+    while (name_count)
+        unlink(name_of(--name_count));
     return 0;
 }
