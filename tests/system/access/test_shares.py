@@ -103,6 +103,14 @@ def test_an_account_leaves_some_to_others(cluster, alice, bob, kind, amount, res
         await_event(cluster, resource)
 
 
+def test_a_mapping_leaves_space_beside_a_colleagues_files(cluster, alice, bob):
+    ok(bob("dd if=/dev/zero of=/tmp/bobs bs=1M count=40"))
+    with started(alice, f"/tmp/hoard mapping {ENDLESS}"):
+        shell(cluster, SUBMIT)
+        ok(bob(SUBMIT))
+    ok(bob("rm /tmp/bobs"))
+
+
 def test_commands_name_the_share_of_processes(alice):
     with started(alice, f"/tmp/hoard processes {ENDLESS}"):
         for command in "sleep 1 | " * 30 + "true", "on 1 " * 30 + "true":

@@ -70,15 +70,26 @@ handle_t memory_budget(void)
     return contents_budget;
 }
 
+static bool provide_budget(handle_t parent, uint64_t bytes, uint32_t label, handle_t *budget)
+{
+    if (!*budget && os_create(parent, OBJECT_BUDGET, bytes, label, BUDGET_BY_USE, budget))
+        *budget = HANDLE_NONE;
+    return *budget != HANDLE_NONE;
+}
+
 handle_t memory_budget_of(uint32_t owner)
 {
+    static handle_t of_all_accounts;
     if (holder_user(owner) == OWNER_ADMIN)
         return contents_budget;
+    const uint64_t capacity = (uint64_t)(page_pool.limit - memfs.reserve) * PAGE_BYTES;
     /* A little more than a share, since the Budget also pays for the kernel's records. */
-    const uint64_t bytes = (uint64_t)(page_pool.limit - memfs.reserve) * PAGE_BYTES / (SHARE_FACTOR + 1) * SHARE_FACTOR;
+    const uint64_t of_one = capacity / (SHARE_FACTOR + 1) * SHARE_FACTOR;
+    /* Halfway from there to the reserve of the admins, so that other accounts can still write files. */
+    const uint64_t of_all = of_one + (capacity - of_one) / 4;
     handle_t *budget = &memfs_holding(&memfs, owner)->budget;
-    if (!*budget && os_create(contents_budget, OBJECT_BUDGET, bytes, owner, BUDGET_BY_USE, budget))
-        *budget = HANDLE_NONE;
+    if (provide_budget(contents_budget, of_all, 1, &of_all_accounts))
+        (void)provide_budget(of_all_accounts, of_one, owner, budget);
     return *budget;
 }
 
