@@ -27,6 +27,17 @@ err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *
     return E_OK;
 }
 
+err_t host_space_shares_enable(struct fs *fs)
+{
+    world.has_space_shares = true;
+    return E_OK;
+}
+
+err_t host_space_shares_get(struct fs *fs)
+{
+    return world.has_space_shares ? E_OK : E_NOT_FOUND;
+}
+
 void limit_first_account(uint64_t bytes)
 {
     alices_limits[QUOTA_BYTES] = bytes;

@@ -195,17 +195,6 @@ err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
     return reach_raft(fs);
 }
 
-err_t host_space_shares_enable(struct fs *fs)
-{
-    world.has_space_shares = true;
-    return E_OK;
-}
-
-err_t host_space_shares_get(struct fs *fs)
-{
-    return world.has_space_shares ? E_OK : E_NOT_FOUND;
-}
-
 uint32_t host_format_level(struct fs *fs)
 {
     return world.level;
