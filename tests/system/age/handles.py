@@ -1,4 +1,6 @@
-"""For gdb: prints how many handles the processes of each name hold, as JSON. It reads the kernel's tree of Budgets."""
+"""For gdb: prints how many handles of each type the processes of each name hold, as JSON.
+
+It reads the kernel's tree of Budgets."""
 import collections
 import json
 from collections.abc import Iterator
@@ -24,8 +26,18 @@ def processes(budget: Any) -> Iterator[Any]:
         yield from processes(child)
 
 
+def held_types(table: Any) -> Iterator[str]:
+    for index in range(int(table["capacity"])):
+        held = table["chunks"][index // HANDLE_CHUNK][index % HANDLE_CHUNK]["object"]
+        if held:
+            yield str(held["type"].cast(gdb.lookup_type("enum object_type"))).removeprefix("OBJECT_").lower()
+
+
+HANDLE_CHUNK = 64  # as in kernel/object.h
 PROCESS = gdb.parse_and_eval("(int)OBJECT_PROCESS")
 handles: collections.Counter[str] = collections.Counter()
 for process in processes(gdb.parse_and_eval("&root_budget")):
-    handles[process["name"].string()] += int(process["handles"]["used"])
+    types = list(held_types(process["handles"]))
+    assert len(types) == int(process["handles"]["used"])
+    handles.update(f"{process['name'].string()} {kind}" for kind in types)
 print(json.dumps(handles))

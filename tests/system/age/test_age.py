@@ -19,8 +19,15 @@ ROUNDS = int(os.environ.get("AGE_ROUNDS", 1000))
 EXPIRED = 2 * year.GROUP
 FINISHED_IN_TABLES = 1000  # SCHED_HISTORY_MAX
 MORE_HANDLES = 8
+# The file server keeps its workers and their buffers, up to a limit, so these follow its busiest moment.
+POOLED_HANDLES = {"fs thread": 16, "fs memory": 16}
 MORE_BYTES = 256 << 10
-SWEEP_BYTES = 1 << 20  # that the job server may or may not hold at any moment
+# What some servers may hold beside that.
+BOUNDED_BYTES = {
+    "jobs": 1 << 20,  # the filters of a sweep, which may or may not run at any moment
+    "names": 127 * 4096,  # the newest files /tmp/job-ID.RANK
+    "fs": ROUNDS * 8192,  # Its caches do not fill here. The simulator's `everyday-work` looks for leaks with full ones.
+}
 
 
 @pytest.fixture(scope="module")
@@ -105,7 +112,7 @@ def handles(sockets):
         said = ok(run("gdb", "-batch", "-nx", BUILD / "kernel.elf", "-ex", f"target remote {socket}", "-x", HERE / "handles.py",
                       "-ex", "detach"))
         held = json.loads(next(line for line in said.splitlines() if line.startswith("{")))
-        assert held["access"] > 0, held
+        assert held["access endpoint"] > 0, held
         found |= {f"{name} on node {node}": count for name, count in held.items()}
     return found
 
@@ -127,12 +134,16 @@ def fill_tables(aged):
 
 
 def grown(series, allowed):
-    return {name: (early, late) for name, early in series[0].items()
-            if (late := series[-1].get(name, 0)) > early + allowed(name)}
+    return {name: (early, late) for name, late in series[-1].items()
+            if late > (early := series[0].get(name, 0)) + allowed(name)}
+
+
+def more_handles(name):
+    return POOLED_HANDLES.get(name.partition(" on ")[0], MORE_HANDLES)
 
 
 def more_bytes(name):
-    return MORE_BYTES + (SWEEP_BYTES if name.startswith("jobs ") else 0)
+    return MORE_BYTES + BOUNDED_BYTES.get(name.split()[0], 0)
 
 
 def test_no_server_grows(aged, sockets, tmp_path):
@@ -148,5 +159,5 @@ def test_no_server_grows(aged, sockets, tmp_path):
         course = {title: {name: [at.get(name) for at in series] for name in series[0]}
                   for title, series in (("memory", sizes), ("handles", counts))}
         (LOGS / "growth.json").write_text(json.dumps(course))
-    assert len(counts) == 2 and not grown(counts, lambda name: MORE_HANDLES), LOGS / "growth.json"
+    assert len(counts) == 2 and not grown(counts, more_handles), LOGS / "growth.json"
     assert not grown(sizes, more_bytes), LOGS / "growth.json"
