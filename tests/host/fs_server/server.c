@@ -158,7 +158,7 @@ err_t cluster_require(handle_t authority, uint32_t classes)
 err_t cluster_put(handle_t service, uint64_t deadline, uint64_t if_revision, const char *key, const void *value,
                   uint32_t value_length, uint64_t *revision_out)
 {
-    return E_NO_RIGHT;
+    return strcmp(key, ".shoal/fs/quota/shares") == 0 ? E_OK : E_NO_RIGHT; /* a new /data writes it */
 }
 
 err_t cluster_del(handle_t service, uint64_t deadline, uint64_t if_revision, const char *key, uint64_t *revision_out)
