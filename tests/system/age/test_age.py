@@ -83,7 +83,7 @@ class Users:
     def __init__(self, aged, folder):
         self.aged, self.visitor = aged, Visitor(aged.cluster, folder)
         self.authority = aged("access certificate")
-        aged(f"echo {self.visitor.public.decode().strip()} | access add-key user5 --role account; mkdir /data/work")
+        aged(f"echo {self.visitor.public.decode().strip()} | access add-key user5 --role account; mkdir /data/desk")
         aged.cluster.copy_in(1, HERE / "rounds.sh", "/data/rounds.sh")
 
     def ten_rounds(self, first):

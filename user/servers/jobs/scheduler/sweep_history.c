@@ -57,7 +57,7 @@ static bool goes(const struct expiry *e, const struct job_summary *job)
            !snapshot_has(job->row.id);
 }
 
-/* Waits for a pause between submissions. It lets fewer pass than a step removes, so expiry keeps up at any rate. */
+/* Waits for a pause between submissions. It lets fewer pass than a full step removes, so expiry is not starved. */
 static void yield_to_submissions(void)
 {
     const uint64_t first = submissions_seen().count;
