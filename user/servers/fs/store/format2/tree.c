@@ -223,27 +223,47 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
     array_add(parent, SLICE_OF(child));
 }
 
+/* The first of the cells, for a page that is not the last. It may end early, if its tails then waste less of their last
+ * block. But it is never lighter than a large cell could leave it, since path_blocks relies on that. */
+static struct slice best_page(enum table table, struct slice cells, size_t room)
+{
+    struct slice best = {cells.at, 0};
+    size_t taken = 0, weight = 0, tail_bytes = 0, page_bytes = 0, best_used = 0, best_blocks = 1;
+    bool best_is_light = true;
+    EACH_CELL(cell, cells)
+    {
+        ASSERT(cells_weight(table, cell_slice(cell)) <= CELL_MAX);
+        weight += cells_weight(table, cell_slice(cell));
+        if (weight > room)
+            break;
+        taken += cell_slice(cell).bytes;
+        page_bytes += cell_bytes_before_tail(table, cell);
+        tail_bytes += cell_tail_bytes(table, cell);
+        const size_t used = COPIES * page_bytes + tail_bytes, blocks = COPIES + blocks_for(tail_bytes);
+        if (best_is_light || used * best_blocks >= best_used * blocks) {
+            best.bytes = taken;
+            best_used = used;
+            best_blocks = blocks;
+            best_is_light = weight < PAGE_ROOM - CELL_MAX;
+        }
+    }
+    return best;
+}
+
 /* Fills pages one after another, because ids mostly rise, but leaves no tiny last one. Empties the array. */
 static void write_pages(struct store *s, enum table table, struct array *cells, struct array *parent)
 {
     struct slice rest = array_slice(cells);
     for (size_t left = cells_weight(table, rest); rest.bytes;) {
-        size_t room = left <= PAGE_ROOM ? left : smaller(PAGE_ROOM, left - REMAINDER_MIN), taken = 0;
+        struct slice page = rest;
         struct array stored = {0};
-        EACH_CELL(cell, rest)
-        {
-            size_t weight = cells_weight(table, cell_slice(cell));
-            ASSERT(weight <= CELL_MAX);
-            if (weight > room)
-                break;
-            room -= weight;
-            left -= weight;
-            taken += cell_slice(cell).bytes;
-        }
-        tails_share(s, table, (struct slice){rest.at, taken}, &stored);
+        if (left > PAGE_ROOM)
+            page = best_page(table, rest, smaller(PAGE_ROOM, left - REMAINDER_MIN));
+        tails_share(s, table, page, &stored);
         write_page(s, array_slice(&stored), parent);
         array_free(&stored);
-        rest = slice_from(rest, taken);
+        left -= cells_weight(table, page);
+        rest = slice_from(rest, page.bytes);
     }
     array_free(cells);
 }
