@@ -34,7 +34,8 @@ struct grantor {
 /* The result is valid until the next call. */
 static struct grantor *grantor_of(struct fs *fs, uint16_t node)
 {
-    array_grow(&fs->held.grantors, (node + 1ull) * sizeof(struct grantor));
+    if (node * sizeof(struct grantor) >= fs->held.grantors.bytes)
+        array_grow(&fs->held.grantors, (node + 1ull) * sizeof(struct grantor));
     return (struct grantor *)fs->held.grantors.at + node;
 }
 

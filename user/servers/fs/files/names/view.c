@@ -7,6 +7,7 @@
 
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
 #define POLITE_ATTEMPTS   9u /* after which an operation overtakes other writers */
+#define SHORT_PATH_ITEMS  12u
 
 struct view_item {
     struct inode inode;     /* first, so that it leads back to the item */
@@ -19,20 +20,17 @@ static bool needs_validation(const struct view_item *item)
     return !item->validated && !item->changed; /* the commit compares changed ones */
 }
 
-/* Also reads `extra`, unless that is 0, in the same round trip. */
-static err_t validate_and_read(struct view *view, uint64_t extra, struct value **extra_value)
+/* `ids` and `values` have room for every item that needs validation, and for `extra`. */
+static err_t read_again(struct view *view, uint64_t *ids, struct value **values, uint64_t extra,
+                        struct value **extra_value)
 {
-    struct array ids = {0};
+    size_t count = 0, at = 0;
     for (struct view_item *item = view->items; item; item = item->next)
         if (needs_validation(item))
-            array_add(&ids, SLICE_OF(item->inode.value->id));
+            ids[count++] = item->inode.value->id;
     if (extra)
-        array_add(&ids, SLICE_OF(extra));
-    size_t count = ids.bytes / sizeof extra, at = 0;
-    if (!count)
-        return E_OK;
-    struct value **values = allocate(count * sizeof(struct value *));
-    err_t err = register_read_leased(view->fs, ids.at, count, values);
+        ids[count++] = extra;
+    err_t err = register_read_leased(view->fs, ids, count, values);
     for (struct view_item *item = view->items; item && !err; item = item->next) {
         if (needs_validation(item)) {
             item->validated = value_same(item->inode.value, values[at++]);
@@ -43,8 +41,28 @@ static err_t validate_and_read(struct view *view, uint64_t extra, struct value *
         *extra_value = value_hold(values[at]);
     for (size_t i = 0; i < count; i++)
         value_drop(values[i]);
+    return err;
+}
+
+/* Also reads `extra`, unless that is 0, in the same round trip. Every lookup comes here, so short paths need no heap.
+ */
+static err_t validate_and_read(struct view *view, uint64_t extra, struct value **extra_value)
+{
+    size_t count = extra != 0;
+    for (struct view_item *item = view->items; item; item = item->next)
+        count += needs_validation(item);
+    if (!count)
+        return E_OK;
+    if (count <= SHORT_PATH_ITEMS) {
+        uint64_t ids[SHORT_PATH_ITEMS];
+        struct value *values[SHORT_PATH_ITEMS];
+        return read_again(view, ids, values, extra, extra_value);
+    }
+    uint64_t *ids = allocate(count * sizeof *ids);
+    struct value **values = allocate(count * sizeof(struct value *));
+    const err_t err = read_again(view, ids, values, extra, extra_value);
     release(values);
-    array_free(&ids);
+    release(ids);
     return err;
 }
 
@@ -90,7 +108,7 @@ err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inod
             register_keep(view->fs, alias);
         /* A split shard changes only when its children are deleted, which their validation shows. */
         item.validated |= item.inode.fields.header.type == RECORD_SHARD && item.inode.fields.children;
-        *link = memcpy(allocate(sizeof item), &item, sizeof item);
+        *link = memcpy(host_resize(NULL, sizeof item), &item, sizeof item);
     }
     *inode = &(*link)->inode;
     return E_OK;
