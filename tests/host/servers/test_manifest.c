@@ -49,6 +49,17 @@ static void test_everything(void)
     CHECK_EQUAL(m.restart, RESTART_ON_FAILURE);
 }
 
+static void test_alternative(void)
+{
+    CHECK(parse("device pci 8086:10c9\nalternative other nic_driver\ndevice pci 8086:1521,8086:1533\n"));
+    CHECK_STRING(m.alternative, "other");
+    CHECK_STRING(m.alternative_key, "nic_driver");
+    CHECK_EQUAL(m.kept_count, 1);
+    CHECK_EQUAL(m.device_count, 3);
+    CHECK(!parse("alternative other\n"));
+    CHECK(!parse("alternative one key\nalternative two key\n"));
+}
+
 static void test_refusals_name_the_line(void)
 {
     static const char *const bad[] = {"level",
@@ -165,6 +176,7 @@ int main(void)
 {
     RUN(test_defaults);
     RUN(test_everything);
+    RUN(test_alternative);
     RUN(test_refusals_name_the_line);
     RUN(test_names_are_short);
     RUN(test_list);

@@ -318,6 +318,13 @@ static bool take_condition(const struct line *line, struct manifest *m)
            copy_name(&line->words[2], m->condition_value, MANIFEST_NAME_MAX);
 }
 
+static bool take_alternative(const struct line *line, struct manifest *m)
+{
+    m->kept_count = m->device_count;
+    return line->count == 3 && !m->alternative[0] && copy_name(&line->words[1], m->alternative, MANIFEST_NAME_MAX) &&
+           copy_name(&line->words[2], m->alternative_key, MANIFEST_NAME_MAX);
+}
+
 /* NULL: the line is good. Otherwise what was expected; *word is the index of the word to show. */
 static const char *take_line(const struct line *line, struct manifest *m, uint32_t *word)
 {
@@ -355,6 +362,8 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
         return take_name(line, m->needs, sizeof m->needs) ? NULL : "needs SERVICE";
     if (word_is(key, "if") || word_is(key, "unless"))
         return take_condition(line, m) ? NULL : "if KEY VALUE, or unless KEY VALUE";
+    if (word_is(key, "alternative"))
+        return take_alternative(line, m) ? NULL : "alternative DRIVER KEY, once";
     if (word_is(key, "args"))
         return take_args(line, m) ? NULL : "args ARG...";
     if (word_is(key, "memory"))

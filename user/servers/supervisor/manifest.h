@@ -39,6 +39,9 @@ struct manifest {
     uint32_t pci_class;                   /* class, subclass and interface; 0: match by id only */
     uint32_t device_count;
     struct manifest_device devices[MANIFEST_DEVICES_MAX];
+    char alternative[MANIFEST_NAME_MAX];     /* another driver for its devices; empty: none */
+    char alternative_key[MANIFEST_NAME_MAX]; /* the setting that chooses between the two */
+    uint32_t kept_count;                     /* the ids above the line `alternative` */
     uint64_t memory_bytes;
     uint64_t memory_percent; /* of the node's memory; 0: memory_bytes holds */
     uint32_t system_rights;  /* 0: no System handle */
