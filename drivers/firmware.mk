@@ -2,17 +2,23 @@
 #     FIRMWARE=FOLDER      takes them from a folder that is laid out like /lib/firmware.
 #     DEBIAN_FIRMWARE=1    takes them from Debian's non-free packages. A file in FOLDER takes precedence.
 FIRMWARE_TABLE := tools/shoalpxe/firmware.txt
-# $(1) the number of a column, $(2) a pattern of drivers' names.
-firmware_column = $(sort $(shell awk '/^$(2)/ { gsub(",", " ", $$$(1)); print $$$(1) }' $(FIRMWARE_TABLE)))
-DRIVERS_WITH_FIRMWARE := $(call firmware_column,1,[a-z])
-FIRMWARE_WANTED := $(strip $(if $(filter 1,$(DPDK)),$(call firmware_column,4,dpdk_)) $(if $(filter 1,$(LINUX)),$(call firmware_column,4,linux_)))
+# $(1) the number of a column.
+firmware_column = $(sort $(shell awk '/^[a-z]/ { gsub(",", " ", $$$(1)); print $$$(1) }' $(FIRMWARE_TABLE)))
+DRIVERS_WITH_FIRMWARE := $(call firmware_column,1)
+FIRMWARE_WANTED := $(if $(filter 1,$(LINUX)),$(call firmware_column,4))
 firmware_in = $(patsubst $(1)/%,%,$(wildcard $(FIRMWARE_WANTED:%=$(1)/%)))
 bundle_firmware = $(foreach file,$(2),$(eval $(call BUNDLE_FILE,lib/firmware/$(file),$(1)/$(file) firmware-always)))
 .PHONY: firmware-always # a packaged file can be older than the copy that it replaces
 
 ifneq ($(and $(FIRMWARE),$(FIRMWARE_WANTED)),)
 FIRMWARE_FOUND := $(call firmware_in,$(FIRMWARE))
-$(if $(FIRMWARE_FOUND),,$(error FIRMWARE=$(FIRMWARE) has none of these files: $(FIRMWARE_WANTED)))
+# A folder that was made for release 0.6 may hold only the file that its driver for FastLinQ loaded.
+FIRMWARE_OUTDATED := $(wildcard $(FIRMWARE)/qed/qed_init_values-8.40.33.0.bin)
+$(if $(FIRMWARE_FOUND)$(FIRMWARE_OUTDATED),,$(error FIRMWARE=$(FIRMWARE) has none of these files: $(FIRMWARE_WANTED)))
+ifneq ($(FIRMWARE_OUTDATED),)
+$(if $(filter qed/%,$(FIRMWARE_FOUND))$(filter 1,$(DEBIAN_FIRMWARE)),,$(warning no driver loads $(FIRMWARE_OUTDATED) any more. \
+  FastLinQ NICs do not start without $(filter qed/%,$(FIRMWARE_WANTED)), which DEBIAN_FIRMWARE=1 adds))
+endif
 $(call bundle_firmware,$(FIRMWARE),$(FIRMWARE_FOUND))
 endif
 
@@ -21,7 +27,7 @@ ifeq ($(DEBIAN_FIRMWARE),1)
 # make fetches the packages as a part of the makefile, and then starts again. So a failure comes before the long build.
 include $(THIRD)/firmware/fetched.stamp
 $(THIRD)/firmware/fetched.stamp: $(FIRMWARE_TABLE)
-	@tools/build/fetch_firmware.sh $(@D) $(filter-out -,$(call firmware_column,3,[a-z])) && touch $@
+	@tools/build/fetch_firmware.sh $(@D) $(call firmware_column,3) && touch $@
 FIRMWARE_OF_DEBIAN := $(THIRD)/firmware/root/usr/lib/firmware
 $(call bundle_firmware,$(FIRMWARE_OF_DEBIAN),$(filter-out $(FIRMWARE_FOUND),$(call firmware_in,$(FIRMWARE_OF_DEBIAN))))
 endif

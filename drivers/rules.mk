@@ -1,5 +1,5 @@
-# Each folder here but lib, dpdk and linux is one driver: a process on the driver library, with its manifests beside it.
-DRIVERS := $(filter-out lib dpdk,$(call folders_with_c,drivers))
+# Each folder here but lib and linux is one driver: a process on the driver library, with its manifests beside it.
+DRIVERS := $(filter-out lib,$(call folders_with_c,drivers))
 DRIVER_FLAGS := $(WHOLE) -Iuser/lib/plain/include -Idrivers/lib/include
 
 $(eval $(call USER_ARCHIVE,libdriver.a,$(wildcard drivers/lib/*.c drivers/lib/*/*.c),$(DRIVER_FLAGS) $(USER_INCLUDE_OS),$(IDL_STAMP)))

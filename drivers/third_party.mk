@@ -1,15 +1,19 @@
-# What DPDK's and Linux's drivers share. Images for real machines have both.
-release-files pxe-serve: export DPDK ?= 1
+# Which builds have Linux's drivers and their firmware. Images for real machines do.
 release-files pxe-serve: export LINUX ?= 1
+
+# Up to release 0.6, DPDK=1 added the drivers for NICs that Linux's now serve, even with LINUX=0.
+ifeq ($(DPDK),1)
+override LINUX := 1
+endif
 
 # The PXE server serves each new image at once, so later builds must not drop the drivers or firmware that machines boot with.
 SERVED := $(BUILD)/served.mk
-$(eval $(file <$(SERVED)))
+$(eval $(subst DPDK ?=,LINUX ?=,$(file <$(SERVED))))
 .PHONY: remember-drivers
 pxe-serve: remember-drivers
 remember-drivers:
 	@mkdir -p $(BUILD)
-	@printf '%s\n' $(foreach set,DPDK LINUX DEBIAN_FIRMWARE,$(if $(filter 1,$($(set))),'$(set) ?= 1')) \
-	  $(if $(filter 1,$(DPDK) $(LINUX)),'FIRMWARE ?= $(abspath $(FIRMWARE))') >$(SERVED)
+	@printf '%s\n' $(foreach set,LINUX DEBIAN_FIRMWARE,$(if $(filter 1,$($(set))),'$(set) ?= 1')) \
+	  $(if $(filter 1,$(LINUX)),'FIRMWARE ?= $(abspath $(FIRMWARE))') >$(SERVED)
 
-include drivers/firmware.mk drivers/dpdk/rules.mk drivers/linux/rules.mk
+include drivers/firmware.mk drivers/linux/rules.mk

@@ -36,7 +36,8 @@ link() {
     mapfile -t exports < <(grep -oP '\blinux_\w+(?=\()' drivers/linux/arch/include/shoal/port.h)
     ld.lld -r --gc-sections -T $objects/arch/shoal/kernel/vmlinux.lds "${exports[@]/#/--undefined=}" \
         --wrap=firmware_request_builtin_buf --wrap=firmware_is_builtin --wrap=napi_gro_receive --wrap=dma_direct_supported \
-        --wrap=scsi_decide_disposition --wrap=scsi_eh_done --wrap=nvme_cancel_tagset \
+        --wrap=scsi_decide_disposition --wrap=scsi_eh_done --wrap=scsi_host_complete_all_commands --wrap=nvme_cancel_tagset \
+        --wrap=pci_iov_init --wrap=vmap --wrap=vunmap \
         --whole-archive $objects/built-in.a --no-whole-archive $objects/lib/lib.a -o "$folder/linux.o"
     llvm-objcopy "${exports[@]/#/--keep-global-symbol=}" "$folder/linux.o"
 }

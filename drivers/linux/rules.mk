@@ -3,6 +3,7 @@ LINUX_SRC := $(THIRD)/linux/src
 LINUX_OUT := $(BUILD)/linux-drivers
 LINUX_ARCH := drivers/linux/arch
 
+comma := ,
 linux_driver = $(eval LINUX_DRIVERS += $(firstword $(1)))$(eval LINUX_ROW_$(firstword $(1)) := $(1) $(3))$(eval LINUX_OPTIONS += $(2))
 include drivers/linux/drivers.mk
 
@@ -36,14 +37,15 @@ ifeq ($(LINUX),1)
 $(eval $(call PROGRAM,bin/linux_driver,$(LINUX_PROCESS),$(LINUX_PROCESS_FLAGS),$(LINUX_OBJECT) $(USER)/libdriver.a $(USER)/libplain.a))
 
 $(LINUX_OUT)/%.svc: $(USER)/programs/bin/linux_driver $(addprefix drivers/linux/,write_manifest.py drivers.mk) tools/build/pci_tables.py $(FIRMWARE_TABLE)
-	@PYTHONPATH=tools/build $(PYTHON) drivers/linux/write_manifest.py $< $(LINUX_ROW_$*) $(if $(filter $*,$(LINUX_ALTERNATIVES)),--alternative) \
+	@PYTHONPATH=tools/build $(PYTHON) drivers/linux/write_manifest.py $< $(LINUX_ROW_$*) \
 	  $(if $(filter linux_$*,$(DRIVERS_WITH_FIRMWARE)),--firmware) $(if $(filter $*,$(LINUX_WITH_64_BITS)),--bits=64) >$@
 $(foreach name,$(LINUX_DRIVERS),$(eval $(call BUNDLE_FILE,svc/linux_$(name),$(LINUX_OUT)/$(name).svc)))
 
-# The supervisor reads one list before all others, and one after them.
-LINUX_LIST_first := $(LINUX_ALTERNATIVES)
-LINUX_LIST_last := $(filter-out $(LINUX_ALTERNATIVES),$(LINUX_DRIVERS))
-$(LINUX_OUT)/%.conf: drivers/linux/drivers.mk
+# The supervisor reads one list before its own, and one after it. It finds an alternative through the other driver's manifest.
+OWN_MANIFESTS := $(wildcard drivers/*/*.svc)
+LINUX_LIST_first := $(LINUX_FIRST)
+LINUX_LIST_last := $(filter-out $(LINUX_FIRST) $(shell sed -n 's/^alternative linux_\(\w*\).*/\1/p' $(OWN_MANIFESTS)),$(LINUX_DRIVERS))
+$(LINUX_OUT)/%.conf: drivers/linux/drivers.mk $(OWN_MANIFESTS)
 	@mkdir -p $(@D)
 	@printf 'start linux_%s\n' $(LINUX_LIST_$*) >$@
 $(foreach list,first last,$(eval $(call BUNDLE_FILE,etc/drivers-$(list).conf,$(LINUX_OUT)/$(list).conf)))

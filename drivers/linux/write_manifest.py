@@ -9,7 +9,6 @@ import pci_tables
 PCI_ID = struct.Struct("<6I16x")  # struct pci_device_id
 ANY_ID, WHOLE_CLASS = 0xFFFFFFFF, 0xFFFFFF
 PATIENCE_S = {"block": 600, "netdev": 300}
-SETTINGS = {"block": "disk_driver", "netdev": "nic_driver"}
 
 
 def device_lines(program: Path, table: str) -> list[str]:
@@ -23,7 +22,7 @@ def device_lines(program: Path, table: str) -> list[str]:
             ids.append(f"{vendor:04x}:{device:04x}")
         elif vendor == device and class_mask == WHOLE_CLASS and not classes:
             classes.append(f"device pci-class {pci_class:06x}")
-        else:
+        elif not ids:  # after a list of models, a wildcard is only a guess at others
             print(f"{table}: a manifest cannot express the wildcard {vendor:x}:{device:x}, so it is left out", file=sys.stderr)
     return classes or pci_tables.device_lines(ids)  # beside a class, ids only select quirks
 
@@ -36,7 +35,6 @@ def main() -> None:
     parser.add_argument("mib", type=int)
     parser.add_argument("table")
     parser.add_argument("parameters", nargs="*")
-    parser.add_argument("--alternative", action="store_true", help="start it only if the configuration asks for it")
     parser.add_argument("--firmware", action="store_true", help="let it read firmware files from the boot image")
     parser.add_argument("--bits", type=int, choices=(32, 64), default=32, help="the address width of its devices")
     row = parser.parse_args()
@@ -47,8 +45,6 @@ def main() -> None:
           *device_lines(row.program, row.table), sep="\n")
     if row.firmware:
         print("bundle")
-    if row.alternative:
-        print(f"if {SETTINGS[row.kind]} linux")
 
 
 if __name__ == "__main__":

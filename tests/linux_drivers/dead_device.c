@@ -1,13 +1,13 @@
-/* Replaces drivers/linux/process/device.c by a function whose registers are plain memory, and by a clock that skips
- * each wait. The last argument is `dead.device=VVVVDDDDFF`: the ids, and the byte that the registers first hold.
- * With `dead.greedy` before it, the driver runs out of memory and fails. */
+/* Replaces device.c and registers.c of drivers/linux/process by a function whose registers are plain memory, and by a
+ * clock that skips each wait. The last argument is `dead.device=VVVVDDDDFF`: the ids, and the byte that the registers
+ * first hold. With `dead.greedy` before it, the driver runs out of memory and fails. */
 #include "../../drivers/linux/process/linux_process.h"
 
 #include <base/assert.h>
 #include <os/startup.h>
 #include <string.h>
 
-enum { CACHE_LINE_SIZE = 0x0c, BAR_BYTES = 1 << 20, SPIN_NS = 10000000, READING_NS = 1000 };
+enum { CACHE_LINE_SIZE = 0x0c, BAR_BYTES = 32 << 20, SPIN_NS = 10000000, READING_NS = 1000 };
 
 /* It has six memory BARs, power management, MSI-X, PCI Express and a serial number. */
 static uint32_t config[1024] = {[0x04 / 4] = 0x00100002, [0x08 / 4] = 0x01040020, [0x34 / 4] = 0x40,
@@ -67,11 +67,30 @@ uint64_t host_bar_bytes(uint32_t bar)
     return BAR_BYTES;
 }
 
-void *host_bar_map(uint32_t bar)
+void *host_bar_map(uint32_t bar, bool combines_writes)
 {
     void *registers;
     ASSERT(os_pages(BAR_BYTES, &registers) == E_OK);
-    return memset(registers, filling, BAR_BYTES);
+    return registers;
+}
+
+/* Memory holds a register's difference from the filling, so only the pages that a driver writes take space. */
+static uint64_t with_filling(uint64_t value, uint32_t width)
+{
+    return value ^ (filling * (UINT64_MAX / UINT8_MAX) >> (64 - 8 * width));
+}
+
+uint64_t host_register_read(const volatile void *address, uint32_t width)
+{
+    uint64_t value = 0;
+    memcpy(&value, (const void *)address, width);
+    return with_filling(value, width);
+}
+
+void host_register_write(volatile void *address, uint32_t width, uint64_t value)
+{
+    value = with_filling(value, width);
+    memcpy((void *)address, &value, width);
 }
 
 bool host_irq_open(uint32_t vector, enum host_irq_kind kind)

@@ -10,8 +10,12 @@ IDS_PER_LINE = 10
 
 
 def entries(program: Path, table: str, entry: struct.Struct) -> Iterator[tuple[int, ...]]:
-    symbols = subprocess.check_output(["llvm-nm", "--format=posix", program], text=True)
-    found = re.findall(rf"^{re.escape(table)} [rRdD] (\w+) (\w+)$", symbols, re.M)
+    """`table` is NAME, or FILE.c:NAME if several source files have an array of that name."""
+    file, _, name = table.rpartition(":")
+    symbols = subprocess.check_output(["llvm-nm", "--format=posix", "--no-sort", "--debug-syms", program], text=True)
+    if file:  # a file's local symbols follow its name
+        symbols = "".join(part for part in re.split(r"^(?=\S+ a )", symbols, flags=re.M) if part.startswith(f"{file} "))
+    found = re.findall(rf"^{re.escape(name)} [rRdD] (\w+) (\w+)$", symbols, re.M)
     if len(found) != 1:
         sys.exit(f"{program}: there are {len(found)} tables with the name {table}")
     address, size = (int(field, 16) for field in found[0])

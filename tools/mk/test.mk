@@ -48,10 +48,10 @@ test_goals = $(sort $(filter $(BUILD)/%,$(subst $(comma), ,$(1))) \
   $(foreach area,$(patsubst pytest:tests/host/%/,%,$(dir $(filter pytest:tests/host/%,$(1)))),$(HOST_RUN_NEEDS_$(area))) \
   $(if $(filter init:% run:%,$(1)),$(TESTING)/shoal.img) \
   $(if $(filter-out pytest:tests/host/%,$(filter pytest:%,$(1))),system-needs) \
-  $(if $(filter $(call system_entries,dpdk),$(1)),DPDK=1) $(if $(filter $(call system_entries,linux_drivers),$(1)),LINUX=1))
+  $(if $(filter $(call system_entries,linux_drivers),$(1)),LINUX=1))
 build_for = tools/build/build.sh $(MAKE) setup-test $(call test_goals,$(1))
 # $(1) the suffix of TESTS_, LIMIT_, BUDGET_ and RUN_NAME_, $(2) options. A test that runs make gets the same drivers.
-run_tests = $(filter DPDK=1 LINUX=1,$(call test_goals,$(TESTS_$(1)))) exec $(TESTRUN) run --deadline $(DEADLINE) \
+run_tests = $(filter LINUX=1,$(call test_goals,$(TESTS_$(1)))) exec $(TESTRUN) run --deadline $(DEADLINE) \
   $(LIMIT_$(1):%=--limit %) $(BUDGET_$(1):%=--budget %) $(2) $(or $(RUN_NAME_$(1)),$(1)) $(TESTS_$(1))
 
 .PHONY: test test-needs system-needs $(TEST_PARTS:%=test-%) test-quick

@@ -23,6 +23,7 @@ from .row import Row
 MIB = 32
 NODE_MIB = 256
 DISK_ROUNDS = 4
+RELEASE_0_6 = "97e32aef"
 
 
 def processes(cluster: Cluster, name: str) -> list[dict[str, Any]]:
@@ -36,17 +37,19 @@ def instructions(cluster: Cluster, driver: str, mib: int, work: Callable[[], obj
     return float(sum(row["cpu_ms"] for row in processes(cluster, driver)) - before) * 1e6 / mib
 
 
-def costs(linux: bool) -> dict[str, float]:
-    machine = Machine("e1000e", "nvme", linux=linux, counted=True)
+def costs(nic: str, with_disk: bool, linux: bool) -> dict[str, float]:
+    machine = Machine(nic, "nvme", linux=linux, counted=True)
     with emulator.running(machine, mem=NODE_MIB) as cluster:
         cluster.wait_quorum(matrix.NODES, matrix.HANG_S)
-        return {"e1000e": instructions(cluster, machine.nic_driver(), MIB, lambda: matrix.transfer(cluster, MIB)),
-                "nvme": instructions(cluster, machine.disk_driver(), 2 * MIB * DISK_ROUNDS,
-                                     lambda: matrix.say(cluster, 1, " && ".join([f"disk_speed {MIB}"] * DISK_ROUNDS)))}
+        counts = {nic: instructions(cluster, machine.nic_driver(), MIB, lambda: matrix.transfer(cluster, MIB))}
+        if with_disk:
+            counts["nvme"] = instructions(cluster, machine.disk_driver(), 2 * MIB * DISK_ROUNDS,
+                                          lambda: matrix.say(cluster, 1, " && ".join([f"disk_speed {MIB}"] * DISK_ROUNDS)))
+        return counts
 
 
-def instruction_rows() -> list[Row]:
-    own, linux = costs(False), costs(True)
+def instruction_rows(nic: str, with_disk: bool) -> list[Row]:
+    own, linux = costs(nic, with_disk, linux=False), costs(nic, with_disk, linux=True)
     for name in own:
         print(f"{name}: {linux[name]:,.0f} instructions for a MiB, and {own[name]:,.0f} with Shoal's driver")
     # The slack is for `ps`, which rounds each count to a million instructions.
@@ -66,23 +69,27 @@ def memory_rows() -> list[Row]:
     return list(rows.values())
 
 
-def build_rows() -> list[Row]:
-    """Builds the last commit with empty caches."""
-    def cpu_seconds(*goal: str) -> float:
-        before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-        subprocess.run(["make", "-s", "-C", f"{work}/tree", *goal], check=True, stdout=subprocess.DEVNULL,
-                       env=os.environ | {"XDG_CACHE_HOME": work, "MAKEFLAGS": ""})
-        return float(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
-
+def build_seconds(commit: str, *settings: str) -> float:
+    """The CPU time that the settings add to a build of that commit, with empty caches."""
     with tempfile.TemporaryDirectory(prefix="shoal-build-") as work:
         subprocess.run(["git", "clone", "-q", paths.TOP, f"{work}/tree"], check=True)
-        shoal, linux = cpu_seconds("build"), cpu_seconds("product", "LINUX=1")
-    print(f"build: {linux:.0f} CPU seconds for Linux's drivers, and {shoal:.0f} for `make build`")
-    return [Row("First build, against a clean `make build`", linux / shoal, "at most", 1.7, kind=Kind.RATIO)]
+        subprocess.run(["git", "-C", f"{work}/tree", "checkout", "-q", commit], check=True)
+        make, environment = ["make", "-s", "-C", f"{work}/tree", "product"], os.environ | {"MAKEFLAGS": "", "LINUX": "0"}
+        subprocess.run(make, check=True, stdout=subprocess.DEVNULL, env=environment)
+        before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        subprocess.run([*make, *settings], check=True, stdout=subprocess.DEVNULL, env=environment | {"XDG_CACHE_HOME": work})
+        return float(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
+
+
+def build_rows() -> list[Row]:
+    now, earlier = build_seconds("HEAD", "LINUX=1"), build_seconds(RELEASE_0_6, "LINUX=1", "DPDK=1")
+    print(f"build: {now:.0f} CPU seconds for Linux's drivers, and {earlier:.0f} for Linux's and DPDK's in release 0.6")
+    return [Row("First build of all drivers, against release 0.6", now / earlier, "at most", 1.6, kind=Kind.RATIO)]
 
 
 def main() -> int:
-    parts = {"instructions": instruction_rows, "memory": memory_rows, "build": build_rows}
+    parts = {"instructions": lambda: instruction_rows("e1000e", with_disk=True),
+             "igb": lambda: instruction_rows("igb", with_disk=False), "memory": memory_rows, "build": build_rows}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=parts, action="append")
     return harness.run("linux-drivers", parts, parser.parse_args().only)

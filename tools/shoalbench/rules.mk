@@ -29,8 +29,8 @@ bench-accept:
 BENCH_TARGETS += bench-drivers
 .PHONY: bench-drivers
 bench-drivers: setup
-	@tools/build/build.sh $(MAKE) DPDK=1 LINUX=1 build
-	@status=0; for part in drivers dpdk linux_drivers; do \
+	@tools/build/build.sh $(MAKE) LINUX=1 build
+	@status=0; for part in drivers linux_drivers; do \
 	  PYTHONPATH=tools SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.$$part || status=1; done; exit $$status
 
 .PHONY: bench-access

@@ -13,9 +13,8 @@ RESTRICTIONS: dict[str, list[tuple[int, str]]] = {
     "default": [], "MSI": [(0, "restrict = nomsix")], "INTx": [(0, "restrict = nomsix, nomsi")]}
 IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]
 DRIVERS = {"virtio": "virtio_net0", "virtio-legacy": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
-DPDK_DRIVERS = {"virtio": "dpdk_virtio0", "virtio-legacy": "dpdk_virtio0", "e1000": "dpdk_e1000-0",
-                "e1000e": "dpdk_e1000-0", "vmxnet3": "dpdk_vmxnet3-0"}
-LINUX_DRIVERS = {"e1000e": "linux_e1000e0", "rtl8139": "linux_8139cp0", "nvme": "linux_nvme0", "mptsas1068": "linux_mptsas0",
+LINUX_DRIVERS = {"e1000": "linux_e1000-0", "e1000e": "linux_e1000e0", "igb": "linux_igb0", "vmxnet3": "linux_vmxnet3-0",
+                 "rtl8139": "linux_8139cp0", "nvme": "linux_nvme0", "mptsas1068": "linux_mptsas0",
                  "megasas_gen2": "linux_megaraid_sas0"}
 PREFER_LINUX = [(0, "nic_driver = linux"), (0, "disk_driver = linux")]
 COUNTING = [word.removesuffix(",sleep=off") for word in COUNT_INSTRUCTIONS]  # two nodes must both idle in real time
@@ -30,29 +29,28 @@ class Machine:
     boot: str = "pvh"
     iommu: bool = False
     cpus: int = 1
-    dpdk: bool = False  # needs an image that was built with DPDK=1
-    linux: bool = False  # the same with LINUX=1
+    linux: bool = False  # needs an image that was built with LINUX=1
     counted: bool = False  # an instruction takes a nanosecond
 
     def __str__(self) -> str:
         return "-".join([self.nic, self.disk, self.interrupts, self.chipset, self.boot] + ["vtd"] * self.iommu +
-                        ["dpdk"] * self.dpdk + ["linux"] * self.linux)
+                        ["linux"] * self.linux)
 
     def nic_driver(self) -> str:
         if self.linux:
             return LINUX_DRIVERS[self.nic]
-        return DPDK_DRIVERS[self.nic] if self.dpdk else DRIVERS.get(self.nic, self.nic + "0")
+        return DRIVERS.get(self.nic, self.nic + "0")
 
     def disk_driver(self) -> str:
         family = self.disk.removesuffix("-4k").removesuffix("-legacy").replace("-", "_")
-        if self.linux:
+        if self.linux and family in LINUX_DRIVERS:
             return LINUX_DRIVERS[family]
         return "virtio_blk0" if family == "virtio" else family + "0"
 
     def settings(self) -> dict[str, Any]:
         own = {"machine": self.chipset, "extra": IOMMU * self.iommu + COUNTING * self.counted}
         return {"nodes": len(NODES), "nic": self.nic, "disk_model": self.disk, "boot": self.boot, "smp": str(self.cpus),
-                "conf": RESTRICTIONS[self.interrupts] + [(0, "nic_driver = dpdk")] * self.dpdk + PREFER_LINUX * self.linux,
+                "conf": RESTRICTIONS[self.interrupts] + PREFER_LINUX * self.linux,
                 "node_settings": {str(node): own for node in NODES}}
 
 
@@ -135,7 +133,5 @@ def check(cluster: Cluster, machine: Machine) -> None:
     check_nic_survives_a_kill(cluster, machine)
     check_disk_survives_a_kill(cluster, machine)
     log = say(cluster, 1, "log")
-    if machine.dpdk and machine.nic == "vmxnet3":  # it issues two commands before it gives the device its tables' address
-        log = log.replace("iommu: blocked a DMA read at 0 ", "")
     assert not re.search("iommu: blocked|it is polled|resetting the device", log), log
     check_power_cut(cluster)

@@ -6,5 +6,5 @@ test-machines: build
 # make hardware-table: renews the manual's table of PCI ids from the manifests of all drivers.
 .PHONY: hardware-table
 hardware-table: setup
-	@tools/build/build.sh $(MAKE) DPDK=1 LINUX=1 image
+	@tools/build/build.sh $(MAKE) LINUX=1 image
 	@PYTHONPATH=tools $(PYTHON) -m shoalmachines.devices $(BUILD)/root/svc docs/reference/pci-ids.md

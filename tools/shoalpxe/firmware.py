@@ -8,13 +8,16 @@ from pathlib import Path
 TABLE = Path(__file__).with_name("firmware.txt")
 FOLDER = "lib/firmware/"  # in the boot image
 WITH_DEBIAN = "`make pxe-serve DEBIAN_FIRMWARE=1`"
+EFFECTS = {"required": "without which the device does not start",
+           "advised": "without which the device runs in a safe mode that has no offloads",
+           "optional": "which some revisions of this chip load"}
 
 
 @dataclasses.dataclass(frozen=True)
 class Firmware:
     driver: str
-    is_required: bool
-    package: str  # empty if Debian lacks the file
+    need: str  # a key of EFFECTS
+    package: str
     pattern: str
     ids: frozenset[str]  # empty for all of the driver's devices
 
@@ -25,8 +28,7 @@ class Firmware:
 @functools.cache
 def table() -> list[Firmware]:
     rows = filter(None, (line.partition("#")[0].split() for line in TABLE.read_text(encoding="utf-8").splitlines()))
-    return [Firmware(driver, {"required": True, "optional": False}[need], "" if package == "-" else package, pattern,
-                     frozenset(ids.split(",")) - {"all"})
+    return [Firmware(driver, need, package, pattern, frozenset(ids.split(",")) - {"all"})
             for driver, need, package, patterns, ids in rows for pattern in patterns.split(",")]
 
 
@@ -37,13 +39,7 @@ def missing(driver: str, paths: Iterable[str]) -> tuple[Firmware, ...]:
 
 
 def remedy(files: list[Firmware], is_clone: bool) -> str:
-    packages = sorted({file.package for file in files})
-    if not all(packages):
-        source = "take it from the linux-firmware repository"
-        if is_clone:
-            return f"{source}, and add it with `make pxe-serve FIRMWARE=FOLDER`"
-    elif is_clone:
+    if is_clone:
         return f"{WITH_DEBIAN} adds Debian's non-free firmware"
-    else:
-        source = f"take it from Debian's {' and '.join(packages)}"
-    return f"{source}, and add it as docs/operations/firmware.md describes"
+    packages = " and ".join(sorted({file.package for file in files}))
+    return f"take it from Debian's {packages}, and add it as docs/operations/firmware.md describes"

@@ -74,7 +74,7 @@ def _missing_driver(device: Device, present: list[Driver], settings: Settings) -
 
 def _missing_firmware(device: Device, driver: Driver) -> str:
     files = driver.lacks_for(device)
-    effect = "which some revisions of this chip load" if driver.can_start(device) else "without which the device does not start"
+    effect = firmware.EFFECTS[files[0].need]
     return (f"driver {driver.name}; this image lacks the firmware {' and '.join(file.pattern for file in files)}, {effect}; "
             + firmware.remedy(files, is_clone=bool(drivers.of_clone())))
 

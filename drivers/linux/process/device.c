@@ -73,10 +73,11 @@ uint64_t host_bar_bytes(uint32_t bar)
     return bar == 0 && info->port_count ? info->port_count : info->bar_bytes[bar];
 }
 
-void *host_bar_map(uint32_t bar)
+void *host_bar_map(uint32_t bar, bool combines_writes)
 {
     struct os_memory memory;
-    return driver_bar(the_driver, bar, &memory) == E_OK ? memory.at : NULL;
+    const err_t err = (combines_writes ? driver_bar_combining : driver_bar)(the_driver, bar, &memory);
+    return err == E_OK ? memory.at : NULL;
 }
 
 uint32_t host_port_read(uint32_t offset, uint32_t width)

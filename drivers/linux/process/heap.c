@@ -127,6 +127,16 @@ err_t heap_boot_linux(uint64_t wanted_bytes, bool has_disks, uint32_t address_bi
     return err;
 }
 
+bool host_heap_map_page(uint64_t address, uint64_t offset)
+{
+    return os_vm_map(os_process(), heap, offset, PAGE_BYTES, address, VM_READ | VM_WRITE | VM_FIXED, &address) == E_OK;
+}
+
+void host_heap_unmap(uint64_t address, uint64_t bytes)
+{
+    (void)os_vm_unmap(os_process(), address, bytes); /* the range is empty if its first page failed */
+}
+
 bool heap_grow(void)
 {
     if (!linux_was_short_of_memory() || heap_notes()->doublings == DOUBLINGS_MAX)

@@ -17,7 +17,7 @@ BRIDGE = "00:00.0 Host bridge [0600]: Intel Corporation Sky Lake-E DMI3 Register
 SATA = "00:17.0 SATA controller [0106]: Intel Corporation C620 SATA Controller [AHCI mode] [8086:a182] (rev 09)\n"
 RAID = "18:00.0 RAID bus controller [0104]: HighPoint Technologies, Inc. RocketRAID 2722 [1103:2722] (rev c3)\n"
 NIC = "19:00.0 Ethernet controller [0200]: Intel Corporation I350 Gigabit Network Connection [8086:1521] (rev 01)\n"
-X710, OLD_NIC, WIFI = "20:00.0 0200: 8086:1572\n", "21:00.0 0200: 8086:1011\n", "22:00.0 0280: 8086:2723\n"
+X710, OLD_NIC, WIFI = "20:00.0 0200: 8086:1572\n", "21:00.0 0200: 8086:1229\n", "22:00.0 0280: 8086:2723\n"
 NVME = "23:00.0 0108: 144d:a808\n"
 VMD = "0000:00:0e.0 RAID bus controller [0104]: Intel Corporation Volume Management Device NVMe RAID Controller [8086:467f]\n"
 BEHIND_VMD = "10000:e0:06.0 0604: 8086:464d\n10000:e1:00.0 0108: 144d:a808\n"
@@ -57,12 +57,31 @@ def test_unusable_output(text, cause):
 
 @pytest.mark.parametrize("text, settings, verdict", [
     (SERVER + NVME + WIFI, {}, "can be a voter"), (NIC, {"disk": "none"}, "can be a voter"),
-    (OLD_NIC + NVME, {}, "cannot be a voter: no NIC has a driver"), (OLD_NIC + NVME, {"nic_driver": "dpdk"}, "can be a voter"),
+    (OLD_NIC + NVME, {}, "cannot be a voter: no NIC has a driver"),
     (OLD_NIC + X710 + SATA, {}, "can be a voter only if NIC 8086:1572 is connected"),
     (NIC + SATA.replace("rev 09", "prog-if 00"), {}, "cannot be a voter: no disk is on a controller that has a driver"),
-    (BRIDGE, {}, "cannot be a voter: no PCI NIC was found, and no disk was found on a PCI controller")], ids=range(7))
+    (BRIDGE, {}, "cannot be a voter: no PCI NIC was found, and no disk was found on a PCI controller")], ids=range(6))
 def test_verdicts(text, settings, verdict):
     assert str(assess(lspci.parse(text), drivers.of_clone(), settings)) == verdict
+
+
+@pytest.mark.parametrize("pci_id, by_choice", [
+    ("8086:10c9", ["igb", "igb", "linux_igb"]), ("8086:1521", ["linux_igb", "igb", "linux_igb"]),
+    ("8086:10d3", ["e1000e", "e1000e", "linux_e1000e"]), ("8086:15b8", ["linux_e1000e", "e1000e", "linux_e1000e"]),
+    ("8086:10fb", ["linux_ixgbe", "ixgbe", "linux_ixgbe"]), ("15ad:07b0", ["vmxnet3", "vmxnet3", "linux_vmxnet3"]),
+    ("8086:1011", ["linux_e1000"] * 3), ("8086:1572", ["linux_i40e"] * 3), ("1af4:1041", ["virtio_net"] * 3)], ids=range(9))
+def test_whose_driver_a_nic_gets(pci_id, by_choice):
+    (nic,) = lspci.parse(f"01:00.0 0200: {pci_id}\n")
+    choices = [{}, *({"nic_driver": name} for name in ("shoal", "linux", "dpdk"))]
+    assert [drivers.find(drivers.of_clone(), nic, settings).name for settings in choices] == [*by_choice, by_choice[-1]]
+
+
+@pytest.mark.parametrize("nic, disks, names", [
+    ("14e4:168a", "1000:005d", ["linux_bnx2x", "linux_megaraid_sas"]), ("14e4:1657", "103c:3239", ["linux_tg3", "linux_hpsa"]),
+    ("15b3:1007", "9005:028d", ["linux_mlx4_en", "linux_aacraid"])], ids=["R630", "DL360 Gen9", "ConnectX-3 and Adaptec"])
+def test_second_hand_servers_can_be_voters(nic, disks, names):
+    result = assess(lspci.parse(f"01:00.0 0200: {nic}\n02:00.0 0104: {disks}\n"), drivers.of_clone(with_debian_firmware=True), {})
+    assert str(result) == "can be a voter" and [line.split()[-1] for line in result.supported] == names
 
 
 @pytest.mark.parametrize("text, verdict", [
@@ -107,7 +126,7 @@ def test_another_segment_is_not_vmd():
 
 def test_a_clone_without_an_image(tmp_path):
     done = check(X710 + RAID.replace("\n", DETAILS), "--build", tmp_path)
-    assert done.returncode == 1 and "NIC 8086:1572: driver dpdk_i40e\n" in done.stdout
+    assert done.returncode == 1 and "NIC 8086:1572: driver linux_i40e\n" in done.stdout
     assert "RocketRAID 2722): no driver; Linux uses mvsas\n" in done.stdout
     assert "lists no PCI device" in check("", "--build", tmp_path).stderr
 
@@ -126,7 +145,7 @@ def test_the_manifests_of_the_image_decide(tmp_path):
         "SATA controller 8086:a182: driver own",
         "RAID controller 1103:2722: driver linux_a",
         "NIC 8086:1521: no driver; linux_b starts if `nic_driver = dpdk` is set",
-        "NIC 8086:1572: no driver; this image lacks dpdk_i40e, which `make pxe-serve` includes",
+        "NIC 8086:1572: no driver; this image lacks linux_i40e, which `make pxe-serve` includes",
         "NVMe controller 144d:a808: no driver; this image lacks nvme, which `make pxe-serve` includes",
         "This machine cannot be a voter: no NIC has a driver.", "With the image of `make pxe-serve`, it can be a voter."]
     (tmp_path / "shoal.conf").write_text("nic_driver = dpdk\n")

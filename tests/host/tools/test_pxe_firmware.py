@@ -11,7 +11,8 @@ from shoalpxe import drivers, firmware, lspci
 from shoalpxe.fitness import assess
 
 TOP = pathlib.Path(paths.TOP)
-ICE, QED, TG3 = "intel/ice/ddp/ice.pkg", "qed/qed_init_values-8.40.33.0.bin", "tigon/tg3.bin"
+ICE, QED, TG3 = "intel/ice/ddp/ice.pkg", "qed/qed_init_values_zipped-8.59.1.0.bin", "tigon/tg3.bin"
+OLD_QED, BCM57800 = "qed/qed_init_values-8.40.33.0.bin", "14e4:168a"
 E810, FASTLINQ, FASTLINQ_VF, RTL8125, BCM5720, I350 = "8086:159b", "1077:8070", "1077:8090", "10ec:8125", "14e4:165f", "8086:1521"
 FIT, UNFIT = "can be a voter", "cannot be a voter: the driver of its NIC lacks a firmware file"
 # The rules of firmware.mk alone, with a goal that copies the files to BUILD/root.
@@ -34,9 +35,9 @@ def judge(nics, present):
 
 
 @pytest.mark.parametrize("nics, files, verdict, words", [
-    ([E810], [TG3, "intel/ice/ddp/other.pkg"], UNFIT, [ICE, "does not start", "DEBIAN_FIRMWARE=1"]), ([E810], [ICE], FIT, []),
-    ([E810, I350], [], f"{FIT} only if NIC {I350} is connected", [ICE]),
-    ([FASTLINQ], [], UNFIT, [QED, "FIRMWARE=FOLDER"]), ([FASTLINQ_VF], [], FIT, []), ([BCM5720], [], FIT, []),
+    ([E810], [TG3, "intel/ice/ddp/other.pkg"], FIT, [ICE, "safe mode", "DEBIAN_FIRMWARE=1"]), ([E810], [ICE], FIT, []),
+    ([BCM57800, I350], [], f"{FIT} only if NIC {I350} is connected", ["bnx2x/bnx2x-e2-7.13.21.0.fw"]),
+    ([FASTLINQ], [OLD_QED], UNFIT, [QED, "does not start"]), ([FASTLINQ_VF], [], FIT, []), ([BCM5720], [], FIT, []),
     ([RTL8125], ["rtl_nic/rtl8168h-2.fw"], FIT, ["rtl_nic/rtl8125*.fw", "some revisions"]),
     ([RTL8125], ["rtl_nic/rtl8125b-2.fw"], FIT, [])], ids=range(8))
 def test_only_the_files_of_the_chip_count(nics, files, verdict, words):
@@ -50,15 +51,13 @@ def test_a_release_has_no_make(monkeypatch):
     monkeypatch.setattr(drivers, "of_clone", list)
     ice, qede = judge([E810, FASTLINQ], present).warnings
     assert ice.endswith("take it from Debian's firmware-intel-misc, and add it as docs/operations/firmware.md describes")
-    assert "linux-firmware" in qede and "make" not in qede
+    assert "firmware-qlogic" in qede and "make" not in qede
 
 
-@pytest.mark.parametrize("nic, last", [(E810, f"With the image of {firmware.WITH_DEBIAN}, it {FIT}."),
-                                       (FASTLINQ, f"This machine {UNFIT}.")], ids=range(2))
-def test_check_says_whether_debian_helps(tmp_path, nic, last):
+def test_check_says_that_debian_helps(tmp_path):
     done = subprocess.run([TOP / "tools/pxe", "check", "--build", tmp_path], capture_output=True, text=True, check=False,
-                          input=f"01:00.0 0200: {nic}\n02:00.0 0108: 144d:a808\n")
-    assert done.returncode == 1 and done.stdout.splitlines()[-1] == last
+                          input=f"01:00.0 0200: {FASTLINQ}\n02:00.0 0108: 144d:a808\n")
+    assert done.returncode == 1 and done.stdout.splitlines()[-1] == f"With the image of {firmware.WITH_DEBIAN}, it {FIT}."
 
 
 def test_the_table_names_real_drivers_and_their_devices():
@@ -86,16 +85,32 @@ def make(folder, *settings):
 
 
 @pytest.mark.parametrize("settings, expected", [
-    ("DPDK=1 LINUX=1", {}), ("DPDK=1 LINUX=1 FIRMWARE={}", {ICE: "own", QED: "own"}),
-    ("LINUX=1 DEBIAN_FIRMWARE=1", {TG3: "debian"}),
-    ("DPDK=1 LINUX=1 DEBIAN_FIRMWARE=1 FIRMWARE={}/", {ICE: "own", QED: "own", TG3: "debian"})], ids=range(4))
+    ("LINUX=1", {}), ("LINUX=1 FIRMWARE={}", {ICE: "own", QED: "own"}),
+    ("LINUX=1 DEBIAN_FIRMWARE=1", {ICE: "debian", TG3: "debian"}),
+    ("LINUX=1 DEBIAN_FIRMWARE=1 FIRMWARE={}/", {ICE: "own", QED: "own", TG3: "debian"})], ids=range(4))
 def test_the_build_takes_the_files_of_its_drivers(tmp_path, settings, expected):
     fill(tmp_path / "own", [ICE, QED, "other.bin"], "own")
     fill(tmp_path / "firmware/root/usr/lib/firmware", [ICE, TG3, "rtl_nic/rtl8153a-2.fw"], "debian")
-    fill(tmp_path / "firmware", ["packages"], " ".join(sorted({file.package for file in firmware.table()} - {""})))
+    fill(tmp_path / "firmware", ["packages"], " ".join(sorted({file.package for file in firmware.table()})))
     done, files = make(tmp_path, *settings.format(tmp_path / "own").split())
     assert files == expected and not done.stderr
     assert set(done.stdout.split()) == {file.driver for file in firmware.table()}
+
+
+def test_a_folder_for_release_0_6_builds_and_names_the_new_file(tmp_path):
+    fill(tmp_path / "own", [OLD_QED], "own")
+    done, files = make(tmp_path, "LINUX=1", f"FIRMWARE={tmp_path}/own")
+    assert done.returncode == 0 and not files and f"do not start without {QED}" in done.stderr
+
+
+@pytest.mark.parametrize("settings, served, expected", [
+    ("DPDK=1 LINUX=0", "", "1"), ("DPDK=0 LINUX=1", "", "1"), ("DPDK=0", "", ""),
+    ("", "DPDK ?= 1", "1"), ("LINUX=0", "DPDK ?= 1", "0")], ids=range(5))
+def test_the_setting_dpdk_selects_linuxs_drivers(tmp_path, settings, served, expected):
+    (tmp_path / "served.mk").write_text(served)
+    rules = "include drivers/third_party.mk\nshow: ; @echo $(LINUX)\n"
+    assert subprocess.check_output(["make", "-s", "-f", "-", "show", f"BUILD={tmp_path}", *settings.split()], input=rules,
+                                   text=True, cwd=TOP, env={"PATH": os.environ["PATH"]}).strip() == expected
 
 
 @pytest.mark.parametrize("setting, cause", [("DEBIAN_FIRMWARE=1", "non-free-firmware (trixie) are not available from file:"),

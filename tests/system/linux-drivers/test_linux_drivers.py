@@ -14,9 +14,14 @@ from shoalmachines.matrix import HANG_S, Machine, say, until
 
 BUILD = pathlib.Path(paths.build_folder())
 MACHINES = [Machine("e1000e", "nvme-4k", iommu=True, linux=True), Machine("e1000e", "mptsas1068", "MSI", cpus=2, linux=True),
-            Machine("rtl8139", "mptsas1068", "INTx", chipset="pc", linux=True)]
+            Machine("rtl8139", "mptsas1068", "INTx", chipset="pc", linux=True), Machine("igb", "virtio", iommu=True, linux=True),
+            Machine("vmxnet3", "virtio", iommu=True, linux=True), Machine("e1000", "virtio", linux=True)]
 DEAD_IDS = {"megaraid_sas": "1000:005d", "mpt3sas": "1000:0097", "mpi3mr": "1000:00a5", "smartpqi": "9005:028f",
-            "mptsas": "1000:0054", "tg3": "14e4:165f", "r8169": "10ec:8168", "8139cp": "10ec:8139", "mlx5": "15b3:1017"}
+            "mptsas": "1000:0054", "tg3": "14e4:165f", "r8169": "10ec:8168", "8139cp": "10ec:8139", "mlx5": "15b3:1017",
+            "hpsa": "103c:3239", "aacraid": "9005:028d", "bnx2x": "14e4:168e", "mlx4_en": "15b3:1007", "bnxt_en": "14e4:16d7",
+            "ena": "1d0f:ec20", "gve": "1ae0:0042", "i40e": "8086:1572", "ice": "8086:159b", "igc": "8086:125c",
+            "qede": "1077:8070", "e1000": "8086:1011", "e1000e": "8086:15b8", "igb": "8086:1521", "ixgbe": "8086:10fb",
+            "vmxnet3": "15ad:07b0"}
 
 
 @pytest.fixture(autouse=True)
@@ -30,7 +35,8 @@ def check_no_warning(cluster):
 
 @pytest.mark.parametrize("machine", MACHINES, ids=str)
 def test_traffic_and_writes_survive_link_loss_kills_and_a_power_cut(start, machine, monkeypatch):
-    if machine.interrupts == "default":  # with MSI-X, QEMU 7.2's e1000e does not tell Linux's driver about its link
+    # QEMU 7.2 has no igb. With MSI-X, its e1000e does not tell Linux's driver about its link.
+    if machine.nic in ("e1000e", "igb") and machine.interrupts == "default":
         monkeypatch.setenv("SHOAL_QEMU", emulator.program_since(8))
     cluster = start(**machine.settings())
     cluster.wait_quorum(matrix.NODES, HANG_S)
@@ -42,21 +48,25 @@ def test_traffic_and_writes_survive_link_loss_kills_and_a_power_cut(start, machi
     check_no_warning(cluster)
 
 
-def test_jumbo_frames_in_a_vlan(start):
+@pytest.mark.parametrize("nic, choice", [("e1000e", "linux"), ("igb", "linux"), ("vmxnet3", "dpdk")])
+def test_jumbo_frames_in_a_vlan(start, monkeypatch, nic, choice):
+    machine = Machine(nic, "virtio", linux=True)
+    monkeypatch.setenv("SHOAL_QEMU", emulator.program_for(machine))
     addresses = [(node, f"address = 10.0.0.{node}/24") for node in matrix.NODES]
-    cluster = start(nodes=2, nic="e1000e", conf=[(0, "nic_driver = linux"), (0, "vlan = 2049"), (0, "mtu = 9000"), *addresses])
+    cluster = start(nodes=2, nic=nic, conf=[(0, f"nic_driver = {choice}"), (0, "vlan = 2049"), (0, "mtu = 9000"), *addresses])
     cluster.wait_quorum(matrix.NODES, HANG_S)
     assert re.search(r"^mtu +9000", say(cluster, 1, "ifconfig"), re.M)
-    matrix.check_nic_survives_a_kill(cluster, Machine("e1000e", "virtio", linux=True))
+    matrix.check_nic_survives_a_kill(cluster, machine)
     check_no_warning(cluster)
 
 
 def test_three_machines_boot_over_pxe_and_lose_drivers_and_power_under_writes(start):
     nodes = (1, 2, 3)
-    cluster = start(nodes=3, boot="pxe", mem=256, nic="rtl8139", disk_model="mptsas1068")
+    cluster = start(nodes=3, boot="pxe", mem=256, nic="rtl8139", disk_model="mptsas1068", mtu=1400)
     for node in nodes:
         cluster.wait_shell(node, HANG_S)
     cluster.wait_quorum(nodes, HANG_S)
+    assert re.search(r"^mtu +1400", say(cluster, 1, "ifconfig"), re.M)
     assert "linux_mptsas0: the machine is QEMU Standard PC" in say(cluster, 1, "log")
     until(cluster, 1, "touch /data/ready && echo stored", "stored")
     output = []
@@ -119,10 +129,24 @@ def test_shoals_own_drivers_keep_their_devices(node):
     assert "supervisor:" not in say(cluster, 1, "log | grep -e invalid -e 'not started' || true")
 
 
+@pytest.mark.parametrize("choice, expected", [(None, ["linux_e1000-0", "e1000-0", "linux_e1000e0"]),
+                                              ("shoal", ["e1000-0", "e1000-1", "e1000e0"]),
+                                              ("dpdk", ["linux_e1000-0", "linux_e1000-1", "linux_e1000e0"])], ids=str)
+def test_the_ids_below_the_line_alternative_get_linuxs_driver(node, tmp_path, choice, expected):
+    """QEMU has no other id of these families, so two of its own are moved below the line."""
+    files = {}
+    for name, pci_id in (("e1000", "8086:100f"), ("e1000e", "8086:10d3")):
+        manifest = (BUILD / f"root/svc/{name}").read_text()
+        files[f"svc/{name}"] = manifest.replace(pci_id, "8086:0000") + f"device pci {pci_id}\n"
+    extra = [word for model in ("e1000", "e1000-82545em", "e1000e") for word in ("-device", f"{model},romfile=")]
+    cluster = node(build=build_with(tmp_path, files), mem=256, conf=[(0, f"nic_driver = {choice}")] if choice else [],
+                   node_settings={"1": {"extra": extra}})
+    assert re.findall(r"^(\S*e1000\S*) ", say(cluster, 1, "service"), re.M) == expected
+
+
 def test_the_manual_lists_the_ids_of_the_manifests():
     page = pathlib.Path(paths.TOP, "docs/reference/pci-ids.md").read_text()
-    built, listed = (re.sub(r"\| `dpdk_.*\n", "", text) for text in (devices.table(BUILD / "root/svc"), page))
-    assert built in listed, "run `make hardware-table`"
+    assert devices.table(BUILD / "root/svc") in page, "run `make hardware-table`"
 
 
 def test_a_controller_serves_forty_disks(node):
@@ -304,12 +328,39 @@ def build_with(folder, files):
     return str(folder)
 
 
+def refusing(folder, commands):
+    manifest = (BUILD / "root/svc/linux_mptsas").read_text().replace("bin/linux_driver", "test/linux_refusing")
+    return build_with(folder, {"svc/linux_mptsas": manifest + f"args {commands}\n"})
+
+
+def test_a_disk_that_does_not_describe_its_cache_is_flushed(node, tmp_path):
+    cluster = node(build=refusing(tmp_path, "refuse.mode"), disk_model="mptsas1068", mem=256)
+    until(cluster, 1, "put last words && log", "Asking for cache data failed")
+    cluster.disk("fate", 1, fate="dropped")
+    cluster.kill(1)
+    cluster.restart(1)
+    until(cluster, 1, "get last", "^words$")
+
+
+def test_a_disk_that_also_refuses_flushes_is_used_without_them(node, tmp_path):
+    cluster = node(build=refusing(tmp_path, "refuse.mode refuse.flush"), disk_model="mptsas1068", mem=256)
+    until(cluster, 1, "put a 1 && log", "the disk refuses to flush its cache")
+    assert "the disk failed" not in say(cluster, 1, "log")
+
+
+def test_a_disk_that_has_a_cache_and_refuses_flushes_acknowledges_nothing(node, tmp_path):
+    cluster = node(build=refusing(tmp_path, "refuse.flush"), disk_model="mptsas1068", mem=256)
+    until(cluster, 1, "log", r"refuses to flush its cache[\s\S]*logstore: ")
+    assert "waiting for a usable log disk" in cluster.exec(1, "put a 1", limit=HANG_S).text
+
+
 @pytest.mark.parametrize("filling", ["00", "ff"])
 def test_a_device_that_never_answers_ends_in_a_message(node, tmp_path, filling):
     files = {"etc/drivers-last.conf": "".join(f"start dead_{name}\n" for name in DEAD_IDS)}
     files |= {f"svc/dead_{name}": dead_manifest(name, filling) for name in DEAD_IDS}
-    cluster = node(build=build_with(tmp_path, files), mem=1024,
-                   node_settings={"1": {"extra": ["-device", "pci-testdev"] * len(DEAD_IDS)}})
+    extra = [word for n in range(len(DEAD_IDS))
+             for word in ("-device", f"pci-testdev,multifunction=on,addr={16 + n // 8:x}.{n % 8}")]
+    cluster = node(build=build_with(tmp_path, files), mem=2048, node_settings={"1": {"extra": extra}})
     for name in DEAD_IDS:
         until(cluster, 1, "hw", rf"dead_{name} .*(could not start the device|found no working|did not answer within)")
     assert "dead_smartpqi: waiting for the device's firmware (0 of at most 600 seconds)" in cluster.console_text(1)

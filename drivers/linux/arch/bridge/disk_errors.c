@@ -8,6 +8,7 @@
 #include <scsi/scsi_cmnd.h>
 #include <scsi/scsi_device.h>
 #include <scsi/scsi_eh.h>
+#include <scsi/scsi_host.h>
 #include <shoal/internal.h>
 
 #include <drivers/nvme/host/nvme.h>
@@ -18,6 +19,7 @@ enum { BECOMING_READY = 0x01, OPERATION_IN_PROGRESS = 0x07, AWAITS_SPIN_UP = 0x1
 
 typeof(scsi_decide_disposition) __wrap_scsi_decide_disposition, __real_scsi_decide_disposition;
 typeof(scsi_eh_done) __wrap_scsi_eh_done, __real_scsi_eh_done;
+typeof(scsi_host_complete_all_commands) __wrap_scsi_host_complete_all_commands, __real_scsi_host_complete_all_commands;
 typeof(nvme_cancel_tagset) __wrap_nvme_cancel_tagset, __real_nvme_cancel_tagset;
 
 /* Says why the disk may have lost a write that it had acknowledged, or returns NULL. A RAID volume need not report its
@@ -72,6 +74,18 @@ void __wrap_scsi_eh_done(struct scsi_cmnd *command)
 {
     check_for_loss(command);
     __real_scsi_eh_done(command);
+}
+
+/* aacraid has reset its controller. It does so by itself when the firmware fails, even with no command in flight. */
+void __wrap_scsi_host_complete_all_commands(struct Scsi_Host *host, enum scsi_host_status status)
+{
+    struct scsi_device *device;
+    shost_for_each_device(device, host)
+    {
+        if (status == DID_RESET && shoal_is_in_use(&device->sdev_gendev))
+            host_panic("the controller was reset, and may have lost its cache");
+    }
+    __real_scsi_host_complete_all_commands(host, status);
 }
 
 /* The NVMe driver has disabled its controller, and is about to queue the open requests again. */

@@ -255,6 +255,8 @@ static int add_if_new(struct device *device, void *added)
     struct file *file = open_if_usable(gendisk);
     if (!file && (earlier || !scsi))
         return 0;
+    if (file && scsi)
+        shoal_settle_cache(scsi, gendisk);
     struct linux_disk *disk = kzalloc(sizeof *disk, GFP_KERNEL | __GFP_NOFAIL);
     disk->gendisk = dev_to_disk(get_device(device));
     disk->parent = get_device(device->parent);

@@ -13,7 +13,7 @@ static bool is_msix_table(phys_addr_t address, size_t bytes)
 }
 
 /* A mapping lasts as long as the process. Shoal's kernel owns the MSI-X table, so Linux gets one in memory. */
-void __iomem *ioremap(phys_addr_t address, size_t bytes)
+static void __iomem *map(phys_addr_t address, size_t bytes, bool combines_writes)
 {
     static u8 msix_table[HOST_VECTORS * PCI_MSIX_ENTRY_SIZE] __aligned(8);
     static void *mapped[PCI_STD_NUM_BARS];
@@ -26,11 +26,23 @@ void __iomem *ioremap(phys_addr_t address, size_t bytes)
         struct resource *range = pci_resource_n(shoal_function, bar);
         if (!resource_contains(range, &wanted))
             continue;
+        /* A BAR has one kind of mapping, so writes are combined only if the driver asks that for all of it. */
         if (!mapped[bar])
-            mapped[bar] = host_bar_map(bar);
+            mapped[bar] = host_bar_map(bar, combines_writes && bytes == resource_size(range) &&
+                                                (range->flags & IORESOURCE_PREFETCH));
         return mapped[bar] ? mapped[bar] + (address - (range->start & PAGE_MASK)) : NULL;
     }
     return NULL;
+}
+
+void __iomem *ioremap(phys_addr_t address, size_t bytes)
+{
+    return map(address, bytes, false);
+}
+
+void __iomem *ioremap_wc(phys_addr_t address, size_t bytes)
+{
+    return map(address, bytes, true);
 }
 
 u32 shoal_port_read(unsigned long port, u32 width)

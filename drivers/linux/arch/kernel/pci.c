@@ -77,6 +77,15 @@ int __wrap_dma_direct_supported(struct device *device, u64 mask)
     return mask >= PFN_PHYS(max_pfn) - 1;
 }
 
+/* The link redirects this function too. Linux has SR-IOV so that its drivers serve a virtual function that a hypervisor
+ * passes in. It must create none, and Shoal's kernel keeps that capability's registers. */
+int __wrap_pci_iov_init(struct pci_dev *function);
+
+int __wrap_pci_iov_init(struct pci_dev *function)
+{
+    return -ENODEV;
+}
+
 static int knows_function(struct device_driver *driver, void *unused)
 {
     return pci_match_id(to_pci_driver(driver)->id_table, shoal_function) != NULL;

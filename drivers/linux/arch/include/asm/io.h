@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT OR GPL-2.0-only */
-/* Device registers. Each access is one plain move, which every hypervisor can emulate. */
+/* Device registers. */
 #pragma once
 
 #include <asm/irqflags.h>
 #include <linux/types.h>
 
+#include <shoal/registers.h>
+
 #define SHOAL_REGISTER_ACCESS(suffix, type)                                                                            \
     static inline type __raw_read##suffix(const volatile void __iomem *address)                                        \
     {                                                                                                                  \
-        type value;                                                                                                    \
         shoal_poll();                                                                                                  \
-        asm volatile("mov %1, %0" : "=r"(value) : "m"(*(const volatile type *)address));                               \
-        return value;                                                                                                  \
+        return host_register_read(address, sizeof(type));                                                              \
     }                                                                                                                  \
     static inline void __raw_write##suffix(type value, volatile void __iomem *address)                                 \
     {                                                                                                                  \
-        asm volatile("mov %1, %0" : "=m"(*(volatile type *)address) : "r"(value));                                     \
+        host_register_write(address, sizeof(type), value);                                                             \
     }
 
 SHOAL_REGISTER_ACCESS(b, u8)
@@ -26,6 +26,7 @@ SHOAL_REGISTER_ACCESS(q, u64)
 u32 shoal_port_read(unsigned long port, u32 width);
 void shoal_port_write(unsigned long port, u32 width, u32 value);
 void __iomem *ioremap(phys_addr_t address, size_t bytes);
+void __iomem *ioremap_wc(phys_addr_t address, size_t bytes);
 void memcpy_fromio(void *to, const volatile void __iomem *from, size_t bytes);
 void memcpy_toio(volatile void __iomem *to, const void *from, size_t bytes);
 void memset_io(volatile void __iomem *to, int value, size_t bytes);
@@ -39,9 +40,12 @@ void memset_io(volatile void __iomem *to, int value, size_t bytes);
 #define __raw_writel  __raw_writel
 #define __raw_writeq  __raw_writeq
 #define ioremap       ioremap
+#define ioremap_wc    ioremap_wc
 #define memcpy_fromio memcpy_fromio
 #define memcpy_toio   memcpy_toio
 #define memset_io     memset_io
+
+#define __io_bw() barrier() /* a write to an uncached register follows all earlier stores */
 
 #define inb(port)         ((u8)shoal_port_read(port, 1))
 #define inw(port)         ((u16)shoal_port_read(port, 2))

@@ -4,6 +4,8 @@
  * Both sides compile this header and port.h, each after its own definitions of the integer types. */
 #pragma once
 
+#include <shoal/registers.h>
+
 #define HOST_VECTORS 8u
 
 enum host_irq_kind { HOST_IRQ_MSIX, HOST_IRQ_MSI, HOST_IRQ_PIN };
@@ -27,11 +29,15 @@ uint32_t host_config_read(uint32_t offset, uint32_t width);
 void host_config_write(uint32_t offset, uint32_t width, uint32_t value);
 /* The size of a memory or I/O BAR; 0 if the process cannot reach it. */
 uint64_t host_bar_bytes(uint32_t bar);
-/* The page in which a memory BAR begins, or NULL. */
-void *host_bar_map(uint32_t bar);
+/* The page in which a memory BAR begins, or NULL. Only a prefetchable BAR can combine writes. */
+void *host_bar_map(uint32_t bar, bool combines_writes);
 /* These reach the ports of BAR 0. */
 uint32_t host_port_read(uint32_t offset, uint32_t width);
 void host_port_write(uint32_t offset, uint32_t width, uint32_t value);
+
+/* Maps the page at this offset of the heap a second time. */
+bool host_heap_map_page(uint64_t address, uint64_t offset);
+void host_heap_unmap(uint64_t address, uint64_t bytes);
 
 /* A file below /lib/firmware, or NULL. It stays mapped. */
 const void *host_firmware(const char *name, uint64_t *bytes_out);

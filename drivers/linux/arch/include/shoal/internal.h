@@ -37,5 +37,7 @@ bool shoal_remove_if_lost(struct scsi_device *device);
 /* For a disk to which Linux gives no size: the block size that it states, or else 512. Linux does not tell a disk that
  * is not ready from one whose block size is unsupported. */
 u32 shoal_ask_block_bytes(struct scsi_device *device);
+/* Before a disk is offered: stops the flushes to one that is only assumed to have a cache, and refuses them. */
+void shoal_settle_cache(struct scsi_device *device, struct gendisk *gendisk);
 /* Returns at once. The disk is asked for its size until it has one, or is removed. */
 void shoal_await_size(struct scsi_device *device, struct gendisk *gendisk);
