@@ -91,6 +91,15 @@ static inline void node_set_subtract(struct node_set *set, const struct node_set
         set->words[word] &= ~other->words[word];
 }
 
+static inline bool node_set_overlaps(const struct node_set *set, const struct node_set *other)
+{
+    for (uint32_t word = 0; word < NODE_SET_WORDS; word++) {
+        if (set->words[word] & other->words[word])
+            return true;
+    }
+    return false;
+}
+
 static inline bool node_set_includes(const struct node_set *set, const struct node_set *part)
 {
     for (uint32_t word = 0; word < NODE_SET_WORDS; word++) {
