@@ -18,7 +18,8 @@ fi
 kbuild() {
     env -u MAKEFLAGS -u MAKELEVEL -u MFLAGS CCACHE_NAMESPACE="$(cd drivers/linux/arch/include && echo asm/* uapi/asm/* | cksum)" \
         make -s -k -j"$(nproc)" -C $source O=obj ARCH=shoal LLVM=1 CC="$compiler" \
-        CLANG_TARGET_FLAGS_shoal=x86_64-linux-gnu KCFLAGS=-fno-omit-frame-pointer KBUILD_BUILD_USER=shoal KBUILD_BUILD_HOST=shoal "$@"
+        CLANG_TARGET_FLAGS_shoal=x86_64-linux-gnu KCFLAGS=-fno-omit-frame-pointer KBUILD_BUILD_USER=shoal KBUILD_BUILD_HOST=shoal \
+        CFLAGS_bnxt.o="-include shoal/one_cpu.h" "$@"
 }
 
 configure() {
@@ -37,7 +38,7 @@ link() {
     ld.lld -r --gc-sections -T $objects/arch/shoal/kernel/vmlinux.lds "${exports[@]/#/--undefined=}" \
         --wrap=firmware_request_builtin_buf --wrap=firmware_is_builtin --wrap=napi_gro_receive --wrap=dma_direct_supported \
         --wrap=scsi_decide_disposition --wrap=scsi_eh_done --wrap=scsi_host_complete_all_commands --wrap=nvme_cancel_tagset \
-        --wrap=pci_iov_init --wrap=vmap --wrap=vunmap \
+        --wrap=pci_iov_init --wrap=vmap --wrap=vunmap --wrap=firmware_request_nowarn \
         --whole-archive $objects/built-in.a --no-whole-archive $objects/lib/lib.a -o "$folder/linux.o"
     llvm-objcopy "${exports[@]/#/--keep-global-symbol=}" "$folder/linux.o"
 }

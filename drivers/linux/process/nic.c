@@ -59,11 +59,20 @@ static void describe(void)
         nic.offloads[family] = (struct netdev_offloads){info.checksums[family], info.tso_bytes[family]};
 }
 
+/* A driver that cannot fill its receive ring does not fail. It tries again forever. */
+static void check_heap(void)
+{
+    if (heap_grow())
+        driver_restart(the_driver, "the heap is too small for the NIC's rings");
+}
+
 static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
 {
     loop_enter(0);
     if (!linux_nic_configure(mtu, vlan))
         return E_IO;
+    if (NETDEV_FRAME_BYTES(mtu) > frame_bytes)
+        check_heap();
     frame_bytes = NETDEV_FRAME_BYTES(mtu);
     describe();
     return E_OK;
@@ -80,6 +89,7 @@ err_t serve_nic(void)
                                    .configure = configure};
     if (!linux_nic_start(NETDEV_QUEUED_BYTES_MAX))
         loop_fail("Linux's driver found no working interface with a MAC address; `log` has its messages");
+    check_heap();
     describe();
     loop_begin(linux_nic_has_news);
     return netdev_run(the_driver, &nic);

@@ -2,15 +2,21 @@
 /* Offers the function's network interface to the process. The interface has no address, and a handler takes every frame
  * before Linux's protocols see it. VLAN tags are part of the frames that the process sends and receives. */
 #include <linux/etherdevice.h>
+#include <linux/ethtool.h>
 #include <linux/if_arp.h>
 #include <linux/if_vlan.h>
 #include <linux/rtnetlink.h>
+#include <linux/swap.h>
 #include <linux/tcp.h>
+#include <net/sch_generic.h>
 #include <shoal/internal.h>
 
-#define UNWANTED_FEATURES (NETIF_F_GRO | NETIF_F_GRO_HW | NETIF_F_LRO | NETIF_F_HW_VLAN_CTAG_FILTER)
+/* ice can only switch its two VLAN filters together. */
+#define UNWANTED_FEATURES                                                                                              \
+    (NETIF_F_GRO | NETIF_F_GRO_HW | NETIF_F_LRO | NETIF_F_HW_VLAN_CTAG_FILTER | NETIF_F_HW_VLAN_STAG_FILTER)
 
 enum { RECEIVED_SHARE = 8 }; /* frames that wait for the process may fill this fraction of the heap */
+enum { RING_SHARE = 2, RING_ENTRY_PAGES = 2 /* with jumbo frames */, RING_ENTRIES_MIN = 256, RECOVERY_S = 30 };
 
 static_assert(MAX_SKB_FRAGS < LINUX_FRAME_PARTS);
 
@@ -108,6 +114,19 @@ const struct linux_frame *linux_nic_prepare(u32 head_bytes, u32 bytes)
     return list_parts(prepared, &frame);
 }
 
+/* After a reset, a driver may start its queue again without sending what waits there. Linux counts on the next frame to
+ * set that off, and a sender that waits for room brings none. */
+static void resume_queues(void)
+{
+    rcu_read_lock();
+    for (u32 i = 0; i < nic->real_num_tx_queues; i++) {
+        struct netdev_queue *queue = netdev_get_tx_queue(nic, i);
+        if (!netif_xmit_stopped(queue) && qdisc_qlen_sum(rcu_dereference(queue->qdisc)))
+            netif_schedule_queue(queue);
+    }
+    rcu_read_unlock();
+}
+
 static void request_offloads(struct sk_buff *skb, const struct linux_tcp *tcp)
 {
     skb_set_network_header(skb, tcp->ip_at);
@@ -139,24 +158,38 @@ void linux_nic_send(u32 bytes, const struct linux_tcp *tcp)
 
 static bool has_link(void)
 {
-    return netif_running(nic) && netif_carrier_ok(nic) && netif_oper_up(nic);
+    return netif_running(nic) && netif_device_present(nic) && netif_carrier_ok(nic) && netif_oper_up(nic);
 }
 
-/* r8169 leaves a chip that has stopped answering in this state. The carrier stays on, and no notifier is called. */
-static bool is_detached(void)
+/* A driver takes its link down or detaches its interface while it resets the NIC. If the reset fails, most leave it so,
+ * and call no notifier. That looks like a pulled cable, so each lasting loss of the link gets one new process. */
+static void give_up(struct timer_list *unused)
 {
-    return !netif_device_present(nic) && system_state == SYSTEM_RUNNING;
+    if (system_state == SYSTEM_RUNNING)
+        host_panic(netif_device_present(nic) ? "the link has not come back" : "the driver has detached its interface");
+}
+
+static DEFINE_TIMER(recovery, give_up);
+
+static bool needs_recovery(void)
+{
+    return !has_link() && !timer_pending(&recovery) && system_state == SYSTEM_RUNNING &&
+           (had_link || !netif_device_present(nic));
 }
 
 bool linux_nic_has_news(void)
 {
-    return has_news || had_link != has_link() || is_detached();
+    return has_news || had_link != has_link() || needs_recovery();
 }
 
 bool linux_nic_take_news(void)
 {
-    if (is_detached())
-        host_panic("the driver has detached its interface");
+    if (needs_recovery())
+        mod_timer(&recovery, jiffies + RECOVERY_S * HZ);
+    else if (!had_link && has_link())
+        del_timer(&recovery);
+    if (sender_waits)
+        resume_queues();
     has_news = false;
     had_link = has_link();
     return had_link;
@@ -172,6 +205,25 @@ static int on_event(struct notifier_block *block, unsigned long event, void *inf
     return NOTIFY_DONE;
 }
 
+/* The receive ring gets a share of what the probe has left. ice's own choice would take 16 MiB. A driver that refuses
+ * keeps its ring. */
+static void fit_ring_to_heap(void)
+{
+    const struct ethtool_ops *operations = nic->ethtool_ops;
+    const u32 most =
+        rounddown_pow_of_two(max_t(u32, nr_free_pages() / RING_SHARE / RING_ENTRY_PAGES, RING_ENTRIES_MIN));
+    struct ethtool_ringparam ring = {.cmd = ETHTOOL_GRINGPARAM};
+    struct kernel_ethtool_ringparam more = {};
+    if (!operations->get_ringparam || !operations->set_ringparam)
+        return;
+    operations->get_ringparam(nic, &ring, &more, NULL);
+    if (ring.rx_pending <= most)
+        return;
+    ring.cmd = ETHTOOL_SRINGPARAM;
+    ring.rx_pending = most;
+    operations->set_ringparam(nic, &ring, &more, NULL);
+}
+
 static long start(void *unused)
 {
     static struct notifier_block events = {.notifier_call = on_event};
@@ -183,6 +235,7 @@ static long start(void *unused)
     rtnl_lock();
     nic->wanted_features &= ~UNWANTED_FEATURES;
     netdev_update_features(nic);
+    fit_ring_to_heap();
     nic->gro_flush_timeout = nic->napi_defer_hard_irqs =
         0; /* a short timer costs more than the interrupt that it saves */
     int error = netdev_rx_handler_register(nic, on_frame, NULL);

@@ -44,6 +44,19 @@ static int __init read_smbios(void)
 }
 early_initcall(read_smbios);
 
+static bool is_optional;
+
+/* The link redirects this function here. ice uses it to look for a package for its one card first. */
+typeof(firmware_request_nowarn) __wrap_firmware_request_nowarn, __real_firmware_request_nowarn;
+
+int __wrap_firmware_request_nowarn(const struct firmware **firmware, const char *name, struct device *device)
+{
+    is_optional = true;
+    const int error = __real_firmware_request_nowarn(firmware, name, device);
+    is_optional = false;
+    return error;
+}
+
 /* The link puts these two in place of Linux's search for built-in firmware. */
 typeof(firmware_request_builtin_buf) __wrap_firmware_request_builtin_buf;
 typeof(firmware_is_builtin) __wrap_firmware_is_builtin;
@@ -51,7 +64,7 @@ typeof(firmware_is_builtin) __wrap_firmware_is_builtin;
 bool __wrap_firmware_request_builtin_buf(struct firmware *firmware, const char *name, void *buffer, size_t capacity)
 {
     u64 bytes;
-    const void *data = host_firmware(name, &bytes);
+    const void *data = host_firmware(name, is_optional, &bytes);
     if (!data || (buffer && bytes > capacity))
         return false;
     *firmware = (struct firmware){.size = bytes, .data = data};

@@ -66,12 +66,16 @@ void __init setup_arch(char **command_line)
     register_console(&console);
     atomic_notifier_chain_register(&panic_notifier_list, &panic_block);
     memblock_add(PFN_PHYS(shoal_first_pfn), PFN_PHYS(max_mapnr));
+    page_group_by_mobility_disabled = true;
     free_area_init(zone_ends);
     shoal_zero_page = virt_to_page(memblock_alloc(PAGE_SIZE, PAGE_SIZE));
 }
 
+/* No page here can move. If Linux sorted pages by that, it would hold 8 MiB back from time to time, and report a
+ * shortage. It has made its own choice since setup_arch(). */
 void __init mem_init(void)
 {
+    page_group_by_mobility_disabled = true;
     memblock_free_all();
 }
 

@@ -3,6 +3,7 @@
 #include <linux/sched/debug.h>
 #include <linux/sched/stat.h>
 #include <linux/sched/task_stack.h>
+#include <linux/uaccess.h>
 #include <shoal/internal.h>
 
 #include <asm/switch_to.h>
@@ -52,6 +53,13 @@ void show_stack(struct task_struct *task, unsigned long *stack_pointer, const ch
 void show_regs(struct pt_regs *registers)
 {
     show_stack(NULL, NULL, KERN_WARNING);
+}
+
+/* A report of a warning or of a lack of memory reads through pointers that may be null, and Linux cannot survive a
+ * fault here. */
+bool copy_from_kernel_nofault_allowed(const void *address, size_t bytes)
+{
+    return (unsigned long)address >= PAGE_SIZE;
 }
 
 struct call {

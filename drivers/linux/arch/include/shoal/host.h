@@ -39,7 +39,7 @@ void host_port_write(uint32_t offset, uint32_t width, uint32_t value);
 bool host_heap_map_page(uint64_t address, uint64_t offset);
 void host_heap_unmap(uint64_t address, uint64_t bytes);
 
-/* A file below /lib/firmware, or NULL. It stays mapped. */
-const void *host_firmware(const char *name, uint64_t *bytes_out);
+/* A file below /lib/firmware, or NULL. It stays mapped. The log names a missing file unless it is optional. */
+const void *host_firmware(const char *name, bool is_optional, uint64_t *bytes_out);
 /* Copies the start of the SMBIOS structure table, and returns its length. */
 uint32_t host_smbios(void *to, uint32_t capacity);
