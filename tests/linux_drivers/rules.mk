@@ -6,3 +6,5 @@ $(eval $(call PROGRAM,test/linux_refusing,tests/linux_drivers/refusing_disk.c $(
   $(LINUX_PROCESS_FLAGS),$(LINUX_OBJECT) $(USER)/libdriver.a $(USER)/libplain.a))
 $(USER)/programs/test/linux_refusing: private PROGRAM_LDFLAGS += --wrap=host_register_write
 endif
+
+include tests/linux_drivers/models/rules.mk

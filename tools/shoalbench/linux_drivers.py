@@ -9,11 +9,12 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
-from shoalmachines import emulator, matrix
+from shoalmachines import emulator, matrix, nic_models
 from shoalmachines.matrix import Machine
 
 from . import harness
@@ -22,6 +23,7 @@ from .row import Row
 
 MIB = 32
 NODE_MIB = 256
+LARGE_NODE_MIB = 1024  # enough for each modelled driver's largest first heap
 DISK_ROUNDS = 4
 RELEASE_0_6 = "97e32aef"
 
@@ -69,6 +71,19 @@ def memory_rows() -> list[Row]:
     return list(rows.values())
 
 
+def model_rows() -> list[Row]:
+    """The figures include the model, which takes about 1 MiB."""
+    rows = []
+    for driver, variants in (("bnxt_en", "thor"), ("ena", "llq"), ("i40e", ""), ("ice", "")):
+        with tempfile.TemporaryDirectory(prefix="shoal-model-") as work:
+            build = nic_models.build(Path(work), driver, variants, {nic_models.PACKAGE_PATH: nic_models.ice_package()})
+            with emulator.running(Machine(nic_models.CARRIER, "virtio"), mem=LARGE_NODE_MIB, build=build) as cluster:
+                cluster.wait_quorum(matrix.NODES, matrix.HANG_S)
+                mib = max(row["memory_bytes"] for row in processes(cluster, nic_models.service(driver))) / 2 ** 20
+        rows.append(Row(f"linux_{driver}: MiB when idle on its model", mib, "at most", 48, kind=Kind.CLUSTER))
+    return rows
+
+
 def build_seconds(commit: str, *settings: str) -> float:
     """The CPU time that the settings add to a build of that commit, with empty caches."""
     with tempfile.TemporaryDirectory(prefix="shoal-build-") as work:
@@ -89,7 +104,8 @@ def build_rows() -> list[Row]:
 
 def main() -> int:
     parts = {"instructions": lambda: instruction_rows("e1000e", with_disk=True),
-             "igb": lambda: instruction_rows("igb", with_disk=False), "memory": memory_rows, "build": build_rows}
+             "igb": lambda: instruction_rows("igb", with_disk=False), "memory": memory_rows, "models": model_rows,
+             "build": build_rows}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=parts, action="append")
     return harness.run("linux-drivers", parts, parser.parse_args().only)
