@@ -267,3 +267,8 @@ op time_limit 82 "The current time limit of a rank, and the Unix time at which i
   out u64 limit_ms
   out u32 cutoff_s
   fail E_NOT_FOUND
+
+op announcement 90 "For job servers: until the allocations of the caller's node have changed since the answer `seen`. With 0 it answers at once"
+  in  u64 seen
+  out u64 next
+  fail E_NO_RIGHT, E_INVALID

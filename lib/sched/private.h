@@ -28,6 +28,25 @@ static inline bool draft_copy(struct sched_draft *d, const struct sched_spec *sp
     return false;
 }
 
+/* nodes.c */
+void nodes_free(struct sched *s);
+/* Copies the known nodes, and returns `to`. */
+struct sched_node *nodes_copy(const struct sched *s, struct sched_node *to);
+struct node_set nodes_except(const struct sched *s, const struct node_set *nodes);
+void growing_set_add(struct sched_growing_set *set, const struct node_set *nodes);
+struct node_set growing_set_at(const struct sched_growing_set *set, uint32_t count);
+
+static inline void growing_set_clear(struct sched_growing_set *set)
+{
+    *set = (struct sched_growing_set){.order = set->order};
+}
+
+/* For any number. */
+static inline struct sched_task *first_task_on(const struct sched *s, uint32_t node)
+{
+    return node_set_has(&s->known, node) ? s->on_node[node - 1] : NULL;
+}
+
 /* state.c: the containers. A NULL result sets s->error. */
 void *state_allocate(struct sched *s, size_t bytes); /* zeroed */
 struct sched_version *version_of(struct sched *s, const struct sched_spec *spec);
@@ -345,17 +364,19 @@ void timeline_end(struct sched *s, struct timeline *t);
 bool timeline_await(struct timeline *t, const struct sched_demand *demand, uint32_t count);
 /* False: there is no space for another ending. */
 bool timeline_start(struct timeline *t, uint32_t node, const struct sched_spec *spec, uint32_t count);
-/* The nodes that have capacity for a task once all batch tasks have ended. 0: not for `count` tasks together. */
-uint64_t eventual_nodes(struct sched *s, const struct sched_demand *demand, uint32_t count);
+/* Whether `count` tasks fit together once all batch tasks have ended. */
+bool fits_eventually(struct sched *s, const struct sched_demand *demand, uint32_t count);
+/* The nodes that then have capacity for a task. Empty: not for `count` tasks together. */
+struct node_set eventual_nodes(struct sched *s, const struct sched_demand *demand, uint32_t count);
 
 /* windows.c */
 bool spec_can_leave(const struct sched_spec *spec);
 /* The nodes on which a task may not start at this Unix time. */
-uint64_t windows_closed(const struct sched *s, const struct sched_spec *spec, uint64_t at_s);
+struct node_set windows_closed(const struct sched *s, const struct sched_spec *spec, uint64_t at_s);
 /* As timeline_await(), with the windows of each time. On success, demand->closed is that of the new time. */
 bool windows_await(const struct sched *s, struct timeline *t, struct sched_demand *demand, uint32_t count);
 /* Begins a pass. Returns the nodes that tasks have to leave. */
-uint64_t windows_review(struct sched *s);
+struct node_set windows_review(struct sched *s);
 /* Of an allocated task: its node is drained, or it would run into a window whose lead time has begun. */
 bool task_must_leave(const struct sched *s, const struct sched_task *task);
 /* True if the job could not start even after all batch tasks. *until_s_out: when that changes; 0: unknown. */
@@ -427,7 +448,7 @@ bool owner_may_submit(const struct sched *s, uint32_t user, char refusal[JOB_TEX
  */
 const struct job_partition_row *partition_next(const struct sched *s, const char **names);
 /* Those on which its tasks may start. */
-uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition);
+struct node_set partition_nodes(const struct sched *s, const struct job_partition_row *partition);
 bool partitions_are_down(const struct sched *s, const char *names);
 void partitions_forget_removed(struct sched *s);
 bool partitions_exist(const struct sched *s, const char *names);
@@ -465,22 +486,39 @@ void demand_init(const struct sched *s, const struct sched_spec *spec, const str
                  struct sched_demand *demand_out);
 /* Accounts for a task that was just allocated. */
 void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task);
-/* Whether a node outside the mask could take a task once it has capacity. */
-bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, uint64_t nodes);
+/* Whether a node outside the set could take a task once it has capacity. */
+bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, const struct node_set *nodes);
 void loads_derive(struct sched *s);
 /* Updates the job's estimate and experience from an attempt that ended by itself. */
 void learn_from(const struct sched *s, const struct sched_task *task);
 
-/* start.c. The node for a job's next task; 0: none. */
+/* ranking.c. Only one ranking can be in use at a time. It begins as {.nodes = ..., .demand = ...}. */
+struct ranking {
+    const struct sched_node *nodes;
+    const struct sched_demand *demand;
+    uint32_t leaves, chosen; /* positions in s->matches; 0: nothing has been chosen yet */
+};
+struct ranking_match {
+    uint64_t score;
+    uint32_t ties; /* how many nodes below it have that score */
+    uint32_t node; /* only of a leaf */
+};
+/* The node for a job's next task; 0: none. Between calls, only the last chosen node and its part of the demand may
+ * change. */
+uint32_t ranking_choose(const struct sched *s, struct ranking *r, const struct sched_job *job);
+/* The same for a single task. */
 uint32_t choose_node(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
-/* Allocates up to *limit tasks and lowers *limit. Returns how many are ready and found no node. */
+/* Reserves capacity for up to `count` tasks and returns how many fit. */
+uint32_t fill_nodes(const struct sched *s, struct sched_node *nodes, struct sched_demand *demand, uint32_t count);
+
+/* start.c. Allocates up to *limit tasks and lowers *limit. Returns how many are ready and found no node. */
 uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit);
 /* Around the placements of a pass, for services that restart. */
 void places_keep(struct sched *s);
 void places_release(struct sched *s);
 
 /* gang.c: MPI jobs. gang_start() returns how many tasks found no node. */
-bool gang_admits(const struct sched *s, uint64_t outside, const struct sched_spec *spec,
+bool gang_admits(const struct sched *s, const struct node_set *among, const struct sched_spec *spec,
                  char refusal[JOB_TEXT_MAX + 1]);
 void gang_review(struct sched *s, struct sched_job *job);
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
@@ -511,7 +549,7 @@ void services_drain(struct sched *s, uint32_t node);
 void moves_review(struct sched *s, struct sched_job *job);
 void moves_balance(struct sched *s);
 /* The nodes that cannot restore the task or, with NULL, the job's first waiting one. */
-uint64_t moves_other_cpu(const struct sched *s, const struct sched_job *job, const struct sched_task *task);
+struct node_set moves_other_cpu(const struct sched *s, const struct sched_job *job, const struct sched_task *task);
 /* For a waiting task that has a checkpoint. 0: none. */
 uint32_t moves_choose_node(const struct sched *s, const struct sched_task *task, const struct sched_demand *demand);
 /* Before its row changes. True: it continues its attempt. */
@@ -562,16 +600,17 @@ void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES]);
 uint32_t port_in_common(const struct sched_job *job, const struct sched_spec *spec); /* 0: none */
 typedef bool task_filter(const struct sched_task *task, const struct sched_spec *spec);
 /* The nodes on which a job other than `job` holds a port of `spec`. Tasks that `leaves` selects do not count. */
-uint64_t ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
-                     task_filter *leaves);
+struct node_set ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                            task_filter *leaves);
 /* Appends a holder that is in the demand's way, if there is one. */
 void ports_add_reason(const struct sched *s, const struct sched_demand *demand, char *to, uint32_t capacity);
 
 /* preempt.c */
 bool may_preempt(const struct sched_spec *spec, const struct sched_spec *other);
 /* Both return the nodes to keep from the jobs that come later in the queue. */
-uint64_t preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *demand, uint32_t count);
-uint64_t hold_for(const struct sched *s, const struct sched_demand *demand);
+struct node_set preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *demand,
+                            uint32_t count);
+struct node_set hold_for(const struct sched *s, const struct sched_demand *demand);
 
 /* The priority with which a job competes with those of other owners: only an admin's can exceed the default. */
 static inline int32_t priority_among_owners(const struct sched_spec *spec)

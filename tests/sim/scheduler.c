@@ -164,7 +164,7 @@ static void plan(struct scheduler *s)
         take_reports(s->state, s->answering);
     }
     for (uint32_t n = 1; n <= w.p.nodes; n++) {
-        s->state->nodes[n - 1].node = n;
+        sched_add_node(s->state, n)->node = n;
         s->state->nodes[n - 1].up = model.nodes[n].live;
         sched_register(s->state, n, executors[n].registration, NODE_MIB << 20, 1);
     }

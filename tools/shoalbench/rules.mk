@@ -65,6 +65,13 @@ $(BENCH_BACKFILL): tests/host/sched/test_easy.c tests/host/sched/world.c lib/bas
 	@mkdir -p $(@D)
 	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -Itests/host/include -fuse-ld=lld $(filter %.c,$^) -o $@
 
+# For shoalbench.scale_jobs.
+BENCH_PLACING := $(BUILD)/bench/placing
+$(BENCH_PLACING): tests/host/sched/placing.c tests/host/sched/world.c lib/base/format.c lib/base/shares.c \
+  $(wildcard lib/sched/*.h lib/sched/*/*.[ch] lib/sched/include/sched/*.h)
+	@mkdir -p $(@D)
+	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -Itests/host/include -fuse-ld=lld $(filter %.c,$^) -o $@
+
 BENCH_TARGETS += bench-moves
 .PHONY: bench-moves
 bench-moves: build

@@ -59,7 +59,7 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
     demand_of(s, job_next_spec(job), job, &demand);
     demand.other_cpu = moves_other_cpu(s, job, NULL);
     const uint32_t fit = job->spec.mpi ? sched_total_room(s->nodes, &demand) : 0;
-    if (!followed && job->is_idle && demand.closed && windows_reason(s, &demand, job_width(job), to, capacity))
+    if (!followed && job->is_idle && windows_reason(s, &demand, job_width(job), to, capacity))
         return;
     if (followed)
         base_format(to, capacity, "waiting for the same ranks of job %llu", (unsigned long long)followed);
@@ -69,9 +69,9 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
         licenses_reason(s, job, to, capacity);
     else if (fit && fit < job_pending(job) && !job->allocated)
         base_format(to, capacity, "waiting until all %u ranks fit at once; there is capacity for %u", job->count, fit);
-    else if (job->spec.mpi && !job->waiting && sched_best(s->nodes, &demand))
+    else if (job->spec.mpi && !job->waiting && sched_fits_somewhere(s->nodes, &demand))
         base_format(to, capacity, "waiting until all %u ranks fit at once", job->count);
-    else if (job->waiting > job->ranks.gated_rows && sched_best(s->nodes, &demand))
+    else if (job->waiting > job->ranks.gated_rows && sched_fits_somewhere(s->nodes, &demand))
         base_format(to, capacity, "%u in restart back-off", job->waiting - job->ranks.gated_rows);
     else
         obstacles_reason(s, &demand, to, capacity);
@@ -230,20 +230,21 @@ void sched_summarize(const struct sched *s, const struct sched_job *job, struct 
     reason_of(s, job, summary->row.reason, sizeof summary->row.reason);
 }
 
-uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
-                       struct job_fit_row rows[NODES_MAX])
+uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job, uint32_t after,
+                       struct job_fit_row *rows, uint32_t capacity)
 {
-    struct sched_node *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
+    struct sched_node *future = nodes_copy(s, s->scratch);
     struct sched_demand demand;
     uint32_t count = 0;
     DRAFT(full, s);
     if (!job && policy_apply(s, NULL, spec, &full, full.error))
         spec = &full.spec;
     demand_of(s, job ? job_next_spec(job) : spec, job, &demand);
-    demand.other_cpu = job ? moves_other_cpu(s, job, NULL) : 0;
-    sched_fill(future, &demand, job ? job_pending(job) : spec->count);
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        if (!future[i].node)
+    if (job)
+        demand.other_cpu = moves_other_cpu(s, job, NULL);
+    fill_nodes(s, future, &demand, job ? job_pending(job) : spec->count);
+    EACH_INDEX_OF (i, &s->known) {
+        if (!future[i].node || i < after || count == capacity)
             continue;
         rows[count] = (struct job_fit_row){
             .node = i + 1, .tasks = future[i].tasks - s->nodes[i].tasks, .verdict = sched_fit(&future[i], &demand)};

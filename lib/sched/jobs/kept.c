@@ -103,11 +103,11 @@ void kept_collect(struct sched *s, struct sched_job *job)
 
 static bool has_node(const struct sched *s, const struct sched_task *task, const struct sched_spec *spec)
 {
-    const uint64_t other_cpu = moves_other_cpu(s, task->job, task);
+    const struct node_set other_cpu = moves_other_cpu(s, task->job, task);
     struct sched_demand demand;
     demand_init(s, spec, task->job, &demand);
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        if (!s->fences[i] || other_cpu & sched_node_bit(i + 1))
+    EACH_INDEX_OF (i, &s->known) {
+        if (!s->fences[i] || node_set_has(&other_cpu, i + 1))
             continue;
         const enum sched_verdict verdict = sched_fit(&s->nodes[i], &demand);
         if (verdict == SCHED_FITS || verdict >= SCHED_DOWN)

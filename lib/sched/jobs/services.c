@@ -28,21 +28,22 @@ static bool is_outdated(const struct sched_task *task)
 }
 
 /* A task without a health check may not listen yet, so it counts only once it has settled or if there is no other. */
-uint64_t sched_serving(const struct sched *s, const struct sched_job *job)
+struct node_set sched_serving(const struct sched *s, const struct sched_job *job)
 {
-    uint64_t ready = 0, proven = 0, heard = 0;
+    struct node_set ready = {0}, proven = {0}, heard = {0};
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
         if (!task_is_ready(task))
             continue;
-        uint64_t node = sched_node_bit(task->row.node);
-        ready |= node;
-        heard |= s->nodes[task->row.node - 1].up ? node : 0;
+        node_set_add(&ready, task->row.node);
+        if (s->nodes[task->row.node - 1].up)
+            node_set_add(&heard, task->row.node);
         if (task->row.flags & TASK_HEALTHY || is_settled(s, task) || !job_is_service(job))
-            proven |= node;
+            node_set_add(&proven, task->row.node);
     }
-    if (heard) /* else a node that still has its lease may only be slow */
-        ready &= heard;
-    return ready & proven ? ready & proven : ready;
+    if (!node_set_is_empty(&heard)) /* else a node that still has its lease may only be slow */
+        ready = heard;
+    node_set_intersect(&proven, &ready);
+    return node_set_is_empty(&proven) ? ready : proven;
 }
 
 /* ---- successors ---- */
@@ -57,8 +58,8 @@ static bool may_overlap(const struct sched_job *job)
 static void demand_of_replacement(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
     demand_of(s, &task->job->spec, task->job, demand);
-    demand->limited = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    demand->limited = (struct node_set){0};
+    EACH_INDEX_OF (i, &s->known)
         demand->extra_slots[i] += may_overlap(task->job) && task_is_ready(task);
 }
 
@@ -131,8 +132,9 @@ void service_task_ended(struct sched *s, const struct sched_task *task)
 /* Two tasks of a job may not be able to share a port. */
 static void avoid_own_tasks(struct sched_demand *demand)
 {
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        demand->avoided |= demand->own[n - 1] ? sched_node_bit(n) : 0;
+    EACH_NODE_OF (n, demand->among)
+        if (demand->own[n - 1])
+            node_set_add(&demand->avoided, n);
 }
 
 static void replace_outdated(struct sched *s, struct sched_task *task)
@@ -284,7 +286,7 @@ void services_drain(struct sched *s, uint32_t node)
             s->now_ms < job->move_due_ms)
             continue;
         demand_of_replacement(s, task, &demand);
-        if (!sched_best(s->nodes, &demand))
+        if (!sched_fits_somewhere(s->nodes, &demand))
             continue;
         if (job->move_due_ms) /* a successor has failed */
             avoid_own_tasks(&demand);
@@ -300,7 +302,8 @@ static bool is_bound(const struct sched *s, const struct sched_task *task)
 {
     struct sched_demand demand;
     demand_of(s, &task->job->spec, task->job, &demand);
-    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
+    EACH_INDEX_OF (i, &s->known) {
+        const struct sched_node *node = &s->nodes[i];
         enum sched_verdict verdict =
             node->node && node->node != task->row.node ? sched_fit(node, &demand) : SCHED_CONSTRAINT;
         if (verdict == SCHED_FITS || verdict == SCHED_DOWN ||
@@ -313,12 +316,12 @@ static bool is_bound(const struct sched *s, const struct sched_task *task)
 
 void sched_evict(struct sched *s, uint32_t node)
 {
-    struct sched_task *task = s->nodes[node - 1].drained ? s->on_node[node - 1] : NULL;
+    struct sched_task *task = sched_is_member(s, node) && s->nodes[node - 1].drained ? s->on_node[node - 1] : NULL;
     while (task) {
         bool stops = !task->row.stop && job_is_service(task->job) && !task->job->successor && is_bound(s, task);
         if (stops && task_moves_itself(task)) { /* it waits in its checkpoint */
             task->move->row.wish = WISH_MOVE;
-            task->move->row.target = (uint8_t)node;
+            task->move->target = node;
             stops = false;
         }
         if (stops)

@@ -243,7 +243,7 @@ static void still_running(struct sched *s, struct sched_task *task, const struct
 void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct task_news *news)
 {
     const struct task_report *report = &news->report;
-    struct sched_task *task = s->on_node[node - 1];
+    struct sched_task *task = first_task_on(s, node);
     while (task && (task->row.job != report->job || task->row.allocation != report->allocation))
         task = task->next_on_node;
     if (!task || task->row.fence != fence)
@@ -276,7 +276,7 @@ uint32_t sched_changes(const struct sched *s, uint32_t node, uint64_t fence, uin
                        uint32_t capacity)
 {
     uint32_t count = 0;
-    for (const struct sched_task *task = s->on_node[node - 1]; task && count < capacity; task = task->next_on_node) {
+    for (const struct sched_task *task = first_task_on(s, node); task && count < capacity; task = task->next_on_node) {
         if (task->position <= *position || task->row.fence != fence)
             continue;
         rows[count] = task->row;

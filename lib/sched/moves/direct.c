@@ -42,7 +42,7 @@ static bool is_to_move(const struct sched_task *task)
 /* 0: any. */
 static uint32_t target_of(const struct sched_task *task)
 {
-    return task->move->row.target == task->row.node ? 0 : task->move->row.target;
+    return task->move->target == task->row.node ? 0 : task->move->target;
 }
 
 static bool still_holds(const struct sched *s, const struct sched_task *task)
@@ -70,10 +70,10 @@ static uint32_t choose_target(const struct sched *s, const struct sched_task *ta
     if (s->level < LEVEL_RECOVERY || !is_to_move(task))
         return 0;
     moves_demand(s, task, &demand);
-    demand.avoided |= sched_node_bit(task->row.node);
+    node_set_add(&demand.avoided, task->row.node);
     if (target)
         return sched_fit(&s->nodes[target - 1], &demand) == SCHED_FITS ? target : 0;
-    demand.held = task->job->held;
+    demand.held = growing_set_at(&s->held, task->job->held);
     return choose_node(s, task->job, &demand);
 }
 
@@ -115,7 +115,7 @@ static bool still_fits(const struct sched *s, const struct sched_task *task, uin
 {
     struct sched_demand demand;
     moves_demand(s, task, &demand);
-    demand.memory_in_use = demand.cpu_in_use = demand.set_aside = 0;
+    demand.memory_in_use = demand.cpu_in_use = demand.set_aside = (struct node_set){0};
     return sched_fit(&s->nodes[node - 1], &demand) == SCHED_FITS;
 }
 
@@ -130,7 +130,7 @@ static void hand_over(struct sched *s, struct sched_task *task, struct sched_arr
     task_place(s, task, arrival.node, arrival.allocation);
     task->memory_bytes = memory_bytes;
     moves_settle(s, task, true);
-    move->target = task_spec(task)->checkpoint_ms ? (uint8_t)arrival.node : 0;
+    task->move->target = task_spec(task)->checkpoint_ms ? arrival.node : 0;
     move->reason[0] = 0;
     move->moves++;
     store_task(s, task);

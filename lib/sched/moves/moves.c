@@ -25,6 +25,7 @@ struct move_row sched_move_row(const struct sched_task *task)
     row.rank = task->row.rank;
     row.node = task->row.node;
     row.state = task->row.state;
+    row.target = task->move->target < UINT8_MAX ? (uint8_t)task->move->target : UINT8_MAX;
     return row;
 }
 
@@ -49,26 +50,30 @@ static bool has_digest(const struct sched *s, uint32_t node, uint32_t digest)
     return digest == (uint32_t)both || (both >> 32 && digest == both >> 32);
 }
 
-uint64_t moves_other_cpu(const struct sched *s, const struct sched_job *job, const struct sched_task *task)
+struct node_set moves_other_cpu(const struct sched *s, const struct sched_job *job, const struct sched_task *task)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     for (const struct sched_task *t = job->spec.movable && !task ? job->tasks : NULL; t && !task; t = t->next)
         task = task_is_saved(t) ? t : NULL;
-    for (uint32_t n = 1; task && n <= NODES_MAX; n++)
-        nodes |= has_digest(s, n, task->move->row.cpu_features) ? 0 : sched_node_bit(n);
+    if (!task)
+        return nodes;
+    EACH_NODE_OF (n, &s->known)
+        if (!has_digest(s, n, task->move->row.cpu_features))
+            node_set_add(&nodes, n);
     return nodes;
 }
 
 uint32_t moves_choose_node(const struct sched *s, const struct sched_task *task, const struct sched_demand *given)
 {
-    const uint32_t target = task->move->row.target;
-    struct sched_demand demand = *given;
+    const uint32_t target = task->move->target;
+    struct sched_demand demand;
+    sched_demand_copy(&demand, given);
     demand.other_cpu = moves_other_cpu(s, task->job, task);
-    demand.disliked = task->row.cause == TASK_NOT_RESTORED ? sched_node_bit(task->row.node) : 0;
+    demand.disliked = task->row.cause == TASK_NOT_RESTORED ? task->row.node : 0;
     if (target && !s->error && sched_fit(&s->nodes[target - 1], &demand) == SCHED_FITS)
         return target;
     const uint32_t node = choose_node(s, task->job, &demand);
-    demand.set_aside |= demand.disliked;
+    node_set_add(&demand.set_aside, demand.disliked);
     const uint32_t other = demand.disliked ? choose_node(s, task->job, &demand) : 0;
     return other ? other : node;
 }
@@ -77,13 +82,14 @@ void moves_demand(const struct sched *s, const struct sched_task *task, struct s
 {
     demand_of(s, task_is_superseded(task) ? &task->job->spec : task_spec(task), task->job, demand);
     demand->other_cpu = moves_other_cpu(s, task->job, task);
-    demand->held = demand->limited = 0;
+    demand->held = demand->limited = (struct node_set){0};
 }
 
 void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved)
 {
     struct move_row *move = &task->move->row;
-    move->wish = move->target = move->force = move->refused = 0;
+    move->wish = move->force = move->refused = 0;
+    task->move->target = 0;
     task->move->balance_ms = has_moved ? s->now_ms + BALANCE_AGAIN_MS : 0;
 }
 
@@ -217,14 +223,14 @@ static void note_refusal(const struct sched *s, struct sched_task *task, const c
     const bool is_balancing = move->wish == WISH_BALANCE;
     task->move->balance_ms = s->now_ms + BALANCE_AGAIN_MS;
     move->refused = true;
-    move->target = 0;
+    task->move->target = 0;
     if (!is_balancing || reason[0])
         base_format(move->reason, sizeof move->reason, "%s", reason);
 }
 
 struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation)
 {
-    struct sched_task *task = s->on_node[node - 1];
+    struct sched_task *task = first_task_on(s, node);
     while (task && (task->row.job != job || task->row.allocation != allocation))
         task = task->next_on_node;
     return task && task->move && task->row.fence == fence && fence == s->fences[node - 1] ? task : NULL;
@@ -239,8 +245,8 @@ err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t j
         return E_CONFLICT;
     struct move_row *move = &task->move->row;
     overdue_note(s, task, event);
-    if ((event == MOVE_SAVED || event == MOVE_SKIPPED) && move->target == node) /* a direct move is complete */
-        move->target = 0;
+    if ((event == MOVE_SAVED || event == MOVE_SKIPPED) && task->move->target == node) /* a direct move is complete */
+        task->move->target = 0;
     if (event == MOVE_SAVED && checkpoint > move->checkpoint && !move->exact)
         note_checkpoint(s, task, checkpoint);
     else if (event == MOVE_LEFT)
@@ -275,7 +281,7 @@ static void ask_to_move(struct sched *s, struct sched_task *task, enum move_wish
 {
     struct move_row *move = &task->move->row;
     move->wish = (uint8_t)wish;
-    move->target = (uint8_t)node;
+    task->move->target = node;
     move->force = force;
     move->refused = move->refused && task->row.stop; /* its node is terminating it */
     move->reason[0] = 0;
@@ -296,7 +302,7 @@ void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t 
         return;
     }
     moves_demand(s, task, &demand);
-    const bool exists = node && node <= NODES_MAX && s->nodes[node - 1].node;
+    const bool exists = sched_is_member(s, node);
     const enum sched_verdict verdict = exists ? sched_fit(&s->nodes[node - 1], &demand) : SCHED_DOWN;
     if (verdict == SCHED_FITS)
         ask_to_move(s, task, WISH_MOVE, node, force);
@@ -325,12 +331,12 @@ static enum move_wish wish_for(const struct sched *s, const struct sched_task *t
     struct sched_demand demand;
     if (task->job->suspended)
         return WISH_SUSPEND;
-    if (move->target && move->target != task->row.node)
+    if (task->move->target && task->move->target != task->row.node)
         return move->wish;
     if (!task_must_leave(s, task))
         return WISH_NONE;
     moves_demand(s, task, &demand);
-    return !job_is_service(task->job) || sched_best(s->nodes, &demand) ? WISH_DRAIN : WISH_NONE;
+    return !job_is_service(task->job) || sched_fits_somewhere(s->nodes, &demand) ? WISH_DRAIN : WISH_NONE;
 }
 
 void moves_review(struct sched *s, struct sched_job *job)
@@ -356,9 +362,9 @@ void moves_review(struct sched *s, struct sched_job *job)
 
 static bool is_moving(const struct sched *s)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    EACH_INDEX_OF (i, &s->known)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
-            if (task->move && (task->move->row.target || task->row.flags & TASK_RESUMING))
+            if (task->move && (task->move->target || task->row.flags & TASK_RESUMING))
                 return true;
     return false;
 }
@@ -370,16 +376,16 @@ static uint32_t idle_node_for(const struct sched *s, const struct sched_task *ta
         task->move->row.wish || s->now_ms < task->move->balance_ms)
         return 0;
     moves_demand(s, task, &demand);
-    demand.held = s->reservations.nodes;
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
+    demand.held = s->reservations.nodes.all;
+    EACH_NODE_OF (n, &s->known)
         if (s->nodes[n - 1].tasks * 1000 >= s->nodes[n - 1].millicores)
-            demand.avoided |= sched_node_bit(n);
+            node_set_add(&demand.avoided, n);
     return choose_node(s, task->job, &demand);
 }
 
 void moves_balance(struct sched *s)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    EACH_INDEX_OF (i, &s->known) {
         struct sched_load *load = &s->loads[i];
         const bool is_crowded = load->saturated && s->nodes[i].tasks * 1000 >= 2 * s->nodes[i].millicores;
         if (!is_crowded)

@@ -29,13 +29,13 @@ static bool avoids(const struct sched_spec *spec, const struct sched_spec *other
     return false;
 }
 
-static uint64_t nodes_to_avoid(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job)
+static struct node_set nodes_to_avoid(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job)
 {
-    uint64_t nodes = 0;
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
+    struct node_set nodes = {0};
+    EACH_NODE_OF (n, &s->known)
         for (const struct sched_task *task = s->on_node[n - 1]; task; task = task->next_on_node)
             if (task->job != job && (avoids(spec, &task->job->spec) || avoids(&task->job->spec, spec)))
-                nodes |= sched_node_bit(n);
+                node_set_add(&nodes, n);
     return nodes;
 }
 
@@ -63,12 +63,12 @@ static void add_to_load(const struct sched *s, struct sched_load *load, const st
 
 void loads_derive(struct sched *s)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    EACH_INDEX_OF (i, &s->known) {
         s->loads[i].expected_bytes = s->loads[i].busy_until_ms = s->loads[i].unreserved = 0;
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             add_to_load(s, &s->loads[i], task);
     }
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    EACH_INDEX_OF (i, &s->known)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (arrival_node(task))
                 add_to_load(s, &s->loads[arrival_node(task) - 1], task);
@@ -93,10 +93,10 @@ static void mark_use(const struct sched *s, const struct sched_job *job, struct 
     if (demand->spec->restart == JOB_RESTART_ALWAYS || demand->spec->mpi)
         return;
     if (!demand->spec->memory_bytes && load->unreserved && load->expected_bytes + estimate_of(job) > capacity)
-        demand->memory_in_use |= sched_node_bit(node);
+        node_set_add(&demand->memory_in_use, node);
     if (!demand->spec->millicores && load->saturated &&
         demand->own[node - 1] * 1000 >= BUSY_TASKS_PER_CPU * row->millicores)
-        demand->cpu_in_use |= sched_node_bit(node);
+        node_set_add(&demand->cpu_in_use, node);
 }
 
 /* ---- slots ---- */
@@ -124,10 +124,11 @@ static uint32_t extra_slots(const struct sched *s, const struct sched_spec *spec
 
 /* ---- nodes that fail tasks ---- */
 
-bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, uint64_t nodes)
+bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, const struct node_set *nodes)
 {
-    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
-        if (!node->node || (nodes | demand->set_aside) & sched_node_bit(node->node))
+    EACH_NODE_OF (n, &s->known) {
+        const struct sched_node *node = &s->nodes[n - 1];
+        if (!node->node || node_set_has(nodes, n) || node_set_has(&demand->set_aside, n))
             continue;
         enum sched_verdict verdict = sched_fit(node, demand);
         if (verdict == SCHED_FITS ||
@@ -138,22 +139,44 @@ bool demand_has_other_node(const struct sched *s, const struct sched_demand *dem
 }
 
 /* A node is set aside only while another, which has run a task of the job successfully, remains. */
-static uint64_t nodes_set_aside(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand)
+static void set_nodes_aside(const struct sched *s, const struct sched_job *job, struct sched_demand *demand)
 {
     const struct sched_experience *e = &job->experience;
-    uint64_t failing = 0;
     if (s->now_ms >= e->until_ms)
-        return 0;
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        if (e->failures[n - 1] >= (e->succeeded & sched_node_bit(n) ? FAILURES_PROVEN : FAILURES_UNPROVEN))
-            failing |= sched_node_bit(n);
-    return failing && demand_has_other_node(s, demand, failing | ~e->succeeded) ? failing : 0;
+        return;
+    struct node_set failing = {0}, unreliable = s->known;
+    EACH_NODE_OF (n, &s->known) {
+        const struct sched_node_experience on = n <= e->highest ? e->nodes[n - 1] : (struct sched_node_experience){0};
+        if (on.failures >= (on.has_succeeded ? FAILURES_PROVEN : FAILURES_UNPROVEN))
+            node_set_add(&failing, n);
+        else if (on.has_succeeded)
+            node_set_remove(&unreliable, n);
+    }
+    if (!node_set_is_empty(&failing) && demand_has_other_node(s, demand, &unreliable))
+        demand->set_aside = failing;
+}
+
+/* NULL: memory is short, so nothing is learned. */
+static struct sched_node_experience *experience_on(const struct sched *s, struct sched_experience *e, uint32_t node)
+{
+    if (node > e->highest) {
+        struct sched_node_experience *nodes = s->host.allocate(s->node_capacity * sizeof *nodes);
+        if (!nodes)
+            return NULL;
+        memset(nodes, 0, s->node_capacity * sizeof *nodes);
+        if (e->nodes) {
+            memcpy(nodes, e->nodes, e->highest * sizeof *nodes);
+            s->host.release(e->nodes);
+        }
+        e->nodes = nodes;
+        e->highest = s->node_capacity;
+    }
+    return &e->nodes[node - 1];
 }
 
 void learn_from(const struct sched *s, const struct sched_task *task)
 {
     struct sched_job *job = task->job;
-    uint8_t *failures = &job->experience.failures[task->row.node - 1];
     uint64_t peak = task->usage.peak_bytes;
     if (ran_out_of_node_memory(&task->row))
         peak += peak / 2; /* it wanted more than it got */
@@ -162,12 +185,14 @@ void learn_from(const struct sched *s, const struct sched_task *task)
             peak > job->estimate_bytes ? peak : job->estimate_bytes - (job->estimate_bytes - peak) / 8;
     if (job_is_service(job) || job->spec.mpi || ran_out_of_node_memory(&task->row))
         return;
+    struct sched_node_experience *on = experience_on(s, &job->experience, task->row.node);
+    if (!on)
+        return;
     if (task_outcome(task) == ATTEMPT_SUCCEEDED) {
-        job->experience.succeeded |= sched_node_bit(task->row.node);
-        *failures = 0;
+        *on = (struct sched_node_experience){.has_succeeded = true};
     } else {
         job->experience.until_ms = s->now_ms + SET_ASIDE_MS;
-        *failures += *failures < UINT8_MAX;
+        on->failures += on->failures < UINT8_MAX;
     }
 }
 
@@ -178,13 +203,17 @@ void demand_init(const struct sched *s, const struct sched_spec *spec, const str
 {
     const bool is_current = job && spec->items == job->spec.items;
     const char *names = is_current ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
-    *demand = (struct sched_demand){
-        .spec = spec, .outside = names ? UINT64_MAX : 0, .is_unconstrained = is_current && !job->constrained};
+    sched_demand_begin(demand, spec, &s->known);
+    demand->is_unconstrained = is_current && !job->constrained;
     demand->has_ports = is_current ? job->has_ports : sched_item_next(spec, SCHED_PORT, NULL) != NULL;
-    demand->closed = s->has_windows ? windows_closed(s, spec, s->now_s) : 0;
+    if (s->has_windows)
+        demand->closed = windows_closed(s, spec, s->now_s);
+    if (names)
+        demand->outside = s->known;
     while (names) {
         const struct job_partition_row *partition = partition_next(s, &names);
-        demand->outside &= partition ? ~partition_nodes(s, partition) : 0;
+        const struct node_set inside = partition ? partition_nodes(s, partition) : s->known;
+        node_set_subtract(&demand->outside, &inside);
     }
 }
 
@@ -192,7 +221,8 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
                struct sched_demand *demand)
 {
     demand_init(s, spec, job, demand);
-    demand->held = job ? job->held : 0;
+    if (job && job->held)
+        demand->held = growing_set_at(&s->held, job->held);
     demand->fills_gaps = s->has_backlog && spec->millicores && spec->restart != JOB_RESTART_ALWAYS;
     for (const struct sched_task *task = job ? job->tasks : NULL; task; task = task->next) {
         if (task_is_allocated(task))
@@ -205,8 +235,8 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
     if (demand->has_ports)
         demand->port_taken = ports_taken(s, spec, job, NULL);
     if (job)
-        demand->set_aside = nodes_set_aside(s, job, demand);
-    for (uint32_t n = 1; n <= NODES_MAX; n++) {
+        set_nodes_aside(s, job, demand);
+    EACH_NODE_OF (n, &s->known) {
         if (!s->on_node[n - 1])
             continue;
         mark_use(s, job, demand, n);

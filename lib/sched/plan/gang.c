@@ -26,22 +26,26 @@ static struct gang survey(const struct sched_job *job)
     return g;
 }
 
-bool gang_admits(const struct sched *s, uint64_t outside, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+bool gang_admits(const struct sched *s, const struct node_set *among, const struct sched_spec *spec,
+                 char refusal[JOB_TEXT_MAX + 1])
 {
+    struct sched_demand demand;
     uint32_t fit = 0;
-    for (uint32_t i = 0; i < NODES_MAX && spec->count <= GANG_MAX; i++) {
+    if (spec->count > GANG_MAX) {
+        REFUSE(refusal, "an MPI job has at most %u ranks", GANG_MAX);
+        return false;
+    }
+    sched_demand_begin(&demand, spec, among);
+    demand.has_ports = sched_item_next(spec, SCHED_PORT, NULL);
+    EACH_INDEX_OF (i, among) {
         struct sched_node node = s->nodes[i];
-        struct sched_demand demand = {
-            .spec = spec, .outside = outside, .has_ports = sched_item_next(spec, SCHED_PORT, NULL)};
         node.up = true;
         node.scratch = (struct sched_scratch){.mib = UINT32_MAX}; /* the job waits for that */
         node.memory_reserved = node.drained = node.millicores_reserved = node.slots_used = 0;
         for (; node.node && fit < spec->count && sched_fit(&node, &demand) == SCHED_FITS; demand.own[i]++, fit++)
             sched_reserve(&node, spec);
     }
-    if (spec->count > GANG_MAX)
-        REFUSE(refusal, "an MPI job has at most %u ranks", GANG_MAX);
-    else if (fit < spec->count && spec->allocation)
+    if (fit < spec->count && spec->allocation)
         REFUSE(refusal, "the job needs %u nodes, and %u can run it", spec->count, fit);
     else if (fit < spec->count)
         REFUSE(refusal, "an MPI job needs all its %u ranks at once, and the cluster can run %u", spec->count, fit);
@@ -79,21 +83,23 @@ void gang_review(struct sched *s, struct sched_job *job)
 /* All ranks run in one partition: the first that has capacity now, or else the first that will. */
 static void choose_partition(struct sched *s, const struct sched_job *job, struct sched_demand *demand)
 {
-    uint64_t used = 0, later = 0;
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        used |= demand->own[n - 1] ? sched_node_bit(n) : 0;
+    struct node_set used = {0}, later = {0};
+    EACH_NODE_OF (n, &s->known)
+        if (demand->own[n - 1])
+            node_set_add(&used, n);
     for (const char *names = job->partition; names;) {
         const struct job_partition_row *partition = partition_next(s, &names);
-        const uint64_t nodes = partition ? partition_nodes(s, partition) : 0;
-        if (used & ~nodes)
+        const struct node_set nodes = partition ? partition_nodes(s, partition) : (struct node_set){0};
+        if (!node_set_includes(&nodes, &used))
             continue;
-        demand->outside = ~nodes;
+        demand->outside = nodes_except(s, &nodes);
         if (sched_total_room(s->nodes, demand) >= job_pending(job))
             return;
-        if (!later && eventual_nodes(s, demand, job_pending(job)))
+        if (node_set_is_empty(&later) && fits_eventually(s, demand, job_pending(job)))
             later = nodes;
     }
-    demand->outside = later ? ~later : demand->outside;
+    if (!node_set_is_empty(&later))
+        demand->outside = nodes_except(s, &later);
 }
 
 uint32_t gang_capacity(struct sched *s, const struct sched_job *job, struct sched_demand *demand)
@@ -117,11 +123,12 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
         stop_all(s, job);
         return job_pending(job);
     }
+    struct ranking ranking = {.nodes = s->nodes, .demand = demand};
     for (uint32_t rank = 0; rank < job->count; rank++) {
         struct sched_task *task = task_find(job, rank);
         if (task && task->row.state != TASK_WAITING)
             continue;
-        uint32_t node = choose_node(s, job, demand);
+        uint32_t node = ranking_choose(s, &ranking, job);
         if (!node || (!task && !(task = task_add(s, job, rank))))
             break;
         job->next_rank = rank < job->next_rank ? job->next_rank : rank + 1;

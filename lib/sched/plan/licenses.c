@@ -75,7 +75,7 @@ static uint64_t keepers(const struct sched_job *job)
         return 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
         const bool restarts = job_is_service(job) && task->row.state == TASK_WAITING && task->row.node;
-        count += restarts || (task_is_saved(task) && task->move->row.target);
+        count += restarts || (task_is_saved(task) && task->move->target);
     }
     return holders(job, count);
 }
@@ -250,7 +250,7 @@ bool licenses_await(struct sched *s, struct sched_job *job)
     if (!unclaimed_count(s, &needs))
         return true;
     demand_init(s, job_next_spec(job), job, &demand);
-    if (!eventual_nodes(s, &demand, job_width(job)))
+    if (!fits_eventually(s, &demand, job_width(job)))
         return false;
     licenses_claim(s, job);
     return true;

@@ -5,7 +5,7 @@
  * Version 2 of the record has a state and a set of nodes before the accounts. Only a partition that needs it has it. */
 #include "../state/stored.h"
 
-#define PARTITION_BYTES (sizeof(struct job_partition_row) + 2 + NODE_SET_BYTES)
+#define PARTITION_BYTES (sizeof(struct job_partition_row) + 2 + NODE_LIST_BYTES)
 #define PLAN_VERSION    2u
 
 const struct job_partition_row *partition_next(const struct sched *s, const char **names)
@@ -29,18 +29,24 @@ static bool is_plain(const struct sched_partition_plan *plan)
     return plan->state == JOB_PARTITION_UP && !plan->nodes.is_listed;
 }
 
-static uint64_t members_of(const struct sched *s, const struct job_partition_row *partition)
+static struct node_set members_of(const struct sched *s, const struct job_partition_row *partition)
 {
-    uint64_t nodes = 0;
-    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++)
-        if (node->node && (!partition->require[0] || sched_labels_match(&node->row, partition->require)))
-            nodes |= sched_node_bit(node->node);
-    return nodes & node_set_mask(plan_of(s, partition)->nodes);
+    struct node_set nodes = {0};
+    EACH_NODE_OF (n, node_list_members(s, &plan_of(s, partition)->nodes))
+        if (sched_is_member(s, n) &&
+            (!partition->require[0] || sched_labels_match(&s->nodes[n - 1].row, partition->require)))
+            node_set_add(&nodes, n);
+    return nodes;
 }
 
-uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition)
+struct node_set sched_partition_members(const struct sched *s, const char *name)
 {
-    return plan_of(s, partition)->state & JOB_PARTITION_DOWN ? 0 : members_of(s, partition);
+    return members_of(s, partition_next(s, &name));
+}
+
+struct node_set partition_nodes(const struct sched *s, const struct job_partition_row *partition)
+{
+    return plan_of(s, partition)->state & JOB_PARTITION_DOWN ? (struct node_set){0} : members_of(s, partition);
 }
 
 bool partitions_are_down(const struct sched *s, const char *names)
@@ -88,7 +94,7 @@ static void store_partition(struct sched *s, const struct job_partition_row *row
     wire_put_bytes(&w, row->require, sizeof row->require);
     if (!is_plain(plan)) {
         wire_put_u8(&w, (uint8_t)plan->state);
-        node_set_put(&w, plan->nodes);
+        node_list_put(&w, &plan->nodes);
     }
     for (uint32_t i = 0; i < row->account_count; i++)
         wire_put_u16(&w, row->accounts[i]);
@@ -116,7 +122,7 @@ bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t by
     wire_get_bytes(&r, row.name, sizeof row.name);
     wire_get_bytes(&r, row.require, sizeof row.require);
     struct sched_partition_plan plan = {.state = version == PLAN_VERSION ? wire_get_u8(&r) : JOB_PARTITION_UP};
-    if (version == PLAN_VERSION ? !node_set_get(&r, &plan.nodes) : version != RECORD_VERSION)
+    if (version == PLAN_VERSION ? !node_list_get(&r, &plan.nodes) : version != RECORD_VERSION)
         return false;
     while (wire_left(&r) >= sizeof row.accounts[0] && row.account_count < JOB_PARTITION_USERS)
         row.accounts[row.account_count++] = wire_get_u16(&r);
@@ -191,7 +197,7 @@ void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *
     refusal[0] = 0;
     if (plan.state > JOB_PARTITION_INACTIVE)
         REFUSE(refusal, "its state is unknown");
-    else if (node_set_from_list(s, &given->nodes, &plan.nodes, refusal) &&
+    else if (node_list_from_message(s, &given->nodes, &plan.nodes, refusal) &&
              (is_plain(&plan) || level_allows_planning(s, refusal)))
         set_partition(s, &given->row, &plan, removes, refusal);
 }
@@ -199,15 +205,15 @@ void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *
 void partitions_forget_removed(struct sched *s)
 {
     for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++)
-        if (node_set_forget_removed(s, &s->partition_plans[i].nodes))
+        if (node_list_forget_removed(s, &s->partition_plans[i].nodes))
             store_partition(s, &s->partitions[i]);
 }
 
-uint64_t sched_listed_nodes(const struct sched *s)
+struct node_set sched_listed_nodes(const struct sched *s)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++)
-        nodes |= s->partition_plans[i].nodes.listed;
+        node_set_unite(&nodes, &s->partition_plans[i].nodes.listed);
     return nodes;
 }
 
@@ -217,7 +223,7 @@ bool sched_partition(const struct sched *s, uint32_t index, struct job_partition
         if (!s->partitions[i].name[0] || index--)
             continue;
         *row = s->partitions[i];
-        row->nodes = members_of(s, &s->partitions[i]);
+        row->nodes = members_of(s, &s->partitions[i]).words[0];
         return true;
     }
     return false;
@@ -230,7 +236,7 @@ bool sched_partition_plan(const struct sched *s, uint32_t index, struct job_part
         return false;
     const struct sched_partition_plan *plan = plan_of(s, partition_next(s, &(const char *){out->row.name}));
     out->state = plan->state;
-    node_set_to_list(plan->nodes, &out->nodes);
+    node_list_to_message(&plan->nodes, &out->nodes);
     return true;
 }
 
@@ -341,17 +347,19 @@ bool policy_apply(const struct sched *s, const struct sched_job *job, const stru
 static bool could_run_in(const struct sched *s, const struct job_partition_row *partition,
                          const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
-    const uint64_t outside = partition ? ~node_set_mask(plan_of(s, partition)->nodes) : 0;
+    const struct sched_node_list *list = partition ? &plan_of(s, partition)->nodes : &(struct sched_node_list){0};
+    struct node_set among = *node_list_members(s, list);
+    node_set_intersect(&among, &s->known);
     DRAFT(narrow, s);
     if (!draft_copy(&narrow, spec, refusal))
         return false;
     refusal[0] = 0;
     if (partition && partition->require[0] && !sched_draft_add(&narrow, SCHED_REQUIRE, partition->require))
         REFUSE(refusal, "%s", narrow.error);
-    else if (outside == UINT64_MAX)
+    else if (list->is_listed && node_set_is_empty(&list->listed))
         REFUSE(refusal, "its partition has no nodes");
-    return !refusal[0] && !sched_never_fits(s->nodes, outside, &narrow.spec, refusal) &&
-           (!spec->mpi || gang_admits(s, outside, &narrow.spec, refusal));
+    return !refusal[0] && !sched_never_fits(s->nodes, &among, &narrow.spec, refusal) &&
+           (!spec->mpi || gang_admits(s, &among, &narrow.spec, refusal));
 }
 
 bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])

@@ -3,6 +3,27 @@
 #include <base/compare.h>
 #include <base/format.h>
 #include <sched/place.h>
+#include <string.h>
+
+void sched_demand_begin(struct sched_demand *demand, const struct sched_spec *spec, const struct node_set *among)
+{
+    memset(demand, 0, offsetof(struct sched_demand, own));
+    demand->spec = spec;
+    demand->among = among;
+    EACH_INDEX_OF (i, among)
+        demand->own[i] = demand->extra_slots[i] = demand->most[i] = demand->busy_minutes[i] = 0;
+}
+
+void sched_demand_copy(struct sched_demand *to, const struct sched_demand *from)
+{
+    memcpy(to, from, offsetof(struct sched_demand, own));
+    EACH_INDEX_OF (i, from->among) {
+        to->own[i] = from->own[i];
+        to->extra_slots[i] = from->extra_slots[i];
+        to->most[i] = from->most[i];
+        to->busy_minutes[i] = from->busy_minutes[i];
+    }
+}
 
 static uint64_t memory_of(const struct sched_spec *spec)
 {
@@ -40,8 +61,7 @@ static const char *unmet_constraint(const struct sched_node *node, const struct 
 enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_demand *demand)
 {
     const struct sched_spec *spec = demand->spec;
-    if ((!demand->is_unconstrained && unmet_constraint(node, spec)) ||
-        (node->node && demand->outside & sched_node_bit(node->node)))
+    if ((!demand->is_unconstrained && unmet_constraint(node, spec)) || node_set_has(&demand->outside, node->node))
         return SCHED_CONSTRAINT;
     if (!node->millicores) /* it has never registered, so its size is unknown */
         return SCHED_DOWN;
@@ -49,11 +69,11 @@ enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_d
         return SCHED_SMALL_MEMORY;
     if (spec->millicores > node->millicores)
         return SCHED_SMALL_CPU;
-    if (demand->closed && node->node && demand->closed & sched_node_bit(node->node))
+    if (node_set_has(&demand->closed, node->node))
         return SCHED_MAINTENANCE;
     if (!node->up)
         return SCHED_DOWN;
-    if (demand->other_cpu & sched_node_bit(node->node))
+    if (node_set_has(&demand->other_cpu, node->node))
         return SCHED_OTHER_CPU;
     if (node->drained)
         return SCHED_DRAINED;
@@ -61,11 +81,11 @@ enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_d
         return SCHED_SMALL_SCRATCH;
     if (spec->per_node && demand->own[node->node - 1] >= spec->per_node)
         return SCHED_PER_NODE;
-    if (demand->avoided & sched_node_bit(node->node))
+    if (node_set_has(&demand->avoided, node->node))
         return SCHED_AVOIDED;
-    if (demand->has_ports && (demand->own[node->node - 1] || demand->port_taken & sched_node_bit(node->node)))
+    if (demand->has_ports && (demand->own[node->node - 1] || node_set_has(&demand->port_taken, node->node)))
         return SCHED_PORT_TAKEN;
-    if (demand->held & sched_node_bit(node->node))
+    if (node_set_has(&demand->held, node->node))
         return SCHED_HELD;
     if (node->memory_reserved + memory_on(node, spec) > node->memory_bytes)
         return SCHED_NO_MEMORY;
@@ -75,13 +95,13 @@ enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_d
         return SCHED_NO_SLOT;
     if (spec->scratch_mib && node->scratch_reserved_mib + spec->scratch_mib > node->scratch.mib)
         return SCHED_NO_SCRATCH;
-    if (demand->limited & sched_node_bit(node->node) && demand->own[node->node - 1] >= demand->most[node->node - 1])
+    if (node_set_has(&demand->limited, node->node) && demand->own[node->node - 1] >= demand->most[node->node - 1])
         return SCHED_HELD;
-    if (demand->set_aside & sched_node_bit(node->node))
+    if (node_set_has(&demand->set_aside, node->node))
         return SCHED_SET_ASIDE;
-    if (demand->memory_in_use & sched_node_bit(node->node))
+    if (node_set_has(&demand->memory_in_use, node->node))
         return SCHED_MEMORY_IN_USE;
-    return demand->cpu_in_use & sched_node_bit(node->node) ? SCHED_CPU_IN_USE : SCHED_FITS;
+    return node_set_has(&demand->cpu_in_use, node->node) ? SCHED_CPU_IN_USE : SCHED_FITS;
 }
 
 uint32_t sched_room(const struct sched_node *node, const struct sched_demand *demand)
@@ -101,7 +121,7 @@ uint32_t sched_room(const struct sched_node *node, const struct sched_demand *de
         room = smaller(room, (node->scratch.mib - node->scratch_reserved_mib) / spec->scratch_mib);
     if (spec->per_node)
         room = smaller(room, spec->per_node - demand->own[i]);
-    if (demand->limited & sched_node_bit(node->node))
+    if (node_set_has(&demand->limited, node->node))
         room = smaller(room, demand->most[i] - demand->own[i]);
     return (uint32_t)room;
 }
@@ -109,7 +129,7 @@ uint32_t sched_room(const struct sched_node *node, const struct sched_demand *de
 uint32_t sched_total_room(const struct sched_node *nodes, const struct sched_demand *demand)
 {
     uint32_t room = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    EACH_INDEX_OF (i, demand->among)
         room += sched_room(&nodes[i], demand);
     return room;
 }
@@ -149,34 +169,45 @@ static uint32_t gap_score(const struct sched_node *node, const struct sched_dema
            (uint32_t)smaller(free_tenths, UINT16_MAX);
 }
 
-/* Lower is better. Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per
+/* Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per
  * CPU. To fill gaps, gap_score() replaces the last, and an MPI job skips the first. Pack: not disliked, then local
  * input, then most tasks per CPU. */
-static uint64_t score(const struct sched_node *node, const struct sched_demand *demand)
+uint64_t sched_score(const struct sched_node *node, const struct sched_demand *demand)
 {
+    if (!node->node || sched_fit(node, demand) != SCHED_FITS)
+        return SCHED_NO_FIT;
     const bool spreads = !demand->fills_gaps || !demand->spec->mpi;
     uint64_t own = spreads ? demand->own[node->node - 1] * 1000000ull / node->millicores : 0;
     uint64_t load = node->tasks * 1000000ull / node->millicores;
     uint64_t rest = demand->fills_gaps ? gap_score(node, demand) : load;
     uint64_t remote = !(demand->spec->preferred & sched_node_bit(node->node));
-    uint64_t disliked = (demand->disliked & sched_node_bit(node->node)) != 0;
+    uint64_t disliked = demand->disliked == node->node;
     uint64_t preference = disliked << 33 | remote << 32;
     return demand->spec->pack ? preference | (UINT32_MAX - load) : own << 34 | preference | rest;
 }
 
-uint64_t sched_best(const struct sched_node *nodes, const struct sched_demand *demand)
+struct node_set sched_best(const struct sched_node *nodes, const struct sched_demand *demand)
 {
-    uint64_t best = 0, best_score = UINT64_MAX;
-    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++) {
-        if (!node->node || sched_fit(node, demand) != SCHED_FITS)
+    struct node_set best = {0};
+    uint64_t best_score = SCHED_NO_FIT;
+    EACH_NODE_OF (node, demand->among) {
+        const uint64_t score = sched_score(&nodes[node - 1], demand);
+        if (score == SCHED_NO_FIT || score > best_score)
             continue;
-        uint64_t own_score = score(node, demand);
-        if (own_score > best_score)
-            continue;
-        best = (own_score == best_score ? best : 0) | sched_node_bit(node->node);
-        best_score = own_score;
+        if (score < best_score)
+            best = (struct node_set){0};
+        node_set_add(&best, node);
+        best_score = score;
     }
     return best;
+}
+
+bool sched_fits_somewhere(const struct sched_node *nodes, const struct sched_demand *demand)
+{
+    EACH_INDEX_OF (i, demand->among)
+        if (nodes[i].node && sched_fit(&nodes[i], demand) == SCHED_FITS)
+            return true;
+    return false;
 }
 
 void sched_reserve(struct sched_node *node, const struct sched_spec *spec)
@@ -203,25 +234,17 @@ void sched_release(struct sched_node *node, const struct sched_spec *spec)
     node->scratch_reserved_mib -= spec->scratch_mib;
 }
 
-uint32_t sched_fill(struct sched_node *nodes, struct sched_demand *demand, uint32_t count)
-{
-    uint32_t placed = 0;
-    for (uint64_t best; placed < count && (best = sched_best(nodes, demand)); placed++) {
-        sched_reserve(&nodes[__builtin_ctzll(best)], demand->spec);
-        demand->own[__builtin_ctzll(best)]++;
-    }
-    return placed;
-}
-
-bool sched_never_fits(const struct sched_node *nodes, uint64_t outside, const struct sched_spec *spec,
+bool sched_never_fits(const struct sched_node *nodes, const struct node_set *among, const struct sched_spec *spec,
                       char why[JOB_TEXT_MAX + 1])
 {
-    const struct sched_demand demand = {.spec = spec};
+    struct sched_demand demand;
     const char *constraint = "";
     uint64_t memory = 0;
     uint32_t millicores = 0;
-    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++) {
-        if (!node->node || outside & sched_node_bit(node->node))
+    sched_demand_begin(&demand, spec, among);
+    EACH_INDEX_OF (i, among) {
+        const struct sched_node *node = &nodes[i];
+        if (!node->node)
             continue;
         enum sched_verdict verdict = sched_fit(node, &demand);
         if (verdict == SCHED_CONSTRAINT)
@@ -247,18 +270,18 @@ bool sched_never_fits(const struct sched_node *nodes, uint64_t outside, const st
 static uint64_t most_scratch_mib(const struct sched_node *nodes, const struct sched_demand *demand)
 {
     uint64_t most = 0;
-    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++)
-        if (node->node && sched_fit(node, demand) == SCHED_SMALL_SCRATCH && scratch_mib_on(node, demand->spec) > most)
-            most = scratch_mib_on(node, demand->spec);
+    EACH_INDEX_OF (i, demand->among)
+        if (nodes[i].node && sched_fit(&nodes[i], demand) == SCHED_SMALL_SCRATCH)
+            most = larger(most, scratch_mib_on(&nodes[i], demand->spec));
     return most;
 }
 
 void sched_obstacles(const struct sched_node *nodes, const struct sched_demand *demand, char *to, uint32_t capacity)
 {
     uint32_t counts[SCHED_VERDICTS] = {0}, used = 0;
-    for (const struct sched_node *node = nodes; node < nodes + NODES_MAX; node++)
-        if (node->node)
-            counts[sched_fit(node, demand)]++;
+    EACH_INDEX_OF (i, demand->among)
+        if (nodes[i].node)
+            counts[sched_fit(&nodes[i], demand)]++;
     base_format(to, capacity, "queued behind other jobs");
     for (uint32_t v = SCHED_VERDICTS - 1; v > SCHED_FITS && !counts[SCHED_FITS] && used < capacity; v--)
         if (counts[v])

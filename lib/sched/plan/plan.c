@@ -21,7 +21,6 @@ struct supply {
 
 struct pass {
     struct shares shares;
-    uint64_t held; /* for jobs that preempt */
     struct sched_job **line_end;
     bool has_supply, has_unclaimed_node;
     struct supply now, beyond; /* for any task, and for one that outlasts all reservations */
@@ -61,15 +60,14 @@ static void measure_supply(const struct sched *s, struct pass *pass)
     pass->now = pass->beyond = (struct supply){0};
     pass->has_supply = true;
     pass->has_unclaimed_node = false;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    EACH_INDEX_OF (i, &s->known) {
         const struct sched_node *node = &s->nodes[i];
-        const uint64_t bit = sched_node_bit(i + 1);
         if (!node->up || node->drained)
             continue;
-        pass->has_unclaimed_node |= !(r->claimed & bit);
+        pass->has_unclaimed_node |= !node_set_has(&r->claimed, i + 1);
         supply_add(&pass->now, node, node);
-        if (!(r->whole & bit))
-            supply_add(&pass->beyond, node, r->nodes & bit ? &r->later[i] : node);
+        if (!node_set_has(&r->whole, i + 1))
+            supply_add(&pass->beyond, node, node_set_has(&r->nodes.all, i + 1) ? &r->later[i] : node);
     }
 }
 
@@ -105,7 +103,8 @@ static bool is_blocked_like(const struct sched *s, const struct sched_job *job, 
 /* True only for a job that can neither start nor preempt, and that gets no reservation. */
 static bool exceeds_supply(const struct sched *s, struct pass *pass, const struct sched_job *job)
 {
-    if (!s->reservations.claimed || job->spec.priority > pass->shares.lowest_running || job->allocated)
+    if (node_set_is_empty(&s->reservations.claimed) || job->spec.priority > pass->shares.lowest_running ||
+        job->allocated)
         return false;
     if (!pass->has_supply)
         measure_supply(s, pass);
@@ -122,27 +121,34 @@ static void join_line(struct pass *pass, struct sched_job *job)
     pass->line_end = &job->next_in_line;
 }
 
+static bool depends_on_experience(const struct sched_demand *demand)
+{
+    return !node_set_is_empty(&demand->set_aside) || !node_set_is_empty(&demand->memory_in_use) ||
+           !node_set_is_empty(&demand->cpu_in_use);
+}
+
 static void make_capacity(struct sched *s, struct pass *pass, struct sched_share *share, struct sched_demand *demand,
                           uint32_t unplaced)
 {
     struct sched_job *job = share->job;
-    uint64_t held = 0;
-    if (!(demand->set_aside | demand->memory_in_use | demand->cpu_in_use) && !job->spec.mpi && !job_saved_count(job))
+    struct node_set held = {0};
+    if (!depends_on_experience(demand) && !job->spec.mpi && !job_saved_count(job))
         share->last_blocked = job;
-    demand->memory_in_use = demand->cpu_in_use = 0; /* only reservations preempt */
+    demand->memory_in_use = demand->cpu_in_use = (struct node_set){0}; /* only reservations preempt */
     if (pass->shares.lowest_running < job->spec.priority)
         held = preempt_for(s, job, demand, unplaced);
-    pass->held |= held;
-    if (!held)
+    growing_set_add(&s->held, &held);
+    const bool preempts = !node_set_is_empty(&held);
+    if (!preempts)
         backfill_reserve(s, job, demand);
     pass->has_supply &= !job->is_first;
-    demand->limited = demand->held = 0;
-    job->is_idle = !held && !job->allocated && !eventual_nodes(s, demand, job_width(job));
+    demand->limited = demand->held = (struct node_set){0};
+    job->is_idle = !preempts && !job->allocated && !fits_eventually(s, demand, job_width(job));
     if (!job->is_idle)
         share_age(s, share);
     if (job->licenses && !job->is_idle && !job->allocated)
         licenses_claim(s, job);
-    if (job->is_idle && demand->closed && share->closed_out < CLOSED_OUT_DEPTH)
+    if (job->is_idle && !node_set_is_empty(&demand->closed) && share->closed_out < CLOSED_OUT_DEPTH)
         share->closed_out++;
     else
         share->blocked++;
@@ -199,8 +205,8 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
 {
     struct sched_job *job = share->job;
     struct sched_demand demand;
-    job->held = pass->held;
-    job->behind = s->reservations.nodes;
+    job->held = s->held.count;
+    job->behind = s->reservations.nodes.count;
     job->expected_ms = 0;
     job->is_first = job->is_idle = job->is_forecast = job->lacks_licenses = false;
     if (!may_start(s, share)) {
@@ -241,7 +247,10 @@ static void plan_jobs(struct sched *s)
     struct pass pass = {.line_end = &s->line};
     struct sched_reservations *r = &s->reservations;
     bool alone;
-    r->claimed = r->nodes = r->whole = r->last_ms = 0;
+    r->claimed = r->whole = (struct node_set){0};
+    r->last_ms = 0;
+    growing_set_clear(&r->nodes);
+    growing_set_clear(&s->held);
     s->has_forecast = s->has_lasting = false;
     s->line = NULL;
     for (uint32_t i = 0; i < s->queue_count; i++)
@@ -254,7 +263,7 @@ static void plan_jobs(struct sched *s)
         const bool may_have_more = plan_job(s, &pass, share, alone ? UINT32_MAX : 1);
         share_advance(s, share, share->job->allocated != before, may_have_more);
     }
-    s->has_backlog = r->claimed;
+    s->has_backlog = !node_set_is_empty(&r->claimed);
 }
 
 /* Backwards, because a job may leave the queue or move in it. */
@@ -283,17 +292,17 @@ static void review_jobs(struct sched *s)
 
 err_t sched_plan(struct sched *s)
 {
-    const uint64_t closing = windows_review(s);
+    const struct node_set closing = windows_review(s);
     s->due_ms = UINT64_MAX;
-    for (uint32_t node = 1; node <= NODES_MAX; node++)
+    EACH_NODE_OF (node, &s->known)
         end_lost_tasks(s, node);
     periodic_run(s);
     loads_derive(s);
     review_jobs(s);
     sched_collect(s, SCHED_HISTORY_MAX);
     places_keep(s);
-    for (uint32_t node = 1; node <= NODES_MAX; node++)
-        if (s->nodes[node - 1].drained || closing & sched_node_bit(node))
+    EACH_NODE_OF (node, &s->known)
+        if (s->nodes[node - 1].drained || node_set_has(&closing, node))
             services_drain(s, node);
     plan_jobs(s);
     places_release(s);

@@ -8,46 +8,43 @@
 
 #include <sched/container.h>
 
-static uint64_t arrival_bit(const struct sched_task *task)
-{
-    return task->move && task->move->arrival.node ? sched_node_bit(task->move->arrival.node) : 0;
-}
-
 uint32_t port_in_common(const struct sched_job *job, const struct sched_spec *spec)
 {
     const uint32_t port = job->has_ports ? sched_common_port(spec, &job->spec) : 0;
     return port || !job->previous ? port : sched_common_port(spec, &job->previous->spec);
 }
 
-static uint64_t taken_by(const struct sched_job *other, const struct sched_spec *spec, task_filter *leaves)
+static void add_taken_by(const struct sched_job *other, const struct sched_spec *spec, task_filter *leaves,
+                         struct node_set *nodes)
 {
-    uint64_t nodes = 0;
     for (const struct sched_task *task = port_in_common(other, spec) ? other->tasks : NULL; task; task = task->next) {
         if (task->keeps_place)
-            nodes |= sched_node_bit(task->row.node);
+            node_set_add(nodes, task->row.node);
         if (!task_is_allocated(task))
             continue;
-        nodes |= arrival_bit(task);
+        if (task->move && task->move->arrival.node)
+            node_set_add(nodes, task->move->arrival.node);
         if (!leaves || !leaves(task, spec))
-            nodes |= sched_node_bit(task->row.node);
+            node_set_add(nodes, task->row.node);
     }
-    return nodes;
 }
 
-uint64_t ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
-                     task_filter *leaves)
+struct node_set ports_taken(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                            task_filter *leaves)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     for (uint32_t i = 0; i < s->queue_count; i++)
         if (s->queue[i]->tasks && s->queue[i] != job)
-            nodes |= taken_by(s->queue[i], spec, leaves);
+            add_taken_by(s->queue[i], spec, leaves, &nodes);
     return nodes;
 }
 
 void ports_add_reason(const struct sched *s, const struct sched_demand *demand, char *to, uint32_t capacity)
 {
     const size_t used = strlen(to);
-    for (uint32_t i = 0; i < NODES_MAX && demand->has_ports; i++) {
+    if (!demand->has_ports)
+        return;
+    EACH_INDEX_OF (i, &s->known) {
         if (!s->on_node[i] || sched_fit(&s->nodes[i], demand) != SCHED_PORT_TAKEN)
             continue;
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node) {

@@ -25,7 +25,7 @@ static uint32_t node_without(const struct sched *s, const struct sched_node *nod
                              task_filter *leaves)
 {
     uint32_t best = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    EACH_INDEX_OF (i, &s->known) {
         if (!nodes[i].node || (best && nodes[i].tasks >= nodes[best - 1].tasks))
             continue;
         struct sched_node node = nodes[i];
@@ -38,10 +38,11 @@ static uint32_t node_without(const struct sched *s, const struct sched_node *nod
     return best;
 }
 
-uint64_t hold_for(const struct sched *s, const struct sched_demand *demand)
+struct node_set hold_for(const struct sched *s, const struct sched_demand *demand)
 {
-    uint32_t node = node_without(s, s->nodes, demand, is_batch);
-    return node ? sched_node_bit(node) : 0;
+    struct node_set held = {0};
+    node_set_add(&held, node_without(s, s->nodes, demand, is_batch));
+    return held;
 }
 
 static bool frees(const struct sched_task *task, enum sched_verdict shortage)
@@ -70,7 +71,7 @@ static uint32_t room_without_victims(const struct sched *s, const struct sched_n
                                      const struct sched_demand *demand)
 {
     uint32_t room = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    EACH_INDEX_OF (i, &s->known) {
         struct sched_node node = nodes[i];
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (is_victim(task, demand->spec))
@@ -101,33 +102,38 @@ static void evict_port_holders(struct sched *s, struct sched_node *node, const s
     }
 }
 
-uint64_t preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *before, uint32_t count)
+struct node_set preempt_for(struct sched *s, const struct sched_job *job, const struct sched_demand *before,
+                            uint32_t count)
 {
-    struct sched_demand trial = *before, *demand = &trial;
-    struct sched_node *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
-    uint64_t held = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    struct sched_demand trial, *demand = &trial;
+    struct sched_node *future = nodes_copy(s, s->scratch);
+    struct node_set held = {0}, taken_soon = {0}, taken_anyway = {0};
+    sched_demand_copy(demand, before);
+    EACH_INDEX_OF (i, &s->known)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (task->row.stop)
                 sched_release(&future[i], task_spec(task));
-    uint64_t taken_soon = before->port_taken ? ports_taken(s, demand->spec, job, is_stopping) : 0;
-    const uint64_t taken_anyway = demand->port_taken = taken_soon ? ports_taken(s, demand->spec, job, may_leave) : 0;
+    if (!node_set_is_empty(&before->port_taken))
+        taken_soon = ports_taken(s, demand->spec, job, is_stopping);
+    if (!node_set_is_empty(&taken_soon))
+        taken_anyway = ports_taken(s, demand->spec, job, may_leave);
+    demand->port_taken = taken_anyway;
     if (demand->spec->mpi && room_without_victims(s, future, demand) < count) /* a part is of no use to it */
-        return 0;
+        return held;
     for (;;) {
         demand->port_taken = taken_soon;
-        count -= sched_fill(future, demand, count);
+        count -= fill_nodes(s, future, demand, count);
         demand->port_taken = taken_anyway;
         uint32_t node = count ? node_without(s, future, demand, is_victim) : 0;
         if (!node)
             break;
-        if (taken_soon & sched_node_bit(node))
+        if (node_set_has(&taken_soon, node))
             evict_port_holders(s, &future[node - 1], demand->spec);
-        taken_soon &= ~sched_node_bit(node);
+        node_set_remove(&taken_soon, node);
         evict(s, &future[node - 1], demand);
     }
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    EACH_INDEX_OF (i, &s->known)
         if (demand->own[i] > before->own[i])
-            held |= sched_node_bit(i + 1);
+            node_set_add(&held, i + 1);
     return held;
 }

@@ -72,7 +72,7 @@ void ranges_choose(struct sched *s, struct sched_job *job, uint32_t allowed)
     struct sched_spec spec = job->spec;
     spec.timeout_ms = choose_limit_ms(s, job);
     const uint32_t capacity = spec.allocation && spec.mpi ? capacity_for(s, job, &spec) : 0;
-    while (spec.count < spec.max_nodes && spec.count < capacity && spec.count < allowed && spec.count < NODES_MAX)
+    while (spec.count < spec.max_nodes && spec.count < capacity && spec.count < allowed)
         spec.count++;
     if (spec.count != job->spec.count || spec.timeout_ms != job->spec.timeout_ms)
         adopt(s, job, spec);

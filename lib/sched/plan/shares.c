@@ -93,7 +93,8 @@ void shares_begin(struct sched *s, struct shares *shares)
 {
     *shares = (struct shares){.memory_bytes = 1024, .millicores = 1, .slots = 1}; /* never 0 */
     shares->lowest_running = INT32_MAX;
-    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
+    EACH_INDEX_OF (i, &s->known) {
+        const struct sched_node *node = &s->nodes[i];
         shares->memory_bytes += node->up ? node->memory_bytes : 0;
         shares->millicores += node->up ? node->millicores : 0;
         shares->slots += node->up ? node->slots : 0;

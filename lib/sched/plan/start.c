@@ -5,17 +5,6 @@
 #define RETRYING_MAX  256u   /* a job starts no new rank while this many wait for a retry */
 #define OTHER_NODE_MS 30000u /* a retry waits this long for a node other than the one on which it failed */
 
-/* Ties rotate with the job's id, so short jobs spread too. */
-uint32_t choose_node(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand)
-{
-    uint64_t best = s->error ? 0 : sched_best(s->nodes, demand);
-    if (!best)
-        return 0;
-    for (uint64_t skip = job->spec.pack ? 0 : (job->id - 1) % (uint64_t)__builtin_popcountll(best); skip; skip--)
-        best &= best - 1;
-    return (uint32_t)__builtin_ctzll(best) + 1;
-}
-
 /* A service does not wait: it only prefers another node. */
 static uint32_t choose_node_again(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
@@ -23,11 +12,13 @@ static uint32_t choose_node_again(const struct sched *s, const struct sched_task
     if (task_is_saved(task))
         return moves_choose_node(s, task, demand);
     bool failed_there = row->node && !row->stop && !is_loss(row->cause) && task_outcome(task) == ATTEMPT_FAILED;
-    uint64_t set_aside = demand->set_aside;
-    demand->disliked = failed_there ? sched_node_bit(row->node) : 0;
+    const struct node_set set_aside = demand->set_aside;
+    struct node_set last = {0};
+    node_set_add(&last, row->node);
+    demand->disliked = failed_there ? row->node : 0;
     if (failed_there && !job_is_service(task->job) && !ran_out_of_node_memory(row) &&
-        s->now_ms < task->due_ms + OTHER_NODE_MS && demand_has_other_node(s, demand, demand->disliked))
-        demand->set_aside |= demand->disliked;
+        s->now_ms < task->due_ms + OTHER_NODE_MS && demand_has_other_node(s, demand, &last))
+        node_set_add(&demand->set_aside, row->node);
     uint32_t node = choose_node(s, task->job, demand);
     demand->set_aside = set_aside;
     demand->disliked = 0;
@@ -145,8 +136,9 @@ uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand
     unplaced += start_waiting(s, job, demand, limit, is_to_begin);
     if (job_awaits_history(s, job))
         return unplaced;
+    struct ranking ranking = {.nodes = s->nodes, .demand = demand};
     while (reach_next_start(s, job, demand)) {
-        uint32_t node = unplaced || !*limit ? 0 : choose_node(s, job, demand);
+        uint32_t node = unplaced || !*limit ? 0 : ranking_choose(s, &ranking, job);
         const struct sched_task *task = NULL;
         if (node)
             task = job->requeued ? retry_start(s, job, node) : start_next_rank(s, job, node);
@@ -176,7 +168,7 @@ static void keep_place(struct sched *s, struct sched_task *task)
     struct sched_node *last = &s->nodes[task->row.node - 1];
     struct sched_demand demand;
     demand_of(s, &job->spec, job, &demand);
-    demand.held = demand.limited = 0;
+    demand.held = demand.limited = (struct node_set){0};
     if (last->slots_used >= last->slots) /* the extra slots of other owners do not take its own */
         demand.extra_slots[task->row.node - 1] = last->slots_used - last->slots + 1;
     uint32_t node = task->due_ms <= s->now_ms && licenses_are_unused(s, job) ? choose_node_again(s, task, &demand) : 0;

@@ -27,7 +27,12 @@ static const struct sched_step_node *candidate(const struct sched_step *step, ui
 bool sched_place_step(const struct sched_step *step, struct sched_step_part parts[NODES_MAX])
 {
     struct sched_spec spec = {.per_node = 1};
-    struct sched_demand demand = {.spec = &spec, .is_unconstrained = true};
+    struct sched_demand demand;
+    struct node_set among = {0};
+    for (uint32_t i = 0; i < step->node_count; i++)
+        node_set_add(&among, step->nodes[i].node);
+    sched_demand_begin(&demand, &spec, &among);
+    demand.is_unconstrained = true;
     ASSERT(step->fixed <= step->node_count && step->parts <= step->node_count);
     for (uint32_t part = 0, attempt = 0; part < step->parts;) {
         const struct sched_step_node *share = candidate(step, part, attempt++);

@@ -57,24 +57,24 @@ static struct ending pop(struct timeline *t)
 /* The endings are allocated only if there are any, since most passes on a cluster without time limits come here. */
 bool timeline_begin(struct sched *s, struct timeline *t, struct sched_node *nodes, uint32_t spare)
 {
-    *t = (struct timeline){.nodes = memcpy(nodes, s->nodes, sizeof s->nodes),
-                           .now_ms = s->now_ms,
-                           .horizon_ms = NEVER_MS,
-                           .capacity = spare};
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    *t = (struct timeline){
+        .nodes = nodes_copy(s, nodes), .now_ms = s->now_ms, .horizon_ms = NEVER_MS, .capacity = spare};
+    EACH_INDEX_OF (i, &s->known)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             t->capacity += task_latest_end(s, task) != NEVER_MS;
     if (!t->capacity)
         return true;
     t->endings = s->host.allocate(t->capacity * sizeof *t->endings);
-    for (uint32_t i = 0; i < NODES_MAX && t->endings; i++) {
+    if (!t->endings)
+        return false;
+    EACH_INDEX_OF (i, &s->known) {
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node) {
             const uint64_t end_ms = task_latest_end(s, task);
             if (end_ms != NEVER_MS)
                 push(t, (struct ending){end_ms, task_spec(task), i + 1, 1});
         }
     }
-    return t->endings;
+    return true;
 }
 
 void timeline_end(struct sched *s, struct timeline *t)
@@ -85,8 +85,8 @@ void timeline_end(struct sched *s, struct timeline *t)
 
 bool timeline_await(struct timeline *t, const struct sched_demand *demand, uint32_t count)
 {
-    uint32_t rooms[NODES_MAX], room = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    uint32_t rooms[CLUSTER_NODES_MAX], room = 0;
+    EACH_INDEX_OF (i, demand->among) {
         rooms[i] = sched_room(&t->nodes[i], demand);
         room += rooms[i];
     }
@@ -115,21 +115,34 @@ bool timeline_start(struct timeline *t, uint32_t node, const struct sched_spec *
     return true;
 }
 
-uint64_t eventual_nodes(struct sched *s, const struct sched_demand *demand, uint32_t count)
+static void derive_lasting(struct sched *s)
 {
-    if (!s->has_lasting)
-        memcpy(s->lasting, s->nodes, sizeof s->nodes);
-    for (uint32_t i = 0; i < NODES_MAX && !s->has_lasting; i++)
+    if (s->has_lasting)
+        return;
+    nodes_copy(s, s->lasting);
+    EACH_INDEX_OF (i, &s->known)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (!job_is_service(task->job))
                 sched_release(&s->lasting[i], task_spec(task));
     s->has_lasting = true;
-    uint64_t nodes = 0;
+}
+
+struct node_set eventual_nodes(struct sched *s, const struct sched_demand *demand, uint32_t count)
+{
+    struct node_set nodes = {0};
     uint32_t total = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const uint32_t room = sched_room(&s->lasting[i], demand);
-        nodes |= room ? sched_node_bit(i + 1) : 0;
+    derive_lasting(s);
+    EACH_NODE_OF (node, &s->known) {
+        const uint32_t room = sched_room(&s->lasting[node - 1], demand);
+        if (room)
+            node_set_add(&nodes, node);
         total += room;
     }
-    return total >= count ? nodes : 0;
+    return total >= count ? nodes : (struct node_set){0};
+}
+
+bool fits_eventually(struct sched *s, const struct sched_demand *demand, uint32_t count)
+{
+    const struct node_set nodes = eventual_nodes(s, demand, count);
+    return !node_set_is_empty(&nodes);
 }

@@ -39,13 +39,13 @@ static bool forecast_job(struct sched *s, struct timeline *t, struct sched_job *
     const uint32_t width = job_width(job), most = job->spec.max_running ? job->spec.max_running : UINT32_MAX;
     uint32_t left = job_pending(job) < most ? job_pending(job) : most;
     demand_of(s, job_next_spec(job), job, &demand);
-    demand.held = demand.limited = demand.memory_in_use = demand.cpu_in_use = 0;
-    while (left && eventual_nodes(s, &demand, width)) {
+    demand.held = demand.limited = demand.memory_in_use = demand.cpu_in_use = (struct node_set){0};
+    while (left && fits_eventually(s, &demand, width)) {
         if (!windows_await(s, t, &demand, width))
             return false;
         if (!job->expected_ms)
             job->expected_ms = t->now_ms + 1;
-        for (uint32_t n = 1; n <= NODES_MAX && left; n++) {
+        for (uint32_t n = 0; left && (n = node_set_next(&s->known, n));) {
             const uint32_t room = sched_room(&t->nodes[n - 1], &demand), count = room < left ? room : left;
             if (count && (++*starts > FORECAST_STARTS || !timeline_start(t, n, demand.spec, count)))
                 return false;
@@ -62,17 +62,17 @@ static void forecast_from(struct sched *s, struct sched_job *job, uint32_t depth
 {
     struct timeline t;
     uint32_t starts = 0;
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     bool goes_on = timeline_begin(s, &t, s->scratch, FORECAST_STARTS);
     for (; job && depth; job = job->next_in_line, depth--) {
         struct sched_demand demand;
         if (job->is_forecast)
             continue;
         demand_init(s, job_next_spec(job), job, &demand);
-        const uint64_t usable = eventual_nodes(s, &demand, 1);
-        if (nodes && usable && !(nodes & usable))
+        const struct node_set usable = eventual_nodes(s, &demand, 1);
+        if (!node_set_is_empty(&nodes) && !node_set_is_empty(&usable) && !node_set_overlaps(&nodes, &usable))
             continue;
-        nodes |= usable;
+        node_set_unite(&nodes, &usable);
         job->is_forecast = true;
         goes_on = goes_on && forecast_job(s, &t, job, &starts);
     }

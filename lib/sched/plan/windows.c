@@ -8,7 +8,7 @@
 #include "../spec/calendar.h"
 #include "../state/stored.h"
 
-#define WINDOW_BYTES (22u + JOB_WINDOW_NAME_MAX + NODE_SET_BYTES)
+#define WINDOW_BYTES (22u + JOB_WINDOW_NAME_MAX + NODE_LIST_BYTES)
 #define TIME_MAX_S   (1ull << 33) /* in the year 2242 */
 #define NEVER_S      UINT64_MAX
 
@@ -31,7 +31,7 @@ static uint64_t before_start(const struct sched_window *window, uint64_t span_s)
 
 static bool has_node(const struct sched_window *window, uint32_t node)
 {
-    return node_set_mask(window->nodes) & sched_node_bit(node);
+    return !window->nodes.is_listed || node_set_has(&window->nodes.listed, node);
 }
 
 /* ---- starts ---- */
@@ -52,12 +52,13 @@ static bool closes(const struct sched_window *window, const struct sched_spec *s
     return is_planned(window, at_s) && at_s >= closing_time(window, spec);
 }
 
-uint64_t windows_closed(const struct sched *s, const struct sched_spec *spec, uint64_t at_s)
+struct node_set windows_closed(const struct sched *s, const struct sched_spec *spec, uint64_t at_s)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     EACH_WINDOW(window, s)
     {
-        nodes |= closes(window, spec, at_s) ? node_set_mask(window->nodes) : 0;
+        if (closes(window, spec, at_s))
+            node_set_unite(&nodes, node_list_members(s, &window->nodes));
     }
     return nodes;
 }
@@ -77,7 +78,7 @@ static uint64_t next_change(const struct sched *s, const struct sched_spec *spec
 
 bool windows_await(const struct sched *s, struct timeline *t, struct sched_demand *demand, uint32_t count)
 {
-    const uint64_t closed = demand->closed;
+    const struct node_set closed = demand->closed;
     uint64_t last_end_ms = t->now_ms;
     for (uint64_t at_s = s->now_s + (t->now_ms - s->now_ms) / 1000; at_s != NEVER_S; t->now_ms = t->horizon_ms) {
         const uint32_t endings = t->count;
@@ -105,14 +106,15 @@ static bool is_imminent(const struct sched *s, const struct sched_window *window
     return is_planned(window, s->now_s) && s->now_s >= before_start(window, window->lead_s);
 }
 
-uint64_t windows_review(struct sched *s)
+struct node_set windows_review(struct sched *s)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     s->has_windows = false;
     EACH_WINDOW(window, s)
     {
         s->has_windows |= is_planned(window, s->now_s);
-        nodes |= is_imminent(s, window) ? node_set_mask(window->nodes) : 0;
+        if (is_imminent(s, window))
+            node_set_unite(&nodes, node_list_members(s, &window->nodes));
     }
     return nodes;
 }
@@ -133,13 +135,13 @@ bool task_must_leave(const struct sched *s, const struct sched_task *task)
 static const struct sched_window *obstacle_of(const struct sched *s, const struct sched_demand *demand)
 {
     const struct sched_window *first = NULL;
-    uint64_t nodes = 0;
-    for (uint32_t n = 1; n <= NODES_MAX && demand->closed; n++)
-        if (s->nodes[n - 1].node && sched_fit(&s->nodes[n - 1], demand) == SCHED_MAINTENANCE)
-            nodes |= sched_node_bit(n);
+    struct node_set nodes = {0};
+    EACH_NODE_OF (n, &demand->closed)
+        if (sched_is_member(s, n) && sched_fit(&s->nodes[n - 1], demand) == SCHED_MAINTENANCE)
+            node_set_add(&nodes, n);
     EACH_WINDOW(window, s)
     {
-        if (nodes & node_set_mask(window->nodes) && closes(window, demand->spec, s->now_s) &&
+        if (node_set_overlaps(&nodes, node_list_members(s, &window->nodes)) && closes(window, demand->spec, s->now_s) &&
             (!first || window->start_s < first->start_s))
             first = window;
     }
@@ -150,12 +152,12 @@ bool windows_keep_out(struct sched *s, const struct sched_job *job, uint64_t *un
 {
     struct sched_demand demand;
     demand_init(s, job_next_spec(job), job, &demand);
-    if (!obstacle_of(s, &demand) || eventual_nodes(s, &demand, job_width(job)))
+    if (!obstacle_of(s, &demand) || fits_eventually(s, &demand, job_width(job)))
         return false;
     *until_s = 0;
     for (uint64_t at_s = s->now_s; !*until_s && (at_s = next_change(s, demand.spec, at_s)) != NEVER_S;) {
         demand.closed = windows_closed(s, demand.spec, at_s);
-        *until_s = eventual_nodes(s, &demand, job_width(job)) ? at_s : 0;
+        *until_s = fits_eventually(s, &demand, job_width(job)) ? at_s : 0;
     }
     return true;
 }
@@ -208,7 +210,7 @@ static void store_window(struct sched *s, uint32_t slot)
     wire_put_u64(&w, window->end_s);
     wire_put_u32(&w, window->lead_s);
     wire_put_bytes(&w, window->name, sizeof window->name);
-    node_set_put(&w, window->nodes);
+    node_list_put(&w, &window->nodes);
     ASSERT(!w.failed);
     store_policy(s, 'w', slot + 1, value, window->name[0] ? (uint32_t)w.used : 0);
 }
@@ -222,7 +224,7 @@ bool window_load(struct sched *s, uint64_t id, const void *value, uint32_t bytes
     window.end_s = wire_get_u64(&r);
     window.lead_s = wire_get_u32(&r);
     wire_get_bytes(&r, window.name, sizeof window.name);
-    if (version != RECORD_VERSION || !node_set_get(&r, &window.nodes) || !wire_done(&r) || id > JOB_WINDOWS_MAX ||
+    if (version != RECORD_VERSION || !node_list_get(&r, &window.nodes) || !wire_done(&r) || id > JOB_WINDOWS_MAX ||
         !is_valid(&window, (char[JOB_TEXT_MAX + 1]){0}))
         return false;
     define(s, (uint32_t)id - 1, &window);
@@ -246,7 +248,7 @@ void sched_set_window(struct sched *s, const struct job_window_row *row, bool re
     struct sched_window window = {.start_s = row->start_s, .end_s = row->end_s, .lead_s = row->lead_s};
     memcpy(window.name, row->name, sizeof window.name);
     if (!level_allows_planning(s, refusal) || !is_valid(&window, refusal) ||
-        (!removes && !node_set_from_list(s, &row->nodes, &window.nodes, refusal)))
+        (!removes && !node_list_from_message(s, &row->nodes, &window.nodes, refusal)))
         return;
     const uint32_t slot = slot_for(s, window.name);
     if (!removes && slot == JOB_WINDOWS_MAX)
@@ -262,14 +264,14 @@ void sched_set_window(struct sched *s, const struct job_window_row *row, bool re
 void windows_forget_removed(struct sched *s)
 {
     for (uint32_t slot = 0; slot < s->window_slots; slot++)
-        if (node_set_forget_removed(s, &s->windows[slot].nodes))
+        if (node_list_forget_removed(s, &s->windows[slot].nodes))
             store_window(s, slot);
 }
 
 static uint32_t overrunning_tasks(const struct sched *s, const struct sched_window *window)
 {
     uint32_t count = 0;
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
+    EACH_NODE_OF (n, &s->known)
         for (const struct sched_task *t = has_node(window, n) ? s->on_node[n - 1] : NULL; t; t = t->next_on_node)
             count += window->start_s <= s->now_s || (!spec_can_leave(&t->job->spec) && may_overrun(s, window, t));
     return count;
@@ -286,7 +288,7 @@ bool sched_window(const struct sched *s, uint32_t index, struct job_window_row *
                                        .lead_s = window->lead_s,
                                        .overrunning = overrunning_tasks(s, window)};
         memcpy(row->name, window->name, sizeof row->name);
-        node_set_to_list(window->nodes, &row->nodes);
+        node_list_to_message(&window->nodes, &row->nodes);
         return true;
     }
     return false;

@@ -3,11 +3,11 @@
 
 #define LAST_ID_MAX (1ull << 40)
 
-uint64_t sched_head_nodes(const void *value, uint32_t bytes)
+bool sched_head_may_concern(const void *value, uint32_t bytes, uint32_t node)
 {
     struct wire_reader r = wire_reader(value, bytes);
     (void)wire_take(&r, HEAD_BYTES - sizeof(uint64_t));
-    return wire_get_u64(&r);
+    return node > NODES_MAX || wire_get_u64(&r) & sched_node_bit(node);
 }
 
 static bool load_head(struct sched *s, const void *value, uint32_t bytes)
@@ -123,6 +123,8 @@ static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_
         return false;
     if (read.row.flags & (TASK_FROZEN | TASK_YIELDS) && !job_give_own_specs(s, job))
         return false;
+    if ((read.row.node && !sched_add_node(s, read.row.node)) || (move.target && !sched_add_node(s, move.target)))
+        return false;
     struct sched_task *task = task_add(s, job, rank);
     if (!task)
         return false;
@@ -170,7 +172,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
     case 'r':
         return job && load_retry(s, job, rank, value, bytes);
     case 'n':
-        return id <= NODES_MAX && load_node(&s->nodes[id - 1], value, bytes);
+        return node_number_is_valid(id) && sched_add_node(s, (uint32_t)id) &&
+               load_node(&s->nodes[id - 1], value, bytes);
     case 's':
         return job && load_counters(s, job, value, bytes);
     case 't':

@@ -53,9 +53,11 @@ static const char *content_of(const struct sched_version *version, uint32_t i)
 static uint32_t capacity_of(const struct sched *s)
 {
     uint64_t bytes = CAPACITY_MAX;
-    for (const struct sched_node *node = s->nodes; node < s->nodes + NODES_MAX; node++)
+    EACH_INDEX_OF (i, &s->known) {
+        const struct sched_node *node = &s->nodes[i];
         if (node->node && node->memory_bytes && node->memory_bytes / MEMORY_FRACTION < bytes)
             bytes = node->memory_bytes / MEMORY_FRACTION;
+    }
     return bytes > CAPACITY_MIN ? (uint32_t)bytes : CAPACITY_MIN;
 }
 

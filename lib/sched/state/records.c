@@ -37,18 +37,19 @@ static void end_value(struct sched *s, struct sched_record record, const struct 
 err_t sched_commit(struct sched *s)
 {
     struct sched_batch *b = &s->batch;
-    if ((b->count || b->changed_nodes) && !s->error) {
+    if ((b->count || !node_set_is_empty(&b->changed_nodes)) && !s->error) {
         uint8_t value[HEAD_BYTES];
         struct wire_writer w = begin_value(value, sizeof value);
         wire_put_u64(&w, s->last_id);
-        wire_put_u64(&w, b->changed_nodes & ~s->syncing);
+        node_set_subtract(&b->changed_nodes, &s->syncing);
+        wire_put_u64(&w, b->changed_nodes.words[0]);
         end_value(s, (struct sched_record){.key = SCHED_HEAD_KEY}, &w);
         s->error = s->host.commit(s->host.context, b->records, b->count);
         if (s->error == E_FULL || s->error == E_NO_MEMORY)
             s->full_until_ms = s->now_ms + FULL_MS;
     }
     b->count = b->used = 0;
-    b->changed_nodes = 0;
+    b->changed_nodes = (struct node_set){0};
     return s->error;
 }
 
@@ -72,6 +73,8 @@ static uint8_t row_version(const struct sched *s, const struct sched_job *job)
 
 static uint8_t task_record_version(const struct sched *s, const struct sched_task *task)
 {
+    if (task->move && task->move->target > UINT8_MAX)
+        return TARGET_VERSION;
     if (task->stores_start)
         return START_VERSION;
     return task->move && s->level >= LEVEL_RECOVERY ? REACH_VERSION : row_version(s, task->job);
@@ -107,6 +110,8 @@ static void put_task(struct sched *s, const struct sched_task *task)
     uint8_t value[TASK_BYTES + MOVE_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
     const uint8_t version = task_record_version(s, task);
+    const uint32_t target = task->move ? task->move->target : 0;
+    const uint8_t target_low = (uint8_t)target, target_high = (uint8_t)(target >> 8);
     wire_put_u8(&w, version);
     TASK_FIELDS(PUT)
     if (version >= ROW_VERSION) {
@@ -122,9 +127,12 @@ static void put_task(struct sched *s, const struct sched_task *task)
     if (version >= START_VERSION) {
         TASK_FIELDS_5(PUT)
     }
+    if (version >= TARGET_VERSION) {
+        TASK_FIELDS_6(PUT)
+    }
     end_value(s, task_key(task), &w);
     if (task_is_allocated(task))
-        s->batch.changed_nodes |= sched_node_bit(task->row.node);
+        node_set_add(&s->batch.changed_nodes, task->row.node);
 }
 
 /* Leaves space in its batch for the job's counters. */
@@ -277,7 +285,7 @@ void sched_halt(struct sched *s, const char *key)
 
 void sched_wake_nodes(struct sched *s)
 {
-    for (uint32_t node = 1; node <= NODES_MAX; node++)
+    EACH_NODE_OF (node, &s->known)
         if (s->on_node[node - 1])
-            s->batch.changed_nodes |= sched_node_bit(node);
+            node_set_add(&s->batch.changed_nodes, node);
 }

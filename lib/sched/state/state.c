@@ -239,6 +239,8 @@ static void job_free(struct sched *s, struct sched_job *job)
     version_free(s, job->previous);
     while (job->kept)
         kept_free(s, &job->kept);
+    if (job->experience.nodes)
+        s->host.release(job->experience.nodes);
     s->host.release(job);
 }
 
@@ -347,16 +349,28 @@ void task_set_archive(struct sched *s, struct sched_task *task, enum sched_archi
 
 struct sched_task *task_find(const struct sched_job *job, uint32_t rank)
 {
+    if (!job->last_task || job->last_task->row.rank < rank)
+        return NULL;
     struct sched_task *task = job->tasks;
     while (task && task->row.rank < rank)
         task = task->next;
     return task && task->row.rank == rank ? task : NULL;
 }
 
+/* The links of a job's tasks. NULL stands for both ends of the list. */
+static struct sched_task **link_after(struct sched_job *job, struct sched_task *task)
+{
+    return task ? &task->next : &job->tasks;
+}
+
+static struct sched_task **link_before(struct sched_job *job, struct sched_task *task)
+{
+    return task ? &task->before : &job->last_task;
+}
+
 struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t rank)
 {
-    struct sched_task **link = &job->tasks,
-                      *task = state_allocate(s, sizeof *task + (job->spec.movable ? sizeof *task->move : 0));
+    struct sched_task *task = state_allocate(s, sizeof *task + (job->spec.movable ? sizeof *task->move : 0));
     if (!task)
         return NULL;
     if (job->has_own_specs && !(task->own = state_allocate(s, sizeof *task->own))) {
@@ -364,29 +378,28 @@ struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t ran
         return NULL;
     }
     task->move = job->spec.movable ? (struct sched_move *)(task + 1) : NULL;
-    while (*link && (*link)->row.rank < rank)
-        link = &(*link)->next;
-    if (*link && (*link)->row.rank == rank) {
+    struct sched_task *before = job->last_task; /* new ranks are the highest */
+    while (before && before->row.rank > rank)
+        before = before->before;
+    if (before && before->row.rank == rank) {
         ASSERT(!job->successor);
         job->successor = task;
         task->row.flags = TASK_SUCCESSOR;
-        link = &(*link)->next;
     }
     task->row.job = job->id;
     task->row.rank = rank;
     task->job = job;
-    task->next = *link;
-    *link = task;
+    task->before = before;
+    task->next = *link_after(job, before);
+    *link_after(job, before) = *link_before(job, task->next) = task;
     enter_state(s, task);
     return task;
 }
 
 void task_remove(struct sched *s, struct sched_task *task)
 {
-    struct sched_task **link = &task->job->tasks;
-    while (*link != task)
-        link = &(*link)->next;
-    *link = task->next;
+    *link_after(task->job, task->before) = task->next;
+    *link_before(task->job, task->next) = task->before;
     if (task->job->successor == task)
         task->job->successor = NULL;
     leave_state(s, task);
@@ -404,5 +417,6 @@ void sched_clear(struct sched *s)
     }
     parts_free(s);
     owners_free(s);
+    nodes_free(s);
     memset((char *)s + offsetof(struct sched, error), 0, sizeof *s - offsetof(struct sched, error));
 }

@@ -61,6 +61,7 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
 {
     struct wire_reader r = wire_reader(value, bytes);
     uint32_t version = wire_get_u8(&r);
+    uint32_t target_low = 0, target_high = 0;
     TASK_FIELDS(GET)
     if (version >= ROW_VERSION) {
         TASK_FIELDS_2(GET)
@@ -76,7 +77,13 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
     if (task->stores_start) {
         TASK_FIELDS_5(GET)
     }
-    return version >= RECORD_VERSION && version <= START_VERSION &&
-           (!task->move || task->move->row.target <= NODES_MAX) && wire_done(&r) && task->row.state <= TASK_ENDED &&
-           (task->row.node || !task_is_allocated(task)) && task->row.node <= NODES_MAX;
+    if (version >= TARGET_VERSION && task->move) {
+        TASK_FIELDS_6(GET)
+    }
+    const uint32_t target = target_high << 8 | target_low;
+    if (task->move)
+        task->move->target = target;
+    return version >= RECORD_VERSION && version <= (task->move ? TARGET_VERSION : START_VERSION) &&
+           target <= CLUSTER_NODES_MAX && wire_done(&r) && task->row.state <= TASK_ENDED &&
+           (task->row.node || !task_is_allocated(task)) && task->row.node <= CLUSTER_NODES_MAX;
 }

@@ -4,7 +4,7 @@
  *     ages        from LEVEL_RECOVERY on: the marks of expiry.c
  *     c/NUMBER    from LEVEL_PLANNING on: a license; see licenses.c
  *     h/ID        a request to stop a job, from cluster.job_kill
- *     head        the last job id, and the nodes whose allocations the batch changed
+ *     head        the last job id, and the mask of the nodes whose allocations the batch changed
  *     i/NUMBER    from LEVEL_LARGE_JOBS on: a part of a large specification; see parts.c
  *     j/ID        a specification
  *     k/ID        during an update, the new specification
@@ -24,7 +24,10 @@
  *
  * Version 5 appends the start time to version 4 if the job is movable, and otherwise to version 2. From
  * LEVEL_TASK_STARTS on, it is for the tasks that are stored while they run anyway: those of small and of movable jobs.
- * A task gets it when it is placed, so that its end needs no space. */
+ * A task gets it when it is placed, so that its end needs no space.
+ *
+ * Version 6 appends the high byte of a move's target to version 5. Only a task whose target needs it has it, so no
+ * cluster below LEVEL_MANY_NODES does. */
 #pragma once
 
 #include <wire/wire.h>
@@ -38,10 +41,11 @@
 #define MOVE_VERSION   3u
 #define REACH_VERSION  4u
 #define START_VERSION  5u
+#define TARGET_VERSION 6u
 #define HEAD_BYTES     17u
 #define ROW_BYTES      108u /* a job's counters */
 #define TASK_BYTES     58u
-#define MOVE_BYTES     73u /* that versions 3 and 4 add to a task */
+#define MOVE_BYTES     74u /* that versions 3, 4 and 6 add to a task */
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
 
@@ -88,26 +92,27 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(32, move->moves)                                                                                             \
     FIELD(32, move->checkpoints)                                                                                       \
     FIELD(32, move->cpu_features)                                                                                      \
-    FIELD(8, move->exact) FIELD(8, move->wish) FIELD(8, move->target) FIELD(8, move->force) FIELD(8, move->refused)
+    FIELD(8, move->exact) FIELD(8, move->wish) FIELD(8, target_low) FIELD(8, move->force) FIELD(8, move->refused)
 #define TASK_FIELDS_4(FIELD)                                                                                           \
     FIELD(64, task->move->reached[REACH_CLIENT])                                                                       \
     FIELD(64, task->move->reached[REACH_STATE])                                                                        \
     FIELD(64, task->move->reached[REACH_WORK]) FIELD(64, task->move->reached[REACH_UNJOURNALED])
 #define TASK_FIELDS_5(FIELD) FIELD(64, task->usage.started_ms)
+#define TASK_FIELDS_6(FIELD) FIELD(8, target_high)
 #define NODE_FIELDS(FIELD)   FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
 #define PUT(bits, member)    wire_put_u##bits(&w, member);
 #define GET(bits, member)    (member) = wire_get_u##bits(&r);
 
-/* node_sets.c. A stored set is a u8 `is_listed`, and u16 numbers up to a 0. */
-#define NODE_SET_BYTES (3u + 2u * NODES_MAX)
-uint64_t node_set_mask(struct sched_node_set set);
-bool node_set_from_list(const struct sched *s, const struct job_node_list *list, struct sched_node_set *set_out,
-                        char refusal[JOB_TEXT_MAX + 1]);
-void node_set_to_list(struct sched_node_set set, struct job_node_list *list_out);
-void node_set_put(struct wire_writer *w, struct sched_node_set set);
-bool node_set_get(struct wire_reader *r, struct sched_node_set *set_out);
+/* node_lists.c. A stored list is a u8 `is_listed`, and u16 numbers up to a 0. */
+#define NODE_LIST_BYTES (3u + 2u * CLUSTER_NODES_MAX)
+const struct node_set *node_list_members(const struct sched *s, const struct sched_node_list *list);
+bool node_list_from_message(const struct sched *s, const struct job_node_list *given, struct sched_node_list *list_out,
+                            char refusal[JOB_TEXT_MAX + 1]);
+void node_list_to_message(const struct sched_node_list *list, struct job_node_list *message_out);
+void node_list_put(struct wire_writer *w, const struct sched_node_list *list);
+bool node_list_get(struct wire_reader *r, struct sched_node_list *list_out);
 /* True: it has changed. */
-bool node_set_forget_removed(const struct sched *s, struct sched_node_set *set);
+bool node_list_forget_removed(const struct sched *s, struct sched_node_list *list);
 
 /* stored.c. The rank counts only for the kinds that have one. */
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank);

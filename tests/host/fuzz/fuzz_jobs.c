@@ -19,7 +19,7 @@ static void schedule(const struct sched_spec *spec)
     struct job_summary summary;
     s.level = SCHED_LEVEL_HISTORY;
     s.now_s = NOW_S;
-    s.nodes[0] = (struct sched_node){.node = 1, .up = true, .name = "node1"};
+    *sched_add_node(&s, 1) = (struct sched_node){.node = 1, .up = true, .name = "node1"};
     sched_register(&s, 1, 1, 96u << 20, 1);
     uint64_t id = sched_submit(&s, spec, refusal);
     MUST(!id != !refusal[0] && sched_plan(&s) == E_OK);

@@ -1,7 +1,8 @@
-/* The kernel's cluster service, for a cluster of node 1 alone. The keys outlive a boot. */
+/* The kernel's cluster service, for a cluster in which only node 1 has servers. The keys outlive a boot. */
 #include "machine.h"
 
 #include <abi/transaction.h>
+#include <jobs/registration.h>
 #include <os/fence.h>
 #include <shoal/cluster.h>
 #include <sys/mman.h>
@@ -25,7 +26,8 @@ static struct tables {
 
 struct cluster *cluster;
 static uint64_t revisions[CLUSTER_WATCH_ELECTIONS + 1]; /* only changes of watched names count */
-static struct key last_change;
+static struct key last_changes[CLUSTER_WATCH_ELECTIONS + 1];
+static uint64_t other_fences[CLUSTER_NODES_MAX + 1];
 static uint8_t registration[CLUSTER_ELECTED_VALUE_MAX];
 static handle_t offered;
 
@@ -93,7 +95,7 @@ void key_put(const char *name, const void *value, uint32_t bytes)
         *key = fresh;
     }
     if (strncmp(name, SCHED_WATCH_PREFIX, strlen(SCHED_WATCH_PREFIX)) == 0) {
-        last_change = fresh;
+        last_changes[CLUSTER_WATCH_KEYS] = fresh;
         note_change(CLUSTER_WATCH_KEYS);
     }
 }
@@ -138,6 +140,7 @@ err_t cluster_txn(handle_t service, uint64_t deadline, const void *steps, uint32
     const uint8_t *end = (const uint8_t *)steps + steps_length;
     CHECK(steps_length <= TXN_BYTES_MAX);
     sleep_ms(1);
+    cluster->commits++;
     const int added = take_steps(steps, end, false, held_out);
     if (added > 0 && cluster->key_count + (uint32_t)added > cluster->keys_max)
         return E_FULL;
@@ -170,6 +173,7 @@ err_t cluster_watch_next(handle_t service, uint64_t deadline, uint32_t watched, 
 {
     while (revision > revisions[watched])
         (void)wait_on(&revisions[watched], DEADLINE_NEVER);
+    const struct key last_change = last_changes[watched];
     const struct cluster_change change = {.name_bytes = (uint32_t)strlen(last_change.name),
                                           .value_bytes = last_change.bytes};
     *oldest_out = revision && revision < revisions[watched];
@@ -188,11 +192,28 @@ static uint64_t *fence_of(const char *name)
     return strcmp(name, REGISTRATION) == 0 ? &cluster->node_fence : &cluster->scheduler_fence;
 }
 
+static void note_election(const char *name)
+{
+    struct key *change = &last_changes[CLUSTER_WATCH_ELECTIONS];
+    *change = (struct key){.value = registration};
+    snprintf(change->name, sizeof change->name, "%s", name);
+    note_change(CLUSTER_WATCH_ELECTIONS);
+}
+
+void cluster_register(uint32_t node)
+{
+    char name[SCHED_KEY_MAX];
+    snprintf(name, sizeof name, REGISTRATION_FORMAT, node);
+    node_set_add(&cluster->others, node);
+    other_fences[node] = tables->last_fence += 1000;
+    note_election(name);
+}
+
 err_t cluster_elected_set(handle_t service, uint64_t deadline, uint64_t fence, const char *name, const void *value,
                           uint32_t value_length)
 {
     memcpy(registration, value, value_length);
-    note_change(CLUSTER_WATCH_ELECTIONS);
+    note_election(name);
     return E_OK;
 }
 
@@ -209,6 +230,13 @@ err_t cluster_elected(handle_t service, uint64_t deadline, const char *name, uin
                       uint64_t *process_id_out, uint64_t *revision_out, void *value_out, uint32_t value_room,
                       uint32_t *value_length_out)
 {
+    uint32_t node;
+    if (sscanf(name, REGISTRATION_FORMAT, &node) == 1 && node != 1) {
+        cluster->registration_reads++;
+        *fence_out = other_fences[node];
+        *(struct registration *)value_out = (struct registration){.cpus = 1, .memory_bytes = 64 << 20};
+        return E_OK;
+    }
     if (!*fence_of(name))
         return E_NOT_FOUND;
     *fence_out = *fence_of(name);
@@ -272,11 +300,17 @@ err_t cluster_status(handle_t service, uint64_t deadline, void *status_out, uint
 err_t cluster_nodes(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
                     uint32_t rows_room, uint32_t *rows_length_out)
 {
-    *(struct cluster_node *)rows_out = (struct cluster_node){.node = 1, .state = 1, .cpus = 4, .name = "node1"};
-    if (cluster->is_drained)
-        strcpy(((struct cluster_node *)rows_out)->note, "drained");
-    *rows_length_out = sizeof(struct cluster_node);
-    *next_out = 0;
+    struct cluster_node *rows = rows_out;
+    struct node_set members = cluster->others;
+    uint32_t count = 0;
+    node_set_add(&members, 1);
+    while (count < rows_room / sizeof *rows && (position = node_set_next(&members, position))) {
+        rows[count] = (struct cluster_node){.node = position, .state = 1, .cpus = 4};
+        snprintf(rows[count].name, sizeof rows[count].name, "node%u", position);
+        strcpy(rows[count++].note, position == 1 && cluster->is_drained ? "drained" : "");
+    }
+    *rows_length_out = count * (uint32_t)sizeof *rows;
+    *next_out = position;
     return E_OK;
 }
 

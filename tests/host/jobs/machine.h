@@ -83,10 +83,14 @@ extern struct cluster {
     bool is_drained; /* then jobs stay pending */
     uint32_t keys_max;
     uint32_t unknown_commits; /* the next so many take effect, and return E_UNKNOWN */
-    uint32_t key_count;
+    uint32_t key_count, commits;
+    struct node_set others;      /* members beside node 1. They are up and registered, and run nothing */
+    uint32_t registration_reads; /* of those */
 } * cluster;
 
 void cluster_boot(bool is_new);
+/* Another node joins, or boots again. */
+void cluster_register(uint32_t node);
 handle_t authority_of(uint32_t classes);
 void key_put(const char *key, const void *value, uint32_t bytes);
 /* The first key with this prefix, or NULL. */

@@ -82,7 +82,7 @@ static void test_numbers_out_of_range(void)
     cluster->is_drained = true;
     const uint64_t job = submit(QUICK "\nmovable = yes");
     const handle_t s = connect_as(SERVER);
-    for (uint32_t node = 0; node <= NODES_MAX + 1; node += NODES_MAX + 1) {
+    for (uint32_t node = 0; node <= CLUSTER_NODES_MAX + 1; node += CLUSTER_NODES_MAX + 1) {
         CHECK_EQUAL(scheduler_evict(s, NEVER, node), E_INVALID);
         CHECK(!scheduler_label(s, NEVER, node, "a=b", refusal) && refusal[0]);
         CHECK_EQUAL(moves_step(s, NEVER, node, 0, job, 1, 0, 0, "", rows, sizeof rows, NULL), E_INVALID);

@@ -55,14 +55,13 @@ static void test_a_saved_task_follows_new_constraints_unless_they_strand_it(void
 {
     for (uint32_t has_other_cpu = 0; has_other_cpu < 2; has_other_cpu++) {
         reset(TABLES_LEVEL_NOW);
-        s->cpu_features[2] = has_other_cpu;
+        world.cpu_features[3] = has_other_cpu;
         const uint64_t id = submit("movable=yes;node=1");
         suspend(id);
         CHECK(!*amend(id, "movable=yes;node=3"));
         resume(id);
         CHECK_EQUAL(first_task(id)->row.node, has_other_cpu ? 1 : 3);
     }
-    s->cpu_features[2] = 0;
 }
 
 /* Release 0.4 stores the same records as this one does at its level. */

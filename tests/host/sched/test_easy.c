@@ -232,7 +232,7 @@ static double sched_use(void)
     s->level = LEVEL_RECOVERY;
     sched_clear(s);
     for (uint32_t n = 1; n <= NODES_MAX; n++) {
-        s->nodes[n - 1].node = n;
+        sched_add_node(s, n)->node = n;
         s->nodes[n - 1].up = true;
         sched_register(s, n, n, 512ull << 30, CORES);
     }

@@ -20,7 +20,8 @@ static void test_local_input_is_preferred(void)
 {
     world_reset();
     struct sched_spec spec = {.items = "", .preferred = sched_node_bit(2)};
-    CHECK_EQUAL(sched_best(s->nodes, &(struct sched_demand){.spec = &spec}), sched_node_bit(2));
+    CHECK_EQUAL(sched_best(s->nodes, &(struct sched_demand){.spec = &spec, .among = &s->known}).words[0],
+                sched_node_bit(2));
 }
 
 static void test_refusals(void)

@@ -30,7 +30,8 @@ static void step(uint32_t version, enum behaviour behaviour)
 
 static uint32_t serving(uint64_t id)
 {
-    return (uint32_t)__builtin_popcountll(sched_serving(s, sched_find(s, id)));
+    const struct node_set nodes = sched_serving(s, sched_find(s, id));
+    return node_set_count(&nodes);
 }
 
 static bool all_run(uint64_t id, uint32_t version)
@@ -64,7 +65,7 @@ static void test_only_healthy_tasks_serve(void)
     tell(s->on_node[1], (struct task_news){.healthy = false});
     plan();
     failover();
-    CHECK_EQUAL(sched_serving(s, sched_find(s, id)), sched_node_bit(1) | sched_node_bit(3));
+    CHECK_EQUAL(sched_serving(s, sched_find(s, id)).words[0], sched_node_bit(1) | sched_node_bit(3));
 }
 
 static void test_a_move_starts_the_new_task_first(void)

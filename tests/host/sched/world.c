@@ -57,12 +57,18 @@ void overwrite(const char *name, const char *value)
 
 bool plan(void)
 {
-    for (uint32_t n = 1; n <= NODES; n++) {
-        struct sched_node *node = &s->nodes[n - 1];
+    uint32_t position = 0;
+    EACH_NODE_OF (n, &world.nodes) {
+        struct sched_node *node = sched_add_node(s, n);
+        position++;
+        if (!node) /* a commit has failed */
+            break;
         node->node = n;
         node->up = true;
         node->drained = world.drained[n];
-        memcpy(node->name, (char[]){'n', (char)('0' + n), 0}, 3);
+        if (!node->name[0])
+            snprintf(node->name, sizeof node->name, "n%u", position);
+        s->cpu_features[n - 1] = world.cpu_features[n];
         node->scratch = world.scratch[n].mib ? world.scratch[n] : (struct sched_scratch){.mib = 3000};
         sched_register(s, n, world.fences[n], 96 << 20, 1);
     }
@@ -89,9 +95,20 @@ void world_reset(void)
 {
     while (world.keys)
         free(stored[--world.keys]);
-    world = (struct world){.fences = {0, 1, 2, 3}};
+    world = (struct world){.nodes = {{(1u << NODES) - 1}}, .fences = {0, 1, 2, 3}};
     s->host = (struct sched_host){.allocate = malloc, .release = free, .commit = commit};
     s->level = SCHED_LEVEL_FIRST;
+    failover();
+}
+
+void world_use_nodes(const struct node_set *nodes)
+{
+    CHECK(!s->job_count);
+    while (world.keys)
+        free(stored[--world.keys]);
+    world.nodes = *nodes;
+    EACH_NODE_OF (n, nodes)
+        world.fences[n] = n;
     failover();
 }
 
@@ -179,7 +196,7 @@ static uint32_t end_tasks(uint64_t id, uint32_t cause, uint32_t code)
 {
     struct task_row rows[128];
     uint32_t ended = 0;
-    for (uint32_t n = 1; n <= NODES; n++) {
+    EACH_NODE_OF (n, &world.nodes) {
         uint32_t count = sched_changes(s, n, world.fences[n], &(uint64_t){0}, rows, 128);
         for (const struct task_row *row = rows; row < rows + count; row++) {
             if (id ? row->job != id : !row->stop)

@@ -1,4 +1,4 @@
-/* A scheduler with a key-value store and three nodes of 1 CPU and 96 MiB, for tests. */
+/* A scheduler with a key-value store and nodes of 1 CPU and 96 MiB, for tests. They begin as 1 to NODES. */
 #pragma once
 
 #include <abi/info.h>
@@ -10,9 +10,11 @@
 #define NODES 3u
 
 struct world {
-    uint64_t fences[NODES + 1]; /* 0: down */
-    bool drained[NODES + 1];
-    struct sched_scratch scratch[NODES + 1]; /* 0: 3000 MiB on disk */
+    struct node_set nodes;
+    uint64_t cpu_features[CLUSTER_NODES_MAX + 1];
+    uint64_t fences[CLUSTER_NODES_MAX + 1]; /* 0: down */
+    bool drained[CLUSTER_NODES_MAX + 1];
+    struct sched_scratch scratch[CLUSTER_NODES_MAX + 1]; /* 0: 3000 MiB on disk */
     uint32_t keys, commits, schedulers;
     uint32_t damaged, skipped; /* records that a test overwrote, and that the last load skipped */
     uint32_t fail_at;          /* the commit with this number reports an error */
@@ -28,6 +30,9 @@ extern struct sched *const s;
 /* A cluster at the format level of release 0.2. */
 void world_reset(void);
 void world_with_history(void);
+/* Replaces the nodes of a world that has no jobs yet. They are named n1, n2 and so on, in the order of their numbers.
+ */
+void world_use_nodes(const struct node_set *nodes);
 /* Makes the history's queue durable. */
 void archive(void);
 void pass_time(uint64_t ms);

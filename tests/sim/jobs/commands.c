@@ -176,7 +176,7 @@ static void scheduler_requeue(struct sched_job *job)
 static void moves_request(struct sched_job *job)
 {
     const uint32_t rank = draw_rank(job);
-    sched_move(s, job, rank, 1 + draw(NODES), false, world.refusal);
+    sched_move(s, job, rank, draw_node(), false, world.refusal);
 }
 
 static void moves_suspend(struct sched_job *job)
@@ -189,20 +189,20 @@ static void moves_suspend(struct sched_job *job)
 
 static void scheduler_label(struct sched_job *unused)
 {
-    const uint32_t node = 1 + draw(NODES);
+    const uint32_t node = draw_node();
     sched_label(s, node, draw(3) ? "fast=yes" : "fast-");
 }
 
 static void scheduler_evict(struct sched_job *unused)
 {
-    sched_evict(s, 1 + draw(NODES));
+    sched_evict(s, draw_node());
 }
 
 static void scheduler_set_partition(struct sched_job *unused)
 {
     const struct job_partition_row row = {
         .name = "part", .require = "fast", .default_ms = 60000, .is_default = !draw(6)};
-    const struct job_partition_row second = {.name = "third", .require = "node=3"}, *chosen = draw(2) ? &row : &second;
+    const struct job_partition_row second = {.name = "third", .require = "node=n3"}, *chosen = draw(2) ? &row : &second;
     sched_set_partition(s, chosen, draw(4) == 0, world.refusal);
 }
 
@@ -222,12 +222,12 @@ static void scheduler_flush(struct sched_job *unused)
 
 static void scheduler_news(struct sched_job *unused)
 {
-    node_synchronize(1 + draw(NODES));
+    node_synchronize(draw_node());
 }
 
 static void moves_step(struct sched_job *unused)
 {
-    node_work(1 + draw(NODES));
+    node_work(draw_node());
 }
 
 #define scheduler_sync scheduler_news
@@ -238,8 +238,8 @@ static void moves_step(struct sched_job *unused)
 
 static void scheduler_explain(struct sched_job *job)
 {
-    struct job_fit_row rows[NODES_MAX];
-    CHECK(sched_explain(s, &job->spec, job, rows) == NODES);
+    struct job_fit_row rows[CLUSTER_NODES_MAX];
+    CHECK(sched_explain(s, &job->spec, job, 0, rows, COUNT(rows)) == node_set_count(&world.nodes));
 }
 
 static void scheduler_waits(struct sched_job *unused)
@@ -281,6 +281,7 @@ static void scheduler_summary(struct sched_job *job)
 #define scheduler_spec_part      ONLY_READS
 #define scheduler_time_limit     ONLY_READS
 #define scheduler_stage          ONLY_READS
+#define scheduler_announcement   ONLY_READS
 
 static const struct message {
     const char *name;

@@ -1,6 +1,7 @@
 /* One seed is a time of commands and faults, and then a calm in which every job has to end. */
 #include "job_model.h"
 
+#include <malloc.h>
 #include <signal.h>
 #include <stdarg.h>
 
@@ -9,11 +10,14 @@
 #define CALM_ROUNDS 3000u
 #define FIRST_DAY_S 1800000000u
 
+#define HEAP_KEPT_BYTES (16 << 20)
+
 /* Free space changes, so the scheduler admits an MPI job that must wait for more. This is 1G for each task slot. */
 #define CALM_SCRATCH_MIB (16u << 10)
 
 bool has_faults;
 static bool is_traced;
+static uint32_t node_count; /* of --nodes */
 static uint64_t seed = 1, passed, random_state;
 
 uint32_t draw(uint32_t bound)
@@ -44,8 +48,11 @@ void violated(const char *format, ...)
     va_start(arguments, format);
     say(format, arguments);
     va_end(arguments);
-    printf("FAILED seed %" PRIu64 ": jobs (status %d); see it with --seed %" PRIu64 " --trace\n", seed, NOT_CORRECT,
+    printf("FAILED seed %" PRIu64 ": jobs (status %d); see it with --seed %" PRIu64 " --trace", seed, NOT_CORRECT,
            seed);
+    if (node_count)
+        printf(" --nodes %u", node_count);
+    putchar('\n');
     printf("%" PRIu64 " passed, 1 failed\n", passed);
     exit(NOT_CORRECT);
 }
@@ -73,7 +80,7 @@ static void wait_ms(uint64_t ms)
 
 static void disturb(void)
 {
-    const uint32_t node = 1 + draw(NODES), what = draw(8);
+    const uint32_t node = draw_node(), what = draw(8);
     if (!world.fences[node]) {
         node_boot(node);
     } else if (what == 0) {
@@ -104,9 +111,9 @@ static void step(void)
     else if (what == 2)
         send_submission();
     else if (what < 5)
-        node_synchronize(1 + draw(NODES));
+        node_synchronize(draw_node());
     else if (what < 7)
-        node_work(1 + draw(NODES));
+        node_work(draw_node());
     else
         send_message();
 }
@@ -118,7 +125,7 @@ static void repair(void)
     has_faults = false;
     world.fail_at = 0;
     plans_relax();
-    for (uint32_t node = 1; node <= NODES; node++) {
+    EACH_NODE_OF (node, &world.nodes) {
         world.drained[node] = false;
         world.scratch[node].mib = CALM_SCRATCH_MIB;
         if (!world.fences[node])
@@ -154,7 +161,9 @@ static void work_off(uint64_t (*remaining)(void), const char *otherwise)
     for (uint32_t round = 0; remaining(); round++) {
         if (round == CALM_ROUNDS)
             violated("job %" PRIu64 " %s: %s", remaining(), otherwise, job(remaining()).reason);
-        for (uint32_t node = 1; node <= NODES; node++) {
+        EACH_NODE_OF (node, &world.nodes) {
+            if (node_count > NODES && node_is_idle(node))
+                continue;
             node_synchronize(node);
             node_work(node);
         }
@@ -167,9 +176,9 @@ static void run_seed(void)
     random_state = seed * 0x9e3779b97f4a7c15ull;
     s->now_ms = 0;
     world_with_history();
-    s->level = draw(4) ? TABLES_LEVEL_NOW : LEVEL_RECOVERY;
+    s->level = draw(4) || node_count > NODES_MAX ? TABLES_LEVEL_NOW : LEVEL_RECOVERY;
     rules_reset();
-    nodes_reset();
+    nodes_reset(node_count, seed);
     plans_reset();
     wait_ms(1);
     has_faults = true;
@@ -203,9 +212,14 @@ int main(int argc, char **argv)
         is_traced |= strcmp(argv[i], "--trace") == 0;
         if (strcmp(argv[i - 1], "--seed") == 0)
             seed = strtoull(argv[i], NULL, 10);
+        if (strcmp(argv[i - 1], "--nodes") == 0)
+            node_count = (uint32_t)strtoul(argv[i], NULL, 10);
         if (strcmp(argv[i - 1], "--seeds") == 0)
             seeds = strtoull(argv[i], NULL, 10);
     }
+    CHECK(!node_count || (node_count >= NODES && node_count <= CLUSTER_NODES_MAX));
+    mallopt(M_MMAP_THRESHOLD, HEAP_KEPT_BYTES); /* each new scheduler allocates its arrays by node */
+    mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
     sigaction(SIGABRT, &(struct sigaction){.sa_handler = name_seed}, NULL);
     for (; passed < seeds; passed++, seed++)
         run_seed();

@@ -16,16 +16,49 @@ static struct node {
     struct task tasks[TASKS_MAX];
     uint32_t count;
     uint64_t position;
-} nodes[NODES + 1];
+} nodes[CLUSTER_NODES_MAX + 1];
 static uint64_t last_fence, last_checkpoint;
 
-void nodes_reset(void)
+static struct node_set choose_numbers(uint32_t count, uint64_t variant)
 {
-    for (uint32_t n = 1; n <= NODES; n++)
+    static const uint32_t sparse[][NODES] = {{1, 65, 256}, {1, 256, 1000}, {64, 65, 1000}, {256, 257, 512}};
+    const bool is_sparse = !count && s->level >= LEVEL_MANY_NODES;
+    struct node_set numbers = {0};
+    for (uint32_t i = 0; i < (count ? count : NODES); i++)
+        node_set_add(&numbers, is_sparse ? sparse[variant % COUNT(sparse)][i] : i + 1);
+    return numbers;
+}
+
+void nodes_reset(uint32_t count, uint64_t variant)
+{
+    const struct node_set numbers = choose_numbers(count, variant);
+    world_use_nodes(&numbers);
+    EACH_NODE_OF (n, &numbers) {
         nodes[n].position = nodes[n].count = 0;
-    last_fence = NODES;
+        last_fence = n;
+    }
     last_checkpoint = 0;
-    s->cpu_features[NODES - 1] = draw(3) == 0;
+    world.cpu_features[last_fence] = draw(3) == 0;
+}
+
+bool node_is_idle(uint32_t node)
+{
+    return !nodes[node].count && !s->on_node[node - 1];
+}
+
+/* Most nodes of a large cluster are idle, so it usually passes those. */
+uint32_t draw_node(void)
+{
+    const uint32_t count = node_set_count(&world.nodes);
+    uint32_t node = 0;
+    for (uint32_t skip = 1 + draw(count); skip; skip--)
+        node = node_set_next(&world.nodes, node);
+    if (count == NODES || draw(4) == 0)
+        return node;
+    for (uint32_t other = node; other; other = node_set_next(&world.nodes, other))
+        if (!node_is_idle(other))
+            return other;
+    return node;
 }
 
 void node_boot(uint32_t node)

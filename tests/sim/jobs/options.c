@@ -22,7 +22,7 @@ static const struct sample {
     {"priority", {"-1", "0", "3"}},
     {"placement", {"pack", "spread"}},
     {"per-node", {"1", "2"}},
-    {"node", {"1", "3"}},
+    {"node", {"n1", "n3"}},
     {"require", {"fast"}},
     {"avoid", {"a", "job"}},
     {"after", {"JOB", "JOB", "JOB:0", "JOB:2"}},

@@ -17,7 +17,8 @@ static const char *const names[PLANS] = {"x", "y"};
 static struct plans {
     uint64_t counts[PLANS];
     struct window {
-        uint64_t start_s, end_s, lead_s, nodes;
+        uint64_t start_s, end_s, lead_s;
+        struct node_set nodes;
     } windows[PLANS];
 } given;
 static uint64_t last_used[PLANS];
@@ -33,9 +34,9 @@ static void set_license(uint32_t i, uint32_t count, bool removes)
 static struct window window_of(const struct job_window_row *row)
 {
     struct window window = {row->start_s, row->end_s ? row->end_s : UINT64_MAX, row->lead_s,
-                            row->nodes.is_listed ? 0 : UINT64_MAX};
+                            row->nodes.is_listed ? (struct node_set){0} : world.nodes};
     for (uint32_t i = 0; i < row->nodes.count; i++)
-        window.nodes |= sched_node_bit(row->nodes.numbers[i]);
+        node_set_add(&window.nodes, row->nodes.numbers[i]);
     return window;
 }
 
@@ -51,7 +52,7 @@ static void draw_nodes(struct job_node_list *list)
 {
     *list = (struct job_node_list){.is_listed = draw(6) != 0};
     while (list->is_listed && (!list->count || draw(3) == 0)) {
-        list->numbers[list->count++] = (uint16_t)(1 + draw(NODES));
+        list->numbers[list->count++] = (uint16_t)draw_node();
         trace("    node %u", list->numbers[list->count - 1]);
     }
 }
@@ -148,7 +149,7 @@ void compare_plans(bool is_committed)
 
 static bool covers(const struct window *window, uint32_t node)
 {
-    return s->now_s < window->end_s && window->nodes & sched_node_bit(node);
+    return s->now_s < window->end_s && node_set_has(&window->nodes, node);
 }
 
 bool has_imminent_window(uint32_t node)
@@ -180,7 +181,7 @@ static void check_window(const struct window *window, uint32_t node)
         return;
     for (const struct sched_task *task = s->on_node[node - 1]; task; task = task->next_on_node)
         check_task(window, task);
-    if (r->whole || !(r->nodes & sched_node_bit(node))) /* the time of a reservation with whole nodes is unknown */
+    if (!node_set_is_empty(&r->whole) || !node_set_has(&r->nodes.all, node)) /* then its time is unknown */
         return;
     const uint64_t start_s = s->now_s + (r->until_ms[node - 1] - s->now_ms) / 1000;
     if (start_s >= window->start_s && start_s < window->end_s)
@@ -194,10 +195,10 @@ void check_plans(void)
         if (used > given.counts[i] && used > last_used[i])
             violated("tasks hold %" PRIu64 " of the %" PRIu64 " licenses %s", used, given.counts[i], names[i]);
         last_used[i] = used;
-        for (uint32_t node = 1; node <= NODES; node++)
+        EACH_NODE_OF (node, &world.nodes)
             check_window(&given.windows[i], node);
     }
-    for (uint32_t i = 0; i < NODES; i++)
+    EACH_INDEX_OF (i, &world.nodes)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             model_of(task->row.job)->attempts[task->row.allocation].is_seen = true;
 }

@@ -40,13 +40,15 @@ uint64_t time_limit_of(const struct task_row *row)
     return own_ms ? own_ms : sched_find(s, row->job)->spec.timeout_ms;
 }
 
-static bool has_partition_with(const struct sched_job *job, uint64_t nodes)
+static bool has_partition_with(const struct sched_job *job, const struct node_set *nodes)
 {
     struct job_partition_plan partition;
-    for (uint32_t i = 0; job->partition && sched_partition_plan(s, i, &partition); i++)
-        if (strstr(job->partition, partition.row.name) && !(nodes & ~partition.row.nodes) &&
+    for (uint32_t i = 0; job->partition && sched_partition_plan(s, i, &partition); i++) {
+        const struct node_set members = sched_partition_members(s, partition.row.name);
+        if (strstr(job->partition, partition.row.name) && node_set_includes(&members, nodes) &&
             !(partition.state & JOB_PARTITION_DOWN))
             return true;
+    }
     return !job->partition;
 }
 
@@ -72,7 +74,7 @@ static void check_start(const struct sched_task *task, const uint64_t own[JOB_RA
 
 void check_queueing(const struct sched_job *job, const struct model_job *model)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     for (const struct sched_task *task = job->tasks; task && job->spec.restart != JOB_RESTART_ALWAYS;
          task = task->next) {
         const struct task_row *row = &task->row;
@@ -84,8 +86,10 @@ void check_queueing(const struct sched_job *job, const struct model_job *model)
             (task->move && (task->move->row.checkpoint || row->cause == TASK_MOVED)))
             continue;
         check_start(task, model->settings[row->rank]);
-        nodes = (job->spec.mpi ? nodes : 0) | sched_node_bit(row->node);
-        if (!has_partition_with(job, nodes))
+        if (!job->spec.mpi)
+            nodes = (struct node_set){0};
+        node_set_add(&nodes, row->node);
+        if (!has_partition_with(job, &nodes))
             RANK_VIOLATES(task, "starts outside its partition");
     }
 }

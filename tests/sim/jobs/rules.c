@@ -260,7 +260,7 @@ void check_history(void)
 
 static void check_ports(void)
 {
-    for (uint32_t i = 0; i < NODES; i++)
+    EACH_INDEX_OF (i, &world.nodes)
         for (const struct sched_task *a = s->on_node[i]; a; a = a->next_on_node)
             for (const struct sched_task *b = a->next_on_node; b; b = b->next_on_node)
                 if (sched_common_port(&sched_version(a->job, a->row.version)->spec,

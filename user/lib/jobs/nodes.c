@@ -1,4 +1,5 @@
 /* The cluster's nodes in the form that placement uses. */
+#include <abi/node_set.h>
 #include <idl/cluster.h>
 #include <jobs/nodes.h>
 #include <os/startup.h>
@@ -11,18 +12,30 @@ err_t nodes_read(struct cluster_node members[NODES_MAX])
     return nodes_read_from(os_startup_handle(STARTUP_CLUSTER), members);
 }
 
-err_t nodes_read_from(handle_t cluster, struct cluster_node members[NODES_MAX])
+err_t nodes_each(handle_t cluster, nodes_visit *visit, void *context)
 {
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
-    memset(members, 0, NODES_MAX * sizeof members[0]);
     for (uint32_t position = 0, next, bytes;; position = next) {
         err_t err = cluster_nodes(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes);
         for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++)
-            if (rows[i].node >= 1 && rows[i].node <= NODES_MAX && rows[i].state != MEMBER_REMOVED)
-                members[rows[i].node - 1] = rows[i];
+            if (node_number_is_valid(rows[i].node) && rows[i].state != MEMBER_REMOVED)
+                visit(&rows[i], context);
         if (err || !bytes || next <= position)
             return err;
     }
+}
+
+static void keep_low_member(const struct cluster_node *member, void *context)
+{
+    struct cluster_node *members = context;
+    if (member->node <= NODES_MAX)
+        members[member->node - 1] = *member;
+}
+
+err_t nodes_read_from(handle_t cluster, struct cluster_node members[NODES_MAX])
+{
+    memset(members, 0, NODES_MAX * sizeof members[0]);
+    return nodes_each(cluster, keep_low_member, members);
 }
 
 void nodes_describe(const struct cluster_node *member, struct job_node_row *row)

@@ -2,6 +2,7 @@
  *
  * A log with a limit is written in parts, NODE-WRITER.PART. A writer that begins a part removes the job's oldest
  * segments. It spares each node's newest, so no writer's open part is removed and no name is used twice. */
+#include <abi/node_set.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/store.h>
@@ -96,7 +97,7 @@ static int list_segment(const char *path, void *context)
     struct stat status;
     const char *name = strrchr(path, '/') + 1;
     unsigned long node = strtoul(name, NULL, 10);
-    if (node < 1 || node > NODES_MAX)
+    if (!node_number_is_valid(node))
         return 0;
     if (stat(path, &status) != 0)
         return errno == ENOENT ? 0 : errno;
@@ -136,7 +137,7 @@ static int remove_with_mark(const struct log_writer *w, const char *name)
 static int trim(const struct log_writer *w)
 {
     struct listing l = {0};
-    bool has_newer[NODES_MAX + 1] = {0};
+    struct node_set with_newer = {0};
     uint64_t bytes = w->limit_bytes / PARTS;
     int error = store_log_segments(w->job, w->token, list_segment, &l);
     if (l.count)
@@ -144,9 +145,9 @@ static int trim(const struct log_writer *w)
     for (size_t i = 0; i < l.count && !error; i++) {
         const struct listed *s = &l.segments[i];
         bytes += s->bytes;
-        if (bytes > w->limit_bytes && has_newer[s->node])
+        if (bytes > w->limit_bytes && node_set_has(&with_newer, (uint32_t)s->node))
             error = remove_with_mark(w, s->name);
-        has_newer[s->node] = true;
+        node_set_add(&with_newer, (uint32_t)s->node);
     }
     free(l.segments);
     return error;

@@ -238,7 +238,7 @@ err_t released_sync(struct request *r, const struct scheduler_sync_in *in, struc
     struct scheduler_news_out answer = {0};
     for (uint32_t i = 0; i < in->reports_length / sizeof reports[0]; i++, request.news_length += sizeof news[0])
         news[i] = (struct task_news){.report = reports[i]};
-    err_t err = handle_news(r, &request, &answer);
+    err_t err = news_exchange(r, &request, &answer, false);
     *out = (struct scheduler_sync_out){.next = answer.next,
                                        .more = answer.more,
                                        .rows = answer.rows,

@@ -72,9 +72,16 @@ static inline bool may_change(uint32_t classes, uint32_t job_classes)
 /* The cluster's format level, as far as this node knows. It never falls. */
 uint32_t format_level(void);
 void head_thread(void);
+/* For the scheduler: the nodes whose registrations have changed since the last call. False: any may have. */
+bool registrations_take_changed(struct node_set *changed_out);
 
-/* standing.c. False: there is no open connection for a client with these classes. */
+/* standing.c */
 void standing_thread(void);
+/* Fence 0: no scheduler is elected. */
+void standing_note_election(uint64_t fence, uint32_t node);
+/* Blocks for as long as another node's scheduler announces every allocation. False: it has not blocked. */
+bool standing_await_gap(void);
+/* False: there is no open connection for a client with these classes. */
 bool standing_copy(uint32_t classes, handle_t *connection_out);
 
 /* released.c */

@@ -1,4 +1,5 @@
-/* Turns changes of the replicated tables into events for the runner and the scheduler. */
+/* Turns changes of the replicated tables into events for the runner and the scheduler. Only the scheduler's node
+ * watches the registrations and, as a rule, the head key; see standing.c. */
 #include "runner/supervision/leftovers.h"
 #include "server.h"
 
@@ -9,6 +10,19 @@ struct watch {
     uint32_t part, bytes;
     _Alignas(8) uint8_t changes[CLUSTER_WATCH_NEXT_CHANGES_MAX];
 };
+
+static struct os_mutex changed_lock;
+static struct node_set changed_registrations;
+static bool has_missed_registrations;
+
+/* The change after this one or, with NULL, the first. NULL: there is none. */
+static const struct cluster_change *change_after(const struct watch *w, const struct cluster_change *change)
+{
+    const uint8_t *next = w->changes;
+    if (change)
+        next = (const uint8_t *)change + ((sizeof *change + change->name_bytes + change->value_bytes + 7) & ~7ul);
+    return next < w->changes + w->bytes ? (const void *)next : NULL;
+}
 
 /* Blocks until there are changes. False: some may have been missed, so the caller reads the current state. */
 static bool watch_next(struct watch *w)
@@ -39,20 +53,57 @@ uint32_t format_level(void)
     return known;
 }
 
+/* 0: it is about another election. */
+static uint32_t registering_node(const struct cluster_change *change)
+{
+    char name[SCHED_KEY_MAX];
+    snprintf(name, sizeof name, "%.*s", (int)change->name_bytes, (const char *)(change + 1));
+    if (strncmp(name, REGISTRATION_PREFIX, strlen(REGISTRATION_PREFIX)) != 0)
+        return 0;
+    return (uint32_t)strtoul(name + strlen(REGISTRATION_PREFIX), NULL, 10);
+}
+
+/* With NULL, changes may have been missed. */
+static void note_registrations(const struct watch *w)
+{
+    os_mutex_lock(&changed_lock);
+    has_missed_registrations |= !w;
+    for (const struct cluster_change *change = NULL; w && (change = change_after(w, change));)
+        node_set_add(&changed_registrations, registering_node(change));
+    os_mutex_unlock(&changed_lock);
+    os_signal(job_server.scheduler_events, SCHEDULER_REGISTRATIONS);
+}
+
+bool registrations_take_changed(struct node_set *changed_out)
+{
+    os_mutex_lock(&changed_lock);
+    const bool is_complete = !has_missed_registrations;
+    *changed_out = changed_registrations;
+    changed_registrations = (struct node_set){0};
+    has_missed_registrations = false;
+    os_mutex_unlock(&changed_lock);
+    return is_complete;
+}
+
 static void election_thread(void)
 {
-    static struct watch w = {.watched = CLUSTER_WATCH_ELECTIONS, .prefix = SCHED_KEY_PREFIX};
+    static struct watch w = {.watched = CLUSTER_WATCH_ELECTIONS};
     for (uint64_t known = 0;;) {
         uint64_t fence = 0, holder = 0, revision;
         uint8_t value[CLUSTER_ELECTED_VALUE_MAX];
         uint32_t bytes;
-        (void)watch_next(&w);
-        os_signal(job_server.scheduler_events, SCHEDULER_REGISTRATIONS);
+        const bool was_elected = job_server.scheduler_node == job_server.node;
+        w.prefix = was_elected ? SCHED_KEY_PREFIX : SCHEDULER_ELECTION;
+        const bool continues = watch_next(&w);
+        if (was_elected)
+            note_registrations(continues ? &w : NULL);
         err_t err = cluster_elected(job_server.cluster, DEADLINE_NEVER, SCHEDULER_ELECTION, &fence, &holder, &revision,
                                     value, sizeof value, &bytes);
         if (err && err != E_NOT_FOUND)
             w.revision = 0;
-        job_server.scheduler_node = PROCESS_ID_NODE(holder);
+        standing_note_election(fence, PROCESS_ID_NODE(holder));
+        if (!was_elected && job_server.scheduler_node == job_server.node)
+            note_registrations(NULL);
         if (fence != known)
             os_signal(job_server.runner_events, RUNNER_NEW_SCHEDULER);
         known = fence;
@@ -88,20 +139,19 @@ static void activate(void)
         server_restart("out of memory");
 }
 
+/* The scheduler signals its own node's runner itself. */
 static void signal_changes(const struct watch *w)
 {
-    uint64_t nodes = 0;
-    for (size_t at = 0; at < w->bytes;) {
-        const struct cluster_change *change = (const void *)(w->changes + at);
-        const char *name = (const char *)(change + 1);
+    bool is_concerned = false;
+    for (const struct cluster_change *change = NULL; (change = change_after(w, change));) {
+        const char *value = (const char *)(change + 1) + change->name_bytes;
         const bool is_head = change->name_bytes == strlen(SCHED_HEAD_KEY); /* the keys of halts are longer */
         if (is_head)
-            nodes |= sched_head_nodes(name + change->name_bytes, change->value_bytes);
+            is_concerned |= sched_head_may_concern(value, change->value_bytes, job_server.node);
         else
             os_signal(job_server.scheduler_events, SCHEDULER_HALTS);
-        at += (sizeof *change + change->name_bytes + change->value_bytes + 7) & ~7ul;
     }
-    if (nodes & sched_node_bit(job_server.node))
+    if (is_concerned && job_server.scheduler_node != job_server.node)
         os_signal(job_server.runner_events, RUNNER_ALLOCATIONS);
 }
 
@@ -111,6 +161,8 @@ void head_thread(void)
     await_first_job(&w);
     activate();
     for (;;) {
+        if (standing_await_gap())
+            w.revision = w.part = 0;
         if (watch_next(&w)) {
             signal_changes(&w);
         } else {

@@ -1,7 +1,8 @@
 /* Placement: which node takes the next task. Used by the scheduler and by foreground `run`. Arrays of nodes have
- * NODES_MAX entries, node n at index n-1; an entry with `node` 0 is unused. */
+ * node n at index n-1. Only the entries of a demand's `among` are read, and of those, one with `node` 0 is unused. */
 #pragma once
 
+#include <abi/node_set.h>
 #include <sched/spec.h>
 
 #define SCHED_DEFAULT_MEMORY (4ull << 20) /* reserved for a task without a memory limit */
@@ -59,48 +60,62 @@ struct sched_node {
 _Static_assert(__builtin_offsetof(struct sched_node, labels) == __builtin_offsetof(struct job_node_row, labels),
                "the same fields");
 
-/* A job as placement sees it. Masks have bit n-1 for node n. */
+/* A job as placement sees it. It is large, so sched_demand_begin() and sched_demand_copy() touch only what is in use.
+ */
 struct sched_demand {
     const struct sched_spec *spec;
-    uint64_t outside;                   /* nodes that are in none of its partitions */
-    bool is_unconstrained;              /* `spec` is known to have no constraints */
-    uint64_t closed;                    /* nodes on which a task would run into a maintenance window */
-    uint64_t avoided;                   /* nodes that run a job it must not share a node with */
-    uint64_t held;                      /* nodes kept free for a job ahead of it */
-    uint64_t set_aside;                 /* nodes that fail its tasks */
-    uint64_t disliked;                  /* nodes to take only if no other has as few of its tasks */
-    uint64_t memory_in_use, cpu_in_use; /* nodes that are full by measured use */
-    uint64_t other_cpu;                 /* nodes that cannot restore the task */
-    bool has_ports;                     /* so a node takes only one of its tasks */
-    uint64_t port_taken;                /* nodes on which another job holds one of them */
-    uint32_t own[NODES_MAX];            /* its tasks on each node */
-    uint32_t extra_slots[NODES_MAX];    /* that it may use on each node, since other owners hold the regular ones */
-    bool fills_gaps;                    /* jobs wait for capacity, so it leaves the large free spaces alone */
-    uint16_t busy_minutes[NODES_MAX];   /* with that: for how much of its time limit each node is in use anyway */
-    uint64_t limited;                   /* nodes of which a part is kept for a job ahead of it */
-    uint32_t most[NODES_MAX];           /* how high `own` may rise on those */
+    const struct node_set *among;              /* the nodes to consider */
+    bool is_unconstrained;                     /* `spec` is known to have no constraints */
+    bool has_ports;                            /* so a node takes only one of its tasks */
+    bool fills_gaps;                           /* jobs wait for capacity, so it leaves the large free spaces alone */
+    struct node_set outside;                   /* nodes that are in none of its partitions */
+    struct node_set closed;                    /* nodes on which a task would run into a maintenance window */
+    struct node_set avoided;                   /* nodes that run a job it must not share a node with */
+    struct node_set held;                      /* nodes kept free for a job ahead of it */
+    struct node_set set_aside;                 /* nodes that fail its tasks */
+    struct node_set memory_in_use, cpu_in_use; /* nodes that are full by measured use */
+    struct node_set other_cpu;                 /* nodes that cannot restore the task */
+    struct node_set port_taken;                /* nodes on which another job holds one of its ports */
+    struct node_set limited;                   /* nodes of which a part is kept for a job ahead of it */
+    uint32_t disliked;                         /* a node to take only if no other has as few of its tasks; 0: none */
+    /* By node: */
+    uint32_t own[CLUSTER_NODES_MAX];         /* its tasks */
+    uint32_t extra_slots[CLUSTER_NODES_MAX]; /* that it may use, since other owners hold the regular ones */
+    uint32_t most[CLUSTER_NODES_MAX];        /* how high `own` may rise on a limited node */
+    uint16_t
+        busy_minutes[CLUSTER_NODES_MAX]; /* with `fills_gaps`: for how much of its time limit it is in use anyway */
 };
 
+/* The indices of a set's nodes in the arrays by node. */
+#define EACH_INDEX_OF(i, set) for (uint32_t i = node_set_next(set, 0); i--; i = node_set_next(set, i + 1))
+
+/* The node's bit in a released mask. A higher node has none. */
 static inline uint64_t sched_node_bit(uint32_t node)
 {
-    return 1ull << (node - 1);
+    return node <= NODES_MAX ? 1ull << (node - 1) : 0;
 }
+
+/* A demand that only its specification restricts. Both arguments must outlive it. */
+void sched_demand_begin(struct sched_demand *demand_out, const struct sched_spec *spec, const struct node_set *among);
+void sched_demand_copy(struct sched_demand *to, const struct sched_demand *from);
 
 enum sched_verdict sched_fit(const struct sched_node *node, const struct sched_demand *demand);
 const char *sched_verdict_text(uint32_t verdict);
 /* How many more tasks fit on a node, and on all nodes. */
 uint32_t sched_room(const struct sched_node *node, const struct sched_demand *demand);
 uint32_t sched_total_room(const struct sched_node *nodes, const struct sched_demand *demand);
-/* The mask of the nodes that are equally best for the next task; 0: it fits nowhere. */
-uint64_t sched_best(const struct sched_node *nodes, const struct sched_demand *demand);
+/* How well a node suits the next task. Lower is better. */
+#define SCHED_NO_FIT UINT64_MAX
+uint64_t sched_score(const struct sched_node *node, const struct sched_demand *demand);
+/* The nodes that are equally best for the next task. Empty: it fits nowhere. */
+struct node_set sched_best(const struct sched_node *nodes, const struct sched_demand *demand);
+bool sched_fits_somewhere(const struct sched_node *nodes, const struct sched_demand *demand);
 
 void sched_reserve(struct sched_node *node, const struct sched_spec *spec);
 void sched_release(struct sched_node *node, const struct sched_spec *spec);
-/* Reserves capacity for up to `count` tasks and returns how many fit. */
-uint32_t sched_fill(struct sched_node *nodes, struct sched_demand *demand, uint32_t count);
 
-/* True, with the reason, if no node could run a task even when it is up and empty. It skips the nodes `outside`. */
-bool sched_never_fits(const struct sched_node *nodes, uint64_t outside, const struct sched_spec *spec,
+/* True, with the reason, if none of these nodes could run a task even when it is up and empty. */
+bool sched_never_fits(const struct sched_node *nodes, const struct node_set *among, const struct sched_spec *spec,
                       char why_out[JOB_TEXT_MAX + 1]);
 /* The obstacles with their node counts: "not enough free memory (2 nodes), drained (1 node)". */
 void sched_obstacles(const struct sched_node *nodes, const struct sched_demand *demand, char *to, uint32_t capacity);

@@ -23,7 +23,7 @@
 #define SCHED_BATCH_RECORDS 31u
 #define SCHED_BATCH_BYTES   3736u /* values, plus SCHED_RECORD_BYTES for each record */
 #define SCHED_RECORD_BYTES  64u
-/* Part of every batch. It names the nodes whose allocations changed, so nodes watch this key alone. */
+/* Part of every batch. It has the mask of the nodes whose allocations changed, so nodes watch this key alone. */
 #define SCHED_HEAD_KEY SCHED_KEY_PREFIX "head"
 /* Requests to stop a job, which the kernel writes for cluster.job_kill. One watch covers them and the head. */
 #define SCHED_HALT_PREFIX  SCHED_KEY_PREFIX "h/"
@@ -74,7 +74,8 @@ struct sched_arrival {
 };
 
 struct sched_move {
-    struct move_row row;                /* without the fields of struct task_row */
+    struct move_row row;                /* without `target` and the fields of struct task_row */
+    uint32_t target;                    /* the node that it is to go to, or 0 */
     uint64_t reached[REACH_KINDS];      /* the newest journal under which it has done each; 0: none */
     uint64_t balance_ms;                /* not stored: it is not moved for balance before then */
     uint32_t tries;                     /* not stored: restores that have failed in a row */
@@ -89,12 +90,12 @@ struct sched_move {
 struct sched_task {
     struct task_row row;
     struct sched_job *job;
-    struct sched_task *next;         /* of the job, by rank */
-    struct sched_task *next_on_node; /* while allocated, by position */
-    uint32_t failures;               /* consecutive */
-    uint8_t evictions;               /* ends because its node ran out of memory */
-    bool stores_start;               /* its record has usage.started_ms */
-    struct sched_move *move;         /* NULL unless its job is movable */
+    struct sched_task *next, *before; /* of the job, by rank */
+    struct sched_task *next_on_node;  /* while allocated, by position */
+    uint32_t failures;                /* consecutive */
+    uint8_t evictions;                /* ends because its node ran out of memory */
+    bool stores_start;                /* its record has usage.started_ms */
+    struct sched_move *move;          /* NULL unless its job is movable */
     /* Not stored: */
     struct sched_spec *own; /* space for task_spec(), if its job has_own_specs */
     bool has_new_limit;     /* during an update */
@@ -145,9 +146,12 @@ struct sched_retry {
 
 /* What a job's attempts say about the nodes. */
 struct sched_experience {
-    uint64_t succeeded;          /* nodes on which a task has */
-    uint64_t until_ms;           /* when the failures stop counting */
-    uint8_t failures[NODES_MAX]; /* since each node's last success */
+    uint64_t until_ms; /* when the failures stop counting */
+    uint32_t highest;  /* no attempt has ended on a higher node */
+    struct sched_node_experience {
+        uint8_t failures; /* since the last success */
+        bool has_succeeded;
+    } * nodes;
 };
 
 /* See owners.c. */
@@ -168,25 +172,32 @@ struct sched_owner {
     bool has_changed;
 };
 
-/* What is kept for the first jobs that wait; see backfill.c. */
-struct sched_reservations {
-    uint64_t claimed;                   /* nodes on which one of these jobs could run */
-    uint64_t nodes;                     /* on which they will start */
-    uint64_t whole;                     /* those of them on which they wait for tasks without a time limit */
-    uint64_t until_ms[NODES_MAX];       /* a task that ends by then delays no job on this node */
-    uint64_t last_ms;                   /* the highest of those */
-    struct sched_node later[NODES_MAX]; /* each node at its time, with the job's tasks */
+/* A set of nodes that grows during a pass. A job keeps a count, which stands for the set as it was at its turn. */
+struct sched_growing_set {
+    struct node_set all;
+    uint32_t count;
+    uint16_t *order; /* their numbers, as they were added */
 };
 
-/* See node_sets.c. Zeroed, it has all nodes. */
-struct sched_node_set {
-    uint64_t listed;
+/* What is kept for the first jobs that wait; see backfill.c. */
+struct sched_reservations {
+    struct node_set claimed;        /* nodes on which one of these jobs could run */
+    struct sched_growing_set nodes; /* on which they will start */
+    struct node_set whole;          /* those of them on which they wait for tasks without a time limit */
+    uint64_t *until_ms;             /* by node: a task that ends by then delays no job there */
+    uint64_t last_ms;               /* the highest of those */
+    struct sched_node *later;       /* each node at its time, with the job's tasks */
+};
+
+/* See node_lists.c. Zeroed, it has all nodes. */
+struct sched_node_list {
+    struct node_set listed;
     bool is_listed;
 };
 
 /* What a partition has besides its row. */
 struct sched_partition_plan {
-    struct sched_node_set nodes;
+    struct sched_node_list nodes;
     uint32_t state; /* enum job_partition_state */
 };
 
@@ -194,7 +205,7 @@ struct sched_partition_plan {
 struct sched_window {
     uint64_t start_s, end_s;
     uint32_t lead_s;
-    struct sched_node_set nodes;
+    struct sched_node_list nodes;
     char name[JOB_WINDOW_NAME_MAX + 1]; /* empty: the slot is unused */
 };
 
@@ -271,11 +282,11 @@ struct sched_job {
     bool has_own_specs; /* a task may be planned unlike the others of its version */
     struct sched_ranks ranks;
     uint64_t progress_ms;      /* when it last got capacity, or began to need it */
-    uint64_t held;             /* nodes that the last plan kept from it */
+    uint32_t held;             /* how many of the held nodes the last plan kept from it */
     bool constrained;          /* by labels */
     bool has_ports;            /* in `current` */
     bool follows_ranks;        /* it has SCHED_AFTER_RANK */
-    uint64_t behind;           /* nodes that had a reservation when the last plan reached it */
+    uint32_t behind;           /* how many nodes had a reservation when the last plan reached it */
     bool is_first;             /* the last plan has let it claim nodes */
     bool is_behind_limit;      /* of a job of its owner that waits for the owner's limits */
     bool is_idle;              /* in the last plan, free capacity was of no use to it */
@@ -302,7 +313,7 @@ struct sched_job {
     struct sched_overdue overdue;
     struct sched_share share; /* in the first job of each owner */
     struct sched_job *next_of_owner;
-    struct sched_task *tasks;
+    struct sched_task *tasks, *last_task;
     const char *name;
     struct sched_spec spec;                   /* that of `current` */
     struct sched_version *current, *previous; /* what new tasks run; during an update, what it replaces */
@@ -332,16 +343,15 @@ struct sched_attempt {
 struct sched_batch {
     struct sched_record records[SCHED_BATCH_RECORDS];
     uint32_t count, used;
-    uint64_t changed_nodes;
+    struct node_set changed_nodes; /* whose allocations it changes */
     uint8_t values[SCHED_BATCH_BYTES];
 };
 
 struct sched {
     struct sched_host host;
-    uint64_t now_ms, now_s; /* monotonic and Unix time; set by the host */
-    uint64_t syncing;       /* bit of the node whose request the host is answering; the head need not name it */
-    uint32_t level;         /* the cluster's format level; set by the host */
-    uint64_t cpu_features[NODES_MAX]; /* each node's two digests (checkpoint_cpu_features); set by the host */
+    uint64_t now_ms, now_s;  /* monotonic and Unix time; set by the host */
+    struct node_set syncing; /* the nodes whose requests the host is answering; they need no announcement */
+    uint32_t level;          /* the cluster's format level; set by the host */
     uint64_t position;
     uint64_t full_until_ms; /* a commit has found the tables full */
     uint64_t last_serial;
@@ -373,18 +383,22 @@ struct sched {
     uint32_t window_slots; /* those from here on are unused */
     bool has_down_partition, has_licenses, has_windows;
     struct sched_reservations reservations;
-    struct sched_node lasting[NODES_MAX]; /* the nodes with only their services */
-    struct sched_part *parts;             /* by number; NULL until there is a large specification */
-    uint32_t large_bytes;                 /* of those specifications, in whole parts */
+    struct sched_growing_set held; /* for jobs that preempt */
+    struct sched_part *parts;      /* by number; NULL until there is a large specification */
+    uint32_t large_bytes;          /* of those specifications, in whole parts */
     bool has_unused_parts;
     struct sched_ages ages;
     uint32_t attempt_count;
     struct sched_attempt attempts[SCHED_ATTEMPTS_MAX];
-    struct sched_node nodes[NODES_MAX];
-    struct sched_node scratch[NODES_MAX];
-    struct sched_load loads[NODES_MAX];
-    uint64_t fences[NODES_MAX]; /* of each node's registration; 0: none */
-    struct sched_task *on_node[NODES_MAX];
+    struct node_set known;  /* see sched_add_node() */
+    uint32_t node_capacity; /* of the arrays by node, which are on the heap; a power of two */
+    struct sched_node *nodes, *scratch;
+    struct sched_node *lasting; /* the nodes with only their services */
+    struct sched_load *loads;
+    uint64_t *fences;       /* of each node's registration; 0: none */
+    uint64_t *cpu_features; /* each node's two digests (checkpoint_cpu_features); set by the host */
+    struct sched_task **on_node;
+    struct ranking_match *matches;                               /* see ranking.c */
     struct sched_job *jobs[SCHED_QUEUE_MAX + SCHED_HISTORY_MAX]; /* by id */
     struct sched_job *queue[SCHED_QUEUE_MAX];                    /* unfinished, by priority, nice value and id */
     struct sched_batch batch;
@@ -396,12 +410,15 @@ void sched_clear(struct sched *s);
 /* E_CORRUPT: the record is malformed or of a newer format. It is skipped, and loading continues. */
 err_t sched_load(struct sched *s, const char *key, const void *value, uint32_t bytes);
 void sched_loaded(struct sched *s);
-/* The nodes that a value of SCHED_HEAD_KEY names. */
-uint64_t sched_head_nodes(const void *value, uint32_t bytes);
+/* Whether a value of SCHED_HEAD_KEY may concern a node. It says nothing about those above NODES_MAX. */
+bool sched_head_may_concern(const void *value, uint32_t bytes, uint32_t node);
 
 /* ---- changes; a non-empty refusal says why nothing was changed ---- */
 
-/* The host sets `node`, `name`, `up` and `drained` of s->nodes itself. Fence 0: the registration has ended. */
+/* Makes a number *known*: it has entries in the arrays by node, which may move. It stays known until sched_clear(). The
+ * host sets `node`, `name`, `up` and `drained` of the result itself. NULL sets s->error. */
+struct sched_node *sched_add_node(struct sched *s, uint32_t node);
+/* Of a known node. Fence 0: the registration has ended. */
 void sched_register(struct sched *s, uint32_t node, uint64_t fence, uint64_t memory_bytes, uint32_t cpus);
 const char *sched_label(struct sched *s, uint32_t node, const char *change);
 /* Drops nodes that are no members from partitions and windows, and their labels, since their numbers can be given anew.
@@ -501,6 +518,11 @@ static inline bool sched_keeps_history(const struct sched *s)
 
 /* ---- queries ---- */
 
+static inline bool sched_is_member(const struct sched *s, uint32_t node)
+{
+    return node_set_has(&s->known, node) && s->nodes[node - 1].node;
+}
+
 /* Index in s->jobs of the first job with at least this id. */
 uint32_t sched_index(const struct sched *s, uint64_t id);
 struct sched_job *sched_find(const struct sched *s, uint64_t id);
@@ -516,11 +538,13 @@ uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_
 /* False: there are not so many. */
 bool sched_partition(const struct sched *s, uint32_t index, struct job_partition_row *row_out);
 bool sched_partition_plan(const struct sched *s, uint32_t index, struct job_partition_plan *plan_out);
+/* Of a partition that exists. */
+struct node_set sched_partition_members(const struct sched *s, const char *name);
 bool sched_window(const struct sched *s, uint32_t index, struct job_window_row *row_out);
 /* Returns the number of rows. */
 uint32_t sched_licenses(const struct sched *s, struct job_license_row rows_out[JOB_LICENSES_MAX]);
 /* The nodes that partitions list by their numbers. */
-uint64_t sched_listed_nodes(const struct sched *s);
+struct node_set sched_listed_nodes(const struct sched *s);
 /* The owners from this user id on. Returns the number of rows. */
 uint32_t sched_owners(const struct sched *s, uint32_t first, struct job_owner_row *rows_out, uint32_t capacity);
 /* Of a task that has `move`. */
@@ -528,12 +552,13 @@ struct move_row sched_move_row(const struct sched_task *task);
 /* The jobs with an id above `after` that had overdue checkpoints in the last plan. Returns the number of rows. */
 uint32_t sched_overdue(const struct sched *s, uint64_t after, struct overdue_row *rows_out, uint32_t capacity);
 /* The nodes that a job's name stands for. */
-uint64_t sched_serving(const struct sched *s, const struct sched_job *job);
+struct node_set sched_serving(const struct sched *s, const struct sched_job *job);
 /* The specification with this number, else the current one. */
 const struct sched_version *sched_version(const struct sched_job *job, uint32_t number);
-/* Where the pending tasks of `job`, or with NULL those of a new job, could start now. Returns the number of rows. */
-uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
-                       struct job_fit_row rows_out[NODES_MAX]);
+/* Where the pending tasks of `job`, or with NULL those of a new job, could start now. Returns the number of rows, which
+ * are those of the nodes with a number above `after`. */
+uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job, uint32_t after,
+                       struct job_fit_row *rows_out, uint32_t capacity);
 /* The allocations of a registration that changed after *position, which is advanced. */
 uint32_t sched_changes(const struct sched *s, uint32_t node, uint64_t fence, uint64_t *position,
                        struct task_row *rows_out, uint32_t capacity);

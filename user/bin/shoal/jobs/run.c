@@ -19,6 +19,7 @@
 struct placement {
     struct sched_spec spec;
     struct sched_demand demand;
+    struct node_set among;
     struct sched_node nodes[NODES_MAX];
     bool alone, quorum; /* alone: in no cluster; nodes[0] stands for this machine */
     int status;
@@ -270,14 +271,16 @@ static void survey(struct placement *p)
         if (node->node && !is_allowed(i + 1))
             node->node = 0;
         node->memory_reserved = node->millicores_reserved = node->slots_used = node->tasks = 0;
+        node_set_add(&p->among, node->node);
     }
+    sched_demand_begin(&p->demand, &p->spec, &p->among);
 }
 
 /* The node for the next program; 0: none has capacity. The job server breaks ties by load. */
 static uint32_t choose(struct placement *p)
 {
     static handle_t server;
-    uint64_t best = sched_best(p->nodes, &p->demand), deadline = os_deadline_ms(BALANCE_MS);
+    uint64_t best = sched_best(p->nodes, &p->demand).words[0], deadline = os_deadline_ms(BALANCE_MS);
     uint32_t node = 0;
     if (!best)
         return 0;
@@ -299,13 +302,13 @@ static void reap_one(struct placement *p, const char *program)
     p->status = status ? status : p->status;
     sched_release(&p->nodes[i], &p->spec);
     p->demand.own[i]--;
-    p->demand.held = 0;
+    p->demand.held = (struct node_set){0};
 }
 
 static int tell_no_node(const struct placement *p)
 {
     char why[JOB_TEXT_MAX + 1];
-    if (!sched_never_fits(p->nodes, 0, &p->spec, why))
+    if (!sched_never_fits(p->nodes, &p->among, &p->spec, why))
         sched_obstacles(p->nodes, &p->demand, why, sizeof why);
     return fail("no node can run it: %s", why), STATUS_NO_NODE;
 }
@@ -330,7 +333,7 @@ static int start_next(struct placement *p, const char *label, char **words)
         }
         if (err != E_NO_MEMORY && err != E_FULL && err != E_AGAIN && err != E_NOT_DELIVERED)
             return tell_start(node_text(node), words[0], err);
-        p->demand.held |= sched_node_bit(chosen);
+        node_set_add(&p->demand.held, chosen);
     }
 }
 
@@ -387,7 +390,7 @@ static int run_mpi(struct placement *p, bool label, char **words)
 
 static int run_foreground(const struct run_flags *flags, char **words)
 {
-    struct placement p = {.spec = flags->draft.spec, .demand.spec = &p.spec};
+    struct placement p = {.spec = flags->draft.spec};
     err_t err = needs_labels(&p.spec) ? read_labels(p.nodes) : E_OK;
     if (err && err != E_NOT_FOUND)
         return report(err);

@@ -17,7 +17,6 @@ static _Atomic handle_t endpoint; /* set once the state is loaded */
 static uint32_t finishes_told, waiter_count;
 static uint64_t members_due_ms;
 static bool is_changing;
-static handle_t listeners[NODES_MAX];
 static struct waiter {
     handle_t reply;
     uint64_t job;
@@ -29,27 +28,6 @@ err_t waiter_add(struct request *r, uint64_t job)
         return E_FULL;
     waiters[waiter_count++] = (struct waiter){request_keep(r), job};
     return REPLY_LATER;
-}
-
-err_t listener_add(struct request *r)
-{
-    uint64_t node = r->remote ? r->sender_node : job_server.node;
-    if (node < 1 || node > NODES_MAX)
-        return E_INVALID;
-    if (listeners[node - 1])
-        os_handle_close(listeners[node - 1]);
-    listeners[node - 1] = request_keep(r);
-    return REPLY_LATER;
-}
-
-void listeners_tell(uint64_t nodes)
-{
-    for (nodes &= ~sched_node_bit(job_server.node); nodes; nodes &= nodes - 1) { /* this node has applied the commit */
-        handle_t *listener = &listeners[__builtin_ctzll(nodes)];
-        if (*listener)
-            scheduler_wait_reply(*listener, E_OK, &(struct scheduler_wait_out){0});
-        *listener = HANDLE_NONE;
-    }
 }
 
 static void waiters_check(bool some_cancelled)
@@ -66,17 +44,17 @@ static void waiters_check(bool some_cancelled)
 /* The labels of a removed node, and its place in partitions, must be gone before its number is given anew. */
 static bool labelled_node_is_absent(void)
 {
-    const uint64_t listed = sched_listed_nodes(sched);
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if ((sched->nodes[i].labels[0] || listed & sched_node_bit(i + 1)) && !sched->fences[i])
+    const struct node_set listed = sched_listed_nodes(sched);
+    EACH_INDEX_OF (i, &sched->known)
+        if ((sched->nodes[i].labels[0] || node_set_has(&listed, i + 1)) && !sched->fences[i])
             return true;
-    return false;
+    return !node_set_includes(&sched->known, &listed);
 }
 
 static void set_timer(void)
 {
     uint64_t due_ms = sweep_run(); /* first, so that it knows of the dates that the history is about to get */
-    due_ms = smaller(due_ms, history_run());
+    due_ms = smaller(smaller(due_ms, history_run()), news_due_ms());
     if ((sched->queue_count || sched->has_windows || labelled_node_is_absent()) && members_due_ms < due_ms)
         due_ms = members_due_ms;
     if (sched->due_ms < due_ms)
@@ -89,6 +67,12 @@ static void read_clocks(void)
 {
     sched->now_ms = now_ns() / 1000000;
     sched->now_s = os_clock(CLOCK_ID_REALTIME_NS) / 1000000000;
+}
+
+void timer_review(void)
+{
+    read_clocks();
+    set_timer();
 }
 
 bool change_is_open(void)
@@ -154,7 +138,7 @@ static void on_notified(struct server *s, uint64_t events)
     if (events & SCHEDULER_HISTORY)
         history_written();
     sweep_expire();
-    (void)change_end(); /* the timer tries again */
+    news_end_change(); /* after a failure, the timer tries again */
     history_answer_retry();
 }
 

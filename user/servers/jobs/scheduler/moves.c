@@ -8,7 +8,7 @@ static err_t handle_step(struct request *r, const struct moves_step_in *in, stru
 {
     if (!(r->badge & CLUSTER_MAY_SERVE))
         return E_NO_RIGHT;
-    if (in->node < 1 || in->node > NODES_MAX || in->event > MOVE_SKIPPED)
+    if (!node_number_is_valid(in->node) || in->event > MOVE_SKIPPED)
         return E_INVALID;
     change_begin();
     const err_t result = sched_move_step(sched, in->node, in->fence, in->job, in->allocation, in->event, in->checkpoint,
@@ -27,7 +27,7 @@ static err_t handle_direct(struct request *r, const struct moves_direct_in *in, 
     if (in->report_length != sizeof report)
         return E_INVALID;
     memcpy(&report, in->report, sizeof report);
-    if (report.node < 1 || report.node > NODES_MAX || report.event > DIRECT_STAY)
+    if (!node_number_is_valid(report.node) || report.event > DIRECT_STAY)
         return E_INVALID;
     change_begin();
     const err_t result = sched_direct_step(sched, &report, &answer);
@@ -39,7 +39,7 @@ static err_t handle_reach(struct request *r, const struct moves_reach_in *in, st
 {
     if (!(r->badge & CLUSTER_MAY_SERVE))
         return E_NO_RIGHT;
-    if (in->node < 1 || in->node > NODES_MAX)
+    if (!node_number_is_valid(in->node))
         return E_INVALID;
     change_begin();
     const err_t result =

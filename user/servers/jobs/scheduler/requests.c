@@ -127,7 +127,7 @@ static err_t handle_summaries(struct request *r, const struct scheduler_summarie
 static err_t handle_resolve(struct request *r, const struct scheduler_resolve_in *in, struct scheduler_resolve_out *out)
 {
     struct sched_job *job = sched_find_host(sched, in->name, (uint32_t)r->badge);
-    uint64_t nodes = job ? sched_serving(sched, job) : 0;
+    uint64_t nodes = job ? sched_serving(sched, job).words[0] : 0;
     uint32_t count = (uint32_t)__builtin_popcountll(nodes);
     if (!count)
         return E_NOT_FOUND;
@@ -267,7 +267,7 @@ static err_t handle_remove(struct request *r, const struct scheduler_remove_in *
 
 static err_t handle_evict(struct request *r, const struct scheduler_evict_in *in, struct scheduler_evict_out *out)
 {
-    if (!(r->badge & CLUSTER_MAY_ADMIN) || in->node < 1 || in->node > NODES_MAX)
+    if (!(r->badge & CLUSTER_MAY_ADMIN) || !node_number_is_valid(in->node))
         return r->badge & CLUSTER_MAY_ADMIN ? E_INVALID : E_NO_RIGHT;
     change_begin();
     sched_evict(sched, in->node);
@@ -286,7 +286,9 @@ static err_t handle_explain(struct request *r, const struct scheduler_explain_in
     spec.classes = (uint32_t)r->badge;
     if (!job)
         (void)sched_admits(sched, &spec, refusal);
-    uint32_t count = sched_explain(sched, job ? &job->spec : &spec, job, rows.fits);
+    uint32_t count = sched_explain(sched, job ? &job->spec : &spec, job, 0, rows.fits, NODES_MAX);
+    while (count && rows.fits[count - 1].node > NODES_MAX)
+        count--;
     ANSWER_ROWS(out, rows.fits, count);
     ANSWER_REFUSAL(out, refusal);
     return E_OK;
@@ -297,7 +299,7 @@ static err_t handle_nodes(struct request *r, const struct scheduler_nodes_in *in
     uint32_t count = 0;
     tables_read_members();
     for (uint32_t i = in->after; i < NODES_MAX && count < ROWS_OF(struct job_node_row); i++)
-        if (sched->nodes[i].node)
+        if (sched_is_member(sched, i + 1))
             rows.nodes[count++] = sched->nodes[i].row;
     ANSWER_ROWS(out, rows.nodes, count);
     return E_OK;
@@ -311,47 +313,6 @@ static err_t handle_label(struct request *r, const struct scheduler_label_in *in
     const char *why = sched_label(sched, in->node, in->change);
     ANSWER_REFUSAL(out, why);
     return change_end();
-}
-
-/* Reports and the placements that follow normally share a commit. After a failure, the reports go first: they never
- * need more space in the tables. */
-static err_t apply_news(const struct scheduler_news_in *in)
-{
-    static err_t last_result;
-    const struct task_news *news = in->news;
-    struct sched_load *load = &sched->loads[in->node - 1];
-    bool has_room = load->saturated > in->saturated || load->memory_bytes < in->memory_bytes;
-    load->memory_bytes = in->memory_bytes;
-    load->saturated = in->saturated;
-    if (!in->news_length && !has_room)
-        return E_OK;
-    change_begin();
-    sched->syncing = sched_node_bit(in->node);
-    for (uint32_t i = 0; i < in->news_length / sizeof news[0]; i++)
-        sched_news(sched, in->node, in->fence, &news[i]);
-    bool committed = last_result && sched_commit(sched) == E_OK;
-    last_result = change_end();
-    sched->syncing = 0;
-    return committed ? E_OK : last_result;
-}
-
-err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out)
-{
-    if (!(r->badge & CLUSTER_MAY_SERVE))
-        return E_NO_RIGHT;
-    if (in->node < 1 || in->node > NODES_MAX)
-        return E_INVALID;
-    err_t err = apply_news(in);
-    out->next = in->position;
-    const uint32_t capacity = SCHEDULER_NEWS_ROWS_MAX / sizeof(struct task_row);
-    uint32_t count = sched_changes(sched, in->node, in->fence, &out->next, rows.tasks, capacity);
-    const struct sched_version *first =
-        count ? sched_version(sched_find(sched, rows.tasks[0].job), rows.tasks[0].version) : NULL;
-    out->more = count == capacity;
-    ANSWER_ROWS(out, rows.tasks, count);
-    out->spec = first ? (const void *)first->encoded : "";
-    out->spec_length = first && first->bytes <= SCHEDULER_NEWS_SPEC_MAX ? first->bytes : 0;
-    return err;
 }
 
 const struct scheduler_server scheduler_handlers = {
@@ -400,4 +361,5 @@ const struct scheduler_server scheduler_handlers = {
     .window = handle_window,
     .set_window = handle_set_window,
     .resolve = handle_resolve,
+    .announcement = handle_announcement,
 };

@@ -24,17 +24,22 @@ extern const struct moves_server moves_handlers;
 void change_begin(void);
 err_t change_end(void);
 bool change_is_open(void);
+/* After something has become due earlier. */
+void timer_review(void);
 err_t waiter_add(struct request *r, uint64_t job);
-/* A node's job server waits for changes of its allocations. */
+
+/* announce.c: a node's job server waits for changes of its allocations. */
 err_t listener_add(struct request *r);
-void listeners_tell(uint64_t nodes);
+err_t handle_announcement(struct request *r, const struct scheduler_announcement_in *in,
+                          struct scheduler_announcement_out *out);
+void listeners_tell(const struct node_set *nodes);
 
 /* tables.c: all block, for as long as there is no quorum. */
 err_t tables_commit(void *fence, const struct sched_record *records, uint32_t count);
 void tables_load(void);
 void tables_read_halts(void);
 void tables_read_members(void);
-/* False: a node that is up has not registered. */
+/* Those that have changed, and after tables_load() all. False: a node that is up has not registered. */
 bool tables_read_registrations(void);
 
 /* history.c */
@@ -53,8 +58,17 @@ void history_answer_retry(void);
 /* Held by the thread that changes the history's files. */
 extern struct os_mutex history_files;
 
-/* requests.c */
+/* news.c */
 err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out);
+/* Only with `may_wait` can it return REPLY_LATER. */
+err_t news_exchange(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out,
+                    bool may_wait);
+/* When the reports that wait are to get their pass. */
+uint64_t news_due_ms(void);
+/* As change_end(), together with those reports, which it answers. */
+void news_end_change(void);
+
+/* requests.c */
 bool account_is_removed(uint32_t classes);
 /* Begins a change of a job, unless it returns an error. */
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out);

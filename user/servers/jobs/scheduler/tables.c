@@ -11,8 +11,8 @@ _Static_assert(SCHED_BATCH_RECORDS + 1 <= TXN_STEPS_MAX && SCHED_BATCH_BYTES + S
                    sizeof(struct txn_step) + SCHED_KEY_MAX + 7 <= SCHED_RECORD_BYTES,
                "a batch and the fence check fit one transaction");
 
-static struct cluster_node members[NODES_MAX];
-static bool leaving[NODES_MAX];
+static struct node_set heard, leaving;
+static bool has_registrations; /* of all nodes, since the state was loaded */
 
 static uint32_t put_step(uint8_t *to, struct txn_step step, const char *name, const void *value)
 {
@@ -44,7 +44,7 @@ err_t tables_commit(void *fence, const struct sched_record *records, uint32_t co
     if (!err && !held)
         server_restart("another scheduler has been elected");
     if (!err)
-        listeners_tell(sched_head_nodes(records[count - 1].value, records[count - 1].bytes));
+        listeners_tell(&sched->batch.changed_nodes);
     return err;
 }
 
@@ -104,21 +104,34 @@ void tables_read_halts(void)
 void tables_load(void)
 {
     sched_clear(sched);
+    has_registrations = false;
     each_record(SCHED_KEY_PREFIX, load_record);
     separate_job_ids();
     sched_loaded(sched);
     tables_read_halts();
 }
 
+static void note_member(const struct cluster_node *member, void *absent)
+{
+    struct sched_node *node = sched_add_node(sched, member->node);
+    if (!node) /* the change fails, and the state is loaded again */
+        return;
+    node_set_remove(absent, member->node);
+    nodes_describe(member, &node->row);
+    if (node->up)
+        node_set_add(&heard, member->node);
+    node->up &= sched->fences[member->node - 1] != 0 && !node_set_has(&leaving, member->node);
+}
+
 void tables_read_members(void)
 {
+    struct node_set absent = sched->known;
     sched->level = format_level();
-    while (nodes_read(members))
+    heard = (struct node_set){0};
+    while (nodes_each(job_server.cluster, note_member, &absent))
         pause_ms(RETRY_MS);
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        nodes_describe(&members[i], &sched->nodes[i].row);
-        sched->nodes[i].up &= sched->fences[i] != 0 && !leaving[i];
-    }
+    EACH_INDEX_OF (i, &absent)
+        nodes_describe(&(struct cluster_node){0}, &sched->nodes[i].row);
 }
 
 static void read_registration(uint32_t node)
@@ -127,7 +140,7 @@ static void read_registration(uint32_t node)
     uint64_t fence;
     while (registration_read(job_server.cluster, DEADLINE_NEVER, node, &fence, &registration))
         pause_ms(RETRY_MS);
-    leaving[node - 1] = registration.leaving;
+    (registration.leaving ? node_set_add : node_set_remove)(&leaving, node);
     sched->cpu_features[node - 1] = registration.cpu_features;
     sched->nodes[node - 1].scratch = registration.scratch;
     sched_register(sched, node, fence, registration.memory_bytes, registration.cpus);
@@ -140,7 +153,7 @@ static void outwait_lease(uint32_t node)
     char name[SCHED_KEY_MAX];
     uint64_t fence;
     snprintf(name, sizeof name, REGISTRATION_FORMAT, node);
-    for (handle_t held; !members[node - 1].node; tables_read_members()) {
+    for (handle_t held; !sched_is_member(sched, node); tables_read_members()) {
         if (!cluster_lock(job_server.cluster, DEADLINE_NEVER, CLUSTER_ELECTION, 1, 0, 0, 0, name, "", 0, &fence,
                           &held)) {
             os_handle_close(held);
@@ -152,16 +165,19 @@ static void outwait_lease(uint32_t node)
 
 bool tables_read_registrations(void)
 {
+    struct node_set changed;
+    const bool reads_all = !registrations_take_changed(&changed) || !has_registrations;
     bool complete = true;
     tables_read_members();
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (members[i].node || sched->fences[i])
-            read_registration(i + 1);
+    EACH_NODE_OF (node, &sched->known)
+        if ((reads_all || node_set_has(&changed, node)) && (sched_is_member(sched, node) || sched->fences[node - 1]))
+            read_registration(node);
+    has_registrations = true;
     tables_read_members();
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    EACH_INDEX_OF (i, &sched->known) {
         if (!sched->fences[i] && sched->on_node[i])
             outwait_lease(i + 1);
-        complete &= members[i].state != 1 || sched->fences[i];
+        complete &= !node_set_has(&heard, i + 1) || sched->fences[i];
     }
     return complete;
 }

@@ -4,7 +4,8 @@
 
 #include <sched/sched.h>
 
-#define REGISTRATION_FORMAT  SCHED_KEY_PREFIX "node/%u"
+#define REGISTRATION_PREFIX  SCHED_KEY_PREFIX "node/"
+#define REGISTRATION_FORMAT  REGISTRATION_PREFIX "%u"
 #define REGISTRATION_VERSION 1u
 #define OBSTACLE_BYTES       96u
 /* A warning in a node's log that begins like this becomes an event. */

@@ -1,0 +1,68 @@
+/* Tells job servers that their allocations have changed. ../standing.c is the other side. */
+#include "scheduler.h"
+
+static struct listener {
+    handle_t reply;
+    bool counts; /* it has called `announcement`. A server of release 0.6 or earlier calls `wait` */
+    uint64_t changes;
+} listeners[CLUSTER_NODES_MAX];
+
+/* Never 0, so that a new connection gets an answer at once. */
+static struct scheduler_announcement_out announcement_of(const struct listener *listener)
+{
+    return (struct scheduler_announcement_out){.next = listener->changes + 1};
+}
+
+/* NULL: the caller's node has no valid number. */
+static struct listener *listener_of(const struct request *r)
+{
+    const uint64_t node = r->remote ? r->sender_node : job_server.node;
+    return node_number_is_valid(node) ? &listeners[node - 1] : NULL;
+}
+
+static err_t keep(struct listener *listener, struct request *r, bool counts)
+{
+    if (listener->reply)
+        os_handle_close(listener->reply);
+    listener->reply = request_keep(r);
+    listener->counts = counts;
+    return REPLY_LATER;
+}
+
+err_t listener_add(struct request *r)
+{
+    return listener_of(r) ? keep(listener_of(r), r, false) : E_INVALID;
+}
+
+err_t handle_announcement(struct request *r, const struct scheduler_announcement_in *in,
+                          struct scheduler_announcement_out *out)
+{
+    struct listener *listener = listener_of(r);
+    if (!(r->badge & CLUSTER_MAY_ADMIN))
+        return E_NO_RIGHT;
+    if (!listener)
+        return E_INVALID;
+    *out = announcement_of(listener);
+    return out->next == in->seen ? keep(listener, r, true) : E_OK;
+}
+
+static void announce(struct listener *listener)
+{
+    listener->changes++;
+    const struct scheduler_announcement_out out = announcement_of(listener);
+    if (listener->reply && listener->counts)
+        scheduler_announcement_reply(listener->reply, E_OK, &out);
+    else if (listener->reply)
+        scheduler_wait_reply(listener->reply, E_OK, &(struct scheduler_wait_out){0});
+    listener->reply = HANDLE_NONE;
+}
+
+void listeners_tell(const struct node_set *nodes)
+{
+    EACH_NODE_OF (node, nodes) {
+        if (node == job_server.node)
+            os_signal(job_server.runner_events, RUNNER_ALLOCATIONS);
+        else
+            announce(&listeners[node - 1]);
+    }
+}
