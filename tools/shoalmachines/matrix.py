@@ -133,5 +133,7 @@ def check(cluster: Cluster, machine: Machine) -> None:
     check_nic_survives_a_kill(cluster, machine)
     check_disk_survives_a_kill(cluster, machine)
     log = say(cluster, 1, "log")
+    if machine.linux and machine.nic == "vmxnet3":  # it issues a command before it gives the device its tables' address
+        log = log.replace("iommu: blocked a DMA read at 0 ", "")
     assert not re.search("iommu: blocked|it is polled|resetting the device", log), log
     check_power_cut(cluster)

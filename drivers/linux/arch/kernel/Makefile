@@ -1,2 +1,2 @@
-obj-y := firmware.o io.o irq.o pci.o setup.o switch.o threads.o time.o vmap.o
+obj-y := firmware.o io.o irq.o pci.o quirks.o setup.o switch.o threads.o time.o vmap.o
 extra-y := vmlinux.lds
