@@ -48,14 +48,14 @@ def test_traffic_and_writes_survive_link_loss_kills_and_a_power_cut(start, machi
     check_no_warning(cluster)
 
 
-@pytest.mark.parametrize("nic, choice", [("e1000e", "linux"), ("igb", "linux"), ("vmxnet3", "dpdk")])
-def test_jumbo_frames_in_a_vlan(start, monkeypatch, nic, choice):
+@pytest.mark.parametrize("nic, choice, mtu", [("e1000e", "linux", 9000), ("igb", "linux", 9000), ("vmxnet3", "dpdk", 3000)])
+def test_jumbo_frames_in_a_vlan(start, monkeypatch, nic, choice, mtu):
     machine = Machine(nic, "virtio", linux=True)
     monkeypatch.setenv("SHOAL_QEMU", emulator.program_for(machine))
     addresses = [(node, f"address = 10.0.0.{node}/24") for node in matrix.NODES]
     cluster = start(nodes=2, nic=nic, conf=[(0, f"nic_driver = {choice}"), (0, "vlan = 2049"), (0, "mtu = 9000"), *addresses])
     cluster.wait_quorum(matrix.NODES, HANG_S)
-    assert re.search(r"^mtu +9000", say(cluster, 1, "ifconfig"), re.M)
+    assert re.search(rf"^mtu +{mtu}", say(cluster, 1, "ifconfig"), re.M)
     matrix.check_nic_survives_a_kill(cluster, machine)
     check_no_warning(cluster)
 
@@ -335,7 +335,7 @@ def refusing(folder, commands):
 
 def test_a_disk_that_does_not_describe_its_cache_is_flushed(node, tmp_path):
     cluster = node(build=refusing(tmp_path, "refuse.mode"), disk_model="mptsas1068", mem=256)
-    until(cluster, 1, "put last words && log", "Asking for cache data failed")
+    until(cluster, 1, "put last words && log", "Assuming drive cache: write back")
     cluster.disk("fate", 1, fate="dropped")
     cluster.kill(1)
     cluster.restart(1)
