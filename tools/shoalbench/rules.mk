@@ -29,7 +29,7 @@ bench-accept:
 BENCH_TARGETS += bench-drivers
 .PHONY: bench-drivers
 bench-drivers: setup
-	@tools/build/build.sh $(MAKE) LINUX=1 build
+	@tools/build/build.sh $(MAKE) LINUX=1 build $(BUILD)/linux-drivers/models
 	@status=0; for part in drivers linux_drivers; do \
 	  PYTHONPATH=tools SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.$$part || status=1; done; exit $$status
 

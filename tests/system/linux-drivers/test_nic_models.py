@@ -8,7 +8,7 @@ from shoalmachines.matrix import HANG_S, NODES, say, until
 JUMBO_VLAN = {"conf": [(0, "vlan = 2049"), (0, "mtu = 9000"), *((node, f"address = 10.0.0.{node}/24") for node in NODES)]}
 NETWORKS = {"usual": {}, "jumbo-vlan": JUMBO_VLAN, "jumbo-dhcp": {"mtu": 9000}}
 PACKAGE = {nic_models.PACKAGE_PATH: nic_models.ice_package()}
-TROUBLE = "WARNING:|BUG:|allocation failure|assertion failed|page fault"
+TROUBLE = "WARNING:|BUG:|allocation failure|assertion failed|page fault|VLAN filtering must be|the boot image has no .*/ice-"
 
 SEGMENTS, CHECKSUMS = "model: uses segmentation offload", "model: uses checksum offload"
 STRIPS, SPREADS = "model: removes VLAN tags", "model: spreads a frame over several buffers"
@@ -81,3 +81,11 @@ def test_a_heap_that_is_too_small_grows(modelled, driver, variants, files, heap_
     until(cluster, 1, "ifconfig", "link up")
     log = say(cluster, 1, "log")
     assert reason in log and "the next start gets twice as much" in log, log
+
+
+def test_a_large_heap_is_not_taken_for_too_small(modelled):
+    """By default, Linux holds 8 MiB of a heap above 32 MiB back."""
+    cluster = modelled("ice", "", PACKAGE, 36, nodes=1, mem=1024, mtu=9000)
+    until(cluster, 1, "ifconfig", r"^mtu +9000")
+    until(cluster, 1, "ifconfig", "link up")
+    assert restarts(cluster, nic_models.service("ice"), [1]) == [0]
