@@ -1,18 +1,23 @@
 #include "state.h"
 
-/* Some room is kept for LINK_UP and LINK_DOWN, which must never be lost. */
-#define EVENTS_KEPT (3 * LINK_PEERS_MAX)
-_Static_assert(EVENTS_MAX > EVENTS_KEPT, "room for messages");
+#define EVENTS_OF_DATA 64u
+#define EVENTS_OF_PEER 3u /* kept for LINK_UP and LINK_DOWN, which must never be lost */
+
+uint32_t events_capacity(uint32_t slot_count)
+{
+    return EVENTS_OF_DATA + EVENTS_OF_PEER * slot_count;
+}
 
 bool event_room(const struct link *l)
 {
-    return l->event_count < EVENTS_MAX - EVENTS_KEPT;
+    return l->event_count < EVENTS_OF_DATA;
 }
 
 void event_put(struct link *l, const struct link_event *event)
 {
-    ASSERT(l->event_count < EVENTS_MAX);
-    l->events[(l->event_first + l->event_count++) % EVENTS_MAX] = *event;
+    const uint32_t capacity = events_capacity(l->slot_count);
+    ASSERT(l->event_count < capacity);
+    l->events[(l->event_first + l->event_count++) % capacity] = *event;
 }
 
 bool link_next_event(struct link *l, struct link_event *event)
@@ -20,8 +25,8 @@ bool link_next_event(struct link *l, struct link_event *event)
     if (!l->event_count)
         return false;
     *event = l->events[l->event_first];
-    l->event_first = (l->event_first + 1) % EVENTS_MAX;
     l->event_count--;
+    l->event_first = l->event_count ? (l->event_first + 1) % events_capacity(l->slot_count) : 0;
     return true;
 }
 

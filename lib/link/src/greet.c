@@ -6,6 +6,7 @@
 
 #define ATTEMPT_TIMES    5u
 #define ATTEMPT_FIRST_NS 200000000ull
+#define TURN_NS          1000000ull /* about what a handshake costs */
 
 static bool we_begin(const struct link *l, const struct seal_identity *them)
 {
@@ -56,10 +57,10 @@ static void end_round(struct link *l, uint64_t now_ns)
 {
     const uint32_t settled =
         l->stretch_ns ? 14 : 10; /* every node receives each hello, so a large cluster sends fewer */
-    l->hello_due_ns = now_ns + l->config.hello_ns * (l->seeking ? 1 : settled);
+    l->hello_due_ns = now_ns + (l->seeking ? l->config.hello_ns : larger(l->config.hello_ns * settled, l->stretch_ns));
     for (uint32_t i = 0; i < l->peer_end; i++) { /* broadcasts do not reach everywhere */
-        if (l->peers[i] && !l->peers[i]->session.own)
-            greet_owe(l->peers[i], l->peers[i]->address);
+        if (!l->peers[i]->session.own)
+            greet_owe(agenda_touch(l, l->peers[i]), l->peers[i]->address);
     }
 }
 
@@ -150,6 +151,32 @@ static void begin_attempt(struct link *l, struct peer *p, uint64_t at_ns, struct
                       p->attempt.frame, sizeof(p->attempt.frame));
 }
 
+/* All nodes hear a hello at once, and their handshakes would hold up its sender's heartbeats. So each waits for a
+ * random turn: two urgent nodes for none, one urgent node for one of the first, and all others for a later one. */
+static uint64_t wait_for_turn_ns(const struct link *l, const struct seal_identity *them)
+{
+    const uint32_t ours = l->config.self.flags, hash = link_spread(l, (uint32_t)(them->node_id[0] >> 8));
+    if (l->peer_end <= FEW_PEERS || ours & them->flags & LINK_URGENT)
+        return 0;
+    if ((ours | them->flags) & LINK_URGENT)
+        return hash % l->peer_end * TURN_NS;
+    return (l->peer_end + hash % (3 * l->peer_end)) * TURN_NS;
+}
+
+static void plan_attempt(struct link *l, struct peer *p, uint64_t at_ns, struct link_address to,
+                         const struct seal_identity *them)
+{
+    const uint64_t wait_ns = wait_for_turn_ns(l, them);
+    if (!wait_ns) {
+        p->planned.at_ns = 0;
+        begin_attempt(l, p, at_ns, to, them);
+    } else if (!p->attempt.own) {
+        p->planned.at_ns = p->planned.at_ns ? smaller(p->planned.at_ns, at_ns + wait_ns) : at_ns + wait_ns;
+        p->planned.to = to;
+        p->planned.them = *them;
+    }
+}
+
 static void end_attempt(struct peer *p)
 {
     p->attempt.own = 0;
@@ -158,8 +185,8 @@ static void end_attempt(struct peer *p)
 
 void greet_renew(struct link *l, struct peer *p, uint64_t now_ns)
 {
-    if (we_begin(l, &p->identity))
-        begin_attempt(l, p, now_ns, p->address, &p->identity);
+    if (we_begin(l, &p->identity) && !p->planned.at_ns)
+        plan_attempt(l, p, now_ns, p->address, &p->identity);
 }
 
 void greet_abandon(struct peer *p, uint64_t key_id)
@@ -177,6 +204,7 @@ void greet_abandon(struct peer *p, uint64_t key_id)
 void greet_abandon_all(struct peer *p)
 {
     end_attempt(p);
+    p->planned.at_ns = 0;
     seal_wipe(p->pending, sizeof(p->pending));
 }
 
@@ -275,7 +303,7 @@ static void take_good_hello(struct link *l, uint64_t now_ns, struct link_address
     note_seen(p, now_ns, from);
     uint64_t at_ns = session_ask(p, now_ns, identity);
     if (we_begin(l, identity))
-        begin_attempt(l, p, at_ns, from, identity);
+        plan_attempt(l, p, at_ns, from, identity);
     else if (now_ns - p->greeted_ns >= l->config.hello_ns / 2)
         greet_owe(p, from);
 }
@@ -348,6 +376,13 @@ static bool same_end(const struct peer *p, const struct seal_identity *identity,
     return same_id(p->identity.boot_id, identity->boot_id) && !memcmp(p->log_key, log_key, sizeof(p->log_key));
 }
 
+/* An answer may arrive until the peer gives up its attempt. The peer then changes to the new keys, and would lose a
+ * session that stands if they were forgotten here. */
+static uint64_t answer_end_ns(const struct link *l, const struct pending *answered, uint64_t now_ns)
+{
+    return now_ns + l->config.silence_ns + (answered->renews.own ? ATTEMPT_FIRST_NS << ATTEMPT_TIMES : 0);
+}
+
 /* It takes the place of the last one of that boot, or, of those that no session proved, of any. */
 static void answer(struct link *l, struct peer *p, uint64_t now_ns, struct first *f)
 {
@@ -380,7 +415,7 @@ static void answer(struct link *l, struct peer *p, uint64_t now_ns, struct first
     to->own = own;
     to->theirs = f->theirs;
     to->key_id = f->secret->id;
-    to->end_ns = now_ns + l->config.silence_ns;
+    to->end_ns = answer_end_ns(l, to, now_ns);
     to->answer_owed = true;
 }
 
@@ -401,7 +436,7 @@ static void answer_again(struct link *l, struct pending *last, uint64_t now_ns, 
     bool elsewhere = last->answer_owed && (last->to.ipv4 != from.ipv4 || last->to.port != from.port);
     last->answer_owed = true;
     last->to = elsewhere ? (struct link_address){LINK_BROADCAST, l->config.port} : from;
-    last->end_ns = now_ns + l->config.silence_ns; /* it may be this time that it arrives */
+    last->end_ns = answer_end_ns(l, last, now_ns); /* it may be this time that it arrives */
 }
 
 /* A recording, or of who was misled by one: that will come back with what this tells it. */
@@ -523,7 +558,7 @@ static void use_answer(struct link *l, struct peer *p, uint64_t now_ns, const st
     p->session.key_id = key_id;
 }
 
-bool greet_awaits(const struct link *l, uint32_t session)
+bool greet_awaits(struct link *l, uint32_t session)
 {
     const struct peer *p = peer_by_number(l, session);
     return p && p->attempt.own && p->attempt.own == session;
@@ -563,19 +598,21 @@ static size_t put_frame(uint8_t *to, const uint8_t *frame, size_t bytes)
 }
 
 /* Nobody answers: the next hello, or the age of the keys, begins another, maybe with another key. */
-static void give_up_attempt(struct link *l, struct peer *p)
+static void give_up_attempt(struct link *l, struct peer *p, uint64_t now_ns)
 {
     const struct seal_secret *s = l->cluster.secrets;
     p->key_id = s[1].id && p->attempt.key_id == s[0].id ? s[1].id : 0;
     end_attempt(p);
+    session_check_keys(l, p, now_ns);
 }
 
-/* The hello may have been played again from elsewhere, and the node may have moved since its last session. */
+/* The hello may have been played again from elsewhere, and the node may have moved since its last session. In a large
+ * cluster a broadcast is dear, and silence mostly means that the node is busy. */
 static struct link_address next_place(const struct link *l, const struct peer *p)
 {
     if (p->attempt.times % 4 == 0)
         return p->attempt.to;
-    if (p->attempt.times % 4 == 2 || p->session.own)
+    if (p->attempt.times % 4 == 2 || p->session.own || (p->attempt.times == 1 && l->peer_end > FEW_PEERS))
         return p->address;
     return (struct link_address){LINK_BROADCAST, l->config.port};
 }
@@ -607,8 +644,12 @@ size_t greet_output_peer(struct link *l, struct peer *p, uint64_t now_ns, struct
         *to = answered->to;
         return put_frame(frame, answered->answer, sizeof(answered->answer));
     }
+    if (p->planned.at_ns && p->planned.at_ns <= now_ns) {
+        p->planned.at_ns = 0;
+        begin_attempt(l, p, now_ns, p->planned.to, &p->planned.them);
+    }
     if (p->attempt.own && p->attempt.next_ns <= now_ns && p->attempt.times >= ATTEMPT_TIMES)
-        give_up_attempt(l, p);
+        give_up_attempt(l, p, now_ns);
     if (p->attempt.own && p->attempt.next_ns <= now_ns)
         return output_attempt(l, p, now_ns, to, frame);
     if (!p->hello_owed || !p->hello_to.port)
@@ -620,6 +661,8 @@ size_t greet_output_peer(struct link *l, struct peer *p, uint64_t now_ns, struct
 uint64_t greet_deadline(const struct peer *p)
 {
     uint64_t due = p->attempt.own ? p->attempt.next_ns : UINT64_MAX;
+    if (p->planned.at_ns)
+        due = smaller(due, p->planned.at_ns);
     if (p->hello_owed && p->hello_to.port)
         return 0;
     for (uint32_t i = 0; i < BOOTS; i++) {

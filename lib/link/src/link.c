@@ -10,7 +10,7 @@ err_t link_open(const struct link_config *config, uint64_t now_ns, struct link *
     l->config = *config;
     l->statistics.memory_bytes = sizeof(*l);
     l->reserve = take(l, LINK_MESSAGE_MAX);
-    if (!l->reserve) {
+    if (!l->reserve || !peers_grow(l)) {
         link_close(l);
         return E_NO_MEMORY;
     }
@@ -30,14 +30,13 @@ void link_close(struct link *l)
 {
     struct link_event event;
     for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (!l->peers[i])
-            continue;
         session_end(l, l->peers[i]);
         seal_wipe(l->peers[i], sizeof(struct peer));
         give(l, l->peers[i], sizeof(struct peer));
     }
     while (link_next_event(l, &event))
         link_event_done(l, &event);
+    peers_close(l);
     ASSERT(!l->reserve_used);
     if (l->reserve)
         give(l, l->reserve, LINK_MESSAGE_MAX);
@@ -87,10 +86,8 @@ void link_key_drop(struct link *l, uint64_t now_ns, uint64_t id)
     l->hello_secret = 0;
     if (l->misled.key_id == id)
         l->misled.to.port = 0;
-    for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (l->peers[i])
-            session_key_dropped(l, l->peers[i], now_ns, id);
-    }
+    for (uint32_t i = 0; i < l->peer_end; i++)
+        session_key_dropped(l, agenda_touch(l, l->peers[i]), now_ns, id);
 }
 
 void link_identify(struct link *l, const struct seal_identity *self, const struct noise_pair *log_key)
@@ -103,8 +100,6 @@ void link_identify(struct link *l, const struct seal_identity *self, const struc
     l->config.self.flags |= l->config.offers;
     l->config.self.attempt = 0;
     for (uint32_t i = 0; another && i < l->peer_end; i++) {
-        if (!l->peers[i])
-            continue;
         greet_abandon_all(l->peers[i]);
         session_end(l, l->peers[i]);
     }
@@ -114,8 +109,6 @@ void link_vet_again(struct link *l)
 {
     for (uint32_t i = 0; i < l->peer_end; i++) {
         struct peer *p = l->peers[i];
-        if (!p)
-            continue;
         greet_vet_again(l, p);
         if (p->session.own && !peer_vetted(l, &p->identity, p->log_key))
             session_end(l, p);
@@ -132,7 +125,10 @@ void link_seek(struct link *l, bool quickly)
 /* The extra half lets traffic of the same period make keepalives unnecessary. */
 void link_stretch(struct link *l, uint32_t factor)
 {
+    const uint64_t before_ns = l->stretch_ns;
     l->stretch_ns = factor > 1 ? factor * l->config.keepalive_ns - l->config.keepalive_ns / 2 : 0;
+    if (l->stretch_ns < before_ns)
+        agenda_touch_all(l);
 }
 
 void link_greet(struct link *l)
@@ -171,8 +167,9 @@ static bool draw_lot(struct link *l, uint64_t now_ns)
 }
 
 /* Each bit of it depends on all of the address: those of one network differ in few. */
-static uint32_t spread(uint32_t address)
+uint32_t link_spread(const struct link *l, uint32_t address)
 {
+    address ^= l->rate_secret;
     address = (address ^ address >> 16) * 0x7feb352du;
     address = (address ^ address >> 15) * 0x846ca68bu;
     return address ^ address >> 16;
@@ -181,10 +178,10 @@ static uint32_t spread(uint32_t address)
 static struct rate *rate_of(struct link *l, struct link_address from)
 {
     for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (l->peers[i] && l->peers[i]->address.ipv4 == from.ipv4)
+        if (l->peers[i]->address.ipv4 == from.ipv4)
             return &l->peers[i]->rate;
     }
-    return &l->rates[spread(from.ipv4 ^ l->rate_secret) % RATES];
+    return &l->rates[link_spread(l, from.ipv4) % RATES];
 }
 
 /* Hellos and handshakes cost more to refuse than to send: from one address only so many are looked at. Frames of a
@@ -233,7 +230,6 @@ void link_input(struct link *l, uint64_t now_ns, struct link_address from, void 
 {
     struct seal_header header;
     struct seal_counters before = l->statistics.rejected;
-    l->burst = 0;
     l->statistics.frames_in++;
     l->statistics.bytes_in += bytes;
     if (seal_header_read(&l->cluster, datagram, bytes, &header, &l->statistics.rejected))
@@ -244,29 +240,23 @@ void link_input(struct link *l, uint64_t now_ns, struct link_address from, void 
 
 /* ---- out ---- */
 
+/* A peer with more to send goes behind those that were due before. One without anything waits for a later round. */
 static size_t output_peer(struct link *l, struct peer *p, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     session_check(l, p, now_ns);
     greet_check(p, now_ns);
     size_t bytes = greet_output_peer(l, p, now_ns, to, frame);
-    return bytes ? bytes : session_output(l, p, now_ns, to, frame);
+    if (!bytes)
+        bytes = session_output(l, p, now_ns, to, frame);
+    agenda_set(l, p->slot, larger(smaller(greet_deadline(p), session_deadline(l, p)), bytes ? now_ns : now_ns + 1));
+    return bytes;
 }
 
-/* A peer that alone has frames keeps its turn for a burst, so that idle peers add little to the cost of a frame. Any
- * input or new message ends the burst. */
 size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     size_t bytes = greet_output(l, now_ns, to, frame);
-    if (!bytes && l->burst) {
-        l->burst--;
-        bytes = output_peer(l, l->peers[l->turn], now_ns, to, frame);
-    }
-    for (uint32_t i = 0; i < l->peer_end && !bytes; i++) {
-        l->turn = (l->turn + 1) % l->peer_end;
-        if (l->peers[l->turn])
-            bytes = output_peer(l, l->peers[l->turn], now_ns, to, frame);
-        l->burst = bytes && i + 1 == l->peer_end ? BURST_FRAMES : 0;
-    }
+    for (struct peer *p; !bytes && (p = agenda_next(l, now_ns));)
+        bytes = output_peer(l, p, now_ns, to, frame);
     l->statistics.frames_out += bytes > 0;
     l->statistics.bytes_out += bytes;
     return bytes;
@@ -274,15 +264,7 @@ size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to, uin
 
 uint64_t link_deadline(struct link *l)
 {
-    uint64_t due = l->event_count || l->old_at.port || l->misled.to.port ? 0 : l->hello_due_ns;
-    for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (!l->peers[i])
-            continue;
-        uint64_t greet = greet_deadline(l->peers[i]), session = session_deadline(l, l->peers[i]);
-        due = greet < due ? greet : due;
-        due = session < due ? session : due;
-    }
-    return due;
+    return l->event_count || l->old_at.port || l->misled.to.port ? 0 : smaller(l->hello_due_ns, agenda_deadline(l));
 }
 
 void link_drop(struct link *l, uint32_t peer, uint32_t session)

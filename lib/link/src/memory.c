@@ -16,6 +16,11 @@ void *take_spare(struct link *l, size_t bytes)
     return l->statistics.memory_bytes + bytes + LINK_MESSAGE_MAX <= l->config.memory.limit ? take(l, bytes) : NULL;
 }
 
+bool link_is_crowded(const struct link *l)
+{
+    return l->statistics.memory_bytes > l->config.memory.limit / 2;
+}
+
 void *take_message(struct link *l, size_t bytes)
 {
     ASSERT(bytes <= LINK_MESSAGE_MAX);

@@ -1,32 +1,93 @@
 #include "state.h"
 
+_Static_assert(LINK_PEERS_MAX <= ID_INDEX_MAX, "every peer is in the index");
+
+static size_t agenda_bytes(uint32_t slot_count)
+{
+    return 2 * slot_count * sizeof(uint64_t);
+}
+
+/* The agenda and the events share one block. */
+static size_t tables_bytes(uint32_t slot_count)
+{
+    return agenda_bytes(slot_count) + events_capacity(slot_count) * sizeof(struct link_event);
+}
+
+bool peers_grow(struct link *l)
+{
+    const uint32_t slot_count = l->slot_count ? 4 * l->slot_count : NODES_MAX;
+    uint8_t *block = take(l, tables_bytes(slot_count));
+    if (!block)
+        return false;
+    struct link_event *events = (struct link_event *)(void *)(block + agenda_bytes(slot_count));
+    uint32_t count = 0;
+    while (link_next_event(l, &events[count]))
+        count++;
+    peers_close(l);
+    l->agenda = (uint64_t *)(void *)block;
+    l->events = events;
+    l->event_count = count;
+    l->slot_count = slot_count;
+    agenda_touch_all(l);
+    return true;
+}
+
+void peers_close(struct link *l)
+{
+    if (l->agenda)
+        give(l, l->agenda, tables_bytes(l->slot_count));
+}
+
 struct peer *peer_find(struct link *l, const uint64_t node_id[2])
 {
-    for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (l->peers[i] && same_id(l->peers[i]->identity.node_id, node_id))
-            return l->peers[i];
+    EACH_WITH_ID (at, &l->by_node, node_id[0]) {
+        struct peer *p = l->peers[l->by_node.places[at]];
+        if (same_id(p->identity.node_id, node_id))
+            return agenda_touch(l, p);
     }
     return NULL;
 }
 
-struct peer *peer_at(const struct link *l, uint32_t slot, uint32_t session)
+uint32_t link_slot_of(const struct link *l, uint64_t node)
 {
-    struct peer *p = slot < LINK_PEERS_MAX ? l->peers[slot] : NULL;
-    return p && session && p->session.own && p->session.id == session ? p : NULL;
+    uint32_t slot = LINK_PEERS_MAX;
+    EACH_WITH_ID (at, &l->by_node, node) {
+        if (slot == LINK_PEERS_MAX || !l->peers[slot]->session.own)
+            slot = l->by_node.places[at];
+    }
+    return slot;
 }
 
-/* A free slot; if there is none, that of the peer that was silent longest, if any has no session. */
-static uint32_t find_slot(struct link *l)
+struct peer *peer_at(struct link *l, uint32_t slot, uint32_t session)
 {
-    uint32_t oldest = LINK_PEERS_MAX;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
-        const struct peer *p = l->peers[i];
-        if (!p)
-            return i;
-        if (!p->session.own && (oldest == LINK_PEERS_MAX || p->seen_ns < l->peers[oldest]->seen_ns))
-            oldest = i;
+    struct peer *p = slot < LINK_PEERS_MAX ? l->peers[slot] : NULL;
+    return p && session && p->session.own && p->session.id == session ? agenda_touch(l, p) : NULL;
+}
+
+/* The peer without a session that was silent longest, or NULL. */
+static struct peer *longest_silent(const struct link *l)
+{
+    struct peer *oldest = NULL;
+    for (uint32_t i = 0; i < l->peer_end; i++) {
+        struct peer *p = l->peers[i];
+        if (!p->session.own && (!oldest || p->seen_ns < oldest->seen_ns))
+            oldest = p;
     }
     return oldest;
+}
+
+/* In the next slot. NULL: no memory. */
+static struct peer *add_peer(struct link *l)
+{
+    if (l->peer_end == l->slot_count && !peers_grow(l))
+        return NULL;
+    struct peer *p = take(l, sizeof(*p));
+    if (!p)
+        return NULL;
+    if (l->peer_end >= NODES_MAX)
+        l->config.memory.limit += LINK_PEER_BYTES;
+    p->slot = l->peer_end++;
+    return l->peers[p->slot] = p;
 }
 
 struct peer *peer_make(struct link *l, const struct seal_identity *identity)
@@ -34,21 +95,18 @@ struct peer *peer_make(struct link *l, const struct seal_identity *identity)
     struct peer *p = peer_find(l, identity->node_id);
     if (p)
         return p;
-    uint32_t slot = find_slot(l);
-    if (slot == LINK_PEERS_MAX)
-        return NULL;
-    if (l->peers[slot]) {
-        seal_wipe(l->peers[slot], sizeof(*p)); /* a handshake may have left keys */
-        give(l, l->peers[slot], sizeof(*p));
-    }
-    p = l->peers[slot] = take(l, sizeof(*p));
+    if (l->peer_end < LINK_PEERS_MAX)
+        p = add_peer(l);
+    else if ((p = longest_silent(l)))
+        id_index_remove(&l->by_node, p->identity.node_id[0], p->slot);
     if (!p)
         return NULL;
-    l->peer_end = slot < l->peer_end ? l->peer_end : slot + 1;
-    memset(p, 0, sizeof(*p));
+    const uint32_t slot = p->slot;
+    memset(p, 0, sizeof(*p)); /* a handshake may have left keys */
     p->slot = slot;
     p->identity = *identity;
-    return p;
+    id_index_add(&l->by_node, identity->node_id[0], slot);
+    return agenda_touch(l, p);
 }
 
 /* Drawn like a secret: a machine that was saved and goes on twice must not give out the same, since a handshake that

@@ -88,7 +88,6 @@ err_t link_send(struct link *l, uint32_t peer, uint32_t session, uint32_t channe
         return E_FULL;
     *number_out = q->next_number;
     enqueue(q, chain, last);
-    l->burst = 0;
     return E_OK;
 }
 
@@ -109,7 +108,6 @@ err_t link_send_datagram(struct link *l, uint32_t peer, uint32_t session, const 
         end = &(*end)->next;
     *end = d;
     p->session.datagram_count++;
-    l->burst = 0;
     return E_OK;
 }
 

@@ -76,9 +76,11 @@ static bool keys_are_old(const struct link *l, const struct session *s, uint64_t
            s->seal.received_bytes >= l->config.renew_bytes || s->end_ns != UINT64_MAX;
 }
 
-static void check_keys(struct link *l, struct peer *p, uint64_t now_ns)
+void session_check_keys(struct link *l, struct peer *p, uint64_t now_ns)
 {
     struct session *s = &p->session;
+    if (!s->own)
+        return;
     if (s->before.own && now_ns >= s->before.until_ns)
         seal_wipe(&s->before, sizeof(s->before));
     if (now_ns >= end_of_keys(l, s))
@@ -105,7 +107,7 @@ void session_end(struct link *l, struct peer *p)
     send_clear(l, s);
     receive_clear(l, s);
     seal_wipe(s, sizeof(*s));
-    greet_owe(p, p->address);
+    greet_owe(agenda_touch(l, p), p->address);
     event_put(l, &event);
 }
 
@@ -385,7 +387,7 @@ void session_check(struct link *l, struct peer *p, uint64_t now_ns)
         return;
     }
     send_check_timeout(s, now_ns);
-    check_keys(l, p, now_ns);
+    session_check_keys(l, p, now_ns);
     if (receive_waits(s) && now_ns >= s->room_ns) {
         s->room_ns = now_ns + BETWEEN_ROOM_NS;
         receive_again(l, p, now_ns);

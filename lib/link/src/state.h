@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include <base/assert.h>
+#include <base/id_index.h>
 #include <link/link.h>
 #include <seal/random.h>
 #include <seal/transport.h>
@@ -14,8 +15,7 @@
 #define WINDOW_LEAST  4u
 #define FRAGMENT_MAX  1336u          /* accepted: earlier releases send this */
 #define QUEUE_MAX     (512u * 1024u) /* bytes queued on one channel of one session */
-#define BURST_FRAMES  16u
-#define EVENTS_MAX    256u
+#define FEW_PEERS     8u             /* up to so many, no handshake waits for its turn */
 #define DATAGRAMS_MAX 16u
 
 /* With its chunk header, a fragment fills whole runs of 96 bytes, which AES-GCM handles in one pass.
@@ -162,6 +162,11 @@ struct peer {
         uint64_t next_ns;
         uint8_t frame[HANDSHAKE_FRAME];
     } attempt;
+    struct { /* a handshake that waits for its turn; at_ns 0: none */
+        uint64_t at_ns;
+        struct link_address to;
+        struct seal_identity them;
+    } planned;
     struct rate rate;    /* of its address */
     struct rate answers; /* that give the number of our attempt */
     uint64_t key_id;     /* the newest of our keys that it was heard with; 0: not known */
@@ -184,7 +189,10 @@ struct link {
     struct seal_random random;
     struct link_statistics statistics;
     struct peer *peers[LINK_PEERS_MAX];
-    uint32_t peer_end;   /* none was ever there from that slot on */
+    uint32_t peer_end;   /* the slots below have peers */
+    uint32_t slot_count; /* a power of two, for which `agenda` and `events` have room */
+    struct id_index by_node;
+    uint64_t *agenda;
     uint64_t stretch_ns; /* added to keepalive_ns and silence_ns */
     bool seeking;
     uint32_t hello_secret; /* next: of the round */
@@ -200,9 +208,7 @@ struct link {
     struct lottery {          /* of what came beyond the rates: in this second, and in the one before */
         uint64_t since_ns, seen, before, state;
     } spare;
-    uint32_t turn;  /* peer that link_output() looks at first */
-    uint32_t burst; /* frames that it may still send before the others are asked */
-    struct link_event events[EVENTS_MAX];
+    struct link_event *events;
     uint32_t event_first, event_count;
     uint8_t *reserve; /* LINK_MESSAGE_MAX bytes, see take_message() */
     bool reserve_used;
@@ -220,29 +226,41 @@ void give(struct link *l, void *block, size_t bytes);
 
 /* link.c */
 void draw_secret(struct link *l, uint8_t secret_out[32]);
+uint32_t link_spread(const struct link *l, uint32_t value); /* a hash that nobody else can predict */
+
+/* agenda.c */
+void agenda_set(struct link *l, uint32_t slot, uint64_t due_ns);
+struct peer *agenda_touch(struct link *l, struct peer *p); /* returns `p`, which may be NULL */
+void agenda_touch_all(struct link *l);
+uint64_t agenda_deadline(const struct link *l);
+struct peer *agenda_next(const struct link *l, uint64_t now_ns); /* the one that is due longest, or NULL */
 
 /* events.c */
+uint32_t events_capacity(uint32_t slot_count);
 bool event_room(const struct link *l);
 void event_put(struct link *l, const struct link_event *event); /* dropped without room; only LINK_REFUSED may be */
 
-/* peers.c */
+/* peers.c. These touch the peer that they find. */
+bool peers_grow(struct link *l); /* false: no memory */
+void peers_close(struct link *l);
 struct peer *peer_find(struct link *l, const uint64_t node_id[2]);
 struct peer *peer_make(struct link *l, const struct seal_identity *identity); /* found or new; NULL: no room */
-struct peer *peer_at(const struct link *l, uint32_t slot, uint32_t session);  /* NULL unless that session stands */
+struct peer *peer_at(struct link *l, uint32_t slot, uint32_t session);        /* NULL unless that session stands */
 bool peer_acceptable(struct link *l, const struct seal_identity *identity);
 bool peer_vetted(struct link *l, const struct seal_identity *identity, const uint8_t log_key[32]); /* and acceptable */
 void peer_refuse(struct link *l, const struct seal_identity *identity, enum link_refusal reason);  /* an event */
 uint32_t peer_new_number(struct link *l, const struct peer *p); /* of a session; says which slot it belongs to */
-static inline struct peer *peer_by_number(const struct link *l, uint32_t number)
+static inline struct peer *peer_by_number(struct link *l, uint32_t number)
 {
-    return l->peers[number % LINK_PEERS_MAX];
+    return agenda_touch(l, l->peers[number % LINK_PEERS_MAX]);
 }
+
 /* greet.c: hellos and handshakes */
 void greet_take_hello(struct link *l, uint64_t now_ns, struct link_address from, const struct seal_header *header,
                       const uint8_t *frame, size_t bytes);
 void greet_take_first(struct link *l, uint64_t now_ns, struct link_address from, const struct seal_header *header,
                       const uint8_t *frame, size_t bytes);
-bool greet_awaits(const struct link *l, uint32_t session); /* an answer to an attempt of that number */
+bool greet_awaits(struct link *l, uint32_t session); /* an answer to an attempt of that number */
 void greet_take_second(struct link *l, uint64_t now_ns, struct link_address from, uint32_t session,
                        const uint8_t *frame, size_t bytes);
 size_t greet_output(struct link *l, uint64_t now_ns, struct link_address *to, uint8_t *frame); /* the round of hellos */
@@ -266,6 +284,8 @@ void session_renew(struct link *l, struct peer *p, uint64_t now_ns, const struct
 bool session_confirm(struct link *l, struct peer *p, uint64_t now_ns, struct pending *answered);
 bool session_stands(const struct peer *p, struct standing standing);
 void session_key_dropped(struct link *l, struct peer *p, uint64_t now_ns, uint64_t key_id);
+/* Ends the session or renews its keys, by their age. The keepalives see to it that this is asked. */
+void session_check_keys(struct link *l, struct peer *p, uint64_t now_ns);
 void session_end(struct link *l, struct peer *p);
 /* Another boot of the node came. When a handshake with it should begin, so that what is asked now is known by then. */
 uint64_t session_ask(struct peer *p, uint64_t now_ns, const struct seal_identity *another);

@@ -22,7 +22,8 @@
 #include <abi/ids.h>
 #include <seal/frame.h>
 
-#define LINK_PEERS_MAX    NODES_MAX
+#define LINK_PEERS_MAX    1024u
+#define LINK_PEER_BYTES   (48u * 1024u)
 #define LINK_CHANNELS     3u
 #define LINK_MESSAGE_MAX  (128u * 1024u)
 #define LINK_DATAGRAM_MAX 1152u
@@ -36,6 +37,8 @@ enum link_channel { LINK_RAFT = 0, LINK_CALLS = 1, LINK_BULK = 2 };
 
 /* Flags of an identity. A session uses what both ends offer in its handshake. Releases up to 0.4 offer nothing. */
 enum link_offer { LINK_AES = 1u << 8, LINK_HEADER_CHECKSUM = 1u << 9 };
+/* Another flag: in a large cluster, the handshakes of this node come first. */
+#define LINK_URGENT (1u << 10)
 
 struct link;
 
@@ -62,10 +65,11 @@ struct link_vet {
 };
 
 struct link_memory {
-    void *(*take)(void *context, size_t bytes); /* NULL: none; at most LINK_MESSAGE_MAX at once */
+    void *(*take)(void *context, size_t bytes); /* NULL: none */
     void (*give)(void *context, void *block, size_t bytes);
     void *context;
-    size_t limit; /* bytes taken at any time; LINK_MESSAGE_MAX of them from link_open() on */
+    size_t limit; /* bytes taken at any time; LINK_MESSAGE_MAX of them from link_open() on. It rises by
+                     LINK_PEER_BYTES for each peer beyond NODES_MAX */
 };
 
 struct link_config {
@@ -153,7 +157,7 @@ void link_vet_again(struct link *l);
 /* Hellos at a quick pace while peers are missing; else slowly. */
 void link_seek(struct link *l, bool quickly);
 /* Sends keepalives `factor` times less often, and waits for a silent peer longer by the added interval. A peer that
- * expects them sooner sends probes, so the two sides need not agree. */
+ * expects them sooner sends probes, so the two sides need not agree. Slow hellos become rarer too. */
 void link_stretch(struct link *l, uint32_t factor);
 /* The peer is probably dead. Unless it answers a probe at once, its session ends after the silence that has no stretch.
  */
@@ -181,4 +185,7 @@ void link_drop(struct link *l, uint32_t peer, uint32_t session);
 void link_shun(struct link *l, uint64_t now_ns, uint32_t peer, uint32_t session);
 
 bool link_peer(const struct link *l, uint32_t peer, struct link_peer_view *view_out);
+/* The slot of a peer whose node id begins so, if possible one with a session. LINK_PEERS_MAX: there is none. */
+uint32_t link_slot_of(const struct link *l, uint64_t node);
+bool link_is_crowded(const struct link *l); /* half of its memory is taken */
 void link_statistics(const struct link *l, struct link_statistics *statistics_out);
