@@ -66,6 +66,13 @@ static void hook_call_sent(void *context, uint32_t node)
     cluster_leave(flags);
 }
 
+static void hook_calls_waiting(void *context, struct node_set *nodes)
+{
+    uint64_t flags = cluster_enter();
+    remote_take_waiting(nodes);
+    cluster_leave(flags);
+}
+
 /* The generator is the kernel's, and so is its lock. */
 bool cluster_random(void *to, size_t bytes)
 {
@@ -102,6 +109,7 @@ static void open_node(void)
                                             .call_message = hook_call_message,
                                             .call_next = hook_call_next,
                                             .call_sent = hook_call_sent,
+                                            .calls_waiting = hook_calls_waiting,
                                             .entropy = hook_entropy,
                                             .say = hook_say};
     if (node_open(&cluster.config, &hooks, time_now_ns(), &cluster.node) != E_OK)

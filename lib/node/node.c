@@ -36,13 +36,21 @@ static void link_give(void *context, void *block, size_t bytes)
     n->hooks.give(n->hooks.context, block, bytes);
 }
 
+/* The cluster waits for the links between its voters. */
+static bool node_is_urgent(const struct node *n)
+{
+    if (!n->raft_running || no_raft_conf(n))
+        return n->config.voter;
+    return raft_conf_is_voter(raft_conf_now(n->raft), raft_id_of(n->config.node_id, n->log_id));
+}
+
 static struct seal_identity make_identity(const struct node *n)
 {
     struct seal_identity self = {.node_id = {n->config.node_id[0], n->config.node_id[1]},
                                  .boot_id = {n->config.boot_id[0], n->config.boot_id[1]}};
     if (n->stage == STAGE_STARTED)
         memcpy(self.cluster_id, n->cluster_id, sizeof(self.cluster_id));
-    self.flags = node_id_is_own(n) ? 0 : IDENTITY_MOVED;
+    self.flags = (node_id_is_own(n) ? 0 : IDENTITY_MOVED) | (node_is_urgent(n) ? LINK_URGENT : 0);
     memcpy(self.log_id, n->log_id, sizeof(self.log_id));
     memcpy(self.name, n->config.name, sizeof(self.name));
     return self;
@@ -102,6 +110,7 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
     memset(n, 0, sizeof(*n));
     n->config = *config;
     n->config.level = config->level ? config->level : TABLES_LEVEL_NOW;
+    n->config.highest_number = config->highest_number ? config->highest_number : NODES_MAX;
     n->config.slice_bytes = config->slice_bytes ? config->slice_bytes : SLICE_BYTES;
     n->levels = (struct node_levels){NODE_LEVEL_OLDEST, NODE_LEVEL_OLDEST};
     n->hooks = *hooks;
@@ -145,10 +154,15 @@ void node_close(struct node *n)
     hooks.give(hooks.context, n, sizeof(*n));
 }
 
-void node_identity_changed(struct node *n)
+void node_identify(struct node *n)
 {
     struct seal_identity self = make_identity(n);
     link_identify(n->link, &self, &n->log_key.pair);
+}
+
+void node_identity_changed(struct node *n)
+{
+    node_identify(n);
     n->hello_changed = true;
 }
 

@@ -44,7 +44,7 @@ struct node {
     uint64_t now_ns;
     struct link *link;
     struct other others[LINK_PEERS_MAX];
-    uint32_t others_end; /* none was ever there from that slot on: every round looks through the others */
+    uint32_t others_end;                          /* none was ever there from that slot on */
     struct tables_log_end seen[RAFT_MEMBERS_MAX]; /* how far logs surely came; log 0: none */
     struct node_load load;
     bool hello_changed;
@@ -65,7 +65,8 @@ struct node {
     const char *problem;  /* what forbids taking part, in words; NULL: nothing */
     enum trouble trouble; /* of the problem */
 
-    uint8_t *record; /* a batch being encoded: LOG_APPEND_MAX bytes */
+    struct raft_conf spare_conf; /* for the duration of one call */
+    uint8_t *record;             /* a batch being encoded: LOG_APPEND_MAX bytes */
 
     /* consensus */
     struct raft *raft; /* NULL: not started */
@@ -119,6 +120,7 @@ void node_say_at(struct node *n, enum log_severity severity, const char *what, c
 /* node.c */
 void node_draw_ids(struct node *n);
 void node_draw_id(const struct node *n, const char *purpose, uint64_t id_out[2]); /* the same for the same purpose */
+void node_identify(struct node *n);                                               /* for handshakes from now on */
 void node_identity_changed(struct node *n);
 const struct tables_node *node_own_row(const struct node *n); /* NULL: none */
 /* 0: it is not known yet. Who joins may hope for its place among the voters, which may be another's there. */

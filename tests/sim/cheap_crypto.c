@@ -6,7 +6,7 @@
 #include <seal/primitives.h>
 #include <seal/random.h>
 
-#include "sim.h"
+#include "cheap_crypto.h"
 #include "wrap.h"
 
 PROBE(seal_sha256);
@@ -20,6 +20,8 @@ PROBE(seal_encrypt);
 PROBE(seal_decrypt);
 PROBE(seal_wipe);
 PROBE(seal_random_bytes);
+
+uint64_t cheap_curve_operations;
 
 static uint64_t mix(uint64_t x)
 {
@@ -71,11 +73,13 @@ void probe_seal_hkdf(const void *salt, size_t salt_bytes, const void *secret, si
 
 void probe_seal_x25519_public(const uint8_t secret[32], uint8_t public_out[32])
 {
+    cheap_curve_operations++;
     memcpy(public_out, secret, 32);
 }
 
 bool probe_seal_x25519(const uint8_t secret[32], const uint8_t public[32], uint8_t shared_out[32])
 {
+    cheap_curve_operations++;
     squeeze(absorb(0, secret, 32) + absorb(0, public, 32), shared_out, 32);
     return true;
 }

@@ -27,6 +27,23 @@ static uint64_t global_delay(const struct machine *n, uint64_t local_ns)
 
 /* ---- who is who ---- */
 
+uint32_t node_number_at(uint32_t place)
+{
+    const uint32_t fourth[] = {NODES_MAX + 1, 256, 257};
+    if (!w.p.high_numbers || place <= w.p.first_voters)
+        return place;
+    return place == NODES_AT_MOST ? CLUSTER_NODES_MAX : fourth[w.seed % 3];
+}
+
+uint32_t place_of_node(uint64_t number)
+{
+    uint32_t place = 0;
+    while (place <= w.p.nodes && node_number_at(place) != number)
+        place++;
+    MUST(place <= w.p.nodes, "no machine has the number %llu", (ull)number);
+    return place;
+}
+
 struct machine *machine_of(struct raft_id id)
 {
     struct machine *n = id.node <= w.p.nodes && id.node > 0 && id.log != 0 ? &w.nodes[id.node] : NULL;
@@ -116,8 +133,9 @@ static struct node_config config_of(const struct machine *n)
                                  .slice_bytes = TABLES_RECORD_MAX + 256,
                                  .link_bytes = 4 << 20,
                                  .snapshot_room = w.p.snapshot_room,
-                                 .level = n->level};
-    snprintf(config.name, sizeof(config.name), "node%u", n->number);
+                                 .level = n->level,
+                                 .highest_number = CLUSTER_NODES_MAX};
+    snprintf(config.name, sizeof(config.name), "node%u", node_number_at(n->number));
     for (size_t i = 0; i < sizeof(config.random); i++)
         config.random[i] = (uint8_t)rng();
     return config;

@@ -269,7 +269,8 @@ static uint64_t count_missing(const struct batch *batch)
         missing += lacks(batch, counts[i].name, ((const uint64_t *)s)[counts[i].at], counts[i].least);
     for (uint32_t kind = 1; kind < TABLES_KINDS; kind++) {
         snprintf(what, sizeof(what), "successful operations of kind %u", kind);
-        missing += lacks(batch, what, s->done[kind], LEAST_OF_EACH);
+        if (kind != TABLES_KEY_DROP_WIDE) /* a node that it leaves behind needs a key that is entered by hand */
+            missing += lacks(batch, what, s->done[kind], LEAST_OF_EACH);
     }
     for (uint32_t kind = TXN_REVISION; kind <= TXN_FENCE; kind++) {
         snprintf(what, sizeof(what), "comparisons of kind %u with one of the outcomes", kind);

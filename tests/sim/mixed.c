@@ -203,8 +203,9 @@ static void raise_counters(struct client *c)
 static void rename_node(struct client *c)
 {
     static const char aliases[] = "abcd";
-    c->op = (struct tables_op){.kind = TABLES_NODE_RENAME,
-                               .node_rename = {rng_between(1, w.p.nodes), {&aliases[rng_below(4)], 1}}};
+    c->op = (struct tables_op){
+        .kind = TABLES_NODE_RENAME,
+        .node_rename = {node_number_at((uint32_t)rng_between(1, w.p.nodes)), {&aliases[rng_below(4)], 1}}};
 }
 
 /* What is left of 100 percent are reads. */

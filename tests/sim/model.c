@@ -105,14 +105,14 @@ static struct tables_result join(const struct tables_op *op)
                                     .level = (uint32_t)op->node_join.level,
                                     .boot = op->node_join.boot_id[0],
                                     .log = op->node_join.log_id[0]};
-        model.key.ready &= ~(1ULL << (number - 1));
+        node_set_remove(&model.key.ready, node_number_at(number));
     }
     if (!node->live) {
         node->live = true;
         node->live_since = model.index;
         renew_node(node);
     }
-    return succeed(number);
+    return succeed(node_number_at(number));
 }
 
 static struct tables_result rename_node(const struct tables_op *op)
@@ -133,7 +133,7 @@ static struct tables_result renew(const struct tables_op *op)
     model.now_ns = larger(model.now_ns, op->renew.now_ns);
     MUST(!w.good_clocks || model.now_ns <= w.now_ns + w.now_ns / 100, "cluster time outruns the clocks");
     for (uint32_t i = 1; i <= w.p.nodes; i++)
-        if (model.nodes[i].live && op->renew.nodes >> (i - 1) & 1)
+        if (model.nodes[i].live && node_set_has(&op->renew.renewed, node_number_at(i)))
             renew_node(&model.nodes[i]);
     model_run_delays();
     return succeed(0);
@@ -247,7 +247,7 @@ static struct tables_result raise_counters(const struct tables_op *op)
 static struct tables_result drop_key(void)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++)
-        if (is_member(i) && !(model.key.ready >> (i - 1) & 1))
+        if (is_member(i) && !node_set_has(&model.key.ready, node_number_at(i)))
             return refuse(E_BUSY);
     model.key = (struct tables_cluster_key){.id = model.key.next_id, .changes = model.key.changes + 1};
     w.s.key_rotations++;
@@ -267,9 +267,9 @@ static struct tables_result change_key(const struct tables_op *op)
         *key = (struct tables_cluster_key){
             .id = op->cluster_key.from_id, .next_id = op->cluster_key.id, .changes = key->changes};
     else if (action == TABLES_KEY_READY)
-        key->ready |= 1ULL << (op->node - 1);
+        node_set_add(&key->ready, node_number_at(op->node));
     else if (action == TABLES_KEY_CANCEL)
-        key->next_id = key->ready = 0;
+        *key = (struct tables_cluster_key){.id = key->id, .changes = key->changes};
     else
         return drop_key();
     return succeed(0);
@@ -307,7 +307,35 @@ static model_rule *const rules[TABLES_KINDS] = {
     [TABLES_COUNTERS] = raise_counters,
     [TABLES_NODE_RENAME] = rename_node,
     [TABLES_RELEASE] = release_node,
+    [TABLES_RENEW_WIDE] = renew,
 };
+
+/* The node that an operation is about, beside its origin. NULL: there is none. */
+static uint64_t *subject_of(struct tables_op *op)
+{
+    switch (op->kind) {
+    case TABLES_EXPIRE:
+        return &op->expire.node;
+    case TABLES_RELEASE:
+        return &op->release.node;
+    case TABLES_NODE_WISH:
+        return &op->node_wish.node;
+    case TABLES_NODE_RENAME:
+        return &op->node_rename.node;
+    case TABLES_JOB_PLACE:
+        return &op->job_place.node;
+    default:
+        return NULL;
+    }
+}
+
+static void replace_numbers_by_places(struct tables_op *op)
+{
+    uint64_t *subject = subject_of(op);
+    op->node = place_of_node(op->node);
+    if (subject)
+        *subject = place_of_node(*subject);
+}
 
 static struct tables_result apply(const struct tables_op *op)
 {
@@ -340,6 +368,9 @@ void model_check_entry(const struct tables *t, const struct raft_entry *entry, u
     model.next_fence = first_fence_of(entry->index);
     if (entry->type != RAFT_ENTRY_DATA || tables_decode(entry->data, entry->length, &op) != E_OK)
         return;
+    MUST(op.kind != TABLES_RENEW_WIDE || model.level >= LEVEL_MANY_NODES, "a wide entry is written at level %u",
+         model.level);
+    replace_numbers_by_places(&op);
     struct tables_result expected = apply(&op);
     trace("entry %llu: operation %u of node %u: error %u", (ull)entry->index, op.kind, op.node, expected.err);
     MUST(result->err == expected.err && result->repeated == expected.repeated,

@@ -29,13 +29,14 @@ static void compare_sessions_and_names(const struct tables *t)
     struct tables_session_view session;
     struct tables_name_view name;
     EACH (s, model.sessions) {
-        MUST(tables_session(t, s->id, &session) && is_owner(s->owner, session.node, session.process_id) &&
+        MUST(tables_session(t, s->id, &session) &&
+                 is_owner(s->owner, place_of_node(session.node), session.process_id) &&
                  session.last_number == s->last_number,
              "session %llu differs from the model", (ull)s->id);
     }
     EACH (row, model.names) {
-        MUST(tables_name(t, text_of(row->name), &name) && is_owner(row->owner, name.node, name.process_id) &&
-                 name.export_id == row->export_id,
+        MUST(tables_name(t, text_of(row->name), &name) &&
+                 is_owner(row->owner, place_of_node(name.node), name.process_id) && name.export_id == row->export_id,
              "name %s differs from the model", row->name);
     }
 }
@@ -46,7 +47,7 @@ static void compare_locks(const struct tables *t)
     struct tables_lock_view view;
     EACH (r, model.requests) {
         MUST(tables_request(t, r->ticket, &request) && request.fence == r->fence && request.mode == r->mode &&
-                 is_owner(r->owner, request.node, request.process_id),
+                 is_owner(r->owner, place_of_node(request.node), request.process_id),
              "request %llu for %s differs from the model", (ull)r->ticket, r->lock->name);
         if (r->mode == TABLES_CANDIDATE && r->fence != 0)
             MUST(tables_lock(t, request.lock_name, &view) && is_named(r->value, view.value),
@@ -68,7 +69,7 @@ static void compare_jobs(const struct tables *t)
         for (uint32_t i = 0; i < row->count; i++) {
             const struct tables_instance *is = &row->instances[i];
             const struct model_task *task = &job->tasks[i];
-            MUST(is->state == task->state && is->node == task->node && is->cause == task->cause &&
+            MUST(is->state == task->state && place_of_node(is->node) == task->node && is->cause == task->cause &&
                      (is->stop != 0) == task->stopped,
                  "instance %llu.%u differs from the model", (ull)job->id, i);
         }
@@ -79,7 +80,7 @@ static void compare_nodes(const struct tables *t)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
         const struct model_node *node = &model.nodes[i];
-        const struct tables_node *row = tables_node(t, i);
+        const struct tables_node *row = tables_node(t, node_number_at(i));
         MUST(row == NULL ? node->boot == 0
                          : row->boot_id[0] == node->boot && row->log_id[0] == node->log && row->live == node->live &&
                                row->wish == node->wish && row->renewed_ns == node->renewed_ns,

@@ -89,9 +89,12 @@ void nemesis_draw(void)
     draw_faults(p);
     draw_sizes(p);
     p->safety_ns = safety_ns;
+    p->high_numbers = w.seed % 4 == 3 && !p->older;
+    if (p->high_numbers)
+        p->nodes = 4 + w.seed / 4 % 2;
     limit_parameters(p);
     draw_clocks(p);
-    p->first_voters = rng_chance(200000) ? 3 : p->nodes;
+    p->first_voters = rng_chance(200000) || p->high_numbers ? 3 : p->nodes;
     if (p->rotate_key != 0) /* a node that misses a rotation needs its key entered by hand */
         p->wipe = p->damage = p->member = 0;
 }
@@ -502,8 +505,8 @@ static bool is_core_enough(void)
 /* A wish that may yet be carried out takes more voters away, on the word of who was heard a moment ago. */
 static bool is_wish_pending(const struct machine *n)
 {
-    for (uint32_t i = 1; n->up && i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
+    for (uint32_t i = 1; n->up && i <= w.p.nodes; i++) {
+        const struct tables_node *row = tables_node(n->tables, node_number_at(i));
         if (row != NULL && row->wish != TABLES_WISH_NONE)
             return true;
     }

@@ -7,7 +7,8 @@ void operator_request_role(struct machine *n)
         rng_chance(400000) ? CLUSTER_MEMBERS_ADD : (uint32_t)rng_between(CLUSTER_MEMBERS_ADD, CLUSTER_MEMBERS_TRANSFER);
     if (!machine_enter(n) || atlas_is_harm_unread())
         return;
-    w.s.wishes += node_members(n->node, OPERATOR_TOKEN, action, (uint32_t)rng_between(1, w.p.nodes)) == E_OK;
+    w.s.wishes +=
+        node_members(n->node, OPERATOR_TOKEN, action, node_number_at((uint32_t)rng_between(1, w.p.nodes))) == E_OK;
     machine_round(n);
 }
 
@@ -21,7 +22,7 @@ void operator_clear_roles(struct machine *leader)
 {
     for (uint32_t i = 1; i <= w.p.nodes && !operator_is_waiting(leader); i++)
         if (model.nodes[i].wish != TABLES_WISH_NONE)
-            node_members(leader->node, OPERATOR_TOKEN, CLUSTER_MEMBERS_ADD, i);
+            node_members(leader->node, OPERATOR_TOKEN, CLUSTER_MEMBERS_ADD, node_number_at(i));
 }
 
 void operator_rotate_key(struct machine *n)
@@ -47,7 +48,8 @@ void operator_hasty_entry(struct machine *leader)
     uint32_t number = (uint32_t)rng_between(1, w.p.nodes);
     const struct model_node *row = &model.nodes[number];
     const struct tables_op hasty[] = {
-        {.kind = TABLES_EXPIRE, .expire = {number, {row->boot, number}, row->renewal, leader->raft->term}},
+        {.kind = TABLES_EXPIRE,
+         .expire = {node_number_at(number), {row->boot, number}, row->renewal, leader->raft->term}},
         {.kind = TABLES_LEVEL, .level = {TABLES_LEVEL_NOW + 1}},
         {.kind = TABLES_LEASE, .lease = {1}}};
     node_propose_once(leader->node, &hasty[rng_below(3)]);

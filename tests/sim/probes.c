@@ -32,6 +32,8 @@ err_t probe_raft_init(struct raft *r, const struct raft_config *config, const st
         tuned.snapshot_chunk_bytes = w.p.chunk_bytes;
         tuned.stall_ns = 0;
     }
+    if (w.seed % 8 >= 6) /* learners wait for their turns, in up to five groups */
+        tuned.prompt_members = 1 + w.seed / 8 % 2;
     return real_raft_init(r, &tuned, memory, hard_state, snapshot, now_ns);
 }
 

@@ -27,9 +27,9 @@ $(SIM): $(SIM_OBJECTS) $(BUILD)/host/bearssl.a
 # make explore [STATES=N]         every order of events of three nodes within bounds: tests/sim/explore/explore.c
 EXPLORE := $(BUILD)/sim/explore
 STATES ?= 20000000
-$(EXPLORE): $(BUILD)/sim/tests/sim/explore/explore.o $(patsubst %.c,$(BUILD)/sim/%.o,$(wildcard lib/raft/src/*.c))
-	@$(CLANG) $^ -o $@
--include $(BUILD)/sim/tests/sim/explore/explore.d
+$(EXPLORE): tests/sim/explore/explore.c $(wildcard lib/raft/src/*.[ch] lib/raft/include/raft/*.h)
+	@mkdir -p $(@D)
+	@$(CLANG) $(SIM_CFLAGS) -DRAFT_MEMBERS_MAX=8u $(filter %.c,$^) -o $@
 .PHONY: explore
 explore: $(EXPLORE)
 	@$(EXPLORE) --states $(STATES)

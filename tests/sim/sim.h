@@ -35,6 +35,7 @@ struct parameters {
     uint64_t delay_low_ns, delay_high_ns;
     uint32_t loss, duplication, slow_packet; /* per million */
     bool older;                              /* the cluster begins at the oldest level */
+    bool high_numbers;                       /* the last two machines ask for node numbers above NODES_MAX */
     uint32_t upgrade;                        /* one of them gets the newer */
     uint32_t message_fault;                  /* a Raft message is lost or comes late, although its link works */
     uint64_t slow_packet_ns;
@@ -207,6 +208,9 @@ void machine_event(struct machine *n, struct event *e);
 void machine_round(struct machine *n);
 bool machine_enter(struct machine *n); /* before calls into its node. False: it is not up, or paused */
 uint64_t machine_local_time(const struct machine *n);
+/* The simulator counts its machines from 1, and so does its model. The tables know them by their node numbers. */
+uint32_t node_number_at(uint32_t place);
+uint32_t place_of_node(uint64_t number); /* 0 for 0 */
 struct machine *machine_of(struct raft_id id);
 struct machine *leader_now(void); /* of the newest term; NULL: none */
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include <abi/ids.h>
+#include <abi/node_set.h>
 #include <kernel/object.h>
 
 /* The largest message either way: header, four handles, inline bytes and a whole lent range. */
@@ -22,7 +22,7 @@ void remote_init(struct budget *budget, uint64_t machine_bytes, void (*wake)(voi
 /* The number of this node, once it has one: what is asked of it is answered here. */
 void remote_own_node(uint32_t node);
 
-/* ---- called by the cluster thread, which owns the links; `node` is 1..NODES_MAX ---- */
+/* ---- called by the cluster thread, which owns the links; `node` is 1..CLUSTER_NODES_MAX ---- */
 /* A link session with `node` stands; `boot` is the peer's boot id. Any earlier one has been ended. */
 void remote_session_begin(uint32_t node, const uint64_t boot[2]);
 /* The protocol version that the peer speaks. Until this is called, the oldest is assumed. */
@@ -36,6 +36,8 @@ bool remote_receive(uint32_t node, const uint8_t *message, size_t bytes);
  * queued that the peer would wait for. It stays valid until remote_outgoing_sent(). Once fetched it counts as sent. */
 const uint8_t *remote_next_outgoing(uint32_t node, size_t *bytes_out);
 void remote_outgoing_sent(uint32_t node);
+/* Adds the nodes for which remote_next_outgoing() may have got something since the last call of this. */
+void remote_take_waiting(struct node_set *nodes);
 
 /* ---- well-known services ---- */
 /* Offers an endpoint of this node to all peers under `name`; takes the reference over. Replaces what `owner` (a

@@ -106,7 +106,7 @@ static struct call *finish(struct remote_call_out *o)
     struct call *c = o->call;
     if (o->started) {
         remote_share_count(o, -1);
-        p->capacity_grew = true;
+        remote_capacity_grew(p);
     }
     if (o->queued)
         o->queued->call = NULL;
@@ -130,7 +130,7 @@ err_t remote_call_begin(struct remote_import *target, struct call *c)
     bool others_first = p->capacity_grew && !list_empty(&p->waiting);
     if (others_first || p->queued_bytes >= REMOTE_QUEUE_BYTES || !remote_share_allows(o)) {
         list_append(&p->waiting, &o->waiting);
-        remote_wake_thread();
+        remote_wake_thread(p);
         return E_OK;
     }
     err_t err = start(o);

@@ -5,7 +5,8 @@
 
 #define SCALE_MAX (512ull << 20)
 
-static struct remote_peer *peers[NODES_MAX + 1];
+static struct remote_peer *peers[CLUSTER_NODES_MAX + 1];
+static struct node_set waiting;
 static struct budget *budget;
 static void (*wake)(void);
 static uint32_t own_node;
@@ -31,7 +32,7 @@ uint32_t remote_handle_capacity(void)
 
 void remote_own_node(uint32_t node)
 {
-    assert(node <= NODES_MAX);
+    assert(node <= CLUSTER_NODES_MAX);
     own_node = node;
 }
 
@@ -45,14 +46,27 @@ struct budget *remote_budget(void)
     return budget;
 }
 
-void remote_wake_thread(void)
+void remote_capacity_grew(struct remote_peer *p)
 {
+    p->capacity_grew = true;
+    node_set_add(&waiting, p->node);
+}
+
+void remote_wake_thread(struct remote_peer *p)
+{
+    node_set_add(&waiting, p->node);
     wake();
+}
+
+void remote_take_waiting(struct node_set *nodes)
+{
+    node_set_unite(nodes, &waiting);
+    waiting = (struct node_set){0};
 }
 
 struct remote_peer *remote_peer_get(uint32_t node)
 {
-    return node >= 1 && node <= NODES_MAX ? peers[node] : NULL;
+    return node >= 1 && node <= CLUSTER_NODES_MAX ? peers[node] : NULL;
 }
 
 void *remote_alloc(size_t bytes)
@@ -85,7 +99,7 @@ static struct remote_peer *make(uint32_t node)
 
 void remote_session_begin(uint32_t node, const uint64_t boot[2])
 {
-    assert(node >= 1 && node <= NODES_MAX);
+    assert(node >= 1 && node <= CLUSTER_NODES_MAX);
     struct remote_peer *p = peers[node] ? peers[node] : make(node);
     if (!p) {
         klog_error("cluster: out of memory, no calls to or from node %u", node);
@@ -104,7 +118,7 @@ void remote_session_protocol(uint32_t node, uint32_t protocol)
     struct remote_peer *p = remote_peer_get(node);
     if (p && p->protocol != protocol) {
         p->protocol = protocol;
-        p->capacity_grew = true;
+        remote_capacity_grew(p);
     }
 }
 

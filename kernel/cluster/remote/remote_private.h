@@ -124,8 +124,9 @@ struct remote_peer {
 /* ---- remote_peer.c ---- */
 struct remote_peer *remote_peer_get(uint32_t node); /* NULL: never had a session */
 struct budget *remote_budget(void);
-void remote_wake_thread(void);
-void *remote_alloc(size_t bytes); /* zeroed, charged; NULL when out */
+void remote_wake_thread(struct remote_peer *p);   /* it has something to send */
+void remote_capacity_grew(struct remote_peer *p); /* its waiting calls are looked at in the next round */
+void *remote_alloc(size_t bytes);                 /* zeroed, charged; NULL when out */
 void remote_free(void *p, size_t bytes);
 bool remote_is_self(uint32_t node);
 uint64_t remote_call_capacity(void);   /* bytes of unanswered calls to one peer */

@@ -21,13 +21,13 @@ static struct remote_queued *refused(struct remote_peer *p, bool always)
         return NULL;
     klog_warning("cluster: the send queue to node %u is full; closing the link", p->node);
     p->broken = true;
-    remote_wake_thread();
+    remote_wake_thread(p);
     return NULL;
 }
 
 static void wake_for_releases(struct timer *timer)
 {
-    remote_wake_thread();
+    remote_wake_thread(container_of(timer, struct remote_peer, release_delay));
 }
 
 /* A release is usually followed by a call or an answer, and waits briefly to share its frame. */
@@ -36,7 +36,7 @@ static struct remote_queued *append(struct remote_peer *p, struct remote_queued 
     if (kind != REMOTE_RELEASE) {
         if (p->release_delay.armed)
             timer_disarm(&p->release_delay);
-        remote_wake_thread();
+        remote_wake_thread(p);
     } else if (list_empty(&p->queue)) {
         timer_arm(&p->release_delay, time_now_ns() + RELEASE_DELAY_NS, wake_for_releases);
     }
@@ -111,7 +111,8 @@ static void forget(struct remote_queued *q)
 static void release(struct remote_peer *p, struct remote_queued *q)
 {
     forget(q);
-    p->capacity_grew |= p->queued_bytes >= REMOTE_QUEUE_BYTES;
+    if (p->queued_bytes >= REMOTE_QUEUE_BYTES)
+        remote_capacity_grew(p);
     p->queued_bytes -= q->room;
     p->vital_bytes -= q->vital ? q->room : 0;
     if (is_spare(p, q))

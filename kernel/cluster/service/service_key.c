@@ -63,15 +63,17 @@ static void change(struct request *r, const uint8_t secret[NODE_KEY_BYTES], bool
 static void end(struct request *r, uint64_t action)
 {
     const struct tables *t = node_tables(cluster.node);
-    uint64_t ready;
-    bool majority = node_keys_majority(cluster.node, &ready);
+    struct tables_op drop;
+    bool majority = node_keys_drop_now(cluster.node, &drop);
     if (!t || !tables_cluster_key(t)->next_id)
         answer_words(r, true, "no key change is in progress\n");
     else if (action == TABLES_KEY_DROP_NOW && !majority)
         answer_words(r, true,
                      "fewer than half of the voters have the new key; dropping the old one would lose the quorum\n");
+    else if (action == TABLES_KEY_DROP_NOW)
+        service_propose(r, &drop);
     else
-        propose(r, action, tables_cluster_key(t)->next_id, ready, 0);
+        propose(r, action, tables_cluster_key(t)->next_id, 0, 0);
 }
 
 static void enter(struct request *r, const uint8_t secret[NODE_KEY_BYTES])

@@ -40,7 +40,9 @@ void cluster_consult(void *context, const struct members_question *question)
     {
         struct request *r = container_of(node, struct request, node);
         if (r->phase == PHASE_ADVISING)
-            cluster_answer(r, service_lend(r, 0, (struct tables_text){question, sizeof(*question)}), NULL);
+            cluster_answer(
+                r, service_lend(r, 0, (struct tables_text){question, (uint32_t)members_question_bytes(question)}),
+                NULL);
     }
 }
 

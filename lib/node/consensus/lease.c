@@ -36,32 +36,25 @@ uint64_t lease_clock_now(struct lease_clock *clock, const struct tables *t, uint
     return clock->base_ns + elapsed;
 }
 
-static bool is_present(uint64_t present, uint32_t number)
+void lease_renewal(const struct tables *t, const struct node_set *present, uint64_t cluster_ns, struct tables_op *op)
 {
-    return present >> (number - 1) & 1;
-}
-
-void lease_renewal(const struct tables *t, uint64_t present, uint64_t cluster_ns, struct tables_op *op)
-{
-    *op = (struct tables_op){.kind = TABLES_RENEW, .renew = {.now_ns = cluster_ns}};
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(t, i);
-        if (row && row->live && is_present(present, i))
-            op->renew.nodes |= 1ull << (i - 1);
-    }
+    *op = (struct tables_op){.kind = TABLES_RENEW, .renew = {.now_ns = cluster_ns, .renewed = *present}};
+    node_set_intersect(&op->renew.renewed, &tables_node_sets(t)->live);
+    if (!node_set_fits_mask(&op->renew.renewed))
+        op->kind = TABLES_RENEW_WIDE;
 }
 
 /* The end of its lease, unless it is renewed; UINT64_MAX: it has none that may end. */
-static uint64_t end_of_lease(const struct tables *t, uint64_t present, uint32_t number)
+static uint64_t end_of_lease(const struct tables *t, const struct node_set *present, uint32_t number)
 {
     const struct tables_node *row = tables_node(t, number);
-    return row && row->live && !is_present(present, number) ? tables_lease_end(t, row) : UINT64_MAX;
+    return row && row->live && !node_set_has(present, number) ? tables_lease_end(t, row) : UINT64_MAX;
 }
 
-uint64_t lease_renew_after(const struct tables *t, uint64_t present, uint64_t cluster_ns)
+uint64_t lease_renew_after(const struct tables *t, const struct node_set *present, uint64_t cluster_ns)
 {
     uint64_t after = lease_renew_ns(t);
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
+    EACH_NODE_OF (i, &tables_node_sets(t)->live) {
         uint64_t end = end_of_lease(t, present, i);
         if (end > cluster_ns && end - cluster_ns < after)
             after = end - cluster_ns;
@@ -69,11 +62,11 @@ uint64_t lease_renew_after(const struct tables *t, uint64_t present, uint64_t cl
     return after;
 }
 
-uint32_t lease_expiry(const struct tables *t, uint64_t present, uint64_t cluster_ns, uint64_t term, uint32_t after,
-                      struct tables_op *op)
+uint32_t lease_expiry(const struct tables *t, const struct node_set *present, uint64_t cluster_ns, uint64_t term,
+                      uint32_t after, struct tables_op *op)
 {
-    for (uint32_t i = after + 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(t, i);
+    for (const struct tables_node *row = tables_node_after(t, after); row; row = tables_node_after(t, row->number)) {
+        const uint32_t i = row->number;
         if (end_of_lease(t, present, i) > cluster_ns)
             continue;
         *op = (struct tables_op){.kind = TABLES_EXPIRE, .expire = {.node = i, .renewal = row->renewal, .term = term}};

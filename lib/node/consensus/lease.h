@@ -34,15 +34,16 @@ void lease_clock_follow(struct lease_clock *clock, const struct tables *t, uint6
 void lease_clock_begin(struct lease_clock *clock, const struct tables *t, uint64_t now_ns);
 uint64_t lease_clock_now(struct lease_clock *clock, const struct tables *t, uint64_t now_ns);
 
-/* The entry that moves cluster time on and renews those that are there (bit n-1 of `present`: node n, with the boot
- * that its row has). */
-void lease_renewal(const struct tables *t, uint64_t present, uint64_t cluster_ns, struct tables_op *op_out);
+/* The entry that moves cluster time on and renews those that are there (`present`, with the boots that their rows
+ * have). */
+void lease_renewal(const struct tables *t, const struct node_set *present, uint64_t cluster_ns,
+                   struct tables_op *op_out);
 /* The entry that ends the first node above number `after` whose lease is over at cluster_ns, which a renewal before it
  * tells the tables, and that is not there. Its number; 0: none. */
-uint32_t lease_expiry(const struct tables *t, uint64_t present, uint64_t cluster_ns, uint64_t term, uint32_t after,
-                      struct tables_op *op_out);
+uint32_t lease_expiry(const struct tables *t, const struct node_set *present, uint64_t cluster_ns, uint64_t term,
+                      uint32_t after, struct tables_op *op_out);
 /* How long after cluster_ns the next renewal is due: when the next lease ends of those not there, or as ever. */
-uint64_t lease_renew_after(const struct tables *t, uint64_t present, uint64_t cluster_ns);
+uint64_t lease_renew_after(const struct tables *t, const struct node_set *present, uint64_t cluster_ns);
 
 /* ---- who relies on one ---- */
 

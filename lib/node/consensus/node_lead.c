@@ -5,6 +5,7 @@
 
 #define QUIET_HEARTBEATS 3u
 #define QUIET_LEAST_NS   300000000ull
+#define LATE_LOOK_NS     200000ull /* for each node that has a link, between two looks for late ones */
 
 static bool propose_at(struct node *n, const struct tables_op *op, uint64_t *index_out, uint64_t *term_out)
 {
@@ -28,12 +29,9 @@ static bool applies_nothing(const struct other *o)
 /* Heard and in service, with the boot that the tables know. */
 static const struct other *present(struct node *n, const struct tables_node *row)
 {
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        const struct other *o = &n->others[i];
-        if (o->session && same_id(o->node_id, row->node_id) && same_id(o->boot_id, row->boot_id))
-            return applies_nothing(o) ? NULL : o;
-    }
-    return NULL;
+    const struct other *o = node_other_by_raft(n, row->node_id[0]);
+    return o && same_id(o->node_id, row->node_id) && same_id(o->boot_id, row->boot_id) && !applies_nothing(o) ? o
+                                                                                                              : NULL;
 }
 
 static bool is_self(const struct node *n, const struct tables_node *row)
@@ -48,54 +46,55 @@ uint64_t node_cluster_now(struct node *n)
     return lease_clock_now(&n->lead.lead_clock, n->tables, n->now_ns);
 }
 
-/* Bit n-1: node n is there, with the boot that its row has, and its last report is recent. */
-static uint64_t who_reports(struct node *n)
+/* The live nodes that are there, with the boots that their rows have, and whose last report is recent. */
+static struct node_set who_reports(struct node *n)
 {
-    uint64_t nodes = 0;
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        const struct other *o = row ? present(n, row) : NULL;
-        if (row && (is_self(n, row) || (o && n->now_ns - o->load_ns <= lease_renew_ns(n->tables))))
-            nodes |= 1ull << (i - 1);
+    struct node_set nodes = {0};
+    EACH_NODE_OF (number, &tables_node_sets(n->tables)->live) {
+        const struct tables_node *row = tables_node(n->tables, number);
+        const struct other *o = present(n, row);
+        if (is_self(n, row) || (o && n->now_ns - o->load_ns <= lease_renew_ns(n->tables)))
+            node_set_add(&nodes, number);
     }
     return nodes;
 }
 
 /* The same for those that have sent anything within the limit. */
-static uint64_t who_was_heard(struct node *n, uint64_t limit_ns)
+static struct node_set who_was_heard(struct node *n, uint64_t limit_ns)
 {
-    uint64_t nodes = 0;
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        const struct other *o = row ? present(n, row) : NULL;
+    struct node_set nodes = {0};
+    EACH_NODE_OF (number, &tables_node_sets(n->tables)->live) {
+        const struct tables_node *row = tables_node(n->tables, number);
+        const struct other *o = present(n, row);
         struct link_peer_view view;
         bool heard = o && link_peer(n->link, node_other_slot(n, o), &view) && n->now_ns - view.heard_ns <= limit_ns;
-        if (heard || (row && is_self(n, row)))
-            nodes |= 1ull << (i - 1);
+        if (heard || is_self(n, row))
+            node_set_add(&nodes, number);
     }
     return nodes;
 }
 
 /* Those that were heard within a few heartbeats. The others may have failed since their last report. */
-static uint64_t who_answers(struct node *n)
+static struct node_set who_answers(struct node *n)
 {
     const uint64_t limit_ns = larger(QUIET_HEARTBEATS * n->config.heartbeat_ns, QUIET_LEAST_NS);
     return who_was_heard(n, smaller(limit_ns, lease_renew_ns(n->tables)));
 }
 
-static void note_renewed(struct node *n, uint64_t renewed, uint64_t cluster_ns)
+static void note_renewed(struct node *n, const struct node_set *renewed, uint64_t cluster_ns)
 {
-    uint64_t live = 0, running = 0;
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        if (row && row->live) {
-            live |= 1ull << (i - 1);
-            running |= (uint64_t)(tables_lease_end(n->tables, row) > cluster_ns) << (i - 1);
-        }
+    const struct node_set *live = &tables_node_sets(n->tables)->live;
+    struct node_set left_out = *live, reported = who_reports(n);
+    node_set_subtract(&left_out, renewed);
+    EACH_NODE_OF (number, &left_out) {
+        if (tables_lease_end(n->tables, tables_node(n->tables, number)) > cluster_ns)
+            node_set_add(&n->lead.running_out, number);
     }
-    n->lead.running_out = (n->lead.running_out | running) & live & ~renewed;
-    n->lead.unheard &= live & ~renewed;
-    n->lead.unreported &= live & ~(renewed & who_reports(n));
+    node_set_intersect(&n->lead.running_out, &left_out);
+    node_set_intersect(&n->lead.unheard, &left_out);
+    node_set_intersect(&reported, renewed);
+    node_set_intersect(&n->lead.unreported, live);
+    node_set_subtract(&n->lead.unreported, &reported);
 }
 
 /* False: the log had no capacity for the entry. */
@@ -104,8 +103,9 @@ static bool renew(struct node *n, uint64_t cluster_ns)
     struct tables_op op;
     struct tables_log_end ends[TABLES_LOG_ENDS_MAX];
     uint64_t index, term;
-    lease_renewal(n->tables, who_answers(n), cluster_ns, &op);
-    note_renewed(n, op.renew.nodes, cluster_ns);
+    const struct node_set answering = who_answers(n);
+    lease_renewal(n->tables, &answering, cluster_ns, &op);
+    note_renewed(n, &op.renew.renewed, cluster_ns);
     node_seen_tell(n, ends, &op);
     if (!propose_at(n, &op, &index, &term))
         return false;
@@ -117,11 +117,19 @@ static bool renew(struct node *n, uint64_t cluster_ns)
  * next regular renewal. */
 static void renew_for_late_nodes(struct node *n)
 {
-    if (n->lead.unreported && (who_answers(n) & (n->lead.unheard | (n->lead.unreported & who_reports(n)))))
+    if (node_set_is_empty(&n->lead.unreported) || n->now_ns < n->lead.late_due_ns)
+        return;
+    n->lead.late_due_ns = n->now_ns + n->links.up * LATE_LOOK_NS;
+    const struct node_set answering = who_answers(n);
+    struct node_set late = who_reports(n);
+    node_set_intersect(&late, &n->lead.unreported);
+    node_set_unite(&late, &n->lead.unheard);
+    node_set_intersect(&late, &answering);
+    if (!node_set_is_empty(&late))
         renew(n, node_cluster_now(n));
 }
 
-static void expire(struct node *n, uint64_t nodes, uint64_t cluster_ns, uint64_t term)
+static void expire(struct node *n, const struct node_set *nodes, uint64_t cluster_ns, uint64_t term)
 {
     struct tables_op op;
     for (uint32_t i = 0; (i = lease_expiry(n->tables, nodes, cluster_ns, term, i, &op)) != 0;)
@@ -144,15 +152,20 @@ static uint64_t patience_ns(const struct node *n)
 }
 
 /* A node must also have been left out of a renewal, since otherwise this machine may have been paused. */
-static uint64_t who_may_be_alive(struct node *n)
+static struct node_set who_may_be_alive(struct node *n)
 {
-    return who_was_heard(n, patience_ns(n)) | (who_was_heard(n, UINT64_MAX) & ~n->lead.unheard);
+    const struct node_set heard = who_was_heard(n, patience_ns(n));
+    struct node_set nodes = who_was_heard(n, UINT64_MAX);
+    node_set_subtract(&nodes, &n->lead.unheard);
+    node_set_unite(&nodes, &heard);
+    return nodes;
 }
 
 /* A silent node's lease can end, or the patience with it, before the regular renewal. */
 static uint64_t next_renewal_ns(struct node *n, uint64_t cluster_ns)
 {
-    uint64_t due_ns = n->now_ns + lease_renew_after(n->tables, who_answers(n), cluster_ns);
+    const struct node_set answering = who_answers(n);
+    uint64_t due_ns = n->now_ns + lease_renew_after(n->tables, &answering, cluster_ns);
     for (uint32_t i = 0; i < n->others_end; i++) {
         struct link_peer_view view;
         if (n->others[i].session && link_peer(n->link, i, &view) && view.heard_ns + patience_ns(n) >= n->now_ns)
@@ -207,7 +220,7 @@ static bool better(const struct candidate *a, const struct candidate *b)
 static bool choose(struct node *n, struct candidate *best)
 {
     bool found = false;
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
+    EACH_NODE_OF (i, &tables_node_sets(n->tables)->live) {
         struct candidate c;
         if (describe(n, i, &c) && (!found || better(&c, best))) {
             *best = c;
@@ -274,8 +287,9 @@ static void begin_leading(struct node *n)
 {
     n->lead.leading = true;
     lease_clock_begin(&n->lead.lead_clock, n->tables, n->now_ns);
-    n->lead.renew_due_ns = n->lead.running_out = n->lead.release_index = 0;
-    n->lead.unheard = UINT64_MAX; /* lease_clock_begin gives every node time to be heard */
+    n->lead.renew_due_ns = n->lead.release_index = 0;
+    n->lead.running_out = (struct node_set){0};
+    n->lead.unheard = tables_node_sets(n->tables)->live; /* lease_clock_begin gives every node time to be heard */
 }
 
 void node_lead_run(struct node *n)
@@ -302,10 +316,11 @@ void node_lead_run(struct node *n)
         renew_for_late_nodes(n);
         return;
     }
-    uint64_t nodes = who_may_be_alive(n), cluster_ns = node_cluster_now(n);
-    n->lead.unheard = n->lead.unreported = UINT64_MAX;
-    bool all_renewed = renew(n, cluster_ns) && !n->lead.unheard;
-    expire(n, nodes, cluster_ns, s.term);
+    const struct node_set nodes = who_may_be_alive(n);
+    const uint64_t cluster_ns = node_cluster_now(n);
+    n->lead.unheard = n->lead.unreported = tables_node_sets(n->tables)->live;
+    bool all_renewed = renew(n, cluster_ns) && node_set_is_empty(&n->lead.unheard);
+    expire(n, &nodes, cluster_ns, s.term);
     n->lead.renew_due_ns = next_renewal_ns(n, cluster_ns);
     tell_room(n);
     if (all_renewed)
@@ -316,7 +331,7 @@ void node_lead_run(struct node *n)
  * machine may have been paused, and the link may come back. */
 void node_lead_link_ended(struct node *n, uint32_t number)
 {
-    if (number && n->lead.running_out >> (number - 1) & 1)
+    if (node_set_has(&n->lead.running_out, number))
         n->lead.renew_due_ns = 0;
 }
 

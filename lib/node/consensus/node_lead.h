@@ -8,12 +8,12 @@
 struct node_lead {
     bool leading;
     struct lease_clock lead_clock;
-    uint64_t renew_due_ns;
+    uint64_t renew_due_ns, late_due_ns;
     uint64_t reported_term;
     uint64_t release_index; /* of the newest RELEASE that it proposed */
-    /* Bit n-1: since the last regular renewal was due, node n was not renewed; not renewed on a recent report. */
-    uint64_t unheard, unreported;
-    uint64_t running_out; /* the nodes that have been left out since a time when their lease still ran */
+    /* Since the last regular renewal was due, these were not renewed; not renewed on a recent report. */
+    struct node_set unheard, unreported;
+    struct node_set running_out; /* the nodes that have been left out since a time when their lease still ran */
 };
 
 uint64_t node_cluster_now(struct node *n);

@@ -204,9 +204,9 @@ static uint32_t wanted_number(const struct node *n)
     uint32_t number = 0;
     if (n->config.voter || memcmp(n->config.name, "node", 4) != 0)
         return n->config.voter;
-    while (*at >= '0' && *at <= '9' && number <= NODES_MAX)
+    while (*at >= '0' && *at <= '9' && number <= CLUSTER_NODES_MAX)
         number = number * 10 + (uint32_t)(*at++ - '0');
-    return !*at && number > n->config.voter_count ? number : 0;
+    return !*at && number > n->config.voter_count && number <= n->config.highest_number ? number : 0;
 }
 
 /* Asks to take part with this boot, until the own row says so. */
@@ -259,7 +259,8 @@ uint64_t node_propose_deadline(const struct node *n)
 static bool may_join(struct node *n, const struct other *o, const struct tables_op *join)
 {
     const bool lost_its_number = !tables_node_by_id(n->tables, o->node_id) && node_other_is_removed(n, o);
-    return node_join_is_own(n, o, join) && !lost_its_number && !node_join_must_wait(n, join);
+    return node_join_is_own(n, o, join) && !lost_its_number && !node_join_must_wait(n, join) &&
+           tables_join_number(n->tables, join) <= n->config.highest_number;
 }
 
 /* The leader's side. Whether it is taken or not, the proposer sees it applied or asks again. */
@@ -324,6 +325,7 @@ static void look_for_own_row(struct node *n)
     if (stands != n->proposals.applied_join)
         n->hello_changed = true;
     n->proposals.applied_join = stands;
+    n->links.numbers_changed = true;
     if (row)
         n->recorded_number = row->number;
 }
@@ -348,7 +350,7 @@ void node_applied(struct node *n, const struct raft_entry *entry, const struct t
     struct tables_op op;
     if (tables_decode_head(entry->data, entry->length, &op) != E_OK)
         return;
-    if (op.kind == TABLES_RENEW && tables_decode(entry->data, entry->length, &op) == E_OK) {
+    if (tables_is_renewal(&op) && tables_decode(entry->data, entry->length, &op) == E_OK) {
         node_compare_renewed(n, entry->index);
         node_seen_renewal(n, &op);
     }

@@ -6,6 +6,7 @@
 #define APPLY_BYTES    65536u
 #define CHUNK_BYTES    16384u
 #define INFLIGHT_SHORT 1u
+#define PROMPT_MEMBERS 8u
 #define ROW_BYTES      64u /* applying a row costs about as much as capturing so many bytes */
 
 /* The next write usually comes within this time and brings the news along; a message costs as much as the write. Nobody
@@ -93,7 +94,8 @@ static struct raft_config make_config(const struct node *n)
                             .uncommitted_bytes = n->config.window_bytes / 2,
                             .persist_bytes = PERSIST_BYTES,
                             .apply_bytes = APPLY_BYTES,
-                            .snapshot_chunk_bytes = CHUNK_BYTES};
+                            .snapshot_chunk_bytes = CHUNK_BYTES,
+                            .prompt_members = PROMPT_MEMBERS};
     return c;
 }
 
@@ -150,6 +152,7 @@ void node_raft_start(struct node *n, uint64_t damaged_index)
     n->consensus.was_repairing = damaged_index != 0;
     n->consensus.rows_left = INT64_MAX; /* the own log is replayed before anybody sees the tables */
     n->raft_running = true;
+    node_identify(n);
     n->hello_changed = true;
 }
 
@@ -211,11 +214,19 @@ static const uint8_t *chunk_bytes(struct node *n, const struct raft_message *m)
     return node_pieces_at(&n->snapshot.saved, m->offset, m->chunk_bytes, n->record);
 }
 
+/* Many learners that catch up could take the memory that the voters' messages need. Raft sends the lost ones again. */
+static bool must_give_way(const struct node *n, const struct raft_message *m)
+{
+    const bool is_bulk = m->type == RAFT_MSG_SNAPSHOT || (m->type == RAFT_MSG_APPEND && m->entry_count);
+    return is_bulk && n->others_end > PROMPT_MEMBERS && link_is_crowded(n->link) &&
+           !raft_conf_is_voter(raft_conf_now(n->raft), m->to);
+}
+
 static void send_message(struct node *n, const struct raft_message *m)
 {
     struct other *o = node_other_by_raft(n, m->to.node);
     size_t bytes;
-    if (!o || !o->heard || o->hello.log_id[0] != m->to.log)
+    if (!o || !o->heard || o->hello.log_id[0] != m->to.log || must_give_way(n, m))
         return;
     if ((m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE) && node_is_removed(n))
         return; /* it does not know of its removal by its own log, and disturbs nobody */
@@ -295,6 +306,8 @@ static bool round(struct node *n)
 {
     struct raft_update u;
     raft_update(n->raft, &u);
+    if (u.conf_changed)
+        node_identify(n);
     for (uint32_t i = 0; i < u.message_count; i++)
         send_message(n, &u.messages[i]);
     answer_reads(n, &u);

@@ -12,7 +12,7 @@ struct other;
 
 struct node_consensus {
     struct tables_watcher watcher;
-    struct raft_snapshot received_label; /* of the message being received */
+    struct raft_snapshot received_label; /* of the message being received, or of a recovery */
     bool was_repairing;                  /* and the others were told so */
     bool was_led;                        /* the same */
     enum raft_role was_role;

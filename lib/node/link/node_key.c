@@ -215,8 +215,7 @@ void node_keys_close(struct node *n)
 
 static bool own_ready(const struct node *n)
 {
-    uint32_t number = node_number(n);
-    return number && decided(n)->ready >> (number - 1) & 1;
+    return node_set_has(&decided(n)->ready, node_number(n));
 }
 
 static void propose(struct node *n, uint32_t action)
@@ -272,7 +271,7 @@ static bool lacks(struct node *n, const struct other *o)
 {
     const struct tables_node *row = n->tables ? tables_node_by_id(n->tables, o->node_id) : NULL;
     return o->session && o->heard && row && row->live && same_id(row->boot_id, o->boot_id) &&
-           !(decided(n)->ready >> (row->number - 1) & 1);
+           !node_set_has(&decided(n)->ready, row->number);
 }
 
 /* From who drew it to the leader, and from there to all: never after a leak, since the session may be a stranger's. */
@@ -305,7 +304,7 @@ void node_take_key(struct node *n, struct wire_reader *r)
 static bool has_next(const struct node *n, const struct other *o)
 {
     const struct tables_node *row = tables_node_by_id(n->tables, o->node_id);
-    return o->session && row && same_id(row->boot_id, o->boot_id) && decided(n)->ready >> (row->number - 1) & 1;
+    return o->session && row && same_id(row->boot_id, o->boot_id) && node_set_has(&decided(n)->ready, row->number);
 }
 
 /* Who drew the new key died before another had it: nobody can go on with the change. After a leak people have it. */
@@ -410,11 +409,7 @@ uint64_t node_keys_now(const struct node *n)
 
 static bool any_session(const struct node *n)
 {
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        if (n->others[i].session)
-            return true;
-    }
-    return false;
+    return n->links.up != 0;
 }
 
 /* By others, lately: a session may then be one with a stranger who has the dropped key. */
@@ -461,14 +456,19 @@ bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES])
     return n->keys.count != 0;
 }
 
-bool node_keys_majority(struct node *n, uint64_t *ready_out)
+bool node_keys_drop_now(struct node *n, struct tables_op *op)
 {
-    *ready_out = decided(n)->ready;
+    const struct tables_cluster_key *k = decided(n);
+    if (node_set_fits_mask(&k->ready))
+        *op = (struct tables_op){.kind = TABLES_CLUSTER_KEY,
+                                 .cluster_key = {TABLES_KEY_DROP_NOW, k->next_id, k->ready.words[0], 0}};
+    else
+        *op = (struct tables_op){.kind = TABLES_KEY_DROP_WIDE, .key_drop = {k->next_id, k->ready}};
     uint8_t votes[RAFT_MEMBERS_MAX];
     const struct raft_conf *conf = n->raft_running ? raft_conf_now(n->raft) : NULL;
     for (uint32_t i = 0; conf && i < conf->count; i++) {
         uint32_t number = node_number_of(n, conf->members[i].id.node);
-        bool ready = number && decided(n)->ready >> (number - 1) & 1;
+        bool ready = node_set_has(&k->ready, number);
         votes[i] = ready ? RAFT_VOTE_YES : RAFT_VOTE_NO;
     }
     return conf && raft_conf_vote_result(conf, votes) == RAFT_VOTE_WON;
@@ -517,11 +517,10 @@ static void put_awaited(struct node *n, struct text *t)
 {
     const struct tables_cluster_key *k = decided(n);
     bool all = true;
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        if (!row || row->wish == TABLES_WISH_REMOVED || k->ready >> (i - 1) & 1)
+    EACH_NODE_ROW (row, n->tables) {
+        if (row->wish == TABLES_WISH_REMOVED || node_set_has(&k->ready, row->number))
             continue;
-        text_format(t, "%s%u", all ? "  waits for node " : ", node ", i);
+        text_format(t, "%s%u", all ? "  waits for node " : ", node ", row->number);
         text_put(t, row->live ? "" : " (absent)");
         all = false;
     }

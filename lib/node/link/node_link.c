@@ -1,7 +1,7 @@
 /* Links and what comes over them: sessions, hellos, loads, and the way to each part. */
 #include "../node_state.h"
 
-#define HELLO_BYTES (84u + HELLO_VERSION_BYTES)
+#define HELLO_BYTES (86u + HELLO_VERSION_BYTES)
 #define LOAD_BYTES  (40u + MEMBERS_WHY_BYTES)
 
 #define TURNED_AWAY_NS (10 * SECOND_NS) /* between lines of log on that, for each reason */
@@ -13,20 +13,15 @@ uint32_t node_other_slot(const struct node *n, const struct other *o)
 
 struct other *node_other_by_raft(struct node *n, uint64_t raft_node)
 {
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        if (n->others[i].session && n->others[i].node_id[0] == raft_node)
-            return &n->others[i];
-    }
-    return NULL;
+    const uint32_t slot = link_slot_of(n->link, raft_node);
+    struct other *o = slot < LINK_PEERS_MAX ? &n->others[slot] : NULL;
+    return o && o->session && o->node_id[0] == raft_node ? o : NULL;
 }
 
 struct other *node_other_by_number(struct node *n, uint32_t number)
 {
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        if (n->others[i].session && n->others[i].number == number)
-            return &n->others[i];
-    }
-    return NULL;
+    struct other *o = node_number_is_valid(number) ? &n->others[n->links.slots[number]] : NULL;
+    return o && o->session && o->number == number ? o : NULL;
 }
 
 void node_link_doubt(struct node *n, uint32_t number)
@@ -66,7 +61,8 @@ static void send_hello(struct node *n, const struct other *o)
     bool cluster_known = n->stage != STAGE_BLANK && !n->recovery.adopting; /* what is being recovered is not yet so */
     wire_put_u8(&w, (uint8_t)(n->recovery.adopting ? STAGE_BLANK : n->stage));
     wire_put_u8(&w, (uint8_t)n->config.voter);
-    wire_put_u8(&w, (uint8_t)node_number(n));
+    const uint32_t number = node_number(n);
+    wire_put_u8(&w, number <= NODES_MAX ? (uint8_t)number : 0);
     wire_put_u8(&w, (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 |
                               n->consensus.was_led << 3 | node_log_failing(n) << 4 | (n->recorded_number != 0) << 5));
     wire_put_u32(&w, node_trouble(n));
@@ -77,6 +73,8 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u32(&w, n->config.level);
     wire_put_u64(&w, n->space.snapshot_room);
     node_version_put(n, &w);
+    if (number > NODES_MAX) /* earlier releases refuse it in the first place, and skip it here */
+        wire_put_u16(&w, (uint16_t)number);
     node_send_control(n, o, CONTROL_HELLO, bytes, w.used);
 }
 
@@ -95,6 +93,7 @@ void node_hello_all(struct node *n)
             send_hello(n, &n->others[i]);
     }
     n->hello_changed = false;
+    n->links.numbers_changed = true;
     bool well = node_state(n) == CLUSTER_MEMBER && node_log_usable(n);
     n->links.hello_due_ns = n->now_ns + (well ? 30 * rounds_of(n) : 1) * HELLO_NS;
 }
@@ -125,8 +124,10 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     h->level = wire_left(r) ? wire_get_u32(r) : 1;
     h->snapshot_room = wire_left(r) ? wire_get_u64(r) : 0;
     node_version_get(r, h);
+    if (!h->number && h->level >= LEVEL_MANY_NODES && wire_left(r))
+        h->number = wire_get_u16(r);
     return !r->failed && h->level && h->stage <= STAGE_STARTED && h->voter <= NODE_VOTERS_MAX &&
-           h->number <= NODES_MAX && trouble < TROUBLE_COUNT && epoch && epoch <= EPOCH_MAX;
+           h->number <= CLUSTER_NODES_MAX && trouble < TROUBLE_COUNT && epoch && epoch <= EPOCH_MAX;
 }
 
 /* ---- calls ---- */
@@ -135,13 +136,15 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     0u /* the kind of a message of the calls channel that says the sender's number; calls have others */
 
 /* Channels do not wait for each other: a call may come before the hello that was sent long before it. So what a call
- * needs goes before it on its own channel. */
+ * needs goes before it on its own channel. Only a number above NODES_MAX has a second byte. */
 static bool say_number(struct node *n, const struct other *o)
 {
-    uint8_t bytes[2] = {CALLS_NUMBER, (uint8_t)node_number(n)};
+    const uint32_t own = node_number(n), count = own > NODES_MAX ? 3 : 2;
+    const uint8_t bytes[3] = {CALLS_NUMBER, (uint8_t)own, (uint8_t)(own >> 8)};
     uint32_t number;
-    return link_send(n->link, node_other_slot(n, o), o->session, LINK_CALLS, bytes, sizeof(bytes), "", 0, &number) ==
-           E_OK;
+    if (own > NODES_MAX && o->hello.level < LEVEL_MANY_NODES)
+        return false;
+    return link_send(n->link, node_other_slot(n, o), o->session, LINK_CALLS, bytes, count, "", 0, &number) == E_OK;
 }
 
 /* Remote calls name nodes by number; once both are known they may go there: a call from a node without a number means
@@ -155,12 +158,15 @@ static void tell_calls(struct node *n, struct other *o)
         n->hooks.session_end(n->hooks.context, o->number);
         o->told = false;
         o->number = 0;
+        n->links.numbers_changed = true;
     }
     if (o->told || !number || !node_number(n) || number == node_number(n) || node_other_by_number(n, number) ||
         !say_number(n, o))
         return;
     o->number = number;
     o->told = true;
+    n->links.slots[number] = (uint16_t)node_other_slot(n, o);
+    node_set_add(&n->links.calling, number);
     n->hooks.session_begin(n->hooks.context, number, o->boot_id);
 }
 
@@ -201,6 +207,8 @@ static bool of_another_cluster(const struct node *n, const struct hello *h)
            !same_id(h->cluster_id, n->cluster_id);
 }
 
+static void report_to(struct node *n, const struct other *o);
+
 static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
 {
     struct hello h;
@@ -222,7 +230,7 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
     if (h.ready || !o->heard)
         o->ready_ns = n->now_ns;
     if (!o->heard)
-        n->links.load_due_ns = 0;
+        report_to(n, o);
     o->hello = h;
     o->hello_ns = n->now_ns;
     o->heard = true;
@@ -241,39 +249,38 @@ static uint64_t applied(const struct node *n)
     return n->raft_running ? raft_brief(n->raft).applied : 0;
 }
 
-/* In a large cluster a follower reports to the other followers in turn, so its idle traffic does not grow. Leases rest
- * on the reports to the leader, which are never skipped. */
-static void send_load(struct node *n, const uint8_t *report, size_t bytes)
+static size_t write_report(const struct node *n, uint8_t bytes[LOAD_BYTES])
 {
-    struct raft_status s = {.applied = 0};
-    const uint32_t rounds = rounds_of(n);
-    if (n->raft_running)
-        raft_status(n->raft, &s);
-    const bool follows = s.leader.log && s.leader.node != s.id.node;
-    link_stretch(n->link, rounds);
-    n->links.load_round++;
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        const struct other *o = &n->others[i];
-        if (o->session && (!follows || o->node_id[0] == s.leader.node || (i + n->links.load_round) % rounds == 0))
-            link_send_datagram(n->link, i, o->session, report, bytes);
-    }
-}
-
-static void send_loads(struct node *n)
-{
-    uint8_t bytes[LOAD_BYTES];
-    struct wire_writer w = wire_writer(bytes, sizeof(bytes));
-    if (n->now_ns < n->links.load_due_ns)
-        return;
-    n->links.load_due_ns = n->now_ns + (n->tables ? lease_renew_ns(n->tables) / 2 : LOAD_NS);
-    link_vet_again(n->link); /* the tables may say more than when they began */
+    struct wire_writer w = wire_writer(bytes, LOAD_BYTES);
     wire_put_u64(&w, n->load.free_bytes);
     wire_put_u32(&w, n->load.running);
     wire_put_u32(&w, n->load.busy_percent);
     wire_put_u64(&w, n->now_ns);
     wire_put_u64(&w, applied(n));
     node_members_words(n, &w);
-    send_load(n, bytes, w.used);
+    return w.used;
+}
+
+static void report_to(struct node *n, const struct other *o)
+{
+    uint8_t report[LOAD_BYTES];
+    link_send_datagram(n->link, node_other_slot(n, o), o->session, report, write_report(n, report));
+}
+
+/* In a large cluster a follower reports to the other followers in turn, so its idle traffic does not grow. Leases rest
+ * on the reports to the leader, which are never skipped. */
+static void send_loads(struct node *n)
+{
+    const struct raft_id leader = n->raft_running ? raft_brief(n->raft).leader : (struct raft_id){0, 0};
+    const bool follows = leader.log && leader.node != n->config.node_id[0];
+    const uint32_t rounds = rounds_of(n);
+    link_stretch(n->link, rounds);
+    n->links.load_round++;
+    for (uint32_t i = 0; i < n->others_end; i++) {
+        const struct other *o = &n->others[i];
+        if (o->session && (!follows || o->node_id[0] == leader.node || (i + n->links.load_round) % rounds == 0))
+            report_to(n, o);
+    }
 }
 
 static void take_load(struct node *n, struct other *o, const struct link_event *event)
@@ -346,18 +353,21 @@ static void take_control(struct node *n, struct other *o, const struct link_even
     }
 }
 
-static bool says_number(const struct link_event *event)
+/* 0: the message is of another kind. */
+static uint32_t said_number(const struct link_event *event)
 {
-    return event->channel == LINK_CALLS && event->bytes == 2 && event->data[0] == CALLS_NUMBER && event->data[1] &&
-           event->data[1] <= NODES_MAX;
+    if (event->channel != LINK_CALLS || event->bytes < 2 || event->bytes > 3 || event->data[0] != CALLS_NUMBER)
+        return 0;
+    const uint32_t number = event->data[1] | (event->bytes == 3 ? event->data[2] << 8 : 0);
+    return node_number_is_valid(number) && (number > NODES_MAX) == (event->bytes == 3) ? number : 0;
 }
 
 static void take_message(struct node *n, struct other *o, const struct link_event *event)
 {
     if (event->channel == LINK_RAFT) {
         take_control(n, o, event);
-    } else if (says_number(event)) {
-        o->said = event->data[1];
+    } else if (said_number(event)) {
+        o->said = said_number(event);
         tell_calls(n, o);
     } else if (!o->told || event->channel != LINK_CALLS ||
                !n->hooks.call_message(n->hooks.context, o->number, event->data, event->bytes)) {
@@ -372,6 +382,7 @@ static void link_up(struct node *n, struct other *o, const struct link_event *ev
     ASSERT(known);
     memset(o, 0, sizeof(*o));
     o->session = event->session;
+    n->links.up++;
     memcpy(o->node_id, view.identity.node_id, sizeof(o->node_id));
     memcpy(o->boot_id, view.identity.boot_id, sizeof(o->boot_id));
     memcpy(o->log_id, view.identity.log_id, sizeof(o->log_id));
@@ -386,6 +397,8 @@ static void link_down(struct node *n, struct other *o)
     if (n->raft_running && o->heard)
         raft_unreachable(n->raft, raft_id_of(o->node_id, o->hello.log_id));
     node_lead_link_ended(n, o->number);
+    n->links.up--;
+    n->links.numbers_changed |= o->told;
     memset(o, 0, sizeof(*o));
 }
 
@@ -534,37 +547,55 @@ void node_links_run(struct node *n)
 
 /* ---- what goes out ---- */
 
-static void send_calls(struct node *n, struct other *o)
+/* False: some go out when the link's queue has drained a little. */
+static bool send_calls(struct node *n, const struct other *o)
 {
     size_t bytes;
     uint32_t number;
     const uint8_t *message;
-    while (o->told && (message = n->hooks.call_next(n->hooks.context, o->number, &bytes))) {
+    while (o && (message = n->hooks.call_next(n->hooks.context, o->number, &bytes))) {
         if (bytes == 0) {
             link_drop(n->link, node_other_slot(n, o), o->session);
-            return;
+            break;
         }
         err_t err = link_send(n->link, node_other_slot(n, o), o->session, LINK_CALLS, message, bytes, "", 0, &number);
         if (err == E_FULL)
-            return; /* it goes out when the queue has drained a little */
+            return false;
         n->hooks.call_sent(n->hooks.context, o->number);
+    }
+    return true;
+}
+
+static void serve_calls(struct node *n)
+{
+    while (n->links.numbers_changed) {
+        n->links.numbers_changed = false;
+        for (uint32_t i = 0; i < n->others_end; i++) {
+            if (n->others[i].said)
+                tell_calls(n, &n->others[i]);
+        }
+    }
+    if (n->hooks.calls_waiting)
+        n->hooks.calls_waiting(n->hooks.context, &n->links.calling);
+    EACH_NODE_OF (number, &n->links.calling) {
+        if (send_calls(n, node_other_by_number(n, number)))
+            node_set_remove(&n->links.calling, number);
     }
 }
 
 void node_links_say(struct node *n)
 {
-    uint32_t up = 0;
     if (n->hello_changed || n->now_ns >= n->links.hello_due_ns)
         node_hello_all(n); /* before calls: they are refused by who does not know our number */
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        struct other *o = &n->others[i];
-        up += o->session != 0;
-        if (o->said)
-            tell_calls(n, o);
-        send_calls(n, o);
+    if (n->now_ns >= n->links.load_due_ns) {
+        n->links.load_due_ns = n->now_ns + (n->tables ? lease_renew_ns(n->tables) / 2 : LOAD_NS);
+        link_vet_again(n->link);         /* the tables may say more than when they began */
+        n->links.numbers_changed = true; /* the news of a removal ends with time, and a link may have been full */
+        send_loads(n);
     }
-    send_loads(n);
+    serve_calls(n);
     watch_refused(n);
-    uint32_t expected = n->config.voter_count ? n->config.voter_count - (n->config.voter != 0) : 1;
-    link_seek(n->link, up < expected);
+    const uint32_t expected = n->config.voter_count ? n->config.voter_count - (n->config.voter != 0) : 1;
+    const bool has_twin = is_there(n, &n->links.twin) || is_there(n, &n->links.namesake); /* it needs our hellos */
+    link_seek(n->link, n->links.up < expected || has_twin);
 }

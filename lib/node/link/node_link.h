@@ -72,7 +72,11 @@ struct node_links {
     uint32_t peer_state, ipv4;
     uint64_t load_due_ns, hello_due_ns;
     uint32_t load_round;
-    struct refused { /* who was turned away lately; reason: enum link_refusal */
+    uint32_t up;                           /* others with a session */
+    uint16_t slots[CLUSTER_NODES_MAX + 1]; /* by number: of the other that was told last */
+    struct node_set calling;               /* these may have calls to send */
+    bool numbers_changed;                  /* who has which number, or may be called */
+    struct refused {                       /* who was turned away lately; reason: enum link_refusal */
         uint64_t node_id[2], cluster_id[2], at_ns;
         uint32_t reason;
     } refused[REFUSED_MAX];

@@ -152,7 +152,7 @@ static bool same_log_key(const struct tables_log_key *a, const struct tables_log
 static bool contradicts(const struct node *n, const struct tables_node *row, const struct seal_identity *identity,
                         const struct tables_log_key *key)
 {
-    if (!row || !row->log_key.cluster_key || !same_id(row->log_id, identity->log_id))
+    if (!row->log_key.cluster_key || !same_id(row->log_id, identity->log_id))
         return false;
     return !same_id(row->node_id, identity->node_id) ||
            (node_keys_has(n, row->log_key.cluster_key) && !same_log_key(&row->log_key, key));
@@ -164,8 +164,13 @@ uint32_t node_log_key_vet(void *context, const struct seal_identity *identity, c
     struct tables_log_key key = node_log_key_of(n, log_key);
     if (same_id(identity->log_id, n->log_id)) /* of another node, or it would not come to this */
         return LINK_FALSE_LOG;
-    for (uint32_t i = 1; n->tables && i <= NODES_MAX; i++) {
-        if (contradicts(n, tables_node(n->tables, i), identity, &key))
+    if (!n->tables)
+        return 0;
+    const struct tables_node *own = tables_node_by_id(n->tables, identity->node_id);
+    if (own && own->log_key.cluster_key && same_id(own->log_id, identity->log_id)) /* then no other row pins that log */
+        return contradicts(n, own, identity, &key) ? LINK_FALSE_LOG : 0;
+    EACH_NODE_ROW (row, n->tables) {
+        if (contradicts(n, row, identity, &key))
             return LINK_FALSE_LOG;
     }
     return 0;

@@ -9,6 +9,10 @@
 
 const struct members_log *members_find(const struct members_view *v, struct raft_id id)
 {
+    const struct raft_member *m = raft_conf_member(v->conf, id);
+    const uint32_t likely = m ? (uint32_t)(m - v->conf->members) : v->count;
+    if (likely < v->count && raft_id_equal(v->logs[likely].id, id))
+        return &v->logs[likely];
     for (uint32_t i = 0; i < v->count; i++) {
         if (raft_id_equal(v->logs[i].id, id))
             return &v->logs[i];
@@ -30,9 +34,9 @@ uint32_t members_voters(const struct members_view *v, const struct raft_conf *co
 {
     uint32_t count = 0, heard = 0;
     for (uint32_t i = 0; i < conf->count; i++) {
-        const struct members_log *log = members_find(v, conf->members[i].id);
         if (!(conf->members[i].flags & half))
             continue;
+        const struct members_log *log = members_find(v, conf->members[i].id);
         count++;
         heard += log && log->heard;
     }
@@ -111,25 +115,30 @@ void members_add_removals(const struct members_view *v, struct raft_conf_change 
     }
 }
 
+/* False: it does not fit the configuration. */
+static bool try_change(const struct members_view *v, const struct raft_conf_change *c)
+{
+    return raft_conf_apply(v->conf, c, v->next, NULL) == E_OK;
+}
+
 /* Whether it may be made now. */
 bool members_safe(const struct members_view *v, const struct raft_conf_change *c)
 {
-    struct raft_conf next;
-    return raft_conf_apply(v->conf, c, &next, NULL) == E_OK && members_has_quorum(v, &next, NULL);
+    return try_change(v, c) && members_has_quorum(v, v->next, NULL);
 }
 
 /* The same for taking a vote away by hand. Who is lost right then must be known to be, or the rest may be no majority
  * for good: for a while one is still taken to be there, so all that count must have answered just now. */
 bool members_safe_to_take(const struct members_view *v, const struct raft_conf_change *c)
 {
-    struct raft_conf next;
-    if (raft_conf_apply(v->conf, c, &next, NULL) != E_OK)
+    const struct raft_conf *next = v->next;
+    if (!try_change(v, c))
         return false;
     for (uint32_t half = RAFT_VOTER; half <= RAFT_VOTER_OLD; half <<= 1) {
-        uint32_t answering = 0, count = members_voters(v, &next, half, NULL);
-        for (uint32_t i = 0; i < next.count; i++) {
-            const struct members_log *log = members_find(v, next.members[i].id);
-            answering += next.members[i].flags & half && log && log->heard && log->answers;
+        uint32_t answering = 0, count = members_voters(v, next, half, NULL);
+        for (uint32_t i = 0; i < next->count; i++) {
+            const struct members_log *log = members_find(v, next->members[i].id);
+            answering += next->members[i].flags & half && log && log->heard && log->answers;
         }
         if (count && answering <= count / 2)
             return false;
@@ -146,22 +155,29 @@ bool members_decided(struct members_decision *d, const struct raft_conf_change *
 
 /* ---- by itself: taking in ---- */
 
+/* As many as one change holds. Each needs a place in it, and perhaps another to remove its node's former log. */
 bool members_take_in(const struct members_view *v, struct members_decision *d)
 {
-    for (uint32_t i = 0; i < v->count; i++) {
+    struct raft_conf_change c = {.mode = RAFT_CHANGE_SIMPLE};
+    const struct members_log *first = NULL;
+    uint32_t added = 0;
+    for (uint32_t i = 0; i < v->count && c.count + 2 <= RAFT_CHANGES_MAX && v->conf->count + added < v->members_max;
+         i++) {
         const struct members_log *log = &v->logs[i];
-        struct raft_conf_change c = {.mode = RAFT_CHANGE_SIMPLE};
         if (!log->heard || log->wish == TABLES_WISH_REMOVED || members_flags_of(v, log))
             continue;
         members_add(&c, RAFT_ADD_LEARNER, log->id);
         members_add_removals(v, &c, log->id, false); /* a voter's former log counts until it is replaced */
-        if (!members_safe(v, &c))
-            continue;
-        struct text t = text_begin(d->why, sizeof(d->why));
-        members_put_node(&t, "", log, " is joining");
-        return members_decided(d, &c);
+        first = first ? first : log;
+        added++;
     }
-    return false;
+    if (!first || !members_safe(v, &c))
+        return false;
+    struct text t = text_begin(d->why, sizeof(d->why));
+    members_put_node(&t, "", first, " is joining");
+    if (added > 1)
+        text_format(&t, ", with %u more", added - 1);
+    return members_decided(d, &c);
 }
 
 /* ---- by itself: a node's new log in the place of its lost one ---- */
@@ -239,16 +255,14 @@ void members_maintain(const struct members_view *v, struct members_decision *d)
 
 bool members_permit(const struct members_view *v, const struct raft_conf_change *c)
 {
-    struct raft_conf next;
-    if (members_changing(v) || members_unsettled(v) || c->mode == RAFT_CHANGE_JOINT_STAY ||
-        raft_conf_apply(v->conf, c, &next, NULL) != E_OK)
+    if (members_changing(v) || members_unsettled(v) || c->mode == RAFT_CHANGE_JOINT_STAY || !try_change(v, c))
         return false;
     for (uint32_t i = 0; i < c->count; i++) {
         const struct members_log *log = members_find(v, c->changes[i].id);
         if (!log || (c->changes[i].op == RAFT_ADD_VOTER && !(log->heard && log->caught_up)))
             return false;
     }
-    const bool shrinks = members_voters(v, &next, RAFT_VOTER, NULL) < members_voters(v, v->conf, RAFT_VOTER, NULL);
+    const bool shrinks = members_voters(v, v->next, RAFT_VOTER, NULL) < members_voters(v, v->conf, RAFT_VOTER, NULL);
     return shrinks ? members_safe_to_take(v, c) : members_safe(v, c);
 }
 

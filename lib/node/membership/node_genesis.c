@@ -7,7 +7,10 @@
  * took part never does, no second cluster can begin beside a first. */
 #include "../node_state.h"
 
-#define CONTROL_PREPARE_MAX (16u + RAFT_CONF_BYTES_MAX)
+bool node_genesis_decode(const void *from, size_t bytes, struct raft_conf *conf_out)
+{
+    return raft_conf_decode(from, bytes, conf_out) == E_OK && conf_out->count <= RAFT_VOTERS_MAX;
+}
 
 /* Voters of different builds do not begin together: the tables of all must be the same from the first entry on. */
 static bool linked_voter(const struct node *n, const struct other *o, uint32_t voter)
@@ -138,7 +141,7 @@ static void prepare(struct node *n, const uint64_t cluster_id[2], const struct r
     for (uint32_t i = 0; i < n->others_end; i++)
         n->others[i].prepared = false; /* that was for another */
     memcpy(n->cluster_id, cluster_id, sizeof(n->cluster_id));
-    n->conf = *conf;
+    raft_conf_copy(&n->conf, conf);
     n->levels = (struct node_levels){level, level};
     n->alone = conf->count == 1;
     n->stage = STAGE_PREPARED;
@@ -154,12 +157,12 @@ static bool conf_has_us(const struct node *n, const struct raft_conf *conf)
 void node_take_prepare(struct node *n, struct other *o, struct wire_reader *r)
 {
     uint64_t cluster_id[2];
-    struct raft_conf conf;
+    struct raft_conf *conf = &n->spare_conf;
     wire_get_id(r, cluster_id);
     size_t left = wire_left(r);
     const uint8_t *bytes = wire_take(r, left);
-    if (!bytes || no_id(cluster_id) || raft_conf_decode(bytes, left, &conf) != E_OK || !raft_conf_valid(&conf) ||
-        !n->config.voter || !conf_has_us(n, &conf))
+    if (!bytes || no_id(cluster_id) || !node_genesis_decode(bytes, left, conf) || !n->config.voter ||
+        !conf_has_us(n, conf))
         return;
     if (node_hears_cluster(n) || (n->stage == STAGE_BLANK && !n->config.genesis))
         return; /* there is one, or nobody told this node that one may begin */
@@ -168,7 +171,7 @@ void node_take_prepare(struct node *n, struct other *o, struct wire_reader *r)
     uint32_t level = o->hello.version.oldest; /* the level that the sender recorded, perhaps under an older image */
     if (level < NODE_LEVEL_OLDEST || level > n->config.level)
         return;
-    prepare(n, cluster_id, &conf, level);
+    prepare(n, cluster_id, conf, level);
     if (n->genesis.prepared && same_id(n->cluster_id, cluster_id))
         node_send_control(n, o, CONTROL_PREPARED, n->cluster_id, sizeof(n->cluster_id));
 }
@@ -218,7 +221,7 @@ static bool make_conf(struct node *n, struct raft_conf *conf)
 {
     const struct other *voters[NODE_VOTERS_MAX + 1];
     uint32_t disks = 0, diskless = 0;
-    memset(conf, 0, sizeof(*conf));
+    conf->count = conf->auto_leave = 0;
     for (uint32_t v = 1; v <= n->config.voter_count; v++) {
         voters[v] = v == n->config.voter ? NULL : voter_at(n, v);
         if (v != n->config.voter && !voters[v])
@@ -246,8 +249,8 @@ static bool is_first(struct node *n, const struct raft_conf *conf)
 
 static void ask_all(struct node *n)
 {
-    uint8_t bytes[CONTROL_PREPARE_MAX];
-    struct wire_writer w = wire_writer(bytes, sizeof(bytes));
+    uint8_t *bytes = n->consensus.scratch;
+    struct wire_writer w = wire_writer(bytes, n->consensus.scratch_bytes);
     wire_put_id(&w, n->cluster_id);
     size_t conf_bytes = raft_conf_encode(&n->conf, bytes + w.used);
     if (n->hello_changed)
@@ -283,11 +286,11 @@ static void tell_all(struct node *n)
  * another log since. */
 static void lead_genesis(struct node *n)
 {
-    struct raft_conf conf;
-    bool complete = make_conf(n, &conf);
-    if (complete && is_first(n, &conf) && (n->stage == STAGE_BLANK || !raft_conf_equal(&conf, &n->conf))) {
+    struct raft_conf *conf = &n->spare_conf;
+    bool complete = make_conf(n, conf);
+    if (complete && is_first(n, conf) && (n->stage == STAGE_BLANK || !raft_conf_equal(conf, &n->conf))) {
         n->genesis.fresh_cluster_id[0] += 2; /* another attempt, another id, and never 0 */
-        prepare(n, n->genesis.fresh_cluster_id, &conf, n->config.level);
+        prepare(n, n->genesis.fresh_cluster_id, conf, n->config.level);
     }
     if (!n->genesis.prepared || !is_first(n, &n->conf))
         return;

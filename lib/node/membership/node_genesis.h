@@ -2,6 +2,7 @@
 #pragma once
 
 #include <node/node.h>
+#include <raft/conf.h>
 #include <wire/wire.h>
 
 struct other;
@@ -22,6 +23,8 @@ struct node_genesis {
     uint64_t genesis_due_ns;
 };
 
+/* The first configuration, from a superblock or a message. False: it cannot be one. */
+bool node_genesis_decode(const void *from, size_t bytes, struct raft_conf *conf_out);
 void node_genesis_run(struct node *n);
 uint64_t node_genesis_deadline(const struct node *n);
 void node_genesis_recorded(struct node *n); /* the superblock that we wrote is durable */

@@ -22,12 +22,7 @@
 
 static const struct tables_node *row_of(const struct node *n, uint64_t raft_node)
 {
-    for (uint32_t i = 1; n->tables && i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        if (row && row->node_id[0] == raft_node)
-            return row;
-    }
-    return NULL;
+    return n->tables ? tables_node_by_raft(n->tables, raft_node) : NULL;
 }
 
 /* The session with its node, as whatever log. */
@@ -121,16 +116,17 @@ static bool same_facts(const struct members_log *a, const struct members_log *b)
 static void put_log(struct node *n, const struct raft_status *s, struct raft_id id)
 {
     struct members_view *v = &n->members.question.view;
+    if (v->count >= v->conf->count && (v->count == MEMBERS_LOGS_MAX || members_find(v, id)))
+        return; /* the configuration's come first, and each of them once */
     const struct tables_node *row = row_of(n, id.node);
     const struct other *o = session_of(n, id.node);
-    if (members_find(v, id) || v->count == MEMBERS_LOGS_MAX)
-        return;
     struct members_log *log = &v->logs[v->count++];
     const struct members_log before = *log;
     *log = (struct members_log){.id = id, .wish = row ? row->wish : TABLES_WISH_NONE};
     if (!row && o && node_other_is_removed(n, o))
         log->wish = TABLES_WISH_REMOVED;
     log->number = row ? row->number : o && !node_number_is_anothers(n, o) ? o->hello.number : 0;
+    log->flags = v->count <= v->conf->count ? (uint8_t)v->conf->members[v->count - 1].flags : 0;
     log->lost = node_log_lost(n, id);
     if (is_own(n, id))
         describe_self(n, s, log);
@@ -172,6 +168,8 @@ static void look(struct node *n, const struct raft_status *s)
     const uint32_t count = v->count, disks = v->disks;
     const bool busy = v->busy;
     v->conf = raft_conf_now(n->raft);
+    v->next = &n->spare_conf;
+    v->members_max = smaller(tables_highest_number(n->tables), n->config.highest_number) + MEMBERS_SPARE;
     v->self = s->id;
     v->hold_ns = MEMBERS_HOLD_NS;
     v->rest_ns = MEMBERS_REST_NS;
@@ -187,11 +185,9 @@ static void look(struct node *n, const struct raft_status *s)
         if (o)
             put_log(n, s, raft_id_of(o->node_id, o->hello.log_id));
     }
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        if (row)
-            put_log(n, s, raft_id_of(row->node_id, row->log_id));
-        v->disks += row && row->durable && row->wish != TABLES_WISH_REMOVED;
+    EACH_NODE_ROW (row, n->tables) {
+        put_log(n, s, raft_id_of(row->node_id, row->log_id));
+        v->disks += row->durable && row->wish != TABLES_WISH_REMOVED;
     }
     n->members.question.generation += count != v->count || disks != v->disks || busy != v->busy;
 }
@@ -264,6 +260,7 @@ void node_take_removed(struct node *n, struct wire_reader *r)
     if (!n->members.removed_told_ns)
         node_say_warning(n, "cluster: this node was removed; `nodes add` on another node readmits it", "");
     n->members.removed_told_ns = n->now_ns;
+    n->links.numbers_changed = true;
 }
 
 /* ---- the leader answers ---- */
@@ -456,10 +453,11 @@ static void consult(struct node *n)
     q->number = m->ask.number;
     q->wish = wish_of(m->ask.action);
     q->proposed = m->ask.wished;
-    q->conf_bytes = (uint32_t)raft_conf_encode(q->view.conf, q->conf);
-    q->view.conf = NULL; /* the server must learn no address of the kernel */
+    q->auto_leave = q->view.conf->auto_leave;
+    q->view.conf = q->view.next = NULL; /* the server must learn no address of the kernel */
     n->hooks.consult(n->hooks.context, q);
     q->view.conf = raft_conf_now(n->raft);
+    q->view.next = &n->spare_conf;
 }
 
 static void follow(struct node *n, const struct raft_status *s, const struct members_advice *advice)
@@ -657,9 +655,9 @@ static void put_half(const struct node *n, struct text *t, uint32_t half, const 
     uint32_t count = 0, lost = 0, heard = 0;
     for (uint32_t i = 0; i < conf->count; i++) {
         const struct raft_member *m = &conf->members[i];
-        const struct other *o = session_of(n, m->id.node);
         if (!(m->flags & half))
             continue;
+        const struct other *o = session_of(n, m->id.node);
         count++;
         lost += node_log_lost(n, m->id);
         heard += is_own(n, m->id) || (o && o->hello.log_id[0] == m->id.log);

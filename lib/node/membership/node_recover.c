@@ -97,10 +97,8 @@ static uint64_t silence_of(const struct node *n, uint64_t raft_node)
 {
     struct link_peer_view view;
     uint64_t heard_ns = n->links.network_ns;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
-        if (link_peer(n->link, i, &view) && view.identity.node_id[0] == raft_node)
-            heard_ns = larger(heard_ns, view.heard_ns);
-    }
+    if (link_peer(n->link, link_slot_of(n->link, raft_node), &view))
+        heard_ns = larger(heard_ns, view.heard_ns);
     return n->now_ns - heard_ns;
 }
 
@@ -177,7 +175,7 @@ static void look(struct node *n)
     struct raft_status s = {.role = RAFT_FOLLOWER};
     struct recover_view *v = &n->recovery.view;
     enum trouble trouble = node_trouble(n);
-    memset(v, 0, sizeof(*v));
+    memset(v, 0, offsetof(struct recover_view, members));
     v->started = (n->raft_running || n->recovery.superseded) && n->stage == STAGE_STARTED;
     v->network = node_listens(n);
     v->newer = hears_later_epoch(n);
@@ -383,11 +381,12 @@ static void drop_writes(struct node *n)
 }
 
 /* The recovery has an index of its own, behind the last entry. */
-static struct raft_snapshot new_label(const struct node *n, const struct raft_status *s)
+static const struct raft_snapshot *new_label(struct node *n, const struct raft_status *s)
 {
-    struct raft_snapshot label = {.index = s->last + 1, .conf = {.count = 1}};
-    label.conf.members[0] = (struct raft_member){.id = own_id(n), .flags = RAFT_VOTER};
-    bool known = raft_term_at(n->raft, s->last, &label.term);
+    struct raft_snapshot *label = memset(&n->consensus.received_label, 0, sizeof(*label));
+    label->index = s->last + 1;
+    label->conf.members[label->conf.count++] = (struct raft_member){.id = own_id(n), .flags = RAFT_VOTER};
+    bool known = raft_term_at(n->raft, s->last, &label->term);
     ASSERT(known);
     return label;
 }
@@ -396,7 +395,7 @@ static void begin_recovery(struct node *n)
 {
     struct raft_status s;
     raft_status(n->raft, &s);
-    struct raft_snapshot label = new_label(n, &s);
+    const struct raft_snapshot *label = new_label(n, &s);
     bool applied = apply_rest(n);
     if (n->recovery.superseded) /* the later epoch is lost too; the new one will be later still */
         n->problem = NULL;
@@ -405,13 +404,13 @@ static void begin_recovery(struct node *n)
     draw_epoch(n);
     drop_writes(n);
     bool recovered = applied && tables_recover(n->tables, n->cluster_id, n->epoch, n->config.node_id) == E_OK;
-    n->log.hard_state = (struct raft_hard_state){.term = s.term + 1, .commit = label.index};
+    n->log.hard_state = (struct raft_hard_state){.term = s.term + 1, .commit = label->index};
     n->conf.count = 0;
     n->alone = true;
     node_raft_stop(n);
     n->hooks.replaced(n->hooks.context);
     node_tables_replaced(n);
-    if (!recovered || !node_snapshot_take(n, &label)) {
+    if (!recovered || !node_snapshot_take(n, label)) {
         node_recover_failed(n, "out of memory recovering the tables");
         return;
     }

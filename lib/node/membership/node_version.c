@@ -140,7 +140,7 @@ static bool all_logs_joined(struct node *n)
 static bool all_nodes_upgraded(struct node *n)
 {
     struct cluster_version row;
-    for (uint32_t number = 1; number <= NODES_MAX; number++) {
+    EACH_NODE_OF (number, &tables_node_sets(n->tables)->known) {
         if (node_version_row(n, number, &row) && row.role != CLUSTER_MEMBERS_REMOVE && !row.joined)
             return false;
     }

@@ -4,7 +4,7 @@
  * one on a disk, then that of the lowest id. So two people who ask at two nodes do not begin two epochs. */
 #pragma once
 
-#include <abi/ids.h>
+#include <link/link.h>
 #include <raft/conf.h>
 
 #define RECOVER_QUIET_NS 10000000000ull /* who was heard within this time may be back in a moment */
@@ -23,7 +23,7 @@ struct recover_member {
     uint64_t last_term, last_index;
 };
 
-#define RECOVER_MEMBERS_MAX (RAFT_MEMBERS_MAX + NODES_MAX + 1) /* the last: this node */
+#define RECOVER_MEMBERS_MAX (RAFT_MEMBERS_MAX + LINK_PEERS_MAX + 1) /* the last: this node */
 
 struct recover_view {
     bool started, healthy; /* takes part, and its log can be read and written now */

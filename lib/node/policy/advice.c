@@ -83,12 +83,16 @@ static const struct members_log *next_leader(const struct members_view *v, const
 
 void members_advise(const struct members_question *question, struct members_advice *advice_out)
 {
-    struct raft_conf conf;
-    struct members_view view = question->view;
+    static struct raft_conf conf, next;
+    static struct members_view view;
+    memcpy(&view, &question->view, members_question_bytes(question) - offsetof(struct members_question, view));
     struct members_decision decision;
-    const err_t err = raft_conf_decode(question->conf, question->conf_bytes, &conf);
-    ASSERT(err == E_OK);
+    conf.auto_leave = question->auto_leave;
+    for (conf.count = 0; conf.count < view.count && view.logs[conf.count].flags; conf.count++)
+        conf.members[conf.count] = (struct raft_member){view.logs[conf.count].id, view.logs[conf.count].flags};
+    ASSERT(raft_conf_valid(&conf));
     view.conf = &conf;
+    view.next = &next;
     members_decide(&view, &decision);
     const struct members_log *successor = next_leader(&view, &decision);
     *advice_out =

@@ -408,7 +408,8 @@ static err_t refuse_quorum(const struct members_view *v, struct text *t, const s
 static err_t check_away(const struct members_view *v, const struct members_log *log, enum tables_wish wish,
                         struct text *t)
 {
-    struct raft_conf next = *v->conf, after;
+    static struct raft_conf next, after;
+    raft_conf_copy(&next, v->conf);
     struct raft_conf_change c = wish == TABLES_WISH_REMOVED ? removal(v, log) : demotion(v, log);
     const struct raft_conf_change leave = {.mode = RAFT_CHANGE_LEAVE};
     bool moves = wish != TABLES_WISH_DRAINED || members_substitute(v, log);
@@ -420,7 +421,7 @@ static err_t check_away(const struct members_view *v, const struct members_log *
     if (raft_conf_is_joint(&next)) {
         if (raft_conf_apply(&next, &leave, &after, NULL) != E_OK)
             return members_refuse(t, E_CONFLICT, "a change is in progress");
-        next = after;
+        raft_conf_copy(&next, &after);
     }
     return members_has_quorum(v, &next, log) ? E_OK : refuse_quorum(v, t, &next, log);
 }

@@ -27,11 +27,9 @@ static uint32_t role_of(const struct raft_status *s)
 
 uint32_t node_number_of(struct node *n, uint64_t raft_node)
 {
-    for (uint32_t i = 1; n->tables && i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        if (row && row->node_id[0] == raft_node)
-            return i;
-    }
+    const struct tables_node *row = n->tables ? tables_node_by_raft(n->tables, raft_node) : NULL;
+    if (row)
+        return row->number;
     if (raft_node == n->config.node_id[0])
         return node_number(n);
     const struct other *o = node_other_by_raft(n, raft_node);
@@ -72,14 +70,23 @@ static void put_links(struct node *n, struct cluster_status *s)
     s->bytes_received = l.bytes_in;
 }
 
+static const struct other *other_with(struct node *n, const uint64_t node_id[2])
+{
+    const struct other *o = node_other_by_raft(n, node_id[0]);
+    return o && same_id(o->node_id, node_id) ? o : NULL;
+}
+
 static void count_nodes(struct node *n, struct cluster_status *s)
 {
-    struct cluster_node row;
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        if (!node_row(n, i, &row))
-            continue;
+    struct node_set known = n->tables ? tables_node_sets(n->tables)->known : (struct node_set){0};
+    node_set_add(&known, node_number(n));
+    for (uint32_t i = 0; i < n->others_end; i++)
+        node_set_add(&known, n->others[i].number);
+    EACH_NODE_OF (number, &known) {
+        const struct tables_node *row = n->tables ? tables_node(n->tables, number) : NULL;
+        const bool is_there = !row || same_id(row->node_id, n->config.node_id) || other_with(n, row->node_id);
         s->nodes_known++;
-        s->nodes_up += row.state == 1;
+        s->nodes_up += is_there && !(row && row->wish == TABLES_WISH_REMOVED);
     }
 }
 
@@ -137,15 +144,6 @@ static void put_member(struct node *n, struct cluster_node *row)
     row->match_index = p ? p->match : 0;
 }
 
-static const struct other *other_with(struct node *n, const uint64_t node_id[2])
-{
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        if (n->others[i].session && same_id(n->others[i].node_id, node_id))
-            return &n->others[i];
-    }
-    return NULL;
-}
-
 /* The row's node, as its link shows it now: its disk may be another than the tables know. */
 static enum trouble trouble_of(struct node *n, const struct cluster_node *row)
 {
@@ -163,9 +161,10 @@ static bool log_fails_at(struct node *n, const struct cluster_node *row)
 
 static bool name_is_shared(const struct node *n, const struct cluster_node *row)
 {
-    for (uint32_t i = 1; n->tables && i <= NODES_MAX; i++) {
-        const struct tables_node *other = tables_node(n->tables, i);
-        if (other && i != row->node && other->wish != TABLES_WISH_REMOVED &&
+    if (!n->tables)
+        return false;
+    EACH_NODE_ROW (other, n->tables) {
+        if (other->number != row->node && other->wish != TABLES_WISH_REMOVED &&
             memcmp(other->name, row->name, sizeof(row->name)) == 0)
             return true;
     }
@@ -265,10 +264,9 @@ static void put_silence(struct node *n, struct cluster_node *row)
     struct link_peer_view view;
     row->state = node_refused(n, row->node_id) ? 4 : 2;
     row->last_heard_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
-        if (link_peer(n->link, i, &view) && view.heard_ns && same_id(view.identity.node_id, row->node_id))
-            row->last_heard_ns = n->now_ns - view.heard_ns;
-    }
+    if (link_peer(n->link, link_slot_of(n->link, row->node_id[0]), &view) && view.heard_ns &&
+        same_id(view.identity.node_id, row->node_id))
+        row->last_heard_ns = n->now_ns - view.heard_ns;
 }
 
 static void put_presence(struct node *n, struct cluster_node *row)

@@ -33,7 +33,7 @@ static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX
     if (node_recover_knows_later(n))
         wire_put_u32(&w, n->recovery.epoch_seen);
     uint8_t *conf = wire_claim(&w, 0);
-    ASSERT(conf && w.room - w.used >= RAFT_CONF_BYTES_MAX);
+    ASSERT(conf && w.room - w.used >= raft_conf_bytes(&n->conf));
     return n->conf.count ? w.used + raft_conf_encode(&n->conf, conf) : w.used;
 }
 
@@ -45,21 +45,21 @@ struct identity {
     struct raft_hard_state hard_state;
     struct node_levels levels;
     const uint8_t *keys, *log_key;
-    struct raft_conf conf; /* count 0: none */
+    const struct raft_conf *conf; /* count 0: none */
 };
 
 static bool sensible(const struct identity *k)
 {
     const struct raft_hard_state *h = &k->hard_state;
     bool given_up = k->stage == STAGE_BLANK, never_voted = !h->term && !h->commit && !h->vote.log;
-    return k->stage <= STAGE_STARTED && k->epoch && k->epoch <= EPOCH_MAX && k->alone <= 1 && k->number <= NODES_MAX &&
-           (given_up ? never_voted : !no_id(k->cluster_id)) && k->node_id[0] && k->log_id[0] &&
-           h->term <= RAFT_INDEX_MAX && h->commit <= RAFT_INDEX_MAX && node_keys_good(k->keys) &&
+    return k->stage <= STAGE_STARTED && k->epoch && k->epoch <= EPOCH_MAX && k->alone <= 1 &&
+           k->number <= CLUSTER_NODES_MAX && (given_up ? never_voted : !no_id(k->cluster_id)) && k->node_id[0] &&
+           k->log_id[0] && h->term <= RAFT_INDEX_MAX && h->commit <= RAFT_INDEX_MAX && node_keys_good(k->keys) &&
            node_log_key_good(k->log_key);
 }
 
 /* E_NOT_SUPPORTED: it is of a newer version. */
-static err_t decode_superblock(const struct node *n, const uint8_t *from, size_t bytes, struct identity *k)
+static err_t decode_superblock(struct node *n, const uint8_t *from, size_t bytes, struct identity *k)
 {
     struct wire_reader r = wire_reader(from, bytes);
     bool ours = wire_get_u32(&r) == SUPERBLOCK_MAGIC;
@@ -88,7 +88,9 @@ static err_t decode_superblock(const struct node *n, const uint8_t *from, size_t
     }
     size_t left = wire_left(&r);
     const uint8_t *conf = wire_take(&r, left);
-    bool good = !r.failed && sensible(k) && (!left || raft_conf_decode(conf, left, &k->conf) == E_OK);
+    k->conf = &n->spare_conf;
+    n->spare_conf.count = n->spare_conf.auto_leave = 0;
+    bool good = !r.failed && sensible(k) && (!left || node_genesis_decode(conf, left, &n->spare_conf));
     return good ? E_OK : E_CORRUPT;
 }
 
@@ -127,7 +129,7 @@ static void take_identity(struct node *n, const struct identity *k)
     n->alone = k->alone;
     memcpy(n->cluster_id, k->cluster_id, sizeof(n->cluster_id));
     n->log.hard_state = k->hard_state;
-    n->conf = k->conf;
+    raft_conf_copy(&n->conf, k->conf);
     n->levels = k->levels;
 }
 
@@ -296,7 +298,7 @@ static void forget_reading(struct node *n)
         n->hooks.replaced(n->hooks.context);
     node_pieces_clear(n, &n->snapshot.saved);
     node_pieces_clear(n, &n->snapshot.incoming);
-    n->snapshot.saved_label = (struct raft_snapshot){.index = 0};
+    memset(&n->snapshot.saved_label, 0, sizeof(n->snapshot.saved_label));
     n->snapshot.snapshot_lost = false;
     n->log.checksum_index = 0;
 }
@@ -470,9 +472,9 @@ static void opened(struct node *n, const struct log_message *answer)
 static bool snapshot_read(struct node *n)
 {
     struct raft_snapshot *label = &n->snapshot.saved_label;
-    *label = (struct raft_snapshot){.index = n->log.superblock.snapshot_index,
-                                    .term = n->log.superblock.snapshot_term,
-                                    .bytes = n->log.superblock.snapshot_bytes};
+    label->index = n->log.superblock.snapshot_index;
+    label->term = n->log.superblock.snapshot_term;
+    label->bytes = n->log.superblock.snapshot_bytes;
     memcpy(label->digest, n->log.superblock.snapshot_sha256, sizeof(label->digest));
     n->snapshot.saved = n->snapshot.incoming;
     memset(&n->snapshot.incoming, 0, sizeof(n->snapshot.incoming));
@@ -486,7 +488,7 @@ static bool snapshot_read(struct node *n)
         n->snapshot.snapshot_lost = true; /* and what follows it is of no use without it */
         node_pieces_clear(n, &n->snapshot.saved);
         node_tables_drop(n);
-        *label = (struct raft_snapshot){0};
+        memset(label, 0, sizeof(*label));
     }
     node_raft_prepare(n, n->snapshot.snapshot_lost ? NULL : label);
     open_log(n, LOG_PHASE_RECORDS);

@@ -13,7 +13,7 @@ static struct tables_log_end *seen_of(struct node *n, uint64_t log)
 {
     struct tables_log_end *least = &n->seen[0];
     for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        if (n->seen[i].log == log)
+        if (n->seen[i].log == log || !n->seen[i].index) /* they fill from the front */
             return &n->seen[i];
         if (n->seen[i].index < least->index)
             least = &n->seen[i];
@@ -56,17 +56,14 @@ void node_seen_restored(struct node *n, const struct logformat_record *record)
 {
     struct tables_op op;
     if (record->type == RAFT_ENTRY_DATA && tables_decode(record->payload, record->bytes, &op) == E_OK &&
-        op.kind == TABLES_RENEW)
+        tables_is_renewal(&op))
         node_seen_renewal(n, &op);
 }
 
 void node_seen_tables(struct node *n)
 {
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        const struct tables_node *row = tables_node(n->tables, i);
-        if (row)
-            note(n, &(struct tables_log_end){row->log_id[0], row->log_index, row->log_term});
-    }
+    EACH_NODE_ROW (row, n->tables)
+        note(n, &(struct tables_log_end){row->log_id[0], row->log_index, row->log_term});
 }
 
 /* Nothing beyond what is applied here: of that the terms are known. */
@@ -78,9 +75,11 @@ void node_seen_tell(struct node *n, struct tables_log_end ends[TABLES_LOG_ENDS_M
     if (n->durable)
         note(n, &(struct tables_log_end){.log = n->log_id[0], .index = applied});
     for (uint32_t i = 0; i < conf->count; i++) {
+        if (conf->members[i].flags == RAFT_LEARNER)
+            continue;
         struct tables_log_end end = *seen_of(n, conf->members[i].id.log);
         uint64_t term;
-        if (end.log != conf->members[i].id.log || !raft_conf_is_voter(conf, conf->members[i].id))
+        if (end.log != conf->members[i].id.log)
             continue;
         end.index = end.index < applied ? end.index : applied;
         if (raft_term_at(n->raft, end.index, &term))

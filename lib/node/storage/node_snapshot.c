@@ -179,8 +179,9 @@ uint64_t node_snapshot_deadline(const struct node *n)
 
 const struct raft_snapshot *node_snapshot_genesis(struct node *n)
 {
-    struct raft_id voters[RAFT_MEMBERS_MAX];
+    struct raft_id voters[RAFT_VOTERS_MAX];
     struct tables_result result;
+    ASSERT(n->conf.count <= RAFT_VOTERS_MAX);
     for (uint32_t i = 0; i < n->conf.count; i++)
         voters[i] = n->conf.members[i].id;
     tables_begin_at_level(n->tables, n->levels.genesis);
@@ -247,7 +248,6 @@ static void drop_old_entries(struct node *n)
 
 void node_snapshot_saved(struct node *n)
 {
-    struct raft_conf conf;
     take_over(n);
     n->snapshot.snapshot_wanted =
         false; /* the next update says whether another is wanted, now that this one is there */
@@ -259,7 +259,7 @@ void node_snapshot_saved(struct node *n)
         return;
     }
     n->snapshot.installing = false;
-    err_t err = node_snapshot_load(n, &n->snapshot.saved, &n->snapshot.saved_label, &conf);
+    err_t err = node_snapshot_load(n, &n->snapshot.saved, &n->snapshot.saved_label, &n->spare_conf);
     raft_snapshot_installed(n->raft, err == E_OK);
     if (err != E_OK)
         node_fail(n, err == E_NOT_SUPPORTED ? NODE_TOO_OLD : "the leader's snapshot does not load");
@@ -334,11 +334,10 @@ static void install_slice(struct node *n)
 {
     struct node_snapshot *s = &n->snapshot;
     const uint64_t at = s->checked_bytes;
-    struct raft_conf conf;
     uint8_t found[32];
     s->checked_bytes = smaller(at + PIECE_BYTES, s->incoming.bytes);
     seal_sha256_add(&s->digest, s->incoming.piece[at / PIECE_BYTES], s->checked_bytes - at);
-    if (s->loaded && load_piece(n, s->loaded, &s->incoming, at, &conf) != E_OK)
+    if (s->loaded && load_piece(n, s->loaded, &s->incoming, at, &n->spare_conf) != E_OK)
         node_snapshot_drop_loaded(n);
     if (s->checked_bytes < s->incoming.bytes)
         return;

@@ -18,8 +18,13 @@ static int id_compare(struct raft_id a, struct raft_id b)
 static uint32_t place_of(const struct raft_conf *conf, struct raft_id id)
 {
     uint32_t at = 0;
-    while (at < conf->count && id_compare(conf->members[at].id, id) < 0)
-        at++;
+    for (uint32_t end = conf->count; at < end;) {
+        const uint32_t middle = (at + end) / 2;
+        if (id_compare(conf->members[middle].id, id) < 0)
+            at = middle + 1;
+        else
+            end = middle;
+    }
     return at;
 }
 
@@ -32,6 +37,11 @@ static struct raft_member *find(struct raft_conf *conf, struct raft_id id)
 const struct raft_member *raft_conf_member(const struct raft_conf *conf, struct raft_id id)
 {
     return find((struct raft_conf *)conf, id);
+}
+
+void raft_conf_copy(struct raft_conf *to, const struct raft_conf *from)
+{
+    memmove(to, from, offsetof(struct raft_conf, members) + from->count * sizeof(from->members[0]));
 }
 
 bool raft_conf_is_voter(const struct raft_conf *conf, struct raft_id id)
@@ -202,7 +212,7 @@ err_t raft_conf_apply(const struct raft_conf *from, const struct raft_conf_chang
     *why = why_not(from, change);
     if (*why != NULL)
         return E_INVALID;
-    *to_out = *from;
+    raft_conf_copy(to_out, from);
     if (change->mode == RAFT_CHANGE_LEAVE) {
         leave_joint(to_out);
         ASSERT(raft_conf_valid(to_out));
@@ -280,6 +290,11 @@ enum raft_vote_result raft_conf_vote_result(const struct raft_conf *conf, const 
 
 /* ---- encoded forms ---- */
 
+size_t raft_conf_bytes(const struct raft_conf *conf)
+{
+    return 4 + conf->count * MEMBER_BYTES;
+}
+
 size_t raft_conf_encode(const struct raft_conf *conf, void *to)
 {
     uint8_t *at = to;
@@ -302,7 +317,7 @@ err_t raft_conf_decode(const void *from, size_t bytes, struct raft_conf *conf_ou
         return E_BAD_MESSAGE;
     conf_out->count = get_le16(at);
     conf_out->auto_leave = at[2] == 1;
-    if (conf_out->count > RAFT_MEMBERS_MAX || at[2] > 1 || at[3] != 0 || bytes != 4 + conf_out->count * MEMBER_BYTES)
+    if (conf_out->count > RAFT_MEMBERS_MAX || at[2] > 1 || at[3] != 0 || bytes != raft_conf_bytes(conf_out))
         return E_BAD_MESSAGE;
     at += 4;
     for (uint32_t i = 0; i < conf_out->count; i++, at += MEMBER_BYTES) {

@@ -1,5 +1,5 @@
 /* What the parts of the core call in each other. One idea a file: raft.c (life, time, dispatch), election.c, append.c
- * (follower), replicate.c (leader), persist.c, read.c, snapshot.c, member.c, update.c. */
+ * (follower), replicate.c and turns.c (leader), persist.c, read.c, snapshot.c, member.c, update.c. */
 #pragma once
 
 #include <base/assert.h>
@@ -46,7 +46,10 @@ void raft_acknowledge(struct raft *r); /* sends what is owed and durable */
 
 /* ---- replicate.c ---- */
 void raft_become_leader(struct raft *r);
-void raft_replicate(struct raft *r); /* sends to every peer what it may have */
+void raft_replicate(struct raft *r);                                  /* sends to every peer what it may have */
+void raft_send_entries(struct raft *r, struct raft_peer *p);          /* or the snapshot */
+void raft_replicate_to(struct raft *r, struct raft_peer *p);          /* that, and the commit index */
+bool raft_peer_lags(const struct raft *r, const struct raft_peer *p); /* one append would not bring it up to date */
 void raft_send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t context);
 void raft_heartbeats(struct raft *r);
 void raft_leader_time(struct raft *r);
@@ -58,6 +61,24 @@ uint64_t raft_notice_due(const struct raft *r); /* when a peer must be told of t
 struct raft_peer *raft_peer_of(struct raft *r, struct raft_id id);
 void raft_peer_probe(struct raft_peer *p);
 void raft_own_progress(struct raft *r); /* leader: its own entries became durable */
+
+/* ---- turns.c ---- */
+static inline bool raft_has_turns(const struct raft *r)
+{
+    return r->config.prompt_members && r->conf.count > r->config.prompt_members;
+}
+/* The prompt peers are those that wait for no turn: all, or only the voters. */
+static inline uint32_t raft_prompt_count(const struct raft *r)
+{
+    return raft_has_turns(r) ? r->voters.count : r->conf.count;
+}
+static inline uint32_t raft_prompt_place(const struct raft *r, uint32_t i)
+{
+    return raft_has_turns(r) ? r->voter_places[i] : i;
+}
+void raft_turns_reset(struct raft *r);                      /* the peers have moved, or are new */
+void raft_turns_hurry(struct raft *r, struct raft_peer *p); /* it has answered, or somebody there waits */
+void raft_turns_serve(struct raft *r);
 
 /* ---- persist.c ---- */
 void raft_persist_next(struct raft *r, struct raft_persist *persist_out); /* one is due */

@@ -74,21 +74,29 @@ bool raft_promotable(const struct raft *r)
            raft_log_room(r, 0, 0);
 }
 
+static void ask(struct raft *r, uint32_t type, uint64_t term, struct raft_id id)
+{
+    struct raft_message *m = raft_id_equal(id, r->config.id) ? NULL : raft_send(r, type, id);
+    if (m == NULL)
+        return;
+    m->term = term;
+    m->index = r->last;
+    m->log_term = raft_log_last_term(r);
+    m->transfer = type == RAFT_MSG_VOTE && r->campaign_transfer;
+}
+
 /* Learners are asked for pre-votes too. They have none to give, but what they answer says what is committed, and one of
- * them may be the only one left that knows of a change by which this node can lead. */
+ * them may be the only one left that knows of a change by which this node can lead. A large cluster asks other learners
+ * in each campaign. */
 static void ask_all(struct raft *r, uint32_t type, uint64_t term)
 {
-    for (uint32_t i = 0; i < r->conf.count; i++) {
-        const struct raft_member *member = &r->conf.members[i];
-        if ((type == RAFT_MSG_VOTE && !is_voter(member)) || raft_id_equal(member->id, r->config.id))
-            continue;
-        struct raft_message *m = raft_send(r, type, member->id);
-        if (m == NULL)
-            return;
-        m->term = term;
-        m->index = r->last;
-        m->log_term = raft_log_last_term(r);
-        m->transfer = type == RAFT_MSG_VOTE && r->campaign_transfer;
+    const uint32_t learners_asked = type == RAFT_MSG_VOTE ? 0 : smaller(r->conf.count, RAFT_MESSAGES_MAX / 4);
+    for (uint32_t i = 0; i < r->voters.count; i++)
+        ask(r, type, term, r->voters.members[i].id);
+    for (uint32_t i = 0; i < learners_asked; i++) {
+        const struct raft_member *member = &r->conf.members[r->last_asked++ % r->conf.count];
+        if (!is_voter(member))
+            ask(r, type, term, member->id);
     }
 }
 

@@ -35,11 +35,24 @@ static void move_peers(struct raft *r, const struct raft_conf *from, const struc
         ASSERT(is_member_at(to, r->peers[i].id, i));
 }
 
+static void list_voters(struct raft *r)
+{
+    r->voters.count = 0;
+    for (uint32_t i = 0; i < r->conf.count; i++) {
+        if (r->conf.members[i].flags == RAFT_LEARNER)
+            continue;
+        r->voter_places[r->voters.count] = (uint16_t)i;
+        r->voters.members[r->voters.count++] = r->conf.members[i];
+    }
+}
+
 void raft_conf_set(struct raft *r, const struct raft_conf *conf, uint64_t index)
 {
     ASSERT(raft_conf_valid(conf) && index >= r->conf_index);
     move_peers(r, &r->conf, conf);
-    r->conf = *conf;
+    raft_conf_copy(&r->conf, conf);
+    list_voters(r);
+    raft_turns_reset(r);
     r->conf_index = index;
     if (r->conf_last < index)
         r->conf_last = index;
@@ -87,13 +100,12 @@ void raft_conf_activate(struct raft *r, uint64_t index)
 {
     struct raft_entry entry;
     struct raft_conf_change change;
-    struct raft_conf next;
     bool known = raft_entry_at(r, index, &entry);
     ASSERT(known && entry.type == RAFT_ENTRY_CONF);
     if (raft_conf_change_decode(entry.data, entry.length, &change) != E_OK || r->conf.count == 0 ||
-        raft_conf_apply(&r->conf, &change, &next, NULL) != E_OK)
+        raft_conf_apply(&r->conf, &change, &r->next_conf, NULL) != E_OK)
         return;
-    raft_conf_set(r, &next, index);
+    raft_conf_set(r, &r->next_conf, index);
     if (r->role == RAFT_LEADER)
         leader_after_change(r);
 }

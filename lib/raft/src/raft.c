@@ -45,7 +45,9 @@ static void take_snapshot(struct raft *r, const struct raft_snapshot *snapshot)
 
 err_t raft_genesis_label(const struct raft_id *voters, uint32_t count, struct raft_snapshot *label_out)
 {
-    *label_out = (struct raft_snapshot){.index = 1, .term = 1, .conf.count = count};
+    memset(label_out, 0, sizeof(*label_out));
+    label_out->index = label_out->term = 1;
+    label_out->conf.count = count;
     if (count == 0 || count > RAFT_VOTERS_MAX)
         return E_INVALID;
     struct raft_member *members = label_out->conf.members;
@@ -346,6 +348,7 @@ static void receive_as_leader(struct raft *r, const struct raft_message *m)
         raft_on_heartbeat_reply(r, p, m);
     else
         raft_on_snapshot_reply(r, p, m);
+    raft_turns_hurry(r, p);
 }
 
 static void receive_in_term(struct raft *r, const struct raft_message *m)
@@ -428,7 +431,7 @@ void raft_status(const struct raft *r, struct raft_status *status_out)
         .stable = r->stable,
         .voter = raft_conf_is_voter(&r->conf, r->config.id),
         .learner = self != NULL && (self->flags & RAFT_LEARNER) != 0,
-        .joint = raft_conf_is_joint(&r->conf),
+        .joint = raft_conf_is_joint(&r->voters),
         .transferring = raft_is_somebody(r->transferee),
         .stalled = raft_stalled(r),
         .repairing = r->repair_index,

@@ -141,10 +141,10 @@ static void ask_prompt_voters(struct raft *r)
         return;
     }
     r->heartbeat_due_ns = smaller(r->heartbeat_due_ns, r->now_ns + r->config.read_retry_ns);
-    for (uint32_t i = 0; i < r->conf.count; i++) {
-        const bool votes = r->conf.members[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD);
-        if (votes && !r->peers[i].answered_late && !raft_id_equal(r->peers[i].id, r->config.id))
-            raft_send_heartbeat(r, &r->peers[i], r->read_context);
+    for (uint32_t i = 0; i < r->voters.count; i++) {
+        struct raft_peer *p = &r->peers[r->voter_places[i]];
+        if (!p->answered_late && !raft_id_equal(p->id, r->config.id))
+            raft_send_heartbeat(r, p, r->read_context);
     }
 }
 
@@ -170,13 +170,13 @@ void raft_reads_ask(struct raft *r)
 
 uint64_t raft_reads_answered(const struct raft *r, struct raft_id asker)
 {
-    uint64_t values[RAFT_MEMBERS_MAX];
-    for (uint32_t i = 0; i < r->conf.count; i++) {
-        const struct raft_peer *p = &r->peers[i];
+    uint64_t values[2 * RAFT_VOTERS_MAX];
+    for (uint32_t i = 0; i < r->voters.count; i++) {
+        const struct raft_peer *p = &r->peers[r->voter_places[i]];
         const bool agrees = raft_id_equal(p->id, r->config.id) || raft_id_equal(p->id, asker);
         values[i] = agrees ? r->read_context : p->read_context;
     }
-    return raft_conf_quorum_value(&r->conf, values);
+    return raft_conf_quorum_value(&r->voters, values);
 }
 
 bool raft_reads_confirm(struct raft *r)

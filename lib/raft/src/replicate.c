@@ -105,6 +105,7 @@ void raft_become_leader(struct raft *r)
             r->full_turn = i;
         }
     }
+    raft_turns_reset(r);
     r->term_start = r->conf_barrier = r->last + 1;
     r->heartbeat_due_ns = r->regular_heartbeat_ns = r->now_ns + r->config.heartbeat_ns;
     raft_maybe_commit(r);
@@ -116,10 +117,10 @@ void raft_become_leader(struct raft *r)
 void raft_maybe_commit(struct raft *r)
 {
     ASSERT(r->role == RAFT_LEADER);
-    uint64_t values[RAFT_MEMBERS_MAX];
-    for (uint32_t i = 0; i < r->conf.count; i++)
-        values[i] = r->peers[i].match;
-    uint64_t index = raft_conf_quorum_value(&r->conf, values), term;
+    uint64_t values[2 * RAFT_VOTERS_MAX];
+    for (uint32_t i = 0; i < r->voters.count; i++)
+        values[i] = r->peers[r->voter_places[i]].match;
+    uint64_t index = raft_conf_quorum_value(&r->voters, values), term;
     begin_term(r, index);
     if (index <= r->commit)
         return;
@@ -226,14 +227,17 @@ void raft_commit_wanted(struct raft *r, struct raft_id to, uint64_t index)
         p->wanted_first = index;
     if (index > p->wanted_last)
         p->wanted_last = index;
+    raft_turns_hurry(r, p);
 }
 
 uint64_t raft_notice_due(const struct raft *r)
 {
-    uint64_t due = UINT64_MAX;
-    for (uint32_t i = 0; i < r->conf.count; i++)
-        if (r->peers[i].notice_due_ns != 0 && r->peers[i].notice_due_ns < due)
-            due = r->peers[i].notice_due_ns;
+    uint64_t due = raft_has_turns(r) ? r->turn_due_ns : UINT64_MAX;
+    for (uint32_t i = 0; i < raft_prompt_count(r); i++) {
+        const struct raft_peer *p = &r->peers[raft_prompt_place(r, i)];
+        if (p->notice_due_ns != 0 && p->notice_due_ns < due)
+            due = p->notice_due_ns;
+    }
     return due;
 }
 
@@ -246,7 +250,15 @@ static bool worth_sending(const struct raft *r, const struct raft_peer *p)
     return most == 0 || p->inflight_count < most || count_that_fits(r, p->next, &bytes) < r->last + 1 - p->next;
 }
 
-static void replicate_to(struct raft *r, struct raft_peer *p)
+bool raft_peer_lags(const struct raft *r, const struct raft_peer *p)
+{
+    uint32_t bytes;
+    if (p->state != RAFT_REPLICATE || p->next <= r->base)
+        return true;
+    return count_that_fits(r, p->next, &bytes) < r->last + 1 - p->next;
+}
+
+void raft_send_entries(struct raft *r, struct raft_peer *p)
 {
     ASSERT(p->match < p->next);
     if (p->state != RAFT_SNAPSHOT && p->next <= r->base)
@@ -262,6 +274,11 @@ static void replicate_to(struct raft *r, struct raft_peer *p)
     if (p->state == RAFT_REPLICATE && p->nudge)
         send_append(r, p, true);
     p->nudge = false;
+}
+
+void raft_replicate_to(struct raft *r, struct raft_peer *p)
+{
+    raft_send_entries(r, p);
     if (p->state == RAFT_REPLICATE)
         tell_commit(r, p);
 }
@@ -277,9 +294,12 @@ static void maybe_hand_over(struct raft *r)
 
 void raft_replicate(struct raft *r)
 {
-    for (uint32_t i = 0; i < r->conf.count; i++)
-        if (!is_self(r, &r->peers[i]))
-            replicate_to(r, &r->peers[i]);
+    for (uint32_t i = 0; i < raft_prompt_count(r); i++) {
+        struct raft_peer *p = &r->peers[raft_prompt_place(r, i)];
+        if (!is_self(r, p))
+            raft_replicate_to(r, p);
+    }
+    raft_turns_serve(r);
     maybe_hand_over(r);
 }
 
@@ -287,9 +307,11 @@ void raft_heartbeats(struct raft *r)
 {
     r->heartbeat_due_ns = r->regular_heartbeat_ns = r->now_ns + r->config.heartbeat_ns;
     r->timeout_now_sent = false;
-    for (uint32_t i = 0; i < r->conf.count; i++)
-        if (!is_self(r, &r->peers[i]))
-            raft_send_heartbeat(r, &r->peers[i], r->read_context);
+    for (uint32_t i = 0; i < raft_prompt_count(r); i++) {
+        struct raft_peer *p = &r->peers[raft_prompt_place(r, i)];
+        if (!is_self(r, p))
+            raft_send_heartbeat(r, p, r->read_context);
+    }
 }
 
 /* ---- time ---- */
@@ -303,10 +325,12 @@ void raft_follower_heard(struct raft *r, struct raft_id from)
 
 bool raft_quorum_heard(const struct raft *r)
 {
-    uint64_t values[RAFT_MEMBERS_MAX];
-    for (uint32_t i = 0; i < r->conf.count; i++)
-        values[i] = is_self(r, &r->peers[i]) ? r->now_ns : r->peers[i].heard_ns;
-    return r->now_ns - raft_conf_quorum_value(&r->conf, values) < r->config.election_ns;
+    uint64_t values[2 * RAFT_VOTERS_MAX];
+    for (uint32_t i = 0; i < r->voters.count; i++) {
+        const struct raft_peer *p = &r->peers[r->voter_places[i]];
+        values[i] = is_self(r, p) ? r->now_ns : p->heard_ns;
+    }
+    return r->now_ns - raft_conf_quorum_value(&r->voters, values) < r->config.election_ns;
 }
 
 /* Proposals wait for room that only a snapshot makes, and none comes. The disk may not take it any more, which no log
@@ -475,7 +499,6 @@ err_t raft_propose_conf(struct raft *r, const struct raft_conf_change *change, u
                         const char **why_out)
 {
     uint8_t encoded[RAFT_CHANGE_BYTES_MAX];
-    struct raft_conf next;
     ASSERT(change->count <= RAFT_CHANGES_MAX);
     size_t bytes = raft_conf_change_encode(change, encoded);
     err_t err = may_append(r, bytes);
@@ -483,7 +506,7 @@ err_t raft_propose_conf(struct raft *r, const struct raft_conf_change *change, u
         return err;
     if (r->applied < r->conf_barrier || r->commit < r->term_start)
         return E_BUSY;
-    err = raft_conf_apply(&r->conf, change, &next, why_out);
+    err = raft_conf_apply(&r->conf, change, &r->next_conf, why_out);
     if (err != E_OK)
         return err;
     append_own(r, RAFT_ENTRY_CONF, encoded, bytes, index_out, term_out);

@@ -4,7 +4,9 @@
 
 void raft_snapshot_label(const struct raft *r, struct raft_snapshot *label_out)
 {
-    *label_out = (struct raft_snapshot){.index = r->applied, .conf = r->conf};
+    memset(label_out, 0, offsetof(struct raft_snapshot, conf));
+    label_out->index = r->applied;
+    raft_conf_copy(&label_out->conf, &r->conf);
     bool known = raft_term_at(r, r->applied, &label_out->term);
     ASSERT(known);
 }
@@ -196,6 +198,6 @@ void raft_snapshot_installed(struct raft *r, bool ok)
     r->incoming_complete = r->install_given = false;
     if (ok)
         install(r);
-    r->incoming = (struct raft_snapshot){.index = 0};
+    memset(&r->incoming, 0, sizeof(r->incoming));
     r->incoming_offset = 0;
 }

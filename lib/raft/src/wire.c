@@ -59,15 +59,17 @@ static void put_entries(struct writer *w, const struct raft *r, const struct raf
 
 static void put_snapshot(struct writer *w, const struct raft_message *m, const void *chunk)
 {
-    uint8_t conf[RAFT_CONF_BYTES_MAX];
     const struct raft_snapshot *s = m->snapshot;
-    size_t conf_bytes = raft_conf_encode(&s->conf, conf);
+    const size_t conf_bytes = raft_conf_bytes(&s->conf);
     put_number(w, s->index);
     put_number(w, s->term);
     put_number(w, s->bytes);
     put_bytes(w, s->digest, sizeof(s->digest));
     put_number(w, conf_bytes);
-    put_bytes(w, conf, conf_bytes);
+    if (conf_bytes <= (size_t)(w->end - w->at))
+        w->at += raft_conf_encode(&s->conf, w->at);
+    else
+        w->full = true;
     put_number(w, m->offset);
     put_number(w, m->chunk_bytes);
     put_bytes(w, chunk, m->chunk_bytes);

@@ -85,6 +85,8 @@ static const struct rule rules[TABLES_KINDS] = {
     [TABLES_COUNTERS] = {settings_apply_counters, false, LEVEL_SETTINGS},
     [TABLES_NODE_RENAME] = {node_names_apply_rename, false, LEVEL_NODE_NAMES},
     [TABLES_RELEASE] = {release_apply, true, LEVEL_SLICED_RELEASE},
+    [TABLES_RENEW_WIDE] = {nodes_apply_renew, true, LEVEL_MANY_NODES},
+    [TABLES_KEY_DROP_WIDE] = {cluster_key_apply_drop, false, LEVEL_MANY_NODES},
 };
 
 /* Is it from a node that is taking part with this very boot (else E_GONE), and new? */
@@ -94,7 +96,7 @@ static err_t admit(struct tables *t, const struct tables_op *op, struct tables_r
     if (!node || memcmp(node->boot_id, op->boot, sizeof(node->boot_id)))
         return E_GONE;
     result->repeated = !nodes_admit_sequence(node, op->sequence);
-    nodes_changed(t, node);
+    nodes_hash_again(t, node);
     return E_OK;
 }
 
@@ -130,7 +132,8 @@ err_t tables_apply(struct tables *t, uint64_t index, uint64_t term, const void *
     t->grants = t->released = 0;
     if (bytes) {
         result->err = tables_decode(entry, bytes, &op);
-        if (!result->err && (!tables_supports(t, op.kind) || (op.user && t->level < LEVEL_SHARES)))
+        if (!result->err && (!tables_supports(t, op.kind) || (op.user && t->level < LEVEL_SHARES) ||
+                             op.node > tables_highest_number(t)))
             result->err = E_BAD_MESSAGE;
         if (!result->err)
             apply_op(t, &op, result);

@@ -84,10 +84,8 @@ void tables_capture_begin(struct tables *t)
     ASSERT(!t->capture.active && !t->preserved.count);
     t->capture = (struct capture){.active = true, .expected_hash = tables_hash(t)};
     preserve_next(t, PART_HEAD, t);
-    for (uint32_t number = 1; number <= NODES_MAX; number++) {
-        if (tables_node(t, number))
-            preserve_next(t, PART_NODE, tables_node(t, number));
-    }
+    EACH_NODE_ROW (node, t)
+        preserve_next(t, PART_NODE, node);
     for (struct tree_node *at = tree_next(&t->jobs, NULL); at; at = tree_next(&t->jobs, at)) {
         const struct job *job = TABLES_ROW(at, const struct job);
         preserve_next(t, PART_JOB, job);

@@ -8,12 +8,7 @@ const struct tables_cluster_key *tables_cluster_key(const struct tables *t)
 
 bool tables_cluster_key_everywhere(const struct tables *t)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const struct tables_node *node = &t->nodes[i];
-        if (node->number && node->wish != TABLES_WISH_REMOVED && !(t->cluster_key.ready >> i & 1))
-            return false;
-    }
-    return t->cluster_key.next_id != 0;
+    return t->cluster_key.next_id != 0 && node_set_includes(&t->cluster_key.ready, &t->nodes.sets.members);
 }
 
 static err_t begin(struct tables_cluster_key *k, const struct tables_op *op)
@@ -28,23 +23,23 @@ static err_t begin(struct tables_cluster_key *k, const struct tables_op *op)
     k->id = from;
     k->next_id = to;
     k->leaked = op->cluster_key.leaked;
-    k->ready = 0;
+    k->ready = (struct node_set){0};
     return E_OK;
 }
 
 static void end(struct tables_cluster_key *k)
 {
-    k->next_id = k->ready = k->leaked = 0;
+    k->next_id = k->leaked = 0;
+    k->ready = (struct node_set){0};
 }
 
 /* Without those that lack the new one, but with all that who decided on it counted on. */
-static err_t drop(struct tables *t, const struct tables_op *op)
+static err_t drop(struct tables *t, const struct node_set *counted)
 {
     struct tables_cluster_key *k = &t->cluster_key;
-    bool everywhere = op->cluster_key.action == TABLES_KEY_DROP;
-    if (everywhere ? !tables_cluster_key_everywhere(t) : (op->cluster_key.from_id & ~k->ready) != 0)
+    if (!node_set_includes(&k->ready, counted))
         return E_BUSY;
-    nodes_cluster_key_changed(t, k->id, k->next_id, k->ready);
+    nodes_cluster_key_changed(t, k->id, k->next_id, &k->ready);
     k->id = k->next_id;
     k->changes++;
     end(k);
@@ -62,15 +57,23 @@ void cluster_key_apply(struct tables *t, const struct tables_op *op, struct tabl
     else if (!k->next_id || op->cluster_key.id != k->next_id)
         result->err = E_CONFLICT;
     else if (action == TABLES_KEY_READY)
-        k->ready |= 1ull << (op->node - 1);
+        node_set_add(&k->ready, op->node);
     else if (action == TABLES_KEY_CANCEL)
         end(k);
+    else if (action == TABLES_KEY_DROP)
+        result->err = drop(t, &t->nodes.sets.members);
     else
-        result->err = drop(t, op);
+        result->err = drop(t, &(struct node_set){{op->cluster_key.from_id}});
+}
+
+void cluster_key_apply_drop(struct tables *t, const struct tables_op *op, struct tables_result *result)
+{
+    const bool is_current = t->cluster_key.next_id && op->key_drop.id == t->cluster_key.next_id;
+    result->err = is_current ? drop(t, &op->key_drop.counted) : E_CONFLICT;
 }
 
 /* A boot begins without what it had been given, until it says otherwise. */
 void cluster_key_boot_began(struct tables *t, uint32_t node)
 {
-    t->cluster_key.ready &= ~(1ull << (node - 1));
+    node_set_remove(&t->cluster_key.ready, node);
 }

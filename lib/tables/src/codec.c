@@ -6,7 +6,7 @@
 #include <tables/op.h>
 #include <wire/wire.h>
 
-enum field_type { FIELD_END, FIELD_NUMBER, FIELD_TEXT };
+enum field_type { FIELD_END, FIELD_NUMBER, FIELD_TEXT, FIELD_NODES };
 
 struct field {
     uint8_t type;
@@ -18,6 +18,10 @@ struct field {
 #define NUMBER(path)                                                                                                   \
     {                                                                                                                  \
         FIELD_NUMBER, offsetof(struct tables_op, path), 0, 0                                                           \
+    }
+#define NODES(path)                                                                                                    \
+    {                                                                                                                  \
+        FIELD_NODES, offsetof(struct tables_op, path), 0, 0                                                            \
     }
 #define ID(path) NUMBER(path[0]), NUMBER(path[1])
 #define TEXT(path, limit)                                                                                              \
@@ -81,6 +85,9 @@ static const struct field *const fields[TABLES_KINDS] = {
     [TABLES_COUNTERS] = FIELDS(NUMBER(counters.fence), NUMBER(counters.sequence), NUMBER(counters.job)),
     [TABLES_NODE_RENAME] = FIELDS(NUMBER(node_rename.node), TEXT(node_rename.name, 31)),
     [TABLES_RELEASE] = FIELDS(NUMBER(release.node)),
+    [TABLES_RENEW_WIDE] = FIELDS(NUMBER(renew.now_ns), NODES(renew.renewed),
+                                 ROWS(renew.log_ends, struct tables_log_end, TABLES_LOG_ENDS_MAX)),
+    [TABLES_KEY_DROP_WIDE] = FIELDS(NUMBER(key_drop.id), NODES(key_drop.counted)),
 };
 
 bool tables_log_end_at(const struct tables_op *op, uint32_t i, struct tables_log_end *end)
@@ -118,6 +125,8 @@ size_t tables_encode(const struct tables_op *op, void *to, size_t room)
         const void *at = (const char *)op + field->offset;
         if (field->type == FIELD_NUMBER)
             wire_put_u64(&w, *(const uint64_t *)at);
+        else if (field->type == FIELD_NODES)
+            wire_put_bytes(&w, at, sizeof(struct node_set));
         else
             encode_text(&w, field, at);
     }
@@ -142,7 +151,7 @@ static inline __attribute__((always_inline)) bool decode_head(struct wire_reader
     wire_get_id(r, op->boot);
     op->sequence = wire_get_u64(r);
     return !r->failed && version == TABLES_ENTRY_VERSION && op->kind && op->kind < TABLES_KINDS &&
-           op->node <= NODES_MAX;
+           op->node <= CLUSTER_NODES_MAX;
 }
 
 err_t tables_decode_head(const void *from, size_t bytes, struct tables_op *op)
@@ -161,6 +170,8 @@ err_t tables_decode(const void *from, size_t bytes, struct tables_op *op)
         void *at = (char *)op + field->offset;
         if (field->type == FIELD_NUMBER)
             *(uint64_t *)at = wire_get_u64(&r);
+        else if (field->type == FIELD_NODES)
+            wire_get_bytes(&r, at, sizeof(struct node_set));
         else
             decode_text(&r, field, at);
     }

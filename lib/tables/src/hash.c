@@ -51,18 +51,18 @@ void tables_changed(struct tables *t, struct tree *tree, void *row)
     tree_hashed(tree, row, tree == &t->jobs ? hash_of_job(t, row) : hash_of(t, snapshot_part_of(t, tree), row, 0));
 }
 
-void nodes_changed(struct tables *t, const struct tables_node *node)
+void nodes_hash_again(struct tables *t, const struct tables_node *node)
 {
-    uint64_t *hash = &t->node_hashes[node->number - 1];
-    t->nodes_hash -= *hash;
+    uint64_t *hash = &t->nodes.rows[node->number - 1]->hash;
+    t->nodes.hash -= *hash;
     *hash = hash_of(t, PART_NODE, node, 0);
-    t->nodes_hash += *hash;
+    t->nodes.hash += *hash;
 }
 
 uint64_t tables_hash(struct tables *t)
 {
     uint64_t settings = settings_present(t) ? hash_of(t, PART_SETTINGS, &t->settings, 0) : 0;
-    return hash_of(t, PART_HEAD, t, 0) + t->nodes_hash + t->sessions.hash + t->keys.hash + t->names.hash +
+    return hash_of(t, PART_HEAD, t, 0) + t->nodes.hash + t->sessions.hash + t->keys.hash + t->names.hash +
            t->locks.hash + t->requests.hash + t->jobs.hash + t->segments.hash + settings;
 }
 

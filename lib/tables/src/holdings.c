@@ -4,7 +4,7 @@
  * in the same order, and visits no others. */
 #include "state.h"
 
-#define OWNER_AT 2u
+#define OWNER_AT 3u
 #define ROW_AT   (OWNER_AT + sizeof(struct tree_number))
 
 struct place {
@@ -14,8 +14,9 @@ struct place {
 /* `row` NULL: only the prefix. */
 static struct tables_text name_of(struct place *place, struct holder h, const struct tree_node *row)
 {
-    place->at[0] = (uint8_t)h.node;
-    place->at[1] = (uint8_t)h.kind;
+    place->at[0] = (uint8_t)(h.node >> 8);
+    place->at[1] = (uint8_t)h.node;
+    place->at[2] = (uint8_t)h.kind;
     memcpy(place->at + OWNER_AT, tree_number(h.owner).bytes, sizeof(struct tree_number));
     if (!row)
         return (struct tables_text){place->at, h.owner == OWNER_ALL ? OWNER_AT : ROW_AT};

@@ -10,6 +10,5 @@ void tables_counts(const struct tables *t, struct tables_counts *counts)
                                      .requests = t->requests.count,
                                      .jobs = t->jobs.count,
                                      .memory_bytes = t->arena.taken};
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        counts->nodes += tables_node(t, n) != NULL;
+    counts->nodes = t->nodes.by_id.count;
 }

@@ -139,7 +139,7 @@ void jobs_apply_place(struct tables *t, const struct tables_op *op, struct table
 {
     struct job *j = find(t, op->job_place.job);
     struct tables_instance *i = find_instance(j, op->job_place.instance);
-    struct tables_node *node = op->job_place.node <= NODES_MAX ? nodes_live(t, (uint32_t)op->job_place.node) : NULL;
+    struct tables_node *node = nodes_live(t, op->job_place.node);
     if (!i || !node) {
         result->err = E_NOT_FOUND;
     } else if (i->state != TABLES_JOB_WAITING || memcmp(node->boot_id, op->job_place.boot_id, sizeof(node->boot_id))) {

@@ -21,9 +21,8 @@ uint32_t tables_level(const struct tables *t)
 uint32_t tables_level_possible(const struct tables *t)
 {
     uint32_t possible = t->build_level;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const struct tables_node *node = &t->nodes[i];
-        if (node->number && node->wish != TABLES_WISH_REMOVED && node->level < possible)
+    EACH_NODE_ROW (node, t) {
+        if (node->wish != TABLES_WISH_REMOVED && node->level < possible)
             possible = node->level;
     }
     return possible > t->level ? possible : t->level;
@@ -32,9 +31,8 @@ uint32_t tables_level_possible(const struct tables *t)
 /* Whether all nodes know it is asked of the rows alone: a build decides nothing by what it knows itself. */
 void levels_apply(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const struct tables_node *node = &t->nodes[i];
-        if (node->number && node->wish != TABLES_WISH_REMOVED && node->level < op->level.level)
+    EACH_NODE_ROW (node, t) {
+        if (node->wish != TABLES_WISH_REMOVED && node->level < op->level.level)
             result->err = E_BUSY;
     }
     if (op->level.level <= t->level || op->level.level > UINT32_MAX)

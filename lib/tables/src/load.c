@@ -58,17 +58,13 @@ static bool may_own(struct tables *t, uint32_t node)
 
 static bool node_follows(const struct tables *t, uint32_t number)
 {
-    for (uint32_t n = number; n <= NODES_MAX; n++) {
-        if (tables_node(t, n))
-            return false;
-    }
-    return number >= 1 && number <= NODES_MAX;
+    return number >= 1 && number <= tables_highest_number(t) && !tables_node_after(t, number - 1);
 }
 
 static bool cluster_key_right(const struct tables_cluster_key *k)
 {
     bool changing = k->next_id != 0;
-    return k->leaked <= 1 && (changing || (!k->ready && !k->leaked)) && (!changing || k->id) &&
+    return k->leaked <= 1 && (changing || (node_set_is_empty(&k->ready) && !k->leaked)) && (!changing || k->id) &&
            (k->id != k->next_id || !k->id) && (!k->changes || k->id);
 }
 
@@ -88,9 +84,13 @@ static err_t load_head(struct tables *t, struct wire_reader *r)
     t->room = wire_get_u64(r);
     t->cluster_key.id = wire_get_u64(r);
     t->cluster_key.next_id = wire_get_u64(r);
-    t->cluster_key.ready = wire_get_u64(r);
+    t->cluster_key.ready.words[0] = wire_get_u64(r);
     t->cluster_key.leaked = wire_get_u64(r);
     t->cluster_key.changes = wire_get_u64(r);
+    if (t->level >= LEVEL_MANY_NODES && wire_left(r)) {
+        wire_get_bytes(r, &t->cluster_key.ready.words[1], sizeof(t->cluster_key.ready) - sizeof(uint64_t));
+        r->failed |= node_set_fits_mask(&t->cluster_key.ready);
+    }
     bool ours = cluster_id[0] == t->cluster_id[0] && cluster_id[1] == t->cluster_id[1] && epoch == t->epoch;
     err_t err = check(r, known && ours && t->level && t->index < FENCE_INDEX_END && cluster_key_right(&t->cluster_key));
     return !err && t->level > t->build_level ? E_NOT_SUPPORTED : err;
@@ -130,8 +130,11 @@ static err_t load_node(struct tables *t, struct wire_reader *r)
     err_t err = check(r, right);
     if (err)
         return err;
-    t->nodes[node.number - 1] = node;
-    nodes_changed(t, &node);
+    struct tables_node *row = nodes_begin_row(t, node.number, node.node_id);
+    if (!row)
+        return E_NO_MEMORY;
+    *row = node;
+    nodes_changed(t, row);
     return E_OK;
 }
 
@@ -280,7 +283,7 @@ static err_t load_job(struct tables *t, struct tables_loader *loader, struct wir
     uint32_t classes = wire_get_u32(r);
     struct tables_text prefix = get_text(r, 0, CLUSTER_PREFIX_MAX);
     err_t err = check(r, number_follows(&t->jobs, number) && number <= t->next_job && count >= 1 &&
-                             count <= TABLES_INSTANCES_MAX && killed <= 1 && origin <= NODES_MAX &&
+                             count <= TABLES_INSTANCES_MAX && killed <= 1 && origin <= tables_highest_number(t) &&
                              !(classes & ~CLUSTER_MAY_ALL) && t->jobs.count < TABLES_JOBS_MAX);
     struct job *job = err ? NULL : jobs_add(t, number, count, command, classes, prefix);
     if (!job)
@@ -305,7 +308,7 @@ static err_t load_instance(struct tables *t, struct tables_loader *loader, struc
     i.stop = wire_get_u64(r);
     wire_get_bytes(r, i.why, sizeof(i.why));
     err_t err = check(r, job && loader->staged_instances < job->row.count && i.state <= TABLES_JOB_ENDED &&
-                             i.node <= NODES_MAX && i.why[sizeof(i.why) - 1] == 0);
+                             i.node <= tables_highest_number(t) && i.why[sizeof(i.why) - 1] == 0);
     if (err)
         return err;
     bool in_order = job->row.placed_from == loader->staged_instances && i.state != TABLES_JOB_WAITING;
@@ -407,9 +410,7 @@ static void make_empty(struct tables *t)
     t->no_memory = false;
     history_clear(t);
     memset(&t->cluster_key, 0, sizeof(t->cluster_key));
-    memset(t->nodes, 0, sizeof(t->nodes));
-    memset(t->node_hashes, 0, sizeof(t->node_hashes));
-    t->nodes_hash = 0;
+    memset(&t->nodes, 0, sizeof(t->nodes));
     t->settings = (struct settings){0};
     t->capture.active = false;
     t->segments = t->preserved = t->holdings = t->users = (struct tree){.root = NULL};

@@ -12,7 +12,7 @@ bool tables_name(const struct tables *t, struct tables_text text, struct tables_
                                       .node = name->node,
                                       .process_id = name->process_id,
                                       .export_id = name->export_id};
-    memcpy(view->boot, t->nodes[name->node - 1].boot_id, sizeof(view->boot));
+    memcpy(view->boot, tables_node(t, name->node)->boot_id, sizeof(view->boot));
     return true;
 }
 

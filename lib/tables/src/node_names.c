@@ -29,8 +29,8 @@ bool node_names_equal(const struct tables_node *node, struct tables_text text)
 
 static bool is_taken(const struct tables *t, const struct tables_node *node, const struct node_name *name)
 {
-    for (const struct tables_node *other = t->nodes; other < t->nodes + NODES_MAX; other++) {
-        if (other != node && other->number && other->wish != TABLES_WISH_REMOVED && is(other->name, name))
+    EACH_NODE_ROW (other, t) {
+        if (other != node && other->wish != TABLES_WISH_REMOVED && is(other->name, name))
             return true;
     }
     return false;
@@ -40,9 +40,10 @@ static struct node_name numbered(uint32_t number)
 {
     struct node_name name = {"node"};
     char *at = name.text + 4;
-    if (number >= 10)
-        *at++ = (char)('0' + number / 10);
-    *at = (char)('0' + number % 10);
+    for (uint32_t unit = 1000; unit; unit /= 10) {
+        if (number >= unit)
+            *at++ = (char)('0' + number / unit % 10);
+    }
     return name;
 }
 
@@ -105,8 +106,7 @@ void node_names_join(const struct tables *t, struct tables_node *node, struct ta
 
 void node_names_apply_rename(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    const uint64_t number = op->node_rename.node;
-    struct tables_node *node = number <= NODES_MAX && tables_node(t, (uint32_t)number) ? &t->nodes[number - 1] : NULL;
+    struct tables_node *node = nodes_row(t, op->node_rename.node);
     const struct node_name name = name_of(op->node_rename.name);
     if (!node)
         result->err = E_NOT_FOUND;

@@ -1,32 +1,16 @@
 /* Nodes, their leases, and the sequences of their proposals. */
 #include "state.h"
 
-const struct tables_node *tables_node(const struct tables *t, uint32_t number)
-{
-    if (number == 0 || number > NODES_MAX || !t->nodes[number - 1].number)
-        return NULL;
-    return &t->nodes[number - 1];
-}
-
-const struct tables_node *tables_node_by_id(const struct tables *t, const uint64_t node_id[2])
-{
-    for (uint32_t n = 1; n <= NODES_MAX; n++) {
-        if (tables_node(t, n) && same_id(t->nodes[n - 1].node_id, node_id))
-            return &t->nodes[n - 1];
-    }
-    return NULL;
-}
-
 bool tables_lease_over(const struct tables *t, uint32_t number)
 {
     const struct tables_node *node = tables_node(t, number);
     return node && t->now_ns >= tables_lease_end(t, node);
 }
 
-struct tables_node *nodes_live(struct tables *t, uint32_t number)
+struct tables_node *nodes_live(struct tables *t, uint64_t number)
 {
-    const struct tables_node *node = tables_node(t, number);
-    return node && node->live ? &t->nodes[number - 1] : NULL;
+    struct tables_node *node = nodes_row(t, number);
+    return node && node->live ? node : NULL;
 }
 
 static void drop_lowest(struct tables_node *node)
@@ -72,19 +56,22 @@ uint32_t tables_join_number(const struct tables *t, const struct tables_op *op)
 {
     const struct tables_node *known = tables_node_by_id(t, op->node_join.node_id);
     const uint64_t wanted = op->node_join.wanted;
-    uint32_t unused = 0, removed = 0, namesake = 0;
-    for (uint32_t n = NODES_MAX; n >= 1; n--) {
-        const struct tables_node *node = tables_node(t, n);
-        const bool reusable = node && t->level >= LEVEL_NODE_NAMES && node->wish == TABLES_WISH_REMOVED;
-        unused = node ? unused : n;
-        removed = reusable ? n : removed;
-        namesake = reusable && node->name[0] && node_names_equal(node, op->node_join.name) ? n : namesake;
+    uint32_t unused = 1, removed = 0;
+    if (known)
+        return known->number;
+    EACH_NODE_ROW (node, t) {
+        const bool reusable = t->level >= LEVEL_NODE_NAMES && node->wish == TABLES_WISH_REMOVED;
+        if (reusable && node->name[0] && node_names_equal(node, op->node_join.name))
+            return node->number;
+        if (reusable && !removed)
+            removed = node->number;
+        unused += unused == node->number;
     }
-    if (known || namesake)
-        return known ? known->number : namesake;
-    if (wanted >= 1 && wanted <= NODES_MAX && !tables_node(t, (uint32_t)wanted))
+    if (wanted >= 1 && wanted <= tables_highest_number(t) && !nodes_row(t, wanted))
         return (uint32_t)wanted;
-    return unused ? unused : removed;
+    if (unused > NODES_MAX && removed) /* programs of earlier releases see no higher node */
+        return removed;
+    return unused <= tables_highest_number(t) ? unused : 0;
 }
 
 /* A removed node may run on, cut off, until a lease after its removal. That came within a lease of its last renewal.
@@ -119,20 +106,19 @@ static bool log_key_stands(const struct tables_node *node, const struct tables_o
 /* A log that the tables know belongs to its node. */
 static bool log_of_another(const struct tables *t, const struct tables_op *op)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const struct tables_node *node = &t->nodes[i];
-        if (node->number && log_key_given(&node->log_key) && same_id(node->log_id, op->node_join.log_id) &&
+    EACH_NODE_ROW (node, t) {
+        if (log_key_given(&node->log_key) && same_id(node->log_id, op->node_join.log_id) &&
             !same_id(node->node_id, op->node_join.node_id))
             return true;
     }
     return false;
 }
 
-void nodes_cluster_key_changed(struct tables *t, uint64_t from, uint64_t to, uint64_t ready)
+void nodes_cluster_key_changed(struct tables *t, uint64_t from, uint64_t to, const struct node_set *ready)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        struct tables_node *node = &t->nodes[i];
-        if (!(ready >> i & 1) || node->log_key.cluster_key != from)
+    EACH_NODE_OF (number, ready) {
+        struct tables_node *node = nodes_row(t, number);
+        if (!node || node->log_key.cluster_key != from)
             continue;
         node->log_key.cluster_key = to;
         nodes_changed(t, node);
@@ -166,9 +152,13 @@ void nodes_apply_join(struct tables *t, const struct tables_op *op, struct table
 {
     const struct tables_node *known = tables_node_by_id(t, op->node_join.node_id);
     const uint32_t number = tables_join_number(t, op);
-    struct tables_node *node = number ? &t->nodes[number - 1] : NULL;
-    if (!node || (!known && node->number && may_still_run(t, node))) {
-        result->err = node ? E_BUSY : E_FULL;
+    struct tables_node *node = nodes_row(t, number);
+    if (!number || (!node && number > NODES_MAX && room_is_used(t))) {
+        result->err = E_FULL;
+        return;
+    }
+    if (!known && node && may_still_run(t, node)) {
+        result->err = E_BUSY;
         return;
     }
     if (known && node->wish == TABLES_WISH_REMOVED) {
@@ -187,14 +177,12 @@ void nodes_apply_join(struct tables *t, const struct tables_op *op, struct table
         known && same_id(node->boot_id, op->node_join.boot_id) && same_id(node->log_id, op->node_join.log_id);
     if (known && node->live && !same_boot)
         end_boot(t, node, 0); /* the earlier boot is no more */
-    if (!node->live && release_remains(t, number, OWNER_ALL)) {
+    if (node && !node->live && release_remains(t, number, OWNER_ALL)) {
         result->err = E_BUSY;
         return;
     }
-    if (!known) {
-        *node = (struct tables_node){.number = number};
-        memcpy(node->node_id, op->node_join.node_id, sizeof(node->node_id));
-    }
+    if (!known && !(node = nodes_begin_row(t, number, op->node_join.node_id)))
+        return;
     if (!same_boot) {
         begin_boot(t, node, op);
     } else if (!node->live) {
@@ -210,9 +198,9 @@ void nodes_apply_join(struct tables *t, const struct tables_op *op, struct table
 /* A log that its node gave up is in no row. */
 static void note_log_end(struct tables *t, const struct tables_log_end *end)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        struct tables_node *node = &t->nodes[i];
-        if (!node->number || node->log_id[0] != end->log || end->index > t->index || end->term > t->term)
+    EACH_NODE_OF (number, &t->nodes.sets.known) {
+        struct tables_node *node = nodes_row(t, number);
+        if (node->log_id[0] != end->log || end->index > t->index || end->term > t->term)
             continue;
         node->log_index = end->index > node->log_index ? end->index : node->log_index;
         node->log_term = end->term > node->log_term ? end->term : node->log_term;
@@ -224,9 +212,9 @@ void nodes_apply_renew(struct tables *t, const struct tables_op *op, struct tabl
 {
     if (op->renew.now_ns > t->now_ns)
         t->now_ns = op->renew.now_ns;
-    for (uint32_t n = 1; n <= NODES_MAX; n++) {
-        struct tables_node *node = nodes_live(t, n);
-        if (node && op->renew.nodes >> (n - 1) & 1) {
+    EACH_NODE_OF (number, &op->renew.renewed) {
+        struct tables_node *node = nodes_live(t, number);
+        if (node) {
             node->renewed_ns = t->now_ns;
             node->renewal = t->index;
             nodes_changed(t, node);
@@ -241,7 +229,7 @@ void nodes_apply_renew(struct tables *t, const struct tables_op *op, struct tabl
 /* A leader that lost its place, or did not see the newest renewal, must not end anything. */
 void nodes_apply_expire(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    struct tables_node *node = op->expire.node <= NODES_MAX ? nodes_live(t, (uint32_t)op->expire.node) : NULL;
+    struct tables_node *node = nodes_live(t, op->expire.node);
     if (!node)
         result->err = E_NOT_FOUND;
     else if (!same_id(node->boot_id, op->expire.boot_id) || node->renewal != op->expire.renewal ||
@@ -255,13 +243,11 @@ void nodes_apply_expire(struct tables *t, const struct tables_op *op, struct tab
  * its own clock its lease is sure: nobody else is granted what it held before that is over. */
 void nodes_apply_wish(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
-    const struct tables_node *known =
-        op->node_wish.node <= NODES_MAX ? tables_node(t, (uint32_t)op->node_wish.node) : NULL;
-    if (!known || op->node_wish.wish >= TABLES_WISHES) {
-        result->err = known ? E_INVALID : E_NOT_FOUND;
+    struct tables_node *node = nodes_row(t, op->node_wish.node);
+    if (!node || op->node_wish.wish >= TABLES_WISHES) {
+        result->err = node ? E_INVALID : E_NOT_FOUND;
         return;
     }
-    struct tables_node *node = &t->nodes[known->number - 1];
     node->wish = (uint32_t)op->node_wish.wish;
     nodes_changed(t, node);
     if (node->wish == TABLES_WISH_REMOVED && node->live)
@@ -273,11 +259,11 @@ err_t tables_recover(struct tables *t, const uint64_t cluster_id[2], uint32_t ep
     ASSERT(epoch > t->epoch);
     const struct tables_node *known = tables_node_by_id(t, from);
     if (known && known->wish == TABLES_WISH_REMOVED) {
-        t->nodes[known->number - 1].wish = TABLES_WISH_NONE;
+        nodes_row(t, known->number)->wish = TABLES_WISH_NONE;
         nodes_changed(t, known);
     }
     t->index++; /* behind the last entry, which those that watch know already */
-    for (uint32_t n = 1; n <= NODES_MAX; n++) {
+    EACH_NODE_OF (n, &t->nodes.sets.known) {
         struct tables_node *node = nodes_live(t, n);
         if (node)
             end_boot(t, node, 0);

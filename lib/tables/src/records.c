@@ -35,9 +35,11 @@ INLINE void put_head(const void *row, struct wire_writer *w)
     wire_put_u64(w, t->room);
     wire_put_u64(w, t->cluster_key.id);
     wire_put_u64(w, t->cluster_key.next_id);
-    wire_put_u64(w, t->cluster_key.ready);
+    wire_put_u64(w, t->cluster_key.ready.words[0]);
     wire_put_u64(w, t->cluster_key.leaked);
     wire_put_u64(w, t->cluster_key.changes);
+    if (t->cluster_key.next_id && !node_set_fits_mask(&t->cluster_key.ready))
+        wire_put_bytes(w, &t->cluster_key.ready.words[1], sizeof(t->cluster_key.ready) - sizeof(uint64_t));
 }
 
 INLINE void put_node(const void *row, struct wire_writer *w)

@@ -93,13 +93,15 @@ bool tables_release_unfinished(const struct tables *t, const struct tables_op *o
 
 static bool is_due(const struct tables *t, uint64_t number)
 {
-    const struct tables_node *node = number <= NODES_MAX ? tables_node(t, (uint32_t)number) : NULL;
+    const struct tables_node *node = nodes_row(t, number);
     return node && !node->live && tables_lease_over(t, node->number) && release_remains(t, node->number, OWNER_ALL);
 }
 
 uint32_t tables_release_due(const struct tables *t)
 {
-    for (uint32_t number = 1; number <= NODES_MAX; number++) {
+    struct node_set ended = t->nodes.sets.known;
+    node_set_subtract(&ended, &t->nodes.sets.live);
+    EACH_NODE_OF (number, &ended) {
         if (is_due(t, number))
             return number;
     }

@@ -9,9 +9,9 @@ static const void *next_in(const struct tree *tree, struct tables_saver *s)
 
 static const void *next_node(const struct tables *t, struct tables_saver *s)
 {
-    const struct tables_node *node = NULL;
-    while (!node && s->number < NODES_MAX)
-        node = tables_node(t, ++s->number);
+    const struct tables_node *node = tables_node_after(t, s->number);
+    if (node)
+        s->number = node->number;
     return node;
 }
 

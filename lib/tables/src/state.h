@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include <base/assert.h>
+#include <base/id_index.h>
 #include <tables/tables.h>
 #include <tables/tree.h>
 
@@ -13,7 +14,8 @@
 #define TABLES_ROW(node_, type_) ((type_ *)(void *)(node_)) /* the tree node is the first field of every row */
 
 /* What records.c writes of a row beside its texts, with the head of the record. */
-#define OF_HEAD     160u /* and the end */
+#define OF_HEAD     160u                  /* and the end */
+#define OF_READY    (NODE_SET_WORDS * 8u) /* more of the head, with nodes above NODES_MAX */
 #define OF_NODE     253u
 #define OF_RENAME   36u /* more of a node, from level 4 on */
 #define OF_SESSION  53u
@@ -26,6 +28,18 @@
 #define OF_SEGMENT  15u
 #define OF_SETTINGS 29u
 #define OF_USER     2u /* more of a row that an account holds, from LEVEL_SHARES on */
+
+struct node_row {
+    struct tables_node row;
+    uint64_t hash;
+};
+
+struct node_rows {
+    struct node_row *rows[CLUSTER_NODES_MAX]; /* by number - 1 */
+    struct id_index by_id;                    /* to their numbers */
+    struct tables_node_sets sets;
+    uint64_t hash; /* the sum of theirs */
+};
 
 struct session {
     struct tree_node by_number;
@@ -167,13 +181,12 @@ struct tables {
     uint64_t room;        /* for a snapshot, on the smallest voter's disk; 0: any number */
     bool no_memory;
     struct tables_cluster_key cluster_key;
-    struct tables_node nodes[NODES_MAX]; /* by number - 1 */
+    struct node_rows nodes;
     struct tree sessions, keys, names, locks, requests, owners, jobs, segments, holdings, users;
     struct tree preserved; /* records that the running capture has not reached, as they were when it began */
     struct capture capture;
     struct settings settings;
     struct history history;
-    uint64_t node_hashes[NODES_MAX], nodes_hash; /* of each row, and their sum */
     struct hashed_again hashed_again;
     uint8_t record[TABLES_RECORD_MAX]; /* being hashed: too large for a kernel stack */
 };
@@ -191,7 +204,8 @@ void tables_changing(struct tables *t, const struct tree *tree, const void *row)
 void tables_adding(struct tables *t, const struct tree *tree, struct tables_text name);
 /* A row of `tree` is new there, or has changed: after the last that is done to it in an entry. */
 void tables_changed(struct tables *t, struct tree *tree, void *row);
-void nodes_changed(struct tables *t, const struct tables_node *node); /* likewise */
+void nodes_changed(struct tables *t, const struct tables_node *node);    /* likewise */
+void nodes_hash_again(struct tables *t, const struct tables_node *node); /* enough if its wish and `live` stay */
 /* Moves what lives together, if there is much room between. */
 void tables_compact(struct tables *t);
 
@@ -236,10 +250,11 @@ bool owners_have_session_room(const struct tables *t, uint32_t node, uint64_t pr
 bool owners_add_session(struct tables *t, const struct session *s); /* false: no memory */
 void owners_remove_session(struct tables *t, const struct session *s);
 void cluster_key_apply(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void cluster_key_apply_drop(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void cluster_key_boot_began(struct tables *t, uint32_t node);
 bool nodes_log_key_right(const struct tables_log_key *k);
 /* What the nodes of `ready` proved under the old cluster key is as good under the new one. */
-void nodes_cluster_key_changed(struct tables *t, uint64_t from, uint64_t to, uint64_t ready);
+void nodes_cluster_key_changed(struct tables *t, uint64_t from, uint64_t to, const struct node_set *ready);
 
 /* The rows of an owner; holdings.c. */
 #define OWNER_ALL UINT64_MAX /* every process of a node */
@@ -324,7 +339,10 @@ void history_add(struct tables *t, enum tables_change_kind kind, struct tables_t
 void history_clear(struct tables *t); /* the arena was reset, or is new */
 
 struct session *sessions_find(const struct tables *t, uint64_t session);
-struct tables_node *nodes_live(struct tables *t, uint32_t number); /* NULL: none, or its lease ended */
+struct tables_node *nodes_row(const struct tables *t, uint64_t number); /* NULL: none */
+/* An empty row, also in the place of a removed node's. NULL: no memory. */
+struct tables_node *nodes_begin_row(struct tables *t, uint32_t number, const uint64_t node_id[2]);
+struct tables_node *nodes_live(struct tables *t, uint64_t number); /* NULL: none, or its lease ended */
 /* False: that sequence was seen before. Else it is seen now. */
 bool nodes_admit_sequence(struct tables_node *node, uint64_t sequence);
 

@@ -101,7 +101,7 @@ static void members_answered(void *context, uint64_t token, err_t err, const cha
 static void consult(void *context, const struct members_question *question)
 {
     struct machine *m = context;
-    CHECK(!question->view.conf);
+    CHECK(!question->view.conf && !question->view.next);
     members_advise(question, &m->advice);
     m->questions++;
 }
@@ -147,6 +147,10 @@ static void call_sent(void *context, uint32_t node)
 {
     struct machine *m = context;
     m->call_to &= ~(1u << node);
+}
+static void calls_waiting(void *context, struct node_set *nodes)
+{
+    nodes->words[0] |= ((const struct machine *)context)->call_to >> 1;
 }
 static void say(void *context, enum log_severity severity, const char *line)
 {
@@ -207,6 +211,7 @@ void lab_power_on(uint32_t index, bool genesis)
                                .session_end = session_end,
                                .call_message = call_message,
                                .call_next = call_next,
+                               .calls_waiting = calls_waiting,
                                .call_sent = call_sent,
                                .say = say};
     CHECK_EQUAL(node_open(&config, &hooks, lab.now_ns, &m->n), E_OK);

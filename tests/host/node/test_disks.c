@@ -279,6 +279,7 @@ static void stay_small_enough(bool memory)
         err = delete_key(1, key);
         CHECK(err == E_OK || err == E_NOT_FOUND);
     }
+    lab_run(100); /* the followers may have written the last entry before the leader */
     CHECK(!lab_status(lab_leader()).waiting[0]);
     put_many(2, 300);
     lab_check_equal(7);

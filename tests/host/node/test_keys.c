@@ -163,12 +163,12 @@ static void test_absent(void)
     lab_power_cut(2);
     lab_run(8000);
     CHECK_EQUAL(step_of_change(0, TABLES_KEY_BEGIN, 9, false), E_OK);
-    uint64_t ready;
-    CHECK(!node_keys_majority(lab.machines[0].n, &ready) && !ready);
+    struct tables_op drop;
+    CHECK(!node_keys_drop_now(lab.machines[0].n, &drop) && !drop.cluster_key.from_id);
     lab_run(10000);
     CHECK(lab.machines[0].n->keys.count == 2 && lab.machines[1].n->keys.count == 2); /* both are valid */
     CHECK_EQUAL(step_of_change(1, TABLES_KEY_DROP, 9, false), E_BUSY);
-    CHECK(node_keys_majority(lab.machines[1].n, &ready) && ready == 3);
+    CHECK(node_keys_drop_now(lab.machines[1].n, &drop) && drop.cluster_key.from_id == 3);
     CHECK_EQUAL(step_of_change(1, TABLES_KEY_DROP_NOW, 9, false), E_OK);
     CHECK(until_all_have_only(3, 9));
     lab_power_on(2, false);

@@ -175,7 +175,7 @@ static void test_a_short_silence(void)
     for (uint32_t step = 0; step < 1200; step++) {
         lab.cut[quiet][leader] = step % 53 < 6 + step / 53 % 3 * 6;
         lab_run(100);
-        left_out += lab.machines[leader].n->lead.unheard != 0;
+        left_out += !node_set_is_empty(&lab.machines[leader].n->lead.unheard);
         CHECK(node_lease_until(lab.machines[quiet].n) > lab.now_ns);
     }
     CHECK(left_out > 0);

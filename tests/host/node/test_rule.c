@@ -13,6 +13,7 @@
 static struct random dice = {1};
 static struct raft_conf conf;
 static struct members_view view;
+static struct raft_conf tried;
 static struct members_decision decision;
 
 static bool chance(uint32_t percent)
@@ -67,6 +68,8 @@ static bool draw(bool wishes)
     memset(&view, 0, sizeof(view));
     memset(&conf, 0, sizeof(conf));
     view.conf = &conf;
+    view.next = &tried;
+    view.members_max = RAFT_MEMBERS_MAX;
     view.hold_ns = MEMBERS_HOLD_NS;
     view.rest_ns = MEMBERS_REST_NS;
     view.now_ns = START;
@@ -312,6 +315,8 @@ static void look(void)
 {
     memset(&view, 0, sizeof(view));
     view.conf = &conf;
+    view.next = &tried;
+    view.members_max = RAFT_MEMBERS_MAX;
     view.hold_ns = MEMBERS_HOLD_NS;
     view.rest_ns = MEMBERS_REST_NS;
     view.now_ns = now_ns;

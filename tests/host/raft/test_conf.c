@@ -101,7 +101,7 @@ static void test_limits(void)
     CHECK_EQUAL(change_one(&conf, RAFT_CHANGE_SIMPLE, RAFT_ADD_VOTER, 50), E_FULL);
     for (uint32_t n = RAFT_VOTERS_MAX + 1; n <= RAFT_MEMBERS_MAX; n++)
         CHECK_EQUAL(change_one(&conf, RAFT_CHANGE_SIMPLE, RAFT_ADD_LEARNER, n), E_OK);
-    CHECK_EQUAL(change_one(&conf, RAFT_CHANGE_SIMPLE, RAFT_ADD_LEARNER, 90), E_FULL);
+    CHECK_EQUAL(change_one(&conf, RAFT_CHANGE_SIMPLE, RAFT_ADD_LEARNER, RAFT_MEMBERS_MAX + 1), E_FULL);
     uint8_t bytes[RAFT_CONF_BYTES_MAX];
     struct raft_conf back;
     size_t count = raft_conf_encode(&conf, bytes);

@@ -15,7 +15,7 @@ struct replica {
     struct tables_watcher watcher;
     struct tables_event events[EVENTS_MAX];
     uint32_t event_count;
-    uint64_t sequence[NODES_MAX + 1];
+    uint64_t sequence[CLUSTER_NODES_MAX + 1];
     struct tables_result result;
 };
 

@@ -89,6 +89,7 @@ static void test_the_65th_machine(void)
 {
     char name[16];
     replica_open(&r);
+    tables_begin_at_level(r.t, LEVEL_MANY_NODES - 1);
     for (uint64_t id = 1; id <= NODES_MAX; id++) {
         snprintf(name, sizeof name, "m%u", (unsigned)id);
         CHECK(joins_and_is(id, name, name));

@@ -25,7 +25,7 @@ static void test_nodes_get_numbers(void)
                            .node_join = {.node_id = {300}, .boot_id = {1}, .wanted = 9, .level = TABLES_LEVEL_NOW}};
     CHECK_EQUAL(replica_apply(&r, op), E_OK);
     CHECK_EQUAL(r.result.value, 9);
-    for (uint64_t id = 1000; id < 1000 + NODES_MAX - 3; id++)
+    for (uint64_t id = 1000; id < 1000 + CLUSTER_NODES_MAX - 3; id++)
         join(&r, id, 1);
     op.node_join.node_id[0] = 5000;
     CHECK_EQUAL(replica_apply(&r, op), E_FULL);
@@ -433,12 +433,12 @@ static void test_the_clusters_key(void)
     CHECK_EQUAL(key_step(2, TABLES_KEY_READY, 6, 0, 0), E_OK);
     CHECK(tables_cluster_key_everywhere(r.t));
     join(&r, 200, 2); /* a new boot has to say so itself */
-    CHECK(!tables_cluster_key_everywhere(r.t) && k->ready == 1);
+    CHECK(!tables_cluster_key_everywhere(r.t) && k->ready.words[0] == 1);
     r.sequence[2] = 0;
     CHECK_EQUAL(key_step(1, TABLES_KEY_DROP, 6, 0, 0), E_BUSY);
     replica_apply(&r, (struct tables_op){.kind = TABLES_NODE_WISH, .node_wish = {2, TABLES_WISH_REMOVED}});
     CHECK_EQUAL(key_step(1, TABLES_KEY_DROP, 6, 0, 0), E_OK); /* who was removed is not waited for */
-    CHECK(k->id == 6 && !k->next_id && !k->ready && k->changes == 1);
+    CHECK(k->id == 6 && !k->next_id && node_set_is_empty(&k->ready) && k->changes == 1);
     CHECK_EQUAL(key_step(1, TABLES_KEY_BEGIN, 7, 5, 0), E_CONFLICT);
     CHECK_EQUAL(key_step(1, TABLES_KEY_BEGIN, 7, 6, 1), E_OK);
     CHECK(k->leaked == 1);

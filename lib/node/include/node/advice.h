@@ -12,16 +12,23 @@
  * The kernel and the server come from one image, so these records may change in any release. */
 #pragma once
 
+#include <abi/ipc.h>
 #include <node/members.h>
 
 struct members_question {
     uint64_t generation;
-    bool asked, proposed;  /* an operator waits for a wish; the leader has proposed that wish */
-    uint32_t number, wish; /* the node that it concerns, and the enum tables_wish */
-    uint32_t conf_bytes;
-    uint8_t conf[RAFT_CONF_BYTES_MAX]; /* the encoded configuration; view.conf is NULL in transit */
-    struct members_view view;
+    bool asked, proposed;     /* an operator waits for a wish; the leader has proposed that wish */
+    uint32_t number, wish;    /* the node that it concerns, and the enum tables_wish */
+    bool auto_leave;          /* of the configuration, whose members are the first logs, with their `flags` */
+    struct members_view view; /* its pointers are NULL in transit */
 };
+_Static_assert(sizeof(struct members_question) <= IPC_LENT_MAX, "the server lends its buffer for a question");
+
+/* The rest of its logs are unused, and are not passed on. */
+static inline size_t members_question_bytes(const struct members_question *q)
+{
+    return offsetof(struct members_question, view.logs) + q->view.count * sizeof(q->view.logs[0]);
+}
 
 /* The next step for the operator's request. */
 enum members_step { MEMBERS_WAIT = 0, MEMBERS_PROPOSE = 1, MEMBERS_ANSWER = 2 };
@@ -37,5 +44,5 @@ struct members_advice {
     char answer[MEMBERS_WHY_BYTES];
 };
 
-/* The server's side, in lib/node/policy. */
+/* The server's side, in lib/node/policy. Only one thread may call it. */
 void members_advise(const struct members_question *question, struct members_advice *advice_out);

@@ -15,7 +15,8 @@
 #define MEMBERS_REST_NS   (10 * MEMBERS_SECOND_NS) /* after one change of voters, before another by itself */
 #define MEMBERS_AIM       5u                       /* voters; more only by hand */
 #define MEMBERS_DISKS     3u /* where so many nodes have disks, those without do not become voters */
-#define MEMBERS_LOGS_MAX  (RAFT_MEMBERS_MAX + 2 * NODES_MAX)
+#define MEMBERS_LOGS_MAX  (RAFT_MEMBERS_MAX + 128) /* further logs wait until these are dealt with */
+#define MEMBERS_SPARE     8u /* places in the configuration for new logs beside the ones that they replace */
 #define MEMBERS_WHY_BYTES 128u
 #define MEMBERS_NEVER     UINT64_MAX
 
@@ -32,6 +33,7 @@ struct members_log {
     bool small;               /* its disk has no room for the tables */
     bool caught_up;           /* not if it is small */
     bool settled;             /* it cannot forget the newest change of the configuration any more */
+    uint8_t flags;            /* enum raft_member_flags, in the configuration; for advice.h */
     uint64_t behind;          /* entries that it lacks */
     uint64_t good_since_ns;   /* heard and caught up without a break; MEMBERS_NEVER: it is not */
     uint64_t silent_since_ns; /* not heard since; meaningless while heard */
@@ -39,13 +41,15 @@ struct members_log {
 
 struct members_view {
     const struct raft_conf *conf;
-    bool busy; /* a change is proposed and not applied, or may be */
+    struct raft_conf *next; /* where the rules try their changes */
+    uint32_t members_max;   /* that the configuration may have */
+    bool busy;              /* a change is proposed and not applied, or may be */
     struct raft_id self;
     uint64_t hold_ns, rest_ns;   /* MEMBERS_HOLD_NS, MEMBERS_REST_NS; the simulator's time is shorter */
     uint64_t now_ns, changed_ns; /* changed: the newest change of voters, or this leader's beginning */
     uint32_t disks;              /* nodes with a disk that are not removed */
     uint32_t count;
-    struct members_log logs[MEMBERS_LOGS_MAX];
+    struct members_log logs[MEMBERS_LOGS_MAX]; /* best in the order of `conf`, before all others */
 };
 
 struct members_decision {

@@ -12,6 +12,7 @@
 #include <abi/cluster.h>
 #include <abi/log_severity.h>
 #include <abi/logstore.h>
+#include <abi/node_set.h>
 #include <abi/version.h>
 #include <link/link.h>
 #include <tables/tables.h>
@@ -41,6 +42,7 @@ struct node_config {
     uint64_t snapshot_room;  /* bytes of a snapshot that memory has room for, twice and beside the tables; 0: any */
     uint32_t image;          /* short checksum of the boot image */
     uint32_t level;          /* 0: TABLES_LEVEL_NOW. Tests give a lower one to act as an older image */
+    uint32_t highest_number; /* that this node asks for, or gives out when it leads; 0: NODES_MAX */
 };
 
 /* What placement looks at; told by each node to the others. */
@@ -77,6 +79,8 @@ struct node_hooks {
     bool (*call_message)(void *context, uint32_t node, const uint8_t *message, size_t bytes); /* false: malformed */
     const uint8_t *(*call_next)(void *context, uint32_t node, size_t *bytes_out);             /* NULL: none to send */
     void (*call_sent)(void *context, uint32_t node);
+    /* Adds the nodes for which call_next() may have got something since it last gave NULL. NULL: it never has. */
+    void (*calls_waiting)(void *context, struct node_set *nodes);
     /* 32 bytes from the machine, fresh at each call; NULL or false: there are none. */
     bool (*entropy)(void *context, uint8_t bytes_out[32]);
     void (*say)(void *context, enum log_severity severity, const char *line); /* to the kernel log */
@@ -178,8 +182,8 @@ err_t node_keys_enter(struct node *n, const uint8_t key[NODE_KEY_BYTES]);
 /* Derives a key for a user-space service. False if this node has no valid key with that id. */
 bool node_keys_derive(struct node *n, uint64_t id, const char *purpose, uint8_t key_out[NODE_KEY_BYTES]);
 bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES]); /* false: there is none */
-/* Would the old one's end leave a majority of the voters? And which nodes have the new one. */
-bool node_keys_majority(struct node *n, uint64_t *ready_out);
+/* The operation that drops the old key now. False: fewer than half of the voters have the new one. */
+bool node_keys_drop_now(struct node *n, struct tables_op *op_out);
 size_t node_keys_text(struct node *n, char *to, size_t room);
 
 /* For people: role, log, members. */

@@ -19,7 +19,9 @@ static inline bool raft_id_equal(struct raft_id a, struct raft_id b)
     return a.node == b.node && a.log == b.log;
 }
 
-#define RAFT_MEMBERS_MAX 72u /* 64 nodes, and room for old and new log ids side by side */
+#ifndef RAFT_MEMBERS_MAX       /* a program that copies whole cores may choose fewer */
+#define RAFT_MEMBERS_MAX 1008u /* 1,000 nodes, and room for old and new log ids side by side */
+#endif
 #define RAFT_VOTERS_MAX  9u  /* of one half of a joint configuration */
 #define RAFT_CHANGES_MAX 16u /* in one entry */
 
@@ -36,7 +38,7 @@ struct raft_member {
     uint32_t flags; /* enum raft_member_flags, never 0 */
 };
 
-/* Members are ordered by (node, log). Joint when any has RAFT_VOTER_OLD. */
+/* Members are ordered by (node, log). Joint when any has RAFT_VOTER_OLD. Too large for a kernel stack. */
 struct raft_conf {
     uint32_t count;
     bool auto_leave; /* joint only: the leader proposes leaving by itself */
@@ -70,6 +72,8 @@ struct raft_conf_change {
 err_t raft_conf_apply(const struct raft_conf *from, const struct raft_conf_change *change, struct raft_conf *to_out,
                       const char **why_out);
 
+void raft_conf_copy(struct raft_conf *to, const struct raft_conf *from);
+
 /* NULL: not a member. */
 const struct raft_member *raft_conf_member(const struct raft_conf *conf, struct raft_id id);
 bool raft_conf_is_voter(const struct raft_conf *conf, struct raft_id id); /* in either half */
@@ -89,7 +93,8 @@ enum raft_vote_result raft_conf_vote_result(const struct raft_conf *conf, const 
 /* Encoded forms, little-endian, at most the sizes named. Decoding checks everything: E_BAD_MESSAGE. */
 #define RAFT_CONF_BYTES_MAX   (4u + RAFT_MEMBERS_MAX * 20u)
 #define RAFT_CHANGE_BYTES_MAX (4u + RAFT_CHANGES_MAX * 20u)
-size_t raft_conf_encode(const struct raft_conf *conf, void *to); /* to: RAFT_CONF_BYTES_MAX bytes */
+size_t raft_conf_bytes(const struct raft_conf *conf);
+size_t raft_conf_encode(const struct raft_conf *conf, void *to); /* to: raft_conf_bytes() bytes */
 err_t raft_conf_decode(const void *from, size_t bytes, struct raft_conf *conf_out);
 size_t raft_conf_change_encode(const struct raft_conf_change *change, void *to); /* RAFT_CHANGE_BYTES_MAX bytes */
 err_t raft_conf_change_decode(const void *from, size_t bytes, struct raft_conf_change *change_out);

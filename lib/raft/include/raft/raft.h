@@ -53,6 +53,7 @@ struct raft_config {
     uint32_t persist_bytes;     /* payload of one log write; at least one entry is always written */
     uint32_t apply_bytes;       /* payload of one range to apply; at least one entry is always given */
     uint32_t snapshot_chunk_bytes;
+    uint32_t prompt_members; /* with more members than this, learners are served in turns (turns.c); 0: never */
 };
 
 /* Memory for the log window: all entries since the last raft_compact(). Kept until raft_move_window(). */
@@ -225,6 +226,7 @@ struct raft_peer {
     uint64_t snapshot_reached;                /* the most of it that ever was */
     uint64_t snapshot_sent_ns;
     bool snapshot_chunk_out;
+    bool urgent; /* a learner that is served before its turn */
 };
 
 struct raft_read_pending {
@@ -256,7 +258,7 @@ struct raft_counters {
     uint64_t entries_truncated, rejects, snapshots_installed, reads_done, conf_changes;
 };
 
-/* About 150 KiB; zero or not before raft_init(). Everything is private: use the functions below. */
+/* About 600 KiB; zero or not before raft_init(). Everything is private: use the functions below. */
 struct raft {
     struct raft_config config;
     struct raft_memory memory;
@@ -298,6 +300,7 @@ struct raft {
     uint64_t heartbeat_due_ns;
     bool campaign_owed; /* CANDIDATE: vote requests wait for the vote to be durable */
     bool campaign_transfer;
+    uint32_t last_asked;          /* counts the members that campaigns have gone through */
     struct raft_id vote_reply_to; /* a granted vote waits for durability */
     uint64_t term_start;          /* leader: index of its first entry */
     struct raft_id transferee;
@@ -320,6 +323,14 @@ struct raft {
     uint64_t farewell;       /* leader that is no voter any more: it leads until this is applied */
     struct raft_peer peers[RAFT_MEMBERS_MAX];
     uint8_t votes[RAFT_MEMBERS_MAX];
+    struct raft_conf voters;                    /* `conf` without the learners, for quorums */
+    uint16_t voter_places[2 * RAFT_VOTERS_MAX]; /* in `conf` */
+    struct raft_conf next_conf;                 /* while a change is tried */
+
+    /* leader: learners in turns */
+    uint64_t turn_due_ns;
+    uint32_t turn, urgent_count;
+    uint16_t urgent[RAFT_MEMBERS_MAX]; /* places in `conf` */
 
     /* reads */
     uint64_t read_context, read_request;

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include <abi/ids.h>
+#include <abi/node_set.h>
 #include <abi/transaction.h>
 
 #define TABLES_NAME_MAX 255u
@@ -58,8 +58,10 @@ enum tables_kind {
     TABLES_LEASE = 26,         /* leader: the length of node leases */
     TABLES_COUNTERS = 27,      /* raises the counters that must not repeat after a restore */
     TABLES_NODE_RENAME = 28,
-    TABLES_RELEASE = 29, /* leader: the next slice of what an ended node held */
-    TABLES_KINDS = 30
+    TABLES_RELEASE = 29,       /* leader: the next slice of what an ended node held */
+    TABLES_RENEW_WIDE = 30,    /* RENEW with nodes that no mask holds */
+    TABLES_KEY_DROP_WIDE = 31, /* CLUSTER_KEY with TABLES_KEY_DROP_NOW, likewise */
+    TABLES_KINDS = 32
 };
 
 /* The old and the new key are both valid between BEGIN and DROP or CANCEL. */
@@ -119,7 +121,11 @@ struct tables_op {
             struct tables_text name;
         } node_join;
         struct {
-            uint64_t now_ns, nodes;      /* bit n-1: node n */
+            uint64_t now_ns;
+            union {
+                uint64_t nodes; /* the mask, which is all that TABLES_RENEW stores */
+                struct node_set renewed;
+            };
             struct tables_text log_ends; /* struct tables_log_end, of voters */
         } renew;
         struct {
@@ -220,8 +226,17 @@ struct tables_op {
             /* id: of the new key; from_id, leaked: BEGIN. DROP_NOW: from_id is the bits of `ready` that were seen */
             uint64_t action, id, from_id, leaked;
         } cluster_key;
+        struct {
+            uint64_t id;
+            struct node_set counted; /* the ready nodes that were seen */
+        } key_drop;
     };
 };
+
+static inline bool tables_is_renewal(const struct tables_op *op)
+{
+    return op->kind == TABLES_RENEW || op->kind == TABLES_RENEW_WIDE;
+}
 
 /* The i-th that a renewal tells; false: it tells no more. */
 bool tables_log_end_at(const struct tables_op *op, uint32_t i, struct tables_log_end *end_out);

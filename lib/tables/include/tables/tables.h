@@ -87,7 +87,7 @@ struct tables_watcher {
 /* ---- rows ---- */
 
 struct tables_node {
-    uint32_t number; /* 1..NODES_MAX, 0: no such node */
+    uint32_t number; /* 1 to tables_highest_number() */
     uint32_t durable, cpus;
     uint32_t live;  /* its present boot's lease has not ended */
     uint32_t wish;  /* enum tables_wish; what is REMOVED is not live */
@@ -104,13 +104,17 @@ struct tables_node {
     uint32_t renamed;    /* 1: an operator gave it `name`. 0 with an asked_name: a member had that name */
 };
 
+struct tables_node_sets {
+    struct node_set known, members /* not removed */, live;
+};
+
 /* The cluster's key, by ids that tell nothing of it. */
 struct tables_cluster_key {
-    uint64_t id;      /* 0: the one that all began with; it was never changed */
-    uint64_t next_id; /* it takes its place; 0: none does */
-    uint64_t ready;   /* bit n-1: node n has that one, and keeps it */
-    uint64_t leaked;  /* 1: strangers have the old one, so the new one goes nowhere under it */
-    uint64_t changes; /* how often it was changed */
+    uint64_t id;           /* 0: the one that all began with; it was never changed */
+    uint64_t next_id;      /* it takes its place; 0: none does */
+    struct node_set ready; /* these have that one, and keep it */
+    uint64_t leaked;       /* 1: strangers have the old one, so the new one goes nowhere under it */
+    uint64_t changes;      /* how often it was changed */
 };
 
 struct tables_key_view {
@@ -274,6 +278,12 @@ bool tables_can_store(const struct tables *t, uint64_t room);
 
 const struct tables_node *tables_node(const struct tables *t, uint32_t number); /* NULL: none */
 const struct tables_node *tables_node_by_id(const struct tables *t, const uint64_t node_id[2]);
+const struct tables_node *tables_node_by_raft(const struct tables *t, uint64_t first_half); /* of its id */
+const struct tables_node *tables_node_after(const struct tables *t, uint32_t number);
+#define EACH_NODE_ROW(row, t)                                                                                          \
+    for (const struct tables_node *row = tables_node_after(t, 0); row; row = tables_node_after(t, row->number))
+const struct tables_node_sets *tables_node_sets(const struct tables *t);
+uint32_t tables_highest_number(const struct tables *t); /* that a node can have at the present level */
 /* The number that a NODE_JOIN would get. For a new node: that of a removed node with its name; else the wanted or the
  * lowest unused one; else that of any removed node. 0: there is none. Numbers are reused from level 4 on. */
 uint32_t tables_join_number(const struct tables *t, const struct tables_op *op);
