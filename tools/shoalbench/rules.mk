@@ -54,6 +54,12 @@ BENCH_TARGETS += bench-age
 bench-age: setup-bench build $(addprefix $(BUILD)/,age/history age/volume host/jobs/test_history_cost)
 	@PYTHONPATH=tools:tests/system/age $(PYTHON) -m shoalbench.age $(AGE_ARGS)
 
+# make bench-scale: 8 to 1,000 simulated nodes (SCALE_ARGS="64-nodes" runs only that part). The largest size needs 17 GB of memory.
+BENCH_TARGETS += bench-scale
+.PHONY: bench-scale
+bench-scale: setup-bench $(BUILD)/sim/scale
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.scale $(SCALE_ARGS)
+
 # The simulation of the host tests, with 32 seeds of 1,000 jobs.
 BENCH_BACKFILL := $(BUILD)/bench/backfill
 BENCH_TARGETS += bench-backfill
