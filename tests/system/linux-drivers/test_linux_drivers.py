@@ -313,24 +313,26 @@ def test_a_harmless_unit_attention_fails_no_flush(node):
 def dead_manifest(name, filling):
     manifest = (BUILD / f"root/svc/linux_{name}").read_text()
     assert DEAD_IDS[name] in manifest
-    manifest = re.sub(r"device .*\n", "", manifest).replace("bin/linux_driver", "test/linux_dead")
+    manifest = re.sub(r"device .*\n", "", manifest).replace("bin/linux_driver", "bin/dead_device")
     manifest = re.sub(r"args .*", rf"\g<0> dead.device={DEAD_IDS[name].replace(':', '')}{filling}", manifest)
     return manifest + "optional\ndevice pci 1b36:0005\n"
 
 
-def build_with(folder, files):
-    """Returns a build folder whose image has these files too."""
+def build_with(folder, files, program=None):
+    """Returns a build folder whose image has these files too, and a program from tests/linux_drivers."""
+    programs = [f"--file=bin/{program}={BUILD}/linux-drivers/{program}"] if program else []
     for number, text in enumerate(files.values()):
         (folder / str(number)).write_text(text)
     subprocess.run([sys.executable, f"{paths.TOP}/tools/build/mkimage.py", "-o", folder / "shoal.img", "--base",
-                    BUILD / "testing/shoal.img", *(f"--file={path}={folder}/{n}" for n, path in enumerate(files))], check=True)
+                    BUILD / "testing/shoal.img", *programs, *(f"--file={path}={folder}/{n}" for n, path in enumerate(files))],
+                   check=True)
     shutil.copy(BUILD / "kernel.elf", folder)
     return str(folder)
 
 
 def refusing(folder, commands):
-    manifest = (BUILD / "root/svc/linux_mptsas").read_text().replace("bin/linux_driver", "test/linux_refusing")
-    return build_with(folder, {"svc/linux_mptsas": manifest + f"args {commands}\n"})
+    manifest = (BUILD / "root/svc/linux_mptsas").read_text().replace("bin/linux_driver", "bin/refusing_disk")
+    return build_with(folder, {"svc/linux_mptsas": manifest + f"args {commands}\n"}, "refusing_disk")
 
 
 def test_a_disk_that_does_not_describe_its_cache_is_flushed(node, tmp_path):
@@ -360,7 +362,7 @@ def test_a_device_that_never_answers_ends_in_a_message(node, tmp_path, filling):
     files |= {f"svc/dead_{name}": dead_manifest(name, filling) for name in DEAD_IDS}
     extra = [word for n in range(len(DEAD_IDS))
              for word in ("-device", f"pci-testdev,multifunction=on,addr={16 + n // 8:x}.{n % 8}")]
-    cluster = node(build=build_with(tmp_path, files), mem=2048, node_settings={"1": {"extra": extra}})
+    cluster = node(build=build_with(tmp_path, files, "dead_device"), mem=2048, node_settings={"1": {"extra": extra}})
     for name in DEAD_IDS:
         until(cluster, 1, "hw", rf"dead_{name} .*(could not start the device|found no working|did not answer within)")
     assert "dead_smartpqi: waiting for the device's firmware (0 of at most 600 seconds)" in cluster.console_text(1)
@@ -374,8 +376,8 @@ def test_memory_below_4_gib_is_left_to_the_drivers_that_need_it(node, tmp_path):
              "svc/dead_tg3": dead_manifest("tg3", "00").replace("dead.device", "dead.greedy dead.device"),
              "svc/misplaced": (BUILD / "root/svc/linux_megaraid_sas").read_text().replace(" 64 32", " 64 64")}
     machine = {"machine": "q35,max-ram-below-4g=192M", "extra": ["-device", "pci-testdev", "-device", "megasas-gen2"]}
-    cluster = node(build=build_with(tmp_path, files), mem=1024, disk_model="nvme", conf=[(0, "disk_driver = linux")],
-                   node_settings={"1": machine})
+    cluster = node(build=build_with(tmp_path, files, "dead_device"), mem=1024, disk_model="nvme",
+                   conf=[(0, "disk_driver = linux")], node_settings={"1": machine})
     until(cluster, 1, "seq 500000 > /data/numbers && sync && echo stored", "stored")
     until(cluster, 1, "hw", "dead_tg3 .*has taken the whole heap")
     log = say(cluster, 1, "log")
