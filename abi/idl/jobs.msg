@@ -107,3 +107,8 @@ op stacks 90 "Start STACK_PROGRAM (abi/sampling.h) for this node's tasks of a jo
   out handle control
   out handle report
   fail E_NOT_FOUND, E_NO_RIGHT, E_FULL, E_NO_MEMORY
+
+op balance_among 100 "As `balance`, for a struct node_set of abi/node_set.h"
+  in  bytes nodes[128]
+  out u32 node
+  fail E_INVALID

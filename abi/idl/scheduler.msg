@@ -272,3 +272,21 @@ op announcement 90 "For job servers: until the allocations of the caller's node 
   in  u64 seen
   out u64 next
   fail E_NO_RIGHT, E_INVALID
+
+op all_nodes 91 "As `nodes`, which ends at NODES_MAX, for all numbers"
+  in  u32 after
+  out bytes rows[3900]
+
+op fits 92 "As `explain`, which ends at NODES_MAX, for the nodes with a number above `after`"
+  in  u64 job
+  in  u32 after
+  in  bytes spec[3400]
+  out string refusal[255]
+  out bytes rows[3072]
+  fail E_NOT_FOUND, E_BAD_MESSAGE
+
+op partition_members 93 "As `partition_plan`, with a struct node_set of abi/node_set.h in addition to the row's mask"
+  in  u32 index
+  out bytes row[3072]
+  out bytes members[128]
+  fail E_NOT_FOUND

@@ -90,7 +90,7 @@ err_t control_job_resume(struct control *c, struct job_row *job) { return called
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline) { return called(c, " wait %lu", (deadline - the_kernel.now_ns) / 1000000); }
 err_t control_summary_refresh(struct control *c, struct job_summary *job) { return called(c, " refresh"); }
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *fit) { return called(c, " fit"); }
-err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes[NODES_MAX]) { return called(c, " capacity"); }
+err_t control_job_nodes(struct control *c, enum job_intent intent, struct control_job_nodes *nodes) { return called(c, " capacity"); }
 err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job) { return row(j, called(c, " show")); }
 err_t control_samples_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank) { return row(j, called(c, " samples %u", rank)); }
 err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank) { return row(j, called(c, " attempts %u", rank)); }
@@ -120,7 +120,7 @@ void control_event_report(handle_t cluster, const char *actor, uint32_t node, co
 void control_job_json(struct json *j, const struct job_row *job) { row(j, E_OK); }
 void control_summary_json(struct json *j, const struct job_summary *job) { row(j, E_OK); }
 err_t control_why_write(struct control *c, struct json *j, const struct job_row *job, const struct control_fit *fit) { return row(j, E_OK); }
-void control_job_nodes_json(struct json *j, const struct job_node_row nodes[NODES_MAX]) { row(j, E_OK); }
+void control_job_nodes_json(struct json *j, const struct control_job_nodes *nodes) { row(j, E_OK); }
 void control_storage_json(struct json *j, const struct control_storage *storage) { row(j, E_OK); }
 void control_versions_json(struct json *j, const struct control_versions *v) { row(j, E_OK); }
 void control_status_json(struct json *j, const char *key, const struct cluster_status *status) {}

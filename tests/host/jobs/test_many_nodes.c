@@ -34,6 +34,62 @@ static void test_each_connection_begins_with_an_announcement(void)
     CHECK(!scheduler_announcement(connect_as(SERVER), DEADLINE_NEVER, 0, &seen) && seen);
 }
 
+static void test_clients_read_all_nodes(void)
+{
+    struct control_job_nodes nodes = {0};
+    CONTROL_FIT(fit);
+    boot_all();
+    CHECK(!control_job_nodes(&admin, JOB_INTENT_QUERY, &nodes) && nodes.count == CLUSTER_NODES_MAX);
+    CHECK_STRING(control_job_node(&nodes, 1000)->name, "node1000");
+    CHECK(!control_job_node(&nodes, 1001)->node);
+    CHECK_STRING(control_node_name_text(&admin, 256), "node256");
+    free(nodes.rows);
+    const uint64_t job = submit(QUICK "\ncount = 2000\nper-node = 1\nhold = yes");
+    CHECK(!control_job_fit(&admin, job, &fit) && fit.count == CLUSTER_NODES_MAX && fit.startable == CLUSTER_NODES_MAX);
+    for (uint32_t i = 0; i < fit.count; i++)
+        CHECK_EQUAL(fit.rows[i].node, i + 1);
+}
+
+/* Released clients use the numbers as indices of arrays. */
+static void test_released_messages_end_at_node_64(void)
+{
+    struct job_node_row nodes[SCHEDULER_NODES_ROWS_MAX / sizeof(struct job_node_row)];
+    struct job_fit_row fits[NODES_MAX];
+    char refusal[JOB_TEXT_MAX + 1];
+    uint32_t bytes;
+    boot_all();
+    const handle_t s = connect_as(ADMIN_CLASSES);
+    const uint64_t job = submit(QUICK "\nhold = yes");
+    CHECK(!scheduler_nodes(s, DEADLINE_NEVER, 62, nodes, sizeof nodes, &bytes) && bytes == 2 * sizeof *nodes);
+    CHECK(!scheduler_explain(s, DEADLINE_NEVER, job, "", 0, refusal, fits, sizeof fits, &bytes) &&
+          bytes == sizeof fits);
+}
+
+static void test_a_partition_names_all_its_members(void)
+{
+    struct job_partition_plan plan = {.row.name = "far", .nodes = {true, 2, {2, 1000}}};
+    struct node_set members;
+    char refusal[JOB_TEXT_MAX + 1];
+    boot_all();
+    const handle_t s = connect_as(ADMIN_CLASSES);
+    CHECK(!scheduler_set_partition_plan(s, DEADLINE_NEVER, &plan, sizeof plan, false, refusal) && !refusal[0]);
+    CHECK(!scheduler_partition_members(s, DEADLINE_NEVER, 0, &plan, sizeof plan, NULL, &members, sizeof members, NULL));
+    CHECK(plan.row.nodes == 2 && node_set_count(&members) == 2 && node_set_has(&members, 1000));
+}
+
+static void test_foreground_programs_alternate_between_high_nodes(void)
+{
+    struct node_set nodes = {0};
+    uint32_t node;
+    boot_all();
+    CHECK_EQUAL(jobs_balance_among(jobs_endpoint(), DEADLINE_NEVER, &nodes, sizeof nodes, &node), E_INVALID);
+    node_set_add(&nodes, 65);
+    node_set_add(&nodes, 1000);
+    for (uint32_t i = 0; i < 4; i++)
+        CHECK(!jobs_balance_among(jobs_endpoint(), DEADLINE_NEVER, &nodes, sizeof nodes, &node) &&
+              node == (i % 2 ? 1000 : 65));
+}
+
 static struct task_row tasks[RUNNERS];
 
 static void keep_task(const struct task_row *task, void *context)
@@ -71,5 +127,9 @@ int main(void)
     TEST(test_the_reports_of_many_nodes_share_commits);
     TEST(test_a_reboot_makes_the_scheduler_read_one_registration);
     TEST(test_each_connection_begins_with_an_announcement);
+    TEST(test_clients_read_all_nodes);
+    TEST(test_released_messages_end_at_node_64);
+    TEST(test_a_partition_names_all_its_members);
+    TEST(test_foreground_programs_alternate_between_high_nodes);
     return any_failed;
 }

@@ -257,31 +257,34 @@ static void scheduler_summary(struct sched_job *job)
         violated("job %" PRIu64 " counts more tasks than it has", job->id);
 }
 
-#define ONLY_READS               NULL
-#define scheduler_find           ONLY_READS
-#define scheduler_list           ONLY_READS
-#define scheduler_tasks          ONLY_READS
-#define scheduler_spec           ONLY_READS
-#define scheduler_wait           ONLY_READS
-#define scheduler_nodes          ONLY_READS
-#define scheduler_summaries      ONLY_READS
-#define scheduler_version        ONLY_READS
-#define scheduler_resolve        ONLY_READS
-#define scheduler_partition      ONLY_READS
-#define scheduler_partition_plan ONLY_READS
-#define scheduler_licenses       ONLY_READS
-#define scheduler_window         ONLY_READS
-#define scheduler_owners         ONLY_READS
-#define scheduler_task_versions  ONLY_READS
-#define scheduler_briefs         ONLY_READS
-#define scheduler_queue          ONLY_READS
-#define scheduler_task_usages    ONLY_READS
-#define moves_rows               ONLY_READS
-#define moves_overdue            ONLY_READS
-#define scheduler_spec_part      ONLY_READS
-#define scheduler_time_limit     ONLY_READS
-#define scheduler_stage          ONLY_READS
-#define scheduler_announcement   ONLY_READS
+#define ONLY_READS                  NULL
+#define scheduler_find              ONLY_READS
+#define scheduler_list              ONLY_READS
+#define scheduler_tasks             ONLY_READS
+#define scheduler_spec              ONLY_READS
+#define scheduler_wait              ONLY_READS
+#define scheduler_nodes             ONLY_READS
+#define scheduler_summaries         ONLY_READS
+#define scheduler_version           ONLY_READS
+#define scheduler_resolve           ONLY_READS
+#define scheduler_partition         ONLY_READS
+#define scheduler_partition_plan    ONLY_READS
+#define scheduler_licenses          ONLY_READS
+#define scheduler_window            ONLY_READS
+#define scheduler_owners            ONLY_READS
+#define scheduler_task_versions     ONLY_READS
+#define scheduler_briefs            ONLY_READS
+#define scheduler_queue             ONLY_READS
+#define scheduler_task_usages       ONLY_READS
+#define moves_rows                  ONLY_READS
+#define moves_overdue               ONLY_READS
+#define scheduler_spec_part         ONLY_READS
+#define scheduler_time_limit        ONLY_READS
+#define scheduler_stage             ONLY_READS
+#define scheduler_all_nodes         ONLY_READS
+#define scheduler_partition_members ONLY_READS
+#define scheduler_fits              scheduler_explain
+#define scheduler_announcement      ONLY_READS
 
 static const struct message {
     const char *name;

@@ -3,14 +3,10 @@
 #include <idl/cluster.h>
 #include <jobs/nodes.h>
 #include <os/startup.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
-
-err_t nodes_read(struct cluster_node members[NODES_MAX])
-{
-    return nodes_read_from(os_startup_handle(STARTUP_CLUSTER), members);
-}
 
 err_t nodes_each(handle_t cluster, nodes_visit *visit, void *context)
 {
@@ -25,6 +21,41 @@ err_t nodes_each(handle_t cluster, nodes_visit *visit, void *context)
     }
 }
 
+struct view_reading {
+    struct member_view *view;
+    err_t err;
+};
+
+static void keep_member(const struct cluster_node *member, void *context)
+{
+    struct view_reading *reading = context;
+    struct member_view *view = reading->view;
+    if (member->node > view->highest) {
+        struct cluster_node *rows = realloc(view->rows, member->node * sizeof *rows);
+        if (!rows) {
+            reading->err = E_NO_MEMORY;
+            return;
+        }
+        memset(rows + view->highest, 0, (member->node - view->highest) * sizeof *rows);
+        *view = (struct member_view){rows, member->node};
+    }
+    view->rows[member->node - 1] = *member;
+}
+
+err_t member_view_read(handle_t cluster, struct member_view *view)
+{
+    struct view_reading reading = {.view = view};
+    view->highest = 0;
+    const err_t err = nodes_each(cluster, keep_member, &reading);
+    return err ? err : reading.err;
+}
+
+const struct cluster_node *member_view_get(const struct member_view *view, uint32_t node)
+{
+    static const struct cluster_node unknown;
+    return node && node <= view->highest ? &view->rows[node - 1] : &unknown;
+}
+
 static void keep_low_member(const struct cluster_node *member, void *context)
 {
     struct cluster_node *members = context;
@@ -32,10 +63,10 @@ static void keep_low_member(const struct cluster_node *member, void *context)
         members[member->node - 1] = *member;
 }
 
-err_t nodes_read_from(handle_t cluster, struct cluster_node members[NODES_MAX])
+err_t nodes_read(struct cluster_node members[NODES_MAX])
 {
     memset(members, 0, NODES_MAX * sizeof members[0]);
-    return nodes_each(cluster, keep_low_member, members);
+    return nodes_each(os_startup_handle(STARTUP_CLUSTER), keep_low_member, members);
 }
 
 void nodes_describe(const struct cluster_node *member, struct job_node_row *row)

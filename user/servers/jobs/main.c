@@ -64,10 +64,18 @@ static void on_notified(struct server *s, uint64_t events)
 
 static err_t handle_balance(struct request *r, const struct jobs_balance_in *in, struct jobs_balance_out *out)
 {
-    if (!in->nodes)
-        return E_INVALID;
-    out->node = balance_choose(in->nodes);
-    return E_OK;
+    out->node = balance_choose(&(struct node_set){{in->nodes}});
+    return out->node ? E_OK : E_INVALID;
+}
+
+static err_t handle_balance_among(struct request *r, const struct jobs_balance_among_in *in,
+                                  struct jobs_balance_among_out *out)
+{
+    struct node_set nodes = {0};
+    if (in->nodes_length == sizeof nodes)
+        memcpy(&nodes, in->nodes, sizeof nodes);
+    out->node = balance_choose(&nodes);
+    return out->node ? E_OK : E_INVALID;
 }
 
 static err_t handle_shut_down(struct request *r, const struct jobs_shut_down_in *in, struct jobs_shut_down_out *out)
@@ -157,6 +165,7 @@ int main(void)
                                                 .ending = handle_ending,
                                                 .samples = handle_samples,
                                                 .balance = handle_balance,
+                                                .balance_among = handle_balance_among,
                                                 .shut_down = handle_shut_down,
                                                 .evacuate = handle_evacuate,
                                                 .signal = handle_signal,

@@ -90,7 +90,8 @@ err_t released_output(uint32_t classes, const struct jobs_output_in *in, struct 
 err_t released_sync(struct request *r, const struct scheduler_sync_in *in, struct scheduler_sync_out *out);
 
 /* balance.c */
-uint32_t balance_choose(uint64_t nodes);
+/* 0: the set is empty. */
+uint32_t balance_choose(const struct node_set *nodes);
 
 /* runner/ */
 void runner_thread(void);

@@ -1,6 +1,5 @@
 /* job wait, job stop, job scale, job retry and job remove. */
 #include <control/ends.h>
-#include <jobs/nodes.h>
 #include <jobs/store.h>
 #include <unistd.h>
 
@@ -73,9 +72,8 @@ int await_success(struct job_row *job, bool json)
 int job_wait(const struct job_flags *flags, char **words)
 {
     uint32_t node = flags->node ? cluster_node_number(flags->node) : 0;
-    struct cluster_node members[NODES_MAX];
     int result = 0;
-    if (flags->node && (node < 1 || node > NODES_MAX || (!nodes_read(members) && !members[node - 1].node)))
+    if (flags->node && is_unknown_node(node))
         return fail("%s: no such node; `nodes` lists them", flags->node), STATUS_USAGE;
     for (struct job_row job; *words; words++) {
         int status = report(control_job_find(control(), *words, &job));

@@ -31,7 +31,8 @@ static void note_obstacles_of(const struct job_row *job, void *context)
     struct obstacles *o = context;
     bool suspended;
     o->job = job;
-    if (job->nodes & sched_node_bit(o->node) && job->reason[0])
+    const bool may_run_there = o->node > NODES_MAX ? job->running : job->nodes & sched_node_bit(o->node);
+    if (may_run_there && job->reason[0])
         (void)control_moves_each(control(), job->id, &suspended, note_obstacle, o);
 }
 
@@ -46,11 +47,11 @@ static uint32_t obstacles_on(uint32_t node, bool prints)
 /* Returns an exit status. Reaching the deadline gives a warning and status 0. */
 static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
 {
-    struct job_node_row nodes[NODES_MAX];
-    const struct job_node_row *node = &nodes[number - 1];
+    static struct control_job_nodes nodes; /* each poll reuses the rows */
     uint64_t informed_at = os_deadline_ms(NEWS_MS);
     for (uint32_t shown = 0, obstacles = 0, polls = 1;; polls++, usleep(POLL_MS * 1000)) {
-        err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, nodes);
+        err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, &nodes);
+        const struct job_node_row *node = control_job_node(&nodes, number);
         uint64_t now = os_deadline_ms(0);
         if (err)
             return err == E_NOT_FOUND ? 0 : report(err);

@@ -17,7 +17,7 @@ static void print_task(const struct task_row *task, const char *why, void *conte
 
 int job_why(const struct job_flags *flags, char **words)
 {
-    struct control_fit fit;
+    CONTROL_FIT(fit);
     struct job_row job;
     err_t err = control_job_find(control(), words[0], &job);
     if (!err)
@@ -39,7 +39,7 @@ int job_why(const struct job_flags *flags, char **words)
 
 int explain_spec(const struct sched_spec *spec, bool json)
 {
-    struct control_fit fit;
+    CONTROL_FIT(fit);
     err_t err = control_spec_fit(control(), spec, &fit);
     if (err)
         return report(err);
@@ -61,19 +61,17 @@ static void node_line(const struct job_node_row *n)
 
 int job_nodes(const struct job_flags *flags, char **words)
 {
-    struct job_node_row nodes[NODES_MAX];
-    err_t err = control_job_nodes(control(), JOB_INTENT_CHANGE, nodes);
-    if (err)
-        return report(err);
-    if (flags->json) {
-        control_job_nodes_json(&(struct json){.out = stdout}, nodes);
-        return 0;
+    struct control_job_nodes nodes = {0};
+    const err_t err = control_job_nodes(control(), JOB_INTENT_CHANGE, &nodes);
+    if (!err && flags->json) {
+        control_job_nodes_json(&(struct json){.out = stdout}, &nodes);
+    } else if (!err) {
+        puts("NODE         STATE    TASKS   SLOTS       CPUS     MEMORY (MiB)  LABELS");
+        for (uint32_t i = 0; i < nodes.count; i++)
+            node_line(&nodes.rows[i]);
     }
-    puts("NODE         STATE    TASKS   SLOTS       CPUS     MEMORY (MiB)  LABELS");
-    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++)
-        if (node->node)
-            node_line(node);
-    return 0;
+    free(nodes.rows);
+    return report(err);
 }
 
 int job_label(const struct job_flags *flags, char **words)

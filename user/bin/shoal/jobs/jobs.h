@@ -135,6 +135,8 @@ err_t allocation_acquire(struct sched_draft *draft, const char *program, void (*
 
 /* run.c. A single word with a blank is a command line, unless it is the path of a file. */
 char **as_command(char **words);
+/* True only if it is certain that no member has this number. */
+bool is_unknown_node(uint32_t node);
 
 /* group.c: programs that run at the same time, with their output merged by whole lines. */
 err_t group_start(uint32_t node, const char *label, char **words);

@@ -35,12 +35,13 @@ static const char *number_cell(double value, char text[CELL_BYTES])
     return value > 0 ? text : "-";
 }
 
-static void partition_line(const struct job_partition_plan *plan)
+static void partition_line(const struct control_partition *partition)
 {
+    const struct job_partition_plan *plan = &partition->plan;
     const struct job_partition_row *row = &plan->row;
     char time[CELL_BYTES], most[CELL_BYTES], name[CONTROL_TEXT_BYTES];
-    printf("%-16s %-7s %5d %10s %10s  %-20s ", row->name, row->is_default ? "yes" : "no",
-           __builtin_popcountll(row->nodes), time_cell(row->default_ms, time), time_cell(row->max_ms, most),
+    printf("%-16s %-7s %5u %10s %10s  %-20s ", row->name, row->is_default ? "yes" : "no",
+           node_set_count(&partition->members), time_cell(row->default_ms, time), time_cell(row->max_ms, most),
            row->require[0] ? row->require : "-");
     for (uint32_t i = 0; i < row->account_count; i++)
         printf("%s%s", i ? "," : "", control_owner_text(row->accounts[i], name));
@@ -52,7 +53,7 @@ static void partition_line(const struct job_partition_plan *plan)
 
 int job_partitions(const struct job_flags *flags, char **words)
 {
-    struct job_partition_plan *rows;
+    struct control_partition *rows;
     uint32_t count;
     if (flags->json)
         return report(control_partitions_write(control(), &(struct json){.out = stdout}));

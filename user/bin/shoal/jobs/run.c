@@ -20,8 +20,8 @@ struct placement {
     struct sched_spec spec;
     struct sched_demand demand;
     struct node_set among;
-    struct sched_node nodes[NODES_MAX];
-    bool alone, quorum; /* alone: in no cluster; nodes[0] stands for this machine */
+    struct sched_node *nodes; /* up to the highest member */
+    bool alone, quorum;       /* alone: in no cluster; nodes[0] stands for this machine */
     int status;
 };
 
@@ -115,6 +115,20 @@ static char **choose_image(const struct sched_spec *spec, char **words)
 }
 
 /* The nodes of the caller's job, if those are all that `run` and `on all` use. Otherwise, all nodes. */
+bool is_unknown_node(uint32_t node)
+{
+    struct member_view members = {0};
+    const bool is_absent =
+        !member_view_read(os_startup_handle(STARTUP_CLUSTER), &members) && !member_view_get(&members, node)->node;
+    free(members.rows);
+    return !node_number_is_valid(node) || is_absent;
+}
+
+static bool is_in_cluster(void)
+{
+    return cluster_nodes_read(&(struct cluster_node){0}, 1);
+}
+
 static bool is_allowed(uint32_t node)
 {
     struct cluster_status status;
@@ -147,9 +161,7 @@ static int run_attached(uint32_t node, char **words)
     err_t err = node_processes(node, &service);
     if (!err)
         return spawn_and_wait(service, node_text(node), words, HANDLE_NONE);
-    struct cluster_node members[NODES_MAX];
-    if (err == E_NOT_FOUND || node > NODES_MAX ||
-        (cluster_nodes_read(members, 1) && !nodes_read(members) && !members[node - 1].node))
+    if (err == E_NOT_FOUND || !node_number_is_valid(node) || (is_in_cluster() && is_unknown_node(node)))
         return fail("node %u is not known; `nodes` lists them", node), STATUS_NO_NODE;
     const char *why = err == E_NOT_DELIVERED ? "it is down or cut off; `nodes` shows its state" : words_for(err);
     return fail("node %u cannot be reached: %s", node, why), STATUS_NO_NODE;
@@ -166,43 +178,47 @@ static int reap_all(const char *program, int result)
 
 /* ---- on ---- */
 
-/* `all`, or names and numbers separated by commas. Returns 0 after printing an error. */
-static uint64_t select_nodes(char *list, const struct cluster_node *members)
+/* `all`, or names and numbers separated by commas. Returns none after printing an error. */
+static struct node_set select_nodes(char *list, const struct member_view *members)
 {
-    uint64_t selected = 0;
-    for (uint32_t i = 0; i < NODES_MAX && strcmp(list, "all") == 0; i++)
-        selected |= (uint64_t)(members[i].node && is_allowed(i + 1)) << i;
-    if (selected)
+    static const struct node_set none;
+    struct node_set selected = none;
+    for (uint32_t node = 1; node <= members->highest && strcmp(list, "all") == 0; node++)
+        if (member_view_get(members, node)->node && is_allowed(node))
+            node_set_add(&selected, node);
+    if (!node_set_is_empty(&selected))
         return selected;
-    for (const char *word; (word = strsep(&list, ",")) && (*word || list || !selected);) { /* a comma may end it */
+    /* A comma may end the list. */
+    for (const char *word; (word = strsep(&list, ",")) && (*word || list || node_set_is_empty(&selected));) {
         uint32_t node = cluster_node_number(word);
-        if (node < 1 || node > NODES_MAX || !members[node - 1].node)
-            return fail("'%s' is not a node; `nodes` lists them", word), 0;
+        if (!member_view_get(members, node)->node)
+            return fail("'%s' is not a node; `nodes` lists them", word), none;
         if (is_confined && !is_allowed(node))
-            return tell_confined(), 0;
-        selected |= sched_node_bit(node);
+            return tell_confined(), none;
+        node_set_add(&selected, node);
     }
     return selected;
 }
 
 static int on_several(char *list, bool label, char **words)
 {
-    struct cluster_node members[NODES_MAX];
-    if (strcmp(list, "all") == 0 && !cluster_nodes_read(members, 1))
+    struct member_view members = {0};
+    if (strcmp(list, "all") == 0 && !is_in_cluster())
         return run_attached(0, words);
-    (void)nodes_read(members);
-    uint64_t selected = select_nodes(list, members);
-    int status = selected ? 0 : STATUS_NO_NODE;
-    set_number("SHOAL_COUNT", (uint32_t)__builtin_popcountll(selected));
-    for (uint32_t rank = 0; selected && status != STATUS_NO_PROGRAM; selected &= selected - 1) {
-        const struct cluster_node *member = &members[__builtin_ctzll(selected)];
+    (void)member_view_read(os_startup_handle(STARTUP_CLUSTER), &members);
+    const struct node_set selected = select_nodes(list, &members);
+    int status = node_set_is_empty(&selected) ? STATUS_NO_NODE : 0;
+    set_number("SHOAL_COUNT", node_set_count(&selected));
+    for (uint32_t rank = 0, node = 0; status != STATUS_NO_PROGRAM && (node = node_set_next(&selected, node));) {
         set_number("SHOAL_RANK", rank++);
-        set_number("SHOAL_NODE", member->node);
-        err_t err = group_start(member->node, label ? member->name : "", words);
+        set_number("SHOAL_NODE", node);
+        err_t err = group_start(node, label ? member_view_get(&members, node)->name : "", words);
         if (err)
-            status = tell_start(node_text(member->node), words[0], err);
+            status = tell_start(node_text(node), words[0], err);
     }
-    return reap_all(words[0], status);
+    status = reap_all(words[0], status);
+    free(members.rows);
+    return status;
 }
 
 int on_run(int argc, char **argv)
@@ -242,56 +258,66 @@ static bool needs_labels(const struct sched_spec *spec)
     return false;
 }
 
-static err_t read_labels(struct sched_node nodes[NODES_MAX])
+static void add_member(struct placement *p, const struct cluster_node *member, const struct job_node_row *labelled)
 {
-    struct job_node_row rows[NODES_MAX];
-    const err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, rows);
-    for (uint32_t i = 0; !err && i < NODES_MAX; i++)
-        nodes[i].row = rows[i];
-    return err;
+    struct sched_node *node = &p->nodes[member->node - 1];
+    nodes_describe(member, &node->row);
+    memcpy(node->labels, labelled->labels, sizeof node->labels);
+    node->memory_bytes = member->free_bytes ? member->free_bytes : INT64_MAX; /* no load report yet */
+    node->millicores = (member->cpus ? member->cpus : 1) * 1000;
+    node->slots = FOREGROUND_SLOTS;
+    node->drained &= !allocation_current();
+    node_set_add(&p->among, member->node);
 }
 
-static void survey(struct placement *p)
+/* False: out of memory. */
+static bool survey(struct placement *p, const struct control_job_nodes *labelled)
 {
-    struct cluster_node members[NODES_MAX];
+    struct member_view members = {0};
     struct cluster_status status;
-    p->alone = !cluster_status_read(&status) || !status.node || nodes_read(members) || !members[status.node - 1].node;
+    p->alone = !cluster_status_read(&status) || !status.node ||
+               member_view_read(os_startup_handle(STARTUP_CLUSTER), &members) ||
+               !member_view_get(&members, status.node)->node;
     p->quorum = !p->alone && status.quorum;
-    if (p->alone) {
-        memset(members, 0, sizeof members);
-        members[0] = (struct cluster_node){.node = 1, .state = 1, .cpus = FOREGROUND_SLOTS};
-    }
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        struct sched_node *node = &p->nodes[i];
-        nodes_describe(&members[i], &node->row);
-        node->memory_bytes = members[i].free_bytes ? members[i].free_bytes : INT64_MAX; /* no load report yet */
-        node->millicores = (members[i].cpus ? members[i].cpus : 1) * 1000;
-        node->slots = FOREGROUND_SLOTS;
-        node->drained &= !allocation_current();
-        if (node->node && !is_allowed(i + 1))
-            node->node = 0;
-        node->memory_reserved = node->millicores_reserved = node->slots_used = node->tasks = 0;
-        node_set_add(&p->among, node->node);
-    }
+    const struct member_view usable =
+        p->alone ? (struct member_view){&(struct cluster_node){.node = 1, .state = 1, .cpus = FOREGROUND_SLOTS}, 1}
+                 : members;
+    p->nodes = calloc(usable.highest, sizeof *p->nodes);
+    for (uint32_t node = 1; p->nodes && node <= usable.highest; node++)
+        if (member_view_get(&usable, node)->node && is_allowed(node))
+            add_member(p, member_view_get(&usable, node), control_job_node(labelled, node));
+    free(members.rows);
     sched_demand_begin(&p->demand, &p->spec, &p->among);
+    return p->nodes;
+}
+
+/* A job server of release 0.6 or earlier knows only the first message. */
+static err_t balance(handle_t server, uint64_t deadline, const struct node_set *nodes, uint32_t *node_out)
+{
+    if (node_set_fits_mask(nodes))
+        return jobs_balance(server, deadline, nodes->words[0], node_out);
+    return jobs_balance_among(server, deadline, nodes, sizeof *nodes, node_out);
 }
 
 /* The node for the next program; 0: none has capacity. The job server breaks ties by load. */
 static uint32_t choose(struct placement *p)
 {
     static handle_t server;
-    uint64_t best = sched_best(p->nodes, &p->demand).words[0], deadline = os_deadline_ms(BALANCE_MS);
+    const struct node_set best = sched_best(p->nodes, &p->demand);
+    const uint64_t deadline = os_deadline_ms(BALANCE_MS);
+    const uint32_t count = node_set_count(&best);
     uint32_t node = 0;
-    if (!best)
+    if (!count)
         return 0;
     p->quorum = p->quorum &&
                 (server || !cluster_jobs_server(os_startup_handle(STARTUP_CLUSTER), deadline, 0, &server)) &&
-                !jobs_balance(server, deadline, best, &node);
+                !balance(server, deadline, &best, &node);
     if (p->quorum)
         return node;
-    for (uint64_t skip = os_startup()->process_id % (uint64_t)__builtin_popcountll(best); skip; skip--)
-        best &= best - 1;
-    return (uint32_t)__builtin_ctzll(best) + 1;
+    node = node_set_next(&best, 0);
+    for (uint64_t skip = os_startup()->process_id % count; skip; skip--)
+        node = node_set_next(&best, node);
+    return node;
 }
 
 static void reap_one(struct placement *p, const char *program)
@@ -388,27 +414,35 @@ static int run_mpi(struct placement *p, bool label, char **words)
     return status;
 }
 
-static int run_foreground(const struct run_flags *flags, char **words)
+static int run_placed(struct placement *p, bool label, char **words)
 {
-    struct placement p = {.spec = flags->draft.spec};
-    err_t err = needs_labels(&p.spec) ? read_labels(p.nodes) : E_OK;
-    if (err && err != E_NOT_FOUND)
-        return report(err);
-    if (!p.spec.memory_bytes)
-        p.spec.memory_bytes = PROCESS_BYTES;
-    survey(&p);
-    set_number("SHOAL_COUNT", p.spec.count);
-    if (p.spec.mpi)
-        return run_mpi(&p, flags->label, words);
-    if (p.spec.count > 1 || flags->label)
-        return run_several(&p, flags->label, words);
-    uint32_t node = choose(&p);
+    set_number("SHOAL_COUNT", p->spec.count);
+    if (p->spec.mpi)
+        return run_mpi(p, label, words);
+    if (p->spec.count > 1 || label)
+        return run_several(p, label, words);
+    uint32_t node = choose(p);
     if (!node)
-        return tell_no_node(&p);
-    node = p.alone ? 0 : node;
+        return tell_no_node(p);
+    node = p->alone ? 0 : node;
     set_number("SHOAL_RANK", 0);
     set_number("SHOAL_NODE", node);
     return run_attached(node, words);
+}
+
+static int run_foreground(const struct run_flags *flags, char **words)
+{
+    struct placement p = {.spec = flags->draft.spec};
+    struct control_job_nodes labelled = {0};
+    const err_t err = needs_labels(&p.spec) ? control_job_nodes(control(), JOB_INTENT_QUERY, &labelled) : E_OK;
+    int status = err == E_NOT_FOUND ? 0 : report(err);
+    if (!p.spec.memory_bytes)
+        p.spec.memory_bytes = PROCESS_BYTES;
+    if (!status)
+        status = survey(&p, &labelled) ? run_placed(&p, flags->label, words) : fail("out of memory");
+    free(labelled.rows);
+    free(p.nodes);
+    return status;
 }
 
 static void tell_waiting(uint64_t job)

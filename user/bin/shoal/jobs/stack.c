@@ -34,17 +34,20 @@ static const char *collect(const struct control_stack_reader *r)
 
 int job_stack(const struct job_flags *flags, char **words)
 {
-    static struct control_stack_reader readers[NODES_MAX];
+    struct control_stack_reader *readers = NULL;
     struct job_summary job;
     uint32_t count;
     err_t err = control_job_summary(control(), words[0], &job);
-    if (err || (err = control_stack_readers_start(control(), &job.row, flags->logs.all, readers, &count)))
+    if (err || (err = control_stack_readers_start(control(), &job.row, flags->logs.all, &readers, &count))) {
+        free(readers);
         return report(err);
+    }
     for (const struct control_stack_reader *r = readers; r < readers + count; r++) {
         const char *error = r->error[0] ? r->error : collect(r);
         if (error)
             stack_groups_add_error(&groups, r->node, error);
     }
+    free(readers);
     if (flags->json)
         stack_groups_print_json(&groups, job.row.id, stdout);
     else if (groups.count || groups.error_count)

@@ -284,8 +284,8 @@ const char *slurm_own_node_name(void)
 
 const char *slurm_node_list(const uint32_t *nodes, uint32_t count)
 {
-    const char *names[NODES_MAX];
-    char removed[NODES_MAX][sizeof "node4294967295"];
+    const char *names[CLUSTER_NODES_MAX];
+    char removed[CLUSTER_NODES_MAX][sizeof "node4294967295"];
     for (uint32_t i = 0; i < count; i++) {
         names[i] = control_node_name_text(control(), nodes[i]);
         if (!names[i][0]) {
@@ -300,48 +300,79 @@ const char *slurm_node_list(const uint32_t *nodes, uint32_t count)
 
 struct node_list {
     uint32_t *nodes, count;
+    struct node_set named;
 };
 
 static void add_node(const char *name, void *context)
 {
     struct node_list *list = context;
     uint32_t node = 1;
-    while (node <= NODES_MAX && strcmp(control_node_name_text(control(), node), name) != 0)
+    while (node <= CLUSTER_NODES_MAX && strcmp(control_node_name_text(control(), node), name) != 0)
         node++;
-    if (node > NODES_MAX)
+    if (node > CLUSTER_NODES_MAX)
         slurm_die("Invalid node name specified: %s", name);
-    for (uint32_t i = 0; i < list->count; i++)
-        if (list->nodes[i] == node)
-            return;
-    list->nodes[list->count++] = node;
+    if (list->nodes && !node_set_has(&list->named, node))
+        list->nodes[list->count++] = node;
+    node_set_add(&list->named, node);
 }
 
-uint32_t slurm_read_nodes(const char *text, uint32_t nodes_out[NODES_MAX])
+static void read_node_list(const char *text, struct node_list *list)
 {
-    struct node_list list = {nodes_out, 0};
-    if (!slurm_hosts_each(text, add_node, &list))
+    if (!slurm_hosts_each(text, add_node, list))
         slurm_die("Invalid node list: %s", text);
+}
+
+uint32_t slurm_read_nodes(const char *text, uint32_t nodes_out[CLUSTER_NODES_MAX])
+{
+    struct node_list list = {.nodes = nodes_out};
+    read_node_list(text, &list);
     return list.count;
 }
 
-static bool all_have_registered(const struct job_node_row *nodes)
+struct node_set slurm_read_node_set(const char *text)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (nodes[i].node && nodes[i].up && !nodes[i].millicores)
+    struct node_list list = {0};
+    if (text)
+        read_node_list(text, &list);
+    return list.named;
+}
+
+const uint32_t *slurm_single_node(uint32_t node)
+{
+    static uint32_t numbers[CLUSTER_NODES_MAX + 1];
+    uint32_t *number = &numbers[node_number_is_valid(node) ? node : 0];
+    *number = (uint32_t)(number - numbers);
+    return number;
+}
+
+static struct control_job_nodes node_rows;
+
+static bool all_have_registered(void)
+{
+    for (uint32_t i = 0; i < node_rows.count; i++)
+        if (node_rows.rows[i].up && !node_rows.rows[i].millicores)
             return false;
     return true;
 }
 
 /* The first job of a cluster starts the scheduler, and only then do the nodes tell their sizes. */
-const struct job_node_row *slurm_nodes(void)
+const struct node_set *slurm_nodes(void)
 {
-    static struct job_node_row nodes[NODES_MAX];
-    static bool is_read;
-    for (uint32_t tries = 1; !is_read; tries++) {
-        slurm_check(control_job_nodes(control(), JOB_INTENT_CHANGE, nodes));
-        is_read = all_have_registered(nodes) || tries == REGISTER_TRIES;
-        if (!is_read)
-            usleep(REGISTER_PAUSE_US);
+    static struct node_set members;
+    if (node_rows.rows)
+        return &members;
+    for (uint32_t tries = 1;; tries++, usleep(REGISTER_PAUSE_US)) {
+        slurm_check(control_job_nodes(control(), JOB_INTENT_CHANGE, &node_rows));
+        if (all_have_registered() || tries == REGISTER_TRIES)
+            break;
     }
-    return nodes;
+    for (uint32_t i = 0; i < node_rows.count; i++)
+        node_set_add(&members, node_rows.rows[i].node);
+    return &members;
+}
+
+const struct job_node_row *slurm_node(uint32_t node)
+{
+    (void)slurm_nodes();
+    return control_job_node(&node_rows, node);
 }

@@ -84,15 +84,20 @@ const char *slurm_own_node_name(void);
 /* A brief_text() such as node[1-3]. */
 const char *slurm_node_list(const uint32_t *nodes, uint32_t count);
 /* The nodes that a list names, in its order and once each. Returns their number. */
-uint32_t slurm_read_nodes(const char *list, uint32_t nodes_out[NODES_MAX]);
-/* The scheduler's rows, read once. */
-const struct job_node_row *slurm_nodes(void);
+uint32_t slurm_read_nodes(const char *list, uint32_t nodes_out[CLUSTER_NODES_MAX]);
+/* The same without an order. A NULL list names none. */
+struct node_set slurm_read_node_set(const char *list);
+/* The scheduler's nodes, read once. The row of any other number is zero. */
+const struct node_set *slurm_nodes(void);
+const struct job_node_row *slurm_node(uint32_t node);
+/* A list of one node, which lasts. */
+const uint32_t *slurm_single_node(uint32_t node);
 
 /* ---- partitions.c ---- */
 
 struct slurm_partition {
     const char *name;
-    uint64_t nodes; /* bit n-1 for node n */
+    struct node_set nodes;
     uint64_t default_ms, max_ms;
     uint32_t state; /* enum job_partition_state */
     bool is_default;
@@ -103,7 +108,7 @@ struct slurm_partition {
 const struct slurm_partition *slurm_partitions(void);
 const char *slurm_partition_of(const struct sched_spec *spec);
 /* Adds the partition of this name to the draft; NULL means the default. Returns its nodes. */
-uint64_t slurm_partition_choose(struct sched_draft *draft, const char *name);
+struct node_set slurm_partition_choose(struct sched_draft *draft, const char *name);
 
 /* ---- queue.c: why and until when a job waits ---- */
 
@@ -155,7 +160,7 @@ struct slurm_shape {
 };
 
 /* Finds the fewest nodes that can take the request, and adds its constraints to the draft. */
-struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition);
+struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set partition);
 
 static inline uint32_t tasks_on_node(uint32_t tasks, uint32_t nodes, uint32_t position)
 {
@@ -217,7 +222,8 @@ struct slurm_row {
     uint32_t status, signal, restarts;
     struct control_end end;                      /* of the task that has decided its state, without the peak */
     uint64_t start_s, end_s, cpu_ms, peak_bytes; /* 0: not yet */
-    uint32_t nodes[NODES_MAX], node_count;
+    const uint32_t *nodes;                       /* several last only while the row is visited */
+    uint32_t node_count;
     const struct slurm_step *step; /* not NULL: the row is this step of the job or element */
 };
 
@@ -295,4 +301,4 @@ struct slurm_node_state {
 const struct slurm_node_state *slurm_node_state(const struct job_node_row *node);
 /* These two give a brief_text(). */
 const char *slurm_node_features(const struct job_node_row *node);
-const char *slurm_mask_list(uint64_t mask);
+const char *slurm_set_list(const struct node_set *nodes);

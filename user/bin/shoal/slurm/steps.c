@@ -15,10 +15,10 @@
 /* A node that has failed once is not asked again. */
 err_t slurm_names_of(uint32_t node, handle_t *names_out)
 {
-    static handle_t names[NODES_MAX + 1];
-    static err_t errors[NODES_MAX + 1];
+    static handle_t names[CLUSTER_NODES_MAX + 1];
+    static err_t errors[CLUSTER_NODES_MAX + 1];
     handle_t service;
-    ASSERT(node <= NODES_MAX);
+    ASSERT(node <= CLUSTER_NODES_MAX);
     if (!names[node] && !errors[node] && !(errors[node] = node_processes(node, &service))) {
         errors[node] = process_names(service, os_deadline_ms(CALL_MS), &names[node]);
         os_handle_close(service);
@@ -170,8 +170,11 @@ static struct slurm_step step_of(const struct slurm_row *row, const struct step_
                            .limit_s = r->limit_minutes * 60ull,
                            .cpu_ms = r->cpu_ms,
                            .peak_bytes = r->peak_bytes};
-    for (uint64_t nodes = r->nodes; nodes; nodes &= nodes - 1)
-        s.nodes[s.node_count++] = (uint32_t)__builtin_ctzll(nodes) + 1;
+    for (uint64_t nodes = r->nodes; nodes; nodes &= nodes - 1) {
+        const uint32_t bit = (uint32_t)__builtin_ctzll(nodes);
+        if (!r->has_positions || bit < row->node_count)
+            s.nodes[s.node_count++] = r->has_positions ? row->nodes[bit] : bit + 1;
+    }
     if (s.state == STATE_RUNNING && has_ended) {
         s.state = row->state == STATE_NODE_FAIL || row->state == STATE_OUT_OF_MEMORY ? row->state : STATE_CANCELLED;
         s.signal = s.state == STATE_CANCELLED ? SIGKILL : row->signal;

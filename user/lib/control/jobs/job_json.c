@@ -361,11 +361,10 @@ static void node_json(struct json *j, const struct job_node_row *node)
     json_end(j);
 }
 
-void control_job_nodes_json(struct json *j, const struct job_node_row nodes[NODES_MAX])
+void control_job_nodes_json(struct json *j, const struct control_job_nodes *nodes)
 {
     json_array(j, NULL);
-    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++)
-        if (node->node)
-            node_json(j, node);
+    for (uint32_t i = 0; i < nodes->count; i++)
+        node_json(j, &nodes->rows[i]);
     json_end(j);
 }

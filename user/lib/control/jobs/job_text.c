@@ -84,10 +84,13 @@ const char *control_job_node_state_text(const struct job_node_row *node)
 
 static const struct cluster_node *member(struct control *c, uint32_t node)
 {
-    static const struct cluster_node unknown;
-    if (!c->members && (c->members = malloc(NODES_MAX * sizeof *c->members)))
-        (void)nodes_read_from(c->cluster, c->members);
-    return c->members && node >= 1 && node <= NODES_MAX ? &c->members[node - 1] : &unknown;
+    struct member_view view = {c->members, c->highest_member};
+    if (!c->members) {
+        (void)member_view_read(c->cluster, &view);
+        c->members = view.rows;
+        c->highest_member = view.highest;
+    }
+    return member_view_get(&view, node);
 }
 
 const char *control_node_name_text(struct control *c, uint32_t node)

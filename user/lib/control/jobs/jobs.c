@@ -334,25 +334,41 @@ err_t control_job_scale(struct control *c, struct job_row *job, uint32_t count)
     return err ? err : control_job_refresh(c, job, 0);
 }
 
+#define FITS_PER_PAGE  (SCHEDULER_FITS_ROWS_MAX / sizeof(struct job_fit_row))
+#define NODES_PER_PAGE (SCHEDULER_ALL_NODES_ROWS_MAX / sizeof(struct job_node_row))
+
+/* Reads the page that follows fit->rows, which has space for it. Release 0.6 and earlier have only one. */
 static err_t ask_fit(handle_t scheduler, uint64_t deadline, const struct control *c, uint64_t job,
                      const struct sched_spec *spec, struct control_fit *fit, uint32_t *bytes_out)
 {
     uint8_t message[JOB_SPEC_MAX] = {0};
+    struct job_fit_row *page = fit->rows + fit->count;
+    const uint32_t after = fit->count ? page[-1].node : 0, page_bytes = FITS_PER_PAGE * sizeof *page;
     uint32_t bytes = 0;
-    const err_t err = spec ? spec_send(link_of(c), spec, message, &bytes) : E_OK;
-    return err ? err
-               : scheduler_explain(scheduler, deadline, job, message, bytes, fit->refusal, fit->rows, sizeof fit->rows,
-                                   bytes_out);
+    err_t err = spec ? spec_send(link_of(c), spec, message, &bytes) : E_OK;
+    if (err)
+        return err;
+    err = scheduler_fits(scheduler, deadline, job, after, message, bytes, fit->refusal, page, page_bytes, bytes_out);
+    if (err != E_BAD_SYSCALL || after)
+        return err;
+    return scheduler_explain(scheduler, deadline, job, message, bytes, fit->refusal, page, page_bytes, bytes_out);
 }
 
 static err_t explain(struct control *c, uint64_t job, const struct sched_spec *spec, struct control_fit *fit)
 {
-    uint32_t bytes = 0;
     *fit = (struct control_fit){0};
-    err_t err = CALL_ON_SCHEDULER(c, ask_fit, c, job, spec, fit, &bytes);
-    for (; !err && fit->count < bytes / sizeof fit->rows[0]; fit->count++)
-        fit->startable += fit->rows[fit->count].tasks;
-    return err;
+    for (uint32_t bytes = 0; !fit->rows || bytes == FITS_PER_PAGE * sizeof *fit->rows;) {
+        struct job_fit_row *rows = realloc(fit->rows, (fit->count + FITS_PER_PAGE) * sizeof *rows);
+        if (!rows)
+            return control_fail(c, E_NO_MEMORY, "out of memory");
+        fit->rows = rows;
+        const err_t err = CALL_ON_SCHEDULER(c, ask_fit, c, job, spec, fit, &bytes);
+        if (err)
+            return err;
+        for (uint32_t i = 0; i < bytes / sizeof *rows; i++)
+            fit->startable += rows[fit->count++].tasks;
+    }
+    return E_OK;
 }
 
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out)
@@ -370,19 +386,45 @@ err_t control_spec_fit(struct control *c, const struct sched_spec *spec, struct 
     return explain(c, 0, spec, out);
 }
 
-err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes[NODES_MAX])
+/* Release 0.6 and earlier have only the second message. */
+static err_t ask_nodes(handle_t scheduler, uint64_t deadline, uint32_t after, struct job_node_row *page,
+                       uint32_t *bytes_out)
 {
-    struct job_node_row rows[SCHEDULER_NODES_ROWS_MAX / sizeof(struct job_node_row)];
+    const uint32_t bytes = NODES_PER_PAGE * sizeof *page;
+    const err_t err = scheduler_all_nodes(scheduler, deadline, after, page, bytes, bytes_out);
+    return err == E_BAD_SYSCALL ? scheduler_nodes(scheduler, deadline, after, page, bytes, bytes_out) : err;
+}
+
+err_t control_job_nodes(struct control *c, enum job_intent intent, struct control_job_nodes *nodes)
+{
     c->intent = intent;
-    memset(nodes, 0, NODES_MAX * sizeof nodes[0]);
-    for (uint32_t after = 0, bytes = sizeof rows; bytes == sizeof rows;) {
-        err_t err = SCHEDULER_CALL(c, nodes, after, rows, sizeof rows, &bytes);
+    nodes->count = 0;
+    for (uint32_t bytes = 0, count = NODES_PER_PAGE; count == NODES_PER_PAGE; nodes->count += count) {
+        struct job_node_row *rows = realloc(nodes->rows, (nodes->count + NODES_PER_PAGE) * sizeof *rows);
+        if (!rows)
+            return control_fail(c, E_NO_MEMORY, "out of memory");
+        nodes->rows = rows;
+        const uint32_t after = nodes->count ? rows[nodes->count - 1].node : 0;
+        const err_t err = CALL_ON_SCHEDULER(c, ask_nodes, after, rows + nodes->count, &bytes);
         if (err)
             return err;
-        for (uint32_t i = 0; i < bytes / sizeof rows[0]; after = rows[i++].node)
-            nodes[rows[i].node - 1] = rows[i];
+        count = bytes / sizeof *rows;
     }
     return E_OK;
+}
+
+static int compare_with_node(const void *number, const void *row)
+{
+    const uint32_t wanted = *(const uint32_t *)number, node = ((const struct job_node_row *)row)->node;
+    return (wanted > node) - (wanted < node);
+}
+
+const struct job_node_row *control_job_node(const struct control_job_nodes *nodes, uint32_t node)
+{
+    static const struct job_node_row unknown;
+    const struct job_node_row *row =
+        nodes->count ? bsearch(&node, nodes->rows, nodes->count, sizeof *row, compare_with_node) : NULL;
+    return row ? row : &unknown;
 }
 
 err_t control_node_label(struct control *c, const char *node, char *const *changes)

@@ -89,17 +89,27 @@ static err_t read_partition(struct control *c, uint32_t index, struct job_partit
     return SCHEDULER_CALL(c, partition, index, &plan->row, sizeof plan->row, &bytes);
 }
 
-err_t control_partitions(struct control *c, struct job_partition_plan **plans_out, uint32_t *count)
+/* For a scheduler of release 0.6 or earlier, the mask has all members. */
+static err_t read_with_members(struct control *c, uint32_t index, struct control_partition *p)
 {
-    struct job_partition_plan plan;
+    err_t err = SCHEDULER_CALL(c, partition_members, index, &p->plan, sizeof p->plan, NULL, &p->members,
+                               sizeof p->members, NULL);
+    if (err == E_BAD_SYSCALL && !(err = read_partition(c, index, &p->plan)))
+        p->members = (struct node_set){{p->plan.row.nodes}};
+    return err;
+}
+
+err_t control_partitions(struct control *c, struct control_partition **partitions_out, uint32_t *count)
+{
+    struct control_partition partition;
     err_t err = E_OK;
-    *plans_out = NULL;
-    for (*count = 0; *count < JOB_PARTITIONS_MAX && !(err = read_partition(c, *count, &plan)); ++*count) {
-        struct job_partition_plan *plans = realloc(*plans_out, (*count + 1) * sizeof plan);
-        if (!plans)
+    *partitions_out = NULL;
+    for (*count = 0; *count < JOB_PARTITIONS_MAX && !(err = read_with_members(c, *count, &partition)); ++*count) {
+        struct control_partition *partitions = realloc(*partitions_out, (*count + 1) * sizeof partition);
+        if (!partitions)
             return control_fail(c, E_NO_MEMORY, "out of memory");
-        plans[*count] = plan;
-        *plans_out = plans;
+        partitions[*count] = partition;
+        *partitions_out = partitions;
     }
     return policy_list_result(err);
 }
@@ -212,8 +222,9 @@ err_t control_partition_remove(struct control *c, const char *name)
     return err ? err : store_partition(c, &plan, true);
 }
 
-static void partition_json(struct json *j, const struct job_partition_plan *plan)
+static void partition_json(struct json *j, const struct control_partition *partition)
 {
+    const struct job_partition_plan *plan = &partition->plan;
     const struct job_partition_row *row = &plan->row;
     char text[CONTROL_TEXT_BYTES];
     json_object(j, NULL);
@@ -224,8 +235,8 @@ static void partition_json(struct json *j, const struct job_partition_plan *plan
     json_uint(j, "time_ms", row->default_ms);
     json_uint(j, "max_time_ms", row->max_ms);
     json_array(j, "nodes");
-    for (uint64_t nodes = row->nodes; nodes; nodes &= nodes - 1)
-        json_uint(j, NULL, (uint64_t)__builtin_ctzll(nodes) + 1);
+    EACH_NODE_OF (node, &partition->members)
+        json_uint(j, NULL, node);
     json_end(j);
     json_array(j, "accounts");
     for (uint32_t i = 0; i < row->account_count; i++)
@@ -236,7 +247,7 @@ static void partition_json(struct json *j, const struct job_partition_plan *plan
 
 err_t control_partitions_write(struct control *c, struct json *j)
 {
-    struct job_partition_plan *rows;
+    struct control_partition *rows;
     uint32_t count;
     const err_t err = control_partitions(c, &rows, &count);
     if (!err) {

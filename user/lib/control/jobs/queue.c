@@ -73,7 +73,7 @@ const char *control_rank_setting_text(enum job_rank_setting setting)
 
 struct node_search {
     uint32_t rank;
-    uint64_t nodes;
+    struct node_set nodes;
     uint32_t started, moving; /* tasks; the first count includes the second */
 };
 
@@ -87,7 +87,7 @@ static void add_node(const struct task_row *task, void *context)
     search->moving += is_moving;
     search->started += is_moving || task->state == TASK_RUNNING;
     if (task->state != TASK_WAITING)
-        search->nodes |= sched_node_bit(task->node);
+        node_set_add(&search->nodes, task->node);
 }
 
 err_t nothing_runs(struct control *c, const struct job_row *job, uint32_t rank)
@@ -106,7 +106,7 @@ static err_t find_nodes(struct control *c, const struct job_row *job, uint32_t r
     *search_out = search;
     if (err && err != E_NOT_FOUND)
         return err;
-    return search.nodes ? E_OK : nothing_runs(c, job, rank);
+    return node_set_is_empty(&search.nodes) ? nothing_runs(c, job, rank) : E_OK;
 }
 
 err_t control_job_requeue(struct control *c, struct job_summary *job, uint32_t rank)
@@ -127,8 +127,7 @@ err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t ra
     bool has_missed = false;
     uint32_t reached = 0;
     err_t result = find_nodes(c, &job->row, rank, &search);
-    for (uint64_t nodes = search.nodes; nodes; nodes &= nodes - 1) {
-        const uint32_t node = (uint32_t)__builtin_ctzll(nodes) + 1;
+    EACH_NODE_OF (node, &search.nodes) {
         uint32_t tasks = 0;
         handle_t server;
         err_t err = cluster_jobs_server(c->cluster, deadline_in(c, CALL_MS), node, &server);

@@ -8,7 +8,7 @@
 static void add_node(const struct task_row *task, void *nodes)
 {
     if (task->state != TASK_WAITING && task->state != TASK_ENDED)
-        *(uint64_t *)nodes |= sched_node_bit(task->node);
+        node_set_add(nodes, task->node);
 }
 
 static err_t start(struct control *c, uint64_t job, bool shows_all, struct control_stack_reader *r)
@@ -34,17 +34,22 @@ static const char *refusal_text(struct control *c, uint32_t node, err_t err, cha
 }
 
 err_t control_stack_readers_start(struct control *c, const struct job_row *job, bool shows_all,
-                                  struct control_stack_reader readers_out[NODES_MAX], uint32_t *count_out)
+                                  struct control_stack_reader **readers_out, uint32_t *count_out)
 {
     char text[CONTROL_TEXT_BYTES];
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     bool has_started = false;
     err_t err = table_tasks_each(c, job->id, add_node, &nodes);
     if (err && err != E_NOT_FOUND)
         return err;
-    for (*count_out = 0; nodes; nodes &= nodes - 1) {
-        struct control_stack_reader *r = &readers_out[(*count_out)++];
-        *r = (struct control_stack_reader){.node = (uint32_t)__builtin_ctzll(nodes) + 1};
+    if (node_set_is_empty(&nodes))
+        return nothing_runs(c, job, CONTROL_ALL_RANKS);
+    if (!(*readers_out = malloc(node_set_count(&nodes) * sizeof **readers_out)))
+        return control_fail(c, E_NO_MEMORY, "out of memory");
+    *count_out = 0;
+    EACH_NODE_OF (node, &nodes) {
+        struct control_stack_reader *r = *readers_out + (*count_out)++;
+        *r = (struct control_stack_reader){.node = node};
         err = start(c, job->id, shows_all, r);
         if (err == E_NO_RIGHT && !has_started)
             return control_fail(
@@ -54,5 +59,5 @@ err_t control_stack_readers_start(struct control *c, const struct job_row *job, 
             strlcpy(r->error, refusal_text(c, r->node, err, text), sizeof r->error);
         has_started |= !err;
     }
-    return *count_out ? E_OK : nothing_runs(c, job, CONTROL_ALL_RANKS);
+    return E_OK;
 }

@@ -22,7 +22,7 @@
 #define BUFFER_BYTES 65536u
 
 struct rank_files {
-    uint8_t node;
+    uint16_t node;
     bool is_active; /* it may write more */
     bool is_unstarted, is_printed;
 };
@@ -39,9 +39,9 @@ struct log_files {
     const char *indices;
     uint32_t first, count; /* the ranks that are shown */
     struct rank_files *ranks;
-    uint64_t *offsets[STREAMS];                      /* how much is printed, by rank; only if it follows */
-    uint64_t shared_offsets[STREAMS][NODES_MAX + 1]; /* the same by node, or at 0 for the file of all */
-    uint32_t reader;                                 /* the caller's user id */
+    uint64_t *offsets[STREAMS];                              /* how much is printed, by rank; only if it follows */
+    uint64_t shared_offsets[STREAMS][CLUSTER_NODES_MAX + 1]; /* the same by node, or at 0 for the file of all */
+    uint32_t reader;                                         /* the caller's user id */
     uint32_t warnings, gaps;
     bool lacks_attempts; /* the history has not named the node of every rank */
     char buffer[BUFFER_BYTES];
@@ -230,8 +230,8 @@ static void print_stream(struct reader *r, uint32_t i, enum log_stream stream)
 static void note_attempt(const struct task_attempt *attempt, void *context)
 {
     struct log_files *f = context;
-    if (attempt->rank - f->first < f->count && attempt->node <= NODES_MAX)
-        f->ranks[attempt->rank - f->first].node = (uint8_t)attempt->node;
+    if (attempt->rank - f->first < f->count && attempt->node <= CLUSTER_NODES_MAX)
+        f->ranks[attempt->rank - f->first].node = (uint16_t)attempt->node;
 }
 
 static void note_row(const struct task_row *task, void *context)
@@ -240,7 +240,7 @@ static void note_row(const struct task_row *task, void *context)
     if (task->rank - f->first >= f->count)
         return;
     struct rank_files *rank = &f->ranks[task->rank - f->first];
-    rank->node = (uint8_t)task->node;
+    rank->node = (uint16_t)task->node;
     rank->is_active = task->state != TASK_ENDED;
     rank->is_unstarted = !task->node || task->state == TASK_PLACED; /* an earlier job's file may have the name */
     rank->is_printed &= !rank->is_active;

@@ -60,7 +60,8 @@ struct reader {
     } * resumptions; /* by allocation */
     size_t resumption_count;
     uint32_t newest_listed; /* the highest allocation in the tables when the round began */
-    uint64_t rounds, silent_nodes;
+    uint64_t rounds;
+    struct node_set silent_nodes;
     struct lines lines;
     bool rank_was_lost; /* the one that the query names */
     bool trimmed;       /* a service's oldest segments were removed */

@@ -160,7 +160,7 @@ static err_t print_live(struct reader *r, handle_t server, struct cursor *cursor
 static void print_running(struct reader *r, struct cursor *cursor, struct extent e, bool *has_last)
 {
     handle_t server;
-    if (r->silent_nodes & sched_node_bit(e.node))
+    if (node_set_has(&r->silent_nodes, e.node))
         return;
     err_t err = cluster_jobs_server(r->control->cluster, deadline_in(r->control, CALL_MS), e.node, &server);
     if (!err) {
@@ -170,7 +170,7 @@ static void print_running(struct reader *r, struct cursor *cursor, struct extent
     r->denied |= err == E_NO_RIGHT;
     if (!err || r->denied)
         return;
-    r->silent_nodes |= sched_node_bit(e.node);
+    node_set_add(&r->silent_nodes, e.node);
     if (!r->query->follow)
         print_gap(r, NULL, "node %u does not answer; the last output of its running tasks is missing", e.node);
 }
@@ -278,7 +278,7 @@ static err_t print_round(struct reader *r, bool all)
 {
     if (r->sorted)
         memmove(r->extents, r->extents + r->sorted, (r->count -= r->sorted) * sizeof r->extents[0]);
-    r->silent_nodes = 0;
+    r->silent_nodes = (struct node_set){0};
     err_t err = r->job.in_tables ? table_tasks_each(r->control, r->job.row.id, note_task, r) : E_OK;
     if (err && err != E_NOT_FOUND)
         return err;

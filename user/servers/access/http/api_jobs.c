@@ -100,7 +100,7 @@ void api_job_remove(struct exchange *x)
 void api_job_why(struct exchange *x)
 {
     struct job_row job;
-    struct control_fit fit;
+    CONTROL_FIT(fit);
     if (find_job(x, &job) && controlled(x, control_job_fit(&x->control, job.id, &fit)))
         controlled(x, control_why_write(&x->control, &x->json, &job, &fit));
 }
@@ -195,9 +195,10 @@ void api_job_logs(struct exchange *x)
 
 void api_capacity(struct exchange *x)
 {
-    struct job_node_row nodes[NODES_MAX];
-    if (controlled(x, control_job_nodes(&x->control, JOB_INTENT_CHANGE, nodes)))
-        control_job_nodes_json(&x->json, nodes);
+    struct control_job_nodes nodes = {0};
+    if (controlled(x, control_job_nodes(&x->control, JOB_INTENT_CHANGE, &nodes)))
+        control_job_nodes_json(&x->json, &nodes);
+    free(nodes.rows);
 }
 
 /* The body maps each label to its new value, or to null. */

@@ -146,7 +146,7 @@ void api_job_submit(struct exchange *x)
 
 void api_job_plan(struct exchange *x)
 {
-    struct control_fit fit;
+    CONTROL_FIT(fit);
     struct control_submission *s = read_submission(x);
     if (s && controlled(x, control_spec_fit(&x->control, control_submission_spec(s), &fit)))
         control_plan_json(&x->json, control_submission_spec(s), &fit);

@@ -107,6 +107,21 @@ err_t handle_partition_plan(struct request *r, const struct scheduler_partition_
     return sched_partition_plan(sched, in->index, &row) ? E_OK : E_NOT_FOUND;
 }
 
+err_t handle_partition_members(struct request *r, const struct scheduler_partition_members_in *in,
+                               struct scheduler_partition_members_out *out)
+{
+    static struct node_set members;
+    struct scheduler_partition_plan_out answer;
+    const err_t err = handle_partition_plan(r, &(struct scheduler_partition_plan_in){in->index}, &answer);
+    if (err)
+        return err;
+    const struct job_partition_plan *plan = answer.row;
+    members = sched_partition_members(sched, plan->row.name);
+    *out = (struct scheduler_partition_members_out){
+        .row = plan, .row_length = answer.row_length, .members = &members, .members_length = sizeof members};
+    return E_OK;
+}
+
 err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_partition_plan_in *in,
                                 struct scheduler_set_partition_plan_out *out)
 {

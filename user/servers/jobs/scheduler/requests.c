@@ -11,7 +11,7 @@ static union {
     struct job_row jobs[ROWS_OF(struct job_row)];
     struct task_row tasks[ROWS_OF(struct task_row)];
     struct job_node_row nodes[ROWS_OF(struct job_node_row)];
-    struct job_fit_row fits[NODES_MAX];
+    struct job_fit_row fits[SCHEDULER_FITS_ROWS_MAX / sizeof(struct job_fit_row)];
     struct job_summary summaries[ROWS_OF(struct job_summary)];
     uint32_t numbers[NODES_MAX];
 } rows;
@@ -274,7 +274,7 @@ static err_t handle_evict(struct request *r, const struct scheduler_evict_in *in
     return change_end();
 }
 
-static err_t handle_explain(struct request *r, const struct scheduler_explain_in *in, struct scheduler_explain_out *out)
+static err_t handle_fits(struct request *r, const struct scheduler_fits_in *in, struct scheduler_fits_out *out)
 {
     const struct sched_job *job = sched_find(sched, in->job);
     struct sched_spec spec;
@@ -286,22 +286,46 @@ static err_t handle_explain(struct request *r, const struct scheduler_explain_in
     spec.classes = (uint32_t)r->badge;
     if (!job)
         (void)sched_admits(sched, &spec, refusal);
-    uint32_t count = sched_explain(sched, job ? &job->spec : &spec, job, 0, rows.fits, NODES_MAX);
-    while (count && rows.fits[count - 1].node > NODES_MAX)
-        count--;
+    uint32_t count = sched_explain(sched, job ? &job->spec : &spec, job, in->after, rows.fits,
+                                   sizeof rows.fits / sizeof rows.fits[0]);
     ANSWER_ROWS(out, rows.fits, count);
     ANSWER_REFUSAL(out, refusal);
     return E_OK;
 }
 
+static err_t handle_explain(struct request *r, const struct scheduler_explain_in *in, struct scheduler_explain_out *out)
+{
+    const struct scheduler_fits_in first_page = {.job = in->job, .spec = in->spec, .spec_length = in->spec_length};
+    struct scheduler_fits_out page = {0};
+    const err_t err = handle_fits(r, &first_page, &page);
+    uint32_t count = page.rows_length / sizeof rows.fits[0];
+    while (count && rows.fits[count - 1].node > NODES_MAX)
+        count--;
+    ANSWER_ROWS(out, rows.fits, count);
+    ANSWER_REFUSAL(out, refusal);
+    return err;
+}
+
+static uint32_t collect_nodes(uint32_t after, uint32_t highest)
+{
+    uint32_t count = 0, node = after;
+    tables_read_members();
+    while (count < ROWS_OF(struct job_node_row) && (node = node_set_next(&sched->known, node)) && node <= highest)
+        if (sched_is_member(sched, node))
+            rows.nodes[count++] = sched->nodes[node - 1].row;
+    return count;
+}
+
 static err_t handle_nodes(struct request *r, const struct scheduler_nodes_in *in, struct scheduler_nodes_out *out)
 {
-    uint32_t count = 0;
-    tables_read_members();
-    for (uint32_t i = in->after; i < NODES_MAX && count < ROWS_OF(struct job_node_row); i++)
-        if (sched_is_member(sched, i + 1))
-            rows.nodes[count++] = sched->nodes[i].row;
-    ANSWER_ROWS(out, rows.nodes, count);
+    ANSWER_ROWS(out, rows.nodes, collect_nodes(in->after, NODES_MAX));
+    return E_OK;
+}
+
+static err_t handle_all_nodes(struct request *r, const struct scheduler_all_nodes_in *in,
+                              struct scheduler_all_nodes_out *out)
+{
+    ANSWER_ROWS(out, rows.nodes, collect_nodes(in->after, CLUSTER_NODES_MAX));
     return E_OK;
 }
 
@@ -329,7 +353,9 @@ const struct scheduler_server scheduler_handlers = {
     .stop = handle_stop,
     .scale = handle_scale,
     .explain = handle_explain,
+    .fits = handle_fits,
     .nodes = handle_nodes,
+    .all_nodes = handle_all_nodes,
     .label = handle_label,
     .sync = released_sync,
     .news = handle_news,
@@ -355,6 +381,7 @@ const struct scheduler_server scheduler_handlers = {
     .set_partition = handle_set_partition,
     .partition = handle_partition,
     .partition_plan = handle_partition_plan,
+    .partition_members = handle_partition_members,
     .set_partition_plan = handle_set_partition_plan,
     .licenses = handle_licenses,
     .set_license = handle_set_license,

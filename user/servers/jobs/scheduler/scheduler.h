@@ -91,6 +91,8 @@ err_t handle_set_partition(struct request *r, const struct scheduler_set_partiti
                            struct scheduler_set_partition_out *out);
 err_t handle_partition_plan(struct request *r, const struct scheduler_partition_plan_in *in,
                             struct scheduler_partition_plan_out *out);
+err_t handle_partition_members(struct request *r, const struct scheduler_partition_members_in *in,
+                               struct scheduler_partition_members_out *out);
 err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_partition_plan_in *in,
                                 struct scheduler_set_partition_plan_out *out);
 err_t handle_licenses(struct request *r, const struct scheduler_licenses_in *in, struct scheduler_licenses_out *out);

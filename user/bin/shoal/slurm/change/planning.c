@@ -55,22 +55,21 @@ static bool is_reservation_key(const char *key)
 
 /* ---- values ---- */
 
-/* Applies the assignment to *mask. */
-static const char *nodes_value(struct assignment a, uint64_t *mask)
+/* Applies the assignment to *nodes. */
+static const char *nodes_value(struct assignment a, struct node_set *nodes)
 {
-    uint32_t nodes[NODES_MAX];
     const bool is_all = strcasecmp(a.value, "ALL") == 0;
-    const char *list = "";
-    uint64_t named = is_all ? UINT64_MAX : 0;
-    for (uint32_t i = is_all || !a.value[0] ? 0 : slurm_read_nodes(a.value, nodes); i--;)
-        named |= sched_node_bit(nodes[i]);
+    const struct node_set named = is_all ? *slurm_nodes() : slurm_read_node_set(a.value[0] ? a.value : NULL);
     if (!a.sign)
-        *mask = 0;
-    *mask = a.sign == '-' ? *mask & ~named : *mask | named;
-    for (uint32_t node = 1; node <= NODES_MAX; node++)
-        if (*mask & sched_node_bit(node) && slurm_nodes()[node - 1].node)
-            list = text_of("%s%s%u", list, list[0] ? "," : "", node);
-    return is_all && a.sign != '-' ? "all" : list;
+        *nodes = (struct node_set){0};
+    (a.sign == '-' ? node_set_subtract : node_set_unite)(nodes, &named);
+    node_set_intersect(nodes, slurm_nodes());
+    if (is_all && a.sign != '-')
+        return "all";
+    FILE *out = collect_begin();
+    EACH_NODE_OF (node, nodes)
+        fprintf(out, "%s%u", node == node_set_next(nodes, 0) ? "" : ",", node);
+    return text_of("%s", collect_end(out));
 }
 
 static const char *limit_value(struct assignment a)
@@ -107,7 +106,7 @@ static const char *accounts_value(const char *given)
 
 /* ---- partitions ---- */
 
-static void add_to_partition(struct assignment a, uint64_t *nodes)
+static void add_to_partition(struct assignment a, struct node_set *nodes)
 {
     if (means(a.key, "Nodes", 4)) {
         add_setting("require", "none");
@@ -135,7 +134,7 @@ static void set_partition(bool creates, const char *name, char **words)
     if (creates ? old->is_defined : !old->name)
         slurm_die("the partition %s %s", name, creates ? "already exists" : "does not exist");
     const bool is_implicit = old->name && !old->is_defined;
-    uint64_t nodes = old->nodes;
+    struct node_set nodes = old->nodes;
     if (is_implicit)
         add_setting("default", "yes");
     else if (creates)
@@ -177,7 +176,7 @@ static bool has_maintenance_flag(const char *flags)
     return has_flag;
 }
 
-static void add_to_window(struct assignment a, uint64_t *nodes, bool *is_maintenance)
+static void add_to_window(struct assignment a, struct node_set *nodes, bool *is_maintenance)
 {
     if (means(a.key, "Nodes", 4))
         add_setting("nodes", nodes_value(a, nodes));
@@ -199,7 +198,7 @@ static void set_window(bool creates, const char *name, char **words)
 {
     const struct job_window_row *old = window_named(name);
     bool is_maintenance = !creates;
-    uint64_t nodes = old ? slurm_window_nodes(old) : 0;
+    struct node_set nodes = old ? slurm_window_nodes(old) : (struct node_set){0};
     if (creates != !old)
         slurm_die("the reservation %s %s", name, creates ? "already exists" : "does not exist");
     for (; *words; words++)

@@ -16,7 +16,7 @@ bool slurm_change_plan(enum plan_action action, char **words);
 
 /* They are read once. NULL: there are not so many. */
 const struct job_window_row *slurm_window(uint32_t index);
-uint64_t slurm_window_nodes(const struct job_window_row *window);
+struct node_set slurm_window_nodes(const struct job_window_row *window);
 bool slurm_is_in_maintenance(uint32_t node);
 /* For scontrol show and sinfo -T. They return an exit status. NULL names mean all. */
 int slurm_show_reservations(const char *names, bool is_one_line);

@@ -15,20 +15,25 @@ const struct job_window_row *slurm_window(uint32_t index)
     return index < count ? &rows[index] : NULL;
 }
 
-uint64_t slurm_window_nodes(const struct job_window_row *window)
+struct node_set slurm_window_nodes(const struct job_window_row *window)
 {
-    uint64_t nodes = window->nodes.is_listed ? 0 : UINT64_MAX;
+    struct node_set nodes = window->nodes.is_listed ? (struct node_set){0} : *slurm_nodes();
     for (uint32_t i = 0; i < window->nodes.count; i++)
-        nodes |= sched_node_bit(window->nodes.numbers[i]);
+        node_set_add(&nodes, window->nodes.numbers[i]);
     return nodes;
 }
 
 bool slurm_is_in_maintenance(uint32_t node)
 {
-    for (uint32_t i = 0; slurm_window(i); i++)
-        if (slurm_window_nodes(slurm_window(i)) & sched_node_bit(node) && control_window_has_begun(slurm_window(i)))
-            return true;
-    return false;
+    static struct node_set closed;
+    static bool is_known;
+    for (uint32_t i = 0; !is_known && slurm_window(i); i++) {
+        const struct node_set nodes = slurm_window_nodes(slurm_window(i));
+        if (control_window_has_begun(slurm_window(i)))
+            node_set_unite(&closed, &nodes);
+    }
+    is_known = true;
+    return node_set_has(&closed, node);
 }
 
 static const char *state_of(const struct job_window_row *window)
@@ -44,18 +49,16 @@ static const char *duration_of(const struct job_window_row *window)
 static void show_window(const struct job_window_row *window, bool is_one_line)
 {
     const char *next_line = is_one_line ? " " : "\n   ";
-    const uint64_t mask = slurm_window_nodes(window);
+    const struct node_set set = slurm_window_nodes(window);
     uint32_t nodes = 0, cpus = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        if (slurm_nodes()[i].node && mask & sched_node_bit(i + 1)) {
-            nodes++;
-            cpus += slurm_nodes()[i].millicores / 1000;
-        }
+    EACH_NODE_OF (node, &set) {
+        nodes += slurm_node(node)->node != 0;
+        cpus += slurm_node(node)->millicores / 1000;
     }
     printf("ReservationName=%s StartTime=%s EndTime=%s Duration=%s%s", window->name,
            slurm_date(window->start_s, "Unknown"), slurm_date(window->end_s, "Unknown"), duration_of(window),
            next_line);
-    printf("Nodes=%s NodeCnt=%u CoreCnt=%u Flags=MAINT,IGNORE_JOBS,%s%s", nodes ? slurm_mask_list(mask) : "(null)",
+    printf("Nodes=%s NodeCnt=%u CoreCnt=%u Flags=MAINT,IGNORE_JOBS,%s%s", nodes ? slurm_set_list(&set) : "(null)",
            nodes, cpus, window->nodes.is_listed ? "SPEC_NODES" : "ALL_NODES", next_line);
     printf("Users=root State=%s\n%s", state_of(window), is_one_line ? "" : "\n");
 }
@@ -86,8 +89,10 @@ int slurm_list_reservations(bool has_heading)
         puts(NO_RESERVATIONS);
     else if (has_heading)
         printf(LIST_FORMAT, (int)width, "RESV_NAME", "STATE", "START_TIME", "END_TIME", "DURATION", "NODELIST");
-    for (uint32_t i = 0; (window = slurm_window(i)); i++)
+    for (uint32_t i = 0; (window = slurm_window(i)); i++) {
+        const struct node_set nodes = slurm_window_nodes(window);
         printf(LIST_FORMAT, (int)width, window->name, state_of(window), slurm_date(window->start_s, "Unknown"),
-               slurm_date(window->end_s, "Unknown"), duration_of(window), slurm_mask_list(slurm_window_nodes(window)));
+               slurm_date(window->end_s, "Unknown"), duration_of(window), slurm_set_list(&nodes));
+    }
     return 0;
 }

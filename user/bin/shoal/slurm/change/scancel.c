@@ -167,7 +167,7 @@ int scancel_run(int argc, char **argv)
     if (!query.jobs && !query.users && !is_mine && !query.names && !query.accounts && !query.partitions &&
         !query.nodes && !states && !s.qos && !s.wckey)
         slurm_die("No job identification provided");
-    if (query.nodes && !slurm_read_nodes(query.nodes, (uint32_t[NODES_MAX]){0}))
+    if (query.nodes && !slurm_read_nodes(query.nodes, (uint32_t[CLUSTER_NODES_MAX]){0}))
         slurm_die("--nodelist names no node");
     if (is_mine || (!query.jobs && !query.users && slurm_own_user()))
         query.users = text_of("%u", slurm_own_user());

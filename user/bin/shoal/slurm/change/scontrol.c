@@ -167,7 +167,7 @@ static void show_node(const struct job_node_row *node)
     printf("State=%s", slurm_node_state(node)->of_scontrol);
     next_line();
     for (const struct slurm_partition *partition = slurm_partitions(); partition->name; partition++) {
-        if (partition->nodes & sched_node_bit(node->node)) {
+        if (node_set_has(&partition->nodes, node->node)) {
             printf("%s%s", separator, partition->name);
             separator = ",";
         }
@@ -177,21 +177,19 @@ static void show_node(const struct job_node_row *node)
 
 static int show_nodes(const char *list)
 {
-    uint32_t nodes[NODES_MAX];
-    const uint32_t count = slurm_read_nodes(list ? list : text_of("%s", slurm_mask_list(UINT64_MAX)), nodes);
+    uint32_t nodes[CLUSTER_NODES_MAX];
+    const uint32_t count = slurm_read_nodes(list ? list : text_of("%s", slurm_set_list(slurm_nodes())), nodes);
     for (uint32_t i = 0; i < count; i++)
-        show_node(&slurm_nodes()[nodes[i] - 1]);
+        show_node(slurm_node(nodes[i]));
     return 0;
 }
 
 static void show_partition(const struct slurm_partition *partition)
 {
     uint32_t nodes = 0, cpus = 0;
-    for (const struct job_node_row *node = slurm_nodes(); node < slurm_nodes() + NODES_MAX; node++) {
-        if (node->node && partition->nodes & sched_node_bit(node->node)) {
-            nodes++;
-            cpus += node->millicores / 1000;
-        }
+    EACH_NODE_OF (node, &partition->nodes) {
+        nodes += slurm_node(node)->node != 0;
+        cpus += slurm_node(node)->millicores / 1000;
     }
     printf("PartitionName=%s", partition->name);
     next_line();
@@ -199,7 +197,7 @@ static void show_partition(const struct slurm_partition *partition)
            partition->default_ms ? slurm_duration(partition->default_ms / 1000, true) : "NONE",
            partition->max_ms ? slurm_duration(partition->max_ms / 1000, true) : "UNLIMITED");
     next_line();
-    printf("Nodes=%s", nodes ? slurm_mask_list(partition->nodes) : "(null)");
+    printf("Nodes=%s", nodes ? slurm_set_list(&partition->nodes) : "(null)");
     next_line();
     printf("State=%s TotalCPUs=%u TotalNodes=%u", strupr(text_of("%s", control_partition_state_text(partition->state))),
            cpus, nodes);

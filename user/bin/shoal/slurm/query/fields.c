@@ -336,7 +336,7 @@ uint32_t slurm_cpus(const struct slurm_row *row)
     if (row->step && row->step->id != STEP_BATCH)
         return row->step->cpus;
     for (uint32_t i = 0; brief_of(row)->exclusive && i < row->node_count; i++)
-        cpus += slurm_nodes()[row->nodes[i] - 1].millicores / 1000;
+        cpus += slurm_node(row->nodes[i])->millicores / 1000;
     return cpus ? cpus : rank_cpus(row) * ranks_of(row);
 }
 
@@ -460,14 +460,16 @@ const char *get_features(const struct slurm_row *row)
 static const char *constrained_nodes(const struct slurm_row *row, const char *prefix, bool matches)
 {
     const struct sched_spec *spec = spec_of(row);
-    uint64_t mask = 0;
+    struct node_set nodes = {0};
     SCHED_EACH_ITEM(constraint, spec, SCHED_REQUIRE)
     {
-        for (uint32_t i = 0; i < NODES_MAX && strncmp(constraint, prefix, strlen(prefix)) == 0; i++)
-            if (sched_labels_match(&slurm_nodes()[i], constraint) == matches)
-                mask |= sched_node_bit(i + 1);
+        if (strncmp(constraint, prefix, strlen(prefix)) != 0)
+            continue;
+        EACH_NODE_OF (node, slurm_nodes())
+            if (sched_labels_match(slurm_node(node), constraint) == matches)
+                node_set_add(&nodes, node);
     }
-    return mask ? slurm_mask_list(mask) : "";
+    return node_set_is_empty(&nodes) ? "" : slurm_set_list(&nodes);
 }
 
 const char *get_required_nodes(const struct slurm_row *row)

@@ -73,7 +73,7 @@ const char *sacct_value(const struct report_field *field, const struct slurm_row
 
 struct sinfo_line {
     const struct slurm_partition *partition;
-    uint64_t nodes; /* not 0 */
+    struct node_set nodes; /* not empty */
 };
 
 extern const struct slurm_field sinfo_fields[];

@@ -87,8 +87,8 @@ static void set_from_task(struct slurm_row *row, const struct task_row *task, co
         set_outcome(row, task);
     else if (task->flags & TASK_FROZEN && !task->stop)
         row->state = STATE_SUSPENDED;
-    if (task->node)
-        row->nodes[row->node_count++] = task->node;
+    row->nodes = slurm_single_node(task->node);
+    row->node_count = task->node != 0;
     if (usage->started_ms) {
         row->start_s = usage->started_ms / 1000;
         row->end_s = task->state == TASK_ENDED ? usage->ended_ms / 1000 : 0;
@@ -112,8 +112,8 @@ struct walk {
     const struct slurm_query *query;
     slurm_row_visit *visit;
     void *context;
-    const char *selected; /* the indices of the present job; NULL: all */
-    uint64_t nodes;       /* of query->nodes */
+    const char *selected;  /* the indices of the present job; NULL: all */
+    struct node_set nodes; /* of query->nodes */
     struct slurm_job job;
     struct task_usage_row *tasks; /* by rank */
     uint32_t task_count;
@@ -131,9 +131,9 @@ static bool is_in_partitions(const struct slurm_row *row, const char *wanted)
 static void offer(const struct walk *w, const struct slurm_row *row)
 {
     const struct slurm_query *q = w->query;
-    bool has_node = !w->nodes;
+    bool has_node = node_set_is_empty(&w->nodes);
     for (uint32_t i = 0; i < row->node_count; i++)
-        has_node |= (w->nodes & sched_node_bit(row->nodes[i])) != 0;
+        has_node |= node_set_has(&w->nodes, row->nodes[i]);
     if (q->states >> row->state & 1 && has_node && (!row->end_s || row->end_s >= q->since_s) &&
         (!q->partitions || is_in_partitions(row, q->partitions)))
         w->visit(row, w->context);
@@ -189,12 +189,15 @@ static enum slurm_state state_of_job(const struct job_row *job)
 
 static void add_nodes(const struct walk *w, struct slurm_row *row)
 {
-    uint64_t seen = 0;
+    static uint32_t nodes[CLUSTER_NODES_MAX];
+    struct node_set seen = {0};
+    row->nodes = nodes;
     row->node_count = 0;
     for (const struct task_usage_row *task = w->tasks; task < w->tasks + w->task_count; task++) {
-        if (task->row.node && task->row.state != TASK_WAITING && !(seen & sched_node_bit(task->row.node))) {
-            seen |= sched_node_bit(task->row.node);
-            row->nodes[row->node_count++] = task->row.node;
+        if (node_number_is_valid(task->row.node) && task->row.state != TASK_WAITING &&
+            !node_set_has(&seen, task->row.node)) {
+            node_set_add(&seen, task->row.node);
+            nodes[row->node_count++] = task->row.node;
         }
     }
 }
@@ -418,9 +421,9 @@ static void walk_with_brief(const struct job_summary *summary, const struct sche
         slurm_check(err);
     w->job.indices = sched_item_next(spec, SCHED_INDICES, NULL);
     w->job.is_array = w->job.indices || (summary->row.count > 1 && !spec->mpi);
-    w->job.is_part =
-        w->job.is_array && (w->selected || w->nodes || (q->partitions && strchr(slurm_partition_of(spec), ',')) ||
-                            (q->states & STATES_ACTIVE) != STATES_ACTIVE);
+    w->job.is_part = w->job.is_array && (w->selected || !node_set_is_empty(&w->nodes) ||
+                                         (q->partitions && strchr(slurm_partition_of(spec), ',')) ||
+                                         (q->states & STATES_ACTIVE) != STATES_ACTIVE);
     w->task_count = 0;
     if ((q->names && !list_has(q->names, get_name(&whole))) ||
         (q->partitions && !is_in_partitions(&whole, q->partitions)) || (q->qos && !list_has(q->qos, get_qos(&whole))) ||
@@ -491,9 +494,8 @@ uint32_t slurm_rows_each(const struct slurm_query *query, slurm_row_visit *visit
 {
     struct walk w = {.query = query, .visit = visit, .context = context};
     struct control_job_filter filter = {.since_s = query->since_s, .until_s = query->until_s};
-    uint32_t nodes[NODES_MAX], missing = 0;
-    for (uint32_t i = query->nodes ? slurm_read_nodes(query->nodes, nodes) : 0; i--;)
-        w.nodes |= sched_node_bit(nodes[i]);
+    uint32_t missing = 0;
+    w.nodes = slurm_read_node_set(query->nodes);
     filter.users = slurm_read_users(query->users, &filter.user_count); /* refuses an unknown one, also without jobs */
     history_remember_files();
     if (query->jobs)

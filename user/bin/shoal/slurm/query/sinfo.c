@@ -38,15 +38,24 @@ static bool look_alike(const struct sinfo_line *a, const struct sinfo_line *b)
     return true;
 }
 
-static void add_partition(const struct slurm_partition *partition, uint64_t nodes, bool is_by_node)
+static struct sinfo_line line_of(const struct slurm_partition *partition, uint32_t node)
 {
-    while (nodes) {
-        struct sinfo_line line = {partition, 1ull << __builtin_ctzll(nodes)};
-        for (uint32_t i = 0; i < NODES_MAX && !is_by_node; i++)
-            if (nodes >> i & 1 && look_alike(&line, &(struct sinfo_line){partition, 1ull << i}))
-                line.nodes |= 1ull << i;
+    struct sinfo_line line = {.partition = partition};
+    node_set_add(&line.nodes, node);
+    return line;
+}
+
+static void add_partition(const struct slurm_partition *partition, struct node_set nodes, bool is_by_node)
+{
+    EACH_NODE_OF (first, &nodes) {
+        struct sinfo_line line = line_of(partition, first);
+        for (uint32_t node = first; !is_by_node && (node = node_set_next(&nodes, node));) {
+            const struct sinfo_line other = line_of(partition, node);
+            if (look_alike(&line, &other))
+                node_set_add(&line.nodes, node);
+        }
         listing_add(&listing, &line);
-        nodes &= ~line.nodes;
+        node_set_subtract(&nodes, &line.nodes);
     }
 }
 
@@ -70,17 +79,15 @@ static bool has_state(const struct job_node_row *node, const char *list)
     return needs_all;
 }
 
-static uint64_t select_nodes(const char *names, const char *states, bool only_down, bool only_up)
+static struct node_set select_nodes(const char *names, const char *states, bool only_down, bool only_up)
 {
-    uint32_t named[NODES_MAX];
-    uint64_t mask = names ? 0 : UINT64_MAX;
-    for (uint32_t i = names ? slurm_read_nodes(names, named) : 0; i--;)
-        mask |= sched_node_bit(named[i]);
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (!slurm_nodes()[i].node || (slurm_nodes()[i].up ? only_down : only_up) ||
-            (states && !has_state(&slurm_nodes()[i], states)))
-            mask &= ~(1ull << i);
-    return mask;
+    struct node_set selected = names ? slurm_read_node_set(names) : *slurm_nodes();
+    EACH_NODE_OF (number, &selected) {
+        const struct job_node_row *node = slurm_node(number);
+        if (!node->node || (node->up ? only_down : only_up) || (states && !has_state(node, states)))
+            node_set_remove(&selected, number);
+    }
+    return selected;
 }
 
 static bool shows_partitions(void)
@@ -103,21 +110,25 @@ static void widen_names(bool is_standard)
         for (const struct slurm_partition *p = slurm_partitions(); is_partition && p->name; p++)
             if (column->width <= (int)strlen(p->name))
                 column->width = (int)strlen(p->name) + 1;
-        for (uint32_t i = 0; letter_of(column) == 'N' && column->width && i < NODES_MAX; i++)
-            if (column->width < (int)strlen(slurm_nodes()[i].name))
-                column->width = (int)strlen(slurm_nodes()[i].name);
+        if (letter_of(column) != 'N' || !column->width)
+            continue;
+        EACH_NODE_OF (node, slurm_nodes())
+            if (column->width < (int)strlen(slurm_node(node)->name))
+                column->width = (int)strlen(slurm_node(node)->name);
     }
 }
 
-static void add_lines(const char *partitions, uint64_t selected, bool is_by_node)
+static void add_lines(const char *partitions, struct node_set selected, bool is_by_node)
 {
-    uint64_t all = 0;
+    struct node_set all = {0};
     for (const struct slurm_partition *partition = slurm_partitions(); partition->name; partition++) {
         if (partitions && partitions[0] && !list_has(partitions, partition->name))
             continue;
-        all |= partition->nodes & selected;
+        struct node_set nodes = partition->nodes;
+        node_set_intersect(&nodes, &selected);
+        node_set_unite(&all, &nodes);
         if (shows_partitions())
-            add_partition(partition, partition->nodes & selected, is_by_node);
+            add_partition(partition, nodes, is_by_node);
     }
     if (!shows_partitions())
         add_partition(slurm_partitions(), all, is_by_node);

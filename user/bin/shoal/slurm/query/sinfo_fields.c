@@ -2,7 +2,7 @@
 #include "fields.h"
 #include "slurm/change/planning.h"
 
-#include <shoal/nodes.h>
+#include <jobs/nodes.h>
 
 const struct slurm_node_state *slurm_node_state(const struct job_node_row *node)
 {
@@ -31,12 +31,12 @@ const char *slurm_node_features(const struct job_node_row *node)
     return list[0] ? list : "(null)";
 }
 
-const char *slurm_mask_list(uint64_t mask)
+const char *slurm_set_list(const struct node_set *set)
 {
-    uint32_t nodes[NODES_MAX], count = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (mask >> i & 1 && slurm_nodes()[i].node)
-            nodes[count++] = i + 1;
+    uint32_t nodes[CLUSTER_NODES_MAX], count = 0;
+    EACH_NODE_OF (node, set)
+        if (slurm_node(node)->node)
+            nodes[count++] = node;
     return slurm_node_list(nodes, count);
 }
 
@@ -95,12 +95,12 @@ const struct slurm_field sinfo_fields[] = {
     {0},
 };
 
-static const char *sum_of(char letter, uint64_t mask)
+static const char *sum_of(char letter, const struct node_set *set)
 {
     enum { ALLOCATED, IDLE, OTHER };
     uint32_t nodes[3] = {0}, cpus[3] = {0};
-    for (uint64_t left = mask; left; left &= left - 1) {
-        const struct job_node_row *node = &slurm_nodes()[__builtin_ctzll(left)];
+    EACH_NODE_OF (number, set) {
+        const struct job_node_row *node = slurm_node(number);
         const uint32_t all = node->millicores / 1000, reserved = (node->millicores_reserved + 999) / 1000;
         const uint32_t used = reserved < all ? reserved : all;
         const int rest = !node->up || node->drained || slurm_is_in_maintenance(node->node) ? OTHER : IDLE;
@@ -110,7 +110,7 @@ static const char *sum_of(char letter, uint64_t mask)
     }
     const uint32_t *counts = letter == 'C' ? cpus : nodes, total = counts[ALLOCATED] + counts[IDLE] + counts[OTHER];
     if (letter == 'N' || letter == 'D')
-        return letter == 'N' ? slurm_mask_list(mask) : brief_text("%u", total);
+        return letter == 'N' ? slurm_set_list(set) : brief_text("%u", total);
     if (letter == 'A')
         return brief_text("%u/%u", counts[ALLOCATED], counts[IDLE]);
     return brief_text("%u/%u/%u/%u", counts[ALLOCATED], counts[IDLE], counts[OTHER], total);
@@ -123,16 +123,12 @@ static const char *mib_text(uint64_t bytes)
 
 const char *slurm_node_load(const struct job_node_row *node)
 {
-    static struct cluster_node nodes[NODES_MAX];
-    static uint32_t count;
-    if (!count && shoal_nodes(control()->cluster, control()->deadline, nodes, NODES_MAX, &count))
-        count = 0;
-    for (uint32_t i = 0; node->up && i < count; i++) {
-        const uint32_t percent = nodes[i].busy_percent * nodes[i].cpus;
-        if (nodes[i].node == node->node)
-            return brief_text("%u.%02u", percent / 100, percent % 100);
-    }
-    return "N/A";
+    static struct member_view members;
+    if (!members.highest)
+        (void)member_view_read(control()->cluster, &members);
+    const struct cluster_node *member = member_view_get(&members, node->node);
+    const uint32_t percent = member->busy_percent * member->cpus;
+    return node->up && member->node ? brief_text("%u.%02u", percent / 100, percent % 100) : "N/A";
 }
 
 static const char *value_of(char letter, const struct slurm_partition *partition, const struct job_node_row *node)
@@ -187,6 +183,6 @@ const char *sinfo_value(int position, const void *item)
     if (!line || field->constant)
         return line ? field->constant : field->heading;
     if (strchr(SINFO_SUMS, field->letter))
-        return sum_of(field->letter, line->nodes);
-    return value_of(field->letter, line->partition, &slurm_nodes()[__builtin_ctzll(line->nodes)]);
+        return sum_of(field->letter, &line->nodes);
+    return value_of(field->letter, line->partition, slurm_node(node_set_next(&line->nodes, 0)));
 }

@@ -21,8 +21,8 @@ static void visit_step(const struct slurm_row *job, const struct slurm_step *ste
                             .end_s = step->end_s,
                             .cpu_ms = step->cpu_ms,
                             .peak_bytes = step->peak_bytes,
+                            .nodes = step->nodes,
                             .node_count = step->node_count};
-    memcpy(row.nodes, step->nodes, sizeof row.nodes);
     if (slurm_row_is_named(&row))
         (*visit)(&row, NULL);
 }
@@ -31,6 +31,7 @@ static void visit_script(struct slurm_row row, slurm_row_visit *visit)
 {
     static const struct slurm_step script = {.id = STEP_BATCH, .name = "batch", .tasks = 1};
     row.step = &script;
+    row.nodes = slurm_single_node(row.node_count ? row.nodes[0] : 0);
     row.node_count = row.node_count != 0;
     if (row.state == STATE_CANCELLED || row.state == STATE_TIMEOUT)
         row.signal = SIGTERM;

@@ -158,7 +158,7 @@ static int test_allocation(const char *name)
 {
     static struct sched_draft draft;
     struct control_submission *s;
-    struct control_fit fit;
+    CONTROL_FIT(fit);
     control_draft_init(&draft);
     request_translate(&draft, name, true);
     if (!sched_draft_add(&draft, SCHED_ARG, "true"))

@@ -37,7 +37,7 @@ static uint32_t position_in(const uint32_t *nodes, uint32_t count, uint32_t node
 /* NAME or NAME*COUNT */
 static void add_host(const char *name, void *context)
 {
-    uint32_t nodes[NODES_MAX];
+    uint32_t nodes[CLUSTER_NODES_MAX];
     const size_t length = strcspn(name, "*");
     const uint32_t count = name[length] ? number_of("--nodelist", name + length + 1, 1, JOB_TASKS_MAX) : 1;
     if (!slurm_read_nodes(brief_text("%.*s", (int)length, name), nodes) || host_count + count > JOB_TASKS_MAX)
@@ -49,7 +49,7 @@ static void add_host(const char *name, void *context)
 
 static void read_hosts(bool is_arbitrary)
 {
-    uint32_t nodes[NODES_MAX], count = 0;
+    uint32_t nodes[CLUSTER_NODES_MAX], count = 0;
     if (!slurm_hosts_each(request.node_list, add_host, NULL) || !host_count)
         slurm_die("Invalid node list: %s", request.node_list);
     const uint32_t tasks =
@@ -111,18 +111,19 @@ static void distribute(void)
 /* Returns how many --nodelist names. They come first. */
 static uint32_t find_usable(void)
 {
-    uint32_t all[NODES_MAX], excluded[NODES_MAX];
+    uint32_t all[NODES_MAX], listed[CLUSTER_NODES_MAX];
     const uint32_t count = layout_job_nodes(all);
-    const uint32_t excluded_count = request.exclude ? slurm_read_nodes(request.exclude, excluded) : 0;
+    const struct node_set excluded = slurm_read_node_set(request.exclude);
     const uint32_t first = srun.relative ? number_of("--relative", srun.relative, 0, count - 1) : 0;
-    const uint32_t named = usable.count = request.node_list ? slurm_read_nodes(request.node_list, usable.nodes) : 0;
-    for (uint32_t i = 0; i < named; i++)
-        if (position_in(all, count, usable.nodes[i]) == count)
+    const uint32_t named = usable.count = request.node_list ? slurm_read_nodes(request.node_list, listed) : 0;
+    for (uint32_t i = 0; i < named; i++) {
+        if (position_in(all, count, listed[i]) == count)
             srun_refuse("Requested node configuration is not available");
+        usable.nodes[i] = listed[i];
+    }
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t node = all[(first + i) % count];
-        if (position_in(usable.nodes, named, node) == named &&
-            position_in(excluded, excluded_count, node) == excluded_count)
+        if (position_in(usable.nodes, named, node) == named && !node_set_has(&excluded, node))
             usable.nodes[usable.count++] = node;
     }
     usable.fixed = srun.relative ? usable.count : named;
@@ -201,12 +202,15 @@ bool layout_choose_nodes(const uint32_t held[NODES_MAX], struct step_slot *slot)
     if (!sched_place_step(&wanted, parts))
         return false;
     memset(slot->held_cpus, 0, sizeof slot->held_cpus);
-    slot->record.nodes = slot->record.cpus = 0;
+    slot->record.nodes = slot->record.cpus = slot->record.has_positions = 0;
+    for (uint32_t i = 0; i < step.node_count; i++)
+        slot->record.has_positions |= parts[i].node > NODES_MAX;
     for (uint32_t i = 0; i < step.node_count; i++) {
+        const uint32_t position = position_in(all, count, parts[i].node);
         step.nodes[i] = parts[i].node;
-        slot->held_cpus[position_in(all, count, parts[i].node)] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
+        slot->held_cpus[position] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
         slot->record.cpus += parts[i].cpus;
-        slot->record.nodes |= sched_node_bit(parts[i].node);
+        slot->record.nodes |= 1ull << (slot->record.has_positions ? position : parts[i].node - 1);
     }
     return true;
 }

@@ -156,18 +156,19 @@ static err_t signal_task(handle_t task, int number)
 /* A node that has not answered is not asked for its other tasks. */
 bool tasks_signal(int number, enum step_signal_scope scope)
 {
-    uint64_t silent = 0;
+    struct node_set silent = {0};
     ASSERT(started <= step.tasks && !(child_target && started));
     if (child_target)
         (void)kill(child_target, number);
     for (uint32_t rank = 0; rank < started; rank++) {
         const uint32_t node = step.nodes[step.places[rank].position];
-        if (silent & sched_node_bit(node) || (scope == STEP_TASKS_OF_FIRST_NODE && node != first_node))
+        if (node_set_has(&silent, node) || (scope == STEP_TASKS_OF_FIRST_NODE && node != first_node))
             continue;
         const err_t err = signal_task(controls[rank], number);
-        silent |= err && err != E_BAD_HANDLE ? sched_node_bit(node) : 0;
+        if (err && err != E_BAD_HANDLE)
+            node_set_add(&silent, node);
     }
-    return !silent;
+    return node_set_is_empty(&silent);
 }
 
 /* A signal for the whole job has no sender, and reaches the tasks by itself. */

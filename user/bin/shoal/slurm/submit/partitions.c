@@ -16,19 +16,19 @@ const struct slurm_partition *slurm_partitions(void)
     uint32_t count;
     if (list[0].name)
         return list;
-    struct job_partition_plan *rows;
+    struct control_partition *rows;
     (void)slurm_nodes();
     slurm_check(control_partitions(control(), &rows, &count));
     for (uint32_t i = 0; i < count; i++)
-        list[i] = (struct slurm_partition){.name = rows[i].row.name,
-                                           .nodes = rows[i].row.nodes,
-                                           .default_ms = rows[i].row.default_ms,
-                                           .max_ms = rows[i].row.max_ms,
-                                           .is_default = rows[i].row.is_default,
-                                           .state = rows[i].state,
+        list[i] = (struct slurm_partition){.name = rows[i].plan.row.name,
+                                           .nodes = rows[i].members,
+                                           .default_ms = rows[i].plan.row.default_ms,
+                                           .max_ms = rows[i].plan.row.max_ms,
+                                           .is_default = rows[i].plan.row.is_default,
+                                           .state = rows[i].plan.state,
                                            .is_defined = true};
     if (!find(list, NULL) && !find(list, ALL_NODES))
-        list[count] = (struct slurm_partition){.name = ALL_NODES, .nodes = UINT64_MAX, .is_default = true};
+        list[count] = (struct slurm_partition){.name = ALL_NODES, .nodes = *slurm_nodes(), .is_default = true};
     return list;
 }
 
@@ -42,18 +42,18 @@ const char *slurm_partition_on(const char *names, uint32_t node)
 {
     for (char **name = strchr(names, ',') ? split_list(names, ",") : NULL; name && *name; name++) {
         const struct slurm_partition *partition = find(slurm_partitions(), *name);
-        if (partition && partition->nodes & sched_node_bit(node))
+        if (partition && node_set_has(&partition->nodes, node))
             return *name;
     }
     return names;
 }
 
 /* Leaves out later names that do not exist, as release 0.4 did. NULL: `all` is among them. */
-static const char *existing(char **list, uint64_t *nodes_out)
+static const char *existing(char **list, struct node_set *nodes_out)
 {
     const char *names = NULL;
     bool has_all = false;
-    for (*nodes_out = 0; *list; list++) {
+    for (*nodes_out = (struct node_set){0}; *list; list++) {
         const struct slurm_partition *partition = find(slurm_partitions(), *list);
         if (!partition) {
             slurm_warn("warning: there is no partition %s", *list);
@@ -61,24 +61,24 @@ static const char *existing(char **list, uint64_t *nodes_out)
         }
         names = names ? text_of("%s,%s", names, *list) : *list;
         has_all |= !partition->is_defined;
-        *nodes_out |= partition->nodes;
+        node_set_unite(nodes_out, &partition->nodes);
     }
     return has_all ? NULL : names;
 }
 
-uint64_t slurm_partition_choose(struct sched_draft *draft, const char *names)
+struct node_set slurm_partition_choose(struct sched_draft *draft, const char *names)
 {
     const char *given = sched_item_next(&draft->spec, SCHED_PARTITION, NULL); /* by a #SHOAL line */
     names = given ? given : names;
     char **list = split_list(names ? names : "", ",");
     const struct slurm_partition *first = find(slurm_partitions(), list[0]);
-    uint64_t nodes;
+    struct node_set nodes;
     if (list[0] && !first) {
         slurm_error("invalid partition specified: %s", list[0]);
         slurm_submission_fails("Invalid partition name specified");
     }
     if (!first)
-        return UINT64_MAX;
+        return *slurm_nodes();
     if (list[0] && list[1] && !slurm_has_full_queueing()) {
         slurm_warn("warning: until `upgrade finalize`, a job waits in one partition; it is %s", list[0]);
         list[1] = NULL;

@@ -205,7 +205,7 @@ static void refuse_private_directory(const struct sched_spec *asked, const struc
 
 static void test_submission(const struct control_submission *s)
 {
-    struct control_fit fit;
+    CONTROL_FIT(fit);
     slurm_check(control_spec_fit(control(), control_submission_spec(s), &fit));
     if (fit.refusal[0])
         slurm_submission_fails(fit.refusal);

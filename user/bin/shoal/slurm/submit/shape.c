@@ -4,23 +4,13 @@
 #define NOT_AVAILABLE "Requested node configuration is not available"
 #define CPUS_MAX      4096u
 
-static uint64_t mask_of(const char *list)
+static struct node_set nodes_with(const char *constraint)
 {
-    uint32_t nodes[NODES_MAX];
-    uint64_t mask = 0;
-    for (uint32_t i = list ? slurm_read_nodes(list, nodes) : 0; i--;)
-        mask |= sched_node_bit(nodes[i]);
-    return mask;
-}
-
-/* The nodes that meet one constraint; NULL: all members. */
-static uint64_t nodes_with(const char *constraint)
-{
-    uint64_t mask = 0;
-    for (const struct job_node_row *node = slurm_nodes(); node < slurm_nodes() + NODES_MAX; node++)
-        if (node->node && (!constraint || sched_labels_match(node, constraint)))
-            mask |= sched_node_bit(node->node);
-    return mask;
+    struct node_set nodes = {0};
+    EACH_NODE_OF (node, slurm_nodes())
+        if (sched_labels_match(slurm_node(node), constraint))
+            node_set_add(&nodes, node);
+    return nodes;
 }
 
 /* A feature is a label. */
@@ -29,36 +19,40 @@ static void add_features(struct sched_draft *draft, const char *list)
     if (strpbrk(list, "|[]()*"))
         slurm_die("--constraint=%s is not supported: only features joined by & are", list);
     for (char **feature = split_list(list, "&,"); *feature; feature++) {
-        if (!sched_draft_option(draft, "require", *feature) || !nodes_with(*feature))
+        const struct node_set nodes =
+            sched_draft_option(draft, "require", *feature) ? nodes_with(*feature) : (struct node_set){0};
+        if (node_set_is_empty(&nodes))
             slurm_submission_fails("Invalid feature specification");
     }
 }
 
 /* Returns the nodes that the job may use. */
-static uint64_t add_constraints(struct sched_draft *draft, uint64_t listed)
+static struct node_set add_constraints(struct sched_draft *draft, const struct node_set *listed)
 {
-    uint64_t excluded = mask_of(request.exclude), eligible = nodes_with(NULL);
+    struct node_set excluded = slurm_read_node_set(request.exclude), eligible = *slurm_nodes(), unlisted = eligible;
     if (request.constraint)
         add_features(draft, request.constraint);
-    if (__builtin_popcountll(listed) == 1)
-        draft_set(draft, "require", "node=%u", (uint32_t)__builtin_ctzll(listed) + 1);
-    else if (listed)
-        excluded |= eligible & ~listed;
-    for (; excluded; excluded &= excluded - 1)
-        draft_set(draft, "require", "node!=%u", (uint32_t)__builtin_ctzll(excluded) + 1);
+    node_set_subtract(&unlisted, listed);
+    if (node_set_count(listed) == 1)
+        draft_set(draft, "require", "node=%u", node_set_next(listed, 0));
+    else if (!node_set_is_empty(listed))
+        node_set_unite(&excluded, &unlisted);
+    EACH_NODE_OF (node, &excluded)
+        draft_set(draft, "require", "node!=%u", node);
     SCHED_EACH_ITEM(constraint, &draft->spec, SCHED_REQUIRE)
     {
-        eligible &= nodes_with(constraint);
+        const struct node_set nodes = nodes_with(constraint);
+        node_set_intersect(&eligible, &nodes);
     }
     return eligible;
 }
 
 /* A node that has never registered may have any size. */
-static uint32_t count_fitting(uint64_t eligible, uint32_t cpus, uint64_t mib)
+static uint32_t count_fitting(const struct node_set *eligible, uint32_t cpus, uint64_t mib)
 {
     uint32_t count = 0;
-    for (; eligible; eligible &= eligible - 1) {
-        const struct job_node_row *node = &slurm_nodes()[__builtin_ctzll(eligible)];
+    EACH_NODE_OF (number, eligible) {
+        const struct job_node_row *node = slurm_node(number);
         count += !node->millicores || (node->millicores / 1000 >= cpus && node->memory_bytes >> 20 >= mib);
     }
     return count;
@@ -83,9 +77,9 @@ static void fit_to(struct slurm_shape *shape, uint32_t nodes)
     shape->node_mib = size_of("--mem", request.mem) + size_of("--mem-per-cpu", request.mem_per_cpu) * shape->node_cpus;
 }
 
-static _Noreturn void refuse(const struct slurm_shape *shape, uint64_t eligible, uint32_t cpus)
+static _Noreturn void refuse(const struct slurm_shape *shape, const struct node_set *eligible, uint32_t cpus)
 {
-    const uint32_t count = (uint32_t)__builtin_popcountll(eligible);
+    const uint32_t count = node_set_count(eligible);
     if (count < shape->nodes)
         slurm_error("Node count specification invalid: the job needs %u, and may use %u", shape->nodes, count);
     else if (count_fitting(eligible, cpus, 0) < shape->nodes)
@@ -107,10 +101,12 @@ static bool may_grow(const struct sched_draft *draft)
            slurm_has_ranges();
 }
 
-struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition)
+struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set partition)
 {
-    const uint64_t listed = mask_of(request.node_list), eligible = add_constraints(draft, listed) & partition;
-    const uint32_t named = (uint32_t)__builtin_popcountll(listed), usable = (uint32_t)__builtin_popcountll(eligible);
+    const struct node_set listed = slurm_read_node_set(request.node_list);
+    struct node_set eligible = add_constraints(draft, &listed);
+    node_set_intersect(&eligible, &partition);
+    const uint32_t named = node_set_count(&listed), usable = node_set_count(&eligible);
     const uint32_t per_node =
         request.tasks_per_node ? number_of("--ntasks-per-node", request.tasks_per_node, 1, UINT16_MAX) : 0;
     struct slurm_shape shape = {.cpus_per_task = 1};
@@ -143,11 +139,13 @@ struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition)
     }
     for (fit_to(&shape, min);; fit_to(&shape, shape.nodes + 1)) {
         const uint32_t cpus = sched_draft_has(draft, "cpu") ? 0 : shape.node_cpus;
-        if (count_fitting(eligible, cpus, shape.node_mib) >= shape.nodes)
+        if (count_fitting(&eligible, cpus, shape.node_mib) >= shape.nodes)
             break;
         if (shape.nodes >= max || shape.nodes >= usable || shape.nodes >= shape.tasks)
-            refuse(&shape, eligible, cpus);
+            refuse(&shape, &eligible, cpus);
     }
+    if (shape.nodes > NODES_MAX)
+        slurm_die("the job needs %u nodes, and an allocation can have at most %u", shape.nodes, NODES_MAX);
     if (shape.nodes == min && min < max && min < usable && may_grow(draft))
         shape.max_nodes = max < NODES_MAX ? max : NODES_MAX;
     return shape;

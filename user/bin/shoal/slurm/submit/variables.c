@@ -108,7 +108,7 @@ static void set_whole_nodes(const uint32_t *nodes, uint32_t count)
     const char *given = getenv("SLURM_CPUS_PER_TASK");
     const uint32_t per_task = given ? number_of("SLURM_CPUS_PER_TASK", given, 1, UINT16_MAX) : 1;
     for (uint32_t i = 0; i < count; i++) {
-        cpus[i] = slurm_nodes()[nodes[i] - 1].millicores / 1000;
+        cpus[i] = slurm_node(nodes[i])->millicores / 1000;
         tasks[i] = cpus[i] / per_task;
     }
     set_variable("SLURM_CPUS_ON_NODE", "%u", cpus[0]);

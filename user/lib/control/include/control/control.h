@@ -30,7 +30,8 @@ struct control {
     /* The library's own: */
     handle_t scheduler;
     enum job_intent intent;
-    struct cluster_node *members; /* read on first use */
+    struct cluster_node *members; /* with the next, a struct member_view that is read on first use */
+    uint32_t highest_member;
 };
 
 /* `cluster` stays the caller's. */

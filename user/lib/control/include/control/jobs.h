@@ -3,6 +3,7 @@
 
 #include <control/control.h>
 #include <sched/place.h>
+#include <stdlib.h>
 
 typedef void control_job_visit(const struct job_row *job, void *context);
 typedef void control_task_visit(const struct task_row *task, void *context);
@@ -47,16 +48,32 @@ err_t control_node_evict(struct control *c, uint32_t node);
 
 /* What each node can do for the pending tasks of a job, or for a specification. */
 struct control_fit {
-    struct job_fit_row rows[NODES_MAX];
+    struct job_fit_row *rows;
     uint32_t count, startable;
     char refusal[JOB_TEXT_MAX + 1]; /* why the specification would be rejected */
     struct job_wait_row wait;       /* of a job */
 };
+
+static inline void control_fit_free(struct control_fit *fit)
+{
+    free(fit->rows);
+}
+
+/* Declares one that is freed at the end of its scope. */
+#define CONTROL_FIT(name) struct control_fit name __attribute__((cleanup(control_fit_free))) = {0}
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out);
 err_t control_spec_fit(struct control *c, const struct sched_spec *spec, struct control_fit *out);
 
-/* Node n is at index n-1. With JOB_INTENT_QUERY, E_NOT_FOUND means that the cluster has never had a job. */
-err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes_out[NODES_MAX]);
+/* The members as the scheduler sees them, in the order of their numbers. */
+struct control_job_nodes {
+    struct job_node_row *rows; /* which the caller frees, also after an error */
+    uint32_t count;
+};
+/* Replaces the rows of `nodes`, which begins zeroed. With JOB_INTENT_QUERY, E_NOT_FOUND means that the cluster has
+ * never had a job. */
+err_t control_job_nodes(struct control *c, enum job_intent intent, struct control_job_nodes *nodes);
+/* For any number. The row is zero unless the node is a member. */
+const struct job_node_row *control_job_node(const struct control_job_nodes *nodes, uint32_t node);
 /* `changes` ends with NULL; each is KEY=VALUE or KEY-. */
 err_t control_node_label(struct control *c, const char *node, char *const *changes);
 
@@ -159,7 +176,7 @@ err_t control_attempts_write(struct control *c, struct json *j, const struct job
 err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job);
 err_t control_why_write(struct control *c, struct json *j, const struct job_row *job, const struct control_fit *fit);
 void control_plan_json(struct json *j, const struct sched_spec *spec, const struct control_fit *fit);
-void control_job_nodes_json(struct json *j, const struct job_node_row nodes[NODES_MAX]);
+void control_job_nodes_json(struct json *j, const struct control_job_nodes *nodes);
 
 /* ---- logs.c ---- */
 

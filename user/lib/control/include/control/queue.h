@@ -48,8 +48,13 @@ struct control_setting {
     const char *key, *value;
 };
 
-/* The caller frees *plans_out. */
-err_t control_partitions(struct control *c, struct job_partition_plan **plans_out, uint32_t *count_out);
+struct control_partition {
+    struct job_partition_plan plan;
+    struct node_set members; /* in place of the mask in `plan.row` */
+};
+
+/* The caller frees *partitions_out. */
+err_t control_partitions(struct control *c, struct control_partition **partitions_out, uint32_t *count_out);
 const char *control_partition_state_text(uint32_t state);
 /* Adds or changes one. The keys are nodes, require, state, default, time, max-time and accounts; `none` clears one. */
 err_t control_partition_set(struct control *c, const char *name, const struct control_setting *settings);

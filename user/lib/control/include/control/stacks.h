@@ -9,6 +9,6 @@ struct control_stack_reader {
     char error[CONTROL_TEXT_BYTES]; /* empty if it has started */
 };
 
-/* Fails if no task runs, or the caller may not read the job. */
+/* Fails if no task runs, or the caller may not read the job. The caller frees *readers_out. */
 err_t control_stack_readers_start(struct control *c, const struct job_row *job, bool shows_all,
-                                  struct control_stack_reader readers_out[NODES_MAX], uint32_t *count_out);
+                                  struct control_stack_reader **readers_out, uint32_t *count_out);

@@ -7,8 +7,18 @@
 typedef void nodes_visit(const struct cluster_node *member, void *context);
 /* This node's view of the members. Needs no quorum. */
 err_t nodes_each(handle_t cluster, nodes_visit *visit, void *context);
+/* The same by number. Zeroed, it has no members. */
+struct member_view {
+    struct cluster_node *rows; /* which the owner frees */
+    uint32_t highest;
+};
+/* Replaces its members. After an error it can lack some. */
+err_t member_view_read(handle_t cluster, struct member_view *view);
+/* For any number. The row is zero unless the node is a member. */
+const struct cluster_node *member_view_get(const struct member_view *view, uint32_t node);
+
 /* Those up to NODES_MAX, node n at index n-1. Other entries are zero. */
 err_t nodes_read(struct cluster_node members_out[NODES_MAX]);
-err_t nodes_read_from(handle_t cluster, struct cluster_node members_out[NODES_MAX]);
+
 /* Sets `node`, `name`, `up` and `drained`. */
 void nodes_describe(const struct cluster_node *member, struct job_node_row *row);

@@ -28,9 +28,10 @@ struct step_record {
     uint64_t epoch;         /* when its run of the script began its first step, in Unix ms */
     uint64_t started_ms, ended_ms;
     uint64_t cpu_ms, peak_bytes;
-    uint64_t nodes; /* bit n-1 for node n */
+    uint64_t nodes; /* bit n-1 for node n or, with `has_positions`, for the job's nth node */
     uint32_t id, tasks, cpus, limit_minutes;
-    uint8_t state, status, signal, reserved;
+    uint8_t state, status, signal;
+    uint8_t has_positions; /* only if a node is above NODES_MAX, so from LEVEL_MANY_NODES on */
     char name[172];
 };
 _Static_assert(sizeof(struct step_record) == 256, "a stored format");
