@@ -67,7 +67,8 @@ static uint32_t next_best(const struct sched *s, struct ranking *r, uint64_t tur
 /* Ties rotate with the job's id, so short jobs spread too. */
 uint32_t ranking_choose(const struct sched *s, struct ranking *r, const struct sched_job *job)
 {
-    return s->error ? 0 : next_best(s, r, job->spec.pack ? 0 : job->id - 1);
+    const uint64_t turn = job->spec.pack ? 0 : job->id - 1;
+    return s->error ? 0 : next_best(s, r, turn);
 }
 
 uint32_t choose_node(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand)

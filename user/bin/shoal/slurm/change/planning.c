@@ -59,7 +59,8 @@ static bool is_reservation_key(const char *key)
 static const char *nodes_value(struct assignment a, struct node_set *nodes)
 {
     const bool is_all = strcasecmp(a.value, "ALL") == 0;
-    const struct node_set named = is_all ? *slurm_nodes() : slurm_read_node_set(a.value[0] ? a.value : NULL);
+    const char *list = a.value[0] ? a.value : NULL;
+    const struct node_set named = is_all ? *slurm_nodes() : slurm_read_node_set(list);
     if (!a.sign)
         *nodes = (struct node_set){0};
     (a.sign == '-' ? node_set_subtract : node_set_unite)(nodes, &named);
