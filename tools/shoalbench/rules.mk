@@ -73,6 +73,7 @@ $(BENCH_BACKFILL): tests/host/sched/test_easy.c tests/host/sched/world.c lib/bas
 
 # For shoalbench.scale_jobs.
 BENCH_PLACING := $(BUILD)/bench/placing
+lint-commands: $(BENCH_PLACING)
 $(BENCH_PLACING): tests/host/sched/placing.c tests/host/sched/world.c lib/base/format.c lib/base/shares.c \
   $(wildcard lib/sched/*.h lib/sched/*/*.[ch] lib/sched/include/sched/*.h)
 	@mkdir -p $(@D)
