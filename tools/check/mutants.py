@@ -90,6 +90,7 @@ def main():
     parser.add_argument("--only", default="", help="parts of mutants' names, separated by spaces")
     parser.add_argument("--keep", type=pathlib.Path, help="folder in which the mutants' simulators are kept")
     parser.add_argument("--copy", action="append", default=[], help="another folder that it is built from")
+    parser.add_argument("--arguments", default="", help="of the simulator, in one string; those of a patch follow them")
     arguments = parser.parse_args()
     COPIED.extend(arguments.copy)
     top = pathlib.Path.cwd()
@@ -102,7 +103,7 @@ def main():
         if prepare(top, place, patch):
             built = build(top, place, patch, arguments.flags.split(), arguments.sources.split(), arguments.objects,
                           arguments.compiler, [top / name for name in arguments.library])
-            more = own_arguments(patch)
+            more = arguments.arguments.split() + own_arguments(patch)
             seed, said = hunt(place, arguments.seeds, arguments.jobs, more) if built else (None, "it does not build")
             if arguments.keep and built:
                 arguments.keep.mkdir(parents=True, exist_ok=True)

@@ -39,6 +39,11 @@ void host_log_at(struct fs *fs, enum log_severity severity, const char *format, 
 
 void host_wake(struct event *event) {}
 
+uint32_t host_node_count(struct fs *fs)
+{
+    return 1;
+}
+
 err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_memory)
 {
     *bytes = sizeof disk;

@@ -161,7 +161,7 @@ static void race(struct fs *fs)
 {
     err_t err = E_OK;
     for (uint32_t i = 0; !err; i++)
-        err = write_as(fs, ALICE, numbered("race", 1000ull * fs->node + i).text, 0, 8 * PIECE);
+        err = write_as(fs, ALICE, numbered("race", 1000ull * machine_of(fs->node) + i).text, 0, 8 * PIECE);
     EXPECT_ERROR(err, E_QUOTA);
     racers--;
 }

@@ -361,7 +361,7 @@ static void run_under_faults(err_t (*run)(struct fs *))
             await_health(on(1));
         client.server = on(1 + (uint32_t)below(world.count));
         host_spawn(client.server, client_task);
-        while (client.server && on(client.server->node) == client.server) {
+        while (client.server && on(machine_of(client.server->node)) == client.server) {
             pause_for(below(SECOND / 10));
             if (faults) {
                 faults--;

@@ -128,7 +128,7 @@ void history_report_loss(const struct actor *a)
 
 void history_fence(struct modeled_file *file, const struct fs *server)
 {
-    const bool has_ended = on(server->node) != server;
+    const bool has_ended = on(machine_of(server->node)) != server;
     EACH_CHANGE (c, file) {
         if (c->by.server == server && (has_ended || c->returned != NEVER))
             c->over = smaller(c->over, history_tick());
@@ -166,8 +166,8 @@ static void print_changes(const struct array *changes)
     EACH (const struct change, c, *changes) {
         printf(
             "%s of %u by program %lu on node %u: tenure %lu, fetched %lu, call %ld to %ld, over %ld, confirmed %ld%s\n",
-            kinds[c->kind], c->value, c->by.id, c->by.server ? c->by.server->node : 0, c->by.tenure, c->by.fetched_at,
-            (int64_t)c->begun, (int64_t)c->returned, (int64_t)c->over, (int64_t)c->confirmed,
+            kinds[c->kind], c->value, c->by.id, c->by.server ? machine_of(c->by.server->node) : 0, c->by.tenure,
+            c->by.fetched_at, (int64_t)c->begun, (int64_t)c->returned, (int64_t)c->over, (int64_t)c->confirmed,
             c->has_failed ? ", failed" : "");
     }
 }

@@ -37,7 +37,7 @@ static void reader_task(struct fs *fs)
 {
     struct file_attributes attributes;
     path_describe(fs, name_of(0).text, &attributes);
-    cut_power_soon(fs->node);
+    cut_power_soon(machine_of(fs->node));
 }
 
 static void check_files(void)

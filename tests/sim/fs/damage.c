@@ -366,7 +366,7 @@ static void forget_a_write(enum forgetting how)
         restart(2);
     EXPECT_ERROR(read_file(on(2), "balance", &read), E_IO);
     struct departure departure; /* node 1 has the only copy */
-    OK(departure_ask(on(3), 1, FS_DEPART_REMOVE, &departure));
+    OK(departure_ask(on(3), number_of(1), FS_DEPART_REMOVE, &departure));
     EXPECT(departure.verdict == FS_DEPARTURE_REFUSED);
     power_on(1);
     expect_file(on(1), "balance", new);
@@ -387,7 +387,7 @@ static void forget_a_promise(void)
     struct event answered = {0};
     struct paxos_ballot low = {on(1)->ring->epoch, 1, 1}, high = {low.epoch, 2, 1};
     struct rpc_header header = {.op = RPC_PREPARE, .epoch = low.epoch, .object = 77};
-    header.store = members_on_node(&on(1)->ring->current, 2)->store;
+    header.store = members_on_node(&on(1)->ring->current, number_of(2))->store;
     power_off(2);
     uint8_t *image = take_image(2);
     power_on(2);
@@ -398,7 +398,7 @@ static void forget_a_promise(void)
     power_on(2);
     await_health(on(1));
     header.op = RPC_ACCEPT;
-    rpc_start(on(1), &call, &answered, 2, header, buffer_join(SLICE_OF(low), NO_BYTES));
+    rpc_start(on(1), &call, &answered, number_of(2), header, buffer_join(SLICE_OF(low), NO_BYTES));
     EXPECT_ERROR(rpc_wait(&call, host_now() + SECOND), E_STALE_FENCE);
     free(image);
 }
@@ -465,8 +465,8 @@ void scenario_lost_pages(void)
     restart_everything();
     EXPECT_ERROR(read_file(on(1), sample_name(1).text, &read), E_IO);
     EXPECT(status_of(on(1), &sum).health == FS_UNAVAILABLE);
-    EXPECT_ERROR(volume_abandon(on(1), 1), E_BUSY);
-    OK(volume_abandon(on(1), 2));
+    EXPECT_ERROR(volume_abandon(on(1), number_of(1)), E_BUSY);
+    OK(volume_abandon(on(1), number_of(2)));
     await_health(on(1));
     expect_all_copies();
     expect_samples(2);
@@ -512,7 +512,7 @@ void scenario_leaving(void)
         EACH (const struct place, place, places) {
             struct placement placement = ring_place(on(1)->ring, place->id);
             for (uint32_t i = 0; i < placement.count; i++)
-                if (placement.replicas[i].node == 4)
+                if (placement.replicas[i].node == number_of(4))
                     damage_block(node, place->blocks[0], SECTOR_GARBLED);
         }
     }
@@ -645,7 +645,7 @@ static void expect_old_inode_to_be_missing(void)
     OK(inspect_pieces(on(1), &inode, true, &position, &pieces));
     const struct fs_piece *piece = pieces.at;
     for (uint32_t copy = 0; copy < 3; copy++)
-        EXPECT(piece->copies[copy] == (piece->nodes[copy] == 3 ? FS_COPY_MISSING : FS_COPY_GOOD));
+        EXPECT(piece->copies[copy] == (piece->nodes[copy] == number_of(3) ? FS_COPY_MISSING : FS_COPY_GOOD));
     world.delay_of = NULL;
     array_free(&pieces);
     value_drop(inode.value);

@@ -4,7 +4,7 @@
 #define DISK_BYTES (16u << 20)
 #define FILE_BYTES (256u << 10)
 
-static uint64_t kept_boots[NODES_MAX + 1]; /* 0: no mark */
+static uint64_t kept_boots[CLUSTER_NODES_MAX + 1]; /* by number. 0: no mark */
 
 err_t host_keep_get(struct fs *fs, uint32_t node, uint64_t *boot)
 {
@@ -53,7 +53,7 @@ static uint32_t fill_to(uint32_t count, uint64_t percent)
 static struct departure ask(uint32_t node, enum fs_depart how)
 {
     struct departure d;
-    OK(departure_ask(on(1), node, how, &d));
+    OK(departure_ask(on(1), number_of(node), how, &d));
     return d;
 }
 
@@ -80,7 +80,7 @@ static void drain_and_wipe(uint32_t node)
 static bool is_in_target(uint32_t node)
 {
     OK(ring_refresh(on(1)));
-    return members_on_node(&on(1)->ring->target, node) != NULL;
+    return members_on_node(&on(1)->ring->target, number_of(node)) != NULL;
 }
 
 static void reboot_without_moving_data(uint32_t node)
@@ -108,7 +108,9 @@ void scenario_departure(void)
     drain_and_wipe(5);
     drain_and_wipe(3); /* which stays in the ring */
     expect_files(count);
-    expect_refusal(2, FS_DEPART_REMOVE, "node 3");
+    char reason[32];
+    snprintf(reason, sizeof reason, "node %u ", number_of(3));
+    expect_refusal(2, FS_DEPART_REMOVE, reason);
     EXPECT(ask(3, FS_DEPART_REMOVE).verdict == FS_DEPARTURE_READY);
     power_off(2);
     expect_refusal(2, FS_DEPART_REMOVE, "no quorum");

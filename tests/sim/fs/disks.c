@@ -24,7 +24,7 @@ void add_disk(uint32_t node, uint64_t bytes)
 
 err_t host_disk_count(struct fs *fs, uint32_t *count)
 {
-    *count = 1 + world.nodes[fs->node].more_count;
+    *count = 1 + world.nodes[machine_of(fs->node)].more_count;
     return E_OK;
 }
 
@@ -37,8 +37,8 @@ const char *host_disk_name(struct fs *fs, uint32_t drive)
 
 err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_memory)
 {
-    *bytes = disk_in(fs->node, drive)->bytes;
-    *in_memory = disk_in(fs->node, drive)->in_memory;
+    *bytes = disk_in(machine_of(fs->node), drive)->bytes;
+    *in_memory = disk_in(machine_of(fs->node), drive)->in_memory;
     return E_OK;
 }
 
@@ -77,7 +77,7 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
 err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes)
 {
-    struct disk *disk = disk_in(fs->node, drive);
+    struct disk *disk = disk_in(machine_of(fs->node), drive);
     const size_t bytes = slices_bytes(pieces, count);
     TRY(check_transfer(disk, offset, bytes, writes));
     slices_copy(pieces, count, disk->cache + offset, writes);
@@ -110,7 +110,7 @@ static void spoil(struct disk *disk, uint64_t offset, uint64_t bytes)
 /* The blocks turn to garbage before any flush, even if the discard fails. So does what is written to them meanwhile. */
 err_t host_disk_discard(struct fs *fs, uint32_t drive, uint64_t offset, uint64_t bytes)
 {
-    struct disk *disk = disk_in(fs->node, drive);
+    struct disk *disk = disk_in(machine_of(fs->node), drive);
     EXPECT((offset | bytes) % BLOCK_BYTES == 0 && bytes <= DISK_DISCARD_BYTES && offset + bytes <= disk->bytes);
     disk->discards++;
     spoil(disk, offset, bytes);
@@ -136,9 +136,9 @@ static void settle(struct disk *disk, uint64_t kept_percent, uint64_t garbled_pe
 
 err_t host_disk_flush(struct fs *fs, uint32_t drive)
 {
-    struct disk *disk = disk_in(fs->node, drive);
+    struct disk *disk = disk_in(machine_of(fs->node), drive);
     if (disk->flushes_until_cut && --disk->flushes_until_cut == 0)
-        cut_power_soon(fs->node);
+        cut_power_soon(machine_of(fs->node));
     pause_for(MILLISECOND + below(19 * MILLISECOND));
     world.flushes++;
     disk->flushes++;

@@ -36,7 +36,7 @@ static uint64_t moment, last_number, appends, creations, highest_count;
 static bool append_acknowledged[OPS_MAX], created[OPS_MAX], filled[OPS_MAX], stopping, uses_flock, takes_snapshots;
 static bool has_quotas;
 static enum ordeal ordeal;
-static uint32_t clients[NODES_MAX + 1];
+static uint32_t clients[MACHINES_MAX + 1];
 static const char *const token_places[] = {"a/token", "b/token", "b/other"};
 
 static struct linear_op *invoke(uint32_t history, enum linear_call call, uint64_t a, uint64_t b)
@@ -177,7 +177,7 @@ static void register_client(struct fs *fs)
     for (; !stopping; pause_for(below(SECOND)))
         if (!volume_open(fs))
             use_register(fs);
-    clients[fs->node]--;
+    clients[machine_of(fs->node)]--;
 }
 
 static void file_client(struct fs *fs)
@@ -186,21 +186,21 @@ static void file_client(struct fs *fs)
                                                    create_exclusively, move_token,  count_under_lock};
     for (; !stopping; pause_for(below(SECOND)))
         actions[below(sizeof actions / sizeof *actions)](fs);
-    clients[fs->node]--;
+    clients[machine_of(fs->node)]--;
 }
 
 static void snapshot_client(struct fs *fs)
 {
     for (; !stopping; pause_for(below(SECOND / 2)))
         snapshot_client_step(fs);
-    clients[fs->node]--;
+    clients[machine_of(fs->node)]--;
 }
 
 static void quota_client(struct fs *fs)
 {
     for (; !stopping; pause_for(below(SECOND)))
         quota_client_step(fs);
-    clients[fs->node]--;
+    clients[machine_of(fs->node)]--;
 }
 
 static void start_clients(uint32_t node)
@@ -300,7 +300,7 @@ static uint32_t drained_node;
 
 static void drain_task(struct fs *fs)
 {
-    (void)departure_drain_disk(fs, drained_node, below(2) ? "disk0" : "disk1", !below(3));
+    (void)departure_drain_disk(fs, number_of(drained_node), below(2) ? "disk0" : "disk1", !below(3));
 }
 
 static void inject_fault(void)

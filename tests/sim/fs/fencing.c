@@ -98,7 +98,7 @@ static void depose(void)
     await_health(on(1));
     OK(write_file(on(1), "file", 0, pattern(2, 100)));
     world.nodes[1].unaware = true;
-    revoke_grants("node/1");
+    revoke_lease(1);
 }
 
 /* Node 1 gets no lock for its lease, and buffers a write. */
@@ -106,7 +106,7 @@ static void write_without_lock(struct opener *o, struct slice data)
 {
     world.nodes[1].unaware = false;
     world.has_full_lock_table = true;
-    revoke_grants("node/1");
+    revoke_lease(1);
     while (!on(1)->lease.unavailable)
         pause_for(SECOND);
     OK(write_file(on(1), "file", 0, pattern(2, 100)));

@@ -72,7 +72,7 @@ static void end_case(struct slice expected)
 
 static void sync_task(struct fs *fs)
 {
-    results[fs->node] = opener_sync(&openers[fs->node]);
+    results[machine_of(fs->node)] = opener_sync(&openers[machine_of(fs->node)]);
     syncs_running--;
 }
 
@@ -127,7 +127,7 @@ static void late_offer_undoes_nothing(void)
 static void depose(uint32_t node)
 {
     world.nodes[node].unaware = true;
-    revoke_grants(fs_lock_name("node", 0, node).text);
+    revoke_lease(node);
 }
 
 /* The epoch begins before the offer arrives, or while the combiner stores its chunk. */

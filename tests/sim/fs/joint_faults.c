@@ -4,7 +4,7 @@
 #include "sim.h"
 
 #define WRITERS_PER_NODE 2u
-#define WRITERS          (NODES_MAX * WRITERS_PER_NODE)
+#define WRITERS          (MACHINES_MAX * WRITERS_PER_NODE)
 #define PART_BYTES       (2 * CHUNK_BYTES + 1000) /* so parts have whole blocks, and share others */
 #define FAULTS           8u
 
@@ -74,7 +74,7 @@ static void write_until_failure(struct fs *fs, uint32_t writer)
 
 static void writer_task(struct fs *fs)
 {
-    uint32_t writer = (fs->node - 1) * WRITERS_PER_NODE;
+    uint32_t writer = (machine_of(fs->node) - 1) * WRITERS_PER_NODE;
     while (writers[writer].server == fs)
         writer++;
     writers[writer].server = fs;
@@ -172,7 +172,7 @@ static void check_parts(void)
 
 void scenario_joint_faults(void)
 {
-    start_cluster(3 + (uint32_t)below(NODES_MAX - 2), 96 << 20, false);
+    start_cluster(3 + (uint32_t)below(MACHINES_MAX - 2), 96 << 20, false);
     world.keeps_order = below(2);
     OK(write_file(on(1), "log", 0, NO_BYTES));
     OK(write_file(on(1), "parts", 0, NO_BYTES));

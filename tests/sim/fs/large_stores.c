@@ -334,7 +334,7 @@ static void expect_background_to_yield(void)
     const struct rpc_header verify = {
         .op = RPC_VERIFY, .err = IN_BACKGROUND, .epoch = s.epoch, .store = s.store, .object = place.id};
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
-        rpc_start(on(1), &calls[i], &answered, 1, verify, NULL);
+        rpc_start(on(1), &calls[i], &answered, number_of(1), verify, NULL);
     OK(sweep_ask(&s, RPC_GET, place.id, NO_BYTES, NULL));
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         waiting += calls[i].pending;
@@ -387,7 +387,7 @@ void scenario_long_scrub(void)
         pause_for(SECOND);
     const struct fs_store_row row = on(3)->drives[0].sweep.progress;
     EXPECT(row.activity == FS_SCRUB && row.seconds_left > 5 && row.seconds_left < 40);
-    OK(sweep_on_node(on(1), 3, SWEEP_SCRUB));
+    OK(sweep_on_node(on(1), number_of(3), SWEEP_SCRUB));
     pause_for(8 * SECOND);
     EXPECT(on(3)->drives[0].sweep.progress.visited >= row.visited);
     const uint64_t before = disk->read_bytes / MIB, rest = mib_read_after_days_off(0);

@@ -25,7 +25,7 @@ void expire_grants(void)
 {
     size_t count = 0;
     EACH (struct holder, holder, holders) {
-        const struct node *n = &world.nodes[holder->fs->node];
+        const struct node *n = &world.nodes[machine_of(holder->fs->node)];
         if (n->fs != holder->fs || (n->isolated && host_now() - n->isolated_at > LEASE_LENGTH))
             end_grant(holder);
         if (holder->fence)
@@ -38,6 +38,15 @@ void revoke_grants(const char *name_part)
 {
     EACH (struct holder, holder, holders) {
         if (strstr(holder->name.text, name_part))
+            end_grant(holder);
+    }
+}
+
+void revoke_lease(uint32_t node)
+{
+    const struct lock_name name = fs_lock_name("node", 0, number_of(node));
+    EACH (struct holder, holder, holders) {
+        if (!strcmp(holder->name.text, name.text))
             end_grant(holder);
     }
 }
@@ -125,7 +134,7 @@ err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence)
 
 void host_lock_await_loss(struct fs *fs, struct grant grant)
 {
-    const struct node *n = &world.nodes[fs->node];
+    const struct node *n = &world.nodes[machine_of(fs->node)];
     while (holder_of(grant) || n->isolated || n->unaware)
         host_wait(&ended, holder_of(grant) ? DEADLINE_NEVER : host_now() + 5 * POLL);
 }

@@ -20,13 +20,30 @@ struct packet {
     struct envelope *envelope;
 };
 
-struct world world = {.server_bytes = 256u << 10, .locks_max = UINT32_MAX, .level = TABLES_LEVEL_NOW};
+static struct node machines[CLUSTER_NODES_MAX + 1];
+struct world world = {
+    .nodes = machines, .server_bytes = 256u << 10, .locks_max = UINT32_MAX, .level = TABLES_LEVEL_NOW};
 static struct packet *packets; /* ordered by arrival */
 static struct event packet_sent;
 
 struct fs *on(uint32_t node)
 {
     return world.nodes[node].fs;
+}
+
+uint32_t number_of(uint32_t node)
+{
+    return world.numbers ? world.numbers[node - 1] : node;
+}
+
+uint32_t machine_of(uint32_t number)
+{
+    if (!world.numbers)
+        return number;
+    for (uint32_t node = 1; node <= MACHINES_MAX; node++)
+        if (number_of(node) == number)
+            return node;
+    fail("no machine has the number %u", number);
 }
 
 void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
@@ -61,15 +78,15 @@ static bool reaches(uint32_t from, uint32_t to)
 /* Messages can overtake each other, as they can across a reconnection. */
 void host_send(struct fs *fs, struct envelope *envelope)
 {
-    uint32_t to = envelope->node;
+    const uint32_t from = machine_of(fs->node), to = envelope->node = machine_of(envelope->node);
     world.messages++;
     EXPECT(buffer_slice(envelope->body).bytes <= BODY_BYTES_MAX);
-    const uint64_t delay = world.delay_of ? world.delay_of(fs->node, envelope) : 0;
+    const uint64_t delay = world.delay_of ? world.delay_of(from, envelope) : 0;
     bool is_lost = delay == DEADLINE_NEVER || (world.lost_object && envelope->header.object == world.lost_object);
-    if (is_lost || !reaches(fs->node, to) || below(100) < world.loss_percent) {
+    if (is_lost || !reaches(from, to) || below(100) < world.loss_percent) {
         envelope_free(envelope);
         if (!is_lost && below(20))
-            rpc_peer_failed(fs, to);
+            rpc_peer_failed(fs, number_of(to));
         return;
     }
     uint64_t arrives_at = host_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
@@ -92,7 +109,7 @@ static void network_task(struct fs *unused)
             host_wait(&packet_sent, packets ? packets->arrives_at : DEADLINE_NEVER);
         struct packet *packet = packets;
         packets = packet->next;
-        if (on(packet->to->node) == packet->to)
+        if (on(machine_of(packet->to->node)) == packet->to)
             rpc_receive(packet->to, packet->envelope);
         release(packet);
     }
@@ -107,7 +124,7 @@ static void join_task(struct fs *fs)
 void power_on(uint32_t node)
 {
     world.nodes[node].fs = allocate(sizeof(struct fs));
-    fs_init(on(node), node, world.nodes[node].domain);
+    fs_init(on(node), number_of(node), world.nodes[node].domain);
     host_log(on(node), "power on");
     host_spawn(on(node), join_task);
 }
@@ -164,17 +181,22 @@ err_t host_nodes(struct fs *fs, struct array *node_states)
 {
     pause_for(below(MILLISECOND));
     for (uint32_t node = 1; node <= world.count; node++) {
-        struct node_state state = {node, reaches(fs->node, node), world.nodes[node].drained, false,
-                                   on(node) ? on(node)->incarnation : 0};
+        struct node_state state = {number_of(node), reaches(machine_of(fs->node), node), world.nodes[node].drained,
+                                   false, on(node) ? on(node)->incarnation : 0};
         array_add(node_states, SLICE_OF(state));
     }
     return E_OK;
 }
 
+uint32_t host_node_count(struct fs *fs)
+{
+    return world.seems_large && world.level >= LEVEL_MANY_NODES ? NODES_MAX + 1 : world.count;
+}
+
 err_t reach_raft(const struct fs *fs)
 {
     pause_for(below(5 * MILLISECOND));
-    return world.nodes[fs->node].isolated ? E_UNKNOWN : E_OK;
+    return world.nodes[machine_of(fs->node)].isolated ? E_UNKNOWN : E_OK;
 }
 
 err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)

@@ -1,7 +1,9 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
  *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N] [--files
- * COUNT] */
+ * COUNT] [--numbers plain|sparse|large]
+ *
+ * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster. */
 #include "sim.h"
 
 #include <sqlite3.h>
@@ -111,18 +113,23 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"former-marks", scenario_former_marks},
                                            {"space-after-upgrade", scenario_space_after_upgrade},
                                            {"everyday-work", scenario_everyday_work}};
+/* These have no seed among the first of a cycle. */
+static const struct scenario named[] = {{"faults", scenario_faults},   {"model", scenario_model},
+                                        {"relays", scenario_relays},   {"full-ring", scenario_full_ring},
+                                        {"clients", scenario_clients}, {"thousand-nodes", scenario_thousand_nodes}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
-static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
+static const char *numbering;
 
 static struct scenario scenario_named(const char *name)
 {
     for (size_t i = 0; i < sizeof directed / sizeof *directed; i++)
         if (!strcmp(name, directed[i].name))
             return directed[i];
-    if (strcmp(name, random_faults.name) && strcmp(name, model.name))
-        fail("there is no scenario '%s'", name);
-    return strcmp(name, model.name) ? random_faults : model;
+    for (size_t i = 0; i < sizeof named / sizeof *named; i++)
+        if (!strcmp(name, named[i].name))
+            return named[i];
+    fail("there is no scenario '%s'", name);
 }
 
 static struct scenario scenario_of_seed(void)
@@ -140,7 +147,7 @@ static struct scenario scenario_of_seed(void)
         return scenario_named("snapshot faults");
     if (index >= CYCLE - SNAPSHOT_SEEDS - BACKUP_SEEDS)
         return scenario_named("backup");
-    return seed % 4 ? random_faults : model;
+    return scenario_named(seed % 4 ? "faults" : "model");
 }
 
 void fail(const char *format, ...)
@@ -165,8 +172,25 @@ void base_assert_failed(const char *condition, const char *file, int line)
     fail("%s:%d: invariant broken: %s", file, line, condition);
 }
 
+/* The sparse numbers collide if they are cut to six or eight bits. The others share a forwarder. */
+static void choose_numbers(void)
+{
+    static const uint32_t sparse[][MACHINES_MAX] = {{1, 65, 256, 257, 513, 1000}, {232, 488, 744, 936, 999, 1000}};
+    static const uint32_t adjacent[MACHINES_MAX] = {995, 996, 997, 998, 999, 1000};
+    static const char *const choices[] = {"plain", "sparse", "sparse", "large"};
+    const uint64_t drawn = checksum(SLICE_OF(seed), 0);
+    const char *choice = numbering ? numbering : choices[drawn % 4];
+    if (world.fixture || world.files || !strcmp(choice, "plain"))
+        return;
+    world.seems_large = !strcmp(choice, "large");
+    if (!world.seems_large && strcmp(choice, "sparse") != 0)
+        fail("there are no numbers '%s'", choice);
+    world.numbers = world.seems_large ? adjacent : sparse[drawn / 4 % 2];
+}
+
 static void scenario_task(struct fs *unused)
 {
+    choose_numbers();
     scenario_of_seed().run();
     exit(0);
 }
@@ -195,6 +219,8 @@ int main(int argc, char **argv)
             seed = strtoull(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--scenario"))
             only = argv[i];
+        if (!strcmp(argv[i - 1], "--numbers"))
+            numbering = argv[i];
         if (!strcmp(argv[i - 1], "--level"))
             world.level = (uint32_t)strtoul(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--files"))

@@ -147,7 +147,7 @@ static bool is_writable(const struct mapper *m)
 static bool has_server(const struct mapper *m)
 {
     const struct fs *fs = m->opener->file->fs;
-    return on(fs->node) == fs;
+    return on(machine_of(fs->node)) == fs;
 }
 
 static err_t ask_for_memory(const struct mapper *m)

@@ -219,7 +219,7 @@ static void lose_the_lease(bool is_killed)
     map_new_file(OWNER_ADMIN, 1);
     OK(map_store(&view, 0, TEXT("s")));
     pause_for(4 * SECOND);
-    revoke_grants("node/1");
+    revoke_lease(1);
     pause_for(3 * SECOND);
     if (is_killed) {
         map_abandon(&view);
@@ -236,7 +236,7 @@ static void repeat_a_lost_write(void)
     OK(map_store(&view, 0, TEXT("s")));
     OK(map_sync(&view));
     OK(opener_write(&file, 0, TEXT("w"), NO_ORIGIN));
-    revoke_grants("node/1");
+    revoke_lease(1);
     pause_for(SECOND / 2);
     EXPECT_ERROR(opener_sync(&file), E_IO);
     OK(map_store(&view, 0, TEXT("w")));

@@ -150,9 +150,9 @@ static void keep_capacity_after_an_upgrade(void)
 void scenario_mirror_choice(void)
 {
     keep_capacity_after_an_upgrade();
-    OK(departure_drain_disk(on(1), 1, "disk1", false));
+    OK(departure_drain_disk(on(1), number_of(1), "disk1", false));
     expect_state(1, 1, FS_HEALTHY);
-    OK(departure_drain_disk(on(1), 1, "disk1", true));
+    OK(departure_drain_disk(on(1), number_of(1), "disk1", true));
     add_disk(1, DISK_BYTES / 2);
     grow_to(3);
     expect_state(2, 2, FS_HEALTHY);
@@ -161,7 +161,7 @@ void scenario_mirror_choice(void)
         keep_files(files - 1);
     const struct fs_status shrunk = expect_state(3, 3, FS_HEALTHY);
     EXPECT(shrunk.total_bytes < DISK_BYTES / 2 && shrunk.free_bytes > shrunk.total_bytes / 12 && world.reports == 2);
-    OK(departure_drain_disk(on(1), 1, "disk2", false));
+    OK(departure_drain_disk(on(1), number_of(1), "disk2", false));
     grow_to(5);
     expect_state(4, 3, FS_HEALTHY);
     EXPECT_ERROR(write_more(150 - files), E_FULL);

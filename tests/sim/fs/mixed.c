@@ -83,11 +83,11 @@ static void restart(uint32_t node)
 
 static void end_lease(uint32_t node)
 {
-    const struct lock_name lease = fs_lock_name("node", 0, node);
+    const struct lock_name lease = fs_lock_name("node", 0, number_of(node));
     EXPECT(strncmp(lease.text, FILE_LEASE_PREFIX, strlen(FILE_LEASE_PREFIX)) == 0); /* the tables keep a reserve */
     if (count_grants(lease.text))
         fence(on(node));
-    revoke_grants(lease.text);
+    revoke_lease(node);
 }
 
 static void cut_off(uint32_t node)

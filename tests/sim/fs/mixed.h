@@ -11,7 +11,7 @@ struct mixed {
     bool is_calm;    /* there is no fault, and enough space */
     bool is_crowded; /* the disks are nearly full */
     bool is_stopping;
-    uint32_t clients[NODES_MAX + 1]; /* tasks on each node that have yet to stop */
+    uint32_t clients[MACHINES_MAX + 1]; /* tasks on each node that have yet to stop */
 };
 
 extern struct mixed mixed;

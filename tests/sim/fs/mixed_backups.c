@@ -85,7 +85,7 @@ void run_backups(struct fs *fs)
         if (mixed.is_calm)
             OK(err);
     }
-    mixed.clients[fs->node]--;
+    mixed.clients[machine_of(fs->node)]--;
 }
 
 void end_backups(struct fs *fs)

@@ -12,7 +12,7 @@ struct program {
     uint8_t *buffer;
 };
 
-static const struct program *last_mappers[NODES_MAX + 1]; /* one outlasts a restart of its server */
+static const struct program *last_mappers[MACHINES_MAX + 1]; /* one outlasts a restart of its server */
 
 err_t open_for(struct fs *fs, uint32_t user, const char *path, uint32_t flags, struct opener *o)
 {
@@ -89,7 +89,7 @@ static err_t call_write(struct program *p)
 static err_t need_view(struct program *p)
 {
     TRY(p->view.pages ? E_OK : map_file(&p->opener, NO_ORIGIN, &p->view));
-    last_mappers[p->actor.server->node] = p;
+    last_mappers[machine_of(p->actor.server->node)] = p;
     return E_OK;
 }
 
@@ -171,8 +171,8 @@ static err_t call_sync(struct program *p)
 /* A program that is killed does not unmap. */
 static err_t call_exit(struct program *p)
 {
-    if (last_mappers[p->actor.server->node] == p)
-        last_mappers[p->actor.server->node] = NULL;
+    if (last_mappers[machine_of(p->actor.server->node)] == p)
+        last_mappers[machine_of(p->actor.server->node)] = NULL;
     if (p->view.pages && below(2))
         map_abandon(&p->view);
     const err_t of_unmap = p->view.pages ? synced(p, map_unmap(&p->view)) : E_OK;
@@ -315,10 +315,10 @@ static void review(struct fs *fs, const struct program *p, const char *call, err
 /* A mapping that goes on after a restart tells its program that no store was lost in it. */
 static const struct program *find_survivor(const struct fs *fs)
 {
-    const struct program *p = last_mappers[fs->node];
+    const struct program *p = last_mappers[machine_of(fs->node)];
     if (!p || p->actor.server == fs)
         return NULL;
-    last_mappers[fs->node] = NULL;
+    last_mappers[machine_of(fs->node)] = NULL;
     if (!map_can_resume(&p->view))
         return NULL;
     if (p->losses_reported == p->opener.file->failures)
@@ -357,5 +357,5 @@ void run_programs(struct fs *fs)
 {
     for (; !mixed.is_stopping; pause_for(below(SECOND)))
         run_program(fs, find_survivor(fs));
-    mixed.clients[fs->node]--;
+    mixed.clients[machine_of(fs->node)]--;
 }

@@ -130,13 +130,13 @@ void take_the_rest(struct fs *fs)
     for (size_t bytes = piece.bytes; bytes >= PAGE_BYTES && !mixed.is_stopping;)
         if (write_file(fs, "rest", OPEN_APPEND, (struct slice){piece.at, bytes}) != E_OK)
             bytes /= 4;
-    mixed.clients[fs->node]--;
+    mixed.clients[machine_of(fs->node)]--;
 }
 
 void give_back_the_rest(struct fs *fs)
 {
     (void)path_remove(fs, "rest", false);
-    mixed.clients[fs->node]--;
+    mixed.clients[machine_of(fs->node)]--;
 }
 
 void give_back_all(void)

@@ -174,7 +174,7 @@ static void look_task(struct fs *fs)
 
 static void increment_task(struct fs *fs)
 {
-    increment(fs->node, watched);
+    increment(machine_of(fs->node), watched);
 }
 
 static void check_overtaken_grant(uint32_t writer)

@@ -24,8 +24,8 @@ $(FS_SIM): | $(FS_FIXTURES)
 $(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 	@mkdir -p $(@D)
 	@xz -dc $< >$@
-# A kept seed names its scenario, since a new scenario changes what a bare seed selects.
-fs_kept_seeds = $(foreach seed,$(2),$(FS_SIM),--scenario,$(1),--seed,$(seed))
+# A kept seed names its scenario and its numbers, since a new scenario changes what a bare seed selects.
+fs_kept_seeds = $(foreach seed,$(2),$(FS_SIM),--scenario,$(1),--numbers,plain,--seed,$(seed))
 SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seeds,bad-sectors,3 6 34 3713 4413 4713) \
   $(call fs_kept_seeds,backup,36 92 413829) $(call fs_kept_seeds,snapshot-cut,112) $(call fs_kept_seeds,check-across-epochs,5 21 57) \
   $(call fs_kept_seeds,open-files,1 2) $(call fs_kept_seeds,mirror-choice,300821) $(call fs_kept_seeds,disk-faults,411958) \
@@ -33,6 +33,8 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
+SIM_TESTS += $(foreach name,relays full-ring clients,$(FS_SIM),--scenario,$(name),--seeds,2)
+LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150
 LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
 LONG_TESTS_simulators += $(FS_SIM),--scenario,joint-faults,--seeds,100 $(FS_SANITIZED),--scenario,joint-faults,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--seed,94,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
@@ -45,4 +47,5 @@ sim-fs-sanitized: $(FS_SANITIZED)
 mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
 	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
-	  --copy user/lib/vfs --copy user/lib/layout --copy user/libos/include --patches tests/sim/fs/mutants --seeds 300
+	  --copy user/lib/vfs --copy user/lib/layout --copy user/libos/include --patches tests/sim/fs/mutants --seeds 300 \
+	  --arguments='--numbers plain'

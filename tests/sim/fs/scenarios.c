@@ -28,7 +28,7 @@ static struct name numbered(const char *directory, uint64_t number)
 
 static uint64_t store_on(uint32_t node)
 {
-    const struct member *member = members_on_node(&on(1)->ring->current, node);
+    const struct member *member = members_on_node(&on(1)->ring->current, number_of(node));
     return member ? member->store : 0;
 }
 
@@ -117,7 +117,7 @@ static err_t commit_after_collection(struct slice data, bool isolated)
 
 static void move_one_into_the_other(struct fs *fs)
 {
-    path_rename(fs, fs->node == 1 ? "a/x" : "b/y", fs->node == 1 ? "b/y/in/x" : "a/x/in/y");
+    path_rename(fs, machine_of(fs->node) == 1 ? "a/x" : "b/y", machine_of(fs->node) == 1 ? "b/y/in/x" : "a/x/in/y");
 }
 
 void scenario_collection(void)
@@ -158,9 +158,9 @@ static void read_in_parts(struct fs *fs, const char *path, struct slice expected
     for (uint32_t count; expected.bytes; expected = slice_from(expected, count)) {
         OK(opener_read(&o, FILE_OFFSET_OWN, part, sizeof part, &count));
         EXPECT(count == smaller(sizeof part, expected.bytes) && !memcmp(part, expected.at, count));
-        world.nodes[fs->node].disk.broken = expected.bytes < 1 << 20;
+        world.nodes[machine_of(fs->node)].disk.broken = expected.bytes < 1 << 20;
     }
-    world.nodes[fs->node].disk.broken = false;
+    world.nodes[machine_of(fs->node)].disk.broken = false;
     EXPECT(fs->chunks.prefetches > 0);
     OK(opener_close(&o));
 }
@@ -243,9 +243,9 @@ void scenario_membership(void)
     replace_disk(5);
     pause_for(10 * SECOND);
     EXPECT(status_of(on(1), &sum).health == FS_UNAVAILABLE);
-    EXPECT_ERROR(volume_abandon(on(1), 1), E_BUSY);
-    OK(volume_abandon(on(1), 4));
-    OK(volume_abandon(on(1), 5));
+    EXPECT_ERROR(volume_abandon(on(1), number_of(1)), E_BUSY);
+    OK(volume_abandon(on(1), number_of(4)));
+    OK(volume_abandon(on(1), number_of(5)));
     expect_samples(3);
 
     world.marks.bytes = 0;

@@ -261,11 +261,11 @@ void scenario_scratch_disks(void)
     damage_block(1, (uint64_t)place_of(0)->slot * TRANSFER_BLOCKS, SECTOR_FLIPPED);
     EXPECT(count_lost() == 1 && !rewrite_all() && !count_lost());
 
-    OK(departure_drain_disk(on(1), 1, "disk1", false));
+    OK(departure_drain_disk(on(1), number_of(1), "disk1", false));
     await_stores(5);
     EXPECT(borrow(8) == 8 && count_in(1) == 4 && !count_lost());
     EXPECT(!rewrite_all() && !count_in(1));
-    OK(departure_drain_disk(on(1), 1, "disk1", true));
+    OK(departure_drain_disk(on(1), number_of(1), "disk1", true));
     await_stores(6);
 
     EXPECT(borrow(4) == 4 && count_in(1) == 2);

@@ -126,21 +126,21 @@ void scenario_drained_disk(void)
 {
     struct departure departure;
     start_with_disks(3, 2);
-    EXPECT_ERROR(departure_drain_disk(on(3), 2, "disk2", false), E_NOT_FOUND);
-    OK(departure_drain_disk(on(3), 2, "disk0", false));
-    EXPECT_ERROR(departure_drain_disk(on(3), 2, "disk1", false), E_BUSY);
+    EXPECT_ERROR(departure_drain_disk(on(3), number_of(2), "disk2", false), E_NOT_FOUND);
+    OK(departure_drain_disk(on(3), number_of(2), "disk0", false));
+    EXPECT_ERROR(departure_drain_disk(on(3), number_of(2), "disk1", false), E_BUSY);
     write_more(5);
     reboot_with_swapped(2, 0, 2, 1);
     await_stores(5);
     EXPECT(!ring_has_store(on(1)->ring, on(2)->drives[1].replica.store->id));
-    OK(departure_drain_disk(on(3), 2, "disk1", true));
+    OK(departure_drain_disk(on(3), number_of(2), "disk1", true));
     await_stores(6);
     write_more(75);
-    EXPECT_ERROR(departure_drain_disk(on(3), 2, "disk0", false), E_FULL);
+    EXPECT_ERROR(departure_drain_disk(on(3), number_of(2), "disk0", false), E_FULL);
     const uint32_t epoch = on(1)->ring->epoch;
     world.nodes[3].drained = true;
     await_stores(6);
-    OK(departure_ask(on(1), 3, FS_DEPART_DRAIN, &departure));
+    OK(departure_ask(on(1), number_of(3), FS_DEPART_DRAIN, &departure));
     EXPECT(departure.verdict == FS_DEPARTURE_READY && strstr(departure.words, "2 replicas") &&
            on(1)->ring->epoch == epoch);
     power_off(3);

@@ -1,5 +1,7 @@
 /* A seeded simulation of a cluster of file servers. It links the shipped core and SQLite, and replaces host.h: time,
- * tasks, the network, disks, and Raft as an ideal service that only the majority side can reach. */
+ * tasks, the network, disks, and Raft as an ideal service that only the majority side can reach.
+ *
+ * Scenarios count their machines from 1, and call that the node. The servers know them by their *numbers*. */
 #pragma once
 
 #include "as_admin.h"
@@ -11,9 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NODES_MAX 6u
-#define NO_FENCE  ((struct fence){0})
-#define NO_ORIGIN ((struct origin){0})
+#define MACHINES_MAX 6u /* except in many_nodes.c */
+#define NO_FENCE     ((struct fence){0})
+#define NO_ORIGIN    ((struct origin){0})
 
 #define EXPECT(condition)            ((condition) ? (void)0 : fail("%s:%d: %s", __FILE_NAME__, __LINE__, #condition))
 #define EXPECT_ERROR(call, expected) expect_error(call, expected, __FILE_NAME__, __LINE__)
@@ -83,8 +85,10 @@ struct node {
 };
 
 struct world {
-    struct node nodes[NODES_MAX + 1]; /* from 1 */
+    struct node *nodes; /* from 1 */
     uint32_t count;
+    const uint32_t *numbers; /* MACHINES_MAX rising ones. NULL: 1, 2, 3 and so on */
+    bool seems_large;        /* the servers are told of so many nodes that they work as in a large cluster */
     uint32_t loss_percent, delay_percent;
     uint64_t lost_object; /* not 0: no message about it reaches another node */
     bool keeps_order;     /* what is sent together arrives together, as on one connection */
@@ -128,6 +132,8 @@ void power_off(uint32_t node);
 void cut_power_soon(uint32_t node); /* for the node's own tasks */
 void isolate(uint32_t node, bool isolated);
 struct fs *on(uint32_t node);
+uint32_t number_of(uint32_t node);
+uint32_t machine_of(uint32_t number);
 bool has_mark(uint64_t store);
 err_t reach_raft(const struct fs *fs);
 
@@ -168,6 +174,7 @@ err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, 
 /* locks.c */
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
 void revoke_grants(const char *name_part);
+void revoke_lease(uint32_t node);
 uint32_t count_grants(const char *name_part);
 
 /* helpers.c */
@@ -285,3 +292,7 @@ void scenario_long_count(void);
 void scenario_wrong_dates(void);
 void scenario_long_repair(void);
 void scenario_former_marks(void);
+void scenario_relays(void);
+void scenario_full_ring(void);
+void scenario_clients(void);
+void scenario_thousand_nodes(void);

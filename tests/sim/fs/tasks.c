@@ -4,8 +4,10 @@
 #include <malloc.h>
 #include <ucontext.h>
 
-#define STACK_BYTES (256u << 10)
-#define TIME_LIMIT  (SECOND * 20000)
+#define STACK_BYTES   (256u << 10)
+#define SLEEPERS_MAX  (1u << 15)
+#define EVENT_BUCKETS 4093u
+#define TIME_LIMIT    (SECOND * 20000)
 
 struct task {
     struct fs *fs;
@@ -13,16 +15,17 @@ struct task {
     ucontext_t start;
     void *resume[5]; /* of __builtin_setjmp */
     bool started;
-};
-
-/* Kept in an array, which every wait and every wake-up searches. */
-struct sleeper {
     const struct event *awaited;
-    uint64_t wake_at;
-    struct task *task;
+    uint32_t index;    /* among the sleepers */
+    struct task *next; /* in its event's bucket */
 };
 
-static struct array sleepers;
+/* The first of the earliest sleepers runs next. `winners` is a tournament among them: a binary tree with its root at 1
+ * and `leaves` leaves, each of which has a sleeper's index. */
+static struct task *sleepers[SLEEPERS_MAX], *buckets[EVENT_BUCKETS];
+static uint64_t wake_times[SLEEPERS_MAX];
+static uint16_t winners[2 * SLEEPERS_MAX];
+static uint32_t sleeper_count, leaves;
 static struct task *current;
 static uint64_t now = SECOND, random_state;
 
@@ -43,7 +46,8 @@ uint64_t host_calendar_time(void)
 
 struct host_clocks host_clocks(struct fs *fs)
 {
-    return (struct host_clocks){now - world.nodes[fs->node].paused_time, (now + fs->node * SECOND / 7) / SECOND};
+    return (struct host_clocks){now - world.nodes[machine_of(fs->node)].paused_time,
+                                (now + machine_of(fs->node) * SECOND / 7) / SECOND};
 }
 
 void pause_node(uint32_t node, uint64_t duration)
@@ -95,7 +99,8 @@ static __attribute__((noinline)) void resume(struct task *task)
     setcontext(&task->start);
 }
 
-static __attribute__((noinline)) void switch_tasks(struct task *from, struct task *to)
+/* After a tail call, setcontext would overwrite the saved registers. */
+static __attribute__((noinline, disable_tail_calls)) void switch_tasks(struct task *from, struct task *to)
 {
     from->started = true;
     if (!__builtin_setjmp(from->resume))
@@ -103,28 +108,85 @@ static __attribute__((noinline)) void switch_tasks(struct task *from, struct tas
 }
 #endif
 
-static struct sleeper *next_to_wake(void)
+static void play(uint32_t match)
+{
+    const uint16_t left = winners[2 * (size_t)match], right = winners[2 * match + 1];
+    winners[match] = wake_times[right] < wake_times[left] ? right : left;
+}
+
+static void set_wake_time(uint32_t index, uint64_t time)
+{
+    wake_times[index] = time;
+    for (uint32_t match = (leaves + index) / 2; match; match /= 2)
+        play(match);
+}
+
+static void grow_tournament(void)
+{
+    leaves = leaves ? 2 * leaves : 64;
+    EXPECT(leaves <= SLEEPERS_MAX);
+    for (uint32_t i = 0; i < leaves; i++) {
+        winners[leaves + i] = (uint16_t)i;
+        if (i >= sleeper_count)
+            wake_times[i] = DEADLINE_NEVER;
+    }
+    for (uint32_t match = leaves - 1; match; match--)
+        play(match);
+}
+
+static struct task **bucket_of(const struct event *event)
+{
+    return &buckets[(uintptr_t)event % EVENT_BUCKETS];
+}
+
+static void add_sleeper(struct task *task, const struct event *awaited, uint64_t wake_at)
+{
+    if (sleeper_count == leaves)
+        grow_tournament();
+    task->awaited = awaited;
+    task->next = *bucket_of(awaited);
+    *bucket_of(awaited) = sleepers[sleeper_count] = task;
+    task->index = sleeper_count++;
+    set_wake_time(task->index, wake_at);
+}
+
+static void leave_bucket(const struct task *task)
+{
+    struct task **link = bucket_of(task->awaited);
+    while (*link != task)
+        link = &(*link)->next;
+    *link = task->next;
+}
+
+static void move_sleeper(uint32_t from, uint32_t to)
+{
+    sleepers[to] = sleepers[from];
+    sleepers[to]->index = to;
+    set_wake_time(to, wake_times[from]);
+}
+
+static uint32_t next_to_wake(void)
 {
     for (;;) {
-        struct sleeper *all = sleepers.at, *end = all + sleepers.bytes / sizeof *all, *next = all;
-        for (struct sleeper *sleeper = all; sleeper < end; sleeper++)
-            next = sleeper->wake_at < next->wake_at ? sleeper : next;
-        const uint64_t resumes_at = next->task->fs ? world.nodes[next->task->fs->node].resumes_at : 0;
-        if (resumes_at <= larger(now, next->wake_at))
+        const uint32_t next = winners[1];
+        const struct fs *fs = sleepers[next]->fs;
+        const uint64_t resumes_at = fs ? world.nodes[machine_of(fs->node)].resumes_at : 0;
+        if (resumes_at <= larger(now, wake_times[next]))
             return next;
-        next->wake_at = resumes_at;
+        set_wake_time(next, resumes_at);
     }
 }
 
 static void run_next_task(void)
 {
     struct task *waiter = current;
-    struct sleeper *all = sleepers.at, *last = all + sleepers.bytes / sizeof *all - 1, *next = next_to_wake();
-    now = larger(now, next->wake_at);
+    const uint32_t next = next_to_wake();
+    now = larger(now, wake_times[next]);
     EXPECT(now < TIME_LIMIT);
-    current = next->task;
-    *next = *last;
-    sleepers.bytes -= sizeof *last;
+    current = sleepers[next];
+    leave_bucket(current);
+    move_sleeper(--sleeper_count, next);
+    set_wake_time(sleeper_count, DEADLINE_NEVER);
     if (current != waiter)
         switch_tasks(waiter, current);
 }
@@ -137,43 +199,53 @@ static void task_entry(void)
 
 void host_spawn(struct fs *fs, void (*run)(struct fs *))
 {
-    struct task *task = allocate(sizeof *task);
-    struct sleeper sleeper = {NULL, now, task};
+    struct task *task = malloc(sizeof *task); /* never freed, so no part of the servers' heap */
     *task = (struct task){.fs = fs, .run = run};
     getcontext(&task->start);
     task->start.uc_stack = (stack_t){.ss_sp = malloc(STACK_BYTES), .ss_size = STACK_BYTES};
     makecontext(&task->start, task_entry, 0);
-    array_add(&sleepers, SLICE_OF(sleeper));
+    add_sleeper(task, NULL, now);
 }
 
 void host_wait(struct event *event, uint64_t deadline)
 {
-    struct sleeper sleeper = {event, deadline, current};
     event->waiters++;
-    array_add(&sleepers, SLICE_OF(sleeper));
+    add_sleeper(current, event, deadline);
     run_next_task();
+}
+
+static int compare_indexes(const void *a, const void *b)
+{
+    return *(const uint16_t *)a - *(const uint16_t *)b;
 }
 
 void host_wake(struct event *event)
 {
+    static uint16_t woken[SLEEPERS_MAX];
+    uint32_t count = 0;
     if (!event->waiters)
         return;
     event->waiters = 0;
-    EACH (struct sleeper, sleeper, sleepers) {
-        if (sleeper->awaited == event)
-            sleeper->wake_at = smaller(sleeper->wake_at, now + below(50000));
-    }
+    for (const struct task *task = *bucket_of(event); task; task = task->next)
+        if (task->awaited == event)
+            woken[count++] = (uint16_t)task->index;
+    qsort(woken, count, sizeof *woken, compare_indexes);
+    for (uint32_t i = 0; i < count; i++)
+        set_wake_time(woken[i], smaller(wake_times[woken[i]], now + below(50000)));
 }
 
 /* Their memory stays, since SQLite still lists the VFS on one of the stacks. */
 void end_tasks_of(const struct fs *fs)
 {
-    struct sleeper *kept = sleepers.at;
-    EACH (const struct sleeper, sleeper, sleepers) {
-        if (sleeper->task->fs != fs)
-            *kept++ = *sleeper;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < sleeper_count; i++) {
+        if (sleepers[i]->fs == fs)
+            leave_bucket(sleepers[i]);
+        else
+            move_sleeper(i, kept++);
     }
-    sleepers.bytes = (size_t)((char *)kept - (char *)sleepers.at);
+    while (sleeper_count > kept)
+        set_wake_time(--sleeper_count, DEADLINE_NEVER);
 }
 
 void run_tasks(uint64_t seed, void (*first)(struct fs *))

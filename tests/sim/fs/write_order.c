@@ -245,7 +245,7 @@ static void poll_task(struct fs *fs)
 {
     struct file_attributes attributes;
     while (is_polled) {
-        OK(opener_attributes(&openers[fs->node], &attributes));
+        OK(opener_attributes(&openers[machine_of(fs->node)], &attributes));
         pause_for(MILLISECOND / 10);
     }
     pollers--;
@@ -365,7 +365,7 @@ static void call_needs_slow_writer(err_t (*call)(struct opener *o))
 
 static uint64_t delay_with_cut(uint32_t from, const struct envelope *e)
 {
-    if (from == 3 && e->header.op == RPC_PERMIT && openers[3].file->permits.arbiter == 1)
+    if (from == 3 && e->header.op == RPC_PERMIT && openers[3].file->permits.arbiter == number_of(1))
         return 2 * PATIENCE;
     return delay_of(from, e);
 }

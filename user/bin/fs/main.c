@@ -1,6 +1,7 @@
 /* Parses the arguments of `fs`. The same program is `df`. */
 #include "command.h"
 
+#include <abi/node_set.h>
 #include <cli/options.h>
 #include <control/events.h>
 #include <err.h>
@@ -93,7 +94,7 @@ static int abandon_command(const char *number, bool accepted)
         errx(1, "%s", control_storage_error_text(err));
     char action[CONTROL_ACTION_BYTES];
     snprintf(action, sizeof action, "fs abandon %lu --accept-data-loss", node);
-    control_event_report(cluster, NULL, node <= NODES_MAX ? (uint32_t)node : 0, action);
+    control_event_report(cluster, NULL, node_number_is_valid(node) ? (uint32_t)node : 0, action);
     printf("abandoned the store of node %lu; run `fs check` after the repair\n", node);
     return 0;
 }

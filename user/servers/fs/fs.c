@@ -2,6 +2,7 @@
 #include "files/file.h"
 #include "heal/heal.h"
 #include "quorum/lease.h"
+#include "quorum/queues.h"
 #include "snapshots/catalog.h"
 #include "snapshots/transfer.h"
 
@@ -58,6 +59,43 @@ bool fs_has_level(struct fs *fs, uint32_t level)
     return fs->level >= level;
 }
 
+bool fs_is_in_large_cluster(struct fs *fs)
+{
+    return host_node_count(fs) > NODES_MAX;
+}
+
+bool fs_is_client(struct fs *fs, uint32_t node)
+{
+    return fs_is_in_large_cluster(fs) && fs->ring && !members_on_node(&fs->ring->current, node) &&
+           !members_on_node(&fs->ring->target, node);
+}
+
+uint32_t fs_writers(struct fs *fs)
+{
+    return fs_is_in_large_cluster(fs) ? host_node_count(fs) : members_hosts(&fs->ring->current);
+}
+
+err_t fs_find_nodes_up(struct fs *fs, struct node_set *up)
+{
+    struct array nodes = {0};
+    const err_t err = host_nodes(fs, &nodes);
+    *up = (struct node_set){0};
+    EACH (const struct node_state, node, nodes) {
+        if (!err && node->up && !node->removed)
+            node_set_add(up, node->node);
+    }
+    array_free(&nodes);
+    return err;
+}
+
+struct peer *fs_peer(struct fs *fs, uint32_t node)
+{
+    ASSERT(node <= UINT16_MAX);
+    if (node * sizeof(struct peer) >= fs->rpc.peers.bytes)
+        array_grow(&fs->rpc.peers, (node + 1ull) * sizeof(struct peer));
+    return (struct peer *)fs->rpc.peers.at + node;
+}
+
 uint64_t fs_token(struct fs *fs)
 {
     return ++fs->last_token;
@@ -103,11 +141,21 @@ bool fs_is_restored_id(const struct fs *fs, uint64_t id)
     return id > RENAME_REGISTER && id >> ID_RANGE_BITS < fs->ring->snapshots.first_range;
 }
 
+static bool needs_ids(const struct fs *fs)
+{
+    return fs->ids.end - fs->ids.next < IDS_RESERVED || fs_is_restored_id(fs, fs->ids.next);
+}
+
 err_t fs_reserve_ids(struct fs *fs)
 {
     struct retry retry = retry_for(CONTENTION_PATIENCE);
-    while (fs->ids.end - fs->ids.next < IDS_RESERVED || fs_is_restored_id(fs, fs->ids.next)) {
-        err_t err = claim_id_range(fs);
+    while (needs_ids(fs)) {
+        struct queue_place place = {0};
+        const uint64_t began_at = host_now();
+        (void)queues_await_front(fs, &place, ID_RANGES_REGISTER);
+        retry.deadline += host_now() - began_at;
+        const err_t err = needs_ids(fs) ? claim_id_range(fs) : E_OK;
+        queues_leave(fs, &place);
         if (err && (err != E_CONFLICT || !retry_again(&retry)))
             return E_IO;
     }

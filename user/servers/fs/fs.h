@@ -11,7 +11,6 @@
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
 #define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails; but see file_retry */
 #define CACHED_CHUNKS       24u
-#define SUSPECT_SLOTS       256u
 #define PERMIT_BUCKETS      256u
 
 /* Registers with fixed ids. */
@@ -26,6 +25,13 @@ struct mutex {
 struct PACKED arbiter_name {
     uint16_t node;
     uint32_t run; /* from its incarnation */
+};
+
+/* What a server remembers about another node. */
+struct peer {
+    uint64_t silent_since;  /* when a request for a permit first failed, or 0 */
+    uint64_t awaited_until; /* for loans_broadcast; 0: it has answered */
+    uint64_t crowding_told_at;
 };
 
 /* A hash table of values, with clock eviction. */
@@ -58,12 +64,26 @@ struct fs {
 
     struct {
         struct call *pending;
-        bool suspect[SUSPECT_SLOTS]; /* by node: slow or failing, so asked last */
+        struct node_set suspects;    /* slow or failing, so asked last */
         struct array suspect_stores; /* the same by id */
         bool missed_write;           /* a replica may lack something */
-        bool missed_delete[SUSPECT_SLOTS];
-        uint64_t silent_since[SUSPECT_SLOTS]; /* by node: when a request for a permit first failed, or 0 */
+        struct node_set missed_deletes;
+        struct array peers; /* see fs_peer */
     } rpc;
+
+    /* See quorum/relay.c. */
+    struct {
+        struct queue to_forward, to_merge;
+        uint32_t forwards, rounds; /* tasks */
+        bool is_gathering;         /* the newest round has yet to take its questions */
+        uint64_t next_round_at;
+    } relay;
+
+    struct {
+        struct array kept;   /* see quorum/queues.c */
+        struct array fronts; /* the ids for which this server is at the front */
+        bool has_task;
+    } queues;
 
     struct drive drives[DRIVES_MAX];
     uint32_t drive_count;
@@ -91,7 +111,6 @@ struct fs {
     struct {
         struct file *open;
         struct loan *loans;
-        uint64_t awaited_until[SUSPECT_SLOTS]; /* by node, for loans_broadcast; 0: it has answered */
         size_t buffered_bytes;
         struct combiner *combiners;
         size_t offered_bytes; /* the memory of the offers that they hold */
@@ -132,6 +151,8 @@ struct fs {
 
     struct {
         bool review;
+        bool has_news;           /* see manager_tell */
+        struct node_set callers; /* the clients that have sent news */
     } manager;
 
     struct {
@@ -139,11 +160,10 @@ struct fs {
         struct payer *payers;
         bool is_crowded; /* see accounts/space_share.c */
         struct sharer *sharers;
-        uint64_t crowding_told_at[SUSPECT_SLOTS]; /* by node */
-        struct array holders;                     /* see accounts/holdings.c */
-        uint32_t last_refuser;                    /* the account or group whose quota has refused a change last */
-        uint64_t reading_time;                    /* that the last reading of usage took */
-        uint64_t waits_until;                     /* for a first reading of usage; 0: the last one succeeded */
+        struct array holders;  /* see accounts/holdings.c */
+        uint32_t last_refuser; /* the account or group whose quota has refused a change last */
+        uint64_t reading_time; /* that the last reading of usage took */
+        uint64_t waits_until;  /* for a first reading of usage; 0: the last one succeeded */
     } accounts;
 
     /* See accounts/promises.c. */
@@ -173,6 +193,13 @@ void fs_init(struct fs *fs, uint32_t node, const char *domain);
 void fs_start_tasks(struct fs *fs);
 void fs_release_versions(struct fs *fs);          /* in the background */
 bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
+/* In a *large* cluster, which has more than NODES_MAX nodes, routine work involves only the nodes of the ring. The
+ * others are *clients*. A small cluster has none: all its nodes take part, also those without a store. */
+bool fs_is_in_large_cluster(struct fs *fs);
+bool fs_is_client(struct fs *fs, uint32_t node);
+uint32_t fs_writers(struct fs *fs);                         /* among how many servers an allowance is divided */
+err_t fs_find_nodes_up(struct fs *fs, struct node_set *up); /* blocks */
+struct peer *fs_peer(struct fs *fs, uint32_t node);         /* valid until the next call */
 /* A number that no other call on any node returns. */
 uint64_t fs_token(struct fs *fs);
 /* Ids name registers and chunks and are never reused. An operation reserves before it takes any. */

@@ -122,6 +122,9 @@ static inline err_t host_disk_write(struct fs *fs, uint32_t drive, uint64_t offs
     return host_disk_transfer(fs, drive, offset, &(struct slice){from, bytes}, 1, true);
 }
 
+/* Those that are not removed, when the node table was last read. It is read before any message is exchanged. */
+uint32_t host_node_count(struct fs *fs);
+
 /* The cluster's Raft service; these block. */
 err_t host_nodes(struct fs *fs, struct array *node_states);
 err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision); /* E_NOT_FOUND if there is none */

@@ -160,7 +160,7 @@ static bool renew_share(struct fs *fs, struct payer *p, const uint64_t wanted[QU
         pause_for(FIRST_POLL);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
         const uint64_t left = p->limits[i] - smaller(p->limits[i], p->used[i]);
-        p->share[i] = smaller(left, larger(wanted[i], left / (members_hosts(&fs->ring->current) + 1)));
+        p->share[i] = smaller(left, larger(wanted[i], left / (fs_writers(fs) + 1)));
     }
     p->share_until = host_now() + SHARE_LIFETIME;
     return covers(p->share, wanted);

@@ -35,7 +35,7 @@ static uint32_t find_low_store(struct fs *fs)
 {
     struct array survey = {0};
     uint32_t node = 0;
-    (void)survey_take(fs, &survey, NULL); /* a store that it misses warns again */
+    (void)survey_take(fs, &survey); /* a store that it misses warns again */
     EACH (const struct surveyed, other, survey) {
         const struct fs_store_row *row = &other->report.row;
         if (row->total_bytes && ring_has_store(fs->ring, other->report.store) &&

@@ -40,7 +40,7 @@ static bool has_less_free(struct free_space space, uint32_t percent)
 
 void space_share_warn(struct store *s, uint32_t node)
 {
-    uint64_t *warned_at = &s->fs->accounts.crowding_told_at[node % SUSPECT_SLOTS];
+    uint64_t *warned_at = &fs_peer(s->fs, node)->crowding_told_at;
     if (host_now() < *warned_at + WARNING_INTERVAL || !has_less_free(free_space_of(s), CROWDED_PERCENT))
         return;
     *warned_at = host_now();
@@ -113,7 +113,7 @@ static err_t renew_part(struct fs *fs, struct sharer *s, uint64_t bytes)
         fs->accounts.is_crowded = false;
     space_share_expect(fs, bytes);
     /* A server that stops asking keeps no part, since it does not count the writes until the next warning. */
-    const uint64_t ahead = fs->accounts.is_crowded ? left / (members_hosts(&fs->ring->current) + 1) : 0;
+    const uint64_t ahead = fs->accounts.is_crowded ? left / (fs_writers(fs) + 1) : 0;
     s->part = smaller(left, larger(bytes, ahead));
     s->part_until = host_now() + PART_LIFETIME;
     if (bytes <= s->part)

@@ -1,4 +1,5 @@
 #include "files/uses.h"
+#include "quorum/broadcast.h"
 
 struct use {
     uint64_t opener, task;
@@ -57,17 +58,12 @@ struct buffer *uses_answer(struct fs *fs, const struct rpc_header *request, stru
 
 err_t uses_find(struct fs *fs, enum open_query query, uint64_t task, struct slice inodes, uint64_t *used)
 {
-    struct array calls = {0};
-    struct buffer *body = buffer_join(inodes, NO_BYTES);
+    struct array found = {0};
+    struct node_set silent;
     const struct rpc_header header = {.op = RPC_IS_OPEN, .epoch = query, .object = task};
-    bool is_complete = rpc_broadcast(fs, header, body, &calls) == E_OK;
+    const bool is_complete = broadcast_ask(fs, header, inodes, &found, &silent) == E_OK && node_set_is_empty(&silent);
     *used = 0;
-    EACH (const struct call, call, calls) {
-        is_complete &= call->err == E_OK;
-        if (!call->err && !*used)
-            (void)slice_get(buffer_slice(call->reply), used, sizeof *used);
-    }
-    rpc_broadcast_end(fs, &calls);
-    buffer_drop(body);
+    (void)slice_get(array_slice(&found), used, sizeof *used);
+    array_free(&found);
     return is_complete || *used ? E_OK : E_IO;
 }

@@ -117,7 +117,7 @@ uint64_t audit_run(struct audit *a)
 err_t audit_find_scrub(struct fs *fs, bool *is_scrubbing)
 {
     struct array survey = {0};
-    const err_t err = survey_take(fs, &survey, NULL);
+    const err_t err = survey_take(fs, &survey);
     *is_scrubbing = false;
     EACH (const struct surveyed, row, survey) {
         const struct report *report = &row->report;

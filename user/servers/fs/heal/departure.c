@@ -124,8 +124,9 @@ static err_t inquire(struct fs *fs, uint32_t node, bool removes, struct departur
     struct fs_status status;
     struct array rows = {0};
     err_t err = inspect_status(fs, &status, &rows);
-    if (!err)
-        err = survey_take(fs, &q.survey, NULL);
+    if (!err) /* a client's spare store may take the place of one that is still in the target */
+        err = members_on_node(&fs->ring->target, node) ? survey_take_all(fs, &q.survey, NULL)
+                                                       : survey_take(fs, &q.survey);
     q.ring = fs->ring;
     q.repairing = status.health == FS_REPAIRING || status.epoch != q.ring->epoch;
     EACH (const struct fs_store_row, row, rows) { /* a worse health hides a repair */
@@ -191,7 +192,7 @@ static err_t drain_disk(struct fs *fs, const struct array *survey, struct survey
     rpc_start(fs, &call, &answered, row->node.node, header, NULL);
     const err_t err = rpc_wait(&call, host_now() + PATIENCE);
     rpc_end(fs, &call);
-    fs->rpc.missed_write = true; /* so that the manager looks */
+    manager_tell(fs);
     return err ? E_IO : E_OK;
 }
 
@@ -199,7 +200,7 @@ err_t departure_drain_disk(struct fs *fs, uint32_t node, const char *disk, bool 
 {
     struct array survey = {0};
     TRY(volume_open(fs));
-    err_t err = survey_take(fs, &survey, NULL) || departure_find_kept(fs, &survey) ? E_IO : E_NOT_FOUND;
+    err_t err = survey_take_all(fs, &survey, NULL) || departure_find_kept(fs, &survey) ? E_IO : E_NOT_FOUND;
     EACH (struct surveyed, row, survey) {
         const bool is_named =
             row->has_siblings ? disk[0] && !strcmp(row->disk, disk) : undo && row->report.flags & REPORT_DRAINED;

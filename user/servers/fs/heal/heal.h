@@ -77,9 +77,12 @@ struct surveyed {
     uint64_t lent_bytes; /* to scratch files. The report counts them as free */
 };
 
-/* Fills `survey` with a struct surveyed for each node, or each of its drives. `newest_ring`, unless NULL, gets the
- * newest on any disk. */
-err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring);
+/* These fill `survey` with a struct surveyed for each node, or each of its drives. The first two leave out the clients
+ * of a large cluster, except this node and the `wanted` ones. `newest_ring`, unless NULL, gets the newest on any disk.
+ */
+err_t survey_take(struct fs *fs, struct array *survey);
+err_t survey_take_also(struct fs *fs, struct node_set wanted, struct array *survey);
+err_t survey_take_all(struct fs *fs, struct array *survey, struct ring **newest_ring);
 const struct surveyed *survey_of_member(const struct array *survey, const struct member *member);
 struct free_space survey_space(const struct surveyed *row);
 /* FS_STORE_UP, FS_STORE_DOWN, FS_STORE_FAILED or FS_STORE_LOST. */
@@ -87,6 +90,7 @@ enum fs_store_state survey_state(const struct array *survey, const struct ring *
 
 /* ---- plan.c: what the next epoch should be. Pure. ---- */
 
+bool plan_can_use(const struct ring *ring, const struct report *report);
 /* `overdue` marks current members that have been away too long. False if nothing should change. */
 bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
                     struct ring *next);
@@ -134,6 +138,8 @@ void upgrade_task(struct drive *drive); /* ends once its store has format 2 */
 
 void manager_task(struct fs *fs);
 void manager_request_review(struct fs *fs);
+void manager_tell(struct fs *fs);                /* a disk was added or drained, so the leading manager should look */
+void manager_hear(struct fs *fs, uint32_t node); /* RPC_SWEEP with FS_IDLE */
 /* Finds the ring, or creates the file system. */
 err_t volume_open(struct fs *fs);
 err_t volume_abandon(struct fs *fs, uint32_t node);

@@ -115,7 +115,7 @@ err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_
         *status = (struct fs_status){.health = err == E_NOT_FOUND ? FS_UNUSED : FS_UNAVAILABLE};
         return E_OK;
     }
-    err = survey_take(fs, &survey, NULL);
+    err = survey_take(fs, &survey);
     EACH (struct surveyed, row, survey) {
         row->report.row.free_bytes = free_space_usable(survey_space(row), FOR_ADMIN);
     }

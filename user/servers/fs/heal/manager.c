@@ -1,14 +1,20 @@
 /* Creates the ring on first use and keeps it in step with the cluster. Every server watches the node table. The
- * lowest-numbered one that answers proposes changes; Raft's compare-and-swap makes it harmless if two do. */
+ * lowest-numbered one that answers proposes changes; Raft's compare-and-swap makes it harmless if two do.
+ *
+ * In a large cluster only the nodes of the ring and the lowest-numbered one do that, and only a change of a node of the
+ * ring starts a sweep. If a client leaves a write short of a replica, the stores' own catch-up finds it (sweep.c).
+ * A client learns a new ring when a store rejects its epoch or fails to answer. */
 #include "heal/heal.h"
+#include "heal/outsiders.h"
 
 #include <base/format.h>
 
-#define TICK            (2 * SECOND)
-#define REVIEW_INTERVAL (30 * SECOND)
-#define ABSENCE_LIMIT   (60 * SECOND)   /* after which a store's data is copied elsewhere */
-#define REBOOT_LIMIT    (1800 * SECOND) /* the same for a node that keeps its data */
-#define PARTNER_LIMIT   (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
+#define TICK             (2 * SECOND)
+#define REVIEW_INTERVAL  (30 * SECOND)
+#define REFRESH_INTERVAL (10 * SECOND)   /* of the ring, on a client whose requests fail */
+#define ABSENCE_LIMIT    (60 * SECOND)   /* after which a store's data is copied elsewhere */
+#define REBOOT_LIMIT     (1800 * SECOND) /* the same for a node that keeps its data */
+#define PARTNER_LIMIT    (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
 
 struct absence {
     uint64_t store, since;
@@ -17,13 +23,14 @@ struct absence {
 
 struct manager {
     struct fs *fs;
-    uint64_t nodes_digest, review_at;
+    uint64_t nodes_digest, review_at, refresh_at;
     uint32_t tidied_epoch;      /* in which the marks of former stores were last removed */
     uint32_t lowest_node;       /* of those that are up */
     bool has_reported_shortage; /* since all members were last up */
     bool has_reported_refusal, has_reported_bottleneck;
     bool pair_was_up; /* both mirrored disks were, and one has been ever since */
     struct absence absences[FS_MEMBERS_MAX];
+    struct outsiders outsiders;
 };
 
 static err_t publish_first(struct fs *fs, const struct ring *first)
@@ -40,7 +47,7 @@ static err_t create_volume(struct fs *fs, bool hurry)
     struct ring *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
     const bool overdue[FS_MEMBERS_MAX] = {0};
     blank->mirrors_disks = fs_has_level(fs, LEVEL_MIRRORED_DISKS);
-    err_t err = fs->level ? survey_take(fs, &survey, &found) : E_AGAIN;
+    err_t err = fs->level ? survey_take_all(fs, &survey, &found) : E_AGAIN;
     EACH (const struct surveyed, row, survey) {
         if (!hurry && row->node.up && !(row->report.flags & REPORT_MOUNTED))
             err = E_AGAIN;
@@ -108,7 +115,7 @@ err_t volume_abandon(struct fs *fs, uint32_t node)
     TRY(volume_open(fs));
     do {
         struct array survey = {0};
-        err = survey_take(fs, &survey, NULL);
+        err = survey_take(fs, &survey);
         if (!err)
             err = publish_abandoned(fs, &survey, node);
         array_free(&survey);
@@ -233,7 +240,10 @@ static void review(struct manager *m)
     bool overdue[FS_MEMBERS_MAX] = {0};
     uint32_t epoch = fs->ring->epoch;
     fs->manager.review = false;
-    bool valid = !survey_take(fs, &survey, NULL) && !departure_find_kept(fs, &survey) && fs->ring->epoch == epoch;
+    bool valid = !survey_take_also(fs, outsiders_choose(&m->outsiders), &survey) && !departure_find_kept(fs, &survey) &&
+                 fs->ring->epoch == epoch;
+    if (valid && fs_is_in_large_cluster(fs))
+        outsiders_note_survey(&m->outsiders, fs->ring, &survey);
     bool all_up = valid && track_absences(m, &survey, overdue), leads = valid, starting = false;
     EACH (const struct surveyed, row, survey) {
         leads &= !row->report.row.node || row->node.node >= fs->node;
@@ -267,12 +277,16 @@ static bool nodes_changed(struct manager *m)
     m->nodes_digest = 0;
     m->lowest_node = m->fs->node;
     host_nodes(m->fs, &nodes);
+    const bool is_large = fs_is_in_large_cluster(m->fs);
+    const struct node_set hosts = ring_hosts(m->fs->ring);
     EACH (const struct node_state, node, nodes) {
         if (node->up && node->node < m->lowest_node)
             m->lowest_node = node->node;
-        uint64_t state[] = {node->node, node->up, node->drained, node->removed, node->boot};
-        m->nodes_digest = checksum(SLICE_OF(state), m->nodes_digest);
+        if (!is_large || node_set_has(&hosts, node->node))
+            m->nodes_digest = node_digest(node, m->nodes_digest);
     }
+    if (is_large)
+        outsiders_note_nodes(&m->outsiders, m->fs, &nodes);
     array_free(&nodes);
     return m->nodes_digest != previous;
 }
@@ -304,13 +318,50 @@ void manager_request_review(struct fs *fs)
     fs->manager.review = true;
 }
 
+void manager_tell(struct fs *fs)
+{
+    fs->manager.has_news = fs->rpc.missed_write = true;
+}
+
+void manager_hear(struct fs *fs, uint32_t node)
+{
+    if (!fs_is_client(fs, node)) {
+        fs->rpc.missed_write = true;
+        return;
+    }
+    node_set_add(&fs->manager.callers, node);
+    fs->manager.review = true;
+}
+
+static void tick_as_client(struct manager *m)
+{
+    struct fs *fs = m->fs;
+    const bool has_news = fs->manager.has_news;
+    fs->manager.has_news = false;
+    memset(m->absences, 0, sizeof m->absences);
+    if (fs->rpc.missed_write && host_now() >= m->refresh_at) {
+        (void)ring_refresh(fs);
+        m->refresh_at = host_now() + REFRESH_INTERVAL;
+    }
+    fs->rpc.missed_write = has_news;
+    if (has_news && !delegate(m))
+        fs->manager.has_news = true;
+}
+
 void manager_task(struct fs *fs)
 {
     struct manager m = {.fs = fs};
     for (;;) {
         pause_for(TICK);
-        if (nodes_changed(&m)) /* a node that died or returned may have left writes short of a replica */
+        const bool has_changed = nodes_changed(&m);
+        if (m.lowest_node != fs->node && fs_is_client(fs, fs->node)) {
+            tick_as_client(&m);
+            continue;
+        }
+        if (has_changed) /* a node that died or returned may have left writes short of a replica */
             fs->manager.review = fs->rpc.missed_write = true;
+        if (m.lowest_node == fs->node && fs_is_in_large_cluster(fs))
+            fs->manager.review |= outsiders_are_awaited(&m.outsiders, fs->ring);
         if ((fs->manager.review || fs->rpc.missed_write || host_now() >= m.review_at) && !delegate(&m))
             review(&m);
     }

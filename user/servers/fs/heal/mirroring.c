@@ -109,7 +109,7 @@ static err_t try_switch(struct fs *fs, bool is_on)
     TRY(ring_refresh(fs));
     if (fs->ring->mirrors_disks == is_on)
         return E_OK;
-    err_t err = survey_take(fs, &survey, NULL);
+    err_t err = survey_take(fs, &survey);
     struct ring *next = memcpy(allocate(sizeof *next), fs->ring, sizeof *next);
     next->epoch++;
     next->mirrors_disks = is_on;

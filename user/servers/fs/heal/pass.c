@@ -65,7 +65,7 @@ void pass_await_leaders(const struct sweep *s)
         struct array survey = {0};
         uint64_t visited = 0;
         bool has_leader = false;
-        (void)survey_take(s->fs, &survey, NULL);
+        (void)survey_take(s->fs, &survey);
         EACH (const struct surveyed, row, survey) {
             visited += row->report.row.visited;
             has_leader |= (row->report.flags & REPORT_LEADING) != 0;

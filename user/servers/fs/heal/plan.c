@@ -2,7 +2,10 @@
  *   - leaves the target only if three nodes remain in it, or its own does, or it is removed, and only if the others
  * have room for its data;
  *   - returns to the target if they run out of room during the move;
- *   - leaves the ring only once every object is on all of its new replicas. */
+ *   - leaves the ring only once every object is on all of its new replicas.
+ *
+ * A ring has at most RING_HOSTS_MAX nodes. If more have a store, its members keep their places, also while they are
+ * away and not overdue. A free place goes to a node of the failure domain that has the fewest stores. */
 #include "heal/heal.h"
 
 #define WEIGHT_UNIT (16u << 20)
@@ -14,9 +17,10 @@ struct plan {
     bool wants_memory;
     bool shares_nodes; /* some node has several disks, so the format level permits that */
     bool mirrors;      /* the target members stand alone */
+    bool is_crowded;   /* more nodes were surveyed than the ring can have */
 };
 
-static bool is_usable(const struct ring *ring, const struct report *report)
+bool plan_can_use(const struct ring *ring, const struct report *report)
 {
     const struct member *member = members_find(&ring->current, report->store);
     return report->flags & REPORT_MOUNTED && !(report->flags & REPORT_CORRUPT) && !(member && member->abandoned) &&
@@ -55,6 +59,8 @@ static void add_member(const struct plan *p, struct member member)
     if (members->count == (p->shares_nodes ? FS_MEMBERS_MAX : FS_STORES_MAX) || members_find(members, member.store))
         return;
     const struct member *sibling = p->shares_nodes ? members_on_node(members, member.node) : NULL;
+    if (!sibling && members_hosts(members) >= RING_HOSTS_MAX)
+        return;
     if (sibling) {
         member.position += member_host(sibling) - member_host(&member);
         member.domain = sibling->domain;
@@ -93,20 +99,35 @@ static uint16_t new_position(const struct plan *p, uint32_t node)
     return (uint16_t)position;
 }
 
+static uint32_t domain_of(const struct surveyed *row)
+{
+    const struct slice name = {row->report.row.domain, strlen(row->report.row.domain)};
+    return name.bytes ? (uint32_t)checksum(name, 0) | NAMED_DOMAIN : row->node.node;
+}
+
+static bool is_suitable(const struct plan *p, const struct report *report)
+{
+    return plan_can_use(p->ring, report) && p->wants_memory == !!(report->flags & REPORT_IN_MEMORY);
+}
+
+static bool is_drained(const struct surveyed *row)
+{
+    return row->node.drained || row->report.flags & REPORT_DRAINED;
+}
+
 static void add_store(const struct plan *p, const struct surveyed *row)
 {
     const struct report *report = &row->report;
-    if (!is_usable(p->ring, report) || p->wants_memory != !!(report->flags & REPORT_IN_MEMORY))
+    if (!is_suitable(p, report))
         return;
     if (mirroring_refuses(p->ring, p->survey, row))
         return;
     const struct member *known = members_find(&p->ring->current, report->store);
     known = known ? known : members_find(&p->ring->target, report->store);
-    struct slice domain = {report->row.domain, strlen(report->row.domain)};
     struct member member = {.store = report->store, .node = (uint16_t)row->node.node};
     member.position = known ? known->position : new_position(p, member.node);
     member.weight = (uint32_t)smaller(larger(report->row.total_bytes / WEIGHT_UNIT, 1), HASHRING_WEIGHT_MAX);
-    member.domain = domain.bytes ? (uint32_t)checksum(domain, 0) | NAMED_DOMAIN : member.node;
+    member.domain = domain_of(row);
     add_member(p, member);
 }
 
@@ -166,16 +187,61 @@ static void add_returning(const struct plan *p, const bool *overdue, bool of_dra
     }
 }
 
+/* On the nodes of `members`; NULL: on any. */
+static void add_undrained(const struct plan *p, const struct members *members)
+{
+    EACH (const struct surveyed, row, *p->survey) {
+        if (!is_drained(row) && (!members || members_on_node(members, row->node.node)))
+            add_store(p, row);
+    }
+}
+
+/* NULL if there is none. */
+static const struct surveyed *best_newcomer(const struct plan *p, const struct node_set *tried)
+{
+    const struct members *target = &p->next->target;
+    const struct surveyed *best = NULL;
+    uint32_t fewest = UINT32_MAX;
+    EACH (const struct surveyed, row, *p->survey) {
+        if (!fewest || is_drained(row) || !is_suitable(p, &row->report) || node_set_has(tried, row->node.node))
+            continue;
+        const uint32_t domain = domain_of(row);
+        uint32_t stores = 0;
+        for (uint32_t i = 0; i < target->count; i++)
+            stores += target->at[i].domain == domain;
+        if (stores < fewest) {
+            fewest = stores;
+            best = row;
+        }
+    }
+    return best;
+}
+
+static void add_newcomers(const struct plan *p)
+{
+    struct node_set tried = {0};
+    add_undrained(p, &p->ring->target);
+    for (uint32_t i = 0; i < p->next->target.count; i++)
+        node_set_add(&tried, p->next->target.at[i].node);
+    for (const struct surveyed *best;
+         members_hosts(&p->next->target) < RING_HOSTS_MAX && (best = best_newcomer(p, &tried));) {
+        node_set_add(&tried, best->node.node);
+        EACH (const struct surveyed, row, *p->survey) {
+            if (row->node.node == best->node.node && !is_drained(row))
+                add_store(p, row);
+        }
+    }
+}
+
 /* Drained and overdue stores stay only while the other nodes are too few for all replicas. */
 static void choose_target(const struct plan *p, const bool *overdue)
 {
     const struct members *current = &p->next->current;
     p->next->target.count = 0;
-    EACH (const struct surveyed, row, *p->survey) {
-        if (!row->node.drained && !(row->report.flags & REPORT_DRAINED))
-            add_store(p, row);
-    }
+    add_undrained(p, p->is_crowded ? current : NULL);
     add_returning(p, overdue, false);
+    if (p->is_crowded)
+        add_newcomers(p);
     add_drained(p, &p->ring->target);
     add_drained(p, current);
     add_drained(p, NULL); /* last, because a node that has left the ring may be wiped at any time */
@@ -210,6 +276,22 @@ static bool leaves_by_choice(const struct plan *p, const struct member *member)
            (!is_lost(p, member) || survey_of_member(p->survey, member)->node.removed);
 }
 
+/* In a full target, the last newcomer gives way. */
+static void take_back(const struct plan *p, struct member member)
+{
+    struct members *target = &p->next->target;
+    uint32_t newcomer = 0, kept = 0;
+    if (members_hosts(target) == RING_HOSTS_MAX && !members_on_node(target, member.node))
+        for (uint32_t i = 0; i < target->count; i++)
+            if (!members_on_node(&p->next->current, target->at[i].node))
+                newcomer = target->at[i].node;
+    for (uint32_t i = 0; i < target->count; i++)
+        if (target->at[i].node != newcomer)
+            target->at[kept++] = target->at[i];
+    target->count = kept;
+    add_member(p, member);
+}
+
 /* Takes back the stores whose move has `begun`, or would begin now, if it does not fit. Returns the bytes that lack. */
 static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
 {
@@ -223,7 +305,7 @@ static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
     uint64_t lacking = any && p->next->target.count ? capacity_lacking(p->next, p->survey, begun) : 0;
     for (uint32_t i = 0; lacking && i < current->count; i++)
         if (leaves[i])
-            add_member(p, current->at[i]);
+            take_back(p, current->at[i]);
     return lacking;
 }
 
@@ -293,12 +375,15 @@ static bool replicas_are_complete(const struct plan *p)
 
 static struct plan begin_plan(const struct ring *ring, const struct array *survey, struct ring *next)
 {
-    struct plan p = {ring, survey, next, ring->in_memory, ring_shares_nodes(ring), false};
+    struct plan p = {ring, survey, next, ring->in_memory, ring_shares_nodes(ring), false, false};
+    struct node_set nodes = ring_hosts(ring);
     EACH (const struct surveyed, row, *survey) {
+        node_set_add(&nodes, row->node.node);
         p.shares_nodes |= row->has_siblings;
-        if (is_usable(ring, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
+        if (plan_can_use(ring, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
             p.wants_memory = false;
     }
+    p.is_crowded = node_set_count(&nodes) > RING_HOSTS_MAX;
     return p;
 }
 

@@ -173,15 +173,8 @@ static err_t delete_register(struct fs *fs, uint64_t id)
 
 void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open)
 {
-    struct array calls = {0};
-    struct buffer *body = buffer_join(inodes, NO_BYTES);
-    if (inodes.bytes && loans_broadcast(fs, (struct rpc_header){.op = RPC_IS_OPEN}, body, &calls) != E_OK)
+    if (inodes.bytes && loans_broadcast(fs, RPC_IS_OPEN, inodes, open) != E_OK)
         array_add(open, inodes);
-    EACH (const struct call, call, calls) {
-        array_add(open, buffer_slice(call->reply));
-    }
-    rpc_broadcast_end(fs, &calls);
-    buffer_drop(body);
 }
 
 /* Whether the whole register goes. If it is an inode, `inode` borrows from the value. */
@@ -279,7 +272,7 @@ static err_t delete_in_groups(struct fs *fs, struct slice batch, struct slice fi
 static void leave_to_audits(struct fs *fs, err_t err)
 {
     for (uint32_t i = 0; err == E_IO && i < fs->ring->target.count; i++)
-        fs->rpc.missed_delete[fs->ring->target.at[i].node % SUSPECT_SLOTS] = true;
+        node_set_add(&fs->rpc.missed_deletes, fs->ring->target.at[i].node);
     fs->rpc.missed_write |= err == E_IO;
 }
 

@@ -1,4 +1,4 @@
-/* Asks every node for the state of its stores. The first answer tells whether a node has several. Each of those is then
+/* Asks nodes for the state of their stores. The first answer tells whether a node has several. Each of those is then
  * asked by itself, so that a stalled disk hides no other. */
 #include "heal/heal.h"
 
@@ -72,16 +72,24 @@ static void mark_replacements(const struct ring *ring, struct array *survey)
     }
 }
 
-err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring)
+/* A large cluster's survey has only the `wanted` nodes, unless that is NULL. */
+static err_t take(struct fs *fs, const struct node_set *wanted, struct array *survey, struct ring **newest_ring)
 {
     struct array nodes = {0}, calls = {0}, questions = {0};
+    struct node_set asked;
     struct buffer *own_ring = fs->ring ? ring_encode(fs->ring) : NULL;
-    err_t err = rpc_broadcast(fs, (struct rpc_header){.op = RPC_REPORT}, own_ring, &calls);
+    err_t err = fs_find_nodes_up(fs, &asked);
+    const bool is_partial = wanted && fs_is_in_large_cluster(fs);
+    if (is_partial)
+        node_set_intersect(&asked, wanted);
+    rpc_wait_nodes(fs, (struct rpc_header){.op = RPC_REPORT}, own_ring, &asked, RPC_PATIENCE, &calls);
     buffer_drop(own_ring);
     if (!err)
         err = host_nodes(fs, &nodes);
     EACH (const struct node_state, node, nodes) {
         struct surveyed row = {.node = *node};
+        if (is_partial && !node_set_has(wanted, node->node))
+            continue;
         EACH (const struct call, call, calls) {
             if (call->node == node->node)
                 take_report(fs, call, TRAILER_RING, &row, newest_ring);
@@ -95,13 +103,50 @@ err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring
             array_add(survey, SLICE_OF(row));
         }
     }
-    rpc_broadcast_end(fs, &calls);
+    rpc_end_each(fs, &calls);
     ask_drives(fs, &questions, survey->at, newest_ring);
     if (fs->ring)
         mark_replacements(fs->ring, survey);
     array_free(&questions);
     array_free(&nodes);
     return err ? E_IO : E_OK;
+}
+
+static bool has_member(const struct array *survey, const struct ring *ring)
+{
+    EACH (const struct surveyed, row, *survey) {
+        if (ring_has_store(ring, row->report.store))
+            return true;
+    }
+    return false;
+}
+
+/* The answers may bring a newer ring with other nodes. If no member answers, all may have been replaced. */
+err_t survey_take_also(struct fs *fs, struct node_set wanted, struct array *survey)
+{
+    struct node_set hosts = ring_hosts(fs->ring);
+    node_set_add(&wanted, fs->node);
+    do {
+        survey->bytes = 0;
+        node_set_unite(&wanted, &hosts);
+        TRY(take(fs, &wanted, survey, NULL));
+        if (!fs_is_in_large_cluster(fs))
+            break;
+        if (!has_member(survey, fs->ring))
+            (void)ring_refresh(fs);
+        hosts = ring_hosts(fs->ring);
+    } while (!node_set_includes(&wanted, &hosts));
+    return E_OK;
+}
+
+err_t survey_take(struct fs *fs, struct array *survey)
+{
+    return fs->ring ? survey_take_also(fs, (struct node_set){0}, survey) : survey_take_all(fs, survey, NULL);
+}
+
+err_t survey_take_all(struct fs *fs, struct array *survey, struct ring **newest_ring)
+{
+    return take(fs, NULL, survey, newest_ring);
 }
 
 /* How much a row tells about the member. A disk can move to another node. */

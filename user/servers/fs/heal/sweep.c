@@ -35,9 +35,15 @@ static struct rpc_header request_for(enum sweep_kind kind)
 err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind)
 {
     struct array calls = {0};
-    err_t err = rpc_broadcast(fs, request_for(kind), NULL, &calls);
-    rpc_broadcast_end(fs, &calls);
-    return err;
+    struct node_set nodes;
+    TRY(fs_find_nodes_up(fs, &nodes));
+    EACH_NODE_OF (node, &nodes) {
+        if (fs_is_client(fs, node))
+            node_set_remove(&nodes, node);
+    }
+    rpc_wait_nodes(fs, request_for(kind), NULL, &nodes, RPC_PATIENCE, &calls);
+    rpc_end_each(fs, &calls);
+    return E_OK;
 }
 
 /* While the ring changes, release 0.4 leads other objects. The seed keeps its position from being used. */
@@ -215,7 +221,7 @@ static void consider_erasing(struct drive *drive)
 {
     struct fs *fs = drive->fs;
     struct array survey = {0};
-    if (drive->replica.awaits_erasing && survey_take(fs, &survey, NULL) == E_OK && all_is_verified(fs->ring, &survey))
+    if (drive->replica.awaits_erasing && survey_take(fs, &survey) == E_OK && all_is_verified(fs->ring, &survey))
         drive->replica.erasable_epoch = fs->ring->epoch;
     array_free(&survey);
 }
@@ -225,9 +231,9 @@ static void ask_for_audits(struct fs *fs)
 {
     for (uint32_t i = 0; i < fs->ring->target.count; i++) {
         uint32_t node = fs->ring->target.at[i].node;
-        bool *missed = &fs->rpc.missed_delete[node % SUSPECT_SLOTS];
-        if (*missed && !rpc_is_suspect(fs, &fs->ring->target.at[i]))
-            *missed = sweep_on_node(fs, node, SWEEP_AUDIT) != E_OK;
+        if (node_set_has(&fs->rpc.missed_deletes, node) && !rpc_is_suspect(fs, &fs->ring->target.at[i]) &&
+            sweep_on_node(fs, node, SWEEP_AUDIT) == E_OK)
+            node_set_remove(&fs->rpc.missed_deletes, node);
     }
 }
 
@@ -273,9 +279,7 @@ void sweep_request(struct fs *fs, enum sweep_kind kind)
 
 void sweep_serve(struct fs *fs, const struct rpc_header *request)
 {
-    if (request->object == FS_IDLE)
-        fs->rpc.missed_write = true;
-    else if (request->epoch && request->epoch <= SWEEP_GIVE_UP)
+    if (request->epoch && request->epoch <= SWEEP_GIVE_UP)
         sweep_request(fs, request->epoch);
     else
         sweep_request(fs, request->object == FS_REPAIR ? SWEEP_FULL : SWEEP_SCRUB);
@@ -293,6 +297,8 @@ err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind)
 
 err_t sweep_everywhere(struct fs *fs, enum fs_activity activity)
 {
+    if (fs_is_client(fs, fs->node)) /* its ring may be old */
+        TRY(ring_refresh(fs));
     return sweep_broadcast(fs, activity == FS_SCRUB ? SWEEP_SCRUB : SWEEP_FULL);
 }
 

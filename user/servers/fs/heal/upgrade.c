@@ -27,7 +27,7 @@ static bool others_are_up(struct drive *drive, uint32_t *awaited)
 {
     struct fs *fs = drive->fs;
     struct array survey = {0};
-    bool is_known = survey_take(fs, &survey, NULL) == E_OK && fs->ring;
+    bool is_known = survey_take(fs, &survey) == E_OK && fs->ring;
     uint32_t absent = is_known ? find_absent(drive, &survey, &fs->ring->current) : 0;
     if (is_known && !absent)
         absent = find_absent(drive, &survey, &fs->ring->target);

@@ -1,5 +1,6 @@
 #include "mappings/loans.h"
 #include "files/contents/patch.h"
+#include "quorum/broadcast.h"
 
 #define LEVEL_LOANS LEVEL_READ_LEASES
 
@@ -186,19 +187,22 @@ void loan_resume(struct fs *fs, struct slice saved, struct loan *loan)
     fs->files.loans = loan;
 }
 
-err_t loans_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
+err_t loans_broadcast(struct fs *fs, enum rpc_op op, struct slice items, struct array *found)
 {
-    uint64_t awaited_until[SUSPECT_SLOTS] = {0};
+    struct node_set silent;
     bool is_awaited = false;
-    TRY(rpc_broadcast(fs, header, body, calls));
-    EACH (const struct call, call, *calls) {
-        const uint32_t slot = call->node % SUSPECT_SLOTS;
-        const uint64_t known = fs->files.awaited_until[slot];
-        if (call->err)
-            awaited_until[slot] = known ? known : host_now() + RESTART_PATIENCE;
-        is_awaited |= host_now() < awaited_until[slot];
+    uint32_t node = 0;
+    TRY(broadcast_ask(fs, (struct rpc_header){.op = (uint8_t)op}, items, found, &silent));
+    EACH_NODE_OF (missing, &silent) {
+        struct peer *peer = fs_peer(fs, missing);
+        if (!peer->awaited_until)
+            peer->awaited_until = host_now() + RESTART_PATIENCE;
+        is_awaited |= host_now() < peer->awaited_until;
     }
-    memcpy(fs->files.awaited_until, awaited_until, sizeof awaited_until);
+    EACH (struct peer, peer, fs->rpc.peers) {
+        if (!node_set_has(&silent, node++))
+            peer->awaited_until = 0;
+    }
     return is_awaited && fs_has_level(fs, LEVEL_LOANS) ? E_AGAIN : E_OK;
 }
 
@@ -206,16 +210,8 @@ void loans_recall(struct fs *fs, struct slice recalls, struct array *lent)
 {
     if (!recalls.bytes || !fs_has_level(fs, LEVEL_LOANS))
         return;
-    struct array calls = {0};
-    struct buffer *body = buffer_join(recalls, NO_BYTES);
-    bool is_complete = loans_broadcast(fs, (struct rpc_header){.op = RPC_RECALL_LOANS}, body, &calls) == E_OK;
-    EACH (const struct call, call, calls) {
-        array_add(lent, buffer_slice(call->reply));
-    }
-    if (!is_complete)
+    if (loans_broadcast(fs, RPC_RECALL_LOANS, recalls, lent) != E_OK)
         array_add(lent, recalls);
-    rpc_broadcast_end(fs, &calls);
-    buffer_drop(body);
 }
 
 bool loans_keep(struct slice lent, struct loan_recall recall)

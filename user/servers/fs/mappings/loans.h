@@ -46,8 +46,8 @@ void loan_free(struct loan *loan);
 void loan_save(const struct loan *loan, struct array *saved);
 void loan_resume(struct fs *fs, struct slice saved, struct loan *loan);
 
-/* As rpc_broadcast, before something is deleted that a loan may keep. E_AGAIN: a server may be restarting. */
-err_t loans_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls);
+/* As broadcast_ask, before something is deleted that a loan may keep. E_AGAIN: a server may be restarting. */
+err_t loans_broadcast(struct fs *fs, enum rpc_op op, struct slice items, struct array *found);
 
 /* Adds the recalls whose chunks must stay to `lent`. Blocks. */
 void loans_recall(struct fs *fs, struct slice recalls, struct array *lent);

@@ -336,7 +336,7 @@ static void note_missed_deletes(const struct fanout *f)
 {
     for (uint32_t i = 0; i < f->placement.count; i++)
         if (f->sent >> i & 1 && f->calls[i].err)
-            f->fs->rpc.missed_delete[f->placement.replicas[i].node % SUSPECT_SLOTS] = true;
+            node_set_add(&f->fs->rpc.missed_deletes, f->placement.replicas[i].node);
 }
 
 static void delete_chunks(struct fs *fs, struct slice ids)

@@ -33,7 +33,8 @@ static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
     const err_t err = rpc_wait(&call, host_now() + HEDGE_DELAY);
     rpc_end(fs, &call);
     buffer_drop(body);
-    fs->rpc.suspect[node % SUSPECT_SLOTS] |= err == E_TIMED_OUT;
+    if (err == E_TIMED_OUT)
+        node_set_add(&fs->rpc.suspects, node);
     return err;
 }
 
@@ -58,7 +59,7 @@ err_t handover_request(struct fs *fs, const struct value *value, bool is_shared)
         return E_OK;
     if (writer == fs->node)
         return is_turn_of_another(value, fs->node) ? E_BUSY : E_OK;
-    if (fs->rpc.suspect[writer % SUSPECT_SLOTS] || !fs_has_level(fs, LEVEL_HANDOVERS))
+    if (node_set_has(&fs->rpc.suspects, writer) || !fs_has_level(fs, LEVEL_HANDOVERS))
         return E_OK;
     const err_t err = ask(fs, writer, value);
     struct value *cached = err ? NULL : cached_under(fs, value->id, value->ballot);
@@ -99,7 +100,7 @@ err_t handover_serve(struct fs *fs, const struct envelope *request)
     struct handover body;
     if (!slice_get(buffer_slice(request->body), &body, sizeof body))
         return E_BAD_MESSAGE;
-    fs->rpc.suspect[request->node % SUSPECT_SLOTS] = false;
+    node_set_remove(&fs->rpc.suspects, request->node);
     struct value *cached = register_cached(fs, request->header.object);
     const err_t err = cached ? hand_over(fs, cached, request->node, body) : E_NOT_FOUND;
     value_drop(cached);

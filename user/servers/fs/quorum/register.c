@@ -6,11 +6,14 @@
  *   - A first write that others may repeat is sent once, and they use higher ballots. So it cannot overwrite them.
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
- *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict. */
+ *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
+ *   - In a large cluster, a proposal that was outbid queues for its next round, unless its value may have been
+ * accepted. The history tells of that only until 16 other servers have written. */
 #include "quorum/register.h"
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 #include "quorum/lease.h"
+#include "quorum/queues.h"
 #include "snapshots/catalog.h"
 #include "snapshots/versions.h"
 
@@ -40,7 +43,7 @@ struct proposal {
     struct paxos_change change;
     struct terms terms;
     struct versioning versioning;
-    bool unused_id, has_missed_cut;
+    bool unused_id, has_missed_cut, was_outbid;
     bool follows;             /* another one in its batch */
     uint32_t sent;            /* accepts of the new value that a replica may have taken */
     struct paxos_ballot only; /* as in struct swap */
@@ -138,6 +141,7 @@ static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, st
 
 static void end_phase(struct proposal *p)
 {
+    p->was_outbid = fanout_with(&p->requests, E_CONFLICT) != 0;
     fanout_end(&p->requests);
     p->phase = PHASE_NONE;
 }
@@ -341,11 +345,21 @@ static bool changes_foreign_value(const struct proposal *p)
     return p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
 }
 
+/* Blocks. The time in a queue does not count towards the deadline. */
+static bool await_next_round(struct proposal *batch, size_t count, struct retry *retry, struct queue_place *place)
+{
+    const uint64_t began_at = host_now();
+    if (count == 1 && batch->was_outbid && !batch->sent && queues_await_front(batch->fs, place, batch->id))
+        retry->deadline += host_now() - began_at;
+    return retry_again(retry);
+}
+
 /* Blocks. Sets each proposal's `err`, and skips those that have one. */
 static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_t started)
 {
     struct retry retry = {.deadline = started + PATIENCE};
     struct proposal *end = batch + count, *p;
+    struct queue_place place = {0};
     bool claimed = claim_all(fs, batch, count, retry.deadline);
     for (p = batch; p < end; p++)
         if (!p->err)
@@ -353,7 +367,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_round(p);
-    while (finish_round(batch, count) && retry_again(&retry))
+    while (finish_round(batch, count) && await_next_round(batch, count, &retry, &place))
         for (p = batch; p < end; p++)
             if (p->err == E_AGAIN && !(p->err = check_lease(p, false, retry.deadline)))
                 begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
@@ -362,6 +376,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
         p->err = p->err == E_AGAIN ? E_IO : p->err;
     }
     host_wake(&fs->registers.unclaimed);
+    queues_leave(fs, &place);
 }
 
 static void begin_change(struct fs *fs, const struct swap *swap, struct proposal *p)
@@ -548,6 +563,8 @@ static err_t finish_read(struct fanout *f, struct value *known, struct value **v
     do
         err = take_agreed(f, known, value);
     while (err == E_AGAIN && fanout_wait(f, deadline));
+    if (err == E_AGAIN && f->header.epoch != f->fs->ring->epoch && fs_is_in_large_cluster(f->fs))
+        return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
     return err == E_AGAIN ? settle(f->fs, f->header.object, f->started, value) : err;
 }
 

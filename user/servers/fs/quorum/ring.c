@@ -205,6 +205,16 @@ bool ring_has_store(const struct ring *ring, uint64_t store)
     return members_find(&ring->current, store) || members_find(&ring->target, store);
 }
 
+struct node_set ring_hosts(const struct ring *ring)
+{
+    struct node_set hosts = {0};
+    for (uint32_t i = 0; i < ring->current.count; i++)
+        node_set_add(&hosts, ring->current.at[i].node);
+    for (uint32_t i = 0; i < ring->target.count; i++)
+        node_set_add(&hosts, ring->target.at[i].node);
+    return hosts;
+}
+
 static uint32_t add_replicas(struct placement *placement, const struct members *members, uint64_t object)
 {
     uint32_t chosen[HASHRING_REPLICAS], mask = 0;

@@ -5,8 +5,14 @@
 #include "host.h"
 #include "protocol.h"
 
+#include <abi/node_set.h>
 #include <abi/snapshots.h>
 #include <hashring/hashring.h>
+
+/* With more, some object would too often lose two replicas at once. Each busy store also writes its mark to Raft. */
+#define RING_HOSTS_MAX FS_STORES_MAX
+
+_Static_assert(CLUSTER_NODES_MAX < HASHRING_HOSTS, "a node's number can be its host");
 
 /* A member's domain is its node's number, or has one of these bits as its highest. */
 #define NAMED_DOMAIN (1u << 31)
@@ -57,6 +63,7 @@ struct ring *ring_decode(struct slice bytes); /* NULL if malformed or of an unkn
 bool ring_changing(const struct ring *ring);
 bool ring_shares_nodes(const struct ring *ring); /* some member is not its node's first */
 bool ring_has_store(const struct ring *ring, uint64_t store);
+struct node_set ring_hosts(const struct ring *ring); /* the nodes of the current and the target members */
 struct placement ring_place(const struct ring *ring, uint64_t object);
 uint32_t ring_cut(const struct ring *ring); /* the epoch of the newest snapshot, or 0 */
 const struct fs_snapshot *ring_snapshot(const struct ring *ring, uint32_t epoch);

@@ -3,7 +3,9 @@
 #include "files/uses.h"
 #include "heal/heal.h"
 #include "mappings/loans.h"
+#include "quorum/broadcast.h"
 #include "quorum/handover.h"
+#include "quorum/queues.h"
 #include "store/replica.h"
 
 void rpc_send(struct fs *fs, struct envelope *envelope)
@@ -86,8 +88,8 @@ void rpc_end(struct fs *fs, struct call *call)
 
 void rpc_peer_failed(struct fs *fs, uint32_t node)
 {
-    fs->rpc.suspect[node % SUSPECT_SLOTS] = true;
-    fs->rpc.missed_write = true;
+    node_set_add(&fs->rpc.suspects, node);
+    fs->rpc.missed_write |= !fs_is_client(fs, node);
     for (struct call *call = fs->rpc.pending; call; call = call->next)
         if (call->node == node)
             complete(fs, call->id, E_UNREACHABLE, NULL);
@@ -95,7 +97,7 @@ void rpc_peer_failed(struct fs *fs, uint32_t node)
 
 bool rpc_is_suspect(const struct fs *fs, const struct member *member)
 {
-    return fs->rpc.suspect[member->node % SUSPECT_SLOTS] ||
+    return node_set_has(&fs->rpc.suspects, member->node) ||
            ids_contain(array_slice(&fs->rpc.suspect_stores), member->store);
 }
 
@@ -121,7 +123,7 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
     if (err == E_STALE_FENCE)
         exchange_rings(fs, reply);
     if (reply->header.store) {
-        fs->rpc.suspect[reply->node % SUSPECT_SLOTS] = false;
+        node_set_remove(&fs->rpc.suspects, reply->node);
         rpc_set_suspect(fs, reply->header.store, err == E_IO);
     }
     fs->rpc.missed_write |= err == E_IO || err == E_STALE_FENCE;
@@ -139,6 +141,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         reply = uses_answer(fs, &request->header, buffer_slice(request->body));
     } else if (request->header.op == RPC_RECALL_LOANS) {
         reply = loans_answer(fs, buffer_slice(request->body));
+    } else if (request->header.op == RPC_SWEEP && request->header.object == FS_IDLE) {
+        manager_hear(fs, request->node);
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
     } else if (request->header.op == RPC_LOW_SPACE) {
@@ -156,7 +160,7 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
 
 void rpc_receive(struct fs *fs, struct envelope *envelope)
 {
-    fs->rpc.silent_since[envelope->node % SUSPECT_SLOTS] = 0;
+    fs_peer(fs, envelope->node)->silent_since = 0;
     if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_RING || envelope->header.op == RPC_SWEEP)
         ring_learn(fs, buffer_slice(envelope->body), !fs->ring);
     if (envelope->header.op == RPC_REPLY)
@@ -170,14 +174,23 @@ void rpc_receive(struct fs *fs, struct envelope *envelope)
         arbiter_serve(fs, envelope);
     else if (envelope->header.op == RPC_RECALL_PERMITS)
         permits_serve_recall(fs, envelope);
+    else if (envelope->header.op == RPC_MERGE || envelope->header.op == RPC_FORWARD)
+        relay_serve(fs, envelope);
+    else if (envelope->header.op == RPC_QUEUE)
+        queues_serve(fs, envelope);
     else
         replica_submit(fs, envelope);
 }
 
-void rpc_wait_each(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
+void rpc_wait_nodes(struct fs *fs, struct rpc_header header, struct buffer *body, const struct node_set *nodes,
+                    uint64_t patience, struct array *calls)
 {
     struct event answered = {0};
-    uint64_t deadline = host_now() + RPC_PATIENCE;
+    const uint64_t deadline = host_now() + patience;
+    EACH_NODE_OF (node, nodes) {
+        const struct call call = {.node = node};
+        array_add(calls, SLICE_OF(call));
+    }
     EACH (struct call, call, *calls) {
         rpc_start(fs, call, &answered, call->node, header, body);
     }
@@ -187,21 +200,7 @@ void rpc_wait_each(struct fs *fs, struct rpc_header header, struct buffer *body,
     }
 }
 
-err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
-{
-    struct array nodes = {0};
-    err_t err = host_nodes(fs, &nodes);
-    EACH (const struct node_state, node, nodes) {
-        struct call call = {.node = node->node};
-        if (!err && node->up && !node->removed)
-            array_add(calls, SLICE_OF(call));
-    }
-    array_free(&nodes);
-    rpc_wait_each(fs, header, body, calls);
-    return err;
-}
-
-void rpc_broadcast_end(struct fs *fs, struct array *calls)
+void rpc_end_each(struct fs *fs, struct array *calls)
 {
     EACH (struct call, call, *calls) {
         rpc_end(fs, call);

@@ -1,4 +1,4 @@
-/* Calls to one file server, and to all replicas of an object. Only rpc_broadcast, fanout_outlast_rollback and the
+/* Calls to one file server, and to all replicas of an object. Only fanout_outlast_rollback and the
  * functions with `wait` in their names block.
  *   - A request is sent once. After a time-out or E_UNREACHABLE it may still have been served.
  *   - A reply is matched by the call's id. One that comes after rpc_cancel or rpc_end is dropped.
@@ -70,11 +70,10 @@ void rpc_notify(struct fs *fs, uint32_t node, struct rpc_header header, struct b
 void rpc_make_reply(struct envelope *request, err_t err, struct buffer *body);
 void rpc_send(struct fs *fs, struct envelope *envelope);
 void rpc_reply(struct fs *fs, struct envelope *request, err_t err, struct buffer *body); /* does both */
-/* Calls every node that is up and waits. `calls` gets a struct call for each; release them with rpc_broadcast_end. */
-err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls);
-/* The same for the nodes that `calls` names already. */
-void rpc_wait_each(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls);
-void rpc_broadcast_end(struct fs *fs, struct array *calls);
+/* Calls the nodes and waits. `calls` gets a struct call for each; release them with rpc_end_each. */
+void rpc_wait_nodes(struct fs *fs, struct rpc_header header, struct buffer *body, const struct node_set *nodes,
+                    uint64_t patience, struct array *calls);
+void rpc_end_each(struct fs *fs, struct array *calls);
 
 /* Takes `body`. Sends nothing yet. */
 void fanout_begin(struct fanout *f, struct fs *fs, enum rpc_op op, uint64_t object, struct buffer *body);

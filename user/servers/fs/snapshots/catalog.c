@@ -244,7 +244,7 @@ err_t snapshots_reserve_ranges(struct fs *fs, uint32_t last_range)
     struct array survey = {0};
     TRY(last_range < RANGES_MAX ? require_support(fs) : E_RANGE);
     TRY(edit_ring(fs, raise_first_range, &last_range));
-    const err_t err = survey_take(fs, &survey, NULL);
+    const err_t err = survey_take_all(fs, &survey, NULL);
     array_free(&survey);
     return err;
 }

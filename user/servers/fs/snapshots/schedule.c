@@ -114,7 +114,7 @@ static void follow_schedule(struct schedule *s)
         s->shortages = (struct shortages){0};
     if (!count && !fs->ring->snapshots.hourly && !fs->ring->snapshots.daily)
         return;
-    if (survey_take(fs, &survey, NULL) == E_OK && count)
+    if (survey_take(fs, &survey) == E_OK && count)
         shortages_review(fs, &s->shortages, &survey, &expiring);
     EACH (const struct fs_snapshot, snapshot, expiring) {
         if (snapshot_remove(fs, snapshot->epoch) == E_OK)

@@ -73,11 +73,12 @@ static uint32_t end_of_run(const struct search *s, uint32_t first)
     return last;
 }
 
-/* Measuring can take long. Meanwhile an operator may have made room, or kept a snapshot. */
+/* Measuring can take long. Meanwhile an operator may have made room, or kept a snapshot. A client may have a spare
+ * store. */
 static bool is_unchanged(const struct search *s, uint32_t catalog_epochs)
 {
     struct array survey = {0};
-    const bool lasts = !survey_take(s->fs, &survey, NULL) && !departure_find_kept(s->fs, &survey) &&
+    const bool lasts = !survey_take_all(s->fs, &survey, NULL) && !departure_find_kept(s->fs, &survey) &&
                        is_short(s->fs->ring, &survey, s->kind);
     array_free(&survey);
     return lasts && s->fs->ring->snapshots.epochs == catalog_epochs;

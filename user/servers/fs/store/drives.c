@@ -81,7 +81,7 @@ err_t drives_scan(struct fs *fs)
     const err_t err = host_disk_count(fs, &count);
     while (fs->drive_count < count) {
         drive_add(fs);
-        fs->rpc.missed_write = true; /* so that the manager looks */
+        manager_tell(fs);
     }
     return err;
 }

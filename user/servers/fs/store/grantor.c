@@ -5,6 +5,9 @@
 #define SLOTS_MIN   16u
 #define CALLS_APART (1u << 24)      /* at most, to count as calls of one incarnation */
 #define IDLE_HOLDER (3600 * SECOND) /* after which it is forgotten */
+#define IDLE_IN_LARGE                                                                                                  \
+    (30 * SECOND) /* the same in a large cluster, so that a change recalls only the recent readers                     \
+                   */
 
 /* A hash set with linear probing, at most half full. 0 is a free slot. */
 struct id_set {
@@ -182,9 +185,10 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
     if (op != RPC_ACCEPT && op != RPC_ACCEPT_GROWTH && op != RPC_ADOPT)
         return 0;
     const uint64_t id = request->header.object, now = host_now();
+    const uint64_t idle_time = fs_is_in_large_cluster(fs) ? IDLE_IN_LARGE : IDLE_HOLDER;
     uint64_t until = drive->replica.unknown_leases_until;
     EACH (struct holder, holder, fs->granted.holders) {
-        if (holder->leased.capacity && now > holder->until + IDLE_HOLDER) {
+        if (holder->leased.capacity && now > holder->until + idle_time) {
             set_clear(fs, &holder->leased);
             holder->serial++;
         }

@@ -304,7 +304,7 @@ void combiner_serve(struct fs *fs, struct envelope *request)
         rpc_reply(fs, request, E_BAD_MESSAGE, NULL);
         return;
     }
-    fs->rpc.suspect[request->node % SUSPECT_SLOTS] = false;
+    node_set_remove(&fs->rpc.suspects, request->node);
     struct combiner *c = combiner_of(fs, request->header.object);
     if (!c) {
         rpc_reply(fs, request, E_NOT_SUPPORTED, NULL);

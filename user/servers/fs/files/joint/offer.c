@@ -69,7 +69,8 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     take_verdict(file, buffer_slice(call.reply));
     rpc_end(fs, &call);
     buffer_drop(body);
-    fs->rpc.suspect[node % SUSPECT_SLOTS] |= err == E_TIMED_OUT;
+    if (err == E_TIMED_OUT)
+        node_set_add(&fs->rpc.suspects, node);
     return err;
 }
 
@@ -124,7 +125,7 @@ err_t offer_writes(struct file *file, uint32_t lease)
     struct fs *fs = file->fs;
     const uint64_t base_version = file->inode.value->history.version, operation = fs_token(fs);
     const uint32_t combiner = value_writer(file->inode.value);
-    if (!combiner || fs->rpc.suspect[combiner % SUSPECT_SLOTS])
+    if (!combiner || node_set_has(&fs->rpc.suspects, combiner))
         return E_NOT_SUPPORTED;
     TRY(confirm_lease(fs, lease));
     err_t err = send_offer(file, combiner, operation);

@@ -1,6 +1,7 @@
 /* Sets the modification times that changes of shards have left out. */
 #include "files/names/touches.h"
 #include "files/inode.h"
+#include "quorum/queues.h"
 
 #define QUIET_TIME SECOND
 
@@ -27,15 +28,18 @@ static void touch_task(struct fs *fs)
     struct array *touches = &fs->touches.pending;
     while (touches->bytes) {
         const struct touch touch = *(const struct touch *)touches->at;
-        struct retry retry = retry_for(PATIENCE);
+        struct queue_place place = {0};
         if (host_now() < touch.due_at) {
             pause_for(touch.due_at - host_now());
             continue;
         }
         touches->bytes -= sizeof touch;
         memmove(touches->at, (const struct touch *)touches->at + 1, touches->bytes);
+        (void)queues_await_front(fs, &place, touch.directory);
+        struct retry retry = retry_for(PATIENCE);
         while (try_touch(fs, touch) == E_CONFLICT && retry_again(&retry))
             continue;
+        queues_leave(fs, &place);
     }
     array_free(touches);
     fs->touches.has_task = false;

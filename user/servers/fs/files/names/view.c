@@ -3,6 +3,7 @@
 #include "files/names/touches.h"
 #include "heal/heal.h"
 #include "quorum/handover.h"
+#include "quorum/queues.h"
 #include "snapshots/frozen.h"
 
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
@@ -169,6 +170,12 @@ err_t view_take_turn(struct view *view, struct inode *inode)
 {
     struct view_item *item = (struct view_item *)inode;
     const bool is_shared = inode->fields.header.type == RECORD_SHARD || inode->fields.header.type == FILE_DIRECTORY;
+    if (is_shared && !view->is_in_front && fs_is_in_large_cluster(view->fs) &&
+        value_writer(inode->value) != view->fs->node) {
+        TRY(fs_reserve_ids(view->fs)); /* or it would wait for them at the front */
+        view->is_in_front = true;
+        view->has_queued = queues_await_front(view->fs, view->place, inode->value->id);
+    }
     if (!item->has_turn)
         item->has_turn = handover_request(view->fs, inode->value, is_shared) == E_OK || !view->gives_way;
     return item->has_turn ? E_OK : E_CONFLICT;
@@ -247,23 +254,37 @@ static void view_end(struct view *view)
     array_free(&view->buffers);
 }
 
-err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
+static err_t repeat(struct fs *fs, struct queue_place *place, err_t (*operation)(struct view *, void *), void *context)
 {
-    TRY(volume_open(fs));
     uint32_t lease = fs->lease.generation;
     struct retry retry = retry_for(CONTENTION_PATIENCE);
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {
-        struct view view = {
-            .fs = fs, .lease = lease, .uncached = retry.attempts > 0, .gives_way = retry.attempts < POLITE_ATTEMPTS};
+        const uint64_t began_at = host_now();
+        struct view view = {.fs = fs,
+                            .lease = lease,
+                            .place = place,
+                            .uncached = retry.attempts > 0,
+                            .gives_way = retry.attempts < POLITE_ATTEMPTS};
         err_t err = confirm(&view, operation(&view, context));
         view_end(&view);
         if (err != E_CONFLICT && err != E_GONE)
             return err;
         dangling += err == E_GONE;
+        if (view.has_queued)
+            retry.deadline += host_now() - began_at;
         if (view.committed) /* a preparatory step, such as a split, is progress */
             retry = retry_for(CONTENTION_PATIENCE);
         else if (!retry_again(&retry))
             return E_IO;
     }
     return E_CORRUPT;
+}
+
+err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
+{
+    struct queue_place place = {0};
+    TRY(volume_open(fs));
+    const err_t err = repeat(fs, &place, operation, context);
+    queues_leave(fs, &place);
+    return err;
 }

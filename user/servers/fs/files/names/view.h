@@ -9,7 +9,9 @@ struct view {
     struct fs *fs;
     uint32_t lease; /* its generation when the operation began */
     bool uncached, committed;
-    bool gives_way; /* to a server that is changing the same inode */
+    bool gives_way;               /* to a server that is changing the same inode */
+    struct queue_place *place;    /* which outlasts the attempt; see quorum/queues.h */
+    bool is_in_front, has_queued; /* for the first directory that it changes; it had to ask for that */
     struct view_item *items;
     struct array buffers;
 };

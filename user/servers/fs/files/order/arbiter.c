@@ -1,5 +1,6 @@
 /* Keeps the tables of the files whose arbiter this server is, and gives permits. permits.h has the rules. */
 #include "files/order/permits.h"
+#include "quorum/broadcast.h"
 
 #define RANGES_MAX      256u /* of one server in one file; the last one then grows, and causes a recall */
 #define RECALL_PATIENCE (PATIENCE / 2)
@@ -213,7 +214,7 @@ static err_t recall(struct fs *fs, struct permit_table *table, struct array *cal
         if (end_holder(table, call, deadline) != E_OK)
             err = E_BUSY;
     }
-    rpc_broadcast_end(fs, calls);
+    rpc_end_each(fs, calls);
     return err;
 }
 
@@ -238,20 +239,22 @@ static err_t recall_for(struct fs *fs, struct permit_table *table, const struct 
 /* Blocks. Rule 5. Until a server answers, it counts as writing the whole file. */
 static err_t recall_all(struct fs *fs, struct permit_table *table)
 {
-    struct array nodes = {0}, calls = {0};
-    const err_t err = host_nodes(fs, &nodes);
-    EACH (const struct node_state, node, nodes) {
-        const struct call call = {.node = node->node};
-        if (err || !node->up || node->removed)
-            continue;
-        struct permit_holder *holder = holder_of(table, node->node);
+    struct node_set up;
+    struct array calls = {0};
+    TRY(fs_find_nodes_up(fs, &up));
+    const uint64_t unknown_since = table->unknown_since;
+    table->unknown_since = 0;
+    struct broadcast b =
+        broadcast_begin(fs, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = table->id}, NO_BYTES, up);
+    broadcast_through_forwarders(&b);
+    EACH_NODE_OF (node, &b.unanswered) {
+        const struct call call = {.node = node};
+        struct permit_holder *holder = holder_of(table, node);
         holder->whole = PERMIT_WRITE;
-        holder->heard_at = larger(holder->heard_at, table->unknown_since);
+        holder->heard_at = larger(holder->heard_at, unknown_since);
         array_add(&calls, SLICE_OF(call));
     }
-    array_free(&nodes);
-    TRY(err);
-    table->unknown_since = 0;
+    broadcast_end(&b);
     return recall(fs, table, &calls);
 }
 

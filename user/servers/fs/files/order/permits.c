@@ -91,7 +91,7 @@ static err_t ask(struct file *file, struct arbiter_name arbiter, struct permit_r
 /* Any message from the node ends its silence. */
 static bool has_been_silent(struct fs *fs, uint32_t node, uint64_t asked_at)
 {
-    uint64_t *since = &fs->rpc.silent_since[node % SUSPECT_SLOTS];
+    uint64_t *since = &fs_peer(fs, node)->silent_since;
     if (!*since)
         *since = asked_at;
     return host_now() >= *since + SILENCE;

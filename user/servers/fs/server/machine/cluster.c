@@ -16,6 +16,8 @@
 
 enum { NODE_UP = 1, NODE_REMOVED = 3 };
 
+static uint32_t node_count;
+
 static err_t learn_own_number(void)
 {
     struct cluster_status status;
@@ -46,7 +48,16 @@ static err_t read_nodes(struct array *rows)
         TRY(UNLOCKED(cluster_nodes(SERVICE, position, &next, page, sizeof page, &length)));
         array_add(rows, (struct slice){page, length});
     } while (length && next > position);
+    node_count = 0;
+    EACH (const struct cluster_node, row, *rows) {
+        node_count += row->node && row->state != NODE_REMOVED;
+    }
     return E_OK;
+}
+
+uint32_t host_node_count(struct fs *fs)
+{
+    return node_count;
 }
 
 err_t host_nodes(struct fs *fs, struct array *node_states)

@@ -52,6 +52,7 @@ static const struct noise_pattern pattern = {
 static const struct rpc_header aes_offer = {.version = PROTOCOL_VERSION, .op = RPC_REPLY, .object = CHANNEL_MAGIC};
 static const struct rpc_header renewal_offer = {
     .version = PROTOCOL_VERSION, .op = RPC_REPLY, .object = CHANNEL_MAGIC + 1};
+static const struct rpc_header farewell = {.version = PROTOCOL_VERSION, .op = RPC_REPLY, .object = CHANNEL_MAGIC + 2};
 static enum seal_cipher preferred;
 
 static bool vectors_begin(void)
@@ -351,6 +352,18 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
         c->peer_renews_keys |= slices_equal(SLICE_OF(received->header), SLICE_OF(renewal_offer));
     *envelope = received;
     return E_OK;
+}
+
+struct envelope *channel_farewell(const struct channel *c)
+{
+    struct envelope *envelope = allocate(sizeof *envelope);
+    *envelope = (struct envelope){.node = c->node, .header = farewell};
+    return envelope;
+}
+
+bool channel_is_farewell(const struct envelope *envelope)
+{
+    return slices_equal(SLICE_OF(envelope->header), SLICE_OF(farewell));
 }
 
 void channel_destroy(struct channel *c)

@@ -29,4 +29,7 @@ void channel_share_body(struct envelope *envelope, struct envelope *other);
 /* Sends as many envelopes from the queue as fit in one write. */
 err_t channel_send(struct channel *c, struct queue *queue);
 err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **envelope);
+/* The last record of a side that closes an idle connection. Neither blocks. */
+struct envelope *channel_farewell(const struct channel *c);
+bool channel_is_farewell(const struct envelope *envelope);
 void channel_destroy(struct channel *c);

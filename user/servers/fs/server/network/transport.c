@@ -2,7 +2,9 @@
  *   - host_send never blocks. If the connection is closed or its queue is full, all calls to that node fail.
  *   - Nothing is sent again on a new connection; the callers retry.
  *   - Any task may close a connection. Only its receiving task frees it, after the sending task has ended.
- *   - A connection ends when its peer is down or has rebooted, or the cluster key has changed. */
+ *   - A connection ends when its peer is down or has rebooted, or the cluster key has changed.
+ *   - In a large cluster, an idle connection is *retired*. Each side sends a farewell as its last record, and reads
+ * until that of the other side. So no message is lost and no call fails. Later messages take a new connection. */
 #include "server/network/channel.h"
 #include "store/replica.h"
 
@@ -13,6 +15,7 @@
 #define FS_PORT             7402u
 #define UNAUTHENTICATED_MAX 32u
 #define REDIAL_DELAY        (SECOND / 4)
+#define IDLE_LIMIT          (3 * PATIENCE) /* longer than any call waits */
 
 struct connection {
     struct connection *next;
@@ -20,6 +23,9 @@ struct connection {
     struct peer_address address;
     uint32_t accepted_from; /* IPv4 */
     bool closed, sending;
+    bool is_retiring, has_heard_farewell;
+    bool is_used;        /* since the last review */
+    uint64_t idle_since; /* as the reviews have seen it */
     struct queue queue;
     struct event changed;
 };
@@ -38,12 +44,22 @@ static void close_connection(struct connection *c)
     rpc_peer_failed(&the_fs, c->channel.node);
 }
 
+static void retire(struct connection *c)
+{
+    if (!c->is_retiring && !c->closed)
+        queue_push(&c->queue, channel_farewell(&c->channel));
+    c->is_retiring = c->is_used = true;
+    host_wake(&c->changed);
+}
+
 static void send_task(void *argument)
 {
     enum { BOTH_DIRECTIONS = 2 };
     struct connection *c = argument;
     while (!c->closed) {
-        if (!c->queue.first)
+        if (!c->queue.first && c->has_heard_farewell)
+            c->closed = true;
+        else if (!c->queue.first)
             host_wait(&c->changed, DEADLINE_NEVER);
         else if (channel_send(&c->channel, &c->queue) != E_OK)
             close_connection(c);
@@ -69,12 +85,20 @@ static void receive_until_closed(struct connection *c)
     struct envelope *envelope;
     c->sending = task_start(send_task, c) == E_OK;
     while (c->sending && !c->closed && channel_receive(&c->channel, DEADLINE_NEVER, &envelope) == E_OK) {
+        c->is_used = true;
+        if (channel_is_farewell(envelope)) {
+            envelope_free(envelope);
+            c->has_heard_farewell = true;
+            retire(c);
+            break;
+        }
         struct drive *drive = envelope->header.op == RPC_REPLY ? NULL : drive_for_request(&the_fs, &envelope->header);
         serve_peer(envelope);
         if (drive)
             apply_back_pressure(drive);
     }
-    close_connection(c);
+    if (!c->has_heard_farewell)
+        close_connection(c);
     while (c->sending)
         host_wait(&c->changed, DEADLINE_NEVER);
 }
@@ -143,7 +167,7 @@ static void accepted_task(void *argument)
 static struct connection *connection_to(uint32_t node)
 {
     struct connection *c = connections;
-    while (c && (c->channel.node != node || (c->closed && c->sending)))
+    while (c && (c->channel.node != node || c->is_retiring || (c->closed && c->sending)))
         c = c->next;
     if (c)
         return c;
@@ -175,8 +199,36 @@ void host_send(struct fs *fs, struct envelope *envelope)
     }
     if (c->channel.cipher == SEAL_AES)
         share_body(envelope);
+    c->is_used = true;
     queue_push(&c->queue, envelope);
     host_wake(&c->changed);
+}
+
+/* A peer that does not return the farewell has failed. */
+static void end_if_idle(struct connection *c)
+{
+    if (c->is_used || !c->sending || !c->idle_since)
+        c->idle_since = host_now();
+    c->is_used = false;
+    if (host_now() - c->idle_since < IDLE_LIMIT)
+        return;
+    if (c->is_retiring)
+        close_connection(c);
+    else if (fs_is_in_large_cluster(&the_fs))
+        retire(c);
+}
+
+/* The table is usually in the order of the numbers, without gaps. */
+static bool is_current(const struct connection *c, const struct array *node_states)
+{
+    const struct node_state *nodes = node_states->at;
+    const size_t count = node_states->bytes / sizeof *nodes;
+    for (size_t i = 0; i < count; i++) {
+        const struct node_state *node = &nodes[(c->channel.node - 1 + i) % count];
+        if (node->node == c->channel.node && node->up && node->boot == c->address.boot)
+            return true;
+    }
+    return !c->address.ipv4;
 }
 
 void transport_review(const struct array *node_states)
@@ -186,12 +238,10 @@ void transport_review(const struct array *node_states)
     bool knows_key = connections && cluster_service_key(&key_id, key) == E_OK;
     seal_wipe(key, sizeof key);
     for (struct connection *c = connections; c; c = c->next) {
-        bool current = !c->address.ipv4;
-        EACH (const struct node_state, node, *node_states) {
-            current |= node->node == c->channel.node && node->up && node->boot == c->address.boot;
-        }
-        if (!current || (knows_key && c->sending && c->channel.key_id != key_id))
+        if (!is_current(c, node_states) || (knows_key && c->sending && c->channel.key_id != key_id))
             close_connection(c);
+        else
+            end_if_idle(c);
     }
 }
 

@@ -52,13 +52,13 @@ static void await_remote_closes(uint64_t inode, const struct array *nodes)
     const struct rpc_header header = {.op = RPC_IS_OPEN, .epoch = QUERY_AFTER_CLOSES};
     struct buffer *body = buffer_join(SLICE_OF(inode), NO_BYTES);
     struct array calls = {0};
+    struct node_set others = {0};
     EACH (const uint32_t, node, *nodes) {
-        const struct call call = {.node = *node};
         if (*node != the_fs.node)
-            array_add(&calls, SLICE_OF(call));
+            node_set_add(&others, *node);
     }
-    rpc_wait_each(&the_fs, header, body, &calls);
-    rpc_broadcast_end(&the_fs, &calls);
+    rpc_wait_nodes(&the_fs, header, body, &others, RPC_PATIENCE, &calls);
+    rpc_end_each(&the_fs, &calls);
     buffer_drop(body);
 }
 
