@@ -234,6 +234,14 @@ static bool members_are_settled(void)
     return true;
 }
 
+static bool core_has_leases(void)
+{
+    for (uint32_t i = 1; i <= w.p.nodes; i++)
+        if (!w.broken[i] && w.nodes[i].up && node_lease_until(w.nodes[i].node) <= machine_local_time(&w.nodes[i]))
+            return false;
+    return true;
+}
+
 #define BOUND_NS (100 * SECOND) /* a role request may take a minute to time out */
 
 /* False: an operator's request took the majority. */
@@ -281,7 +289,8 @@ static void liveness(void)
     nemesis_end();
     if (!comes_true(members_are_settled, "does not replace its lost voters") ||
         !comes_true(clients_are_done, "does not answer a request") ||
-        !comes_true(core_is_equal, "does not come to one state"))
+        !comes_true(core_is_equal, "does not come to one state") ||
+        !comes_true(core_has_leases, "does not renew its leases"))
         return;
     if (rng_chance(250000))
         check_peace();

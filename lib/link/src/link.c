@@ -178,7 +178,7 @@ uint32_t link_spread(const struct link *l, uint32_t address)
 static struct rate *rate_of(struct link *l, struct link_address from)
 {
     for (uint32_t i = 0; i < l->peer_end; i++) {
-        if (l->peers[i]->address.ipv4 == from.ipv4)
+        if (l->addresses[i] == from.ipv4)
             return &l->peers[i]->rate;
     }
     return &l->rates[link_spread(l, from.ipv4) % RATES];
@@ -248,6 +248,7 @@ static size_t output_peer(struct link *l, struct peer *p, uint64_t now_ns, struc
     size_t bytes = greet_output_peer(l, p, now_ns, to, frame);
     if (!bytes)
         bytes = session_output(l, p, now_ns, to, frame);
+    l->addresses[p->slot] = p->address.ipv4;
     agenda_set(l, p->slot, larger(smaller(greet_deadline(p), session_deadline(l, p)), bytes ? now_ns : now_ns + 1));
     return bytes;
 }

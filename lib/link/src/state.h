@@ -189,8 +189,9 @@ struct link {
     struct seal_random random;
     struct link_statistics statistics;
     struct peer *peers[LINK_PEERS_MAX];
-    uint32_t peer_end;   /* the slots below have peers */
-    uint32_t slot_count; /* a power of two, for which `agenda` and `events` have room */
+    uint32_t addresses[LINK_PEERS_MAX]; /* theirs as of the last link_output(), side by side for a quick search */
+    uint32_t peer_end;                  /* the slots below have peers */
+    uint32_t slot_count;                /* a power of two, for which `agenda` and `events` have room */
     struct id_index by_node;
     uint64_t *agenda;
     uint64_t stretch_ns; /* added to keepalive_ns and silence_ns */

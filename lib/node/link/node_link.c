@@ -236,6 +236,7 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
     o->heard = true;
     o->said = h.number ? h.number : o->said; /* an older hello may come after a newer word of the calls channel */
     tell_calls(n, o);
+    node_set_add(&n->links.calling, o->number); /* call_next() also learns the protocol that this hello names */
     n->genesis.genesis_due_ns = 0;
     node_members_heard(n, o);
     node_seen_check(n, o);

@@ -1,8 +1,8 @@
-/* scale [--measure] [--trace] [--diskless] [--seed N] NODES PHASE...
+/* scale [--measure] [--trace] [--diskless] [--limited] [--seed N] NODES PHASE...
  *
  * Forms a cluster, and takes it through the phases. Each phase checks what must hold, and prints its figures as lines
  * of `figure NAME VALUE`. Without --measure the seed decides everything. With --diskless every third learner has no
- * disk. */
+ * disk. With --limited the nodes give out no number above NODES_MAX, as the kernel does; that run takes no phases. */
 #include "scale.h"
 
 #define LOOK_NS     (20 * MS)
@@ -118,6 +118,26 @@ static void start_all(const char *name)
     figure(name, seconds_passed());
     world.is_formed = true;
     run_for(3 * SECOND);
+}
+
+static bool has_number_or_knows_why_not(const struct machine *m)
+{
+    struct cluster_status status = {0};
+    if (m->node)
+        node_status(m->node, &status);
+    return status.state == CLUSTER_MEMBER || status.reason == CLUSTER_REASON_NO_NUMBER;
+}
+
+/* They all ask for the last numbers at the same time. */
+static void start_too_many(void)
+{
+    EACH_MACHINE (m)
+        event_add(m->number < NODES_MAX - 1 ? 0 : 10 * SECOND, EVENT_BOOT, m, NULL);
+    await_each(has_number_or_knows_why_not, "a member, and does not say why");
+    run_for(3 * SECOND);
+    const struct node_set *known = &tables_node_sets(leader()->node->tables)->known;
+    MUST(node_set_count(known) == NODES_MAX && node_set_fits_mask(known), "%u numbers are in use",
+         node_set_count(known));
 }
 
 static void stay_idle(uint64_t ns)
@@ -279,6 +299,7 @@ static const struct phase *phase_named(const char *name)
 int main(int argc, char **argv)
 {
     bool has_diskless = false;
+    world.highest_number = CLUSTER_NODES_MAX;
     int at = 1;
     for (; at + 1 < argc && argv[at][0] == '-'; at++) {
         if (strcmp(argv[at], "--measure") == 0)
@@ -287,6 +308,8 @@ int main(int argc, char **argv)
             world.traces = true;
         else if (strcmp(argv[at], "--diskless") == 0)
             has_diskless = true;
+        else if (strcmp(argv[at], "--limited") == 0)
+            world.highest_number = NODES_MAX;
         else if (strcmp(argv[at], "--seed") == 0)
             world.random = strtoull(argv[++at], NULL, 10);
         else
@@ -300,7 +323,10 @@ int main(int argc, char **argv)
         m->number = (uint32_t)(m - world.machines);
         m->has_disk = !has_diskless || m->number <= VOTERS || m->number % 3;
     }
-    start_all("form_s");
+    if (world.highest_number < world.count)
+        start_too_many();
+    else
+        start_all("form_s");
     for (; at < argc; at++)
         phase_named(argv[at])->run();
     printf("1 passed, 0 failed\n");

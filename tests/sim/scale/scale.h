@@ -52,7 +52,7 @@ struct machine {
 };
 
 extern struct world {
-    uint32_t count;
+    uint32_t count, highest_number;
     struct machine *machines; /* by number, from 1 */
     uint64_t now_ns, random;
     uint64_t boot_key[NODE_KEY_BYTES / sizeof(uint64_t)];
