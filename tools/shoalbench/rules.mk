@@ -54,12 +54,6 @@ BENCH_TARGETS += bench-age
 bench-age: setup-bench build $(addprefix $(BUILD)/,age/history age/volume host/jobs/test_history_cost)
 	@PYTHONPATH=tools:tests/system/age $(PYTHON) -m shoalbench.age $(AGE_ARGS)
 
-# make bench-scale: 8 to 1,000 simulated nodes (SCALE_ARGS="64-nodes" runs only that part). The largest size needs 17 GB of memory.
-BENCH_TARGETS += bench-scale
-.PHONY: bench-scale
-bench-scale: setup-bench $(BUILD)/sim/scale
-	@PYTHONPATH=tools $(PYTHON) -m shoalbench.scale $(SCALE_ARGS)
-
 # The simulation of the host tests, with 32 seeds of 1,000 jobs.
 BENCH_BACKFILL := $(BUILD)/bench/backfill
 BENCH_TARGETS += bench-backfill
@@ -78,6 +72,12 @@ $(BENCH_PLACING): tests/host/sched/placing.c tests/host/sched/world.c lib/base/f
   $(wildcard lib/sched/*.h lib/sched/*/*.[ch] lib/sched/include/sched/*.h)
 	@mkdir -p $(@D)
 	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -Itests/host/include -fuse-ld=lld $(filter %.c,$^) -o $@
+
+# make bench-scale: 8 to 1,000 simulated nodes (SCALE_ARGS="64-nodes" runs only that part). The largest size needs 17 GB of memory.
+BENCH_TARGETS += bench-scale
+.PHONY: bench-scale
+bench-scale: setup-bench $(BUILD)/sim/scale $(BENCH_PLACING)
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.scale $(SCALE_ARGS)
 
 BENCH_TARGETS += bench-moves
 .PHONY: bench-moves

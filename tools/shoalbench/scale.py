@@ -1,4 +1,4 @@
-"""make bench-scale: the costs of the node library at 8 to 1,000 simulated nodes. tests/sim/scale/scale.h has the model."""
+"""make bench-scale: the costs of the node library and the scheduler at 8 to 1,000 simulated nodes. tests/sim/scale/scale.h has the model."""
 import argparse
 import functools
 import re
@@ -9,7 +9,7 @@ from pathlib import Path
 
 from shoalcluster import paths
 
-from . import harness
+from . import harness, scale_jobs
 from .kind import Kind
 from .row import Row
 
@@ -69,6 +69,7 @@ def draw() -> None:
 
 def main() -> int:
     parts: dict[str, harness.Part] = {f"{size}-nodes": functools.partial(rows, size) for size in SIZES}
+    parts["placing"] = scale_jobs.placing
     options = harness.parse_with_parts(argparse.ArgumentParser(description=__doc__), parts)
     status = harness.run("scale", parts, options.parts)
     if measured:
