@@ -16,7 +16,8 @@ $(call linux_driver,aacraid       block   48   aac_pci_tbl,           SCSI_AACRA
 $(call linux_driver,bnxt_en       netdev  30   bnxt_pci_tbl,          NET_VENDOR_BROADCOM BNXT PCI_IOV BNXT_SRIOV)
 $(call linux_driver,ena           netdev  24   ena_pci_tbl,           NET_VENDOR_AMAZON ENA_ETHERNET)
 $(call linux_driver,gve           netdev  40   gve_id_table,          NET_VENDOR_GOOGLE GVE)
-$(call linux_driver,i40e          netdev  24   i40e_pci_tbl,          NET_VENDOR_INTEL I40E)
+# The code of i40e handles the V710, but its table lacks that id.
+$(call linux_driver,i40e          netdev  24   i40e_pci_tbl,          NET_VENDOR_INTEL I40E, new_id=i40e$(comma)8086:101f)
 $(call linux_driver,ice           netdev  30   ice_pci_tbl,           NET_VENDOR_INTEL ICE)
 $(call linux_driver,igc           netdev  24   igc_pci_tbl,           NET_VENDOR_INTEL IGC)
 $(call linux_driver,qede          netdev  128  qede_pci_tbl,          NET_VENDOR_QLOGIC QED QEDE PCI_IOV QED_SRIOV)

@@ -11,7 +11,7 @@ ANY_ID, WHOLE_CLASS = 0xFFFFFFFF, 0xFFFFFF
 PATIENCE_S = {"block": 600, "netdev": 300}
 
 
-def device_lines(program: Path, table: str) -> list[str]:
+def device_lines(program: Path, table: str, parameters: list[str]) -> list[str]:
     """Subsystem ids are left to Linux, which refuses a model that it does not know."""
     ids: list[str] = []
     classes: list[str] = []
@@ -24,6 +24,7 @@ def device_lines(program: Path, table: str) -> list[str]:
             classes.append(f"device pci-class {pci_class:06x}")
         elif not ids:  # after a list of models, a wildcard is only a guess at others
             print(f"{table}: a manifest cannot express the wildcard {vendor:x}:{device:x}, so it is left out", file=sys.stderr)
+    ids += [word.partition(",")[2] for word in parameters if word.startswith("new_id=")]
     return classes or pci_tables.device_lines(ids)  # beside a class, ids only select quirks
 
 
@@ -42,7 +43,7 @@ def main() -> None:
     print(f"# Linux's {row.name} driver.", "program bin/linux_driver", "level 1", "system log", "lasting",
           "memory 50%", "priority 22", "restart always", f"class {row.kind}", f"patience {patience}",
           " ".join([f"args {row.kind} {patience} {row.mib} {row.bits}", *row.parameters]),
-          *device_lines(row.program, row.table), sep="\n")
+          *device_lines(row.program, row.table, row.parameters), sep="\n")
     if row.firmware:
         print("bundle")
 

@@ -259,6 +259,8 @@ static void start(struct model_function *function)
     *function = (struct model_function){0x8086,         I40E_DEV_ID_SFP_XL710,
                                         VECTORS,        {[0] = 8 << 20, [3] = 32768},
                                         .table_bar = 3, .prefetchable_bars = BIT(0) | BIT(3)};
+    if (model_has_variant("v710"))
+        function->device = I40E_DEV_ID_5G_BASE_T_BC;
     intel_start(&family);
 }
 

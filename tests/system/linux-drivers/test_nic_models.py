@@ -36,6 +36,7 @@ def both_logs(cluster):
 
 @pytest.mark.parametrize("driver, variants, network, files, expected", [
     pytest.param("i40e", "", "jumbo-vlan", {}, [SEGMENTS, STRIPS, SPREADS], id="i40e"),
+    pytest.param("i40e", "v710", "usual", {}, [SEGMENTS, "[8086:101f]"], id="i40e-by-a-new-id"),
     pytest.param("ice", "double", "jumbo-vlan", PACKAGE, [SEGMENTS, STRIPS, SPREADS, "was successfully loaded"], id="ice"),
     pytest.param("ice", "", "usual", {}, [SAFE_MODE], id="ice-without-package"),
     pytest.param("bnxt_en", "", "usual", {}, [SEGMENTS], id="bnxt"),

@@ -86,8 +86,23 @@ int __wrap_pci_iov_init(struct pci_dev *function)
     return -ENODEV;
 }
 
+/* The parameter `new_id=DRIVER,VENDOR:DEVICE` names a model that a driver handles, but has left out of its table. */
+static char new_id[64];
+
+static int __init take_new_id(char *value)
+{
+    strscpy(new_id, value);
+    return true;
+}
+__setup("new_id=", take_new_id);
+
 static int knows_function(struct device_driver *driver, void *unused)
 {
+    const u16 vendor = shoal_function->vendor, device = shoal_function->device;
+    char id[sizeof new_id];
+    snprintf(id, sizeof id, "%s,%04x:%04x", driver->name, vendor, device);
+    if (strcmp(id, new_id) == 0)
+        return pci_add_dynid(to_pci_driver(driver), vendor, device, PCI_ANY_ID, PCI_ANY_ID, 0, 0, 0) == 0;
     return pci_match_id(to_pci_driver(driver)->id_table, shoal_function) != NULL;
 }
 
