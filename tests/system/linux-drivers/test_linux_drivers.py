@@ -60,6 +60,28 @@ def test_jumbo_frames_in_a_vlan(start, monkeypatch, nic, choice, mtu):
     check_no_warning(cluster)
 
 
+def test_a_node_with_nine_nics_returns_after_a_long_outage_of_its_switch(start):
+    spares = [f"spare{n}" for n in range(8)]
+    extra = [word for name in spares for word in ("-device", f"rtl8139,id={name},romfile=")]
+    cluster = start(nodes=2, nic="e1000", mem=512, conf=[(0, "nic_driver = linux"), (1, "nic = 52:54:00:53:48:01")],
+                    node_settings={"1": {"extra": extra}})
+    cluster.wait_quorum(matrix.NODES, HANG_S)
+    until(cluster, 1, "seq 200000 > /data/numbers && sync && echo stored", "stored")
+    for name in (*spares, "net"):
+        cluster.qmp(1, "set_link", name=name, up=False)
+
+    def restarts():
+        return re.findall(r"^linux_\S+ +running +[\d.]+ +(\d+) ", say(cluster, 1, "service"), re.M)
+
+    cluster.wait_until(lambda: restarts() == ["1"] * 9, "each driver has restarted", HANG_S)
+    cluster.qmp(1, "set_link", name="net", up=True)
+    until(cluster, 1, "ping 10.0.0.2 1", "1 of 1 answered")
+    matrix.transfer(cluster, 16)
+    until(cluster, 1, "seq 200000 | cmp - /data/numbers && put a 1 && echo same", "same")
+    assert restarts() == ["1"] * 9
+    assert not re.search("WARNING:|BUG:|allocation failure", say(cluster, 1, "log"))
+
+
 def test_three_machines_boot_over_pxe_and_lose_drivers_and_power_under_writes(start):
     nodes = (1, 2, 3)
     cluster = start(nodes=3, boot="pxe", mem=256, nic="rtl8139", disk_model="mptsas1068", mtu=1400)
