@@ -57,11 +57,17 @@ static void end_round(struct link *l, uint64_t now_ns)
 {
     const uint32_t settled =
         l->stretch_ns ? 14 : 10; /* every node receives each hello, so a large cluster sends fewer */
-    l->hello_due_ns = now_ns + (l->seeking ? l->config.hello_ns : larger(l->config.hello_ns * settled, l->stretch_ns));
+    l->hello_due_ns = now_ns + l->config.hello_ns * (l->seeking ? 1 : settled);
     for (uint32_t i = 0; i < l->peer_end; i++) { /* broadcasts do not reach everywhere */
         if (!l->peers[i]->session.own)
             greet_owe(agenda_touch(l, l->peers[i]), l->peers[i]->address);
     }
+}
+
+/* A round that was asked for is due at 0. */
+static bool round_has_broadcast(const struct link *l, uint64_t now_ns)
+{
+    return l->cluster.secrets[0].id && (l->seeking || !l->hello_due_ns || now_ns >= l->broadcast_due_ns);
 }
 
 /* A round goes out with each key: who has only one of them hears that. */
@@ -71,16 +77,18 @@ size_t greet_output(struct link *l, uint64_t now_ns, struct link_address *to, ui
         return tell_old(l, to, frame);
     if (l->misled.to.port)
         return tell_misled(l, to, frame);
-    if (now_ns >= l->hello_due_ns && !l->cluster.secrets[0].id)
-        end_round(l, now_ns); /* there is nothing to say it with */
+    if (now_ns >= l->hello_due_ns && !round_has_broadcast(l, now_ns))
+        end_round(l, now_ns);
     if (now_ns < l->hello_due_ns)
         return 0;
     const struct seal_secret *secret = &l->cluster.secrets[l->hello_secret];
     bool last = l->hello_secret + 1 == SEAL_SECRETS_MAX || !secret[1].id;
     *to = (struct link_address){LINK_BROADCAST, l->config.port};
     l->hello_secret = last ? 0 : l->hello_secret + 1;
-    if (last)
+    if (last) {
+        l->broadcast_due_ns = now_ns + l->stretch_ns;
         end_round(l, now_ns);
+    }
     return write_hello(l, secret, 0, 0, frame);
 }
 

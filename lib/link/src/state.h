@@ -196,7 +196,8 @@ struct link {
     uint64_t *agenda;
     uint64_t stretch_ns; /* added to keepalive_ns and silence_ns */
     bool seeking;
-    uint32_t hello_secret; /* next: of the round */
+    uint32_t hello_secret;     /* next: of the round */
+    uint64_t broadcast_due_ns; /* before that, a slow round greets only the peers that are missing */
     uint64_t hello_due_ns, attempts, hellos;
     struct link_address old_at; /* who came with the key that was dropped and is to be told; port 0: nobody */
     struct {                    /* who began a handshake by an old hello, and is to be told */

@@ -8,6 +8,7 @@
 #define LOOK_NS     (20 * MS)
 #define PATIENCE_NS (120 * SECOND)
 #define SPREAD_NS   SECOND /* between the first machine's start and the last one's */
+#define REBOOT_NS   (30 * SECOND)
 #define REKEYING_NS (120 * SECOND)
 
 static struct {
@@ -198,9 +199,12 @@ static void puts_2000(void)
 
 static void restart(struct machine *m)
 {
-    event_add(world.now_ns, EVENT_BOOT, m, NULL);
+    const uint64_t boot_ns = world.now_ns;
+    event_add(boot_ns, EVENT_BOOT, m, NULL);
     run_for(LOOK_NS);
     await_cluster();
+    figure("reboot_s", (double)(world.now_ns - boot_ns) / SECOND);
+    MUST(world.now_ns - boot_ns < REBOOT_NS, "node %u is slow to return", m->number);
 }
 
 /* The worst moment is just after a renewal. Its locks go with the entry that ends its lease. */

@@ -157,7 +157,7 @@ void link_vet_again(struct link *l);
 /* Hellos at a quick pace while peers are missing; else slowly. */
 void link_seek(struct link *l, bool quickly);
 /* Sends keepalives `factor` times less often, and waits for a silent peer longer by the added interval. A peer that
- * expects them sooner sends probes, so the two sides need not agree. Slow hellos become rarer too. */
+ * expects them sooner sends probes, so the two sides need not agree. Slow hellos are broadcast no more often either. */
 void link_stretch(struct link *l, uint32_t factor);
 /* The peer is probably dead. Unless it answers a probe at once, its session ends after the silence that has no stretch.
  */
