@@ -1,4 +1,6 @@
-"""make bench-scale: the costs of the node library and the scheduler at 8 to 1,000 simulated nodes. tests/sim/scale/scale.h has the model."""
+"""make bench-scale: the costs of the node library and the scheduler at 8 to 1,000 simulated nodes.
+
+tests/sim/scale/scale.h describes the model."""
 import argparse
 import functools
 import re
@@ -38,7 +40,8 @@ def simulate(size: int) -> dict[str, float]:
     """The idle phase is long enough for every link to replace its keys."""
     if size not in measured:
         phases = ["long-idle", "puts-200", *(["puts-2000"] if size <= BUSY_SIZE else []), "dead-node", "power-cut"]
-        done = subprocess.run([BUILD / "sim/scale", "--measure", str(size), *phases], stdout=subprocess.PIPE, text=True, check=False)
+        command = [str(BUILD / "sim/scale"), "--measure", str(size), *phases]
+        done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
         if done.returncode:
             raise RuntimeError(f"the simulation of {size} nodes failed: {done.stdout}")
         measured[size] = {name: float(value) for name, value in re.findall(r"^figure (\w+) (\S+)$", done.stdout, re.M)}
