@@ -194,10 +194,10 @@ def test_a_forgotten_number_is_used_again(server):
 
 def test_obstacles_are_named_with_their_remedies(server):
     server.drivers = drivers.of_clone()
-    e810, vmd, raid_mode = (0x8086, 0x159b, b"\2\0\0"), (0x8086, 0x201d, b"\1\4\0"), (0x8086, 0x2826, b"\1\4\0")
-    server.boot_with(1, [(*device, Use.USED) for device in (e810, vmd, raid_mode)])
+    bcm57810, vmd, raid_mode = (0x14e4, 0x168e, b"\2\0\0"), (0x8086, 0x201d, b"\1\4\0"), (0x8086, 0x2826, b"\1\4\0")
+    server.boot_with(1, [(*device, Use.USED) for device in (bcm57810, vmd, raid_mode)])
     nic, first, second, restart, verdict = lines = server.said[1:]
-    assert "intel/ice/ddp/ice.pkg" in nic and "DEBIAN_FIRMWARE=1" in nic and "restart it" in restart
+    assert "bnx2x/bnx2x-e" in nic and "DEBIAN_FIRMWARE=1" in nic and "restart it" in restart
     assert "turn VMD off" in first and "set the SATA mode to AHCI" in second
     assert "cannot be a voter: the driver of its NIC lacks a firmware file, and no disk" in verdict
     assert server.registry.table()[1:] == lines
