@@ -36,8 +36,9 @@ static void keep_member(const struct cluster_node *member, void *context)
             reading->err = E_NO_MEMORY;
             return;
         }
+        view->rows = rows;
         memset(rows + view->highest, 0, (member->node - view->highest) * sizeof *rows);
-        *view = (struct member_view){rows, member->node};
+        view->highest = member->node;
     }
     view->rows[member->node - 1] = *member;
 }
