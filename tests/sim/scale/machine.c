@@ -55,7 +55,7 @@ static bool log_put(void *context, const struct log_message *request, const void
     if (m->request_count == DISK_QUEUE)
         return false;
     if (!m->request_count)
-        event_add(world.now_ns + DISK_NS, EVENT_DISK, m, NULL);
+        event_add(world.now_ns + DISK_NS + world.disk_delay_ns, EVENT_DISK, m, NULL);
     m->requests[m->request_count].head = *request;
     m->requests[m->request_count++].data = request->bytes ? memcpy(malloc(request->bytes), data, request->bytes) : NULL;
     return true;

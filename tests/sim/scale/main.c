@@ -129,9 +129,10 @@ static bool has_number_or_knows_why_not(const struct machine *m)
     return status.state == CLUSTER_MEMBER || status.reason == CLUSTER_REASON_NO_NUMBER;
 }
 
-/* They all ask for the last numbers at the same time. */
+/* They all ask for the last numbers at the same time, and slow disks keep their entries undecided side by side. */
 static void start_too_many(void)
 {
+    world.disk_delay_ns = 100 * MS;
     EACH_MACHINE (m)
         event_add(m->number < NODES_MAX - 1 ? 0 : 10 * SECOND, EVENT_BOOT, m, NULL);
     await_each(has_number_or_knows_why_not, "a member, and does not say why");

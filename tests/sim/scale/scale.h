@@ -55,6 +55,7 @@ extern struct world {
     uint32_t count, highest_number;
     struct machine *machines; /* by number, from 1 */
     uint64_t now_ns, random;
+    uint64_t disk_delay_ns; /* beyond the usual */
     uint64_t boot_key[NODE_KEY_BYTES / sizeof(uint64_t)];
     uint32_t loss; /* per million frames */
     bool measures, traces, is_formed;
