@@ -51,7 +51,6 @@ TESTS_BY_PATH += \
 # Drivers and the network.
 TESTS_BY_PATH += \
   drivers/linux/%=linux-drivers \
-  drivers/dpdk/%,tests/dpdk/%=linux-drivers \
   drivers/firmware.mk=host,linux-drivers \
   drivers/example/%=hardware,manual \
   drivers/lib/%,drivers/e1000/%,drivers/virtio_net/%,drivers/pvscsi/%=units,hardware,network \

@@ -202,9 +202,6 @@ main() {
     if [ "$codename" = bookworm ] && [ "$(least_version)" != 0 ]; then
         suite=trixie
         apt+=-$suite
-    elif [ "$codename" != bookworm ] && [ "$name" = dpdk ]; then # drivers/dpdk uses the internal interfaces of 22.11
-        suite=bookworm
-        apt+=-$suite
     fi
     if [ -n "${binaries-}" ]; then
         [ ! -e "$third/$name/root" ] || return 0

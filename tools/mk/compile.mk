@@ -15,7 +15,7 @@ SPELLED_ALIKE := $(sort $(shell printf '%s\n' $(OWN_HEADERS) | awk \
   '{ name = $$0; if (!sub(/.*\/include\//, "", name)) sub(/.*\//, "", name) } \
    name in seen { print $$0, seen[name] } { seen[name] = $$0 }'))
 headers_in = $(foreach header,$(2),$(if $(filter $(1),$(subst /, ,$(header))),$(header)))
-HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(call headers_in,fake port ports dpdk freestanding plain,$(OWN_HEADERS)) \
+HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(call headers_in,fake port ports freestanding plain,$(OWN_HEADERS)) \
   $(call headers_in,include,$(SPELLED_ALIKE)))
 export CCACHE_NAMESPACE := $(firstword $(shell cksum <<<'$(HIDING_HEADERS)'))
 export NAMESAKES := $(filter-out $(HIDING_HEADERS),$(SPELLED_ALIKE))
