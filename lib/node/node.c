@@ -50,7 +50,10 @@ static struct seal_identity make_identity(const struct node *n)
                                  .boot_id = {n->config.boot_id[0], n->config.boot_id[1]}};
     if (n->stage == STAGE_STARTED)
         memcpy(self.cluster_id, n->cluster_id, sizeof(self.cluster_id));
-    self.flags = (node_id_is_own(n) ? 0 : IDENTITY_MOVED) | (node_is_urgent(n) ? LINK_URGENT : 0);
+    if (!node_id_is_own(n))
+        self.flags |= IDENTITY_MOVED;
+    if (node_is_urgent(n))
+        self.flags |= LINK_URGENT;
     memcpy(self.log_id, n->log_id, sizeof(self.log_id));
     memcpy(self.name, n->config.name, sizeof(self.name));
     return self;

@@ -152,7 +152,8 @@ static bool say_number(struct node *n, const struct other *o)
 static void tell_calls(struct node *n, struct other *o)
 {
     uint32_t number = o->said;
-    if (node_other_is_removed(n, o) || node_is_removed(n) || node_number_is_anothers(n, o))
+    if (number > n->config.highest_number || node_other_is_removed(n, o) || node_is_removed(n) ||
+        node_number_is_anothers(n, o))
         number = 0;
     if (o->told && o->number != number) {
         n->hooks.session_end(n->hooks.context, o->number);

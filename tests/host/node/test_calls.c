@@ -73,9 +73,31 @@ static void test_a_link_that_stands_still_is_told(void)
     lab_stop();
 }
 
+/* The kernel's tables of callers end at the highest number that it gives out. */
+static void test_no_calls_from_too_high_a_number(void)
+{
+    const uint8_t says_65[] = {0, NODES_MAX + 1, 0};
+    uint32_t sent;
+    lab_start(3, 302);
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_on(i, true);
+    CHECK(lab_until_members(7, 60000));
+    lab_run(3000);
+    struct node *from = lab.machines[0].n, *to = lab.machines[1].n;
+    const struct other *o = node_other_by_number(from, 2);
+    CHECK_EQUAL(
+        link_send(from->link, node_other_slot(from, o), o->session, LINK_CALLS, says_65, sizeof(says_65), "", 0, &sent),
+        E_OK);
+    lab_run(500);
+    CHECK_EQUAL(node_other_by_raft(to, from->config.node_id[0])->said, NODES_MAX + 1);
+    CHECK(!node_other_by_number(to, NODES_MAX + 1));
+    lab_stop();
+}
+
 int main(void)
 {
     RUN(test_a_call_before_the_hello);
+    RUN(test_no_calls_from_too_high_a_number);
     RUN(test_a_link_that_stands_still_is_told);
     return 0;
 }

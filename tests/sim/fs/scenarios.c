@@ -117,7 +117,10 @@ static err_t commit_after_collection(struct slice data, bool isolated)
 
 static void move_one_into_the_other(struct fs *fs)
 {
-    path_rename(fs, machine_of(fs->node) == 1 ? "a/x" : "b/y", machine_of(fs->node) == 1 ? "b/y/in/x" : "a/x/in/y");
+    if (machine_of(fs->node) == 1)
+        path_rename(fs, "a/x", "b/y/in/x");
+    else
+        path_rename(fs, "b/y", "a/x/in/y");
 }
 
 void scenario_collection(void)

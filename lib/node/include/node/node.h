@@ -42,7 +42,7 @@ struct node_config {
     uint64_t snapshot_room;  /* bytes of a snapshot that memory has room for, twice and beside the tables; 0: any */
     uint32_t image;          /* short checksum of the boot image */
     uint32_t level;          /* 0: TABLES_LEVEL_NOW. Tests give a lower one to act as an older image */
-    uint32_t highest_number; /* that this node asks for, or gives out when it leads; 0: NODES_MAX */
+    uint32_t highest_number; /* that this node asks for, gives out or takes calls from; 0: NODES_MAX */
 };
 
 /* What placement looks at; told by each node to the others. */
