@@ -3,7 +3,7 @@ service cluster 0x0b00 level 0 "The kernel's cluster service: the replicated tab
 op status 1 "State of this node and of the cluster, as struct cluster_status of abi/cluster.h"
   out bytes status[1024]
 
-op nodes 2 "struct cluster_node rows from position on; served here, with how old they are"
+op nodes 2 "struct cluster_node rows from position on; served here, with how old they are. Of the nodes above NODES_MAX it shows only this one"
   in  u32 position
   out u32 next
   out bytes rows[3900]
@@ -257,7 +257,7 @@ op job_relay 104 "For the job server: answer the job_submit, job_list or job_kil
   out string prefix[63]
   out string command[1023]
 
-op versions 110 "struct cluster_version rows of abi/version.h, and the cluster's committed format level; served here"
+op versions 110 "struct cluster_version rows of abi/version.h, and the cluster's committed format level; served here. It shows no node above NODES_MAX"
   out u32 level
   out bytes rows[2048]
   fail E_NOT_DELIVERED
@@ -337,3 +337,15 @@ op lock_limit 124 "How many lock requests one process may have, by this node's c
 op refused_share 125 "The resource of which the caller's account had its share when this process's last change was refused. E_NOT_FOUND: no share refused it"
   out string resource[47]
   fail E_NOT_FOUND, E_NO_RIGHT
+
+op all_nodes 126 "As nodes, for every node. The rows begin at the number `position`, and `next` continues them. No rows: there are no more"
+  in  u32 position
+  out u32 next
+  out bytes rows[3900]
+
+op all_versions 127 "As versions, for every node, in pages as those of all_nodes"
+  in  u32 position
+  out u32 next
+  out u32 level
+  out bytes rows[3900]
+  fail E_NOT_DELIVERED

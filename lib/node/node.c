@@ -113,7 +113,6 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
     memset(n, 0, sizeof(*n));
     n->config = *config;
     n->config.level = config->level ? config->level : TABLES_LEVEL_NOW;
-    n->config.highest_number = config->highest_number ? config->highest_number : NODES_MAX;
     n->config.slice_bytes = config->slice_bytes ? config->slice_bytes : SLICE_BYTES;
     n->levels = (struct node_levels){NODE_LEVEL_OLDEST, NODE_LEVEL_OLDEST};
     n->hooks = *hooks;

@@ -133,8 +133,7 @@ static struct node_config config_of(const struct machine *n)
                                  .slice_bytes = TABLES_RECORD_MAX + 256,
                                  .link_bytes = 4 << 20,
                                  .snapshot_room = w.p.snapshot_room,
-                                 .level = n->level,
-                                 .highest_number = CLUSTER_NODES_MAX};
+                                 .level = n->level};
     snprintf(config.name, sizeof(config.name), "node%u", node_number_at(n->number));
     for (size_t i = 0; i < sizeof(config.random); i++)
         config.random[i] = (uint8_t)rng();

@@ -122,8 +122,8 @@ class Cluster(RemoteAccess):
         cluster.refuse_running()
         merged = dict(DEFAULTS, **settings)
         merged["name"], merged["build"] = name, settings.get("build") or paths.image_folder()
-        if not 1 <= merged["nodes"] <= 64:
-            raise ClusterError(f"{merged['nodes']} nodes: expected 1 to 64")
+        if not 1 <= merged["nodes"] <= qemu.NODES_MAX:
+            raise ClusterError(f"{merged['nodes']} nodes: expected 1 to {qemu.NODES_MAX}")
         direct.check(merged)
         qemu.check_build(merged["boot"], merged["build"])
         merged["accel"], merged["kvm_rejected"] = accelerator.choose(merged["accel"], merged["boot"])

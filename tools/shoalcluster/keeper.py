@@ -16,10 +16,10 @@ from typing import Any
 from . import credentials, direct, hostlink, gpt, models, qemu
 from .node import Node, die_with_parent
 from .paths import ClusterError
+from .qemu import NODES_MAX
 
 GATEWAY_ADDRESS, POOL_ADDRESS, NETMASK = "10.0.0.254", "10.0.0.100", "255.255.255.0"
 DISK_BYTES = 1 << 30
-NODES_MAX = 64
 SECOND_SUPERBLOCK = 65536  # as in user/servers/logstore/layout.h
 SHELL_WAIT_S = 120.0
 LINK_FAULTS = ("cut", "drop", "delay_ms", "alter", "double", "reorder")

@@ -6,6 +6,7 @@ from . import models
 from .paths import ClusterError, build_folder
 
 QEMU = os.environ.get("SHOAL_QEMU", "qemu-system-x86_64")
+NODES_MAX = 99  # node N has the address 10.0.0.N, and the addresses for other machines begin at 100
 DEBUG_EXIT = ["-device", "isa-debug-exit,iobase=0xf4,iosize=4"]
 # One instruction is one nanosecond. Under -icount, QEMU 10 aborts when the x2APIC's timer is read.
 COUNT_INSTRUCTIONS = ["-icount", "shift=0,sleep=off", "-global", "max-x86_64-cpu.x2apic=off"]

@@ -3,6 +3,7 @@
 #include <base/mem.h>
 #include <idl/cluster.h>
 #include <os/hosts.h>
+#include <os/nodes.h>
 #include <os/startup.h>
 
 struct search {
@@ -34,7 +35,7 @@ static err_t each_node(uint64_t deadline, void (*visit)(const struct cluster_nod
     if (!cluster)
         return E_NOT_FOUND;
     for (uint32_t position = 0, next = 0, bytes = 0;; position = next) {
-        const err_t err = cluster_nodes(cluster, deadline, position, &next, rows, sizeof rows, &bytes);
+        const err_t err = os_nodes_page(cluster, deadline, position, &next, rows, sizeof rows, &bytes);
         for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++)
             if (rows[i].ipv4)
                 visit(&rows[i], context);
@@ -75,15 +76,21 @@ bool os_node_host_name(uint32_t ipv4, char name_out[NODE_HOST_NAME_BYTES])
     return s.found;
 }
 
+struct address_search {
+    const uint32_t *nodes;
+    uint32_t count, *ipv4;
+};
+
 static void note_address(const struct cluster_node *node, void *context)
 {
-    uint32_t *addresses = context;
-    if (node->node >= 1 && node->node <= NODES_MAX)
-        addresses[node->node - 1] = node->ipv4;
+    const struct address_search *s = context;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->nodes[i] == node->node)
+            s->ipv4[i] = node->ipv4;
 }
 
-err_t os_node_addresses(uint64_t deadline, uint32_t ipv4_out[NODES_MAX])
+err_t os_node_addresses(uint64_t deadline, const uint32_t *nodes, uint32_t count, uint32_t *ipv4_out)
 {
-    memset(ipv4_out, 0, NODES_MAX * sizeof *ipv4_out);
-    return each_node(deadline, note_address, ipv4_out);
+    memset(ipv4_out, 0, count * sizeof *ipv4_out);
+    return each_node(deadline, note_address, &(struct address_search){nodes, count, ipv4_out});
 }

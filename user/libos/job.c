@@ -108,7 +108,7 @@ err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, 
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     char label[HOST_NAME_BYTES];
     (void)os_host_shorten(name, label);
-    err_t err = os_node_address(label, &(uint32_t){0}) ? E_NOT_FOUND : os_node_addresses(deadline, addresses);
+    err_t err = !cluster || os_node_address(label, &(uint32_t){0}) ? E_NOT_FOUND : E_OK;
     for (uint32_t pause_ms = PAUSE_MIN_MS; !err;) {
         err = find_nodes(cluster, label, attempt_deadline(deadline), nodes, &count);
         if (!is_transient(err))
@@ -116,9 +116,11 @@ err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, 
         err = back_off(&pause_ms, deadline) ? E_OK : E_NOT_DELIVERED;
     }
     *count_out = 0;
+    if (!err)
+        err = os_node_addresses(deadline, nodes, count, addresses);
     for (uint32_t i = 0; !err && i < count && *count_out < capacity; i++)
-        if (nodes[i] >= 1 && nodes[i] <= NODES_MAX && addresses[nodes[i] - 1])
-            ipv4_out[(*count_out)++] = addresses[nodes[i] - 1];
+        if (addresses[i])
+            ipv4_out[(*count_out)++] = addresses[i];
     if (err)
         return err;
     return *count_out ? E_OK : E_NOT_FOUND;

@@ -9,8 +9,6 @@
 #define CLUSTER_NODES_MAX 1000u
 #define NODE_SET_WORDS    ((CLUSTER_NODES_MAX + 63) / 64)
 
-#define LEVEL_MANY_NODES 8u /* node numbers above NODES_MAX */
-
 /* Zeroed, it is empty. The first word is the mask. */
 struct node_set {
     uint64_t words[NODE_SET_WORDS];

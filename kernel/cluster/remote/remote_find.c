@@ -44,7 +44,7 @@ void remote_find(uint32_t node, const char *name, remote_found_fn *done, void *c
 
 void remote_find_cancel(void *context)
 {
-    for (uint32_t node = 1; node <= NODES_MAX; node++) {
+    for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++) {
         struct remote_peer *p = remote_peer_get(node);
         for (struct remote_find_slot *f = p ? remote_map_next(&p->finds, NULL) : NULL; f;
              f = remote_map_next(&p->finds, &f->entry))

@@ -2,6 +2,7 @@
 #include "authority.h"
 
 #include <abi/ids.h>
+#include <abi/node_set.h>
 #include <base/list.h>
 #include <base/mem.h>
 #include <kernel/debug.h>
@@ -18,7 +19,7 @@ static struct budget *budget;
 static const struct endpoint_handler *handler;
 static struct authority everything;
 static struct list received; /* shared by all that were given the same by the same node */
-static uint32_t received_count[NODES_MAX + 1];
+static uint32_t received_count[CLUSTER_NODES_MAX + 1];
 
 err_t authority_init(struct budget *b, const struct endpoint_handler *service, struct endpoint **out)
 {
@@ -107,7 +108,7 @@ static struct authority *find_received(uint32_t from, const struct permissions *
 
 err_t authority_receive(uint32_t from, const struct permissions *permitted, struct handle_ref *out)
 {
-    assert(from <= NODES_MAX);
+    assert(from <= CLUSTER_NODES_MAX);
     struct authority *a = permissions_equal(permitted, &permissions_all) ? &everything : find_received(from, permitted);
     if (!a) {
         if (received_count[from] == AUTHORITY_PASSED_MAX)

@@ -6,7 +6,7 @@
 static void begin_members(struct request *r)
 {
     DECODE(members, r)
-    if (in.action < CLUSTER_MEMBERS_ADD || in.action > CLUSTER_MEMBERS_TRANSFER || in.node < 1 || in.node > NODES_MAX) {
+    if (in.action < CLUSTER_MEMBERS_ADD || in.action > CLUSTER_MEMBERS_TRANSFER || !node_number_is_valid(in.node)) {
         cluster_answer(r, E_INVALID, NULL);
         return;
     }

@@ -207,7 +207,7 @@ static void found(void *context, err_t err, struct handle_ref *ref)
 
 void service_find_offer(struct request *r, uint32_t node, const char *name)
 {
-    if (node > NODES_MAX) {
+    if (node > CLUSTER_NODES_MAX) {
         cluster_answer(r, E_NOT_FOUND, NULL);
         return;
     }

@@ -24,7 +24,7 @@ static void begin_power(struct request *r)
 {
     DECODE(power, r)
     err_t err = E_OK;
-    if (in.node > NODES_MAX || in.how < CLUSTER_POWER_REBOOT || in.how > CLUSTER_POWER_OFF_ALL)
+    if (in.node > CLUSTER_NODES_MAX || in.how < CLUSTER_POWER_REBOOT || in.how > CLUSTER_POWER_OFF_ALL)
         err = E_INVALID;
     else if (!in.node || in.node == cluster.own_number)
         want(in.how);

@@ -30,20 +30,33 @@ static void begin_status(struct request *r)
     ANSWER(r, status, .status = &s, .status_length = sizeof(s));
 }
 
-static void begin_nodes(struct request *r)
+/* Above `last`, only this node has a row: a program must find the name and the address of the node that it runs on. */
+static uint32_t fill_nodes(uint32_t *number, uint32_t last)
 {
-    DECODE(nodes, r)
-    uint32_t used = 0, number = in.position < 1 ? 1 : in.position;
-    for (; cluster.node && number <= NODES_MAX; number++) {
-        struct cluster_node row;
-        if (!node_row(cluster.node, number, &row))
+    const uint32_t own = cluster.node ? node_number(cluster.node) : 0;
+    uint32_t used = 0;
+    struct cluster_node row;
+    for (; cluster.node && (*number <= last || *number <= own) && used + sizeof(row) <= ROWS_MAX; ++*number) {
+        if ((*number > last && *number != own) || !node_row(cluster.node, *number, &row))
             continue;
-        if (used + sizeof(row) > ROWS_MAX)
-            break;
         memcpy(service_rows + used, &row, sizeof(row));
         used += sizeof(row);
     }
-    ANSWER(r, nodes, .next = number, .rows = service_rows, .rows_length = used);
+    return used;
+}
+
+static void begin_nodes(struct request *r)
+{
+    DECODE(nodes, r)
+    const uint32_t used = fill_nodes(&in.position, NODES_MAX);
+    ANSWER(r, nodes, .next = in.position, .rows = service_rows, .rows_length = used);
+}
+
+static void begin_all_nodes(struct request *r)
+{
+    DECODE(all_nodes, r)
+    const uint32_t used = fill_nodes(&in.position, cluster.node ? node_highest_known(cluster.node) : 0);
+    ANSWER(r, all_nodes, .next = in.position, .rows = service_rows, .rows_length = used);
 }
 
 static void begin_raft(struct request *r)
@@ -82,5 +95,6 @@ static void begin_refused_share(struct request *r)
 const struct service_op service_refused_share_op = {.begin = begin_refused_share};
 const struct service_op service_status_op = {.begin = begin_status};
 const struct service_op service_nodes_op = {.begin = begin_nodes};
+const struct service_op service_all_nodes_op = {.begin = begin_all_nodes};
 const struct service_op service_raft_op = {.begin = begin_raft};
 const struct service_op service_wait_state_op = {.begin = begin_wait_state, .recheck = recheck_wait_state};

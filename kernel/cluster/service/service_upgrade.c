@@ -1,24 +1,46 @@
 /* The steps of an upgrade. The `upgrade` command decides their order. */
 #include "service_private.h"
 
-_Static_assert(NODES_MAX * sizeof(struct cluster_version) <= CLUSTER_VERSIONS_ROWS_MAX, "one answer holds all nodes");
+_Static_assert(NODES_MAX * sizeof(struct cluster_version) <= CLUSTER_VERSIONS_ROWS_MAX, "one answer holds them");
 
-static void begin_versions(struct request *r)
+static uint32_t level_now(void)
 {
     const struct tables *t = cluster.node ? node_tables(cluster.node) : NULL;
+    return t && tables_applied_index(t) ? tables_level(t) : 0;
+}
+
+static uint32_t fill_versions(uint32_t *number, uint32_t last)
+{
     struct cluster_version row;
     uint32_t used = 0;
-    if (!t || !tables_applied_index(t)) {
-        cluster_answer(r, E_NOT_DELIVERED, NULL);
-        return;
-    }
-    for (uint32_t number = 1; number <= NODES_MAX; number++) {
-        if (!node_version_row(cluster.node, number, &row))
+    for (; *number <= last && used + sizeof(row) <= ROWS_MAX; ++*number) {
+        if (!node_version_row(cluster.node, *number, &row))
             continue;
         memcpy(service_rows + used, &row, sizeof(row));
         used += sizeof(row);
     }
-    ANSWER(r, versions, .level = tables_level(t), .rows = service_rows, .rows_length = used);
+    return used;
+}
+
+static void begin_versions(struct request *r)
+{
+    if (!level_now()) {
+        cluster_answer(r, E_NOT_DELIVERED, NULL);
+        return;
+    }
+    const uint32_t used = fill_versions(&(uint32_t){1}, NODES_MAX);
+    ANSWER(r, versions, .level = level_now(), .rows = service_rows, .rows_length = used);
+}
+
+static void begin_all_versions(struct request *r)
+{
+    DECODE(all_versions, r)
+    if (!level_now()) {
+        cluster_answer(r, E_NOT_DELIVERED, NULL);
+        return;
+    }
+    const uint32_t used = fill_versions(&in.position, CLUSTER_NODES_MAX);
+    ANSWER(r, all_versions, .next = in.position, .level = level_now(), .rows = service_rows, .rows_length = used);
 }
 
 static void begin_finalize(struct request *r)
@@ -29,12 +51,13 @@ static void begin_finalize(struct request *r)
 static void begin_reboot(struct request *r)
 {
     DECODE(reboot, r)
-    if (in.node < 1 || in.node > NODES_MAX)
+    if (!node_number_is_valid(in.node))
         cluster_answer(r, E_INVALID, NULL);
     else
         cluster_answer(r, cluster.node ? node_reboot(cluster.node, in.node) : E_NOT_DELIVERED, NULL);
 }
 
 const struct service_op service_versions_op = {.begin = begin_versions};
+const struct service_op service_all_versions_op = {.begin = begin_all_versions};
 const struct service_op service_finalize_op = {.begin = begin_finalize};
 const struct service_op service_reboot_op = {.begin = begin_reboot};

@@ -206,7 +206,7 @@ static uint32_t wanted_number(const struct node *n)
         return n->config.voter;
     while (*at >= '0' && *at <= '9' && number <= CLUSTER_NODES_MAX)
         number = number * 10 + (uint32_t)(*at++ - '0');
-    return !*at && number > n->config.voter_count && number <= n->config.highest_number ? number : 0;
+    return !*at && number > n->config.voter_count && number <= CLUSTER_NODES_MAX ? number : 0;
 }
 
 /* Asks to take part with this boot, until the own row says so. */
@@ -256,28 +256,10 @@ uint64_t node_propose_deadline(const struct node *n)
     return earliest;
 }
 
-bool node_has_number_for(const struct node *n, const struct tables_op *join)
-{
-    const uint32_t number = tables_join_number(n->tables, join);
-    return number && number <= n->config.highest_number;
-}
-
-/* The tables may allow higher numbers than this node, and any entry that is not applied yet may take one. */
-static bool number_is_sure(const struct node *n, const struct tables_op *join)
-{
-    const struct raft_brief s = raft_brief(n->raft);
-    if (n->config.highest_number >= tables_highest_number(n->tables) ||
-        tables_node_by_id(n->tables, join->node_join.node_id))
-        return true;
-    if (s.applied == s.last)
-        return node_has_number_for(n, join);
-    return node_set_count(&tables_node_sets(n->tables)->known) + s.last - s.applied < n->config.highest_number;
-}
-
 static bool may_join(struct node *n, const struct other *o, const struct tables_op *join)
 {
     const bool lost_its_number = !tables_node_by_id(n->tables, o->node_id) && node_other_is_removed(n, o);
-    return node_join_is_own(n, o, join) && !lost_its_number && !node_join_must_wait(n, join) && number_is_sure(n, join);
+    return node_join_is_own(n, o, join) && !lost_its_number && !node_join_must_wait(n, join);
 }
 
 /* The leader's side. Whether it is taken or not, the proposer sees it applied or asks again. */

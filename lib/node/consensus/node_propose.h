@@ -30,6 +30,5 @@ void node_propose_end(struct node *n); /* all are answered: nothing will be hear
 void node_applied(struct node *n, const struct raft_entry *entry, const struct tables_result *result);
 void node_propose_run(struct node *n);
 bool node_propose_once(struct node *n, const struct tables_op *op); /* without an origin, an answer or retries */
-bool node_has_number_for(const struct node *n, const struct tables_op *join);
 void node_take_propose(struct node *n, const struct other *o, const uint8_t *entry, size_t bytes);
 uint64_t node_propose_deadline(const struct node *n);

@@ -152,8 +152,7 @@ static bool say_number(struct node *n, const struct other *o)
 static void tell_calls(struct node *n, struct other *o)
 {
     uint32_t number = o->said;
-    if (number > n->config.highest_number || node_other_is_removed(n, o) || node_is_removed(n) ||
-        node_number_is_anothers(n, o))
+    if (node_other_is_removed(n, o) || node_is_removed(n) || node_number_is_anothers(n, o))
         number = 0;
     if (o->told && o->number != number) {
         n->hooks.session_end(n->hooks.context, o->number);
@@ -167,6 +166,7 @@ static void tell_calls(struct node *n, struct other *o)
     o->number = number;
     o->told = true;
     n->links.slots[number] = (uint16_t)node_other_slot(n, o);
+    n->links.highest_number = larger(n->links.highest_number, number);
     node_set_add(&n->links.calling, number);
     n->hooks.session_begin(n->hooks.context, number, o->boot_id);
 }

@@ -74,6 +74,7 @@ struct node_links {
     uint32_t load_round;
     uint32_t up;                           /* others with a session */
     uint16_t slots[CLUSTER_NODES_MAX + 1]; /* by number: of the other that was told last */
+    uint32_t highest_number;               /* that has been in `slots` */
     struct node_set calling;               /* these may have calls to send */
     bool numbers_changed;                  /* who has which number, or may be called */
     struct refused {                       /* who was turned away lately; reason: enum link_refusal */

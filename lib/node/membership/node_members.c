@@ -169,7 +169,7 @@ static void look(struct node *n, const struct raft_status *s)
     const bool busy = v->busy;
     v->conf = raft_conf_now(n->raft);
     v->next = &n->spare_conf;
-    v->members_max = smaller(tables_highest_number(n->tables), n->config.highest_number) + MEMBERS_SPARE;
+    v->members_max = tables_highest_number(n->tables) + MEMBERS_SPARE;
     v->self = s->id;
     v->hold_ns = MEMBERS_HOLD_NS;
     v->rest_ns = MEMBERS_REST_NS;

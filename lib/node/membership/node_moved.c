@@ -25,7 +25,7 @@ static void next_id(uint64_t id[2])
 bool node_id_is_own(const struct node *n)
 {
     uint64_t id[2] = {n->machine_id[0], n->machine_id[1]};
-    for (uint32_t i = 0; i < NODES_MAX && !same_id(id, n->config.node_id); i++)
+    for (uint32_t i = 0; i < CLUSTER_NODES_MAX && !same_id(id, n->config.node_id); i++)
         next_id(id);
     return same_id(id, n->config.node_id);
 }

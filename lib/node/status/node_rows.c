@@ -317,6 +317,15 @@ static bool row_from_link(struct node *n, uint32_t number, struct cluster_node *
     return true;
 }
 
+uint32_t node_highest_known(const struct node *n)
+{
+    uint32_t highest = larger(node_number(n), n->links.highest_number);
+    if (n->tables)
+        EACH_NODE_OF (number, &tables_node_sets(n->tables)->known)
+            highest = larger(highest, number);
+    return highest;
+}
+
 bool node_row(struct node *n, uint32_t number, struct cluster_node *row)
 {
     memset(row, 0, sizeof(*row));

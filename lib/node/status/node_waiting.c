@@ -137,7 +137,7 @@ static enum cluster_reason in_cluster(struct node *n, struct text *t)
         return because(t, CLUSTER_REASON_JOINING, "the leader to add this node");
     if (!s.leader.log)
         return for_leader(n, t);
-    if (!node_own_row(n) && !node_has_number_for(n, &(struct tables_op){.kind = TABLES_NODE_JOIN}))
+    if (!node_own_row(n) && !tables_join_number(n->tables, &(struct tables_op){.kind = TABLES_NODE_JOIN}))
         return because(t, CLUSTER_REASON_NO_NUMBER, "a node number: all are in use");
     if (!n->proposals.applied_join)
         return because(t, CLUSTER_REASON_JOINING, "the leader to register this boot");

@@ -4,6 +4,7 @@
 #include <abi/transaction.h>
 #include <jobs/registration.h>
 #include <os/fence.h>
+#include <os/nodes.h>
 #include <shoal/cluster.h>
 #include <sys/mman.h>
 
@@ -297,14 +298,16 @@ err_t cluster_status(handle_t service, uint64_t deadline, void *status_out, uint
     return shoal_cluster_status(service, deadline, status_out);
 }
 
-err_t cluster_nodes(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
+err_t os_nodes_page(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
                     uint32_t rows_room, uint32_t *rows_length_out)
 {
     struct cluster_node *rows = rows_out;
     struct node_set members = cluster->others;
     uint32_t count = 0;
     node_set_add(&members, 1);
-    while (count < rows_room / sizeof *rows && (position = node_set_next(&members, position))) {
+    for (; count < rows_room / sizeof *rows && position <= CLUSTER_NODES_MAX; position++) {
+        if (!node_set_has(&members, position))
+            continue;
         rows[count] = (struct cluster_node){.node = position, .state = 1, .cpus = 4};
         snprintf(rows[count].name, sizeof rows[count].name, "node%u", position);
         strcpy(rows[count++].note, position == 1 && cluster->is_drained ? "drained" : "");

@@ -6,6 +6,7 @@
 #include <idl/cluster.h>
 #include <idl/netdev.h>
 #include <idl/supervisor.h>
+#include <os/nodes.h>
 #include <string.h>
 
 #define OWN_MAC   0x020000000001ull
@@ -52,7 +53,7 @@ err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out)
     return E_TIMED_OUT;
 }
 
-err_t cluster_nodes(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
+err_t os_nodes_page(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
                     uint32_t rows_room, uint32_t *rows_length_out)
 {
     return E_NOT_DELIVERED;

@@ -73,10 +73,10 @@ static void test_a_link_that_stands_still_is_told(void)
     lab_stop();
 }
 
-/* The kernel's tables of callers end at the highest number that it gives out. */
+/* The kernel's tables of callers end at CLUSTER_NODES_MAX. */
 static void test_no_calls_from_too_high_a_number(void)
 {
-    const uint8_t says_65[] = {0, NODES_MAX + 1, 0};
+    const uint8_t too_high[] = {0, (CLUSTER_NODES_MAX + 1) & 0xff, (CLUSTER_NODES_MAX + 1) >> 8};
     uint32_t sent;
     lab_start(3, 302);
     for (uint32_t i = 0; i < 3; i++)
@@ -85,12 +85,12 @@ static void test_no_calls_from_too_high_a_number(void)
     lab_run(3000);
     struct node *from = lab.machines[0].n, *to = lab.machines[1].n;
     const struct other *o = node_other_by_number(from, 2);
-    CHECK_EQUAL(
-        link_send(from->link, node_other_slot(from, o), o->session, LINK_CALLS, says_65, sizeof(says_65), "", 0, &sent),
-        E_OK);
+    CHECK_EQUAL(link_send(from->link, node_other_slot(from, o), o->session, LINK_CALLS, too_high, sizeof(too_high), "",
+                          0, &sent),
+                E_OK);
     lab_run(500);
-    CHECK_EQUAL(node_other_by_raft(to, from->config.node_id[0])->said, NODES_MAX + 1);
-    CHECK(!node_other_by_number(to, NODES_MAX + 1));
+    CHECK_EQUAL(node_other_by_raft(to, from->config.node_id[0])->said, 1);
+    CHECK_EQUAL(node_highest_known(to), 3);
     lab_stop();
 }
 

@@ -164,7 +164,7 @@ static struct node_config config_of(const struct machine *m)
                                  .window_entries = 2048,
                                  .window_bytes = 512 << 10,
                                  .link_bytes = 4 << 20,
-                                 .highest_number = world.highest_number,
+                                 .level = world.is_limited ? LEVEL_MANY_NODES - 1 : 0,
                                  .snapshot_room = 4 << 20};
     memcpy(config.cluster_key, world.boot_key, sizeof(config.cluster_key));
     snprintf(config.name, sizeof(config.name), "node%u", m->number);

@@ -2,7 +2,7 @@
  *
  * Forms a cluster, and takes it through the phases. Each phase checks what must hold, and prints its figures as lines
  * of `figure NAME VALUE`. Without --measure the seed decides everything. With --diskless every third learner has no
- * disk. With --limited the nodes give out no number above NODES_MAX, as the kernel does; that run takes no phases. */
+ * disk. With --limited the nodes have a format level with no number above NODES_MAX; that run takes no phases. */
 #include "scale.h"
 
 #define LOOK_NS     (20 * MS)
@@ -304,7 +304,6 @@ static const struct phase *phase_named(const char *name)
 int main(int argc, char **argv)
 {
     bool has_diskless = false;
-    world.highest_number = CLUSTER_NODES_MAX;
     int at = 1;
     for (; at + 1 < argc && argv[at][0] == '-'; at++) {
         if (strcmp(argv[at], "--measure") == 0)
@@ -314,7 +313,7 @@ int main(int argc, char **argv)
         else if (strcmp(argv[at], "--diskless") == 0)
             has_diskless = true;
         else if (strcmp(argv[at], "--limited") == 0)
-            world.highest_number = NODES_MAX;
+            world.is_limited = true;
         else if (strcmp(argv[at], "--seed") == 0)
             world.random = strtoull(argv[++at], NULL, 10);
         else
@@ -328,7 +327,7 @@ int main(int argc, char **argv)
         m->number = (uint32_t)(m - world.machines);
         m->has_disk = !has_diskless || m->number <= VOTERS || m->number % 3;
     }
-    if (world.highest_number < world.count)
+    if (world.is_limited && world.count > NODES_MAX)
         start_too_many();
     else
         start_all("form_s");

@@ -52,7 +52,8 @@ struct machine {
 };
 
 extern struct world {
-    uint32_t count, highest_number;
+    uint32_t count;
+    bool is_limited;
     struct machine *machines; /* by number, from 1 */
     uint64_t now_ns, random;
     uint64_t disk_delay_ns; /* beyond the usual */

@@ -5,6 +5,7 @@
 #include <idl/cluster.h>
 #include <idl/net.h>
 #include <os/log.h>
+#include <os/nodes.h>
 #include <os/startup.h>
 #include <pthread.h>
 #include <shoal/network.h>
@@ -53,7 +54,7 @@ static uint32_t another_node(uint32_t own, bool *any_silent_out)
     static struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     uint32_t position = 0, next, bytes;
-    while (cluster && cluster_nodes(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes) == E_OK &&
+    while (cluster && os_nodes_page(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes) == E_OK &&
            bytes >= sizeof rows[0] && next > position) {
         for (size_t i = 0; i < bytes / sizeof rows[0]; i++) {
             *any_silent_out |= rows[i].state == NODE_SILENT;

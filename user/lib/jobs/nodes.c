@@ -2,6 +2,7 @@
 #include <abi/node_set.h>
 #include <idl/cluster.h>
 #include <jobs/nodes.h>
+#include <os/nodes.h>
 #include <os/startup.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +13,7 @@ err_t nodes_each(handle_t cluster, nodes_visit *visit, void *context)
 {
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
     for (uint32_t position = 0, next, bytes;; position = next) {
-        err_t err = cluster_nodes(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes);
+        err_t err = os_nodes_page(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes);
         for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++)
             if (node_number_is_valid(rows[i].node) && rows[i].state != MEMBER_REMOVED)
                 visit(&rows[i], context);

@@ -19,13 +19,11 @@ static void own_name(char name_out[NAME_BYTES])
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     uint64_t deadline = os_deadline_ms(ANSWER_MS);
-    uint32_t node = PROCESS_ID_NODE(os_startup()->process_id), position = 0, bytes;
+    uint32_t node = PROCESS_ID_NODE(os_startup()->process_id), next, bytes;
     snprintf(name_out, NAME_BYTES, "node%u", (unsigned)node);
-    while (node && cluster && !cluster_nodes(cluster, deadline, position, &position, rows, sizeof rows, &bytes) &&
-           bytes)
-        for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++)
-            if (rows[i].node == node && rows[i].name[0])
-                snprintf(name_out, NAME_BYTES, "%.31s", rows[i].name);
+    if (node && cluster && !cluster_nodes(cluster, deadline, node, &next, rows, sizeof rows, &bytes) && bytes &&
+        rows[0].node == node && rows[0].name[0])
+        snprintf(name_out, NAME_BYTES, "%.31s", rows[0].name);
 }
 
 int gethostname(char *name, size_t room)

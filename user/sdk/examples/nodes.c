@@ -4,7 +4,7 @@
 
 int main(void)
 {
-    static struct cluster_node rows[NODES_MAX];
+    static struct cluster_node rows[CLUSTER_NODES_MAX];
     char prefix[CLUSTER_PREFIX_MAX + 1];
     handle_t cluster = shoal_cluster();
     uint32_t count = 0, classes, number;
@@ -12,7 +12,7 @@ int main(void)
     if (!err)
         err = shoal_cluster_permits(cluster, shoal_in_ms(5000), &classes, prefix);
     if (!err)
-        err = shoal_nodes(cluster, shoal_in_ms(5000), rows, NODES_MAX, &count);
+        err = shoal_nodes(cluster, shoal_in_ms(5000), rows, CLUSTER_NODES_MAX, &count);
     if (err) {
         fprintf(stderr, "nodes: %s\n", shoal_error_text(err));
         return 1;

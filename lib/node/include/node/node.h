@@ -42,7 +42,6 @@ struct node_config {
     uint64_t snapshot_room;  /* bytes of a snapshot that memory has room for, twice and beside the tables; 0: any */
     uint32_t image;          /* short checksum of the boot image */
     uint32_t level;          /* 0: TABLES_LEVEL_NOW. Tests give a lower one to act as an older image */
-    uint32_t highest_number; /* that this node asks for, gives out or takes calls from; 0: NODES_MAX */
 };
 
 /* What placement looks at; told by each node to the others. */
@@ -136,6 +135,7 @@ uint64_t node_lease_until(const struct node *n);
 enum cluster_state node_state(const struct node *n);
 void node_status(struct node *n, struct cluster_status *status_out);
 /* The row of node `number`; false: there is none. */
+uint32_t node_highest_known(const struct node *n); /* no higher number has a row */
 bool node_row(struct node *n, uint32_t number, struct cluster_node *row_out);
 
 /* ---- versions: node_version.c ---- */

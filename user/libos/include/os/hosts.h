@@ -15,5 +15,5 @@ bool os_host_shorten(const char *name, char short_out[HOST_NAME_BYTES]);
 /* Letter case does not matter, but the exact spelling goes first. */
 bool os_node_address(const char *name, uint32_t *ipv4_out);
 bool os_node_host_name(uint32_t ipv4, char name_out[NODE_HOST_NAME_BYTES]);
-/* Node n is at index n-1; 0 stands for none. */
-err_t os_node_addresses(uint64_t deadline, uint32_t ipv4_out[NODES_MAX]);
+/* One for each of the nodes; 0 stands for none. */
+err_t os_node_addresses(uint64_t deadline, const uint32_t *nodes, uint32_t count, uint32_t *ipv4_out);
