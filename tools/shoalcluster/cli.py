@@ -145,7 +145,7 @@ def settings_of(options):
                 "conf": parse_conf(options.conf), "capture": options.capture, "logs": options.logs, "direct": options.direct,
                 "nic": options.nic, "disk_model": options.disk, "disk_size": options.disk_size, "keep": options.keep,
                 "outbound": options.outbound, "ntp_offset_s": 0 if options.ntp else None,
-                "mtu": options.mtu, "diskless": [int(n) for n in options.diskless.split(",") if n]}
+                "numbers": options.numbers, "mtu": options.mtu, "diskless": [int(n) for n in options.diskless.split(",") if n]}
     if options.seed is not None:
         settings["seed"] = options.seed
     return settings
@@ -449,6 +449,12 @@ def parse_disk_size(text: str) -> int:
     return mebibytes << 20
 
 
+def parse_numbers(text: str) -> list[int]:
+    if not re.fullmatch(r"[0-9]+(,[0-9]+)*", text):
+        raise argparse.ArgumentTypeError(f"'{text}': expected numbers and commas, such as 1,65,1000")
+    return [int(number) for number in text.split(",")]
+
+
 def add_up_options(parser):
     parser.add_argument("-n", type=int, default=3, help="how many nodes (3)")
     parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="boot method (uefi)")
@@ -467,6 +473,8 @@ def add_up_options(parser):
     parser.add_argument("--keep", action="store_true",
                         help="keep the disks, and so /data, in the cluster's folder (--dir) until you delete it")
     parser.add_argument("--diskless", default="", metavar="N,N", help="nodes without a log disk")
+    parser.add_argument("--numbers", type=parse_numbers, default=[], metavar="1,N,N",
+                        help="the nodes' numbers in the cluster, up to 1000; the runner still counts its machines from 1")
     parser.add_argument("--direct", action="store_true",
                         help="QEMU's own disks and network: faster, but the only fault is a power cut")
     parser.add_argument("--outbound", action="store_true",

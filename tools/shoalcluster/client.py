@@ -21,8 +21,9 @@ from .remote import RemoteAccess
 DEFAULTS = {"nodes": 3, "boot": "pvh", "mem": 128, "smp": "1", "cpu": "max", "accel": "auto", "diskless": [], "conf": [],
             "capture": None, "logs": None, "node_settings": {}, "tftp": None, "direct": False,
             "nic": "virtio", "disk_model": "virtio", "disk_size": None, "partition": True, "keep": False, "mtu": None,
-            "outbound": False, "ntp_offset_s": None, "ntp_synchronized": True}
+            "outbound": False, "ntp_offset_s": None, "ntp_synchronized": True, "numbers": []}
 KEY_BYTES = 32
+NUMBER_MAX = 1000  # CLUSTER_NODES_MAX
 COMMAND_LIMIT_S = 60.0
 
 
@@ -35,6 +36,12 @@ def check_kept(folder: str, earlier: dict[str, Any], settings: dict[str, Any]) -
         raise ClusterError(f"{folder} keeps disks with {sector}-byte sectors: use --disk {earlier['disk_model']}")
     if settings["disk_size"] not in (None, earlier["disk_size"]):
         print("note: kept disks keep their size; --disk-size applies only to new ones", file=sys.stderr)
+
+
+def check_numbers(numbers: list[int], machines: int) -> None:
+    rises = numbers == sorted(set(numbers))
+    if numbers and not (rises and len(numbers) == machines and numbers[0] == 1 and numbers[-1] <= NUMBER_MAX):
+        raise ClusterError(f"--numbers: expected {machines} rising numbers, from 1 to at most {NUMBER_MAX}")
 
 
 class Connection:
@@ -124,6 +131,7 @@ class Cluster(RemoteAccess):
         merged["name"], merged["build"] = name, settings.get("build") or paths.image_folder()
         if not 1 <= merged["nodes"] <= qemu.NODES_MAX:
             raise ClusterError(f"{merged['nodes']} nodes: expected 1 to {qemu.NODES_MAX}")
+        check_numbers(merged["numbers"], merged["nodes"])
         direct.check(merged)
         qemu.check_build(merged["boot"], merged["build"])
         merged["accel"], merged["kvm_rejected"] = accelerator.choose(merged["accel"], merged["boot"])

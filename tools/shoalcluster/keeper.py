@@ -124,9 +124,16 @@ class Keeper:
 
     # ---- machines ----
 
+    def cluster_number(self, machine: int) -> int:
+        """A node asks for the number in its name. That is its machine's, unless the setting `numbers` has another."""
+        numbers: list[int] = self.settings.get("numbers", [])
+        return numbers[machine - 1] if machine <= len(numbers) else machine
+
     def voters(self):
         """The first voters: three nodes with disks where there are three, otherwise the first three."""
         first = self.settings.get("first_nodes") or self.settings["nodes"]  # those that `add` did not bring
+        while self.cluster_number(first) != first:  # a first voter's number is its place in the list
+            first -= 1
         with_disk = [number for number in self.disk_numbers() if number <= first]
         return with_disk[:3] if len(with_disk) >= 3 else list(range(1, min(3, first) + 1))
 
@@ -134,7 +141,7 @@ class Keeper:
         address = f"{qemu.address_of(number)}/24" if self.direct else "dhcp"
         lines = [f"cluster = {self.settings['name']}",
                  "voters = " + ", ".join(qemu.mac_of(n) for n in self.voters()),
-                 f"node = node{number}", f"address = {address}", "agent = com2", "console = serial",
+                 f"node = node{self.cluster_number(number)}", f"address = {address}", "agent = com2", "console = serial",
                  "disk = " + ("none" if number in self.settings["diskless"] else "auto")]
         if self.direct and self.host_link.outbound:
             lines += [f"gateway = {hostlink.HOST_ADDRESS}", f"dns = {hostlink.DNS_ADDRESS}"]
