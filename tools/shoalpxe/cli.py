@@ -31,6 +31,14 @@ def wants_proxy(options: argparse.Namespace) -> bool:
     return bool(other)
 
 
+def lease_range(options: argparse.Namespace, proxy: bool) -> network.Range | None:
+    if not options.lease_range:
+        return None
+    if proxy:
+        raise PxeError("--lease-range does not apply to proxy DHCP, where the other server assigns the addresses")
+    return network.read_range(options.lease_range)
+
+
 def state_folder(options: argparse.Namespace, settings: config.Settings) -> Path:
     return Path(options.state or state.default_folder(settings.get("cluster", "shoal"))).resolve()
 
@@ -48,7 +56,8 @@ def run_serve(options: argparse.Namespace) -> None:
     folder = state_folder(options, settings)
     if settings.get("address", "dhcp") != "dhcp":
         say(f"warning: every machine will take the address {settings['address']}; use `address = dhcp`")
-    service = dnsmasq.Service(options.interface, own, options.port, wants_proxy(options))
+    proxy = wants_proxy(options)
+    service = dnsmasq.Service(options.interface, own, options.port, proxy, lease_range(options, proxy))
     if options.print:
         files = boot_files(options, options.build.resolve() / "tftp")
         files.folder.mkdir(exist_ok=True)
@@ -73,11 +82,16 @@ def run_unit(options: argparse.Namespace) -> None:
              "--sign-cert": options.sign_cert}
     command = [str(TOP / "tools/pxe"), "serve", options.interface, "--dhcp", options.dhcp, "--port", str(options.port)]
     command += [word for option, path in paths.items() if path for word in (option, str(path.absolute()))]
+    if chosen := lease_range(options, options.dhcp == "proxy"):
+        command += ["--lease-range", f"{chosen[0]}-{chosen[1]}"]
     print(unit.render(options.interface, command), end="")
 
 
 def run_remote(options: argparse.Namespace) -> None:
-    succeeded, lines = remote.send(options.state or remote.running_folder(), shlex.join([options.name, *options.words]))
+    words = options.words
+    if options.name == "list" and not words and not sys.stdout.isatty():
+        words = ["all"]  # a script gets the same rows at every size
+    succeeded, lines = remote.send(options.state or remote.running_folder(), shlex.join([options.name, *words]))
     if not succeeded:
         raise PxeError("\n".join(lines))
     print("\n".join(lines))
@@ -104,6 +118,8 @@ def parser() -> argparse.ArgumentParser:
     for command in (serve, service):
         command.add_argument("interface")
         command.add_argument("--port", type=int, default=DEFAULT_PORT, help="TCP and UDP port for HTTP boot and enrolment")
+        command.add_argument("--lease-range", metavar="FIRST-LAST",
+                             help="addresses that the DHCP server leases (default: the upper half of the subnet)")
         command.add_argument("--state", type=Path, help="folder of the cluster key (default: ~/.local/state/shoal/pxe-CLUSTER)")
         command.add_argument("--ssh-key", type=Path, action="append", default=[], metavar="FILE",
                              help="public key of an admin (default: your own from ~/.ssh)")

@@ -3,17 +3,20 @@ import re
 import shlex
 import sys
 import time
+from typing import Callable
 
-from . import PxeError
+from . import PxeError, ranges
 from .registry import Applicant, Registry
 
+ROWS_MAX = 64  # `list` groups more machines than this
 COMMANDS = {
-    "list": ("", "show all machines"),
-    "approve": ("all | NUMBER... | NUMBER as MACHINE", "give the cluster key to waiting machines; `as` replaces a machine"),
+    "list": ("[all | waiting | MACHINES]", f"show the machines; more than {ROWS_MAX} are grouped unless you choose some"),
+    "approve": ("all | known | NUMBER... | NUMBER as MACHINE",
+                "give the cluster key to waiting machines; NUMBER may be a range such as 1-40; `as` replaces a machine"),
     "reject": ("NUMBER...", "turn waiting machines down"),
-    "set": ("MACHINE KEY=VALUE...", "change a machine's own settings; an empty value removes one"),
+    "set": ("MACHINES KEY=VALUE...", "change the own settings of machines such as node[1-40]; an empty value removes one"),
     "rename": ("MACHINE NAME", "change a machine's name"),
-    "forget": ("MACHINE", "drop a machine from the list"),
+    "forget": ("MACHINES", "drop machines from the list"),
 }
 HELP = "commands: " + "; ".join(f"{name} {arguments}".strip() for name, (arguments, _) in COMMANDS.items())
 
@@ -24,16 +27,35 @@ def say(text: str) -> None:
 
 
 def choose(registry: Registry, words: list[str]) -> list[Applicant]:
+    """A machine with another key may belong to another cluster, so neither `all` nor a range includes it."""
     waiting = {str(applicant.ticket): applicant for applicant in registry.waiting()}
-    tickets = list(dict.fromkeys(word.lstrip("#") for word in words))
-    if words == ["all"]:  # replacing a machine's key takes its number
-        tickets = [ticket for ticket, applicant in waiting.items() if not applicant.foreign]
-    if not tickets:
-        raise PxeError("no new machine is waiting; `list` shows all machines")
-    for ticket in tickets:
-        if ticket not in waiting:
+    if words == ["known"]:
+        if known := [applicant for applicant in waiting.values() if applicant.request.machine_id in registry.state.numbers]:
+            return known
+        raise PxeError("no known machine is waiting; `list` shows all machines")
+    chosen = []
+    for word in words:
+        if (span := ranges.span(word)) or words == ["all"]:
+            chosen += [applicant for applicant in waiting.values()
+                       if not applicant.foreign and (not span or applicant.ticket in span)]
+        elif (ticket := word.lstrip("#")) in waiting:
+            chosen.append(waiting[ticket])
+        else:
             raise PxeError(f"no machine #{ticket} is waiting; `list` shows all machines")
-    return [waiting[ticket] for ticket in tickets]
+    if not chosen:
+        raise PxeError("no new machine is waiting; `list` shows all machines")
+    return list(dict.fromkeys(chosen))
+
+
+def listing(registry: Registry, words: list[str]) -> list[str]:
+    choice = ",".join(words)
+    if choice.lower() == "waiting":
+        return registry.table({applicant.request.machine_id for applicant in registry.waiting()}) or ["no machine is waiting"]
+    if words and choice.lower() != "all":
+        return registry.table(set(registry.select(choice)))
+    if not words and (count := registry.count()) > ROWS_MAX:
+        return [*registry.summary(), f"{count} machines; `list all`, `list waiting` and `list MACHINES` show a row for each"]
+    return registry.table() or ["no machine has booted yet"]
 
 
 def read_changes(words: list[str]) -> dict[str, str]:
@@ -48,34 +70,37 @@ def read_changes(words: list[str]) -> dict[str, str]:
     return changes
 
 
-def obey(registry: Registry, command: str, words: list[str]) -> None:
+def obey(registry: Registry, command: str, words: list[str], show: Callable[[str], None]) -> None:
     tickets = " ".join(words).lower().replace(",", " ").split()
     if command == "approve" and len(words) == 3 and words[1].lower() == "as" and words[0].lower() != "all":
-        registry.replace(registry.find(words[2]), choose(registry, words[:1])[0])
-    elif command == "approve" and tickets == ["all"]:
+        machine, (successor, *others) = registry.find(words[2]), choose(registry, words[:1])
+        if others:
+            raise PxeError(f"only one machine can replace {words[2]}")
+        registry.replace(machine, successor)
+    elif command == "approve" and (tickets == ["all"] or any(map(ranges.span, tickets))):
         registry.approve_by_fitness(choose(registry, tickets))
     elif command == "approve" and tickets:
         registry.approve(choose(registry, tickets))
     elif command == "reject" and tickets:
         registry.reject(choose(registry, tickets))
     elif command == "set" and len(words) > 1:
-        registry.configure(registry.find(words[0]), read_changes(words[1:]))
+        registry.configure_all(registry.select(words[0]), read_changes(words[1:]))
     elif command == "rename" and len(words) == 2:
         registry.configure(registry.find(words[0]), read_changes([f"node={words[1]}"]))
     elif command == "forget" and len(words) == 1:
-        registry.forget(registry.find(words[0]))
+        registry.forget(*registry.select(words[0]))
     elif command == "list":
-        for row in registry.table() or ["no machine has booted yet"]:
-            registry.say(row)
+        for row in listing(registry, words):
+            show(row)
     else:
         raise PxeError(HELP)
 
 
-def run_command(registry: Registry, line: str) -> bool:
-    """Returns whether it succeeded."""
+def run_command(registry: Registry, line: str, show: Callable[[str], None] | None = None) -> bool:
+    """Returns whether it succeeded. A listing goes to `show`, if that is given, and not among the events."""
     try:
         command, *words = shlex.split(line.replace("\u00a0", " ")) or ["list"]
-        obey(registry, command.lower(), words)
+        obey(registry, command.lower(), words, show or registry.say)
     except (PxeError, OSError, ValueError) as error:
         registry.say(str(error))
         return False

@@ -9,12 +9,16 @@ from .files import BIOS_NOTICE, LOADER
 
 # Client architectures of DHCP option 93.
 BIOS, UEFI, UEFI_HTTP = 0, (7, 9), 16
+# At this limit dnsmasq ignores further requests, and firmware soon gives up. A machine may leave a dead transfer behind.
+TRANSFERS_MAX = 4000
+DEFAULT_LEASES_MAX = 1000  # dnsmasq's own; kept as a margin, because leases from an earlier range count too
 
 EVENTS = [
     (r"(?:DHCPOFFER\(\S+\) \S+|PXE\(\S+\)) ((?:\w\w:){5}\w\w)", "{}: asks for an address"),
     (rf"sent \S*{BIOS_NOTICE} to (\S+)", "{}: booted in legacy BIOS mode; switch its firmware to UEFI"),
     (rf"sent \S*{LOADER} to (\S+)", "{}: fetched the loader"),
-    (r"(\S+) no address available", "{}: no free address is left; remove old machines from `leases` in the state folder"),
+    (r"(\S+) no address available", "{}: no free address is left; remove old machines from `leases` in the state folder, "
+                                    "or give a larger --lease-range"),
 ]
 TRANSFER = re.compile(r"(?:sent|sending) .*/(\S+) to (\S+)")  # also one that failed, such as a query for the size
 
@@ -25,17 +29,19 @@ class Service:
     own: IPv4Interface
     http_port: int
     proxy: bool
+    lease_range: network.Range | None = None
 
     def command(self, served: Path, leases: Path) -> list[str]:
         return [network.program("dnsmasq", "dnsmasq-base"), "--keep-in-foreground", "--log-facility=-", "--pid-file=",
                 "--conf-file=/dev/null", "--port=0", f"--interface={self.interface}", "--except-interface=lo",
-                "--bind-interfaces", "--enable-tftp", f"--tftp-root={served}", "--tftp-max=256", f"--dhcp-leasefile={leases}",
-                *(self._proxy_options() if self.proxy else self._server_options())]
+                "--bind-interfaces", "--enable-tftp", f"--tftp-root={served}", f"--tftp-max={TRANSFERS_MAX}",
+                f"--dhcp-leasefile={leases}", *(self._proxy_options() if self.proxy else self._server_options())]
 
     def describe(self) -> str:
         if self.proxy:
             return "proxy DHCP: the existing server assigns the addresses"
-        return "DHCP server for " + ", ".join(f"{low} to {high}" for low, high in network.pool(self.own))
+        spans = ", ".join(f"{low} to {high}" for low, high in self._pool())
+        return f"DHCP server for {spans} ({self._pool_size()} addresses)"
 
     def address_doubt(self, address: str) -> str:
         """Why a machine's fixed address may not work, or an empty string."""
@@ -44,8 +50,14 @@ class Service:
             return f"{ip} is the address of this server"
         if ip not in self.own.network:
             return f"{ip} is outside this server's subnet {self.own.network}; nodes in other subnets need `peers`"
-        leased = not self.proxy and any(low <= ip <= high for low, high in network.pool(self.own))
+        leased = not self.proxy and any(low <= ip <= high for low, high in self._pool())
         return f"this server can lease {ip} to another machine; it is the {self.describe()}" if leased else ""
+
+    def _pool(self) -> list[network.Range]:
+        return network.pool(self.own, self.lease_range)
+
+    def _pool_size(self) -> int:
+        return sum(int(high) - int(low) + 1 for low, high in self._pool())
 
     def _proxy_options(self) -> list[str]:
         return [f"--dhcp-range={self.own.network.network_address},proxy,{self.own.netmask}",
@@ -55,7 +67,8 @@ class Service:
         """Leases do not expire, so a running cluster keeps its addresses when this server is off."""
         url = f"http://{self.own.ip}:{self.http_port}/{LOADER}"
         architectures = [("bios", BIOS), ("http", UEFI_HTTP), *(("uefi", arch) for arch in UEFI)]
-        return [*(f"--dhcp-range={low},{high},{self.own.netmask},infinite" for low, high in network.pool(self.own)),
+        return [*(f"--dhcp-range={low},{high},{self.own.netmask},infinite" for low, high in self._pool()),
+                f"--dhcp-lease-max={DEFAULT_LEASES_MAX + self._pool_size()}",
                 *(f"--dhcp-match=set:{tag},option:client-arch,{arch}" for tag, arch in architectures),
                 "--dhcp-ignore-clid",  # firmware and Shoal get the same lease
                 "--dhcp-userclass=set:ipxe,iPXE", f"--dhcp-boot=tag:bios,{BIOS_NOTICE}",

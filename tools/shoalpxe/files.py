@@ -1,14 +1,18 @@
 """The folder of served files. It follows the build and the configuration, and never holds a secret."""
 import dataclasses
 import struct
+import sys
 from pathlib import Path
 
 from . import PxeError, config
 from .drivers import Driver, of_image
+from .protocol import SETTINGS_MAX
 from .signing import Signer
 from .state import write_atomically
 
 LOADER, BUNDLE, CONFIG, BIOS_NOTICE = NAMES = ("BOOTX64.EFI", "shoal.img", "shoal.conf", "bios-notice.0")
+CONFIG_BYTES_MAX = 16383  # of base/config.h, without the terminator
+LOADER_LINES_MAX = SETTINGS_MAX + 32  # the loader appends the machine's own settings and `nic`
 
 
 def read_loader(path: Path) -> bytes:
@@ -24,6 +28,15 @@ def read_loader(path: Path) -> bytes:
     except (struct.error, ValueError):
         pass
     raise PxeError(f"{path}: truncated, or not a UEFI program")
+
+
+def check_size(path: Path, served: bytes) -> None:
+    """The server and the loader add lines, so a file with a long list of `peers` can pass its own check and not boot."""
+    size = f"{path} has {len(served)} bytes with the server's lines, and a machine accepts {CONFIG_BYTES_MAX}"
+    if len(served) > CONFIG_BYTES_MAX:
+        raise PxeError(size)
+    if len(served) + LOADER_LINES_MAX > CONFIG_BYTES_MAX:
+        print(f"warning: {size}; a machine whose own settings do not fit in the rest will not boot", file=sys.stderr)
 
 
 @dataclasses.dataclass
@@ -46,12 +59,12 @@ class BootFiles:
             return False
         self.stamps = stamps
         settings = config.read(self.build, self.config_path)
-        files = {LOADER: read_loader(self.build / LOADER), BUNDLE: config.read_image(self.build, self.build / BUNDLE),
-                 BIOS_NOTICE: (self.build / BIOS_NOTICE).read_bytes()}
-        drivers = of_image(files[BUNDLE])
         keys = ", ".join(filter(None, [settings.get("ssh_key"), *self.admin_keys]))
-        text = config.render(settings | self.added | ({"ssh_key": keys} if keys else {}))
-        files[CONFIG] = text.encode(errors="surrogateescape")
+        text = config.render(settings | self.added | ({"ssh_key": keys} if keys else {})).encode(errors="surrogateescape")
+        check_size(self.config_path, text)
+        files = {LOADER: read_loader(self.build / LOADER), BUNDLE: config.read_image(self.build, self.build / BUNDLE),
+                 BIOS_NOTICE: (self.build / BIOS_NOTICE).read_bytes(), CONFIG: text}
+        drivers = of_image(files[BUNDLE])
         if self.signer:
             files[LOADER] = self.signer.sign(files[LOADER], files[BUNDLE], files[CONFIG])
         for name, data in files.items():

@@ -10,6 +10,7 @@ from pathlib import Path
 from . import PxeError
 
 Range = tuple[IPv4Address, IPv4Address]
+ARP_LIMIT = Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
 
 
 def program(name: str, package: str) -> str:
@@ -35,16 +36,38 @@ def address_of(name: str) -> IPv4Interface:
     raise PxeError(f"{name} has no IPv4 address; add one, for example: ip addr add 10.0.0.254/24 dev {name}")
 
 
-def pool(own: IPv4Interface) -> list[Range]:
-    """The upper half of the subnet, or all of a small one, without the server's address."""
+def read_range(text: str) -> Range:
+    try:
+        first, last = map(IPv4Address, text.split("-"))
+    except ValueError as error:
+        raise PxeError(f"--lease-range {text}: expected two addresses, as in 10.0.0.10-10.0.3.250") from error
+    if first > last:
+        raise PxeError(f"--lease-range {text} ends before it begins")
+    return first, last
+
+
+def pool(own: IPv4Interface, chosen: Range | None = None) -> list[Range]:
+    """The chosen range, or else the upper half of the subnet or all of a small one. The server's address is left out."""
     network = own.network
     skipped = network.num_addresses // 2 if network.num_addresses > 128 else 1
     first, last, server = int(network.network_address) + skipped, int(network.broadcast_address) - 1, int(own.ip)
+    if chosen:
+        if not all(network.network_address < end < network.broadcast_address for end in chosen) or set(chosen) == {own.ip}:
+            raise PxeError(f"--lease-range {chosen[0]}-{chosen[1]}: expected addresses for other hosts of {network}")
+        first, last = map(int, chosen)
     parts = ((first, min(last, server - 1)), (max(first, server + 1), last))
     ranges = [(IPv4Address(low), IPv4Address(high)) for low, high in parts if low <= high]
     if not ranges:
         raise PxeError(f"{own} leaves no address for a machine; use a shorter prefix")
     return ranges
+
+
+def arp_warning(machines: int, setting: Path = ARP_LIMIT) -> str:
+    """Linux drops packets to new neighbours while its ARP table is full. A network namespace does not show the limit."""
+    if not setting.exists() or machines <= (limit := int(setting.read_text())) * 3 // 4:
+        return ""
+    return (f"warning: this host's ARP table holds {limit} entries, and {machines} machines use the server; "
+            f"run `sysctl net.ipv4.neigh.default.gc_thresh3={max(8192, 4 * limit)}`, and keep that in /etc/sysctl.d")
 
 
 def other_dhcp_server(interface: str) -> str:

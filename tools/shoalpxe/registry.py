@@ -1,10 +1,12 @@
 """Decides what each machine is told: to wait, to boot, or to take the cluster key."""
+import collections
 import dataclasses
 import itertools
+import re
 import time
 from typing import Callable, Sequence
 
-from . import PxeError, config
+from . import PxeError, config, ranges
 from .devices import Device
 from .drivers import Driver
 from .fitness import Assessment, Fitness, assess
@@ -12,15 +14,17 @@ from .protocol import SEND_INVENTORY, SETTINGS_MAX, Answer, Request, Verdict
 from .state import State
 
 FIRST_VOTERS = 3
-APPLICANTS_MAX = 1024
+CLUSTER_NODES_MAX = 1000
+APPLICANTS_MAX = 4 * CLUSTER_NODES_MAX  # a machine that restarts has two requests for a while
 INVENTORY_TRIES = 5   # after this many, a machine is listed without its devices
 GONE_S = 60.0         # a machine that stopped asking this long ago is forgotten
 FOREIGN_WAIT_S = 60.0  # a machine with another key waits this long, then boots with that key
 SHARED_KEYS = ("cluster", "voters", "genesis", "enrol", "enrol_key", "key_store")  # not for one machine
 OWN_SETTINGS_MAX = SETTINGS_MAX - 200  # the rest is for the server's lines
+NOT_SEEN = "no boot seen in this run"
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class Applicant:
     """One boot of one machine. An approval is valid for this request only."""
     ticket: int  # 0 until the operator has been told of the machine
@@ -37,12 +41,21 @@ class Applicant:
         return f"#{self.ticket} {self.request.mac} ({self.address}), code {self.request.code}"
 
 
+@dataclasses.dataclass(frozen=True)
+class Progress:
+    text: str
+    stage: str  # the text without what is particular to one machine
+
+
 class Registry:
     def __init__(self, state: State, settings: Callable[[], config.Settings], say: Callable[[str], None],
                  clock: Callable[[], float] = time.monotonic) -> None:
         self.state, self.settings, self.say, self.clock = state, settings, say, clock
-        self.applicants: dict[bytes, Applicant] = {}
-        self.progress: dict[str, str] = {}  # by node name
+        # By the request's SHA-256, from the longest silent on. A listed machine that has the key needs no entry.
+        self.applicants: collections.OrderedDict[bytes, Applicant] = collections.OrderedDict()
+        self.was_full = False
+        self.named = self._index_names()
+        self.progress: dict[str, Progress] = {}  # by node name
         self.macs: dict[str, str] = {}  # by machine id
         self.tickets = itertools.count(1)
         self.address_doubt: Callable[[str], str] = lambda address: ""  # why a fixed address may not work
@@ -50,12 +63,16 @@ class Registry:
 
     def answer(self, request: Request, address: str) -> Answer:
         self._forget_silent()
-        applicant = self.applicants.get(request.data)
+        applicant = self.applicants.get(request.sha256)
         if not applicant:
-            if len(self.applicants) >= APPLICANTS_MAX:
-                return Answer(Verdict.BOOT if request.has_key else Verdict.WAIT)
-            applicant = self.applicants[request.data] = self._arrive(request, address)
-        applicant.heard = self.clock()
+            ours = request.proves(self.state.cluster_key)
+            if ours and self._recognize(request, address):
+                return Answer(Verdict.BOOT, self._settings_for(request))
+            if self._is_full():
+                return Answer(Verdict.BOOT, self._settings_for(request)) if request.has_key else Answer(Verdict.WAIT)
+            applicant = Applicant(0, request, address, request.has_key and not ours, self.clock(), self.clock())
+            self.applicants[request.sha256] = applicant
+        self._hear(applicant)
         if applicant.verdict == Verdict.WAIT and not applicant.ticket:
             if request.offers_inventory and applicant.inventory_tries < INVENTORY_TRIES:
                 applicant.inventory_tries += 1
@@ -70,10 +87,11 @@ class Registry:
 
     def take_inventory(self, request_sha256: bytes, devices: list[Device]) -> None:
         """An inventory cannot change what the operator has already been told."""
-        for applicant in self.applicants.values():
-            if applicant.request.sha256 == request_sha256 and applicant.verdict == Verdict.WAIT and not applicant.ticket:
-                applicant.devices, applicant.heard = devices, self.clock()
-                self._announce(applicant)
+        applicant = self.applicants.get(request_sha256)
+        if applicant and applicant.verdict == Verdict.WAIT and not applicant.ticket:
+            applicant.devices = devices
+            self._hear(applicant)
+            self._announce(applicant)
 
     def waiting(self) -> list[Applicant]:
         self._forget_silent()
@@ -95,22 +113,28 @@ class Registry:
 
     def approve(self, chosen: list[Applicant], learners: Sequence[Applicant] = ()) -> None:
         """The machines of the first approval become the first voters, except for those that are also in `learners`."""
-        machines = [applicant.request.machine_id for applicant in chosen]
-        for machine in machines:
-            twins = [f"#{applicant.ticket}" for applicant in chosen if applicant.request.machine_id == machine]
-            if len(twins) > 1:
-                raise PxeError(f"{' and '.join(twins)} have the same identity {machine}. If the machine restarted, reject "
-                               "the older request; otherwise give each machine its own system UUID.")
-        candidates = [applicant.request.machine_id for applicant in chosen if applicant not in learners]
+        tickets = collections.defaultdict(list)
+        for applicant in chosen:
+            tickets[applicant.request.machine_id].append(f"#{applicant.ticket}")
+        if twins := [f"{' and '.join(same)} have the same identity {machine}." for machine, same in tickets.items() if same[1:]]:
+            raise PxeError("\n".join(twins) + " If the machine restarted, reject the older request; otherwise give each "
+                           "machine its own system UUID.")
+        later = set(learners)
+        candidates = [applicant.request.machine_id for applicant in chosen if applicant not in later]
         if not self._has_voters():
             self.state.voters = candidates[:FIRST_VOTERS]
         self._register(candidates)
         self._register([applicant.request.machine_id for applicant in learners], lowest=len(self.state.voters) + 1)
+        self._save()
         for applicant in chosen:
             applicant.verdict = Verdict.BOOT_WITH_KEY
             self.macs[applicant.request.machine_id] = applicant.request.mac
-            self._note(self._name(applicant.request.machine_id), f"approved, {applicant.request.mac}")
-            self._warn_of_role(applicant)
+            self._note(self._name(applicant.request.machine_id), f"approved, {applicant.request.mac}", "approved")
+        for applicant in sorted(chosen, key=lambda applicant: applicant.request.machine_id in self.state.voters):
+            self._warn_of_role(applicant)  # the first voters come last, so that their warnings stay on the screen
+        if len(self.state.numbers) > CLUSTER_NODES_MAX:
+            self.say(f"warning: {len(self.state.numbers)} machines are approved, but a cluster has at most "
+                     f"{CLUSTER_NODES_MAX} nodes; `forget` the machines that have left")
 
     def replace(self, machine: str, applicant: Applicant) -> None:
         """Approves a machine as the successor of another, whose name, settings and place among the voters it takes."""
@@ -126,42 +150,67 @@ class Registry:
 
     def find(self, word: str) -> str:
         """The id of the machine with this name, MAC address, id, or number of a waiting request."""
-        waiting = {key: applicant.request.machine_id for applicant in self.waiting()
-                   for key in (str(applicant.ticket), f"#{applicant.ticket}", applicant.request.mac)}
-        known = {key: machine for machine in self.state.numbers for key in (machine, self.macs.get(machine, machine))}
-        names = {self._name(machine): machine for machine in self.state.numbers}
-        if found := names.get(word) or (waiting | known).get(word.lower()) or (waiting | known).get(
-                word.lower().replace("-", ":")):
-            return found
-        raise PxeError(f"there is no machine {word}; `list` shows all machines")
+        machine, *others = self.select(word)
+        if others:
+            raise PxeError(f"{word} is {1 + len(others)} machines; name one")
+        return machine
+
+    def select(self, word: str) -> list[str]:
+        """The ids of a list of machines, in the syntax of ranges.py. There is at least one."""
+        waiting = self.waiting()
+        ids = {key: applicant.request.machine_id for applicant in waiting
+               for key in (str(applicant.ticket), f"#{applicant.ticket}", applicant.request.mac)}
+        ids |= {key: machine for machine in self.state.numbers for key in (machine, self.macs.get(machine, machine))}
+        machines = []
+        for term in [term for part in ranges.split(word) or [word] for term in ranges.expand(part)]:
+            if found := self.named.get(term) or ids.get(term.lower()) or ids.get(term.lower().replace("-", ":")):
+                machines.append(found)
+            elif (span := ranges.span(term)) and (within := [one.request.machine_id for one in waiting if one.ticket in span]):
+                machines += within
+            else:
+                raise PxeError(f"there is no machine {term}; `list` shows all machines")
+        return list(dict.fromkeys(machines))
 
     def configure(self, machine: str, changes: config.Settings) -> None:
-        """An empty value removes a setting. The machine gets the result at its next boot."""
+        self.configure_all([machine], changes)
+
+    def configure_all(self, machines: list[str], changes: config.Settings) -> None:
+        """Changes all of the machines or none. An empty value removes a setting. A machine gets the result at its next boot."""
         if shared := [key for key in changes if key in SHARED_KEYS]:
             raise PxeError(f"{shared[0]} cannot differ between machines")
-        wanted = {key: value for key, value in (self.state.settings.get(machine, {}) | changes).items() if value}
-        merged, warnings = config.normalize(self.state.build, self.settings() | wanted)
-        own = {key: merged[key] for key in wanted}
-        if len(config.render(own).encode(errors="surrogateescape")) > OWN_SETTINGS_MAX:
-            raise PxeError(f"a machine's settings are limited to {OWN_SETTINGS_MAX} bytes")
-        self._check_unique(machine, own)
-        self.state.settings[machine] = own
-        self.state.save()
-        if "address" in changes and own.get("address", "dhcp") != "dhcp" and (doubt := self.address_doubt(own["address"])):
+        checked: dict[str, tuple[config.Settings, list[str]]] = {}  # each check starts a process
+        updated = {}
+        for machine in machines:
+            wanted = {key: value for key, value in (self.state.settings.get(machine, {}) | changes).items() if value}
+            if (text := config.render(wanted)) not in checked:
+                checked[text] = config.normalize(self.state.build, self.settings() | wanted)
+            updated[machine] = own = {key: checked[text][0][key] for key in wanted}
+            if len(config.render(own).encode(errors="surrogateescape")) > OWN_SETTINGS_MAX:
+                raise PxeError(f"a machine's settings are limited to {OWN_SETTINGS_MAX} bytes")
+        if machines[1:] and (changes.get("node") or changes.get("address", "").lower() not in ("", "dhcp")):
+            raise PxeError(f"{len(machines)} machines cannot share a name or an address")
+        self._check_unique(updated)
+        self.state.settings |= updated
+        self._save()
+        warnings = [warning for _, its_warnings in checked.values() for warning in its_warnings]
+        address = updated[machines[0]].get("address", "dhcp")
+        if "address" in changes and address != "dhcp" and (doubt := self.address_doubt(address)):
             warnings.append(f"warning: {doubt}")
-        for warning in warnings:
+        for warning in dict.fromkeys(warnings):
             self.say(warning)
-        label = self._name(machine) if machine in self.state.numbers else machine
-        self.say(f"{label}: from its next boot on, {self._own_text(machine) or 'no settings of its own'}")
+        for machine in machines:
+            self.say(f"{self._label(machine)}: from its next boot on, {self._own_text(machine) or 'no settings of its own'}")
 
-    def forget(self, machine: str) -> None:
-        name = self._name(machine) if machine in self.state.numbers else machine
-        self.state.numbers.pop(machine, None)
-        self.state.settings.pop(machine, None)
-        self.macs.pop(machine, None)
-        self.progress.pop(name, None)
-        self.state.save()
-        self.say(f"{name}: forgotten; if it is still a member, run `nodes remove {name}` on a node")
+    def forget(self, *machines: str) -> None:
+        names = [self._label(machine) for machine in machines]
+        for machine, name in zip(machines, names):
+            self.state.numbers.pop(machine, None)
+            self.state.settings.pop(machine, None)
+            self.macs.pop(machine, None)
+            self.progress.pop(name, None)
+        self._save()
+        for name in names:
+            self.say(f"{name}: forgotten; if it is still a member, run `nodes remove {name}` on a node")
 
     def reject(self, chosen: list[Applicant]) -> None:
         for applicant in chosen:
@@ -170,34 +219,70 @@ class Registry:
 
     def report(self, name: str, member: bool, text: str) -> None:
         """Reports are not authenticated. They change the display, and can only withdraw the genesis flag."""
-        if name not in map(self._name, self.state.numbers):
+        if name not in self.named:
             return
-        self._note(name, text)
+        self._note(name, text, re.sub(r" as node \d+| \([\d.]+\)$", "", text))
         if member and not self.state.formed:
             self.state.formed = True
-            self.state.save()
+            self._save()
             self.say("the cluster has formed")
 
-    def table(self) -> list[str]:
-        names = {machine: self._name(machine) for machine in self.state.numbers}
-        rows = [(machine, f"{name:8} {self.macs.get(machine, machine)}  {self.progress.get(name, 'no boot seen in this run')}")
-                for machine, name in names.items()]
-        lines = [row + self._own_suffix(machine) for machine, row in rows]
+    def count(self) -> int:
+        """Of the listed and the waiting machines."""
+        return len(self.state.numbers.keys() | {applicant.request.machine_id for applicant in self.waiting()})
+
+    def table(self, only: set[str] | None = None) -> list[str]:
+        lines = []
+        for machine in self.state.numbers:
+            if only is None or machine in only:
+                name = self._name(machine)
+                row = f"{name:8} {self.macs.get(machine, machine)}  {self._progress(name).text}"
+                lines.append(row + self._own_suffix(machine))
         for applicant in self.waiting():
-            lines.append(f"{applicant}: waiting for approval{self._own_suffix(applicant.request.machine_id)}")
-            lines += self._hardware_lines(applicant)
+            if only is None or applicant.request.machine_id in only:
+                lines.append(f"{applicant}: waiting for approval{self._own_suffix(applicant.request.machine_id)}")
+                lines += self._hardware_lines(applicant, f"machine {applicant.ticket}")
         return lines
 
-    def _arrive(self, request: Request, address: str) -> Applicant:
-        ours = request.proves(self.state.cluster_key)
-        applicant = Applicant(0, request, address, request.has_key and not ours, self.clock(), self.clock())
-        if ours and self._has_voters():
-            self._register([request.machine_id])
-        if ours and request.machine_id in self.state.numbers:
-            self.macs[request.machine_id] = request.mac
-            applicant.verdict = Verdict.BOOT
-            self._note(self._name(request.machine_id), f"booting, {request.mac} ({address})")
-        return applicant
+    def summary(self) -> list[str]:
+        """Groups the machines that are in the same state, and the waiting ones also by what their hardware lacks."""
+        groups: dict[tuple[str, tuple[str, ...]], list[str]] = collections.defaultdict(list)
+        for name in self.named:
+            groups[(self._progress(name).stage, ())].append(name)
+        for applicant in self.waiting():
+            whose = "known" if applicant.request.machine_id in self.state.numbers else "new"
+            stage = f"waiting for approval, {whose}{', with another key' if applicant.foreign else ''}"
+            groups[(stage, tuple(self._hardware_lines(applicant, "each machine")))].append(f"#{applicant.ticket}")
+        return [line for (stage, hardware), names in groups.items()
+                for line in (f"{len(names):4} {ranges.compress(names)}: {stage}", *(f"   {line}" for line in hardware))]
+
+    def _recognize(self, request: Request, address: str) -> bool:
+        """Whether a machine that has the cluster key may boot without approval. Only its first boot writes the state."""
+        machine = request.machine_id
+        if machine not in self.state.numbers:
+            if not self._has_voters():
+                return False
+            self._register([machine])
+            try:
+                self._save()
+            except OSError:
+                del self.state.numbers[machine]  # its next request tries again
+                self.named = self._index_names()
+                raise
+        self.macs[machine] = request.mac
+        self._note(self._name(machine), f"booting, {request.mac} ({address})", "booting")
+        return True
+
+    def _is_full(self) -> bool:
+        is_full = len(self.applicants) >= APPLICANTS_MAX
+        if is_full and not self.was_full:
+            self.say(f"warning: {APPLICANTS_MAX} requests are open, so further machines are not listed until some of them end")
+        self.was_full = is_full or (self.was_full and len(self.applicants) > APPLICANTS_MAX // 2)
+        return is_full
+
+    def _hear(self, applicant: Applicant) -> None:
+        applicant.heard = self.clock()
+        self.applicants.move_to_end(applicant.request.sha256)
 
     def _announce(self, applicant: Applicant) -> None:
         request = applicant.request
@@ -209,7 +294,7 @@ class Registry:
         else:
             claim = f" (claims to be {self._name(request.machine_id)}, but has no key)" if known else ""
             self.say(f"{applicant}: waiting for approval{claim}")
-        for line in self._hardware_lines(applicant):
+        for line in self._hardware_lines(applicant, f"machine {applicant.ticket}"):
             self.say(line)
 
     def _assess(self, applicant: Applicant) -> Assessment:
@@ -219,17 +304,17 @@ class Registry:
         settings = self.settings() | self.state.settings.get(applicant.request.machine_id, {})
         return assess(applicant.devices, self.drivers(), settings)
 
-    def _hardware_lines(self, applicant: Applicant) -> list[str]:
+    def _hardware_lines(self, applicant: Applicant, subject: str) -> list[str]:
         """A machine whose hardware is all supported gets none."""
         if applicant.devices is None and applicant.request.offers_inventory:
-            return [f"  machine {applicant.ticket} did not report its devices, so its drivers were not checked"]
+            return [f"  {subject} did not report its devices, so its drivers were not checked"]
         result = self._assess(applicant)
         if result.fitness == Fitness.FIT and not result.warnings:
             return []
         lines = list(result.warnings)
         if result.lacks_firmware:
-            lines.append(f"machine {applicant.ticket} has already fetched this image, so restart it after you add firmware")
-        return [f"  {line}" for line in (*lines, f"machine {applicant.ticket} {result}")]
+            lines.append(f"{subject} has already fetched this image, so restart it after you add firmware")
+        return [f"  {line}" for line in (*lines, f"{subject} {result}")]
 
     def _warn_of_role(self, applicant: Applicant) -> None:
         machine, result = applicant.request.machine_id, self._assess(applicant)
@@ -243,25 +328,36 @@ class Registry:
     def _register(self, machines: list[str], lowest: int = 1) -> None:
         """A new machine gets the lowest free number, and with it a forgotten first voter's place."""
         state = self.state
+        taken = set(state.numbers.values())
+        owners = {own["node"]: machine for machine, own in state.settings.items() if "node" in own}
         for machine in machines:
             if machine in state.numbers:
                 continue
-            names = set(map(self._name, state.numbers))
-            number = next(n for n in itertools.count(lowest) if n not in state.numbers.values() and f"node{n}" not in names)
+            number = next(n for n in itertools.count(lowest) if n not in taken and owners.get(f"node{n}", machine) == machine)
             state.numbers[machine] = number
+            taken.add(number)
             if machine not in state.voters and number <= len(state.voters) and state.voters[number - 1] not in state.numbers:
                 state.voters[number - 1] = machine
+
+    def _save(self) -> None:
+        """Follows every change of the state."""
+        self.named = self._index_names()
         self.state.save()
 
-    def _check_unique(self, machine: str, own: config.Settings) -> None:
-        address = own.get("address", "dhcp").partition("/")[0]
-        for other in (self.state.numbers.keys() | self.state.settings.keys()) - {machine}:
-            theirs = self.state.settings.get(other, {})
-            name = self._name(other) if other in self.state.numbers else theirs.get("node", other)
-            if own.get("node") == name:
+    def _index_names(self) -> dict[str, str]:
+        return {self._name(machine): machine for machine in self.state.numbers}
+
+    def _check_unique(self, updated: dict[str, config.Settings]) -> None:
+        names, holders = set(), dict[str, str]()
+        for machine in [*(self.state.numbers.keys() | self.state.settings.keys()) - updated.keys(), *updated]:
+            own = updated.get(machine, self.state.settings.get(machine, {}))
+            name, address = own.get("node", self._label(machine)), own.get("address", "dhcp").partition("/")[0]
+            if machine in updated and own.get("node") in names:
                 raise PxeError(f"another machine is named {name}")
-            if address != "dhcp" and address == theirs.get("address", "").partition("/")[0]:
-                raise PxeError(f"{name} has the address {address}")
+            if machine in updated and address != "dhcp" and address in holders:
+                raise PxeError(f"{holders[address]} has the address {address}")
+            names.add(name)
+            holders[address] = name
 
     def _own_text(self, machine: str) -> str:
         return " ".join(f"{key}={value}" for key, value in self.state.settings.get(machine, {}).items())
@@ -288,11 +384,17 @@ class Registry:
         generated = f"{'node' if self.state.voters else 'machine'}{self.state.numbers[machine]}"
         return self.state.settings.get(machine, {}).get("node", generated)
 
-    def _note(self, name: str, text: str) -> None:
-        if self.progress.get(name) != text:
-            self.progress[name] = text
+    def _label(self, machine: str) -> str:
+        return self._name(machine) if machine in self.state.numbers else machine
+
+    def _progress(self, name: str) -> Progress:
+        return self.progress.get(name, Progress(NOT_SEEN, NOT_SEEN))
+
+    def _note(self, name: str, text: str, stage: str) -> None:
+        if self._progress(name).text != text:
+            self.progress[name] = Progress(text, stage)
             self.say(f"{name}: {text}")
 
     def _forget_silent(self) -> None:
-        now = self.clock()
-        self.applicants = {data: applicant for data, applicant in self.applicants.items() if now - applicant.heard < GONE_S}
+        while self.applicants and self.clock() - next(iter(self.applicants.values())).heard >= GONE_S:
+            self.applicants.popitem(last=False)

@@ -34,7 +34,7 @@ def run_and_collect(registry: Registry, line: str) -> dict[str, object]:
 
     registry.say = say_twice
     try:
-        return {"succeeded": console.run_command(registry, line), "lines": said}
+        return {"succeeded": console.run_command(registry, line, said.append), "lines": said}
     finally:
         registry.say = say
 

@@ -18,6 +18,8 @@ from .state import State
 REFRESH_S = 0.5
 # Runs a command until standard input closes. This process may not signal one that runs as root, and may itself be killed.
 UNTIL_INPUT_ENDS = ["sh", "-c", 'exec 3<&0; (read -r _ <&3; kill $$) >/dev/null 2>&1 & exec "$@" </dev/null 3<&-', "sh"]
+# dnsmasq needs a descriptor for each transfer, and sudo may reset this process's limit.
+WITH_ALL_DESCRIPTORS = ["sh", "-c", 'ulimit -Sn "$(ulimit -Hn)"; exec "$@"', "sh"]
 
 
 def open_registry(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: bool) -> Registry | None:
@@ -55,11 +57,17 @@ def follow_log(lines: IO[str], path: Path, ready: str, loaders: LoaderWatch) -> 
                 previous = event
 
 
-def run_periodic_work(files: BootFiles, loaders: LoaderWatch, process: subprocess.Popen[str]) -> None:
+def run_periodic_work(files: BootFiles, endpoints: Endpoints, process: subprocess.Popen[str]) -> None:
     """Does not wait in Thread.join: once a signal has interrupted that, later calls return at once."""
+    arp_warning = ""
     while process.poll() is None:
         time.sleep(REFRESH_S)
-        for hint in loaders.take_hints(is_signed=bool(files.signer)):
+        if endpoints.registry and not arp_warning:
+            with endpoints.lock:
+                machines = endpoints.registry.count()
+            if arp_warning := network.arp_warning(machines):
+                say(arp_warning)
+        for hint in endpoints.loaders.take_hints(is_signed=bool(files.signer)):
             say(hint)
         try:
             if files.refresh():
@@ -75,7 +83,7 @@ def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: boo
     endpoints = Endpoints(files.folder, registry, say)
     say(f"serving {files.config_path} on {service.interface} ({service.own}); {service.describe()}")
     ready = "ready: power the machines on" + (", then type `approve all`" if registry else "") + ". Ctrl-C ends the server."
-    command = network.as_root(UNTIL_INPUT_ENDS + service.command(files.folder, folder / "leases"))
+    command = network.as_root(UNTIL_INPUT_ENDS + WITH_ALL_DESCRIPTORS + service.command(files.folder, folder / "leases"))
     log = folder / "dnsmasq.log"
     if os.geteuid() != 0:  # the password prompt comes before the console reads the terminal
         subprocess.run(network.as_root(["true"]), check=False)
@@ -88,7 +96,7 @@ def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: boo
             log_reader.start()
             if registry:
                 threading.Thread(target=read_commands, args=(endpoints, registry), daemon=True).start()
-            run_periodic_work(files, endpoints.loaders, process)
+            run_periodic_work(files, endpoints, process)
         finally:
             assert process.stdin
             process.stdin.close()
