@@ -290,3 +290,12 @@ op partition_members 93 "As `partition_plan`, with a struct node_set of abi/node
   out bytes row[3072]
   out bytes members[128]
   fail E_NOT_FOUND
+
+op resolve_any 94 "As `resolve`, which ends at NODES_MAX, for all numbers. Of more than 64 nodes, each call has 64"
+  in  string name[63]
+  out bytes nodes[256]
+  fail E_NOT_FOUND
+
+op running_nodes 95 "struct job_nodes_row of abi/job_nodes.h, for the jobs with an id above `after` that run on a node above NODES_MAX"
+  in  u64 after
+  out bytes rows[3900]

@@ -94,7 +94,9 @@ static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, u
     err_t err = connect_once(cluster, JOB_INTENT_QUERY, deadline, &scheduler);
     if (err)
         return err;
-    err = scheduler_resolve(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
+    err = scheduler_resolve_any(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
+    if (err == E_BAD_SYSCALL) /* release 0.6 or earlier */
+        err = scheduler_resolve(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
     *count_out = err ? 0 : bytes / (uint32_t)sizeof nodes_out[0];
     if (err == E_BAD_SYSCALL)
         err = nodes_of_row(scheduler, name, deadline, nodes_out, count_out);

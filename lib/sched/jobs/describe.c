@@ -179,6 +179,20 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
         base_format(to, capacity, "scaled to 0 tasks");
 }
 
+static bool shows_node(const struct sched *s, const struct sched_task *task)
+{
+    return task_is_ready(task) && s->nodes[task->row.node - 1].up;
+}
+
+struct node_set sched_running_nodes(const struct sched *s, const struct sched_job *job)
+{
+    struct node_set nodes = {0};
+    for (const struct sched_task *task = job->tasks; task; task = task->next)
+        if (shows_node(s, task))
+            node_set_add(&nodes, task->row.node);
+    return nodes;
+}
+
 static void describe_without_reason(const struct sched *s, const struct sched_job *job, struct job_row *row)
 {
     *row = (struct job_row){.id = job->id,
@@ -194,7 +208,7 @@ static void describe_without_reason(const struct sched *s, const struct sched_jo
                             .lost = job->lost};
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
         row->running += task_is_allocated(task) && task->row.rank < job->next_rank && task != job->successor;
-        if (task_is_ready(task) && s->nodes[task->row.node - 1].up)
+        if (shows_node(s, task))
             row->nodes |= sched_node_bit(task->row.node);
     }
     if (job->stopped || job_is_cut_short(job))

@@ -2,6 +2,7 @@
 #include <base/assert.h>
 #include <base/compare.h>
 #include <base/format.h>
+#include <sched/node_ranges.h>
 #include <sched/place.h>
 #include <string.h>
 
@@ -10,6 +11,10 @@ void sched_demand_begin(struct sched_demand *demand, const struct sched_spec *sp
     memset(demand, 0, offsetof(struct sched_demand, own));
     demand->spec = spec;
     demand->among = among;
+    demand->preferred.words[0] = spec->preferred;
+    const char *higher = node_set_fits_mask(among) ? NULL : sched_item_next(spec, SCHED_PREFERRED, NULL);
+    if (higher)
+        (void)sched_node_ranges_read(higher, &demand->preferred);
     EACH_INDEX_OF (i, among)
         demand->own[i] = demand->extra_slots[i] = demand->most[i] = demand->busy_minutes[i] = 0;
 }
@@ -180,7 +185,7 @@ uint64_t sched_score(const struct sched_node *node, const struct sched_demand *d
     uint64_t own = spreads ? demand->own[node->node - 1] * 1000000ull / node->millicores : 0;
     uint64_t load = node->tasks * 1000000ull / node->millicores;
     uint64_t rest = demand->fills_gaps ? gap_score(node, demand) : load;
-    uint64_t remote = !(demand->spec->preferred & sched_node_bit(node->node));
+    uint64_t remote = !node_set_has(&demand->preferred, node->node);
     uint64_t disliked = demand->disliked == node->node;
     uint64_t preference = disliked << 33 | remote << 32;
     return demand->spec->pack ? preference | (UINT32_MAX - load) : own << 34 | preference | rest;

@@ -24,9 +24,9 @@ static const struct sched_step_node *candidate(const struct sched_step *step, ui
     return attempt < others ? &step->nodes[step->fixed + (first % others + attempt) % others] : NULL;
 }
 
-bool sched_place_step(const struct sched_step *step, struct sched_step_part parts[NODES_MAX])
+bool sched_place_step(const struct sched_step *step, struct sched_step_part *parts)
 {
-    struct sched_spec spec = {.per_node = 1};
+    struct sched_spec spec = {.per_node = 1, .items = ""};
     struct sched_demand demand;
     struct node_set among = {0};
     for (uint32_t i = 0; i < step->node_count; i++)
@@ -38,6 +38,8 @@ bool sched_place_step(const struct sched_step *step, struct sched_step_part part
         const struct sched_step_node *share = candidate(step, part, attempt++);
         if (!share)
             return false;
+        if (demand.own[share->node - 1])
+            continue;
         const struct sched_node node = node_of(share);
         const uint32_t cpus = step->cpus[part] < share->cpus ? (uint32_t)step->cpus[part] : share->cpus;
         spec.millicores = cpus * MILLICORES;

@@ -1,5 +1,7 @@
-/* Node labels, and constraints on them. The label `node` is implicit and matches a node's name or number. */
+/* Node labels, and constraints on them. The label `node` is implicit and matches a node's name or number, or
+ * ranges of numbers. */
 #include <base/format.h>
+#include <sched/node_ranges.h>
 #include <sched/place.h>
 #include <string.h>
 
@@ -18,6 +20,8 @@ static bool is_node_key(const char *key, uint32_t key_bytes)
 
 static bool has_value(const struct job_node_row *node, const char *key, uint32_t key_bytes, const char *value)
 {
+    if (is_node_key(key, key_bytes) && value[0] == SCHED_NODE_RANGES_MARK[0])
+        return sched_node_ranges_have(value + 1, node->node);
     if (is_node_key(key, key_bytes))
         return strcmp(node->name, value) == 0 || sched_job_id(value) == node->node;
     const char *pair = find_pair(node->labels, key, key_bytes);

@@ -4,6 +4,7 @@
 #include <sched/dependency.h>
 #include <sched/indices.h>
 #include <sched/licenses.h>
+#include <sched/node_ranges.h>
 #include <string.h>
 
 #include "calendar.h"
@@ -338,6 +339,8 @@ static bool add_constraint(struct sched_draft *d, const char *value)
 {
     const char *rest = value + sched_name_span(value), *equals = rest + (*rest == '!');
     bool valid = rest != value && (!*rest || (*equals == '=' && is_name(equals + 1)));
+    if (sched_node_ranges_of(value))
+        valid = sched_node_ranges_read(sched_node_ranges_of(value), &(struct node_set){0});
     return valid && sched_draft_add(d, SCHED_REQUIRE, value);
 }
 
@@ -556,9 +559,9 @@ static bool set_nodes(struct sched_draft *d, const char *value)
     d->spec.allocation = d->spec.mpi = d->spec.per_node = 1;
     uint64_t min;
     if (!read_field(&value, '-', &min))
-        return read_integer(value, 1, NODES_MAX, &d->spec.count);
+        return read_integer(value, 1, CLUSTER_NODES_MAX, &d->spec.count);
     d->spec.count = d->spec.min_nodes = (uint32_t)min;
-    return min && read_integer(value, d->spec.count, NODES_MAX, &d->spec.max_nodes);
+    return min && read_integer(value, d->spec.count, CLUSTER_NODES_MAX, &d->spec.max_nodes);
 }
 
 static bool set_exclusive(struct sched_draft *d, const char *value)
@@ -637,7 +640,7 @@ static const struct option {
     {"title", set_title, false, "up to 255 bytes without control characters"},
     {"note", add_note, true, "KEY=VALUE without control characters"},
     {"indices", set_indices, false, "up to 1000000 rising numbers from 0 to 4000000, such as 1-7:2,10"},
-    {"nodes", set_nodes, false, "a number from 1 to 64, or a range such as 2-8"},
+    {"nodes", set_nodes, false, "a number from 1 to 1000, or a range such as 2-8"},
     {"exclusive", set_exclusive, false, "yes or no"},
     {"rerun-lost", set_rerun_lost, false, "yes or no"},
     {"command", sched_draft_command, false, "a program and its arguments"},

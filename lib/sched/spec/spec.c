@@ -2,6 +2,7 @@
 #include <base/format.h>
 #include <sched/container.h>
 #include <sched/dependency.h>
+#include <sched/node_ranges.h>
 #include <sched/ranks.h>
 #include <wire/wire.h>
 
@@ -209,9 +210,17 @@ static uint32_t level_of_tag(char tag)
         return LEVEL_KEPT_SPECS;
     case SCHED_LICENSES:
         return LEVEL_PLANNING;
+    case SCHED_PREFERRED:
+        return LEVEL_MANY_NODES;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }
+}
+
+static uint32_t level_of_item(const char *item)
+{
+    const char tag = sched_item_tag(item);
+    return tag == SCHED_REQUIRE && sched_node_ranges_of(item) ? LEVEL_MANY_NODES : level_of_tag(tag);
 }
 
 uint32_t sched_spec_level(const struct sched_spec *spec)
@@ -219,13 +228,15 @@ uint32_t sched_spec_level(const struct sched_spec *spec)
     const char *partitions = sched_item_next(spec, SCHED_PARTITION, NULL);
     const bool has_new_syntax = sched_needs_verdicts(spec) || (partitions && partitions[span(partitions, ",", false)]);
     uint32_t level = has_new_syntax ? LEVEL_RANK_SETTINGS : SCHED_LEVEL_FIRST;
+    if (spec->allocation && (spec->count > NODES_MAX || spec->max_nodes > NODES_MAX))
+        level = LEVEL_MANY_NODES;
 #define RAISE_LEVEL(key, member, own)                                                                                  \
     if (spec->member && level < (own))                                                                                 \
         level = (own);
     SCHED_NUMBERS(RAISE_LEVEL)
     SCHED_EACH_ITEM(item, spec, 0)
     {
-        uint32_t own = level_of_tag(sched_item_tag(item));
+        uint32_t own = level_of_item(item);
         level = own > level ? own : level;
     }
     return level;

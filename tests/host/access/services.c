@@ -118,7 +118,8 @@ err_t control_upgrade_finalize(struct control *c, struct control_versions *v) { 
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
 void control_event_report(handle_t cluster, const char *actor, uint32_t node, const char *text) { snprintf(world->event, sizeof world->event, "%s %s", actor, text); }
 void control_job_json(struct json *j, const struct job_row *job) { row(j, E_OK); }
-void control_summary_json(struct json *j, const struct job_summary *job) { row(j, E_OK); }
+err_t control_row_write(struct control *c, struct json *j, const struct job_row *job) { return row(j, E_OK); }
+err_t control_summary_write(struct control *c, struct json *j, const struct job_summary *job) { return row(j, E_OK); }
 err_t control_why_write(struct control *c, struct json *j, const struct job_row *job, const struct control_fit *fit) { return row(j, E_OK); }
 void control_job_nodes_json(struct json *j, const struct control_job_nodes *nodes) { row(j, E_OK); }
 void control_storage_json(struct json *j, const struct control_storage *storage) { row(j, E_OK); }

@@ -1,6 +1,8 @@
 /* The scheduler's server in a cluster of 1,000 nodes. */
 #include "machine.h"
 
+#include <control/allocation.h>
+#include <control/running_nodes.h>
 #include <pthread.h>
 
 #define QUICK   "command = task 0 0 0"
@@ -122,8 +124,76 @@ static void test_the_reports_of_many_nodes_share_commits(void)
     CHECK(cluster->commits <= RUNNERS / 2);
 }
 
+static void report_start(const struct task_row *task, void *context)
+{
+    const struct task_news news = {.report = {.job = task->job, .process_id = 1, .allocation = task->allocation}};
+    uint8_t rows[SCHEDULER_NEWS_ROWS_MAX], spec[SCHEDULER_NEWS_SPEC_MAX];
+    CHECK(!scheduler_news(*(handle_t *)context, DEADLINE_NEVER, task->node, task->fence, 0, 0, false, &news,
+                          sizeof news, NULL, NULL, rows, sizeof rows, NULL, spec, sizeof spec, NULL));
+}
+
+static uint64_t start(const char *options)
+{
+    handle_t runner = connect_as(SERVER);
+    const uint64_t job = submit(options);
+    CHECK(!control_tasks_each(&admin, job, report_start, &runner));
+    os_handle_close(runner);
+    return job;
+}
+
+static void test_clients_see_all_nodes_of_a_large_allocation(void)
+{
+    struct control_allocation allocation = {0};
+    struct task_row first;
+    boot_all();
+    struct job_row job = {.id = start(QUICK "\nnodes = 100\nrequire = node=@2,902-1000")};
+    CHECK(!control_allocation_await(&admin, job.id, DEADLINE_NEVER, &allocation) && allocation.count == 100);
+    CHECK(control_allocation_rank(&allocation, 1000) && !control_allocation_rank(&allocation, 901));
+    CHECK(!control_allocation_first(&admin, job.id, &first) && first.node == allocation.ranks[0].node);
+    free(allocation.ranks);
+    CHECK(!control_job_refresh(&admin, &job, 0) && job.nodes == 2);
+    const struct node_set nodes = control_running_nodes(&admin, &(struct control_running_nodes){0}, &job);
+    CHECK(node_set_count(&nodes) == 100 && node_set_has(&nodes, 2) && node_set_has(&nodes, 1000));
+}
+
+static void test_a_list_of_jobs_has_the_high_node_of_each(void)
+{
+    struct control_running_nodes known = {0};
+    struct job_row jobs[40] = {0};
+    char options[64];
+    boot_all();
+    for (uint32_t i = 0; i < 40; i++) {
+        snprintf(options, sizeof options, QUICK "\nnode = %u", 60 + i);
+        jobs[i].id = start(options);
+    }
+    for (uint32_t i = 0; i < 40; i++) {
+        CHECK(!control_job_refresh(&admin, &jobs[i], 0));
+        const struct node_set nodes = control_running_nodes(&admin, &known, &jobs[i]);
+        CHECK(!known.err && node_set_count(&nodes) == 1 && node_set_has(&nodes, 60 + i));
+    }
+}
+
+static void test_a_name_stands_for_each_of_its_nodes_in_turn(void)
+{
+    struct node_set firsts = {0};
+    uint32_t nodes[NODES_MAX], bytes;
+    boot_all();
+    const handle_t s = connect_as(ADMIN_CLASSES);
+    (void)start(QUICK "\nname = web\ncount = 70\nper-node = 1\nrequire = node=@64-133");
+    CHECK(!scheduler_resolve(s, DEADLINE_NEVER, "web", nodes, sizeof nodes, &bytes) && bytes == 4 && nodes[0] == 64);
+    for (uint32_t i = 0; i < 70; i++) {
+        CHECK(!scheduler_resolve_any(s, DEADLINE_NEVER, "web", nodes, sizeof nodes, &bytes) && bytes == sizeof nodes);
+        CHECK_EQUAL(nodes[63], 64 + (nodes[0] - 64 + 63) % 70);
+        node_set_add(&firsts, nodes[0]);
+    }
+    CHECK_EQUAL(node_set_count(&firsts), 70);
+}
+
 int main(void)
 {
+    TEST(test_clients_see_all_nodes_of_a_large_allocation);
+    TEST(test_a_list_of_jobs_has_the_high_node_of_each);
+    TEST(test_a_name_stands_for_each_of_its_nodes_in_turn);
     TEST(test_the_reports_of_many_nodes_share_commits);
     TEST(test_a_reboot_makes_the_scheduler_read_one_registration);
     TEST(test_each_connection_begins_with_an_announcement);

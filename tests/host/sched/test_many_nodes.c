@@ -1,6 +1,8 @@
 /* A cluster of 1,000 nodes, and node numbers that no mask and no byte holds. */
 #include "world.h"
 
+#include <sched/node_ranges.h>
+
 #define ALL CLUSTER_NODES_MAX
 
 static void reset(uint32_t first, uint32_t step)
@@ -117,8 +119,75 @@ static void test_the_head_excludes_only_the_nodes_of_its_mask(void)
     CHECK(!sched_head_may_concern(head, sizeof head, 64) && sched_head_may_concern(head, sizeof head, 65));
 }
 
+static void test_an_allocation_can_have_all_nodes(void)
+{
+    reset(1, 1);
+    const uint64_t busy = submit("cpu=1;node=500"), range = submit("nodes=66-1000;cpu=1");
+    const uint64_t all = submit("nodes=1000;cpu=1");
+    failover();
+    CHECK(job(range).running == ALL - 1 && !tasks_on(500, range) && job(all).state == JOB_PENDING);
+    CHECK(exit_all(range, 0) == ALL - 1 && exit_all(busy, 0) == 1 && job(all).running == ALL);
+    world.fences[ALL] = 0;
+    plan();
+    CHECK(obey_stops() == ALL - 1 && job(all).state == JOB_FAILED);
+}
+
+static void test_constraints_have_ranges_of_nodes(void)
+{
+    static const char *const invalid[] = {"node=@", "node=@0", "node=@1001", "node=@2,1", "node!=@1,", "rack=@1"};
+    reset(1, 1);
+    const uint64_t id = submit("count=9;cpu=1;require=node=@2,64-66,999-1000;require=node!=@1-2,65");
+    CHECK(job(id).running == 4 && tasks_on(64, id) && tasks_on(66, id) && tasks_on(999, id) && tasks_on(ALL, id));
+    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++) {
+        struct sched_draft draft;
+        sched_draft_init(&draft);
+        CHECK(!sched_draft_option(&draft, "require", invalid[i]));
+    }
+}
+
+static void test_any_set_of_nodes_fits_a_small_specification(void)
+{
+    for (uint32_t period = 2; period <= 5; period++) {
+        struct node_set nodes = {0}, read = {0};
+        char text[SCHED_NODE_RANGES_BYTES];
+        for (uint32_t node = 1; node <= ALL; node++)
+            if (node % period)
+                node_set_add(&nodes, node);
+        sched_node_ranges_write(&nodes, text);
+        CHECK(strlen(text) < 2700 && sched_node_ranges_read(text, &read) && memcmp(&read, &nodes, sizeof read) == 0);
+        for (uint32_t node = 1; node <= ALL; node++)
+            CHECK_EQUAL(sched_node_ranges_have(text, node), node % period != 0);
+    }
+}
+
+static void test_input_on_a_high_node_is_preferred(void)
+{
+    struct sched_draft draft;
+    struct sched_demand demand;
+    reset(1, 1);
+    sched_draft_init(&draft);
+    draft.spec.preferred = sched_node_bit(2);
+    CHECK(sched_draft_add(&draft, SCHED_PREFERRED, "65,1000") && sched_spec_level(&draft.spec) == LEVEL_MANY_NODES);
+    sched_demand_begin(&demand, &draft.spec, &s->known);
+    const struct node_set best = sched_best(s->nodes, &demand);
+    CHECK(node_set_count(&best) == 3 && node_set_has(&best, 2) && node_set_has(&best, 65) && node_set_has(&best, ALL));
+}
+
+static void test_what_release_0_6_cannot_hold_needs_the_new_level(void)
+{
+    CHECK(sched_spec_level(spec_of("nodes=64")) < LEVEL_MANY_NODES);
+    CHECK_EQUAL(sched_spec_level(spec_of("nodes=65")), LEVEL_MANY_NODES);
+    CHECK_EQUAL(sched_spec_level(spec_of("nodes=2-65")), LEVEL_MANY_NODES);
+    CHECK_EQUAL(sched_spec_level(spec_of("require=node!=@1-2")), LEVEL_MANY_NODES);
+}
+
 int main(void)
 {
+    RUN(test_an_allocation_can_have_all_nodes);
+    RUN(test_constraints_have_ranges_of_nodes);
+    RUN(test_any_set_of_nodes_fits_a_small_specification);
+    RUN(test_input_on_a_high_node_is_preferred);
+    RUN(test_what_release_0_6_cannot_hold_needs_the_new_level);
     RUN(test_an_array_spreads_over_all_nodes_and_survives_a_failover);
     RUN(test_ties_rotate_with_the_job);
     RUN(test_a_wide_job_keeps_its_reservation_on_high_nodes);

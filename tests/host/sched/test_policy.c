@@ -20,8 +20,9 @@ static void test_local_input_is_preferred(void)
 {
     world_reset();
     struct sched_spec spec = {.items = "", .preferred = sched_node_bit(2)};
-    CHECK_EQUAL(sched_best(s->nodes, &(struct sched_demand){.spec = &spec, .among = &s->known}).words[0],
-                sched_node_bit(2));
+    struct sched_demand demand;
+    sched_demand_begin(&demand, &spec, &s->known);
+    CHECK_EQUAL(sched_best(s->nodes, &demand).words[0], sched_node_bit(2));
 }
 
 static void test_refusals(void)

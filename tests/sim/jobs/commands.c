@@ -267,6 +267,8 @@ static void scheduler_summary(struct sched_job *job)
 #define scheduler_summaries         ONLY_READS
 #define scheduler_version           ONLY_READS
 #define scheduler_resolve           ONLY_READS
+#define scheduler_resolve_any       ONLY_READS
+#define scheduler_running_nodes     ONLY_READS
 #define scheduler_partition         ONLY_READS
 #define scheduler_partition_plan    ONLY_READS
 #define scheduler_licenses          ONLY_READS

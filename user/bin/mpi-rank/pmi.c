@@ -1,5 +1,6 @@
 #include "pmi.h"
 
+#include <abi/node_set.h>
 #include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,14 +28,12 @@ static bool field(const char *line, const char *key, char *to, size_t capacity)
 /* Numbers the nodes from 0, in the order of their first ranks. */
 static void renumber(uint32_t *nodes, uint32_t count)
 {
-    uint32_t seen[NODES_MAX], seen_count = 0;
+    uint16_t places[CLUSTER_NODES_MAX + 1] = {0}, seen = 0; /* by node, from 1 on */
     for (uint32_t rank = 0; rank < count; rank++) {
-        uint32_t i = 0;
-        while (i < seen_count && seen[i] != nodes[rank])
-            i++;
-        if (i == seen_count && i < NODES_MAX)
-            seen[seen_count++] = nodes[rank];
-        nodes[rank] = i;
+        uint16_t *place = &places[node_number_is_valid(nodes[rank]) ? nodes[rank] : 0];
+        if (!*place)
+            *place = ++seen;
+        nodes[rank] = *place - 1u;
     }
 }
 

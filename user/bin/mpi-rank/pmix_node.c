@@ -3,7 +3,6 @@
 #include "server/channel.h"
 
 #include <abi/mounts.h>
-#include <base/assert.h>
 #include <cli/exec.h>
 #include <err.h>
 #include <errno.h>
@@ -24,7 +23,7 @@ static struct {
     pid_t process; /* 0: this rank runs none */
     int channel;
     pthread_t thread;
-    uint32_t nodes[NODES_MAX], node_count;
+    uint32_t *nodes, node_count;
     uint32_t unfinished_ranks;
 } server;
 
@@ -72,7 +71,8 @@ static void add_node(uint32_t node)
     for (uint32_t i = 0; i < server.node_count; i++)
         if (server.nodes[i] == node)
             return;
-    ASSERT(server.node_count < NODES_MAX);
+    if (!(server.nodes = realloc(server.nodes, (server.node_count + 1) * sizeof *server.nodes)))
+        err(1, "PMIx");
     server.nodes[server.node_count++] = node;
 }
 

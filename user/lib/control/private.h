@@ -152,8 +152,8 @@ struct shell_word {
 };
 bool shell_word_next(const char *line, struct shell_word *word);
 
-/* locality.c: the mask of the nodes that store most of the inputs. */
-uint64_t locality_of(const struct control_submission *s);
+/* locality.c: makes the job prefer the nodes that store most of its inputs. */
+void locality_prefer(struct control_submission *s);
 
 /* ---- images.c ---- */
 

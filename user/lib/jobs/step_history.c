@@ -12,7 +12,30 @@
 
 bool step_record_is_valid(const struct step_record *r)
 {
-    return r->magic == STEP_MAGIC && r->state < STEP_STATES && memchr(r->name, 0, sizeof r->name);
+    return r->magic == STEP_MAGIC && r->state < STEP_STATES &&
+           memchr(r->name, 0, r->has_high_nodes ? sizeof r->short_name : sizeof r->name);
+}
+
+struct node_set step_record_nodes(const struct step_record *r)
+{
+    struct node_set nodes = {{r->nodes}};
+    _Static_assert(sizeof nodes == sizeof r->nodes + sizeof r->high_nodes, "a record holds any set");
+    if (r->has_high_nodes)
+        memcpy(&nodes.words[1], r->high_nodes, sizeof r->high_nodes);
+    return nodes;
+}
+
+void step_record_set_nodes(struct step_record *r, const struct node_set *nodes)
+{
+    r->nodes = nodes->words[0];
+    r->has_high_nodes = !node_set_fits_mask(nodes);
+    if (!r->has_high_nodes)
+        return;
+    size_t length = strnlen(r->name, sizeof r->short_name - 1);
+    while (length && (r->name[length] & 0xc0) == 0x80) /* inside a character of UTF-8 */
+        length--;
+    r->name[length] = 0;
+    memcpy(r->high_nodes, &nodes->words[1], sizeof r->high_nodes);
 }
 
 int step_list_add(struct step_list *list, const struct step_record *record)

@@ -7,6 +7,8 @@
 #include <os/syscall.h>
 #include <signal.h>
 #include <stddef.h>
+#include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #define SLOTS_MAX  16384u
@@ -44,7 +46,7 @@ static err_t open_file(const struct step_table *t, handle_t names, const char *p
 err_t step_table_open(struct step_table *t, handle_t names, const char *scratch, uint32_t flags)
 {
     char path[STORE_PATH_MAX];
-    t->slots = t->log = HANDLE_NONE;
+    t->slots = t->log = t->more_cpus = HANDLE_NONE;
     snprintf(path, sizeof path, "%s/" STEP_LOG_NAME, scratch);
     err_t err = open_file(t, names, path, flags & OPEN_WRITE ? flags | OPEN_APPEND : flags, &t->log);
     snprintf(path, sizeof path, "%s/" STEP_TABLE_NAME, scratch);
@@ -53,11 +55,21 @@ err_t step_table_open(struct step_table *t, handle_t names, const char *scratch,
     return err;
 }
 
+err_t step_table_set_nodes(struct step_table *t, handle_t names, const char *scratch, uint32_t count)
+{
+    char path[STORE_PATH_MAX];
+    ASSERT(count && count <= CLUSTER_NODES_MAX);
+    t->node_count = count;
+    snprintf(path, sizeof path, "%s/" STEP_CPUS_NAME, scratch);
+    return count > NODES_MAX ? open_file(t, names, path, OPEN_WRITE | OPEN_CREATE, &t->more_cpus) : E_OK;
+}
+
 void step_table_close(struct step_table *t)
 {
     os_handle_close(t->slots);
     os_handle_close(t->log);
-    t->slots = t->log = HANDLE_NONE;
+    os_handle_close(t->more_cpus);
+    t->slots = t->log = t->more_cpus = HANDLE_NONE;
 }
 
 /* ---- locks ---- */
@@ -142,6 +154,46 @@ err_t step_table_read_log(const struct step_table *t, uint64_t first, size_t mos
     return err;
 }
 
+/* ---- held CPUs ---- */
+
+/* Of one slot's entry in the third file. */
+static uint32_t more_bytes(const struct step_table *t)
+{
+    return t->node_count > NODES_MAX ? (t->node_count - NODES_MAX) * (uint32_t)sizeof(uint16_t) : 0;
+}
+
+static err_t add_held(const struct step_table *t, struct step_slot *slot, void *context)
+{
+    uint32_t *sums = context, bytes = 0;
+    uint16_t cpus[CLUSTER_NODES_MAX];
+    memcpy(cpus, slot->held_cpus, sizeof slot->held_cpus);
+    const uint32_t wanted = slot->holds_more ? more_bytes(t) : 0;
+    const uint64_t offset = (uint64_t)slot->index * wanted;
+    const err_t err =
+        wanted ? file_read(t->more_cpus, deadline(t), offset, wanted, cpus + NODES_MAX, wanted, &bytes) : E_OK;
+    for (uint32_t i = 0; !err && i < t->node_count && i < NODES_MAX + bytes / sizeof *cpus; i++)
+        sums[i] += cpus[i];
+    return err;
+}
+
+err_t step_table_held(const struct step_table *t, uint32_t *cpus)
+{
+    return step_table_each(t, add_held, cpus);
+}
+
+static err_t hold(const struct step_table *t, struct step_slot *slot, const uint16_t *cpus)
+{
+    ASSERT(t->node_count);
+    slot->holds_more = false;
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        slot->held_cpus[i] = i < t->node_count ? cpus[i] : 0;
+    for (uint32_t i = NODES_MAX; i < t->node_count; i++)
+        slot->holds_more |= cpus[i] != 0;
+    if (!slot->holds_more)
+        return E_OK;
+    return write_at(t, t->more_cpus, (uint64_t)slot->index * more_bytes(t), cpus + NODES_MAX, more_bytes(t));
+}
+
 /* ---- changing ---- */
 
 err_t step_table_signal(const struct step_table *t, const struct step_slot *slot, uint32_t number,
@@ -163,7 +215,7 @@ static err_t skip_used(const struct step_table *t, struct step_slot *slot, void 
     return E_OK;
 }
 
-err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
+err_t step_table_begin(const struct step_table *t, struct step_slot *slot, const uint16_t *held_cpus)
 {
     struct step_header header;
     ASSERT(slot->record.state == STEP_RUNNING);
@@ -176,6 +228,8 @@ err_t step_table_begin(const struct step_table *t, struct step_slot *slot)
     slot->record.epoch = header.epoch = header.epoch ? header.epoch : slot->record.started_ms;
     header.next_id = slot->record.id + 1;
     err = slot->index < SLOTS_MAX ? lock(t, offset_of(slot->index), false) : E_FULL;
+    if (!err)
+        err = hold(t, slot, held_cpus);
     if (!err)
         err = write_at(t, t->slots, offset_of(slot->index), slot, sizeof *slot);
     if (!err)

@@ -68,6 +68,7 @@ struct sched_demand {
     bool is_unconstrained;                     /* `spec` is known to have no constraints */
     bool has_ports;                            /* so a node takes only one of its tasks */
     bool fills_gaps;                           /* jobs wait for capacity, so it leaves the large free spaces alone */
+    struct node_set preferred;                 /* nodes that store its input */
     struct node_set outside;                   /* nodes that are in none of its partitions */
     struct node_set closed;                    /* nodes on which a task would run into a maintenance window */
     struct node_set avoided;                   /* nodes that run a job it must not share a node with */

@@ -29,7 +29,7 @@ enum sched_tag {
     SCHED_FILE = 'f',     /* in a draft, a path; submitted, the SHA-256 in hex followed by the name */
     SCHED_ENV = 'e',
     SCHED_DIRECTORY = 'd', /* the submitter's; an image's own goes first */
-    SCHED_REQUIRE = 'r',   /* KEY, KEY=VALUE or KEY!=VALUE */
+    SCHED_REQUIRE = 'r',   /* KEY, KEY=VALUE or KEY!=VALUE; see also <sched/node_ranges.h> */
     SCHED_AVOID = 'v',     /* a job name */
     SCHED_AFTER = 'w',     /* in a draft, a job name or id; submitted, an id */
     /* From SCHED_LEVEL_HISTORY on: */
@@ -69,6 +69,9 @@ enum { SCHED_VOLUME = 'V', SCHED_PORT = 'L' };
 
 /* From LEVEL_PLANNING on: NAME[:COUNT], or several with commas. */
 enum { SCHED_LICENSES = 'C' };
+
+/* From LEVEL_MANY_NODES on: the nodes above NODES_MAX that belong to `preferred`; see <sched/node_ranges.h>. */
+enum { SCHED_PREFERRED = 'H' };
 
 static inline bool sched_tag_is_dependency(char tag)
 {

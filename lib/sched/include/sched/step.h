@@ -10,12 +10,12 @@ struct sched_step_node {
 
 /* A step has one *part* on each of its nodes. */
 struct sched_step {
-    struct sched_step_node nodes[NODES_MAX]; /* that it may use */
+    const struct sched_step_node *nodes; /* that it may use */
     uint32_t node_count;
     uint32_t fixed; /* this many parts must take the first nodes, in order */
     uint32_t id;
     uint32_t parts;
-    uint64_t cpus[NODES_MAX]; /* by part. A part gets at most the job's CPUs, so each step fits once it is alone */
+    const uint64_t *cpus; /* by part. A part gets at most the job's CPUs, so each step fits once it is alone */
 };
 
 struct sched_step_part {
@@ -23,4 +23,4 @@ struct sched_step_part {
 };
 
 /* False: too few CPUs are free. */
-bool sched_place_step(const struct sched_step *step, struct sched_step_part parts_out[NODES_MAX]);
+bool sched_place_step(const struct sched_step *step, struct sched_step_part *parts_out);

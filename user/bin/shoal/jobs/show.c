@@ -15,7 +15,9 @@ static void print_count(const char *what, uint32_t count)
 void job_print_summary(const struct job_row *job, bool json)
 {
     if (json) {
-        control_job_json(&(struct json){.out = stdout}, job);
+        const err_t err = control_row_write(control(), &(struct json){.out = stdout}, job);
+        if (err)
+            exit(report(err));
         return;
     }
     printf("job %llu (%s) %s: %u task%s", (unsigned long long)job->id, job->name, control_job_state_text(job),

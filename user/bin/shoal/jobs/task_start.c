@@ -28,6 +28,7 @@
 #define STATUS_NOT_STARTED 126
 #define FIND_MS            10000u
 #define RETRY_US           50000u
+#define RETRY_MAX_US       1000000u
 
 struct start {
     const char *env_file, *streams[3], *title, *partition;
@@ -68,21 +69,20 @@ static int hold_for_caller(uint64_t caller)
                : (int)os_spawn_status(&end);
 }
 
-/* If rank 0 fails or is lost, the scheduler stops this rank. */
+/* If rank 0 fails or is lost, the scheduler stops this rank. Up to 999 ranks ask, so they slow down while it starts. */
 static int hold_for_first_rank(void)
 {
-    static struct control_allocation allocation;
-    const struct task_row *first = &allocation.ranks[0];
-    for (;; usleep(RETRY_US)) {
+    for (uint32_t pause_us = RETRY_US;; usleep(pause_us), pause_us += pause_us < RETRY_MAX_US ? pause_us / 2 : 0) {
         struct spawned process = {0};
         struct spawn_end end;
-        err_t err = control_allocation_read(control(), number_in("SHOAL_JOB"), &allocation);
+        struct task_row first;
+        err_t err = control_allocation_first(control(), number_in("SHOAL_JOB"), &first);
         if (err == E_NO_RIGHT)
             return fail("%s", control()->error);
-        if (err || !allocation.count || first->state < TASK_RUNNING)
+        if (err || first.state < TASK_RUNNING)
             continue;
-        process.process_id = first->process_id;
-        err = first->state == TASK_ENDED ? E_NOT_FOUND : find_process(first->process_id, &process.control);
+        process.process_id = first.process_id;
+        err = first.state == TASK_ENDED ? E_NOT_FOUND : find_process(first.process_id, &process.control);
         control_close(control());
         if (!err)
             err = os_spawn_wait(&process, DEADLINE_NEVER, &end);

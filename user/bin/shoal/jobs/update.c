@@ -26,11 +26,11 @@ static int await_update(struct job_summary *job, uint32_t before, bool json, boo
         usleep(POLL_US);
         err = control_summary_refresh(control(), job);
     }
+    if (!err && json)
+        err = control_summary_write(control(), &(struct json){.out = stdout}, job);
     if (err)
         return report(err);
-    if (json)
-        control_summary_json(&(struct json){.out = stdout}, job);
-    else
+    if (!json)
         job_print_summary(&job->row, false);
     if (no_wait || job->update == JOB_UPDATE_DONE || job->row.restart != JOB_RESTART_ALWAYS)
         return 0;

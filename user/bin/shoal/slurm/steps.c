@@ -152,7 +152,8 @@ static void add_stored(const struct slurm_row *row, struct listing *l)
 }
 
 /* `has_ended`: it runs no longer, whatever the record says. */
-static struct slurm_step step_of(const struct slurm_row *row, const struct step_record *r, bool has_ended)
+static struct slurm_step step_of(const struct slurm_row *row, const struct step_record *r, bool has_ended,
+                                 uint32_t nodes_out[CLUSTER_NODES_MAX])
 {
     static const enum slurm_state states[STEP_STATES] = {STATE_RUNNING,      STATE_COMPLETED, STATE_FAILED,
                                                          STATE_CANCELLED,    STATE_TIMEOUT,   STATE_NODE_FAIL,
@@ -170,18 +171,17 @@ static struct slurm_step step_of(const struct slurm_row *row, const struct step_
                            .limit_s = r->limit_minutes * 60ull,
                            .cpu_ms = r->cpu_ms,
                            .peak_bytes = r->peak_bytes};
-    for (uint64_t nodes = r->nodes; nodes; nodes &= nodes - 1) {
-        const uint32_t bit = (uint32_t)__builtin_ctzll(nodes);
-        if (!r->has_positions || bit < row->node_count)
-            s.nodes[s.node_count++] = r->has_positions ? row->nodes[bit] : bit + 1;
-    }
+    const struct node_set set = step_record_nodes(r);
+    s.nodes = nodes_out;
+    EACH_NODE_OF (node, &set)
+        nodes_out[s.node_count++] = node;
     if (s.state == STATE_RUNNING && has_ended) {
         s.state = row->state == STATE_NODE_FAIL || row->state == STATE_OUT_OF_MEMORY ? row->state : STATE_CANCELLED;
         s.signal = s.state == STATE_CANCELLED ? SIGKILL : row->signal;
         s.end_s = row->end_s ? row->end_s : (uint64_t)time(NULL);
     }
     if (s.state == STATE_RUNNING && row->node_count == 1) /* it may have moved */
-        s.nodes[0] = row->nodes[0];
+        nodes_out[0] = row->nodes[0];
     if (s.end_s && s.end_s < s.start_s)
         s.end_s = s.start_s;
     return s;
@@ -190,6 +190,7 @@ static struct slurm_step step_of(const struct slurm_row *row, const struct step_
 void slurm_steps_each(const struct slurm_row *row, bool only_running, slurm_step_visit *visit, void *context)
 {
     struct listing l = {0};
+    uint32_t nodes[CLUSTER_NODES_MAX];
     if (row->indices || row->state == STATE_PENDING || !sched_spec_note(&row->job->brief.spec, SCHED_NOTE_SLURM))
         return;
     read_table(row, only_running, &l);
@@ -202,8 +203,8 @@ void slurm_steps_each(const struct slurm_row *row, bool only_running, slurm_step
         ASSERT(i == 0 || l.all.records[i - 1].id < l.all.records[i].id);
         const bool runs = next < l.running.count && l.running.records[next].id == l.all.records[i].id;
         const struct slurm_step step =
-            runs ? step_of(row, &l.running.records[next++], false)
-                 : step_of(row, &l.all.records[i], l.has_table || row->state >= STATE_COMPLETED);
+            runs ? step_of(row, &l.running.records[next++], false, nodes)
+                 : step_of(row, &l.all.records[i], l.has_table || row->state >= STATE_COMPLETED, nodes);
         visit(row, &step, context);
     }
     free(l.all.records);

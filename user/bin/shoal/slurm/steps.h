@@ -14,7 +14,8 @@ struct slurm_step {
     uint32_t tasks, cpus;
     uint64_t start_s, end_s, limit_s; /* 0: none */
     uint64_t cpu_ms, peak_bytes;      /* of all tasks and of the largest, once it has ended */
-    uint32_t nodes[NODES_MAX], node_count;
+    const uint32_t *nodes;
+    uint32_t node_count;
 };
 
 typedef void slurm_step_visit(const struct slurm_row *row, const struct slurm_step *step, void *context);

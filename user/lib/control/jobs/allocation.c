@@ -6,25 +6,46 @@
 #define POLL_FIRST_US 10000u
 #define POLL_MAX_US   500000u
 
+/* One call, since every node of an allocation asks. */
+err_t control_allocation_first(struct control *c, uint64_t job, struct task_row *rank_out)
+{
+    struct task_row rows[SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row)];
+    uint32_t bytes = 0;
+    const err_t err = SCHEDULER_CALL(c, task_versions, job, 0, rows, sizeof rows, &bytes);
+    *rank_out = !err && bytes && !rows[0].rank ? rows[0] : (struct task_row){0};
+    return err;
+}
+
 struct reading {
     struct control_allocation *allocation;
-    uint32_t rows;
+    uint32_t rows, capacity;
+    bool lacks_memory;
 };
 
 static void keep_rank(const struct task_row *task, void *context)
 {
     struct reading *r = context;
-    if (task->rank != r->rows || r->rows == NODES_MAX)
+    struct control_allocation *allocation = r->allocation;
+    if (!task->rank && !r->capacity && task->count <= CLUSTER_NODES_MAX) {
+        free(allocation->ranks);
+        allocation->ranks = calloc(task->count, sizeof *task);
+        r->lacks_memory = !allocation->ranks;
+        r->capacity = r->lacks_memory ? 0 : task->count;
+    }
+    if (task->rank != r->rows || r->rows == r->capacity)
         return;
-    r->allocation->ranks[r->rows++] = *task;
-    r->allocation->count = r->rows == task->count ? r->rows : 0;
+    allocation->ranks[r->rows++] = *task;
+    allocation->count = r->rows == task->count ? r->rows : 0;
 }
 
-err_t control_allocation_read(struct control *c, uint64_t job, struct control_allocation *allocation)
+/* `count` is 0 while some ranks have no row. */
+static err_t read_ranks(struct control *c, uint64_t job, struct control_allocation *allocation)
 {
+    struct reading r = {.allocation = allocation};
     allocation->job = job;
     allocation->count = 0;
-    return table_tasks_each(c, job, keep_rank, &(struct reading){allocation, 0});
+    const err_t err = table_tasks_each(c, job, keep_rank, &r);
+    return r.lacks_memory ? control_fail(c, E_NO_MEMORY, "out of memory") : err;
 }
 
 static bool all_run(const struct control_allocation *allocation)
@@ -39,7 +60,7 @@ err_t control_allocation_await(struct control *c, uint64_t id, uint64_t deadline
 {
     for (uint32_t pause_us = POLL_FIRST_US;; pause_us += pause_us < POLL_MAX_US ? pause_us / 2 : 0) {
         struct job_row job = {.id = id};
-        err_t err = control_allocation_read(c, id, allocation);
+        err_t err = read_ranks(c, id, allocation);
         if (!err && all_run(allocation))
             return E_OK;
         if ((err && err != E_NOT_FOUND) || (err = control_job_refresh(c, &job, 0)))

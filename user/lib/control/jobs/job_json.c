@@ -5,6 +5,7 @@
 #include <control/moves.h>
 #include <control/overdue.h>
 #include <control/queue.h>
+#include <control/running_nodes.h>
 #include <images/start.h>
 #include <sched/container.h>
 #include <sched/ranks.h>
@@ -33,24 +34,43 @@ static void job_members(struct json *j, const struct job_row *job)
     json_uint(j, "finished", job->finished_s);
 }
 
-static void running_nodes(struct json *j, const struct job_row *job)
+static void nodes_member(struct json *j, const struct node_set *nodes)
 {
     json_array(j, "nodes");
-    for (uint64_t nodes = job->nodes; nodes; nodes &= nodes - 1)
-        json_uint(j, NULL, (uint64_t)__builtin_ctzll(nodes) + 1);
+    EACH_NODE_OF (node, nodes)
+        json_uint(j, NULL, node);
     json_end(j);
+}
+
+static err_t read_nodes(struct control *c, const struct job_row *job, struct node_set *nodes_out)
+{
+    struct control_running_nodes known = {0};
+    *nodes_out = control_running_nodes(c, &known, job);
+    return known.err;
 }
 
 void control_job_json(struct json *j, const struct job_row *job)
 {
     json_object(j, NULL);
     job_members(j, job);
-    json_string(j, "command", job->command);
-    running_nodes(j, job);
     json_end(j);
 }
 
-static void summary_members(struct json *j, const struct job_summary *job)
+err_t control_row_write(struct control *c, struct json *j, const struct job_row *job)
+{
+    struct node_set nodes;
+    const err_t err = read_nodes(c, job, &nodes);
+    if (err)
+        return err;
+    json_object(j, NULL);
+    job_members(j, job);
+    json_string(j, "command", job->command);
+    nodes_member(j, &nodes);
+    json_end(j);
+    return E_OK;
+}
+
+static void summary_members(struct json *j, const struct job_summary *job, const struct node_set *nodes)
 {
     char owner[CONTROL_TEXT_BYTES];
     job_members(j, &job->row);
@@ -60,15 +80,20 @@ static void summary_members(struct json *j, const struct job_summary *job)
     json_uint(j, "peak_bytes", job->peak_bytes);
     json_uint(j, "version", job->version);
     json_string(j, "update", control_job_update_text(job));
-    running_nodes(j, &job->row);
+    nodes_member(j, nodes);
 }
 
-void control_summary_json(struct json *j, const struct job_summary *job)
+err_t control_summary_write(struct control *c, struct json *j, const struct job_summary *job)
 {
+    struct node_set nodes;
+    const err_t err = read_nodes(c, &job->row, &nodes);
+    if (err)
+        return err;
     json_object(j, NULL);
-    summary_members(j, job);
+    summary_members(j, job, &nodes);
     json_string(j, "command", job->row.command);
     json_end(j);
+    return E_OK;
 }
 
 /* An array opens with its first element, so nothing is written if the scheduler cannot be reached. */
@@ -96,14 +121,16 @@ struct list {
     struct writer writer;
     struct control_overdue overdue;
     struct control_waits waits;
+    struct control_running_nodes nodes;
 };
 
 static void list_element(const struct job_summary *job, void *context)
 {
     struct list *list = context;
     struct json *j = in_array(list->writer.json);
+    const struct node_set nodes = control_running_nodes(list->writer.control, &list->nodes, &job->row);
     json_object(j, NULL);
-    summary_members(j, job);
+    summary_members(j, job, &nodes);
     json_string(j, "command", job->row.command);
     json_uint(j, "checkpoints_overdue", control_overdue_tasks(list->writer.control, &list->overdue, &job->row));
     wait_members(j, control_job_wait_row(list->writer.control, &list->waits, &job->row));
@@ -113,7 +140,9 @@ static void list_element(const struct job_summary *job, void *context)
 err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *filter)
 {
     struct list list = {.writer = {c, j}};
-    const err_t err = control_jobs_query(c, filter, list_element, &list);
+    err_t err = control_jobs_query(c, filter, list_element, &list);
+    if (!err)
+        err = list.nodes.err;
     const err_t other = list.overdue.err ? list.overdue.err : list.waits.err;
     return end_array(j, err ? err : other);
 }
@@ -267,12 +296,13 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     CONTROL_SPEC(stored);
     struct control_ranks ranks;
     struct control_overdue overdue = {0};
+    struct node_set nodes;
     const uint32_t overdue_tasks = control_overdue_tasks(c, &overdue, &job->row);
     err_t err = overdue.err ? overdue.err : control_job_spec(c, job->row.id, &stored);
-    if (err || (err = control_ranks_read(c, job, &ranks)))
+    if (err || (err = read_nodes(c, &job->row, &nodes)) || (err = control_ranks_read(c, job, &ranks)))
         return err;
     json_object(j, NULL);
-    summary_members(j, job);
+    summary_members(j, job, &nodes);
     spec_members(j, &stored.spec);
     ranks_members(c, j, &ranks);
     const bool may_be_suspended = stored.spec.movable || *sched_runs_of(&stored.spec, JOB_RANK_FROZEN);

@@ -5,6 +5,7 @@
 
 #include <control/cluster.h>
 #include <os/account.h>
+#include <sched/node_ranges.h>
 
 err_t policy_change_result(struct control *c, err_t err, const char *subject, const char *refusal)
 {
@@ -181,6 +182,8 @@ static err_t apply_to_partition(struct control *c, const struct control_setting 
         err = clears ? E_OK : read_as(c, "require", setting, &read);
         if (strlcpy(row->require, clears ? "" : setting->value, sizeof row->require) >= sizeof row->require)
             err = control_fail(c, E_INVALID, "the constraint is too long");
+        else if (sched_node_ranges_of(row->require))
+            err = control_fail(c, E_INVALID, "a partition's constraint cannot have ranges; use the setting `nodes`");
     } else if (strcmp(setting->key, "time") == 0 || strcmp(setting->key, "max-time") == 0) {
         err = clears ? E_OK : read_as(c, "timeout", setting, &read);
         *(setting->key[0] == 't' ? &row->default_ms : &row->max_ms) = read.timeout_ms;

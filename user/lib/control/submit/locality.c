@@ -2,6 +2,7 @@
 #include <abi/fs.h>
 #include <idl/fs.h>
 #include <jobs/store.h>
+#include <sched/node_ranges.h>
 #include <shoal/fd.h>
 #include <sys/stat.h>
 
@@ -10,7 +11,7 @@
 #define HINT_MS          5000u
 #define WORTHWHILE_BYTES (1u << 20) /* for smaller inputs, load matters more */
 
-static void add_holders(handle_t fs, const struct input *input, uint64_t held[NODES_MAX])
+static void add_holders(handle_t fs, const struct input *input, uint64_t held[CLUSTER_NODES_MAX])
 {
     struct fs_holder rows[FS_HOLDERS_ROWS_MAX / sizeof(struct fs_holder)];
     char stored[STORE_PATH_MAX];
@@ -20,7 +21,7 @@ static void add_holders(handle_t fs, const struct input *input, uint64_t held[NO
     if (!path_is_shared(path) || fs_holders(fs, os_deadline_ms(HINT_MS), path, rows, sizeof rows, &bytes))
         return;
     for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++)
-        if (rows[i].node >= 1 && rows[i].node <= NODES_MAX)
+        if (node_number_is_valid(rows[i].node))
             held[rows[i].node - 1] += rows[i].bytes;
 }
 
@@ -37,18 +38,34 @@ static bool are_small_and_local(const struct control_submission *s)
     return bytes < WORTHWHILE_BYTES;
 }
 
-uint64_t locality_of(const struct control_submission *s)
+static struct node_set main_holders(const struct control_submission *s)
 {
-    uint64_t held[NODES_MAX] = {0}, most = 0, nodes = 0;
+    struct node_set nodes = {0};
+    uint64_t most = 0;
     handle_t fs;
     if (are_small_and_local(s) || shoal_data_service(&fs))
-        return 0;
-    for (uint32_t i = 0; i < s->input_count; i++)
+        return nodes;
+    uint64_t *held = calloc(CLUSTER_NODES_MAX, sizeof *held);
+    for (uint32_t i = 0; held && i < s->input_count; i++)
         add_holders(fs, &s->inputs[i], held);
     os_handle_close(fs);
-    for (uint32_t i = 0; i < NODES_MAX; i++)
+    for (uint32_t i = 0; held && i < CLUSTER_NODES_MAX; i++)
         most = held[i] > most ? held[i] : most;
-    for (uint32_t i = 0; i < NODES_MAX && most >= WORTHWHILE_BYTES; i++)
-        nodes |= (uint64_t)(held[i] > most / 2) << i;
+    for (uint32_t i = 0; most >= WORTHWHILE_BYTES && i < CLUSTER_NODES_MAX; i++)
+        if (held[i] > most / 2)
+            node_set_add(&nodes, i + 1);
+    free(held);
     return nodes;
+}
+
+void locality_prefer(struct control_submission *s)
+{
+    struct node_set nodes = main_holders(s);
+    char higher[SCHED_NODE_RANGES_BYTES];
+    s->draft.spec.preferred = nodes.words[0];
+    nodes.words[0] = 0;
+    sched_node_ranges_write(&nodes, higher);
+    sched_draft_remove_all(&s->draft, SCHED_PREFERRED);
+    if (higher[0])
+        (void)sched_draft_add(&s->draft, SCHED_PREFERRED, higher);
 }

@@ -347,7 +347,7 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
         if ((err = inputs_upload(s)))
             return err;
         if (s->input_count)
-            s->draft.spec.preferred = locality_of(s);
+            locality_prefer(s);
         deadline = deadline ? deadline : deadline_in(c, PATIENCE_MS);
         uint32_t bytes;
         if ((err = spec_send(link_of(c), &s->draft.spec, encoded, &bytes)))

@@ -16,7 +16,7 @@ static bool find_job(struct exchange *x, struct job_row *job_out)
 static void answer_job(struct exchange *x, err_t err, const struct job_row *job)
 {
     if (controlled(x, err))
-        control_job_json(&x->json, job);
+        controlled(x, control_row_write(&x->control, &x->json, job));
 }
 
 void api_images(struct exchange *x)
@@ -87,7 +87,7 @@ void api_job_retry(struct exchange *x)
     struct job_summary job;
     uint32_t queued;
     if (find_summary(x, &job) && controlled(x, control_job_retry(&x->control, &job, &queued)))
-        control_summary_json(&x->json, &job);
+        controlled(x, control_summary_write(&x->control, &x->json, &job));
 }
 
 void api_job_remove(struct exchange *x)
@@ -114,7 +114,7 @@ void api_job_wait(struct exchange *x)
     x->control.deadline += wait_ms * 1000000;
     err_t err = control_job_wait(&x->control, &job.row, shoal_in_ms(wait_ms));
     if (controlled(x, err && err != E_TIMED_OUT ? err : control_summary_refresh(&x->control, &job)))
-        control_summary_json(&x->json, &job);
+        controlled(x, control_summary_write(&x->control, &x->json, &job));
 }
 
 void api_job_stop(struct exchange *x)

@@ -14,7 +14,7 @@ static bool find_job(struct exchange *x, struct job_summary *job_out)
 static void answer(struct exchange *x, err_t err, const struct job_summary *job)
 {
     if (controlled(x, err))
-        control_summary_json(&x->json, job);
+        controlled(x, control_summary_write(&x->control, &x->json, job));
 }
 
 void api_job_hold(struct exchange *x)

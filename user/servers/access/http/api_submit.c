@@ -158,7 +158,7 @@ static void update(struct exchange *x, const struct sched_draft *draft, bool mer
     struct job_summary job;
     err_t err = control_job_summary(&x->control, x->name, &job);
     if (controlled(x, err ? err : control_job_update(&x->control, &job, draft, merge, directory)))
-        control_summary_json(&x->json, &job);
+        controlled(x, control_summary_write(&x->control, &x->json, &job));
 }
 
 /* PUT replaces all options, and POST only those that it has. */

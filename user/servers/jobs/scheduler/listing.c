@@ -2,12 +2,14 @@
 #include "scheduler.h"
 
 #include <abi/job_listing.h>
+#include <abi/job_nodes.h>
 #include <sched/queue_page.h>
 
 static union {
     uint8_t bytes[SCHEDULER_BRIEFS_ROWS_MAX];
     uint8_t page[SCHEDULER_QUEUE_PAGE_MAX];
     struct task_usage_row tasks[SCHEDULER_TASK_USAGES_ROWS_MAX / sizeof(struct task_usage_row)];
+    struct job_nodes_row nodes[SCHEDULER_RUNNING_NODES_ROWS_MAX / sizeof(struct job_nodes_row)];
 } rows;
 
 err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, struct scheduler_briefs_out *out)
@@ -49,5 +51,21 @@ err_t handle_task_usages(struct request *r, const struct scheduler_task_usages_i
         if (task->row.rank >= in->rank)
             rows.tasks[count++] = (struct task_usage_row){task->row, task->usage};
     *out = (struct scheduler_task_usages_out){.rows = rows.tasks, .rows_length = count * (uint32_t)sizeof *rows.tasks};
+    return E_OK;
+}
+
+err_t handle_running_nodes(struct request *r, const struct scheduler_running_nodes_in *in,
+                           struct scheduler_running_nodes_out *out)
+{
+    const uint32_t end = node_set_fits_mask(&sched->known) ? 0 : sched->job_count;
+    uint32_t count = 0;
+    for (uint32_t i = sched_index(sched, in->after); i < end && count < sizeof rows.nodes / sizeof *rows.nodes; i++) {
+        const struct sched_job *job = sched->jobs[i];
+        if (job->id == in->after || !job->allocated)
+            continue;
+        rows.nodes[count] = (struct job_nodes_row){job->id, sched_running_nodes(sched, job)};
+        count += !node_set_fits_mask(&rows.nodes[count].nodes);
+    }
+    ANSWER_ROWS(out, rows.nodes, count);
     return E_OK;
 }

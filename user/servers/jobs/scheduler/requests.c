@@ -13,7 +13,7 @@ static union {
     struct job_node_row nodes[ROWS_OF(struct job_node_row)];
     struct job_fit_row fits[SCHEDULER_FITS_ROWS_MAX / sizeof(struct job_fit_row)];
     struct job_summary summaries[ROWS_OF(struct job_summary)];
-    uint32_t numbers[NODES_MAX];
+    uint32_t numbers[SCHEDULER_RESOLVE_NODES_MAX / sizeof(uint32_t)];
 } rows;
 
 /* Its last programs may still run, in their grace period or on a node that was cut off. */
@@ -124,18 +124,36 @@ static err_t handle_summaries(struct request *r, const struct scheduler_summarie
     return E_OK;
 }
 
+/* Fills rows.numbers with serving nodes, and returns how many. */
+static uint32_t collect_serving(const struct request *r, const char *name, bool has_only_mask)
+{
+    struct sched_job *job = sched_find_host(sched, name, (uint32_t)r->badge);
+    struct node_set nodes = job ? sched_serving(sched, job) : (struct node_set){0};
+    if (has_only_mask)
+        nodes = (struct node_set){{nodes.words[0]}};
+    const uint32_t count = node_set_count(&nodes), capacity = sizeof rows.numbers / sizeof rows.numbers[0];
+    uint32_t at = count ? count - job->turn++ % count : 0;
+    EACH_NODE_OF (node, &nodes) {
+        const uint32_t place = at++ % count;
+        if (place < capacity)
+            rows.numbers[place] = node;
+    }
+    return count < capacity ? count : capacity;
+}
+
 static err_t handle_resolve(struct request *r, const struct scheduler_resolve_in *in, struct scheduler_resolve_out *out)
 {
-    struct sched_job *job = sched_find_host(sched, in->name, (uint32_t)r->badge);
-    uint64_t nodes = job ? sched_serving(sched, job).words[0] : 0;
-    uint32_t count = (uint32_t)__builtin_popcountll(nodes);
-    if (!count)
-        return E_NOT_FOUND;
-    for (uint32_t at = count - job->turn++ % count; nodes; nodes &= nodes - 1)
-        rows.numbers[at++ % count] = (uint32_t)__builtin_ctzll(nodes) + 1;
     out->nodes = rows.numbers;
-    out->nodes_length = count * (uint32_t)sizeof rows.numbers[0];
-    return E_OK;
+    out->nodes_length = collect_serving(r, in->name, true) * (uint32_t)sizeof rows.numbers[0];
+    return out->nodes_length ? E_OK : E_NOT_FOUND;
+}
+
+static err_t handle_resolve_any(struct request *r, const struct scheduler_resolve_any_in *in,
+                                struct scheduler_resolve_any_out *out)
+{
+    out->nodes = rows.numbers;
+    out->nodes_length = collect_serving(r, in->name, false) * (uint32_t)sizeof rows.numbers[0];
+    return out->nodes_length ? E_OK : E_NOT_FOUND;
 }
 
 static err_t handle_flush(struct request *r, const struct scheduler_flush_in *in, struct scheduler_flush_out *out)
@@ -309,7 +327,6 @@ static err_t handle_explain(struct request *r, const struct scheduler_explain_in
 static uint32_t collect_nodes(uint32_t after, uint32_t highest)
 {
     uint32_t count = 0, node = after;
-    tables_read_members();
     while (count < ROWS_OF(struct job_node_row) && (node = node_set_next(&sched->known, node)) && node <= highest)
         if (sched_is_member(sched, node))
             rows.nodes[count++] = sched->nodes[node - 1].row;
@@ -318,6 +335,7 @@ static uint32_t collect_nodes(uint32_t after, uint32_t highest)
 
 static err_t handle_nodes(struct request *r, const struct scheduler_nodes_in *in, struct scheduler_nodes_out *out)
 {
+    tables_read_members();
     ANSWER_ROWS(out, rows.nodes, collect_nodes(in->after, NODES_MAX));
     return E_OK;
 }
@@ -325,6 +343,8 @@ static err_t handle_nodes(struct request *r, const struct scheduler_nodes_in *in
 static err_t handle_all_nodes(struct request *r, const struct scheduler_all_nodes_in *in,
                               struct scheduler_all_nodes_out *out)
 {
+    if (!in->after) /* once for a whole list, which can have 90 pages */
+        tables_read_members();
     ANSWER_ROWS(out, rows.nodes, collect_nodes(in->after, CLUSTER_NODES_MAX));
     return E_OK;
 }
@@ -388,5 +408,7 @@ const struct scheduler_server scheduler_handlers = {
     .window = handle_window,
     .set_window = handle_set_window,
     .resolve = handle_resolve,
+    .resolve_any = handle_resolve_any,
+    .running_nodes = handle_running_nodes,
     .announcement = handle_announcement,
 };

@@ -131,6 +131,8 @@ void sweep_expire(void);
 uint64_t sweep_run(void);
 
 /* listing.c */
+err_t handle_running_nodes(struct request *r, const struct scheduler_running_nodes_in *in,
+                           struct scheduler_running_nodes_out *out);
 err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, struct scheduler_briefs_out *out);
 err_t handle_queue(struct request *r, const struct scheduler_queue_in *in, struct scheduler_queue_out *out);
 err_t handle_task_usages(struct request *r, const struct scheduler_task_usages_in *in,

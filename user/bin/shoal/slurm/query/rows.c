@@ -11,6 +11,7 @@
 #include <jobs/ending.h>
 #include <jobs/history.h>
 #include <sched/ranks.h>
+#include <sched/sched.h>
 
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
 
@@ -155,6 +156,32 @@ static void keep_past_task(const struct task_row *task, void *context)
     keep_task(&(struct task_usage_row){.row = *task}, context);
 }
 
+static void keep_last_attempt(const struct task_attempt *attempt, void *context)
+{
+    struct walk *w = context;
+    if (attempt->rank < w->task_count && attempt->allocation > w->tasks[attempt->rank].row.allocation)
+        w->tasks[attempt->rank] = (struct task_usage_row){.row = control_attempt_row(attempt), .usage = attempt->usage};
+}
+
+/* The tables keep few rows of a large job that has finished. Without the history, some of its nodes are not shown. */
+static void add_shed_ranks(struct walk *w)
+{
+    const struct task_usage_row *known = w->tasks, *end = known + w->task_count;
+    struct task_usage_row *const old = w->tasks;
+    w->task_count = w->job.summary.row.count;
+    w->tasks = memset(resize(NULL, w->task_count * sizeof *w->tasks), 0, w->task_count * sizeof *w->tasks);
+    (void)control_attempts_each(control(), &w->job.summary, CONTROL_ALL_RANKS, keep_last_attempt, w);
+    for (; known < end; known++)
+        if (known->row.rank < w->task_count && known->row.allocation > w->tasks[known->row.rank].row.allocation)
+            w->tasks[known->row.rank] = *known;
+    free(old);
+    const uint32_t ranks = w->task_count;
+    w->task_count = 0;
+    for (uint32_t rank = 0; rank < ranks; rank++)
+        if (w->tasks[rank].row.allocation)
+            w->tasks[w->task_count++] = w->tasks[rank];
+}
+
 static void read_tasks(struct walk *w)
 {
     const struct job_summary *job = &w->job.summary;
@@ -162,6 +189,9 @@ static void read_tasks(struct walk *w)
     if (err == E_NOT_FOUND)
         err = w->job.is_array ? E_OK : control_tasks_each(control(), job->row.id, keep_past_task, w);
     slurm_check(err);
+    if (w->job.brief.spec.mpi && job->row.finished_s && job->row.count > SCHED_SMALL_JOB &&
+        w->task_count < job->row.count)
+        add_shed_ranks(w);
 }
 
 /* Of ranks that run together, the one that tells the most: the first that has met a limit or ended the others. */

@@ -29,13 +29,18 @@ static const char *key_of(int field, const void *item)
     return sinfo_value(field, item);
 }
 
-static bool look_alike(const struct sinfo_line *a, const struct sinfo_line *b)
+/* Equal for nodes that share a line. The caller frees it. */
+static char *looks_of(const struct sinfo_line *line)
 {
-    for (const struct slurm_column *column = listing.columns; column->suffix; column++)
-        if (!strchr(SINFO_SUMS, letter_of(column)) &&
-            strcmp(sinfo_value(column->field, a), sinfo_value(column->field, b)) != 0)
-            return false;
-    return true;
+    char *looks = text_of("%s", "");
+    for (const struct slurm_column *column = listing.columns; column->suffix; column++) {
+        if (strchr(SINFO_SUMS, letter_of(column)))
+            continue;
+        char *before = looks;
+        looks = text_of("%s\n%s", sinfo_value(column->field, line), before);
+        free(before);
+    }
+    return looks;
 }
 
 static struct sinfo_line line_of(const struct slurm_partition *partition, uint32_t node)
@@ -47,15 +52,20 @@ static struct sinfo_line line_of(const struct slurm_partition *partition, uint32
 
 static void add_partition(const struct slurm_partition *partition, struct node_set nodes, bool is_by_node)
 {
+    char *looks[CLUSTER_NODES_MAX + 1];
+    EACH_NODE_OF (node, &nodes) {
+        const struct sinfo_line line = line_of(partition, node);
+        looks[node] = is_by_node ? NULL : looks_of(&line);
+    }
     EACH_NODE_OF (first, &nodes) {
         struct sinfo_line line = line_of(partition, first);
-        for (uint32_t node = first; !is_by_node && (node = node_set_next(&nodes, node));) {
-            const struct sinfo_line other = line_of(partition, node);
-            if (look_alike(&line, &other))
+        for (uint32_t node = first; !is_by_node && (node = node_set_next(&nodes, node));)
+            if (strcmp(looks[first], looks[node]) == 0)
                 node_set_add(&line.nodes, node);
-        }
         listing_add(&listing, &line);
         node_set_subtract(&nodes, &line.nodes);
+        EACH_NODE_OF (node, &line.nodes)
+            free(looks[node]);
     }
 }
 

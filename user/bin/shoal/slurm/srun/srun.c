@@ -134,7 +134,7 @@ static char **parse(char **words)
 
 static void join_job(const char *word)
 {
-    uint32_t nodes[NODES_MAX];
+    uint32_t nodes[CLUSTER_NODES_MAX];
     struct slurm_selection job;
     if (!slurm_select(word, &job) || job.summary.row.state != JOB_RUNNING)
         slurm_die("Unable to confirm allocation for job %s: the job is not running", word);

@@ -15,7 +15,7 @@ extern struct srun_options srun;
 
 struct srun_step {
     uint32_t id, tasks;
-    uint32_t nodes[NODES_MAX], node_tasks[NODES_MAX], node_count;
+    uint32_t *nodes, *node_tasks, node_count;
     struct step_place {
         uint32_t position, local;   /* of the node in the step, and of the task on the node */
     } * places;                     /* by rank */
@@ -36,14 +36,14 @@ pthread_t srun_start_thread(void *(*function)(void *));
 
 /* ---- srun_layout.c ---- */
 
-uint32_t layout_job_nodes(uint32_t nodes_out[NODES_MAX]);
+uint32_t layout_job_nodes(uint32_t nodes_out[CLUSTER_NODES_MAX]);
 /* Before a new allocation: a list with a host for each task also gives its size. */
 void layout_read_distribution(void);
 /* Chooses the numbers of nodes and tasks, and each task's place. */
 void layout_choose_shape(void);
-/* Chooses the nodes, and notes them and their CPUs in the slot. `held`: by other steps. False: too few CPUs are free.
- */
-bool layout_choose_nodes(const uint32_t held[NODES_MAX], struct step_slot *slot);
+/* Chooses the nodes, and notes them and their CPUs in the record. The arrays have the CPUs that other steps hold, and
+ * those that this one does, by the node's position in the job. False: too few CPUs are free. */
+bool layout_choose_nodes(const uint32_t *held, uint16_t *own_out, struct step_record *record);
 /* The same for steps that wait for the same CPUs. */
 uint32_t layout_kind(void);
 

@@ -43,30 +43,25 @@ static err_t open_table(void)
     const char *scratch = first ? slurm_scratch_of(first, false) : getenv("SHOAL_SCRATCH");
     if (!scratch || step.is_unlisted)
         return E_NOT_SUPPORTED;
-    return slurm_open_steps(first ? first->node : 0, scratch, OPEN_WRITE | OPEN_CREATE, &table, &changes);
-}
-
-static err_t add_held(const struct step_table *t, struct step_slot *other, void *context)
-{
-    uint32_t *held = context;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        held[i] += other->held_cpus[i];
-    return E_OK;
+    const err_t err = slurm_open_steps(first ? first->node : 0, scratch, OPEN_WRITE | OPEN_CREATE, &table, &changes);
+    const uint32_t count = first ? allocation_current()->count : 1;
+    return err ? err : step_table_set_nodes(&table, changes.names, scratch, count);
 }
 
 /* E_BUSY: too few CPUs are free. */
 static err_t try_to_begin(bool reaps)
 {
-    uint32_t held[NODES_MAX] = {0};
+    uint32_t held[CLUSTER_NODES_MAX] = {0};
+    uint16_t own[CLUSTER_NODES_MAX];
     struct step_header header;
     err_t err = step_table_guard(&table, true);
     if (!err && reaps)
         err = step_table_reap(&table);
     if (!err && step.holds_cpus)
-        err = step_table_each(&table, add_held, held);
+        err = step_table_held(&table, held);
     if (!err && !(err = step_table_header(&table, &header))) {
         step.id = slot.record.id = header.epoch ? header.next_id : first_id();
-        err = layout_choose_nodes(held, &slot) ? step_table_begin(&table, &slot) : E_BUSY;
+        err = layout_choose_nodes(held, own, &slot.record) ? step_table_begin(&table, &slot, own) : E_BUSY;
     }
     step_table_release(&table);
     return err;
@@ -130,7 +125,7 @@ void entry_begin(const char *name, bool is_script)
         fail("warning: this step is not listed, and waits for no CPUs: the job's scratch directory: %s",
              os_error_text(err));
     entry_close();
-    if (!layout_choose_nodes((uint32_t[NODES_MAX]){0}, &slot))
+    if (!layout_choose_nodes((uint32_t[CLUSTER_NODES_MAX]){0}, (uint16_t[CLUSTER_NODES_MAX]){0}, &slot.record))
         srun_refuse("More processors requested than permitted");
 }
 

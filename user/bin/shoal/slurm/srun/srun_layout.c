@@ -6,15 +6,15 @@
 #include <sched/step.h>
 
 static struct {
-    uint32_t nodes[NODES_MAX], count; /* that the step may use */
-    uint32_t fixed;                   /* it must use this many of the first */
+    uint32_t *nodes, count; /* that the step may use */
+    uint32_t fixed;         /* it must use this many of the first */
     uint32_t cpus_per_task;
 } usable;
 
 static uint32_t plane;              /* tasks that a node gets in its turn; 0: all of its own */
 static uint32_t *hosts, host_count; /* of an arbitrary distribution, by rank */
 
-uint32_t layout_job_nodes(uint32_t nodes[NODES_MAX])
+uint32_t layout_job_nodes(uint32_t nodes[CLUSTER_NODES_MAX])
 {
     const struct control_allocation *allocation = allocation_current();
     nodes[0] = slurm_own_node();
@@ -96,6 +96,9 @@ static void place(uint32_t rank, uint32_t position)
 static void distribute(void)
 {
     uint32_t rank = 0;
+    const size_t bytes = step.node_count * sizeof(uint32_t);
+    step.nodes = memset(resize(NULL, bytes), 0, bytes);
+    step.node_tasks = memset(resize(NULL, bytes), 0, bytes);
     step.places = resize(NULL, step.tasks * sizeof *step.places);
     for (; rank < host_count; rank++)
         place(rank, position_in(usable.nodes, usable.count, hosts[rank]));
@@ -111,8 +114,9 @@ static void distribute(void)
 /* Returns how many --nodelist names. They come first. */
 static uint32_t find_usable(void)
 {
-    uint32_t all[NODES_MAX], listed[CLUSTER_NODES_MAX];
+    uint32_t all[CLUSTER_NODES_MAX], listed[CLUSTER_NODES_MAX];
     const uint32_t count = layout_job_nodes(all);
+    usable.nodes = resize(NULL, count * sizeof *usable.nodes);
     const struct node_set excluded = slurm_read_node_set(request.exclude);
     const uint32_t first = srun.relative ? number_of("--relative", srun.relative, 0, count - 1) : 0;
     const uint32_t named = usable.count = request.node_list ? slurm_read_nodes(request.node_list, listed) : 0;
@@ -187,36 +191,45 @@ static uint64_t wanted_cpus(uint32_t tasks)
     return (uint64_t)(request.overcommits || !tasks ? 1 : tasks) * usable.cpus_per_task;
 }
 
-bool layout_choose_nodes(const uint32_t held[NODES_MAX], struct step_slot *slot)
+bool layout_choose_nodes(const uint32_t *held, uint16_t *own_out, struct step_record *record)
 {
-    uint32_t all[NODES_MAX];
+    uint32_t all[CLUSTER_NODES_MAX];
     const uint32_t count = layout_job_nodes(all);
-    struct sched_step wanted = {
-        .node_count = usable.count, .fixed = usable.fixed, .id = step.id, .parts = step.node_count};
-    struct sched_step_part parts[NODES_MAX];
+    struct sched_step_node *nodes = resize(NULL, usable.count * sizeof *nodes);
+    struct sched_step_part *parts = resize(NULL, step.node_count * sizeof *parts);
+    uint64_t *cpus = resize(NULL, step.node_count * sizeof *cpus);
     for (uint32_t i = 0; i < usable.count; i++) {
         const uint32_t position = position_in(all, count, usable.nodes[i]);
-        wanted.nodes[i] = (struct sched_step_node){usable.nodes[i], job_cpus(position), held[position]};
-        wanted.cpus[i] = wanted_cpus(step.node_tasks[i]);
+        nodes[i] = (struct sched_step_node){usable.nodes[i], job_cpus(position), held[position]};
     }
-    if (!sched_place_step(&wanted, parts))
-        return false;
-    memset(slot->held_cpus, 0, sizeof slot->held_cpus);
-    slot->record.nodes = slot->record.cpus = slot->record.has_positions = 0;
     for (uint32_t i = 0; i < step.node_count; i++)
-        slot->record.has_positions |= parts[i].node > NODES_MAX;
-    for (uint32_t i = 0; i < step.node_count; i++) {
-        const uint32_t position = position_in(all, count, parts[i].node);
+        cpus[i] = wanted_cpus(step.node_tasks[i]);
+    const struct sched_step wanted = {.nodes = nodes,
+                                      .node_count = usable.count,
+                                      .fixed = usable.fixed,
+                                      .id = step.id,
+                                      .parts = step.node_count,
+                                      .cpus = cpus};
+    const bool fits = sched_place_step(&wanted, parts);
+    struct node_set chosen = {0};
+    memset(own_out, 0, count * sizeof *own_out);
+    record->cpus = 0;
+    for (uint32_t i = 0; fits && i < step.node_count; i++) {
         step.nodes[i] = parts[i].node;
-        slot->held_cpus[position] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
-        slot->record.cpus += parts[i].cpus;
-        slot->record.nodes |= 1ull << (slot->record.has_positions ? position : parts[i].node - 1);
+        own_out[position_in(all, count, parts[i].node)] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
+        record->cpus += parts[i].cpus;
+        node_set_add(&chosen, parts[i].node);
     }
-    return true;
+    step_record_set_nodes(record, &chosen);
+    free(nodes);
+    free(parts);
+    free(cpus);
+    return fits;
 }
 
 uint32_t layout_kind(void)
 {
-    return crc32c(crc32c(srun.is_whole + 2u * request.overcommits, &usable, sizeof usable), step.node_tasks,
-                  sizeof step.node_tasks);
+    const uint32_t numbers[] = {srun.is_whole, request.overcommits, usable.count, usable.fixed, usable.cpus_per_task};
+    const uint32_t crc = crc32c(crc32c(0, numbers, sizeof numbers), usable.nodes, usable.count * sizeof *usable.nodes);
+    return crc32c(crc, step.node_tasks, step.node_count * sizeof *step.node_tasks);
 }

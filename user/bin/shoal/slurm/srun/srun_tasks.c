@@ -24,6 +24,7 @@
 #include "slurm/submit/submit.h"
 
 #define SIGNAL_MS     3000u
+#define STARTERS_MAX  64u /* threads */
 #define WRAPPER_WORDS (6u + FILE_WORDS_MAX)
 
 static handle_t *controls; /* by rank */
@@ -64,7 +65,9 @@ static void set_step_variables(void)
 
 static const char *ranks_on(uint32_t position)
 {
-    static const char *lists[NODES_MAX];
+    static const char **lists;
+    if (!lists)
+        lists = memset(resize(NULL, step.node_count * sizeof *lists), 0, step.node_count * sizeof *lists);
     if (lists[position])
         return lists[position];
     FILE *out = collect_begin();
@@ -208,7 +211,7 @@ static void forward_all_to_child(void)
                       &(struct sigaction){.sa_sigaction = forward_to_child, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
 }
 
-/* ---- starting several: each node has a thread, so the time does not grow with the number of nodes ---- */
+/* ---- starting several: threads take one node at a time, so that the nodes work in parallel ---- */
 
 static struct {
     struct os_mutex lock; /* for this process's variables and start_options, which differ by task */
@@ -233,9 +236,8 @@ static err_t start_task(uint32_t rank, handle_t service)
     return err;
 }
 
-static void *start_on_next_node(void *unused)
+static void start_on_node(uint32_t position)
 {
-    const uint32_t position = starting.next_position++;
     handle_t service = HANDLE_NONE;
     ASSERT(position < step.node_count);
     err_t err = node_processes(step.nodes[position], &service);
@@ -247,18 +249,24 @@ static void *start_on_next_node(void *unused)
     if (err && !starting.status)
         starting.status = tell_start(node_text(step.nodes[position]), starting.program[0], err);
     os_mutex_unlock(&starting.lock);
+}
+
+static void *start_on_nodes(void *unused)
+{
+    for (uint32_t position; !starting.status && (position = starting.next_position++) < step.node_count;)
+        start_on_node(position);
     return NULL;
 }
 
 /* Returns srun's exit status, or 0 if all have started. */
 static int start_several(char **program)
 {
-    pthread_t threads[NODES_MAX];
-    const uint32_t others = step.node_count - 1;
+    pthread_t threads[STARTERS_MAX];
+    const uint32_t others = (step.node_count < STARTERS_MAX ? step.node_count : STARTERS_MAX) - 1;
     starting.program = program;
     for (uint32_t i = 0; i < others; i++)
-        threads[i] = srun_start_thread(start_on_next_node);
-    start_on_next_node(NULL);
+        threads[i] = srun_start_thread(start_on_nodes);
+    start_on_nodes(NULL);
     for (uint32_t i = 0; i < others; i++)
         pthread_join(threads[i], NULL);
     return starting.status;

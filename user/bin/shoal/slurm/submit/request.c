@@ -161,7 +161,7 @@ static void tell_waiting(uint64_t job)
 void request_allocate(const char *program, const char *default_name)
 {
     struct sched_draft draft;
-    uint32_t nodes[NODES_MAX];
+    uint32_t nodes[CLUSTER_NODES_MAX];
     control_draft_init(&draft);
     slurm_forget_enclosing_job();
     request_translate(&draft, default_name, true);

@@ -1,6 +1,8 @@
 /* From tasks, CPUs and memory to a number of nodes. An allocation reserves the same on each of its nodes. */
 #include "waiting.h"
 
+#include <sched/node_ranges.h>
+
 #define NOT_AVAILABLE "Requested node configuration is not available"
 #define CPUS_MAX      4096u
 
@@ -26,6 +28,28 @@ static void add_features(struct sched_draft *draft, const char *list)
     }
 }
 
+/* Only then is it certain to have LEVEL_MANY_NODES. */
+static bool has_high_nodes(void)
+{
+    return !node_set_fits_mask(slurm_nodes());
+}
+
+static void require_ranges(struct sched_draft *draft, const char *relation, const struct node_set *nodes)
+{
+    char ranges[SCHED_NODE_RANGES_BYTES];
+    sched_node_ranges_write(nodes, ranges);
+    draft_set(draft, "require", "node%s" SCHED_NODE_RANGES_MARK "%s", relation, ranges);
+}
+
+static void exclude(struct sched_draft *draft, const struct node_set *nodes)
+{
+    if (has_high_nodes() && node_set_count(nodes) > 1)
+        require_ranges(draft, "!=", nodes);
+    else
+        EACH_NODE_OF (node, nodes)
+            draft_set(draft, "require", "node!=%u", node);
+}
+
 /* Returns the nodes that the job may use. */
 static struct node_set add_constraints(struct sched_draft *draft, const struct node_set *listed)
 {
@@ -35,10 +59,11 @@ static struct node_set add_constraints(struct sched_draft *draft, const struct n
     node_set_subtract(&unlisted, listed);
     if (node_set_count(listed) == 1)
         draft_set(draft, "require", "node=%u", node_set_next(listed, 0));
+    else if (!node_set_is_empty(listed) && has_high_nodes())
+        require_ranges(draft, "=", listed);
     else if (!node_set_is_empty(listed))
         node_set_unite(&excluded, &unlisted);
-    EACH_NODE_OF (node, &excluded)
-        draft_set(draft, "require", "node!=%u", node);
+    exclude(draft, &excluded);
     SCHED_EACH_ITEM(constraint, &draft->spec, SCHED_REQUIRE)
     {
         const struct node_set nodes = nodes_with(constraint);
@@ -110,13 +135,14 @@ struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set parti
     const uint32_t per_node =
         request.tasks_per_node ? number_of("--ntasks-per-node", request.tasks_per_node, 1, UINT16_MAX) : 0;
     struct slurm_shape shape = {.cpus_per_task = 1};
+    const uint32_t most = has_high_nodes() ? CLUSTER_NODES_MAX : NODES_MAX;
     uint32_t min, max;
     request_node_range(&min, &max);
     if (min > named && named)
         slurm_die("--nodelist with fewer nodes than --nodes is not supported");
     if (!min) {
         min = named ? named : 1;
-        max = named ? named : NODES_MAX;
+        max = named ? named : most;
     }
     if (request.cpus_per_task)
         shape.cpus_per_task = number_of("--cpus-per-task", request.cpus_per_task, 1, UINT16_MAX);
@@ -144,9 +170,7 @@ struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set parti
         if (shape.nodes >= max || shape.nodes >= usable || shape.nodes >= shape.tasks)
             refuse(&shape, &eligible, cpus);
     }
-    if (shape.nodes > NODES_MAX)
-        slurm_die("the job needs %u nodes, and an allocation can have at most %u", shape.nodes, NODES_MAX);
     if (shape.nodes == min && min < max && min < usable && may_grow(draft))
-        shape.max_nodes = max < NODES_MAX ? max : NODES_MAX;
+        shape.max_nodes = max < most ? max : most;
     return shape;
 }

@@ -10,7 +10,7 @@
 
 const char *slurm_task_counts(uint32_t tasks, uint32_t nodes)
 {
-    uint32_t counts[NODES_MAX];
+    uint32_t counts[CLUSTER_NODES_MAX];
     for (uint32_t i = 0; i < nodes; i++)
         counts[i] = tasks_on_node(tasks, nodes, i);
     FILE *out = collect_begin();
@@ -104,7 +104,7 @@ void slurm_set_request_variables(const struct slurm_shape *shape, const char *na
 
 static void set_whole_nodes(const uint32_t *nodes, uint32_t count)
 {
-    uint32_t cpus[NODES_MAX] = {0}, tasks[NODES_MAX] = {0};
+    uint32_t cpus[CLUSTER_NODES_MAX] = {0}, tasks[CLUSTER_NODES_MAX] = {0};
     const char *given = getenv("SLURM_CPUS_PER_TASK");
     const uint32_t per_task = given ? number_of("SLURM_CPUS_PER_TASK", given, 1, UINT16_MAX) : 1;
     for (uint32_t i = 0; i < count; i++) {
@@ -124,7 +124,7 @@ static void set_whole_nodes(const uint32_t *nodes, uint32_t count)
 /* Each node of a range has the same tasks and CPUs. */
 static void scale_to_nodes(uint32_t count)
 {
-    const uint32_t min = number_of(MIN_NODES_VARIABLE, getenv(MIN_NODES_VARIABLE), 1, NODES_MAX);
+    const uint32_t min = number_of(MIN_NODES_VARIABLE, getenv(MIN_NODES_VARIABLE), 1, CLUSTER_NODES_MAX);
     for (char **name = split_list("SLURM_NTASKS,SLURM_NPROCS", ","); *name; name++)
         if (getenv(*name) && getenv("SLURM_NTASKS_PER_NODE"))
             set_variable(*name, "%lu", strtoul(getenv(*name), NULL, 10) / min * count);
@@ -188,7 +188,8 @@ static void set_temporary_directory(void)
 
 void slurm_set_batch_variables(const struct pattern_values *task, const struct control_allocation *allocation)
 {
-    uint32_t nodes[NODES_MAX] = {slurm_own_node()};
+    uint32_t nodes[CLUSTER_NODES_MAX];
+    nodes[0] = slurm_own_node();
     const uint64_t attempt = getenv("SHOAL_ATTEMPT") ? sched_job_id(getenv("SHOAL_ATTEMPT")) : 1;
     for (uint32_t rank = 0; allocation && rank < allocation->count; rank++)
         nodes[rank] = allocation->ranks[rank].node;

@@ -4,14 +4,15 @@
 
 #include <control/jobs.h>
 
+/* Start with a zeroed one. */
 struct control_allocation {
     uint64_t job;
     uint32_t count;
-    struct task_row ranks[NODES_MAX];
+    struct task_row *ranks; /* which the owner frees */
 };
 
-/* The ranks as they are now. `count` is 0 while some have no row. */
-err_t control_allocation_read(struct control *c, uint64_t job, struct control_allocation *out);
+/* Rank 0 as it is now. Its row is zero while it has none. */
+err_t control_allocation_first(struct control *c, uint64_t job, struct task_row *rank_out);
 /* Waits until all ranks run. E_CONFLICT: the job has ended first. E_TIMED_OUT: they do not by `deadline`.
  * E_INTERRUPTED: a signal handler has run. */
 err_t control_allocation_await(struct control *c, uint64_t job, uint64_t deadline, struct control_allocation *out);

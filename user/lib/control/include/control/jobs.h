@@ -168,8 +168,11 @@ extern const struct control_spec_list control_spec_lists[];
 
 /* ---- job_json.c. The functions that end in _write ask the scheduler. ---- */
 
+/* Its name, state and counters. */
 void control_job_json(struct json *j, const struct job_row *job);
-void control_summary_json(struct json *j, const struct job_summary *job);
+/* These two add its command and nodes. After an error they have written nothing. */
+err_t control_row_write(struct control *c, struct json *j, const struct job_row *job);
+err_t control_summary_write(struct control *c, struct json *j, const struct job_summary *job);
 err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *filter);
 err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank);
 /* The job with its options and tasks. */

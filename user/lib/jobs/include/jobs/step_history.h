@@ -4,6 +4,7 @@
  * failed. So records can come twice, in any order, and after a partial one. Functions return 0 or an errno value. */
 #pragma once
 
+#include <abi/node_set.h>
 #include <base/levels.h>
 #include <jobs/store.h>
 
@@ -28,11 +29,17 @@ struct step_record {
     uint64_t epoch;         /* when its run of the script began its first step, in Unix ms */
     uint64_t started_ms, ended_ms;
     uint64_t cpu_ms, peak_bytes;
-    uint64_t nodes; /* bit n-1 for node n or, with `has_positions`, for the job's nth node */
+    uint64_t nodes; /* bit n-1 for node n */
     uint32_t id, tasks, cpus, limit_minutes;
     uint8_t state, status, signal;
-    uint8_t has_positions; /* only if a node is above NODES_MAX, so from LEVEL_MANY_NODES on */
-    char name[172];
+    uint8_t has_high_nodes; /* above NODES_MAX, so from LEVEL_MANY_NODES on. They take the end of the name */
+    union {
+        char name[172];
+        struct {
+            char short_name[52];
+            uint8_t high_nodes[120]; /* the rest of a struct node_set */
+        };
+    };
 };
 _Static_assert(sizeof(struct step_record) == 256, "a stored format");
 
@@ -43,6 +50,9 @@ struct step_list {
 
 /* The job's own programs write records, so check each before its use. */
 bool step_record_is_valid(const struct step_record *record);
+struct node_set step_record_nodes(const struct step_record *record);
+/* Set the name first. */
+void step_record_set_nodes(struct step_record *record, const struct node_set *nodes);
 int step_list_add(struct step_list *list, const struct step_record *record);
 /* Sorts by rank and id. Keeps the newest record of each step, and only each rank's newest epoch. */
 void step_list_merge(struct step_list *list);
