@@ -1,7 +1,7 @@
 /* Built-in commands that have a second meaning on Shoal, and how the shell starts programs and reports their end. */
 #include <abi/info.h>
 #include <abi/mounts.h>
-#include <abi/posix.h>
+#include <abi/pids.h>
 #include <cli/exec.h>
 #include <errno.h>
 #include <hooks.h>
@@ -121,7 +121,7 @@ int shell_execute(const char *path, char **argv, char **environment)
 
 static void explain_death(pid_t child, int status)
 {
-    unsigned node = PID_NODE(child), serial = PID_SERIAL(child);
+    unsigned node = pid_node((uint32_t)child), serial = pid_serial((uint32_t)child);
     int number = WTERMSIG(status);
     if (WEXITCAUSE(status) == EXIT_MEMORY)
         fprintf(stderr, "sh: process %u.%u: out of memory\n", node, serial);

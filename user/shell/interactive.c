@@ -1,6 +1,8 @@
 /* The prompt, and completion of the cluster's commands. */
 #include <hooks.h>
+#include <idl/cluster.h>
 #include <idl/names.h>
+#include <os/nodes.h>
 #include <os/startup.h>
 #include <shoal/cluster.h>
 #include <shoal/nodes.h>
@@ -38,19 +40,18 @@ void shell_before_prompt(int last_status)
 /* The node's name: in the cluster, or else given in the configuration. A node without one goes by its number. */
 char *shell_node_name(void)
 {
-    static struct cluster_node nodes[NODES_MAX];
+    struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
     char name[32] = "shoal";
     struct cluster_status status = {0};
-    uint32_t count = 0;
+    uint32_t bytes;
     const char *given = getenv("node");
     if (getenv("SHOAL_NODE") && gethostname(name, sizeof name) == 0) /* `on` and `run` pass on the caller's $node */
         return strdup(name);
     if (shoal_cluster() && shoal_cluster_status(shoal_cluster(), shoal_in_ms(ANSWER_MS), &status) == E_OK &&
-        status.node)
-        (void)shoal_nodes(shoal_cluster(), shoal_in_ms(ANSWER_MS), nodes, NODES_MAX, &count);
-    for (uint32_t i = 0; i < count; i++)
-        if (nodes[i].node == status.node && nodes[i].name[0] && strncmp(nodes[i].name, "node-", 5) != 0)
-            return strndup(nodes[i].name, sizeof nodes[i].name);
+        status.node &&
+        !os_nodes_page(shoal_cluster(), shoal_in_ms(ANSWER_MS), status.node, NULL, rows, sizeof rows, &bytes) &&
+        bytes && rows[0].node == status.node && rows[0].name[0] && strncmp(rows[0].name, "node-", 5) != 0)
+        return strndup(rows[0].name, sizeof rows[0].name);
     if (status.node)
         snprintf(name, sizeof name, "node%u", (unsigned)status.node);
     return strdup(given ? given : name);
@@ -82,10 +83,10 @@ enum shell_word shell_expected_word(const char *line)
 
 unsigned shell_complete_node(const char *prefix, void (*add)(char *match))
 {
-    static struct cluster_node nodes[NODES_MAX];
+    struct cluster_node *nodes = malloc(CLUSTER_NODES_MAX * sizeof *nodes);
     uint32_t count = 0;
-    if (shoal_cluster())
-        (void)shoal_nodes(shoal_cluster(), shoal_in_ms(ANSWER_MS), nodes, NODES_MAX, &count);
+    if (nodes && shoal_cluster())
+        (void)shoal_nodes(shoal_cluster(), shoal_in_ms(ANSWER_MS), nodes, CLUSTER_NODES_MAX, &count);
     for (uint32_t i = 0; i < count; i++) {
         char number[16];
         snprintf(number, sizeof number, "%u", (unsigned)nodes[i].node);
@@ -93,5 +94,6 @@ unsigned shell_complete_node(const char *prefix, void (*add)(char *match))
         if (match)
             add(match);
     }
+    free(nodes);
     return (unsigned)strlen(prefix);
 }

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <idl/process.h>
 #include <malloc.h>
+#include <os/pids.h>
 #include <pthread.h>
 #include <shoal/process_state.h>
 #include <shoal/runtime.h>
@@ -37,7 +38,10 @@ int pthread_atfork(void (*prepare)(void), void (*parent)(void), void (*child)(vo
 err_t child_create(struct new_child *out)
 {
     uint32_t limit = limit_of(RLIMIT_NPROC) < UINT32_MAX ? (uint32_t)limit_of(RLIMIT_NPROC) : UINT32_MAX;
-    return process_create(libc_process_server(), DEADLINE_NEVER, limit, &out->pid, &out->budget, &out->self);
+    const err_t err = process_create(libc_process_server(), DEADLINE_NEVER, limit, &out->pid, &out->budget, &out->self);
+    if (!err)
+        out->startup_id = os_pid_for_startup(out->pid);
+    return err;
 }
 
 void child_close(const struct new_child *child)
@@ -61,7 +65,7 @@ static void become_child(const struct new_child *child, bool borrows)
     os_handle_close(os_startup_handle(STARTUP_CONTROL));
     os_startup_set(STARTUP_CONTROL, child->self);
     os_startup_set(STARTUP_THREAD, os_self()->handle);
-    os_forked(PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid)));
+    os_forked(child->startup_id);
     children_usage = (struct ended_usage){0};
     files_forked();
     pipe_ends_forked();

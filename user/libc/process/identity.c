@@ -2,6 +2,7 @@
 #include <idl/file.h>
 #include <idl/process.h>
 #include <os/account.h>
+#include <os/pids.h>
 #include <os/service.h>
 #include <shoal/runtime.h>
 #include <unistd.h>
@@ -150,9 +151,9 @@ pid_t setsid(void)
 static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
 {
     handle_t service, cluster = os_startup_handle(STARTUP_CLUSTER);
-    uint32_t node = PID_NODE(which < 0 ? -which : which);
     uint64_t deadline = os_deadline_ms(REMOTE_MS);
-    if (node > NODES_MAX)
+    uint32_t node = PROCESS_ID_NODE(os_pid_process(cluster, deadline, (uint32_t)(which < 0 ? -which : which)));
+    if (!node_number_is_valid(node))
         return E_NOT_FOUND;
     err_t err = cluster ? os_node_processes(cluster, deadline, node, &service) : E_ACCESS;
     if (err)

@@ -153,6 +153,7 @@ err_t linux_runtime_open(struct load *load);
 
 /* --- fork.c --- */
 struct new_child {
+    uint64_t startup_id; /* for startup.process_id */
     uint32_t pid;
     handle_t budget, self;
 };

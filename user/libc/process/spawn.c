@@ -91,7 +91,7 @@ static err_t start(const struct spawning *s, const struct new_child *child, stru
     program_pass_handles(p);
     drop_dead_handles(&p->load);
     p->load.handles[STARTUP_CONTROL] = child->self;
-    p->load.process_id = PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid));
+    p->load.process_id = child->startup_id;
     err_t err = os_load_thread(&p->load, &p->loaded);
     if (!err)
         err = program_finish(p, &s->descriptors, p->loaded.process);

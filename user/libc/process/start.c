@@ -1,5 +1,6 @@
 /* From os_main to main and from exit to the end of the process. */
 #include <os/log.h>
+#include <os/pids.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <stdlib.h>
@@ -35,6 +36,8 @@ static char **strings(const struct startup *startup, uint32_t offset, uint32_t c
 void os_main(const struct startup *startup)
 {
     libc_thread_start();
+    /* The fork and posix_spawn of a released program store the block of the pid in place of a node above 64. */
+    ((struct startup *)startup)->process_id = os_pid_for_startup(PID_OF(startup->process_id));
     fd_start();
     limits_start();
     path_start();

@@ -11,7 +11,7 @@
 #include "server.h"
 
 #include <abi/file.h>
-#include <abi/posix.h>
+#include <abi/pids.h>
 #include <abi/process.h>
 #include <idl/file.h>
 #include <idl/fs.h>
@@ -90,7 +90,7 @@ static uint32_t signal_programs(handle_t processes, uint32_t number, bool shells
                 is_named(row, "poweroff") || (is_named(row, "access") && number != SIGKILL))
                 continue;
             if (number)
-                (void)process_signal(processes, os_deadline_ms(ANSWER_MS), PID_OF(row->id), number, 0);
+                (void)process_signal(processes, os_deadline_ms(ANSWER_MS), pid_of_process(row->id), number, 0);
             running += shells_count || !is_named(row, "sh");
         }
     return running;

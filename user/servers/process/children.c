@@ -59,17 +59,23 @@ uint64_t child_id(const struct child *c)
     return PROCESS_ID(own_node(), c->serial);
 }
 
+struct child *child_by_id(uint64_t id)
+{
+    const process_id_t by_pid = pid_process(PID_OF(id)), meant = id == process_id_for_startup(by_pid) ? by_pid : id;
+    return PROCESS_ID_NODE(meant) == own_node() ? child_by_serial(PROCESS_ID_SERIAL(meant)) : NULL;
+}
+
 struct child *child_by_pid(const struct child *viewer, uint32_t pid)
 {
     for (struct child *c = viewer && viewer->home ? child_from(server_state.children) : NULL; c; c = child_from(c + 1))
         if (c->home == viewer->home && c->pid == pid)
             return c;
-    return pid && (PID_NODE(pid) == 0 || PID_NODE(pid) == own_node()) ? child_by_serial(PID_SERIAL(pid)) : NULL;
+    return pid && (pid_node(pid) == 0 || pid_node(pid) == own_node()) ? child_by_serial(pid_serial(pid)) : NULL;
 }
 
 static uint64_t badge_of(const struct child *c)
 {
-    return (child_index(c) + 1) | (uint64_t)c->serial << 33;
+    return (child_index(c) + 1) | (uint64_t)c->stamp << BADGE_STAMP_SHIFT;
 }
 
 err_t child_mint(const struct child *c, uint64_t kind, handle_t *out)
@@ -113,25 +119,6 @@ bool child_is_within(const struct child *c, const struct child *root)
 
 /* ---- beginning ---- */
 
-static bool serial_in_use(uint32_t serial)
-{
-    for_each_child(c)
-    {
-        if (c->serial == serial || PID_SERIAL(c->group) == serial || PID_SERIAL(c->session) == serial)
-            return true;
-    }
-    return false;
-}
-
-static uint32_t next_serial(void)
-{
-    uint32_t serial;
-    do
-        serial = server_state.next_serial++ % PID_SERIALS;
-    while (serial < PROCESS_SERIAL_FIRST || (server_state.next_serial > PID_SERIALS && serial_in_use(serial)));
-    return serial;
-}
-
 static void forget_kept(void)
 {
     for_each_child(c)
@@ -151,10 +138,11 @@ struct child *child_add(enum child_state state, uint32_t serial)
     while (c->state != CHILD_FREE)
         c++;
     *c = (struct child){.state = (uint8_t)state,
-                        .serial = serial ? serial : next_serial(),
+                        .serial = serial ? serial : serial_take(),
+                        .stamp = (uint32_t)(server_state.started % BADGE_STAMPS),
                         .memory_bytes = UINT64_MAX,
                         .priority = PRIORITY_NORMAL};
-    c->pid = c->group = c->session = serial ? serial : PID_OF(child_id(c));
+    c->pid = c->group = c->session = serial ? serial : pid_of_process(child_id(c));
     server_state.count++;
     server_state.started++;
     c->started_ns = os_clock(CLOCK_ID_MONOTONIC_NS);
@@ -199,8 +187,8 @@ void child_inherit(struct child *c, struct child *starter)
 {
     c->home = starter->home;
     while (c->home && pid_is_taken_at_home(c)) {
-        c->serial = next_serial();
-        c->pid = c->group = c->session = PID_OF(child_id(c));
+        c->serial = serial_take();
+        c->pid = c->group = c->session = pid_of_process(child_id(c));
     }
     c->tree = starter->root ? starter : starter->tree;
     if (c->tree)

@@ -169,11 +169,11 @@ static err_t handle_tree(struct request *r, const struct control_tree_in *in, st
 /* It keeps its group and session. It cannot leave a tree that runs under a lock or lease, or enter one that moves. */
 static err_t handle_join(struct request *r, const struct control_join_in *in, struct control_join_out *out)
 {
-    struct child *c, *task = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
+    struct child *c, *task = child_by_id(in->process_id);
     const err_t err = preparing(r, &c);
     if (err)
         return err;
-    if (!task || child_id(task) != in->process_id || task->state != CHILD_RUNNING || !(task->tree_flags & TREE_TASK))
+    if (!task || task->state != CHILD_RUNNING || !(task->tree_flags & TREE_TASK))
         return E_NOT_FOUND;
     if (task->user != c->user)
         return E_ACCESS;

@@ -49,8 +49,7 @@ static void make_bundle(void)
         os_panic("process: the boot bundle cannot be read");
 }
 
-/* Numbers are not used twice, also not after a restart of this server: each life has its own range. */
-static uint32_t first_serial(const struct startup *startup)
+static uint32_t count_restarts(const struct startup *startup)
 {
     const char *word = (const char *)startup + startup->envv_offset;
     uint32_t restarts = 0;
@@ -58,7 +57,7 @@ static uint32_t first_serial(const struct startup *startup)
         if (strncmp(word, "restarts=", 9) == 0)
             for (const char *digit = word + 9; *digit >= '0' && *digit <= '9'; digit++)
                 restarts = restarts * 10 + (uint32_t)(*digit - '0');
-    return restarts * 1000000u + PROCESS_SERIAL_FIRST;
+    return restarts;
 }
 
 static uint32_t table_capacity(void)
@@ -77,8 +76,9 @@ _Noreturn void os_main(const struct startup *startup)
         CAPTURE_SERVED_BY(&capture_handlers), FILE_SERVED_BY(&reference_handlers),
         TRACING_SERVED_BY(&tracing_handlers), SAMPLING_SERVED_BY(&sampling_handlers)};
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
-    server_state.next_serial = first_serial(startup);
-    server_state.restarted = server_state.next_serial > PROCESS_SERIAL_FIRST;
+    const uint32_t restarts = count_restarts(startup);
+    serials_start(restarts);
+    server_state.restarted = restarts != 0;
     server_state.capacity = table_capacity();
     make_bundle();
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_state.endpoint);

@@ -4,7 +4,7 @@
 
 #include <abi/ids.h>
 #include <abi/monitor.h>
-#include <abi/posix.h>
+#include <abi/pids.h>
 #include <abi/process.h>
 #include <abi/roles.h>
 #include <abi/signal.h>
@@ -45,6 +45,7 @@ struct child {
     bool is_beyond_share;   /* see reserve.c */
     uint32_t user;          /* abi/roles.h */
     uint32_t serial;        /* of its process id, and label of its Budget */
+    uint32_t stamp;         /* in its badges, which can outlast the entry by many rounds of serials */
     uint32_t kernel_serial; /* of its Process, since it runs: what the tables of the cluster know it by */
     uint32_t cause, code;
     uint64_t detail;
@@ -113,7 +114,7 @@ struct image {
 struct process_server_state {
     handle_t endpoint, notification, jobs_budget, bundle_memory;
     struct bundle_tree bundle;
-    uint32_t next_serial, node;
+    uint32_t node;
     uint64_t started; /* entries made so far */
     bool restarted;
     uint32_t capacity;   /* scales with memory */
@@ -125,10 +126,12 @@ extern struct process_server_state server_state;
 
 /* Badges: 0 the process service; index + 1 a child's owner; the same with BADGE_FOUND somebody who found it by number.
  * The bits of badge_of_user() may be added to any of them. */
-#define BADGE_FOUND     (1ull << 32)
-#define BADGE_SELF      (1ull << 60) /* the process itself */
-#define BADGE_SHARED    (1ull << 59) /* with an index: a token of process.shared */
-#define BADGE_REFERENCE (1ull << 58) /* see references.c. Bit 61 is WATCH_SET_BADGE */
+#define BADGE_STAMP_SHIFT 33
+#define BADGE_STAMPS      (1u << 25)
+#define BADGE_FOUND       (1ull << 32)
+#define BADGE_SELF        (1ull << 60) /* the process itself */
+#define BADGE_SHARED      (1ull << 59) /* with an index: a token of process.shared */
+#define BADGE_REFERENCE   (1ull << 58) /* see references.c. Bit 61 is WATCH_SET_BADGE */
 
 static inline struct child *child_from(struct child *c)
 {
@@ -172,6 +175,8 @@ struct child *child_make(const char *path, uint32_t flags, uint64_t owner_node);
 uint32_t child_index(const struct child *c);
 struct child *child_by_serial(uint32_t serial);
 uint64_t child_id(const struct child *c);
+/* It also knows a process by what that finds in its startup block. */
+struct child *child_by_id(uint64_t id);
 uint32_t own_node(void); /* 0: not known yet */
 err_t child_kill(struct child *c, uint32_t code);
 /* Its Process has ended, or it never came to run. */
@@ -186,6 +191,11 @@ void child_check_soon(const struct child *c);
 uint64_t child_label(const struct child *c);
 /* The child of a placement, by its fence. */
 struct child *child_by_fence(uint64_t fence);
+
+/* serials.c */
+void serials_start(uint32_t restarts); /* of this server since the boot */
+uint32_t serial_take(void);
+uint32_t serial_last(void);
 
 /* crashes.c */
 void crash_noticed(struct child *c, uint32_t signal);

@@ -9,9 +9,12 @@ union note {
     uint64_t words[PROCESS_NOTE_WORDS];
     struct {
         uint32_t pid, parent, group, session;
-        uint8_t origin, tree_flags, root, fenced, has_home, subreaper, orphan_signal, orphan_group;
+        uint16_t origin;
+        uint8_t tree_flags, subreaper, orphan_signal, orphan_group;
+        uint8_t root : 1, fenced : 1, has_home : 1;
     };
 };
+_Static_assert(sizeof(union note) == PROCESS_NOTE_WORDS * sizeof(uint64_t), "the kernel keeps all of it");
 
 void child_save(const struct child *c)
 {
@@ -19,7 +22,7 @@ void child_save(const struct child *c)
                        .parent = c->parent,
                        .group = c->group,
                        .session = c->session,
-                       .origin = (uint8_t)c->origin,
+                       .origin = (uint16_t)c->origin,
                        .tree_flags = (uint8_t)c->tree_flags,
                        .root = c->root,
                        .fenced = c->fenced,
@@ -36,7 +39,7 @@ static bool restore(struct child *c, handle_t process)
     union note note;
     os_control(process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
     memcpy(note.words, state.note, sizeof note.words);
-    if (PID_SERIAL(note.pid) != c->serial && !note.has_home)
+    if (pid_serial(note.pid) != c->serial && !note.has_home)
         return false;
     if (!note.has_home)
         c->home = 0;
@@ -90,8 +93,6 @@ static void recover_one(handle_t budget, uint64_t label, struct child *root)
         c->job_fence = label & LABEL_ACCOUNT ? 0 : label >> 32;
     else if (!first.err)
         os_handle_close((handle_t)first.value);
-    if (c->serial >= server_state.next_serial)
-        server_state.next_serial = c->serial + 1;
     if (c->root || c->state == CHILD_ENDED)
         recover_below(budget, c);
 }

@@ -91,10 +91,10 @@ static err_t handle_list(struct request *r, const struct process_list_in *in, st
 
 static err_t handle_kill(struct request *r, const struct process_kill_in *in, struct process_kill_out *out)
 {
-    struct child *c = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
+    struct child *c = child_by_id(in->process_id);
     if (PROCESS_ID_NODE(in->process_id) == own_node() && PROCESS_ID_SERIAL(in->process_id) < PROCESS_SERIAL_FIRST)
         return E_ACCESS; /* the supervisor's */
-    if (!c || c->state == CHILD_ENDED || child_id(c) != in->process_id)
+    if (!c || c->state == CHILD_ENDED)
         return E_NOT_FOUND;
     if (!caller_may_disturb(r, c))
         return E_ACCESS;
@@ -103,8 +103,8 @@ static err_t handle_kill(struct request *r, const struct process_kill_in *in, st
 
 static err_t handle_find(struct request *r, const struct process_find_in *in, struct process_find_out *out)
 {
-    struct child *c = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
-    if (!c || child_is_service(c) || child_id(c) != in->process_id)
+    struct child *c = child_by_id(in->process_id);
+    if (!c || child_is_service(c))
         return E_NOT_FOUND;
     out->control_give = true;
     return child_mint(c, BADGE_FOUND | badge_of_user(caller_user(r)), &out->control);

@@ -1,12 +1,13 @@
 /* Lists and signals the processes of all nodes. */
 #include "../private.h"
 
-#include <abi/posix.h>
 #include <abi/signal.h>
 #include <control/processes.h>
 #include <idl/process.h>
 #include <os/account.h>
+#include <os/pids.h>
 #include <os/spawn.h>
+#include <os/startup.h>
 #include <shoal/nodes.h>
 #include <signal.h>
 #include <strings.h>
@@ -22,10 +23,10 @@ bool control_process_id_read(const char *text, uint64_t *id_out)
     char *dot, *end;
     unsigned long node = strtoul(text, &dot, 10);
     if (dot != text && !*dot && node < (NODES_MAX + 1) * PID_SERIALS) { /* a pid */
-        *id_out = PROCESS_ID(PID_NODE(node), PID_SERIAL(node));
+        *id_out = os_pid_process(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(NODE_MS), (uint32_t)node);
         return true;
     }
-    if (dot == text || *dot != '.' || node > NODES_MAX)
+    if (dot == text || *dot != '.' || node > CLUSTER_NODES_MAX)
         return false;
     unsigned long serial = strtoul(dot + 1, &end, 10);
     if (*end || end == dot + 1 || serial > UINT32_MAX)
@@ -186,12 +187,13 @@ static err_t send_signal(struct control *c, uint64_t id, uint32_t signal)
     if (err)
         return err;
     bool possible = PROCESS_ID_SERIAL(id) > 0 && PROCESS_ID_SERIAL(id) < PID_SERIALS;
-    err = possible ? process_signal(service, deadline_in(c, NODE_MS), PID_OF(id), signal, SIGNAL_DETAIL(getpid(), 0))
-                   : E_NOT_FOUND;
+    err = possible
+              ? process_signal(service, deadline_in(c, NODE_MS), pid_of_process(id), signal, SIGNAL_DETAIL(getpid(), 0))
+              : E_NOT_FOUND;
     if (err == E_BAD_SYSCALL && (signal == SIGTERM || signal == SIGKILL)) /* a node that runs an older release */
         err = process_kill(service, deadline_in(c, NODE_MS), id, signal);
     os_handle_close(service);
-    return err;
+    return err == E_NODE_BOUND ? E_NOT_FOUND : err; /* the serial is beyond the node's slice */
 }
 
 err_t control_process_signal(struct control *c, uint64_t id, uint32_t signal)

@@ -57,9 +57,9 @@ static err_t child_to_read(const struct request *r, uint32_t pid, struct child *
 SAMPLING_HANDLER(members)
 {
     static struct task_member members[SAMPLING_MEMBERS_MEMBERS_MAX / sizeof(struct task_member)];
-    const struct child *task = child_by_serial(PROCESS_ID_SERIAL(in->task));
+    const struct child *task = child_by_id(in->task);
     uint32_t count = 0, index = in->position;
-    if (!task || child_id(task) != in->task)
+    if (!task)
         return E_NOT_FOUND;
     for (; index < server_state.end && count < sizeof members / sizeof *members; index++) {
         const struct child *c = &server_state.children[index];

@@ -85,7 +85,7 @@ err_t serve_activity(struct request *r, const struct process_activity_in *in, st
                                .loads = {loads[0], loads[1], loads[2]},
                                .runnable = count_runnable() + 1, /* the caller */
                                .threads = (uint32_t)system_figure(OP_SYSTEM_OBJECTS, OBJECT_THREAD),
-                               .last_pid = PID_OF(PROCESS_ID(own_node(), (server_state.next_serial - 1) % PID_SERIALS)),
+                               .last_pid = pid_of_process(PROCESS_ID(own_node(), serial_last())),
                                .cpus = update_times(now)};
     const uint32_t left = (uint32_t)excess(a.cpus, in->first_cpu);
     *out = (struct process_activity_out){.activity = &a,

@@ -19,8 +19,8 @@ bool child_is_shown(const struct child *c)
 /* Outside its task, a process that has moved is known by its serial. */
 uint32_t child_pid_for(const struct child *c, const struct child *viewer)
 {
-    const bool has_moved = PID_SERIAL(c->pid) != c->serial || (PID_NODE(c->pid) && PID_NODE(c->pid) != own_node());
-    return has_moved && (!viewer || viewer->home != c->home) ? PID_OF(child_id(c)) : c->pid;
+    const bool has_moved = pid_serial(c->pid) != c->serial || (pid_node(c->pid) && pid_node(c->pid) != own_node());
+    return has_moved && (!viewer || viewer->home != c->home) ? pid_of_process(child_id(c)) : c->pid;
 }
 
 static uint32_t relative_for(const struct child *c, uint32_t pid, const struct child *viewer)

@@ -15,7 +15,7 @@ err_t serve_introduce(struct request *r, const struct process_introduce_in *in, 
     uint64_t id = 0;
     if (!is_process(in->process, &info))
         return E_ACCESS;
-    struct child *c = child_by_serial(PID_SERIAL(in->pid));
+    struct child *c = child_by_serial(pid_serial(in->pid));
     for_each_child(moved)
     {
         if (moved->home && moved->pid == in->pid && moved->kernel_serial == (uint32_t)info.serial)

@@ -6,12 +6,12 @@
 bool child_is_in_group(const struct child *c, uint32_t group, const struct child *viewer)
 {
     return c->group == group && c->home == (viewer ? viewer->home : 0) &&
-           (PID_NODE(group) || c->origin == (viewer ? viewer->origin : 0));
+           (pid_node(group) || c->origin == (viewer ? viewer->origin : 0));
 }
 
 static bool same_session(const struct child *a, const struct child *b)
 {
-    return a->session == b->session && a->home == b->home && (PID_NODE(a->session) || a->origin == b->origin);
+    return a->session == b->session && a->home == b->home && (pid_node(a->session) || a->origin == b->origin);
 }
 
 static struct child *group_member(uint32_t group, const struct child *viewer)
@@ -60,7 +60,7 @@ bool caller_may_send(const struct request *r, const struct child *c, uint32_t nu
 
 static err_t absent(uint32_t pid)
 {
-    return PID_NODE(pid) && PID_NODE(pid) != own_node() ? E_NODE_BOUND : E_NOT_FOUND;
+    return pid_node(pid) && pid_node(pid) != own_node() ? E_NODE_BOUND : E_NOT_FOUND;
 }
 
 static err_t signal_one(const struct request *r, const struct process_signal_in *in)
@@ -68,7 +68,7 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
     const struct child *c = child_by_pid(child_calling(r), (uint32_t)in->which);
     if (!c || !child_is_wanted(c)) {
         err_t err = absent((uint32_t)in->which);
-        return err == E_NOT_FOUND && PID_SERIAL(in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
+        return err == E_NOT_FOUND && pid_serial((uint32_t)in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
     }
     if (!caller_may_send(r, c, in->number))
         return E_ACCESS;

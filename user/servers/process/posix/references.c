@@ -1,7 +1,7 @@
 /* Files that stand for processes: Linux's pidfds. Such a badge gives no right over its process.
  *
  * A badge has the entry's index plus 1 in bits 0 to 15, a count that tells open files apart in bits 16 to 31, and the
- * serial where other badges have it. All files share one list of watchers, since a file outlasts its entry. */
+ * stamp where other badges have it. All files share one list of watchers, since a file outlasts its entry. */
 #include "process.h"
 
 #include <os/syscall.h>
@@ -15,13 +15,13 @@ struct child *reference_target(uint64_t badge)
 {
     const uint32_t index = (uint16_t)badge - 1u;
     struct child *c = badge & BADGE_REFERENCE && index < server_state.end ? &server_state.children[index] : NULL;
-    return c && c->state != CHILD_FREE && c->serial == (badge & ~BADGE_REFERENCE) >> 33 ? c : NULL;
+    return c && c->state != CHILD_FREE && c->stamp == (badge & ~BADGE_REFERENCE) >> BADGE_STAMP_SHIFT ? c : NULL;
 }
 
 err_t reference_mint(const struct child *c, handle_t *out)
 {
     static uint16_t count;
-    const uint64_t target = c ? (child_index(c) + 1) | (uint64_t)c->serial << 33 : 0;
+    const uint64_t target = c ? (child_index(c) + 1) | (uint64_t)c->stamp << BADGE_STAMP_SHIFT : 0;
     return os_handle_mint(server_state.endpoint, BADGE_REFERENCE | target | (uint64_t)count++ << 16, CALLER_RIGHTS,
                           out);
 }

@@ -87,7 +87,7 @@ static err_t load(struct child *c, const struct image *image, struct loaded *loa
                         .level = 9,
                         .priority = c->priority,
                         .stack_bytes = LOAD_PROGRAM_STACK_BYTES,
-                        .process_id = PROCESS_ID(PID_NODE(c->pid), c->serial),
+                        .process_id = process_id_for_startup(pid_process(c->pid)),
                         .argc = p->argc,
                         .envc = p->envc,
                         .arguments = p->strings,

@@ -6,6 +6,7 @@
 #include <idl/cluster.h>
 #include <os/fence.h>
 #include <os/memory.h>
+#include <os/nodes.h>
 #include <os/setting.h>
 #include <os/shares.h>
 #include <stdlib.h>
@@ -45,7 +46,7 @@ static err_t read_nodes(struct array *rows)
     uint32_t position, next = 0, length;
     do {
         position = next;
-        TRY(UNLOCKED(cluster_nodes(SERVICE, position, &next, page, sizeof page, &length)));
+        TRY(UNLOCKED(os_nodes_page(SERVICE, position, &next, page, sizeof page, &length)));
         array_add(rows, (struct slice){page, length});
     } while (length && next > position);
     node_count = 0;
@@ -81,14 +82,12 @@ err_t host_nodes(struct fs *fs, struct array *node_states)
 
 err_t cluster_find_peer(uint32_t node, struct peer_address *address)
 {
-    struct array rows = {0};
+    struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
+    uint32_t length;
     *address = (struct peer_address){0};
-    read_nodes(&rows);
-    EACH (const struct cluster_node, row, rows) {
-        if (row->node == node && row->state == NODE_UP)
-            *address = (struct peer_address){__builtin_bswap32(row->ipv4), row->boot_id[0]};
-    }
-    array_free(&rows);
+    if (!UNLOCKED(os_nodes_page(SERVICE, node, NULL, rows, sizeof rows, &length)) && length && rows[0].node == node &&
+        rows[0].state == NODE_UP)
+        *address = (struct peer_address){__builtin_bswap32(rows[0].ipv4), rows[0].boot_id[0]};
     return address->ipv4 ? E_OK : E_UNREACHABLE;
 }
 
