@@ -2,8 +2,8 @@
 
 #include "../server/server.h"
 
-#include <abi/ids.h>
 #include <abi/netdev.h>
+#include <abi/node_set.h>
 #include <base/ring.h>
 #include <os/log.h>
 #include <os/memory.h>
@@ -31,7 +31,7 @@ static struct {
     struct buffer buffers[2][BUFFERS]; /* received, sent */
     struct buffer *free[2];
     uint64_t lost;
-    ip4_addr_t listed[NODES_MAX]; /* the `peers` setting */
+    ip4_addr_t listed[CLUSTER_NODES_MAX]; /* the `peers` setting */
     uint32_t listed_count;
 } peer;
 
@@ -178,7 +178,7 @@ static err_t make_rings(handle_t notification)
 
 void peer_start(handle_t notification)
 {
-    peer.listed_count = setting_addresses("peers", peer.listed, NODES_MAX);
+    peer.listed_count = setting_addresses("peers", peer.listed, CLUSTER_NODES_MAX);
     for (uint32_t i = 0; i < BUFFERS; i++) {
         give_back((struct pbuf *)&peer.buffers[0][i].pbuf);
         give_back((struct pbuf *)&peer.buffers[1][i].pbuf);

@@ -48,13 +48,15 @@
 
 #define LWIP_HOOK_FILENAME "port/hooks.h"
 
-#define MEM_ALIGNMENT     8
-#define MEM_LIBC_MALLOC   1
-#define MEMP_MEM_MALLOC   1
-#define PBUF_POOL_BUFSIZE 1536
-#define ARP_QUEUE_LEN     48 /* the fragments of one full-size datagram */
-#define ARP_TABLE_SIZE    72 /* all nodes of a cluster and some more */
-#define ARP_QUEUEING      1
+#define MEM_ALIGNMENT      8
+#define MEM_LIBC_MALLOC    1
+#define MEMP_MEM_MALLOC    1
+#define PBUF_POOL_BUFSIZE  1536
+#define ARP_QUEUE_LEN      48   /* the fragments of one full-size datagram */
+#define ARP_TABLE_SIZE     1100 /* all nodes of a cluster and some more */
+#define ARP_HINTS          2048
+#define MEMP_NUM_ARP_QUEUE 3456 /* packets that wait for any neighbour */
+#define ARP_QUEUEING       1
 
 #define TCP_MSS                    8960 /* the limit; a connection gets what the MTU and its peer allow */
 #define TCP_USUAL_MSS              1460

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-enum { ADDRESS_BYTES = 2 * ETH_HWADDR_LEN, VLAN_ID_MASK = 0xfff };
+enum { ADDRESS_BYTES = 2 * ETH_HWADDR_LEN, VLAN_ID_MASK = 0xfff, MULTICAST_BIT = 1 };
 enum { LENT_BYTES_MIN = 4096, HEADERS_MAX = SIZEOF_ETH_HDR + 60 + 60 }; /* IPv4 and TCP with all options */
 
 /* The start of a record, if it has both optional parts: `offloads`, and the last two fields. */
@@ -135,6 +135,22 @@ static struct pbuf *borrow_frame(const struct ring_end *rx, const struct record_
     return p;
 }
 
+/* Nodes learn each other's MAC addresses from the cluster's frames. With ARP alone, each pair of nodes would broadcast
+ * every five minutes. */
+static void note_neighbour(const struct pbuf *p)
+{
+    struct eth_hdr *ethernet = p->payload;
+    const struct ip_hdr *ip = (const void *)(ethernet + 1);
+    ip4_addr_t from;
+    if (ethernet->type != PP_HTONS(ETHTYPE_IP) || !frame_is_vital(p->payload, p->len) ||
+        read_u16((const uint8_t *)ip + IPH_HL_BYTES(ip) + 2) != PEER_PORT)
+        return;
+    ip4_addr_copy(from, ip->src);
+    if (ip4_addr_net_eq(&from, netif_ip4_addr(&net.netif), netif_ip4_netmask(&net.netif)) && address_ready() &&
+        !ip4_addr_eq(&from, netif_ip4_addr(&net.netif)) && !(ethernet->src.addr[0] & MULTICAST_BIT))
+        etharp_heard(&net.netif, &from, &ethernet->src);
+}
+
 /* A tag with id 0 carries only a priority, and counts as none. */
 bool frame_take(struct ring_end *rx, uint32_t bytes)
 {
@@ -152,8 +168,10 @@ bool frame_take(struct ring_end *rx, uint32_t bytes)
         return !is_ours;
     net.received_frames++;
     net.received_bytes += p->tot_len;
-    if (!(head.offloads.flags & NETDEV_TCP_SUM))
+    if (!(head.offloads.flags & NETDEV_TCP_SUM)) {
         net.netif.chksum_flags |= NETIF_CHECKSUM_CHECK_TCP;
+        note_neighbour(p);
+    }
     if (net.netif.input(p, &net.netif) != ERR_OK)
         pbuf_free(p);
     net.netif.chksum_flags &= ~NETIF_CHECKSUM_CHECK_TCP;

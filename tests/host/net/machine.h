@@ -73,7 +73,8 @@ extern struct nic {
     uint32_t attachments;
     uint32_t datagrams; /* UDP datagrams sent, of which `last` is the latest */
     struct datagram last;
-    uint32_t arp_target; /* of the latest request for another host */
+    uint32_t arp_requests; /* for other hosts */
+    uint32_t arp_target;   /* of the latest request for another host */
 } nic;
 
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */

@@ -278,6 +278,7 @@ static void take_frame(uint8_t *frame, uint32_t bytes)
         const uint32_t sender = get_big_endian(packet + ARP_SENDER + MAC_BYTES, 4);
         if (sender && sender != target) { /* the others are about the server's own address */
             nic.arp_target = target;
+            nic.arp_requests++;
             nic_receive_arp_reply(target);
         }
     }

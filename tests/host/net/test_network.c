@@ -1,6 +1,8 @@
 /* The network server and other hosts: DHCP, address conflicts, DNS, NTP, ICMP errors and a driver that ends. */
 #include "cases.h"
 
+#include <abi/peer.h>
+
 enum { DHCP_PORT = 67, DNS_PORT = 53, NTP_PORT = 123 };
 enum { DHCP_OPTIONS = 240, DHCP_DISCOVER = 1, DHCP_OFFER, DHCP_REQUEST, DHCP_DECLINE, DHCP_ACK };
 
@@ -416,6 +418,41 @@ static void test_a_ping_needs_a_carrier_and_an_answer(void)
     CHECK_EQUAL(net_ping(server, WAIT, OTHER_IPV4, 56, 100, NULL), E_UNREACHABLE);
 }
 
+static void send_to_a_thousand(handle_t socket)
+{
+    for (uint32_t host = OTHER_IPV4; host < OTHER_IPV4 + 1000; host++) {
+        const uint32_t before = nic.datagrams;
+        OK(socket_send_to(socket, WAIT, host, 9, "hello", 5));
+        machine_run(0);
+        CHECK(nic.datagrams == before + 1 && nic.last.to == host);
+    }
+}
+
+static void test_a_thousand_neighbours_are_asked_once(void)
+{
+    START("address=10.0.0.1/21");
+    handle_t socket = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
+    send_to_a_thousand(socket);
+    send_to_a_thousand(socket);
+    CHECK_EQUAL(nic.arp_requests, 1000);
+}
+
+static void test_nodes_that_are_heard_need_no_arp(void)
+{
+    START("address=10.0.0.1/21");
+    handle_t socket = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
+    struct datagram frame = {.to = OWN_IPV4, .from_port = PEER_PORT, .to_port = PEER_PORT, .bytes = 40};
+    for (int round = 0; round < 4; round++) { /* longer than an entry lasts */
+        for (frame.from = OTHER_IPV4; frame.from < OTHER_IPV4 + 1000; frame.from++) {
+            nic_receive_udp(&frame);
+            machine_run(0);
+        }
+        machine_run(150000);
+        send_to_a_thousand(socket);
+    }
+    CHECK_EQUAL(nic.arp_requests, 0);
+}
+
 int main(void)
 {
     RUN_APART(test_a_lease_brings_mtu_and_dns_and_outlives_the_driver);
@@ -437,5 +474,7 @@ int main(void)
     RUN_APART(test_the_first_choice_waits_for_slow_firmware);
     RUN_APART(test_an_icmp_error_quotes_its_datagram);
     RUN_APART(test_a_ping_needs_a_carrier_and_an_answer);
+    RUN_APART(test_a_thousand_neighbours_are_asked_once);
+    RUN_APART(test_nodes_that_are_heard_need_no_arp);
     return 0;
 }
