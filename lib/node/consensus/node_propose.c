@@ -2,7 +2,9 @@
  * sequence in each makes that harmless. */
 #include "../node_state.h"
 
-#define NO_SEQUENCE UINT64_MAX /* of a release that waits to propose its next slice */
+#define NO_SEQUENCE   UINT64_MAX    /* of a release that waits to propose its next slice */
+#define BACKLOG_BYTES (32ull << 20) /* a quarter of a second at 1 Gbit/s */
+#define BULKY_BYTES   1024u
 
 static struct pending *find_token(struct node *n, uint64_t token)
 {
@@ -131,11 +133,21 @@ bool node_withdraw(struct node *n, uint64_t token)
 
 /* ---- sending ---- */
 
+/* The voters can commit far faster than a leader can send to all learners, whose leases are renewed through the same
+ * log. So proposals wait while the learners are behind, and bulky ones wait first. */
+static err_t append_paced(struct node *n, const void *entry, size_t bytes, uint64_t *index_out)
+{
+    uint64_t term;
+    if (raft_learners_backlog(n->raft) > (bytes > BULKY_BYTES ? BACKLOG_BYTES : 4 * BACKLOG_BYTES))
+        return E_FULL;
+    return raft_propose(n->raft, entry, bytes, index_out, &term);
+}
+
 static bool hand_over(struct node *n, const struct raft_brief *s, const void *entry, size_t bytes)
 {
-    uint64_t index, term;
+    uint64_t index;
     if (s->role == RAFT_LEADER)
-        return raft_propose(n->raft, entry, bytes, &index, &term) == E_OK;
+        return append_paced(n, entry, bytes, &index) == E_OK;
     const struct other *o = s->leader.log ? node_other_by_raft(n, s->leader.node) : NULL;
     return o && node_send_control(n, o, CONTROL_PROPOSE, entry, bytes);
 }
@@ -265,13 +277,12 @@ static bool may_join(struct node *n, const struct other *o, const struct tables_
 /* The leader's side. Whether it is taken or not, the proposer sees it applied or asks again. */
 void node_take_propose(struct node *n, const struct other *o, const uint8_t *entry, size_t bytes)
 {
-    uint64_t index, term;
+    uint64_t index;
     struct tables_op op;
     if (n->raft_running)
         raft_follower_heard(n->raft, raft_id_of(o->node_id, o->hello.log_id));
     if (n->raft_running && tables_decode(entry, bytes, &op) == E_OK &&
-        (op.kind != TABLES_NODE_JOIN || may_join(n, o, &op)) &&
-        raft_propose(n->raft, entry, bytes, &index, &term) == E_OK)
+        (op.kind != TABLES_NODE_JOIN || may_join(n, o, &op)) && append_paced(n, entry, bytes, &index) == E_OK)
         raft_commit_wanted(n->raft, raft_id_of(o->node_id, o->hello.log_id), index);
 }
 

@@ -340,6 +340,8 @@ bool node_row(struct node *n, uint32_t number, struct cluster_node *row)
 
 /* ---- for people ---- */
 
+#define LEARNERS_SHOWN 36u /* so that the voters and the last line fit into one answer */
+
 static const char *member_role(const struct raft_conf *conf, uint32_t flags)
 {
     if (flags & RAFT_LEARNER_NEXT)
@@ -395,8 +397,13 @@ size_t node_raft_text(struct node *n, char *to, size_t room)
     put_words(&t, "voters       ", s.voters);
     text_put(&t, "members\n");
     const struct raft_conf *conf = n->raft_running ? raft_conf_now(n->raft) : NULL;
-    for (uint32_t i = 0; conf && i < conf->count; i++)
-        put_member_line(n, &t, &conf->members[i]);
+    uint32_t learners = 0;
+    for (uint32_t i = 0; conf && i < conf->count; i++) {
+        if (conf->members[i].flags != RAFT_LEARNER || ++learners <= LEARNERS_SHOWN)
+            put_member_line(n, &t, &conf->members[i]);
+    }
+    if (learners > LEARNERS_SHOWN)
+        text_format(&t, "  and %u more learners, which `nodes` lists\n", learners - LEARNERS_SHOWN);
     put_words(&t, "waits for    ", s.waiting);
     return t.used;
 }

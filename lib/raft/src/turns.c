@@ -5,7 +5,8 @@
  * 2. A learner is *urgent*, and served at once, if somebody there waits for an entry, or if it is catching up.
  * 3. It stays urgent only while that entry is uncommitted. After that, each of its answers makes it urgent again, so a
  *    dead learner costs nothing between its turns.
- * 4. Learners count in no quorum, so turns change when a learner hears of an entry, and nothing else. */
+ * 4. Learners count in no quorum, so turns change when a learner hears of an entry, and nothing else.
+ * 5. Each turn measures anew how far the learners are behind, so a slow one affects only its own group's figure. */
 #include "core.h"
 
 #define GROUPS_MAX 20u
@@ -45,20 +46,39 @@ static void serve_urgent(struct raft *r)
     }
 }
 
+static bool follows_the_log(const struct raft *r, const struct raft_peer *p)
+{
+    return p->state == RAFT_REPLICATE && r->now_ns - p->heard_ns < r->config.election_ns;
+}
+
 static void serve_group(struct raft *r)
 {
     const uint32_t groups = smaller(r->conf.count / r->config.prompt_members, GROUPS_MAX);
     const bool is_late = r->now_ns - r->turn_due_ns > r->config.heartbeat_ns;
     r->turn_due_ns = (is_late ? r->now_ns : r->turn_due_ns) + r->config.heartbeat_ns / groups;
     r->turn = (r->turn + 1) % groups;
+    uint64_t lacking = 0, following = 0;
     for (uint32_t place = r->turn; place < r->conf.count; place += groups) {
         const uint64_t sent = r->counters.messages_out;
         if (!is_learner(r, place))
             continue;
+        if (follows_the_log(r, &r->peers[place])) {
+            lacking += r->last - r->peers[place].match;
+            following++;
+        }
         raft_send_entries(r, &r->peers[place]);
         if (r->counters.messages_out == sent)
             raft_send_heartbeat(r, &r->peers[place], r->read_context);
     }
+    r->learners_match = r->last - lacking / larger(following, 1);
+}
+
+uint64_t raft_learners_backlog(const struct raft *r)
+{
+    const uint64_t match = larger(r->learners_match, r->base);
+    if (r->role != RAFT_LEADER || !raft_has_turns(r) || match >= r->last)
+        return 0;
+    return (r->bytes_head - raft_log_slot(r, match + 1)->start) * r->conf.count;
 }
 
 void raft_turns_serve(struct raft *r)

@@ -133,6 +133,8 @@ static bool call_message(void *context, uint32_t node, const uint8_t *message, s
 {
     struct machine *m = context;
     CHECK(m->calls_up >> node & 1);
+    if (bytes && message[0] == 0) /* no call begins so, and the kernel refuses it */
+        return false;
     CHECK(bytes == 4 && !memcmp(message, "call", 4));
     m->called |= 1u << node;
     return true;

@@ -88,7 +88,7 @@ static void test_no_calls_from_too_high_a_number(void)
     CHECK_EQUAL(link_send(from->link, node_other_slot(from, o), o->session, LINK_CALLS, too_high, sizeof(too_high), "",
                           0, &sent),
                 E_OK);
-    lab_run(500);
+    lab_run(5000); /* the link ends, and a new one begins */
     CHECK_EQUAL(node_other_by_raft(to, from->config.node_id[0])->said, 1);
     CHECK_EQUAL(node_highest_known(to), 3);
     lab_stop();

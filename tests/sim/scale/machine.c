@@ -16,8 +16,11 @@
 #define ROUND_NS        (5 * US)   /* where the host's time is not measured */
 #define SUSPECT_NS      (200 * US) /* a longer round may include time in which the host ran something else */
 #define WAKE_NS         (20 * US)
+#define FLOOD_TOKEN     1u
 #define KEYS            100u
 #define VALUE_BYTES     100u
+#define FLOOD_BYTES     3800u
+#define FLOOD_PUTS      16u
 
 /* ---- the disk ---- */
 
@@ -124,6 +127,10 @@ static void say(void *context, enum log_severity severity, const char *line)
 static void proposed(void *context, uint64_t token, const struct tables_result *result)
 {
     MUST(!result->err, "a proposal of node %u fails with error %u", ((struct machine *)context)->number, result->err);
+    if (token == FLOOD_TOKEN) {
+        world.flood_puts++;
+        return;
+    }
     world.puts_done++;
     world.puts_ns += world.now_ns - token;
 }
@@ -289,15 +296,22 @@ static uint32_t take_frames(struct machine *m, uint64_t now_ns)
     return count;
 }
 
+static err_t propose_put(struct machine *m, uint64_t token, uint32_t value_bytes)
+{
+    static const char value[FLOOD_BYTES];
+    char name[16];
+    const uint32_t bytes = (uint32_t)snprintf(name, sizeof(name), "k%u", (uint32_t)(rng() % KEYS));
+    struct tables_op op = {.kind = TABLES_KEY_PUT,
+                           .key_put = {TABLES_ANY_REVISION, .name = {name, bytes}, .value = {value, value_bytes}}};
+    return node_propose(m->node, token, &op);
+}
+
 static void propose_puts(struct machine *m)
 {
-    static const char value[VALUE_BYTES];
-    for (char name[16]; m->puts_due; m->puts_due--) {
-        const uint32_t bytes = (uint32_t)snprintf(name, sizeof(name), "k%u", (uint32_t)(rng() % KEYS));
-        struct tables_op op = {.kind = TABLES_KEY_PUT,
-                               .key_put = {TABLES_ANY_REVISION, .name = {name, bytes}, .value = {value, VALUE_BYTES}}};
-        MUST(!node_propose(m->node, world.now_ns, &op), "node %u refuses a put", m->number);
-    }
+    for (; m->puts_due; m->puts_due--)
+        MUST(!propose_put(m, world.now_ns, VALUE_BYTES), "node %u refuses a put", m->number);
+    while (m->floods && node_proposals_in_flight(m->node) < FLOOD_PUTS && !propose_put(m, FLOOD_TOKEN, FLOOD_BYTES))
+        continue;
 }
 
 void machine_round(struct machine *m)

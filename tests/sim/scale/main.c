@@ -198,6 +198,22 @@ static void puts_2000(void)
     put_at(2000, 6000);
 }
 
+/* Large puts as fast as the cluster takes them, from the leader and from a learner. Nobody else may suffer. */
+static void flood(void)
+{
+    struct machine *const writers[] = {leader(), some_learner()};
+    writers[0]->floods = writers[1]->floods = true;
+    machine_wake(writers[1], world.now_ns);
+    world.flood_puts = 0;
+    put_at(10, 80);
+    figure("flood_puts_a_second", (double)world.flood_puts / seconds_passed());
+    MUST(world.puts_ns / world.puts_done < SECOND / 2, "a small put takes %llu ms",
+         world.puts_ns / world.puts_done / MS);
+    writers[0]->floods = writers[1]->floods = false;
+    run_for(2 * SECOND);
+    check_undisturbed();
+}
+
 static void restart(struct machine *m)
 {
     const uint64_t boot_ns = world.now_ns;
@@ -287,10 +303,16 @@ static void power_cut(void)
 static const struct phase {
     const char *name;
     void (*run)(void);
-} phases[] = {
-    {"idle", idle},           {"long-idle", long_idle},     {"puts-200", puts_200},       {"puts-2000", puts_2000},
-    {"dead-node", dead_node}, {"lost-leader", lost_leader}, {"lost-frames", lost_frames}, {"rotate-key", rotate_key},
-    {"power-cut", power_cut}};
+} phases[] = {{"idle", idle},
+              {"long-idle", long_idle},
+              {"puts-200", puts_200},
+              {"puts-2000", puts_2000},
+              {"dead-node", dead_node},
+              {"lost-leader", lost_leader},
+              {"lost-frames", lost_frames},
+              {"rotate-key", rotate_key},
+              {"power-cut", power_cut},
+              {"flood", flood}};
 
 static const struct phase *phase_named(const char *name)
 {

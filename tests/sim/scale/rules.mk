@@ -9,4 +9,4 @@ $(SCALE_SIM): $(SCALE_SIM_OBJECTS) $(BUILD)/host/bearssl.a
 -include $(SCALE_SIM_OBJECTS:.o=.d)
 SCALE_FAULTS := puts-200,dead-node,lost-leader,lost-frames,rotate-key,power-cut
 SIM_TESTS += $(SCALE_SIM),--diskless,70,$(SCALE_FAULTS) $(SCALE_SIM),--limited,70
-LONG_TESTS_simulators += $(SCALE_SIM),--diskless,300,$(SCALE_FAULTS)
+LONG_TESTS_simulators += $(SCALE_SIM),--diskless,300,$(SCALE_FAULTS),flood

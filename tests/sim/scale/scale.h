@@ -37,6 +37,7 @@ struct machine {
     uint64_t life, clock_ns, wake_ns, busy_until_ns, memory_bytes;
     bool has_lease;
     uint32_t puts_due;
+    bool floods; /* it always has some large puts in flight */
     struct packet *ring, **ring_end;
     uint64_t ring_bytes;
     uint8_t *image;
@@ -60,7 +61,7 @@ extern struct world {
     uint64_t boot_key[NODE_KEY_BYTES / sizeof(uint64_t)];
     uint32_t loss; /* per million frames */
     bool measures, traces, is_formed;
-    uint64_t puts_done, puts_ns;
+    uint64_t puts_done, puts_ns, flood_puts;
 } world;
 
 #define EACH_MACHINE(m) for (struct machine *m = &world.machines[1]; m <= &world.machines[world.count]; m++)

@@ -329,6 +329,7 @@ struct raft {
 
     /* leader: learners in turns */
     uint64_t turn_due_ns;
+    uint64_t learners_match; /* the mean of the group that had the last turn */
     uint32_t turn, urgent_count;
     uint16_t urgent[RAFT_MEMBERS_MAX]; /* places in `conf` */
 
@@ -488,6 +489,8 @@ struct raft_brief raft_brief(const struct raft *r);
 
 const struct raft_conf *raft_conf_now(const struct raft *r);
 const struct raft_peer *raft_peer(const struct raft *r, struct raft_id id); /* leader only; NULL: not a member */
+/* Leader: the bytes of entries that its learners in turns still need, all together. It is an estimate. */
+uint64_t raft_learners_backlog(const struct raft *r);
 const struct raft_counters *raft_counters(const struct raft *r);
 /* False: not in the window. */
 bool raft_entry_at(const struct raft *r, uint64_t index, struct raft_entry *entry_out);
