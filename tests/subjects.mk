@@ -7,6 +7,11 @@ system_entries = $(addprefix pytest:,$(call system_files,$(1)))
 SYSTEM_SUBJECTS := $(sort $(patsubst tests/system/%/,%,$(dir $(SYSTEM_FILES))))
 $(foreach subject,$(SYSTEM_SUBJECTS),\
   $(eval LONG_TESTS_$(subject) += $(addprefix pytest:,$(filter tests/system/$(subject)/%,$(SYSTEM_FILES)))))
+# The gate's tests of the cluster, jobs and files, and those of MPI, on nodes with high numbers.
+numbered = $(addsuffix $(comma)--numbers=$(1)$(3),$(call system_entries,$(2)))
+LONG_TESTS_many-nodes += $(call numbered,1:65:256:1000,fences slurm permissions quotas,$(comma)-m$(comma)gate) \
+  $(call numbered,1:256:1000,joined jobs changes,$(comma)-m$(comma)gate) \
+  $(call numbered,1:65:1000,data snapshots write_errors,$(comma)-m$(comma)gate) $(call numbered,1:65:1000,mpi)
 LONG_TESTS_network += tests/lwip/unit_tests.sh
 LONG_TESTS_posix += $(patsubst %,pytest:tests/conformance/test_conformance.py$(comma)-k$(comma)%,posix stress)
 $(foreach n,1 2 3 4,$(foreach half,a b,$(eval LONG_TESTS_cpython-$(n) += pytest:tests/conformance/test_cpython.py,-k,part$(n)$(half))))
@@ -39,7 +44,7 @@ TESTS_BY_PATH += \
 # The loader, the kernel and the cluster's log.
 TESTS_BY_PATH += \
   boot/%=host,boot,pxe \
-  lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,operations,releases \
+  lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,operations,many-nodes,releases \
   lib/link/%,lib/seal/%,lib/wire/%,net/peer/%=units,sim,faults \
   kernel/arch/x86_64/time/%,kernel/arch/x86_64/interrupts/%=units,guest,boot,kernel,kvm \
   kernel/arch/x86_64/memory/%=units,host/tlb,guest,boot,kernel,paging \

@@ -14,12 +14,22 @@ from shoalcluster import paths  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 from job_cluster import booted  # noqa: E402
 from limits import HANG_S  # noqa: E402
+import node_numbers  # noqa: E402
 from outcomes import log_folder  # noqa: E402
 from ssh_options import QUICK_EXCHANGE  # noqa: E402
 
 Cluster.default_limit = HANG_S
 Cluster.more_ssh_config = f"    {QUICK_EXCHANGE}\n"
 os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")  # the image with the test programs
+
+
+def pytest_addoption(parser):
+    parser.addoption("--numbers", metavar="1:N:N", help="the numbers of the nodes; see support/node_numbers.py")
+
+
+def pytest_configure(config):
+    if numbers := config.getoption("--numbers", None):
+        node_numbers.choose(map(int, numbers.split(":")))
 
 
 @pytest.fixture
@@ -41,9 +51,11 @@ def start(logs):
         where = logs if not started else logs / str(len(started))
         settings.setdefault("boot", "pvh")
         settings.setdefault("accel", "tcg")
+        settings = node_numbers.settings_for(settings.get("nodes", 3)) | settings
         cluster = Cluster.up(folder=os.path.join(folder, "c"), attached=True, logs=str(where), **settings)
         started.append((cluster, folder))
         (where / "seed").write_text(f"seed {cluster.status()['seed']}\n")
+        node_numbers.promote_voters(cluster, settings.get("numbers", []))
         return cluster
 
     yield begin

@@ -12,6 +12,7 @@ from shoalcluster import qemu
 from shoalcluster.paths import ClusterError
 from job_cluster import booted
 from limits import HANG_S
+from node_numbers import NUMBER, machine_of
 
 ALL = (1, 2, 3)
 # An emulated node chooses neither AES nor any mitigation by itself.
@@ -24,7 +25,7 @@ def run(cluster, node, command):
 
 def leader_of(cluster, node):
     found = re.search(r"^leader\s+node (\d+)", run(cluster, node, "raft").text, re.M)
-    return int(found[1]) if found else 0
+    return machine_of(int(found[1])) if found and found[1] != "0" else 0
 
 
 def others(*without):
@@ -76,7 +77,7 @@ def test_join_by_every_door(start, logs, boot):
         assert run(cluster, node, f"echo node {node}").text == f"node {node}\n"
         assert run(cluster, node, "false").status == 1
     cluster.wait_quorum(ALL, HANG_S)
-    assert run(cluster, 1, "on 3 echo said-to-another-5ec7e7").text == "said-to-another-5ec7e7\n"
+    assert run(cluster, 1, f"on {NUMBER[3]} echo said-to-another-5ec7e7").text == "said-to-another-5ec7e7\n"
     position = cluster.type(2, "put typed typed-at-a-console-1f0e\r")
     cluster.expect(2, r"1f0e[^$]*\$ ", since=position, limit=HANG_S)
     assert read(cluster, 3, "typed") == "typed-at-a-console-1f0e"
@@ -196,7 +197,7 @@ def shared(request):
 @pytest.mark.gate
 def test_all_see_all(shared):
     for node in ALL:
-        shared.wait_until(lambda: rows(shared, node) == {1: "up", 2: "up", 3: "up"}, f"node {node} sees all", HANG_S)
+        shared.wait_until(lambda: rows(shared, node) == {NUMBER[n]: "up" for n in ALL}, f"node {node} sees all", HANG_S)
     leaders = {leader_of(shared, node) for node in ALL}
     assert len(leaders) == 1 and leaders <= set(ALL)
 
@@ -210,16 +211,16 @@ def test_a_key_written_here_is_read_there(shared):
 @pytest.mark.gate
 def test_programs_run_on_other_machines(shared):
     for node in (2, 3):
-        result = run(shared, 1, f"on {node} echo words")
+        result = run(shared, 1, f"on {NUMBER[node]} echo words")
         assert (result.status, result.text) == (0, "words\n")
-    assert run(shared, 1, "on 2 false").status == 1
-    assert run(shared, 1, "echo piped through | on 3 wc").text.split()[:3] == ["1", "2", "14"]
+    assert run(shared, 1, f"on {NUMBER[2]} false").status == 1
+    assert run(shared, 1, f"echo piped through | on {NUMBER[3]} wc").text.split()[:3] == ["1", "2", "14"]
 
 
 @pytest.mark.gate
 def test_a_remote_program_sees_its_callers_files(shared):
-    assert run(shared, 1, "echo local to node 1 > /tmp/here; on 3 cat /tmp/here").text == "local to node 1\n"
-    assert run(shared, 1, "on 3 sh -c 'echo from 3 > /tmp/there'; cat /tmp/there").text == "from 3\n"
+    assert run(shared, 1, f"echo local to node 1 > /tmp/here; on {NUMBER[3]} cat /tmp/here").text == "local to node 1\n"
+    assert run(shared, 1, f"on {NUMBER[3]} sh -c 'echo from 3 > /tmp/there'; cat /tmp/there").text == "from 3\n"
     assert run(shared, 3, "cat /tmp/there").status != 0
 
 

@@ -10,6 +10,7 @@ import pytest
 from shoalcluster import paths
 from job_cluster import NODES, booted
 from limits import HANG_S
+from node_numbers import NUMBER
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
 
@@ -23,12 +24,14 @@ def sh():
 @pytest.mark.gate
 def test_foreground_output_is_whole_lines(sh):
     assert collections.Counter(sh("run -n 6 seq 3000").split()) == {str(n): 6 for n in range(1, 3001)}
-    assert sorted(sh("on --label all uname -n").splitlines()) == [f"node{n}: node{n}" for n in NODES]
-    assert sorted(sh("on node2,3 echo -n x").split()) == ["x", "x"]
-    assert sorted(sh("run -n 2 --label --node node3 sh -c 'echo $SHOAL_COUNT $SHOAL_NODE'").splitlines()) == ["0: 2 3", "1: 2 3"]
+    second, third = NUMBER[2], NUMBER[3]
+    assert sorted(sh("on --label all uname -n").splitlines()) == sorted(f"node{NUMBER[n]}: node{NUMBER[n]}" for n in NODES)
+    assert sorted(sh(f"on node{second},{third} echo -n x").split()) == ["x", "x"]
+    labelled = sh(f"run -n 2 --label --node node{third} sh -c 'echo $SHOAL_COUNT $SHOAL_NODE'")
+    assert sorted(labelled.splitlines()) == [f"0: 2 {third}", f"1: 2 {third}"]
     sh("run -n 3 false", status=1)
-    assert sh("on 2 'uname -n | cat'; run --node 3 'uname -n'") == "node2\nnode3\n"
-    assert "10.0.0.2" in sh("on 2 ifconfig") and "10.0.0.1" in sh("on --net caller 2 ifconfig")
+    assert sh(f"on {second} 'uname -n | cat'; run --node {third} 'uname -n'") == f"node{second}\nnode{third}\n"
+    assert "10.0.0.2" in sh(f"on {second} ifconfig") and "10.0.0.1" in sh(f"on --net caller {second} ifconfig")
     full = sh("cat /dev/zero > /tmp/full; run -n 2 seq 9999 > /tmp/y; echo $?; rm /tmp/full /tmp/y")
     assert full.endswith("run: cannot write the output: No space left on device\n1\n")
 
@@ -203,7 +206,7 @@ def test_the_job_messages_of_release_0_1_cover_all_jobs(sh):
 
 @pytest.mark.gate
 def test_logs_follow(sh):
-    sh("run --job --name talk --node 2 'echo first; barrier talk 2; echo second'")
+    sh(f"run --job --name talk --node {NUMBER[2]} 'echo first; barrier talk 2; echo second'")
     sh.until(lambda: sh("job logs talk") == "first\n", "a running task's output is visible")
     assert sh("job logs -f talk | { read line; echo $line; barrier talk 2; cat; }") == "first\nsecond\n"
 

@@ -9,6 +9,7 @@ import pytest
 from access_clients import Visitor, ok
 from images import add_image
 from job_cluster import booted
+from node_numbers import NUMBER, are_chosen
 from movable import await_checkpoints, stop_all, waiting, without
 
 
@@ -41,10 +42,11 @@ def await_queue(shared, options, expected):
 
 @pytest.mark.gate
 def test_sinfo(sh):
+    hosts = f"node[1,{NUMBER[2]},{NUMBER[3]}]" if are_chosen() else "node[1-3]"
     assert sh("sinfo; sinfo -o %P; sinfo -aho %F/%C") == (
-        "PARTITION AVAIL  TIMELIMIT  NODES  STATE NODELIST\nall*         up   infinite      3   idle node[1-3]\n"
+        f"PARTITION AVAIL  TIMELIMIT  NODES  STATE NODELIST\nall*         up   infinite      3   idle {hosts}\n"
         "PARTITION\nall*\n0/3/0/3/0/6/0/6\n")
-    assert sh("sinfo -hN -O NodeList:6,CPUs:.2") == "node1  2\nnode2  2\nnode3  2\n"
+    assert sh("sinfo -hN -O NodeList:9,CPUs:.2") == "".join(f"node{NUMBER[n]:<5} 2\n" for n in (1, 2, 3))
 
 
 def test_the_first_submitters_umask_does_not_close_the_store(sh):
@@ -64,7 +66,7 @@ def test_a_job_takes_variables_and_named_files(sh):
 @pytest.mark.gate
 def test_a_script_on_two_nodes(sh):
     step = "srun -l sh -c 'echo $SLURM_PROCID $SLURM_LOCALID $SLURM_NODEID $SLURMD_NODENAME $SLURM_STEP_ID' | sort"
-    job = submit(sh, "-N2 --ntasks-per-node=2 -c1 --mem=10 -x node3",
+    job = submit(sh, f"-N2 --ntasks-per-node=2 -c1 --mem=10 -x node{NUMBER[2]}",
                  f"env | grep -E 'SLURM|TMPDIR' | xargs; {step}; scontrol show hostnames; exit 3")
     assert outcome(sh, job, "State,ExitCode,AllocCPUS,NNodes") == ["FAILED|3:0|4|2"]
     variables, *lines = sh(f"cat slurm-{job}.out").splitlines()

@@ -14,6 +14,7 @@ import pytest
 
 from clusters import booted
 from limits import HANG_S
+from node_numbers import NUMBER, machine_of
 from sdk_build import TOP
 from shoalcluster.paths import ClusterError
 
@@ -69,11 +70,11 @@ def background():
 def test_files_are_the_same_on_every_node(cluster):
     run(cluster, 1, "fs_load write /data/shared 1")
     run(cluster, 2, "fs_load read /data/shared 1")
-    run(cluster, 2, "on 3 fs_load read /data/shared 1")
+    run(cluster, 2, f"on {NUMBER[3]} fs_load read /data/shared 1")
     wait_healthy(cluster)
     assert "/data (3 replicas)" in run(cluster, 3, "df")
     rows = run(cluster, 3, "fs where /data/shared").splitlines()[1:]
-    assert [sorted(row.split()[2:]) for row in rows] == [["1", "2", "3"]] * 17
+    assert [sorted(row.split()[2:]) for row in rows] == [sorted(str(NUMBER[n]) for n in NODES)] * 17
 
 
 def test_a_reader_sees_each_change_at_once(cluster):
@@ -169,18 +170,19 @@ def test_a_wal_database_is_open_on_one_node_at_a_time(cluster):
 
 @pytest.mark.gate
 def test_shell_redirections_and_programs(cluster):
-    run(cluster, 1, "echo one > /data/lines; seq 2 3 >> /data/lines; on 3 echo four >> /data/lines")
+    run(cluster, 1, f"echo one > /data/lines; seq 2 3 >> /data/lines; on {NUMBER[3]} echo four >> /data/lines")
     assert run(cluster, 2, "cd /data; wc -l < lines; cat lines; cd /").split() == ["4", "one", "2", "3", "four"]
     run(cluster, 1, "cp /bin/fs_load /data/program; printf '#!/bin/sh\\necho ran\\n' > /data/script; chmod +x /data/script")
-    assert run(cluster, 2, "/data/script; on 3 /data/script") == "ran\nran\n"
-    run(cluster, 2, "/data/program write /tmp/out 1 && on 3 /data/program read /tmp/out 1")
+    assert run(cluster, 2, f"/data/script; on {NUMBER[3]} /data/script") == "ran\nran\n"
+    run(cluster, 2, f"/data/program write /tmp/out 1 && on {NUMBER[3]} /data/program read /tmp/out 1")
 
 
 @pytest.mark.gate
 @pytest.mark.parametrize("command, message", [
     ("fs where /tmp", "not under /data"), ("fs check /data/none", "No such file"), ("fs frobnicate", "usage"),
-    ("fs abandon 2", "--accept-data-loss"), ("fs abandon 2 --accept-data-loss", "is up"), ("df /none", "No such file"),
-    ("allow status read write jobs -- fs abandon 2 --accept-data-loss", "needs the permission `admin`")])
+    (f"fs abandon {NUMBER[2]}", "--accept-data-loss"), (f"fs abandon {NUMBER[2]} --accept-data-loss", "is up"),
+    ("df /none", "No such file"),
+    (f"allow status read write jobs -- fs abandon {NUMBER[2]} --accept-data-loss", "needs the permission `admin`")])
 def test_errors_name_the_cause(cluster, command, message):
     result = cluster.exec(1, command, limit=HANG_S)
     assert result.status != 0 and message in result.text
@@ -287,7 +289,7 @@ def test_a_paused_task_cannot_write_after_its_successor(joined):
 
     run(cluster, 1, "run --job --name writer --restart on-failure "
                     "sh -c 'while true; do echo $SHOAL_NODE >> /data/attempts; done'")
-    paused = int(cluster.wait_until(lambda: writers(1), "the task writes", HANG_S)[0])
+    paused = machine_of(int(cluster.wait_until(lambda: writers(1), "the task writes", HANG_S)[0]))
     other = paused % 3 + 1
     cluster.pause(paused)
     try:

@@ -4,10 +4,11 @@ import pytest
 from access_clients import ok, run, runner, shell
 from clusters import booted
 from limits import HANG_S
+from node_numbers import NUMBER
 from sftp_client import session
 
 pytestmark = pytest.mark.gate
-USER = "allow status read nodes -- on 2"
+USER = f"allow status read nodes -- on {NUMBER[2]}"
 RACE = """
 lua -e 'for i = 1, 60 do local f = io.open("f", "w") if f then f:close() end os.rename("secret", "f") os.rename("f", "secret") end
         io.open("done", "w"):close()' &

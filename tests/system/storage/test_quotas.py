@@ -5,6 +5,7 @@ import pytest
 
 from access_clients import HANG_S, Api, Visitor, ok, shell
 from clusters import booted
+from node_numbers import NUMBER
 
 
 @pytest.fixture(scope="module")
@@ -52,7 +53,7 @@ def test_a_quota_limits_one_account_on_every_node(cluster, alice, bob):
     assert usage(cluster, "alice") == {"user": 40000, "role": "account", "account": "alice", "bytes": 3 << 19, "files": 3,
                                        "quota_bytes": 3 << 19, "quota_files": None}
     assert "alice 1.5M 1.5M 3 none" in " ".join(ok(alice("fs usage")).split())
-    assert over_quota(alice("on 2 dd if=/dev/zero of=/data/home/alice/more count=1"))
+    assert over_quota(alice(f"on {NUMBER[2]} dd if=/dev/zero of=/data/home/alice/more count=1"))
     api = Api(cluster, 3, shell(cluster, "access add-token alice --role account").strip())
     api("PUT", "/v1/files/data/home/alice/more", b"more", expect=507)
     assert [row["bytes"] for row in api("GET", "/v1/fs/usage") if row["account"] == "alice"] == [3 << 19]

@@ -6,8 +6,9 @@ import pytest
 from access_clients import shell
 from clusters import booted
 from limits import HANG_S
+from node_numbers import NUMBER
 
-USER = "allow status read nodes -- on 2"
+USER = f"allow status read nodes -- on {NUMBER[2]}"
 
 
 @pytest.fixture(scope="module")
@@ -42,14 +43,14 @@ def test_a_user_gets_a_removed_folder_back(cluster):
     assert "snapshots" not in shell(cluster, "find /data; tar -C /data -c . | tar -t")
     assert shell(cluster, f"(cd {old}/u/d; pwd -P; cd -P ../../..; ls)") == f"{old}/u/d\nmonday\n"
     shell(cluster, "fs snapshot remove monday")
-    assert "No such file" in refusal(cluster, f"on 3 ls {old}")
+    assert "No such file" in refusal(cluster, f"on {NUMBER[3]} ls {old}")
 
 
 def test_programs_and_databases_work_in_a_snapshot(cluster):
     old = "/data/.snapshots/s"
     shell(cluster, "cp /bin/lua /data/lua; sqlite3 /data/db 'create table t(n); insert into t values (1)'; fs snapshot create s")
     shell(cluster, "rm /data/lua; sqlite3 /data/db 'update t set n = 2'")
-    assert shell(cluster, f"on 3 sqlite3 {old}/db 'select n from t'; {old}/lua -e 'print(7)'") == "1\n7\n"
+    assert shell(cluster, f"on {NUMBER[3]} sqlite3 {old}/db 'select n from t'; {old}/lua -e 'print(7)'") == "1\n7\n"
     assert "differ" in refusal(cluster, f"cmp {old}/db /data/db")
     assert " 0 damaged" in shell(cluster, f"fs check {old}")
     assert "exists already" in refusal(cluster, "fs snapshot create s")

@@ -4,6 +4,7 @@ import pytest
 from access_clients import ok, run, runner, shell
 from clusters import booted
 from limits import HANG_S
+from node_numbers import NUMBER
 from sdk_build import TOP
 
 pytestmark = pytest.mark.gate
@@ -26,8 +27,8 @@ def full():
     "awk '{print > \"f\"}' /tmp/lines", "tar --overwrite -xf /tmp/lines.tar", "cp /tmp/lines lines",
     "lua -e 'io.open(\"f\", \"w\"):write((\"x\"):rep(40000))'",
     f"echo \"$({LINES})\" > f", f"{{ echo \"$({LINES})\"; /bin/true; }} > f", f"exec 3> f; echo \"$({LINES})\" >&3 && exec 3>&-",
-    f"on 2 {LINES} > f", f"on 2 sh -c '{LINES} > /data/out/f'",
-    "on 2 careless_writer munmap - 0<> f",
+    f"on {NUMBER[2]} {LINES} > f", f"on {NUMBER[2]} sh -c '{LINES} > /data/out/f'",
+    f"on {NUMBER[2]} careless_writer munmap - 0<> f",
     *(f"careless_writer {how} f" for how in ("exit", "stream", "dup2", "sync", "exec", "search", "fork"))])
 def test_lost_output_fails_the_command(full, command):
     result = full.exec(1, f"(cd /data/out; {command})", limit=HANG_S)

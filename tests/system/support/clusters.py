@@ -3,6 +3,7 @@ import contextlib
 import pathlib
 import tempfile
 
+import node_numbers
 from limits import HANG_S
 from shoalcluster import paths
 from shoalcluster.client import Cluster
@@ -14,6 +15,7 @@ def booted(name, nodes, **settings):
     logs = pathlib.Path(paths.build_folder(), "test", "system", name)
     for log in logs.glob("node*.log"):
         log.unlink()
+    settings = node_numbers.settings_for(nodes) | settings
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
         cluster = Cluster.up(folder=f"{folder}/c", attached=True, logs=str(logs), nodes=nodes, boot="pvh", accel="tcg",
                              **settings)
@@ -21,6 +23,7 @@ def booted(name, nodes, **settings):
             for node in range(1, nodes + 1):
                 cluster.wait_shell(node, HANG_S)
             cluster.wait_quorum(range(1, nodes + 1), HANG_S)
+            node_numbers.promote_voters(cluster, settings.get("numbers", []))
             yield cluster
         finally:
             cluster.down()
