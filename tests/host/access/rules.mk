@@ -4,7 +4,7 @@ HOST_SRCS_access := $(addprefix $(ACCESS)/,accounts/accounts.c accounts/role.c c
   $(filter-out %/api_submit.c %/server.c %/tls.c,$(wildcard $(ACCESS)/http/*.c)) \
   $(addprefix user/sdk/lib/,deadline.c keys.c outcome.c txn.c) $(addprefix user/lib/,cli/json.c cli/lines.c control/connection.c) \
   $(addprefix tests/host/access/,client.c cluster.c node.c services.c) \
-  user/libos/account.c user/libos/account_groups.c user/libos/shares.c user/libos/sync.c lib/base/format.c lib/base/shares.c tests/host/lib/faults.c $(FAKE_KERNEL)
+  user/libos/account.c user/libos/account_groups.c user/libos/shares.c user/libos/sync.c lib/sched/spec/indices.c lib/sched/spec/node_ranges.c lib/base/format.c lib/base/shares.c tests/host/lib/faults.c $(FAKE_KERNEL)
 HOST_FLAGS_access = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/access/newlib.h $(FAKE_KERNEL_FLAGS) -I$(ACCESS) $(ACCESS_INCLUDE) \
   $(CONTROL_INCLUDE) -idirafter user/libc/include
 HOST_NEEDS_access = $(IDL_STAMP) $(ACCESS_NEEDS)

@@ -11,6 +11,7 @@
 #include <control/job_samples.h>
 #include <control/moves.h>
 #include <control/node.h>
+#include <control/nodes.h>
 #include <control/overdue.h>
 #include <control/processes.h>
 #include <control/quotas.h>
@@ -98,8 +99,9 @@ err_t control_jobs_write(struct control *c, struct json *j, const struct control
 err_t control_overdue_each(struct control *c, control_overdue_visit *visit, void *context) { visit(&(struct overdue_row){.job = 7, .tasks = 2, .name = "sum"}, context); return called(c, " overdue"); }
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context) { visit(NULL, context); return called(c, " each"); }
 err_t control_images_write(struct control *c, struct json *j) { return row(j, called(c, "images")); }
-err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect) { return row(j, called(c, "nodes")); }
-void control_disks_write(struct control *c, struct json *j) { row(j, E_OK); }
+err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only) { return row(j, only ? called(c, " nodes %u", node_set_next(only, 0)) : called(c, "nodes")); }
+err_t control_disks_write(struct control *c, struct json *j, const struct node_set *only) { return row(j, called(c, " disks %u", only ? node_set_next(only, 0) : 0)); }
+err_t control_node_set_parse(struct control *c, const char *text, struct node_set *set) { node_set_add(set, 1000); return called(c, "%s", text); }
 err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node) { return row(j, E_OK); }
 err_t control_node_change(struct control *c, const char *node, enum cluster_members action, char *message) { strcpy(message, AWKWARD); return called(c, "%s %s", action == CLUSTER_MEMBERS_DRAIN ? "drain" : "other", node); }
 err_t control_processes_write(struct control *c, struct json *j, bool servers) { return row(j, called(c, "processes %d", servers)); }
@@ -113,6 +115,7 @@ err_t control_space_each(struct control *c, bool of_groups, control_space_visito
 void control_space_json(const struct quota_usage *usage, const char *account, void *json) { row(json, E_OK); }
 err_t control_backup_begin(struct control *c, bool local, struct control_backup *backup) { backup->bytes = 6; return called(c, "backup %d", local); }
 err_t control_backup_write(struct control *c, const struct control_backup *backup, FILE *out) { fputs("backup", out); return called(c, " write"); }
+err_t control_level_read(handle_t cluster, uint32_t *level) { *level = world->level; return called(NULL, "versions"); }
 err_t control_versions_read(handle_t cluster, struct control_versions *v) { v->level = world->level; return called(NULL, "versions"); }
 err_t control_upgrade_finalize(struct control *c, struct control_versions *v) { return called(c, "finalize"); }
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
@@ -126,7 +129,7 @@ void control_storage_json(struct json *j, const struct control_storage *storage)
 void control_versions_json(struct json *j, const struct control_versions *v) { row(j, E_OK); }
 void control_status_json(struct json *j, const char *key, const struct cluster_status *status) {}
 err_t shoal_node_number(handle_t cluster, uint64_t deadline, const char *word, uint32_t *node) { return E_OK; }
-err_t shoal_nodes(handle_t cluster, uint64_t deadline, struct cluster_node *nodes, uint32_t room, uint32_t *count) { nodes[0] = (struct cluster_node){.node = 1, .state = 1, .name = "a\"b\\\n"}; *count = 1; return E_OK; }
+err_t control_nodes_read(handle_t cluster, uint64_t deadline, struct control_nodes *list) { if ((list->rows = malloc(sizeof *list->rows))) list->rows[list->count++] = (struct cluster_node){.node = 1, .state = 1, .name = "a\"b\\\n"}; return E_OK; }
 void shoal_locks_begin(struct shoal_locks *locks, handle_t cluster) {}
 err_t shoal_locks_next(struct shoal_locks *locks, uint64_t deadline, const struct cluster_lock **lock) { return E_NOT_FOUND; }
 err_t lease_acquire(const struct lease_request *r, uint64_t *fence) { *fence = UINT64_MAX; return called(NULL, "acquire %s %lu", r->lock, r->ttl_ms); }

@@ -15,6 +15,8 @@ static const struct example {
     {"GET /healthz", "", 200, "check"},
     {"GET /v1/status", "", 200, ""},
     {"GET /v1/nodes", "", 200, "nodes"},
+    {"GET /v1/nodes?nodes=1000,2-3", "", 200, "1000,2-3 nodes 1000"},
+    {"GET /v1/disks?nodes=node1000", "", 200, "node1000 disks 1000"},
     {"POST /v1/nodes/" AWKWARD_URL "/drain", "", 200, "drain " AWKWARD},
     {"POST /v1/nodes/2/labels", "{\"rack\": \"a b\", \"gpu\": null}", 200, "label 2 rack=a b gpu- capacity"},
     {"POST /v1/nodes/2/labels", "{\"a=b\": \"c\"}", 400, ""},

@@ -1,12 +1,12 @@
 /* Asking the kernel's cluster service. */
 #include "membership/versions.h"
+#include "nodes/summary.h"
 #include "shoal.h"
 
 #include <control/health.h>
 #include <control/node.h>
 #include <control/processes.h>
 #include <idl/cluster.h>
-#include <shoal/nodes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,12 +31,12 @@ bool cluster_status_read(struct cluster_status *out)
     return shoal_cluster() && shoal_cluster_status(shoal_cluster(), SHOAL_NEVER, out) == E_OK;
 }
 
-uint32_t cluster_nodes_read(struct cluster_node *nodes, uint32_t room)
+const struct control_nodes *cluster_nodes_now(void)
 {
-    uint32_t count = 0;
-    if (shoal_cluster())
-        (void)shoal_nodes(shoal_cluster(), SHOAL_NEVER, nodes, room, &count);
-    return count;
+    static struct control_nodes nodes;
+    if (shoal_cluster() && control_nodes_read(shoal_cluster(), SHOAL_NEVER, &nodes) == E_NO_MEMORY)
+        exit(fail("out of memory"));
+    return &nodes;
 }
 
 uint32_t cluster_node_number(const char *word)
@@ -77,18 +77,54 @@ static const char *node_state(const struct cluster_node *n)
     return words[n->state < 5 ? n->state : 0];
 }
 
-static struct control_versions versions;
+static const char *node_role(const struct cluster_node *n)
+{
+    if (n->leader)
+        return "leader";
+    return n->voter ? "voter" : "learner";
+}
 
 static void show_node(const struct cluster_node *n, uint32_t self)
 {
     printf("%4u%c %-14.32s %-10s %-8s %-8s %-15s %9s ago %4u%% %5u %8s  %.64s\n", n->node, n->node == self ? '*' : ' ',
-           n->name, node_state(n),
-           n->leader  ? "leader"
-           : n->voter ? "voter"
-                      : "learner",
-           n->durable ? "durable" : "memory", address_text(n->ipv4),
+           n->name, node_state(n), node_role(n), n->durable ? "durable" : "memory", address_text(n->ipv4),
            n->node == self ? "0 s" : duration_text(n->last_heard_ns), n->busy_percent, n->running,
            n->free_bytes ? size_text(n->free_bytes) : "-", n->note);
+}
+
+static void show_load(const struct control_nodes *nodes)
+{
+    uint64_t members = 0, up = 0, cpus = 0, busy = 0, processes = 0, free_bytes = 0;
+    for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++) {
+        members += n->state != CONTROL_NODE_REMOVED;
+        if (n->state != CONTROL_NODE_UP)
+            continue;
+        up++;
+        cpus += n->cpus;
+        busy += (uint64_t)n->busy_percent * n->cpus;
+        processes += n->running;
+        free_bytes += n->free_bytes;
+    }
+    printf("up: %lu of %lu nodes, with %lu CPUs (%lu%% busy), %lu processes and %.1f GiB of free memory\n", up, members,
+           cpus, cpus ? busy / cpus : 0, processes, (double)free_bytes / (1 << 30));
+}
+
+static void show_groups(const struct control_nodes *nodes)
+{
+    struct summary summary = {0};
+    for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++)
+        summary_add(&summary, n->node, n->note, "%-8s %-8s %-8s", node_state(n), node_role(n),
+                    n->durable ? "durable" : "memory");
+    summary_print(&summary, "STATE    ROLE     LOG");
+    show_load(nodes);
+}
+
+static void show_rows(const struct control_nodes *nodes, uint32_t self)
+{
+    printf(
+        "NODE  NAME           STATE      ROLE     LOG      ADDRESS              HEARD     BUSY PROCS     FREE  NOTE\n");
+    for (uint32_t i = 0; i < nodes->count; i++)
+        show_node(&nodes->rows[i], self);
 }
 
 bool show_refused_frames(const struct cluster_status *s, const char *heading)
@@ -119,24 +155,24 @@ static void show_refused(const struct cluster_status *s)
                (unsigned long long)s->carrier_malformed, (unsigned long long)s->carrier_broken);
 }
 
-static int show_nodes(bool as_json)
+static int show_nodes(const struct listing_format *format)
 {
-    static struct cluster_node nodes[NODES_MAX];
+    static struct control_versions versions;
     struct cluster_status status;
-    if (as_json && control_nodes_write(control(), &(struct json){.out = stdout}, CONTROL_COMMANDS))
+    if (format->as_json && control_nodes_write(control(), &(struct json){.out = stdout}, CONTROL_COMMANDS, NULL))
         return fail("%s", control()->error);
-    if (as_json)
+    if (format->as_json)
         return 0;
     if (!cluster_status_read(&status))
         return fail("the cluster service does not answer");
-    uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
+    const struct control_nodes *nodes = cluster_nodes_now();
     (void)control_versions_read(shoal_cluster(), &versions);
-    control_note_storage(shoal_cluster(), &status, nodes, count);
-    printf(
-        "NODE  NAME           STATE      ROLE     LOG      ADDRESS              HEARD     BUSY PROCS     FREE  NOTE\n");
-    for (uint32_t i = 0; i < count; i++)
-        show_node(&nodes[i], status.node);
-    if (count == 0)
+    control_note_storage(shoal_cluster(), &status, nodes->rows, nodes->count);
+    if (summary_is_wanted(format, nodes->count))
+        show_groups(nodes);
+    else
+        show_rows(nodes, status.node);
+    if (nodes->count == 0)
         printf("no members are known: %s\n", status.waiting[0] ? waiting_text(&status) : "this node runs alone");
     if (status.voters[0])
         printf("voters: %.256s\n", status.voters);
@@ -149,7 +185,6 @@ static const struct {
     const char *word;
     uint32_t action; /* enum cluster_members */
 } members_words[] = {{"add", CLUSTER_MEMBERS_ADD},
-                     {"undrain", CLUSTER_MEMBERS_ADD},
                      {"promote", CLUSTER_MEMBERS_PROMOTE},
                      {"demote", CLUSTER_MEMBERS_DEMOTE},
                      {"transfer", CLUSTER_MEMBERS_TRANSFER}};
@@ -160,6 +195,22 @@ static int change_members(uint32_t action, const char *which)
     if (control_node_change(control(), which, action, words))
         return fail("%s", control()->error);
     puts(words);
+    return 0;
+}
+
+/* It takes a set, because an upgrade that stops can leave many nodes drained. */
+static int undrain(const char *which)
+{
+    struct node_set nodes = {0};
+    if (control_node_set_parse(control(), which, &nodes))
+        return fail("%s", control()->error);
+    EACH_NODE_OF (node, &nodes) {
+        char words[CONTROL_TEXT_BYTES];
+        if (control_node_change_unchecked(control(), node, CLUSTER_MEMBERS_ADD, words))
+            return fail("%s", control()->error);
+        puts(words);
+        admin_action_record();
+    }
     return 0;
 }
 
@@ -182,12 +233,11 @@ static int rename_node(const char *which, const char *name)
 
 int nodes_run(int argc, char **argv)
 {
-    bool as_json = false;
-    const struct cli_option nodes_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
     if (argc == 1 || argv[1][0] == '-') {
-        if (!parse_words(argv + 1, nodes_options, 0, 0, 0))
+        struct listing_format format;
+        if (!listing_format_parse(argv + 1, &format))
             return usage();
-        return cluster_handle() ? show_nodes(as_json) : 1;
+        return cluster_handle() ? show_nodes(&format) : 1;
     }
     if (strcmp(argv[1], "drain") == 0 || strcmp(argv[1], "remove") == 0)
         return departure_run(argc, argv);
@@ -197,6 +247,8 @@ int nodes_run(int argc, char **argv)
         return usage();
     if (!cluster_handle())
         return 1;
+    if (strcmp(argv[1], "undrain") == 0)
+        return undrain(parsed.operands[0]);
     return renames ? rename_node(parsed.operands[0], parsed.operands[1]) : members_run(argv[1], parsed.operands[0]);
 }
 

@@ -41,8 +41,8 @@ struct control *control(void);
 /* cluster.c: HANDLE_NONE, after telling why, if there is no cluster service. */
 handle_t cluster_handle(void);
 bool cluster_status_read(struct cluster_status *out);
-/* All nodes that are known, at most `room`; their number. 0 without a cluster. */
-uint32_t cluster_nodes_read(struct cluster_node *nodes, uint32_t room);
+/* All known nodes; none without a cluster. Valid until the next call. Exits if memory runs out. */
+const struct control_nodes *cluster_nodes_now(void);
 /* The node's number for "3", "node3" or its name; 0 if there is none. Exits if several nodes have the name. */
 uint32_t cluster_node_number(const char *word);
 /* Deadline for one question to another node or to the quorum. */

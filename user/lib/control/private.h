@@ -73,7 +73,7 @@ err_t history_result(struct control *c, int error);
 
 /* Waits until the nodes have no movable tasks. They take no new tasks for 20 s more. An error cancels it on all. */
 err_t evacuation_run(struct control *c, const uint32_t *nodes, uint32_t count);
-void evacuation_cancel(const struct control *c, const uint32_t *nodes, uint32_t count);
+void evacuation_cancel(struct control *c, const uint32_t *nodes, uint32_t count);
 
 /* jobs.c. 0: the caller is no account. */
 uint32_t callers_account(const struct control *c);

@@ -95,7 +95,7 @@ void observe_members(const struct view *view)
     static struct observed told;
     static uint64_t told_term;
     struct observed stored = {0};
-    struct control_versions versions;
+    static struct control_versions versions;
     uint32_t bytes;
     err_t err = cluster_get_local(shoal_cluster(), DEADLINE_NEVER, OBSERVED_KEY, NULL, &stored, sizeof stored, &bytes);
     if (err || bytes != sizeof stored || stored.format != NODE_RECORD_FORMAT)

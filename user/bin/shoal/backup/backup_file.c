@@ -67,6 +67,14 @@ static struct wire_reader next_record(struct reader *r)
     return wire_reader(r->record, whole ? bytes : 0);
 }
 
+/* The Raft configuration names every member, so it can be longer than any record of the tables. */
+static void skip_configuration(struct reader *r)
+{
+    uint32_t bytes = 0;
+    if (consume(r, &bytes, sizeof bytes) && require(r, bytes && bytes <= sizeof r->value, damaged))
+        consume(r, r->value, bytes);
+}
+
 /* ---- large values ---- */
 
 static void defer_key(struct reader *r, uint64_t revision, const char *name)
@@ -159,7 +167,7 @@ static void read_key(struct reader *r, struct wire_reader *fields)
 /* Nodes, sessions, locks and names belong to the processes and machines of the old cluster. */
 static void read_snapshot(struct reader *r)
 {
-    next_record(r); /* the Raft configuration */
+    skip_configuration(r);
     for (uint8_t part = 0; !r->error && part != PART_END;) {
         struct wire_reader fields = next_record(r);
         part = wire_get_u8(&fields);

@@ -123,17 +123,14 @@ void data_require(err_t err, const char *action, const char *subject)
 bool data_is_available(void)
 {
     static struct control_storage storage;
-    uint32_t absent = 0;
-    bool is_counted[NODES_MAX + 1] = {0};
+    struct node_set absent = {0};
     if (control_storage_read(control(), &storage) != E_OK)
         return false;
     for (const struct fs_store_row *row = storage.stores; row < storage.stores + storage.status.store_count; row++)
         if (row->state == FS_STORE_DOWN || row->state == FS_STORE_LOST ||
-            (row->state == FS_STORE_FAILED && !row->total_bytes)) {
-            absent += !is_counted[row->node % (NODES_MAX + 1)];
-            is_counted[row->node % (NODES_MAX + 1)] = true;
-        }
-    return storage.status.health != FS_UNAVAILABLE || 2 * absent < storage.status.replicas;
+            (row->state == FS_STORE_FAILED && !row->total_bytes))
+            node_set_add(&absent, row->node);
+    return storage.status.health != FS_UNAVAILABLE || 2 * node_set_count(&absent) < storage.status.replicas;
 }
 
 struct os_memory *data_block(struct os_memory *block)

@@ -13,24 +13,18 @@
 static struct {
     handle_t service;
     bool silent;
-} nodes[NODES_MAX + 1];
+} nodes[CLUSTER_NODES_MAX + 1];
 
 static bool node_is_up(uint32_t node)
 {
-    static struct cluster_node rows[NODES_MAX];
-    static uint32_t count;
-    if (!count)
-        count = cluster_nodes_read(rows, NODES_MAX);
-    for (uint32_t i = 0; i < count; i++)
-        if (rows[i].node == node)
-            return rows[i].state == 1;
-    return true;
+    struct cluster_node row;
+    return control_node_read(shoal_cluster(), soon(), node, &row) || row.state == CONTROL_NODE_UP;
 }
 
 static err_t number_of(uint32_t node, uint64_t kernel_id, uint64_t *id_out)
 {
     err_t err = E_OK;
-    if (node > NODES_MAX || nodes[node].silent)
+    if (node > CLUSTER_NODES_MAX || nodes[node].silent)
         return E_NOT_DELIVERED;
     if (!nodes[node].service)
         err = node_is_up(node) ? node_processes(node, &nodes[node].service) : E_NOT_DELIVERED;

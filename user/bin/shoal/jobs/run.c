@@ -126,7 +126,7 @@ bool is_unknown_node(uint32_t node)
 
 static bool is_in_cluster(void)
 {
-    return cluster_nodes_read(&(struct cluster_node){0}, 1);
+    return cluster_nodes_now()->count;
 }
 
 static bool is_allowed(uint32_t node)

@@ -98,15 +98,16 @@ static unsigned long generation(void)
     return strtoul(text + strcspn(text, "0123456789"), NULL, 10);
 }
 
-/* The others may still be about to take the key. */
+/* The others may still be about to take the key. They can also be missing from a list that was too long. */
 static bool waits_for_the_absent_only(void)
 {
     unsigned nodes = 0, absent = 0;
-    for (const char *at = strstr(text, "waits for "); at && *at && *at != '\n'; at++) {
+    const char *at = strstr(text, "waits for ");
+    for (; at && *at && *at != '\n'; at++) {
         nodes += strncmp(at, "node ", 5) == 0;
         absent += strncmp(at, "(absent)", 8) == 0;
     }
-    return absent > 0 && absent == nodes;
+    return absent > 0 && absent == nodes && *at == '\n';
 }
 
 /* Until it is done: it also goes on without who looks. */

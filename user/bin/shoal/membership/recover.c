@@ -88,7 +88,7 @@ int raft_by_hand_run(int argc, char **argv)
         return fail("no terminal to confirm on; use `raft %s %s CLUSTER`: nothing was done", kind->word, kind->consent);
     if (!consent[0])
         return fail("nothing was typed: nothing was done");
-    struct lost_nodes lost;
+    struct node_set lost;
     bool recovers = kind == kind_of("recover");
     if (recovers)
         data_note_lost(&lost);

@@ -13,8 +13,6 @@
 #define QUORUM_MS 30000
 #define POLL_US   250000
 
-enum { NODE_UP = 1 };
-
 /* Valid until the next call. */
 static const struct control_storage *read_storage(void)
 {
@@ -22,22 +20,22 @@ static const struct control_storage *read_storage(void)
     return control_storage_read(control(), &report) ? NULL : &report;
 }
 
-static bool is_lost(const struct lost_nodes *lost, const struct fs_store_row *row)
+static bool is_lost(const struct node_set *lost, const struct fs_store_row *row)
 {
-    return row->node <= NODES_MAX && lost->at[row->node] && row->state >= FS_STORE_DOWN && row->state <= FS_STORE_LOST;
+    return node_set_has(lost, row->node) && row->state >= FS_STORE_DOWN && row->state <= FS_STORE_LOST;
 }
 
-void data_note_lost(struct lost_nodes *lost)
+void data_note_lost(struct node_set *lost)
 {
-    static struct cluster_node nodes[NODES_MAX];
     const struct control_storage *report = read_storage();
-    *lost = (struct lost_nodes){0};
-    for (uint32_t i = 0, count = cluster_nodes_read(nodes, NODES_MAX); i < count; i++)
-        if (nodes[i].node <= NODES_MAX && nodes[i].voter && nodes[i].state != NODE_UP)
-            lost->at[nodes[i].node] = true;
+    const struct control_nodes *nodes = cluster_nodes_now();
+    *lost = (struct node_set){0};
+    for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++)
+        if (n->voter && n->state != CONTROL_NODE_UP)
+            node_set_add(lost, n->node);
     for (uint32_t i = 0; report && i < report->status.store_count; i++)
-        if (report->stores[i].node <= NODES_MAX && report->stores[i].state == FS_STORE_LOST)
-            lost->at[report->stores[i].node] = true;
+        if (report->stores[i].state == FS_STORE_LOST)
+            node_set_add(lost, report->stores[i].node);
 }
 
 /* The file server may need the new quorum to find its ring. */
@@ -67,21 +65,18 @@ static void abandon(uint32_t node)
         printf("/data: abandoned the store of node %u.\n", node);
 }
 
-void data_recover(const struct lost_nodes *lost)
+void data_recover(const struct node_set *lost)
 {
     const struct control_storage *report = await_report();
     if (report && report->status.health != FS_UNAVAILABLE)
         return;
-    uint32_t count = 0, stores = report ? report->status.store_count : 0;
-    struct lost_nodes storing = {0};
-    for (uint32_t i = 0; i < stores; i++) {
-        if (is_lost(lost, &report->stores[i]) && !storing.at[report->stores[i].node]) {
-            storing.at[report->stores[i].node] = true;
-            count++;
-        }
-    }
-    for (uint32_t node = 1; count && node <= NODES_MAX && 2 * count >= report->status.replicas; node++)
-        if (storing.at[node])
+    struct node_set storing = {0};
+    for (uint32_t i = 0; report && i < report->status.store_count; i++)
+        if (is_lost(lost, &report->stores[i]))
+            node_set_add(&storing, report->stores[i].node);
+    if (report && 2 * node_set_count(&storing) >= report->status.replicas) {
+        EACH_NODE_OF (node, &storing)
             abandon(node);
+    }
     puts("/data: once the other survivors have joined, run `fs status` and `fs check`.");
 }

@@ -13,43 +13,63 @@ const char *version_text(const struct cluster_version *row)
     return control_version_text(row, text);
 }
 
-static uint64_t nodes_with_image(const struct control_versions *v, const struct cluster_version *like)
+struct node_set versions_with_image(const struct control_versions *v, const struct cluster_version *like)
 {
-    uint64_t nodes = 0;
+    struct node_set nodes = {0};
     for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++)
         if (row->release == like->release && row->image == like->image)
-            nodes |= 1ULL << (row->node - 1);
+            node_set_add(&nodes, row->node);
     return nodes;
+}
+
+static void print_numbers(const struct node_set *nodes)
+{
+    printf("node%s", node_set_count(nodes) > 1 ? "s" : "");
+    EACH_NODE_OF (node, nodes)
+        printf("%s %u", node == node_set_next(nodes, 0) ? "" : ",", node);
 }
 
 void versions_summarize(const struct control_versions *v)
 {
-    uint64_t shown = 0;
+    char text[CONTROL_TEXT_BYTES];
+    struct node_set shown = {0};
     for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++) {
-        uint64_t nodes = nodes_with_image(v, row);
-        if (!row->release || (nodes & shown))
+        if (!row->release || node_set_has(&shown, row->node))
             continue;
-        printf("%s%s on node%s", shown ? "; " : "versions: ", version_text(row), nodes & (nodes - 1) ? "s" : "");
-        for (uint64_t left = nodes; left; left &= left - 1)
-            printf("%s %d", left == nodes ? "" : ",", __builtin_ctzll(left) + 1);
-        shown |= nodes;
+        const struct node_set nodes = versions_with_image(v, row);
+        printf("%s%s on ", node_set_is_empty(&shown) ? "versions: " : "; ", version_text(row));
+        if (control_nodes_are_many(v->count))
+            fputs(control_nodes_text(&nodes, text), stdout);
+        else
+            print_numbers(&nodes);
+        node_set_unite(&shown, &nodes);
     }
-    if (shown)
+    if (!node_set_is_empty(&shown))
         putchar('\n');
 }
 
-static void show_table(const struct control_versions *v)
+static void show_table(const struct control_versions *v, bool as_summary)
 {
+    static const char heading[] = "VERSION        LEVEL  ABI  STATE";
+    struct summary summary = {0};
     bool any_newer = false, all_newer = true;
-    printf("NODE  VERSION        LEVEL  ABI  STATE\n");
+    if (!as_summary)
+        printf("NODE  %s\n", heading);
     for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++) {
+        char columns[SUMMARY_COLUMNS_BYTES];
         if (row->role == CLUSTER_MEMBERS_REMOVE)
             continue;
-        printf("%4u  %-14s %5u %4u  %s%s\n", row->node, version_text(row), row->level, row->abi,
-               row->joined ? "ready" : "not ready", row->role == CLUSTER_MEMBERS_DRAIN ? ", drained" : "");
+        snprintf(columns, sizeof columns, "%-14s %5u %4u  %s%s", version_text(row), row->level, row->abi,
+                 row->joined ? "ready" : "not ready", row->role == CLUSTER_MEMBERS_DRAIN ? ", drained" : "");
+        if (as_summary)
+            summary_add(&summary, row->node, "", "%s", columns);
+        else
+            printf("%4u  %s\n", row->node, columns);
         any_newer |= row->level > v->level;
         all_newer &= row->level > v->level;
     }
+    if (as_summary)
+        summary_print(&summary, heading);
     printf("The cluster is at format level %u.\n", v->level);
     if (any_newer)
         puts(all_newer
@@ -57,15 +77,15 @@ static void show_table(const struct control_versions *v)
                  : "Some nodes still run the previous image.");
 }
 
-int versions_show(bool as_json)
+int versions_show(const struct listing_format *format)
 {
-    struct control_versions v;
+    static struct control_versions v;
     err_t err = control_versions_read(shoal_cluster(), &v);
     if (err)
         return fail("%s", words_for(err));
-    if (as_json)
+    if (format->as_json)
         control_versions_json(&(struct json){.out = stdout}, &v);
     else
-        show_table(&v);
+        show_table(&v, summary_is_wanted(format, v.count));
     return 0;
 }

@@ -9,8 +9,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { NODE_UP = 1, NODE_REMOVED = 3 };
-
 struct options {
     const char *node;
     bool all, force, now;
@@ -39,24 +37,38 @@ static int end_at_once(enum cluster_power how)
                           : words_for(err));
 }
 
+static void tell_of_all(const struct node_set *told, const struct node_set *absent)
+{
+    char text[CONTROL_TEXT_BYTES];
+    if (!node_set_is_empty(told))
+        printf("%s: powering off\n", control_nodes_text(told, text));
+    if (!node_set_is_empty(absent))
+        fail("warning: %s: down or cut off, and not told", control_nodes_text(absent, text));
+}
+
 /* This node comes last, since the requests go through it. */
 static int power_off_all(void)
 {
-    static struct cluster_node nodes[NODES_MAX];
     struct cluster_status status;
+    struct node_set told = {0}, absent = {0};
     int result = 0;
     cluster_status_read(&status);
-    const uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++) {
-        if (n->node == status.node || n->state == NODE_REMOVED)
+    const struct control_nodes *nodes = cluster_nodes_now();
+    const bool are_many = control_nodes_are_many(nodes->count);
+    for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++) {
+        const bool answers = n->state == CONTROL_NODE_UP;
+        if (n->node == status.node || n->state == CONTROL_NODE_REMOVED)
             continue;
-        if (n->state != NODE_UP)
-            fail("warning: %s is down or cut off, and was not told", n->name);
-        else if (control_node_power(control(), n->node, CLUSTER_POWER_OFF_ALL))
+        if (answers && control_node_power(control(), n->node, CLUSTER_POWER_OFF_ALL))
             result = fail("%s", control()->error);
-        else
+        else if (are_many)
+            node_set_add(answers ? &told : &absent, n->node);
+        else if (answers)
             printf("%s: powering off\n", n->name);
+        else
+            fail("warning: %s is down or cut off, and was not told", n->name);
     }
+    tell_of_all(&told, &absent);
     if (result)
         return fail("this node stays on");
     if (control_node_power(control(), 0, CLUSTER_POWER_OFF_ALL))
@@ -74,12 +86,8 @@ static bool is_admin(void)
 
 static bool is_up(uint32_t node)
 {
-    static struct cluster_node nodes[NODES_MAX];
-    const uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
-        if (n->node == node)
-            return n->state == NODE_UP;
-    return false;
+    struct cluster_node row;
+    return !control_node_read(shoal_cluster(), SHOAL_NEVER, node, &row) && row.state == CONTROL_NODE_UP;
 }
 
 /* The warning comes first, because the caller's connection ends before the node knows what it has lost. */

@@ -4,9 +4,9 @@
 #include <abi/process.h>
 #include <control/storage.h>
 #include <idl/process.h>
-#include <jobs/nodes.h>
 #include <jobs/registration.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node_view.h"
@@ -125,30 +125,62 @@ int list_services(bool as_json)
     return show_services(&view, as_json ? &j : NULL, NULL);
 }
 
+struct obstacles {
+    const struct control_nodes *nodes;
+    char (*texts)[OBSTACLE_BYTES]; /* by row */
+};
+
+static err_t read_obstacle(struct control *c, uint32_t row, void *context)
+{
+    const struct obstacles *o = context;
+    struct registration registration;
+    uint64_t fence;
+    if (o->nodes->rows[row].state == CONTROL_NODE_REMOVED)
+        return E_OK;
+    const err_t err =
+        registration_read(c->cluster, shoal_in_ms(OBSTACLES_MS), o->nodes->rows[row].node, &fence, &registration);
+    memcpy(o->texts[row], registration.obstacle, OBSTACLE_BYTES);
+    return err;
+}
+
+/* In a large cluster, one warning names all nodes that have the same obstacle. It clears their texts. */
+static void warn_of_obstacle(const struct obstacles *o, uint32_t first)
+{
+    char text[CONTROL_TEXT_BYTES];
+    struct node_set nodes = {0};
+    node_set_add(&nodes, o->nodes->rows[first].node);
+    for (uint32_t row = first + 1; control_nodes_are_many(o->nodes->count) && row < o->nodes->count; row++) {
+        if (strcmp(o->texts[row], o->texts[first]) == 0) {
+            node_set_add(&nodes, o->nodes->rows[row].node);
+            o->texts[row][0] = 0;
+        }
+    }
+    printf("WARNING     %s cannot start %s\n", control_nodes_text(&nodes, text), o->texts[first]);
+}
+
 /* The nodes of the cluster that cannot start tasks: as warnings, or with `j` as an array. */
 static void show_obstacles(const struct node_view *view, struct json *j)
 {
-    static struct cluster_node members[NODES_MAX];
-    const uint64_t deadline = shoal_in_ms(OBSTACLES_MS);
-    err_t err = view->cluster.quorum ? nodes_read(members) : E_NOT_DELIVERED;
+    struct obstacles o = {.nodes = view->cluster.quorum ? cluster_nodes_now() : &(struct control_nodes){0}};
+    o.texts = calloc(o.nodes->count + 1, sizeof *o.texts);
+    if (!o.texts)
+        exit(fail("out of memory"));
+    (void)control_ask_each(control(), o.nodes->count, read_obstacle, &o);
     if (j)
         json_array(j, "cannot_start");
-    for (uint32_t node = 1; !err && node <= NODES_MAX; node++) {
-        struct registration registration = {0};
-        uint64_t fence;
-        if (members[node - 1].node)
-            err = registration_read(shoal_cluster(), deadline, node, &fence, &registration);
-        if (registration.obstacle[0] && j) {
+    for (uint32_t row = 0; row < o.nodes->count; row++) {
+        if (o.texts[row][0] && j) {
             json_object(j, NULL);
-            json_uint(j, "node", node);
-            json_string(j, "detail", registration.obstacle);
+            json_uint(j, "node", o.nodes->rows[row].node);
+            json_string(j, "detail", o.texts[row]);
             json_end(j);
-        } else if (registration.obstacle[0]) {
-            printf("WARNING     node %u cannot start %s\n", node, registration.obstacle);
+        } else if (o.texts[row][0]) {
+            warn_of_obstacle(&o, row);
         }
     }
     if (j)
         json_end(j);
+    free(o.texts);
 }
 
 static int show_json(const struct node_view *view)

@@ -19,20 +19,49 @@ const char *control_waiting_text(const struct cluster_status *s, char text[CONTR
     return text;
 }
 
+err_t control_level_read(handle_t cluster, uint32_t *level_out)
+{
+    uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
+    uint32_t bytes;
+    return cluster_versions(cluster, DEADLINE_NEVER, level_out, rows, sizeof rows, &bytes);
+}
+
+static err_t append_versions(struct control_versions *v, const struct cluster_version *page, uint32_t count)
+{
+    struct cluster_version *rows = realloc(v->rows, (v->count + count) * sizeof *rows);
+    if (!rows)
+        return E_NO_MEMORY;
+    memcpy(rows + v->count, page, count * sizeof *rows);
+    v->rows = rows;
+    v->count += count;
+    return E_OK;
+}
+
 err_t control_versions_read(handle_t cluster, struct control_versions *out)
 {
-    uint32_t bytes = 0;
-    err_t err = cluster_versions(cluster, DEADLINE_NEVER, &out->level, out->rows, sizeof out->rows, &bytes);
-    out->count = err ? 0 : bytes / (uint32_t)sizeof out->rows[0];
+    struct cluster_version page[CLUSTER_ALL_VERSIONS_ROWS_MAX / sizeof(struct cluster_version)];
+    err_t err = E_OK;
+    out->count = 0;
+    for (uint32_t position = 0, bytes = 1; !err && bytes && position <= CLUSTER_NODES_MAX;) {
+        err =
+            cluster_all_versions(cluster, DEADLINE_NEVER, position, &position, &out->level, page, sizeof page, &bytes);
+        if (!err && bytes)
+            err = append_versions(out, page, bytes / sizeof *page);
+    }
+    if (err)
+        out->count = 0;
     return err;
+}
+
+static int compare_with_version(const void *number, const void *row)
+{
+    const uint32_t wanted = *(const uint32_t *)number, node = ((const struct cluster_version *)row)->node;
+    return (wanted > node) - (wanted < node);
 }
 
 const struct cluster_version *control_versions_find(const struct control_versions *v, uint32_t node)
 {
-    for (uint32_t i = 0; i < v->count; i++)
-        if (v->rows[i].node == node)
-            return &v->rows[i];
-    return NULL;
+    return v->count ? bsearch(&node, v->rows, v->count, sizeof *v->rows, compare_with_version) : NULL;
 }
 
 const char *control_version_text(const struct cluster_version *row, char text[CONTROL_VERSION_BYTES])
@@ -51,29 +80,32 @@ static err_t cluster_result(struct control *c, const char *subject, err_t err)
     return err ? control_fail(c, err, "%s: %s", subject, control_error_text(c->cluster, err, text)) : E_OK;
 }
 
-err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect)
+err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only)
 {
-    struct cluster_node nodes[NODES_MAX];
-    struct control_versions versions;
+    struct control_nodes list = {0};
+    struct control_versions versions = {0};
     struct cluster_status status;
     char version[CONTROL_VERSION_BYTES];
-    uint32_t count = 0;
     err_t err = shoal_cluster_status(c->cluster, c->deadline, &status);
-    if (!err)
-        err = shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count);
-    if (err)
+    if (err || (err = control_nodes_read(c->cluster, c->deadline, &list))) {
+        free(list.rows);
         return cluster_result(c, "the cluster service does not answer", err);
+    }
     (void)control_versions_read(c->cluster, &versions);
-    control_note_storage(c->cluster, &status, nodes, count);
+    control_note_storage(c->cluster, &status, list.rows, list.count);
     json_array(j, NULL);
-    for (uint32_t i = 0; i < count; i++) {
+    for (const struct cluster_node *n = list.rows; n < list.rows + list.count; n++) {
+        if (only && !node_set_has(only, n->node))
+            continue;
         json_object(j, NULL);
-        control_node_json(j, &nodes[i], dialect);
-        json_string(j, "version", control_version_text(control_versions_find(&versions, nodes[i].node), version));
-        json_bool(j, "self", nodes[i].node == status.node);
+        control_node_json(j, n, dialect);
+        json_string(j, "version", control_version_text(control_versions_find(&versions, n->node), version));
+        json_bool(j, "self", n->node == status.node);
         json_end(j);
     }
     json_end(j);
+    free(list.rows);
+    free(versions.rows);
     return E_OK;
 }
 

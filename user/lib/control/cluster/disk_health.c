@@ -2,9 +2,13 @@
 
 #include <control/disk_health.h>
 #include <control/node.h>
-#include <shoal/nodes.h>
 
-enum { ANSWER_MS = 1000, NODE_UP = 1 };
+enum { ANSWER_MS = 1000 };
+
+struct node_disks {
+    uint32_t node, count;
+    struct disk_health *rows;
+};
 
 const char *control_disk_health_text(const struct disk_health *health)
 {
@@ -40,30 +44,82 @@ static void write_disk(struct json *j, uint32_t node, uint32_t index, const stru
     json_end(j);
 }
 
-err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node)
+static err_t keep_disks(struct node_disks *d, const struct disk_health *page, uint32_t count)
 {
-    struct disk_health rows[NODE_DISKS_ROWS_MAX / sizeof(struct disk_health)];
+    struct disk_health *rows = realloc(d->rows, (d->count + count) * sizeof *rows);
+    if (!rows)
+        return E_NO_MEMORY;
+    memcpy(rows + d->count, page, count * sizeof *rows);
+    d->rows = rows;
+    d->count += count;
+    return E_OK;
+}
+
+static err_t read_disks(const struct control *c, struct node_disks *d)
+{
+    struct disk_health page[NODE_DISKS_ROWS_MAX / sizeof(struct disk_health)];
     handle_t server;
-    err_t err = cluster_node_service(c->cluster, deadline_in(c, ANSWER_MS), node, NODE_OFFER, &server);
+    err_t err = cluster_node_service(c->cluster, deadline_in(c, ANSWER_MS), d->node, NODE_OFFER, &server);
     if (err)
         return err;
-    for (uint32_t index = 0, bytes = sizeof rows; !err && bytes == sizeof rows && index < NODE_DISKS_MAX;) {
-        err = node_disks(server, deadline_in(c, ANSWER_MS), index, rows, sizeof rows, &bytes);
-        for (size_t i = 0; !err && i < bytes / sizeof *rows; i++)
-            write_disk(j, node, index++, &rows[i]);
+    for (uint32_t bytes = sizeof page; !err && bytes == sizeof page && d->count < NODE_DISKS_MAX;) {
+        err = node_disks(server, deadline_in(c, ANSWER_MS), d->count, page, sizeof page, &bytes);
+        if (!err && bytes >= sizeof *page)
+            err = keep_disks(d, page, bytes / sizeof *page);
     }
     os_handle_close(server);
     return err;
 }
 
-void control_disks_write(struct control *c, struct json *j)
+static void write_disks(struct json *j, const struct node_disks *d)
 {
-    struct cluster_node nodes[NODES_MAX];
+    for (uint32_t index = 0; index < d->count; index++)
+        write_disk(j, d->node, index, &d->rows[index]);
+}
+
+err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node)
+{
+    struct node_disks disks = {.node = node};
+    const err_t err = read_disks(c, &disks);
+    write_disks(j, &disks);
+    free(disks.rows);
+    return err;
+}
+
+/* A silent node is left out, but a list that is short for lack of memory would hide warnings. */
+static err_t ask_for_disks(struct control *c, uint32_t index, void *all)
+{
+    const err_t err = read_disks(c, (struct node_disks *)all + index);
+    return err == E_NO_MEMORY ? control_fail(c, err, "out of memory") : E_OK;
+}
+
+static err_t gather_disks(struct control *c, struct json *j, const struct node_set *asked)
+{
+    struct node_disks *all = calloc(node_set_count(asked) + 1, sizeof *all);
     uint32_t count = 0;
-    (void)shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count);
+    if (!all)
+        return control_fail(c, E_NO_MEMORY, "out of memory");
+    EACH_NODE_OF (node, asked)
+        all[count++].node = node;
+    const err_t err = control_ask_each(c, count, ask_for_disks, all);
     json_array(j, NULL);
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
-        if (n->node && n->state == NODE_UP)
-            (void)control_node_disks_write(c, j, n->node);
+    for (uint32_t i = 0; i < count; i++) {
+        write_disks(j, &all[i]);
+        free(all[i].rows);
+    }
     json_end(j);
+    free(all);
+    return err;
+}
+
+err_t control_disks_write(struct control *c, struct json *j, const struct node_set *only)
+{
+    struct control_nodes list = {0};
+    struct node_set asked = {0};
+    const err_t err = control_nodes_read(c->cluster, c->deadline, &list);
+    for (const struct cluster_node *n = list.rows; n < list.rows + list.count; n++)
+        if (n->state == CONTROL_NODE_UP && (!only || node_set_has(only, n->node)))
+            node_set_add(&asked, n->node);
+    free(list.rows);
+    return err == E_NO_MEMORY ? control_fail(c, err, "out of memory") : gather_disks(c, j, &asked);
 }

@@ -9,9 +9,9 @@
 
 #include <abi/node.h>
 #include <control/events.h>
+#include <control/nodes.h>
 #include <idl/node.h>
 #include <shoal/keys.h>
-#include <shoal/nodes.h>
 
 #define PAGES     64u
 #define REPORT_MS 3000u
@@ -150,30 +150,31 @@ static bool decode(char *line, struct control_event *event)
     return true;
 }
 
-static bool is_former(const struct control_event *event, const struct cluster_node *nodes, uint32_t count)
+/* The list can be older than the event, so a row that disagrees is read again. */
+static bool is_former(const struct control *c, const struct control_event *event, struct control_nodes *nodes)
 {
-    for (const struct cluster_node *n = nodes; event->node_id && n < nodes + count; n++)
-        if (n->node == event->node)
-            return (uint32_t)n->node_id[0] != event->node_id;
-    return false;
+    if (!event->node_id)
+        return false;
+    if (!nodes->count)
+        (void)control_nodes_read(c->cluster, os_deadline_ms(CALL_MS), nodes);
+    struct cluster_node *n = control_nodes_find(nodes, event->node);
+    if (n && (uint32_t)n->node_id[0] != event->node_id)
+        (void)control_node_read(c->cluster, os_deadline_ms(CALL_MS), event->node, n);
+    return n && (uint32_t)n->node_id[0] != event->node_id;
 }
 
-/* The nodes are read after the page, so they include every node that it names. */
-static void visit_page(struct control *c, struct page *p, uint32_t offset, control_event_visit *visit, void *context)
+static void visit_page(struct control *c, struct page *p, uint32_t offset, struct control_nodes *nodes,
+                       control_event_visit *visit, void *context)
 {
-    struct cluster_node nodes[NODES_MAX];
     struct control_event event;
-    uint32_t count = 0;
     char *line = p->text + (offset > p->start && offset <= p->bytes ? offset : p->start);
-    if (*line)
-        (void)shoal_nodes(c->cluster, os_deadline_ms(CALL_MS), nodes, NODES_MAX, &count);
     for (char *end; (end = strchr(line, '\n')); line = end + 1) {
         *end = 0;
         if (!decode(line, &event)) {
             control_warn(c, "an event has a format that this release cannot read");
             continue;
         }
-        event.former = is_former(&event, nodes, count);
+        event.former = is_former(c, &event, nodes);
         visit(&event, context);
     }
 }
@@ -194,6 +195,7 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
 {
     char text[CONTROL_TEXT_BYTES];
     struct page p;
+    struct control_nodes nodes = {0};
     uint64_t newest = 0;
     err_t err = E_OK;
     if (!cursor->page) {
@@ -204,7 +206,7 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
         if (p.number > cursor->page)
             control_warn(c, "some events were overwritten before they were read");
         if (p.number == cursor->page) {
-            visit_page(c, &p, cursor->offset, visit, context);
+            visit_page(c, &p, cursor->offset, &nodes, visit, context);
             cursor->offset = p.bytes;
             if (!is_closed(&p))
                 break;
@@ -214,6 +216,7 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
         cursor->page++;
         cursor->offset = 0;
     }
+    free(nodes.rows);
     return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
 }
 

@@ -2,9 +2,10 @@
 #include "../private.h"
 
 #include <control/health.h>
+#include <control/nodes.h>
 #include <control/storage.h>
 
-enum { STORAGE_LIMIT_MS = 2000, NODE_UP = 1 };
+enum { STORAGE_LIMIT_MS = 2000 };
 
 /* *out is the caller's to free. It has no stores if there was no answer. */
 static err_t read_promptly(struct control *c, struct control_storage **out)
@@ -60,7 +61,7 @@ void control_note_storage(handle_t cluster, const struct cluster_status *status,
     for (struct cluster_node *node = nodes; storage && node < nodes + count; node++) {
         if (node->node == status->node && err && err != E_TIMED_OUT)
             add_note(node, "cannot serve /data; see `fs status`");
-        else if (node->state == NODE_UP)
+        else if (node->state == CONTROL_NODE_UP)
             note_store(node, storage);
     }
     free(storage);

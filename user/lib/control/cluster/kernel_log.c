@@ -6,7 +6,7 @@
 #include <control/node.h>
 #include <control/processes.h>
 #include <idl/process.h>
-#include <shoal/nodes.h>
+#include <shoal/cluster.h>
 #include <time.h>
 
 #define LOG_BYTES (128u << 10)
@@ -106,19 +106,17 @@ err_t control_kernel_log(struct control *c, const char *node, const char *filter
 
 err_t control_last_log(struct control *c, const char *node, const char *filter, FILE *out)
 {
-    struct cluster_node nodes[NODES_MAX];
+    struct cluster_node row;
     struct cluster_status status = {0};
     struct control_lines lines = {0};
     struct filter f;
-    uint32_t which, count = 0;
+    uint32_t which;
     err_t err = select_lines(c, node, filter, &f, &which);
     if (err)
         return err;
     (void)shoal_cluster_status(c->cluster, c->deadline, &status);
-    (void)shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count);
-    for (uint32_t i = 0; i < count; i++)
-        if (nodes[i].node == (which ? which : status.node))
-            control_lines_stored(c->cluster, &nodes[i], &lines);
+    if (!control_node_read(c->cluster, c->deadline, which ? which : status.node, &row))
+        control_lines_stored(c->cluster, &row, &lines);
     if (!lines.time_ms)
         return control_fail(c, E_NOT_FOUND, "no earlier lines of that node are stored");
     write_kept(&lines, "the node was lost or rebooted", &f, out);

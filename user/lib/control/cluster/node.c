@@ -3,12 +3,11 @@
 
 #include <control/cluster.h>
 #include <control/node.h>
+#include <pthread.h>
 #include <shoal/keys.h>
-#include <shoal/nodes.h>
 
 #define ANSWER_MS  1000u
 #define PRECISE_NS 1000000u
-#define NODE_UP    1u
 
 /* ---- clocks ---- */
 
@@ -96,34 +95,43 @@ err_t control_lines_store(handle_t cluster, const struct cluster_node *node, con
     return shoal_put(cluster, os_deadline_ms(CALL_MS), key, value, head + lines->bytes, revision, NULL);
 }
 
-static void take_if_newer(handle_t cluster, uint32_t holder, const struct cluster_node *node,
-                          struct control_lines *newest)
+struct search {
+    struct control_nodes nodes;
+    const struct cluster_node *lost;
+    pthread_mutex_t lock; /* of `newest` */
+    struct control_lines *newest;
+};
+
+static err_t take_if_newer(struct control *c, uint32_t index, void *context)
 {
+    struct search *s = context;
+    const struct cluster_node *holder = &s->nodes.rows[index];
     struct control_lines held;
     handle_t server;
-    if (cluster_node_service(cluster, os_deadline_ms(ANSWER_MS), holder, NODE_OFFER, &server))
-        return;
-    if (!node_last_lines(server, os_deadline_ms(ANSWER_MS), node->node, node->node_id[0], &held.time_ms, held.text,
-                         sizeof held.text, &held.bytes) &&
-        held.time_ms > newest->time_ms)
-        *newest = held;
+    if (holder == s->lost || holder->state != CONTROL_NODE_UP ||
+        cluster_node_service(c->cluster, os_deadline_ms(ANSWER_MS), holder->node, NODE_OFFER, &server))
+        return E_OK;
+    const err_t err = node_last_lines(server, os_deadline_ms(ANSWER_MS), s->lost->node, s->lost->node_id[0],
+                                      &held.time_ms, held.text, sizeof held.text, &held.bytes);
     os_handle_close(server);
+    pthread_mutex_lock(&s->lock);
+    if (!err && held.time_ms > s->newest->time_ms)
+        *s->newest = held;
+    pthread_mutex_unlock(&s->lock);
+    return E_OK;
 }
 
 err_t control_lines_newest(struct control *c, uint32_t node, struct control_lines *out)
 {
-    struct cluster_node nodes[NODES_MAX];
-    uint32_t count = 0;
+    struct search s = {.lock = PTHREAD_MUTEX_INITIALIZER, .newest = out};
     out->time_ms = 0;
-    (void)shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count);
-    for (const struct cluster_node *lost = nodes; lost < nodes + count; lost++) {
-        if (lost->node != node)
-            continue;
-        control_lines_stored(c->cluster, lost, out);
-        for (const struct cluster_node *holder = nodes; holder < nodes + count; holder++)
-            if (holder != lost && holder->state == NODE_UP)
-                take_if_newer(c->cluster, holder->node, lost, out);
+    (void)control_nodes_read(c->cluster, c->deadline, &s.nodes);
+    s.lost = control_nodes_find(&s.nodes, node);
+    if (s.lost) {
+        control_lines_stored(c->cluster, s.lost, out);
+        (void)control_ask_each(c, s.nodes.count, take_if_newer, &s);
     }
+    free(s.nodes.rows);
     return out->time_ms ? E_OK : control_fail(c, E_NOT_FOUND, "no lines of node %u were kept", node);
 }
 

@@ -13,8 +13,8 @@
 #include <control/node.h>
 #include <control/power.h>
 #include <control/storage.h>
+#include <pthread.h>
 #include <shoal/keys.h>
-#include <shoal/nodes.h>
 #include <unistd.h>
 
 #define TURN_LOCK     NODE_KEY_PREFIX "power"
@@ -24,13 +24,12 @@
 #define TURN_MS       15000u /* for an election */
 #define LINGER_MS     8000u  /* of the turn of a process that has ended, for its request to take effect */
 #define POLL_US       50000
-#define NODE_UP       1u
 
 struct survey {
     struct cluster_status status;
-    uint32_t count;
-    struct cluster_node nodes[NODES_MAX];
-    bool is_away[NODES_MAX + 1]; /* by number, after a check: the node or its store */
+    struct control_nodes nodes;
+    bool lacks_memory;    /* for the nodes, so nothing is known of them */
+    struct node_set away; /* after a check: the voters or the stores that it found absent */
 };
 
 err_t control_shutdown_read(handle_t cluster, uint32_t node, struct control_shutdown *out)
@@ -46,19 +45,16 @@ err_t control_shutdown_read(handle_t cluster, uint32_t node, struct control_shut
 
 static void survey_read(const struct control *c, struct survey *s)
 {
-    *s = (struct survey){0};
-    if (shoal_cluster_status(c->cluster, c->deadline, &s->status) || !s->status.node ||
-        shoal_nodes(c->cluster, c->deadline, s->nodes, NODES_MAX, &s->count))
-        s->count = 0;
+    *s = (struct survey){.nodes.rows = s->nodes.rows};
+    if (!shoal_cluster_status(c->cluster, c->deadline, &s->status) && s->status.node)
+        s->lacks_memory = control_nodes_read(c->cluster, c->deadline, &s->nodes) == E_NO_MEMORY;
 }
 
 /* NULL: it is no member, or is down. */
 static const struct cluster_node *row_if_up(const struct survey *s, uint32_t node)
 {
-    for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++)
-        if (n->node == (node ? node : s->status.node) && n->state == NODE_UP)
-            return n;
-    return NULL;
+    const struct cluster_node *n = control_nodes_find(&s->nodes, node ? node : s->status.node);
+    return n && n->state == CONTROL_NODE_UP ? n : NULL;
 }
 
 /* A node counts as up while it stops its work, and for a moment after its end. Release 0.2 has no server to ask. */
@@ -74,10 +70,10 @@ static bool stays(const struct control *c, uint32_t node)
 static void note_request(const struct control *c, const struct cluster_node *n, enum cluster_power how)
 {
     char key[SHOAL_KEY_MAX + 1], value[REQUEST_BYTES];
-    struct control_versions versions;
+    uint32_t level;
     snprintf(key, sizeof key, REQUEST_KEY, n->node);
     snprintf(value, sizeof value, "%u %llx %u", NODE_RECORD_FORMAT, (unsigned long long)n->boot_id[0], (unsigned)how);
-    if (!control_versions_read(c->cluster, &versions) && versions.level >= LEVEL_RECOVERY)
+    if (!control_level_read(c->cluster, &level) && level >= LEVEL_RECOVERY)
         (void)shoal_put(c->cluster, deadline_in(c, ANSWER_MS), key, value, strlen(value), SHOAL_ANY_REVISION, NULL);
 }
 
@@ -90,19 +86,51 @@ static bool may_be_rebooting(const struct control *c, const struct cluster_node 
         strtoul(value, &at, 10) != NODE_RECORD_FORMAT)
         return false;
     const bool is_same_boot = strtoull(at, &at, 16) == n->boot_id[0];
-    return strtoul(at, NULL, 10) == CLUSTER_POWER_REBOOT && (is_same_boot || n->state == NODE_UP);
+    return strtoul(at, NULL, 10) == CLUSTER_POWER_REBOOT && (is_same_boot || n->state == CONTROL_NODE_UP);
 }
 
 /* ---- the check ---- */
 
+struct roll_call {
+    struct survey *survey;
+    const struct node_set *asked;
+    pthread_mutex_t lock; /* of survey->away */
+};
+
+static err_t note_if_away(struct control *c, uint32_t index, void *context)
+{
+    struct roll_call *call = context;
+    uint32_t node = node_set_next(call->asked, 0);
+    while (index--)
+        node = node_set_next(call->asked, node);
+    if (row_if_up(call->survey, node) && stays(c, node))
+        return E_OK;
+    pthread_mutex_lock(&call->lock);
+    node_set_add(&call->survey->away, node);
+    pthread_mutex_unlock(&call->lock);
+    return E_OK;
+}
+
+/* Sets s->away. Only voters and nodes with stores are asked, and those are few at any size of the cluster. */
+static void call_roll(struct control *c, struct survey *s, const struct node_set *asked)
+{
+    s->away = (struct node_set){0};
+    (void)control_ask_each(c, node_set_count(asked), note_if_away,
+                           &(struct roll_call){s, asked, PTHREAD_MUTEX_INITIALIZER});
+}
+
 static err_t judge_voters(struct control *c, struct survey *s, uint32_t node)
 {
+    struct node_set others = {0};
     uint32_t voters = 0, left = 0;
-    for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++) {
-        s->is_away[n->node] = n->node != node && (n->state != NODE_UP || !stays(c, n->node));
+    for (const struct cluster_node *n = s->nodes.rows; n < s->nodes.rows + s->nodes.count; n++) {
         voters += n->voter;
-        left += n->voter && n->node != node && !s->is_away[n->node] && !n->log_failing;
+        if (n->voter && n->node != node)
+            node_set_add(&others, n->node);
     }
+    call_roll(c, s, &others);
+    EACH_NODE_OF (other, &others)
+        left += !node_set_has(&s->away, other) && !control_nodes_find(&s->nodes, other)->log_failing;
     if (left > voters / 2)
         return E_OK;
     return control_fail(c, E_CONFLICT, "without node %u, only %u of %u voters are up and the cluster stops", node, left,
@@ -112,22 +140,29 @@ static err_t judge_voters(struct control *c, struct survey *s, uint32_t node)
 /* A store that is away does not tell its failure domain, so any other absence counts. */
 static err_t judge_stores(struct control *c, struct survey *s, const struct control_storage *storage, uint32_t node)
 {
-    bool serves = false, is_absent[NODES_MAX + 1] = {0};
+    const struct fs_store_row *const end = storage->stores + storage->status.store_count;
+    struct node_set others = {0};
+    bool serves = false;
     uint32_t absent = 0;
-    for (const struct fs_store_row *r = storage->stores; r < storage->stores + storage->status.store_count; r++) {
-        const bool is_member = r->node && r->node <= NODES_MAX;
-        const bool works = r->state < FS_STORE_DOWN && is_member && row_if_up(s, r->node) && !s->is_away[r->node];
-        if (r->node == node) {
-            serves |= works;
-        } else if (!works && r->state < FS_STORE_SPARE) {
+    for (const struct fs_store_row *r = storage->stores; r < end; r++) {
+        if (r->node == node)
+            serves |= r->state < FS_STORE_DOWN;
+        else if (r->state < FS_STORE_SPARE)
+            node_set_add(&others, r->node);
+    }
+    if (!serves)
+        return E_OK;
+    call_roll(c, s, &others);
+    for (const struct fs_store_row *r = storage->stores; r < end; r++) {
+        if (r->node != node && r->state < FS_STORE_SPARE &&
+            (r->state >= FS_STORE_DOWN || node_set_has(&s->away, r->node))) {
             absent = r->node;
-            is_absent[is_member ? r->node : 0] = true;
+            node_set_add(&s->away, r->node);
         }
     }
-    memcpy(s->is_away, is_absent, sizeof is_absent);
-    if (serves && storage->status.replicas < 3)
+    if (storage->status.replicas < 3)
         return control_fail(c, E_CONFLICT, "/data has fewer than three stores, and stops without node %u", node);
-    if (serves && absent)
+    if (absent)
         return control_fail(c, E_CONFLICT, "the store of node %u is away, so /data can stop without node %u", absent,
                             node);
     return E_OK;
@@ -151,30 +186,34 @@ static err_t judge(struct control *c, struct survey *s, uint32_t node)
 /* A file server that does not answer is no obstacle, since the reboot may be meant to cure that. */
 static err_t judge_leniently(struct control *c, struct survey *s, uint32_t node)
 {
-    bool is_suspect[NODES_MAX + 1] = {0}, any = false;
-    for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++)
-        any |= is_suspect[n->node] = n->node != node && may_be_rebooting(c, n);
+    bool any = false;
+    for (const struct cluster_node *n = s->nodes.rows; !any && n < s->nodes.rows + s->nodes.count; n++)
+        any = n->node != node && may_be_rebooting(c, n);
     if (!any)
         return E_OK;
     const uint64_t deadline = c->deadline;
     c->deadline = deadline_in(c, 2 * ANSWER_MS);
     const err_t err = judge(c, s, node);
     c->deadline = deadline;
-    for (uint32_t other = 1; err == E_CONFLICT && other <= NODES_MAX; other++)
-        if (is_suspect[other] && s->is_away[other])
+    EACH_NODE_OF (other, &s->away) {
+        const struct cluster_node *n = control_nodes_find(&s->nodes, other);
+        if (err == E_CONFLICT && n && may_be_rebooting(c, n))
             return control_fail(c, err, "node %u is rebooting: %s", other, c->error);
+    }
     return E_OK;
 }
 
 /* A cluster that has no quorum, or only this node, has nothing to lose. With the turn, it has had one a moment ago. */
 static bool is_at_stake(const struct survey *s, const struct control_power *p)
 {
-    return s->count >= 2 && row_if_up(s, p->node) && (p->turn || s->status.quorum);
+    return s->nodes.count >= 2 && row_if_up(s, p->node) && (p->turn || s->status.quorum);
 }
 
 static err_t check(struct control *c, struct survey *s, const struct control_power *p)
 {
     survey_read(c, s);
+    if (s->lacks_memory)
+        return control_fail(c, E_NO_MEMORY, "out of memory");
     if (!is_at_stake(s, p))
         return E_OK;
     const uint32_t node = row_if_up(s, p->node)->node;
@@ -186,9 +225,9 @@ static err_t check(struct control *c, struct survey *s, const struct control_pow
 static bool may_have_quorum(const struct survey *s)
 {
     uint32_t voters = 0, up = 0;
-    for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++) {
+    for (const struct cluster_node *n = s->nodes.rows; n < s->nodes.rows + s->nodes.count; n++) {
         voters += n->voter;
-        up += n->voter && n->state == NODE_UP && !n->log_failing;
+        up += n->voter && n->state == CONTROL_NODE_UP && !n->log_failing;
     }
     return up > voters / 2;
 }
@@ -197,7 +236,7 @@ static bool may_have_quorum(const struct survey *s)
 static void take_turn(struct control *c, struct survey *s, struct control_power *p)
 {
     uint64_t fence, deadline = deadline_in(c, TURN_MS), tell_at = os_deadline_ms(ANSWER_MS);
-    for (; s->count >= 2 && may_have_quorum(s) && os_deadline_ms(0) < deadline; survey_read(c, s)) {
+    for (; s->nodes.count >= 2 && may_have_quorum(s) && os_deadline_ms(0) < deadline; survey_read(c, s)) {
         handle_t held;
         const err_t err = cluster_lock(c->cluster, deadline, CLUSTER_EXCLUSIVE, true, 0, LINGER_MS, 0, TURN_LOCK, "", 0,
                                        &fence, &held);
@@ -226,11 +265,15 @@ static void end_turn(struct control_power *p)
 
 static err_t evacuate_all(struct control *c, const struct survey *s)
 {
-    uint32_t nodes[NODES_MAX] = {0}, count = 0;
-    for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++)
-        if (n->state == NODE_UP)
+    uint32_t *nodes = s->lacks_memory ? NULL : calloc(s->nodes.count + 1, sizeof *nodes), count = 0;
+    if (!nodes)
+        return control_fail(c, E_NO_MEMORY, "out of memory");
+    for (const struct cluster_node *n = s->nodes.rows; n < s->nodes.rows + s->nodes.count; n++)
+        if (n->state == CONTROL_NODE_UP)
             nodes[count++] = n->node;
-    return evacuation_run(c, nodes, count ? count : 1);
+    const err_t err = evacuation_run(c, nodes, count ? count : 1);
+    free(nodes);
+    return err;
 }
 
 /* Saving can take long, so the check is made again. */
@@ -247,24 +290,31 @@ static err_t evacuate_and_check(struct control *c, struct survey *s, const struc
     return err;
 }
 
-err_t control_power_begin(struct control *c, struct control_power *p)
+static err_t prepare(struct control *c, struct survey *s, struct control_power *p)
 {
-    struct survey s;
     err_t err = E_OK;
-    survey_read(c, &s);
-    p->turn = HANDLE_NONE;
-    if (!s.status.node) /* it has never joined, so it has no tasks and reaches nobody */
+    if (!s->status.node) /* it has never joined, so it has no tasks and reaches nobody */
         return E_OK;
     if (p->how == CLUSTER_POWER_OFF_ALL)
-        return p->force ? E_OK : evacuate_all(c, &s);
+        return p->force ? E_OK : evacuate_all(c, s);
     if (!p->force) {
-        take_turn(c, &s, p);
-        err = evacuate_and_check(c, &s, p);
+        take_turn(c, s, p);
+        err = evacuate_and_check(c, s, p);
     }
     if (err)
         end_turn(p);
-    else if (is_at_stake(&s, p))
-        note_request(c, row_if_up(&s, p->node), p->how);
+    else if (is_at_stake(s, p))
+        note_request(c, row_if_up(s, p->node), p->how);
+    return err;
+}
+
+err_t control_power_begin(struct control *c, struct control_power *p)
+{
+    struct survey s = {0};
+    survey_read(c, &s);
+    p->turn = HANDLE_NONE;
+    const err_t err = prepare(c, &s, p);
+    free(s.nodes.rows);
     return err;
 }
 

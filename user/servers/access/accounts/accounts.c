@@ -165,12 +165,12 @@ bool account_name_is_reserved(const char *name)
 
 static err_t may_create(struct control *c, const char *name)
 {
-    struct control_versions versions;
+    uint32_t level;
     if (account_name_is_reserved(name))
         return control_fail(c, E_INVALID,
                             "an account's name cannot be root, admin, user or a number, or begin with a dot");
-    err_t err = result(c, control_versions_read(c->cluster, &versions));
-    if (!err && versions.level < ACCOUNTS_LEVEL)
+    err_t err = result(c, control_level_read(c->cluster, &level));
+    if (!err && level < ACCOUNTS_LEVEL)
         return control_fail(c, E_CONFLICT, "accounts need format level %u; run `upgrade finalize` first",
                             ACCOUNTS_LEVEL);
     return err;

@@ -20,7 +20,6 @@
 #include <images/store.h>
 #include <os/account_groups.h>
 #include <os/syscall.h>
-#include <shoal/nodes.h>
 #include <shoal/txn.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -29,8 +28,6 @@
 #define NODE_MS       3000u /* for a node to confirm a change */
 #define POLL_US       5000u
 #define ID_TEXT_BYTES 11u
-
-enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
 
 /* A key whose value is a list of groups. That of an id key has one. */
 struct record {
@@ -167,21 +164,61 @@ static err_t await_applied(struct control *c, uint32_t node, uint64_t index)
     return err || status.applied >= index ? err : E_TIMED_OUT;
 }
 
+struct confirmation {
+    struct control_nodes nodes;
+    uint64_t index;
+    bool *is_missing; /* by row */
+};
+
+static err_t confirm(struct control *c, uint32_t row, void *context)
+{
+    const struct confirmation *all = context;
+    const struct cluster_node *n = &all->nodes.rows[row];
+    all->is_missing[row] =
+        n->state != CONTROL_NODE_REMOVED && (n->state != CONTROL_NODE_UP || await_applied(c, n->node, all->index));
+    return E_OK;
+}
+
+static void warn_of_missing(struct control *c, const struct confirmation *all)
+{
+    char text[CONTROL_TEXT_BYTES];
+    struct node_set missing = {0};
+    for (uint32_t row = 0; row < all->nodes.count; row++)
+        if (all->is_missing[row])
+            node_set_add(&missing, all->nodes.rows[row].node);
+    if (control_nodes_are_many(all->nodes.count) && node_set_count(&missing) > 1) {
+        control_warn(c, "warning: %s have not confirmed the change, which applies there once they catch up",
+                     control_nodes_text(&missing, text));
+        return;
+    }
+    EACH_NODE_OF (node, &missing)
+        control_warn(c, "warning: node %u has not confirmed the change, which applies there once it catches up", node);
+}
+
+static err_t await_nodes(struct control *c, uint64_t index)
+{
+    struct confirmation all = {.index = index};
+    err_t err = control_nodes_read(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &all.nodes);
+    if (!err && !(all.is_missing = calloc(all.nodes.count + 1, sizeof *all.is_missing)))
+        err = E_NO_MEMORY;
+    if (!err) {
+        (void)control_ask_each(c, all.nodes.count, confirm, &all);
+        warn_of_missing(c, &all);
+    }
+    free(all.is_missing);
+    free(all.nodes.rows);
+    return err;
+}
+
 /* The linearizable read brings this node up to the change. */
 static err_t await_servers(struct control *c, const char *name)
 {
-    struct cluster_node nodes[NODES_MAX];
     struct cluster_status own;
     struct record group;
-    uint32_t count;
     err_t err = read_record(c, GROUP_ID_KEYS, name, &group);
     if (err || (err = shoal_cluster_status(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &own)) ||
-        (err = shoal_nodes(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), nodes, NODES_MAX, &count)))
+        (err = await_nodes(c, own.applied)))
         return control_fail(c, err, "the change is stored, but the nodes cannot confirm it: %s", shoal_error_text(err));
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
-        if (n->state != MEMBER_REMOVED && (n->state != MEMBER_UP || await_applied(c, n->node, own.applied)))
-            control_warn(c, "warning: node %u has not confirmed the change, which applies there once it catches up",
-                         n->node);
     usleep(GROUP_CACHE_MS * 1000);
     return E_OK;
 }
@@ -225,14 +262,14 @@ err_t group_remove(struct control *c, const char *name, char *const *accounts)
 
 static err_t may_create(struct control *c, const char *name)
 {
-    struct control_versions versions;
+    uint32_t level;
     err_t err = enrolment_set_name(c, name, &(struct identity){0});
     if (!err && account_name_is_reserved(name))
         return control_fail(c, E_INVALID,
                             "a group's name cannot be root, admin, user or a number, or begin with a dot");
-    if (err || (err = result(c, control_versions_read(c->cluster, &versions))))
+    if (err || (err = result(c, control_level_read(c->cluster, &level))))
         return err;
-    if (versions.level < LEVEL_GROUPS)
+    if (level < LEVEL_GROUPS)
         return control_fail(c, E_CONFLICT, "groups need format level %u; run `upgrade finalize` first", LEVEL_GROUPS);
     return E_OK;
 }

@@ -15,15 +15,12 @@
 #include <idl/process.h>
 #include <os/account.h>
 #include <os/syscall.h>
-#include <shoal/nodes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define GRACE_MS 30000u /* the most that the tasks get, all together */
 #define NODE_MS  5000u
-
-enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
 
 struct removal {
     struct control *control;
@@ -39,9 +36,9 @@ static err_t mark(struct removal *r, const char *value)
 {
     char key[ACCOUNT_REMOVED_KEY_BYTES], text[CONTROL_TEXT_BYTES];
     struct control *c = r->control;
-    struct control_versions versions;
-    err_t err = control_versions_read(c->cluster, &versions);
-    if (!err && versions.level >= LEVEL_RECOVERY)
+    uint32_t level;
+    err_t err = control_level_read(c->cluster, &level);
+    if (!err && level >= LEVEL_RECOVERY)
         err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
                         (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
     return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
@@ -77,10 +74,10 @@ static err_t each_job(struct removal *r, control_summary_visit *visit)
 }
 
 /* With the account's own rights, a signal to everybody reaches exactly its processes. */
-static err_t kill_on_node(const struct removal *r, uint32_t node)
+static err_t kill_on_node(struct control *c, const struct removal *r, uint32_t node)
 {
     handle_t service;
-    err_t err = control_process_service(r->control, node, &service);
+    err_t err = control_process_service(c, node, &service);
     if (err || (err = os_login(r->who.cluster, shoal_in_ms(NODE_MS), &service)))
         return err == E_NOT_FOUND ? E_NOT_DELIVERED : err;
     err = process_signal(service, shoal_in_ms(NODE_MS), -1, SIGKILL, 0);
@@ -88,33 +85,78 @@ static err_t kill_on_node(const struct removal *r, uint32_t node)
     return err;
 }
 
+struct sweep {
+    const struct removal *removal;
+    struct control_nodes nodes;
+    err_t *outcomes; /* by row. E_NOT_FOUND: the account has no process there */
+};
+
+static err_t sweep_node(struct control *c, uint32_t row, void *context)
+{
+    const struct sweep *s = context;
+    const struct cluster_node *n = &s->nodes.rows[row];
+    if (n->state == CONTROL_NODE_REMOVED)
+        s->outcomes[row] = E_NOT_FOUND;
+    else
+        s->outcomes[row] = n->state == CONTROL_NODE_UP ? kill_on_node(c, s->removal, n->node) : E_NOT_DELIVERED;
+    return E_OK;
+}
+
+struct outcomes {
+    struct node_set killed, moving, silent;
+};
+
+static void tell_outcomes(const struct removal *r, const struct outcomes *o)
+{
+    char text[CONTROL_TEXT_BYTES];
+    if (!node_set_is_empty(&o->killed))
+        control_warn(r->control, "killed the programs of %s on %s", r->who.name, control_nodes_text(&o->killed, text));
+    if (!node_set_is_empty(&o->moving))
+        control_warn(r->control, "warning: a task is leaving %s; run `access remove --stop %s` again",
+                     control_nodes_text(&o->moving, text), r->who.name);
+    if (!node_set_is_empty(&o->silent))
+        control_warn(r->control, "warning: %s %s, run `access remove --stop %s` again later",
+                     control_nodes_text(&o->silent, text),
+                     node_set_count(&o->silent) == 1 ? "does not answer; unless it reboots"
+                                                     : "do not answer; unless they reboot",
+                     r->who.name);
+}
+
+static void report_sweep(struct removal *r, const struct sweep *s)
+{
+    struct outcomes o = {0};
+    for (uint32_t row = 0; row < s->nodes.count; row++) {
+        const uint32_t node = s->nodes.rows[row].node;
+        const err_t err = s->outcomes[row];
+        r->ended += !err;
+        if (!err)
+            node_set_add(&o.killed, node);
+        else if (err != E_NOT_FOUND)
+            node_set_add(err == E_AGAIN ? &o.moving : &o.silent, node);
+        if (!control_nodes_are_many(s->nodes.count) || row + 1 == s->nodes.count) {
+            tell_outcomes(r, &o);
+            o = (struct outcomes){0};
+        }
+    }
+}
+
 static err_t kill_processes(struct removal *r)
 {
     struct control *c = r->control;
-    struct cluster_node members[NODES_MAX];
+    struct sweep s = {.removal = r};
     char text[CONTROL_TEXT_BYTES];
-    uint32_t count = 0;
-    err_t err = shoal_nodes(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), members, NODES_MAX, &count);
-    if (err || (err = role_open(&r->who)))
-        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
-    ASSERT(user_is_account(r->who.account));
-    for (const struct cluster_node *m = members; m < members + count; m++) {
-        if (m->state == MEMBER_REMOVED)
-            continue;
-        err = m->state == MEMBER_UP ? kill_on_node(r, m->node) : E_NOT_DELIVERED;
-        r->ended += !err;
-        if (!err)
-            control_warn(c, "killed the programs of %s on node %u", r->who.name, m->node);
-        else if (err == E_AGAIN)
-            control_warn(c, "warning: a task is leaving node %u; run `access remove --stop %s` again", m->node,
-                         r->who.name);
-        else if (err != E_NOT_FOUND)
-            control_warn(
-                c, "warning: node %u does not answer; unless it reboots, run `access remove --stop %s` again later",
-                m->node, r->who.name);
+    err_t err = control_nodes_read(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &s.nodes);
+    if (!err && !(s.outcomes = calloc(s.nodes.count + 1, sizeof *s.outcomes)))
+        err = E_NO_MEMORY;
+    if (!err && !(err = role_open(&r->who))) {
+        ASSERT(user_is_account(r->who.account));
+        (void)control_ask_each(c, s.nodes.count, sweep_node, &s);
+        report_sweep(r, &s);
+        role_close(&r->who);
     }
-    role_close(&r->who);
-    return E_OK;
+    free(s.outcomes);
+    free(s.nodes.rows);
+    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
 }
 
 static void count_job(const struct job_summary *job, void *context)

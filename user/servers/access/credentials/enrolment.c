@@ -45,9 +45,9 @@ err_t enrolment_begin_as(struct control *c, struct identity *caller)
 
 err_t enrolment_require_level(struct control *c, uint32_t level, const char *what)
 {
-    struct control_versions versions;
-    const err_t err = control_versions_read(c->cluster, &versions);
-    if (!err && versions.level < level)
+    uint32_t committed;
+    const err_t err = control_level_read(c->cluster, &committed);
+    if (!err && committed < level)
         return control_fail(c, E_CONFLICT, "%s needs format level %u; an admin must run `upgrade finalize` first", what,
                             level);
     return enrolment_result(c, err);

@@ -195,9 +195,9 @@ err_t holdings_revoke(struct control *c, const struct identity *who, const char 
 err_t holdings_freeze(struct control *c, uint32_t account)
 {
     char mark[ACCOUNT_REMOVED_KEY_BYTES];
-    struct control_versions versions;
-    err_t err = control_versions_read(c->cluster, &versions);
-    if (!err && versions.level >= LEVEL_SELF_SERVICE)
+    uint32_t level;
+    err_t err = control_level_read(c->cluster, &level);
+    if (!err && level >= LEVEL_SELF_SERVICE)
         err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(account, mark), "", 0,
                         SHOAL_ABSENT, NULL);
     return enrolment_result(c, err == E_CONFLICT ? E_OK : err);

@@ -72,14 +72,30 @@ void api_status(struct exchange *x)
     json_end(j);
 }
 
+/* *only_out is NULL if the request names no nodes. */
+static bool select_nodes(struct exchange *x, struct node_set *set, const struct node_set **only_out)
+{
+    char text[SHOAL_KEY_MAX + 1];
+    if (!query_text(x, "nodes", text))
+        return false;
+    *only_out = text[0] ? set : NULL;
+    return !text[0] || controlled(x, control_node_set_parse(&x->control, text, set));
+}
+
 void api_nodes(struct exchange *x)
 {
-    controlled(x, control_nodes_write(&x->control, &x->json, CONTROL_API));
+    struct node_set set = {0};
+    const struct node_set *only;
+    if (select_nodes(x, &set, &only))
+        controlled(x, control_nodes_write(&x->control, &x->json, CONTROL_API, only));
 }
 
 void api_disks(struct exchange *x)
 {
-    control_disks_write(&x->control, &x->json);
+    struct node_set set = {0};
+    const struct node_set *only;
+    if (select_nodes(x, &set, &only))
+        controlled(x, control_disks_write(&x->control, &x->json, only));
 }
 
 static void change_membership(struct exchange *x, enum cluster_members action)
@@ -159,14 +175,16 @@ void api_backup(struct exchange *x)
 
 void api_upgrade(struct exchange *x)
 {
-    struct control_versions versions;
+    struct control_versions versions = {0};
     if (succeeded(x, control_versions_read(x->cluster, &versions)))
         control_versions_json(&x->json, &versions);
+    free(versions.rows);
 }
 
 void api_upgrade_finalize(struct exchange *x)
 {
-    struct control_versions versions;
+    struct control_versions versions = {0};
     if (controlled(x, control_upgrade_finalize(&x->control, &versions)))
         control_versions_json(&x->json, &versions);
+    free(versions.rows);
 }

@@ -153,19 +153,25 @@ void api_job_exec(struct exchange *x)
 
 void api_upgrade_start(struct exchange *x)
 {
-    char node[SHOAL_KEY_MAX + 1], wait[24], *words[6] = {"upgrade", "--wait", wait};
-    uint64_t wait_s = 600;
-    uint32_t number;
+    char node[SHOAL_KEY_MAX + 1], wait[24], batch[32], list[SCHED_NODE_RANGES_BYTES];
+    char *words[7] = {"upgrade", "--wait", wait}, **word = words + 3;
+    uint64_t wait_s = 600, batch_nodes = 0;
+    struct node_set nodes = {0};
     bool force = false;
     if (!query_text(x, "node", node) || !query_flag(x, "force", &force) ||
-        !query_number(x, "wait_s", 1, 86400, &wait_s) || !succeeded(x, x->who.role == ROLE_ADMIN ? E_OK : E_NO_RIGHT) ||
-        (node[0] && !controlled(x, control_node_find(&x->control, node, &number))))
+        !query_number(x, "wait_s", 1, 86400, &wait_s) ||
+        !query_number(x, "batch", 1, CLUSTER_NODES_MAX, &batch_nodes) ||
+        !succeeded(x, x->who.role == ROLE_ADMIN ? E_OK : E_NO_RIGHT) ||
+        (node[0] && !controlled(x, control_node_set_parse(&x->control, node, &nodes))))
         return;
     snprintf(wait, sizeof wait, "%llu", (unsigned long long)wait_s);
-    words[3] = force ? "--force" : NULL;
-    if (node[0]) {
-        snprintf(node, sizeof node, "%u", number);
-        words[3 + force] = node;
-    }
+    snprintf(batch, sizeof batch, "--batch=%llu", (unsigned long long)batch_nodes);
+    if (force)
+        *word++ = "--force";
+    if (batch_nodes)
+        *word++ = batch;
+    sched_node_ranges_write(&nodes, list);
+    if (list[0])
+        *word = list;
     run(x, words);
 }

@@ -6,17 +6,17 @@
 #include <control/disk_health.h>
 #include <control/jobs.h>
 #include <control/node.h>
+#include <control/nodes.h>
 #include <control/overdue.h>
 #include <math.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/locks.h>
-#include <shoal/nodes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
 
-enum { STATUS_CODES = 600, NODE_UP = 1, NODE_REMOVED = 3, RAFT_LEADER = 4, JOBS_LABELLED_MAX = 200 };
+enum { STATUS_CODES = 600, RAFT_LEADER = 4, JOBS_LABELLED_MAX = 200 };
 #define NS_PER_S 1e9
 
 static _Atomic uint64_t responses[STATUS_CODES];
@@ -125,18 +125,18 @@ static void write_raft(struct page *p, const struct cluster_status *s)
 
 static void write_nodes(struct page *p, handle_t cluster)
 {
-    struct cluster_node nodes[NODES_MAX];
+    struct control_nodes nodes = {0};
     char number[12];
-    uint32_t count = 0;
-    shoal_nodes(cluster, api_deadline(), nodes, NODES_MAX, &count);
+    (void)control_nodes_read(cluster, api_deadline(), &nodes);
     family(p, "node_up", "Whether this node hears from a member.");
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
-        if (n->node && n->state != NODE_REMOVED)
-            SAMPLE(p, n->state == NODE_UP, "node", utoa(n->node, number, 10), "name", n->name);
+    for (const struct cluster_node *n = nodes.rows; n < nodes.rows + nodes.count; n++)
+        if (n->state != CONTROL_NODE_REMOVED)
+            SAMPLE(p, n->state == CONTROL_NODE_UP, "node", utoa(n->node, number, 10), "name", n->name);
     family(p, "node_log_failing", "Whether a member's log disk fails, stalls or is missing.");
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
-        if (n->node && n->state != NODE_REMOVED)
+    for (const struct cluster_node *n = nodes.rows; n < nodes.rows + nodes.count; n++)
+        if (n->state != CONTROL_NODE_REMOVED)
             SAMPLE(p, n->log_failing, "node", utoa(n->node, number, 10), "name", n->name);
+    free(nodes.rows);
 }
 
 static bool write_locks(struct page *p, handle_t cluster)
@@ -236,28 +236,38 @@ static bool write_overdue(struct page *p, handle_t cluster)
     return !err;
 }
 
-/* Adds up each node's stores. The lost one of a replaced disk is left out. */
+/* 0 for the lost store of a replaced disk. */
+static uint32_t node_of_store(yyjson_val *store)
+{
+    return strcmp(text_of(store, "state"), "lost") == 0 ? 0 : (uint32_t)yyjson_get_uint(yyjson_obj_get(store, "node"));
+}
+
+/* Without a field, whether one of them has failed. */
+static double sum_of_stores(yyjson_val *stores, uint32_t node, const char *field)
+{
+    double sum = 0;
+    yyjson_arr_iter each = yyjson_arr_iter_with(stores);
+    for (yyjson_val *store; (store = yyjson_arr_iter_next(&each));) {
+        if (node_of_store(store) != node)
+            continue;
+        if (field)
+            sum += number_of(store, field);
+        else if (strcmp(text_of(store, "state"), "failed") == 0)
+            sum = 1;
+    }
+    return sum;
+}
+
 static void write_stores(struct page *p, yyjson_val *stores, const char *name, const char *field, const char *help)
 {
-    bool has_store[NODES_MAX + 1] = {0};
-    double sums[NODES_MAX + 1] = {0};
+    struct node_set nodes = {0};
     char number[12];
     family(p, name, help);
     yyjson_arr_iter each = yyjson_arr_iter_with(stores);
-    for (yyjson_val *store; (store = yyjson_arr_iter_next(&each));) {
-        const unsigned node = (unsigned)number_of(store, "node");
-        const char *state = text_of(store, "state");
-        if (strcmp(state, "lost") == 0 || node > NODES_MAX)
-            continue;
-        has_store[node] = true;
-        if (field)
-            sums[node] += number_of(store, field);
-        else if (strcmp(state, "failed") == 0)
-            sums[node] = 1;
-    }
-    for (unsigned node = 0; node <= NODES_MAX; node++)
-        if (has_store[node])
-            SAMPLE(p, sums[node], "node", utoa(node, number, 10));
+    for (yyjson_val *store; (store = yyjson_arr_iter_next(&each));)
+        node_set_add(&nodes, node_of_store(store));
+    EACH_NODE_OF (node, &nodes)
+        SAMPLE(p, sum_of_stores(stores, node, field), "node", utoa(node, number, 10));
 }
 
 static void write_fs(struct page *p, yyjson_val *fs)
@@ -361,13 +371,16 @@ void api_metrics(struct exchange *x)
 {
     struct page p = {.out = x->json.out};
     struct cluster_status status;
-    if (!succeeded(x, shoal_cluster_status(x->cluster, api_deadline(), &status)))
+    bool local = false;
+    if (!query_flag(x, "local", &local) || !succeeded(x, shoal_cluster_status(x->cluster, api_deadline(), &status)))
         return;
     x->type = "text/plain; version=0.0.4; charset=utf-8";
     write_machine(&p);
     write_clock(&p, x->cluster);
     write_from(&p, x->cluster, list_own_disks, write_disks);
     write_raft(&p, &status);
+    if (local)
+        return;
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);
     bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs) && write_overdue(&p, x->cluster);

@@ -35,10 +35,10 @@ static const struct route {
     handler *handle;
 } routes[] = {
     {"GET", "/healthz", "", NOTHING, api_health},
-    {"GET", "/metrics", "", TOKEN, api_metrics},
+    {"GET", "/metrics", "local", TOKEN, api_metrics},
     {"GET", "/v1/status", "", TOKEN, api_status},
-    {"GET", "/v1/nodes", "", TOKEN, api_nodes},
-    {"GET", "/v1/disks", "", TOKEN, api_disks},
+    {"GET", "/v1/nodes", "nodes", TOKEN, api_nodes},
+    {"GET", "/v1/disks", "nodes", TOKEN, api_disks},
     {"POST", "/v1/nodes/*/drain", "", QUORUM, api_node_drain},
     {"POST", "/v1/nodes/*/resume", "", QUORUM, api_node_resume},
     {"POST", "/v1/nodes/*/promote", "", QUORUM, api_node_promote},
@@ -51,7 +51,7 @@ static const struct route {
     {"POST", "/v1/commands", "", TOKEN, api_command},
     {"GET", "/v1/backup", "local", TOKEN, api_backup},
     {"GET", "/v1/upgrade", "", TOKEN, api_upgrade},
-    {"POST", "/v1/upgrade", "node force wait_s", TOKEN, api_upgrade_start},
+    {"POST", "/v1/upgrade", "node force wait_s batch", TOKEN, api_upgrade_start},
     {"POST", "/v1/upgrade/finalize", "", QUORUM, api_upgrade_finalize},
     {"GET", "/v1/credentials", "", QUORUM | WORKER, api_credentials},
     {"POST", "/v1/credentials", "", QUORUM | WORKER, api_credential_add},
@@ -121,7 +121,7 @@ static const struct asset {
     {"/dashboard.js", "dashboard.js", "text/javascript"}, {"/plots.js", "plots.js", "text/javascript"},
     {"/views.js", "views.js", "text/javascript"},         {"/dygraph.js", "dygraph.js.gz", "text/javascript"},
     {"/jobs.js", "jobs.js", "text/javascript"},           {"/elements.js", "elements.js", "text/javascript"},
-    {"/openapi.yaml", "openapi.yaml", TYPE_TEXT},
+    {"/nodes.js", "nodes.js", "text/javascript"},         {"/openapi.yaml", "openapi.yaml", TYPE_TEXT},
 };
 
 static bool admit(struct rate buckets[PEER_BUCKETS], uint32_t peer, uint32_t per_second, uint32_t burst)

@@ -540,6 +540,8 @@ paths:
   /metrics:
     get:
       summary: Metrics in the Prometheus text format
+      parameters:
+        - {name: local, in: query, description: Only the series of this node, schema: &flag {type: integer, enum: [0, 1], default: 0}}
       responses: {"200": *text, default: *error}
   /v1/status:
     get:
@@ -550,6 +552,8 @@ paths:
   /v1/nodes:
     get:
       summary: The nodes as this node sees them; needs no quorum
+      parameters:
+        - &nodes {name: nodes, in: query, description: "Only these names, numbers and ranges, such as 1-100,login", schema: {type: string}}
       responses:
         "200":
           description: The nodes
@@ -594,7 +598,7 @@ paths:
   /v1/processes:
     get:
       summary: The processes of all nodes
-      parameters: [{name: all, in: query, description: Servers too, schema: &flag {type: integer, enum: [0, 1], default: 0}}]
+      parameters: [{name: all, in: query, description: Servers too, schema: *flag}]
       responses:
         "200": &processes
           description: What `ps --json` prints
@@ -633,11 +637,12 @@ paths:
       summary: The nodes' versions and the cluster's format level
       responses: {"200": *versions, default: *error}
     post:
-      summary: Reboot the nodes into their boot image one by one, this node last (admin role)
+      summary: Reboot the nodes into their boot image, this node last (admin role)
       parameters:
-        - {name: node, in: query, description: Only this node, schema: {type: string}}
+        - {name: node, in: query, description: "Only these names, numbers and ranges", schema: {type: string}}
         - {name: force, in: query, description: Even if the cluster stops meanwhile, schema: *flag}
         - {name: wait_s, in: query, description: For a node to return, schema: {type: integer, default: 600}}
+        - {name: batch, in: query, description: The most nodes that are out of service at once, schema: {type: integer, minimum: 1, maximum: 1000}}
       responses: {"200": *output, default: *error}
   /v1/upgrade/finalize:
     post:
@@ -1065,6 +1070,7 @@ paths:
   /v1/disks:
     get:
       summary: The health of the disks of all nodes that answer, read once a minute
+      parameters: [*nodes]
       responses:
         "200": {description: The disks, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Disk"}}}}}
         default: *error

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <abi/version.h>
-#include <control/control.h>
+#include <control/nodes.h>
 
 struct control_reason {
     const char *code, *advice;
@@ -14,19 +14,22 @@ void control_status_json(struct json *j, const char *key, const struct cluster_s
 
 #define CONTROL_VERSION_BYTES 32u
 
+/* Zeroed, it is empty. */
 struct control_versions {
-    uint32_t level, count; /* the cluster's committed format level; rows */
-    struct cluster_version rows[NODES_MAX];
+    uint32_t level, count;        /* the cluster's committed format level; rows */
+    struct cluster_version *rows; /* by rising number. The owner frees them */
 };
 
-/* There are no rows after an error. */
+/* The cluster's committed format level. */
+err_t control_level_read(handle_t cluster, uint32_t *level_out);
+/* Replaces the rows. There are none after an error. */
 err_t control_versions_read(handle_t cluster, struct control_versions *out);
 /* NULL: none. */
 const struct cluster_version *control_versions_find(const struct control_versions *v, uint32_t node);
 /* "0.2+1a2b3c4d"; "-" for NULL or an unreachable node. */
 const char *control_version_text(const struct cluster_version *row, char text[CONTROL_VERSION_BYTES]);
 void control_versions_json(struct json *j, const struct control_versions *v);
-/* Raises the cluster's format level to that of this node's image. */
+/* Raises the cluster's format level to that of this node's image, and replaces the rows of `versions_out`. */
 err_t control_upgrade_finalize(struct control *c, struct control_versions *versions_out);
 
 /* Release 0.2's API describes a node that is not heard as "down" with an empty address and zero load. Its commands say
@@ -35,8 +38,8 @@ enum control_dialect { CONTROL_COMMANDS, CONTROL_API };
 
 /* Writes members into an open object. */
 void control_node_json(struct json *j, const struct cluster_node *n, enum control_dialect dialect);
-/* Writes the array of all nodes as this node sees them. Needs no quorum. */
-err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect);
+/* Writes the array of the nodes as this node sees them. Needs no quorum. `only` is NULL for all. */
+err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only);
 
 /* By name or number. */
 err_t control_node_find(struct control *c, const char *word, uint32_t *node_out);
