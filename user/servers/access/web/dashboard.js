@@ -1,10 +1,13 @@
 // Signs in, polls the API and carries out the operator's actions.
-import {element, note} from "./elements.js";
+import {element, isLarge, note} from "./elements.js";
 import * as jobs from "./jobs.js";
+import {panel} from "./nodes.js";
 import {plot, plotTask} from "./plots.js";
 import * as views from "./views.js";
 
 const POLL_MS = 2000;
+// In a large cluster, the answers that have a row for each node are kept for so long.
+const KEPT_MS = {nodes: 10000, capacity: 10000, disks: 60000};
 const STATUS_LIMIT_MS = 10000;
 const ACTION_LIMIT_MS = 70000;
 const ACTIVE_JOBS = 1000;
@@ -13,6 +16,9 @@ const LOG_BYTES_SHOWN = 65536;
 const $ = (selector) => document.querySelector(selector);
 const filledFields = (form) => [...new FormData(form)].filter(([, value]) => value).map(([name, value]) => [name, String(value)]);
 const loading = new Set();
+const kept = new Map();
+let isAdmin = false;
+let nodePage = 0;
 let selectedJob = null;
 let rankIsChosen = false;
 let members = [];
@@ -31,6 +37,13 @@ async function request(path, options = {}, limit = ACTION_LIMIT_MS) {
 }
 
 const api = async (...call) => (await request(...call))[0];
+
+async function keptRequest(path, limit = ACTION_LIMIT_MS) {
+  if (!isLarge(members) || !(performance.now() < kept.get(path)?.until)) {
+    kept.set(path, {answer: await request(path, {}, limit), until: performance.now() + KEPT_MS[path]});
+  }
+  return kept.get(path).answer;
+}
 
 function warn(text) {
   $("#banner").textContent = text;
@@ -92,7 +105,7 @@ function showJob(job) {
 function showUse(rows) {
   update($("#summary"), jobs.summary(rows, members, storageHealth));
   // Asking for the capacity would start the scheduler of a cluster that has never had a job.
-  if (rows.length) load("#capacity", "capacity", jobs.capacity);
+  if (rows.length) load("#capacity", "capacity", jobs.capacity, keptRequest);
   else update($("#capacity"), [note("No jobs.")]);
   return jobs.owners(rows);
 }
@@ -123,6 +136,12 @@ function loadJobs() {
   loadLog();
 }
 
+function showNodes(page = nodePage) {
+  nodePage = page;
+  for (const part of document.querySelectorAll("#node-search, .spread")) part.toggleAttribute("hidden", !isLarge(members));
+  update($("#nodes"), panel(members, isAdmin, $("#node-search").value, page));
+}
+
 function showCluster(status, nodes) {
   const name = views.nameOf(nodes, status.node);
   warn(status.quorum ? "" : `${name} has no quorum. Its view may be out of date, and it cannot make changes. ` +
@@ -131,11 +150,12 @@ function showCluster(status, nodes) {
   clockOffset = status.time_ms - Date.now();
   members = nodes;
   update($("#raft"), views.raft(status, nodes, status.quorum ? storageHealth : "unknown"));
-  update($("#nodes"), views.nodes(nodes, status.token_role === "admin"));
+  isAdmin = status.token_role === "admin";
+  showNodes();
   plot(status, nodes);
   loadJobs();
   load("#locks", "locks", (locks) => views.locks(locks, nodes));
-  load("#disks", "disks", (disks) => views.disks(disks, nodes));
+  load("#disks", "disks", (disks) => views.disks(disks, nodes), keptRequest);
   load("#space", "fs/usage", views.space);
   load("#storage", "fs", (fs) => {
     storageHealth = fs.health;
@@ -147,7 +167,7 @@ async function refresh() {
   if (!sessionStorage.token || document.hidden || loading.has("status")) return;
   loading.add("status");
   try {
-    showCluster(await api("status", {}, STATUS_LIMIT_MS), await api("nodes", {}, STATUS_LIMIT_MS));
+    showCluster(await api("status", {}, STATUS_LIMIT_MS), (await keptRequest("nodes", STATUS_LIMIT_MS))[0]);
     $("main").classList.remove("stale");
   } catch (error) {
     if (sessionStorage.token) warn(`This node does not answer (${error.message}). Any other node serves the same dashboard.`);
@@ -158,6 +178,7 @@ async function refresh() {
 
 function useToken(token, warning = "") {
   sessionStorage.token = token;
+  kept.clear();
   $("#sign-in").hidden = Boolean(token);
   $("main").hidden = $("#sign-out").hidden = !token;
   $("#submit").hidden = token.startsWith("link-");
@@ -171,6 +192,7 @@ async function post(selector, path, describe, body) {
   const report = (className, textContent) => Object.assign($(selector), {className, textContent});
   report("muted", "Working…");
   await api(path, {method: "POST", body}).then((result) => report("muted", describe(result)), (error) => report("bad", error.message));
+  kept.delete("nodes");
   refresh();
 }
 
@@ -182,6 +204,11 @@ const actions = {
   retry: (job) => post("#job-message", `jobs/${job}/retry`, () => `Running the failed ranks of job ${job} again.`),
   release: (job) => post("#job-message", `jobs/${job}/release`, () => `Released job ${job}.`),
   rank: chooseRank,
+  page: (page) => showNodes(Number(page)),
+  find(text) {
+    $("#node-search").value = text;
+    showNodes(0);
+  },
   show(job, name) {
     selectedJob = selectedJob === job ? null : job;
     $("#rank").value = 0;
@@ -210,6 +237,7 @@ $("#sign-in").onsubmit = (event) => {
   event.target.reset();
 };
 $("#rank").oninput = ({target}) => chooseRank(target.value);
+$("#node-search").oninput = () => showNodes(0);
 $("#filter").oninput = loadJobs;
 $("#filter").onsubmit = (event) => event.preventDefault();
 $("#sign-out").onclick = () => useToken("");

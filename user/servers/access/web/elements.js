@@ -1,5 +1,6 @@
 // The parts of all views. Strings always become text nodes, never markup.
-const ROWS_SHOWN = 50;
+export const ROWS_SHOWN = 50;
+const SMALL_CLUSTER = 64;
 const TONES = {
   good: ["up", "yes", "running", "succeeded", "healthy", "ok"],
   bad: ["down", "no", "refused", "failed", "lost", "unavailable"],
@@ -16,6 +17,23 @@ export const state = (word) => element("span", {className: Object.keys(TONES).fi
 // dashboard.js handles the click: `name` is the action and `value` its target.
 export const button = (text, name, value, className = "") => element("button", {type: "button", name, value, className}, text);
 export const facts = (pairs) => Object.entries(pairs).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value)));
+
+// The nodes of a large cluster are grouped and paged.
+export const isLarge = (nodes) => nodes.length > SMALL_CLUSTER;
+export const sum = (rows, read) => rows.reduce((total, row) => total + read(row), 0);
+// The rows that pass `test` come first, because a table shows only its first rows.
+export const firstThose = (rows, test) => [...rows.filter(test), ...rows.filter((row) => !test(row))];
+
+export function groupBy(rows, keyOf) {
+  const groups = new Map();
+  for (const row of rows) {
+    if (!groups.has(keyOf(row))) groups.set(keyOf(row), []);
+    groups.get(keyOf(row)).push(row);
+  }
+  return [...groups];
+}
+
+export const someOf = (words, limit = 8) => words.slice(0, limit).join(", ") + (words.length > limit ? ` and ${words.length - limit} more` : "");
 
 export function size(bytes) {
   const unit = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));

@@ -1,5 +1,5 @@
 // Turns API responses about jobs into elements.
-import {button, duration, element, facts, note, size, state, table} from "./elements.js";
+import {button, duration, element, facts, groupBy, isLarge, note, size, someOf, state, sum, table} from "./elements.js";
 
 const ROWS_SHOWN = 200;
 const RANKS_SHOWN = 100;
@@ -7,7 +7,6 @@ const ATTEMPTS_SHOWN = 5;
 const FAILURES_SHOWN = 3;
 
 export const isActive = (job) => ["pending", "running", "stopping"].includes(job.state);
-const sum = (rows, read) => rows.reduce((total, row) => total + read(row), 0);
 const unlessZero = (value, format) => value ? format(value) : "–";
 const meter = (value, max, text, className = "") => [element("progress", {value, max: max || 1, className}), text];
 
@@ -84,7 +83,14 @@ export function owners(rows) {
   });
 }
 
-export const capacity = (rows) => table(rows, "No node has registered.", {
+// In a large cluster, the nodes of one size share a row.
+function bySize(rows) {
+  const fields = ["tasks", "millicores", "millicores_reserved", "memory_bytes", "memory_reserved"];
+  return groupBy(rows, (node) => `${node.millicores / 1000} CPUs, ${Math.round(node.memory_bytes / 2 ** 30)} GiB`).map(([kind, group]) =>
+    ({name: `${group.length} × ${kind}`, ...Object.fromEntries(fields.map((field) => [field, sum(group, (node) => node[field])]))}));
+}
+
+export const capacity = (rows) => table(isLarge(rows) ? bySize(rows) : rows, "No node has registered.", {
   "Node": (node) => node.name,
   "Tasks": (node) => node.tasks,
   "CPUs": (node) => meter(node.millicores_reserved, node.millicores, `${node.millicores_reserved / 1000} of ${node.millicores / 1000}`),
@@ -128,10 +134,14 @@ export const attempts = (rows) => table([...rows].sort(newestFirst), "", {
   "End": (attempt) => attempt.why,
 }, ATTEMPTS_SHOWN);
 
-const verdicts = (why) => !why.pending ? [] : table(why.nodes, "", {
-  "Node": (node) => node.name,
-  "Next task": (node) => node.verdict,
-});
+function verdicts(why) {
+  if (!why.pending) return [];
+  const groups = isLarge(why.nodes) ? groupBy(why.nodes, (node) => node.verdict) : why.nodes.map((node) => [node.verdict, [node]]);
+  return table(groups, "", {
+    "Node": ([, nodes]) => someOf(nodes.map((node) => node.name), 3),
+    "Next task": ([verdict]) => verdict,
+  });
+}
 
 const failure = ({rank, node_name, why}) => element("p", {className: "bad"}, `Rank ${rank} failed${node_name && ` on ${node_name}`}: ${why}`);
 

@@ -1,8 +1,10 @@
 // Live plots of the samples that this page has collected since it was opened, and plots of a task's use.
-import {duration, size} from "./elements.js";
+import {duration, isLarge, size, sum} from "./elements.js";
 
 const SAMPLES_KEPT = 300;
 const MIB = 1 << 20;
+const SPREAD_COLOURS = ["#9bb8d9", "#2f7fd8", "#9bb8d9"];
+const NO_SPREAD = [null, null, null];
 const samples = [];
 const graphs = new Map();
 
@@ -23,7 +25,7 @@ function show(id, options) {
     axisLabelFontSize: 11,
     axisLineColor: "#8886",
     gridLineColor: "#888",
-    axes: {x: {drawGrid: false, pixelsPerLabel: 80}, y: {axisLabelWidth: 32, pixelsPerLabel: 22}},
+    axes: {x: {drawGrid: false, pixelsPerLabel: 80}, y: {axisLabelWidth: 44, pixelsPerLabel: 22}},
     ...options,
   }));
 }
@@ -60,18 +62,27 @@ export function plotTask(usage) {
   drawUse("plot-task-memory", usage, "memory_bytes", {axisLabelFormatter: size, labelsKMG2: true});
 }
 
+// One line for each of many nodes would be unreadable, and their samples would fill the browser's memory.
+function spread(values) {
+  return values.length ? [Math.min(...values), sum(values, (value) => value) / values.length, Math.max(...values)] : NO_SPREAD;
+}
+
 export function plot(status, nodes) {
   const previous = samples.at(-1);
   const time = new Date();
   const commit = status.raft.commit_index;
   const rate = previous ? Math.max(0, commit - previous.commit) * 1000 / (time.getTime() - previous.time.getTime()) : null;
-  const up = new Map(nodes.filter((node) => node.state === "up").map((node) => [node.node, node]));
-  samples.push({time, commit, rate, up});
+  const up = nodes.filter((node) => node.state === "up");
+  samples.push({time, commit, rate, up: new Map(isLarge(nodes) ? [] : up.map((node) => [node.node, node])),
+    cpu: spread(up.map((node) => node.busy_percent)), memory: spread(up.map((node) => node.free_bytes / MIB))});
   if (samples.length > SAMPLES_KEPT) samples.shift();
 
   const colours = nodes.map((node) => nodeColour(node.node));
   const perNode = (read) => (sample) => nodes.map(({node}) => sample.up.has(node) ? read(sample.up.get(node)) : null);
-  if (nodes.length) {
+  if (isLarge(nodes)) {
+    draw("plot-cpu", SPREAD_COLOURS, (sample) => sample.cpu, 105);
+    draw("plot-memory", SPREAD_COLOURS, (sample) => sample.memory);
+  } else if (nodes.length) {
     draw("plot-cpu", colours, perNode((node) => node.busy_percent), 105);
     draw("plot-memory", colours, perNode((node) => node.free_bytes / MIB));
   }

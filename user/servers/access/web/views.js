@@ -1,6 +1,5 @@
 // Turns API responses about the cluster into elements.
-import {button, element, facts, note, size, state, table} from "./elements.js";
-import {nodeColour} from "./plots.js";
+import {ROWS_SHOWN, element, facts, firstThose, note, size, someOf, state, table} from "./elements.js";
 
 export const nameOf = (nodes, number) => nodes.find((node) => node.node === number)?.name || `node ${number}`;
 
@@ -19,29 +18,12 @@ export function raft(status, nodes, storageHealth) {
   });
 }
 
-export function nodes(rows, isAdmin) {
-  const whenUp = (read) => (node) => node.state === "up" ? read(node) : "–";
-  const action = (node) => /drain/.test(node.note) ? button("Resume", "resume", node.node) : button("Drain", "drain", node.node);
-  return table(rows, "This node has not joined a cluster.", {
-    "Node": (node) => [element("span", {className: "swatch", style: `background: ${nodeColour(node.node)}`}), nameOf(rows, node.node)],
-    "Address": (node) => node.address,
-    "State": (node) => state(node.state),
-    "Raft": (node) => node.leader ? "leader" : node.voter ? "voter" : "learner",
-    "Log": (node) => node.log_failing ? state("failed") : node.durable ? "disk" : "memory",
-    "CPU": whenUp((node) => `${node.busy_percent}% of ${node.cpus}`),
-    "Free memory": whenUp((node) => size(node.free_bytes)),
-    "Processes": whenUp((node) => node.processes),
-    "Note": (node) => node.note,
-    "": (node) => isAdmin ? action(node) : "",
-  }, rows.length);
-}
-
 export const locks = (rows, members) => table(rows, "No locks are held.", {
   "Lock": (lock) => lock.name,
   "Mode": (lock) => lock.mode,
-  "Holders": (lock) => lock.holders.map(({node}) => nameOf(members, node)).join(", "),
+  "Holders": (lock) => someOf(lock.holders.map(({node}) => nameOf(members, node))),
   "Fence": (lock) => lock.holders.at(-1)?.fence,
-  "Waiters": (lock) => lock.waiters.map(({node}) => nameOf(members, node)).join(", "),
+  "Waiters": (lock) => someOf(lock.waiters.map(({node}) => nameOf(members, node))),
 });
 
 export function storage(fs, members) {
@@ -51,7 +33,8 @@ export function storage(fs, members) {
     "Replicas": `${fs.available_replicas} of ${fs.replicas}`,
     [fs.in_memory ? "Free (in memory)" : "Free"]: `${size(fs.free_bytes)} of ${size(fs.total_bytes)}`,
   });
-  return [element("dl", {}, summary), ...table(fs.stores, "", {
+  const stores = fs.stores.length > ROWS_SHOWN ? firstThose(fs.stores, (store) => !["up", "spare"].includes(store.state)) : fs.stores;
+  return [element("dl", {}, summary), ...table(stores, "", {
     "Node": (store) => nameOf(members, store.node) + (store.disk ? ` (${store.disk})` : ""),
     "State": (store) => state(store.state),
     "Activity": (store) => store.activity,
@@ -69,10 +52,9 @@ export const space = (rows) => table([...rows].sort((a, b) => b.bytes - a.bytes)
   "File quota": (row) => row.quota_files ?? "none",
 });
 
-// Disks with a warning come first, because the table shows only its first rows.
 export function disks(rows, members) {
   const figure = (field, unit = "") => (disk) => disk[field] === null ? "–" : `${disk[field]}${unit}`;
-  return table([...rows.filter((disk) => disk.warning), ...rows.filter((disk) => !disk.warning)], "No node reports a disk.", {
+  return table(firstThose(rows, (disk) => disk.warning), "No node reports a disk.", {
     "Node": (disk) => nameOf(members, disk.node),
     "Disk": (disk) => disk.name,
     "Serial": (disk) => disk.serial,
