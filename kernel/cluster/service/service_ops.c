@@ -86,7 +86,11 @@ static void report_share(const struct request *r, const char *resource)
 /* Also of calls that it gave up, which may pile up while nothing is decided: the others want to propose, too. */
 static bool proposes_too_much(const struct request *asking)
 {
-    struct share_use use = {NODE_REQUESTS_MAX, node_proposals_in_flight(cluster.node), 0};
+    const uint32_t all = node_proposals_in_flight(cluster.node);
+    if (all < PROPOSALS_PER_PROCESS &&
+        share_grants(user_of(asking), (struct share_use){NODE_REQUESTS_MAX, all, all}, 1))
+        return false; /* even if all were its own */
+    struct share_use use = {NODE_REQUESTS_MAX, all, 0};
     uint32_t under_way = 0;
     list_for_each(node, &cluster.requests)
     {

@@ -55,6 +55,7 @@ struct tables_node *nodes_begin_row(struct tables *t, uint32_t number, const uin
     (*place)->row = (struct tables_node){.number = number, .node_id = {node_id[0], node_id[1]}};
     id_index_add(&t->nodes.by_id, node_id[0], number);
     node_set_add(&t->nodes.sets.known, number);
+    t->nodes.highest = larger(t->nodes.highest, number);
     return &(*place)->row;
 }
 

@@ -10,7 +10,7 @@ uint64_t tables_snapshot_most(const struct tables *t)
 {
     const uint64_t of_node = OF_NODE + (t->level >= LEVEL_NODE_NAMES ? OF_RENAME : 0);
     const uint64_t of_nodes = larger(t->nodes.by_id.count, NODES_MAX) * of_node;
-    const uint64_t of_ready = node_set_fits_mask(&t->nodes.sets.known) ? 0 : OF_READY;
+    const uint64_t of_ready = t->nodes.highest > NODES_MAX ? OF_READY : 0;
     return OF_HEAD + of_ready + of_nodes + (uint64_t)t->sessions.count * OF_SESSION + (uint64_t)t->keys.count * OF_KEY +
            t->keys.name_bytes + t->value_bytes + (uint64_t)t->names.count * OF_NAME + t->names.name_bytes +
            (uint64_t)t->locks.count * OF_LOCK + t->locks.name_bytes + (uint64_t)t->requests.count * OF_REQUEST +

@@ -38,7 +38,8 @@ struct node_rows {
     struct node_row *rows[CLUSTER_NODES_MAX]; /* by number - 1 */
     struct id_index by_id;                    /* to their numbers */
     struct tables_node_sets sets;
-    uint64_t hash; /* the sum of theirs */
+    uint32_t highest; /* of the known numbers */
+    uint64_t hash;    /* the sum of theirs */
 };
 
 struct session {
