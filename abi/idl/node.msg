@@ -13,7 +13,7 @@ op set_time 2 "Set the time of the cluster, or of a node outside one. E_BUSY: a 
   in  handle authority
   fail E_NO_RIGHT, E_BUSY, E_RANGE, E_NOT_DELIVERED
 
-op record 3 "Add an admin's action to the events; node 0: it concerns none; above 64: this one. Without a quorum it waits in memory. Needs the class admin"
+op record 3 "Add an admin's action to the events; node 0: it concerns none; above 1,000: this one. Without a quorum it waits in memory. Needs the class admin"
   in  u32 node
   in  string actor[95]
   in  string text[255]
@@ -46,3 +46,7 @@ op report 7 "From another server of this node: add an event; node 0: it concerns
 op disks 8 "The last struct disk_health of this node's disks, from the first-th on. An answer that is not full is the last"
   in  u32 first
   out bytes rows[3584]
+
+op all_stopped 9 "In a shutdown of all nodes: whether this node knows that all have stopped their work, and whether it has begun to stop its own"
+  out bool stopped
+  out bool leaving

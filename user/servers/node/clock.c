@@ -5,6 +5,7 @@
  *     of the hardware clocks, so that one dead battery does not date the cluster.
  *   - `date -s` writes CLOCK_KEY and sets its own node. The key's revision is the generation of that time. No node
  *     follows a clock of an older generation, and a leader that lacks the newest one looks for it on the other nodes.
+ *   - A leader whose NTP server is silent looks for a node whose server answers. It asks up to 63 nodes each time.
  */
 #include "server.h"
 #include "steer.h"
@@ -20,7 +21,7 @@
 #define NOTABLE_NS         (2 * (int64_t)SECOND_NS) /* a hardware clock counts whole seconds */
 #define RETRY_MAX_NS       (64 * SECOND_NS)
 #define YEAR_2100_NS       (4102444800 * SECOND_NS)
-#define TRIES              8u
+#define SPREAD_NS          (SECOND_NS / 4) /* for each 64 nodes, lest all ask a new leader at once */
 
 static struct {
     struct os_mutex lock; /* of all but the last three fields, which are the thread's */
@@ -127,27 +128,11 @@ static void schedule(bool succeeded)
 static void follow_leader(uint32_t leader, uint64_t generation)
 {
     struct control_clock c;
-    schedule(!control_clock_read(shoal_cluster(), leader, TRIES, &c) && c.source != CLOCK_SOURCE_HARDWARE &&
+    schedule(!control_clock_read(shoal_cluster(), leader, CLOCK_TRIES, &c) && c.source != CLOCK_SOURCE_HARDWARE &&
              c.generation >= generation && follow_node(&c, CLOCK_SOURCE_NODE, leader, c.generation));
 }
 
 /* ---- on the leader ---- */
-
-static int by_time(const void *a, const void *b)
-{
-    const struct control_clock *x = a, *y = b;
-    const int64_t ahead_ns = (int64_t)((x->time_ns - x->at_ns) - (y->time_ns - y->at_ns));
-    return (ahead_ns > 0) - (ahead_ns < 0);
-}
-
-static bool is_better(const struct control_clock *a, const struct control_clock *b)
-{
-    if ((a->source == CLOCK_SOURCE_HARDWARE) != (b->source == CLOCK_SOURCE_HARDWARE))
-        return b->source == CLOCK_SOURCE_HARDWARE;
-    if (a->generation != b->generation)
-        return a->generation > b->generation;
-    return a->source == CLOCK_SOURCE_NTP && b->source != CLOCK_SOURCE_NTP;
-}
 
 /* This node's clock runs on as it is. A drift that was learnt from another node is no better than its own. */
 static void run_free(uint64_t generation)
@@ -160,47 +145,32 @@ static void run_free(uint64_t generation)
     os_mutex_unlock(&own.lock);
 }
 
-static void survey(uint64_t generation)
+static void survey(uint32_t own_node, uint64_t generation)
 {
-    struct view view;
-    struct control_clock clocks[NODES_MAX] = {{.time_ns = os_clock(CLOCK_ID_REALTIME_NS),
-                                               .at_ns = shoal_now_ns(),
-                                               .source = clock_is_set() ? CLOCK_SOURCE_OWN : CLOCK_SOURCE_HARDWARE,
-                                               .generation = own.generation}};
-    uint32_t count = 1, members = 0, best = 0;
-    view_read(&view);
-    for (const struct cluster_node *n = view.nodes; n < view.nodes + view.count; n++) {
-        members += n->state != MEMBER_REMOVED;
-        if (n->node == view.status.node || n->state != MEMBER_UP || count == NODES_MAX ||
-            control_clock_read(shoal_cluster(), n->node, TRIES, &clocks[count]))
-            continue;
-        best = is_better(&clocks[count], &clocks[best]) ? count : best;
-        count++;
-    }
-    const bool cold = clocks[best].source == CLOCK_SOURCE_HARDWARE;
-    if (cold && count < members && shoal_now_ns() - own.leading_since_ns < SURVEY_WAIT_NS)
+    const struct control_clock clock = {.time_ns = os_clock(CLOCK_ID_REALTIME_NS),
+                                        .at_ns = shoal_now_ns(),
+                                        .source = clock_is_set() ? CLOCK_SOURCE_OWN : CLOCK_SOURCE_HARDWARE,
+                                        .generation = own.generation};
+    const struct survey s = clock_survey(&clock, own_node, generation);
+    const bool cold = s.best.source == CLOCK_SOURCE_HARDWARE;
+    if (cold && s.lacks_members && shoal_now_ns() - own.leading_since_ns < SURVEY_WAIT_NS)
         return;
-    if (cold) {
-        qsort(clocks, count, sizeof clocks[0], by_time);
-        best = count / 2;
-    }
-    if (cold || best)
-        follow_node(&clocks[best], CLOCK_SOURCE_OWN, 0,
-                    clocks[best].generation > generation ? clocks[best].generation : generation);
+    if (cold || s.best_node)
+        follow_node(&s.best, CLOCK_SOURCE_OWN, 0, s.best.generation > generation ? s.best.generation : generation);
     else if (own.generation < generation)
         run_free(generation);
     own.due_ns = shoal_now_ns() + RETRY_MAX_NS;
 }
 
 /* A leader whose NTP server is silent asks whether another node's answers. */
-static void lead(uint64_t generation, bool has_server)
+static void lead(uint32_t own_node, uint64_t generation, bool has_server)
 {
     if (!own.leading_since_ns)
         own.leading_since_ns = shoal_now_ns();
     if (own.source == CLOCK_SOURCE_NODE || own.source == CLOCK_SOURCE_NTP)
         run_free(own.generation);
     if (!clock_is_set() || own.generation < generation || (has_server && shoal_now_ns() >= own.due_ns))
-        survey(generation);
+        survey(own_node, generation);
 }
 
 /* ---- the thread ---- */
@@ -226,8 +196,10 @@ static bool synchronize(void)
     const err_t ntp = follow_ntp(generation);
     report_silence(ntp == E_AGAIN);
     const uint32_t leader = status.state == CLUSTER_MEMBER || status.role == ROLE_LEADER ? status.leader : 0;
-    if (generation != seen_generation || (leader && leader != seen_leader))
-        own.due_ns = own.retry_ns = 0;
+    if (generation != seen_generation || (leader && leader != seen_leader)) {
+        own.due_ns = shoal_now_ns() + (status.node ? status.node - 1 : 0) / NODES_MAX * SPREAD_NS;
+        own.retry_ns = 0;
+    }
     seen_generation = generation;
     seen_leader = leader ? leader : seen_leader;
     if (status.role != ROLE_LEADER)
@@ -235,7 +207,7 @@ static bool synchronize(void)
     if (ntp == E_OK || !leader)
         return false;
     if (status.role == ROLE_LEADER)
-        lead(generation, ntp == E_AGAIN);
+        lead(status.node, generation, ntp == E_AGAIN);
     else if (shoal_now_ns() >= own.due_ns)
         follow_leader(leader, generation);
     return (!clock_is_set() || own.generation < generation) && own.retry_ns < SECOND_NS;
@@ -271,13 +243,13 @@ err_t clock_handle_read(struct request *r, const struct node_clock_in *in, struc
 static bool is_bound_to_ntp(void)
 {
     struct control_clock c;
-    struct view view;
+    struct members m = {0};
     if (own.source == CLOCK_SOURCE_NTP && shoal_now_ns() - own.read_ns <= NTP_VALID_NS)
         return true;
-    view_read(&view);
-    for (const struct cluster_node *n = view.nodes; n < view.nodes + view.count; n++)
-        if (n->state == MEMBER_UP && n->node != view.status.node &&
-            !control_clock_read(shoal_cluster(), n->node, 1, &c) && c.source == CLOCK_SOURCE_NTP)
+    const uint32_t own_node = status_read().node;
+    for (const struct cluster_node *n; (n = members_next(&m));)
+        if (n->state == MEMBER_UP && n->node != own_node && !control_clock_read(shoal_cluster(), n->node, 1, &c) &&
+            c.source == CLOCK_SOURCE_NTP)
             return true;
     return false;
 }

@@ -33,19 +33,19 @@ static void list_changes(char *before, char *wanted, char **changes)
     *changes = NULL;
 }
 
-bool labels_apply(const struct view *view)
+bool labels_apply(const struct cluster_status *status)
 {
     const char *setting = os_setting("labels") ? os_setting("labels") : "";
     char key[sizeof LABELS_PREFIX + 16], node[12], stored[TEXT_BYTES] = "", record[TEXT_BYTES], wanted[TEXT_BYTES];
     char *changes[WORDS_MAX + 1];
     struct control c;
-    snprintf(key, sizeof key, LABELS_PREFIX "%llx", (unsigned long long)view->status.node_id[0]);
+    snprintf(key, sizeof key, LABELS_PREFIX "%llx", (unsigned long long)status->node_id[0]);
     (void)cluster_get_local(shoal_cluster(), DEADLINE_NEVER, key, NULL, stored, sizeof stored - 1, NULL);
     if (!setting[0] && !stored[0])
         return true;
     snprintf(record, sizeof record, "%u %s", NODE_RECORD_FORMAT, setting);
     const bool changed = strcmp(record, stored) != 0;
-    snprintf(node, sizeof node, "%u", view->status.node);
+    snprintf(node, sizeof node, "%u", status->node);
     strlcpy(wanted, setting, sizeof wanted);
     list_changes(stored, wanted, changes);
     control_open(&c, shoal_cluster(), os_deadline_ms(LIMIT_MS));

@@ -41,14 +41,15 @@ void log_init(void)
 
 /* ---- to other nodes ---- */
 
-void log_review_holders(const struct view *view)
+void log_review_holders(const struct cluster_status *status)
 {
     struct holder next[HOLDERS];
     uint32_t count = 0;
     memset(next, 0, sizeof next);
-    for (uint32_t i = 1; i < NODES_MAX && count < HOLDERS; i++) {
-        const struct cluster_node *n = view_node(view, (view->status.node + i - 1) % NODES_MAX + 1);
-        if (n && n->state == MEMBER_UP) {
+    struct members m = {.position = status->node + 1};
+    for (const struct cluster_node *n;
+         status->node && count < HOLDERS && (n = members_next_around(&m, status->node));) {
+        if (n->state == MEMBER_UP) {
             next[count].node = n->node;
             next[count++].boot = n->boot_id[0];
         }
@@ -56,8 +57,8 @@ void log_review_holders(const struct view *view)
     os_mutex_lock(&own.lock);
     const bool changed = memcmp(own.holders, next, sizeof next) != 0;
     memcpy(own.holders, next, sizeof next);
-    own.own_id = view->status.node_id[0];
-    own.own_boot = view->status.boot_id[0];
+    own.own_id = status->node_id[0];
+    own.own_boot = status->boot_id[0];
     os_mutex_unlock(&own.lock);
     if (changed)
         os_signal(own.wake, BIT_WAKE);
@@ -75,13 +76,13 @@ static void read_end(struct control_lines *out)
     memmove(out->text, start, out->bytes);
 }
 
-void log_store_end(const struct view *view)
+void log_store_end(const struct cluster_status *status)
 {
     struct control_lines lines;
-    const struct cluster_node *self = view_node(view, view->status.node);
+    struct cluster_node self;
     read_end(&lines);
-    if (self && can_commit(&view->status))
-        (void)control_lines_store(shoal_cluster(), self, &lines);
+    if (can_commit(status) && member_read(status->node, &self))
+        (void)control_lines_store(shoal_cluster(), &self, &lines);
 }
 
 static void send_end(void)

@@ -3,28 +3,10 @@
 
 #include <os/thread.h>
 #include <pthread.h>
-#include <shoal/nodes.h>
 
 #define PRIORITY    18u /* as in node.svc: above programs, whose load must not disturb the clock */
 #define STACK_BYTES ((size_t)128 * 1024)
 #define CALL_RIGHTS (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
-
-void view_read(struct view *view)
-{
-    view->count = 0;
-    if (shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &view->status))
-        view->status = (struct cluster_status){0};
-    else if (view->status.node)
-        (void)shoal_nodes(shoal_cluster(), DEADLINE_NEVER, view->nodes, NODES_MAX, &view->count);
-}
-
-const struct cluster_node *view_node(const struct view *view, uint32_t node)
-{
-    for (uint32_t i = 0; i < view->count; i++)
-        if (view->nodes[i].node == node)
-            return &view->nodes[i];
-    return NULL;
-}
 
 bool can_commit(const struct cluster_status *status)
 {
@@ -79,7 +61,8 @@ int main(void)
                                                 .last_lines = kept_handle_read,
                                                 .keep_lines = kept_handle_keep,
                                                 .disks = disk_health_handle_read,
-                                                .stopped = shutdown_handle_stopped};
+                                                .stopped = shutdown_handle_stopped,
+                                                .all_stopped = shutdown_handle_all_stopped};
     static const struct service services[] = {NODE_SERVED_BY(&handlers)};
     struct server server = {.services = services, .service_count = 1};
     if (!shoal_cluster())

@@ -2,12 +2,14 @@
 #include "server.h"
 #include "severity.h"
 
+#include <base/compare.h>
 #include <stdarg.h>
 
-#define QUEUE_MAX     256u
-#define PERIOD_MS     2000u
-#define CONFLICTS_MAX 20u
-#define BIT_WAKE      1u
+#define QUEUE_MAX       256u
+#define PERIOD_MS       2000u
+#define FIRST_WINDOW_NS (SECOND_NS / 1000)
+#define NODE_WINDOW_NS  (SECOND_NS / 50)
+#define BIT_WAKE        1u
 
 struct pending {
     struct pending *next;
@@ -25,6 +27,7 @@ static struct {
     struct pending *first;
     uint32_t count, dropped;
     handle_t wake;
+    uint64_t window_ns, retry_ns; /* see store() */
 } queue;
 
 void recorder_init(void)
@@ -67,7 +70,7 @@ err_t recorder_handle_record(struct request *r, const struct node_record_in *in,
 {
     if (!is_admin(in->authority))
         return E_NO_RIGHT;
-    const uint32_t node = in->node <= NODES_MAX ? in->node : THIS_NODE;
+    const uint32_t node = in->node <= CLUSTER_NODES_MAX ? in->node : THIS_NODE;
     return enqueue("admin", node, in->actor, in->text, r) ? REPLY_LATER : E_FULL;
 }
 
@@ -75,7 +78,7 @@ err_t recorder_handle_report(struct request *r, const struct node_report_in *in,
 {
     if (r->badge != BADGE_SERVER)
         return E_NO_RIGHT;
-    const uint32_t node = in->node <= NODES_MAX ? in->node : THIS_NODE;
+    const uint32_t node = in->node <= CLUSTER_NODES_MAX ? in->node : THIS_NODE;
     return enqueue(in->kind, node, "", in->text, NULL) ? E_OK : E_FULL;
 }
 
@@ -110,17 +113,15 @@ static void log_uncommitted(void)
 static void encode(struct pending *p, uint32_t own_node)
 {
     char message[CONTROL_EVENT_BYTES];
-    struct view view;
-    view_read(&view);
+    struct cluster_node row;
     const uint32_t node = p->node == THIS_NODE ? own_node : p->node;
-    const struct cluster_node *row = view_node(&view, node);
     const struct control_event event = {.time_ms =
                                             (os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - p->at_ns)) / 1000000,
                                         .kind = p->kind,
                                         .node = node,
                                         .actor = p->actor,
                                         .text = p->text,
-                                        .node_id = row ? (uint32_t)row->node_id[0] : 0};
+                                        .node_id = member_read(node, &row) ? (uint32_t)row.node_id[0] : 0};
     control_event_encode(&event, p->line);
     snprintf(message, sizeof message, "kind=%s node=%u actor=%s %s", event.kind, event.node,
              event.actor[0] ? event.actor : "-", event.text);
@@ -128,16 +129,25 @@ static void encode(struct pending *p, uint32_t own_node)
         syslog_skip();
 }
 
-static bool store(struct pending *p, uint32_t own_node)
+/* All nodes append to one key. After a conflict a node waits for a random part of a window, which doubles up to
+ * NODE_WINDOW_NS for each node. So all together try about 100 times a second, however many have an event. */
+static bool store(struct pending *p, const struct cluster_status *status)
 {
     if (!p->line[0])
-        encode(p, own_node);
-    err_t err = control_event_append(shoal_cluster(), p->line);
-    for (uint32_t i = 0; err == E_CONFLICT && i < CONFLICTS_MAX; i++) {
-        usleep(1000 * (i + own_node % 8));
-        err = control_event_append(shoal_cluster(), p->line);
+        encode(p, status->node);
+    for (const uint64_t deadline = os_deadline_ms(ANSWER_MS); queue.retry_ns < deadline;) {
+        const uint64_t now = shoal_now_ns();
+        if (now < queue.retry_ns)
+            usleep((useconds_t)((queue.retry_ns - now) / 1000));
+        const err_t err = control_event_append(shoal_cluster(), p->line);
+        if (err != E_CONFLICT) {
+            queue.window_ns /= 4;
+            return !err;
+        }
+        queue.window_ns = FIRST_WINDOW_NS + smaller(2 * queue.window_ns, status->nodes_up * NODE_WINDOW_NS);
+        queue.retry_ns = shoal_now_ns() + queue.window_ns * arc4random_uniform(1024) / 1024;
     }
-    return !err;
+    return false;
 }
 
 static struct pending *take_out_first(void)
@@ -163,7 +173,7 @@ bool events_flush(void)
     struct pending *p = queue.first;
     const bool timed = clock_is_set() || (p && shoal_now_ns() - p->at_ns > 10 * SECOND_NS);
     if (p && timed && !shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status) && can_commit(&status))
-        while (p && store(p, status.node))
+        while (p && store(p, &status))
             p = take_out_first();
     if (p && timed)
         log_uncommitted();
@@ -175,26 +185,24 @@ bool events_flush(void)
 
 void recorder_thread(void)
 {
-    struct view view;
+    struct cluster_status status = status_read();
     bool labelled = false;
-    if (has_restarted()) {
-        view_read(&view);
-        observe_restart(&view);
-    }
+    if (has_restarted())
+        observe_restart(&status);
     for (uint64_t due = 0, bits;; (void)os_wait(queue.wake, BIT_WAKE, due, &bits)) {
         events_flush();
         if (shoal_now_ns() < due)
             continue;
         due = os_deadline_ms(PERIOD_MS);
-        view_read(&view);
-        log_review_holders(&view);
-        kept_lines_review(&view);
+        status = status_read();
+        log_review_holders(&status);
         syslog_send_count();
-        if (!can_commit(&view.status))
+        if (!can_commit(&status))
             continue;
-        if (view.status.role == ROLE_LEADER)
-            observe_members(&view);
-        observe_store(&view);
-        labelled = labelled || labels_apply(&view);
+        kept_lines_review();
+        if (status.role == ROLE_LEADER)
+            observe_members(&status);
+        observe_store(&status);
+        labelled = labelled || labels_apply(&status);
     }
 }

@@ -4,6 +4,7 @@
  * minutes. */
 #pragma once
 
+#include <abi/node_set.h>
 #include <control/events.h>
 #include <control/node.h>
 #include <idl/cluster.h>
@@ -26,16 +27,21 @@
 
 enum { MEMBER_UP = 1, MEMBER_DOWN = 2, MEMBER_REMOVED = 3, ROLE_LEADER = 4 };
 
-/* The cluster as this node sees it. */
-struct view {
-    struct cluster_status status;
-    uint32_t count;
-    struct cluster_node nodes[NODES_MAX];
+/* A walk through the nodes in rising order, from the number `position` on. The rest starts out zeroed. */
+struct members {
+    uint32_t position, count, index;
+    bool has_wrapped;
+    struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
 };
 
+/* members.c */
+struct cluster_status status_read(void);                    /* zeroed after an error */
+const struct cluster_node *members_next(struct members *m); /* NULL: there are no more */
+/* After the highest node it continues with the lowest, and it ends before `first`. */
+const struct cluster_node *members_next_around(struct members *m, uint32_t first);
+bool member_read(uint32_t node, struct cluster_node *out);
+
 /* main.c */
-void view_read(struct view *view);
-const struct cluster_node *view_node(const struct view *view, uint32_t node); /* NULL: none */
 bool can_commit(const struct cluster_status *status);
 bool is_admin(handle_t authority);
 bool has_restarted(void); /* this server, since the boot */
@@ -45,6 +51,16 @@ void clock_thread(void);
 bool clock_is_set(void); /* by a source other than the hardware clock */
 err_t clock_handle_read(struct request *r, const struct node_clock_in *in, struct node_clock_out *out);
 err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, struct node_set_time_out *out);
+
+/* survey.c */
+#define CLOCK_TRIES 8u /* for a precise reading */
+struct survey {
+    struct control_clock best; /* if no clock is set: the median of up to 64 */
+    uint32_t best_node;        /* 0: no other node has a better one */
+    bool lacks_members;        /* for that median */
+};
+/* Blocks. It asks 63 nodes, and more only until one has a clock that is set and of this generation. */
+struct survey clock_survey(const struct control_clock *own, uint32_t own_node, uint64_t generation);
 
 /* recorder.c */
 void recorder_init(void);
@@ -56,10 +72,12 @@ bool events_flush(void);
 err_t recorder_handle_record(struct request *r, const struct node_record_in *in, struct node_record_out *out);
 err_t recorder_handle_report(struct request *r, const struct node_report_in *in, struct node_report_out *out);
 
+/* observe_members.c: for the leader's recorder; it blocks. */
+void observe_members(const struct cluster_status *status);
+
 /* observe.c: for the recorder's thread; these block. */
-void observe_members(const struct view *view); /* on the leader */
-void observe_restart(const struct view *view);
-void observe_store(const struct view *view);
+void observe_restart(const struct cluster_status *status);
+void observe_store(const struct cluster_status *status);
 void observe_log_line(const char *text); /* for the log's thread; it does not block */
 
 /* disk_health.c */
@@ -69,18 +87,18 @@ void disk_health_refresh(void); /* soon; it does not block */
 err_t disk_health_handle_read(struct request *r, const struct node_disks_in *in, struct node_disks_out *out);
 
 /* labels.c: blocks. Returns whether the configured labels are set. */
-bool labels_apply(const struct view *view);
+bool labels_apply(const struct cluster_status *status);
 
 /* log.c */
 void log_init(void);
 void log_thread(void);
 uint64_t log_end(void);
 bool log_has_line(uint64_t from, const char *prefix);
-void log_review_holders(const struct view *view);
-void log_store_end(const struct view *view); /* blocks; for a shutdown, which no other node may outlast */
+void log_review_holders(const struct cluster_status *status);
+void log_store_end(const struct cluster_status *status); /* blocks; for a shutdown, which no other node may outlast */
 
 /* kept_lines.c */
-void kept_lines_review(const struct view *view); /* blocks */
+void kept_lines_review(void); /* blocks, and needs a quorum */
 err_t kept_handle_keep(struct request *r, const struct node_keep_lines_in *in, struct node_keep_lines_out *out);
 err_t kept_handle_read(struct request *r, const struct node_last_lines_in *in, struct node_last_lines_out *out);
 #define BADGE_SERVER 1u /* of callers that came through NODE_SERVERS_OFFER */
@@ -94,5 +112,13 @@ void syslog_send_count(void); /* if it is due */
 void voters_thread(void);
 
 /* shutdown.c */
+#define LINGER_US 700000u /* for the other nodes to see that this one has stopped */
 void shutdown_thread(void);
+void shutdown_renew(void); /* the kernel's time limit */
+err_t shutdown_handle_all_stopped(struct request *r, const struct node_all_stopped_in *in,
+                                  struct node_all_stopped_out *out);
 err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *in, struct node_stopped_out *out);
+
+/* barrier.c */
+void barrier_await(uint32_t own_node, uint64_t deadline); /* blocks */
+bool barrier_is_passed(void);

@@ -27,7 +27,6 @@
 #define FILES_MS    15000u
 #define OTHERS_MS   70000u /* for a node that has not begun to stop */
 #define ANSWER_US   300000 /* for the command that asked to return */
-#define LINGER_US   700000 /* for the other nodes to see that this one has stopped */
 #define POLL_US     100000
 #define WRITES_LOST "the last writes to /data could not be committed"
 
@@ -41,6 +40,14 @@ err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *i
     return E_OK;
 }
 
+err_t shutdown_handle_all_stopped(struct request *r, const struct node_all_stopped_in *in,
+                                  struct node_all_stopped_out *out)
+{
+    out->stopped = barrier_is_passed();
+    out->leaving = leaving;
+    return E_OK;
+}
+
 /* A power-off can replace a reboot that has begun. This also renews the kernel's time limit. */
 static uint32_t latest_request(void)
 {
@@ -48,6 +55,11 @@ static uint32_t latest_request(void)
     if (!cluster_power_next(shoal_cluster(), os_deadline_ms(ANSWER_MS), &latest))
         how = latest;
     return how;
+}
+
+void shutdown_renew(void)
+{
+    (void)latest_request();
 }
 
 static void stop_tasks(void)
@@ -61,7 +73,7 @@ static void stop_tasks(void)
          !jobs_shut_down(jobs, os_deadline_ms(ANSWER_MS), shoal_cluster(), &remaining, &saving) && remaining;) {
         if (saving) {
             deadline = os_deadline_ms(TASKS_MS);
-            (void)latest_request();
+            shutdown_renew();
         }
         if (shoal_now_ns() >= deadline) {
             os_log_warning("node: %u tasks did not stop in time", remaining);
@@ -136,39 +148,20 @@ static void commit_files(uint64_t log_position)
     os_handle_close(files);
 }
 
-/* A node that does not answer has gone already. One that is stopping has its own time limits. */
-static bool is_awaited(uint32_t node, uint64_t deadline)
-{
-    struct control_shutdown progress;
-    return !control_shutdown_read(shoal_cluster(), node, &progress) && !progress.stopped &&
-           (progress.leaving || shoal_now_ns() < deadline);
-}
-
-static void await_others(const struct view *view, uint64_t deadline)
-{
-    for (const struct cluster_node *n = view->nodes; n < view->nodes + view->count; n++) {
-        while (n->state == MEMBER_UP && is_awaited(n->node, deadline)) {
-            (void)latest_request();
-            usleep(POLL_US);
-        }
-    }
-    usleep(LINGER_US);
-}
-
-static void hand_over(const struct view *view)
+static void hand_over(uint32_t own_node)
 {
     char words[CLUSTER_MEMBERS_WORDS_MAX + 1];
     const uint64_t deadline = os_deadline_ms(2 * ANSWER_MS);
     uint32_t refused = 1;
-    for (const struct cluster_node *n = view->nodes; refused && n < view->nodes + view->count; n++)
-        if (n->voter && n->state == MEMBER_UP && n->node != view->status.node &&
+    struct members m = {0};
+    for (const struct cluster_node *n; refused && (n = members_next(&m));)
+        if (n->voter && n->state == MEMBER_UP && n->node != own_node &&
             cluster_members(shoal_cluster(), deadline, CLUSTER_MEMBERS_TRANSFER, n->node, &refused, words))
             return;
 }
 
 void shutdown_thread(void)
 {
-    struct view view;
     while (cluster_power_next(shoal_cluster(), DEADLINE_NEVER, &how))
         sleep(1);
     const uint64_t deadline = os_deadline_ms(OTHERS_MS), log_position = log_end();
@@ -182,12 +175,12 @@ void shutdown_thread(void)
               latest_request() == CLUSTER_POWER_REBOOT ? "reboots" : "powers off");
     if (!events_flush())
         usleep(LINGER_US); /* the log has them, and is being sent */
-    view_read(&view);
-    log_store_end(&view);
+    const struct cluster_status status = status_read();
+    log_store_end(&status);
     stopped = true;
     if (how == CLUSTER_POWER_OFF_ALL)
-        await_others(&view, deadline);
-    else if (view.status.role == ROLE_LEADER)
-        hand_over(&view);
+        barrier_await(status.node, deadline);
+    else if (status.role == ROLE_LEADER)
+        hand_over(status.node);
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, latest_request() == CLUSTER_POWER_REBOOT, 0, 0, 0);
 }

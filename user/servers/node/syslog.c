@@ -76,10 +76,8 @@ static void renew(const char *setting)
 
 static void read_name(void)
 {
-    struct view view;
-    view_read(&view);
-    const struct cluster_node *own = view_node(&view, view.status.node);
-    const char *name = own ? own->name : os_setting("node");
+    struct cluster_node own;
+    const char *name = member_read(status_read().node, &own) ? own.name : os_setting("node");
     strlcpy(server.name, name ? name : "-", sizeof server.name);
 }
 
