@@ -55,6 +55,15 @@ def assert_all_ended(shell):
     shell.until(lambda: not re.search("world|mpi|pmi|orted", shell("ps -a; keys .shoal-user/")), "the ranks to end")
 
 
+def test_a_finished_job_of_many_ranks_shows_all_its_nodes(shell):
+    """The tables keep the rows of only 64 ranks, and none of those is on the first node."""
+    shell("run --job --wait --name wide --mpi -n 96 --per-node 32 --placement pack true")
+    job = shell.json("job show wide")["id"]
+    shell.until(lambda: len(shell.json(f"job show {job}")["tasks"]) <= 64, "the history has the first ranks")
+    nodes = shell(f"sacct -nXP -j {job} -o NodeList").strip()
+    assert sorted(shell(f"scontrol show hostnames '{nodes}'").split()) == ["node1", "node2", "node3"]
+
+
 @pytest.mark.parametrize("launcher", ["mpirun", "srun"])
 def test_a_script_on_three_nodes(shell, alice, launcher):
     assert outcome(alice, submit(alice, f"{launcher} ./world")) == ["COMPLETED|0:0", "6 ranks, 2 here, sum 15\n"]
