@@ -11,6 +11,7 @@
 #include <control/jobs.h>
 #include <control/node.h>
 #include <control/processes.h>
+#include <control/running_nodes.h>
 #include <idl/cluster.h>
 #include <idl/jobs.h>
 #include <idl/process.h>
@@ -79,6 +80,34 @@ err_t registration_read(handle_t cluster, uint64_t deadline, uint32_t node, uint
     return E_OK;
 }
 
+static struct node_set service_nodes(void)
+{
+    struct node_set nodes = {0};
+    for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++)
+        if (world.nodes[node].has_service && !world.nodes[node].is_evicted)
+            node_set_add(&nodes, node);
+    return nodes;
+}
+
+err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context)
+{
+    visit(&(struct job_row){.restart = JOB_RESTART_ALWAYS, .count = 2}, context);
+    return E_OK;
+}
+
+struct node_set control_running_nodes(struct control *c, struct control_running_nodes *known, const struct job_row *job)
+{
+    return service_nodes();
+}
+
+err_t control_node_evict(struct control *c, uint32_t node)
+{
+    world.nodes[node].is_evicted = true;
+    const struct node_set left = service_nodes();
+    CHECK(!world.nodes[node].has_service || !node_set_is_empty(&left));
+    return E_OK;
+}
+
 err_t control_job_nodes(struct control *c, enum job_intent intent, struct control_job_nodes *nodes)
 {
     return E_OK;
@@ -88,6 +117,7 @@ const struct job_node_row *control_job_node(const struct control_job_nodes *node
 {
     static struct job_node_row row;
     row.tasks = world.now_ns < world.nodes[node].busy_until_ns;
+    row.tasks += world.nodes[node].has_service && !world.nodes[node].is_evicted;
     row.drained = world.nodes[node].role == CLUSTER_MEMBERS_DRAIN;
     return &row;
 }
@@ -119,7 +149,6 @@ err_t node_processes(uint32_t node, handle_t *out) { return reach(node, out); }
 err_t node_stopped(handle_t s, uint64_t d, bool *stopped, bool *leaving) { *leaving = world.nodes[s].is_leaving; return E_OK; }
 err_t process_number(handle_t s, uint64_t d, uint64_t kernel_id, uint64_t *id) { *id = kernel_id + 100; return E_OK; }
 err_t process_services(handle_t s, uint64_t d, uint32_t at, uint32_t *next, void *rows, uint32_t room, uint32_t *bytes) { *bytes = 0; return E_OK; }
-err_t control_node_evict(struct control *c, uint32_t node) { return E_OK; }
 err_t control_jobs_query(struct control *c, const struct control_job_filter *f, control_summary_visit *visit, void *context) { return E_OK; }
 err_t control_job_stop(struct control *c, struct job_row *job) { return E_OK; }
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline) { return E_OK; }

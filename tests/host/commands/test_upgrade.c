@@ -102,6 +102,17 @@ static void a_long_task_holds_up_only_its_node(void)
     CHECK_OUTPUT("waiting for 1 task on node 53");
 }
 
+static void a_confined_service_keeps_a_task(void)
+{
+    world_begin(100, 5);
+    for (uint32_t node = 97; node <= 100; node++)
+        world.nodes[node].has_service = true;
+    world.nodes[98].busy_until_ns = world.nodes[99].busy_until_ns = world.nodes[100].busy_until_ns =
+        world.now_ns + 100 * SECOND_NS;
+    CHECK_EQUAL(command(upgrade_run, "upgrade --batch 50"), 0);
+    check_all_upgraded_but(0);
+}
+
 static void without_a_report_of_data_no_batch_goes(void)
 {
     world_begin(70, 5);
@@ -132,6 +143,7 @@ int main(void)
     RUN_ALONE(a_dead_node_is_skipped_unless_it_is_essential);
     RUN_ALONE(a_node_can_change_during_its_drain);
     RUN_ALONE(a_long_task_holds_up_only_its_node);
+    RUN_ALONE(a_confined_service_keeps_a_task);
     RUN_ALONE(without_a_report_of_data_no_batch_goes);
     RUN_ALONE(one_old_node_is_not_overlooked);
     return 0;

@@ -123,6 +123,7 @@ err_t cluster_members(handle_t service, uint64_t deadline, uint32_t action, uint
     if (*result_out)
         return E_OK;
     world.nodes[node].role = action;
+    world.nodes[node].is_evicted = false;
     if (action == CLUSTER_MEMBERS_DRAIN && world.on_drain)
         world.on_drain(node);
     for (uint32_t other = 1; other <= CLUSTER_NODES_MAX; other++)

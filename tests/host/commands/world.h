@@ -19,6 +19,8 @@ struct mock_node {
     int64_t ahead_ns;
     const char *obstacle;
     bool runs_account;
+    bool has_service; /* one service is confined to these nodes */
+    bool is_evicted;  /* until its drain ends */
 };
 
 struct world {

@@ -2,13 +2,17 @@
  *
  * A round fills the batch with newly drained nodes, reboots those of the batch that have no tasks, and returns them to
  * service. A node with a long task stays in the batch for later rounds, so it holds up only its own place. The batch
- * begins with one node and at most doubles in a round, so an image that does not boot costs few nodes. */
+ * begins with one node and at most doubles in a round, so an image that does not boot costs few nodes.
+ *
+ * A service's task that cannot move is evicted. The last tasks of a service with several are evicted only while no
+ * other node of the batch has had an eviction, as in an upgrade of one node at a time. */
 #include "../shoal.h"
 #include "rollout.h"
 #include "versions.h"
 
 #include <base/compare.h>
 #include <control/jobs.h>
+#include <control/running_nodes.h>
 #include <idl/cluster.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +22,8 @@
 
 struct batch {
     struct rollout *rollout;
-    struct node_set nodes; /* drained, and not yet back in service */
+    struct node_set nodes;   /* drained, and not yet back in service */
+    struct node_set evicted; /* of those */
     struct {
         uint32_t role;
         uint64_t boot_id[2];
@@ -51,6 +56,7 @@ static void skip(struct rollout *r, uint32_t node)
 static int release(struct batch *b, uint32_t node)
 {
     node_set_remove(&b->nodes, node);
+    node_set_remove(&b->evicted, node);
     return rollout_restore_role(node, b->before[node].role);
 }
 
@@ -95,17 +101,53 @@ static int fill(struct batch *b)
 
 /* ---- tasks ---- */
 
-/* Returns the number of tasks on the others. */
-static uint32_t find_idle(const struct batch *b, const struct control_job_nodes *rows, bool is_informed,
-                          struct node_set *idle_out)
+struct last_tasks {
+    const struct batch *batch;
+    struct control_running_nodes running;
+    struct node_set nodes;
+};
+
+static void note_last_task(const struct job_row *job, void *context)
+{
+    struct last_tasks *last = context;
+    if (job->restart != JOB_RESTART_ALWAYS || job->count == 1)
+        return;
+    struct node_set nodes = control_running_nodes(control(), &last->running, job);
+    node_set_subtract(&nodes, &last->batch->evicted);
+    if (node_set_includes(&last->batch->nodes, &nodes))
+        node_set_add(&last->nodes, node_set_next(&nodes, 0));
+}
+
+/* One node for each service that runs only in the batch. All of its nodes, if the scheduler does not tell. */
+static struct node_set find_last_tasks(const struct batch *b)
+{
+    struct last_tasks last = {.batch = b};
+    return control_jobs_each(control(), note_last_task, &last) || last.running.err ? b->nodes : last.nodes;
+}
+
+static void evict(struct batch *b, const struct node_set *busy, const struct node_set *last_tasks)
+{
+    EACH_NODE_OF (node, busy)
+        if (!node_set_has(last_tasks, node))
+            node_set_add(&b->evicted, node);
+    if (node_set_is_empty(&b->evicted))
+        node_set_add(&b->evicted, node_set_next(busy, 0));
+    EACH_NODE_OF (node, busy)
+        if (node_set_has(&b->evicted, node))
+            (void)control_node_evict(control(), node);
+}
+
+/* Returns the number of tasks on the busy nodes. */
+static uint32_t sort_by_tasks(const struct batch *b, const struct control_job_nodes *rows, bool is_informed,
+                              struct node_set *idle_out, struct node_set *busy_out)
 {
     uint32_t tasks = 0;
-    *idle_out = (struct node_set){0};
+    *idle_out = *busy_out = (struct node_set){0};
     EACH_NODE_OF (node, &b->nodes) {
         const struct job_node_row *row = control_job_node(rows, node);
         tasks += row->tasks;
         if (row->tasks)
-            (void)control_node_evict(control(), node);
+            node_set_add(busy_out, node);
         else if (row->drained || is_informed)
             node_set_add(idle_out, node);
     }
@@ -113,12 +155,16 @@ static uint32_t find_idle(const struct batch *b, const struct control_job_nodes 
 }
 
 /* Waits until all nodes of the batch are idle, or some are and the others take longer. */
-static int await_idle(const struct batch *b, struct node_set *idle_out)
+static int await_idle(struct batch *b, struct node_set *idle_out)
 {
     static struct control_job_nodes rows; /* each poll reuses them */
     const uint64_t informed_at = shoal_in_ms(NEWS_MS), gathered_at = shoal_in_ms(GATHER_MS);
+    struct node_set busy;
     *idle_out = b->nodes;
-    for (uint32_t shown = 0; !b->rollout->force; rollout_keep_waiting(DEADLINE_NEVER)) {
+    if (b->rollout->force)
+        return 0;
+    const struct node_set last_tasks = find_last_tasks(b);
+    for (uint32_t shown = 0;; rollout_keep_waiting(DEADLINE_NEVER)) {
         char text[CONTROL_TEXT_BYTES];
         const err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, &rows);
         if (err == E_NOT_FOUND) { /* the cluster has never had a job */
@@ -127,12 +173,13 @@ static int await_idle(const struct batch *b, struct node_set *idle_out)
         }
         if (err)
             return fail("%s", control()->error);
-        const uint32_t tasks = find_idle(b, &rows, shoal_now_ns() >= informed_at, idle_out);
+        const uint32_t tasks = sort_by_tasks(b, &rows, shoal_now_ns() >= informed_at, idle_out, &busy);
+        evict(b, &busy, &last_tasks);
         const bool is_late = shoal_now_ns() >= gathered_at;
         if (node_set_includes(idle_out, &b->nodes) || (is_late && !node_set_is_empty(idle_out)))
             break;
         if (is_late && tasks != shown) {
-            fail("waiting for %u task%s on %s%s", tasks, tasks == 1 ? "" : "s", control_nodes_text(&b->nodes, text),
+            fail("waiting for %u task%s on %s%s", tasks, tasks == 1 ? "" : "s", control_nodes_text(&busy, text),
                  shown ? "" : "; see `placements`");
             shown = tasks;
         }
