@@ -12,7 +12,7 @@ include $(addprefix tools/mk/,image.mk setup.mk run.mk test.mk dist.mk)
 .PHONY: help
 help:
 	@echo 'make run        set up, build, boot three QEMU nodes and open the cluster shell  (N= BOOT= MEM= SMP=)'
-	@echo 'make pxe-serve  boot real machines into a cluster  (IFACE= CONF= DEBIAN_FIRMWARE=1)'
+	@echo 'make pxe-serve  boot real machines into a cluster  (IFACE= UPLINK= CONF= DEBIAN_FIRMWARE=1)'
 	@echo 'make build      build everything'
 	@echo 'make sdk        build/sdk: a compiler, headers and libraries for your programs'
 	@echo 'make ports      build third-party programs with the SDK  (PORTS=)'

@@ -102,7 +102,8 @@ TESTS_BY_PATH += \
   user/bin/shoal/%,user/lib/cli/%=test,cluster,jobs,slurm \
   user/share/help/%=host/cli,programs,manual \
   user/share/%=guest,manual \
-  tools/shoalpxe/%,tools/pxe%,user/servers/announce/%=host,pxe
+  tools/shoalpxe/gateway/%=site \
+  tools/shoalpxe/%,tools/pxe%,user/servers/announce/%=host,pxe,site
 
 # Programs.
 TESTS_BY_PATH += \
@@ -134,7 +135,7 @@ TESTS_BY_PATH += \
   tests/system/mpi/mpi_world.c=mpi,mpi-debian-13,debugging,parallel-io \
   tests/system/support/mpi_images.py=mpi,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
   tests/system/support/io_%,tests/system/support/sleep_when_idle.c,tests/system/support/swmr.sh=parallel-io,parallel-io-2 \
-  tests/system/support/rack.py=host,pxe \
+  tests/system/support/rack.py=host,pxe,site \
   $(foreach subject,$(SYSTEM_SUBJECTS),tests/system/$(subject)/%=$(subject)) \
   tests/linux_drivers/%=linux-drivers \
   tests/lwip/%=units,network \

@@ -1,5 +1,6 @@
 """Boots real machines into a Shoal cluster over the network. Manual: docs/operations/pxe.md."""
 import argparse
+import dataclasses
 import shlex
 import signal
 import sys
@@ -9,6 +10,7 @@ from pathlib import Path
 from . import DEFAULT_BUILD, TOP, PxeError, admin_keys, config, console, dnsmasq, network, remote, server, state, unit
 from .console import say
 from .files import BootFiles
+from .gateway import DEFAULT_HTTPS_PORT, DEFAULT_SSH_PORT, control
 from .signing import Signer
 
 DEFAULT_PORT = 7480
@@ -39,6 +41,14 @@ def lease_range(options: argparse.Namespace, proxy: bool) -> network.Range | Non
     return network.read_range(options.lease_range)
 
 
+def forwarded_ports(options: argparse.Namespace) -> tuple[int, int]:
+    """For SSH and HTTPS."""
+    if options.uplink is None and (options.ssh_port, options.https_port) != (None, None):
+        raise PxeError("--ssh-port and --https-port need --uplink")
+    return (DEFAULT_SSH_PORT if options.ssh_port is None else options.ssh_port,
+            DEFAULT_HTTPS_PORT if options.https_port is None else options.https_port)
+
+
 def state_folder(options: argparse.Namespace, settings: config.Settings) -> Path:
     return Path(options.state or state.default_folder(settings.get("cluster", "shoal"))).resolve()
 
@@ -53,11 +63,16 @@ def run_serve(options: argparse.Namespace) -> None:
     settings = config.read_for_cluster(options.build, options.config)
     if not 1 <= options.port <= 65535:
         raise PxeError(f"--port {options.port}: expected 1 to 65535")
+    ports = forwarded_ports(options)
+    plan = None if options.uplink is None else control.make_plan(options.interface, own, options.uplink, *ports)
     folder = state_folder(options, settings)
     if settings.get("address", "dhcp") != "dhcp":
         say(f"warning: every machine will take the address {settings['address']}; use `address = dhcp`")
     proxy = wants_proxy(options)
     service = dnsmasq.Service(options.interface, own, options.port, proxy, lease_range(options, proxy))
+    if plan:
+        service = dataclasses.replace(service, is_gateway=True, serves_dns=not control.host_serves_dns(plan),
+                                      search_domains=control.search_domains())
     if options.print:
         files = boot_files(options, options.build.resolve() / "tftp")
         files.folder.mkdir(exist_ok=True)
@@ -70,7 +85,7 @@ def run_serve(options: argparse.Namespace) -> None:
         files.admin_keys, note = keys_of_admins(options, settings, folder)
         if note:
             say(note)
-        server.serve(service, files, folder, by_hand="voters" in settings)
+        server.serve(service, files, folder, by_hand="voters" in settings, plan=plan)
 
 
 def run_unit(options: argparse.Namespace) -> None:
@@ -84,6 +99,10 @@ def run_unit(options: argparse.Namespace) -> None:
     command += [word for option, path in paths.items() if path for word in (option, str(path.absolute()))]
     if chosen := lease_range(options, options.dhcp == "proxy"):
         command += ["--lease-range", f"{chosen[0]}-{chosen[1]}"]
+    ssh_port, https_port = forwarded_ports(options)
+    if options.uplink is not None:
+        control.check_options(options.interface, options.uplink, ssh_port, https_port)
+        command += ["--uplink", options.uplink, "--ssh-port", str(ssh_port), "--https-port", str(https_port)]
     print(unit.render(options.interface, command), end="")
 
 
@@ -120,6 +139,11 @@ def parser() -> argparse.ArgumentParser:
         command.add_argument("--port", type=int, default=DEFAULT_PORT, help="TCP and UDP port for HTTP boot and enrolment")
         command.add_argument("--lease-range", metavar="FIRST-LAST",
                              help="addresses that the DHCP server leases (default: the upper half of the subnet)")
+        command.add_argument("--uplink", metavar="INTERFACE",
+                             help="be the nodes' gateway to this interface's network: NAT, DNS, time and forwarded ports")
+        for option, name, port in (("--ssh-port", "SSH", DEFAULT_SSH_PORT), ("--https-port", "HTTPS", DEFAULT_HTTPS_PORT)):
+            command.add_argument(option, type=int, metavar="PORT",
+                                 help=f"port of the uplink that leads to the cluster's {name}, or 0 for none (default: {port})")
         command.add_argument("--state", type=Path, help="folder of the cluster key (default: ~/.local/state/shoal/pxe-CLUSTER)")
         command.add_argument("--ssh-key", type=Path, action="append", default=[], metavar="FILE",
                              help="public key of an admin (default: your own from ~/.ssh)")

@@ -1,4 +1,4 @@
-"""dnsmasq provides DHCP, or proxy DHCP, and TFTP. This module builds its command and reads its log."""
+"""dnsmasq provides DHCP or proxy DHCP, TFTP, and a gateway's DNS. This module builds its command and reads its log."""
 import dataclasses
 import re
 from ipaddress import IPv4Interface
@@ -12,6 +12,8 @@ BIOS, UEFI, UEFI_HTTP = 0, (7, 9), 16
 # At this limit dnsmasq ignores further requests, and firmware soon gives up. A machine may leave a dead transfer behind.
 TRANSFERS_MAX = 4000
 DEFAULT_LEASES_MAX = 1000  # dnsmasq's own; kept as a margin, because leases from an earlier range count too
+DNS_QUERIES_MAX = 1000  # in flight; dnsmasq's own 150 are too few for an array that starts on every node
+DNS_CACHE_NAMES = 10000
 
 EVENTS = [
     (r"(?:DHCPOFFER\(\S+\) \S+|PXE\(\S+\)) ((?:\w\w:){5}\w\w)", "{}: asks for an address"),
@@ -30,10 +32,13 @@ class Service:
     http_port: int
     proxy: bool
     lease_range: network.Range | None = None
+    is_gateway: bool = False  # leases name this host for DNS and NTP
+    serves_dns: bool = False
+    search_domains: tuple[str, ...] = ()
 
     def command(self, served: Path, leases: Path) -> list[str]:
         return [network.program("dnsmasq", "dnsmasq-base"), "--keep-in-foreground", "--log-facility=-", "--pid-file=",
-                "--conf-file=/dev/null", "--port=0", f"--interface={self.interface}", "--except-interface=lo",
+                "--conf-file=/dev/null", *self._dns_options(), f"--interface={self.interface}", "--except-interface=lo",
                 "--bind-interfaces", "--enable-tftp", f"--tftp-root={served}", f"--tftp-max={TRANSFERS_MAX}",
                 f"--dhcp-leasefile={leases}", *(self._proxy_options() if self.proxy else self._server_options())]
 
@@ -59,6 +64,18 @@ class Service:
     def _pool_size(self) -> int:
         return sum(int(high) - int(low) + 1 for low, high in self._pool())
 
+    def _dns_options(self) -> list[str]:
+        """dnsmasq follows /etc/resolv.conf. /etc/hosts is left out, because it gives the host's name a loopback address."""
+        if not self.serves_dns:
+            return ["--port=0"]
+        return ["--no-hosts", f"--dns-forward-max={DNS_QUERIES_MAX}", f"--cache-size={DNS_CACHE_NAMES}"]
+
+    def _gateway_options(self) -> list[str]:
+        if not self.is_gateway:
+            return []
+        values = {"dns-server": self.own.ip, "ntp-server": self.own.ip, "domain-search": ",".join(self.search_domains)}
+        return [f"--dhcp-option=option:{name},{value}" for name, value in values.items() if value]
+
     def _proxy_options(self) -> list[str]:
         return [f"--dhcp-range={self.own.network.network_address},proxy,{self.own.netmask}",
                 f"--pxe-service={BIOS},Shoal,{BIOS_NOTICE}", *(f"--pxe-service={arch},Shoal,{LOADER}" for arch in UEFI)]
@@ -73,7 +90,7 @@ class Service:
                 "--dhcp-ignore-clid",  # firmware and Shoal get the same lease
                 "--dhcp-userclass=set:ipxe,iPXE", f"--dhcp-boot=tag:bios,{BIOS_NOTICE}",
                 f"--dhcp-boot=tag:uefi,tag:!ipxe,{LOADER}", f"--dhcp-boot=tag:uefi,tag:ipxe,{url}",
-                f"--dhcp-boot=tag:http,{url}", "--dhcp-option-force=tag:http,60,HTTPClient"]
+                f"--dhcp-boot=tag:http,{url}", "--dhcp-option-force=tag:http,60,HTTPClient", *self._gateway_options()]
 
 
 def event_of(line: str) -> str | None:

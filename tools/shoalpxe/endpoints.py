@@ -40,6 +40,8 @@ class Endpoints:
         with self.lock:
             if report := REPORT.fullmatch(data):
                 self.registry.report(report[1].decode(), report[2] == b"1", f"{report[3].decode()} ({address})")
+                if report[2] == b"1":
+                    self.registry.note_address(report[1].decode(), address)
                 return report[2]
             if notice := NO_ENTROPY.fullmatch(data):
                 self.say(f"{notice[1].hex(':')} ({address}): cannot enrol without RDRAND or the firmware's random generator. "

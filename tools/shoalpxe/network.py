@@ -24,15 +24,19 @@ def as_root(command: list[str]) -> list[str]:
     return command if os.geteuid() == 0 else [program("sudo", "sudo"), *command]
 
 
-def address_of(name: str) -> IPv4Interface:
+def addresses_of(name: str) -> list[IPv4Interface]:
     listing = subprocess.run([program("ip", "iproute2"), "-json", "address"], capture_output=True, check=True).stdout
     interfaces = {entry["ifname"]: entry for entry in json.loads(listing)}
     if name not in interfaces:
         problem = f"there is no interface {name}" if name else "name an interface"
         raise PxeError(f"{problem}; this host has: {', '.join(interfaces)}")
-    for address in interfaces[name].get("addr_info", []):
-        if address["family"] == "inet":
-            return IPv4Interface((address["local"], address["prefixlen"]))
+    return [IPv4Interface((address["local"], address["prefixlen"])) for address in interfaces[name].get("addr_info", [])
+            if address["family"] == "inet"]
+
+
+def address_of(name: str) -> IPv4Interface:
+    if addresses := addresses_of(name):
+        return addresses[0]
     raise PxeError(f"{name} has no IPv4 address; add one, for example: ip addr add 10.0.0.254/24 dev {name}")
 
 

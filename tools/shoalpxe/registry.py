@@ -227,6 +227,17 @@ class Registry:
             self._save()
             self.say("the cluster has formed")
 
+    def note_address(self, name: str, address: str) -> None:
+        """Stores it, because a node reports only when it boots, and the server may restart."""
+        if (machine := self.named.get(name)) and self.state.addresses.get(machine) != address:
+            self.state.addresses[machine] = address
+            self._save()
+
+    def addresses(self) -> list[str]:
+        """Of the listed machines that have joined, in the order of their numbers."""
+        return [self.state.addresses[machine] for machine in sorted(self.state.numbers, key=self.state.numbers.__getitem__)
+                if machine in self.state.addresses]
+
     def count(self) -> int:
         """Of the listed and the waiting machines."""
         return len(self.state.numbers.keys() | {applicant.request.machine_id for applicant in self.waiting()})

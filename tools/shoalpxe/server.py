@@ -4,6 +4,7 @@ import os
 import subprocess
 import threading
 import time
+from ipaddress import IPv4Address
 from pathlib import Path
 from typing import IO
 
@@ -11,6 +12,7 @@ from . import PxeError, console, dnsmasq, network, protocol, remote
 from .console import say
 from .endpoints import Endpoints
 from .files import BootFiles
+from .gateway import Plan, control
 from .loader_watch import LoaderWatch
 from .registry import Registry
 from .state import State
@@ -57,10 +59,36 @@ def follow_log(lines: IO[str], path: Path, ready: str, loaders: LoaderWatch) -> 
                 previous = event
 
 
-def run_periodic_work(files: BootFiles, endpoints: Endpoints, process: subprocess.Popen[str]) -> None:
+def open_gateway(plan: Plan | None, service: dnsmasq.Service, endpoints: Endpoints,
+                 folder: Path) -> contextlib.AbstractContextManager[subprocess.Popen[str] | None]:
+    def nodes() -> list[str]:
+        with endpoints.lock:
+            addresses = endpoints.registry.addresses() if endpoints.registry else []
+        return [address for address in addresses if IPv4Address(address) in service.own.network]
+
+    if not plan:
+        control.clean_up(folder)
+        if not service.proxy:
+            say("the nodes will reach nothing outside their subnet, and get no DNS or time from this host; "
+                "--uplink INTERFACE makes it their gateway")
+        return contextlib.nullcontext()
+    if service.proxy:
+        say(f"warning: the nodes use this gateway only if the other DHCP server names {plan.address} "
+            "as router, DNS and NTP server")
+    if not service.serves_dns:
+        say(f"gateway: this host's own DNS server has {plan.address}; it must answer {plan.subnet}")
+    if plan.forwards() and not endpoints.registry:
+        say("warning: without enrolment the server knows no node, so it forwards neither SSH nor HTTPS")
+    return control.running(plan, folder, nodes)
+
+
+def run_periodic_work(files: BootFiles, endpoints: Endpoints, process: subprocess.Popen[str],
+                      gateway: subprocess.Popen[str] | None) -> None:
     """Does not wait in Thread.join: once a signal has interrupted that, later calls return at once."""
     arp_warning = ""
     while process.poll() is None:
+        if gateway and gateway.poll() is not None:
+            raise PxeError(f"the gateway's helper ended with status {gateway.returncode}")
         time.sleep(REFRESH_S)
         if endpoints.registry and not arp_warning:
             with endpoints.lock:
@@ -76,7 +104,7 @@ def run_periodic_work(files: BootFiles, endpoints: Endpoints, process: subproces
             say(f"{error}; still serving the previous files")
 
 
-def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: bool) -> None:
+def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: bool, plan: Plan | None) -> None:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     registry = open_registry(service, files, folder, by_hand)
     files.refresh()
@@ -88,15 +116,16 @@ def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: boo
     if os.geteuid() != 0:  # the password prompt comes before the console reads the terminal
         subprocess.run(network.as_root(["true"]), check=False)
     commands = remote.listening(folder, registry, endpoints.lock) if registry else contextlib.nullcontext()
-    with endpoints.listening(str(service.own.ip), service.http_port), commands, subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            errors="replace", process_group=0) as process:
+    with (endpoints.listening(str(service.own.ip), service.http_port), commands,
+          open_gateway(plan, service, endpoints, folder) as gateway,
+          subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                           errors="replace", process_group=0) as process):
         log_reader = threading.Thread(target=follow_log, args=(process.stdout, log, ready, endpoints.loaders), daemon=True)
         try:
             log_reader.start()
             if registry:
                 threading.Thread(target=read_commands, args=(endpoints, registry), daemon=True).start()
-            run_periodic_work(files, endpoints, process)
+            run_periodic_work(files, endpoints, process, gateway)
         finally:
             assert process.stdin
             process.stdin.close()

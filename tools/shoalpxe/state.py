@@ -38,6 +38,7 @@ class State:
         self.build = build
         self.numbers: dict[str, int] = {}  # by machine id
         self.settings: dict[str, config.Settings] = {}  # likewise
+        self.addresses: dict[str, str] = {}  # likewise; where each last reported that it had joined
         self.voters: list[str] = []
         self.formed = False
         if self.path.exists():
@@ -60,10 +61,12 @@ class State:
                 raise PxeError(f"{self.path} has format {stored['version']}; this release reads formats 1 to {VERSION}")
             self.numbers, self.voters, self.formed = dict(stored["numbers"]), list(stored["voters"]), stored["formed"]
             self.settings = {machine: dict(own) for machine, own in dict(stored.get("settings", {})).items()}
+            self.addresses = dict(stored.get("addresses", {}))
         except (ValueError, KeyError, TypeError) as error:
             raise PxeError(f"{self.path} is damaged ({error}); restore it from a backup") from error
 
     def save(self) -> None:
+        self.addresses = {machine: address for machine, address in self.addresses.items() if machine in self.numbers}
         stored = {"version": VERSION, "numbers": self.numbers, "voters": self.voters, "formed": self.formed,
-                  "settings": self.settings}
+                  "settings": self.settings, "addresses": self.addresses}
         write_atomically(self.path, json.dumps(stored, indent=1).encode())
