@@ -24,17 +24,18 @@ JOB = {"id": 1, "name": "wide", "state": "running", "owner": "alice", "count": 9
 ANSWERS = {
     "status": {"cluster": "large", "node": 1, "quorum": True, "token_role": "admin", "time_ms": 0,
                "raft": {"leader": 1, "role": "leader", "term": 1, "commit_index": 9, "applied_index": 9}},
-    "nodes": [{"node": n, "name": f"node{n}", "state": "down" if n in DOWN else "up", "leader": n == 1, "voter": n <= 5, "durable": True,
-               "address": f"10.0.{n // 250}.{n % 250 + 1}", "cpus": 64, "busy_percent": n * n % 101 if n < 700 else 2,
-               "free_bytes": (20 + n % 200) * GIB, "processes": 9, "note": "drained" * (n in DRAINED), "version": "0.7"} for n in NUMBERS],
+    "nodes": [{"node": n, "name": f"node{n}", "state": "down" if n in DOWN else "up", "leader": n == 1, "voter": n <= 5,
+               "durable": True, "address": f"10.0.{n // 250}.{n % 250 + 1}", "cpus": 64,
+               "busy_percent": n * n % 101 if n < 700 else 2, "version": "0.7",
+               "free_bytes": (20 + n % 200) * GIB, "processes": 9, "note": "drained" * (n in DRAINED)} for n in NUMBERS],
     "capacity": [{"name": f"node{n}", "tasks": 1, "millicores": 64000 if n > 100 else 128000, "millicores_reserved": 32000,
                   "memory_bytes": 256 * GIB, "memory_reserved": 64 * GIB} for n in NUMBERS],
     "disks": [{"node": n, "name": "disk0", "serial": f"S{n}", "model": "SSD", "health": "warning" if n == 999 else "ok",
-               "warning": "worn out" * (n == 999), "temperature_celsius": 30, "wear_percent": 1, "media_errors": 0, "power_on_hours": 5}
-              for n in NUMBERS],
+               "warning": "worn out" * (n == 999), "temperature_celsius": 30, "wear_percent": 1, "media_errors": 0,
+               "power_on_hours": 5} for n in NUMBERS],
     "fs": {"health": "degraded", "replicas": 3, "available_replicas": 2, "free_bytes": GIB, "total_bytes": 2 * GIB,
-           "stores": [{"node": n, "state": "down" if n in DOWN else "up", "activity": "idle", "free_bytes": GIB, "damaged": 0, "repaired": 0}
-                      for n in range(1, 89)]},
+           "stores": [{"node": n, "state": "down" if n in DOWN else "up", "activity": "idle", "free_bytes": GIB,
+                       "damaged": 0, "repaired": 0} for n in range(1, 89)]},
     "locks": [{"name": "start", "mode": "barrier", "holders": [], "waiters": [{"node": n} for n in NUMBERS]}],
     "fs/usage": [],
     "jobs": [JOB],
@@ -81,7 +82,8 @@ def test_a_thousand_nodes_are_grouped_paged_and_searched(browser, logs):
         WebDriverWait(browser, HANG_S).until(lambda _: text in find(selector).text, f"{selector} shows {text!r}")
 
     def names():
-        return browser.execute_script("return [...document.querySelectorAll('#nodes td:first-child')].map((cell) => cell.textContent)")
+        return browser.execute_script(
+            "return [...document.querySelectorAll('#nodes td:first-child')].map((cell) => cell.textContent)")
 
     shows("#nodes", "1 to 20 of 1000")
     shows("#capacity", "900 × 64 CPUs, 256 GiB")

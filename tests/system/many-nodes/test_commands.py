@@ -66,4 +66,5 @@ def test_upgrade_takes_the_clients_in_batches_and_the_others_singly(cluster):
 
 def test_all_nodes_power_off(cluster):
     cluster.type(6, "poweroff --all\n")
-    cluster.wait_until(lambda: all(row.get("why") == "powered itself off" for row in cluster.status()["nodes"]), "all are off", HANG_S)
+    cluster.wait_until(lambda: all(row.get("why") == "powered itself off" for row in cluster.status()["nodes"]),
+                       "all are off", HANG_S)
