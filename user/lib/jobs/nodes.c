@@ -3,7 +3,6 @@
 #include <idl/cluster.h>
 #include <jobs/nodes.h>
 #include <os/nodes.h>
-#include <os/startup.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,19 +55,6 @@ const struct cluster_node *member_view_get(const struct member_view *view, uint3
 {
     static const struct cluster_node unknown;
     return node && node <= view->highest ? &view->rows[node - 1] : &unknown;
-}
-
-static void keep_low_member(const struct cluster_node *member, void *context)
-{
-    struct cluster_node *members = context;
-    if (member->node <= NODES_MAX)
-        members[member->node - 1] = *member;
-}
-
-err_t nodes_read(struct cluster_node members[NODES_MAX])
-{
-    memset(members, 0, NODES_MAX * sizeof members[0]);
-    return nodes_each(os_startup_handle(STARTUP_CLUSTER), keep_low_member, members);
 }
 
 void nodes_describe(const struct cluster_node *member, struct job_node_row *row)

@@ -3,7 +3,7 @@
 
 #include <base/levels.h>
 #include <base/saved_text.h>
-#include <control/cluster.h>
+#include <control/queue.h>
 #include <shoal/mounts.h>
 
 #include "jobs/inherited.h"
@@ -74,16 +74,13 @@ char **script_directives(const struct script *script, const char *mark)
 
 static void add_arguments(struct sched_draft *draft, char **arguments)
 {
-    struct control_versions versions = {0};
     size_t bytes = 0;
     for (char **argument = arguments; *argument; argument++)
         bytes += strlen(*argument) + 1 + sizeof *argument;
     if (bytes > ARGUMENTS_MAX)
         slurm_submission_fails(
             text_of("the script's arguments exceed %u KiB; put them in a file", ARGUMENTS_MAX >> 10));
-    if (bytes > SHORT_ARGUMENTS_BYTES && control_versions_read(control()->cluster, &versions))
-        versions.level = 0;
-    if (versions.level >= LEVEL_LONG_ARGUMENTS) {
+    if (bytes > SHORT_ARGUMENTS_BYTES && control_format_level(control()) >= LEVEL_LONG_ARGUMENTS) {
         inherited_store_arguments(arguments);
         return;
     }

@@ -17,8 +17,5 @@ err_t member_view_read(handle_t cluster, struct member_view *view);
 /* For any number. The row is zero unless the node is a member. */
 const struct cluster_node *member_view_get(const struct member_view *view, uint32_t node);
 
-/* Those up to NODES_MAX, node n at index n-1. Other entries are zero. */
-err_t nodes_read(struct cluster_node members_out[NODES_MAX]);
-
 /* Sets `node`, `name`, `up` and `drained`. */
 void nodes_describe(const struct cluster_node *member, struct job_node_row *row);
