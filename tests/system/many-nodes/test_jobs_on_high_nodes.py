@@ -45,7 +45,8 @@ def test_srun_uses_all_nodes(sh, machine):
 
 
 def test_steps_are_recorded_with_their_nodes(sh):
-    job = submit(sh, "-N 4", "srun true", "srun -N 1 -w node1000 hostname", "srun -N 2 -w node1,node65 true", "srun -N 1 -w node1 true")
+    job = submit(sh, "-N 4", "srun true", "srun -N 1 -w node1000 hostname",
+                 "srun -N 2 -w node1,node65 true", "srun -N 1 -w node1 true")
     assert output(sh, job) == "node1000\n"
     expected = [f"{job}.0|true|{ALL}", f"{job}.1|hostname|node1000", f"{job}.2|true|node[1,65]", f"{job}.3|true|node1"]
     sh.until(lambda: sh(f"sacct -nP -j {job} -o JobID,JobName,NodeList").split()[2:] == expected, "the steps are stored")
@@ -74,7 +75,8 @@ def test_a_service_on_a_high_node_has_an_address(sh):
 
 
 def test_pmi_tells_which_ranks_share_a_node(sh):
-    script = """for request in 'init pmi_version=1' 'get key=PMI_process_mapping'; do echo cmd=$request >&$PMI_FD; read -r answer <&$PMI_FD; done
+    script = """for request in 'init pmi_version=1' 'get key=PMI_process_mapping'
+        do echo cmd=$request >&$PMI_FD; read -r answer <&$PMI_FD; done
         echo ${answer##*=}; echo cmd=finalize >&$PMI_FD; read -r answer <&$PMI_FD"""
     assert sh(f"srun -N 4 -n 8 -O sh -c {shlex.quote(script)}") == "(vector,(0,4,2))\n" * 8
 
