@@ -3,8 +3,8 @@
     .globl _start
     .type _start, @function
 _start:
+    andq $-16, %rsp /* first: pids.c knows the programs of release 0.6 and earlier by the opposite order */
     xorl %ebp, %ebp
-    andq $-16, %rsp
     call os_start
     ud2
     .size _start, . - _start

@@ -246,6 +246,7 @@ err_t program_load(struct program *p, const struct program_request *request, han
     memset(p, 0, offsetof(struct program, directory));
     p->load = (struct load){.budget = budget,
                             .level = 9,
+                            .process_id = os_startup()->process_id,
                             .priority = PRIORITY_NORMAL,
                             .stack_bytes = stack > STACK_BYTES_MIN ? stack : STACK_BYTES_MIN,
                             .directory = cwd_last_name(p->directory)};

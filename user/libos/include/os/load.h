@@ -18,8 +18,8 @@ struct load {
     handle_t budget;  /* pays for it */
     const char *name; /* shown by ps; at most 31 characters count */
     uint32_t level;
-    uint32_t priority; /* of its threads at most, and of the first one */
-    uint64_t process_id;
+    uint32_t priority;   /* of its threads at most, and of the first one */
+    uint64_t process_id; /* as in struct startup; os_load_image looks only at its node */
     uint32_t tty_flags;
     uint64_t stack_bytes; /* of the first thread, whole pages; 0: LOAD_STACK_BYTES */
 
@@ -40,6 +40,7 @@ struct load {
 struct loaded {
     handle_t process, thread;
     uint64_t entry, stack_high, ipc_buffer;
+    bool takes_plain_id; /* see os/pids.h */
 };
 
 /* Programs of others (Lua, say) recurse deeper than our servers do. */
