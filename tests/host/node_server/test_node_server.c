@@ -11,7 +11,7 @@ static void test_a_walk_wraps_around(void)
     mock_start(ALL);
     mock.nodes[500].row.node = 0;
     CHECK(member_read(1000, &row) && row.node == 1000 && !member_read(500, &row) && !member_read(0, &row));
-    CHECK_EQUAL(mock.pages, 2);
+    CHECK_EQUAL(mock.pages, 3);
     for (const struct cluster_node *n; (n = members_next_around(&m, 990)); count++)
         CHECK(n->node != 990 && (count > 10 || n->node == (990 + count) % ALL + 1));
     CHECK_EQUAL(count, ALL - 2);
@@ -36,7 +36,7 @@ static void test_members_are_recorded_across_elections(void)
 {
     mock_start(ALL);
     CHECK_EQUAL(review(1), 1 + 8 + 1);
-    CHECK(is_last_event(0, "992 more nodes joined: 9-1000") && mock.puts == 16);
+    CHECK(is_last_event(0, "also joined: nodes 9-1000") && mock.puts == 16);
     CHECK(review(1) == 0 && mock.puts == 0);
     mock.nodes[999].row.state = MEMBER_DOWN;
     CHECK(review(1) == 1 && is_last_event(999, "node999 is down or cut off") && mock.puts == 1);
@@ -46,7 +46,7 @@ static void test_members_are_recorded_across_elections(void)
     mock.cannot_commit = true;
     for (uint32_t node = 300; node < 400; node++)
         mock.nodes[node].row.state = MEMBER_DOWN;
-    CHECK(review(2) == 9 && is_last_event(0, "92 more nodes are down or cut off: 308-399") && mock.puts == 0);
+    CHECK(review(2) == 9 && is_last_event(0, "also down or cut off: nodes 308-399") && mock.puts == 0);
     CHECK_EQUAL(review(2), 0);
     mock.cannot_commit = false;
     CHECK_EQUAL(review(3), 1 + 9); /* the next leader repeats what was not stored */

@@ -1,7 +1,11 @@
 """Processes on the nodes 1, 65, 256 and 1000."""
 import re
+import subprocess
+from pathlib import Path
 
+from clusters import booted
 from limits import HANG_S
+from sdk_build import image_with
 
 FIRST_PIDS = {1: 10_000_000, 65: 10_625_000, 256: 641_875_000, 1000: 409_375_000}
 MACHINES = {1: 1, 65: 2, 256: 3, 1000: 4}
@@ -63,3 +67,12 @@ def test_a_restarted_server_knows_its_processes(numbered):
     await_text(numbered, 1, "on 256 own_pids", "^executed ")
     say(numbered, 1, f"kill {pid}")
     await_end(numbered, 1, pid)
+
+
+def test_linux_programs_trace_each_other(tmp_path):
+    """The checks use ptrace, /proc and the ids of threads."""
+    program, sources = tmp_path / "tracing-checks", (Path(__file__).parents[1] / "debugging").glob("tracing_*.c")
+    subprocess.run(["gcc", "-static", "-s", "-pthread", *sources, "-o", program], check=True)
+    with booted("test_high_pids", 2, numbers=[1, 1000], smp="2", build=image_with(tmp_path, [program])) as cluster:
+        said = cluster.exec(2, "cd /tmp; tracing-checks", HANG_S).text
+        assert re.fullmatch(r"[1-9]\d* tests, 0 failed\n", said), said

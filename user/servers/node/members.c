@@ -1,6 +1,7 @@
 /* The cluster as this node sees it. A large cluster has too many rows to copy, so they are read a page at a time. */
 #include "server.h"
 
+#include <control/nodes.h>
 #include <os/nodes.h>
 
 struct cluster_status status_read(void)
@@ -34,10 +35,5 @@ const struct cluster_node *members_next_around(struct members *m, uint32_t first
 
 bool member_read(uint32_t node, struct cluster_node *out)
 {
-    struct members m = {.position = node};
-    const struct cluster_node *n = node ? members_next(&m) : NULL;
-    if (!n || n->node != node)
-        return false;
-    *out = *n;
-    return true;
+    return control_node_read(shoal_cluster(), DEADLINE_NEVER, node, out) == E_OK;
 }

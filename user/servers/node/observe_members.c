@@ -3,7 +3,7 @@
 #include "server.h"
 
 #include <control/cluster.h>
-#include <sched/node_ranges.h>
+#include <control/nodes.h>
 
 #define OBSERVED_KEY NODE_KEY_PREFIX "observed"
 #define PARTS        NODE_SET_WORDS
@@ -42,18 +42,15 @@ static void tell_of_others(const struct review *r)
 {
     static const struct {
         const char *kind, *text;
-    } words[CHANGES] = {[JOINED] = {"join", "joined"},
-                        [BOOTED] = {"join", "have booted and joined again"},
-                        [RETURNED] = {"join", "can be reached again"},
-                        [LOST] = {"loss", "are down or cut off"},
-                        [UPGRADED] = {"upgrade", "now run another image"}};
-    char numbers[SCHED_NODE_RANGES_BYTES];
-    for (enum change c = 0; c < CHANGES; c++) {
-        if (node_set_is_empty(&r->others[c]))
-            continue;
-        sched_node_ranges_write(&r->others[c], numbers);
-        event_add(words[c].kind, 0, "%u more nodes %s: %s", node_set_count(&r->others[c]), words[c].text, numbers);
-    }
+    } words[CHANGES] = {[JOINED] = {"join", "also joined"},
+                        [BOOTED] = {"join", "also booted and joined again"},
+                        [RETURNED] = {"join", "also reachable again"},
+                        [LOST] = {"loss", "also down or cut off"},
+                        [UPGRADED] = {"upgrade", "also running another image"}};
+    char nodes[CONTROL_TEXT_BYTES];
+    for (enum change c = 0; c < CHANGES; c++)
+        if (!node_set_is_empty(&r->others[c]))
+            event_add(words[c].kind, 0, "%s: %s", words[c].text, control_nodes_text(&r->others[c], nodes));
 }
 
 static void compare_presence(struct review *r, const struct cluster_node *n, const struct member *was,
@@ -170,7 +167,7 @@ static bool store_part(uint32_t part)
 void observe_members(const struct cluster_status *status)
 {
     static struct control_versions versions;
-    struct review review = {.singly_max = status->nodes_known > NODES_MAX ? SINGLY_MAX : NODES_MAX};
+    struct review review = {.singly_max = control_nodes_are_many(status->nodes_known) ? SINGLY_MAX : NODES_MAX};
     struct members m = {0};
     struct cluster_node self;
     if (control_versions_read(shoal_cluster(), &versions) || !member_read(status->node, &self))

@@ -2,20 +2,20 @@
 #include "../private.h"
 
 #include <abi/signal.h>
+#include <control/nodes.h>
 #include <control/processes.h>
 #include <idl/process.h>
 #include <os/account.h>
 #include <os/pids.h>
 #include <os/spawn.h>
 #include <os/startup.h>
-#include <shoal/nodes.h>
+#include <shoal/cluster.h>
 #include <signal.h>
 #include <strings.h>
 #include <unistd.h>
 
 #define NODE_MS 5000u
 
-enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
 enum { ROW_PREPARING, ROW_RUNNING };
 
 bool control_process_id_read(const char *text, uint64_t *id_out)
@@ -68,14 +68,6 @@ static struct cluster_status own_status(const struct control *c)
                                                                                     : (struct cluster_status){0};
 }
 
-static uint32_t read_members(const struct control *c, struct cluster_node members[NODES_MAX])
-{
-    uint32_t count = 0;
-    if (c->cluster)
-        (void)shoal_nodes(c->cluster, DEADLINE_NEVER, members, NODES_MAX, &count);
-    return count;
-}
-
 err_t control_process_service(struct control *c, uint32_t node, handle_t *service_out)
 {
     if (!node || own_status(c).node == node)
@@ -85,14 +77,13 @@ err_t control_process_service(struct control *c, uint32_t node, handle_t *servic
 
 const char *control_node_error_text(struct control *c, uint32_t node, err_t err, char text[CONTROL_TEXT_BYTES])
 {
-    struct cluster_node members[NODES_MAX];
+    struct cluster_node member;
     if (err != E_NOT_DELIVERED || own_status(c).state != CLUSTER_MEMBER)
         return control_error_text(c->cluster, err, text);
-    for (uint32_t i = read_members(c, members); i--;)
-        if (members[i].node == node)
-            return members[i].state == MEMBER_UP ? control_error_text(c->cluster, err, text)
-                                                 : "the node is down or cut off; see `nodes`";
-    return "no such node; `nodes` lists them";
+    if (control_node_read(c->cluster, DEADLINE_NEVER, node, &member))
+        return "no such node; `nodes` lists them";
+    return member.state == CONTROL_NODE_UP ? control_error_text(c->cluster, err, text)
+                                           : "the node is down or cut off; see `nodes`";
 }
 
 /* ---- listing ---- */
@@ -126,16 +117,20 @@ static err_t list_node(struct control *c, uint32_t node, const struct control_pr
 
 err_t control_processes_each(struct control *c, const struct control_process_query *query)
 {
-    struct cluster_node members[NODES_MAX];
-    uint32_t self = own_status(c).node, count = read_members(c, members);
+    struct control_nodes members = {0};
+    const uint32_t self = own_status(c).node;
     bool is_member = false;
-    for (const struct cluster_node *m = members; m < members + count; m++) {
-        if (m->state == MEMBER_REMOVED)
+    if (c->cluster && control_nodes_read(c->cluster, DEADLINE_NEVER, &members) == E_NO_MEMORY)
+        return control_fail(c, E_NO_MEMORY, "no memory for the list of the nodes");
+    for (uint32_t i = 0; i < members.count; i++) {
+        const struct cluster_node *m = &members.rows[i];
+        if (m->state == CONTROL_NODE_REMOVED)
             continue;
         is_member |= m->node == self;
-        if ((m->state != MEMBER_UP && m->node != self) || list_node(c, m->node, query))
+        if ((m->state != CONTROL_NODE_UP && m->node != self) || list_node(c, m->node, query))
             query->silent(m->node, m, query->context);
     }
+    free(members.rows);
     err_t err = is_member ? E_OK : list_node(c, self, query);
     if (err)
         query->silent(self, NULL, query->context);

@@ -24,7 +24,7 @@ struct control_process_query {
 };
 
 err_t control_processes_of(struct control *c, handle_t service, const struct control_process_query *query);
-/* Fails only if this node is no member and does not answer. */
+/* Fails only without memory, or if this node is no member and does not answer. */
 err_t control_processes_each(struct control *c, const struct control_process_query *query);
 /* Warns of each node that does not answer. */
 err_t control_processes_write(struct control *c, struct json *j, bool servers);
