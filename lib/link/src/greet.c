@@ -2,7 +2,8 @@
  * hello, answers with its own, so that it is found. */
 #include "state.h"
 
-#define HELLO_KEY_DROPPED 1u /* flag of an identity: the key of this hello is not valid any more */
+#define HELLO_KEY_DROPPED 1u         /* flag of an identity: the key of this hello is not valid any more */
+#define HELLO_UNLINKED    (1u << 11) /* another: the sender has no session with the one node that it greets */
 
 #define ATTEMPT_TIMES    5u
 #define ATTEMPT_FIRST_NS 200000000ull
@@ -294,7 +295,8 @@ static bool is_shunned(const struct peer *p, uint64_t now_ns, const struct seal_
 }
 
 /* A hello can be an old one played again: it starts a handshake at most, and changes nothing of a session that stands.
- * The handshake names that session: who has not restarted gives it fresh keys, and nothing is lost. */
+ * The handshake names that session: who has not restarted gives it fresh keys, and nothing is lost. It also replaces a
+ * session that only the peer has ended, whose silence a large cluster would notice after minutes. */
 static void take_good_hello(struct link *l, uint64_t now_ns, struct link_address from, const struct seal_secret *secret,
                             const struct seal_identity *identity)
 {
@@ -304,7 +306,7 @@ static void take_good_hello(struct link *l, uint64_t now_ns, struct link_address
     bool same_boot = same_id(p->identity.boot_id, identity->boot_id);
     if (!p->session.own || same_boot)
         note_key(l, p, secret);
-    if (p->session.own && same_boot)
+    if (p->session.own && same_boot && !(identity->flags & HELLO_UNLINKED))
         return;
     if (!p->session.own)
         p->identity = *identity;
@@ -639,7 +641,8 @@ static size_t greet_one(struct link *l, struct peer *p, uint64_t now_ns, uint8_t
     p->hello_owed = false;
     p->greeted_ns = now_ns;
     secret = secret ? secret : &l->cluster.secrets[0];
-    return secret->id ? write_hello(l, secret, 0, 0, frame) : 0;
+    const uint32_t flags = p->session.own ? 0 : HELLO_UNLINKED;
+    return secret->id ? write_hello(l, secret, flags, 0, frame) : 0;
 }
 
 size_t greet_output_peer(struct link *l, struct peer *p, uint64_t now_ns, struct link_address *to, uint8_t *frame)

@@ -9,6 +9,7 @@
 #define PATIENCE_NS (120 * SECOND)
 #define SPREAD_NS   SECOND /* between the first machine's start and the last one's */
 #define REBOOT_NS   (30 * SECOND)
+#define RETURN_NS   (20 * SECOND)
 #define REKEYING_NS (120 * SECOND)
 
 static struct {
@@ -240,6 +241,19 @@ static void dead_node(void)
     check_undisturbed();
 }
 
+/* The others end their links with its lease, while it keeps its own. */
+static void cut_off(void)
+{
+    struct machine *m = some_learner();
+    m->is_cut_off = true;
+    run_for(TABLES_LEASE_NS + 2 * SECOND);
+    m->is_cut_off = false;
+    begin();
+    await_cluster();
+    figure("return_s", seconds_passed());
+    MUST(world.now_ns - began.at_ns < RETURN_NS, "node %u is slow to return", m->number);
+}
+
 static void lost_leader(void)
 {
     struct machine *m = leader();
@@ -312,7 +326,8 @@ static const struct phase {
               {"lost-frames", lost_frames},
               {"rotate-key", rotate_key},
               {"power-cut", power_cut},
-              {"flood", flood}};
+              {"flood", flood},
+              {"cut-off", cut_off}};
 
 static const struct phase *phase_named(const char *name)
 {

@@ -37,6 +37,7 @@ struct machine {
     uint64_t life, clock_ns, wake_ns, busy_until_ns, memory_bytes;
     bool has_lease;
     uint32_t puts_due;
+    bool is_cut_off;
     bool floods; /* it always has some large puts in flight */
     struct packet *ring, **ring_end;
     uint64_t ring_bytes;

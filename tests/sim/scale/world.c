@@ -86,6 +86,8 @@ void network_send(const struct machine *from, uint32_t to, uint64_t at_ns, const
     }
     if (to == from->number || !world.machines[to].node || (world.loss && rng() % 1000000 < world.loss))
         return;
+    if (from->is_cut_off || world.machines[to].is_cut_off)
+        return;
     struct packet *p = malloc(sizeof(*p) + bytes);
     *p = (struct packet){.from = from->number, .bytes = (uint32_t)bytes};
     memcpy(p->data, frame, bytes);
