@@ -513,17 +513,27 @@ static void put_source(const struct node *n, struct text *t, const struct node_k
         text_put(t, "  in memory only (no disk): add it to the boot source\n");
 }
 
+#define AWAITED_SHOWN 40u /* of the absent nodes, and of the others, so that the whole text fits into one answer */
+
 static void put_awaited(struct node *n, struct text *t)
 {
     const struct tables_cluster_key *k = decided(n);
     bool all = true;
+    uint32_t absent = 0, present = 0, omitted = 0;
     EACH_NODE_ROW (row, n->tables) {
         if (row->wish == TABLES_WISH_REMOVED || node_set_has(&k->ready, row->number))
             continue;
+        uint32_t *alike = row->live ? &present : &absent;
+        if (++*alike > AWAITED_SHOWN) {
+            omitted++;
+            continue;
+        }
         text_format(t, "%s%u", all ? "  waits for node " : ", node ", row->number);
         text_put(t, row->live ? "" : " (absent)");
         all = false;
     }
+    if (omitted)
+        text_format(t, ", and %u more", omitted);
     text_put(t, all ? "" : "\n");
 }
 

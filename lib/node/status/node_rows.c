@@ -132,10 +132,9 @@ void node_status(struct node *n, struct cluster_status *s)
 
 static void put_member(struct node *n, struct cluster_node *row)
 {
-    struct raft_status s;
     if (!n->raft_running)
         return;
-    raft_status(n->raft, &s);
+    const struct raft_brief s = raft_brief(n->raft);
     struct raft_id id = raft_id_of(row->node_id, row->log_id);
     const struct raft_member *m = raft_conf_member(raft_conf_now(n->raft), id);
     const struct raft_peer *p = raft_peer(n->raft, id);
@@ -161,7 +160,7 @@ static bool log_fails_at(struct node *n, const struct cluster_node *row)
 
 static bool name_is_shared(const struct node *n, const struct cluster_node *row)
 {
-    if (!n->tables)
+    if (!n->tables || !node_set_has(&tables_node_sets(n->tables)->namesakes, row->node))
         return false;
     EACH_NODE_ROW (other, n->tables) {
         if (other->number != row->node && other->wish != TABLES_WISH_REMOVED &&
@@ -173,7 +172,7 @@ static bool name_is_shared(const struct node *n, const struct cluster_node *row)
 
 static bool old_log_votes(struct node *n, const struct cluster_node *row)
 {
-    const struct raft_conf *conf = n->raft_running ? raft_conf_now(n->raft) : NULL;
+    const struct raft_conf *conf = n->raft_running ? &n->raft->voters : NULL;
     for (uint32_t i = 0; conf && i < conf->count; i++) {
         const struct raft_member *m = &conf->members[i];
         if (m->id.node == row->node_id[0] && m->id.log != row->log_id[0] && m->flags & RAFT_VOTER)

@@ -135,6 +135,7 @@ static err_t load_node(struct tables *t, struct wire_reader *r)
         return E_NO_MEMORY;
     *row = node;
     nodes_changed(t, row);
+    nodes_find_namesakes(t, row);
     return E_OK;
 }
 

@@ -67,6 +67,16 @@ static void put(struct node_set *set, uint32_t number, bool is_member)
         node_set_remove(set, number);
 }
 
+void nodes_find_namesakes(struct tables *t, const struct tables_node *node)
+{
+    EACH_NODE_ROW (other, t) {
+        if (other != node && memcmp(other->name, node->name, sizeof(node->name)) == 0) {
+            node_set_add(&t->nodes.sets.namesakes, node->number);
+            node_set_add(&t->nodes.sets.namesakes, other->number);
+        }
+    }
+}
+
 void nodes_changed(struct tables *t, const struct tables_node *node)
 {
     put(&t->nodes.sets.members, node->number, node->wish != TABLES_WISH_REMOVED);

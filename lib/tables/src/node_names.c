@@ -118,4 +118,5 @@ void node_names_apply_rename(struct tables *t, const struct tables_op *op, struc
         return;
     set(node, name, stored(node->asked_name[0] ? node->asked_name : node->name), true);
     nodes_changed(t, node);
+    nodes_find_namesakes(t, node);
 }

@@ -140,6 +140,7 @@ static void begin_boot(struct tables *t, struct tables_node *node, const struct 
     node->cpus = (uint32_t)op->node_join.cpus;
     node->level = (uint32_t)op->node_join.level;
     node_names_join(t, node, op->node_join.name);
+    nodes_find_namesakes(t, node);
     node->live = 1;
     node->renewed_ns = t->now_ns;
     node->renewal = t->index;

@@ -205,8 +205,9 @@ void tables_changing(struct tables *t, const struct tree *tree, const void *row)
 void tables_adding(struct tables *t, const struct tree *tree, struct tables_text name);
 /* A row of `tree` is new there, or has changed: after the last that is done to it in an entry. */
 void tables_changed(struct tables *t, struct tree *tree, void *row);
-void nodes_changed(struct tables *t, const struct tables_node *node);    /* likewise */
-void nodes_hash_again(struct tables *t, const struct tables_node *node); /* enough if its wish and `live` stay */
+void nodes_changed(struct tables *t, const struct tables_node *node);        /* likewise */
+void nodes_find_namesakes(struct tables *t, const struct tables_node *node); /* after it has got a name */
+void nodes_hash_again(struct tables *t, const struct tables_node *node);     /* enough if its wish and `live` stay */
 /* Moves what lives together, if there is much room between. */
 void tables_compact(struct tables *t);
 

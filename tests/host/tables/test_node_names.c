@@ -130,8 +130,21 @@ static void test_names_are_in_snapshots(void)
     replica_close(&r);
 }
 
+static void test_namesakes_are_noted(void)
+{
+    replica_open(&r);
+    CHECK(joins_and_is(11, "a", "a") && joins_and_is(12, "b", "b") && joins_and_is(13, "c", "c"));
+    const struct node_set *namesakes = &tables_node_sets(r.t)->namesakes;
+    CHECK(node_set_is_empty(namesakes));
+    remove_node(3);
+    CHECK_EQUAL(rename_to(2, "c"), E_OK); /* `nodes add 3` would now make two members of that name */
+    CHECK(node_set_count(namesakes) == 2 && !node_set_has(namesakes, 1));
+    replica_close(&r);
+}
+
 int main(void)
 {
+    RUN(test_namesakes_are_noted);
     RUN(test_a_duplicate_name_is_refused);
     RUN(test_which_name_stays);
     RUN(test_below_level_4_nothing_changes);

@@ -106,6 +106,7 @@ struct tables_node {
 
 struct tables_node_sets {
     struct node_set known, members /* not removed */, live;
+    struct node_set namesakes; /* all that share a name with another row, and some that once did */
 };
 
 /* The cluster's key, by ids that tell nothing of it. */
