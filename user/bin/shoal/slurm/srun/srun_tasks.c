@@ -262,12 +262,12 @@ static void *start_on_nodes(void *unused)
 static int start_several(char **program)
 {
     pthread_t threads[STARTERS_MAX];
-    const uint32_t count = step.node_count < STARTERS_MAX ? step.node_count : STARTERS_MAX; /* with this one */
+    uint32_t count = 0; /* beside this one */
     starting.program = program;
-    for (uint32_t i = 1; i < count; i++)
-        threads[i] = srun_start_thread(start_on_nodes);
+    while (count + 1 < step.node_count && count + 1 < STARTERS_MAX)
+        threads[count++] = srun_start_thread(start_on_nodes);
     start_on_nodes(NULL);
-    for (uint32_t i = 1; i < count; i++)
+    for (uint32_t i = 0; i < count; i++)
         pthread_join(threads[i], NULL);
     return starting.status;
 }
