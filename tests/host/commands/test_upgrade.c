@@ -91,6 +91,35 @@ static void a_node_can_change_during_its_drain(void)
     check_all_upgraded_but(72);
 }
 
+static void remove_one(uint32_t node)
+{
+    if (node == 70)
+        world.nodes[node].role = CLUSTER_MEMBERS_REMOVE;
+}
+
+static void a_node_that_is_removed_meanwhile_stays_removed(void)
+{
+    world_begin(100, 2);
+    world.on_drain = remove_one;
+    CHECK_EQUAL(command(upgrade_run, "upgrade --batch 30 6-100"), 0);
+    CHECK_EQUAL(world.nodes[70].role, CLUSTER_MEMBERS_REMOVE);
+    CHECK_EQUAL(world.reboots, 94);
+}
+
+static void undraining_a_set_keeps_other_roles(void)
+{
+    world_begin(100, 5);
+    world.nodes[10].role = world.nodes[40].role = CLUSTER_MEMBERS_DRAIN;
+    world.nodes[11].role = CLUSTER_MEMBERS_PROMOTE;
+    world.nodes[12].role = CLUSTER_MEMBERS_DEMOTE;
+    world.nodes[50].role = CLUSTER_MEMBERS_REMOVE;
+    CHECK_EQUAL(command(nodes_run, "nodes undrain 10-40,50"), 0);
+    CHECK(world.nodes[10].role == CLUSTER_MEMBERS_ADD && world.nodes[40].role == CLUSTER_MEMBERS_ADD);
+    CHECK_EQUAL(world.nodes[11].role, CLUSTER_MEMBERS_PROMOTE);
+    CHECK_EQUAL(world.nodes[12].role, CLUSTER_MEMBERS_DEMOTE);
+    CHECK_EQUAL(world.nodes[50].role, CLUSTER_MEMBERS_REMOVE);
+}
+
 static void a_long_task_holds_up_only_its_node(void)
 {
     world_begin(100, 5);
@@ -142,6 +171,8 @@ int main(void)
     RUN_ALONE(the_printed_commands_finish_a_failed_upgrade);
     RUN_ALONE(a_dead_node_is_skipped_unless_it_is_essential);
     RUN_ALONE(a_node_can_change_during_its_drain);
+    RUN_ALONE(a_node_that_is_removed_meanwhile_stays_removed);
+    RUN_ALONE(undraining_a_set_keeps_other_roles);
     RUN_ALONE(a_long_task_holds_up_only_its_node);
     RUN_ALONE(a_confined_service_keeps_a_task);
     RUN_ALONE(without_a_report_of_data_no_batch_goes);

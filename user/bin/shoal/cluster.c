@@ -198,14 +198,28 @@ static int change_members(uint32_t action, const char *which)
     return 0;
 }
 
-/* It takes a set, because an upgrade that stops can leave many nodes drained. */
+static bool has_other_role(const struct control_versions *versions, uint32_t node)
+{
+    const struct cluster_version *row = control_versions_find(versions, node);
+    return row && row->role != CLUSTER_MEMBERS_ADD && row->role != CLUSTER_MEMBERS_DRAIN;
+}
+
+/* It takes a set, because an upgrade that stops can leave many nodes drained. For one node it is `nodes add`, but a set
+ * leaves the promoted, demoted and removed ones as they are. */
 static int undrain(const char *which)
 {
+    static struct control_versions versions;
     struct node_set nodes = {0};
     if (control_node_set_parse(control(), which, &nodes))
         return fail("%s", control()->error);
+    if (node_set_count(&nodes) > 1 && control_versions_read(shoal_cluster(), &versions))
+        return fail("cannot read the roles of the nodes; see `status`");
     EACH_NODE_OF (node, &nodes) {
         char words[CONTROL_TEXT_BYTES];
+        if (has_other_role(&versions, node)) {
+            printf("node %u: is not drained\n", node);
+            continue;
+        }
         if (control_node_change_unchecked(control(), node, CLUSTER_MEMBERS_ADD, words))
             return fail("%s", control()->error);
         puts(words);

@@ -70,7 +70,14 @@ struct node_set rollout_essential(const struct rollout *r)
 
 /* ---- roles ---- */
 
-/* The leader makes one change at a time, and the diskless nodes of a batch come back as changes too. */
+static bool is_removed(uint32_t node)
+{
+    struct cluster_node row;
+    return !control_node_read(shoal_cluster(), SHOAL_NEVER, node, &row) && row.state == CONTROL_NODE_REMOVED;
+}
+
+/* The leader makes one change at a time, and the diskless nodes of a batch come back as changes too. Any role would
+ * readmit a node that the operator has removed meanwhile. */
 static int set_role(uint32_t node, uint32_t action)
 {
     char words[CLUSTER_MEMBERS_WORDS_MAX + 1];
@@ -78,9 +85,11 @@ static int set_role(uint32_t node, uint32_t action)
     uint32_t refused;
     err_t err;
     fflush(stdout);
-    do
+    do {
+        if (is_removed(node))
+            return 0;
         err = cluster_members(shoal_cluster(), shoal_in_ms(MEMBERS_MS), action, node, &refused, words);
-    while (!err && refused == E_BUSY && rollout_keep_waiting(deadline));
+    } while (!err && refused == E_BUSY && rollout_keep_waiting(deadline));
     if (err)
         return fail("node %u: %s", node, words_for(err));
     return refused ? fail("%s", words) : 0;
