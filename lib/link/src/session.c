@@ -22,8 +22,7 @@ void session_start(struct link *l, struct peer *p, uint64_t now_ns, const struct
     s->keyed_ns = now_ns;
     s->end_ns = UINT64_MAX;
     s->heard_ns = p->heard_ns = p->seen_ns = now_ns;
-    s->sent_ns = 0; /* something goes out at once, which shows that we have the keys */
-    s->ack_due_ns = UINT64_MAX;
+    s->ack_due_ns = now_ns; /* something goes out at once, which shows that we have the keys */
     p->identity = *identity;
     memcpy(p->log_key, log_key, sizeof(p->log_key));
     pace_start(s);
@@ -50,6 +49,10 @@ void session_renew(struct link *l, struct peer *p, uint64_t now_ns, const struct
     s->theirs = theirs;
     s->keyed_ns = now_ns;
     s->end_ns = UINT64_MAX;
+    /* The peer changes to these keys with the first frame under them, and forgets them if none comes. So it is probed
+     * until it answers, however rare the keepalives are. The handshake has shown that it lives. */
+    s->heard_ns = now_ns - 1;
+    s->doubted_ns = now_ns;
     s->sent_ns = 0;
     l->statistics.renewals++;
 }

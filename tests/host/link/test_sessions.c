@@ -239,6 +239,19 @@ static void test_keys_renewed_by_time(void)
     }
 }
 
+/* As in a large cluster, no keepalive follows before the peer would forget the new keys. */
+static void test_keys_renewed_between_rare_keepalives(void)
+{
+    begin_renewing(9, 20000);
+    link_stretch(net.nodes[0].l, 30);
+    link_stretch(net.nodes[1].l, 30);
+    net.loss_percent = 10;
+    network_run(1000000);
+    CHECK_EQUAL(net.nodes[0].downs + net.nodes[1].downs, 0);
+    CHECK(renewals(0) >= 20 && renewals(1) >= 20);
+    network_stop();
+}
+
 static void test_keys_renewed_by_bytes(void)
 {
     uint32_t next = 0;
@@ -444,6 +457,7 @@ int main(void)
     RUN(test_eavesdropper);
     RUN(test_hostile_frames);
     RUN(test_keys_renewed_by_time);
+    RUN(test_keys_renewed_between_rare_keepalives);
     RUN(test_keys_renewed_by_bytes);
     RUN(test_keys_do_not_grow_old);
     RUN(test_old_frames_after_a_renewal);

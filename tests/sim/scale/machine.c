@@ -146,7 +146,11 @@ static void consult(void *context, const struct members_question *question)
 static void event(void *context, const struct tables_event *e) {}
 static void replaced(void *context) {}
 static void session_begin(void *context, uint32_t node, const uint64_t boot[2]) {}
-static void session_end(void *context, uint32_t node) {}
+
+static void session_end(void *context, uint32_t node)
+{
+    ((struct machine *)context)->costs.ended_links++;
+}
 
 static const uint8_t *call_next(void *context, uint32_t node, size_t *bytes_out)
 {

@@ -149,6 +149,8 @@ static void stay_idle(uint64_t ns)
     begin();
     run_for(ns);
     check_undisturbed();
+    EACH_MACHINE (m)
+        MUST(!m->costs.ended_links, "%lu links of node %u have ended", m->costs.ended_links, m->number);
     for (uint32_t number = VOTERS + 1; number <= world.count; number++) {
         frames += world.machines[number].costs.frames;
         memory_bytes = larger(memory_bytes, world.machines[number].memory_bytes);

@@ -27,7 +27,7 @@ struct packet {
 };
 
 struct costs {
-    uint64_t busy_ns, longest_round_ns, frames, dropped, lapses;
+    uint64_t busy_ns, longest_round_ns, frames, dropped, lapses, ended_links;
 };
 
 struct machine {
