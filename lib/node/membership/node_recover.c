@@ -10,6 +10,8 @@
  * ran here under the old cluster has no part in the next: its programs, locks, sessions and jobs end with the boot. */
 #include "../node_state.h"
 
+#define CLOSING_BYTES 640u /* of an answer, for one more member and the verdict */
+
 /* ---- other clusters, and other epochs of this one ---- */
 
 enum kin node_kin(const struct node *n, const uint64_t cluster_id[2])
@@ -240,6 +242,27 @@ static void put_member(struct node *n, struct text *t, const struct recover_memb
     text_put(t, "\n");
 }
 
+/* One answer holds about 35 members, so the voters and this node come first. */
+static void put_members(struct node *n, struct text *t)
+{
+    const struct recover_view *v = &n->recovery.view;
+    uint32_t left_out = 0;
+    for (const struct recover_member *m = v->members; m < v->members + v->count; m++) {
+        if (m->voter || m->self)
+            put_member(n, t, m);
+    }
+    for (const struct recover_member *m = v->members; m < v->members + v->count; m++) {
+        if (m->voter || m->self)
+            continue;
+        if (t->used + CLOSING_BYTES < t->room)
+            put_member(n, t, m);
+        else
+            left_out++;
+    }
+    if (left_out)
+        text_format(t, "  and %u more without a vote\n", left_out);
+}
+
 static const char *verdict_words(enum recover_verdict verdict)
 {
     switch (verdict) {
@@ -301,8 +324,7 @@ static err_t say_recover(struct node *n, struct text *t)
     uint32_t which = 0;
     enum recover_verdict verdict = recover_judge(v, &which);
     text_format(t, "cluster %s, epoch %u\n", n->config.cluster_name, n->epoch);
-    for (uint32_t i = 0; i < v->count; i++)
-        put_member(n, t, &v->members[i]);
+    put_members(n, t);
     if (verdict == RECOVER_YES && moved_log_waits(n)) {
         text_put(t, "Refused: a node is reading its log, or has a moved disk: `raft moved` there first\n");
         return E_CONFLICT;

@@ -50,25 +50,19 @@ static bool led(const struct recover_view *v)
     return leader;
 }
 
-/* The first member for which `is` holds against this node; count: none. */
-static uint32_t find(const struct recover_view *v,
-                     bool (*is)(const struct recover_member *m, const struct recover_member *self),
-                     const struct recover_member *self)
-{
-    uint32_t i = 0;
-    while (i < v->count && !is(&v->members[i], self))
-        i++;
-    return i;
-}
-
 static bool may_be_back(const struct recover_member *m, const struct recover_member *self)
 {
     return m != self && (m->unsure || (!m->heard && m->silent_ns < RECOVER_QUIET_NS));
 }
 
-static bool ahead(const struct recover_member *m, const struct recover_member *self)
+static const struct recover_member *best_log(const struct recover_view *v, const struct recover_member *self)
 {
-    return m != self && m->heard && !m->amiss && better(m, self);
+    const struct recover_member *best = self;
+    for (const struct recover_member *m = v->members; m < v->members + v->count; m++) {
+        if (m->heard && !m->amiss && better(m, best))
+            best = m;
+    }
+    return best;
 }
 
 enum recover_verdict recover_judge(const struct recover_view *v, uint32_t *which)
@@ -88,9 +82,13 @@ enum recover_verdict recover_judge(const struct recover_view *v, uint32_t *which
         return RECOVER_NOT_HEALTHY;
     if (!v->epoch_left)
         return RECOVER_NO_EPOCH;
-    *which = find(v, may_be_back, self);
-    if (*which < v->count)
-        return RECOVER_SOON;
-    *which = find(v, ahead, self);
-    return *which < v->count ? RECOVER_BETTER : RECOVER_YES;
+    for (*which = 0; *which < v->count; ++*which) {
+        if (may_be_back(&v->members[*which], self))
+            return RECOVER_SOON;
+    }
+    const struct recover_member *best = best_log(v, self);
+    if (best == self)
+        return RECOVER_YES;
+    *which = (uint32_t)(best - v->members);
+    return RECOVER_BETTER;
 }

@@ -60,6 +60,16 @@ static void test_when_it_may_be(void)
     check(RECOVER_YES, 0);
 }
 
+/* Learners get their entries in turn, so many logs can be newer than this one. */
+static void test_the_newest_of_several_logs(void)
+{
+    see(9, 4);
+    view.members[1].last_index = 101;
+    view.members[2].last_index = 103;
+    view.members[3].last_index = 102;
+    check(RECOVER_BETTER, 2);
+}
+
 /* Of equal logs one is taken, and all agree on which. */
 static void test_which_of_equal_logs(void)
 {
@@ -398,6 +408,29 @@ static void test_given_up_it_begins_nothing(void)
     lab_run(10000);
     CHECK(!lab_status(0).role && !lab_status(1).role);
     CHECK(lab_status(0).reason == CLUSTER_REASON_NO_CLUSTER);
+    lab_stop();
+}
+
+/* The answer is too small for all members, as a real one is in a large cluster. */
+static void test_learners_give_way_to_the_verdict(void)
+{
+    char text[540];
+    uint32_t accepted = 0;
+    lab_start(3, 3);
+    lab.machines[3].has_disk = lab.machines[4].has_disk = false;
+    for (uint32_t i = 0; i < 5; i++)
+        lab_power_on(i, i < 3);
+    CHECK(lab_until_members(31, 20000));
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_cut(i);
+    lab_run(25000);
+    for (uint32_t i = 3; i < 5; i++) {
+        const err_t err = node_recover(lab.machines[i].n, RECOVER_LOOK, text, sizeof text, &(size_t){0});
+        CHECK(strstr(text, "this node; ") && strstr(text, "  and 1 more without a vote\n"));
+        CHECK(strstr(text, err ? "there: node " : "in memory only.\n") && text[strlen(text) - 1] == '\n');
+        accepted += !err;
+    }
+    CHECK_EQUAL(accepted, 1);
     lab_stop();
 }
 
@@ -900,6 +933,7 @@ int main(void)
 {
     RUN(test_when_it_may_be);
     RUN(test_when_it_may_not_be);
+    RUN(test_the_newest_of_several_logs);
     RUN(test_which_of_equal_logs);
     RUN(test_beside_and_from_a_harmed_log);
     RUN(test_logs_outside_the_configuration);
@@ -909,6 +943,7 @@ int main(void)
     RUN(test_a_new_epoch);
     RUN(test_power_cuts_amid_recovery);
     RUN(test_the_best_log_is_named);
+    RUN(test_learners_give_way_to_the_verdict);
     RUN(test_wiping_an_older_image);
     RUN(test_given_up_it_begins_nothing);
     RUN(test_wiping_a_log_in_memory);
