@@ -47,7 +47,8 @@ def test_one_job_runs_on_all(start):
     names = sorted(f"node{node}" for node in nodes)
     assert sorted(say(cluster, count, "on all hostname").split()) == names
     say(cluster, 1, "mkdir /data/w")
-    say(cluster, 1, f"cd /data/w; sbatch -Q --wait -N {count} -o out --wrap \"srun sh -c 'hostname > \\$SLURM_PROCID; hostname'\"")
+    step = "srun sh -c 'hostname > \\$SLURM_PROCID; hostname'"
+    say(cluster, 1, f'cd /data/w; sbatch -Q --wait -N {count} -o out --wrap "{step}"')
     assert sorted(say(cluster, count, "cat /data/w/out").split()) == names
     assert sorted(say(cluster, 2, "cat /data/w/[0-9]*").split()) == names
     assert say(cluster, count, "sinfo -ho %D/%N") == f"{count}/node[1-{count}]\n"
