@@ -21,7 +21,10 @@ def selected(*words):
 
 def test_every_system_test_file_is_in_one_subject():
     files = [f"pytest:{path.relative_to(TOP)}" for path in TOP.glob("tests/system/**/test_*.py")]
-    assert sorted(entry for entry in selected("test-long") if entry.startswith("pytest:tests/system")) == sorted(files)
+    entries = [entry for entry in selected("test-long") if entry.startswith("pytest:tests/system")]
+    repeats = [entry for entry in selected("test-long", "SUBJECT=many-nodes") if ",--numbers=" in entry]
+    assert sorted(entries) == sorted(files + repeats)
+    assert repeats and {entry.split(",")[0] for entry in repeats} <= set(files)
 
 
 def test_the_release_table_has_every_subject():
