@@ -38,6 +38,7 @@ explore: $(EXPLORE)
 # 700000122: logstore restarts after an append and the replacement of its entries, and has answered neither.
 KEPT_SEEDS := 516697437 700000122
 SIM_TESTS += $(KEPT_SEEDS:%=$(SIM),--seed,%)
+SIM_TESTS += $(SIM),--seed,2002926,--no-minimum # a lease ends between the slices of a close
 SIM_TESTS += $(SIM),--seeds,400 $(EXPLORE),--states,150000,--depth,14
 LONG_TESTS_simulators += $(EXPLORE),--states,300000,--depth,16,--crashes,0,--copies,0
 .PHONY: sim mutants

@@ -374,6 +374,7 @@ void node_applied(struct node *n, const struct raft_entry *entry, const struct t
     if (!p || result->err == E_GONE) /* the lease ended before it: it is sent again when we have joined anew */
         return;
     if (has_more_slices(n, p, op.kind)) {
+        p->is_sliced = true;
         p->sequence = NO_SEQUENCE;
         p->sent_ns = 0;
         n->proposals.send_due = true;
@@ -381,6 +382,8 @@ void node_applied(struct node *n, const struct raft_entry *entry, const struct t
     }
     uint64_t token = p->token;
     struct tables_result answer = *result;
+    if (p->is_sliced && answer.err == E_NO_SESSION) /* the end of its process or lease has released the rest */
+        answer.err = E_OK;
     if (result->repeated) /* its first time passed with a snapshot: what came of it then is not known */
         answer.err = E_UNKNOWN;
     release(n, p);

@@ -11,7 +11,8 @@ struct pending {
     uint64_t sent_term, sent_ns; /* sent_ns 0: not yet */
     uint8_t *entry;              /* NULL: free */
     uint32_t bytes;
-    bool sent; /* ever: others may have it, or the log */
+    bool sent;      /* ever: others may have it, or the log */
+    bool is_sliced; /* its first slice has been released */
 };
 
 struct node_proposals {
