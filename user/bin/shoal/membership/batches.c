@@ -10,6 +10,7 @@
 #include "rollout.h"
 #include "versions.h"
 
+#include <base/assert.h>
 #include <base/compare.h>
 #include <control/jobs.h>
 #include <control/running_nodes.h>
@@ -88,6 +89,7 @@ static int fill(struct batch *b)
         skip(r, node);
     }
     const uint32_t size = (uint32_t)smaller(r->batch, r->done + 1);
+    ASSERT(node_set_count(&b->nodes) <= size && node_set_includes(&r->pending, &b->nodes));
     const struct node_set chosen = spread(&candidates, size - node_set_count(&b->nodes));
     say(&chosen, "draining");
     EACH_NODE_OF (node, &chosen) {
