@@ -129,7 +129,10 @@ err_t cluster_txn(handle_t cluster, uint64_t deadline, const void *steps, uint32
         char name[SHOAL_KEY_MAX + 1] = "";
         memcpy(&s, step, sizeof s);
         memcpy(name, step + sizeof s, s.name_bytes);
-        if (s.section == TXN_IF)
+        if (s.kind == TXN_VALUE)
+            *held_out = find(name)->revision && find(name)->bytes == s.value_bytes &&
+                        memcmp(find(name)->value, step + sizeof s + s.name_bytes, s.value_bytes) == 0;
+        else if (s.section == TXN_IF)
             *held_out = s.number == (s.kind == TXN_FENCE ? world->fence : find(name)->revision) &&
                         (s.kind != TXN_REVISION || s.number != SHOAL_ABSENT);
         else

@@ -166,12 +166,18 @@ err_t file_poll(handle_t file, uint64_t deadline, uint32_t events, uint64_t bits
 /* ---- libssh: a key is its text ---- */
 
 int ssh_init(void) { return SSH_OK; }
-enum ssh_keytypes_e ssh_key_type_from_name(const char *name) { return strcmp(name, "ssh-rsa") == 0 ? SSH_KEYTYPE_RSA : SSH_KEYTYPE_ED25519; }
 int ssh_pki_import_pubkey_base64(const char *text, enum ssh_keytypes_e type, ssh_key *key) { return (*key = (ssh_key)strdup(text)) ? SSH_OK : SSH_ERROR; }
 void ssh_key_free(ssh_key key) { free(key); }
 void ssh_clean_pubkey_hash(unsigned char **hash) { free(*hash); }
 char *ssh_get_fingerprint_hash(enum ssh_publickey_hash_type type, unsigned char *hash, size_t bytes) { return strndup((char *)hash, bytes); }
 // clang-format on
+
+enum ssh_keytypes_e ssh_key_type_from_name(const char *name)
+{
+    if (strcmp(name, "ssh-rsa") == 0)
+        return SSH_KEYTYPE_RSA;
+    return strcmp(name, "ssh-ed25519") == 0 ? SSH_KEYTYPE_ED25519 : SSH_KEYTYPE_UNKNOWN;
+}
 
 int ssh_get_publickey_hash(ssh_key key, enum ssh_publickey_hash_type type, unsigned char **hash, size_t *bytes)
 {
@@ -198,7 +204,21 @@ WRAP(int, lstat, (const char *path, struct stat *status))
     *status = (struct stat){.st_mode = S_IFDIR, .st_uid = OWNER_ADMIN};
     if (fault_now())
         return -1;
+    if (world->absent_home && strcmp(path, world->absent_home) == 0) {
+        errno = ENOENT;
+        return -1;
+    }
     return is_home(path) ? 0 : __real_lstat(path, status);
+}
+
+WRAP(int, rename, (const char *from, const char *to))
+{
+    return is_home(from) ? -fault_now() : __real_rename(from, to);
+}
+
+WRAP(int, symlink, (const char *target, const char *path))
+{
+    return is_home(path) ? -fault_now() : __real_symlink(target, path);
 }
 
 WRAP(int, chown, (const char *path, uid_t user, gid_t group))

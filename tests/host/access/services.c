@@ -17,6 +17,7 @@
 #include <control/quotas.h>
 #include <control/storage.h>
 #include <idl/lease.h>
+#include <images/store.h>
 #include <shoal/locks.h>
 #include <shoal/nodes.h>
 #include <shoal/waits.h>
@@ -120,6 +121,9 @@ err_t control_versions_read(handle_t cluster, struct control_versions *v) { v->l
 err_t control_upgrade_finalize(struct control *c, struct control_versions *v) { return called(c, "finalize"); }
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
 void control_event_report(handle_t cluster, const char *actor, uint32_t node, const char *text) { snprintf(world->event, sizeof world->event, "%s %s", actor, text); }
+void control_event_report_command(uint32_t node, int argc, char *const *argv) {}
+err_t control_ask_each(struct control *c, uint32_t count, control_question *ask, void *context) { return E_OK; }
+int image_store_take_over(uint32_t store, uint32_t user) { return 0; }
 void control_job_json(struct json *j, const struct job_row *job) { row(j, E_OK); }
 err_t control_row_write(struct control *c, struct json *j, const struct job_row *job) { return row(j, E_OK); }
 err_t control_summary_write(struct control *c, struct json *j, const struct job_summary *job) { return row(j, E_OK); }
@@ -160,4 +164,8 @@ UNREACHED(control_window_remove)
 UNREACHED(control_window_set)
 UNREACHED(control_windows_write)
 UNREACHED(control_waiting_text)
+UNREACHED(control_nodes_text)
+UNREACHED(control_process_service)
+UNREACHED(image_store_error)
+UNREACHED(process_machine)
 UNREACHED(sched_read_signal_target)

@@ -34,6 +34,7 @@ struct world {
     uint32_t peer;           /* of each connection */
     unsigned lock_wait_s;    /* each attempt to take a held flock lasts a second */
     bool loses_file_answers; /* renameat2, chmod and unlink take effect, and then fail with EIO */
+    const char *absent_home; /* the one path in ACCOUNT_HOMES that does not exist */
     time_t date_s;
     void (*before_commit)(void); /* called once, before the next transaction */
     uint64_t revision;

@@ -104,3 +104,5 @@ void set_default_home(bool has_volume);
 
 /* group_file.c. The root must be the current one. */
 void update_groups(uint32_t last_account);
+/* If the account has a new name or home, this removes the lines that add_account() wrote for it. */
+void drop_outdated_lines(uint32_t id);

@@ -1,22 +1,26 @@
-/* Keeps the cluster's groups in a root's /etc/group. They come first, so that their names win over the image's. */
+/* Keeps the cluster's groups in a root's /etc/group. They come first, so that their names win over the image's.
+ * Also takes an account's outdated lines out of /etc/passwd and /etc/group. */
 #include "command.h"
 
 #include <control/group_table.h>
 #include <errno.h>
+#include <os/account_site.h>
 #include <os/startup.h>
+#include <pwd.h>
 #include <sys/stat.h>
 
-#define GROUP_FILE "/etc/group"
+#define GROUP_FILE  "/etc/group"
+#define PASSWD_FILE "/etc/passwd"
 
 struct text {
     char *at;
     size_t bytes;
 };
 
-static bool read_file(struct text *text)
+static bool read_file(const char *path, struct text *text)
 {
     size_t capacity = 0;
-    FILE *file = fopen(GROUP_FILE, "r");
+    FILE *file = fopen(path, "r");
     if (!file)
         return errno == ENOENT;
     const ssize_t bytes = getdelim(&text->at, &capacity, 0, file);
@@ -54,31 +58,71 @@ static bool compose(const struct control_groups *groups, const struct text *old,
 }
 
 /* In one step, since programs of other logins may be reading it. */
-static bool replace_file(const struct text *text, const char *draft)
+static bool replace_file(const char *path, const struct text *text)
 {
+    char draft[sizeof PASSWD_FILE + 12];
+    snprintf(draft, sizeof draft, "%s.%d", path, (int)getpid());
     FILE *file = fopen(draft, "w");
     if (!file)
         return false;
     const bool is_written = fwrite(text->at, 1, text->bytes, file) == text->bytes && fchmod(fileno(file), 0644) == 0;
-    return fclose(file) == 0 && is_written && rename(draft, GROUP_FILE) == 0;
+    if (fclose(file) == 0 && is_written && rename(draft, path) == 0)
+        return true;
+    const int error = errno;
+    (void)unlink(draft);
+    errno = error;
+    return false;
 }
 
 void update_groups(uint32_t last_account)
 {
-    char draft[sizeof GROUP_FILE + 12];
     struct control_groups groups;
     struct text old = {0}, text = {0};
     if (control_groups_of_accounts(os_startup_handle(STARTUP_CLUSTER), last_account, &groups))
         return; /* as without the permission `read` */
-    snprintf(draft, sizeof draft, GROUP_FILE ".%d", (int)getpid());
-    bool is_done = read_file(&old) && compose(&groups, &old, &text);
+    bool is_done = read_file(GROUP_FILE, &old) && compose(&groups, &old, &text);
     if (is_done && (text.bytes != old.bytes || (old.bytes && memcmp(text.at, old.at, old.bytes) != 0)))
-        is_done = replace_file(&text, draft);
-    if (!is_done && groups.count) {
+        is_done = replace_file(GROUP_FILE, &text);
+    if (!is_done && groups.count)
         warn("cannot add the groups to " GROUP_FILE);
-        (void)unlink(draft);
-    }
     free(old.at);
     free(text.at);
     control_groups_free(&groups);
+}
+
+/* Drops the line that has `mark` after its name, unless it begins with `present`. Returns whether it did. */
+static bool drop_line(const char *path, const char *mark, const char *present)
+{
+    struct text text = {0};
+    char *line = read_file(path, &text) && text.bytes ? strstr(text.at, mark) : NULL;
+    while (line && line > text.at && line[-1] != '\n')
+        line--;
+    const char *end = line ? strchr(line, '\n') : NULL;
+    bool is_dropped = end && strncmp(line, present, strlen(present)) != 0;
+    if (is_dropped) {
+        memmove(line, end + 1, text.bytes - (size_t)(end + 1 - text.at));
+        text.bytes -= (size_t)(end + 1 - line);
+        is_dropped = replace_file(path, &text);
+    }
+    free(text.at);
+    return is_dropped;
+}
+
+/* The image may have a user of its own with this id, but not with a home in these places. */
+void drop_outdated_lines(uint32_t id)
+{
+    static const char *const homes[] = {ACCOUNT_HOMES "/", "/net/"};
+    char mark[64], present[sizeof mark + ACCOUNT_NAME_MAX + ACCOUNT_HOME_BYTES];
+    const struct passwd *account = user_is_account(id) ? getpwuid(id) : NULL;
+    bool is_outdated = false;
+    for (size_t i = 0; account && !is_outdated && i < sizeof homes / sizeof *homes; i++) {
+        snprintf(mark, sizeof mark, ":x:%u:%u::%s", id, id, homes[i]);
+        snprintf(present, sizeof present, "%s:x:%u:%u::%s:", account->pw_name, id, id, account->pw_dir);
+        is_outdated = drop_line(PASSWD_FILE, mark, present);
+    }
+    if (!is_outdated)
+        return;
+    snprintf(mark, sizeof mark, ":x:%u:\n", id);
+    snprintf(present, sizeof present, "%s:", account->pw_name);
+    (void)drop_line(GROUP_FILE, mark, present);
 }

@@ -134,6 +134,7 @@ void add_account(void)
     const uint32_t last = last_account();
     if (!user_is_account(last))
         return;
+    drop_outdated_lines(os_account());
     add_missing("/etc/passwd", last, write_user);
     add_missing("/etc/group", last, write_group);
     update_groups(last);

@@ -57,7 +57,7 @@ static void make_owners_folder(char path[VOLUME_PATH_BYTES])
     if (user_is_account(user) && !account)
         refuse(ACCOUNT_HOMES, "the account's name cannot be read");
     if (account)
-        snprintf(path, VOLUME_PATH_BYTES, "%s/volumes", account->pw_dir);
+        snprintf(path, VOLUME_PATH_BYTES, ACCOUNT_HOMES "/%s/volumes", account->pw_name);
     else
         strcpy(path, user == OWNER_ADMIN ? ADMINS_VOLUMES : USERS_VOLUMES);
     make_folder(path, 0700);

@@ -2,7 +2,7 @@
  * comes from handles, not from user ids, so a process of the user role is root too. */
 #include <grp.h>
 #include <os/account.h>
-#include <os/account_groups.h>
+#include <os/account_site.h>
 #include <os/startup.h>
 #include <pwd.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 
 #include "files/files.h"
 
-#define HOME_BYTES (sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX)
+#define HOME_BYTES (ACCOUNT_HOME_BYTES + ACCOUNT_NAME_MAX + 1)
 #define NO_USER    ((uid_t)-1)
 
 static char *no_members[] = {NULL};
@@ -31,19 +31,23 @@ static uid_t id_of(const char *name)
     return os_account_id(os_startup_handle(STARTUP_CLUSTER), name, &account) ? NO_USER : account;
 }
 
-/* The buffer gets an account's home, whose last part is its name. */
+/* The buffer gets an account's home and its name. */
 int getpwuid_r(uid_t user, struct passwd *entry, char *buffer, size_t room, struct passwd **result)
 {
-    char name[ACCOUNT_NAME_MAX + 1];
+    char name[ACCOUNT_NAME_MAX + 1] = UNMAPPED_NAME, home[ACCOUNT_HOME_BYTES] = "/";
     *entry = root_user;
     *result = user == 0 ? entry : NULL;
-    if (user == 0 || os_account_name(os_startup_handle(STARTUP_CLUSTER), user, name))
-        return 0;
-    if (sizeof ACCOUNT_HOMES + strlen(name) >= room)
+    if (user != OWNER_UNMAPPED) {
+        if (user == 0 || os_account_name(os_startup_handle(STARTUP_CLUSTER), user, name))
+            return 0;
+        os_account_home(os_startup_handle(STARTUP_CLUSTER), user, name, home);
+    }
+    const size_t home_bytes = strlen(home) + 1;
+    if (home_bytes + strlen(name) >= room)
         return ERANGE;
     entry->pw_uid = entry->pw_gid = user;
-    entry->pw_dir = strcpy(buffer, ACCOUNT_HOMES "/");
-    entry->pw_name = entry->pw_gecos = strcpy(buffer + sizeof ACCOUNT_HOMES, name);
+    entry->pw_dir = strcpy(buffer, home);
+    entry->pw_name = entry->pw_gecos = strcpy(buffer + home_bytes, name);
     *result = entry;
     return 0;
 }

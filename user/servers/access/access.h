@@ -8,6 +8,8 @@
 int listen_main(int argc, char **argv);
 int manage_main(int argc, char **argv);
 int group_main(int argc, char **argv);
+int site_main(int argc, char **argv);
+int import_main(int argc, char **argv);
 int terminal_main(int argc, char **argv); /* runs argv in a new session on the terminal at descriptor 0 */
 int rc_main(int argc, char **argv);       /* runs ~/.ssh/rc, and then argv */
 int lease_main(int argc, char **argv);

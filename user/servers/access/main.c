@@ -16,6 +16,8 @@ int main(int argc, char **argv)
         {"--lease", lease_main},
         {"--request", request_main},
         {"group", group_main},
+        {"site", site_main},
+        {"import", import_main},
         {"--self-service", self_service_main},
         {"--rc", rc_main},
     };

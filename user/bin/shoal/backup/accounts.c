@@ -4,7 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <os/account.h>
-#include <os/account_groups.h>
+#include <os/account_site.h>
 #include <shoal/keys.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,9 +46,28 @@ static const char *check_groups(const char *key, const void *value, size_t bytes
     return error ? error : check_name(GROUP_ID_KEYS, name, value, bytes);
 }
 
+/* Each of these values begins with an id. If one were overwritten, two accounts or groups could share a site id. */
+static const char *check_site_id(const char *key, const void *value, size_t bytes)
+{
+    char here[SITE_RECORD_BYTES] = "", there[SITE_RECORD_BYTES];
+    const err_t err = shoal_get(shoal_cluster(), soon(), key, here, sizeof here - 1, NULL, NULL);
+    if (err)
+        return err == E_NOT_FOUND ? NULL : words_for(err);
+    snprintf(there, sizeof there, "%.*s", (int)bytes, (const char *)value);
+    if (strtoul(here, NULL, 10) == strtoul(there, NULL, 10))
+        return NULL;
+    snprintf(message, sizeof message,
+             "the backup has other site ids than this cluster, in the key %s. Run `access site clear` for those that "
+             "have changed",
+             key);
+    return message;
+}
+
 const char *accounts_check_key(void *context, const char *key, const void *value, size_t bytes)
 {
     char here[ACCOUNT_NAME_MAX + 1] = "";
+    if (strncmp(key, SITE_KEYS, strlen(SITE_KEYS)) == 0)
+        return check_site_id(key, value, bytes);
     const char *conflict = check_groups(key, value, bytes);
     if (conflict)
         return conflict;

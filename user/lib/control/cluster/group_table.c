@@ -1,6 +1,7 @@
 /* Collects the groups from their keys. A listing brings this node's copy up to date, so the values come from there. */
 #include <control/group_table.h>
 #include <os/account.h>
+#include <os/account_site.h>
 #include <shoal/keys.h>
 #include <stdlib.h>
 
@@ -20,11 +21,11 @@ static err_t append_group(struct control_groups *groups, const struct control_gr
 
 static err_t append_member(struct control_group *group, const char *name)
 {
-    const size_t used = strlen(group->members), added = strlen(name) + sizeof ",";
+    const size_t used = group->members_length, added = strlen(name) + sizeof ",";
     char *longer = realloc(group->members, used + added);
     if (!longer)
         return E_NO_MEMORY;
-    snprintf(longer + used, added, "%s%s", used ? "," : "", name);
+    group->members_length += (size_t)snprintf(longer + used, added, "%s%s", used ? "," : "", name);
     group->members = longer;
     return E_OK;
 }
@@ -68,7 +69,12 @@ static err_t add_listed_group(handle_t cluster, const char *name, struct control
 {
     struct control_group group = {0};
     snprintf(group.name, sizeof group.name, "%s", name);
+    struct site_group site;
     const err_t err = os_group_id(cluster, name, &group.id);
+    if (!err && os_site_group(cluster, group.id, &site) == E_OK) {
+        group.has_site_gid = true;
+        group.site_gid = site.gid;
+    }
     return err ? err : append_group(groups, &group);
 }
 
@@ -119,6 +125,8 @@ void control_groups_json(const struct control_groups *groups, struct json *j)
         json_object(j, NULL);
         json_string(j, "name", groups->at[i].name);
         json_uint(j, "id", groups->at[i].id);
+        if (groups->at[i].has_site_gid)
+            json_uint(j, "site_gid", groups->at[i].site_gid);
         json_array(j, "members");
         for (const char *name = groups->at[i].members; *name; name += *name == ',') {
             const size_t length = strcspn(name, ",");

@@ -70,29 +70,56 @@ static err_t mark_ids(struct control *c, const char *path, bool by_name, uint8_t
     return error ? control_fail(c, E_IO, "cannot read %s: %s", path, strerror(error)) : E_OK;
 }
 
-static err_t has_name(struct control *c, uint32_t id, bool *has_name_out)
+static err_t read_taken_ids(struct control *c, struct taken_ids *taken)
 {
-    char key[sizeof ACCOUNT_NAME_KEYS + 16], name[ACCOUNT_NAME_MAX];
+    if (taken->is_read)
+        return E_OK;
+    err_t err = mark_ids(c, ACCOUNT_HOMES, false, taken->bits);
+    if (!err)
+        err = mark_ids(c, TAKEN_IDS, true, taken->bits);
+    taken->is_read = !err;
+    return err;
+}
+
+/* The name is empty if no account has the id. */
+static err_t read_name(struct control *c, uint32_t id, char name_out[ACCOUNT_NAME_MAX + 1])
+{
+    char key[sizeof ACCOUNT_NAME_KEYS + 16];
     uint64_t revision;
     uint32_t bytes;
     snprintf(key, sizeof key, ACCOUNT_NAME_KEYS "%u", id);
-    const err_t err = cluster_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, &revision, name, sizeof name, &bytes);
-    *has_name_out = !err;
+    const err_t err =
+        cluster_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, &revision, name_out, ACCOUNT_NAME_MAX, &bytes);
+    name_out[err ? 0 : bytes] = 0;
     return result(c, err == E_NOT_FOUND ? E_OK : err);
 }
 
-/* An account whose home was restored without its keys gets its id back. Any other advances `next`. */
-static err_t choose_id(struct control *c, const char *home, uint32_t *next, uint32_t *id_out)
+static err_t has_name(struct control *c, uint32_t id, bool *has_name_out)
 {
-    uint8_t taken[OWNER_ACCOUNT_LAST / 8 + 1] = {0};
+    char name[ACCOUNT_NAME_MAX + 1];
+    const err_t err = read_name(c, id, name);
+    *has_name_out = name[0];
+    return err;
+}
+
+static err_t refuse_former_name(struct control *c, const char *name, uint32_t id)
+{
+    char present[ACCOUNT_NAME_MAX + 1];
+    const err_t err = read_name(c, id, present);
+    if (!err && present[0] && strcmp(present, name) != 0)
+        return control_fail(c, E_CONFLICT, "the account %s was renamed to %s", name, present);
+    return err;
+}
+
+/* An account whose home was restored without its keys gets its id back. Any other advances `next`. */
+static err_t choose_id(struct control *c, struct taken_ids *taken, const char *home, uint32_t *next, uint32_t *id_out)
+{
     struct stat status = {0};
     bool is_taken = true;
     if (lstat(home, &status) != 0 && errno != ENOENT)
         return control_fail(c, E_IO, "cannot read %s: %s", home, strerror(errno));
     *id_out = status.st_uid;
-    err_t err = mark_ids(c, ACCOUNT_HOMES, false, taken);
-    if (!err)
-        err = mark_ids(c, TAKEN_IDS, true, taken);
+    err_t err = read_taken_ids(c, taken);
     if (!err && user_is_account(*id_out))
         err = has_name(c, *id_out, &is_taken);
     while (!err && is_taken) {
@@ -100,14 +127,15 @@ static err_t choose_id(struct control *c, const char *home, uint32_t *next, uint
         if (!user_is_account(*id_out))
             return control_fail(c, E_CONFLICT, "a cluster has at most %u accounts",
                                 OWNER_ACCOUNT_LAST - OWNER_ACCOUNT_FIRST + 1);
-        if (!(taken[*id_out / 8] >> *id_out % 8 & 1))
+        if (!(taken->bits[*id_out / 8] >> *id_out % 8 & 1))
             err = has_name(c, *id_out, &is_taken);
     }
     return err;
 }
 
 /* Does nothing if another account is created at the same time. */
-static err_t try_create(struct control *c, const char *name, const char *id_key, const char *home)
+static err_t try_create(struct control *c, struct taken_ids *taken, const char *name, const char *id_key,
+                        const char *home)
 {
     char name_key[sizeof ACCOUNT_NAME_KEYS + 16], group_key[GROUP_KEY_BYTES];
     struct shoal_txn txn;
@@ -120,7 +148,7 @@ static err_t try_create(struct control *c, const char *name, const char *id_key,
         return err ? err : control_fail(c, E_CONFLICT, "%s is already the name of a group", name);
     err = read_number(c, ACCOUNT_NEXT_ID_KEY, &next, &revision);
     next = revision ? next : OWNER_ACCOUNT_FIRST;
-    if (err || (err = choose_id(c, home, &next, &id)))
+    if (err || (err = choose_id(c, taken, home, &next, &id)))
         return err;
     snprintf(name_key, sizeof name_key, ACCOUNT_NAME_KEYS "%u", id);
     shoal_txn_begin(&txn);
@@ -185,7 +213,7 @@ err_t account_find(struct control *c, const char *name, uint32_t *id_out)
     const err_t err = strlen(name) > ACCOUNT_NAME_MAX ? E_OK : read_number(c, key, id_out, &revision);
     if (!user_is_account(*id_out))
         *id_out = 0;
-    return err;
+    return err || !*id_out ? err : refuse_former_name(c, name, *id_out);
 }
 
 static err_t unmark_removed(struct control *c, uint32_t id)
@@ -196,7 +224,7 @@ static err_t unmark_removed(struct control *c, uint32_t id)
     return result(c, err == E_NOT_FOUND ? E_OK : err);
 }
 
-err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
+err_t account_create(struct control *c, struct taken_ids *taken, const char *name, uint32_t *id_out)
 {
     char id_key[sizeof ACCOUNT_ID_KEYS + ACCOUNT_NAME_MAX], home[sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
     uint64_t revision;
@@ -207,12 +235,18 @@ err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
     snprintf(id_key, sizeof id_key, ACCOUNT_ID_KEYS "%s", name);
     snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
     while (!err && !(err = read_number(c, id_key, id_out, &revision)) && !revision)
-        err = try_create(c, name, id_key, home);
+        err = try_create(c, taken, name, id_key, home);
     if (!err && !user_is_account(*id_out))
         err = control_fail(c, E_CONFLICT, "the key %s holds no account's id", id_key);
     if (!err)
-        err = unmark_removed(c, *id_out);
+        err = refuse_former_name(c, name, *id_out);
     if (!err)
         err = mark_taken(c, *id_out);
     return err ? err : account_make_directory(c, home, 0700, *id_out);
+}
+
+err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
+{
+    const err_t err = account_create(c, &(struct taken_ids){0}, name, id_out);
+    return err ? err : unmark_removed(c, *id_out);
 }

@@ -10,6 +10,7 @@
 #include "group_records.h"
 #include "accounts.h"
 #include "credentials/enrolment.h"
+#include "site_records.h"
 
 #include <abi/quotas.h>
 #include <base/levels.h>
@@ -274,11 +275,11 @@ static err_t may_create(struct control *c, const char *name)
     return E_OK;
 }
 
-static err_t try_create(struct control *c, const char *name, uint32_t id, bool *is_done_out)
+/* Ends the comparisons of the transaction, and makes it give the name to the id. */
+static err_t plan_name(struct control *c, const char *name, uint32_t id, struct shoal_txn *txn)
 {
     char name_key[GROUP_KEY_BYTES];
     struct record group, account;
-    struct shoal_txn txn;
     err_t err = read_record(c, GROUP_ID_KEYS, name, &group);
     if (err || (err = read_record(c, ACCOUNT_ID_KEYS, name, &account)))
         return err;
@@ -287,13 +288,53 @@ static err_t try_create(struct control *c, const char *name, uint32_t id, bool *
                             group.revision ? "a group" : "an account");
     snprintf(name_key, sizeof name_key, GROUP_NAME_KEYS "%u", id);
     const char *digits = name_key + strlen(GROUP_NAME_KEYS);
-    shoal_txn_begin(&txn);
-    require_unchanged(&txn, &group);
-    require_unchanged(&txn, &account);
-    shoal_txn_if_absent(&txn, name_key);
-    shoal_txn_put(&txn, SHOAL_THEN, group.key, digits, strlen(digits));
-    shoal_txn_put(&txn, SHOAL_THEN, name_key, name, strlen(name));
-    return commit(c, &txn, is_done_out);
+    require_unchanged(txn, &group);
+    require_unchanged(txn, &account);
+    shoal_txn_put(txn, SHOAL_THEN, group.key, digits, strlen(digits));
+    shoal_txn_put(txn, SHOAL_THEN, name_key, name, strlen(name));
+    return E_OK;
+}
+
+static err_t draw_id(struct control *c, const char *name, uint32_t *id_out)
+{
+    char name_key[GROUP_KEY_BYTES];
+    struct shoal_txn txn;
+    bool is_done = false;
+    err_t err = E_OK;
+    while (!err && !is_done) {
+        if (getentropy(id_out, sizeof *id_out) != 0)
+            return control_fail(c, E_IO, "cannot draw a random id: %s", strerror(errno));
+        *id_out = GROUP_ID_FIRST + *id_out % (GROUP_ID_LAST - GROUP_ID_FIRST + 1);
+        snprintf(name_key, sizeof name_key, GROUP_NAME_KEYS "%u", *id_out);
+        shoal_txn_begin(&txn);
+        shoal_txn_if_absent(&txn, name_key);
+        if (!(err = plan_name(c, name, *id_out, &txn)))
+            err = commit(c, &txn, &is_done);
+    }
+    return err;
+}
+
+err_t group_create_bare(struct control *c, const char *name, uint32_t *id_out)
+{
+    const err_t err = may_create(c, name);
+    return err ? err : draw_id(c, name, id_out);
+}
+
+err_t group_rename(struct control *c, const char *old_name, const char *name)
+{
+    struct record old;
+    struct shoal_txn txn;
+    bool is_done = false;
+    err_t err = may_create(c, name);
+    while (!err && !is_done && !(err = find_group(c, old_name, &old))) {
+        shoal_txn_begin(&txn);
+        require_unchanged(&txn, &old);
+        if ((err = plan_name(c, name, old.list.ids[0], &txn)))
+            return err;
+        shoal_txn_delete(&txn, SHOAL_THEN, old.key);
+        err = commit(c, &txn, &is_done);
+    }
+    return err;
 }
 
 /* A directory that exists is never given to the group, because it may have the files of a deleted one. */
@@ -311,16 +352,11 @@ static err_t make_home(struct control *c, const char *name, uint32_t id)
 err_t group_create(struct control *c, const char *name, char *const *accounts)
 {
     uint32_t id = 0;
-    bool is_done = false;
     err_t err = may_create(c, name);
     if (!err)
         err = check_accounts(c, accounts);
-    while (!err && !is_done) {
-        if (getentropy(&id, sizeof id) != 0)
-            return control_fail(c, E_IO, "cannot draw a random id: %s", strerror(errno));
-        id = GROUP_ID_FIRST + id % (GROUP_ID_LAST - GROUP_ID_FIRST + 1);
-        err = try_create(c, name, id, &is_done);
-    }
+    if (!err)
+        err = draw_id(c, name, &id);
     if (!err && make_home(c, name, id))
         control_warn(c, "warning: the group gets no directory: %s", c->error);
     return err ? err : group_add(c, name, accounts);
@@ -342,6 +378,7 @@ static err_t remove_everybody(struct control *c, uint32_t group)
 err_t group_delete(struct control *c, const char *name)
 {
     char name_key[GROUP_KEY_BYTES];
+    struct site_change site_id;
     struct record group;
     struct shoal_txn txn;
     bool is_done = false;
@@ -352,6 +389,9 @@ err_t group_delete(struct control *c, const char *name)
         snprintf(name_key, sizeof name_key, GROUP_NAME_KEYS "%u", group.list.ids[0]);
         shoal_txn_begin(&txn);
         require_unchanged(&txn, &group);
+        if ((err = site_group_prepare_removal(c, group.list.ids[0], &txn, &site_id)))
+            return err;
+        site_change_remove(&site_id, &txn);
         shoal_txn_delete(&txn, SHOAL_THEN, group.key);
         shoal_txn_put(&txn, SHOAL_THEN, name_key, "", 0);
         for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) { /* nobody could change them any more */

@@ -30,6 +30,8 @@ static const char usage[] =
     "       access remove NAME                          revoke NAME's keys and tokens\n"
     "       access remove --stop NAME                   the same, and end its account's jobs and programs\n"
     "       access group ...                            manage groups; see `access group --help`\n"
+    "       access site ...                             manage site ids; see `access site --help`\n"
+    "       access import ...                           import the site's accounts; see `access import --help`\n"
     "       access host-key                             print the SSH host key\n"
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
     "       access set-names [NAME...]                  set further DNS names or addresses of every node's "

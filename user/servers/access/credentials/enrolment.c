@@ -7,6 +7,7 @@
 #include <base/assert.h>
 #include <control/cluster.h>
 #include <os/account.h>
+#include <os/account_site.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -175,13 +176,9 @@ const char *enrolment_show(const char *cluster_key, char shown[DIGEST_TEXT_BYTES
     return shown;
 }
 
-err_t enrolment_add_key(struct control *c, const struct identity *who, const char *line,
-                        char fingerprint_out[DIGEST_TEXT_BYTES])
+err_t enrolment_parse_key(struct control *c, const char *line, char digest_out[DIGEST_TEXT_BYTES])
 {
-    char digest[DIGEST_TEXT_BYTES];
     const char *after = line + strcspn(line, "\r\n");
-    if (is_asking(who))
-        return ask_for_change(c, who, SELF_ADD_KEY, line, fingerprint_out);
     if (strstr(line, "PRIVATE KEY"))
         return control_fail(c, E_INVALID, "this is a private key; give the .pub file");
     if (strstr(line, "BEGIN SSH2 PUBLIC KEY"))
@@ -189,12 +186,24 @@ err_t enrolment_add_key(struct control *c, const struct identity *who, const cha
     if (after[strspn(after, " \t\r\n")])
         return control_fail(c, E_INVALID, "the input has several lines; add one key at a time");
     ssh_key key = public_key_parse(line);
-    bool valid = key && public_key_digest(key, digest);
+    bool valid = key && public_key_digest(key, digest_out);
     ssh_key_free(key);
     if (!valid)
         return control_fail(
             c, E_INVALID,
             "expected a public key such as 'ssh-ed25519 AAAA...' (Ed25519, ECDSA, or RSA of 2048 bits or more)");
+    return E_OK;
+}
+
+err_t enrolment_add_key(struct control *c, const struct identity *who, const char *line,
+                        char fingerprint_out[DIGEST_TEXT_BYTES])
+{
+    char digest[DIGEST_TEXT_BYTES];
+    if (is_asking(who))
+        return ask_for_change(c, who, SELF_ADD_KEY, line, fingerprint_out);
+    const err_t err = enrolment_parse_key(c, line, digest);
+    if (err)
+        return err;
     if (who->is_self_service && is_configured_key(digest))
         return control_fail(c, E_CONFLICT, KEY_IS_TAKEN);
     fingerprint_text(digest, fingerprint_out);
@@ -227,8 +236,9 @@ err_t enrolment_add_link(struct control *c, const struct identity *who, char tok
 
 enum match { BY_NAME, BY_CREDENTIAL };
 
-/* Revokes all that have `text` as their name, or as their credential in a listing. */
-static err_t revoke_all(struct control *c, enum match match, const char *text)
+/* Revokes all that have `text` as their name, or as their credential in a listing, and all of `account` unless it
+ * is 0. A renamed account can have a credential under its earlier name. */
+static err_t revoke_all(struct control *c, enum match match, const char *text, uint32_t account)
 {
     struct shoal_keys keys;
     struct shoal_key key;
@@ -237,7 +247,8 @@ static err_t revoke_all(struct control *c, enum match match, const char *text)
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
     while (!err && !(err = enrolment_next(c, &keys, &key, &who))) {
         char shown[DIGEST_TEXT_BYTES];
-        if (strcmp(match == BY_NAME ? who.name : enrolment_show(key.name, shown), text) != 0)
+        if (strcmp(match == BY_NAME ? who.name : enrolment_show(key.name, shown), text) != 0 &&
+            !(account && who.account == account))
             continue;
         found = true;
         err = shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, SHOAL_ANY_REVISION);
@@ -253,7 +264,7 @@ err_t enrolment_revoke(struct control *c, const struct identity *caller, const c
     if (is_asking(caller))
         return ask_for_change(c, caller, SELF_REVOKE, credential, (char[DIGEST_TEXT_BYTES]){0});
     const err_t err =
-        caller->is_self_service ? holdings_revoke(c, caller, credential) : revoke_all(c, BY_CREDENTIAL, credential);
+        caller->is_self_service ? holdings_revoke(c, caller, credential) : revoke_all(c, BY_CREDENTIAL, credential, 0);
     return err == E_NOT_FOUND ? control_fail(c, err, "no such credential: '%.64s'; see `access list`", credential)
                               : err;
 }
@@ -266,7 +277,7 @@ err_t enrolment_remove(struct control *c, const char *name, bool stops)
     err_t err = account_find(c, name, &account);
     if (err || (account && (err = holdings_freeze(c, account)))) /* or it could add a key behind the revocation */
         return err;
-    err = revoke_all(c, BY_NAME, name);
+    err = revoke_all(c, BY_NAME, name, account);
     if (err && err != E_NOT_FOUND)
         return err;
     const bool had_credentials = !err;
@@ -297,19 +308,31 @@ err_t enrolment_each(struct control *c, const struct identity *caller, enrolment
     return enrolment_result(c, err == E_NOT_FOUND ? E_OK : err);
 }
 
-static void credential_json(const struct identity *who, const char *credential, void *j)
+struct listing {
+    handle_t cluster;
+    struct json *json;
+};
+
+static void credential_json(const struct identity *who, const char *credential, void *context)
 {
+    const struct listing *listing = context;
+    struct json *j = listing->json;
+    struct site_user site;
     json_object(j, NULL);
     json_string(j, "name", who->name);
     json_string(j, "role", role_name(who->role));
     json_string(j, "credential", credential);
+    if (who->account && os_site_user(listing->cluster, who->account, &site) == E_OK) {
+        json_uint(j, "site_uid", site.uid);
+        json_uint(j, "site_gid", site.gid);
+    }
     json_end(j);
 }
 
 err_t enrolment_write(struct control *c, const struct identity *caller, struct json *j)
 {
     json_array(j, NULL);
-    err_t err = enrolment_each(c, caller, credential_json, j);
+    err_t err = enrolment_each(c, caller, credential_json, &(struct listing){c->cluster, j});
     if (!err)
         json_end(j);
     return err;

@@ -16,7 +16,8 @@ err_t enrolment_begin_as(struct control *c, struct identity *caller);
 /* E_CONFLICT below that format level. The error's text begins with `what`. */
 err_t enrolment_require_level(struct control *c, uint32_t level, const char *what);
 err_t enrolment_set_name(struct control *c, const char *name, struct identity *who);
-/* `line` is in the format of authorized_keys. */
+/* `line` is in the format of authorized_keys, without options. */
+err_t enrolment_parse_key(struct control *c, const char *line, char digest_out[DIGEST_TEXT_BYTES]);
 err_t enrolment_add_key(struct control *c, const struct identity *who, const char *line,
                         char fingerprint_out[DIGEST_TEXT_BYTES]);
 err_t enrolment_add_token(struct control *c, const struct identity *who, char token_out[DIGEST_TEXT_BYTES]);

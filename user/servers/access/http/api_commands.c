@@ -10,6 +10,7 @@
 #include <control/jobs.h>
 #include <fcntl.h>
 #include <idl/control.h>
+#include <os/account_site.h>
 #include <os/syscall.h>
 #include <poll.h>
 #include <shoal/fd.h>
@@ -35,8 +36,9 @@ static err_t start(struct command *c, const struct identity *who, const char *ad
 {
     char actor[sizeof ACTOR_VARIABLE + ACTOR_BYTES] = ACTOR_VARIABLE "=";
     actor_text_at(who->name, address, actor + sizeof ACTOR_VARIABLE);
-    char home[sizeof "HOME=" ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
-    snprintf(home, sizeof home, who->account ? "HOME=" ACCOUNT_HOMES "/%s" : "HOME=" ROLES_HOME, who->name);
+    char home[sizeof "HOME=" + ACCOUNT_HOME_BYTES] = "HOME=" ROLES_HOME;
+    if (who->account)
+        os_account_home(who->cluster, who->account, who->name, home + strlen("HOME="));
     char *arguments[EXEC_WORDS + WORDS_MAX + 8] = {
         "/bin/env", home, actor, "sh", "-c", words[1] ? "cd; exec \"$@\"" : "cd; eval \"shift; $1\"", "sh"};
     for (size_t i = 0; words[i]; i++)

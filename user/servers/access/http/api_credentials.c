@@ -1,4 +1,5 @@
-/* /v1/credentials. These handlers run in a worker, since they use libssh. */
+/* /v1/credentials and /v1/site-ids. These handlers run in a worker, since they use libssh. */
+#include "accounts/site_records.h"
 #include "credentials/enrolment.h"
 #include "http.h"
 
@@ -10,6 +11,11 @@ void api_credentials(struct exchange *x)
     struct identity caller = {.role = ROLE_ADMIN};
     if (controlled(x, enrolment_begin_as(&x->control, &caller)))
         controlled(x, enrolment_write(&x->control, &caller, &x->json));
+}
+
+void api_site_ids(struct exchange *x)
+{
+    controlled(x, site_ids_write(&x->control, &x->json));
 }
 
 static bool read_fields(struct exchange *x, yyjson_val *body, struct identity *who, const char **key_out)

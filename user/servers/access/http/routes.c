@@ -57,6 +57,7 @@ static const struct route {
     {"POST", "/v1/credentials", "", QUORUM | WORKER, api_credential_add},
     {"DELETE", "/v1/credentials", "credential", QUORUM | WORKER, api_credential_revoke},
     {"DELETE", "/v1/credentials/*", "stop", QUORUM | WORKER, api_credential_remove},
+    {"GET", "/v1/site-ids", "", QUORUM | WORKER, api_site_ids},
     {"GET", "/v1/capacity", "", QUORUM, api_capacity},
     {"GET", "/v1/partitions", "", QUORUM, api_partitions},
     {"POST", "/v1/partitions/*", "", QUORUM, api_partition_set},

@@ -14,7 +14,7 @@
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
 #include <os/account.h>
-#include <os/account_groups.h>
+#include <os/account_site.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -77,18 +77,21 @@ bool server_poll(int fd, uint32_t events)
 
 bool server_owner_name(uint32_t id, char name_out[OWNER_NAME_BYTES])
 {
-    strlcpy(name_out, "root", OWNER_NAME_BYTES);
-    return id == 0 || os_account_name(client.who.cluster, id, name_out) == E_OK ||
+    strlcpy(name_out, id == OWNER_UNMAPPED ? UNMAPPED_NAME : "root", OWNER_NAME_BYTES);
+    return id == 0 || id == OWNER_UNMAPPED || os_account_name(client.who.cluster, id, name_out) == E_OK ||
            os_group_name(client.who.cluster, id, name_out) == E_OK;
 }
 
 bool server_home_of(const char *name, char *home_out, size_t capacity)
 {
+    char home[ACCOUNT_HOME_BYTES];
     uint32_t id;
     if (strcmp(name, "root") == 0)
         return strlcpy(home_out, ROLES_HOME, capacity) < capacity;
-    snprintf(home_out, capacity, ACCOUNT_HOMES "/%s", name);
-    return os_account_id(client.who.cluster, name, &id) == E_OK;
+    if (os_account_id(client.who.cluster, name, &id))
+        return false;
+    os_account_home(client.who.cluster, id, name, home);
+    return strlcpy(home_out, home, capacity) < capacity;
 }
 
 static void log_refusal(ssh_key key)
@@ -102,11 +105,11 @@ static void log_refusal(ssh_key key)
     ssh_clean_pubkey_hash(&hash);
 }
 
-/* Without /data the session stays in /tmp. */
+/* Without its home the session stays in /tmp. */
 static void enter_home(const char *name)
 {
-    char home[sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
-    snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
+    char home[ACCOUNT_HOME_BYTES];
+    os_account_home(client.who.cluster, client.who.account, name, home);
     setenv("HOME", home, 1);
     setenv("USER", name, 1);
     setenv("LOGNAME", name, 1);

@@ -205,6 +205,34 @@ components:
         role: &role {type: string, enum: [user, account, admin]}
         credential: {type: string, description: A key's fingerprint or the start of a token's digest}
         token: {type: string, description: Only when it is created}
+        site_uid: {type: integer, description: Only in a listing and for an account that has site ids}
+        site_gid: {type: integer, description: Its primary group at the site}
+    SiteIds:
+      type: object
+      required: [accounts, groups]
+      properties:
+        accounts:
+          type: array
+          items:
+            type: object
+            required: [name, id, imported, site_uid, site_gid, home]
+            properties:
+              name: {type: string, description: The admin role is called root}
+              id: {type: integer, description: The user id in Shoal}
+              imported: {type: boolean}
+              site_uid: {type: integer}
+              site_gid: {type: integer, description: The primary group}
+              home: {type: string}
+        groups:
+          type: array
+          items:
+            type: object
+            required: [name, id, imported, site_gid]
+            properties:
+              name: {type: string}
+              id: {type: integer, description: The group id in Shoal. A private group has its account's id}
+              imported: {type: boolean}
+              site_gid: {type: integer}
     Submission:
       type: object
       description: >
@@ -648,6 +676,14 @@ paths:
     post:
       summary: Raise the format level, after which the previous image can no longer be used (admin role)
       responses: {"200": *versions, default: *error}
+  /v1/site-ids:
+    get:
+      summary: List the accounts and groups that have site ids
+      responses:
+        "200":
+          description: What `access site list --json` prints
+          content: {application/json: {schema: {$ref: "#/components/schemas/SiteIds"}}}
+        default: *error
   /v1/credentials:
     get:
       summary: List SSH keys and API tokens (admin role, or an account for its own)

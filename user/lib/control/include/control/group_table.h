@@ -8,6 +8,9 @@ struct control_group {
     uint32_t id;
     char name[ACCOUNT_NAME_MAX + 1];
     char *members; /* their names with commas between them, as in /etc/group */
+    size_t members_length;
+    bool has_site_gid; /* only control_groups_read() reads it */
+    uint32_t site_gid;
 };
 
 struct control_groups {

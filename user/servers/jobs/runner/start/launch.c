@@ -9,6 +9,7 @@
 #include <jobs/ending.h>
 #include <jobs/sink.h>
 #include <os/account.h>
+#include <os/account_site.h>
 #include <sched/indices.h>
 #include <unistd.h>
 
@@ -103,11 +104,12 @@ static bool sets_variable(const struct sched_spec *spec, const char *name_and_eq
 
 static void add_account(struct words *w, const struct sched_spec *spec)
 {
-    char name[ACCOUNT_NAME_MAX + 1];
+    char name[ACCOUNT_NAME_MAX + 1], home[ACCOUNT_HOME_BYTES];
     if (os_account_name(job_server.cluster, cluster_account(spec->classes), name))
         return;
+    os_account_home(job_server.cluster, cluster_account(spec->classes), name, home);
     if (!sets_variable(spec, "HOME="))
-        add(w, "HOME=" ACCOUNT_HOMES "/%s", name);
+        add(w, "HOME=%s", home);
     if (!sets_variable(spec, "USER="))
         add(w, "USER=%s", name);
 }
