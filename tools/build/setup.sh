@@ -43,6 +43,18 @@ follow() {
     [ ! -t 1 ] || printf '\r\033[K'
 }
 
+# The tests start these servers themselves, in network namespaces. Arguments: the packages that this run has installed.
+stop_services() {
+    local package
+    [ -d /run/systemd/system ] || return 0
+    for package in "$@"; do
+        case $package in
+        nfs-ganesha) as_root systemctl disable --now nfs-ganesha.service ;;
+        rpcbind) as_root systemctl disable --now rpcbind.socket rpcbind.service ;;
+        esac
+    done
+}
+
 main() {
     local set=$1 stamp=$2 wanted
     if ! command -v apt-get >/dev/null; then
@@ -63,6 +75,7 @@ main() {
         as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y install --no-install-recommends -o APT::Status-Fd=1 \
             -o DPkg::Lock::Timeout=600 "${wanted[@]}" 2>&1 | follow "$stamp.log" ||
             { tail -n 30 "$stamp.log" >&2; echo "setup: apt-get failed; its whole output is in $stamp.log" >&2; exit 1; }
+        stop_services "${wanted[@]}"
         echo "setup: done"
     fi
     touch "$stamp"

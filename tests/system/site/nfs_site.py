@@ -1,0 +1,113 @@
+"""Debian's nfs-ganesha in a network namespace, on a port of a test cluster's switch."""
+import contextlib
+import os
+import pathlib
+import signal
+import subprocess
+import tempfile
+
+import clusters
+import pytest
+from job_cluster import Shell
+from rack import Terminal
+from shoalcluster import paths, qemu
+from site_network import until
+
+HOST, SWITCH_PORT = "10.0.0.250", 250
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
+
+CONFIGURATION = """
+NFS_CORE_PARAM { Protocols = 3; Enable_RQUOTA = false; mount_path_pseudo = true; }
+NFSV4 { Graceless = true; UseGetpwnam = true; }
+MDCACHE { Dir_Chunk = 0; }
+EXPORT_DEFAULTS { Protocols = 3; SecType = sys; PrivilegedPort = true; Attr_Expiration_Time = 0; }
+"""
+EXPORTS = {"open": "Access_Type = RW; Squash = No_Root_Squash;",
+           "home": "Access_Type = RW; Squash = Root_Squash; Anonymous_uid = 65534; Anonymous_gid = 65534;",
+           "sealed": "Access_Type = RO; Squash = No_Root_Squash;"}
+
+
+class NfsServer:
+    """Exports `folder`/NAME as /NAME, for each of EXPORTS, to clients on ports below 1024. It caches no attributes, so a
+    test can change the files directly. `network` is a process whose network namespace it shares; else it has its own."""
+
+    def __init__(self, logs, network=None):
+        self.logs, self.terminals, self.ganesha = logs, [], None
+        self.private = tempfile.TemporaryDirectory(prefix="shoal-nfs")
+        self.folder = pathlib.Path(self.private.name)
+        self.folder.chmod(0o755)
+        enter = ["nsenter", "--target", str(network), "--net", "unshare"] if network else ["unshare", "--net"]
+        holder = Terminal([*enter, "--mount", "cat"], os.devnull)
+        self.terminals.append(holder)
+        holder.type("inside", "inside")
+        self.inside = ["nsenter", "--target", str(holder.process.pid), "--net", "--mount"]
+        self.shell("ip link set lo up; mount -t tmpfs none /run; mount -t tmpfs none /var/lib/nfs;"
+                   "mkdir /run/rpcbind /run/ganesha /var/lib/nfs/sm /var/lib/nfs/sm.bak /var/lib/nfs/ganesha")
+        exports = ""
+        for number, (name, options) in enumerate(EXPORTS.items(), 1):
+            (self.folder / name).mkdir()
+            exports += (f"EXPORT {{ Export_Id = {number}; Path = {self.folder / name}; Pseudo = /{name}; {options}"
+                        " FSAL { Name = VFS; } }\n")
+        (self.folder / "ganesha.conf").write_text(CONFIGURATION + exports)
+
+    def shell(self, script):
+        return subprocess.check_output([*self.inside, "sh", "-ec", script], text=True)
+
+    def run(self, name, command):
+        self.terminals.append(Terminal([*self.inside, *map(str, command)], self.logs / f"{name}.log"))
+        return self.terminals[-1]
+
+    def plug_into(self, cluster):
+        """It becomes HOST. A QEMU without a machine relays the frames. `cluster.cut(SWITCH_PORT)` pulls the cable."""
+        port = self.folder / "port"
+        cluster.switch("add_port", number=SWITCH_PORT, path=str(port))
+        self.shell(f"ip tuntap add eth0 mode tap; ip addr add {HOST}/24 dev eth0; ip link set eth0 up txqueuelen 10000")
+        self.run("cable", [qemu.QEMU, "-machine", "none", "-nodefaults", "-display", "none",
+                           "-netdev", "tap,id=host,ifname=eth0,script=no,downscript=no,vnet_hdr=off",
+                           "-netdev", f"stream,id=cluster,server=off,addr.type=unix,addr.path={port}",
+                           "-netdev", "hubport,id=a,hubid=0,netdev=host", "-netdev", "hubport,id=b,hubid=0,netdev=cluster"])
+        until(lambda: "LOWER_UP" in self.shell("ip link show eth0"))
+
+    def answers(self, program):
+        return not subprocess.run([*self.inside, "rpcinfo", "-T", "tcp", "127.0.0.1", program], capture_output=True).returncode
+
+    def start(self):
+        """Also after `kill`. It needs an address other than loopback."""
+        if not self.ganesha:
+            self.run("rpcbind", ["rpcbind", "-f"])
+            until(lambda: self.answers("portmapper"))
+            self.run("statd", ["rpc.statd", "--foreground", "--no-notify"])
+            until(lambda: self.answers("status"))
+        (self.folder / "pid").unlink(missing_ok=True)
+        self.ganesha = self.run("ganesha", ["ganesha.nfsd", "-F", "-L", "STDERR", "-f", self.folder / "ganesha.conf",
+                                            "-p", self.folder / "pid"])
+        self.ganesha.expect("NFS SERVER INITIALIZED")
+
+    def kill(self):
+        """The host stays up, and refuses connections."""
+        self.ganesha.cut_power()
+
+    @contextlib.contextmanager
+    def stalled(self):
+        """The server accepts requests, and answers them afterwards."""
+        self.ganesha.process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.ganesha.process.send_signal(signal.SIGCONT)
+
+    def close(self):
+        for terminal in reversed(self.terminals):
+            terminal.cut_power()
+        self.private.cleanup()
+
+
+@contextlib.contextmanager
+def cluster_with_server(name, nodes, **settings):
+    """Yields a Shell on a new cluster without mounts, and the running server. `name` is as for clusters.booted."""
+    with clusters.booted(name, nodes, **settings) as cluster:
+        logs = pathlib.Path(paths.build_folder(), "test", "system", name)
+        with contextlib.closing(NfsServer(logs)) as server:
+            server.plug_into(cluster)
+            server.start()
+            yield Shell(cluster), server
