@@ -83,6 +83,7 @@ TESTS_BY_PATH += \
   lib/paxos/%,lib/hashring/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,paging,releases \
   user/lib/pager/%=units,storage,paging,images \
   user/lib/vfs/%,user/lib/layout/%=test,programs,storage,images \
+  user/lib/mounts/%,user/servers/names/paths/net.c,user/bin/fs/mount.c=units,site \
   user/servers/names/%=test,programs,paging,linux \
   user/lib/control/images/%=host,images,image-build,access \
   user/servers/images/%,user/lib/images/%,user/bin/image/%,tools/shoalimages/%=host,images,image-build \

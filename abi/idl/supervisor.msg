@@ -77,3 +77,11 @@ op state_at 23 "As state, with the enum log_severity of the line that the log ge
   in  u32 severity
   in  string text[120]
   fail E_ACCESS, E_INVALID
+
+op demand 24 "For a service with `on-demand` in its manifest: the endpoint for this user id of the instance with this argument. The first call starts it, as MANIFEST-LABEL. There is no endpoint until it has published one"
+  in  u32 user
+  in  string manifest[31]
+  in  string label[31]
+  in  string argument[47]
+  out optional handle endpoint
+  fail E_ACCESS, E_INVALID, E_NO_DEVICE, E_FULL

@@ -1,5 +1,6 @@
 /* The syntax of volumes and ports. */
 #include <abi/mounts.h>
+#include <abi/net_mounts.h>
 #include <sched/container.h>
 #include <string.h>
 
@@ -32,6 +33,16 @@ static const char *read_path(const char **text, char path[SCHED_VOLUME_PATH_BYTE
     return NULL;
 }
 
+bool sched_path_is_shared(const char *path)
+{
+    return sched_path_is_under(path, MOUNT_DATA) || sched_path_is_in_mount(path);
+}
+
+bool sched_path_is_in_mount(const char *path)
+{
+    return sched_path_is_under(path, NET_DIRECTORY) && path[sizeof NET_DIRECTORY - 1] && path[sizeof NET_DIRECTORY];
+}
+
 const char *sched_volume_check_target(const char *target)
 {
     static const char *const taken[] = {MOUNT_DEVICES, MOUNT_SERVICES, MOUNT_OUTSIDE,       MOUNT_JOBS,
@@ -56,8 +67,8 @@ const char *sched_volume_read(const char *text, struct sched_volume *v)
     v->is_read_only = strcmp(text, ":ro") == 0;
     if (*text && !v->is_read_only && strcmp(text, ":rw") != 0)
         return "only :ro or :rw can follow the paths";
-    if (!sched_path_is_under(v->source, MOUNT_DATA))
-        return "the first path must be in " MOUNT_DATA ", which all nodes share";
+    if (!sched_path_is_shared(v->source))
+        return "the first path must be in " MOUNT_DATA " or in a mount under " NET_DIRECTORY ", which all nodes share";
     return sched_volume_check_target(v->target);
 }
 

@@ -9,6 +9,7 @@
 #include <idl/scratch.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <shoal/net_mounts.h>
 #include <shoal/network.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -116,6 +117,11 @@ struct request *request_on(handle_t object)
 }
 
 /* ---- the network server ---- */
+
+bool shoal_net_has_mounts(void)
+{
+    return false;
+}
 
 err_t shoal_network(handle_t *net_out)
 {

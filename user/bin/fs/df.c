@@ -5,6 +5,8 @@
 #include <cli/options.h>
 #include <err.h>
 #include <errno.h>
+#include <mounts/record.h>
+#include <shoal/net_mounts.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -23,6 +25,22 @@ static void print_size(uint64_t bytes, const struct df_options *options)
         printf(" %11s", human_size(bytes).text);
 }
 
+static const struct mount_table *net_table(void)
+{
+    static struct mount_table table;
+    table.bytes = shoal_net_table(table.text, sizeof table.text);
+    return &table;
+}
+
+static bool find_mount(dev_t device, struct mount_record *record_out)
+{
+    const struct mount_table *table = file_device_is_net(device) ? net_table() : NULL;
+    for (uint32_t position = 0; table && mount_table_next(table, &position, record_out);)
+        if (mount_device(record_out) == device)
+            return true;
+    return false;
+}
+
 static int print_file_system(const char *path, const struct df_options *options)
 {
     struct stat file;
@@ -37,7 +55,12 @@ static int print_file_system(const char *path, const struct df_options *options)
     bool data = file.st_dev == FILE_DEVICE_DATA, bundle = file.st_dev == FILE_DEVICE_BUNDLE;
     uint64_t total = (uint64_t)space.f_blocks * space.f_frsize, available = (uint64_t)space.f_bavail * space.f_frsize;
     const char *name = "memory", *mount_point = "/tmp";
-    if (data) {
+    char source[MOUNT_SOURCE_BYTES], top[NET_MOUNT_PATH_BYTES];
+    struct mount_record record;
+    if (find_mount(file.st_dev, &record)) {
+        name = mount_record_source(&record, source);
+        mount_point = mount_record_path(&record, top);
+    } else if (data) {
         name = "cluster";
         mount_point = "/data";
     } else if (bundle) {
@@ -58,6 +81,23 @@ static int print_file_system(const char *path, const struct df_options *options)
     if (data && !options->portable && isatty(STDOUT_FILENO))
         print_warning();
     return 0;
+}
+
+/* A server that does not answer gets a warning instead of a row, so that the other rows appear. */
+static int print_mounts(const struct df_options *options)
+{
+    const struct mount_table table = *net_table();
+    char path[NET_MOUNT_PATH_BYTES], reason[NET_MOUNTS_STATE_REASON_MAX + 1];
+    struct mount_record record;
+    int status = 0;
+    for (uint32_t position = 0; mount_table_next(&table, &position, &record);) {
+        fflush(stdout);
+        const bool is_up = mount_probe(record.name, reason) == NET_MOUNT_UP;
+        if (!is_up)
+            warnx("%s: %s", mount_record_path(&record, path), reason);
+        status |= is_up ? print_file_system(mount_record_path(&record, path), options) : 1;
+    }
+    return status;
 }
 
 static bool read_unit(struct cli_parser *p, const struct cli_option *option, const char *value)
@@ -91,5 +131,5 @@ int df_command(int argc, char **argv)
     int status = 0;
     for (char *const *path = p.count ? p.operands : everything; *path; path++)
         status |= print_file_system(*path, &options);
-    return status;
+    return p.count ? status : status | print_mounts(&options);
 }

@@ -1,4 +1,4 @@
-/* Parses the arguments of `fs`. The same program is `df`. */
+/* Parses the arguments of `fs`. The same program is `df` and `mount`. */
 #include "command.h"
 
 #include <abi/node_set.h>
@@ -146,11 +146,18 @@ static int fs_command(char **words)
     return cli_usage(&p, usage);
 }
 
-int main(int argc, char **argv)
+static int run(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
     const char *program = slash ? slash + 1 : argv[0];
-    int status = strcmp(program, "df") ? fs_command(argv + 1) : df_command(argc, argv);
+    if (strcmp(program, "mount") == 0)
+        return mount_command(argc, argv);
+    return strcmp(program, "df") ? fs_command(argv + 1) : df_command(argc, argv);
+}
+
+int main(int argc, char **argv)
+{
+    const int status = run(argc, argv);
     if (fflush(stdout) || ferror(stdout))
         err(1, "standard output");
     return status;

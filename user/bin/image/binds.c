@@ -1,9 +1,9 @@
-/* --volume. This program has its caller's role, so a volume shows only what the caller could open in /data. */
+/* --volume. This program has its caller's role, so a volume shows only what the caller could open outside. */
 #define _GNU_SOURCE
 #include "command.h"
 
-#include <abi/file.h>
 #include <abi/mounts.h>
+#include <abi/net_mounts.h>
 #include <fcntl.h>
 #include <idl/images.h>
 #include <os/log.h>
@@ -99,8 +99,9 @@ static bool prepare(struct sched_volume *v, const char *user)
     char *real = realpath(v->source, NULL);
     if (!real || stat(real, &status) != 0)
         refuse(v, v->source, strerror(errno));
-    if (!sched_path_is_under(real, MOUNT_DATA) || strpbrk(real, ":\n") || strlen(real) >= sizeof v->source)
-        refuse(v, v->source, "a link leads out of " MOUNT_DATA ", or to a path that --volume does not take");
+    if (!sched_path_is_shared(real) || strpbrk(real, ":\n") || strlen(real) >= sizeof v->source)
+        refuse(v, v->source,
+               "a link leads out of " MOUNT_DATA " and " NET_DIRECTORY ", or to a path that --volume does not take");
     strcpy(v->source, real);
     free(real);
     return !S_ISDIR(status.st_mode);
@@ -141,7 +142,7 @@ static void attach(uint32_t number, const struct sched_volume *v, bool is_file)
                is_file ? "it is a file, and the image has a directory" : "it is a directory, and the image has a file");
     if (sched_volume_check_target(target))
         refuse(v, target, sched_volume_check_target(target));
-    const bool is_nested = number && status.st_dev == FILE_DEVICE_DATA;
+    const bool is_nested = number && file_device_is_shared(status.st_dev);
     const uint32_t flags =
         (v->is_read_only ? VOLUME_READ_ONLY : 0) | (is_file ? VOLUME_FILE : 0) | (is_nested ? VOLUME_NESTED : 0);
     err_t failure = is_nested ? E_OK : images_mount_point(shoal_root(), DEADLINE_NEVER, true, target);

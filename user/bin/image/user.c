@@ -211,6 +211,8 @@ void set_default_home(bool has_volume)
 {
     struct record root;
     const char *callers = getenv("HOME");
+    if (callers && sched_path_is_in_mount(callers))
+        return;
     if (callers && strncmp(callers, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0) {
         snprintf(root.line, sizeof root.line, MOUNT_OUTSIDE "%s", callers);
         if (has_volume && setenv("HOME", root.line, 1) != 0)

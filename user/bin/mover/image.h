@@ -106,6 +106,9 @@ enum server_kind {
     SERVERS
 };
 
+/* From LEVEL_MOUNTS on, a server can also be the client of an NFS mount: this plus the mount's number. */
+#define TO_FIRST_MOUNT 0x100u
+
 struct endpoint_record {
     uint32_t server, is_service; /* `is_service`: the server itself, with the rights of the badge's user */
     uint64_t badge;

@@ -227,6 +227,10 @@ handle_t proxy_restore(uint64_t id, handle_t reference);
 handle_t queue_restore(const struct saved_file *saved); /* these two: queues.c */
 void queues_finish(void);
 
+/* net_mounts.c */
+bool net_mount_save(const struct object *o); /* false: no mount's client serves it */
+handle_t net_mount_restore(uint32_t number, uint32_t user);
+
 void sockets_note_pause(void); /* in the log of a task that may have missed datagrams */
 void sockets_create(void);
 handle_t socket_reference_for(uint64_t badge);

@@ -1,5 +1,6 @@
 #include "records.h"
 
+#include <abi/net_mounts.h>
 #include <abi/paging.h>
 #include <base/crc32c.h>
 #include <string.h>
@@ -29,6 +30,11 @@ static const uint32_t least_bytes[RECORD_KINDS] = {
     [RECORD_DATA_FILE] = sizeof(struct data_file),
 };
 
+static bool is_server(uint32_t server)
+{
+    return server < SERVERS || server - TO_FIRST_MOUNT < NET_MOUNTS_MAX;
+}
+
 static bool has_valid_fields(const struct record *r)
 {
     const void *fields = r + 1;
@@ -40,7 +46,7 @@ static bool has_valid_fields(const struct record *r)
     case RECORD_DATA_FILE:
         return memchr(((const struct data_file *)fields)->path, 0, DATA_PATH_BYTES);
     case RECORD_ENDPOINT:
-        return ((const struct endpoint_record *)fields)->server < SERVERS;
+        return is_server(((const struct endpoint_record *)fields)->server);
     default:
         return true;
     }

@@ -295,6 +295,8 @@ static void save_endpoint(const struct object *o)
     const enum server_kind server = server_of(o->info.serial, badge);
     const bool is_service = server > TO_PROCESSES || (server < TO_PROCESSES && (!badge || badge & BADGE_USER_ROLE));
     struct answer a;
+    if (server == SERVERS && net_mount_save(o))
+        return;
     if (server == SERVERS)
         refuse_endpoint(o);
     IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){server, is_service, badge}));

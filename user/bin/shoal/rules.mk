@@ -1,4 +1,4 @@
-PROGRAM_FLAGS_shoal += -Ilib/wire/include
+PROGRAM_FLAGS_shoal += -Ilib/wire/include $(MOUNTS_INCLUDE)
 PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/*/*.c user/bin/shoal/*/*/*.c user/lib/slurm/*.c)
 PROGRAM_FLAGS_shoal += $(CONTROL_INCLUDE) -Iuser/lib/slurm/include
 PROGRAM_LIBS_shoal += $(CONTROL_LIBS)

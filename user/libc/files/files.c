@@ -102,8 +102,10 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
     if (!s->directory && (file_descriptor_named(s->path) >= 0 || tty_is_path(s->path)))
         return strlcpy(o->special, s->path, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
     o->device = s->mount == DATA ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
+    if (s->mount >= NET_FIRST)
+        o->device = FILE_DEVICE_NET_FIRST + (s->mount - NET_FIRST);
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
-    if (s->mount == DATA || s->mount == ROOT) {
+    if (mount_is_shared(s->mount) || s->mount == ROOT) {
         err = path_send_open(server, s, &o->file);
         return err == E_NODE_BOUND ? open_by_proxy(server, s, &o->file) : err;
     }

@@ -1,5 +1,6 @@
 /* MAP_SHARED of a file that another node serves, as /tmp is under `on`. Memory cannot cross nodes, so the processes of
  * this node share a replica (os/replica.h). Only the bytes that one side changed are copied to the other. */
+#include <abi/net_mounts.h>
 #include <idl/file.h>
 #include <idl/process.h>
 #include <os/service.h>
@@ -67,12 +68,12 @@ err_t replica_sync(const struct view *v, uint64_t offset, uint64_t bytes, bool r
     return err;
 }
 
-/* Inode numbers are unique within one name space, or within /data. */
+/* Inode numbers are unique within one name space, within /data, or within an NFS mount. */
 err_t replica_open(struct view *v, const struct stat *status)
 {
     struct handle_info names = {0};
     handle_t fresh;
-    if (status->st_dev != FILE_DEVICE_DATA)
+    if (!file_device_is_shared(status->st_dev))
         os_handle_info(libc_names(), &names);
     err_t err = os_create(os_budget(), OBJECT_MEMORY, sizeof(struct replica), MEMORY_SHARED, 0, &fresh);
     if (err)

@@ -1,5 +1,5 @@
 /* File attributes and file system capacity. The bits of a mode are the same on both sides. */
-#include <abi/file.h>
+#include <abi/net_mounts.h>
 #include <fcntl.h>
 #include <shoal/proc_mount.h>
 #include <stdlib.h>
@@ -261,13 +261,21 @@ static uint64_t type_in_proc(const char *path)
     return strncmp(real, groups, sizeof groups - 1) == 0 ? TYPE_CGROUP2 : TYPE_SYSFS;
 }
 
+static uint64_t type_of_device(uint64_t device)
+{
+    enum { TYPE_NFS = 0x6969 };
+    if (file_device_is_net(device))
+        return TYPE_NFS;
+    return device == FILE_DEVICE_MEMORY ? TYPE_TMPFS : TYPE_OTHER;
+}
+
 static long give_space(int outcome, const char *path, const struct statvfs *s, struct linux_statfs *out)
 {
     if (outcome == 0 && s->f_fsid == FILE_DEVICE_PROC)
         *OUT(out) =
             (struct linux_statfs){.type = type_in_proc(path), .block_bytes = PAGE_BYTES, .name_bytes = MAXNAMLEN};
     else if (outcome == 0)
-        *OUT(out) = (struct linux_statfs){s->f_fsid == FILE_DEVICE_MEMORY ? TYPE_TMPFS : TYPE_OTHER,
+        *OUT(out) = (struct linux_statfs){type_of_device(s->f_fsid),
                                           s->f_bsize,
                                           s->f_blocks,
                                           s->f_bfree,

@@ -3,6 +3,7 @@
 #include <abi/devices.h>
 #include <abi/directory.h>
 #include <abi/mounts.h>
+#include <abi/net_mounts.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/file.h>
@@ -196,7 +197,8 @@ static err_t follow_name(const struct proc_subject *s, process_writer *write, st
     err_t err = take_directory(s->pid, STARTUP_ROOT, &root);
     if (!err && s->pid != getpid() && !is_own_root(root.handle) &&
         !(err = proc_link_text(&(struct proc_file){.of_process = write}, s, path)) &&
-        strncmp(path, MOUNT_DATA "/", sizeof MOUNT_DATA) != 0 && strcmp(path, MOUNT_DATA) != 0) {
+        strncmp(path, MOUNT_DATA "/", sizeof MOUNT_DATA) != 0 && strcmp(path, MOUNT_DATA) != 0 &&
+        strncmp(path, NET_DIRECTORY "/", sizeof NET_DIRECTORY) != 0) {
         const handle_t server = root.handle ? root.handle : os_startup_handle(STARTUP_NAMES);
         *out = (struct linked_file){.descriptor = -1, .flags = O_PATH};
         if (directory_open_at(server, shoal_linked_deadline(out), OPEN_NAME_ONLY, 0, false, path, server, &out->handle,

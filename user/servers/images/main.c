@@ -9,6 +9,7 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/thread.h>
+#include <shoal/net_mounts.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -224,6 +225,7 @@ static void worker_thread(void *worker)
 int main(void)
 {
     static struct worker first;
+    shoal_net_refuse();
     stored_clean_up();
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint) || os_publish("images", server_endpoint))
         os_panic("images: cannot start");

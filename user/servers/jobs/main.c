@@ -1,6 +1,7 @@
 /* The job server's first thread: it serves abi/idl/jobs.msg and the output streams of this node's tasks. */
 #include <jobs/sink.h>
 #include <os/capture.h>
+#include <shoal/net_mounts.h>
 
 #include "server.h"
 
@@ -180,6 +181,7 @@ int main(void)
     job_server.cluster = os_startup_handle(STARTUP_CLUSTER);
     if (!job_server.cluster)
         return 0;
+    shoal_net_refuse();
     err_t err = offer();
     struct server server = {.endpoint = job_server.endpoint,
                             .services = services,

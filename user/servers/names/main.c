@@ -35,7 +35,7 @@ static void on_closed(struct server *s, uint64_t badge)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service paths[] = {NAMES_SERVED_BY(&tree_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
-                                           INOTIFY_SERVED_BY(&inotify_handlers)};
+                                           INOTIFY_SERVED_BY(&inotify_handlers), NET_MOUNTS_SERVED_BY(&net_handlers)};
     static const struct service files = FILE_SERVED_BY(&file_handlers);
     static const struct service services[] = {
         {NAMES_SERVICE, tree_dispatch, &paths[0]},     {FILE_SERVICE, disk_errors_dispatch, &files},
@@ -43,7 +43,8 @@ _Noreturn void os_main(const struct startup *startup)
         CAPTURE_SERVED_BY(&capture_handlers),          PIPE_RING_SERVED_BY(&ring_handlers),
         {INOTIFY_SERVICE, queues_dispatch, &paths[2]}, SPECIAL_SERVED_BY(&special_handlers),
         {SCRATCH_SERVICE, spill_dispatch, NULL},       RING_END_SERVED_BY(&ring_end_handlers),
-        SEALING_SERVED_BY(&sealing_handlers),          NAME_LIMITS_SERVED_BY(&limits_handlers)};
+        SEALING_SERVED_BY(&sealing_handlers),          NAME_LIMITS_SERVED_BY(&limits_handlers),
+        {NET_MOUNTS_SERVICE, tree_dispatch, &paths[3]}};
     names_init();
     files_init();
     memory_init();

@@ -122,8 +122,9 @@ static err_t handle_services(struct request *r, const struct supervisor_services
     static struct service_row rows[SUPERVISOR_SERVICES_ROWS_MAX / sizeof(struct service_row)];
     uint32_t count = 0;
     out->next = in->position;
-    while (out->next < supervisor.instance_count && count < sizeof rows / sizeof rows[0])
-        fill_row(out->next++, &rows[count++]);
+    for (; out->next < supervisor.instance_count && count < sizeof rows / sizeof rows[0]; out->next++)
+        if (!instance_is_vacant(&supervisor.instances[out->next]))
+            fill_row(out->next, &rows[count++]);
     out->rows = rows;
     out->rows_length = count * (uint32_t)sizeof rows[0];
     return E_OK;
@@ -206,6 +207,7 @@ const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .state_at = handle_state_at,
                                                       .find = handle_find,
                                                       .find_for = handle_find_for,
+                                                      .demand = demand_serve,
                                                       .driver = handle_driver,
                                                       .device = handle_device,
                                                       .patience = handle_patience,

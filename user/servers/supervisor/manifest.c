@@ -356,6 +356,8 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
         return take_flag(line, &m->names) ? NULL : "names, alone";
     if (word_is(key, "lasting"))
         return take_flag(line, &m->lasting) ? NULL : "lasting, alone";
+    if (word_is(key, "on-demand"))
+        return take_flag(line, &m->on_demand) ? NULL : "on-demand, alone";
     if (word_is(key, "terminal"))
         return take_name(line, m->terminal, sizeof m->terminal) ? NULL : "terminal NAME";
     if (word_is(key, "needs"))

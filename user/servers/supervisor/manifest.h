@@ -48,7 +48,7 @@ struct manifest {
     uint32_t cluster;        /* enum cluster_class; 0: no handle to the cluster service */
     char cluster_prefix[CLUSTER_PREFIX_MAX + 1];
     enum manifest_restart restart;
-    bool optional, bundle, names, jobs_budget, lasting;
+    bool optional, bundle, names, jobs_budget, lasting, on_demand;
     struct manifest_names peers, provides;
 };
 

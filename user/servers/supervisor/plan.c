@@ -115,9 +115,9 @@ static void service_add(const struct manifest *read, const struct manifest *repl
     *m = *read;
     if (m->device_kind)
         instances_for_devices(m, replaced);
-    else
+    else if (!m->on_demand)
         instance_add(m, NO_DEVICE);
-    if (supervisor.instance_count > instances_before)
+    if (supervisor.instance_count > instances_before || m->on_demand)
         supervisor.manifest_count++;
 }
 

@@ -1,7 +1,6 @@
 /* Endpoints by name, and the callers that wait for one. */
 #include "supervisor.h"
 
-#include <abi/roles.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -51,6 +50,22 @@ err_t published_mint(const char *name, uint32_t user, handle_t *endpoint_out)
     return entry && entry->source ? mint(entry->source, user, endpoint_out) : E_NOT_FOUND;
 }
 
+err_t published_by(uint32_t instance, uint32_t user, handle_t *endpoint_out)
+{
+    *endpoint_out = HANDLE_NONE;
+    if (user != OWNER_ADMIN && user != OWNER_USER_ROLE && !user_is_account(user))
+        return E_INVALID;
+    for (const struct published *entry = supervisor.published; entry < supervisor.published + PUBLISHED_MAX; entry++) {
+        if (!entry->endpoint || entry->instance != instance)
+            continue;
+        if (entry->source && user != OWNER_ADMIN)
+            return mint(entry->source, user, endpoint_out);
+        if (!entry->source && user == OWNER_ADMIN)
+            *endpoint_out = entry->endpoint;
+    }
+    return E_OK;
+}
+
 static void withdraw(struct published *entry)
 {
     if (entry->endpoint)
@@ -89,7 +104,7 @@ err_t published_add(uint32_t instance, const char *name, handle_t endpoint)
     const struct instance *owner = &supervisor.instances[instance];
     if (strcmp(name, owner->manifest->name) == 0)
         name = owner->name; /* `serial` from the second port's driver means `serial1` */
-    struct published *entry = entry_of(name);
+    struct published *entry = owner->manifest->on_demand ? NULL : entry_of(name); /* those use the same names */
     for (uint32_t i = 0; i < PUBLISHED_MAX && !entry; i++)
         if (!supervisor.published[i].endpoint)
             entry = &supervisor.published[i];

@@ -115,7 +115,8 @@ static uint32_t append(char *to, uint32_t used, uint32_t room, const char *text)
 
 static void make_words(const struct instance *instance, struct load *load)
 {
-    static char arguments[MANIFEST_ARGS_BYTES + 80], environment[ENVIRONMENT_BYTES + 32];
+    static char arguments[MANIFEST_ARGS_BYTES + sizeof instance->name + sizeof instance->argument],
+        environment[ENVIRONMENT_BYTES + 32];
     const struct startup *own = os_startup();
     const char *word = (const char *)own + own->envv_offset;
     char restarts[32];
@@ -124,6 +125,10 @@ static void make_words(const struct instance *instance, struct load *load)
     load->arguments = arguments;
     load->arguments_bytes = used + instance->manifest->args_bytes;
     load->argc = 1 + instance->manifest->arg_count;
+    if (instance->argument[0]) {
+        load->arguments_bytes = append(arguments, load->arguments_bytes, sizeof arguments, instance->argument);
+        load->argc++;
+    }
     used = 0;
     for (uint32_t i = 0; i < own->envc; i++, word += strlen(word) + 1) {
         uint32_t before = used;

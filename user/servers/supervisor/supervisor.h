@@ -5,6 +5,7 @@
 
 #include <abi/ids.h>
 #include <abi/process.h>
+#include <abi/roles.h>
 #include <bundle/tree.h>
 #include <idl/supervisor.h>
 #include <os/serve.h>
@@ -31,11 +32,12 @@ enum instance_state {
     INSTANCE_FAILED = SERVICE_FAILED
 };
 
-/* A process of a service: the only one, or the one of one Device. */
+/* A process of a service: the only one, the one of one Device, or one that was demanded. */
 struct instance {
     char name[MANIFEST_NAME_MAX + 4];
     const struct manifest *manifest;
-    uint32_t device; /* its number at SYSTEM_DEVICE, or NO_DEVICE */
+    char argument[SUPERVISOR_DEMAND_ARGUMENT_MAX + 1]; /* of a demanded one; it follows the manifest's */
+    uint32_t device;                                   /* its number at SYSTEM_DEVICE, or NO_DEVICE */
     enum instance_state state;
     handle_t budget, process;
     handle_t lasting_budget; /* HANDLE_NONE until it asks */
@@ -83,6 +85,10 @@ err_t lasting_keep(struct request *r, const struct supervisor_keep_in *in, struc
 err_t lasting_kept(struct request *r, const struct supervisor_kept_in *in, struct supervisor_kept_out *out);
 err_t lasting_forget(struct request *r, const struct supervisor_forget_in *in, struct supervisor_forget_out *out);
 
+/* demand.c */
+err_t demand_serve(struct request *r, const struct supervisor_demand_in *in, struct supervisor_demand_out *out);
+bool instance_is_vacant(const struct instance *instance);
+
 /* setup.c */
 void setup_kernel_policy(void);
 void setup_warn_about_configuration(void);
@@ -115,6 +121,8 @@ void instances_wake(void);
 handle_t published_find(const char *name);
 /* A new handle with the badge of the user role or of an account. */
 err_t published_mint(const char *name, uint32_t user, handle_t *endpoint_out);
+/* What an instance has published for a user id, or HANDLE_NONE. Only the admin role's is not a new handle. */
+err_t published_by(uint32_t instance, uint32_t user, handle_t *endpoint_out);
 err_t published_add(uint32_t instance, const char *name, handle_t endpoint);
 void published_drop(uint32_t instance);
 /* Can anything that is configured still offer this name? */

@@ -37,6 +37,8 @@ const char *sched_volume_check_target(const char *target);
 bool sched_volumes_share_target(const char *a, const char *b);
 /* Also true for the directory itself. */
 bool sched_path_is_under(const char *path, const char *directory);
+bool sched_path_is_in_mount(const char *path); /* it is /net/NAME, or lies below that */
+bool sched_path_is_shared(const char *path);   /* all nodes have it: it is in /data or in a mount */
 
 /* FIRST[-LAST][/tcp|/udp] */
 struct sched_ports {

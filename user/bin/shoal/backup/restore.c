@@ -8,6 +8,7 @@
 #include <abi/system_keys.h>
 #include <errno.h>
 #include <idl/cluster.h>
+#include <mounts/record.h>
 #include <os/account_groups.h>
 #include <shoal/keys.h>
 #include <shoal/txn.h>
@@ -83,7 +84,8 @@ static err_t write_key(struct restore *r, const char *key, const void *value, si
  * it, so then its own stay too. */
 static bool is_left_out(const struct restore *r, const char *key)
 {
-    return (starts_with(key, FS_PREFIX) && !starts_with(key, FS_PREFIX "quota/") && !starts_with(key, GROUP_KEYS)) ||
+    return (starts_with(key, FS_PREFIX) && !starts_with(key, FS_PREFIX "quota/") && !starts_with(key, GROUP_KEYS) &&
+            strcmp(key, MOUNTS_KEY) != 0) ||
            starts_with(key, NODE_KEY_PREFIX) || (r->scheduler_runs && starts_with(key, JOBS_PREFIX));
 }
 

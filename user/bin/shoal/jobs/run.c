@@ -7,6 +7,7 @@
 #include <images/start.h>
 #include <jobs/nodes.h>
 #include <jobs/store.h>
+#include <sched/container.h>
 #include <shoal/mounts.h>
 #include <unistd.h>
 
@@ -71,13 +72,12 @@ static bool has_command(const struct run_flags *flags, char **words)
     return words[0] || (image && strcmp(image, IMAGE_NONE) != 0);
 }
 
-/* Of an image's directories, only those in /data have the same name outside. */
+/* Of an image's directories, only those in /data and /net have the same name outside. */
 static bool leave_image(void)
 {
     char directory[STORE_PATH_MAX];
     shoal_directory_name(directory);
-    bool is_shared = strncmp(directory, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0 || strcmp(directory, MOUNT_DATA) == 0;
-    return (is_shared || chdir("/tmp") == 0) && setenv("PATH", "/bin", 1) == 0;
+    return (sched_path_is_shared(directory) || chdir("/tmp") == 0) && setenv("PATH", "/bin", 1) == 0;
 }
 
 /* As for a job, the program's own path starts at the caller's directory. */

@@ -239,6 +239,15 @@ static void lead_session(void)
     (void)ioctl(STDIN_FILENO, TIOCSCTTY, 0);
 }
 
+static bool enter_own_directory(void)
+{
+    char path[STORE_PATH_MAX];
+    if (chdir(shoal_directory_name(path)) == 0)
+        return true;
+    fail("cannot start in %s: %s", path, strerror(errno));
+    return false;
+}
+
 static bool read_variable(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     struct start *s = option->context;
@@ -250,6 +259,7 @@ static bool read_variable(struct cli_parser *p, const struct cli_option *option,
 int task_start_run(int argc, char **argv)
 {
     struct start s = {0};
+    bool checks_directory = false;
     const struct cli_option task_options[] = {
         CLI_TEXT("env-file", 0, &s.env_file),
         CLI_CALL("env", 0, CLI_VALUE, read_variable, &s),
@@ -263,6 +273,7 @@ int task_start_run(int argc, char **argv)
         CLI_FLAG("slurm", 0, &s.is_slurm),
         CLI_FLAG("step", 0, &s.is_step),
         CLI_FLAG("session", 0, &s.leads_session),
+        CLI_FLAG("check-directory", 0, &checks_directory),
         CLI_FLAG("hold", 0, &s.holds),
         CLI_NUMBER("caller", 0, &s.caller, 1, UINT64_MAX),
         CLI_END,
@@ -273,6 +284,8 @@ int task_start_run(int argc, char **argv)
         return hold(s.caller);
     if (s.leads_session)
         lead_session();
+    if (checks_directory && !enter_own_directory())
+        return STATUS_NOT_STARTED;
     if (s.env_file && !load_variables(&s))
         return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
     inherited_apply_umask();

@@ -138,7 +138,7 @@ static const char *loss_text(enum loss_cause cause)
     if (cause == LOSS_DAMAGED)
         return "its checkpoint is damaged";
     if (cause == LOSS_UNJOURNALED)
-        return "lost: it had no checkpoint, and its changes to /data were not recorded";
+        return "lost: it had no checkpoint, and its changes to /data or an NFS mount were not recorded";
     return "lost: its files in /data cannot go back to its checkpoint or its start";
 }
 

@@ -5,6 +5,7 @@
 #include <abi/roles.h>
 #include <images/settings.h>
 #include <images/start.h>
+#include <shoal/net_mounts.h>
 #include <signal.h>
 
 #define WAIT_MAX_MS 86400000u
@@ -118,6 +119,10 @@ static bool review_volumes(struct control_submission *s, const struct image_sett
             return sched_draft_fail(d, "a job has at most %u volumes", SCHED_VOLUMES_MAX);
         }
         (void)sched_volume_read(item, &given[count]);
+        if (sched_path_is_in_mount(given[count].source) && !shoal_net_has_mounts()) {
+            free(given); /* without this check, a scheduler of release 0.6 could meet the job */
+            return sched_draft_fail(d, "volume %.70s: the cluster has no NFS mounts", item);
+        }
         writes |= !given[count++].is_read_only;
     }
     const bool is_changed = sched_draft_has(d, "volume") || !s->updated_job;

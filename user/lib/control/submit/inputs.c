@@ -57,7 +57,7 @@ static bool is_in_volume(const struct control_submission *s, const char *word)
 
 bool path_is_shared(const char *path)
 {
-    return sched_path_is_under(path, STORE_MOUNT);
+    return sched_path_is_under(path, STORE_MOUNT) || sched_path_is_in_mount(path);
 }
 
 /* For a job with inputs. */

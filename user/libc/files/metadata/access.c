@@ -43,7 +43,7 @@ int faccessat(int directory, const char *path, int wanted, int flags)
     if ((wanted & X_OK && file.kind != FILE_DIRECTORY && !(file.mode & 0111)) ||
         (wanted & W_OK && file.device == FILE_DEVICE_PROC && !(file.mode & S_IWUSR)) || !may_access(at, &file, wanted))
         return libc_fail(EACCES);
-    if (wanted & W_OK && file.device == FILE_DEVICE_DATA && volumes_forbid_changes(at))
+    if (wanted & W_OK && file_device_is_shared(file.device) && volumes_forbid_changes(at))
         return libc_fail(EROFS);
     return wanted & W_OK && file.device == FILE_DEVICE_BUNDLE ? libc_fail(EROFS) : 0;
 }

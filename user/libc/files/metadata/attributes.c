@@ -19,6 +19,7 @@
 #include <unistd.h>
 #include <utime.h>
 
+#include "files/paths/net.h"
 #include "files/paths/request_ids.h"
 #include "files/paths/volumes.h"
 
@@ -46,7 +47,7 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
                       .st_uid = a->user,
                       .st_gid = a->group,
                       .st_size = (off_t)a->bytes,
-                      .st_blksize = a->device == FILE_DEVICE_DATA ? IPC_LENT_MAX : PAGE_BYTES,
+                      .st_blksize = file_device_is_shared(a->device) ? IPC_LENT_MAX : PAGE_BYTES,
                       .st_blocks = (blkcnt_t)((a->allocated_bytes + 511) / 512),
                       .st_atim = timespec_of(a->accessed_ns),
                       .st_mtim = timespec_of(a->modified_ns),
@@ -351,15 +352,18 @@ static err_t request_space(handle_t server, const struct start *start, void *con
 /* A volume may cover /tmp or /data, so the mount table is not asked. */
 static int describe_device(dev_t device, struct path_at path, struct statvfs *out)
 {
+    char top[NET_MOUNT_PATH_BYTES];
     struct names_space_out s;
     struct start root = {.mount = shoal_root() ? ROOT : INHERITED_NAMES, .path = "/tmp"};
     if (device == FILE_DEVICE_DATA)
         root = (struct start){.mount = DATA, .path = "/data"};
     else if (device == FILE_DEVICE_BUNDLE || device == FILE_DEVICE_IMAGE)
         root.path = "/";
+    else if (file_device_is_net(device) && libc_result(net_root((uint32_t)device, top, &root)))
+        return -1;
     if (libc_result(mount_send(&root, request_space, &s)))
         return -1;
-    s.read_only |= device == FILE_DEVICE_DATA && volumes_forbid_changes(path);
+    s.read_only |= file_device_is_shared(device) && volumes_forbid_changes(path);
     *out = (struct statvfs){.f_bsize = PAGE_BYTES,
                             .f_frsize = PAGE_BYTES,
                             .f_blocks = s.total_bytes / PAGE_BYTES,

@@ -1,5 +1,6 @@
 /* State of an open file that its server keeps: length, locks, the append flag and uncommitted data. */
 #include <abi/directory.h>
+#include <abi/net_mounts.h>
 #include <base/levels.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -41,7 +42,7 @@ static err_t commit(struct open_file *file)
 
 err_t file_modified(struct open_file *file)
 {
-    if ((file->device && file->device != FILE_DEVICE_DATA) || file_kind(file) != FILE_REGULAR)
+    if ((file->device && !file_device_is_shared(file->device)) || file_kind(file) != FILE_REGULAR)
         return E_OK;
     file->uncommitted = wrote_durable_files = true;
     return file->flags & O_SYNC ? commit(file) : E_OK;
@@ -145,7 +146,7 @@ err_t files_sync_device(uint64_t device)
     const err_t own = commit_all();
     write_error_unreported(own);
     if (device != FILE_DEVICE_DATA)
-        return E_OK;
+        return file_device_is_net(device) ? own : E_OK;
     const err_t others = commit_node();
     return own ? own : others;
 }

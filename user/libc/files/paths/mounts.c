@@ -3,9 +3,10 @@
  *     a file of MOUNT_BINDS      the other file's path is looked up instead
  *     /proc, /sys                in a Linux program, its runtime
  *     /data                      the fs service of the node that the process runs on; see below for an image
+ *     /net/NAME                  that node's client of the NFS mount, if there is such a mount (net.c)
  *     /dev/shm                   that node's name space, because Memory cannot cross nodes
  *   in an image (STARTUP_ROOT):
- *     a volume's target          its source in /data (volumes.c), but for the stores of jobs and images
+ *     a volume's target          its source in /data or /net (volumes.c), but for the stores of jobs and images
  *     /dev, /svc                 that node's name space
  *     /tmp/.jobs, /shoal/PATH    the inherited name space, as /tmp/.jobs and /PATH
  *     anything else              the root
@@ -25,6 +26,7 @@
 #include <string.h>
 
 #include "files/files.h"
+#include "net.h"
 #include "volumes.h"
 
 /* How long a call waits for an fs service that is starting or restarting. */
@@ -59,6 +61,14 @@ static bool is_in_store(const char *path)
     return IS_UNDER(path, MOUNT_DATA "/.jobs") || IS_UNDER(path, MOUNT_DATA "/.images");
 }
 
+static bool find_in_net(const char *path, struct start *s)
+{
+    const enum mount mount = IS_UNDER(path, NET_DIRECTORY) ? net_find(path) : UNKNOWN_MOUNT;
+    if (mount != UNKNOWN_MOUNT)
+        s->mount = mount;
+    return mount != UNKNOWN_MOUNT;
+}
+
 /* Returns whether the path could be in a volume. */
 static bool look_up(const char *absolute, struct start *s)
 {
@@ -70,6 +80,8 @@ static bool look_up(const char *absolute, struct start *s)
         s->mount = DATA;
         return in_image && !is_in_store(path);
     }
+    if (find_in_net(path, s))
+        return in_image && mount_is_shared(s->mount);
     if (mount_is_proc(path)) {
         s->mount = PROC;
     } else if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
@@ -78,6 +90,7 @@ static bool look_up(const char *absolute, struct start *s)
     } else if (in_image && IS_UNDER(path, MOUNT_OUTSIDE)) {
         path += strlen(MOUNT_OUTSIDE);
         s->mount = mount_is_data(path) ? DATA : INHERITED_NAMES;
+        (void)find_in_net(path, s);
         s->path = *path ? path : "/";
     } else if (in_image && !IS_UNDER(path, MOUNT_JOBS)) {
         s->mount = ROOT;
@@ -95,7 +108,7 @@ err_t mount_top(const struct start *s, handle_t *directory_out)
     if (top.directory)
         os_handle_close(top.directory);
     *directory_out = HANDLE_NONE;
-    return s->mount == DATA ? volumes_top(s->directory, directory_out) : E_OK;
+    return mount_is_shared(s->mount) ? volumes_top(s, directory_out) : E_OK;
 }
 
 err_t mount_find(const char *absolute, struct start *start_out)
@@ -107,7 +120,7 @@ err_t mount_find(const char *absolute, struct start *start_out)
 
 bool mount_is_confined(enum mount mount)
 {
-    return chroot_is_set || mount_binds_exist() || (mount == DATA && volumes_exist());
+    return chroot_is_set || mount_binds_exist() || (mount_is_shared(mount) && volumes_exist());
 }
 
 const char *mount_inherited_path(const char *absolute)
@@ -135,7 +148,9 @@ static err_t move_into_image(handle_t directory, char path[PATH_MAX_BYTES])
     struct start s;
     if (!look_up(path, &s))
         return E_OK;
-    const err_t err = s.mount == DATA ? volumes_name(directory, path) : E_UNREACHABLE;
+    const err_t err = mount_is_shared(s.mount) ? volumes_name(directory, path) : E_UNREACHABLE;
+    if (err == E_UNREACHABLE && s.mount >= NET_FIRST) /* it has the same path in an image */
+        return E_OK;
     return err == E_UNREACHABLE ? move_outside(path) : err;
 }
 
@@ -178,6 +193,7 @@ void shoal_mounts_forget(void)
     os_handle_close(data_server);
     os_handle_close(local_names);
     data_server = local_names = HANDLE_NONE;
+    net_forget();
     mount_forget_top();
     cwd_forget();
 }
@@ -234,9 +250,6 @@ static bool is_volume(const struct start *s)
 /* An open directory has ended with its server, so only an absolute path waits for the next one. */
 static err_t send_to_data(const struct start *s, path_request *request, void *context)
 {
-    if ((request == path_send_remove && is_volume(s)) ||
-        (request == path_send_rename && (is_volume(s) || is_volume(s + 1))))
-        return E_BUSY;
     for (int tries = 0; tries < CONNECT_TRIES; tries++) {
         uint32_t never_woken = 0;
         handle_t server = connect_data_server();
@@ -265,8 +278,12 @@ static err_t send_to_root(const struct start *s, path_request *request, void *co
 
 err_t mount_send(const struct start *s, path_request *request, void *context)
 {
-    if (s->mount == DATA)
-        return send_to_data(s, request, context);
+    if (mount_is_shared(s->mount)) {
+        if ((request == path_send_remove && is_volume(s)) ||
+            (request == path_send_rename && (is_volume(s) || is_volume(s + 1))))
+            return E_BUSY;
+        return (s->mount == DATA ? send_to_data : net_send)(s, request, context);
+    }
     if (s->mount == ROOT)
         return send_to_root(s, request, context);
     if (s->mount == PROC || s->mount == OPEN_FILE)
@@ -297,7 +314,9 @@ enum mount mount_of(handle_t directory)
     const handle_t data = connect_data_server();
     if (data && given.serial == info_of(data).serial)
         return DATA;
-    return names.remote && given.serial == info_of(mount_local_names()).serial ? LOCAL_NAMES : UNKNOWN_MOUNT;
+    if (names.remote && given.serial == info_of(mount_local_names()).serial)
+        return LOCAL_NAMES;
+    return net_mount_of(directory, given.serial);
 }
 
 err_t mount_check(handle_t directory)

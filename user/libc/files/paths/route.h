@@ -1,6 +1,7 @@
 /* How a request for a path finds its server; see docs/internals/paths.md. All functions block. */
 #pragma once
 
+#include <abi/net_mounts.h>
 #include <shoal/proc_mount.h>
 
 #include "libc.h"
@@ -11,8 +12,15 @@
     ((path)[0] && (path)[1] == (directory)[1] && strncmp(path, directory, sizeof(directory) - 1) == 0 &&               \
      ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
 
-/* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there. */
-enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, PROC, OPEN_FILE, UNKNOWN_MOUNT };
+/* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there. A mount
+ * under /net is NET_FIRST plus its number. */
+enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, PROC, OPEN_FILE, UNKNOWN_MOUNT, NET_FIRST };
+
+/* Whether all nodes have the file system, so that volumes can lie in it. */
+static inline bool mount_is_shared(enum mount mount)
+{
+    return mount == DATA || mount >= NET_FIRST;
+}
 
 struct request_ids;
 

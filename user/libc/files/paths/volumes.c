@@ -1,4 +1,4 @@
-/* Volumes: parts of /data that the programs of a root see at other paths.
+/* Volumes: parts of /data or /net that the programs of a root see at other paths.
  *
  * - Each is a symbolic link in the root, where no path of a program leads. So it outlasts `env -i` and a move.
  * - A process reads them once, at its first use of a path. The list does not change afterwards.
@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "files/files.h"
+#include "net.h"
 
 #define LINK       MOUNT_OUTSIDE "/volume"
 #define LINK_BYTES sizeof LINK "255"
@@ -184,6 +185,13 @@ static err_t copy_top(struct volume *v, handle_t fresh, handle_t *top_out)
     return err;
 }
 
+static enum mount mount_of_source(const struct volume *v)
+{
+    if (IS_UNDER(v->source, NET_DIRECTORY))
+        return net_find(v->source);
+    return v->source[0] ? DATA : ROOT;
+}
+
 /* Neither the image's own /data nor all of the cluster's needs a handle. */
 static err_t open_top(struct volume *v, handle_t *top_out)
 {
@@ -196,7 +204,8 @@ static err_t open_top(struct volume *v, handle_t *top_out)
     if (v->flags & VOLUME_FILE)
         *last_slash(path) = 0;
     o.flags |= v->flags & VOLUME_READ_ONLY ? OPEN_BIND_READ_ONLY : 0;
-    const err_t err = mount_send(&(struct start){.mount = DATA, .path = path}, path_send_open, &o);
+    const struct start source = {.mount = mount_of_source(v), .path = path};
+    const err_t err = mount_is_shared(source.mount) ? mount_send(&source, path_send_open, &o) : E_NO_ENTRY;
     return err ? err : copy_top(v, o.handle, top_out);
 }
 
@@ -215,14 +224,15 @@ static err_t volume_of(handle_t directory, struct volume **volume_out)
     return err;
 }
 
-err_t volumes_top(handle_t directory, handle_t *top_out)
+err_t volumes_top(const struct start *s, handle_t *top_out)
 {
     struct volume *v;
     *top_out = HANDLE_NONE;
     err_t err = learn();
-    if (err || !volumes || (err = volume_of(directory, &v)))
+    if (err || !volumes || (err = volume_of(s->directory, &v)))
         return err;
-    return open_top(v, top_out);
+    const bool is_in_source = s->mount == mount_of_source(v) && (s->directory || s->mount == DATA);
+    return is_in_source ? open_top(v, top_out) : E_OK;
 }
 
 /* Without a volume, or without a handle to it, the top is that of the cluster's /data. */
@@ -273,7 +283,7 @@ err_t volumes_route(struct start *s)
         return err;
     if (v->flags & VOLUME_FILE && rest[0])
         return E_NOT_DIRECTORY;
-    s->mount = v->source[0] ? DATA : ROOT;
+    s->mount = mount_of_source(v);
     if ((err = open_top(v, &s->directory)) || !s->directory)
         return err;
     if (v->flags & VOLUME_FILE) {

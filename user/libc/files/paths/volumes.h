@@ -5,12 +5,12 @@
 
 /* Changes the start of an absolute path that lies in a volume. */
 err_t volumes_route(struct start *s);
-/* The top of the volume that an open directory of /data was reached through, or HANDLE_NONE. The caller closes it. */
-err_t volumes_top(handle_t directory, handle_t *top_out);
+/* The top of the volume that the start's directory was reached through, or HANDLE_NONE. The caller closes it. */
+err_t volumes_top(const struct start *s, handle_t *top_out);
 /* The inode of that top; 0 after an error. */
 uint64_t volumes_top_inode(handle_t directory);
-/* Turns a path of the cluster's /data into this process's. `directory` is open at it, or HANDLE_NONE. E_UNREACHABLE:
- * no volume has it. */
+/* Turns a path of the cluster's /data, or of /net, into this process's. `directory` is open at it, or HANDLE_NONE.
+ * E_UNREACHABLE: no volume has it. */
 err_t volumes_name(handle_t directory, char path[PATH_MAX_BYTES]);
 bool volumes_exist(void); /* true in doubt */
 bool volumes_forbid_changes(struct path_at in_data);

@@ -1,6 +1,6 @@
 /* Chooses, for each path, between the client's environment in its default image and the node's own files.
  *
- * - A path in /data is the same in both. It is served outside, and so needs no image.
+ * - A path in /data or in an NFS mount is the same in both. It is served outside, and so needs no image.
  * - A path in /tmp is the node's, where the console and jobs find it. The environment copies the client's files from
  *   there, and serves those that it has made or changed.
  * - A change in /tmp goes to the node first, and reaches the environment's copy only if it succeeds. It goes to the
@@ -10,8 +10,8 @@
  * The process is in the environment's root only during a request. */
 #include "sftp_server.h"
 
-#include <abi/file.h>
 #include <abi/mounts.h>
+#include <abi/net_mounts.h>
 #include <idl/images.h>
 #include <images/login_root.h>
 #include <os/syscall.h>
@@ -115,15 +115,15 @@ bool view_has_temporary(const struct sftp_view *view, const char *directory, con
 }
 
 /* Whether no link leads it elsewhere. Shortens the path to the part that exists. */
-static bool stays_in_data(char *path)
+static bool stays_shared(char *path)
 {
     struct stat s;
     while (lstat(path, &s) != 0) {
-        if (errno != ENOENT || strcmp(path, MOUNT_DATA) == 0)
+        if (errno != ENOENT || strrchr(path, '/') == path)
             return true;
         *strrchr(path, '/') = 0;
     }
-    return (!S_ISLNK(s.st_mode) || stat(path, &s) == 0) && s.st_dev == FILE_DEVICE_DATA;
+    return (!S_ISLNK(s.st_mode) || stat(path, &s) == 0) && file_device_is_shared(s.st_dev);
 }
 
 void view_choose(struct sftp_view *view, const char *path)
@@ -137,7 +137,7 @@ void view_choose(struct sftp_view *view, const char *path)
             (void)view_enter(view);
         return;
     }
-    if (sched_path_is_under(absolute, MOUNT_DATA) && stays_in_data(absolute))
+    if (sched_path_is_shared(absolute) && stays_shared(absolute))
         return;
     const bool is_outside = stat(path, &s) == 0;
     if (view_enter(view) && is_outside && stat(path, &s) != 0)

@@ -9,6 +9,7 @@
 #include <os/hosts.h>
 #include <os/service.h>
 #include <os/syscall.h>
+#include <shoal/net_mounts.h>
 #include <shoal/network.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,6 +207,8 @@ err_t layer_furnish(struct layer *l)
         err = add_mount_point(l, tmp, MOUNT_JOBS);
     for (size_t i = 0; !err && i < sizeof top_level / sizeof *top_level; i++)
         err = add_mount_point(l, l->root, top_level[i]);
+    if (!err && shoal_net_has_mounts())
+        err = add_mount_point(l, l->root, NET_DIRECTORY);
     if (!err)
         err = add_resolver_files(l);
     return err ? err : add_profile(l);

@@ -120,6 +120,7 @@ struct task {
     uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
     bool healthy, busy;
     bool exceeds_memory; /* it was killed for that as a whole, so its files are not kept */
+    bool works_on_nfs;   /* so `task-start` checks its directory */
     bool lacks_tmp;      /* it has not started for that reason */
     bool interrupted;    /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
@@ -176,7 +177,7 @@ void scratch_remove(struct task *task); /* with directory_keep_files() */
 /* directory.c: these block. */
 err_t directory_make(struct task *task);             /* after its scratch directory */
 const char *task_directory(const struct task *task); /* where it starts */
-err_t directory_check(const struct task *task);      /* a failure is noted in its log */
+err_t directory_check(struct task *task);            /* a failure is noted in its log */
 void directory_close(struct task *task);
 void directory_keep_files(struct task *task); /* fails the task if a file that it leaves cannot be kept */
 

@@ -124,6 +124,7 @@ void devices_init(void)
     paths.shared_memory = add_node(paths.devices, "shm", FILE_DIRECTORY, 01777, 0);
     add_node(paths.devices, "pts", FILE_DIRECTORY, 0755, VFS_CLOSED); /* the C library resolves its entries */
     add_node(MEMFS_ROOT, "data", FILE_DIRECTORY, 0555, VFS_CLOSED | VFS_MOUNT_POINT);
+    paths.net = add_node(MEMFS_ROOT, "net", FILE_DIRECTORY, 0555, VFS_CLOSED | VFS_MOUNT_POINT);
     const uint32_t usr = add_node(MEMFS_ROOT, "usr", FILE_DIRECTORY, 0555, VFS_CLOSED);
     (void)tree_store_target(add_node(usr, "bin", FILE_SYMLINK, 0777, 0), "/bin");
 }

@@ -1,4 +1,4 @@
-/* Lists directories: those in memory, views, and those of the boot bundle. */
+/* Lists directories: those in memory, views, /net, and those of the boot bundle. */
 #include "files/files.h"
 #include "memory/memory.h"
 #include "private.h"
@@ -53,6 +53,17 @@ static void list_directory(uint32_t dir, struct listing *l)
         list_memory(dir, VIEW_TMP_BASE, l);
 }
 
+/* A position is a mount's number, so a change of the table repeats or skips no other mount. */
+static void list_mounts(struct listing *l)
+{
+    static struct mount_record record;
+    const struct mount_table *table = net_table();
+    for (; l->position < NET_MOUNTS_MAX; l->position++)
+        for (uint32_t at = 0; mount_table_next(table, &at, &record);)
+            if (record.number == l->position && !add_entry(l, FILE_DIRECTORY, record.name, mount_device(&record)))
+                return;
+}
+
 /* The root lists the bundle's directories, then those in memory. */
 #define ROOT_MEMORY_BASE (1ull << 32)
 
@@ -88,7 +99,9 @@ static void list_bundle(const struct open_file *file, struct listing *l)
 void listing_fill(const struct open_file *directory, struct listing *l)
 {
     ASSERT(directory->kind == OPEN_MEMORY || directory->kind == OPEN_BUNDLE_LIST);
-    if (directory->kind == OPEN_MEMORY)
+    if (directory->kind == OPEN_MEMORY && directory->index == paths.net)
+        list_mounts(l);
+    else if (directory->kind == OPEN_MEMORY)
         list_directory(directory->index, l);
     else
         list_bundle(directory, l);

@@ -4,7 +4,8 @@
  * views of tasks (views.c) and the proxies of pipes and sockets in /data (proxies.c). The module of memory files stores
  * the nodes.
  *
- * 1. /tmp, /dev, /svc and /usr are nodes in memory. Every other name belongs to the boot bundle, which is read-only.
+ * 1. /tmp, /dev, /svc, /net and /usr are nodes in memory. Every other name belongs to the boot bundle, which is
+ * read-only.
  * 2. The shared path walk (user/lib/vfs) checks each request with the caller's user id. No other request runs between
  *    that check and the change.
  * 3. A request for a path passes through tree_dispatch, which sets names.user and names.request. It may come through a
@@ -15,6 +16,7 @@
 #include "files/files.h"
 #include "nodes.h"
 
+#include <idl/net_mounts.h>
 #include <idl/special.h>
 #include <os/startup.h>
 #include <vfs/serve.h>
@@ -25,6 +27,7 @@
 extern const struct nodes name_space;
 
 extern const struct names_server tree_handlers;
+extern const struct net_mounts_server net_handlers;
 extern const struct special_server special_handlers;
 
 /* Makes the fixed directories and devices, and an entry for each argument PATH=SERVICE. */

@@ -3,9 +3,11 @@
 
 #include "paths.h"
 
+#include <mounts/record.h>
+
 struct paths {
-    uint32_t tmp, devices, services, shared_memory; /* the nodes of these directories */
-    bool uses_old_name;                             /* the request at hand; see released.c */
+    uint32_t tmp, devices, services, shared_memory, net; /* the nodes of these directories */
+    bool uses_old_name;                                  /* the request at hand; see released.c */
 };
 
 extern struct paths paths;
@@ -51,6 +53,9 @@ void views_before_rmdir(uint32_t dir);
 enum memfs_origin views_origin_after(uint32_t node);
 void views_note_open(uint32_t node, uint32_t flags, bool is_new);
 uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or MEMFS_NONE */
+
+/* net.c */
+const struct mount_table *net_table(void);
 
 /* proxies.c */
 void proxies_freed(const struct memfs_node *node);

@@ -265,6 +265,11 @@ int movable_restore(struct task *task, const char *item, uint64_t number, bool i
                     char reason[MOVE_REASON_MAX + 1])
 {
     task->keeping.reached = is_exact ? 0 : reach_since(task, number);
+    if (task->keeping.reached & 1u << REACH_UNJOURNALED) {
+        strlcpy(reason, "it has used a writable NFS mount since then, and nothing undoes changes there",
+                MOVE_REASON_MAX + 1);
+        return MOVER_CANNOT_UNDO;
+    }
     const bool has_reached = !is_exact && reach_is_outside(task, task->keeping.reached);
     const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', has_reached ? 'w' : '-',
                             0};
@@ -340,7 +345,8 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
     struct move_row row;
     task->keeping.reached = reach_since(task, 0);
     if (task->keeping.reached & 1u << REACH_UNJOURNALED)
-        return lose_attempt(task, LOSS_UNJOURNALED, "its changes to " STORE_MOUNT " were not recorded", end_out);
+        return lose_attempt(task, LOSS_UNJOURNALED, "its changes to " STORE_MOUNT " or an NFS mount were not recorded",
+                            end_out);
     task->row.attempt += resumes;
     int status = MOVER_FAILED;
     for (uint32_t tries = 0; status == MOVER_FAILED && tries < UNDO_TRIES; tries++)

@@ -1,6 +1,6 @@
 /* What a task's first process is. `task-start` goes in front of a command that has stored variables, named streams, a
- * umask or an allocation: it has the task's role, so it opens only what the task may, and an undo covers what it
- * empties.
+ * umask, an allocation or a directory on NFS: it has the task's role, so it opens only what the task may, and an undo
+ * covers what it empties.
  *
  * It runs where the submitter ran. In the submitter's own image it comes after `image run`, so paths mean the same and
  * the stored variables override the image's. Otherwise it comes first. */
@@ -10,7 +10,7 @@
 
 #include "runner/runner.h"
 
-#define OWN_WORDS_MAX 20u /* with the final NULL */
+#define OWN_WORDS_MAX 21u /* with the final NULL */
 
 static const char **add_item(const char **at, const char *option, const struct sched_spec *spec, char tag)
 {
@@ -55,8 +55,9 @@ static bool needs_start(const struct sched_spec *spec, bool is_check)
 }
 
 /* NULL: out of memory, or `words` is NULL. */
-static char **behind_start(const char *program, const struct sched_spec *spec, bool is_check, char *const *words)
+static char **behind_start(const char *program, const struct task *task, bool is_check, char *const *words)
 {
+    const struct sched_spec *spec = &task->job->spec;
     size_t count = 0, items = 0;
     while (words && words[count])
         count++;
@@ -68,7 +69,8 @@ static char **behind_start(const char *program, const struct sched_spec *spec, b
     if (!command)
         return NULL;
     command[0] = program;
-    const char **at = add_flag(add_options(command + 1, spec, is_check), "--", true);
+    const char **at = add_flag(command + 1, "--check-directory", task->works_on_nfs);
+    at = add_flag(add_options(at, spec, is_check), "--", true);
     memcpy(at, words, count * sizeof *at);
     return (char **)command;
 }
@@ -87,14 +89,14 @@ char **task_command(const struct task *task, bool is_check, const char *director
     char **inner, **command;
     if (task_only_holds(task) && !is_check)
         return holder_command(task->row.rank ? NULL : caller);
-    if (!needs_start(spec, is_check))
+    if (!needs_start(spec, is_check) && !task->works_on_nfs)
         return image_task_command(spec, is_check, directory, words);
     if (image && !image[IMAGE_HASH_CHARS]) {
-        inner = behind_start(MOUNT_OUTSIDE TASK_START_PROGRAM, spec, is_check, words);
+        inner = behind_start(MOUNT_OUTSIDE TASK_START_PROGRAM, task, is_check, words);
         command = inner ? image_task_command(spec, is_check, directory, inner) : NULL;
     } else {
         inner = image_task_command(spec, is_check, directory, words);
-        command = behind_start(TASK_START_PROGRAM, spec, is_check, inner);
+        command = behind_start(TASK_START_PROGRAM, task, is_check, inner);
     }
     free(inner);
     return command;

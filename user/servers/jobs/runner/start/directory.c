@@ -47,14 +47,15 @@ const char *task_directory(const struct task *task)
     return works_in_tmp(task->job) ? TMP_MOUNT : task->scratch;
 }
 
-err_t directory_check(const struct task *task)
+err_t directory_check(struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
     struct stat status;
     if (!sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) || sched_item_next(spec, SCHED_IMAGE, NULL))
         return E_OK;
     const bool exists = stat(task_directory(task), &status) == 0;
-    if (exists && S_ISDIR(status.st_mode))
+    task->works_on_nfs = !exists && errno == EHOSTUNREACH; /* see shoal_net_refuse */
+    if (task->works_on_nfs || (exists && S_ISDIR(status.st_mode)))
         return E_OK;
     output_note(task, "cannot start in %s: %s", task_directory(task), strerror(exists ? ENOTDIR : errno));
     return exists ? E_NOT_DIRECTORY : E_NO_ENTRY;

@@ -1,0 +1,24 @@
+service net_mounts 0x7400 level 3 "The NFS mounts under /net. Each has a client process on each node that uses it. `state` goes to a client, and the others to the name space"
+
+op attach 1 "The caller's own endpoint of the client of a mount, which takes names.msg and directory.msg. `wanted_number` counts if `wanted_name` is empty. The first call starts the client, and there is no endpoint while it starts. E_NOT_FOUND: the cluster has no mounts"
+  in  u32 wanted_number
+  in  string wanted_name[31]
+  out u32 number
+  out string name[31]
+  out optional handle endpoint
+  fail E_NO_ENTRY, E_NOT_FOUND, E_NO_DEVICE, E_FULL
+
+op state 2 "The enum net_mount_state and, unless the mount is up, the reason. With `probe` the client asks the NFS server first, for 10 s at most"
+  in  bool probe
+  out u32 state
+  out string reason[255]
+
+op identify 3 "The mount whose client serves this handle, and its enum net_mount_flags"
+  in  handle file
+  out u32 number
+  out u32 flags
+  out string name[31]
+  fail E_NOT_FOUND
+
+op table 4 "This node's copy of the mount records, in their stored format"
+  out bytes text[3800]

@@ -1,0 +1,197 @@
+/* The NFS mounts under /net. Each has a client process on this node, whose endpoint the node's name space hands out.
+ *
+ * - A process keeps a mount's name and endpoint until the client ends. It does not remember that a name is no mount.
+ * - An open directory has ended with its client, so only an absolute path waits for the next one. */
+#include "net.h"
+
+#include <base/assert.h>
+#include <idl/net_mounts.h>
+#include <os/service.h>
+#include <os/syscall.h>
+#include <shoal/net_mounts.h>
+#include <string.h>
+
+#include "files/files.h"
+
+#define START_MS 15000u /* longer than the supervisor's back-off */
+#define PAUSE_MS 10u
+
+/* By number, under libc_lock. A client that is starting has only a name. */
+static struct client {
+    char name[NET_MOUNT_NAME_MAX + 1];
+    handle_t endpoint;
+} clients[NET_MOUNTS_MAX];
+
+static bool is_refused;
+
+void shoal_net_refuse(void)
+{
+    is_refused = true;
+}
+
+/* ---- clients ---- */
+
+static handle_t endpoint_of(uint32_t number)
+{
+    ASSERT(number < NET_MOUNTS_MAX);
+    return __atomic_load_n(&clients[number].endpoint, __ATOMIC_ACQUIRE);
+}
+
+static void forget(uint32_t number, handle_t ended)
+{
+    libc_lock();
+    const bool is_current = clients[number].endpoint == ended;
+    if (is_current)
+        clients[number] = (struct client){0};
+    libc_unlock();
+    if (is_current && ended)
+        os_handle_close(ended);
+}
+
+void net_forget(void)
+{
+    for (uint32_t number = 0; number < NET_MOUNTS_MAX; number++)
+        forget(number, endpoint_of(number));
+}
+
+/* Asks for the mount with this name or, if that is empty, with this number. Another thread may be using the endpoint
+ * that the process has already. */
+static err_t attach(const char *wanted, uint32_t *number)
+{
+    char name[NET_MOUNTS_ATTACH_NAME_MAX + 1];
+    handle_t spare;
+    err_t err;
+    do
+        err = net_mounts_attach(mount_local_names(), DEADLINE_NEVER, *number, wanted, number, name, &spare);
+    while (err == E_INTERRUPTED);
+    if (err)
+        return err == E_BAD_SYSCALL ? E_NOT_FOUND : err; /* a name space of release 0.6 or earlier */
+    ASSERT(*number < NET_MOUNTS_MAX);
+    struct client *c = &clients[*number];
+    libc_lock();
+    if (!c->endpoint || strcmp(c->name, name) != 0) {
+        strlcpy(c->name, name, sizeof c->name);
+        spare = __atomic_exchange_n(&c->endpoint, spare, __ATOMIC_ACQ_REL);
+    }
+    libc_unlock();
+    if (spare)
+        os_handle_close(spare);
+    return E_OK;
+}
+
+static err_t await_client(const char *name, uint64_t deadline, uint32_t *number)
+{
+    for (uint32_t never_woken = 0;; os_futex_wait(&never_woken, 0, os_deadline_ms(PAUSE_MS))) {
+        const err_t err = attach(name, number);
+        if (err || endpoint_of(*number))
+            return err == E_NOT_FOUND ? E_NO_ENTRY : err;
+        if (os_deadline_ms(0) >= deadline)
+            return E_NO_DEVICE;
+    }
+}
+
+err_t shoal_net_client(const char *name, handle_t *endpoint_out)
+{
+    uint32_t number = NET_MOUNTS_MAX;
+    const err_t err = await_client(name, os_deadline_ms(START_MS), &number);
+    *endpoint_out = err ? HANDLE_NONE : endpoint_of(number);
+    return err;
+}
+
+bool shoal_net_has_mounts(void)
+{
+    return attach("", &(uint32_t){NET_MOUNTS_MAX}) == E_NO_ENTRY;
+}
+
+uint32_t shoal_net_table(void *text_out, uint32_t capacity)
+{
+    uint32_t bytes;
+    return net_mounts_table(mount_local_names(), DEADLINE_NEVER, text_out, capacity, &bytes) ? 0 : bytes;
+}
+
+/* ---- routing ---- */
+
+/* The name that follows /net. It is empty if no mount can have it. */
+static void name_in(const char *absolute, char name_out[NET_MOUNT_NAME_MAX + 1])
+{
+    ASSERT(IS_UNDER(absolute, NET_DIRECTORY));
+    const char *name = absolute + strlen(NET_DIRECTORY);
+    name += *name == '/';
+    const size_t bytes = strcspn(name, "/");
+    strlcpy(name_out, name, bytes <= NET_MOUNT_NAME_MAX ? bytes + 1 : 1);
+}
+
+static uint32_t known_number(const char *name)
+{
+    uint32_t number = 0;
+    libc_lock();
+    while (number < NET_MOUNTS_MAX && !(clients[number].endpoint && strcmp(clients[number].name, name) == 0))
+        number++;
+    libc_unlock();
+    return number;
+}
+
+enum mount net_find(const char *absolute)
+{
+    char name[NET_MOUNT_NAME_MAX + 1];
+    name_in(absolute, name);
+    if (is_refused)
+        return name[0] ? NET_FIRST : UNKNOWN_MOUNT;
+    uint32_t number = known_number(name);
+    const err_t err = number < NET_MOUNTS_MAX ? E_OK : attach(name, &number);
+    if (err == E_NO_ENTRY && (!name[0] || strcmp(name, ".") == 0))
+        return INHERITED_NAMES;
+    if (err == E_NO_DEVICE || err == E_FULL) /* its client cannot start, which net_send reports */
+        return NET_FIRST;
+    return err ? UNKNOWN_MOUNT : NET_FIRST + number;
+}
+
+enum mount net_mount_of(handle_t file, uint64_t serial)
+{
+    uint32_t number;
+    for (number = 0; number < NET_MOUNTS_MAX; number++) {
+        struct handle_info info;
+        if (endpoint_of(number) && !os_handle_info(endpoint_of(number), &info) && info.serial == serial)
+            return NET_FIRST + number;
+    }
+    if (is_refused || net_mounts_identify(mount_local_names(), DEADLINE_NEVER, file, &number, NULL, NULL))
+        return UNKNOWN_MOUNT;
+    forget(number, endpoint_of(number)); /* if there is one, it is of an earlier client */
+    return NET_FIRST + number;
+}
+
+err_t net_root(uint32_t device, char path_out[NET_MOUNT_PATH_BYTES], struct start *start_out)
+{
+    uint32_t number = device - FILE_DEVICE_NET_FIRST;
+    const err_t err = endpoint_of(number) ? E_OK : attach("", &number);
+    if (err)
+        return err == E_NOT_FOUND ? E_NO_ENTRY : err;
+    libc_lock();
+    strcpy(stpcpy(path_out, NET_DIRECTORY "/"), clients[number].name);
+    libc_unlock();
+    *start_out = (struct start){.mount = NET_FIRST + number, .path = path_out};
+    return E_OK;
+}
+
+err_t net_send(const struct start *s, path_request *request, void *context)
+{
+    char name[NET_MOUNT_NAME_MAX + 1] = "";
+    if (is_refused)
+        return E_UNREACHABLE;
+    if (!s->directory)
+        name_in(s->path, name);
+    for (;;) {
+        uint32_t number = s->directory ? s->mount - NET_FIRST : known_number(name);
+        const bool is_known = number < NET_MOUNTS_MAX && endpoint_of(number);
+        err_t err = is_known ? E_OK : await_client(name, os_deadline_ms(START_MS), &number);
+        if (err)
+            return s->directory ? E_GONE : err;
+        const handle_t server = endpoint_of(number);
+        err = server ? request(server, s, context) : E_GONE;
+        if (err != E_GONE)
+            return err;
+        forget(number, server);
+        if (s->directory || !is_known) /* the request itself may be what ends the client */
+            return s->directory ? E_GONE : E_IO;
+    }
+}
