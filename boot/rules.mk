@@ -2,7 +2,7 @@
 BOOT_OUT := $(BUILD)/boot
 BOOT_SRCS := $(wildcard boot/*.c boot/*/*.c) lib/base/bundle.c lib/base/config.c lib/base/format.c lib/base/saved_text.c lib/base/sha256.c \
   lib/base/memory_ranges.c \
-  lib/seal/src/primitives.c $(BEARSSL_SRCS)
+  lib/seal/src/primitives.c $(BEARSSL_SRCS) $(X25519_SOURCE)
 BOOT_OBJS := $(BOOT_SRCS:%.c=$(BOOT_OUT)/%.o) $(BOOT_OUT)/boot/handover/switch_paging.o
 # Distributions put these in different places.
 GNU_EFI_CRT0 = $(firstword $(wildcard /usr/lib/crt0-efi-x86_64.o /usr/lib/gnuefi/crt0-efi-x86_64.o /usr/lib/*/gnuefi/crt0-efi-x86_64.o))
@@ -11,7 +11,7 @@ BOOT_CFLAGS := -std=gnu11 -O2 -fpic -ffreestanding -fno-stack-protector -fno-sta
   -maccumulate-outgoing-args -fcf-protection=none -DGNU_EFI_USE_MS_ABI -fno-strict-aliasing -Wall -Wextra -Werror \
   -Wno-unused-parameter -Wstrict-prototypes -Wvla -Iabi/include -Ilib/base/include -isystem /usr/include/efi -isystem /usr/include/efi/x86_64 \
   -iquote boot -Ilib/seal/include -isystem $(BEARSSL)/inc -isystem lib/base/freestanding
-$(BEARSSL_SRCS:%.c=$(BOOT_OUT)/%.o): BOOT_CFLAGS += $(BEARSSL_FLAGS)
+$(patsubst %.c,$(BOOT_OUT)/%.o,$(BEARSSL_SRCS) $(X25519_SOURCE)): BOOT_CFLAGS += $(BEARSSL_FLAGS)
 
 $(BOOT_OUT)/%.o: %.S
 	@mkdir -p $(@D)

@@ -1,7 +1,7 @@
 # The primitives that lib/seal stands on, from the distribution's BearSSL: constant-time code, without vector registers.
-# AES-GCM is OpenSSL's assembly, whose objects go wherever BearSSL's do.
+# AES-GCM and X25519 are OpenSSL's, whose objects go wherever BearSSL's do.
 BEARSSL := $(THIRD)/bearssl/src
-BEARSSL_SRCS := $(addprefix $(BEARSSL)/src/,symcipher/chacha20_ct.c symcipher/poly1305_ctmulq.c ec/ec_c25519_m31.c \
+BEARSSL_SRCS := $(addprefix $(BEARSSL)/src/,symcipher/chacha20_ct.c symcipher/poly1305_ctmulq.c \
   hash/sha2small.c mac/hmac.c kdf/hkdf.c codec/dec32be.c codec/enc32be.c codec/dec32le.c codec/enc32le.c codec/ccopy.c)
 BEARSSL_FLAGS := -I$(BEARSSL)/inc -I$(BEARSSL)/src -w -DBR_USE_URANDOM=0 -DBR_USE_UNIX_TIME=0 -DBR_SSE2=0 -DBR_RDRAND=0
 
@@ -13,9 +13,21 @@ $(GCM_PARTS:%=$(GCM_SOURCES)/%.S): $(GCM_SOURCES)/%.S: $(THIRD)/openssl/src.stam
 	@CC=$(CLANG) perl $(THIRD)/openssl/src/crypto/$*.pl elf $@
 	@sed -Ei 's/^\.type\s+(\w+),@function/.section .text.\1,"ax",@progbits\n&/' $@
 
+# The ladder with 51-bit limbs. The rest of its file is Ed25519, which needs the whole library.
+X25519_SOURCE := $(GCM_SOURCES)/x25519.c
+$(X25519_SOURCE): $(THIRD)/openssl/src.stamp tools/mk/bearssl.mk
+	@mkdir -p $(@D)
+	@{ printf '%s\n' '#include <stdint.h>' '#include <string.h>' 'typedef __uint128_t uint128_t;' \
+	     'void seal_wipe(void *, size_t);' && \
+	   sed -n '/^#define BASE_2_51_IMPLEMENTED/,/OPENSSL_cleanse/p' $(THIRD)/openssl/src/crypto/ec/curve25519.c | \
+	     sed 's/^static void x25519_scalar_mult(/void openssl_x25519(/; s/OPENSSL_cleanse/seal_wipe/' && echo '}'; } >$@
+
 # $(1) folder for the objects, $(2) flags: the objects' names are $(call bearssl_objs,$(1)).
-bearssl_objs = $(patsubst $(BEARSSL)/src/%.c,$(1)/%.o,$(BEARSSL_SRCS)) $(GCM_PARTS:%=$(1)/%.o)
+bearssl_objs = $(patsubst $(BEARSSL)/src/%.c,$(1)/%.o,$(BEARSSL_SRCS)) $(GCM_PARTS:%=$(1)/%.o) $(1)/ec/x25519.o
 define BEARSSL_RULES
+$(1)/ec/x25519.o: $(X25519_SOURCE)
+	@mkdir -p $$(@D)
+	@$$(COMPILE) $(2) -w -c $$< -o $$@
 $(GCM_PARTS:%=$(1)/%.o): $(1)/%.o: $(GCM_SOURCES)/%.S
 	@mkdir -p $$(@D)
 	@$$(COMPILE) $(2) -w -Qunused-arguments -Wa,--noexecstack -c $$< -o $$@

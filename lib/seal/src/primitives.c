@@ -90,18 +90,19 @@ void seal_hkdf(const void *salt, size_t salt_bytes, const void *secret, size_t s
     seal_wipe(&context, sizeof(context));
 }
 
+/* tools/mk/bearssl.mk takes it from OpenSSL's source. */
+void openssl_x25519(uint8_t out[32], const uint8_t scalar[32], const uint8_t point[32]);
+
 void seal_x25519_public(const uint8_t secret[32], uint8_t public_out[32])
 {
     static const uint8_t base[32] = {9};
-    memcpy(public_out, base, 32);
-    br_ec_c25519_m31.mul(public_out, 32, secret, 32, BR_EC_curve25519);
+    openssl_x25519(public_out, secret, base);
 }
 
 bool seal_x25519(const uint8_t secret[32], const uint8_t public[32], uint8_t shared_out[32])
 {
     static const uint8_t zero[32];
-    memcpy(shared_out, public, 32);
-    br_ec_c25519_m31.mul(shared_out, 32, secret, 32, BR_EC_curve25519);
+    openssl_x25519(shared_out, secret, public);
     return !seal_equal(shared_out, zero, 32);
 }
 
