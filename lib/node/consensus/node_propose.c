@@ -79,9 +79,12 @@ static uint64_t oldest_sequence(const struct node *n)
     return oldest;
 }
 
-static bool window_is_full(const struct node *n)
+static bool window_is_full(struct node *n)
 {
-    return n->proposals.next_sequence - oldest_sequence(n) >= TABLES_WINDOW / 2;
+    struct node_proposals *proposals = &n->proposals;
+    if (proposals->next_sequence - proposals->oldest_seen >= TABLES_WINDOW / 2)
+        proposals->oldest_seen = oldest_sequence(n);
+    return proposals->next_sequence - proposals->oldest_seen >= TABLES_WINDOW / 2;
 }
 
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)

@@ -17,6 +17,7 @@ struct pending {
 
 struct node_proposals {
     uint64_t next_sequence;
+    uint64_t oldest_seen; /* no pending one has a lower sequence */
     struct pending pending[NODE_REQUESTS_MAX];
     uint32_t count;
     uint32_t pending_end; /* from there on all are free: every round looks through the others */

@@ -27,8 +27,8 @@ struct tree_number {
 static inline struct tree_number tree_number(uint64_t value)
 {
     struct tree_number n;
-    for (int i = 0; i < 8; i++)
-        n.bytes[i] = (uint8_t)(value >> (56 - 8 * i));
+    const uint64_t big_endian = __builtin_bswap64(value);
+    __builtin_memcpy(n.bytes, &big_endian, sizeof(n.bytes));
     return n;
 }
 
