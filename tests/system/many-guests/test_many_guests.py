@@ -1,5 +1,6 @@
-"""One cluster of 66 guests, or of as many as the host has memory for."""
+"""One cluster of 66 guests, or of as many as the host has memory and cores for."""
 import json
+import os
 import pathlib
 import re
 
@@ -7,6 +8,7 @@ import pytest
 from limits import HANG_S
 
 GUEST_MIB = 200  # of the host's memory, for a guest of 128 MiB
+GUESTS_PER_CORE = 24
 WITH_DISKS = 5
 AT_ONCE = 6
 # Two cores emulate all guests, so that each answers some thirty times later than a real server.
@@ -15,13 +17,19 @@ PATIENT = [(0, "heartbeat_ms = 1000"), (0, "election_ms = 10000"), (0, "lease_ms
 
 def guest_count():
     available_kib = int(re.search(r"MemAvailable: +(\d+)", pathlib.Path("/proc/meminfo").read_text())[1])
-    return min(66, available_kib // 1024 // GUEST_MIB)
+    return min(66, available_kib // 1024 // GUEST_MIB, GUESTS_PER_CORE * len(os.sched_getaffinity(0)))
 
 
 def say(cluster, node, command):
     result = cluster.exec(node, command, limit=HANG_S)
     assert result.status == 0, (command, result)
     return result.text
+
+
+def give_way(cluster, node):
+    """Every frame waits for the switch, and every write for the voters, so those need more than an equal share of the host."""
+    for cpu in cluster.qmp(node, "query-cpus-fast"):
+        os.setpriority(os.PRIO_PROCESS, cpu["thread-id"], 10)
 
 
 def ready_count(cluster):
@@ -41,6 +49,8 @@ def test_one_job_runs_on_all(start):
             cluster.power_on(node)
         for node in batch:
             cluster.wait_shell(node, HANG_S)
+            if node > WITH_DISKS:
+                give_way(cluster, node)
     cluster.wait_until(lambda: ready_count(cluster) == count, "all nodes take tasks", HANG_S, pause_s=3)
     print(f"figure: {count} guests")
 
