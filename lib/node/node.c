@@ -3,6 +3,8 @@
 
 #include <seal/primitives.h>
 
+#define SILENT_KEEPALIVES 4u /* a link ends after a silence of so many */
+
 void *node_take(struct node *n, size_t bytes)
 {
     void *block = n->hooks.take(n->hooks.context, bytes);
@@ -37,7 +39,7 @@ static void link_give(void *context, void *block, size_t bytes)
 }
 
 /* The cluster waits for the links between its voters. */
-static bool node_is_urgent(const struct node *n)
+bool node_is_urgent(const struct node *n)
 {
     if (!n->raft_running || no_raft_conf(n))
         return n->config.voter;
@@ -68,6 +70,16 @@ static void part_entropy(struct node *n, uint8_t links_out[32])
     memcpy(n->config.random, ids, sizeof(ids));
 }
 
+/* A second, unless both elections and leases are configured to wait longer for a node. Links that gave up before
+ * either would answer a slow node with probes and handshakes, and so slow it further. */
+static uint64_t keepalive_ns(const struct node_config *config)
+{
+    uint64_t interval_ns = config->election_ns + config->heartbeat_ns;
+    if (interval_ns > config->lease_ns / (SILENT_KEEPALIVES + 1))
+        interval_ns = config->lease_ns / (SILENT_KEEPALIVES + 1);
+    return interval_ns > SECOND_NS ? interval_ns : SECOND_NS;
+}
+
 static err_t open_link(struct node *n, const uint8_t random[32])
 {
     struct link_config config = {.cluster_name = n->config.cluster_name,
@@ -78,8 +90,8 @@ static err_t open_link(struct node *n, const uint8_t random[32])
                                  .memory = {link_take, link_give, n, n->config.link_bytes},
                                  .entropy = {n->hooks.entropy, n->hooks.context},
                                  .port = n->config.port,
-                                 .silence_ns = 4 * SECOND_NS,
-                                 .keepalive_ns = SECOND_NS,
+                                 .silence_ns = SILENT_KEEPALIVES * keepalive_ns(&n->config),
+                                 .keepalive_ns = keepalive_ns(&n->config),
                                  .hello_ns = SECOND_NS,
                                  .renew_ns = 120 * SECOND_NS,
                                  .renew_bytes = 256u << 20};

@@ -9,6 +9,12 @@
 #define ATTEMPT_FIRST_NS 200000000ull
 #define TURN_NS          1000000ull /* about what a handshake costs */
 
+/* After a handshake has been sent so many times. Giving up on a peer that is only slow would waste its work. */
+static uint64_t attempt_pause_ns(const struct link *l, uint32_t times)
+{
+    return larger(ATTEMPT_FIRST_NS, l->config.keepalive_ns / 5) << times;
+}
+
 static bool we_begin(const struct link *l, const struct seal_identity *them)
 {
     const uint64_t *a = l->config.self.node_id, *b = them->node_id;
@@ -390,7 +396,7 @@ static bool same_end(const struct peer *p, const struct seal_identity *identity,
  * session that stands if they were forgotten here. */
 static uint64_t answer_end_ns(const struct link *l, const struct pending *answered, uint64_t now_ns)
 {
-    return now_ns + l->config.silence_ns + (answered->renews.own ? ATTEMPT_FIRST_NS << ATTEMPT_TIMES : 0);
+    return now_ns + l->config.silence_ns + (answered->renews.own ? attempt_pause_ns(l, ATTEMPT_TIMES) : 0);
 }
 
 /* It takes the place of the last one of that boot, or, of those that no session proved, of any. */
@@ -630,7 +636,7 @@ static struct link_address next_place(const struct link *l, const struct peer *p
 static size_t output_attempt(struct link *l, struct peer *p, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     *to = next_place(l, p);
-    p->attempt.next_ns = now_ns + (ATTEMPT_FIRST_NS << p->attempt.times++);
+    p->attempt.next_ns = now_ns + attempt_pause_ns(l, p->attempt.times++);
     return put_frame(frame, p->attempt.frame, sizeof(p->attempt.frame));
 }
 

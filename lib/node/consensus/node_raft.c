@@ -345,7 +345,8 @@ static void note_changes(struct node *n)
     const struct raft_brief s = raft_brief(n->raft);
     note_role(n, s.role);
     bool led = n->raft_running && s.leader.log;
-    n->hello_changed |= led != n->consensus.was_led;
+    if (led != n->consensus.was_led)
+        n->links.hello_due_ns = 0;
     n->consensus.was_led = led;
     if (s.fault == RAFT_FAULT_LOG_LOST && !n->problem)
         node_fail_as(n, TROUBLE_OLDER, "the log disk is an older image, or lost flushed writes");

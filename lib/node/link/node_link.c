@@ -51,7 +51,7 @@ static void put_log_end(const struct node *n, struct wire_writer *w)
     wire_put_u64(w, last);
 }
 
-static void send_hello(struct node *n, const struct other *o)
+static void send_hello(struct node *n, struct other *o)
 {
     uint8_t bytes[HELLO_BYTES];
     struct wire_writer w = wire_writer(bytes, sizeof(bytes));
@@ -75,15 +75,38 @@ static void send_hello(struct node *n, const struct other *o)
     node_version_put(n, &w);
     if (number > NODES_MAX) /* earlier releases refuse it in the first place, and skip it here */
         wire_put_u16(&w, (uint16_t)number);
+    o->told_leaderless = !n->consensus.was_led;
     node_send_control(n, o, CONTROL_HELLO, bytes, w.used);
 }
 
 #define PEERS_PER_ROUND 7u
 
-/* By this factor periodic messages to all peers are rarer, so that a node's idle traffic does not grow. */
-static uint32_t rounds_of(const struct node *n)
+uint32_t node_link_rounds(const struct node *n)
 {
     return n->others_end ? (n->others_end + PEERS_PER_ROUND - 1) / PEERS_PER_ROUND : 1;
+}
+
+static bool has_turn(const struct node *n, const struct other *o, uint32_t round)
+{
+    return (node_other_slot(n, o) + round) % node_link_rounds(n) == 0;
+}
+
+/* A cluster without a leader waits only for these pairs. If its learners all talked to each other as often, that
+ * traffic would keep it from recovering. */
+static bool one_may_lead(const struct node *n, const struct other *o)
+{
+    if (node_is_urgent(n))
+        return true;
+    if (!n->raft_running || no_raft_conf(n))
+        return o->hello.voter;
+    return raft_conf_is_voter(raft_conf_now(n->raft), raft_id_of(o->node_id, o->log_id));
+}
+
+static void plan_hello(struct node *n)
+{
+    const bool is_well = node_state(n) == CLUSTER_MEMBER && node_log_usable(n);
+    n->links.hello_due_ns = n->now_ns + (is_well ? 30 : 1) * HELLO_NS;
+    n->links.numbers_changed = true;
 }
 
 void node_hello_all(struct node *n)
@@ -93,9 +116,24 @@ void node_hello_all(struct node *n)
             send_hello(n, &n->others[i]);
     }
     n->hello_changed = false;
-    n->links.numbers_changed = true;
-    bool well = node_state(n) == CLUSTER_MEMBER && node_log_usable(n);
-    n->links.hello_due_ns = n->now_ns + (well ? 30 * rounds_of(n) : 1) * HELLO_NS;
+    plan_hello(n);
+}
+
+/* `raft recover` must learn at once that a leader is back. That of earlier releases also needs frequent hellos. */
+static bool needs_each_hello(const struct node *n, const struct other *o)
+{
+    return one_may_lead(n, o) || (o->told_leaderless && n->consensus.was_led) || o->hello.level < LEVEL_MANY_NODES;
+}
+
+static void hello_in_turn(struct node *n)
+{
+    n->links.hello_round++;
+    for (uint32_t i = 0; i < n->others_end; i++) {
+        struct other *o = &n->others[i];
+        if (o->session && (has_turn(n, o, n->links.hello_round) || needs_each_hello(n, o)))
+            send_hello(n, o);
+    }
+    plan_hello(n);
 }
 
 /* A build of level 1 says nothing of it, and a later one may say more than is known here. */
@@ -270,17 +308,19 @@ static void report_to(struct node *n, const struct other *o)
 }
 
 /* In a large cluster a follower reports to the other followers in turn, so its idle traffic does not grow. Leases rest
- * on the reports to the leader, which are never skipped. */
+ * on the reports to the leader, or to those who may become it, which are never skipped. */
 static void send_loads(struct node *n)
 {
     const struct raft_id leader = n->raft_running ? raft_brief(n->raft).leader : (struct raft_id){0, 0};
-    const bool follows = leader.log && leader.node != n->config.node_id[0];
-    const uint32_t rounds = rounds_of(n);
-    link_stretch(n->link, rounds);
+    const bool leads = leader.log && leader.node == n->config.node_id[0];
+    link_stretch(n->link, node_link_rounds(n));
     n->links.load_round++;
     for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
-        if (o->session && (!follows || o->node_id[0] == leader.node || (i + n->links.load_round) % rounds == 0))
+        if (!o->session)
+            continue;
+        const bool is_for_lease = leader.log ? o->node_id[0] == leader.node : one_may_lead(n, o);
+        if (leads || is_for_lease || has_turn(n, o, n->links.load_round))
             report_to(n, o);
     }
 }
@@ -587,8 +627,10 @@ static void serve_calls(struct node *n)
 
 void node_links_say(struct node *n)
 {
-    if (n->hello_changed || n->now_ns >= n->links.hello_due_ns)
+    if (n->hello_changed)
         node_hello_all(n); /* before calls: they are refused by who does not know our number */
+    else if (n->now_ns >= n->links.hello_due_ns)
+        hello_in_turn(n);
     if (n->now_ns >= n->links.load_due_ns) {
         n->links.load_due_ns = n->now_ns + (n->tables ? lease_renew_ns(n->tables) / 2 : LOAD_NS);
         link_vet_again(n->link);         /* the tables may say more than when they began */

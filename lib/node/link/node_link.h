@@ -59,6 +59,7 @@ struct other {
     uint64_t hello_ns;  /* when it came */
     uint64_t ready_ns;  /* when one last said that its log is open; before that, when the first came */
     bool heard, prepared;
+    bool told_leaderless; /* by the last hello to it */
     struct node_load load;
     uint64_t load_ns;
     uint64_t load_stamp_ns; /* by its clock, when it sent that */
@@ -71,7 +72,7 @@ struct node_links {
     uint64_t unplugged_ns; /* since when */
     uint32_t peer_state, ipv4;
     uint64_t load_due_ns, hello_due_ns;
-    uint32_t load_round;
+    uint32_t load_round, hello_round;
     uint32_t up;                           /* others with a session */
     uint16_t slots[CLUSTER_NODES_MAX + 1]; /* by number: of the other that was told last */
     uint32_t highest_number;               /* that has been in `slots` */
@@ -95,6 +96,9 @@ void node_links_say(struct node *n);
 void node_links_run(struct node *n);
 /* Ends the link to that node soon, unless it answers. Calls to a dead node thus fail when its lease ends. */
 void node_link_doubt(struct node *n, uint32_t number);
+/* By this factor periodic messages to all peers are rarer, so that a node's idle traffic does not grow. */
+uint32_t node_link_rounds(const struct node *n);
+bool node_is_urgent(const struct node *n);
 void node_hello_all(struct node *n);
 struct other *node_other_by_raft(struct node *n, uint64_t raft_node); /* NULL: no session */
 struct other *node_other_by_number(struct node *n, uint32_t number);  /* NULL: no session */

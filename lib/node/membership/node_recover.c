@@ -119,7 +119,7 @@ static void own_end(const struct node *n, struct recover_member *m)
 static bool unsure_of(const struct node *n, const struct other *o)
 {
     bool starting = !o->hello.ready && o->hello.trouble == TROUBLE_NONE && n->now_ns - o->ready_ns < READING_NS;
-    return !o->heard || starting || n->now_ns - o->hello_ns > 5 * HELLO_NS;
+    return !o->heard || starting || n->now_ns - o->hello_ns > 5 * HELLO_NS * node_link_rounds(n);
 }
 
 static void hear(const struct node *n, const struct other *o, struct recover_member *m)

@@ -187,7 +187,7 @@ void lab_power_on(uint32_t index, bool genesis)
                                  .cpus = 1,
                                  .level = m->level,
                                  .heartbeat_ns = 100 * MS,
-                                 .election_ns = 500 * MS,
+                                 .election_ns = lab.election_ns ? lab.election_ns : 500 * MS,
                                  .lease_ns = m->lease_ns,
                                  .port = 7447,
                                  .window_entries = lab.window_entries,

@@ -82,7 +82,8 @@ struct lab {
     uint32_t voters;
     uint32_t loss_percent, delay_ms;
     uint32_t window_entries;
-    bool no_advice; /* the node servers are down */
+    uint64_t election_ns; /* 0: half a second */
+    bool no_advice;       /* the node servers are down */
     bool cut[LAB_NODES][LAB_NODES];
     char text[4000];                      /* of lab_recover */
     const uint8_t *secret;                /* 32 bytes that no memory may hold when it is given back; NULL: none */

@@ -235,6 +235,33 @@ static void test_a_new_leader_first_applies(void)
     lab_stop();
 }
 
+static bool link_outlasts_silence(uint64_t election_ns, uint64_t lease_ns, uint64_t silence_ms)
+{
+    lab_start(3, 1);
+    lab.election_ns = election_ns;
+    for (uint32_t i = 0; i < 3; i++) {
+        lab.machines[i].lease_ns = lease_ns;
+        lab_power_on(i, true);
+    }
+    CHECK(lab_until_members(7, 90000));
+    lab_run(4000);
+    const uint32_t leader = lab_leader(), silent = (leader + 1) % 3, number = lab_status(silent).node;
+    CHECK(has_link(leader, number));
+    lab_power_cut(silent);
+    lab_run(silence_ms);
+    const bool stands = has_link(leader, number);
+    lab_stop();
+    return stands;
+}
+
+static void test_links_wait_as_long_as_elections_and_leases(void)
+{
+    CHECK(link_outlasts_silence(10000 * MS, 60000 * MS, 25000));
+    CHECK(!link_outlasts_silence(10000 * MS, 60000 * MS, 42000));
+    CHECK(!link_outlasts_silence(500 * MS, 60000 * MS, 4500));
+    CHECK(!link_outlasts_silence(10000 * MS, 5000 * MS, 4500));
+}
+
 int main(void)
 {
     RUN(test_time_that_nobody_was_there);
@@ -243,6 +270,7 @@ int main(void)
     RUN(test_an_expired_node_that_answers_keeps_its_links);
     RUN(test_a_large_cluster_that_was_paused_keeps_its_locks);
     RUN(test_leaders_with_different_lengths);
+    RUN(test_links_wait_as_long_as_elections_and_leases);
     RUN(test_a_short_silence);
     RUN(test_a_new_leader_first_applies);
     return 0;

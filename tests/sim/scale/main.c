@@ -5,12 +5,13 @@
  * disk. With --limited the nodes have a format level with no number above NODES_MAX; that run takes no phases. */
 #include "scale.h"
 
-#define LOOK_NS     (20 * MS)
-#define PATIENCE_NS (120 * SECOND)
-#define SPREAD_NS   SECOND /* between the first machine's start and the last one's */
-#define REBOOT_NS   (30 * SECOND)
-#define RETURN_NS   (20 * SECOND)
-#define REKEYING_NS (120 * SECOND)
+#define LOOK_NS               (20 * MS)
+#define PATIENCE_NS           (120 * SECOND)
+#define SPREAD_NS             SECOND /* between the first machine's start and the last one's */
+#define REBOOT_NS             (30 * SECOND)
+#define RETURN_NS             (20 * SECOND)
+#define REKEYING_NS           (120 * SECOND)
+#define LEADERLESS_FRAMES_MAX 100 /* a second, at any size */
 
 static struct {
     uint64_t at_ns, term;
@@ -271,6 +272,27 @@ static void lost_leader(void)
     restart(m);
 }
 
+/* A learner's traffic is then mostly with the voters that are left. */
+static void lost_quorum(void)
+{
+    const uint32_t lost = VOTERS / 2 + 1;
+    const struct machine *learner = some_learner();
+    for (uint32_t number = 1; number <= lost; number++)
+        machine_cut_power(&world.machines[number]);
+    run_for(2 * TABLES_LEASE_NS);
+    begin();
+    run_for(5 * SECOND);
+    const double frames = (double)learner->costs.frames / seconds_passed();
+    figure("no_quorum_learner_frames", frames);
+    MUST(frames < LEADERLESS_FRAMES_MAX, "a learner handles %.0f frames a second", frames);
+    for (uint32_t number = 1; number <= lost; number++)
+        event_add(world.now_ns, EVENT_BOOT, &world.machines[number], NULL);
+    begin();
+    run_for(LOOK_NS);
+    await_cluster();
+    figure("quorum_return_s", seconds_passed());
+}
+
 static void lost_frames(void)
 {
     world.loss = 20000;
@@ -325,6 +347,7 @@ static const struct phase {
               {"puts-2000", puts_2000},
               {"dead-node", dead_node},
               {"lost-leader", lost_leader},
+              {"lost-quorum", lost_quorum},
               {"lost-frames", lost_frames},
               {"rotate-key", rotate_key},
               {"power-cut", power_cut},
