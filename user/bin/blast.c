@@ -88,8 +88,7 @@ static int send_to(const char *host, long port, long megabytes)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     uint32_t ipv4;
-    handle_t net = net_service("blast");
-    if (!net || net_address("blast", net, host, &ipv4))
+    if (net_address("blast", host, &ipv4))
         return 1;
     to.sin_addr.s_addr = htonl(ipv4);
     int fd = socket(AF_INET, SOCK_STREAM, 0);

@@ -23,10 +23,8 @@ static int connect_to(const char *host, long port)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     uint32_t ipv4;
-    handle_t net = net_service("nc");
-    if (!net || net_address("nc", net, host, &ipv4))
+    if (net_address("nc", host, &ipv4))
         return -1;
-    os_handle_close(net);
     to.sin_addr.s_addr = htonl(ipv4);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof to) != 0)

@@ -48,7 +48,7 @@ int main(int argc, char **argv)
         (p.count == 2 && !cli_number(&p, "COUNT", p.operands[1], 1, COUNT_MAX, &count)))
         return cli_usage(&p, usage);
     handle_t net = net_service("ping");
-    if (!net || net_address("ping", net, p.operands[0], &ipv4))
+    if (!net || net_address("ping", p.operands[0], &ipv4))
         return 1;
     return ping(net, p.operands[0], ipv4, (long)count, (long)bytes, (uint32_t)wait_s * 1000);
 }

@@ -91,7 +91,7 @@ err_t bench_use_network(uint32_t node)
     char name[16];
     snprintf(name, sizeof name, "node%u", node);
     net = net_service("bench");
-    return net && net_address("bench", net, name, &to_ipv4) == 0 ? E_OK : E_NOT_FOUND;
+    return net && net_address("bench", name, &to_ipv4) == 0 ? E_OK : E_NOT_FOUND;
 }
 
 static err_t use(uint32_t node, int type, uint16_t port)

@@ -99,22 +99,12 @@ static int describe_machine(const struct system_info *system)
     return hw_list(json, "devices", false);
 }
 
-static int find_host(const char *name, uint32_t *ipv4_out)
-{
-    handle_t net = net_service("hw");
-    if (!net)
-        return 1;
-    int status = net_address("hw", net, name, ipv4_out);
-    os_handle_close(net);
-    return status;
-}
-
 int test_run(const char *host_name, bool as_json)
 {
     static struct json writer;
     struct system_info system;
     uint32_t host = 0;
-    if (host_name && find_host(host_name, &host))
+    if (host_name && net_address("hw", host_name, &host))
         return 1;
     err_t err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err;
     if (err != E_OK)
