@@ -63,3 +63,19 @@ op traffic 40 "What has passed between this server and the NIC since the server 
   out u64 sent_frames
   out u64 received_bytes
   out u64 sent_bytes
+
+op cluster_address 50 "The configured address of the cluster, whichever node holds it"
+  out u32 ipv4
+  fail E_NOT_FOUND
+
+op hold_cluster_address 51 "For the admin role: answer for the cluster address under this lock, from about a second after this call. The server closes the handle when it drops the address"
+  in  handle lock
+  fail E_NOT_FOUND, E_ACCESS, E_UNREACHABLE
+
+op renew_cluster_address 52 "For the admin role: go on answering for less than a second. answers: it does now. rival: the MAC address of a host that keeps claiming the address, or 0. E_STALE_FENCE: the address was dropped"
+  out bool answers
+  out u64 rival
+  fail E_ACCESS, E_STALE_FENCE
+
+op drop_cluster_address 53 "For the admin role: reset the connections to the cluster address, and close the lock's handle"
+  fail E_ACCESS

@@ -45,16 +45,35 @@ static bool fixed_address(const struct config *c, uint32_t *address_out, uint32_
     return true;
 }
 
-static const char *address_fault(const struct config *c)
+static const char *host_fault(uint32_t address, uint32_t host_mask)
 {
-    uint32_t address, host_mask;
-    if (!fixed_address(c, &address, &host_mask))
-        return NULL;
     if (address >> 24 == 0 || address >> 24 == 127 || address >> 24 >= 224)
         return "this is a reserved, loopback or multicast address, which other nodes cannot reach";
     if (host_mask > 1 && (address & host_mask) == 0)
         return "this is the address of the subnet, not of a host in it";
     return host_mask > 1 && (address & host_mask) == host_mask ? "this is the subnet's broadcast address" : NULL;
+}
+
+static const char *address_fault(const struct config *c)
+{
+    uint32_t address, host_mask;
+    return fixed_address(c, &address, &host_mask) ? host_fault(address, host_mask) : NULL;
+}
+
+static const char *cluster_address_fault(const struct config *c)
+{
+    const char *text = config_value(c, "cluster_address");
+    uint32_t own, host_mask;
+    if (!text)
+        return NULL;
+    const uint32_t address = take_ipv4(&text);
+    if (!fixed_address(c, &own, &host_mask))
+        return host_fault(address, 0);
+    if (address == own)
+        return "the cluster address must differ from every node's `address`";
+    if ((address ^ own) & ~host_mask)
+        return "the cluster address is outside the subnet of `address`, so this node cannot hold it";
+    return host_fault(address, host_mask);
 }
 
 static const char *gateway_fault(const struct config *c)
@@ -86,11 +105,10 @@ void config_warnings(const struct config *c, void (*warn)(void *context, uint32_
 {
     const struct {
         const char *key, *fault;
-    } checks[] = {{"node", name_fault(c)},
-                  {"address", address_fault(c)},
-                  {"gateway", gateway_fault(c)},
-                  {"watchdog_s", watchdog_fault(c)},
-                  {config_value(c, "lease_ms") ? "lease_ms" : "election_ms", lease_fault(c)}};
+    } checks[] = {
+        {"node", name_fault(c)},           {"address", address_fault(c)},
+        {"gateway", gateway_fault(c)},     {"cluster_address", cluster_address_fault(c)},
+        {"watchdog_s", watchdog_fault(c)}, {config_value(c, "lease_ms") ? "lease_ms" : "election_ms", lease_fault(c)}};
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++)
         if (checks[i].fault)
             warn(context, config_line(c, checks[i].key), checks[i].fault);

@@ -2,6 +2,7 @@
 #include "server.h"
 
 #include "../peer/peer.h"
+#include "interface/floating.h"
 #include "tcp/flow.h"
 
 #include <abi/socket.h>
@@ -119,7 +120,11 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .resolve_ipv6 = handle_resolve_ipv6,
                                                .traffic = handle_traffic,
                                                .search = search_handle,
-                                               .time = ntp_handle_time};
+                                               .time = ntp_handle_time,
+                                               .cluster_address = floating_handle_address,
+                                               .hold_cluster_address = floating_handle_hold,
+                                               .renew_cluster_address = floating_handle_renew,
+                                               .drop_cluster_address = floating_handle_drop};
 
 /* ---- the loop ---- */
 
@@ -205,6 +210,7 @@ _Noreturn void os_main(const struct startup *startup)
     heap_start();
     lwip_init();
     net.vlan = setting_number("vlan");
+    floating_start();
     views_start();
     resolve_start();
     ntp_configure();

@@ -38,9 +38,9 @@ BENCH_TARGETS += bench-access
 bench-access: setup-bench $(BUILD)/shoal.img
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.access
 
-BENCH_TARGETS += bench-clocks bench-flood
-.PHONY: bench-clocks bench-flood
-bench-clocks bench-flood: bench-%: build
+BENCH_TARGETS += bench-address bench-clocks bench-flood
+.PHONY: bench-address bench-clocks bench-flood
+bench-address bench-clocks bench-flood: bench-%: build
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.$*
 
 BENCH_TARGETS += bench-jobs

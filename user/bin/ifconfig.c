@@ -1,10 +1,16 @@
 /* ifconfig: this node's network card and address. */
+#include <abi/cluster_address.h>
 #include <arpa/inet.h>
 #include <cli/net.h>
+#include <idl/cluster.h>
 #include <idl/net.h>
 #include <os/log.h>
+#include <os/service.h>
 #include <os/syscall.h>
+#include <shoal/cluster.h>
 #include <stdio.h>
+
+#define HOLDER_MS 2000u
 
 static void print_address(const char *label, uint32_t ipv4)
 {
@@ -31,6 +37,25 @@ static void print_interface(handle_t net)
         printf("vlan    %u\n", (unsigned)vlan);
     for (size_t i = 0; i < bytes / sizeof *dns; i++)
         print_address("dns    ", ntohl(dns[i]));
+}
+
+static void print_cluster_address(handle_t net)
+{
+    char text[INET_ADDRSTRLEN], election[sizeof CLUSTER_ADDRESS_PREFIX + sizeof text],
+        holder[CLUSTER_ELECTED_VALUE_MAX];
+    uint32_t ipv4, bytes;
+    if (net_cluster_address(net, DEADLINE_NEVER, &ipv4) != E_OK)
+        return;
+    inet_ntop(AF_INET, &(struct in_addr){htonl(ipv4)}, text, sizeof text);
+    snprintf(election, sizeof election, CLUSTER_ADDRESS_PREFIX "%s", text);
+    const err_t err = cluster_elected(shoal_cluster(), os_deadline_ms(HOLDER_MS), election, NULL, NULL, NULL, holder,
+                                      sizeof holder, &bytes);
+    if (err == E_OK)
+        printf("cluster %s, %.*s\n", text, (int)bytes, holder);
+    else if (err == E_NOT_FOUND)
+        printf("cluster %s, not held: `status` shows why\n", text);
+    else
+        printf("cluster %s, holder unknown: %s\n", text, os_error_text(err));
 }
 
 int main(int argc, char **argv)
@@ -60,5 +85,6 @@ int main(int argc, char **argv)
            (unsigned)(mac >> 40 & 255));
     printf("state   %s\n", text);
     print_interface(net);
+    print_cluster_address(net);
     return 0;
 }

@@ -2,12 +2,14 @@
  *
  *   - closing the last one releases the lock;
  *   - a call that names it (TAG_FENCED) is stamped with its fence, while the lock is surely still held;
- *   - a call *to* it (CLUSTER_HELD_WAIT) is answered when the lock is lost (E_STALE_FENCE) or given back (E_GONE).
+ *   - a call *to* it (CLUSTER_HELD_WAIT) is answered when the lock is lost (E_STALE_FENCE) or given back (E_GONE);
+ *   - CLUSTER_HELD_UNTIL tells until when the lease is sure.
  *
  * A lock is lost when the tables say so: the lease of this node ended. This node learns that late, or while it was cut
  * off not at all; but it knows until when its lease was sure. From then on the processes that hold locks are frozen:
  * until the lease is renewed, and they go on as if nothing had been, or until the loss is known, which is the first
  * that they are told. */
+#include <abi/held_until.h>
 #include <base/compare.h>
 #include <base/sha256.h>
 
@@ -30,11 +32,14 @@ void cluster_lock_id(struct tables_text name, uint64_t id_out[2])
 static err_t held_called(struct endpoint *e, struct call *c)
 {
     struct held *h = e->context;
-    if (TAG_OP(c->tag) != CLUSTER_HELD_WAIT)
+    if (TAG_OP(c->tag) != CLUSTER_HELD_WAIT && TAG_OP(c->tag) != CLUSTER_HELD_UNTIL)
         return E_BAD_SYSCALL;
     if (h->over)
         return h->over;
-    list_append(&h->waiters, &c->node);
+    if (TAG_OP(c->tag) == CLUSTER_HELD_WAIT)
+        list_append(&h->waiters, &c->node);
+    else
+        (void)call_answer(c, &(struct ipc_message){.tag = TAG(E_OK, 1, 0, 0), .words = {cluster.lease_until_ns}});
     return E_OK;
 }
 

@@ -4,6 +4,7 @@
 
 #include "../../peer/peer.h"
 #include "../tcp/flow.h"
+#include "floating.h"
 #include "frames.h"
 #include "loans.h"
 #include "nic_choice.h"
@@ -108,6 +109,8 @@ static lwip_err_t output(struct netif *netif, struct pbuf *p)
 {
     if (!net.card)
         return ERR_IF;
+    if (!floating_may_send(p))
+        return ERR_OK;
     const bool may_pass = frame_is_vital(p->payload, p->len) || (!must_yield(p) && card_has_space(TRAFFIC_USUAL));
     if (may_pass && frame_put(&card.tx, p) == E_OK)
         return ERR_OK;

@@ -1,6 +1,7 @@
 /* IPv4 address conflict detection. The node uses a new address at once and sends ARP probes (RFC 5227) meanwhile, so
  * the check adds nothing to the boot. A contested new lease is declined; any other conflict is reported. */
-#include "../server.h"
+#include "arp.h"
+#include "floating.h"
 
 #include <base/format.h>
 #include <os/log.h>
@@ -8,11 +9,6 @@
 #include <string.h>
 
 enum { PROBES = 3, PROBE_MS = 1000, RETRY_MS = 2000, REPORT_MS = 60000 };
-
-struct __attribute__((packed)) arp_frame {
-    struct eth_hdr ethernet;
-    struct etharp_hdr arp;
-};
 
 static ip4_addr_t watched;
 static uint32_t probes_sent;
@@ -23,19 +19,7 @@ static void probe(void *context)
     if (probes_sent++ == PROBES)
         return;
     sys_timeout(PROBE_MS, probe, NULL);
-    struct etharp_hdr request = {.hwtype = PP_HTONS(1),
-                                 .proto = PP_HTONS(ETHTYPE_IP),
-                                 .hwlen = ETH_HWADDR_LEN,
-                                 .protolen = sizeof watched,
-                                 .opcode = PP_HTONS(ARP_REQUEST)};
-    memcpy(&request.shwaddr, net.netif.hwaddr, ETH_HWADDR_LEN);
-    memcpy(&request.dipaddr, &watched, sizeof watched);
-    struct pbuf *p = pbuf_alloc(PBUF_LINK, sizeof request, PBUF_RAM);
-    if (!p)
-        return;
-    pbuf_take(p, &request, sizeof request);
-    ethernet_output(&net.netif, p, &request.shwaddr, &ethbroadcast, ETHTYPE_ARP);
-    pbuf_free(p);
+    arp_probe(watched);
 }
 
 static uint8_t *put_option(uint8_t *at, uint8_t code, const void *value, uint8_t bytes)
@@ -108,12 +92,10 @@ static void found_conflict(const uint8_t *mac)
 
 lwip_err_t conflict_input(struct pbuf *p, struct netif *netif)
 {
-    const struct arp_frame *frame = p->payload;
-    if (p->len >= sizeof *frame && frame->ethernet.type == PP_HTONS(ETHTYPE_ARP) && watched.addr &&
-        memcmp(&frame->arp.sipaddr, &watched, sizeof watched) == 0 &&
-        memcmp(&frame->arp.shwaddr, netif->hwaddr, ETH_HWADDR_LEN) != 0)
-        found_conflict(frame->arp.shwaddr.addr);
-    return ethernet_input(p, netif);
+    const struct etharp_hdr *arp = arp_of_frame(p);
+    if (arp && watched.addr && arp_is_foreign_claim(arp, watched))
+        found_conflict(arp->shwaddr.addr);
+    return floating_admits(p) ? ethernet_input(p, netif) : ERR_VAL;
 }
 
 void conflict_watch(void)

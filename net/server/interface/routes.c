@@ -3,7 +3,7 @@
  * The longest matching prefix wins. Among equal ones the link's own networks go first, and then the order of the list
  * counts. A router of 0.0.0.0 means that the network is on the link. Every router is taken to be on the link, also if
  * it is outside the subnet. A packet that matches nothing goes to the gateway. */
-#include "../server.h"
+#include "floating.h"
 
 #include <os/log.h>
 #include <string.h>
@@ -71,6 +71,8 @@ static int bits_on_link(const struct netif *netif, const ip4_addr_t *to)
 
 lwip_err_t routes_output(struct netif *netif, struct pbuf *packet, const ip4_addr_t *to)
 {
+    if (floating_is_held(&(ip_addr_t)IPADDR4_INIT(to->addr)))
+        return netif_loop_output(netif, packet);
     int best = bits_on_link(netif, to);
     const ip4_addr_t *hop = best == NO_MATCH ? netif_ip4_gw(netif) : to;
     for (const struct route *r = routes; r < routes + route_count; r++) {

@@ -1,4 +1,5 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
+#include "../interface/floating.h"
 #include "../interface/loans.h"
 #include "../sockets/socket.h"
 
@@ -243,7 +244,7 @@ static err_t connect_socket(struct sock *s, struct operation *op)
         err = E_UNREACHABLE;
     if (err == E_OK && !s->tcp->local_port && !ports_claim_ephemeral(s))
         err = E_SOCKET_NOT_LOCAL;
-    const bool is_local = err == E_OK && inet_is_own(&ip);
+    const bool is_local = err == E_OK && (inet_is_own(&ip) || floating_is_held(&ip));
     if (is_local)
         err = tcp_local_aim(s->tcp, &ip, op->to->port);
     else if (err == E_OK)

@@ -1,4 +1,5 @@
 /* UDP sockets. */
+#include "../interface/floating.h"
 #include "../sockets/socket.h"
 
 #include <string.h>
@@ -130,7 +131,8 @@ static err_t send_from(struct sock *s, struct pbuf *p, const ip_addr_t *ip, cons
     const err_t err = inet_local(s, &local, &source);
     if (ip_addr_isany_val(source) || ip_addr_ismulticast(&source) || ip_addr_isbroadcast(&source, &net.netif))
         return port_error(udp_sendto(s->udp, p, ip, to->port));
-    struct netif *route = err || source.type != ip->type ? NULL : ip_route(&source, ip);
+    const bool is_own = !err || floating_is_held(&source);
+    struct netif *route = !is_own || source.type != ip->type ? NULL : ip_route(&source, ip);
     if (!route)
         return E_UNREACHABLE;
     const err_t refusal = ports_overlap(&source, &s->udp->local_ip) ? E_OK : ports_check(s, &source, s->local.port);

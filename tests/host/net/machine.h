@@ -39,6 +39,16 @@ extern handle_t process_endpoint;
 
 uint32_t process_heap_blocks(void);
 
+/* What the kernel says of any lock. */
+extern struct lock_state {
+    err_t err;
+    uint64_t until_ns;
+} the_lock;
+
+/* ---- clock.c ---- */
+
+extern uint64_t hardware_clock_lead_s; /* over the monotonic clock */
+
 /* ---- nic.c: addresses are in host byte order ---- */
 
 #define OWN_IPV4   0x0a000001u
@@ -75,6 +85,10 @@ extern struct nic {
     struct datagram last;
     uint32_t arp_requests; /* for other hosts */
     uint32_t arp_target;   /* of the latest request for another host */
+    uint32_t watched;      /* an address that no host has, unless claims_watched is set */
+    bool claims_watched;
+    uint32_t watched_probes, watched_announcements, watched_replies; /* ARP packets that the server sent for it */
+    uint32_t watched_packets;                                        /* with it as their source */
 } nic;
 
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */
@@ -86,6 +100,7 @@ void nic_receive(const void *frame, uint32_t bytes);
 void nic_receive_packet(const uint8_t *ipv4, uint32_t bytes);
 void nic_receive_merged(const uint8_t *ipv4, uint32_t bytes); /* TCP whose checksums the driver has verified */
 void nic_receive_arp_reply(uint32_t ipv4);
+void nic_receive_arp_request(uint32_t ipv4);
 void nic_receive_ipv4(uint32_t from, uint32_t to, uint8_t protocol, uint16_t fragment, const void *data,
                       uint32_t bytes);
 void nic_receive_ipv6(uint8_t protocol, const void *data, uint32_t bytes);

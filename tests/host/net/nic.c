@@ -209,15 +209,25 @@ void nic_receive_ipv6(uint8_t protocol, const void *data, uint32_t bytes)
     nic_receive(frame, ETHERNET_BYTES + IPV6_BYTES + bytes);
 }
 
-void nic_receive_arp_reply(uint32_t ipv4)
+static void receive_arp(uint8_t operation, uint32_t sender, uint32_t target)
 {
-    static const uint8_t head[] = {0, 1, TYPE_IPV4 >> 8, 0, MAC_BYTES, 4, 0, ARP_REPLY};
+    const uint8_t head[] = {0, 1, TYPE_IPV4 >> 8, 0, MAC_BYTES, 4, 0, operation};
     uint8_t frame[FRAME_MAX], *arp = memcpy(begin_frame(frame, TYPE_ARP), head, sizeof head);
     put_big_endian(arp + ARP_SENDER, OTHER_MAC, MAC_BYTES);
-    put_big_endian(arp + ARP_SENDER + MAC_BYTES, ipv4, 4);
+    put_big_endian(arp + ARP_SENDER + MAC_BYTES, sender, 4);
     put_big_endian(arp + ARP_TARGET, OWN_MAC, MAC_BYTES);
-    put_big_endian(arp + ARP_TARGET + MAC_BYTES, OWN_IPV4, 4);
+    put_big_endian(arp + ARP_TARGET + MAC_BYTES, target, 4);
     nic_receive(frame, ETHERNET_BYTES + ARP_BYTES);
+}
+
+void nic_receive_arp_reply(uint32_t ipv4)
+{
+    receive_arp(ARP_REPLY, ipv4, OWN_IPV4);
+}
+
+void nic_receive_arp_request(uint32_t ipv4)
+{
+    receive_arp(ARP_REQUEST, OTHER_IPV4, ipv4);
 }
 
 static void receive_udp(const struct datagram *ends, bool reversed, const void *data, uint32_t bytes)
@@ -269,10 +279,23 @@ static void note_datagram(const uint8_t *ip, uint32_t bytes)
     memcpy(nic.last.data, ip + sizeof last_headers, nic.last.bytes);
 }
 
+static void note_watched_arp(const uint8_t *arp)
+{
+    const uint32_t target = get_big_endian(arp + ARP_TARGET + MAC_BYTES, 4);
+    const uint32_t sender = get_big_endian(arp + ARP_SENDER + MAC_BYTES, 4);
+    nic.watched_probes += !sender && target == nic.watched;
+    nic.watched_announcements += sender == nic.watched && target == nic.watched;
+    nic.watched_replies += sender == nic.watched && get_big_endian(arp + ARP_OPERATION, 2) == ARP_REPLY;
+    if (target == nic.watched && nic.claims_watched)
+        nic_receive_arp_reply(target);
+}
+
 static void take_frame(uint8_t *frame, uint32_t bytes)
 {
     uint8_t *packet = frame + ETHERNET_BYTES;
     const uint32_t type = get_big_endian(frame + ETHERNET_TYPE, 2);
+    if (type == TYPE_ARP && nic.watched)
+        note_watched_arp(packet);
     if (type == TYPE_ARP && get_big_endian(packet + ARP_OPERATION, 2) == ARP_REQUEST) {
         const uint32_t target = get_big_endian(packet + ARP_TARGET + MAC_BYTES, 4);
         const uint32_t sender = get_big_endian(packet + ARP_SENDER + MAC_BYTES, 4);
@@ -284,6 +307,7 @@ static void take_frame(uint8_t *frame, uint32_t bytes)
     }
     if (type != TYPE_IPV4)
         return;
+    nic.watched_packets += get_big_endian(packet + IPV4_FROM, 4) == nic.watched;
     if (packet[IPV4_PROTOCOL] == PROTOCOL_UDP && !get_big_endian(packet + IPV4_FRAGMENT, 2))
         note_datagram(packet, bytes - ETHERNET_BYTES);
     if (get_big_endian(packet + IPV4_TO, 4) != OTHER_IPV4)

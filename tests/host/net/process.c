@@ -2,6 +2,7 @@
 #include "machine.h"
 
 #include <base/assert.h>
+#include <os/fence.h>
 #include <os/log.h>
 #include <os/serve.h>
 #include <os/thread.h>
@@ -45,6 +46,14 @@ err_t __wrap_os_serve(struct server *s)
 bool watch_signal(handle_t notification, uint64_t bits)
 {
     return os_signal(notification, bits) == E_OK && bits & AWAITED_BIT;
+}
+
+struct lock_state the_lock = {.until_ns = UINT64_MAX};
+
+err_t os_fence_until(handle_t lock, uint64_t deadline, uint64_t *until_ns_out)
+{
+    *until_ns_out = the_lock.until_ns;
+    return the_lock.err;
 }
 
 /* ---- memory ---- */

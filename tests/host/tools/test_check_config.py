@@ -122,3 +122,11 @@ def test_no_break_spaces_are_spaces_except_in_a_command(check):
                  "labels = Gpu=A100, ssd=1\nrun =\u00a0echo a\u00a0b\n")
     assert not done.stderr and sorted(done.stdout.splitlines()) == [
         "address = 10.0.0.0/31", "disk = auto", "labels = Gpu=A100, ssd=1", "ntp = a.example, 10.0.0.1", "run = echo a\u00a0b"]
+
+
+@pytest.mark.parametrize("own, shared, warning", [
+    ("10.0.0.5/25", "10.0.0.100", ""), ("dhcp", "10.0.0.255", ""), ("10.0.0.5/25", "10.0.0.200", "outside the subnet"),
+    ("10.0.0.5/25", "10.0.0.5", "must differ"), ("10.0.0.5/25", "10.0.0.127", "broadcast"), ("dhcp", "224.0.0.1", "multicast")])
+def test_a_cluster_address_that_cannot_work_warns(check, own, shared, warning):
+    done = check(f"address = {own}\ncluster_address = {shared}\n")
+    assert done.returncode == 0 and warning in done.stderr and bool(done.stderr) == bool(warning)

@@ -19,4 +19,5 @@ void timer_set(struct timer *t, uint64_t at_us);
 void timers_run(uint64_t now_us);
 uint64_t timers_next_us(void); /* no timer is due before */
 
-uint64_t port_clock_ns(void); /* what timer_now_us reads */
+uint64_t port_clock_ns(void);         /* what timer_now_us reads */
+uint64_t port_hardware_clock_s(void); /* as CLOCK_ID_HARDWARE_S */

@@ -15,3 +15,7 @@ handle_t os_fence(handle_t lock);
 /* Waits until the lock is lost (E_STALE_FENCE): its node's lease ended, or an operator took it away. E_UNKNOWN at the
  * deadline; E_GONE when it was given back: by unlock, or by closing the last handle. */
 err_t os_fence_lost(handle_t lock, uint64_t deadline);
+
+/* The time of this node's monotonic clock until which the lock is sure, unless it is given back, taken away or its
+ * owner ends. That time may have passed. The errors are those of os_fence_lost. It does not wait. */
+err_t os_fence_until(handle_t lock, uint64_t deadline, uint64_t *until_ns_out);

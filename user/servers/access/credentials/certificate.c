@@ -1,4 +1,4 @@
-/* Issues certificates. A node's certificate follows from stored keys, the node's names and address, and the current
+/* Issues certificates. A node's certificate follows from stored keys, the node's names and addresses, and the current
  * period of 90 days. So it is the same after a restart, and it is renewed without anything being stored.
  *
  * Browsers reject two different certificates that share a serial number. So the same request must give the same bytes,
@@ -30,7 +30,7 @@
 #define YEAR_2020      1577836800LL
 #define YEAR_2025      1735689600LL
 #define YEAR_2100      4102444800LL
-enum { SERIAL_BYTES = 15, NAMES_MAX = 4 + TLS_NAMES_MAX };
+enum { SERIAL_BYTES = 15, NAMES_MAX = 5 + TLS_NAMES_MAX };
 
 struct name {
     int type; /* GEN_DNS or GEN_IPADD */
@@ -394,6 +394,7 @@ void certificate_basis_read(struct certificate_basis *basis)
 static bool issue_to_node(const struct certificate_basis *basis, char pem[SECRET_BYTES])
 {
     char authority[SECRET_BYTES], extra[SECRET_BYTES], scope[SECRET_BYTES], address[ADDRESS_TEXT_BYTES];
+    const char *cluster_address = getenv("cluster_address");
     struct request r = {.from = YEAR_2020, .until = YEAR_2100 - 1};
     if (basis->period_start) {
         r.from = basis->period_start - MARGIN_S;
@@ -405,6 +406,8 @@ static bool issue_to_node(const struct certificate_basis *basis, char pem[SECRET
     add_name(&r, scope, "localhost");
     add_name(&r, scope, address);
     add_name(&r, scope, "127.0.0.1");
+    if (cluster_address)
+        add_name(&r, scope, cluster_address);
     (void)secret_read(SECRET_TLS_NAMES, extra);
     for (char *rest, *name = strtok_r(extra, " ", &rest); name; name = strtok_r(NULL, " ", &rest))
         add_name(&r, scope, name);

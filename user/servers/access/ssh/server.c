@@ -13,6 +13,7 @@
 #include <idl/file.h>
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
+#include <netinet/in.h>
 #include <os/account.h>
 #include <os/account_site.h>
 #include <os/log.h>
@@ -263,7 +264,8 @@ int ssh_main(int argc, char **argv)
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &client.notification))
         return 1;
     if (!handshake(session, host_key) || ssh_event_add_session(event, session)) {
-        os_log_warning("ssh: key exchange with %s failed", client.address);
+        if (client.peer != INADDR_LOOPBACK) /* the address server checks that SSH answers */
+            os_log_warning("ssh: key exchange with %s failed", client.address);
         return 1;
     }
     atexit(channels_kill_programs);
