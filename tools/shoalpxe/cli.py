@@ -69,7 +69,9 @@ def run_serve(options: argparse.Namespace) -> None:
     if settings.get("address", "dhcp") != "dhcp":
         say(f"warning: every machine will take the address {settings['address']}; use `address = dhcp`")
     proxy = wants_proxy(options)
-    service = dnsmasq.Service(options.interface, own, options.port, proxy, lease_range(options, proxy))
+    service = dnsmasq.Service(options.interface, own, options.port, proxy, lease_range(options, proxy),
+                              cluster_address=settings.get("cluster_address", ""))
+    service.check_settings(settings)
     if plan:
         service = dataclasses.replace(service, is_gateway=True, serves_dns=not control.host_serves_dns(plan),
                                       search_domains=control.search_domains())

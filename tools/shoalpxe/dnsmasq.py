@@ -1,10 +1,10 @@
 """dnsmasq provides DHCP or proxy DHCP, TFTP, and a gateway's DNS. This module builds its command and reads its log."""
 import dataclasses
 import re
-from ipaddress import IPv4Interface
+from ipaddress import IPv4Address, IPv4Interface
 from pathlib import Path
 
-from . import network
+from . import PxeError, network
 from .files import BIOS_NOTICE, LOADER
 
 # Client architectures of DHCP option 93.
@@ -35,6 +35,7 @@ class Service:
     is_gateway: bool = False  # leases name this host for DNS and NTP
     serves_dns: bool = False
     search_domains: tuple[str, ...] = ()
+    cluster_address: str = ""  # as configured at the start; it is never leased
 
     def command(self, served: Path, leases: Path) -> list[str]:
         return [network.program("dnsmasq", "dnsmasq-base"), "--keep-in-foreground", "--log-facility=-", "--pid-file=",
@@ -53,13 +54,30 @@ class Service:
         ip = IPv4Interface(address).ip
         if ip == self.own.ip:
             return f"{ip} is the address of this server"
+        if str(ip) == self.cluster_address:
+            return f"{ip} is the cluster address"
         if ip not in self.own.network:
             return f"{ip} is outside this server's subnet {self.own.network}; nodes in other subnets need `peers`"
-        leased = not self.proxy and any(low <= ip <= high for low, high in self._pool())
-        return f"this server can lease {ip} to another machine; it is the {self.describe()}" if leased else ""
+        return f"this server can lease {ip} to another machine; it is the {self.describe()}" if self._leases(ip) else ""
+
+    def check_settings(self, settings: dict[str, str]) -> None:
+        """Raises if the machines must not get these settings from this server."""
+        if address := settings.get("cluster_address"):
+            network.check_cluster_address(self.own, address, is_only_subnet=not self.proxy)
+            if self._leases(IPv4Address(address)):
+                raise PxeError(f"this server can lease the new cluster_address {address}; restart the server")
+
+    def lease_warning(self, leases: Path) -> str:
+        """A running machine keeps its address, because leases do not expire."""
+        rows = [line.split() for line in leases.read_text(errors="replace").splitlines()] if leases.exists() else []
+        return next((f"warning: the cluster address {self.cluster_address} was leased to {row[1]}; reboot that machine"
+                     for row in rows if row[2:3] == [self.cluster_address]), "")
+
+    def _leases(self, ip: IPv4Address) -> bool:
+        return not self.proxy and any(low <= ip <= high for low, high in self._pool())
 
     def _pool(self) -> list[network.Range]:
-        return network.pool(self.own, self.lease_range)
+        return network.pool(self.own, self.lease_range, self.cluster_address)
 
     def _pool_size(self) -> int:
         return sum(int(high) - int(low) + 1 for low, high in self._pool())

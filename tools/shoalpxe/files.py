@@ -2,6 +2,7 @@
 import dataclasses
 import struct
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from . import PxeError, config
@@ -50,6 +51,7 @@ class BootFiles:
     stamps: list[int] = dataclasses.field(default_factory=list)
     admin_keys: list[str] = dataclasses.field(default_factory=list)      # beside those of `ssh_key`
     drivers: list[Driver] = dataclasses.field(default_factory=list)      # of the image, as last served
+    check: Callable[[config.Settings], None] = lambda settings: None     # raises for settings that must not be served
 
     def refresh(self) -> bool:
         """Returns whether anything changed. Invalid input raises once, and the last good files stay."""
@@ -59,6 +61,7 @@ class BootFiles:
             return False
         self.stamps = stamps
         settings = config.read(self.build, self.config_path)
+        self.check(settings)
         keys = ", ".join(filter(None, [settings.get("ssh_key"), *self.admin_keys]))
         text = config.render(settings | self.added | ({"ssh_key": keys} if keys else {})).encode(errors="surrogateescape")
         check_size(self.config_path, text)

@@ -50,8 +50,14 @@ def read_range(text: str) -> Range:
     return first, last
 
 
-def pool(own: IPv4Interface, chosen: Range | None = None) -> list[Range]:
-    """The chosen range, or else the upper half of the subnet or all of a small one. The server's address is left out."""
+def _without(parts: list[tuple[int, int]], address: int) -> list[tuple[int, int]]:
+    return [part for low, high in parts for part in ((low, min(high, address - 1)), (max(low, address + 1), high))]
+
+
+def pool(own: IPv4Interface, chosen: Range | None = None, reserved: str = "") -> list[Range]:
+    """The chosen range, or else the upper half of the subnet or all of a small one.
+
+    The server's address and the reserved one are left out."""
     network = own.network
     skipped = network.num_addresses // 2 if network.num_addresses > 128 else 1
     first, last, server = int(network.network_address) + skipped, int(network.broadcast_address) - 1, int(own.ip)
@@ -59,11 +65,22 @@ def pool(own: IPv4Interface, chosen: Range | None = None) -> list[Range]:
         if not all(network.network_address < end < network.broadcast_address for end in chosen) or set(chosen) == {own.ip}:
             raise PxeError(f"--lease-range {chosen[0]}-{chosen[1]}: expected addresses for other hosts of {network}")
         first, last = map(int, chosen)
-    parts = ((first, min(last, server - 1)), (max(first, server + 1), last))
+    parts = _without([(first, last)], server)
+    if reserved:
+        parts = _without(parts, int(IPv4Address(reserved)))
     ranges = [(IPv4Address(low), IPv4Address(high)) for low, high in parts if low <= high]
     if not ranges:
         raise PxeError(f"{own} leaves no address for a machine; use a shorter prefix")
     return ranges
+
+
+def check_cluster_address(own: IPv4Interface, text: str, is_only_subnet: bool) -> None:
+    """Another DHCP server may put the nodes into another subnet than this host's."""
+    address, network = IPv4Address(text), own.network
+    if address == own.ip:
+        raise PxeError(f"cluster_address {address} is the address of this server")
+    if is_only_subnet and not network.network_address < address < network.broadcast_address:
+        raise PxeError(f"cluster_address {address} is not the address of a host in the nodes' subnet {network}")
 
 
 def arp_warning(machines: int, setting: Path = ARP_LIMIT) -> str:

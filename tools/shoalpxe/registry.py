@@ -19,7 +19,7 @@ APPLICANTS_MAX = 4 * CLUSTER_NODES_MAX  # a machine that restarts has two reques
 INVENTORY_TRIES = 5   # after this many, a machine is listed without its devices
 GONE_S = 60.0         # a machine that stopped asking this long ago is forgotten
 FOREIGN_WAIT_S = 60.0  # a machine with another key waits this long, then boots with that key
-SHARED_KEYS = ("cluster", "voters", "genesis", "enrol", "enrol_key", "key_store")  # not for one machine
+SHARED_KEYS = ("cluster", "cluster_address", "voters", "genesis", "enrol", "enrol_key", "key_store")  # not for one machine
 OWN_SETTINGS_MAX = SETTINGS_MAX - 200  # the rest is for the server's lines
 NOT_SEEN = "no boot seen in this run"
 

@@ -13,6 +13,7 @@ from .console import say
 from .endpoints import Endpoints
 from .files import BootFiles
 from .gateway import Plan, control
+from .gateway.target import Targets
 from .loader_watch import LoaderWatch
 from .registry import Registry
 from .state import State
@@ -59,12 +60,14 @@ def follow_log(lines: IO[str], path: Path, ready: str, loaders: LoaderWatch) -> 
                 previous = event
 
 
-def open_gateway(plan: Plan | None, service: dnsmasq.Service, endpoints: Endpoints,
+def open_gateway(plan: Plan | None, service: dnsmasq.Service, endpoints: Endpoints, files: BootFiles,
                  folder: Path) -> contextlib.AbstractContextManager[subprocess.Popen[str] | None]:
-    def nodes() -> list[str]:
+    def targets() -> Targets:
         with endpoints.lock:
             addresses = endpoints.registry.addresses() if endpoints.registry else []
-        return [address for address in addresses if IPv4Address(address) in service.own.network]
+        shared = files.settings.get("cluster_address", "")
+        return Targets(shared if shared and IPv4Address(shared) in service.own.network else "",
+                       [address for address in addresses if IPv4Address(address) in service.own.network])
 
     if not plan:
         control.clean_up(folder)
@@ -77,9 +80,9 @@ def open_gateway(plan: Plan | None, service: dnsmasq.Service, endpoints: Endpoin
             "as router, DNS and NTP server")
     if not service.serves_dns:
         say(f"gateway: this host's own DNS server has {plan.address}; it must answer {plan.subnet}")
-    if plan.forwards() and not endpoints.registry:
-        say("warning: without enrolment the server knows no node, so it forwards neither SSH nor HTTPS")
-    return control.running(plan, folder, nodes)
+    if plan.forwards() and not endpoints.registry and not service.cluster_address:
+        say("warning: without enrolment or cluster_address the server knows no node, so it forwards neither SSH nor HTTPS")
+    return control.running(plan, folder, targets)
 
 
 def run_periodic_work(files: BootFiles, endpoints: Endpoints, process: subprocess.Popen[str],
@@ -107,7 +110,10 @@ def run_periodic_work(files: BootFiles, endpoints: Endpoints, process: subproces
 def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: bool, plan: Plan | None) -> None:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     registry = open_registry(service, files, folder, by_hand)
+    files.check = service.check_settings
     files.refresh()
+    if warning := service.lease_warning(folder / "leases"):
+        say(warning)
     endpoints = Endpoints(files.folder, registry, say)
     say(f"serving {files.config_path} on {service.interface} ({service.own}); {service.describe()}")
     ready = "ready: power the machines on" + (", then type `approve all`" if registry else "") + ". Ctrl-C ends the server."
@@ -117,7 +123,7 @@ def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: boo
         subprocess.run(network.as_root(["true"]), check=False)
     commands = remote.listening(folder, registry, endpoints.lock) if registry else contextlib.nullcontext()
     with (endpoints.listening(str(service.own.ip), service.http_port), commands,
-          open_gateway(plan, service, endpoints, folder) as gateway,
+          open_gateway(plan, service, endpoints, files, folder) as gateway,
           subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                            errors="replace", process_group=0) as process):
         log_reader = threading.Thread(target=follow_log, args=(process.stdout, log, ready, endpoints.loaders), daemon=True)

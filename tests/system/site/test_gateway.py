@@ -16,6 +16,7 @@ from ssh_options import QUICK_EXCHANGE
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
 
 GATEWAY = ("--uplink", "wan")
+SHARED = "192.0.2.100"  # the cluster address
 FIREWALLS = {
     "iptables": "iptables -P FORWARD DROP; iptables -P INPUT DROP; iptables -A INPUT -p udp --dport 7480 -j ACCEPT;"
                 "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; iptables -A FORWARD -p tcp --dport 25 -j DROP",
@@ -105,6 +106,36 @@ def test_the_forward_follows_a_node_that_answers(site):
     third.stop_listening()
     server.expect("no node answers")
     until(lambda: site.outside.call(UPLINK, 2222) == "refused")
+
+
+def test_the_forward_prefers_the_cluster_address(site):
+    first, second = site.add_nodes(SHOAL, SHOAL)
+    site.config.write_text(site.config.read_text() + f"cluster_address = {SHARED}\n")
+    server = site.serve(*GATEWAY)
+    assert "192.0.2.66 to 192.0.2.99, 192.0.2.101 to" in server.text
+    site.announce(first, second)
+    until(lambda: "node1" in site.outside.call(UPLINK, 2222))
+    second.shell(f"ip addr add {SHARED}/26 dev eth0")
+    server.expect(f"forwarding 2222 and 8443 to {SHARED}")
+    until(lambda: "https node2" in site.outside.call(UPLINK, 8443))
+    second.shell(f"ip addr del {SHARED}/26 dev eth0")
+    until(lambda: "node1" in site.outside.call(UPLINK, 2222))
+    site.config.write_text(site.config.read_text() + "cluster_address = 192.0.2.101\n")
+    server.expect("can lease the new cluster_address 192.0.2.101; restart the server; still serving")
+
+
+def test_a_bad_cluster_address_is_refused_and_an_old_lease_is_named(site):
+    site.add_nodes(SHOAL)
+    original = site.config.read_text()
+    for address, error in ((INSIDE, "is the address of this server"), ("192.0.2.1", "in the nodes' subnet 192.0.2.64/26"),
+                           ("192.0.2.127", "not the address of a host")):
+        site.config.write_text(f"{original}cluster_address = {address}\n")
+        server = site.start_server()
+        server.expect(error)
+        assert server.process.wait() == 1
+    site.config.write_text(f"{original}cluster_address = {SHARED}\n")
+    (site.folder / "state/leases").write_text(f"0 02:00:00:00:01:01 {SHARED} * *\n")
+    assert f"{SHARED} was leased to 02:00:00:00:01:01; reboot that machine" in site.serve().text
 
 
 def test_the_uplink_changes_its_address_and_is_plugged_in_again(site):
@@ -245,10 +276,11 @@ def test_a_machine_boots_behind_the_gateway(site):
     (files / "file").write_text("".join(f"{number}\n" for number in range(100_000)))
     mirror = site.outside.run("mirror", ["/usr/bin/python3", "-u", "-m", "http.server", "-b", OUTSIDE, "-d", files, "8000"])
     site.boot_host.shell(FIREWALLS["iptables"] + "; iptables -P INPUT ACCEPT")
+    site.config.write_text(site.config.read_text() + f"cluster_address = {SHARED}\n")
     server = site.serve(*GATEWAY, "--ssh-key", f"{key}.pub")
     site.power_on(1, "virtio-net-pci,disable-legacy=on,romfile=", "nvme", extra=["-rtc", "base=2020-02-02"])
     server.expect("waiting for approval")
-    server.type("approve all", "forwarding 2222 and 8443 to")
+    server.type("approve all", f"forwarding 2222 and 8443 to {SHARED}")
     until(lambda: site.outside.call(UPLINK, 2222).startswith(SHOAL))
 
     def ssh(command):
@@ -257,7 +289,7 @@ def test_a_machine_boots_behind_the_gateway(site):
                                         f"-o{QUICK_EXCHANGE}", UPLINK, command], text=True, timeout=HANG_S)
 
     assert ssh("echo $SSH_CLIENT").startswith(OUTSIDE + " ")
-    assert ssh(r"printf 'GET /file HTTP/1.0\r\n\r\n' | nc mirror.site.test 8000").endswith(
+    assert ssh(r"printf 'GET /file HTTP/1.0\r\n\r\n' | nc mirror 8000").endswith(
         "\n\n" + (files / "file").read_text())
     mirror.expect(f"{UPLINK} .*GET /file")
     until(lambda: f"ntp {INSIDE}" in ssh("clock"))
@@ -265,4 +297,7 @@ def test_a_machine_boots_behind_the_gateway(site):
     (site.folder / "ca.pem").write_text(ssh(f"access set-names {UPLINK} >/dev/null && access certificate"))
     assert "Verification: OK" in site.outside.shell(
         f"openssl s_client -connect {UPLINK}:8443 -verify_ip {UPLINK} -CAfile {site.folder}/ca.pem </dev/null")
-    assert len(re.findall(f"key exchange with {INSIDE} failed", ssh("log"))) == 1, "only the first probe connects"
+    assert "Verification: OK" in site.boot_host.shell(
+        f"openssl s_client -connect {SHARED}:443 -verify_ip {SHARED} -CAfile {site.folder}/ca.pem </dev/null")
+    assert len(re.findall(f"key exchange with {INSIDE} failed", ssh("log"))) == server.text.count("forwarding 2222"), \
+        "only the first probe of an address connects"

@@ -75,12 +75,12 @@ def clean_up(folder: Path) -> None:
             (folder / MARKER).unlink()
 
 
-def _follow_target(plan: Plan, nodes: Callable[[], list[str]], orders: IO[str], ended: threading.Event) -> None:
+def _follow_target(plan: Plan, targets: Callable[[], target.Targets], orders: IO[str], ended: threading.Event) -> None:
     ports = " and ".join(map(str, plan.forwards()))
     current = ""
     while not ended.wait(CHECK_S):
         try:
-            chosen = target.choose(current, nodes())
+            chosen = target.choose(current, targets())
             if chosen != current:
                 print(chosen, file=orders, flush=True)
                 say(f"gateway: forwarding {ports} to {chosen}" if chosen else f"gateway: no node answers; refusing {ports}")
@@ -97,7 +97,7 @@ def _show(lines: IO[str]) -> None:
 
 
 @contextlib.contextmanager
-def running(plan: Plan, folder: Path, nodes: Callable[[], list[str]]) -> Iterator[subprocess.Popen[str]]:
+def running(plan: Plan, folder: Path, targets: Callable[[], target.Targets]) -> Iterator[subprocess.Popen[str]]:
     """Yields the helper once the gateway works."""
     (folder / MARKER).touch()
     ended = threading.Event()
@@ -118,7 +118,7 @@ def running(plan: Plan, folder: Path, nodes: Callable[[], list[str]]) -> Iterato
             say(f"gateway: {message}")
         reader.start()
         if ports:
-            threading.Thread(target=_follow_target, args=(plan, nodes, process.stdin, ended), daemon=True).start()
+            threading.Thread(target=_follow_target, args=(plan, targets, process.stdin, ended), daemon=True).start()
         yield process
     finally:
         ended.set()

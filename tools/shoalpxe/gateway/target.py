@@ -1,10 +1,12 @@
 """Chooses the address that gets the forwarded ports.
 
-It is a node whose SSH server answers, and it stays the same while it answers. A lease says nothing about that: management
-controllers take leases too, and they also serve SSH and HTTPS."""
+It is the cluster address while that answers. Otherwise it is a node whose SSH server answers, so that an admin reaches a
+cluster without a quorum, and it stays the same while it answers. A lease says nothing about that: management controllers
+take leases too, and they also serve SSH and HTTPS."""
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 from . import SSH_PORT
 
@@ -12,6 +14,11 @@ CONNECT_S = 2
 TRIES = 2
 BANNER_S = 10  # a node creates the host key at the first connection
 AT_ONCE = 64
+
+
+class Targets(NamedTuple):
+    cluster_address: str  # empty: none is configured
+    nodes: list[str]      # the addresses of the listed machines, in the order of preference
 
 
 def listens(address: str) -> bool:
@@ -33,9 +40,12 @@ def is_shoal(address: str) -> bool:
         return False
 
 
-def choose(current: str, nodes: list[str]) -> str:
-    """`nodes` has the addresses of the listed machines, in the order of preference. An empty string means none."""
-    if current in nodes and any(listens(current) for _ in range(TRIES)):
+def choose(current: str, targets: Targets) -> str:
+    """An empty string means none."""
+    shared, nodes = targets
+    if shared and shared != current and listens(shared) and is_shoal(shared):
+        return shared
+    if current and current in (shared, *nodes) and any(listens(current) for _ in range(TRIES)):
         return current
     with ThreadPoolExecutor(AT_ONCE) as pool:
         for start in range(0, len(nodes), AT_ONCE):
