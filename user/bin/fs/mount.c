@@ -74,6 +74,7 @@ static void store_record(struct mount_record *record)
             errx(1, "a cluster has at most %u mounts, with %u bytes of records in all", NET_MOUNTS_MAX,
                  MOUNT_TABLE_BYTES);
     } while (!write_table(&table, revision));
+    (void)read_table(&table); /* this waits for the node's own copy */
 }
 
 /* With `id` 0, whichever mount has the name. Returns whether there was one. */

@@ -15,6 +15,7 @@
 
 #define START_MS 15000u /* longer than the supervisor's back-off */
 #define PAUSE_MS 10u
+#define ENDS_MAX 3u /* of clients during one request, which may itself be what ends them */
 
 /* By number, under libc_lock. A client that is starting has only a name. */
 static struct client {
@@ -141,9 +142,9 @@ enum mount net_find(const char *absolute)
     const err_t err = number < NET_MOUNTS_MAX ? E_OK : attach(name, &number);
     if (err == E_NO_ENTRY && (!name[0] || strcmp(name, ".") == 0))
         return INHERITED_NAMES;
-    if (err == E_NO_DEVICE || err == E_FULL) /* its client cannot start, which net_send reports */
-        return NET_FIRST;
-    return err ? UNKNOWN_MOUNT : NET_FIRST + number;
+    if (err == E_NO_ENTRY || err == E_NOT_FOUND)
+        return UNKNOWN_MOUNT;
+    return err ? NET_FIRST : NET_FIRST + number; /* net_send tries again by name, and reports the error */
 }
 
 enum mount net_mount_of(handle_t file, uint64_t serial)
@@ -180,7 +181,7 @@ err_t net_send(const struct start *s, path_request *request, void *context)
         return E_UNREACHABLE;
     if (!s->directory)
         name_in(s->path, name);
-    for (;;) {
+    for (uint32_t ends = 0; ends < ENDS_MAX; ends++) {
         uint32_t number = s->directory ? s->mount - NET_FIRST : known_number(name);
         const bool is_known = number < NET_MOUNTS_MAX && endpoint_of(number);
         err_t err = is_known ? E_OK : await_client(name, os_deadline_ms(START_MS), &number);
@@ -191,7 +192,8 @@ err_t net_send(const struct start *s, path_request *request, void *context)
         if (err != E_GONE)
             return err;
         forget(number, server);
-        if (s->directory || !is_known) /* the request itself may be what ends the client */
-            return s->directory ? E_GONE : E_IO;
+        if (s->directory)
+            return E_GONE;
     }
+    return E_IO;
 }

@@ -64,7 +64,7 @@ static err_t serve_attach(struct request *r, const struct net_mounts_attach_in *
         clients[record.number] = (struct client){.serial = info.serial, .flags = record.flags};
         strcpy(clients[record.number].name, record.name);
     }
-    return err;
+    return err == E_GONE ? E_OK : err; /* the supervisor has yet to notice that the client has ended */
 }
 
 static err_t serve_identify(struct request *r, const struct net_mounts_identify_in *in,
