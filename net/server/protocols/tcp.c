@@ -225,6 +225,15 @@ static err_t renew(struct sock *s)
     return err;
 }
 
+/* The connection then gets an ephemeral port, so a client that does not depend on its port keeps working. */
+static void give_up_port(struct sock *s)
+{
+    sock_unname(s);
+    TCP_RMV(&tcp_bound_pcbs, s->tcp);
+    s->tcp->local_port = 0;
+    note_local(s);
+}
+
 static err_t connect_socket(struct sock *s, struct operation *op)
 {
     ip_addr_t ip;
@@ -242,6 +251,8 @@ static err_t connect_socket(struct sock *s, struct operation *op)
         err = renew(s);
     if (err == E_OK && !IP_ADDR_PCB_VERSION_MATCH(s->tcp, &ip))
         err = E_UNREACHABLE;
+    if (err == E_OK && s->tcp->state == CLOSED && ports_would_vouch(s, s->tcp->local_port))
+        give_up_port(s);
     if (err == E_OK && !s->tcp->local_port && !ports_claim_ephemeral(s))
         err = E_SOCKET_NOT_LOCAL;
     const bool is_local = err == E_OK && (inet_is_own(&ip) || floating_is_held(&ip));

@@ -167,6 +167,8 @@ static err_t send_datagram(struct sock *s, struct operation *op, uint32_t *sent_
     if (!p)
         return E_FULL;
     err = operation_data(op, p->payload, op->bytes);
+    if (err == E_OK && ports_would_vouch(s, s->udp->local_port) && ports_is_rpc_call(p->payload, op->bytes))
+        err = E_ACCESS;
     if (err == E_OK)
         err = send_with_details(s, p, &ip, to);
     pbuf_free(p);

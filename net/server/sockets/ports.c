@@ -1,10 +1,14 @@
 /* Who may use a TCP or UDP port. Address and port reuse work only among the sockets of one user, and the ports of
- * Shoal's own servers are the admin role's, also while a server is not running. */
+ * Shoal's own servers are the admin role's, also while a server is not running.
+ *
+ * An NFS server believes the user id in a request from a port below 1024. Any user can serve on such a port, but only
+ * the admin role can connect from it, or send an RPC call from it. */
 #include "socket.h"
 
 #include <abi/roles.h>
+#include <string.h>
 
-enum { FILE_SERVER_PORT = 7402 };
+enum { FILE_SERVER_PORT = 7402, FIRST_UNTRUSTED_PORT = 1024 };
 
 bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b)
 {
@@ -61,4 +65,24 @@ err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port)
     if (port && is_another_users(s, ip, port))
         return E_ADDR_IN_USE;
     return s->user != OWNER_ADMIN && is_reserved(s, ip, port) ? E_ACCESS : E_OK;
+}
+
+bool ports_would_vouch(const struct sock *s, uint16_t port)
+{
+    return port && port < FIRST_UNTRUSTED_PORT && s->user != OWNER_ADMIN;
+}
+
+/* RFC 5531. NFS, MOUNT and NLM are among the programs with assigned numbers, and the last two have no fixed port. */
+bool ports_is_rpc_call(const void *datagram, uint32_t bytes)
+{
+    enum { CALL = 0, VERSION = 2, FIRST_PROGRAM = 100000, LAST_PROGRAM = 199999 };
+    struct {
+        uint32_t id, type, version, program;
+    } head;
+    if (bytes < sizeof head)
+        return false;
+    memcpy(&head, datagram, sizeof head);
+    const uint32_t program = lwip_ntohl(head.program);
+    return lwip_ntohl(head.type) == CALL && lwip_ntohl(head.version) == VERSION && program >= FIRST_PROGRAM &&
+           program <= LAST_PROGRAM;
 }

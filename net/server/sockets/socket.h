@@ -258,6 +258,9 @@ err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port);
 /* Before the system chooses a port for the socket. False: its user's share of them is used up. */
 bool ports_claim_ephemeral(struct sock *s);
 void ports_release(struct sock *s);
+/* Whether a server would take this source port as proof of the admin role, which the socket lacks. */
+bool ports_would_vouch(const struct sock *s, uint16_t port);
+bool ports_is_rpc_call(const void *datagram, uint32_t bytes);
 
 /* icmp_errors.c */
 err_t icmp_errors_start(void); /* may be repeated */
