@@ -20,6 +20,7 @@
 #include <os/startup.h>
 #include <shoal/cluster.h>
 #include <shoal/fd.h>
+#include <shoal/net_mounts.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -334,5 +335,6 @@ err_t os_spawn_service(uint64_t deadline, handle_t *service_out) { return E_OK; 
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[STARTUP_STDIN + fd] = file; }
 err_t shoal_data_service(handle_t *service_out) { return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, service_out); }
 handle_t shoal_fd_handle(int fd) { return HANDLE_NONE; }
+void shoal_net_refuse(void) {}
 int image_sweep(uint32_t store, bool (*is_used)(const char *hash, void *context), void *context) { return 0; }
 // clang-format on
