@@ -1,5 +1,6 @@
 /* Mappings of files. The file's server hands out the Memory that holds it (file.memory). Where it cannot, a private
  * mapping gets a copy, and a shared one a replica. */
+#include <abi/net_mounts.h>
 #include <idl/file.h>
 #include <sys/param.h>
 
@@ -86,7 +87,7 @@ static int map_shared(struct mapping *m, int fd, struct open_file *file, struct 
         return libc_result(view_map(m, file, &status, HANDLE_NONE));
     if (err)
         return libc_result(err == E_FULL || err == E_TOO_BIG ? E_NO_MEMORY : err);
-    if (status.st_dev == FILE_DEVICE_DATA)
+    if (file_device_is_shared(status.st_dev))
         return libc_result(view_map(m, file, &status, c->memory));
     os_control(c->memory, OP_MEMORY_INFO, (uint64_t)&info, 0, 0, 0);
     if (!(info.flags & MEMORY_FILE))

@@ -1,5 +1,6 @@
-/* MAP_SHARED mappings whose stores must be written back: those of /data, and of files that another node serves. They
- * are committed by msync, munmap, exec and exit, which also report a failure. Mappings of /tmp need none of this. */
+/* MAP_SHARED mappings whose stores must be written back: those of /data and /net, and of files that another node
+ * serves. They are committed by msync, munmap, exec and exit, which also report a failure. Mappings of /tmp need none
+ * of this. */
 #include <abi/fs.h>
 #include <idl/file.h>
 #include <stdlib.h>

@@ -50,7 +50,7 @@ static uint32_t capability_flags(uint32_t user, uint32_t needs)
     return flags;
 }
 
-/* Returns whether the ids make a difference. */
+/* Returns whether the ids make a difference. An NFS server may refuse root too, and has its own clock for a touch. */
 static bool choose(uint32_t needs, bool is_exempt, struct request_ids *ids)
 {
     const bool is_real = needs & NEEDS_REAL_IDS, are_chosen = ids_are_changed();
@@ -58,12 +58,13 @@ static bool choose(uint32_t needs, bool is_exempt, struct request_ids *ids)
                                 .user = is_real ? getuid() : ids_file_user(),
                                 .group = is_real ? getgid() : ids_file_group(),
                                 .names_owner = are_chosen && needs & NEEDS_OWNER};
-    if (!ids->user || is_exempt || (!ids_are_dropped && !(needs & (NEEDS_OPEN | NEEDS_ACCESS))))
+    if ((!ids->user && !(needs & NEEDS_ACCESS)) || is_exempt ||
+        (!ids_are_dropped && !(needs & (NEEDS_OPEN | NEEDS_ACCESS))))
         ids->flags &= ~(uint32_t)WANTS;
-    else if (ids_are_dropped)
+    else if (ids_are_dropped && ids->user)
         ids->flags |= FILE_IDS_RESTRICTED | FILE_IDS_SEARCH;
     ids->flags |= capability_flags(ids->user, needs);
-    return ids->flags & (WANTS | FILE_IDS_RESTRICTED) || ids->names_owner ||
+    return ids->flags & (WANTS | FILE_IDS_RESTRICTED | FILE_IDS_TOUCH) || ids->names_owner ||
            (are_chosen && ids->user && needs & NEEDS_CHANGE);
 }
 

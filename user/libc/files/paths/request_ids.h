@@ -33,7 +33,7 @@ struct request_ids {
 /* False: a call with these needs certainly sends no ids. */
 static inline bool request_ids_may_apply(uint32_t needs)
 {
-    return ids_are_dropped || (needs & NEEDS_ACCESS && needs & FILE_IDS_WANT_MODE) ||
+    return ids_are_dropped || (needs & NEEDS_ACCESS && needs & FILE_IDS_WANT_MODE) || needs & FILE_IDS_TOUCH ||
            (needs & (NEEDS_OPEN | NEEDS_CHANGE | NEEDS_OWNER) && ids_are_changed());
 }
 
